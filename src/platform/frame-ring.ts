@@ -16,7 +16,7 @@ const [WRITTEN, READ, READER_SLEEPS, WRITER_WAITS, CONTROL_WORDS] = [0, 16, 32, 
 /** Kind of a frame that leaves the rest of the ring empty. */
 const SKIP = 0;
 /** Longest frame copied byte by byte: a view would cost more. */
-const SHORT_BYTES = 256;
+const SHORT_BYTES = 40;
 
 export type RingMemory = SharedArrayBuffer;
 

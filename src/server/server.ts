@@ -339,11 +339,14 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
         : limits.normal;
     // Subscribers and monitors may have no limit of their own, so the room for all clients limits each.
     if (!session.noEvict && bytes > this.clientMemory.roomBytes) return true;
+    if (hardBytes > 0 && bytes > hardBytes) return true;
+    if (softBytes === 0 || bytes <= softBytes) {
+      session.overSoftLimitSinceMs = 0;
+      return false;
+    }
     const now = this.monotonicMs();
-    if (softBytes === 0 || bytes <= softBytes) session.overSoftLimitSinceMs = 0;
-    else session.overSoftLimitSinceMs ||= now;
-    const isSoftOver = session.overSoftLimitSinceMs > 0 && now - session.overSoftLimitSinceMs > softSeconds * 1000;
-    return isSoftOver || (hardBytes > 0 && bytes > hardBytes);
+    session.overSoftLimitSinceMs ||= now;
+    return now - session.overSoftLimitSinceMs > softSeconds * 1000;
   }
 
   /** Returns whether the session is sent more than replies. */

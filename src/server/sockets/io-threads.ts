@@ -329,6 +329,8 @@ class ThreadSocket implements ClientSocket {
   #isClosed = false;
   /** Bytes given to the thread, modulo 2^32. */
   #sent = 0;
+  /** Bytes of these that the kernel is known to have taken. */
+  #taken = 0;
   #parts: Part[] = [];
   #queuedBytes = 0;
   /** Number of writeAndNotify without an answer. */
@@ -358,7 +360,9 @@ class ThreadSocket implements ClientSocket {
   }
 
   get sendingBytes(): number {
-    return this.#isClosed ? 0 : (this.#sent - this.#thread.takenBytes(this.slot)) >>> 0;
+    if (this.#isClosed || this.#taken === this.#sent) return 0;
+    this.#taken = this.#thread.takenBytes(this.slot);
+    return (this.#sent - this.#taken) >>> 0;
   }
 
   get bufferedBytes(): number {
