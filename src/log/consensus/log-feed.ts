@@ -21,7 +21,7 @@ export const FEED_ANSWER_BYTES_MAX = 1 * MiB;
 /** Share of this thread's time for all observers together. */
 export const FEED_SHARE = 0.25;
 /** Time in which new entries gather, after an answer that reached the last committed entry. */
-export const FEED_GATHER_MS = 20;
+export const FEED_GATHER_MS = 100;
 /** Time after which a fetch without entries is answered, so that the observer learns the state of this node. */
 export const FEED_WAIT_MS = 1000;
 
