@@ -41,9 +41,8 @@ export class LogClock {
     this.#baseAtMs = clock.monotonicMs();
   }
 
-  /** Returns the log time in whole milliseconds since the epoch. */
-  nowMs(): number {
-    const monotonic = this.#clock.monotonicMs();
+  /** Returns the log time in whole milliseconds since the epoch. A caller that has just read the clock passes that. */
+  nowMs(monotonic = this.#clock.monotonicMs()): number {
     const continued = this.#baseMs + Math.floor(monotonic - this.#baseAtMs);
     const wall = this.#clock.wallMs();
     const { withThisMs, ofOthersMs } = this.#majority;

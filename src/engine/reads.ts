@@ -99,10 +99,10 @@ export class Reads {
         if (!this.#useLease) return false;
         const cell = this.#cell;
         cell.load();
-        if (!cell.selfIsLeader || this.#clock.monotonicMs() >= cell.leaseUntilMs || state.appliedIndex < cell.commit) {
-          return false;
-        }
-        this.timeMs = this.#logClock.nowMs();
+        if (!cell.selfIsLeader || state.appliedIndex < cell.commit) return false;
+        const nowMs = this.#clock.monotonicMs();
+        if (nowMs >= cell.leaseUntilMs) return false;
+        this.timeMs = this.#logClock.nowMs(nowMs);
         return true;
       }
       case 'eventual':
