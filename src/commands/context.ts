@@ -71,8 +71,8 @@ export interface ApplyListener {
   ran(context: CommandContext, cause?: 'expired' | 'evicted'): void;
   /** Called after all commands of a record. */
   recordEnded(): void;
-  /** Has the effects of the running write; undefined while nobody listens for them. */
-  readonly effectStream: { readonly effects: Effects | undefined };
+  /** Effects of the running write; undefined while nobody listens for them. */
+  readonly effects: Effects | undefined;
   /** Called when a key is missing, also by reads. */
   missed(context: CommandContext, bytes: Uint8Array, start: number, end: number): void;
 }
@@ -207,7 +207,7 @@ export class CommandContext {
 
   /** apply: takes the commands and events that a handler states. Undefined while nobody listens for them. */
   get effects(): Effects | undefined {
-    return this.listener?.effectStream.effects;
+    return this.listener?.effects;
   }
 
   /** Commands have the results, options and error codes of Redis 8.8. An older log replays with those of 7.0. */

@@ -5,8 +5,11 @@
 // apply: nodes with other clients must have the same state. Only damaged memory of the keyspace ends the node, as it
 // would a moment later.
 import { LocalFault } from '../base/assert.ts';
+import type { PublicationKind } from '../commands/api.ts';
 import type { ApplyListener, CommandContext } from '../commands/context.ts';
+import type { Effects } from '../commands/effects/effects.ts';
 import { pushKeyPositions } from '../commands/key-positions.ts';
+import type { Keyspace } from '../store/keyspace/keyspace.ts';
 import type { ServerHost } from './host.ts';
 import { KeyEvents } from './pubsub/key-events.ts';
 import type { SessionView } from './sessions/session-view.ts';
@@ -103,71 +106,93 @@ export function guarded(run: () => void, failed: (thrown: unknown) => void): voi
   }
 }
 
-export function applyListener(server: Host, faults: ListenerFaults): ApplyListener {
-  const { effects, observers, pubsub, replicas, services, tracking, watching } = server;
-  const { stream } = replicas;
-  const reads = new ReadNotes(server);
-  const events = keyEvents(server, faults.ofChanges);
-  return {
-    watch: (keyspace) => {
-      guarded(() => events.watch(keyspace), faults.ofChanges);
-      guarded(() => replicas.watch(keyspace), replicas.failed);
-      for (const service of services) service.betweenRecords?.();
-      effects.watch(keyspace);
-    },
-    starts: (context) => {
-      stream.starts();
+export class ServerListener implements ApplyListener {
+  readonly #server: Host;
+  readonly #faults: ListenerFaults;
+  readonly #reads: ReadNotes;
+  readonly #events: KeyEvents;
+
+  constructor(server: Host, faults: ListenerFaults) {
+    this.#server = server;
+    this.#faults = faults;
+    this.#reads = new ReadNotes(server);
+    this.#events = keyEvents(server, faults.ofChanges);
+  }
+
+  get effects(): Effects | undefined {
+    return this.#server.effects.effects;
+  }
+
+  watch(keyspace: Keyspace): void {
+    const { effects, replicas, services } = this.#server;
+    guarded(() => this.#events.watch(keyspace), this.#faults.ofChanges);
+    guarded(() => replicas.watch(keyspace), replicas.failed);
+    for (const service of services) service.betweenRecords?.();
+    effects.watch(keyspace);
+  }
+
+  starts(context: CommandContext): void {
+    const { replicas, watching } = this.#server;
+    replicas.stream.starts();
+    try {
+      watching.starts(context);
+    } catch (thrown) {
+      this.#faults.caller(context, thrown);
+    }
+  }
+
+  publish(kind: PublicationKind, channel: Uint8Array, message: Uint8Array): number {
+    const server = this.#server;
+    const { pubsub, replicas } = server;
+    const { ofChanges } = this.#faults;
+    if (replicas.stream.size > 0) guarded(() => replicas.stream.publish(kind, channel, message), replicas.failed);
+    let receivers = 0;
+    const { loading, machine, origin } = server.engine;
+    if (loading) return receivers;
+    if (kind === 'channel' && machine.isRecordOf(origin)) guarded(() => server.published(channel, message), ofChanges);
+    guarded(() => (receivers = pubsub.publishLocally(kind, channel, message)), ofChanges);
+    return receivers;
+  }
+
+  ran(context: CommandContext, cause?: 'expired' | 'evicted'): void {
+    const { effects, observers, stats, tracking, watching } = this.#server;
+    effects.ran(context, cause);
+    const { all } = observers;
+    for (let i = 0; i < all.length; i++) all[i]!.ran(context);
+    if (context.sessionId !== 0 && (context.isInScript || context.command?.group === 'scripting'))
+      stats.crossSlot.ranScript(context);
+    if (tracking.clients > 0 && context.sessionId !== 0) {
       try {
-        watching.starts(context);
+        this.#reads.ran(context);
       } catch (thrown) {
-        faults.caller(context, thrown);
+        this.#faults.caller(context, thrown);
       }
-    },
-    publish: (kind, channel, message) => {
-      if (stream.size > 0) guarded(() => stream.publish(kind, channel, message), replicas.failed);
-      let receivers = 0;
-      const { loading, machine, origin } = server.engine;
-      if (loading) return receivers;
-      if (kind === 'channel' && machine.isRecordOf(origin))
-        guarded(() => server.published(channel, message), faults.ofChanges);
-      guarded(() => (receivers = pubsub.publishLocally(kind, channel, message)), faults.ofChanges);
-      return receivers;
-    },
-    effectStream: effects,
-    ran: (context, cause) => {
-      effects.ran(context, cause);
-      const { all } = observers;
-      for (let i = 0; i < all.length; i++) all[i]!.ran(context);
-      if (context.sessionId !== 0 && (context.isInScript || context.command?.group === 'scripting'))
-        server.stats.crossSlot.ranScript(context);
-      if (tracking.clients > 0 && context.sessionId !== 0)
-        guarded(
-          () => reads.ran(context),
-          (thrown) => faults.caller(context, thrown),
-        );
-      try {
-        watching.ran(context);
-      } catch (thrown) {
-        faults.caller(context, thrown);
-        faults.ofWatch(thrown);
-      }
-    },
-    recordEnded: () => {
-      effects.recordEnded();
-      try {
-        tracking.recordEnded();
-      } catch (thrown) {
-        faults.ofChanges(thrown);
-      }
-      const { all } = observers;
-      for (let i = 0; i < all.length; i++) all[i]!.recordEnded();
-    },
-    missed: (context, bytes, start, end) => {
-      try {
-        events.missed(context, bytes, start, end);
-      } catch (thrown) {
-        faults.ofChanges(thrown);
-      }
-    },
-  };
+    }
+    try {
+      watching.ran(context);
+    } catch (thrown) {
+      this.#faults.caller(context, thrown);
+      this.#faults.ofWatch(thrown);
+    }
+  }
+
+  recordEnded(): void {
+    const { effects, observers, tracking } = this.#server;
+    effects.recordEnded();
+    try {
+      tracking.recordEnded();
+    } catch (thrown) {
+      this.#faults.ofChanges(thrown);
+    }
+    const { all } = observers;
+    for (let i = 0; i < all.length; i++) all[i]!.recordEnded();
+  }
+
+  missed(context: CommandContext, bytes: Uint8Array, start: number, end: number): void {
+    try {
+      this.#events.missed(context, bytes, start, end);
+    } catch (thrown) {
+      this.#faults.ofChanges(thrown);
+    }
+  }
 }

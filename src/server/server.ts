@@ -25,7 +25,7 @@ import { GuardedReply } from '../resp/guarded-reply.ts';
 import { ReplyPool, ReplyTooLong } from '../resp/reply-pool.ts';
 import type { Reply } from '../resp/reply.ts';
 import type { Keyspace } from '../store/keyspace/keyspace.ts';
-import { applyListener, guarded, listenerFaultsOf, type ListenerFaults } from './apply-listener.ts';
+import { guarded, listenerFaultsOf, type ListenerFaults, ServerListener } from './apply-listener.ts';
 import { ClientMoves } from './client-moves.ts';
 import { logRoomOf } from './config/relations.ts';
 import { RunningConfig } from './config/running-config.ts';
@@ -178,7 +178,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     engine.isShortOfReplicas = () => !this.group.hasReplicasToWrite;
     const { clock, config, entropy } = this.options;
     this.#faults = listenerFaultsOf(this);
-    engine.machine.listener = applyListener(this, this.#faults);
+    engine.machine.listener = new ServerListener(this, this.#faults);
     this.accounts.attached();
     const eviction = new Eviction(engine, entropy, clock, config, () => this.flush());
     const caches = this.services.flatMap(({ memoryLimit }) =>

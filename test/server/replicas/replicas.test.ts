@@ -130,11 +130,9 @@ test('the effects of a record are not gathered for a replica beyond its limit', 
     ]),
   );
   const sizes: number[] = [];
-  const { listener } = node.machine;
-  node.machine.listener = {
-    ...listener!,
-    ran: (context, cause) => (listener!.ran(context, cause), void sizes.push(stream.size)),
-  };
+  const listener = node.machine.listener!;
+  const ran = listener.ran.bind(listener);
+  listener.ran = (context, cause) => (ran(context, cause), void sizes.push(stream.size));
   node.commitAll();
   expect(writer.take()).toBe(':1\r\n');
   expect(sizes).toEqual([1, 1, 1, ...Array.from({ length: 19 }, () => 0)]);
