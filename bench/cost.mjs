@@ -12,6 +12,9 @@ const LOADS = [
   { name: 'GET P1', args: ['-t', 'get', '-P', '1'], requests: 200_000 },
   { name: 'SET P16', args: ['-t', 'set', '-P', '16'], requests: 1_000_000 },
   { name: 'GET P16', args: ['-t', 'get', '-P', '16'], requests: 2_000_000 },
+  // Enough requests that opening the connections does not count. The later -c holds.
+  { name: 'SET, 1,000 clients', args: ['-t', 'set', '-c', '1000'], requests: 300_000 },
+  { name: 'GET, 1,000 clients', args: ['-t', 'get', '-c', '1000'], requests: 300_000 },
 ];
 /** The snapshotter has archived everything once it has used next to nothing for a while. */
 const POLL_EVERY_MS = 1500;

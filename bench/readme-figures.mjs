@@ -23,6 +23,23 @@ const withP99 = (row) => `${thousands(row.rps)}, ${row.p99.toFixed(1)} ms`;
 const when = (run) => `${run.at.slice(0, 10)}, commit ${run.commit}${run.changed === true ? ' with changes' : ''}`;
 const peersIn = (rows) => CHOOSABLE_PEERS.filter((name) => rows[name] !== undefined);
 
+function writes(run) {
+  const names = Object.keys(run.loads);
+  const peers = Object.keys(run.loads[names[0]]).filter((peer) => !peer.endsWith('-base'));
+  const table = (loads, cell) =>
+    markdownTable(
+      ['', ...loads],
+      peers.map((peer) => [titleOf(peer), ...loads.map((name) => cell(run.loads[name][peer]))]),
+    );
+  const crowds = names.filter((name) => name !== '1 client');
+  return [
+    `**Durable writes**, in SETs of 64 bytes a second; P is the pipeline depth. The brackets hold the ratio to redis-server whose clients follow each pipeline with \`WAITAOF 1 1 0\`, so that two disks have it. The floor does the least that three Node.js processes must do for a durable SET. The load shares ${run.cpus} cores with all nodes. Figures are medians of ${run.rounds} alternating runs (${when(run)}).`,
+    table(crowds, (row) => `${thousands(row.rps)} (${share(row.ofWaited)})`),
+    'The same in µs of processor time a SET, of all processes, with the ratio to the floor.',
+    table(crowds, (row) => `${row.all.toFixed(1)} (${share(row.timeOfFloor)})`),
+  ];
+}
+
 function throughput(run) {
   const table = (head, loads, cell) =>
     markdownTable(
@@ -31,7 +48,7 @@ function throughput(run) {
     );
   const pipelines = ['SET P1', 'GET P1', 'SET P16', 'GET P16'];
   return [
-    `**Throughput**, in requests a second; P is the pipeline depth. The brackets hold the ratio to redis-server with two replicas, which promises less: it answers before a replica has the write. The load is \`redis-benchmark -c 50 -d 64 -r 100000\`, and shares ${run.cpus} cores with all nodes. Figures are medians of ${run.rounds} alternating runs (${when(run)}).`,
+    `**Beside servers that do not wait**, in requests a second. The brackets hold the ratio to redis-server with two replicas, which promises less: it answers before a replica has the write. The load is \`redis-benchmark -c 50 -d 64 -r 100000\`, and shares ${run.cpus} cores with all nodes. Figures are medians of ${run.rounds} alternating runs (${when(run)}).`,
     table(pipelines, pipelines, withRatio),
     '**Writes by number of clients**, without pipelining: SETs a second, and the 99th percentile of their latency.',
     table(['1 client', '50 clients', '1,000 clients'], ['SET, 1 client', 'SET P1', 'SET, 1,000 clients'], withP99),
@@ -110,7 +127,7 @@ const option = (name, fallback) => {
   return at < 0 ? path.join(root, fallback) : path.resolve(process.argv[at + 1]);
 };
 const runs = parseResults(fs.readFileSync(option('in', 'bench/results.ndjson'), 'utf8'));
-const parts = Object.entries({ throughput, cost, leaderboard, memory }).flatMap(([bench, write]) => {
+const parts = Object.entries({ writes, throughput, cost, leaderboard, memory }).flatMap(([bench, write]) => {
   const run = newest(runs, bench);
   return run === undefined ? [] : write(run);
 });

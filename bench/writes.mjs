@@ -9,8 +9,9 @@ import { Client } from './lib/resp.mjs';
 import { alternate, fixed, median, printTable, record } from './lib/results.mjs';
 import { compileSetLoad } from './lib/set-load.mjs';
 
+const FIRST_LOAD = { name: '50 clients, P1', clients: 50, pipeline: 1 };
 const LOADS = [
-  { name: '50 clients, P1', clients: 50, pipeline: 1 },
+  FIRST_LOAD,
   { name: '50 clients, P16', clients: 50, pipeline: 16 },
   { name: '1 client', clients: 1, pipeline: 1 },
 ];
@@ -18,6 +19,8 @@ const REDIS_PEERS = [WAITED_PEER, 'redis-8-replicated'];
 const PEERS = [...REDIS_PEERS, FLOOR_PEER, 'holdfast-3'];
 const WINDOW_MS = 2000;
 const WARM_UP_MS = 4000;
+/** Windows in which a fresh peer is watched as it gains speed, under the first load. */
+const FRESH_WINDOWS = 8;
 /** Snapshotters have archived a window's log once they use less than IDLE_MS in POLL_MS. */
 const POLL_MS = 300;
 const IDLE_MS = 15;
@@ -120,6 +123,31 @@ function rowOf(samples, load, peer) {
   };
 }
 
+/**
+ * Returns the processor time of a SET in each window of a fresh peer, as a multiple of its later median.
+ * @param {Samples} fresh
+ * @param {Samples} later
+ * @param {string} peer
+ */
+function warmUpOf(fresh, later, peer) {
+  const { all } = rowOf(later, FIRST_LOAD.name, peer);
+  return fresh(FIRST_LOAD.name, peer).map((sample) => sample.all / all);
+}
+
+/**
+ * @param {Record<string, number[]>} warmUp
+ * @param {number} windowMs
+ */
+function printWarmUp(warmUp, windowMs) {
+  printTable(
+    [
+      'time a SET of the later, up to',
+      ...Array.from({ length: FRESH_WINDOWS }, (_, i) => `${((i + 1) * windowMs) / 1000} s`),
+    ],
+    Object.entries(warmUp).map(([peer, shares]) => [peer, ...shares.map((share) => fixed(share))]),
+  );
+}
+
 /** @param {Record<string, Record<string, ReturnType<typeof rowOf>>>} loads */
 function print(loads) {
   const rows = Object.entries(loads).flatMap(([load, byPeer]) =>
@@ -165,6 +193,13 @@ export async function benchWrites(options, peers) {
     for (const name of options.base === undefined ? names : withBase(names))
       running.push(await peers.start(name, { snapshotter: true }));
     for (const peer of running) if (REDIS_PEERS.includes(peer.name)) await stopRewrites(peer);
+    /** @type {Samples} */
+    const fresh = await alternate({
+      rounds: FRESH_WINDOWS,
+      loads: [FIRST_LOAD],
+      peers: running,
+      measure: windowOf(WINDOW_MS),
+    });
     for (const peer of running) for (const load of LOADS) await windowOf(WARM_UP_MS)(peer, load);
     /** @type {Samples} */
     const samples = await alternate({
@@ -180,7 +215,9 @@ export async function benchWrites(options, peers) {
       ]),
     );
     print(loads);
-    record(options, 'writes', { rounds: options.rounds, loads });
+    const warmUp = Object.fromEntries(running.map(({ name }) => [name, warmUpOf(fresh, samples, name)]));
+    printWarmUp(warmUp, WINDOW_MS * options.scale);
+    record(options, 'writes', { rounds: options.rounds, loads, warmUp });
   } finally {
     for (const peer of running) await peers.stop(peer);
   }
