@@ -22,6 +22,8 @@ export const FEED_ANSWER_BYTES_MAX = 1 * MiB;
 export const FEED_SHARE = 0.25;
 /** Time in which new entries gather, after an answer that reached the last committed entry. */
 export const FEED_GATHER_MS = 100;
+/** Bytes that end it sooner: entries that have left the cache of the log would be read from disk. */
+const GATHER_BYTES = FEED_ANSWER_BYTES_MAX / 2;
 /** Time after which a fetch without entries is answered, so that the observer learns the state of this node. */
 export const FEED_WAIT_MS = 1000;
 
@@ -49,7 +51,13 @@ export interface LogFeedOptions {
 interface Fetch {
   readonly from: number;
   readonly askedMs: number;
-  readonly notBeforeMs: number;
+  readonly gather: Gather | undefined;
+}
+
+/** Wait for more entries. It ends at this time, or with the commit of this index. */
+interface Gather {
+  readonly untilMs: number;
+  readonly untilIndex: number;
 }
 
 export class LogFeedServer {
@@ -57,9 +65,9 @@ export class LogFeedServer {
   readonly #chunks: ChunkServer;
   /** Unanswered fetches; the observer answered longest ago comes first. */
   readonly #fetches = new Map<number, Fetch>();
-  /** Earliest time of each observer's next answer, if its last one reached the end. */
-  readonly #notBeforeMs = new Map<number, number>();
-  /** Lowest commit index that would give a waiting fetch an entry. */
+  /** Wait before each observer's next answer, if its last one reached the end. */
+  readonly #gathers = new Map<number, Gather>();
+  /** Lowest commit index that would make a waiting fetch due sooner. */
   #awaitedIndex = Infinity;
   #restUntilMs = 0;
   #timer: Timer | undefined;
@@ -78,7 +86,7 @@ export class LogFeedServer {
         return this.#options.isHalted() ? 'this node is stopping' : undefined;
       },
       fetch: (observer, from) => {
-        this.#fetches.set(observer, { from, askedMs: this.#now(), notBeforeMs: this.#notBeforeMs.get(observer) ?? 0 });
+        this.#fetches.set(observer, { from, askedMs: this.#now(), gather: this.#gathers.get(observer) });
         this.#schedule();
       },
       chunk: (observer, request) => {
@@ -87,7 +95,7 @@ export class LogFeedServer {
       gone: (observer) => {
         this.#chunks.gone(observer);
         this.#fetches.delete(observer);
-        this.#notBeforeMs.delete(observer);
+        this.#gathers.delete(observer);
       },
     });
   }
@@ -116,7 +124,8 @@ export class LogFeedServer {
     this.#awaitedIndex = Infinity;
     for (const fetch of this.#fetches.values()) {
       dueMs = Math.min(dueMs, this.#dueMs(fetch, commit));
-      if (fetch.from > commit) this.#awaitedIndex = Math.min(this.#awaitedIndex, fetch.from);
+      const awaited = fetch.from > commit ? fetch.from : (fetch.gather?.untilIndex ?? 0);
+      if (awaited > commit) this.#awaitedIndex = Math.min(this.#awaitedIndex, awaited);
     }
     dueMs = Math.max(dueMs, this.#restUntilMs);
     if (dueMs >= this.#timerAtMs) return;
@@ -128,9 +137,10 @@ export class LogFeedServer {
     });
   }
 
-  #dueMs({ from, askedMs, notBeforeMs }: Fetch, commit: number): number {
+  #dueMs({ from, askedMs, gather }: Fetch, commit: number): number {
     if (from < this.#options.log.firstIndex) return askedMs;
-    return from <= commit ? Math.max(askedMs, notBeforeMs) : askedMs + FEED_WAIT_MS;
+    if (from > commit) return askedMs + FEED_WAIT_MS;
+    return gather === undefined || commit >= gather.untilIndex ? askedMs : Math.max(askedMs, gather.untilMs);
   }
 
   #answerOne(): void {
@@ -164,8 +174,11 @@ export class LogFeedServer {
       }
     }
     const last = entries.at(-1)?.index ?? from - 1;
-    if (last >= commit) this.#notBeforeMs.set(observer, this.#now() + FEED_GATHER_MS);
-    else this.#notBeforeMs.delete(observer);
+    if (last >= commit && entries.length > 0) {
+      const entryBytes = entries.reduce((sum, { bytes }) => sum + bytes.length, 0) / entries.length;
+      const untilIndex = last + Math.ceil(GATHER_BYTES / entryBytes);
+      this.#gathers.set(observer, { untilMs: this.#now() + FEED_GATHER_MS, untilIndex });
+    } else this.#gathers.delete(observer);
     observers.answer(observer, {
       entries: entries.map((entry) => entry.bytes),
       firstIndex: log.firstIndex,

@@ -107,6 +107,22 @@ describe('the serving side of a log feed', () => {
     expect(node.answers.length).toBeLessThanOrEqual(1000 / FEED_GATHER_MS + 2);
   });
 
+  test('commits gather no longer than until they fill an answer, since the cache of entries is small', () => {
+    const node = new Served();
+    node.log.grow(200, MiB / 8);
+    let fetched = 0;
+    node.onAnswer = (observer, { entries }) => {
+      fetched = entryIndex(entries.at(-1)!);
+      node.events.fetch(observer, fetched + 1);
+    };
+    node.events.fetch(1, 1);
+    for (let index = 1; index <= 200; index++) {
+      node.commitTo(index);
+      node.clock.pass(1);
+      expect((index - fetched) * (MiB / 8)).toBeLessThanOrEqual(FEED_ANSWER_BYTES_MAX);
+    }
+  });
+
   test('an answer has at most its bytes, but for an entry that is larger alone', () => {
     const node = new Served();
     node.log
