@@ -27,6 +27,21 @@ describe('the shared cell', () => {
     }
   });
 
+  test.each([{ leaseUntilMs: 0 }, { term: 9 }, { commit: 9 }, { leaderId: 9 }, { selfIsLeader: false }])(
+    'shows a change of %o alone',
+    (change) => {
+      const cell = createSharedCell();
+      const writer = new SharedCellWriter(cell);
+      const reader = new SharedCellReader(cell);
+      const first = { leaseUntilMs: 1, term: 2, commit: 3, leaderId: 4, selfIsLeader: true };
+      for (const fields of [first, { ...first, ...change }, first]) {
+        writer.publish(fields.leaseUntilMs, fields.term, fields.commit, fields.leaderId, fields.selfIsLeader);
+        reader.load();
+        expect(reader).toMatchObject(fields);
+      }
+    },
+  );
+
   test('shows the fields as of the last load, and loads again for itself only', () => {
     const cell = createSharedCell();
     const writer = new SharedCellWriter(cell);

@@ -1,10 +1,10 @@
 // Link between a node's two threads: the engine (clients, keyspace, replies) and consensus (Raft, peers, log). They
-// share no objects; all messages pass here. Real: a MessagePort (src/platform/thread-link.ts). Simulated:
-// test/simulation, where either side can stall alone.
+// share no objects; all messages pass here. Real: shared rings and a port (src/platform/thread-link.ts).
+// Simulated: test/simulation, where either side can stall alone.
 //
 // What must hold:
 // - Messages arrive in the order sent, each exactly once, while both threads live.
-// - The sender of a Uint8Array does not touch it again.
+// - A Uint8Array that was given to `send` is not touched again.
 
 import type { ConfigurationAt, MemberAddress } from '../configuration.ts';
 import type { LogBase } from '../log-base.ts';

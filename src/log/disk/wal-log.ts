@@ -311,6 +311,7 @@ class SegmentedLog implements WalLog {
     }
     const failure = this.#failure;
     if (failure !== undefined) this.#keepPending(job);
+    // Node.js makes an AsyncResource for each queueMicrotask, and none for this.
     process.nextTick(() => {
       if (failedNow) this.#reportFatal();
       job.done(failure);
