@@ -36,6 +36,9 @@ const STEP_BYTES = 2 * KiB;
 /** Step time above which only one record is applied before the next reading: it is large, or its code is cold. */
 const STEP_MS_MAX = 0.25;
 
+/** Most time for `catchUp`: enough for a ring of entries, and short if apply waits for the copy of a large value. */
+const CATCH_UP_MS_MAX = 100;
+
 const NODE_PACE: ApplyPace = { stepBytes: STEP_BYTES, isOver: (spentMs) => spentMs >= TURN_MS };
 
 export type OtherMessage = Exclude<ConsensusMessage, { type: 'committed' }>;
@@ -79,6 +82,7 @@ export class ApplyLoop {
   #checkedMs = 0;
   #stepBytes = 1;
   #turnEnds = false;
+  #unpacedUntilMs = -Infinity;
 
   constructor(machine: Machine, clock: Clock, host: ApplyHost, pace: ApplyPace = NODE_PACE) {
     this.#machine = machine;
@@ -97,6 +101,19 @@ export class ApplyLoop {
       this.#begin(message.entries);
       this.#run();
     } else this.#host.onMessage(message);
+  }
+
+  /** Applies what waits now, beyond this turn's share. */
+  catchUp(): void {
+    if (this.#isRunning || !this.#hasWork) return;
+    this.#unpacedUntilMs = this.#clock.monotonicMs() + CATCH_UP_MS_MAX;
+    this.#run();
+    this.#unpacedUntilMs = -Infinity;
+    if (!this.#isPaused) this.#host.resumed();
+  }
+
+  get #hasWork(): boolean {
+    return this.#entries !== undefined || this.#waiting.length > 0;
   }
 
   #begin(entries: readonly CommittedEntry[]): void {
@@ -126,7 +143,7 @@ export class ApplyLoop {
     this.#turnEnds = false;
     this.#spentMs = 0;
     if (!this.#isPaused) return;
-    if (this.#entries !== undefined || this.#waiting.length > 0) this.#run();
+    if (this.#hasWork) this.#run();
     else this.#isPaused = false;
     if (!this.#isPaused) this.#host.resumed();
   };
@@ -173,6 +190,6 @@ export class ApplyLoop {
     const nowMs = this.#clock.monotonicMs();
     this.#stepBytes = nowMs - this.#checkedMs > STEP_MS_MAX ? 1 : Math.min(2 * this.#stepBytes, this.#pace.stepBytes);
     this.#checkedMs = nowMs;
-    return this.#pace.isOver(this.#spentMs + nowMs - this.#sinceMs);
+    return nowMs >= this.#unpacedUntilMs && this.#pace.isOver(this.#spentMs + nowMs - this.#sinceMs);
   }
 }

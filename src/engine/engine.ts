@@ -210,9 +210,10 @@ export class Engine implements ApplyHost {
     if (cell.commit > this.machine.appliedIndex) link.poll();
   }
 
-  /** With false, committed entries may wait for up to CRON_MS. */
+  /** With false, committed entries may wait for up to CRON_MS. With true, those that have waited are applied. */
   wakesForEntries(wakes: boolean): void {
     this.#options.link.wakesForEntries(wakes);
+    if (wakes) this.#applyLoop.catchUp();
   }
 
   // --- writes

@@ -85,6 +85,7 @@ export async function openHttpPort(
     port: values['http-port'],
     pages,
     app: makeConsole(server, values.dir, nodeStoreOf(loaded)),
+    requested: () => server.requested(),
     failed,
   }).listen();
 }

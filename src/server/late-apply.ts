@@ -1,8 +1,8 @@
 // Lets a follower that nobody uses apply in bulk, at the engine's next poll of the link, instead of waking for each
 // entry. Entries are on its disk and acknowledged all the same.
 //
-// What must hold: a node applies late only while no client waits or listens there, and has been given every committed
-// entry again before it reads a client's input.
+// What must hold: a node applies late only while no client waits or listens there, and catches up before it reads a
+// client's input or answers over HTTP.
 import type { ServerHost } from './host.ts';
 
 type Host = Pick<ServerHost, 'engine' | 'sessions'>;

@@ -242,8 +242,13 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.#bySocket.set(socket, session);
   }
 
-  data(socket: ClientSocket, chunk: Uint8Array): void {
+  /** Call it before a request on any port is read. */
+  requested(): void {
     this.#lateApply.used();
+  }
+
+  data(socket: ClientSocket, chunk: Uint8Array): void {
+    this.requested();
     this.engine.catchUp();
     this.stats.inputBytes += chunk.length;
     this.stats.reads++;

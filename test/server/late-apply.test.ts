@@ -1,5 +1,5 @@
 // A follower applies late only while nobody reads, waits or listens there.
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { ManualNode, sentBy } from './manual-node.ts';
 
 /** Several ticks of the server, and less than any timeout. */
@@ -41,10 +41,45 @@ test('all that is committed is applied before the first command runs', () => {
   expect(node.machine.keyspace.database(0).size).toBe(1);
 });
 
+/** Returns an idle follower that applies one record a turn, and has seven committed: the last sets k. */
+function followerWithBacklog(recordMs: number): { node: ManualNode; reader: ReturnType<ManualNode['connect']> } {
+  const other = ManualNode.follower();
+  other.connect().send(...['a', 'b', 'c', 'd', 'e', 'f', 'k'].map((key) => `SET ${key} v`));
+  const [forward] = other.forwards;
+  let isSlow = false;
+  ManualNode.pace = { stepBytes: 1, isOver: () => isSlow };
+  onTestFinished(() => void (ManualNode.pace = undefined));
+  const node = ManualNode.follower();
+  const reader = node.connect();
+  reader.send('HOLDFAST READ eventual');
+  reader.take();
+  node.clock.pass(IDLE_MS);
+  node.arriveForward({ ...forward!, records: sentBy(3, forward!.records) });
+  node.machine.marker = { begins: () => void (node.clock.nowMs += recordMs) };
+  isSlow = true;
+  return { node, reader };
+}
+
+test('the first command waits for more than the share of one turn', () => {
+  const { reader } = followerWithBacklog(5);
+  reader.send('GET k');
+  expect(reader.take()).toBe('$1\r\nv\r\n');
+});
+
+test('the first command does not wait for an apply that is slow in any case', () => {
+  const { node, reader } = followerWithBacklog(60);
+  reader.send('EXISTS a k');
+  expect(reader.take()).toBe(':1\r\n');
+  node.clock.pass(IDLE_MS);
+  expect(node.machine.keyspace.database(0).size).toBe(7);
+});
+
 test.each([
   'SET k v',
   'GET k',
   'BLPOP k 0',
+  'XREAD BLOCK 0 STREAMS s $',
+  'PSYNC ? -1',
   'SUBSCRIBE c',
   'PSUBSCRIBE *',
   'MONITOR',

@@ -32,6 +32,8 @@ export interface HttpPortOptions {
   /** Pages by their paths. */
   readonly pages: ReadonlyMap<string, () => HttpPage>;
   readonly app?: HttpApp;
+  /** Called before each request is answered. */
+  readonly requested?: () => void;
   /** Called with the error if the app throws. */
   readonly failed?: (thrown: unknown) => void;
   readonly requestMsMax?: number;
@@ -125,7 +127,8 @@ export class HttpPort {
 
   #answer(request: IncomingMessage, response: ServerResponse): void {
     const { method = '', url = '' } = request;
-    const { app, pages } = this.#options;
+    const { app, pages, requested } = this.#options;
+    requested?.();
     const path = url.replace(/\?.*/, '');
     const page = pages.get(path);
     this.#use(request.socket, false);

@@ -10,16 +10,20 @@ import { until } from '../../e2e/lib/until.ts';
 let http: HttpPort;
 let port: number;
 let made = 0;
+/** Number of pages made before each request. */
+let requests: number[] = [];
 /** Answer the requests that the app has. */
 let answers: ((answer: HttpAnswer) => void)[] = [];
 
 beforeEach(async () => {
   made = 0;
+  requests = [];
   answers = [];
   http = new HttpPort({
     bind: ['127.0.0.1', '-::1'],
     port: 0,
     requestMsMax: 200,
+    requested: () => void requests.push(made),
     pages: new Map<string, () => HttpPage>([
       ['/page', () => ({ status: 200, type: 'text/plain', body: `page ${++made}\n` })],
       ['/no', () => ({ status: 503, type: 'text/plain', body: 'not now\n' })],
@@ -56,6 +60,12 @@ test('pages, their heads alone, and what there is instead of others', async () =
   expect(await sent(closing('HEAD /page'))).toMatch(/^HTTP\/1\.1 200 OK\r\n[^]*content-length: 7\r\n[^]*\r\n\r\n$/);
   expect(await sent(closing('GET /no'))).toMatch(/^HTTP\/1\.1 503 [^]*not now\n$/);
   expect(await sent(closing('GET /../etc/passwd'))).toMatch(/^HTTP\/1\.1 404 [^]*the pages are \/page, \/no\n$/);
+});
+
+test('each request is announced before its page is made, so that a follower can catch up', async () => {
+  await page('/page');
+  await page('/page');
+  expect(requests).toEqual([0, 1]);
 });
 
 test('garbage, heads that are long or slow, and other methods are refused in words, and cost no page', async () => {
