@@ -301,7 +301,7 @@ export const SEEDED_BUGS: readonly SeededBug[] = [
   // --- reads
   {
     name: 'the leader serves reads after its lease',
-    edits: [E('src/engine/reads.ts', 'this.#clock.monotonicMs() >= cell.leaseUntilMs || ', '')],
+    edits: [E('src/engine/reads.ts', 'if (nowMs >= cell.leaseUntilMs) return false;', '')],
     options: STALE_READS,
     rules: STALE,
   },
