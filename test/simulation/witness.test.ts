@@ -61,7 +61,11 @@ function play(sharesStore: boolean, steps: readonly ((cast: Cast) => void)[]): R
 test.each([false, true])('only the witness has the newest entries; shared store: %s', (sharesStore) => {
   const counts = play(sharesStore, [
     ({ second }) => second.keepDown(),
-    ({ log, first, second }) => {
+    function fail(cast): void {
+      const { sim, log, first, second } = cast;
+      // The second member may find a snapshot of all that the first has applied, so the witness must have more.
+      if (log.disk.durable.lastIndex <= first.life!.machine.appliedIndex)
+        return void sim.scheduler.after(0.5, () => fail(cast));
       expect(log.disk.durable.lastIndex).toBeGreaterThan(second.disk.durable.lastIndex);
       // With a shared store the second member needs a snapshot, which the witness must know after a restart.
       expect(log.disk.durable.base.index > second.disk.durable.lastIndex).toBe(sharesStore);
