@@ -31,6 +31,11 @@ export function install(folder = '.') {
   demandNodeVersion();
   const installed = path.join(folder, 'node_modules/.package-lock.json');
   if (modified(installed) >= modified(path.join(folder, 'package-lock.json')) && modified(installed) > 0) return;
+  const modules = path.join(root, folder, 'node_modules');
+  if (fs.lstatSync(modules, { throwIfNoEntry: false })?.isSymbolicLink()) {
+    console.error(`holdfast: ${modules} is out of date, and a link whose target npm ci would empty. Remove the link.`);
+    process.exit(1);
+  }
   console.error(
     `holdfast: installing dependencies${folder === '.' ? '' : ` of ${folder}`} with npm ci, which takes about half a minute`,
   );
