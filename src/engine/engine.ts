@@ -203,7 +203,7 @@ export class Engine implements ApplyHost {
   /**
    * Applies what is committed before a connection's input is read, so that it does not wait for the whole turn's input.
    */
-  catchUp(): void {
+  pollCommitted(): void {
     if (this.#proposals.size === 0 || this.#applyLoop.isPaused) return;
     const { cell, link } = this.#options;
     cell.load();

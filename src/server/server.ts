@@ -249,7 +249,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
 
   data(socket: ClientSocket, chunk: Uint8Array): void {
     this.requested();
-    this.engine.catchUp();
+    this.engine.pollCommitted();
     this.stats.inputBytes += chunk.length;
     this.stats.reads++;
     this.inputScheduler.open();

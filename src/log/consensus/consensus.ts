@@ -52,8 +52,6 @@ const NO_BYTES = new Uint8Array(0);
 /** First machine version whose members exchange messages about records that ended a process. */
 const POISON_MACHINE_VERSION = 4;
 
-const isMembership = ({ kind }: Entry): boolean => kind === EntryKind.membership;
-
 export class Consensus {
   readonly #options: ConsensusOptions;
   readonly #raft: RaftNode;
@@ -508,7 +506,7 @@ export class Consensus {
     then: (() => void) | undefined,
   ): void {
     if (meta !== undefined) for (const [name, value] of meta) this.#meta.set(name, value);
-    const hasRefusals = (!this.#log.refusals.isEmpty || entries.some(isMembership)) && this.#noteAppended(entries);
+    const hasRefusals = this.#noteAppended(entries);
     const all = this.#meta.size === 0 ? undefined : this.#meta;
     if (all !== undefined) this.#meta = new Map();
     const held = this.#heldMessages;
@@ -535,11 +533,12 @@ export class Consensus {
   /** Adds to #meta what must be stored with these entries. Returns true if the refused records have changed. */
   #noteAppended(entries: readonly Entry[]): boolean {
     const all = this.#meta;
-    for (const entry of entries.filter(isMembership)) {
+    for (const entry of entries) {
+      if (entry.kind !== EntryKind.membership) continue;
       for (const [name, value] of this.#peers.appended(entry)) all.set(name, value);
       for (const [name, value] of this.#departures.appended(entry)) all.set(name, value);
     }
-    const refusals = [...this.#log.refusals.appended(entries, this.#log.base.index)];
+    const refusals = this.#log.refusals.appended(entries, this.#log.base.index);
     for (const [name, value] of refusals) all.set(name, value);
     return refusals.length > 0;
   }

@@ -93,7 +93,8 @@ export class PoisonRefusals {
    * Records refusals among appended entries, which replace all from the first of them on. Forgets those up to `base`,
    * which are no longer read. Returns the values to store.
    */
-  appended(entries: readonly Entry[], base: number): Iterable<readonly [string, Uint8Array]> {
+  appended(entries: readonly Entry[], base: number): readonly (readonly [string, Uint8Array])[] {
+    if (this.isEmpty && !entries.some(({ kind }) => kind === EntryKind.membership)) return [];
     const first = entries[0]?.index ?? Infinity;
     const added = entries.flatMap(({ kind, bytes }) =>
       kind === EntryKind.membership ? (decodeRefusal(bytes) ?? []) : [],
@@ -107,7 +108,7 @@ export class PoisonRefusals {
     return this.isEmpty ? [] : this.#set([]);
   }
 
-  #set(list: readonly PoisonRefusal[]): Iterable<readonly [string, Uint8Array]> {
+  #set(list: readonly PoisonRefusal[]): readonly (readonly [string, Uint8Array])[] {
     this.#list = list;
     return [[REFUSALS, new TextEncoder().encode(JSON.stringify(list))]];
   }

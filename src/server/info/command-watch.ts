@@ -53,8 +53,6 @@ export class CommandWatch implements CommandWatcher {
   #startMs = -1;
   /** Unsent bytes before the reply of the command being applied; −1: no command of a client here is. */
   #bytesBefore = -1;
-  #command: CommandDeclaration | undefined;
-  #stat: CommandStat | undefined;
   /** Connections whose command continues after its handler has returned. */
   readonly #heldUp = new Set<SessionApi>();
 
@@ -110,11 +108,7 @@ export class CommandWatch implements CommandWatcher {
 
   starts({ args, sessionId, command, reply }: CommandContext): void {
     if (sessionId === 0 || command === undefined) return;
-    if (command !== this.#command) {
-      this.#command = command;
-      this.#stat = this.#server.stats.ofCommand(command);
-    }
-    this.#startMs = this.times(this.#stat!, args) ? this.#server.monotonicMs() : -1;
+    this.#startMs = this.times(this.#server.stats.ofCommand(command), args) ? this.#server.monotonicMs() : -1;
     this.#bytesBefore = reply.pendingBytes ?? 0;
   }
 
