@@ -20,7 +20,7 @@ const thousands = (rps) => `${(rps / 1000).toFixed(rps < 10_000 ? 1 : 0)} k`;
 const share = (value) => (value === undefined ? '–' : value.toFixed(2));
 const withRatio = (row) => `${thousands(row.rps)} (${share(row.ofReplicated)})`;
 const withP99 = (row) => `${thousands(row.rps)}, ${row.p99.toFixed(1)} ms`;
-const when = (run) => `${run.at.slice(0, 10)}, commit ${run.commit}${run.changed === true ? ' with changes' : ''}`;
+const when = (run) => `${run.at.slice(0, 10)}, Node.js ${parseInt(run.node.slice(1))}, commit ${run.commit}${run.changed === true ? ' with changes' : ''}`;
 const peersIn = (rows) => CHOOSABLE_PEERS.filter((name) => rows[name] !== undefined);
 
 function writes(run) {
@@ -33,7 +33,7 @@ function writes(run) {
     );
   const crowds = names.filter((name) => name !== '1 client');
   return [
-    `**Durable writes**, in SETs of 64 bytes a second; P is the pipeline depth. The brackets hold the ratio to redis-server whose clients follow each pipeline with \`WAITAOF 1 1 0\`, so that two disks have it. The floor does the least that three Node.js processes must do for a durable SET. The load shares ${run.cpus} cores with all nodes. Figures are medians of ${run.rounds} alternating runs (${when(run)}).`,
+    `**Durable writes**, in SETs of 64 bytes a second; P is the pipeline depth. The brackets hold the ratio to redis-server whose clients follow each pipeline with \`WAITAOF 1 1 0\`, so that two disks have it. The floor does the least that three Node.js processes must do for a durable SET. The load shares ${run.cpus} cores with all nodes. Rates and ratios are each the median of ${run.rounds} alternating runs, so they need not agree (${when(run)}).`,
     table(crowds, (row) => `${thousands(row.rps)} (${share(row.ofWaited)})`),
     'The same in µs of processor time a SET, of all processes, with the ratio to the floor.',
     table(crowds, (row) => `${row.all.toFixed(1)} (${share(row.timeOfFloor)})`),
@@ -94,13 +94,14 @@ function leaderboard(run) {
 
 function memory(run) {
   const row = ({ name, title }) => {
-    const { redis, 'holdfast-1': ours } = run.cases[name];
+    const { count, redis, 'holdfast-1': ours } = run.cases[name];
     const size = (bytes, ratio) =>
       `${Math.round(bytes / MiB)} MiB${ratio === undefined ? '' : ` (${ratio.toFixed(2)})`}`;
     return [
       title,
       size(redis.usedBytes),
       size(ours.usedBytes, ours.usedOfRedis),
+      Math.round(ours.usedBytes / count),
       size(redis.rssBytes),
       size(ours.rssBytes, ours.rssOfRedis),
       `${ours.loadStallMsMax.toFixed(0)} / ${ours.holdStallMsMax.toFixed(0)} ms`,
@@ -113,6 +114,7 @@ function memory(run) {
         '',
         'redis-server, `used_memory`',
         'Holdfast, `used_memory`',
+        'Bytes each',
         'redis-server, resident',
         'Holdfast, resident',
         'Stall',
