@@ -63,7 +63,17 @@ export class LocalClient implements ClientSocket {
       assert(commands.length > 0, 'at least one command must be given');
       this.#batches.push({ count: commands.length, replies: [], bytes: 0, resolve, reject });
       if (this.closing || this.isDeaf) this.#fail();
-      else this.#options.events.data(this, Buffer.concat(commands.map((words) => commandFrame(words.map(bytesOf)))));
+      else this.#send(Buffer.concat(commands.map((words) => commandFrame(words.map(bytesOf)))));
+    });
+  }
+
+  /**
+   * Delivers input from the event loop, as a socket does. The server may apply entries before it reads, and a fault
+   * there must stop the node, not reject a promise.
+   */
+  #send(bytes: Uint8Array): void {
+    this.#options.clock.endOfTurn(() => {
+      if (!this.closing) this.#options.events.data(this, bytes);
     });
   }
 
