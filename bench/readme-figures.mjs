@@ -20,7 +20,8 @@ const thousands = (rps) => `${(rps / 1000).toFixed(rps < 10_000 ? 1 : 0)} k`;
 const share = (value) => (value === undefined ? '–' : value.toFixed(2));
 const withRatio = (row) => `${thousands(row.rps)} (${share(row.ofReplicated)})`;
 const withP99 = (row) => `${thousands(row.rps)}, ${row.p99.toFixed(1)} ms`;
-const when = (run) => `${run.at.slice(0, 10)}, Node.js ${parseInt(run.node.slice(1))}, commit ${run.commit}${run.changed === true ? ' with changes' : ''}`;
+const when = (run) =>
+  `${run.at.slice(0, 10)}, Node.js ${parseInt(run.node.slice(1))}, commit ${run.commit}${run.changed === true ? ' with changes' : ''}`;
 const peersIn = (rows) => CHOOSABLE_PEERS.filter((name) => rows[name] !== undefined);
 
 function writes(run) {
@@ -33,7 +34,7 @@ function writes(run) {
     );
   const crowds = names.filter((name) => name !== '1 client');
   return [
-    `**Durable writes**, in SETs of 64 bytes a second; P is the pipeline depth. The brackets hold the ratio to redis-server whose clients follow each pipeline with \`WAITAOF 1 1 0\`, so that two disks have it. The floor does the least that three Node.js processes must do for a durable SET. The load shares ${run.cpus} cores with all nodes. Rates and ratios are each the median of ${run.rounds} alternating runs, so they need not agree (${when(run)}).`,
+    `**Durable writes**, in SETs of 64 bytes a second; P is the pipeline depth. The brackets hold the ratio to redis-server whose clients end each pipeline with \`WAITAOF 1 1 0\`, so that two disks have it. The floor does the least that three Node.js processes must do for a durable SET. The load shares ${run.cpus} cores with all nodes. Rates and ratios are each the median of ${run.rounds} alternating runs, so they need not agree (${when(run)}).`,
     table(crowds, (row) => `${thousands(row.rps)} (${share(row.ofWaited)})`),
     'The same in µs of processor time a SET, of all processes, with the ratio to the floor.',
     table(crowds, (row) => `${row.all.toFixed(1)} (${share(row.timeOfFloor)})`),
