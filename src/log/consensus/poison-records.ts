@@ -249,9 +249,7 @@ export class PoisonRecords {
     if (ended?.index !== index && delivered() >= index) return { record, standing: Standing.applying };
     const isStopped = ended?.index === index || marks.promises.some((promise) => promise.index === index);
     const mayBeKnown =
-      ended !== undefined && isSamePlace(ended, question)
-        ? ended.mayBeKnown
-        : marks.mayBeKnown(question) && !marks.promises.some((promise) => isSamePlace(promise, question));
+      ended !== undefined && isSamePlace(ended, question) ? ended.mayBeKnown : marks.mayBeKnown(question);
     // This node learns whether the record can be applied when it gets there.
     if (!isStopped && (!promises || mayBeKnown)) return { record, standing: Standing.coming };
     if (promises && !marks.promise(question)) return { record, standing: Standing.coming };

@@ -186,6 +186,8 @@ export class ApplyMarks implements ApplyHistory {
     } else {
       words.fill(0, REACHED_WORD, ENDED_WORD);
       words[UNSURE_WORD] = lastIndex === 0 ? 0 : lastIndex + 1;
+      // A later try may have applied the record that ended a process, and only the words that are lost said so.
+      if (words[ENDED_WORD] !== 0) words[ENDED_WORD + 3] = 1;
     }
     this.#furthest = this.#place(FURTHEST_WORD);
     words.fill(0, REACHED_WORD, REACHED_WORD + 2);

@@ -24,6 +24,7 @@ export class Member {
   readonly id: number;
   readonly #group: Group;
   #bytes = new Uint8Array(0);
+  #boot = 1;
   delivered = 0;
   /** It can't be reached. */
   isAway = false;
@@ -50,7 +51,7 @@ export class Member {
 
   start(lastIndex = LAST_INDEX): void {
     const { clock, raftOf, sent } = this.#group;
-    this.marks = new ApplyMarks(this.#store, this.#bytes, new Uint8Array(16).fill(1), lastIndex);
+    this.marks = new ApplyMarks(this.#store, this.#bytes, new Uint8Array(16).fill(this.#boot), lastIndex);
     this.#engine = new EngineMarks(this.marks.forEngine(0), this.#store);
     this.refusals = new PoisonRefusals({ meta: () => undefined, hardState: { term: 0, vote: 0, commit: 0 } });
     this.refusals.settledIndex = () => this.#group.commit;
@@ -78,6 +79,12 @@ export class Member {
           this.delivered = ended.index;
       },
     });
+  }
+
+  /** Its machine loses power, and starts again. */
+  reboots(): void {
+    this.#boot++;
+    this.start();
   }
 
   /** Applies all records before this place, and tells clients. */

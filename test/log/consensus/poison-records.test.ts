@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { engineBase, PoisonRecords } from '../../../src/log/consensus/poison-records.ts';
+import { engineBase, PoisonRecords, Standing } from '../../../src/log/consensus/poison-records.ts';
 import { Group, type Member } from './poison-group.ts';
 
 const FATAL = { index: 50, record: 1 };
@@ -174,6 +174,14 @@ describe('an operator decides', () => {
         group.member(2).endsAt(FATAL);
       },
     ],
+    [
+      'a member applied it at a later try, and lost power before it forgot the crash',
+      /may have been told/,
+      (group) => {
+        group.member(2).applies(51);
+        group.member(2).reboots();
+      },
+    ],
   ])('if %s', (_what, reason, prepare) => {
     const group = ended();
     prepare(group);
@@ -208,6 +216,18 @@ describe('a promise', () => {
     group.member(2).marks.forgetEnded();
     for (const member of group.members) member.start();
     expect(group.members.slice(1).map(({ poison }) => poison.deliverTo)).toEqual([49, 49]);
+  });
+
+  test('does not hide from a repeated question that a client may know of the record', () => {
+    const group = new Group(3);
+    const member = group.member(2);
+    member.applies(50, 3);
+    member.endsAt({ index: 50, record: 3 });
+    member.reboots();
+    const question = { what: 'ask', ...FATAL, promises: true, round: 2 ** 27 } as const;
+    for (let i = 0; i < 2; i++) member.poison.receive(1, question);
+    const answer = { message: { standing: Standing.endedLater } };
+    expect(group.sent).toMatchObject([answer, answer]);
   });
 
   test('ends neither by an earlier leader’s word, nor by an earlier question’s', () => {

@@ -109,14 +109,14 @@ describe('after the machine has started again', () => {
     }
   });
 
-  test('poison records and promises still count', () => {
+  test('poison records and promises still count, but a later try may have applied the record', () => {
     const { engine, name } = machine.start();
     engine.begins(7, 0);
     name();
     machine.start().history.promise({ ...at(7), round: 3 });
     machine.boot++;
     const { history } = machine.start();
-    expect(history.ended).toMatchObject({ index: 7, mayBeKnown: false });
+    expect(history.ended).toMatchObject({ index: 7, mayBeKnown: true });
     expect(history.promises).toEqual([{ index: 7, record: 0, round: 3 }]);
   });
 });
