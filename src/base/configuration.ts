@@ -43,6 +43,11 @@ export function isMemberOf({ members }: Configuration, id: number): boolean {
   return members.some((member) => member.id === id);
 }
 
+/** Returns true if the id was given to a member that is none any more. */
+export function isRemovedFrom(configuration: Configuration, id: number): boolean {
+  return id <= configuration.lastId && !isMemberOf(configuration, id);
+}
+
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 

@@ -36,6 +36,13 @@ export interface ApplyHistory {
   isApplied(place: LogPlace): boolean;
   /** Returns true if clients may have learned of this record from this node. */
   mayBeKnown(place: LogPlace): boolean;
+  /**
+   * True from a reboot until `noteReadIndex`: clients may know of any entry. The log's end is no bound, since a node
+   * applies an entry that a quorum has before its own sync, and can lose it with its power.
+   */
+  readonly needsReadIndex: boolean;
+  /** Notes a read index that this process asked for: no later entry was committed before the reboot. */
+  noteReadIndex(index: number): void;
   /** Returns true if this process has applied the record. */
   isPast(place: LogPlace): boolean;
   /** Record that ended an earlier process, until `forgetEnded`. */

@@ -25,7 +25,7 @@ import { MessageType, type Entry, type Message, type Ready } from '../raft/types
 import { CachedLog } from './cached-log.ts';
 import { CommitNotifier } from './commit-notifier.ts';
 import type { ConsensusOptions } from './consensus-options.ts';
-import { Departures } from './departures.ts';
+import { Departures, removesMember } from './departures.ts';
 import { LeaderNotifier } from './leader-notifier.ts';
 import { LeadershipTransfer } from './leadership-transfer.ts';
 import { LogFeedServer } from './log-feed.ts';
@@ -72,6 +72,8 @@ export class Consensus {
   #described: { readonly at: LogPlace; readonly command: RecordDescription | undefined } | undefined;
   readonly #departures: Departures;
   #delivered: number;
+  /** True once the engine has the entry that removes this node. */
+  #isRemovalDelivered = false;
   #unappliedBytes = 0;
   readonly #unappliedBytesMax: number;
   #commit = 0;
@@ -196,6 +198,7 @@ export class Consensus {
         if (this.#peers.versionOf(to) >= POISON_MACHINE_VERSION) transport.send(to, encodePoisonMessage(message), []);
       },
       isHandover: (place) => this.#describe(place)?.isHandover === true,
+      readIndex: (done) => this.#reads.ask(done, this.#now()),
       delivered: () => this.#delivered,
       released: () => this.#deliver(),
       retryPauseMs,
@@ -642,10 +645,14 @@ export class Consensus {
     return marks === undefined ? this.#commit : Math.min(this.#commit, marks.appliedIndex);
   }
 
-  /** Hands committed entries to the engine, as far as its window allows and not beyond a poison record. */
+  /**
+   * Hands committed entries to the engine, as far as its window allows. Stops before a poison record, and after this
+   * node's removal: nobody asks a former member what it has told clients.
+   */
   #deliver(): void {
     const to = Math.min(this.#commit, this.#poison?.deliverTo ?? Infinity);
     while (!this.#raft.loading && this.#delivered < to && this.#unappliedBytes < this.#unappliedBytesMax) {
+      if (this.#isRemovalDelivered) return;
       const from = this.#delivered + 1;
       const entries = this.#log.peek(from, to, COMMITTED_MESSAGE_BYTES_MAX);
       const out: CommittedEntry[] = [];
@@ -655,7 +662,10 @@ export class Consensus {
         this.#unappliedBytes += entry.bytes.length;
         const own = this.#proposals.committed(entry);
         const proposal = own?.id ?? 0;
-        if (entry.kind === EntryKind.membership) this.#peers.committed(entry);
+        if (entry.kind === EntryKind.membership) {
+          this.#peers.committed(entry);
+          this.#isRemovalDelivered = removesMember(entry, this.#options.id);
+        }
         this.#commitNotifier.committed(entryRecordCount(entry.bytes));
         out.push({
           index: entry.index,
@@ -667,6 +677,7 @@ export class Consensus {
           persistedMs: own?.persistedMs ?? 0,
           committedMs,
         });
+        if (this.#isRemovalDelivered) break;
       }
       this.#options.link.send({ type: 'committed', entries: out });
     }

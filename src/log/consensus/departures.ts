@@ -1,7 +1,7 @@
 // Log index at which the group last lost a member's knowledge: the member was removed, or came back without its data.
 // It can't be asked what it told clients, so no earlier record is refused without an operator (poison-records.ts). An
 // entry that is later truncated still counts, which errs on the safe side.
-import { decodeConfiguration, type Configuration } from '../../base/configuration.ts';
+import { decodeConfiguration, isRemovedFrom, type Configuration } from '../../base/configuration.ts';
 import type { LogStore } from '../../base/interfaces/log-store.ts';
 import type { Entry } from '../raft/types.ts';
 import { decodeIncarnationChange } from './incarnations.ts';
@@ -11,6 +11,12 @@ const DEPARTURES = 'departures';
 
 /** Returns how many members were removed since the group began: ids are given once. */
 const goneOf = ({ lastId, members }: Configuration): number => lastId - members.length;
+
+/** Returns true if the entry is a configuration from which this member has been removed. */
+export function removesMember({ kind, bytes }: Entry, id: number): boolean {
+  const configuration = decodeConfiguration(kind, bytes);
+  return configuration !== undefined && isRemovedFrom(configuration, id);
+}
 
 export class Departures {
   #gone: number;

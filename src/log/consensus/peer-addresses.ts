@@ -3,7 +3,7 @@
 //
 // What must hold: a node counts as removed only if a committed configuration, here or at a peer, had it as a member. An
 // id above all that this node knows to be given belongs to a member that it has not heard of yet.
-import { isMemberOf, type ConfigurationAt, type MemberAddress } from '../../base/configuration.ts';
+import { isRemovedFrom, type ConfigurationAt, type MemberAddress } from '../../base/configuration.ts';
 import type { RaftNode } from '../raft/raft.ts';
 
 export type Standing = 'member' | 'removed' | 'unknown';
@@ -44,7 +44,7 @@ export class PeerAddresses {
   /** Returns the index of the newest committed configuration if it leaves this node out; otherwise 0. */
   removedAt(id: number): number {
     const { index, configuration } = this.newest;
-    return index > 0 && id <= configuration.lastId && !isMemberOf(configuration, id) ? index : 0;
+    return index > 0 && isRemovedFrom(configuration, id) ? index : 0;
   }
 
   parts(address: MemberAddress, untilMs: number): void {

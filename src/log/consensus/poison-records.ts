@@ -107,6 +107,8 @@ export interface PoisonRecordsOptions {
   readonly send: (to: number, message: PoisonMessage) => void;
   /** Returns true when the record hands slots over to another shard or from one. */
   readonly isHandover: (place: LogPlace) => boolean;
+  /** Asks for a read index; `done` gets undefined if the request fails. */
+  readonly readIndex: (done: (index: number | undefined) => void) => void;
   /** Returns the last entry given to this node's engine. */
   readonly delivered: () => number;
   /** Called when the engine may be given more. */
@@ -125,7 +127,7 @@ const HOUR_MS = 3_600_000;
 /** Refusals within an hour after which an operator must decide. */
 const REFUSALS_AN_HOUR_MAX = 3;
 /** Rounds available to a leader: more than it uses in a year. */
-const ROUNDS_A_TERM = 2 ** 27;
+export const ROUNDS_A_TERM = 2 ** 27;
 /** Records that stay and are remembered: more than there are members to stop before them. */
 const STAYING_MAX = 16;
 const NO_QUESTION: Question = { index: 0, record: 0, promises: false, round: 0 };
@@ -172,6 +174,7 @@ export class PoisonRecords {
   #tryAtMs: number | undefined;
   /** True once this process has given its engine that record without a decision. */
   #isTrying = false;
+  #awaitsReadIndex = false;
   #nextCheckMs = 0;
   #logged = '';
   state = NO_POISON;
@@ -262,6 +265,7 @@ export class PoisonRecords {
 
   tick(): void {
     const { clock, marks, raft, refusals } = this.#options;
+    if (marks.needsReadIndex && raft.leader !== 0 && !this.#awaitsReadIndex) this.#askReadIndex();
     const nowMs = clock.monotonicMs();
     if (nowMs < this.#nextCheckMs) return;
     this.#nextCheckMs = nowMs + POLL_MS;
@@ -285,6 +289,15 @@ export class PoisonRecords {
         this.#send(raft.leader, { ...this.#at, promises: false, round: 0 });
     }
     this.#log();
+  }
+
+  #askReadIndex(): void {
+    const { marks, readIndex } = this.#options;
+    this.#awaitsReadIndex = true;
+    readIndex((index) => {
+      this.#awaitsReadIndex = false;
+      if (index !== undefined) marks.noteReadIndex(index);
+    });
   }
 
   /** Gives the engine the record that ended this node again, after a pause in which no decision came. */

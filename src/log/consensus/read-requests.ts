@@ -1,14 +1,16 @@
-// Engine's requests for a read index, on their way through the Raft core. What must hold: each is answered at most
-// once.
+// Requests for a read index, on their way through the Raft core. What must hold: each is answered at most once.
 import type { ConsensusLink } from '../../base/interfaces/link.ts';
 import type { RaftNode } from '../raft/raft.ts';
+
+/** Id of the engine's request, or a callback on this thread, which gets undefined if the request fails. */
+type Requester = number | ((index: number | undefined) => void);
 
 export class ReadRequests {
   readonly #raft: RaftNode;
   readonly #link: ConsensusLink;
   readonly #logTimeMs: () => number;
-  /** Engine's request ids, by the core's contexts. */
-  readonly #waiting = new Map<number, number>();
+  /** Requesters, by the core's contexts. */
+  readonly #waiting = new Map<number, Requester>();
   #next = 1;
 
   /** Creates the requests. `logTimeMs` returns the time for judging expiry if this node leads. */
@@ -18,27 +20,29 @@ export class ReadRequests {
     this.#logTimeMs = logTimeMs;
   }
 
-  ask(id: number, nowMs: number): void {
+  ask(requester: Requester, nowMs: number): void {
     const context = this.#next++;
-    this.#waiting.set(context, id);
+    this.#waiting.set(context, requester);
     this.#raft.readIndex(context, nowMs);
   }
 
   /** Answers a request. `timeMs` is the leader's log time; 0 when this node leads. */
   answer(context: number, index: number, timeMs: number): void {
-    const id = this.#take(context);
-    if (id !== undefined)
-      this.#link.send({ type: 'read-state', id, index, timeMs: timeMs === 0 ? this.#logTimeMs() : timeMs });
+    const requester = this.#take(context);
+    if (typeof requester === 'function') requester(index);
+    else if (requester !== undefined)
+      this.#link.send({ type: 'read-state', id: requester, index, timeMs: timeMs === 0 ? this.#logTimeMs() : timeMs });
   }
 
   fail(context: number): void {
-    const id = this.#take(context);
-    if (id !== undefined) this.#link.send({ type: 'read-failed', id });
+    const requester = this.#take(context);
+    if (typeof requester === 'function') requester(undefined);
+    else if (requester !== undefined) this.#link.send({ type: 'read-failed', id: requester });
   }
 
-  #take(context: number): number | undefined {
-    const id = this.#waiting.get(context);
+  #take(context: number): Requester | undefined {
+    const requester = this.#waiting.get(context);
     this.#waiting.delete(context);
-    return id;
+    return requester;
   }
 }

@@ -8,7 +8,7 @@
 //  word  5–6    furthest: furthest place that any process has reached since the machine started: everything before it
 //               is applied, and clients may know of it
 //  word  7      unsure: entries before this index may have been applied before the machine started, and clients told;
-//               0: none
+//               0: none; Infinity: the bound is not known yet
 //  word  8–9    trying: the record that is being applied, if noted (see below); index 0: none
 //  word 10–13   ended: a record that ended a process: index, record, how often, 1 if clients may know of it; index 0:
 //               none
@@ -185,7 +185,8 @@ export class ApplyMarks implements ApplyHistory {
       this.#nameEnded(this.#place(TRYING_WORD), this.#carefulFrom);
     } else {
       words.fill(0, REACHED_WORD, ENDED_WORD);
-      words[UNSURE_WORD] = lastIndex === 0 ? 0 : lastIndex + 1;
+      const isFirstStart = before.length === 0 && lastIndex === 0;
+      words[UNSURE_WORD] = isFirstStart ? 0 : Infinity;
       // A later try may have applied the record that ended a process, and only the words that are lost said so.
       if (words[ENDED_WORD] !== 0) words[ENDED_WORD + 3] = 1;
     }
@@ -239,6 +240,15 @@ export class ApplyMarks implements ApplyHistory {
 
   mayBeKnown(place: LogPlace): boolean {
     return this.#wasKnown(place) || this.isPast(place);
+  }
+
+  get needsReadIndex(): boolean {
+    return this.#words[UNSURE_WORD] === Infinity;
+  }
+
+  noteReadIndex(index: number): void {
+    this.#words[UNSURE_WORD] = index + 1;
+    this.#store.write(new Uint8Array(this.#words.buffer, 8 * UNSURE_WORD, 8), 8 * UNSURE_WORD);
   }
 
   isPast(place: LogPlace): boolean {

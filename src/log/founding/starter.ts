@@ -12,7 +12,7 @@
 // - A node enters a running cluster only on the word of its leader. Without a majority it stays empty, since nobody
 //   could admit it, and an empty directory leaves the way open for a restore.
 import type { StoredCluster } from '../../base/cluster-record.ts';
-import { isMemberOf } from '../../base/configuration.ts';
+import { isRemovedFrom } from '../../base/configuration.ts';
 import { OperationalError } from '../../base/errors.ts';
 import { isWitness } from '../../base/incarnation.ts';
 import {
@@ -60,8 +60,7 @@ export const knowsRemoval = (answer: Standing | string, clusterId: string, nodeI
   isMemberStanding(answer) &&
   answer.clusterId === clusterId &&
   answer.committed.index > 0 &&
-  nodeId <= answer.committed.configuration.lastId &&
-  !isMemberOf(answer.committed.configuration, nodeId);
+  isRemovedFrom(answer.committed.configuration, nodeId);
 
 export class Starter {
   readonly #options: StartOptions;

@@ -71,6 +71,7 @@ export class Member {
       hasLostMember: (since) => this.#group.lostMemberAt > since,
       send: (to, message) => void sent.push({ from: this.id, to, message }),
       isHandover: () => this.#group.isHandover,
+      readIndex: (done) => done(this.#group.readIndex),
       delivered: () => this.delivered,
       released: () => {
         // Consensus delivers at once; the tests need that only of an engine that waits right before a record.
@@ -81,10 +82,10 @@ export class Member {
     });
   }
 
-  /** Its machine loses power, and starts again. */
-  reboots(): void {
+  /** Its machine loses power, and starts again with a log that ends at this entry. */
+  reboots(lastIndex = LAST_INDEX): void {
     this.#boot++;
-    this.start();
+    this.start(lastIndex);
   }
 
   /** Applies all records before this place, and tells clients. */
@@ -145,6 +146,8 @@ export class Group {
   /** The entries that refuse. */
   readonly log: Entry[] = [];
   commit = LAST_INDEX;
+  /** Answer to a request for a read index; undefined: it fails. */
+  readIndex: number | undefined = LAST_INDEX;
   /** What is proposed is committed at once. */
   commits = true;
   leader = 1;

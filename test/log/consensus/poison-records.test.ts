@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { engineBase, PoisonRecords, Standing } from '../../../src/log/consensus/poison-records.ts';
+import { engineBase, PoisonRecords, ROUNDS_A_TERM, Standing } from '../../../src/log/consensus/poison-records.ts';
 import { Group, type Member } from './poison-group.ts';
 
 const FATAL = { index: 50, record: 1 };
@@ -153,6 +153,34 @@ test('a step of a move of slots is refused neither by the members nor by an oper
   expect([group.refused, poison.state.reason]).toEqual([[], 'a step of a move of slots is never refused']);
 });
 
+describe('a member whose machine has restarted', () => {
+  test.each([50, undefined])('may have answered an entry that its log has lost; read index %s', (readIndex) => {
+    const group = ended();
+    group.readIndex = readIndex;
+    group.member(3).applies(51);
+    group.member(3).reboots(49);
+    group.talk();
+    expect([group.refused, group.member(3).marks.promises]).toEqual([[], []]);
+    group.member(3).endsAt(FATAL);
+    group.talk();
+    expect(group.refused).toEqual([]);
+    expect(group.member(1).poison.state.reason).toMatch(/may have been told/);
+  });
+
+  test('asks until it gets a read index, and takes part in refusing a later entry', () => {
+    const group = new Group(3);
+    group.readIndex = undefined;
+    for (const member of group.members) member.reboots(45);
+    group.talk();
+    group.readIndex = 49;
+    group.talk();
+    group.readIndex = 100;
+    for (const member of group.members.slice(0, 2)) member.endsAt(FATAL);
+    group.talk();
+    expect(group.refused).toEqual(['50 1']);
+  });
+});
+
 describe('an operator decides', () => {
   test.each<[string, RegExp, (group: Group) => void]>([
     ['a member can’t be asked', /n3 cannot be asked/, (group) => (group.member(3).isAway = true)],
@@ -224,7 +252,7 @@ describe('a promise', () => {
     member.applies(50, 3);
     member.endsAt({ index: 50, record: 3 });
     member.reboots();
-    const question = { what: 'ask', ...FATAL, promises: true, round: 2 ** 27 } as const;
+    const question = { what: 'ask', ...FATAL, promises: true, round: ROUNDS_A_TERM } as const;
     for (let i = 0; i < 2; i++) member.poison.receive(1, question);
     const answer = { message: { standing: Standing.endedLater } };
     expect(group.sent).toMatchObject([answer, answer]);

@@ -95,18 +95,28 @@ describe('the marks that a process leaves behind', () => {
 });
 
 describe('after the machine has started again', () => {
-  test('a node is certain of nothing, however often the process starts, and clients may know of all that the log has', () => {
+  test.each([0, 40])('clients may know of any entry, also beyond the %i that the log has', (lastIndex) => {
     machine.start().engine.shown(50, 0);
     machine.boot++;
     for (let i = 0; i < 2; i++) {
-      const { history } = machine.start(100);
-      expect([
-        history.appliedIndex,
-        history.isApplied(at(7)),
-        history.mayBeKnown(at(100)),
-        history.mayBeKnown(at(101)),
-      ]).toEqual([0, false, true, false]);
+      const { history } = machine.start(lastIndex);
+      expect([history.appliedIndex, history.isApplied(at(7))]).toEqual([0, false]);
+      expect([history.needsReadIndex, history.mayBeKnown(at(101))]).toEqual([true, true]);
     }
+  });
+
+  test('a read index bounds what clients may know, until the next reboot', () => {
+    machine.boot++;
+    const { history } = machine.start(40);
+    history.noteReadIndex(100);
+    for (const each of [history, machine.start().history])
+      expect([each.needsReadIndex, each.mayBeKnown(at(100, 5)), each.mayBeKnown(at(101))]).toEqual([
+        false,
+        true,
+        false,
+      ]);
+    machine.boot++;
+    expect(machine.start().history.mayBeKnown(at(101))).toBe(true);
   });
 
   test('poison records and promises still count, but a later try may have applied the record', () => {
