@@ -37,8 +37,8 @@ export interface ApplyHistory {
   /** Returns true if clients may have learned of this record from this node. */
   mayBeKnown(place: LogPlace): boolean;
   /**
-   * True from a reboot until `noteReadIndex`: clients may know of any entry. The log's end is no bound, since a node
-   * applies an entry that a quorum has before its own sync, and can lose it with its power.
+   * True from a loss of the marks, as by a reboot, until `noteReadIndex`: clients may know of any entry. The log's end
+   * is no bound, since a node applies an entry that a quorum has before its own sync, and can lose it with its power.
    */
   readonly needsReadIndex: boolean;
   /** Notes a read index that this process asked for: no later entry was committed before the reboot. */

@@ -11,7 +11,7 @@
 // What must hold:
 // - A record is refused only once every member, learners included, has promised in one round to apply nothing from its
 //   entry on, and none of them may have told a client of it. No member that had the entry has left since, or lost its
-//   disk.
+//   disk; one that left before has applied nothing after its removal.
 // - A promise is on disk before it is sent. It ends with the refusal's commit, or when the leader of its round or of a
 //   later one ends it.
 // - A leader decides only once an entry of its own term is committed and every refusal in its log is settled: it then
@@ -40,7 +40,7 @@ export const Standing = {
   waits: 4,
   /** Failed: a record of the entry ended the member's process. */
   ended: 5,
-  /** Failed, and an earlier process may have applied the record and answered its client. */
+  /** Failed there or at an earlier entry, and an earlier process may have applied the record and answered its client. */
   endedLater: 6,
   /** Refused: the entry that refuses the record is committed there. */
   refused: 7,
@@ -253,8 +253,10 @@ export class PoisonRecords {
     const isStopped = ended?.index === index || marks.promises.some((promise) => promise.index === index);
     const mayBeKnown =
       ended !== undefined && isSamePlace(ended, question) ? ended.mayBeKnown : marks.mayBeKnown(question);
-    // This node learns whether the record can be applied when it gets there.
-    if (!isStopped && (!promises || mayBeKnown)) return { record, standing: Standing.coming };
+    // A node that may have applied the record learns whether it can when it gets there. One that has stopped at an
+    // earlier entry may never get there, so it reports its doubt at once.
+    const goesOn = mayBeKnown ? (this.#at?.index ?? Infinity) >= index : !promises;
+    if (!isStopped && goesOn) return { record, standing: Standing.coming };
     if (promises && !marks.promise(question)) return { record, standing: Standing.coming };
     this.#update();
     if (mayBeKnown) return { record, standing: Standing.endedLater };

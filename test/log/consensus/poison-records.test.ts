@@ -167,6 +167,29 @@ describe('a member whose machine has restarted', () => {
     expect(group.member(1).poison.state.reason).toMatch(/may have been told/);
   });
 
+  test('leaves a later record to the operator while it waits for a snapshot', () => {
+    const earlier = { index: 45, record: 0 };
+    const group = new Group(3);
+    for (const member of group.members.slice(0, 2)) member.applies(46);
+    group.member(3).endsAt(earlier);
+    group.talk();
+    group.member(3).endsAt(earlier);
+    group.member(3).reboots(46);
+    expect(PoisonRecords.needsSnapshot(group.member(3).marks)).toBe(true);
+    for (const member of group.members.slice(0, 2)) member.endsAt(FATAL);
+    group.talk(2000);
+    const { poison } = group.member(1);
+    // The reason is steady, and no promise keeps the others from trying again.
+    for (let i = 0; i < 4; i++) {
+      group.talk(250);
+      expect(poison.state).toEqual({ at: FATAL, reason: 'a client may have been told that it was applied' });
+      expect(group.members.flatMap(({ marks }) => marks.promises)).toEqual([]);
+    }
+    expect(poison.refuseByOperator(FATAL)).toBeUndefined();
+    group.talk();
+    expect(group.refused).toEqual(['50 1']);
+  });
+
   test('asks until it gets a read index, and takes part in refusing a later entry', () => {
     const group = new Group(3);
     group.readIndex = undefined;
