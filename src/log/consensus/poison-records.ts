@@ -404,7 +404,12 @@ export class PoisonRecords {
   #firstPoison(passedOver: readonly LogPlace[]): LogPlace | undefined {
     const counts = (place: LogPlace | undefined): place is LogPlace =>
       place !== undefined && !this.#isRefused(place) && !passedOver.some((other) => isSamePlace(other, place));
-    const reports = [...this.#reports.values(), ...this.#stoppedAt.values()];
+    // The doubt of a member that has stopped at an earlier entry is no sign that this one crashed anybody.
+    const answers = [...this.#reports].filter(
+      ([from, { index, standing }]) =>
+        standing !== Standing.endedLater || (this.#stoppedAt.get(from)?.index ?? index) >= index,
+    );
+    const reports = [...answers.map(([, answer]) => answer), ...this.#stoppedAt.values()];
     const ended = reports.filter(({ standing }) => standing === Standing.ended || standing === Standing.endedLater);
     const waiting = reports.filter(({ standing }) => standing === Standing.waits);
     // A member that has stopped says `applied` if the record ended it while it replayed its log.

@@ -167,17 +167,34 @@ describe('a member whose machine has restarted', () => {
     expect(group.member(1).poison.state.reason).toMatch(/may have been told/);
   });
 
-  test('leaves a later record to the operator while it waits for a snapshot', () => {
-    const earlier = { index: 45, record: 0 };
+  const EARLIER = { index: 45, record: 0 };
+
+  /** Member 3 waits for a snapshot of an earlier record, reboots, and then the fatal record ends these members. */
+  function behindEarlierRecord(ending: readonly number[]): Group {
     const group = new Group(3);
     for (const member of group.members.slice(0, 2)) member.applies(46);
-    group.member(3).endsAt(earlier);
+    group.member(3).endsAt(EARLIER);
     group.talk();
-    group.member(3).endsAt(earlier);
+    group.member(3).endsAt(EARLIER);
     group.member(3).reboots(46);
     expect(PoisonRecords.needsSnapshot(group.member(3).marks)).toBe(true);
-    for (const member of group.members.slice(0, 2)) member.endsAt(FATAL);
+    for (const id of ending) group.member(id).endsAt(FATAL);
     group.talk(2000);
+    return group;
+  }
+
+  test('does not keep the leader at a later record by its doubt alone', () => {
+    const group = behindEarlierRecord([2]);
+    const { poison } = group.member(1);
+    expect(poison.state.at).toEqual(FATAL);
+    group.member(2).isAway = true;
+    group.talk(3000);
+    expect(poison.state.at).not.toEqual(FATAL);
+    expect(poison.refuseByOperator(FATAL)).toMatch(/no member is held/);
+  });
+
+  test('leaves a later record to the operator while it waits for a snapshot', () => {
+    const group = behindEarlierRecord([1, 2]);
     const { poison } = group.member(1);
     // The reason is steady, and no promise keeps the others from trying again.
     for (let i = 0; i < 4; i++) {
