@@ -205,7 +205,7 @@ export async function chaos(words: readonly string[]): Promise<boolean> {
   }
   const made = await writeReport(history.path);
   process.stdout.write(report(run, [history.path, ...made]));
-  const isClean = run.findings.length === 0;
+  const isClean = run.findings.count === 0;
   // Only the history and the logs of a clean run are kept.
   if (isClean) for (const name of [...nodes.names, SECRET_FILE]) removeWhole(path.join(folder, name));
   return isClean;
@@ -213,7 +213,7 @@ export async function chaos(words: readonly string[]): Promise<boolean> {
 
 function summary({ counts: { answered, refused, unknown }, faults, findings }: ChaosRun): string {
   const times = [...faults.values()].reduce((sum, count) => sum + count, 0);
-  return `${answered} answered, ${refused} refused, ${unknown} unknown, ${times} faults, ${findings.length} violations`;
+  return `${answered} answered, ${refused} refused, ${unknown} unknown, ${times} faults, ${findings.count} violations`;
 }
 
 function report(run: ChaosRun, files: readonly string[]): string {
@@ -225,8 +225,8 @@ function report(run: ChaosRun, files: readonly string[]): string {
     ...(run.switchovers === 0 ? [] : [`switchovers: ${run.switchovers}`]),
     `longest time without an answer: ${(longestGapMs / 1000).toFixed(1)} s`,
     ...(counts.undecided === 0 ? [] : [`histories too long to check: ${counts.undecided}`]),
-    ...findings.map(({ workload, text }) => `VIOLATED ${workload}: ${text}`),
-    findings.length === 0
+    ...findings.lines(),
+    findings.count === 0
       ? 'verdict: no guarantee was violated'
       : 'verdict: BROKEN; the nodes, their logs and the history are kept',
     ...files,

@@ -1,5 +1,6 @@
 // The harness can see: three redis-servers, whose failover by hand loses acknowledged writes.
 import { spawn, spawnSync } from 'node:child_process';
+import fs from 'node:fs';
 import { expect, onTestFinished, test } from 'vitest';
 import { removeWhole } from '../../src/platform/remove-whole.ts';
 import { tempDir } from './lib/cluster.ts';
@@ -47,4 +48,6 @@ test('redis-servers with a failover by hand lose acknowledged writes, and holdfa
   expect(output).toMatch(
     /VIOLATED (register|counter|append|set|hash|leaderboard): the history of .* is not linearizable/,
   );
+  const history = fs.readFileSync(/^.*history\.jsonl$/m.exec(output)![0], 'utf8');
+  expect(output).toContain(` faults, ${history.match(/^\{"violated":/gm)!.length} violations\n`);
 });

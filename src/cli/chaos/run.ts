@@ -12,6 +12,7 @@ import { Bank } from './bank.ts';
 import { ChaosClient, type Outcome } from './client.ts';
 import { Expiry } from './expiry.ts';
 import { FAULTS, killLeader, type FaultName } from './faults.ts';
+import { Findings } from './findings.ts';
 import type { HistoryFile } from './history-file.ts';
 import { Inventory } from './inventory.ts';
 import { append, counter, hash, leaderboard, register, set, transactions } from './key-workloads.ts';
@@ -47,7 +48,6 @@ const BETWEEN_FAULTS_MS = { min: 500, max: 4000 };
 const RECOVERY_MS_MAX = 30_000;
 const POLL_MS = 20;
 const TICK_MS = 1000;
-const FINDINGS_MAX = 100;
 
 export type AnyFaultName = FaultName | LinkFaultName;
 /** System under test: one cluster, several shards, or a primary with its standby. */
@@ -72,7 +72,7 @@ export class ChaosRun implements Notes {
   readonly #nodes: Tested;
   readonly #history: HistoryFile;
   readonly startedMs = performance.now();
-  readonly findings: Finding[] = [];
+  readonly findings = new Findings();
   readonly counts = { answered: 0, refused: 0, unknown: 0, wrong: 0, undecided: 0 };
   readonly faults = new Map<AnyFaultName, number>();
   /** Moves of slots that have ended well. */
@@ -288,7 +288,7 @@ export class ChaosRun implements Notes {
   }
 
   violated(finding: Finding): void {
-    if (this.findings.length < FINDINGS_MAX) this.findings.push(finding);
+    this.findings.add(finding);
     this.#history.write({
       violated: finding.text,
       workload: finding.workload,
