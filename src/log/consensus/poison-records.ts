@@ -25,7 +25,7 @@ import type { PoisonState } from '../../base/interfaces/link.ts';
 import type { LogStore } from '../../base/interfaces/log-store.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
 import type { LogBase } from '../../base/log-base.ts';
-import { firstOf, isSamePlace, type LogPlace } from '../../base/log-place.ts';
+import { firstOf, isBefore, isSamePlace, type LogPlace } from '../../base/log-place.ts';
 import type { RaftNode } from '../raft/raft.ts';
 import { encodeRefusal, type PoisonRefusals } from './poison-refusals.ts';
 
@@ -404,10 +404,10 @@ export class PoisonRecords {
   #firstPoison(passedOver: readonly LogPlace[]): LogPlace | undefined {
     const counts = (place: LogPlace | undefined): place is LogPlace =>
       place !== undefined && !this.#isRefused(place) && !passedOver.some((other) => isSamePlace(other, place));
-    // The doubt of a member that has stopped at an earlier entry is no sign that this one crashed anybody.
+    // The doubt of a member that has stopped at an earlier record is no sign that this one crashed anybody.
     const answers = [...this.#reports].filter(
-      ([from, { index, standing }]) =>
-        standing !== Standing.endedLater || (this.#stoppedAt.get(from)?.index ?? index) >= index,
+      ([from, answer]) =>
+        answer.standing !== Standing.endedLater || !isBefore(this.#stoppedAt.get(from) ?? answer, answer),
     );
     const reports = [...answers.map(([, answer]) => answer), ...this.#stoppedAt.values()];
     const ended = reports.filter(({ standing }) => standing === Standing.ended || standing === Standing.endedLater);
@@ -459,10 +459,11 @@ export class PoisonRecords {
     const isOverruled = isSamePlace(this.#overruled, question);
     const asked = isOverruled ? others.filter(canAsk) : others;
     const answers = asked.map((member) => this.#reports.get(member)).filter((report) => report?.round === round);
+    const bystander = promises ? Standing.waits : Standing.coming;
     const stand = [
       { index, ...this.#standing(question) },
       ...answers.flatMap((report) => (report === undefined ? [] : [report])),
-    ];
+    ].map((each) => (this.#isStuckBefore(each, question) ? { ...each, standing: bystander } : each));
     const some = (standing: Standing): boolean => stand.some((each) => each.standing === standing);
     if (some(Standing.applied)) {
       this.#staying = [question, ...this.#staying.filter((other) => !isSamePlace(other, question))].slice(
@@ -499,6 +500,18 @@ export class PoisonRecords {
       stand.length > asked.length && stand.every((each) => each.standing === Standing.waits || ended.includes(each));
     if (!haveAllPromised || ended.length < endedMin) return 'the other members have not come there';
     return ended.some((each) => each.record < record) ? '' : this.#refuse({ index, record }, isOverruled);
+  }
+
+  /**
+   * Returns true when a member crashed at an earlier record that stays. That is no evidence against the record in
+   * question, and no reason to put off the decision: the member may be waiting for a snapshot that needs it.
+   */
+  #isStuckBefore(answer: LogPlace & Pick<Report, 'standing'>, question: Question): boolean {
+    return (
+      answer.standing === Standing.ended &&
+      isBefore(answer, question) &&
+      this.#staying.some((staying) => isSamePlace(staying, answer))
+    );
   }
 
   /** Returns why some member that may have applied this entry can't be asked, or ''. */

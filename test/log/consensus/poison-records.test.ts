@@ -143,6 +143,50 @@ describe('a record that ended processes', () => {
   });
 });
 
+describe('a member that waits for a snapshot at an earlier record of the entry', () => {
+  const LATER = { index: FATAL.index, record: 4 };
+
+  /** The other two members have applied the record at which this one is stuck. */
+  function stuckAtFatal(id: number): { group: Group; others: Member[] } {
+    const group = new Group(3);
+    const others = group.members.filter((member) => member.id !== id);
+    for (const member of others) member.applies(LATER.index, LATER.record);
+    group.member(id).endsAt(FATAL);
+    group.talk();
+    group.member(id).endsAt(FATAL);
+    expect(PoisonRecords.needsSnapshot(group.member(id).marks)).toBe(true);
+    return { group, others };
+  }
+
+  test.each([1, 3])('does not hold up the refusal of a later record: member %i', (id) => {
+    const { group, others } = stuckAtFatal(id);
+    for (const member of others) member.endsAt(LATER);
+    group.talk(3000);
+    expect(group.refused).toEqual(['50 4']);
+  });
+
+  test.each([1, 3])('does not count as a second crash at the later record: member %i', (id) => {
+    const { group, others } = stuckAtFatal(id);
+    others[0]!.endsAt(LATER);
+    others[1]!.start();
+    group.talk(3000);
+    expect(group.refused).toEqual([]);
+    expect(others[1]!.poison.deliverTo).toBe(Infinity);
+  });
+
+  test('does not keep the leader at the later record by its doubt alone', () => {
+    const { group } = stuckAtFatal(3);
+    const { poison } = group.member(1);
+    group.member(3).reboots();
+    group.member(2).endsAt(LATER);
+    group.talk(2000);
+    expect(poison.state.at).toEqual(LATER);
+    group.member(2).isAway = true;
+    group.talk(3000);
+    expect(poison.refuseByOperator(LATER)).toMatch(/no member is held/);
+  });
+});
+
 test('a step of a move of slots is refused neither by the members nor by an operator', () => {
   const group = ended();
   group.isHandover = true;
