@@ -1,7 +1,7 @@
 // Machine version of this build. It stands apart from the machine, which consensus does not load.
 
 /** Newest version that this build can run; an entry that needs a later one stops the node. */
-export const MACHINE_VERSION = 9;
+export const MACHINE_VERSION = 10;
 
 /** First version in which commands have the results of Redis 8.8 where those of 7.0 differ. */
 export const REDIS_8_MACHINE_VERSION = 9;

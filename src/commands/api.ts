@@ -358,11 +358,18 @@ export interface DebugApi {
   valuesError(): string | undefined;
 }
 
+export interface ModuleName {
+  readonly name: string;
+  /** 10,000 times the major version, plus 100 times the minor one. */
+  readonly version: number;
+}
+
 export interface ServerApi {
   readonly version: string;
   readonly runId: string;
   readonly startedAtMs: number;
   readonly table: CommandTable;
+  readonly modules: readonly ModuleName[];
   /** Objects that features offer to their own commands. */
   readonly apis: Registry<object>;
   readonly accounts: AccountApi<SessionApi>;

@@ -1,5 +1,5 @@
-// Times of the last change of each user, library of functions and replicated setting: machine state, from version 6 on.
-// All shards have these items in common, and of two versions of an item the later wins
+// Times of the last change of each user, library of functions, replicated setting and definition: machine state, from
+// version 6 on. All shards have these items in common, and of two versions of an item the later wins
 // (src/features/shards/server/common-items.ts). A cluster keeps the times before it is a shard, since it may become one.
 //
 // What must hold:
@@ -16,7 +16,7 @@ export const DELETED_BYTES_MAX = 2 * MiB;
 /** Memory of a stamp without its name. */
 const STAMP_BYTES = 200;
 
-export const ITEM_KINDS = ['user', 'library', 'setting'] as const;
+export const ITEM_KINDS = ['user', 'library', 'setting', 'definition'] as const;
 export type ItemKind = (typeof ITEM_KINDS)[number];
 
 /**
@@ -70,6 +70,7 @@ const noStamps = (): Record<StampKind, KindStamps> => ({
   user: new KindStamps(),
   library: new KindStamps(),
   setting: new KindStamps(),
+  definition: new KindStamps(),
   origin: new KindStamps(),
 });
 

@@ -91,6 +91,8 @@ export class Engine implements ApplyHost {
   readonly unappliedBytes = (): number => this.#proposals.bytes + this.#forwards.bytes + this.#batch.recordBytes;
   /** Returns true when the leader has no memory for growing writes, and nothing to evict. Set by the server. */
   isOutOfMemory = (): boolean => false;
+  /** Memory of what this node derives from the data, such as indexes. It counts before the log, and never in apply. */
+  derivedBytes = 0;
   /** Returns the error for a forwarded write that is refused for that reason. Set by the server. */
   outOfMemoryError = (): string => Errors.oom;
   /** Returns true when fewer members are connected than min-replicas-to-write asks for. Set by the server. */

@@ -5,6 +5,7 @@ import type { SlotRange } from '../base/slot-ranges.ts';
 import type { MemberRole } from '../commands/api.ts';
 import type { ShardNode } from '../commands/cluster/topology.ts';
 import type { Announced } from './announced.ts';
+import type { Connection } from './links/connection.ts';
 
 export interface ReportedMember extends Pick<
   ShardNode,
@@ -38,6 +39,8 @@ export interface SlotShare {
 
 /** Clusters that share the slots with this one. */
 export interface OtherClusters {
+  /** Opens a connection with all rights to a member, if possible the leader. */
+  connect(name: string): Promise<Connection>;
   /** Name of this cluster among them. */
   readonly name: string;
   /** True while one of them is electing a leader. */

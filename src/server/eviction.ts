@@ -92,7 +92,8 @@ export class Eviction {
   get #heldBytes(): number {
     const { keyspace } = this.#engine.machine;
     const { database } = this.#limit;
-    if (database === undefined) return keyspace.usedBytes - keyspace.pendingFreeBytes - this.#leavingBytes;
+    if (database === undefined)
+      return keyspace.usedBytes - keyspace.pendingFreeBytes + this.#engine.derivedBytes - this.#leavingBytes;
     return (database < keyspace.databases ? keyspace.database(database).keyBytes : 0) - this.#leavingBytes;
   }
 

@@ -227,6 +227,7 @@ export interface ServerHost extends ServerApi {
     /** 0: none. */
     readonly ownBytes: number;
     readonly lowest: { readonly bytes: number; readonly member: string };
+    readonly ownRoomBytes: number;
     readonly isReached: boolean;
     copyError(dataBytes?: number): string | undefined;
     findLowest(): void;

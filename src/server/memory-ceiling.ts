@@ -71,8 +71,8 @@ export class MemoryCeiling {
   }
 
   get #heldBytes(): number {
-    const { ids, keyspace } = this.#server.engine.machine;
-    return keyspace.usedBytes - keyspace.pendingFreeBytes + ids.bytes;
+    const { derivedBytes, machine } = this.#server.engine;
+    return machine.keyspace.usedBytes - machine.keyspace.pendingFreeBytes + machine.ids.bytes + derivedBytes;
   }
 
   /**
@@ -83,6 +83,11 @@ export class MemoryCeiling {
     const { machine } = this.#server.engine;
     if (!machine.bootstrapped) return this.#reservedBytes;
     return machine.keyspace.largestLoadBytes + 2 * (machine.ids.bytes - (machine.ids.bytes % LARGE_UNIT_BYTES));
+  }
+
+  /** Memory that this node can still take beside writes that are under way; Infinity without a ceiling. */
+  get ownRoomBytes(): number {
+    return this.ownBytes === 0 ? Infinity : this.ownBytes + copySlackBytes(this.ownBytes) - this.#heldBytes;
   }
 
   get isReached(): boolean {

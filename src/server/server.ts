@@ -12,7 +12,7 @@ import type { Logger } from '../base/interfaces/logger.ts';
 import type { NodeStalls } from '../base/interfaces/stall-meter.ts';
 import { INLINE_BYTES_MAX, MULTIBULK_COUNT_MAX } from '../base/limits.ts';
 import { Registry } from '../base/registry.ts';
-import type { DebugApi, ServerApi, SessionApi } from '../commands/api.ts';
+import type { DebugApi, ModuleName, ServerApi, SessionApi } from '../commands/api.ts';
 import { valuesError } from '../commands/dump/check.ts';
 import { Errors } from '../commands/errors.ts';
 import type { Migration } from '../commands/keys/migration.ts';
@@ -217,6 +217,10 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
 
   get keyspace(): Keyspace {
     return this.engine.machine.keyspace;
+  }
+
+  get modules(): readonly ModuleName[] {
+    return this.engine.machine.definition.features.flatMap(({ modules = [] }) => modules);
   }
 
   wallMs(): number {
@@ -564,8 +568,9 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.#maintenance!.cron(now);
     this.config.cron();
     this.pause.cron(now);
-    if (this.engine.machine.bootstrapped && this.keyspace.usedBytes > this.memoryPeak) {
-      this.memoryPeak = this.keyspace.usedBytes;
+    const usedBytes = this.engine.machine.bootstrapped ? this.keyspace.usedBytes + this.engine.derivedBytes : 0;
+    if (usedBytes > this.memoryPeak) {
+      this.memoryPeak = usedBytes;
       this.memoryPeakAtMs = this.wallMs();
     }
     if (this.snapshots.cron(now, (session) => this.sessions.has(session))) this.flush();

@@ -49,8 +49,12 @@ const LIST_READERS: Readonly<Record<string, readonly string[]>> = {
   'features/all-directives.ts': ['server'],
 };
 
-/** Feature → features whose `machine` it may import. The ids of HOLDFAST ONCE travel with their writes. */
-const BUILDS_ON: Readonly<Record<string, readonly string[]>> = { shards: ['once'], standby: ['once'] };
+/** Feature → features whose `machine` it may import. The ids of HOLDFAST ONCE travel with their writes, and indexes read documents. */
+const BUILDS_ON: Readonly<Record<string, readonly string[]>> = {
+  shards: ['once'],
+  standby: ['once'],
+  search: ['json'],
+};
 
 /** Folder → packages that it may import. */
 const PACKAGES: Readonly<Record<string, readonly string[]>> = {
@@ -60,6 +64,7 @@ const PACKAGES: Readonly<Record<string, readonly string[]>> = {
   'snapshots/stores': ['@aws-sdk/client-s3'],
   server: ['msgpackr'],
   node: ['jose'],
+  'features/NAME': ['porter2'],
 };
 
 /** Only these touch node:*, timers, clocks and the process. */

@@ -18,16 +18,15 @@ export const ABSENT_COMMANDS: ReadonlySet<string> = new Set([
   ...prefixed('topk.', 'add count incrby info list query reserve'),
   ...prefixed('tdigest.', 'add byrank byrevrank cdf create info max merge min quantile rank reset revrank'),
   ...prefixed('tdigest.', 'trimmed_mean'),
-  ...prefixed('json.', 'arrappend arrindex arrinsert arrlen arrpop arrtrim clear debug del forget get merge mget'),
-  ...prefixed('json.', 'mset numincrby nummultby numpowby objkeys objlen resp set strappend strlen toggle type'),
+  'json.numpowby',
   ...prefixed('ts.', 'add alter create createrule decrby del deleterule get incrby info madd mget mrange mrevrange'),
   ...prefixed('ts.', 'queryindex range revrange'),
   ...prefixed('timeseries.', 'clusterset refreshcluster'),
-  ...prefixed('ft.', 'add aggregate aliasadd aliasdel aliasupdate alter create del dictadd dictdel dictdump drop'),
-  ...prefixed('ft.', 'dropindex explain explaincli get hybrid info mget profile safeadd search spellcheck sugadd'),
+  ...prefixed('ft.', 'add del dictadd dictdel dictdump drop'),
+  ...prefixed('ft.', 'explain explaincli get hybrid mget profile safeadd spellcheck sugadd'),
   ...prefixed('ft.', 'sugdel sugget suglen synadd syndump synupdate tagvals'),
   ...prefixed('ft.', 'config config|get config|help config|set cursor cursor|del cursor|gc cursor|profile cursor|read'),
-  ...prefixed('ft._', 'aliasaddifnx aliasdelifx alterifnx createifnx dropifx dropindexifx list'),
+  ...prefixed('ft._', 'aliasaddifnx aliasdelifx alterifnx createifnx dropifx dropindexifx'),
   ...prefixed('_ft.', 'config config|get config|help config|set debug'),
   ...prefixed('search.', 'clusterinfo clusterrefresh clusterset'),
 ]);
@@ -36,16 +35,7 @@ export const ABSENT_CONTAINERS: ReadonlySet<string> = new Set(
   [...ABSENT_COMMANDS].filter((name) => name.includes('|')).map((name) => name.slice(0, name.indexOf('|'))),
 );
 
-export const ABSENT_CATEGORIES: readonly string[] = [
-  'array',
-  'cuckoo',
-  'cms',
-  'topk',
-  'tdigest',
-  'search',
-  'timeseries',
-  'json',
-];
+export const ABSENT_CATEGORIES: readonly string[] = ['array', 'cuckoo', 'cms', 'topk', 'tdigest', 'timeseries'];
 
 /** Returns whether a rule such as "+@json" or "+failover|abort" is about something absent. */
 export function namesAbsent(rule: string): boolean {

@@ -39,6 +39,8 @@ export interface Denial {
   readonly command?: string;
 }
 
+export type Access = 'reads' | 'writes';
+
 class CommandRights {
   readonly #names: CommandNames;
   readonly #allowed = new Set<string>();
@@ -233,6 +235,17 @@ export class Rights {
     return { reason: 'key', position: use.position };
   }
 
+  /** Returns whether one selector allows the command, and to read or write every key with one of these prefixes. */
+  mayUsePrefixes(spec: CommandDeclaration, args: Args, prefixes: readonly string[], access: Access): boolean {
+    return this.#selectors.some(({ selector: { hasAllKeys, keys }, commands }) => {
+      // A pattern that ends in a star and matches the prefix also matches all that follows.
+      const open = keys.filter((key) => key[access] && endsInStar(key.pattern));
+      const isCovered = (prefix: string): boolean =>
+        open.some(({ pattern }) => globMatchText(pattern, prefix) || pattern === '*');
+      return commands.allows(this.#table.fullName(spec), args) && (hasAllKeys || prefixes.every(isCovered));
+    });
+  }
+
   /** Returns whether the user may run the command and read every key, as SORT's BY and GET do. */
   mayReadAll(spec: CommandDeclaration, args: Args, scope: Scope): boolean {
     return this.#selectors.some((each) => {
@@ -241,6 +254,18 @@ export class Rights {
       return readsAll && new Rights(this.#table, [each.selector], this.names).denial(spec, args, scope) === undefined;
     });
   }
+}
+
+/** Returns whether the pattern's last character is a wildcard: not escaped, and not in a class that was left open. */
+function endsInStar(pattern: string): boolean {
+  let [isStar, isInClass] = [false, false];
+  for (let i = 0; i < pattern.length; i++) {
+    const c = pattern[i];
+    isStar = c === '*' && !isInClass;
+    if (c === '\\') i++;
+    else if (c === '[' || c === ']') isInClass = c === '[';
+  }
+  return isStar;
 }
 
 function namesImport(args: Args): boolean {

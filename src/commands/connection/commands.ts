@@ -5,6 +5,8 @@ import { KiB } from '../../base/limits.ts';
 import type { Args } from '../../resp/args.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { DEFAULT_USER } from '../acl/user.ts';
+import type { ModuleName } from '../api.ts';
+import { replyFields } from '../common/reply-forms.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors, unknownSubcommand, wrongArity } from '../errors.ts';
 import { REDIS_VERSION } from '../server/redis-version.ts';
@@ -27,6 +29,23 @@ export function replyHelp(reply: Reply, command: string, lines: readonly string[
   for (const line of lines) reply.simple(line);
   reply.simple('HELP');
   reply.simple('    Print this help.');
+}
+
+export function replyModules(reply: Reply, modules: readonly ModuleName[]): void {
+  reply.array(modules.length);
+  for (const { name, version } of modules) {
+    replyFields(
+      reply,
+      [
+        ['name', name],
+        ['ver', version],
+        ['path', ''],
+      ],
+      1,
+    );
+    reply.bulkText('args');
+    reply.array(0);
+  }
 }
 
 /** Handles containers without or with an unknown subcommand: known ones have their own handlers. */
@@ -136,7 +155,7 @@ function hello(context: CommandContext): void {
   reply.bulkText('role');
   reply.bulkText(server.roles.isMaster ? 'master' : 'replica');
   reply.bulkText('modules');
-  reply.array(0);
+  replyModules(reply, server.modules);
 }
 
 function auth(context: CommandContext): void {

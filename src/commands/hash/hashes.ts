@@ -73,7 +73,7 @@ export class Hashes implements TypeValues {
       const { bytes, start, totalBytes } = this.#packed.open(h);
       return output.stringFrom(at, bytes, start, start + totalBytes);
     }
-    const earliestMs = this.#earliestMs(h);
+    const earliestMs = this.earliestMs(h);
     if (at === 0) {
       if (earliestMs !== 0) output.uint64(earliestMs);
       output.length(this.count(h));
@@ -321,11 +321,11 @@ export class Hashes implements TypeValues {
   }
 
   hasDeadlines(h: Handle): boolean {
-    return this.#earliestMs(h) !== 0;
+    return this.earliestMs(h) !== 0;
   }
 
   /** Returns 0 if no field has a deadline. */
-  #earliestMs(h: Handle): number {
+  earliestMs(h: Handle): number {
     if (this.isPacked(h)) return 0;
     const { records } = this.#internals;
     const first = this.#fields.firstToRunOut(records.rootWords(h), records.rootAt(h));

@@ -2,6 +2,7 @@
 import type { Args } from '../../resp/args.ts';
 import { int32 } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
+import { DEFINITIONS, DEFINITIONS_SINCE } from '../definitions.ts';
 import { noEvents } from '../effects/events.ts';
 import { ofDatabases } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
@@ -16,11 +17,21 @@ function validateFlush(args: Args): string | undefined {
   return args.count === 1 || (args.count === 2 && isFlushMode(args, 1)) ? undefined : Errors.syntax;
 }
 
+/**
+ * Drops the indexes with the keys, as Redis does. A shard keeps them for the other shards' keys, and a standby does what
+ * its primary sends.
+ */
+function dropDefinitions(context: CommandContext): void {
+  if (context.machineVersion >= DEFINITIONS_SINCE && !context.slots.isPartial && !context.isOwnRecord)
+    context.parts.get(DEFINITIONS).clear(context);
+}
+
 function handleFlushdb(context: CommandContext): void {
   const error = validateFlush(context.args);
   if (error !== undefined) return context.reply.error(error);
   context.dirty += context.db.size;
   context.db.clear();
+  if (context.db.number === 0) dropDefinitions(context);
   // Keys that were arriving from another shard are gone, and that shard still needs them.
   context.slots.flushed();
   context.reply.ok();
@@ -32,6 +43,7 @@ function handleFlushall(context: CommandContext): void {
   if (error !== undefined) return reply.error(error);
   for (let number = 0; number < keyspace.databases; number++) context.dirty += keyspace.database(number).size;
   keyspace.flushAll();
+  dropDefinitions(context);
   context.slots.flushed();
   reply.ok();
 }

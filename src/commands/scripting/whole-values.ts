@@ -9,8 +9,6 @@ import type { CommandSpec, Handler } from '../spec.ts';
 
 const ELEMENT_STEPS = 20;
 const KEY_STEPS = 8;
-/** Bytes of a string read in a step. */
-const BYTES_PER_STEP = 16;
 
 const WHOLE: ReadonlySet<string> = new Set([
   ...[
@@ -56,10 +54,10 @@ function stringBytes({ keyspace }: CommandContext, key: Handle): number {
 function stepsThrough(context: CommandContext, key: Handle): number {
   const { keyspace } = context;
   const values = keyspace.values(keyspace.type(key));
-  if (values.isChargedByBytes !== true) return values.count(key) * ELEMENT_STEPS;
+  if (values.bytesPerStep === undefined) return values.count(key) * ELEMENT_STEPS;
   let bytes = 0;
   for (const { start, end } of values.elements(key)) bytes += end - start;
-  return bytes / BYTES_PER_STEP;
+  return bytes / values.bytesPerStep;
 }
 
 export function stepsThroughWhole(context: CommandContext, spec: CommandSpec): number {

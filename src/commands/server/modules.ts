@@ -1,12 +1,12 @@
 // MODULE and LOLWUT, which tools use to identify the server.
-import { integerOrReply, replyHelp, replyUnknownSubcommand } from '../connection/commands.ts';
+import { integerOrReply, replyHelp, replyModules, replyUnknownSubcommand } from '../connection/commands.ts';
 import type { CommandContext } from '../context.ts';
 import { family, type CommandSpec } from '../spec.ts';
 import { REDIS_VERSION } from './redis-version.ts';
 
 const HELP = [
   'LIST',
-  '    The modules that are loaded: none.',
+  '    The modules of Redis whose commands are built in.',
   'LOAD <path> [<arg> ...]',
   '    Refused: modules are made for redis-server.',
   'LOADEX <path> [[CONFIG NAME VALUE] [CONFIG NAME VALUE]] [ARGS ...]',
@@ -47,8 +47,8 @@ export const moduleCommands: readonly CommandSpec[] = [
         flags: ['admin', 'noscript'],
         categories: ['admin', 'dangerous'],
         since: '4.0.0',
-        summary: 'The modules that are loaded: none',
-        handler: ({ reply }) => reply.array(0),
+        summary: 'The modules of Redis whose commands are built in',
+        handler: ({ reply, server }) => replyModules(reply, server.modules),
       }),
       command('load', {
         usage: 'path [arg...]',

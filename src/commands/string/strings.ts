@@ -19,7 +19,7 @@ const NOTHING = new Uint8Array(0);
 
 export class Strings implements TypeValues {
   readonly partsOfElement = 1;
-  readonly isChargedByBytes = true;
+  readonly bytesPerStep = 16;
   readonly addedBy = 'SET';
   readonly isSetWhole = true;
   readonly #internals: KeyspaceContext;

@@ -6,6 +6,7 @@ import type { Registry } from '../../base/registry.ts';
 import type { ReplicatedSettings } from '../../base/replicated-settings.ts';
 import type { Users } from '../../commands/acl/users.ts';
 import { coreCommands, coreTypes } from '../../commands/all.ts';
+import type { ModuleName } from '../../commands/api.ts';
 import type { CommandContext } from '../../commands/context.ts';
 import { holdfastCommand } from '../../commands/holdfast/commands.ts';
 import type { MachinePart } from '../../commands/machine-part.ts';
@@ -91,6 +92,8 @@ export interface MachineFeature {
   readonly subcommands?: readonly CommandSpec[];
   readonly help?: readonly string[];
   readonly types?: readonly ValueTypeDefinition[];
+  /** Modules that have these commands in Redis. Clients look for their names. */
+  readonly modules?: readonly ModuleName[];
   /** Adds the feature's parts to a new machine. Returns its rules. */
   readonly install?: (machine: MachineHost) => Partial<ApplyRules> | undefined;
 }

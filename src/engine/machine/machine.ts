@@ -23,6 +23,7 @@ import { denialIn, scopeOf } from '../../commands/acl/denials.ts';
 import { Users } from '../../commands/acl/users.ts';
 import { keySlot } from '../../commands/cluster/slots.ts';
 import { type ApplyListener, CommandContext } from '../../commands/context.ts';
+import { DEFINITIONS, Definitions } from '../../commands/definitions.ts';
 import { Errors } from '../../commands/errors.ts';
 import { Publishing } from '../../commands/holdfast/publishing.ts';
 import type { MachinePart, SavedParts } from '../../commands/machine-part.ts';
@@ -95,6 +96,7 @@ export class Machine implements MachineHost {
   readonly stamps = new Stamps();
   readonly scripting: Scripting;
   readonly users = new Users();
+  readonly definitions = new Definitions(this.stamps);
   /** All state beside keyspace and settings: the parts above, then the features'. */
   readonly parts = new Registry<MachinePart>();
   readonly slots = NO_RULES.slots;
@@ -174,6 +176,7 @@ export class Machine implements MachineHost {
       users,
     }))
       this.parts.add(new Key<MachinePart>(name), part);
+    this.parts.add(DEFINITIONS, this.definitions);
     for (const { install } of definition.features) {
       const rules = install?.(this) ?? {};
       for (const name of Object.keys(rules) as Array<keyof ApplyRules>)

@@ -304,7 +304,7 @@ export function memoryOf(server: ServerHost, facts: ProcessFacts): InfoMemory {
   const { options, engine, sessions } = server;
   const { scripts, libraries } = engine.machine.scripting;
   const keyspace = engine.machine.bootstrapped ? engine.machine.keyspace : undefined;
-  const usedBytes = keyspace?.usedBytes ?? 0;
+  const usedBytes = (keyspace?.usedBytes ?? 0) + engine.derivedBytes;
   let clientBytes = 0;
   for (const session of sessions.values()) clientBytes += session.info.totalBytes;
   return {
@@ -312,9 +312,9 @@ export function memoryOf(server: ServerHost, facts: ProcessFacts): InfoMemory {
     peakBytes: Math.max(server.memoryPeak, usedBytes),
     peakAtMs: usedBytes > server.memoryPeak ? options.clock.wallMs() : server.memoryPeakAtMs,
     residentBytes: facts.rssBytes,
-    reservedBytes: keyspace?.reservedBytes ?? 0,
+    reservedBytes: (keyspace?.reservedBytes ?? 0) + engine.derivedBytes,
     startupBytes: 0,
-    overheadBytes: 0,
+    overheadBytes: engine.derivedBytes,
     lazyFreeing: keyspace?.lazyFreeing ?? { pending: 0, done: 0 },
     systemBytes: facts.systemBytes,
     maxMemoryBytes: options.config.maxmemory,

@@ -55,8 +55,8 @@ export interface TypeValues {
   elements(h: Handle): Iterable<ByteSpan>;
   /** Parts of each element; 0 if the number varies. */
   readonly partsOfElement: number;
-  /** True if elements are few and long, so that a script pays for going through a value by its bytes. */
-  readonly isChargedByBytes?: true;
+  /** Set if elements are few and long: the bytes for which a script pays a step when it goes through a value. */
+  readonly bytesPerStep?: number;
   /**
    * Cuts a large value of a type with `partCommand`: yields that command's arguments behind the key, copied, with about
    * `partBytes` each time. The value must be a valid one after each part. A feature's type without this travels whole.

@@ -42,7 +42,7 @@ function chainKind(memory: Memory): ValueKind {
 
 export class BloomFilters implements TypeValues {
   readonly partsOfElement = 1;
-  readonly isChargedByBytes = true;
+  readonly bytesPerStep = 16;
   readonly addedBy = undefined;
   readonly #records: Records;
   readonly #chain: Chain;

@@ -1,7 +1,7 @@
-// Items that all shards have in common: users, libraries of functions and replicated settings. Reads them as text, and
+// Items that all shards have in common: users, libraries of functions, replicated settings and definitions. Reads them as text, and
 // applies HOLDFAST SHARDTAKE, by which a leader logs another shard's later version of one:
-//   SHARDTAKE user|library|setting name replaced-time time [text]   without a text, the item is deleted
-//   SHARDTAKE origin shard 0 time [TAKEN]                           the seeds here are that shard's (stamps.ts)
+//   SHARDTAKE KIND name replaced-time time [text]   without a text, the item is deleted
+//   SHARDTAKE origin shard 0 time [TAKEN]           the seeds here are that shard's (stamps.ts)
 import { must } from '../../../base/assert.ts';
 import {
   isReplicatedSettingValue,
@@ -12,6 +12,7 @@ import {
 import { splitRules, type Users } from '../../../commands/acl/users.ts';
 import { replyOutcome } from '../../../commands/common/reply-forms.ts';
 import type { CommandContext } from '../../../commands/context.ts';
+import { DEFINITIONS, type Definitions, DEFINITIONS_SINCE } from '../../../commands/definitions.ts';
 import { noEvents } from '../../../commands/effects/events.ts';
 import { byHandler } from '../../../commands/effects/propagation.ts';
 import { Errors } from '../../../commands/errors.ts';
@@ -25,11 +26,12 @@ export interface ItemState {
   readonly users: Users;
   readonly scripting: Scripting;
   readonly settings: ReplicatedSettings;
+  readonly definitions: Definitions;
   readonly version: number;
 }
 
 /** Returns the names of the items that exist. */
-export function itemNames({ users, scripting, version }: ItemState, kind: ItemKind): readonly string[] {
+export function itemNames({ users, scripting, definitions, version }: ItemState, kind: ItemKind): readonly string[] {
   switch (kind) {
     case 'user':
       return users.setNames;
@@ -37,10 +39,12 @@ export function itemNames({ users, scripting, version }: ItemState, kind: ItemKi
       return scripting.libraries.records.map(({ name }) => name);
     case 'setting':
       return settingNamesAt(version);
+    case 'definition':
+      return [...definitions.texts.keys()];
   }
 }
 
-/** Returns a user's rules, a library's source or a setting's number; undefined if there is no such item. */
+/** Returns a user's rules, a library's source, a setting's number or a definition; undefined if there is no such item. */
 export function itemText(state: ItemState, kind: ItemKind, name: string): string | undefined {
   const { users, scripting, settings, version } = state;
   switch (kind) {
@@ -52,6 +56,8 @@ export function itemText(state: ItemState, kind: ItemKind, name: string): string
       return scripting.libraries.find(name)?.source;
     case 'setting':
       return isSettingAt(version, name) ? String(settings[name]) : undefined;
+    case 'definition':
+      return state.definitions.texts.get(name);
   }
 }
 
@@ -96,6 +102,8 @@ function put(
       state.settings[name] = value;
       return undefined;
     }
+    case 'definition':
+      return void state.definitions.put(name, text);
   }
 }
 
@@ -111,7 +119,8 @@ function take(context: CommandContext): void {
   const { args, reply, settings, stamps } = context;
   if (context.machineVersion >= ORIGINS_SINCE && args.latin1(2) === 'origin') return takeOrigin(context);
   const kind = ITEM_KINDS.find((known) => known === args.latin1(2));
-  if (kind === undefined || args.count < 6 || args.count > 7) return reply.error(Errors.syntax);
+  const isKnown = kind !== undefined && (kind !== 'definition' || context.machineVersion >= DEFINITIONS_SINCE);
+  if (!isKnown || args.count < 6 || args.count > 7) return reply.error(Errors.syntax);
   const [name, replacedMs, timeMs] = [args.latin1(3), args.integer(4), args.integer(5)];
   if (!(timeMs >= replacedMs)) return reply.error(Errors.notInteger);
   const known = stamps.find(kind, name);
@@ -120,6 +129,7 @@ function take(context: CommandContext): void {
     users: must(context.users),
     scripting: must(context.scripting),
     settings,
+    definitions: context.parts.get(DEFINITIONS),
     version: context.machineVersion,
   };
   const text = args.count === 7 ? args.latin1(6) : undefined;
@@ -137,7 +147,7 @@ export const takeSubcommand: CommandSpec = family({ group: 'holdfast' })('shardt
   insideExec: 'refuse',
   since: '0.1.0',
   machineVersion: STAMPS_SINCE,
-  summary: "Takes another shard's version of a user, a library or a setting",
+  summary: "Takes another shard's version of a user, a library, a setting or a definition",
   forLog: () => 'ERR only a leader logs this command, by itself',
   secretsFrom: (args, push) => {
     if (args.count > 6 && args.is(2, 'USER')) push(6);

@@ -1,4 +1,4 @@
-// Keeps users, libraries of functions and replicated settings equal on all shards. Each report has a digest of them.
+// Keeps users, libraries of functions, replicated settings and definitions equal on all shards. Each report has a digest of them.
 // The leader reads the list of a shard whose digest is new to it, and logs each item that is later there than here. So
 // a shard that was down catches up by itself, and no shard must be up for another to accept a change.
 //

@@ -96,6 +96,7 @@ function ownShare({ engine }: ServerHost, others: OtherShards | undefined): Slot
 function clustersOf(others: OtherShards): OtherClusters {
   return {
     name: others.name,
+    connect: (name) => others.connect(name),
     isSeeking: () => others.isSeeking,
     refresh: () => others.refreshBriefly(),
     all: () =>

@@ -5,6 +5,7 @@ import { IMPLIED_SETTINGS, isReplicatedSettingValue, isSettingAt } from '../../.
 import { replyOutcome, replyOutcomeLater } from '../../../commands/common/reply-forms.ts';
 import type { CommandContext } from '../../../commands/context.ts';
 import { always } from '../../../commands/declaration.ts';
+import { DEFINITIONS, DEFINITIONS_SINCE } from '../../../commands/definitions.ts';
 import { noEvents } from '../../../commands/effects/events.ts';
 import { changesNoKey } from '../../../commands/effects/propagation.ts';
 import { Errors } from '../../../commands/errors.ts';
@@ -135,7 +136,7 @@ function hasKeys({ keyspace }: CommandContext): boolean {
 
 /**
  * Syntax: steps json | FOLLOW json [FLUSH] | PROBLEM text; in a step also USERS ALL|SOME (name rules)…, SETTINGS
- * (name value)… and IDS …. Only nodes write these, so their form is not checked.
+ * (name value)…, DEFINITIONS (name text)… and IDS …. Only nodes write these, so their form is not checked.
  */
 function step(context: CommandContext): string | undefined {
   const { args, logTimeMs, machineVersion, settings, users } = context;
@@ -150,6 +151,8 @@ function step(context: CommandContext): string | undefined {
   else if (args.is(2, 'STAGED')) return applyStaged(context, args.view(3));
   else if (args.is(2, 'INSTALL')) installStaged(context);
   else if (args.is(2, 'USERS')) must(users, 'the machine has users').adopt(pairsFrom(args, 4), args.is(3, 'ALL'));
+  else if (args.is(2, 'DEFINITIONS') && machineVersion >= DEFINITIONS_SINCE)
+    for (const [name, text] of pairsFrom(args, 3)) context.parts.get(DEFINITIONS).put(name, text || undefined);
   else if (args.is(2, 'SETTINGS')) {
     for (const [name, value] of [...IMPLIED_SETTINGS, ...pairsFrom(args, 3)])
       if (isSettingAt(machineVersion, name) && isReplicatedSettingValue(machineVersion, name, Number(value)))
@@ -161,6 +164,7 @@ function step(context: CommandContext): string | undefined {
     const refusal = clusterRole.step(args.integer(2), change);
     if (refusal !== undefined) return refusal;
     if (ids !== undefined) beginIdsOfStep(ids, change, horizonMs());
+    if (change.kind === 'copy') context.parts.get(DEFINITIONS).clear();
     context.isImported = true;
     context.onStepError = (text) => {
       // A write may have been applied without the id behind it.

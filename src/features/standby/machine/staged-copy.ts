@@ -4,6 +4,7 @@
 // What must hold: until the install, a staged copy changes nothing that a client or a promotion can find.
 import { settingNamesAt } from '../../../base/replicated-settings.ts';
 import type { CommandContext } from '../../../commands/context.ts';
+import { DEFINITIONS } from '../../../commands/definitions.ts';
 import { runStaged } from '../../../commands/parts/hidden.ts';
 import { onceOf } from '../../once/machine/records.ts';
 
@@ -21,11 +22,12 @@ export function applyStaged(context: CommandContext, commands: Uint8Array): stri
   }
 }
 
-/** Replaces keys and ids by the staged ones. Functions, users and settings follow in the same step. */
+/** Replaces keys and ids by the staged ones. Functions, users, settings and definitions follow in the same step. */
 export function installStaged(context: CommandContext): void {
   const { keyspace } = context;
   keyspace.hidden.install();
   context.db = keyspace.database(0);
   context.dirty++;
+  context.parts.get(DEFINITIONS).clear();
   onceOf(context).ids.installStaged();
 }

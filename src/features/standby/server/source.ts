@@ -57,6 +57,15 @@ function usersFrame({ users }: Machine, names?: readonly string[]): Uint8Array {
   return commandFrame(['HOLDFAST', 'STEP', 'USERS', names === undefined ? 'ALL' : 'SOME', ...pairs]);
 }
 
+/** Returns the command that turns one set of definitions into another, if they differ. An empty text deletes. */
+function definitionsFrames(before: ReadonlyMap<string, string>, after: ReadonlyMap<string, string>): Uint8Array[] {
+  const names = [...new Set([...before.keys(), ...after.keys()])].filter(
+    (name) => before.get(name) !== after.get(name),
+  );
+  const pairs = names.flatMap((name) => [name, after.get(name) ?? '']);
+  return pairs.length === 0 ? [] : [commandFrame(['HOLDFAST', 'STEP', 'DEFINITIONS', ...pairs])];
+}
+
 export class StandbySource implements ApplyObserver {
   readonly #server: Host;
   #backlog: Backlog | undefined;
@@ -64,6 +73,8 @@ export class StandbySource implements ApplyObserver {
   #seen: StandbyState = ALONE;
   /** Time at which this cluster was last seen as a primary, or as one that has yielded. */
   #primaryMs = 0;
+  /** Definitions as of the backlog's end. */
+  #defined = { changes: 0, texts: new Map<string, string>() };
   /** Copies by session. */
   readonly #copies = new Map<number, { readonly copy: KeyCopy; readonly ids: IdCopy; askedMs: number }>();
 
@@ -89,8 +100,14 @@ export class StandbySource implements ApplyObserver {
     const hasStandbys =
       role.kind === 'primary' && role.followers.some(({ heardMs }) => machine.timeMs - heardMs < BACKLOG_MS);
     if (this.#backlog?.isLost === true || (!hasStandbys && handover === undefined)) this.#dropBacklog();
-    if (hasStandbys && this.#backlog?.isRecording !== true)
-      this.#backlog = new Backlog(machine, effects, () => options.config.values['standby-backlog-bytes'], this.#failed);
+    if (!hasStandbys || this.#backlog?.isRecording === true) return;
+    this.#backlog = new Backlog(machine, effects, () => options.config.values['standby-backlog-bytes'], this.#failed);
+    this.#noteDefinitions();
+  }
+
+  #noteDefinitions(): void {
+    const { changes, texts } = this.#server.engine.machine.definitions;
+    this.#defined = { changes, texts: new Map(texts) };
   }
 
   /** Reports a change that the backlog has missed. */
@@ -133,6 +150,10 @@ export class StandbySource implements ApplyObserver {
     const { machine } = this.#server.engine;
     if (this.#backlog?.isRecording === true) {
       if (machine.recordKind === RecordKind.setting) this.#backlog.add(settingsFrame(machine));
+      if (machine.definitions.changes !== this.#defined.changes) {
+        for (const frame of definitionsFrames(this.#defined.texts, machine.definitions.texts)) this.#backlog.add(frame);
+        this.#noteDefinitions();
+      }
       const id = addedIdFrame(machine);
       if (id !== undefined) this.#backlog.add(id);
       this.#backlog.seal();
@@ -227,7 +248,8 @@ export class StandbySource implements ApplyObserver {
     if (!under.copy.isWhole || !under.ids.isWhole) return { head: this.#headAt(undefined, 0), commands: page };
     this.#endCopy(session);
     const { machine } = this.#server.engine;
-    const commands = [...page, settingsFrame(machine), usersFrame(machine), ...under.ids.end()];
+    const definitions = definitionsFrames(new Map(), machine.definitions.texts);
+    const commands = [...page, settingsFrame(machine), usersFrame(machine), ...definitions, ...under.ids.end()];
     return { head: this.#headAt(this.#end, nowMs), commands };
   }
 

@@ -1,0 +1,184 @@
+// The type of JSON documents. A document is one packed value (packed.ts).
+//
+// In RDB it is a value of the module type ReJSON-RL in version 3, as RedisJSON 2 and Valkey's module write it: after the
+// module's id, one string with the JSON text, and the item that ends a module's value.
+import { ByteWriter } from '../../../base/byte-writer.ts';
+import { copyBytes } from '../../../base/bytes.ts';
+import { StringSpan } from '../../../base/string-span.ts';
+import type { Database } from '../../../store/keyspace/database.ts';
+import type { KeyspaceContext } from '../../../store/keyspace/keyspace-context.ts';
+import type { Keyspace } from '../../../store/keyspace/keyspace.ts';
+import type { Records } from '../../../store/keyspace/record.ts';
+import { type ByteSpan, Encoding, encodingName, extendedType, type Handle } from '../../../store/keyspace/types.ts';
+import {
+  type TypeValues,
+  type ValueDigest,
+  ValueError,
+  type ValueInput,
+  type ValueOutput,
+  type ValueReader,
+  type ValueTypeDefinition,
+} from '../../../store/keyspace/value-type.ts';
+import type { KeyedHash } from '../../../store/memory/hash.ts';
+import { ModuleItem, RdbType } from '../../../store/rdb/format.ts';
+import { JsonError, JsonErrors } from './errors.ts';
+import { UNMETERED } from './meter.ts';
+import type { Value } from './packed.ts';
+import { Parser } from './parse.ts';
+import { Printer, TEXT_BYTES_MAX } from './print.ts';
+
+/** First machine version with documents. */
+export const JSON_SINCE = 10;
+export const JSON_TYPE = extendedType(0);
+
+/** A 64-bit length: the type's name in nine letters of 6 bits, and its version in 10 bits. */
+const MODULE_ID = Uint8Array.of(0x81, 0x45, 0xe2, 0x52, 0x38, 0xdf, 0x91, 0x2c, 0x03);
+
+export class Documents implements TypeValues {
+  readonly partsOfElement = 1;
+  /** DUMP prints the document, which takes far longer than a copy. */
+  readonly bytesPerStep = 1;
+  readonly addedBy = undefined;
+  readonly hasher: KeyedHash;
+  readonly parser: Parser;
+  readonly #records: Records;
+  readonly #text = new ByteWriter();
+
+  constructor({ hasher, records }: KeyspaceContext) {
+    this.#records = records;
+    this.hasher = hasher;
+    this.parser = new Parser(hasher, false);
+  }
+
+  /** Returns the document of `h`, which is valid until a key changes. */
+  open(h: Handle): Value {
+    const records = this.#records;
+    records.locate(h);
+    return { bytes: records.valueBytes, at: records.valueAt };
+  }
+
+  /** Creates a key, which must be absent. */
+  create(db: Database, { bytes, start, end }: ByteSpan, packed: Uint8Array): Handle {
+    return db.createPacked(bytes, start, end, JSON_TYPE, Encoding.raw, packed, 0, packed.length);
+  }
+
+  /** Replaces a document. The key keeps its deadline. */
+  replace(db: Database, h: Handle, packed: Uint8Array): void {
+    db.beginChange(h);
+    const next = db.reservePacked(h, packed.length);
+    this.#records.write(next, packed, 0, packed.length);
+    db.endChange(db.trimPacked(next, packed.length));
+  }
+
+  encodingName(): string {
+    return encodingName(Encoding.raw);
+  }
+
+  count(): number {
+    return 1;
+  }
+
+  /** Yields the packed bytes. */
+  *elements(h: Handle): Iterable<ByteSpan> {
+    const { bytes, at } = this.open(h);
+    yield { bytes, start: at, end: at + this.#records.length(h) };
+  }
+
+  digest(h: Handle, digest: ValueDigest): void {
+    for (const { bytes, start, end } of this.elements(h)) digest.mix(bytes, start, end);
+  }
+
+  rdbType(): number {
+    return RdbType.module;
+  }
+
+  /** Writes all at once, since the text's length comes first. */
+  write(h: Handle, _at: number, output: ValueOutput): number {
+    const { bytes, at } = this.open(h);
+    const text = this.#text;
+    new Printer(text, UNMETERED).value(bytes, at);
+    output.bytes(MODULE_ID, 0, MODULE_ID.length);
+    output.length(ModuleItem.string);
+    output.string(text.bytes, 0, text.length);
+    output.length(ModuleItem.end);
+    text.clear();
+    return 0;
+  }
+
+  isEnlarged(): boolean {
+    return false;
+  }
+
+  enlarge(): void {
+    // A document has one form only.
+  }
+
+  adopt(db: Database, key: ByteSpan, from: TypeValues, h: Handle): void {
+    for (const { bytes, start, end } of from.elements(h)) this.create(db, key, bytes.subarray(start, end));
+  }
+}
+
+export const documentsOf = (keyspace: Keyspace): Documents => keyspace.values(JSON_TYPE) as Documents;
+
+/** Reads a document from behind its module's id: the text, and then the end. */
+class DocumentReader implements ValueReader {
+  readonly #documents: Documents;
+  readonly #parser: Parser;
+  readonly #text = new StringSpan();
+  readonly #packed = new ByteWriter();
+  #db: Database | undefined;
+  #key: Uint8Array = new Uint8Array(0);
+  /** 0 until the text is read. */
+  #handle: Handle = 0;
+
+  constructor(documents: Documents) {
+    this.#documents = documents;
+    this.#parser = new Parser(documents.hasher, true);
+  }
+
+  begin(db: Database, key: ByteSpan): void {
+    this.#db = db;
+    this.#key = copyBytes(key.bytes, key.start, key.end);
+    this.#handle = 0;
+  }
+
+  read(input: ValueInput): boolean {
+    if (input.length() !== (this.#handle === 0 ? ModuleItem.string : ModuleItem.end))
+      throw new ValueError('a JSON document that is damaged');
+    if (this.#handle !== 0) return true;
+    input.string(this.#text);
+    const { bytes, start, end } = this.#text;
+    try {
+      if (end - start > TEXT_BYTES_MAX) throw new JsonError(JsonErrors.tooLarge);
+      this.#parser.parse(bytes, start, end, this.#packed.clear(), UNMETERED);
+    } catch (thrown) {
+      throw thrown instanceof JsonError
+        ? new ValueError(`a JSON document that is refused (${thrown.message})`)
+        : thrown;
+    }
+    const key = { bytes: this.#key, start: 0, end: this.#key.length };
+    this.#handle = this.#documents.create(this.#db!, key, this.#packed.view());
+    return false;
+  }
+
+  end(): Handle {
+    return this.#handle;
+  }
+}
+
+export const jsonType: ValueTypeDefinition<Documents> = {
+  type: JSON_TYPE,
+  name: 'ReJSON-RL',
+  rdbTypes: [],
+  module: {
+    id: MODULE_ID,
+    hasCopy: true,
+    hasDigest: true,
+    plural: 'JSON documents',
+    neededServer: 'Redis 8 with RedisJSON, or Valkey with its JSON module',
+    countField: 'documents',
+  },
+  machineVersion: JSON_SINCE,
+  open: (internals) => new Documents(internals),
+  reader: (documents) => new DocumentReader(documents),
+};

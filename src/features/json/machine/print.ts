@@ -1,0 +1,125 @@
+// Writes packed values as JSON text, without recursion. Hot: indexes typed arrays directly.
+import type { ByteWriter } from '../../../base/byte-writer.ts';
+import { MiB } from '../../../base/limits.ts';
+import { JsonError } from './errors.ts';
+import { type Meter, Ticks } from './meter.ts';
+import { CONTAINER_HEAD_BYTES, DEPTH_MAX, endOf, Kind, kindAt, textAt } from './packed.ts';
+
+/** Longest text. The largest document fits, even if all its bytes need the longest escape. */
+export const TEXT_BYTES_MAX = 128 * MiB;
+
+/** White space, as latin1: for each level, before each item, and behind each colon. */
+export interface Layout {
+  readonly indent: string;
+  readonly newline: string;
+  readonly space: string;
+}
+
+export const COMPACT: Layout = { indent: '', newline: '', space: '' };
+
+const WORDS = ['null', 'false', 'true'];
+/** Escapes by byte; '' for a byte that needs none. */
+const ESCAPES = Array.from({ length: 256 }, (_, c) =>
+  c < 0x20 || c === 0x22 || c === 0x5c ? JSON.stringify(String.fromCharCode(c)).slice(1, -1) : '',
+);
+const NEEDS_ESCAPE = Uint8Array.from(ESCAPES, (escape) => escape.length);
+/** Positions of the containers that `value` is inside of. */
+const open = new Uint32Array(DEPTH_MAX);
+
+export class Printer {
+  readonly #out: ByteWriter;
+  readonly #meter: Meter;
+  readonly #layout: Layout;
+  #level = 0;
+  /** The innermost open container has no item yet. */
+  #isEmpty = false;
+  #paidBytes: number;
+  readonly #lengthMax: number;
+
+  constructor(out: ByteWriter, meter: Meter, layout = COMPACT) {
+    this.#out = out;
+    this.#meter = meter;
+    this.#layout = layout;
+    this.#paidBytes = out.length;
+    this.#lengthMax = out.length + TEXT_BYTES_MAX;
+  }
+
+  begin(kind: Kind): void {
+    this.#out.byte(kind === Kind.array ? 0x5b : 0x7b);
+    this.#level++;
+    this.#isEmpty = true;
+  }
+
+  end(kind: Kind): void {
+    this.#level--;
+    if (!this.#isEmpty) this.#newLine();
+    this.#out.byte(kind === Kind.array ? 0x5d : 0x7d);
+    this.#isEmpty = false;
+    this.#pay();
+  }
+
+  /** Begins an element of an array. */
+  element(): void {
+    if (!this.#isEmpty) this.#out.byte(0x2c);
+    this.#isEmpty = false;
+    this.#newLine();
+  }
+
+  /** Begins a member of an object. */
+  member(name: Uint8Array, start: number, end: number): void {
+    this.element();
+    this.#string(name, start, end);
+    this.#out.byte(0x3a);
+    if (this.#layout !== COMPACT) this.#out.latin1(this.#layout.space);
+  }
+
+  value(bytes: Uint8Array, from: number): void {
+    let depth = 0;
+    for (let at = from; ;) {
+      const kind = kindAt(bytes, at);
+      if (kind >= Kind.array) {
+        this.begin(kind);
+        open[depth++] = at;
+        at += CONTAINER_HEAD_BYTES;
+      } else {
+        const end = endOf(bytes, at);
+        if (kind === Kind.string) this.#string(bytes, textAt(bytes, at), end);
+        else if (kind === Kind.number) this.#out.put(bytes, textAt(bytes, at), end);
+        else this.#out.latin1(WORDS[kind]!);
+        at = end;
+      }
+      this.#pay();
+      while (depth > 0 && at === endOf(bytes, open[depth - 1]!)) this.end(kindAt(bytes, open[--depth]!));
+      if (depth === 0) return;
+      if (kindAt(bytes, open[depth - 1]!) === Kind.array) this.element();
+      else this.member(bytes, textAt(bytes, at), (at = endOf(bytes, at)));
+    }
+  }
+
+  #string(bytes: Uint8Array, start: number, end: number): void {
+    const out = this.#out;
+    out.byte(0x22);
+    let from = start;
+    for (let at = start; at < end; at++) {
+      if (NEEDS_ESCAPE[bytes[at]!] === 0) continue;
+      out.put(bytes, from, at);
+      out.latin1(ESCAPES[bytes[at]!]!);
+      from = at + 1;
+    }
+    out.put(bytes, from, end);
+    out.byte(0x22);
+  }
+
+  #newLine(): void {
+    if (this.#layout === COMPACT) return;
+    const { indent, newline } = this.#layout;
+    this.#out.latin1(newline + indent.repeat(this.#level));
+  }
+
+  #pay(): void {
+    const { length } = this.#out;
+    if (length > this.#lengthMax) throw new JsonError(`LIMIT a JSON reply may have ${TEXT_BYTES_MAX / MiB} MiB`);
+    this.#meter.spend(Ticks.value + (length - this.#paidBytes) * Ticks.text);
+    this.#paidBytes = length;
+  }
+}

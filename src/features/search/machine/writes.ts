@@ -1,0 +1,153 @@
+// Handlers of the commands that change the definitions of indexes. None of them reads an index's contents, which differ
+// between nodes while they are filled.
+import { KiB } from '../../../base/limits.ts';
+import { sha1Hex } from '../../../base/sha.ts';
+import type { CommandContext } from '../../../commands/context.ts';
+import { Errors } from '../../../commands/errors.ts';
+import {
+  aliasEntry,
+  checkRights,
+  definitionsOf,
+  type IndexDefinition,
+  indexEntry,
+  indexNamed,
+  schemaIn,
+  typeOf,
+  wordsIn,
+} from './catalog.ts';
+import { Prefixes } from './prefixes.ts';
+import type { Schema } from './schema.ts';
+import { SearchError, Words, wordsFrom } from './words.ts';
+
+const NAME_BYTES_MAX = 1 * KiB;
+export const DEFINITION_BYTES_MAX = 256 * KiB;
+/** Prices in units of WorkBudget: bytes of a prefix that are compared for one, and a deleted key with its effects. */
+const COMPARED_BYTES_PER_UNIT = 16;
+const DELETION_UNITS = 20;
+const TOO_MUCH = 'ERR too much work on indexes for one command or transaction';
+
+function spend(context: CommandContext, units: number, error = TOO_MUCH): void {
+  if (!context.work.begin(context).spend(units)) throw new SearchError(error);
+}
+
+function nameAt({ args }: CommandContext, i: number): string {
+  if (args.length(i) > NAME_BYTES_MAX)
+    throw new SearchError(`ERR the name of an index may have ${NAME_BYTES_MAX} bytes`);
+  return args.latin1(i);
+}
+
+function wordsAt(context: CommandContext, from: number): string[] {
+  const { args } = context;
+  spend(context, args.count + (args.end(args.count - 1) - args.start(0)) / COMPARED_BYTES_PER_UNIT);
+  return wordsFrom(args, from);
+}
+
+/** Parses a definition, and checks that the user may read its keys. */
+function schemaFor(context: CommandContext, text: string): Schema {
+  if (text.length > DEFINITION_BYTES_MAX)
+    throw new SearchError(`ERR the definition of an index may have ${DEFINITION_BYTES_MAX / KiB} KiB`);
+  spend(context, text.length);
+  const schema = schemaIn(text);
+  // Each prefix is compared with each of the user's patterns.
+  spend(context, (schema.prefixes.length * (context.user?.rulesBytes ?? 0)) / COMPARED_BYTES_PER_UNIT);
+  checkRights(context, schema, 'reads');
+  return schema;
+}
+
+function indexAt(context: CommandContext, i: number): IndexDefinition & { readonly schema: Schema } {
+  const index = indexNamed(definitionsOf(context), nameAt(context, i));
+  return { ...index, schema: schemaFor(context, index.text) };
+}
+
+function define(context: CommandContext, entry: string, text: string | undefined): void {
+  const error = definitionsOf(context).change(context, entry, text);
+  if (error !== undefined) throw new SearchError(error);
+  context.dirty++;
+}
+
+export function create(context: CommandContext): void {
+  const { texts } = definitionsOf(context);
+  const name = nameAt(context, 1);
+  if (texts.has(indexEntry(name))) throw new SearchError('Index already exists');
+  const text = JSON.stringify(wordsAt(context, 2));
+  schemaFor(context, text);
+  define(context, indexEntry(name), text);
+}
+
+export function alter(context: CommandContext): void {
+  const { name, text } = indexAt(context, 1);
+  const given = wordsAt(context, 2);
+  const words = new Words(given);
+  const skips = words.takes('SKIPINITIALSCAN');
+  if (!words.takes('SCHEMA') || !words.takes('ADD') || words.isOver) throw new SearchError(Errors.syntax);
+  const added = given.slice(skips ? 3 : 2);
+  const altered = JSON.stringify([...wordsIn(text), ...added]);
+  // A first word that is a flag would change the last of the old fields instead.
+  if (schemaFor(context, altered).fields[schemaIn(text).fields.length]?.identifier !== added[0])
+    throw new SearchError('ERR FT.ALTER can only add fields, and the first may not have the name of a flag');
+  define(context, indexEntry(name), altered);
+}
+
+/** Deletes all keys that the index is for, or none. */
+function deleteDocuments(context: CommandContext, schema: Schema): void {
+  const { db, keyspace } = context;
+  checkRights(context, schema, 'writes');
+  const error = 'ERR too many keys for DD: drop the index without it, and delete its keys with SCAN and UNLINK';
+  spend(context, db.size / 2, error);
+  const prefixes = new Prefixes([schema], (each) => each.prefixes);
+  const isDoomed = new Uint8Array(db.size);
+  let doomed = 0;
+  const doom = (_schema: Schema, position: number): void => void (doomed += isDoomed[position] = 1);
+  for (let position = 0; position < isDoomed.length; position++) {
+    const key = db.at(position);
+    if (keyspace.type(key) !== typeOf(schema)) continue;
+    prefixes.each(keyspace.keySpan(key), doom, position);
+    if (keyspace.keyLength(key) > 4 * COMPARED_BYTES_PER_UNIT)
+      spend(context, keyspace.keyLength(key) / COMPARED_BYTES_PER_UNIT, error);
+  }
+  spend(context, doomed * DELETION_UNITS, error);
+  // The key that moves into a gap comes from behind it, and stays.
+  for (let position = isDoomed.length - 1; position >= 0; position--)
+    if (isDoomed[position] === 1) db.remove(db.at(position));
+  context.dirty += doomed;
+}
+
+export function drop(context: CommandContext): void {
+  const { args } = context;
+  const { texts } = definitionsOf(context);
+  const { name, schema } = indexAt(context, 1);
+  if (args.count > 3 || (args.count === 3 && !args.is(2, 'DD'))) throw new SearchError(Errors.syntax);
+  spend(context, texts.size);
+  if (args.count === 3) deleteDocuments(context, schema);
+  for (const [entry, text] of texts) if (text === indexEntry(name)) define(context, entry, undefined);
+  define(context, indexEntry(name), undefined);
+}
+
+/** Deletes the documents for another shard's FT.DROPINDEX DD. The definition goes later, as all shards share it. */
+export function purge(context: CommandContext): void {
+  if (!context.isFromLink) throw new SearchError('NOPERM only other shards may send this command');
+  const { schema, text } = indexAt(context, 2);
+  if (sha1Hex(text) !== context.args.latin1(3)) throw new SearchError('TRYAGAIN this shard has another definition');
+  deleteDocuments(context, schema);
+}
+
+/** Throws unless the user may use the index that the alias stands for, so that it is not taken from others. */
+function checkAlias(context: CommandContext, entry: string): boolean {
+  const { texts } = definitionsOf(context);
+  const text = texts.get(texts.get(entry) ?? '');
+  if (text !== undefined) schemaFor(context, text);
+  return texts.has(entry);
+}
+
+export function putAlias(context: CommandContext, mayReplace: boolean): void {
+  const entry = aliasEntry(nameAt(context, 1));
+  const { name } = indexAt(context, 2);
+  if (checkAlias(context, entry) && !mayReplace) throw new SearchError('Alias already exists');
+  define(context, entry, indexEntry(name));
+}
+
+export function deleteAlias(context: CommandContext): void {
+  const entry = aliasEntry(nameAt(context, 1));
+  if (!checkAlias(context, entry)) throw new SearchError('Alias does not exist');
+  define(context, entry, undefined);
+}

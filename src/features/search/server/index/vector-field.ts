@@ -1,0 +1,245 @@
+// Fields of the type VECTOR. Each vector is kept as bytes, with the length of the error that rounding has made. That
+// gives a lower bound of its distance to a query, and only vectors which the bound does not exclude are read in full: a
+// hash's from the keyspace, a JSON document's from its list, which spares the parsing. Hot: indexes typed arrays
+// directly.
+//
+// A vector's row: four doubles (the scale of its bytes, the error's length, its own length, one unused), and the bytes.
+import { latin1Of } from '../../../../base/byte-writer.ts';
+import { powerOfTwo } from '../../../../base/exponential.ts';
+import type { ByteSpan } from '../../../../store/keyspace/types.ts';
+import { CONTAINER_HEAD_BYTES, countAt, endOf, Kind, kindAt, textAt } from '../../../json/machine/packed.ts';
+import type { FieldSchema, VectorSchema, VectorType } from '../../machine/schema.ts';
+import type { Work } from '../pace.ts';
+import { Field } from './field.ts';
+import type { Ordinal, Store } from './store.ts';
+import { Unfit } from './values.ts';
+import { PAGE_BYTES, STRIDE } from './vector-memory.ts';
+
+const [SCALE, ERROR, LENGTH] = [0, 1, 2];
+const HEAD_BYTES = 32;
+/** Limits of lengths, within which squares neither overflow nor vanish. */
+const [LENGTH_MIN, LENGTH_MAX] = [1e-150, 1e150];
+/** Share of the lengths by which a bound stays clear of the rounding errors of doubles. */
+const MARGIN = 1e-9;
+
+const ELEMENT_BYTES: Readonly<Record<VectorType, number>> = {
+  FLOAT64: 8,
+  FLOAT32: 4,
+  FLOAT16: 2,
+  BFLOAT16: 2,
+  INT8: 1,
+  UINT8: 1,
+};
+
+/** Reads a number of 16 bits with this many in its fraction. */
+function shortFloat(bits: number, fractionBits: number): number {
+  const exponentMax = 0x7fff >>> fractionBits;
+  const exponent = (bits >>> fractionBits) & exponentMax;
+  const fraction = (bits & ((1 << fractionBits) - 1)) / (1 << fractionBits);
+  if (exponent === exponentMax) return NaN;
+  const size = (fraction + Math.sign(exponent)) * powerOfTwo(Math.max(1, exponent) - (exponentMax >>> 1));
+  return bits >>> 15 === 1 ? -size : size;
+}
+
+function decode(type: VectorType, { bytes, start, end }: ByteSpan, into: Float64Array): void {
+  const { length } = into;
+  if (end - start !== length * ELEMENT_BYTES[type])
+    throw new Unfit(`it has ${end - start} bytes, not ${length * ELEMENT_BYTES[type]}`);
+  const view = new DataView(bytes.buffer, bytes.byteOffset + start, end - start);
+  if (type === 'FLOAT32') for (let i = 0; i < length; i++) into[i] = view.getFloat32(4 * i, true);
+  else if (type === 'FLOAT64') for (let i = 0; i < length; i++) into[i] = view.getFloat64(8 * i, true);
+  else if (type === 'INT8') for (let i = 0; i < length; i++) into[i] = view.getInt8(i);
+  else if (type === 'UINT8') for (let i = 0; i < length; i++) into[i] = view.getUint8(i);
+  else for (let i = 0; i < length; i++) into[i] = shortFloat(view.getUint16(2 * i, true), type === 'FLOAT16' ? 10 : 7);
+}
+
+function dot(a: Float64Array, b: Float64Array): number {
+  let sum = 0;
+  for (let i = 0; i < a.length; i++) sum += a[i]! * b[i]!;
+  return sum;
+}
+
+function lengthOf(vector: Float64Array): number {
+  const length = Math.sqrt(dot(vector, vector));
+  if (!(length < LENGTH_MAX)) throw new Unfit('it has a number that is not finite, or too large');
+  return length;
+}
+
+/** A vector as whole numbers: they times `scale` differ from it by a vector no longer than `error`. */
+interface Rounded {
+  readonly scale: number;
+  readonly error: number;
+  readonly length: number;
+}
+
+/** Writes whole numbers up to ±`levels` into `out` from `at` on. For COSINE, those of the unit vector. */
+function round(
+  vector: Float64Array,
+  isUnit: boolean,
+  levels: number,
+  out: Int8Array | Int16Array,
+  at: number,
+): Rounded {
+  const length = lengthOf(vector);
+  if (length < LENGTH_MIN) return { scale: 0, error: isUnit ? 0 : LENGTH_MIN, length: 0 };
+  let largest = 0;
+  for (let i = 0; i < vector.length; i++) largest = Math.max(largest, Math.abs(vector[i]!));
+  const [scale, factor] = [largest / levels, levels / largest];
+  let squares = 0;
+  for (let i = 0; i < vector.length; i++) {
+    const level = Math.floor(vector[i]! * factor + 0.5);
+    const error = vector[i]! * factor - level;
+    out[at + i] = level;
+    squares += error * error;
+  }
+  const unit = isUnit ? length : 1;
+  return { scale: scale / unit, error: (Math.sqrt(squares) * scale) / unit, length: length / unit };
+}
+
+export interface QueryVector extends Rounded {
+  readonly full: Float64Array;
+  readonly fullLength: number;
+  readonly levels: Int16Array;
+}
+
+export class VectorField extends Field {
+  readonly vector: VectorSchema;
+  /** Returns a hash's value. */
+  readonly #valueOf: (ordinal: Ordinal) => ByteSpan;
+  readonly #paddedDimensions: number;
+  readonly #rowBytes: number;
+  readonly #rowsOfPage: number;
+  /** Addresses of the pages; 0: none yet. */
+  readonly #pages: number[] = [];
+  readonly #full: Float64Array;
+  /** Type of the numbers in a JSON document's list. */
+  readonly #listType: 'FLOAT32' | 'FLOAT64';
+
+  constructor(store: Store, schema: FieldSchema, valueOf: (ordinal: Ordinal) => ByteSpan) {
+    super(store, schema);
+    this.vector = schema.vector!;
+    this.#valueOf = valueOf;
+    this.#paddedDimensions = Math.ceil(this.vector.dimensions / STRIDE) * STRIDE;
+    this.#rowBytes = HEAD_BYTES + this.#paddedDimensions;
+    this.#rowsOfPage = Math.floor(PAGE_BYTES / this.#rowBytes);
+    this.#full = new Float64Array(this.vector.dimensions);
+    this.#listType = this.vector.type === 'FLOAT64' ? 'FLOAT64' : 'FLOAT32';
+  }
+
+  /** Work of `bound`, in units of Pace. */
+  get boundUnits(): number {
+    return 4 + this.#paddedDimensions / 100;
+  }
+
+  get usedBytes(): number {
+    return this.#pages.filter((page) => page !== 0).length * PAGE_BYTES;
+  }
+
+  *add(ordinal: Ordinal, bytes: Uint8Array, start: number, end: number): Work {
+    const { pace, vectors } = this.store;
+    const { dimensions, metric, type } = this.vector;
+    if (this.schema.path === undefined) decode(type, { bytes, start: textAt(bytes, start), end }, this.#full);
+    else this.#keepNumbers(ordinal, bytes, start, end);
+    const page = Math.floor(ordinal / this.#rowsOfPage);
+    while (this.#pages.length <= page) this.#pages.push(0);
+    this.#pages[page] ||= vectors.allocate();
+    const row = this.#rowOf(ordinal);
+    const { scale, error, length } = round(this.#full, metric === 'COSINE', 127, vectors.bytes, row + HEAD_BYTES);
+    vectors.doubles[row / 8 + SCALE] = scale;
+    vectors.doubles[row / 8 + ERROR] = error;
+    vectors.doubles[row / 8 + LENGTH] = length;
+    if (pace.spend(this.schema.path === undefined ? dimensions : 16 * dimensions)) yield;
+  }
+
+  /** Reads a JSON array into `#full`, and keeps it as the document's list. */
+  #keepNumbers(ordinal: Ordinal, bytes: Uint8Array, start: number, end: number): void {
+    const full = this.#full;
+    if (kindAt(bytes, start) !== Kind.array || endOf(bytes, start) !== end || countAt(bytes, start) !== full.length)
+      throw new Unfit(`it is not one array of ${full.length} numbers`);
+    const text = latin1Of(bytes, start, end);
+    for (let i = 0, at = start + CONTAINER_HEAD_BYTES; i < full.length; i++, at = endOf(bytes, at))
+      full[i] =
+        kindAt(bytes, at) === Kind.number
+          ? Number(text.slice(textAt(bytes, at) - start, endOf(bytes, at) - start))
+          : NaN;
+    const kept = this.#listType === 'FLOAT64' ? full : new Float32Array(full);
+    full.set(kept);
+    this.keep(ordinal, new Uint8Array(kept.buffer), kept.byteLength);
+  }
+
+  *remove(ordinal: Ordinal): Work {
+    this.keep(ordinal);
+    if (this.store.pace.spend(10)) yield;
+  }
+
+  override *free(): Work {
+    for (const page of this.#pages) if (page !== 0) this.store.vectors.free(page);
+    yield* super.free();
+  }
+
+  #rowOf(ordinal: Ordinal): number {
+    const page = (ordinal / this.#rowsOfPage) | 0;
+    return this.#pages[page]! + (ordinal - page * this.#rowsOfPage) * this.#rowBytes;
+  }
+
+  /** Throws Unfit. */
+  queryOf(blob: Uint8Array): QueryVector {
+    const { dimensions, metric, type } = this.vector;
+    const full = new Float64Array(dimensions);
+    decode(type, { bytes: blob, start: 0, end: blob.length }, full);
+    // The padding is 0, so a row's may be anything. No sum of products may leave 32 bits.
+    const levels = new Int16Array(this.#paddedDimensions);
+    const levelsMax = Math.min(0x7fff, Math.floor(0x7fff_ffff / (128 * dimensions)));
+    const { scale, error, length } = round(full, metric === 'COSINE', levelsMax, levels, 0);
+    return { scale, error, length, full, fullLength: lengthOf(full), levels };
+  }
+
+  /** Returns a number that is at most `distance`. The document must have a vector. */
+  bound(ordinal: Ordinal, query: QueryVector): number {
+    const { vectors } = this.store;
+    const row = this.#rowOf(ordinal);
+    const head = row / 8;
+    const { doubles } = vectors;
+    const error = doubles[head + ERROR]!;
+    const length = doubles[head + LENGTH]!;
+    vectors.use(query.levels);
+    const rounded = vectors.dot(row + HEAD_BYTES, this.#paddedDimensions) * doubles[head + SCALE]! * query.scale;
+    // By Cauchy and Schwarz, an error changes the product by at most its length times the other vector's.
+    const productMax = rounded + query.length * error + query.error * (length + error);
+    const squares = length * length + query.length * query.length;
+    const bound = this.vector.metric === 'L2' ? squares - 2 * productMax : 1 - productMax;
+    return this.#inPrecision(bound - MARGIN * squares - LENGTH_MIN);
+  }
+
+  /** Returns the squared distance for L2, 1 − the product for IP, and 1 − the cosine for COSINE. */
+  distance(ordinal: Ordinal, query: QueryVector): number {
+    const full = this.#full;
+    if (this.schema.path === undefined) decode(this.vector.type, this.#valueOf(ordinal), full);
+    else {
+      const length = this.open(ordinal);
+      decode(
+        this.#listType,
+        { bytes: new Uint8Array(this.words.buffer, 8 * this.unit, length), start: 0, end: length },
+        full,
+      );
+    }
+    this.store.pace.spend(40 + full.length / 4);
+    switch (this.vector.metric) {
+      case 'IP':
+        return this.#inPrecision(1 - dot(full, query.full));
+      case 'COSINE': {
+        const length = lengthOf(full);
+        if (length < LENGTH_MIN || query.fullLength < LENGTH_MIN) return 1;
+        return this.#inPrecision(Math.max(0, 1 - dot(full, query.full) / (length * query.fullLength)));
+      }
+      case 'L2':
+        for (let i = 0; i < full.length; i++) full[i]! -= query.full[i]!;
+        return this.#inPrecision(dot(full, full));
+    }
+  }
+
+  /** Rounds as Redis's results are rounded. Rounding keeps the order, so a bound stays one. */
+  #inPrecision(value: number): number {
+    return this.vector.type === 'FLOAT64' ? value : Math.fround(value);
+  }
+}

@@ -1,0 +1,343 @@
+// All indexes of this node: follows their definitions and the keyspace, fills them, and frees them.
+//
+// What must hold: nothing here throws into apply, or influences the state. An index that lacks memory fails on this
+// node, and the node goes on.
+import { errorText } from '../../../base/errors.ts';
+import { MiB } from '../../../base/limits.ts';
+import { SPARE_BYTES_MIN } from '../../../base/memory-needs.ts';
+import type { ServerHost } from '../../../server/host.ts';
+import type { ApplyObserver } from '../../../server/service.ts';
+import { GuardedChanges } from '../../../store/keyspace/guarded-changes.ts';
+import type { KeyChanges } from '../../../store/keyspace/keyspace-context.ts';
+import type { Keyspace } from '../../../store/keyspace/keyspace.ts';
+import type { Handle } from '../../../store/keyspace/types.ts';
+import { type IndexDefinition, indexesIn, schemaIn } from '../machine/catalog.ts';
+import { Prefixes } from '../machine/prefixes.ts';
+import type { Schema } from '../machine/schema.ts';
+import { SearchError } from '../machine/words.ts';
+import { Index } from './index/index.ts';
+import { Store } from './index/store.ts';
+import type { Pace, Work } from './pace.ts';
+
+type Host = Pick<ServerHost, 'ceiling' | 'engine' | 'log' | 'monotonicMs' | 'observers' | 'options'>;
+
+/** Time for the indexing that the records of one turn cause. The rest is left to `work`. */
+const UPKEEP_MS = 5;
+/** Growth after which the machine's free memory is read again, which costs system calls. */
+const SPARE_READ_BYTES = 16 * MiB;
+const RETRY_MS = 10_000;
+/** A fill is tried again once there is this much more room than it had. */
+const RETRY_ROOM_FACTOR = 1.25;
+
+/** An index, as this node has it. */
+export interface Held extends IndexDefinition {
+  /** Undefined if this build cannot read the definition. */
+  readonly schema: Schema | undefined;
+  /** Undefined after a failure. */
+  index: Index | undefined;
+  isFilled: boolean;
+  failure: { readonly reason: string; readonly retryMs: number; readonly neededBytes: number } | undefined;
+}
+
+export class Indexes implements ApplyObserver, KeyChanges {
+  /** True from a start or a snapshot until all indexes are filled or have failed. */
+  isRebuilding = false;
+  readonly #server: Host;
+  readonly #pace: Pace;
+  /** Called when `work` has something to do. */
+  readonly #wake: () => void;
+  readonly #listener = new GuardedChanges(this, (thrown) => this.failAll(thrown));
+  #held = new Map<string, Held>();
+  #prefixes = prefixesOf([]);
+  #store: Store | undefined;
+  #keyspace: Keyspace | undefined;
+  /** `Definitions.changes` at the last `follow`. */
+  #followed = -1;
+  /** Indexes that may have queued keys. */
+  readonly #unsettled = new Set<Index>();
+  #fill: { readonly work: Work; readonly held: readonly Held[]; share: number } | undefined;
+  #freeing: Work[] = [];
+  /** End of the time for upkeep in this turn; 0: none was used. */
+  #upkeepUntilMs = 0;
+  /** Size of the store at the last reading of the machine's free memory. */
+  #spareReadAtBytes = 0;
+
+  constructor(server: Host, pace: Pace, wake: () => void) {
+    this.#server = server;
+    this.#pace = pace;
+    this.#wake = wake;
+  }
+
+  get all(): readonly Held[] {
+    return [...this.#held.values()];
+  }
+
+  get usedBytes(): number {
+    return this.#store?.usedBytes ?? 0;
+  }
+
+  /** Returns the index with this name, not alias; undefined while the node has no data. */
+  get(name: string): Held | undefined {
+    this.follow();
+    return this.#held.get(name);
+  }
+
+  /** Returns how much of an index is filled, from 0 to 1. */
+  shareOf(held: Held): number {
+    return held.isFilled ? 1 : this.#fill?.held.includes(held) === true ? this.#fill.share : 0;
+  }
+
+  /** Takes over changes of the definitions, and a new keyspace. Must run between two records. */
+  follow(): void {
+    const { loading, machine } = this.#server.engine;
+    // Filling once costs less than following the replay of the log.
+    const keyspace =
+      machine.bootstrapped && (!loading || this.#keyspace === machine.keyspace) ? machine.keyspace : undefined;
+    if (keyspace === this.#keyspace && machine.definitions.changes === this.#followed) return;
+    this.#followed = machine.definitions.changes;
+    const isNew = keyspace !== this.#keyspace;
+    if (isNew) {
+      this.#keyspace?.listen(this.#listener, false);
+      this.#keyspace = keyspace;
+      this.#abandon();
+      this.#held.clear();
+    }
+    const before = this.#held;
+    this.#held = new Map();
+    for (const definition of keyspace === undefined ? [] : indexesIn(machine.definitions)) {
+      const same = before.get(definition.name)?.text === definition.text ? before.get(definition.name) : undefined;
+      if (same !== undefined) before.delete(definition.name);
+      this.#held.set(definition.name, same ?? newHeld(definition));
+    }
+    for (const held of before.values()) this.#discard(held);
+    this.isRebuilding ||= isNew && this.#held.size > 0;
+    this.#arrange();
+  }
+
+  /** Gives every index that has not failed its contents, and listens for their keys. */
+  #arrange(): void {
+    const { engine, observers } = this.#server;
+    const { all } = this;
+    if (all.every(({ index }) => index === undefined)) this.#abandon();
+    for (const held of all)
+      if (held.schema !== undefined && held.failure === undefined)
+        held.index ??= new Index(held.schema, (this.#store ??= new Store(this.#pace)), engine.machine);
+    const indexes = all.flatMap(({ index }) => index ?? []);
+    const isListening = indexes.length > 0;
+    this.#prefixes = prefixesOf(indexes);
+    this.#keyspace?.listen(this.#listener, isListening);
+    observers[isListening ? 'add' : 'remove'](this);
+    this.isRebuilding &&= isListening;
+    if (isListening) this.#wake();
+  }
+
+  /** Drops the contents of all indexes at once. */
+  #abandon(): void {
+    this.#store?.abandon();
+    this.#store = this.#fill = undefined;
+    this.#freeing = [];
+    this.#prefixes = prefixesOf([]);
+    this.#unsettled.clear();
+    this.#spareReadAtBytes = this.#server.engine.derivedBytes = 0;
+    for (const held of this.#held.values()) Object.assign(held, { index: undefined, isFilled: false });
+  }
+
+  #discard(held: Held): void {
+    if (held.index === undefined) return;
+    this.#unsettled.delete(held.index);
+    this.#freeing.push(held.index.free());
+    Object.assign(held, { index: undefined, isFilled: false });
+  }
+
+  /** Fails all indexes, since their shared memory may be damaged. */
+  failAll(thrown: unknown): void {
+    const neededBytes = this.usedBytes;
+    this.#abandon();
+    for (const held of this.all) this.#fail(held, errorText(thrown), neededBytes);
+    this.#arrange();
+    this.#wake();
+  }
+
+  #fail(held: Held, reason: string, neededBytes: number): void {
+    if (held.failure !== undefined) return;
+    this.#server.log.error({ index: held.name, error: reason }, 'an index has failed on this node; will retry');
+    held.failure = { reason, retryMs: this.#server.monotonicMs() + RETRY_MS, neededBytes };
+    this.#discard(held);
+  }
+
+  get #spareBytes(): number {
+    return (this.#server.options.spareBytes?.() ?? Infinity) - SPARE_BYTES_MIN;
+  }
+
+  /** Counts the memory after an index has done some work, and fails that index if there is no more. */
+  #account(index: Index): void {
+    const { ceiling, engine } = this.#server;
+    const { usedBytes } = this;
+    const hasGrown = usedBytes > engine.derivedBytes;
+    engine.derivedBytes = usedBytes;
+    if (!hasGrown) return;
+    const readsSpare = Math.abs(usedBytes - this.#spareReadAtBytes) >= SPARE_READ_BYTES;
+    if (readsSpare) this.#spareReadAtBytes = usedBytes;
+    if (ceiling.ownRoomBytes >= 0 && (!readsSpare || this.#spareBytes >= 0)) return;
+    const others = this.all.filter((held) => held.index !== undefined).length;
+    this.#fail(
+      this.all.find((held) => held.index === index)!,
+      'this node lacks the memory for it',
+      usedBytes / others,
+    );
+    this.#arrange();
+    this.#wake();
+  }
+
+  /** Does what `Index.settle` does, and watches the memory. */
+  settle(index: Index): boolean {
+    if (index.store.isAbandoned) return false;
+    try {
+      const isSettled = index.settle();
+      if (isSettled) this.#unsettled.delete(index);
+      this.#account(index);
+      return isSettled;
+    } catch (thrown) {
+      this.failAll(thrown);
+      return false;
+    }
+  }
+
+  /** Tries failed indexes again, once there is room. */
+  tick(nowMs: number): void {
+    this.follow();
+    for (const held of this.#held.values()) {
+      const { failure } = held;
+      if (failure === undefined || nowMs < failure.retryMs || this.#freeing.length > 0) continue;
+      const hasRoom =
+        Math.min(this.#server.ceiling.ownRoomBytes, this.#spareBytes) > failure.neededBytes * RETRY_ROOM_FACTOR;
+      held.failure = hasRoom ? undefined : { ...failure, retryMs: nowMs + RETRY_MS };
+      if (hasRoom) this.#arrange();
+    }
+  }
+
+  /** Works until the slice is over. Returns true if there is more. */
+  work(): boolean {
+    this.follow();
+    try {
+      // Freeing comes before filling, which may need the memory.
+      return this.#settleAll() || this.#freeSome() || this.#fillSome();
+    } catch (thrown) {
+      this.failAll(thrown);
+      return false;
+    }
+  }
+
+  /** Returns true if there is more. An index that is not done goes last, so that all get their turns. */
+  #settleAll(): boolean {
+    for (const index of this.#unsettled) {
+      if (this.settle(index)) continue;
+      if (this.#unsettled.delete(index)) this.#unsettled.add(index);
+      return true;
+    }
+    return false;
+  }
+
+  #freeSome(): boolean {
+    while (this.#freeing[0]?.next().done === true) this.#freeing.shift();
+    this.#server.engine.derivedBytes = this.usedBytes;
+    return this.#freeing.length > 0;
+  }
+
+  #fillSome(): boolean {
+    if (this.#fill === undefined) {
+      const held = this.all.filter(({ index, isFilled }) => index !== undefined && !isFilled);
+      this.isRebuilding &&= held.length > 0;
+      if (held.length === 0) return false;
+      this.#fill = { work: this.#filling(held), held, share: 0 };
+    }
+    if (this.#fill.work.next().done === true) this.#fill = undefined;
+    return true;
+  }
+
+  /**
+   * Visits all keys from the last to the first. A key that moves meanwhile comes from the end, and a new one is reported
+   * like any change, so none is missed.
+   */
+  *#filling(all: readonly Held[]): Work {
+    const keyspace = this.#keyspace!;
+    const db = keyspace.database(0);
+    const pairs = all.map((held) => [held, held.index!] as const);
+    const prefixes = new Prefixes(pairs, ([, index]) => index.schema.prefixes);
+    const visit = ([held, index]: readonly [Held, Index], key: Handle): void => {
+      if (held.index === index) this.#changed(index, key);
+    };
+    const { size } = db;
+    for (let position = size - 1; position >= 0; position = Math.min(position, db.size) - 1) {
+      const key = db.at(position);
+      prefixes.each(keyspace.keySpan(key), visit, key);
+      this.#pace.spend(20);
+      if (!this.#settleAll() && !this.#pace.isDue) continue;
+      if (this.#fill !== undefined) this.#fill.share = 1 - position / size;
+      yield;
+    }
+    for (const [held, index] of pairs) held.isFilled ||= held.index === index;
+  }
+
+  readonly #changed = (index: Index, key: Handle): void => {
+    const keyspace = this.#keyspace!;
+    index.changed(keyspace.keySpan(key), keyspace.type(key) === index.type);
+    this.#unsettled.add(index);
+  };
+
+  // --- KeyChanges and ApplyObserver
+
+  added(): void {
+    // `changed` follows.
+  }
+
+  changed(db: number, key: Handle): void {
+    if (db === 0) this.#prefixes.each(this.#keyspace!.keySpan(key), this.#changed, key);
+  }
+
+  removed(db: number, key: Handle): void {
+    this.changed(db, key);
+  }
+
+  cleared(db: number): void {
+    if (db !== 0 || this.#store === undefined) return;
+    this.#abandon();
+    // The next `follow` fills the indexes that are left.
+    this.#followed = -1;
+  }
+
+  swapped(a: number, b: number): void {
+    this.cleared(Math.min(a, b));
+  }
+
+  ran(): void {
+    // A record may change a key many times, and it is indexed once.
+  }
+
+  /** Indexing here slows apply, and with it the writers, so that the queues stay short. */
+  recordEnded(): void {
+    if (this.#unsettled.size === 0) return;
+    const nowMs = this.#server.monotonicMs();
+    if (this.#upkeepUntilMs === 0) {
+      this.#upkeepUntilMs = nowMs + UPKEEP_MS;
+      this.#server.options.clock.endOfTurn(() => (this.#upkeepUntilMs = 0));
+    }
+    if (nowMs >= this.#upkeepUntilMs) return this.#wake();
+    this.#pace.begin(this.#upkeepUntilMs - nowMs, nowMs);
+    if (this.#settleAll()) this.#wake();
+  }
+}
+
+const prefixesOf = (indexes: readonly Index[]): Prefixes<Index> =>
+  new Prefixes(indexes, ({ schema }) => schema.prefixes);
+
+function newHeld(definition: IndexDefinition): Held {
+  const held = { ...definition, index: undefined, isFilled: false };
+  try {
+    return { ...held, schema: schemaIn(definition.text), failure: undefined };
+  } catch (thrown) {
+    if (!(thrown instanceof SearchError)) throw thrown;
+    const reason = `this release cannot read its definition (${thrown.message})`;
+    return { ...held, schema: undefined, failure: { reason, retryMs: Infinity, neededBytes: 0 } };
+  }
+}

@@ -1,0 +1,197 @@
+// Turns a query into objects that judge the documents of one index, and combines their results.
+import { SearchError } from '../../machine/words.ts';
+import type { Index } from '../index/index.ts';
+import type { NumberField } from '../index/number-field.ts';
+import type { Ordinal } from '../index/store.ts';
+import type { TermField } from '../index/term-field.ts';
+import { Unfit } from '../index/values.ts';
+import type { QueryVector, VectorField } from '../index/vector-field.ts';
+import type { Work } from '../pace.ts';
+import {
+  AreaLeaf,
+  type Candidates,
+  type Judging,
+  type Matcher,
+  NO,
+  NumberLeaf,
+  PAUSED,
+  PhraseLeaf,
+  radiusLeaf,
+  TagLeaf,
+  TestLeaf,
+} from './leaves.ts';
+import { PARTS_MAX } from './scanner.ts';
+import { TermSets } from './term-sets.ts';
+import type { Condition, Nearness } from './tree.ts';
+
+/** Without parts it matches all. Only the documents of its narrowest part are judged. */
+class All implements Matcher {
+  readonly #parts: readonly Matcher[];
+
+  constructor(parts: readonly Matcher[]) {
+    this.#parts = parts;
+  }
+
+  judge(ordinal: Ordinal): number {
+    const parts = this.#parts;
+    let sum = 0;
+    for (let i = 0; i < parts.length; i++) {
+      const score = parts[i]!.judge(ordinal);
+      if (score < 0) return score;
+      sum += score;
+    }
+    return sum;
+  }
+
+  *plan(): Work<Candidates | undefined> {
+    let fewest: Candidates | undefined;
+    for (const part of this.#parts) {
+      const candidates = yield* part.plan();
+      if (candidates !== undefined && candidates.count < (fewest?.count ?? Infinity)) fewest = candidates;
+    }
+    return fewest;
+  }
+}
+
+class Any implements Matcher {
+  readonly #parts: readonly Matcher[];
+  readonly #needsScores: boolean;
+
+  constructor(parts: readonly Matcher[], { needsScores }: Judging) {
+    this.#parts = parts;
+    this.#needsScores = needsScores;
+  }
+
+  judge(ordinal: Ordinal): number {
+    const parts = this.#parts;
+    let sum = NO;
+    for (let i = 0; i < parts.length && (sum === NO || this.#needsScores); i++) {
+      const score = parts[i]!.judge(ordinal);
+      if (score === PAUSED) return PAUSED;
+      if (score !== NO) sum = Math.max(0, sum) + score;
+    }
+    return sum;
+  }
+
+  *plan(): Work<Candidates | undefined> {
+    const all: Array<Candidates | undefined> = [];
+    for (const part of this.#parts) all.push(yield* part.plan());
+    if (!all.every((each) => each !== undefined)) return undefined;
+    return { ranges: all.flatMap(({ ranges }) => ranges), count: all.reduce((sum, { count }) => sum + count, 0) };
+  }
+}
+
+/** Changes the result of one part. */
+class Mapped implements Matcher {
+  readonly #part: Matcher;
+  readonly #map: (score: number) => number;
+
+  constructor(part: Matcher, map: (score: number) => number) {
+    this.#part = part;
+    this.#map = map;
+  }
+
+  judge(ordinal: Ordinal): number {
+    const score = this.#part.judge(ordinal);
+    return score === PAUSED ? PAUSED : this.#map(score);
+  }
+
+  *plan(): Work<Candidates | undefined> {
+    const candidates = yield* this.#part.plan();
+    return this.#map(NO) === NO ? candidates : undefined;
+  }
+}
+
+/** A query's vector, ready for its field. */
+export interface Measure {
+  readonly field: VectorField;
+  readonly vector: QueryVector;
+}
+
+/** Returns whether any words of the condition add to scores. */
+export function hasWords(condition: Condition): boolean {
+  if (condition.kind === 'and' || condition.kind === 'or') return condition.parts.some(hasWords);
+  if (condition.kind === 'optional' || condition.kind === 'weighted') return hasWords(condition.part);
+  return condition.kind === 'phrase';
+}
+
+export class Compiler {
+  readonly sets: TermSets;
+  readonly judging: Judging;
+  readonly #index: Index;
+  readonly #measures = new Map<Nearness, Measure>();
+  #phraseWords = 0;
+
+  /** `sets` must be closed in the end. */
+  constructor(index: Index, needsScores: boolean) {
+    this.#index = index;
+    this.judging = { pace: index.store.pace, needsScores, serial: 0 };
+    this.sets = new TermSets(index.store.pace);
+  }
+
+  measureOf(nearness: Nearness): Measure {
+    const known = this.#measures.get(nearness);
+    if (known !== undefined) return known;
+    const field = this.#index.fields.get(nearness.field.name) as VectorField;
+    try {
+      const measure = { field, vector: field.queryOf(nearness.blob) };
+      this.#measures.set(nearness, measure);
+      return measure;
+    } catch (thrown) {
+      throw thrown instanceof Unfit
+        ? new SearchError(`ERR Error parsing vector similarity query: ${thrown.message}`)
+        : thrown;
+    }
+  }
+
+  *compile(condition: Condition): Work<Matcher> {
+    const { judging } = this;
+    const { fields, keys } = this.#index;
+    if (judging.pace.spend(20)) yield;
+    switch (condition.kind) {
+      case 'all':
+        return new All([]);
+      case 'and':
+      case 'or': {
+        const parts: Matcher[] = [];
+        for (const part of condition.parts) parts.push(yield* this.compile(part));
+        return condition.kind === 'and' ? new All(parts) : new Any(parts, judging);
+      }
+      case 'not':
+        return new Mapped(yield* this.compile(condition.part), (score) => (score === NO ? 0 : NO));
+      case 'optional':
+        return new Mapped(yield* this.compile(condition.part), (score) => Math.max(0, score));
+      case 'weighted':
+        return new Mapped(yield* this.compile(condition.part), (score) =>
+          score === NO ? NO : Math.min(1e300, score * condition.weight),
+        );
+      case 'phrase': {
+        this.#phraseWords += condition.patterns.length * condition.fields.length;
+        if (this.#phraseWords > 4 * PARTS_MAX)
+          throw new SearchError('ERR this query has too many words for so many fields');
+        const leaves = condition.fields.map(({ name }) => {
+          const sets = condition.patterns.map((pattern) => this.sets.add(fields.get(name) as TermField, [pattern]));
+          judging.pace.spend(50 * sets.length);
+          return new PhraseLeaf(judging, sets, condition);
+        });
+        return leaves.length === 1 ? leaves[0]! : new Any(leaves, judging);
+      }
+      case 'tags':
+        return new TagLeaf(judging, this.sets.add(fields.get(condition.field.name) as TermField, condition.patterns));
+      case 'numbers':
+        return new NumberLeaf(judging, fields.get(condition.field.name) as NumberField, condition.min, condition.max);
+      case 'area':
+        return new AreaLeaf(judging, fields.get(condition.field.name) as NumberField, condition.area);
+      case 'missing': {
+        const field = fields.get(condition.field.name)!;
+        return new TestLeaf(judging, 2, (ordinal) => field.fingerprintOf(ordinal) === 0);
+      }
+      case 'radius': {
+        const { field, vector } = this.measureOf(condition.nearness);
+        return radiusLeaf(judging, field, vector, condition.radius);
+      }
+      case 'keys':
+        return new TestLeaf(judging, 20, (ordinal) => condition.keys.has(keys.nameOf(ordinal)));
+    }
+  }
+}

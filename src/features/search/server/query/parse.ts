@@ -1,0 +1,336 @@
+// Parses queries in Redis's dialects. From dialect 2 on, AND binds tighter than |, and a field or - applies to one
+// operand. In dialect 1 it is the other way round, and words in a row are one operand.
+import { Area } from '../../../../commands/geo/area.ts';
+import type { FieldSchema, Schema } from '../../machine/schema.ts';
+import { numberOf, SearchError, shown, Words } from '../../machine/words.ts';
+import { isPlace } from '../index/number-field.ts';
+import { unescaped, WordReader } from '../index/text.ts';
+import type { Pattern } from './patterns.ts';
+import { Scanner } from './scanner.ts';
+import { ALL, type Bound, type Condition, type Nearness, NOTHING, type Phrase, type Query } from './tree.ts';
+
+/** Libraries put each further condition into another pair of parentheses. */
+export const QUERY_DEPTH_MAX = 512;
+export const NEAREST_MAX = 100_000;
+const PHRASE_WORDS_MAX = 256;
+const UNITS_M = { M: 1, KM: 1000, MI: 1609.34, FT: 0.3048 };
+const OPERATORS = ['==', '!=', '>=', '<=', '>', '<'] as const;
+/** Options of searches that are not exact, which change nothing here. */
+const IGNORED = ['EF_RUNTIME', 'EPSILON', 'HYBRID_POLICY', 'BATCH_SIZE', 'SHARD_K_RATIO', 'PHONETIC'];
+const [LOWEST, HIGHEST] = [-Infinity, Infinity].map((value) => ({ value, isExcluded: false })) as [Bound, Bound];
+
+export interface QueryOptions {
+  dialect: number;
+  parameters: Map<string, string>;
+  isVerbatim: boolean;
+  stopwords: ReadonlySet<string>;
+  /** Fields for words that name none; undefined: all of the type TEXT. */
+  inFields: readonly string[] | undefined;
+  slop: number;
+  isInOrder: boolean;
+}
+
+/** Undefined stands for stopwords, which are left out. */
+type Parsed = Condition | undefined;
+
+export function boundOf(text: string): Bound {
+  const isExcluded = text.startsWith('(');
+  const value = numberOf(isExcluded ? text.slice(1) : text);
+  if (Number.isNaN(value)) throw new SearchError(`ERR Expected a number as a bound of a range, not ${shown(text)}`);
+  return { value, isExcluded };
+}
+
+/** Reads longitude, latitude, radius and unit. */
+export function areaFrom(words: Words): Area {
+  const area = new Area();
+  area.center.longitude = words.number('the longitude');
+  area.center.latitude = words.number('the latitude');
+  if (!isPlace(area.center.longitude, area.center.latitude)) throw new SearchError('ERR Invalid longitude or latitude');
+  area.radius = words.number('the radius', 0, Number.MAX_VALUE);
+  area.unitM = UNITS_M[words.oneOf('the unit', ['M', 'KM', 'MI', 'FT'])];
+  return area;
+}
+
+function joined(kind: 'and' | 'or', all: readonly Parsed[]): Parsed {
+  const parts = all.filter((part) => part !== undefined);
+  return parts.length <= 1 ? parts[0] : { kind, parts };
+}
+
+const isWord = (part: Condition): part is Phrase => part.kind === 'phrase' && part.patterns.length === 1;
+
+/** Makes the words of an AND stand together. */
+function together(condition: Condition, slop: number, isInOrder: boolean): Condition {
+  if (slop === Infinity && !isInOrder) return condition;
+  if (condition.kind === 'phrase' && condition.slop > 0) return { ...condition, slop, isInOrder };
+  if (condition.kind !== 'and') return condition;
+  const [first] = condition.parts.filter(isWord);
+  const words = condition.parts.filter(isWord).filter(({ fields }) => fields === first!.fields);
+  if (first === undefined || words.length < 2) return condition;
+  const others = new Set<Condition>(words);
+  const phrase = phraseOf(
+    first.fields,
+    words.flatMap(({ patterns }) => patterns),
+    slop,
+    isInOrder,
+  );
+  return joined('and', [phrase, ...condition.parts.filter((part) => !others.has(part))])!;
+}
+
+function phraseOf(fields: readonly FieldSchema[], patterns: readonly Pattern[], slop = 0, isInOrder = true): Phrase {
+  if (patterns.length > PHRASE_WORDS_MAX) throw new SearchError(`ERR a phrase may have ${PHRASE_WORDS_MAX} words`);
+  return { kind: 'phrase', fields, patterns, slop, isInOrder };
+}
+
+class Parser {
+  readonly #scanner: Scanner;
+  readonly #schema: Schema;
+  readonly #options: QueryOptions;
+  readonly #distances = new Map<string, Nearness>();
+  #fields: readonly FieldSchema[];
+  #depth = 0;
+
+  constructor(text: string, schema: Schema, options: QueryOptions) {
+    this.#scanner = new Scanner(text, options.parameters, options.dialect);
+    this.#schema = schema;
+    this.#options = options;
+    const inFields = options.inFields && new Set(options.inFields);
+    this.#fields = schema.fields.filter(
+      ({ flags, name, type }) => type === 'TEXT' && !flags.has('NOINDEX') && inFields?.has(name) !== false,
+    );
+  }
+
+  query(): Query {
+    const scanner = this.#scanner;
+    const condition = (scanner.next() === '' ? undefined : this.#expression()) ?? NOTHING;
+    const nearest = scanner.takes('=>') ? this.#nearest() : undefined;
+    if (scanner.next() !== '') throw scanner.error('the end');
+    return { condition, nearest, distances: this.#distances };
+  }
+
+  #expression(): Parsed {
+    return this.#options.dialect === 1
+      ? this.#all(() => this.#any(() => this.#unary()))
+      : this.#any(() => this.#all(() => this.#unary()));
+  }
+
+  #any(part: () => Parsed): Parsed {
+    const parts = [part()];
+    while (this.#scanner.takes('|')) parts.push(part());
+    return joined('or', parts);
+  }
+
+  #all(part: () => Parsed, goesOn = (): boolean => !['', '|', ')', '='].includes(this.#scanner.next())): Parsed {
+    const parts = [part()];
+    while (goesOn()) parts.push(part());
+    const all = joined('and', parts);
+    return all && together(all, this.#options.slop, this.#options.isInOrder);
+  }
+
+  #unary(): Parsed {
+    const scanner = this.#scanner;
+    if (++this.#depth > QUERY_DEPTH_MAX) throw scanner.error(`at most ${QUERY_DEPTH_MAX} levels of nesting`);
+    scanner.countPart();
+    const kind = scanner.takes('-') ? 'not' : scanner.takes('~') ? 'optional' : undefined;
+    const part = kind === undefined ? this.#withAttributes(this.#primary()) : this.#unary();
+    this.#depth--;
+    return kind === undefined || part === undefined ? part : { kind, part };
+  }
+
+  #primary(): Parsed {
+    const scanner = this.#scanner;
+    if (scanner.takes('(')) {
+      const inner = this.#expression();
+      scanner.expect(')');
+      return inner;
+    }
+    if (scanner.takes('@')) return this.#ofFields();
+    if (scanner.takes('ismissing(')) {
+      scanner.expect('@');
+      const field = this.#fieldNamed(scanner.word('a field'));
+      scanner.expect(')');
+      if (field?.flags.has('INDEXMISSING') === false)
+        throw new SearchError(`ERR ismissing needs INDEXMISSING on ${shown(field.name)}`);
+      return field === undefined ? NOTHING : { kind: 'missing', field };
+    }
+    const quote = ['"', "'"].find((each) => scanner.takes(each));
+    if (quote !== undefined) return this.#phrase(scanner.enclosed(quote));
+    if (this.#options.dialect > 1) return this.#word();
+    return this.#all(
+      () => this.#word(),
+      () => scanner.next() !== '' && scanner.isAtWord,
+    );
+  }
+
+  #phrase(text: string): Parsed {
+    const patterns: Pattern[] = text === '' ? [{ kind: 'exact', text }] : [];
+    const words = new WordReader(text);
+    for (let word = words.next(); word !== undefined; word = words.next()) {
+      this.#scanner.countPart();
+      if (!this.#options.stopwords.has(word)) patterns.push({ kind: 'exact', text: word });
+    }
+    return patterns.length === 0 ? undefined : phraseOf(this.#fields, patterns);
+  }
+
+  #word(): Parsed {
+    const scanner = this.#scanner;
+    scanner.countPart();
+    if (scanner.takes("w'")) return phraseOf(this.#fields, [scanner.wildcard()]);
+    let edits = 0;
+    while (edits < 3 && scanner.takes('%')) edits++;
+    if (edits > 0) {
+      const text = scanner.slowText(scanner.value('a word'));
+      scanner.expect('%'.repeat(edits));
+      return phraseOf(this.#fields, [{ kind: 'fuzzy', text, edits }]);
+    }
+    const hasStarBefore = scanner.takes('*');
+    if (hasStarBefore && !scanner.isAtWord && scanner.text[scanner.at] !== '$') return ALL;
+    const pattern = scanner.pattern(scanner.value('a word or a condition'), hasStarBefore, scanner.takesHere('*'));
+    if (pattern.kind !== 'exact') return phraseOf(this.#fields, [pattern]);
+    if (this.#options.stopwords.has(pattern.text)) return undefined;
+    return phraseOf(this.#fields, [this.#options.isVerbatim ? pattern : { ...pattern, kind: 'stem' }]);
+  }
+
+  /** Returns undefined in dialect 1, where a field that is unknown or of another type matches nothing. */
+  #fieldNamed(name: string, type?: FieldSchema['type']): FieldSchema | undefined {
+    const field = this.#schema.fields.find((each) => each.name === name);
+    if (field !== undefined && field.type === (type ?? field.type) && !field.flags.has('NOINDEX')) return field;
+    if (this.#options.dialect === 1 && type !== 'VECTOR') return undefined;
+    const where = `at offset ${this.#scanner.at} near ${shown(name)}`;
+    throw new SearchError(
+      field === undefined
+        ? `ERR Unknown field ${where}`
+        : `ERR Expected an indexed ${type ?? field.type} field ${where}`,
+    );
+  }
+
+  #ofFields(): Parsed {
+    const scanner = this.#scanner;
+    const name = scanner.word('a field');
+    const names = [name];
+    while (scanner.takesHere('|')) {
+      scanner.countPart();
+      names.push(scanner.word('a field'));
+    }
+    scanner.skipBlanks();
+    const operator = OPERATORS.find((each) => scanner.takesHere(each));
+    if (operator !== undefined) return this.#comparison(name, operator);
+    scanner.expect(':');
+    if (names.length === 1 && scanner.takes('[')) return this.#bracketed(name);
+    if (names.length === 1 && scanner.takes('{')) {
+      const field = this.#fieldNamed(name, 'TAG');
+      const patterns = scanner.tags(field?.flags.has('CASESENSITIVE') === true);
+      return field === undefined ? NOTHING : { kind: 'tags', field, patterns };
+    }
+    const outer = this.#fields;
+    this.#fields = names.flatMap((each) => this.#fieldNamed(each, 'TEXT') ?? []);
+    const inner = this.#options.dialect === 1 ? this.#any(() => this.#unary()) : this.#unary();
+    this.#fields = outer;
+    return inner;
+  }
+
+  /** Replaces a parameter, which may have a sign and a parenthesis before it. */
+  #resolved(word: string): string {
+    const [, before, name] = /^(\(?[+-]?)\$(.+)$/.exec(word) ?? [];
+    return name === undefined ? word : before! + this.#scanner.parameter(name);
+  }
+
+  #comparison(name: string, operator: (typeof OPERATORS)[number]): Condition {
+    const scanner = this.#scanner;
+    const field = this.#fieldNamed(name, 'NUMERIC');
+    scanner.skipBlanks();
+    const text = /^[\w$.+-]*/.exec(scanner.text.slice(scanner.at, scanner.at + 128))![0];
+    scanner.at += text.length;
+    const bound = { ...boundOf(this.#resolved(text)), isExcluded: operator.length === 1 };
+    if (field === undefined) return NOTHING;
+    const [min, max] = [operator.startsWith('<') ? LOWEST : bound, operator.startsWith('>') ? HIGHEST : bound];
+    const numbers: Condition = { kind: 'numbers', field, min, max };
+    return operator === '!=' ? { kind: 'not', part: numbers } : numbers;
+  }
+
+  /** Reads from behind [ on. */
+  #bracketWords(): string[] {
+    const text = this.#scanner.enclosed(']');
+    if (text.length > 1024) throw this.#scanner.error('fewer words in brackets');
+    return text
+      .replace(/\(\s+/g, '(')
+      .split(/[\s,]+/)
+      .filter((word) => word !== '');
+  }
+
+  #bracketed(name: string): Condition {
+    const given = this.#bracketWords();
+    const words = new Words(given.map((word) => this.#resolved(word)));
+    if (given.length === 3 && words.takes('VECTOR_RANGE')) {
+      const radius = words.number('VECTOR_RANGE');
+      return { kind: 'radius', radius, nearness: this.#nearness(name, words.next('VECTOR_RANGE')) };
+    }
+    if (given.length !== 1 && given.length !== 2 && given.length !== 4)
+      throw this.#scanner.error('a range or an area before this');
+    const field = this.#fieldNamed(name, given.length === 4 ? 'GEO' : 'NUMERIC');
+    if (field === undefined) return NOTHING;
+    if (given.length === 4) return { kind: 'area', field, area: areaFrom(words) };
+    const min = boundOf(words.next('a range'));
+    return { kind: 'numbers', field, min, max: words.isOver ? min : boundOf(words.next('a range')) };
+  }
+
+  #nearness(name: string, blob: string): Nearness {
+    return { field: this.#fieldNamed(name, 'VECTOR')!, blob: Buffer.from(blob, 'latin1') };
+  }
+
+  /** Reads [KNN count @field $vector option…] and its attributes. */
+  #nearest(): Query['nearest'] {
+    this.#scanner.expect('[');
+    const words = new Words(this.#bracketWords().map((word) => this.#resolved(word)));
+    words.oneOf('a query behind =>', ['KNN']);
+    const count = words.integer('KNN', 0, NEAREST_MAX);
+    const nearness = this.#nearness(unescaped(words.next('KNN')).replace(/^@/, ''), words.next('KNN'));
+    let alias = `__${nearness.field.name}_score`;
+    while (!words.isOver) {
+      const option = words.oneOf('KNN', ['AS', ...IGNORED]);
+      const value = words.next(option);
+      if (option === 'AS') alias = value;
+    }
+    this.#nameDistance(this.#attributes(['YIELD_DISTANCE_AS'])?.get('YIELD_DISTANCE_AS') ?? alias, nearness);
+    return { count, nearness };
+  }
+
+  #nameDistance(name: string, nearness: Nearness): void {
+    if (this.#distances.has(name) || this.#schema.fields.some((field) => field.name === name))
+      throw new SearchError(`ERR Property ${shown(name)} already exists in schema`);
+    this.#distances.set(name, nearness);
+  }
+
+  /** Reads =>{$name: value; …}, if that comes. */
+  #attributes(known: readonly string[]): Map<string, string> | undefined {
+    const scanner = this.#scanner;
+    const { at } = scanner;
+    if (!scanner.takes('=>') || !scanner.takes('{')) return void (scanner.at = at);
+    const attributes = new Map<string, string>();
+    while (!scanner.takes('}')) {
+      scanner.countPart();
+      scanner.expect('$');
+      const name = new Words([scanner.word('an attribute')]).oneOf('an attribute', [...known, ...IGNORED]);
+      scanner.expect(':');
+      attributes.set(name, this.#resolved(scanner.upTo(';}').trim()));
+      scanner.takes(';');
+    }
+    return attributes;
+  }
+
+  #withAttributes(part: Parsed): Parsed {
+    const attributes = this.#attributes(['WEIGHT', 'SLOP', 'INORDER', 'YIELD_DISTANCE_AS']);
+    if (attributes === undefined || part === undefined) return part;
+    const valueOf = (name: string, otherwise: string): Words => new Words([attributes.get(name) ?? otherwise]);
+    const alias = attributes.get('YIELD_DISTANCE_AS');
+    if (alias !== undefined && part.kind === 'radius') this.#nameDistance(alias, part.nearness);
+    const slop = valueOf('SLOP', '-1').integer('$slop', -1);
+    const isInOrder = valueOf('INORDER', 'false').oneOf('$inorder', ['TRUE', 'FALSE']) === 'TRUE';
+    const weight = valueOf('WEIGHT', '1').number('$weight', 0, 1e9);
+    const near = together(part, slop < 0 ? Infinity : slop, isInOrder);
+    return weight === 1 ? near : { kind: 'weighted', part: near, weight };
+  }
+}
+
+/** Throws a SearchError. */
+export const parseQuery = (text: string, schema: Schema, options: QueryOptions): Query =>
+  new Parser(text, schema, options).query();

@@ -1,0 +1,168 @@
+// Reads the characters of a query: blanks, words, parameters, and the lists of tags. All text is latin1.
+import { SearchError, shown } from '../../machine/words.ts';
+import { separates, termOf, trimmed, unescaped, wordEnd } from '../index/text.ts';
+import { type Pattern, SLOW_PATTERN_BYTES_MAX } from './patterns.ts';
+
+/** Most words, tags and conditions in a query. */
+export const PARTS_MAX = 16_384;
+/** Punctuation with a meaning. All other stands between words, like a blank. */
+const OPERATORS = '"$%()*-:;@[]{|}~';
+const ARROW = /=>\s*[[{]/y;
+
+function isEscaped(text: string, at: number): boolean {
+  let backslashes = 0;
+  while (text[at - backslashes - 1] === '\\') backslashes++;
+  return backslashes % 2 === 1;
+}
+
+export class Scanner {
+  at = 0;
+  readonly text: string;
+  readonly #parameters: ReadonlyMap<string, string>;
+  readonly #hasSingleQuotes: boolean;
+  #parts = 0;
+
+  constructor(text: string, parameters: ReadonlyMap<string, string>, dialect: number) {
+    this.text = text;
+    this.#parameters = parameters;
+    this.#hasSingleQuotes = dialect > 1;
+  }
+
+  error(expected: string): SearchError {
+    const near = this.text.slice(this.at, this.at + 24);
+    return new SearchError(`ERR Syntax error at offset ${this.at} near ${shown(near)}: expected ${expected}`);
+  }
+
+  countPart(): void {
+    if (++this.#parts > PARTS_MAX)
+      throw new SearchError(`ERR a query may have ${PARTS_MAX} words, tags and conditions`);
+  }
+
+  get isAtArrow(): boolean {
+    ARROW.lastIndex = this.at;
+    return ARROW.test(this.text);
+  }
+
+  /** An apostrophe inside a word begins no phrase. */
+  get #isAtSingleQuote(): boolean {
+    const { at, text } = this;
+    const isInWord = at > 0 && !separates(text.charCodeAt(at - 1));
+    return this.#hasSingleQuotes && text[at] === "'" && !isInWord && text.includes("'", at + 1);
+  }
+
+  /** Skips to the next word or operator, and returns its first character; '' at the end. */
+  next(): string {
+    for (; ; this.at++) {
+      const c = this.text.charAt(this.at);
+      if (c === '' || !separates(c.charCodeAt(0)) || OPERATORS.includes(c)) return c;
+      if (c === '=' ? this.isAtArrow : this.#isAtSingleQuote) return c;
+    }
+  }
+
+  skipBlanks(): void {
+    while (this.text.charCodeAt(this.at) <= 0x20) this.at++;
+  }
+
+  /** Skips this text if it comes right now. */
+  takesHere(text: string): boolean {
+    if (!this.text.startsWith(text, this.at)) return false;
+    this.at += text.length;
+    return true;
+  }
+
+  takes(text: string): boolean {
+    this.next();
+    return this.takesHere(text);
+  }
+
+  expect(text: string): void {
+    if (!this.takes(text)) throw this.error(`'${text}'`);
+  }
+
+  get isAtWord(): boolean {
+    return this.at < this.text.length && !separates(this.text.charCodeAt(this.at));
+  }
+
+  /** Reads a word that begins right now. */
+  word(expected: string): string {
+    if (!this.isAtWord) throw this.error(expected);
+    return unescaped(this.text.slice(this.at, (this.at = wordEnd(this.text, this.at))));
+  }
+
+  /** Reads a word, or a parameter in its place. */
+  value(expected: string): string {
+    return this.takesHere('$') ? this.parameter(this.word('the name of a parameter')) : this.word(expected);
+  }
+
+  parameter(name: string): string {
+    const value = this.#parameters.get(name);
+    if (value === undefined) throw new SearchError(`ERR No such parameter ${shown(name)}`);
+    return value;
+  }
+
+  /** Reads up to one of these characters, or fails. Escapes stay. */
+  upTo(ends: string): string {
+    const { at, text } = this;
+    let end = at;
+    for (; end < text.length && !ends.includes(text[end]!); end++) if (text[end] === '\\') end++;
+    if (end >= text.length) throw this.error(`a closing ${ends.at(-1)}`);
+    this.at = end;
+    return text.slice(at, end);
+  }
+
+  /** Reads from behind an opening character to behind the closing one. */
+  enclosed(closing: string): string {
+    const text = this.upTo(closing);
+    this.at++;
+    return text;
+  }
+
+  /** Makes the pattern of a word or tag with or without stars around it. */
+  pattern(text: string, hasStarBefore: boolean, hasStarBehind: boolean, keepsCase = false): Pattern {
+    const kind = hasStarBefore ? (hasStarBehind ? 'infix' : 'suffix') : hasStarBehind ? 'prefix' : 'exact';
+    return { kind, text: termOf(text, keepsCase) };
+  }
+
+  slowText(text: string, keepsCase = false): string {
+    if (text.length > SLOW_PATTERN_BYTES_MAX) throw this.error(`a pattern of at most ${SLOW_PATTERN_BYTES_MAX} bytes`);
+    return termOf(text, keepsCase);
+  }
+
+  /** Reads from behind w' on. */
+  wildcard(keepsCase = false): Pattern {
+    const text = this.enclosed("'");
+    return {
+      kind: 'wildcard',
+      text: this.slowText(text.startsWith('$') ? this.parameter(text.slice(1)) : text, keepsCase),
+    };
+  }
+
+  /** Reads from behind { on. Only |, } and stars at the ends need an escape. */
+  tags(keepsCase: boolean): Pattern[] {
+    const tags: Pattern[] = [];
+    do {
+      this.countPart();
+      this.skipBlanks();
+      tags.push(this.#tag(keepsCase));
+    } while (this.takes('|'));
+    this.expect('}');
+    return tags;
+  }
+
+  #tag(keepsCase: boolean): Pattern {
+    if (this.takesHere("w'")) return this.wildcard(keepsCase);
+    const hasStarBefore = this.takesHere('*');
+    const quote = ['"', "'"].find((each) => (each === '"' || this.#isAtSingleQuote) && this.takesHere(each));
+    if (quote !== undefined || this.text[this.at] === '$') {
+      const text = quote === undefined ? this.value('a tag') : unescaped(this.enclosed(quote));
+      return this.pattern(trimmed(text), hasStarBefore, this.takesHere('*'), keepsCase);
+    }
+    const raw = trimmed(this.upTo('|}'));
+    const hasStarBehind = raw.endsWith('*') && !isEscaped(raw, raw.length - 1);
+    // An escaped blank at the end has lost its blank; documents have none there either.
+    const end = hasStarBehind || isEscaped(raw, raw.length) ? -1 : raw.length;
+    if (raw === '' && !hasStarBefore) throw this.error('a tag');
+    const text = unescaped(raw.slice(0, end));
+    return this.pattern(hasStarBefore || hasStarBehind ? text : trimmed(text), hasStarBefore, hasStarBehind, keepsCase);
+  }
+}

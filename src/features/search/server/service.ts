@@ -1,0 +1,58 @@
+// Connects the indexes and searches to the node's hooks, INFO and metrics.
+import type { ServerHost } from '../../../server/host.ts';
+import type { Service } from '../../../server/service.ts';
+import { SEARCH_API } from '../machine/api.ts';
+import { Calls } from './calls.ts';
+import { PurgeCheck } from './purge-check.ts';
+import { Runs } from './runs.ts';
+import { OtherShards } from './shards.ts';
+
+/** Tests lower `unitsPerMs` (pace.ts). */
+export function start(server: ServerHost, unitsPerMs?: number): Service {
+  const runs = new Runs(server, unitsPerMs);
+  const others = new OtherShards(server);
+  const calls = new Calls(server, runs, others);
+  server.apis.add(SEARCH_API, calls);
+  const { indexes } = runs;
+  if (server.topology.others !== undefined) server.checks.add(new PurgeCheck(server, others));
+  const count = (state: 'filling' | 'failed'): number =>
+    indexes.all.filter(({ failure, isFilled }) => !isFilled && (failure === undefined) === (state === 'filling'))
+      .length;
+  return {
+    betweenRecords: () => indexes.follow(),
+    tick: (nowMs) => {
+      calls.tick();
+      runs.tick(nowMs);
+      others.tick(nowMs);
+    },
+    stop: () => {
+      runs.stop();
+      others.stop();
+    },
+    whyNotReady: () => (indexes.isRebuilding ? 'this node is filling its indexes' : undefined),
+    info: [
+      {
+        section: 'search',
+        own: { title: 'Search', after: 'modules', byDefault: false },
+        fields: () => [
+          ['search_indexes', indexes.all.length],
+          ['search_indexes_filling', count('filling')],
+          ['search_indexes_failed', count('failed')],
+          [
+            'search_filled_percent',
+            Math.floor(100 * indexes.all.reduce((least, held) => Math.min(least, indexes.shareOf(held)), 1)),
+          ],
+          ['search_used_memory', indexes.usedBytes],
+          ['search_waiting', runs.size],
+        ],
+      },
+    ],
+    writeMetrics: (text) => {
+      text.one('holdfast_search_indexes', 'gauge', 'Indexes that are defined', indexes.all.length);
+      text.one('holdfast_search_indexes_filling', 'gauge', 'Indexes that this node is filling', count('filling'));
+      text.one('holdfast_search_indexes_failed', 'gauge', 'Indexes that have failed on this node', count('failed'));
+      text.one('holdfast_search_bytes', 'gauge', 'Memory of all indexes on this node', indexes.usedBytes);
+      text.one('holdfast_search_waiting', 'gauge', 'Searches that run in slices, or wait for that', runs.size);
+    },
+  };
+}

@@ -1,0 +1,192 @@
+// Searches of a cluster with shards: the asked node gets a page from each shard, and merges them. Each shard answers
+// from its own moment, and says which slots were open there then.
+//
+// What must hold: pages are merged only if they cover each slot exactly once.
+import { errorText, OperationalError } from '../../../base/errors.ts';
+import { sha1Hex } from '../../../base/sha.ts';
+import { parseSlotRanges, SLOTS, type SlotRange, slotRangesText } from '../../../base/slot-ranges.ts';
+import { replyLatin1 } from '../../../commands/common/reply-forms.ts';
+import type { RespValue } from '../../../resp/reply-parser.ts';
+import type { Reply } from '../../../resp/reply.ts';
+import type { ServerHost } from '../../../server/host.ts';
+import type { Connection, Word } from '../../../server/links/connection.ts';
+import type { IndexDefinition } from '../machine/catalog.ts';
+import { SearchError } from '../machine/words.ts';
+import type { Hit, Page } from './find.ts';
+import { compare, compareRanked } from './query/ranking.ts';
+import type { SearchRequest } from './request.ts';
+import { TIMED_OUT } from './runs.ts';
+
+type Host = Pick<ServerHost, 'after' | 'monotonicMs' | 'topology'>;
+
+/** Time for which a search is tried again: a new index reaches the other shards, or one of them elects a leader. */
+const PATIENCE_MS = 3000;
+const RETRY_MS = 50;
+const IDLE_CONNECTIONS_MAX = 8;
+
+/** Page of one shard. */
+export interface Part extends Page {
+  readonly slots: readonly SlotRange[];
+}
+
+/** Replies the slots, the total, and then for each hit a JSON array and its content. */
+export function replyPart(reply: Reply, { hits, slots, total }: Part): void {
+  reply.array(2 + 2 * hits.length);
+  reply.bulkText(slotRangesText(slots));
+  reply.integer(total);
+  for (const { content, distance, key, rank, score, sortKey, text } of hits) {
+    // JSON has no infinite numbers.
+    replyLatin1(reply, JSON.stringify([key, text, sortKey, String(rank), String(distance), String(score)]));
+    reply.bulk(content, 0, content.length);
+  }
+}
+
+function partOf(reply: RespValue): Part {
+  const [head, total, ...rest] = reply.kind === 'array' ? reply.items : [];
+  const texts = [head, ...rest].map((item) => (item?.kind === 'bulk' ? Buffer.from(item.bytes) : undefined));
+  if (total?.kind !== 'integer' || !texts.every((text) => text !== undefined))
+    throw new OperationalError('PEER', 'another shard has sent a malformed page');
+  const hits: Hit[] = [];
+  for (let i = 1; i + 1 < texts.length; i += 2) {
+    const [key = '', text = '', sortKey = '', rank, distance, score] = JSON.parse(
+      texts[i]!.toString('latin1'),
+    ) as string[];
+    hits.push({
+      key,
+      text,
+      sortKey,
+      rank: Number(rank),
+      distance: Number(distance),
+      score: Number(score),
+      content: texts[i + 1]!,
+    });
+  }
+  return { slots: parseSlotRanges(texts[0]!.toString()) ?? [], total: Number(total.value), hits };
+}
+
+function coversAll(parts: readonly Part[]): boolean {
+  let next = 0;
+  for (const [first, last] of parts.flatMap(({ slots }) => slots).sort(([a], [b]) => a - b))
+    next = first === next ? last + 1 : NaN;
+  return next === SLOTS;
+}
+
+export function merged(
+  parts: readonly Page[],
+  { count, isDescending, offset, query: { nearest } }: SearchRequest,
+): Page {
+  const total = parts.reduce((sum, part) => sum + part.total, 0);
+  let hits = parts.flatMap((part) => part.hits);
+  if (nearest !== undefined)
+    hits = hits.sort((a, b) => compare(a.distance, b.distance) || compare(a.key, b.key)).slice(0, nearest.count);
+  hits.sort((a, b) => compareRanked(a, b, isDescending));
+  return { total: Math.min(total, nearest?.count ?? total), hits: hits.slice(offset, offset + count) };
+}
+
+/** Connection, and the term of its shard when it was opened. */
+interface Line {
+  readonly connection: Connection;
+  readonly shard: string;
+  readonly term: number;
+  /** Time at which the question on it is given up; undefined: it has none. */
+  untilMs: number | undefined;
+}
+
+/** The error may pass: a shard was not reached, or was not ready. */
+class Passing extends Error {}
+
+export class OtherShards {
+  readonly #server: Host;
+  readonly #lines = new Set<Line>();
+
+  constructor(server: Host) {
+    this.#server = server;
+  }
+
+  /** Shards without slots have nothing to find, and need not be up. */
+  get #terms(): Map<string, number> {
+    const others = this.#server.topology.others?.all() ?? [];
+    return new Map(others.filter(({ slots }) => slots.length > 0).map(({ report }) => [report.name, report.term]));
+  }
+
+  /** Ends connections that may lead to a former leader, which could be cut off, and questions that take too long. */
+  tick(nowMs: number): void {
+    if (this.#lines.size === 0) return;
+    const terms = this.#terms;
+    for (const line of this.#lines)
+      if (line.connection.closed || terms.get(line.shard) !== line.term || nowMs >= (line.untilMs ?? Infinity))
+        this.#close(line);
+  }
+
+  stop(): void {
+    for (const line of this.#lines) this.#close(line);
+  }
+
+  #close(line: Line): void {
+    this.#lines.delete(line);
+    line.connection.close();
+  }
+
+  async #ask(shard: string, term: number, words: readonly Word[], untilMs: number): Promise<RespValue> {
+    const idle = (): Line[] =>
+      [...this.#lines].filter((each) => each.shard === shard && each.untilMs === undefined && !each.connection.closed);
+    const line = idle()[0] ?? { connection: await this.#server.topology.others!.connect(shard), shard, term, untilMs };
+    line.untilMs = untilMs;
+    this.#lines.add(line);
+    const reply = await new Promise<RespValue | OperationalError>((resolve) => line.connection.ask(words, resolve));
+    const isPassing = !(reply instanceof OperationalError) && reply.kind === 'error' && !reply.text.startsWith('ERR ');
+    if (isPassing || idle().length >= IDLE_CONNECTIONS_MAX) this.#close(line);
+    line.untilMs = undefined;
+    if (reply instanceof OperationalError) throw reply;
+    if (reply.kind !== 'error') return reply;
+    throw isPassing
+      ? new Passing(`shard ${shard} says: ${reply.text}`)
+      : new SearchError(`${reply.text} (shard ${shard})`);
+  }
+
+  #askAll(words: readonly Word[], untilMs: number): Promise<RespValue[]> {
+    return Promise.all(Array.from(this.#terms, ([shard, term]) => this.#ask(shard, term, words, untilMs)));
+  }
+
+  async #patiently<Result>(untilMs: number, attempt: () => Promise<Result>): Promise<Result> {
+    const server = this.#server;
+    for (let patientMs = Infinity; ;) {
+      try {
+        return await attempt();
+      } catch (thrown) {
+        if (!(thrown instanceof Passing || thrown instanceof OperationalError)) throw thrown;
+        const nowMs = server.monotonicMs();
+        patientMs = Math.min(patientMs, nowMs + PATIENCE_MS);
+        if (nowMs >= untilMs) throw new SearchError(`${TIMED_OUT}: ${errorText(thrown)}`);
+        if (nowMs >= patientMs) throw new SearchError(`TRYAGAIN ${errorText(thrown)}`);
+      }
+      await new Promise<void>((resolve) => server.after(RETRY_MS, resolve));
+      await server.topology.others?.refresh();
+    }
+  }
+
+  /** `words` are FT.SEARCH's behind the index, as latin1. `own` runs this shard's part. */
+  search(
+    { name, text }: IndexDefinition,
+    words: readonly string[],
+    untilMs: number,
+    own: () => Promise<Part>,
+  ): Promise<Part[]> {
+    const question = ['HOLDFAST', 'SEARCHPART', sha1Hex(text), name, ...words].map((word) =>
+      Buffer.from(word, 'latin1'),
+    );
+    return this.#patiently(untilMs, async () => {
+      const [replies, part] = await Promise.all([this.#askAll(question, untilMs), own()]);
+      const parts = [part, ...replies.map(partOf)];
+      if (!coversAll(parts)) throw new Passing('the answers of the shards do not cover each slot exactly once');
+      return parts;
+    });
+  }
+
+  /** Has all other shards delete the documents of an index. */
+  async purge({ name, text }: IndexDefinition, untilMs: number): Promise<void> {
+    const question = ['HOLDFAST', 'SEARCHPURGE', Buffer.from(name, 'latin1'), sha1Hex(text)];
+    if (this.#server.topology.others?.isSeeking() === true) await this.#server.topology.others.refresh();
+    await this.#patiently(untilMs, () => this.#askAll(question, untilMs));
+  }
+}
