@@ -4,15 +4,16 @@
 // client.
 import { errorText, OperationalError } from '../base/errors.ts';
 import { greatest } from '../base/extremes.ts';
+import { DEFINITION } from '../features/all.ts';
 import { RespClient, textOf, type RespAddress } from '../node/resp-client.ts';
-import { takeFlag } from '../platform/options.ts';
+import { takeFlag, takeOption } from '../platform/options.ts';
 import { print, type ProgressLine, sizeText, tableText } from '../platform/terminal.ts';
 import { leftOutText } from '../store/rdb/left-out.ts';
 import type { CutOverOrder } from './cut-over.ts';
 import { databasesOf, infoOf, isServerUrl, keysOf, serverOf } from './live-server.ts';
 import { clientAddresses, fieldsOf } from './members-command.ts';
 import { copyAndCutOver, Operator } from './migration/copy-watch.ts';
-import { NEEDS, openExportTarget } from './migration/export-target.ts';
+import { type ExportOptions, NEEDS, openExportTarget } from './migration/export-target.ts';
 import { type Layout, partsText, readLayout } from './migration/layout.ts';
 import { takeTarget } from './target.ts';
 
@@ -26,6 +27,26 @@ const QUIET_CHECKS = 3;
 
 const sleep = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, POLL_MS));
 
+/** Only types of modules can be skipped: every server has the others. */
+function takeSkippedTypes(words: string[]): Set<string> {
+  const known = DEFINITION.types.flatMap(({ module, name }) => (module === undefined ? [] : name));
+  const skipped = new Set<string>();
+  for (let name; (name = takeOption(words, 'skip-type')) !== undefined; skipped.add(name))
+    if (!known.includes(name))
+      throw new OperationalError('CONFIG', `command line: --skip-type takes ${known.join(' or ')}, not '${name}'`);
+  return skipped;
+}
+
+/** Says nothing if the member may not or cannot list its indexes. */
+async function mentionIndexes(from: RespAddress): Promise<void> {
+  const here = await RespClient.connect(from);
+  const asked = here.send(['FT._LIST']);
+  here.flush();
+  const reply = await asked.finally(() => here.close());
+  if (reply.kind === 'array' && reply.items.length > 0)
+    print(`indexes are not exported: create the ${reply.items.length} that FT._LIST names at the target`);
+}
+
 export async function exportLive(args: readonly string[]): Promise<void> {
   const words = [...args];
   const url = words.shift();
@@ -33,17 +54,19 @@ export async function exportLive(args: readonly string[]): Promise<void> {
   const from = await takeTarget(words, 'from');
   const flushes = takeFlag(words, 'flush');
   const cutsOver = takeFlag(words, 'cut-over');
+  const skippedTypes = takeSkippedTypes(words);
   if (target === undefined || from === undefined || words.length > 0) {
     throw new OperationalError(
       'CONFIG',
-      'command line: holdfast export redis://[user:password@]host:port --from host:port [--cut-over] [--flush] [--askpass] [--tls ...]',
+      'command line: holdfast export redis://[user:password@]host:port --from host:port [--cut-over] [--flush] [--skip-type TYPE] [--askpass] [--tls ...]',
     );
   }
   // An order that comes early must not end the process.
   const operator = new Operator();
   const [ours, theirs] = await Promise.all([readLayout(from), readLayout(target)]);
-  if (ours.kind !== 'one' || theirs.kind !== 'one')
-    return exportAsClient(ours, theirs, operator, { flushes, cutsOver });
+  await mentionIndexes(from);
+  if (ours.kind !== 'one' || theirs.kind !== 'one' || skippedTypes.size > 0)
+    return exportAsClient(ours, theirs, operator, { flushes, cutsOver, skippedTypes });
   const there = await RespClient.connect(target);
   const here = await RespClient.connect(from);
   const run = new Export(there, here, from, operator, cutsOver);
@@ -62,13 +85,13 @@ async function exportAsClient(
   source: Layout,
   target: Layout,
   operator: Operator,
-  { flushes, cutsOver }: { readonly flushes: boolean; readonly cutsOver: boolean },
+  { cutsOver, ...options }: ExportOptions & { readonly cutsOver: boolean },
 ): Promise<void> {
   await copyAndCutOver({
     what: 'export',
     source,
     target,
-    destination: await openExportTarget(source, target, flushes),
+    destination: await openExportTarget(source, target, options),
     operator,
     cutsOver,
     copied: () => `all data are copied to ${partsText(target)}; replicating from ${partsText(source)}`,

@@ -272,7 +272,7 @@ ${TARGET}
   },
   export: {
     usage: [
-      'redis://[USER:PASSWORD@]HOST[:PORT] --from HOST:PORT [--cut-over] [--flush] [--user U] [--askpass] [--tls ...]',
+      'redis://[USER:PASSWORD@]HOST[:PORT] --from HOST:PORT [--cut-over] [--flush] [--skip-type TYPE] [--user U] [--askpass] [--tls ...]',
     ],
     summary: 'replicate all data to a live server or cluster of Redis or Valkey',
     text: `Copies all data and then every change, and shows the lag. One server for one cluster becomes a replica of the member
@@ -284,6 +284,7 @@ then paused on all members. The command exits with 0 once the target has the las
 
 ${TARGET.replace('--to HOST:PORT  ', '--from HOST:PORT')}
   --flush               delete the target's data
+  --skip-type TYPE      leave out JSON documents (ReJSON-RL) or Bloom filters (MBbloom--), for a target without the module
   --target-askpass      prompt for the server's password; or use --target-password-file FILE
   --target-cacert FILE  the CA to trust for rediss://; --target-cert FILE --target-key FILE for a client certificate`,
   },

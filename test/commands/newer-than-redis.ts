@@ -18,6 +18,9 @@ export const NOT_IN_REDIS: ReadonlyMap<string, string> = new Map([
   ...'add card debug exists info insert loadchunk madd mexists reserve scandump'
     .split(' ')
     .map((name) => [`bf.${name}`, 'of the module RedisBloom, which comes with Redis 8'] as const),
+  ...DEFINITION.table.specs.flatMap(({ group, name }) =>
+    group === 'json' || group === 'search' ? [[name, 'of the modules for JSON and search, which come with Redis 8'] as const] : [],
+  ),
   ...['waitaof', 'hotkeys', 'cluster|myshardid', 'cluster|slot-stats'].map((name) => [name, 'of Redis 8.8'] as const),
   ...['commandlog', 'client|capa', 'script|show'].map((name) => [name, 'of Valkey 9.1'] as const),
   ...['xackdel', 'xcfgset', 'xdelex', 'xidmprecord', 'xnack'].map((name) => [name, 'of Redis 8.2 to 8.8'] as const),

@@ -47,6 +47,11 @@ const l = (at: Situation): string => key('l', at);
 const x = (at: Situation): string => key('x', at);
 const hll = (at: Situation): string => key('hll', at);
 const filter = (at: Situation): string => key('bf', at);
+const j = (at: Situation): string => key('j', at);
+const index = ({ random }: Situation): string => `i${random.below(3)}`;
+const path = ({ random }: Situation): string => random.pick(['$.*', '$..*', '$.list', '.list', '$.list[0]', '$.o.new']);
+const json = ({ random }: Situation): string => random.pick(['1', '0.5', '"x"', 'true', 'null', '[1,[]]', '{"a":null}']);
+const DOCUMENT = '{"n":1,"s":"\\u00fc","t":false,"list":[1,2,[3],4],"o":{"a":1}}';
 const any = (at: Situation): string => at.random.pick([s, h, z, set, l, x])(at);
 const text = ({ random }: Situation): string => random.pick(TEXTS);
 const whole = ({ random }: Situation): string => random.pick(['1', '-1', '100', '-70000', String(random.below(1e9))]);
@@ -434,6 +439,26 @@ export const WRITES: Readonly<Record<string, Make>> = {
   'bf.madd': (at) => ['BF.MADD', filter(at), ...elements(at)],
   'bf.insert': (at) => ['BF.INSERT', filter(at), 'CAPACITY', 2, ...maybe(at, 'EXPANSION', 1), 'ITEMS', ...elements(at)],
   'bf.loadchunk': (at) => ['BF.LOADCHUNK', filter(at), at.random.between(4, 9), member(at)],
+  'json.set': (at) => ['JSON.SET', j(at), ...(at.random.chance(0.7) ? ['$', DOCUMENT] : [path(at), json(at)])],
+  'json.mset': (at) => ['JSON.MSET', j(at), '$', DOCUMENT, j(at), at.random.pick(['$', path(at)]), DOCUMENT],
+  'json.merge': (at) => ['JSON.MERGE', j(at), at.random.pick(['$', '$.o']), at.random.pick([DOCUMENT, '{"a":null}'])],
+  'json.del': (at) => ['JSON.DEL', j(at), ...maybe(at, path(at))],
+  'json.forget': (at) => ['JSON.FORGET', j(at), path(at)],
+  'json.clear': (at) => ['JSON.CLEAR', j(at), path(at)],
+  'json.numincrby': (at) => ['JSON.NUMINCRBY', j(at), path(at), decimal(at)],
+  'json.nummultby': (at) => ['JSON.NUMMULTBY', j(at), path(at), decimal(at)],
+  'json.strappend': (at) => ['JSON.STRAPPEND', j(at), '$..*', '"more"'],
+  'json.toggle': (at) => ['JSON.TOGGLE', j(at), '$..*'],
+  'json.arrappend': (at) => ['JSON.ARRAPPEND', j(at), path(at), json(at)],
+  'json.arrinsert': (at) => ['JSON.ARRINSERT', j(at), path(at), at.random.pick([0, -1]), json(at)],
+  'json.arrpop': (at) => ['JSON.ARRPOP', j(at), path(at), ...maybe(at, 0)],
+  'json.arrtrim': (at) => ['JSON.ARRTRIM', j(at), path(at), 1, -1],
+  'ft.create': (at) => ['FT.CREATE', index(at), ...maybe(at, 'ON', 'JSON'), 'PREFIX', 2, 'h1', 'j1', 'SCHEMA', 'f1', 'TAG'],
+  'ft.alter': (at) => ['FT.ALTER', index(at), 'SCHEMA', 'ADD', field(at), 'TEXT'],
+  'ft.dropindex': (at) => ['FT.DROPINDEX', index(at), ...maybe(at, 'DD')],
+  'ft.aliasadd': (at) => ['FT.ALIASADD', 'alias', index(at)],
+  'ft.aliasupdate': (at) => ['FT.ALIASUPDATE', 'alias', index(at)],
+  'ft.aliasdel': () => ['FT.ALIASDEL', 'alias'],
   sadd: (at) => ['SADD', set(at), ...elements(at)],
   srem: (at) => ['SREM', set(at), ...elements(at)],
   smove: (at) => ['SMOVE', set(at), set(at), element(at)],
@@ -498,6 +523,7 @@ export const WRITES: Readonly<Record<string, Make>> = {
   'holdfast|receive': () => ['HOLDFAST', 'RECEIVE', 'a', 'b', 1, 1, 'IDS'],
   'holdfast|replaceshard': () => ['HOLDFAST', 'REPLACESHARD', 'other'],
   'holdfast|removeshard': () => ['HOLDFAST', 'REMOVESHARD', 'other'],
+  'holdfast|searchpurge': (at) => ['HOLDFAST', 'SEARCHPURGE', index(at), 'none'],
   'holdfast|takeslots': () => ['HOLDFAST', 'TAKESLOTS', 1],
   'holdfast|link': () => ['HOLDFAST', 'LINK', 'FORGET', 'nobody'],
   'holdfast|promote': () => ['HOLDFAST', 'PROMOTE'],
@@ -516,8 +542,12 @@ export const WRITES: Readonly<Record<string, Make>> = {
 /** They would leave little to compare. */
 export const RARE: ReadonlySet<string> = new Set(['flushall', 'flushdb', 'swapdb', 'script|flush']);
 
-/** Of what is each node's own: when a key was last used, and what its tables take. */
+/** Reads of what is each node's own: when a key was last used, what its tables take, and its indexes. */
 export const LOCAL_READS: ReadonlySet<string> = new Set([
+  'ft.aggregate',
+  'ft.info',
+  'ft.search',
+  'holdfast|searchpart',
   'holdfast|changes',
   'holdfast|following',
   'holdfast|pull',
@@ -623,6 +653,19 @@ export const READS: Readonly<Record<string, Make>> = {
   'bf.info': (at) => ['BF.INFO', filter(at), ...maybe(at, 'SIZE')],
   'bf.debug': (at) => ['BF.DEBUG', filter(at)],
   'bf.scandump': (at) => ['BF.SCANDUMP', filter(at), at.random.pick([0, 1, 9])],
+  'json.get': (at) => ['JSON.GET', j(at), ...maybe(at, path(at))],
+  'json.mget': (at) => ['JSON.MGET', j(at), j(at), path(at)],
+  'json.type': (at) => ['JSON.TYPE', j(at), path(at)],
+  'json.arrindex': (at) => ['JSON.ARRINDEX', j(at), path(at), json(at)],
+  'json.strlen': (at) => ['JSON.STRLEN', j(at), path(at)],
+  'json.arrlen': (at) => ['JSON.ARRLEN', j(at), path(at)],
+  'json.objlen': (at) => ['JSON.OBJLEN', j(at), path(at)],
+  'json.objkeys': (at) => ['JSON.OBJKEYS', j(at), path(at)],
+  'json.resp': (at) => ['JSON.RESP', j(at), path(at)],
+  'json.debug|depth': (at) => ['JSON.DEBUG', 'DEPTH', j(at)],
+  'json.debug|fields': (at) => ['JSON.DEBUG', 'FIELDS', j(at), path(at)],
+  'json.debug|memory': (at) => ['JSON.DEBUG', 'MEMORY', j(at), path(at)],
+  'ft._list': () => ['FT._LIST'],
   llen: (at) => ['LLEN', l(at)],
   lindex: (at) => ['LINDEX', l(at), at.random.pick([0, -1, 3])],
   lrange: (at) => ['LRANGE', l(at), 0, -1],

@@ -28,7 +28,8 @@ import { Replay } from './replay.ts';
 import { keyNames, type RoutedCommand } from './routing.ts';
 
 export const NEEDS =
-  'Hashes with expiring fields need Redis 7.4 or Valkey 9, and Bloom filters Redis 8 with RedisBloom';
+  'Hashes with expiring fields need Redis 7.4 or Valkey 9. Bloom filters and JSON documents need their modules, ' +
+  'unless --skip-type leaves them out';
 const AGAIN = 'Nothing was cut over; run this command again with --flush';
 /** Longest wait for a reply. */
 const SILENCE_MS_MAX = 60_000;
@@ -54,7 +55,13 @@ export function unconfirmedKeys(commands: readonly SentCommand[], nowMs: number)
   return unconfirmed;
 }
 
-export async function openExportTarget(source: Layout, target: Layout, flushes: boolean): Promise<ExportTarget> {
+export interface ExportOptions {
+  readonly flushes: boolean;
+  /** Types, as TYPE names them, whose keys the target does not get. */
+  readonly skippedTypes: ReadonlySet<string>;
+}
+
+export async function openExportTarget(source: Layout, target: Layout, { flushes, skippedTypes }: ExportOptions): Promise<ExportTarget> {
   const servers = await Promise.all(target.parts.map(({ address }) => RespClient.connect(address)));
   for (const server of servers) {
     const info = await infoOf(server, 'replication');
@@ -67,13 +74,14 @@ export async function openExportTarget(source: Layout, target: Layout, flushes: 
     if (!flushes && (await keysOf(server)).size > 0)
       throw new OperationalError('CONFIG', `${server.address} is not empty; --flush deletes its data`);
   }
-  return new ExportTarget(servers, source, target);
+  return new ExportTarget(servers, source, target, skippedTypes);
 }
 
 export class ExportTarget implements Destination {
   readonly databases = 1;
   readonly #servers: readonly RespClient[];
   readonly #target: Layout;
+  readonly #skippedTypes: ReadonlySet<string>;
   readonly #targetOwners: Uint16Array;
   readonly #sourceOwners: Uint16Array;
   /** Data of each part of the source, after all commands that were added. */
@@ -83,8 +91,9 @@ export class ExportTarget implements Destination {
   /** First refusal of a command that must succeed. */
   #failure: OperationalError | undefined;
 
-  constructor(servers: readonly RespClient[], source: Layout, target: Layout) {
+  constructor(servers: readonly RespClient[], source: Layout, target: Layout, skippedTypes: ReadonlySet<string>) {
     this.#servers = servers;
+    this.#skippedTypes = skippedTypes;
     this.#target = target;
     this.#targetOwners = ownersOf(target.parts);
     this.#sourceOwners = ownersOf(source.parts);
@@ -132,12 +141,14 @@ export class ExportTarget implements Destination {
         name === 'del' || name === 'unlink'
           ? Infinity
           : keys.reduce((least, key) => Math.min(least, firstDeadlineMs(keyspace, key)), Infinity);
+      const hadSkipped = keys.some((key) => this.#isSkipped(keyspace, key));
       this.#mirror(part, bytes);
       if (keys.length === 0) {
         for (const server of this.#servers) this.#demand(server, bytes);
         continue;
       }
-      const isMissed = this.#target.kind === 'masters' && slots.some((slot) => slot !== slots[0]);
+      const crosses = this.#target.kind === 'masters' && slots.some((slot) => slot !== slots[0]);
+      const isMissed = crosses || hadSkipped || keys.some((key) => this.#isSkipped(keyspace, key));
       const sent: SentCommand = { keys, deadlineMs, isMissed };
       this.#step.push(sent);
       if (!isMissed) this.#send(this.#serverOf(keys[0]!), bytes, () => (sent.isMissed = true));
@@ -166,7 +177,8 @@ export class ExportTarget implements Destination {
     if (old !== undefined) throw new OperationalError('PEER', `${old.address} is no longer a master. ${AGAIN}`);
     const sizes = await Promise.all(this.#servers.map((server) => server.askText('DBSIZE')));
     const there = sizes.reduce((sum, size) => sum + Number(size), 0);
-    const here = this.#mirrors.reduce((sum, { keyspace }) => sum + keyspace.database(0).size, 0);
+    const skipped = this.#count((keyspace, h) => this.#skippedTypes.has(keyspace.typeName(h)));
+    const here = this.#mirrors.reduce((sum, { keyspace }) => sum + keyspace.database(0).size, 0) - skipped;
     const table = tableText([
       ['database', 'keys here', 'keys there'],
       ['0', String(here), String(there)],
@@ -177,8 +189,9 @@ export class ExportTarget implements Destination {
         `the key counts differ; check whether another client wrote to ${name} during the export, or whether its ` +
           `maxmemory evicted keys. ${AGAIN}\n${table}`,
       );
+    const but = skipped === 0 ? '' : ` but ${skipped} keys of skipped types`;
     return (
-      `cut over: ${name} has all data\n${table}\nWrites are paused here for an hour. Point the clients at the new ` +
+      `cut over: ${name} has all data${but}\n${table}\nWrites are paused here for an hour. Point the clients at the new ` +
       'servers, then stop the nodes. To roll back, run CLIENT UNPAUSE on each node'
     );
   }
@@ -189,15 +202,24 @@ export class ExportTarget implements Destination {
 
   /** Returns the number of keys that the target may have deleted by itself. */
   #expiredBy(nowMs: number): number {
+    return this.#count(
+      (keyspace, h) =>
+        keyspace.database(0).isExpired(h, nowMs) || (isDatedHash(keyspace, h) && keyspace.hasRunOut(h, nowMs)),
+    );
+  }
+
+  #count(holds: (keyspace: Keyspace, h: Handle) => boolean): number {
     let count = 0;
     for (const { keyspace } of this.#mirrors) {
       const db = keyspace.database(0);
-      for (let position = 0; position < db.size; position++) {
-        const h = db.at(position);
-        if (db.isExpired(h, nowMs) || (isDatedHash(keyspace, h) && keyspace.hasRunOut(h, nowMs))) count++;
-      }
+      for (let position = 0; position < db.size; position++) if (holds(keyspace, db.at(position))) count++;
     }
     return count;
+  }
+
+  #isSkipped(keyspace: Keyspace, key: string): boolean {
+    const h = this.#skippedTypes.size === 0 ? 0 : find(keyspace, key);
+    return h !== 0 && this.#skippedTypes.has(keyspace.typeName(h));
   }
 
   #mirror(part: number, command: Uint8Array): void {
@@ -219,7 +241,8 @@ export class ExportTarget implements Destination {
   async #sendWhole(key: string): Promise<void> {
     const { keyspace } = this.#mirrors[this.#sourceOwners[slotOfName(key)]!]!;
     const server = this.#serverOf(key);
-    for (const words of wholeKeyCommands(keyspace, { name: key, handle: find(keyspace, key) }, { kind: 'redis' }))
+    const handle = this.#isSkipped(keyspace, key) ? 0 : find(keyspace, key);
+    for (const words of wholeKeyCommands(keyspace, { name: key, handle }, { kind: 'redis' }))
       this.#demand(server, commandFrame(words));
     if (server.full) await this.#settle();
   }

@@ -2,8 +2,8 @@
 // a node that runs them.
 import { RARE, WRITES, type Make, type Situation } from '../../snapshots/any-command.ts';
 
-/** Matches the commands on hash field TTLs and Bloom filters, which redis-server 7.0 lacks. Scripts call them too. */
-const OF_LATER_REDIS = /\b(BF|H(GET|SET)EX|HGETDEL|HP?(EXPIRE|EXPIREAT|PERSIST))\b/i;
+/** Matches the commands of hash field TTLs and modules, which redis-server 7.0 lacks. Scripts call them too. */
+const OF_LATER_REDIS = /\b(BF|FT|JSON|H(GET|SET)EX|HGETDEL|HP?(EXPIRE|EXPIREAT|PERSIST))\b/i;
 const makes: readonly Make[] = Object.entries(WRITES)
   .filter(([name]) => !/^(holdfast|acl|memcached)/.test(name))
   .map(([, make]) => make);

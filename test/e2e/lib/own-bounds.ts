@@ -22,7 +22,7 @@ const SHORT_MS = 500;
 /** Bound of a call with some work for each of COUNT elements. */
 const LINEAR_MS = 2000;
 /** Bound of a call that spends RECORD_WORK_MAX: below record-seconds-max. */
-const BLOOM_MS = 15_000;
+const BUDGET_MS = 15_000;
 const TOO_MUCH = 'too much work on Bloom filters';
 const ITEM = '1'.repeat(1_000_000);
 const MEMCACHED_DATABASE = 15;
@@ -61,7 +61,7 @@ const LONG_CHAIN: readonly Words[] = [
 ];
 /** Spends the whole budget of a record on that filter. */
 const onChain = (calls: () => Words[]) => (): Worst => ({
-  msMax: BLOOM_MS,
+  msMax: BUDGET_MS,
   fill: LONG_CHAIN,
   calls: calls(),
   error: TOO_MUCH,
@@ -70,6 +70,35 @@ const onChain = (calls: () => Words[]) => (): Worst => ({
 const oftenOnChain = (call: (i: number) => Words): (() => Worst) => onChain(() => inTransaction(many(call, 5 * COUNT)));
 /** Returns the items of that filter that are found last, in its oldest sub-filters. */
 const oldItems = (): string[] => many((i) => `item${i % 10}`, 10 * COUNT);
+
+const LARGE_DOCUMENT = `{"n":1,"s":"","t":true,"o":{},"list":[${many(() => '[1]', 500_000).join()}]}`;
+/** Spends the whole budget of a record on a document with a million values. */
+const oftenOnDocument =
+  (...words: Words) =>
+  (): Worst => ({
+    msMax: BUDGET_MS,
+    fill: [['JSON.SET', 'j', '$', LARGE_DOCUMENT]],
+    calls: inTransaction(many(() => words, 1000)),
+    error: 'too much work on JSON documents',
+    isSlow: true,
+  });
+
+const WIDE_INDEX: Words = ['FT.CREATE', 'i', 'SCHEMA', ...many((i) => [`f${i}`, 'TEXT'], 1000).flat()];
+/** Spends the whole budget of a record on the definition of an index. */
+const oftenOnIndex =
+  (...calls: Words[]) =>
+  (): Worst => ({
+    msMax: BUDGET_MS,
+    fill: [WIDE_INDEX],
+    calls: inTransaction(many(() => calls, 5000).flat()),
+    error: 'too much work on indexes',
+    isSlow: true,
+  });
+/** Makes an index of COUNT hashes. */
+const INDEXED: readonly Words[] = [
+  ['FT.CREATE', 'i', 'SCHEMA', 't', 'TAG'],
+  ['EVAL', `for i = 1, ${COUNT} do redis.call('HSET', 'h' .. i, 't', i) end`, 0],
+];
 
 /** Calls a command of memcached's clients on an item of the largest size. */
 const onItem = (name: string, ...rest: Words): (() => Worst) =>
@@ -115,7 +144,7 @@ export const OWN_BOUNDS: Readonly<Record<string, (() => Worst) | string>> = {
   xidmprecord: () => linear(PENDING, ...inTransaction(many((i) => ['XIDMPRECORD', 'x', `p${i}`, i, '1-0'], COUNT / 4))),
 
   'bf.insert': () => ({
-    msMax: BLOOM_MS,
+    msMax: BUDGET_MS,
     calls: [['BF.INSERT', 'b', 'EXPANSION', 1, 'ITEMS', ...many((i) => i, 400_000)]],
     error: TOO_MUCH,
   }),
@@ -131,6 +160,39 @@ export const OWN_BOUNDS: Readonly<Record<string, (() => Worst) | string>> = {
   'bf.reserve': onChain(() =>
     inTransaction(many((i) => (i % 2 === 0 ? ['BF.RESERVE', 'r', '0.01', 10_000_000] : ['DEL', 'r']))),
   ),
+
+  ...Object.fromEntries(
+    ['get', 'type', 'strlen', 'arrlen', 'objlen', 'objkeys', 'resp', 'toggle', 'del', 'forget', 'clear', 'arrpop'].map((name) => [
+      `json.${name}`,
+      oftenOnDocument(`JSON.${name}`, 'j', '$..none'),
+    ]),
+  ),
+  'json.mget': oftenOnDocument('JSON.MGET', 'j', 'j', '$..[?(@.none)]'),
+  'json.arrindex': oftenOnDocument('JSON.ARRINDEX', 'j', '$..*', '[2]'),
+  'json.set': oftenOnDocument('JSON.SET', 'j', '$.list[*][0]', 2),
+  'json.mset': oftenOnDocument('JSON.MSET', 'j', '$.n', 2, 'j', '$.n', 3),
+  'json.merge': oftenOnDocument('JSON.MERGE', 'j', '$.list[*]', '{"a":{}}'),
+  'json.numincrby': oftenOnDocument('JSON.NUMINCRBY', 'j', '$..*', 0.1),
+  'json.nummultby': oftenOnDocument('JSON.NUMMULTBY', 'j', '$..*', -1),
+  'json.strappend': oftenOnDocument('JSON.STRAPPEND', 'j', '$.s', '"x"'),
+  'json.arrappend': oftenOnDocument('JSON.ARRAPPEND', 'j', '$.list', 1),
+  'json.arrinsert': oftenOnDocument('JSON.ARRINSERT', 'j', '$.list', -1, 1),
+  'json.arrtrim': oftenOnDocument('JSON.ARRTRIM', 'j', '$.list', 1, -1),
+  'json.debug|depth': oftenOnDocument('JSON.DEBUG', 'DEPTH', 'j'),
+  'json.debug|fields': oftenOnDocument('JSON.DEBUG', 'FIELDS', 'j'),
+  'json.debug|memory': oftenOnDocument('JSON.DEBUG', 'MEMORY', 'j', '$..none'),
+  'json.debug|help': short(['JSON.DEBUG', 'HELP']),
+
+  'ft.create': () => linear([], ['FT.CREATE', 'i', 'PREFIX', 500, ...many((i) => i, 500), ...WIDE_INDEX.slice(2)]),
+  'ft.alter': oftenOnIndex(['FT.ALTER', 'i', 'SCHEMA', 'ADD', 'f0', 'TAG']),
+  'ft.aliasadd': oftenOnIndex(['FT.ALIASADD', 'a', 'i']),
+  'ft.aliasupdate': oftenOnIndex(['FT.ALIASUPDATE', 'a', 'i']),
+  'ft.aliasdel': oftenOnIndex(['FT.ALIASADD', 'a', 'i'], ['FT.ALIASDEL', 'a']),
+  'ft.dropindex': () => linear(INDEXED, ['FT.DROPINDEX', 'i', 'DD']),
+  'ft.search': () => linear(INDEXED, ['FT.SEARCH', 'i', `@t:{${many((i) => i, COUNT / 2).join('|')}}`, 'SORTBY', 't']),
+  'ft.aggregate': () => linear(INDEXED, ['FT.AGGREGATE', 'i', '*', 'GROUPBY', 1, '@t', 'REDUCE', 'COUNT', 0]),
+  'ft.info': () => linear([WIDE_INDEX], ['FT.INFO', 'i']),
+  'ft._list': short(['FT._LIST']),
 
   'memcached|read': onItem('READ', 'v', 'c'),
   'memcached|fetch': onItem('FETCH', 'v', 'c', 'T5000'),
@@ -206,6 +268,8 @@ export const OWN_BOUNDS: Readonly<Record<string, (() => Worst) | string>> = {
     OF_SHARDS,
     'holdfast',
     'shardask shardmark shardtake shards slots moveslots takeslots replaceshard removeshard handover receive',
+  ),
+  ...unmeasured(OF_SHARDS, 'holdfast', 'searchpart searchpurge'
   ),
   ...unmeasured(OF_SNAPSHOTS, 'holdfast', 'publish snapshotter'),
   ...unmeasured(

@@ -201,7 +201,7 @@ class Mirror {
         // A shard has only the first.
         if ((await client.send('SELECT', db)) !== 'OK') continue;
         for (const key of (await client.ask('KEYS', 'app:*')) as string[])
-          sizes.set(`${db} ${key}`, Number(await client.ask('STRLEN', key)));
+          sizes.set(`${db} ${key}`, Number(await client.ask(key.includes(':doc:') ? 'HLEN' : 'STRLEN', key)));
       }
       return sizes;
     });
@@ -340,6 +340,23 @@ function memcached(world: World): Feature {
   };
 }
 
+function search(world: World): Feature {
+  const keys: string[] = [];
+  return {
+    async begin() {
+      expect(await world.insist(['FT.CREATE', 'docs', 'PREFIX', 1, 'app:', 'SCHEMA', 'n', 'NUMERIC'])).toBe('OK');
+    },
+    async write() {
+      const key = `${keys.length % 2 === 0 ? TAG : 'app'}:doc:${keys.length}`;
+      expect(await world.insist(['HSET', key, 'n', keys.push(key)])).not.toBeInstanceOf(ErrorReply);
+    },
+    async check() {
+      const words = ['FT.SEARCH', 'docs', '@n:[1 +inf]', 'NOCONTENT', 'SORTBY', 'n', 'LIMIT', 0, 10_000];
+      for (const node of world.nodes) expect(await world.insist(words, () => node)).toEqual([keys.length, ...keys]);
+    },
+  };
+}
+
 function eviction(world: World): Feature {
   const [limitBytes, value] = [2 ** 20, PLAIN.padEnd(100_000, '.')];
   const keys: string[] = [];
@@ -448,6 +465,7 @@ export const FEATURES = {
   Import: liveImport,
   ONCE: once,
   Memcached: memcached,
+  Search: search,
   Eviction: eviction,
   Encryption: encryption,
   Restore: restore,

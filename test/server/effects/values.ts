@@ -49,6 +49,8 @@ export function valueOf(key: string, size: number, nowMs: number): Word[][] {
         ];
       case 'bf':
         return [['BF.RESERVE', key, '0.01', 10 * size]];
+      case 'j':
+        return [['JSON.SET', key, '$', `{"n":1,"s":"x","t":true,"list":[1,2,3],"o":{},"rest":"${'v'.repeat(10 * size)}"}`]];
       default:
         return [];
     }
@@ -56,4 +58,4 @@ export function valueOf(key: string, size: number, nowMs: number): Word[][] {
   return [['DEL', key], ...fill];
 }
 
-export const KEY_PREFIXES = ['s', 'h', 'z', 'set', 'l', 'x', 'bf'];
+export const KEY_PREFIXES = ['s', 'h', 'z', 'set', 'l', 'x', 'bf', 'j'];

@@ -1,0 +1,166 @@
+// Indexes with the other features of a node: expiry, transactions, rights, memory, snapshots, the change stream, standbys.
+import { describe, expect, test } from 'vitest';
+import { KiB } from '../../../src/base/limits.ts';
+import { ManualNode } from '../../server/manual-node.ts';
+import { reloaded } from '../slots/manual-shards.ts';
+import { pair } from '../standby/regions.ts';
+import { Asker, errorWith, slicingLeader } from './asker.ts';
+
+const CREATE = 'FT.CREATE i PREFIX 1 d: SCHEMA t TAG';
+
+function after(commands: readonly string[], node?: ManualNode): Asker {
+  const asker = new Asker(node);
+  for (const command of commands) expect(asker.ask(command), command).not.toHaveProperty('error');
+  return asker;
+}
+
+const fill = (asker: Asker, count: number, tag = "'x'"): unknown =>
+  asker.ask('EVAL', `for i = 1, ${count} do redis.call('HSET', 'd:' .. i, 't', ${tag}) end`, 0);
+const infoOf = ({ node }: Asker, name: string): number =>
+  Number(new RegExp(`^${name}:(.*)\r$`, 'm').exec(node.server.info(undefined, ['search', 'memory']))![1]);
+
+test('a search has expired keys and fields deleted through the log before it answers', () => {
+  const asker = after([CREATE, 'HSET d:1 t x', 'PEXPIRE d:1 50', 'HSET d:2 t x u y', 'HPEXPIRE d:2 50 FIELDS 1 t', 'HSET d:3 t x']);
+  expect(asker.keys('i', '@t:{x}')).toEqual(['d:1', 'd:2', 'd:3']);
+  asker.node.clock.pass(100);
+  asker.send('FT.SEARCH i @t:{x} NOCONTENT');
+  asker.node.clock.pass(1);
+  expect([asker.hasReply, asker.node.proposals.length]).toEqual([false, 1]);
+  expect(asker.reply()).toEqual([1, 'd:3']);
+  expect(asker.ask('FT.SEARCH i -@t:{x}')).toEqual([1, 'd:2', ['u', 'y']]);
+});
+
+test.each([
+  [['COPY d:1 d:2', 'RENAME d:1 other'], ['d:2']],
+  [['MOVE d:1 1'], []],
+  [['SWAPDB 0 1', 'HSET d:2 t x'], ['d:2']],
+  [['SWAPDB 0 1', 'SWAPDB 1 0'], ['d:1']],
+  [['SELECT 1', 'HSET d:2 t x', 'FLUSHDB', 'SELECT 0'], ['d:1']],
+  [['HSET other t x', 'RENAME other d:2', 'HDEL d:1 t'], ['d:2']],
+  [['SET s x', 'RENAME s d:1'], []],
+])('the index follows %j', (commands, keys) => {
+  expect(after([CREATE, 'HSET d:1 t x', ...commands]).keys('i', '@t:{x}')).toEqual(keys);
+});
+
+test('FLUSHALL drops the indexes, and another database has none', () => {
+  const asker = after([CREATE, 'HSET d:1 t x', 'FLUSHALL']);
+  expect([asker.ask('FT._LIST'), infoOf(asker, 'search_used_memory')]).toEqual([[], 0]);
+  asker.ask('SELECT 1');
+  expect(asker.ask(CREATE)).toEqual(errorWith('only in database 0'));
+});
+
+describe('no write reads an index', () => {
+  test.each(['FT.SEARCH i *', 'FT.INFO i', 'FT.AGGREGATE i *'])('%s', (command) => {
+    const asker = after([CREATE, 'MULTI', command]);
+    expect(asker.ask('EXEC')).toEqual([expect.any(Array)]);
+    for (const each of ['MULTI', 'HSET d:1 t x', command]) asker.ask(each);
+    expect(asker.ask('EXEC')).toEqual([1, errorWith('transaction that writes')]);
+    for (const name of ['EVAL', 'EVAL_RO'])
+      expect(asker.ask(name, 'return redis.call(unpack(ARGV))', 0, ...command.split(' '))).toEqual(errorWith('not allowed'));
+    expect(asker.ask(`HOLDFAST ONCE ${asker.node.machine.timeMs}-a ${command}`)).toEqual(errorWith('ERR'));
+  });
+});
+
+test('a search waits for the fill, and says how far that is when its time is up', () => {
+  const asker = new Asker(slicingLeader(100));
+  fill(asker, 500);
+  asker.node.clock.holdsTurns = true;
+  asker.ask(CREATE);
+  const hasty = new Asker(asker.node);
+  hasty.send('FT.SEARCH i * LIMIT 0 0 TIMEOUT 1');
+  asker.send('FT.SEARCH i * LIMIT 0 0');
+  asker.node.clock.pass(200);
+  expect(hasty.reply()).toEqual(errorWith("TRYAGAIN this node is still filling the index 'i'"));
+  expect(asker.reply()).toEqual([500]);
+});
+
+describe('rights', () => {
+  const signedIn = (rules: string): Asker =>
+    after(['FT.CREATE i PREFIX 2 d: e: SCHEMA t TAG', 'HSET d:1 t x', `ACL SETUSER u on nopass +@all ${rules}`, 'AUTH u x']);
+
+  test.each(['~d:*', '~d:* ~e:1*', '~d:* %W~e:*', '~d:* ~e:', '~d:* (+@all ~e:*)', '~* -@search'])('%s are too few', (rules) => {
+    const asker = signedIn(rules);
+    for (const command of ['FT.SEARCH i *', 'FT.AGGREGATE i *', 'FT.INFO i', 'FT.DROPINDEX i', 'FT.CREATE j SCHEMA t TAG'])
+      expect(asker.ask(command), command).toEqual(errorWith('NOPERM'));
+  });
+
+  test.each(['%R~d:* ~e:*', '~[de]:* -del'])('%s allow searches, but not DD', (rules) => {
+    const asker = signedIn(rules);
+    expect(asker.ask('FT.DROPINDEX i DD')).toEqual(errorWith('NOPERM'));
+    expect(asker.keys('i', '*')).toEqual(['d:1']);
+  });
+});
+
+test('DD deletes by prefix and type, and the change stream has each key', () => {
+  const asker = after(['HSET d:1 t x', 'HSET d:2 u y', 'SET d:3 x', 'HSET e:1 t x', CREATE]);
+  const [position] = asker.ask('HOLDFAST CHANGES FROM $') as [string];
+  asker.ask('FT.DROPINDEX i DD');
+  const [, changes] = asker.ask(`HOLDFAST CHANGES FROM ${position}`) as [string, string[][]];
+  expect(changes.map((change) => String(change[6])).sort()).toEqual(['DEL,d:1', 'DEL,d:2']);
+  expect((asker.ask('KEYS *') as string[]).sort()).toEqual(['d:3', 'e:1']);
+});
+
+describe('memory', () => {
+  test('an index counts as used memory, but not in the digest, and a dropped one gives all back', () => {
+    const asker = after(['FT.CREATE other PREFIX 1 e: SCHEMA t TAG']);
+    fill(asker, 2000, "'tag' .. i");
+    const [digest, usedBytes] = [{ ...asker.node.machine.keyspace.digest() }, infoOf(asker, 'used_memory')];
+    const emptyBytes = infoOf(asker, 'search_used_memory');
+    asker.ask(CREATE);
+    asker.ask('FT.ALTER i SCHEMA ADD t AS words TEXT');
+    expect(asker.keys('i', '@t:{tag7} tag7')).toEqual(['d:7']);
+    expect(infoOf(asker, 'used_memory') - usedBytes).toBeGreaterThan(100 * KiB);
+    expect({ ...asker.node.machine.keyspace.digest() }).toEqual(digest);
+    asker.ask('FT.DROPINDEX i');
+    expect([infoOf(asker, 'search_used_memory'), infoOf(asker, 'used_memory')]).toEqual([emptyBytes, usedBytes]);
+  });
+
+  test('evicted keys leave the index, whose bytes count towards maxmemory', () => {
+    const asker = after([CREATE], ManualNode.leader('--maxmemory', '300kb', '--maxmemory-policy', 'allkeys-random'));
+    for (let i = 0; i < 3000; i++) expect(asker.ask(`HSET d:${i} t tag${i}`)).toBe(1);
+    const keys = (asker.ask('KEYS *') as string[]).sort();
+    expect(asker.keys('i', '*')).toEqual(keys);
+    expect(keys.length).toBeGreaterThan(500);
+    expect(infoOf(asker, 'used_memory')).toBeLessThan(330 * KiB);
+  });
+
+  test('an index without room fails on its node, which goes on, and fills it once there is room', () => {
+    const asker = new Asker(ManualNode.leader('--memory-limit', '16mb'));
+    fill(asker, 3000, 'i');
+    const fields = Array.from({ length: 200 }, (_, i) => `t AS t${i} TAG`);
+    expect(asker.ask(`FT.CREATE i SCHEMA ${fields.join(' ')}`)).toBe('OK');
+    expect(asker.keys('i', '@t1:{7}')).toEqual(errorWith('has failed on this node: this node lacks the memory'));
+    expect([asker.ask('HSET d:0 t 7'), infoOf(asker, 'search_indexes_failed')]).toEqual([1, 1]);
+    asker.ask('CONFIG SET memory-limit 2gb');
+    asker.node.clock.pass(11_000);
+    expect(asker.keys('i', '@t1:{7}')).toEqual(['d:0', 'd:7']);
+  });
+});
+
+test('a snapshot has the definitions', () => {
+  const { machine } = after([CREATE, 'FT.ALIASADD other i']).node;
+  expect([...reloaded(machine).definitions.texts.keys()]).toEqual(['index i', 'alias other']);
+});
+
+test('a standby gets documents and definitions, by its copy and afterwards, and keeps them at its promotion', async () => {
+  const { regions, a, b } = await pair();
+  for (const command of ['FT.CREATE gone SCHEMA t TAG', 'FT.CREATE i ON JSON SCHEMA $.n AS n NUMERIC', 'JSON.MSET x $ {"n":1} y $ {"n":2}'])
+    a.ask(command);
+  const c = regions.add('c');
+  c.ask('FT.CREATE own SCHEMA t TAG');
+  await regions.becomeStandby(c, a);
+  for (const command of ['HSET h t x', 'FT.DROPINDEX gone DD', 'JSON.NUMINCRBY x $.n 5']) a.ask(command);
+  for (const standby of [b, c]) {
+    await regions.caughtUp(standby, a);
+    expect([standby.ask('FT._LIST'), standby.digest]).toEqual([['i'], a.digest]);
+    expect(standby.ask('FT.SEARCH i * NOCONTENT SORTBY n')).toEqual([2, 'y', 'x']);
+    expect(standby.ask('FT.DROPINDEX i')).toMatch(/^READONLY/);
+  }
+  a.ask('FLUSHALL');
+  a.ask(CREATE);
+  await regions.caughtUp(b, a);
+  await regions.ask(b, 'HOLDFAST PROMOTE');
+  await regions.until('the promotion', () => b.role === 'primary');
+  b.ask('HSET d:1 t x');
+  expect(b.ask('FT.SEARCH i @t:{x} NOCONTENT')).toEqual([1, 'd:1']);
+});
