@@ -28,12 +28,14 @@ import { benchMove } from './move.mjs';
 import { benchOnce } from './once.mjs';
 import { benchResident } from './resident.mjs';
 import { benchRestart } from './restart.mjs';
+import { benchSearch } from './search.mjs';
 import { benchSnapshot } from './snapshot.mjs';
 import { benchSnapshotWaits } from './snapshot-waits.mjs';
 import { benchSoak } from './soak.mjs';
 import { benchThroughput } from './throughput.mjs';
 import { benchTls } from './tls.mjs';
 import { benchTypes } from './types.mjs';
+import { benchVectors } from './vectors.mjs';
 import { benchWatching } from './watching.mjs';
 import { benchWrites } from './writes.mjs';
 
@@ -51,6 +53,8 @@ const RUN = {
   witness: benchWitness,
   watching: benchWatching,
   changes: benchChanges,
+  search: benchSearch,
+  vectors: benchVectors,
   memory: benchMemory,
   del: benchDel,
   free: benchFree,

@@ -111,8 +111,8 @@ export class Workplace {
     );
   }
 
-  redis(name, directives = []) {
-    return this.#add(new RedisServer(this.#nextPort, path.join(this.folder, name), directives));
+  redis(name, directives = [], program = 'redis-server') {
+    return this.#add(new RedisServer(this.#nextPort, path.join(this.folder, name), directives, program));
   }
 
   get #nextPort() {
@@ -200,15 +200,17 @@ class LoneServer {
 
 class RedisServer extends LoneServer {
   #directives;
+  #program;
 
-  constructor(port, dir, directives) {
+  constructor(port, dir, directives, program) {
     super(port, dir);
+    this.#program = program;
     this.name = 'redis-server';
     this.#directives = directives;
   }
 
   start() {
-    return this.launch('redis-server', [
+    return this.launch(this.#program, [
       '--port',
       String(this.port),
       '--bind',

@@ -17,6 +17,8 @@ export const BENCHES = [
   'witness',
   'watching',
   'changes',
+  'search',
+  'vectors',
   'memory',
   'del',
   'free',

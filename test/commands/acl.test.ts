@@ -160,7 +160,10 @@ besideBoth('ACL', [], (oracle, dialect) => {
   test('rules may name every command and category', async () => {
     const ask = await connect();
     const categories = parseReply(await oracle().one('acl', 'cat')) as string[];
-    expect(parseReply(await ask('acl', 'cat'))).toEqual([...categories, ...(isRedis8 ? MODULE_CATEGORIES : ['bloom', 'search', 'json'])]);
+    expect(parseReply(await ask('acl', 'cat'))).toEqual([
+      ...categories,
+      ...(isRedis8 ? MODULE_CATEGORIES : ['bloom', 'search', 'json']),
+    ]);
     const commands = parseReply(await oracle().one('command', 'list')) as string[];
     const rules = [...commands, ...categories.map((name) => `@${name}`)].map((name) => `-${name}`);
     expect(await ask('acl', 'setuser', 'all', ...rules)).toBe('+OK\r\n');

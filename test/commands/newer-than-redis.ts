@@ -19,7 +19,9 @@ export const NOT_IN_REDIS: ReadonlyMap<string, string> = new Map([
     .split(' ')
     .map((name) => [`bf.${name}`, 'of the module RedisBloom, which comes with Redis 8'] as const),
   ...DEFINITION.table.specs.flatMap(({ group, name }) =>
-    group === 'json' || group === 'search' ? [[name, 'of the modules for JSON and search, which come with Redis 8'] as const] : [],
+    group === 'json' || group === 'search'
+      ? [[name, 'of the modules for JSON and search, which come with Redis 8'] as const]
+      : [],
   ),
   ...['waitaof', 'hotkeys', 'cluster|myshardid', 'cluster|slot-stats'].map((name) => [name, 'of Redis 8.8'] as const),
   ...['commandlog', 'client|capa', 'script|show'].map((name) => [name, 'of Valkey 9.1'] as const),

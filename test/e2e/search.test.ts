@@ -20,9 +20,20 @@ test('a search on any shard has the documents of all, once each, while slots mov
   const all = ['FT.SEARCH', 'i', '*', 'NOCONTENT', 'SORTBY', 'n', 'LIMIT', 0, 1000];
   expect(await nodes[1].ask(...all)).toEqual([200, ...keys]);
   const zero = ['PARAMS', 2, 'q', '\0\0\0\0', 'DIALECT', 2];
-  expect(await nodes[0].ask('FT.SEARCH', 'i', '@n:[50 inf]=>[KNN 4 @v $q]', 'RETURN', 1, 'n', 'LIMIT', 2, 5, ...zero)).toEqual([4, 'doc:52', ['n', '52'], 'doc:53', ['n', '53']]);
+  expect(
+    await nodes[0].ask('FT.SEARCH', 'i', '@n:[50 inf]=>[KNN 4 @v $q]', 'RETURN', 1, 'n', 'LIMIT', 2, 5, ...zero),
+  ).toEqual([4, 'doc:52', ['n', '52'], 'doc:53', ['n', '53']]);
 
-  const move = runHoldfast(['shards', 'move', '--slots', '0-4000', '--into', 's2', '--to', `127.0.0.1:${nodes[0].port}`]);
+  const move = runHoldfast([
+    'shards',
+    'move',
+    '--slots',
+    '0-4000',
+    '--into',
+    's2',
+    '--to',
+    `127.0.0.1:${nodes[0].port}`,
+  ]);
   await during(
     move.then(({ exit, output }) => expect(exit.code, output).toBe(0)),
     async () => {

@@ -50,7 +50,8 @@ const filter = (at: Situation): string => key('bf', at);
 const j = (at: Situation): string => key('j', at);
 const index = ({ random }: Situation): string => `i${random.below(3)}`;
 const path = ({ random }: Situation): string => random.pick(['$.*', '$..*', '$.list', '.list', '$.list[0]', '$.o.new']);
-const json = ({ random }: Situation): string => random.pick(['1', '0.5', '"x"', 'true', 'null', '[1,[]]', '{"a":null}']);
+const json = ({ random }: Situation): string =>
+  random.pick(['1', '0.5', '"x"', 'true', 'null', '[1,[]]', '{"a":null}']);
 const DOCUMENT = '{"n":1,"s":"\\u00fc","t":false,"list":[1,2,[3],4],"o":{"a":1}}';
 const any = (at: Situation): string => at.random.pick([s, h, z, set, l, x])(at);
 const text = ({ random }: Situation): string => random.pick(TEXTS);
@@ -453,7 +454,18 @@ export const WRITES: Readonly<Record<string, Make>> = {
   'json.arrinsert': (at) => ['JSON.ARRINSERT', j(at), path(at), at.random.pick([0, -1]), json(at)],
   'json.arrpop': (at) => ['JSON.ARRPOP', j(at), path(at), ...maybe(at, 0)],
   'json.arrtrim': (at) => ['JSON.ARRTRIM', j(at), path(at), 1, -1],
-  'ft.create': (at) => ['FT.CREATE', index(at), ...maybe(at, 'ON', 'JSON'), 'PREFIX', 2, 'h1', 'j1', 'SCHEMA', 'f1', 'TAG'],
+  'ft.create': (at) => [
+    'FT.CREATE',
+    index(at),
+    ...maybe(at, 'ON', 'JSON'),
+    'PREFIX',
+    2,
+    'h1',
+    'j1',
+    'SCHEMA',
+    'f1',
+    'TAG',
+  ],
   'ft.alter': (at) => ['FT.ALTER', index(at), 'SCHEMA', 'ADD', field(at), 'TEXT'],
   'ft.dropindex': (at) => ['FT.DROPINDEX', index(at), ...maybe(at, 'DD')],
   'ft.aliasadd': (at) => ['FT.ALIASADD', 'alias', index(at)],

@@ -25,7 +25,8 @@ const CORE = [
   'cli/main',
 ];
 
-const OF_FEATURES = /shard|ownership|standby|following|memcached|bloom|rejson|^.?search|^.?once|^.?changes[-_]|change(feed|stream)/i;
+const OF_FEATURES =
+  /shard|ownership|standby|following|memcached|bloom|rejson|^.?search|^.?once|^.?changes[-_]|change(feed|stream)/i;
 /** Redis's own sharded Pub/Sub. */
 const OF_REDIS = /^'shard'$|shard_?channels/i;
 

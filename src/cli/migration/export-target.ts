@@ -61,7 +61,11 @@ export interface ExportOptions {
   readonly skippedTypes: ReadonlySet<string>;
 }
 
-export async function openExportTarget(source: Layout, target: Layout, { flushes, skippedTypes }: ExportOptions): Promise<ExportTarget> {
+export async function openExportTarget(
+  source: Layout,
+  target: Layout,
+  { flushes, skippedTypes }: ExportOptions,
+): Promise<ExportTarget> {
   const servers = await Promise.all(target.parts.map(({ address }) => RespClient.connect(address)));
   for (const server of servers) {
     const info = await infoOf(server, 'replication');

@@ -162,10 +162,9 @@ export const OWN_BOUNDS: Readonly<Record<string, (() => Worst) | string>> = {
   ),
 
   ...Object.fromEntries(
-    ['get', 'type', 'strlen', 'arrlen', 'objlen', 'objkeys', 'resp', 'toggle', 'del', 'forget', 'clear', 'arrpop'].map((name) => [
-      `json.${name}`,
-      oftenOnDocument(`JSON.${name}`, 'j', '$..none'),
-    ]),
+    ['get', 'type', 'strlen', 'arrlen', 'objlen', 'objkeys', 'resp', 'toggle', 'del', 'forget', 'clear', 'arrpop'].map(
+      (name) => [`json.${name}`, oftenOnDocument(`JSON.${name}`, 'j', '$..none')],
+    ),
   ),
   'json.mget': oftenOnDocument('JSON.MGET', 'j', 'j', '$..[?(@.none)]'),
   'json.arrindex': oftenOnDocument('JSON.ARRINDEX', 'j', '$..*', '[2]'),
@@ -269,8 +268,7 @@ export const OWN_BOUNDS: Readonly<Record<string, (() => Worst) | string>> = {
     'holdfast',
     'shardask shardmark shardtake shards slots moveslots takeslots replaceshard removeshard handover receive',
   ),
-  ...unmeasured(OF_SHARDS, 'holdfast', 'searchpart searchpurge'
-  ),
+  ...unmeasured(OF_SHARDS, 'holdfast', 'searchpart searchpurge'),
   ...unmeasured(OF_SNAPSHOTS, 'holdfast', 'publish snapshotter'),
   ...unmeasured(
     OF_SENTINEL,

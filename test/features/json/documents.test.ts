@@ -40,7 +40,8 @@ describe('a refused command changes nothing', () => {
 });
 
 test('a document may have 128 levels, and 16 MiB', () => {
-  for (const text of [nested(128), `"${'x'.repeat(16 * MiB - 4)}"`]) expect(holding(text).run('JSON.GET', 'k') === text).toBe(true);
+  for (const text of [nested(128), `"${'x'.repeat(16 * MiB - 4)}"`])
+    expect(holding(text).run('JSON.GET', 'k') === text).toBe(true);
 });
 
 test.each([

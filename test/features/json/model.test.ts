@@ -50,7 +50,9 @@ function anyStep(random: Prng): Step {
 
 /** Returns the places without repeats. */
 const distinct = (places: readonly Place[]): Place[] =>
-  places.filter(([container, name], i) => places.findIndex((other) => other[0] === container && other[1] === name) === i);
+  places.filter(
+    ([container, name], i) => places.findIndex((other) => other[0] === container && other[1] === name) === i,
+  );
 
 /** Makes a random write on the places, and returns its name and the arguments behind the path. */
 function anyWrite(random: Prng, places: readonly Place[]): string[] {
@@ -103,7 +105,8 @@ function patched(target: Json | undefined, patch: Json): Json {
 
 const node = new Harness();
 const run = (...words: string[]): unknown => node.runList(words.map((word) => Buffer.from(word)));
-const get = (key: string, path: string): string => Buffer.from(run('JSON.GET', key, path) as string, 'latin1').toString();
+const get = (key: string, path: string): string =>
+  Buffer.from(run('JSON.GET', key, path) as string, 'latin1').toString();
 
 test('paths find the same values, and writes leave the same document in its one packed form', () => {
   const seed = freshSeed();
@@ -120,7 +123,9 @@ test('paths find the same values, and writes leave the same document in its one 
       expect(get('k', path), `seed ${seed}: ${path} of ${before}`).toBe(JSON.stringify(places.map(valueAt)));
       const [name, ...rest] = anyWrite(random, distinct(places));
       run(name!, 'k', path, ...rest);
-      expect(get('k', '.'), `seed ${seed}: ${name} ${path} ${rest.join(' ')} of ${before}`).toBe(JSON.stringify(holder.root));
+      expect(get('k', '.'), `seed ${seed}: ${name} ${path} ${rest.join(' ')} of ${before}`).toBe(
+        JSON.stringify(holder.root),
+      );
       changed += Number(JSON.stringify(holder.root) !== before);
     }
     const digest = { ...node.keyspace.digest() };
@@ -153,8 +158,15 @@ test('a damaged text is accepted exactly if JavaScript accepts it', () => {
   };
   for (let round = 0; round < 5000; round++) {
     const characters = [...JSON.stringify(anyValue(random, 2))];
-    characters.splice(random.between(0, characters.length), random.between(0, 1), pick(random, ['', ...'"\\,:[]{}-.0 \tu']));
+    characters.splice(
+      random.between(0, characters.length),
+      random.between(0, 1),
+      pick(random, ['', ...'"\\,:[]{}-.0 \tu']),
+    );
     const text = characters.join('');
-    expect(run('JSON.SET', 'k', '$', text) === 'OK' ? parsed(get('k', '.')) : 'SyntaxError', `seed ${seed}: ${text}`).toBe(parsed(text));
+    expect(
+      run('JSON.SET', 'k', '$', text) === 'OK' ? parsed(get('k', '.')) : 'SyntaxError',
+      `seed ${seed}: ${text}`,
+    ).toBe(parsed(text));
   }
 });

@@ -34,7 +34,11 @@ const DIFFERENT = [
 
 const isError = (reply: unknown): boolean => typeof reply === 'object' && reply !== null && 'error' in reply;
 const decoded = (reply: ReplyValue): unknown =>
-  typeof reply === 'string' ? Buffer.from(reply, 'latin1').toString() : Array.isArray(reply) ? reply.map(decoded) : reply;
+  typeof reply === 'string'
+    ? Buffer.from(reply, 'latin1').toString()
+    : Array.isArray(reply)
+      ? reply.map(decoded)
+      : reply;
 
 test('at least 95 % of the replies agree, and the others are the known ones', (context) => {
   if (!hasOracles) return context.skip(NO_ORACLES);

@@ -50,7 +50,9 @@ export class Asker {
 /** Returns a leader whose slices end after little work, so that a few documents take many of them. */
 export function slicingLeader(unitsPerMs: number): ManualNode {
   const before = ManualNode.serverOptions;
-  const services = SERVICES.map((each) => (each === start ? (server) => start(server, unitsPerMs) : each)) as typeof SERVICES;
+  const services = SERVICES.map((each) =>
+    each === start ? (server) => start(server, unitsPerMs) : each,
+  ) as typeof SERVICES;
   ManualNode.serverOptions = { ...before, services };
   try {
     return ManualNode.leader();
@@ -59,6 +61,7 @@ export function slicingLeader(unitsPerMs: number): ManualNode {
   }
 }
 
-export const vectorOf = (...numbers: number[]): string => Buffer.from(Float32Array.from(numbers).buffer).toString('latin1');
+export const vectorOf = (...numbers: number[]): string =>
+  Buffer.from(Float32Array.from(numbers).buffer).toString('latin1');
 
 export const errorWith = (text: string): unknown => ({ error: expect.stringContaining(text) as string });

@@ -60,14 +60,28 @@ class Trial {
   }
 
   #replace(key: string): void {
-    const whole = { tags: this.#some(3, () => this.#word()), n: this.random.between(0, 20), words: this.#some(8, () => this.#word()), v: this.#vector() };
+    const whole = {
+      tags: this.#some(3, () => this.#word()),
+      n: this.random.between(0, 20),
+      words: this.#some(8, () => this.#word()),
+      v: this.#vector(),
+    };
     const document: Document = Object.fromEntries(Object.entries(whole).filter(() => this.random.between(0, 7) > 0));
     const { n, tags, v, words } = document;
-    const fields = Object.entries({ other: 'x', tags: tags?.join(), n, words: words?.join(' '), v: v && vectorOf(...v) });
+    const fields = Object.entries({
+      other: 'x',
+      tags: tags?.join(),
+      n,
+      words: words?.join(' '),
+      v: v && vectorOf(...v),
+    });
     const json = JSON.stringify({ ...document, words: words?.join(' ') });
     // A script, so that no search sees the key between its deletion and its new value.
     const script = "redis.call('DEL', KEYS[1]) return redis.call(ARGV[1], KEYS[1], unpack(ARGV, 2))";
-    const rest = this.#type === 'JSON' ? ['JSON.SET', '$', json] : ['HSET', ...fields.filter(([, value]) => value !== undefined).flat()];
+    const rest =
+      this.#type === 'JSON'
+        ? ['JSON.SET', '$', json]
+        : ['HSET', ...fields.filter(([, value]) => value !== undefined).flat()];
     this.writer.ask('EVAL', script, 1, key, ...(rest as Word[]));
     this.documents.set(key, document);
   }
@@ -97,7 +111,11 @@ class Trial {
   /** Returns a search, and the function that gives its right answer at any moment. */
   search(): { words: Word[]; scan: () => unknown[] } {
     const [text, holds] = this.#condition(2);
-    const [isNearest, offset, count] = [this.random.between(0, 2) === 0, this.random.between(0, 3), this.random.between(0, 12)];
+    const [isNearest, offset, count] = [
+      this.random.between(0, 2) === 0,
+      this.random.between(0, 3),
+      this.random.between(0, 12),
+    ];
     const rankOf = ({ n = -1, v = [] }: Document): number => (isNearest ? squaresOf(v) : -n);
     const order = isNearest ? [`(${text})=>[KNN 10 @v $v]`] : [text, 'SORTBY', 'n', 'DESC'];
     const scan = (): unknown[] => {
@@ -105,7 +123,10 @@ class Trial {
         .filter(([, document]) => holds(document) && (!isNearest || document.v !== undefined))
         .sort(([a, x], [b, y]) => rankOf(x) - rankOf(y) || (a < b ? -1 : 1))
         .slice(0, isNearest ? 10 : Infinity);
-      return [all.length, ...all.slice(offset, offset + count).flatMap(([key, { n }]) => [key, n === undefined ? [] : ['n', String(n)]])];
+      return [
+        all.length,
+        ...all.slice(offset, offset + count).flatMap(([key, { n }]) => [key, n === undefined ? [] : ['n', String(n)]]),
+      ];
     };
     const options = ['RETURN', 1, 'n', 'LIMIT', offset, count, 'PARAMS', 2, 'v', vectorOf(1, 2, 3), 'DIALECT', 2];
     return { words: ['FT.SEARCH', 'i', ...order, ...options], scan };
@@ -131,7 +152,11 @@ test.each(['HASH', 'JSON'] as const)('a search on %s equals a scan at the moment
     const open = new Map(readers.map((reader) => [reader, trial.search()]));
     for (const [reader, { words }] of open) reader.send(...words);
     // A write takes turns of its own, in which a search may end before or after it.
-    for (let before = new Map([...open.keys()].map((reader) => [reader, open.get(reader)!.scan()])); open.size > 0; slices++) {
+    for (
+      let before = new Map([...open.keys()].map((reader) => [reader, open.get(reader)!.scan()]));
+      open.size > 0;
+      slices++
+    ) {
       if (random.between(0, 2) === 0 && slices % 1000 < 900) trial.write();
       else clock.oneTurn();
       for (const [reader, { scan, words }] of open) {

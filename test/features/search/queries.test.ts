@@ -72,7 +72,8 @@ describe('queries', () => {
 test('libraries find their words in the errors, and the modules', () => {
   const asker = new Asker();
   expect(asker.ask('FT.SEARCH i *')).toEqual({ error: 'i: no such index' });
-  for (const command of ['FT.INFO i', 'FT.DROPINDEX i']) expect(asker.ask(command)).toEqual({ error: 'Unknown index name' });
+  for (const command of ['FT.INFO i', 'FT.DROPINDEX i'])
+    expect(asker.ask(command)).toEqual({ error: 'Unknown index name' });
   asker.ask('FT.CREATE i SCHEMA a TAG');
   expect(asker.ask('FT.CREATE i SCHEMA a TAG')).toEqual({ error: 'Index already exists' });
   expect((asker.ask('MODULE LIST') as string[][]).map(([, name]) => name)).toEqual(['ReJSON', 'search']);
@@ -80,7 +81,12 @@ test('libraries find their words in the errors, and the modules', () => {
 
 test('an added field is indexed for the old documents, and an alias goes with its index', () => {
   const asker = new Asker();
-  for (const command of ['HSET k a 1 b 2', 'FT.CREATE i SCHEMA a TAG', 'FT.ALIASADD other i', 'FT.ALTER other SCHEMA ADD b TAG'])
+  for (const command of [
+    'HSET k a 1 b 2',
+    'FT.CREATE i SCHEMA a TAG',
+    'FT.ALIASADD other i',
+    'FT.ALTER other SCHEMA ADD b TAG',
+  ])
     asker.ask(command);
   expect(asker.keys('other', '@a:{1} @b:{2}')).toEqual(['k']);
   asker.ask('FT.DROPINDEX i');
@@ -104,7 +110,8 @@ describe.each(['L2', 'IP', 'COSINE'])('the nearest vectors by %s', (metric) => {
   ])('are exact: %s', (_name, shape) => {
     const seed = freshSeed();
     const random = new Prng(seed);
-    const anyVector = (): number[] => Array.from({ length: 45 }, (_, i) => Math.fround(shape(random.uint32() / 2 ** 31 - 1, i)));
+    const anyVector = (): number[] =>
+      Array.from({ length: 45 }, (_, i) => Math.fround(shape(random.uint32() / 2 ** 31 - 1, i)));
     const vectors = Array.from({ length: 300 }, (_, i) => [`k${100 + i}`, anyVector()] as const);
     const asker = new Asker();
     asker.ask(`FT.CREATE i SCHEMA v VECTOR HNSW 6 TYPE FLOAT32 DIM 45 DISTANCE_METRIC ${metric}`);
@@ -113,7 +120,9 @@ describe.each(['L2', 'IP', 'COSINE'])('the nearest vectors by %s', (metric) => {
       const query = anyVector();
       const ranked = vectors.map(([key, vector]) => [key, Math.fround(distance(vector, query))] as const);
       const nearest = ranked.sort((a, b) => a[1] - b[1]).slice(0, 7);
-      expect(asker.keys('i', '*=>[KNN 7 @v $q]', 'PARAMS', 2, 'q', vectorOf(...query)), `seed ${seed}`).toEqual(nearest.map(([key]) => key));
+      expect(asker.keys('i', '*=>[KNN 7 @v $q]', 'PARAMS', 2, 'q', vectorOf(...query)), `seed ${seed}`).toEqual(
+        nearest.map(([key]) => key),
+      );
     }
   });
 });

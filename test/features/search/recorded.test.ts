@@ -24,7 +24,9 @@ function countsOf(outcomes: readonly Outcome[], kinds: Kinds): Record<string, nu
   const counts: Record<string, number> = {};
   for (const outcome of outcomes) {
     const command = outcome.cmd.join(' ');
-    const kind = outcome.agrees ? 'agree' : (Object.keys(kinds).find((name) => kinds[name]!(command, outcome)) ?? command);
+    const kind = outcome.agrees
+      ? 'agree'
+      : (Object.keys(kinds).find((name) => kinds[name]!(command, outcome)) ?? command);
     counts[kind] = (counts[kind] ?? 0) + 1;
   }
   return counts;

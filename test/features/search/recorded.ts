@@ -24,7 +24,8 @@ type DataSet = Record<`${Recorded['key_type']} creates`, string[]> &
 
 function load(asker: Asker, set: DataSet, type: Recorded['key_type']): void {
   asker.ask('FLUSHALL');
-  for (const create of set[`${type} creates`]) if (asker.ask(create.trim().replace(/ +/g, ' ')) !== 'OK') throw new Error(create);
+  for (const create of set[`${type} creates`])
+    if (asker.ask(create.trim().replace(/ +/g, ' ')) !== 'OK') throw new Error(create);
   for (const [key, fields] of set[`${type} sets`]) {
     if (type === 'json') asker.ask('JSON.SET', key, '$', JSON.stringify(fields));
     else asker.ask('HSET', key, ...(Object.entries(fields).flat() as string[]));
@@ -36,7 +37,11 @@ function plain(value: ReplyValue): unknown {
   if (typeof value !== 'string') return value;
   if (value.startsWith('{')) return JSON.parse(value);
   if (value === '-nan') return 'nan';
-  return /^-?\d[\d.e+-]*$/.test(value) && Number.isFinite(Number(value)) ? Number(Number(value).toFixed(5)).toPrecision(6).replace(/^-(0\.0+)$/, '$1') : value;
+  return /^-?\d[\d.e+-]*$/.test(value) && Number.isFinite(Number(value))
+    ? Number(Number(value).toFixed(5))
+        .toPrecision(6)
+        .replace(/^-(0\.0+)$/, '$1')
+    : value;
 }
 
 function fieldsOf(list: ReplyValue): Record<string, unknown> {
@@ -49,7 +54,9 @@ function fieldsOf(list: ReplyValue): Record<string, unknown> {
 function rowsOf(reply: ReplyValue[], isSearch: boolean): string[] {
   const rows: unknown[] = isSearch ? [reply[0]] : [];
   for (let i = 1; i < reply.length; i++)
-    rows.push(!isSearch ? fieldsOf(reply[i]!) : Array.isArray(reply[i + 1]) ? [reply[i], fieldsOf(reply[++i]!)] : reply[i]);
+    rows.push(
+      !isSearch ? fieldsOf(reply[i]!) : Array.isArray(reply[i + 1]) ? [reply[i], fieldsOf(reply[++i]!)] : reply[i],
+    );
   return rows.map((row) => JSON.stringify(row));
 }
 

@@ -20,7 +20,14 @@ const infoOf = ({ node }: Asker, name: string): number =>
   Number(new RegExp(`^${name}:(.*)\r$`, 'm').exec(node.server.info(undefined, ['search', 'memory']))![1]);
 
 test('a search has expired keys and fields deleted through the log before it answers', () => {
-  const asker = after([CREATE, 'HSET d:1 t x', 'PEXPIRE d:1 50', 'HSET d:2 t x u y', 'HPEXPIRE d:2 50 FIELDS 1 t', 'HSET d:3 t x']);
+  const asker = after([
+    CREATE,
+    'HSET d:1 t x',
+    'PEXPIRE d:1 50',
+    'HSET d:2 t x u y',
+    'HPEXPIRE d:2 50 FIELDS 1 t',
+    'HSET d:3 t x',
+  ]);
   expect(asker.keys('i', '@t:{x}')).toEqual(['d:1', 'd:2', 'd:3']);
   asker.node.clock.pass(100);
   asker.send('FT.SEARCH i @t:{x} NOCONTENT');
@@ -56,7 +63,9 @@ describe('no write reads an index', () => {
     for (const each of ['MULTI', 'HSET d:1 t x', command]) asker.ask(each);
     expect(asker.ask('EXEC')).toEqual([1, errorWith('transaction that writes')]);
     for (const name of ['EVAL', 'EVAL_RO'])
-      expect(asker.ask(name, 'return redis.call(unpack(ARGV))', 0, ...command.split(' '))).toEqual(errorWith('not allowed'));
+      expect(asker.ask(name, 'return redis.call(unpack(ARGV))', 0, ...command.split(' '))).toEqual(
+        errorWith('not allowed'),
+      );
     expect(asker.ask(`HOLDFAST ONCE ${asker.node.machine.timeMs}-a ${command}`)).toEqual(errorWith('ERR'));
   });
 });
@@ -76,13 +85,27 @@ test('a search waits for the fill, and says how far that is when its time is up'
 
 describe('rights', () => {
   const signedIn = (rules: string): Asker =>
-    after(['FT.CREATE i PREFIX 2 d: e: SCHEMA t TAG', 'HSET d:1 t x', `ACL SETUSER u on nopass +@all ${rules}`, 'AUTH u x']);
+    after([
+      'FT.CREATE i PREFIX 2 d: e: SCHEMA t TAG',
+      'HSET d:1 t x',
+      `ACL SETUSER u on nopass +@all ${rules}`,
+      'AUTH u x',
+    ]);
 
-  test.each(['~d:*', '~d:* ~e:1*', '~d:* %W~e:*', '~d:* ~e:', '~d:* (+@all ~e:*)', '~* -@search'])('%s are too few', (rules) => {
-    const asker = signedIn(rules);
-    for (const command of ['FT.SEARCH i *', 'FT.AGGREGATE i *', 'FT.INFO i', 'FT.DROPINDEX i', 'FT.CREATE j SCHEMA t TAG'])
-      expect(asker.ask(command), command).toEqual(errorWith('NOPERM'));
-  });
+  test.each(['~d:*', '~d:* ~e:1*', '~d:* %W~e:*', '~d:* ~e:', '~d:* (+@all ~e:*)', '~* -@search'])(
+    '%s are too few',
+    (rules) => {
+      const asker = signedIn(rules);
+      for (const command of [
+        'FT.SEARCH i *',
+        'FT.AGGREGATE i *',
+        'FT.INFO i',
+        'FT.DROPINDEX i',
+        'FT.CREATE j SCHEMA t TAG',
+      ])
+        expect(asker.ask(command), command).toEqual(errorWith('NOPERM'));
+    },
+  );
 
   test.each(['%R~d:* ~e:*', '~[de]:* -del'])('%s allow searches, but not DD', (rules) => {
     const asker = signedIn(rules);
@@ -144,7 +167,11 @@ test('a snapshot has the definitions', () => {
 
 test('a standby gets documents and definitions, by its copy and afterwards, and keeps them at its promotion', async () => {
   const { regions, a, b } = await pair();
-  for (const command of ['FT.CREATE gone SCHEMA t TAG', 'FT.CREATE i ON JSON SCHEMA $.n AS n NUMERIC', 'JSON.MSET x $ {"n":1} y $ {"n":2}'])
+  for (const command of [
+    'FT.CREATE gone SCHEMA t TAG',
+    'FT.CREATE i ON JSON SCHEMA $.n AS n NUMERIC',
+    'JSON.MSET x $ {"n":1} y $ {"n":2}',
+  ])
     a.ask(command);
   const c = regions.add('c');
   c.ask('FT.CREATE own SCHEMA t TAG');

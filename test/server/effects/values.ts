@@ -50,7 +50,9 @@ export function valueOf(key: string, size: number, nowMs: number): Word[][] {
       case 'bf':
         return [['BF.RESERVE', key, '0.01', 10 * size]];
       case 'j':
-        return [['JSON.SET', key, '$', `{"n":1,"s":"x","t":true,"list":[1,2,3],"o":{},"rest":"${'v'.repeat(10 * size)}"}`]];
+        return [
+          ['JSON.SET', key, '$', `{"n":1,"s":"x","t":true,"list":[1,2,3],"o":{},"rest":"${'v'.repeat(10 * size)}"}`],
+        ];
       default:
         return [];
     }

@@ -1,0 +1,54 @@
+// Parts of the benches of search: commands with binary arguments, timing, and the waits of another client.
+import { closedLoop, nowMs, percentile } from './load.mjs';
+import { Connection, encode, parseReply } from './resp.mjs';
+
+/** Encodes a command whose arguments are texts, numbers or Buffers. */
+export function encodeBytes(args) {
+  const parts = args.map((arg) => (Buffer.isBuffer(arg) ? arg : Buffer.from(String(arg))));
+  const framed = parts.flatMap((part) => [Buffer.from(`$${part.length}\r\n`), part, Buffer.from('\r\n')]);
+  return Buffer.concat([Buffer.from(`*${parts.length}\r\n`), ...framed]);
+}
+
+/** Sends `command(i)` on one connection, `depth` at a time. Resolves to the replies, the rate, and the median wait. */
+export async function askAll(port, count, depth, command) {
+  const connection = await Connection.open(port);
+  const [replies, sentMs, waits] = [[], [], []];
+  const send = () => {
+    const bytes = encodeBytes(command(sentMs.length));
+    sentMs.push(nowMs());
+    connection.send(bytes);
+  };
+  await new Promise((resolve, reject) => {
+    connection.onFailure = reject;
+    connection.onReply = (bytes, at) => {
+      waits.push(nowMs() - sentMs[replies.length]);
+      if (replies.push(parseReply(bytes, at)) === count) resolve();
+      else if (sentMs.length < count) send();
+    };
+    while (sentMs.length < Math.min(depth, count)) send();
+  }).finally(() => connection.close());
+  const perSecond = (1000 * count) / (nowMs() - sentMs[0]);
+  return {
+    replies,
+    perSecond,
+    medianMs: percentile(
+      waits.sort((a, b) => a - b),
+      0.5,
+    ),
+  };
+}
+
+/** Runs `work` beside a client that sends PING. Resolves to its duration, and that client's longest wait. */
+export async function besideOther(port, work) {
+  const stop = { asked: false };
+  let waitMs = 0;
+  const onDone = (fromMs, toMs) => (waitMs = Math.max(waitMs, toMs - fromMs));
+  const other = closedLoop({ port, clients: 1, stop, first: () => encode(['PING']), onDone });
+  const startMs = nowMs();
+  await work().finally(() => (stop.asked = true));
+  const seconds = (nowMs() - startMs) / 1000;
+  await other;
+  return { seconds, waitMs };
+}
+
+export const usedBytes = async ({ control }) => Number((await control.info('memory')).get('used_memory'));
