@@ -232,7 +232,7 @@ if the machine has no memory for that. Exits with 1 if KEY did not exist then, o
   --db N                the database (0)
   --escaped             KEY, PATTERN and OTHER have escapes such as \\xff and \\n, as redis-cli prints them
   --limit N             (show) print at most N elements of a key (100)
-  --raw                 (show) print only the bytes of a string
+  --raw                 (show) print only the bytes of a string, or the text of a document
   --as OTHER            (restore) under another name; with --match, * stands for the old name: 'old:*'
   --ttl S               (restore) expire in S seconds, 0: never. Without it a key keeps its expiry time, and is left out
                         if that has passed

@@ -137,7 +137,7 @@ function show(order: KeyOrder, machine: Machine, keys: PastKeys, names: Iterable
     if (order.isRaw) {
       const bytes = keys.string(h);
       if (bytes === undefined)
-        throw wrong(`--raw prints only strings, and this key was a ${keys.keyspace.typeName(h)}`);
+        throw wrong(`--raw prints only strings and JSON documents, and this key was a ${keys.keyspace.typeName(h)}`);
       process.stdout.write(bytes);
       return;
     }

@@ -45,6 +45,7 @@ test('deleted keys come back as they were, and nothing is overwritten unasked', 
   await client.ask('SET', 'k:kept', 'old');
   await client.ask('SET', 'k:later', 'v', 'PXAT', 4_000_000_000_000);
   await client.ask('XADD', 'k:stream', '1-1', 'a', 'b c');
+  await client.ask('JSON.SET', 'k:json', '$', '[1,null]');
   await client.ask('EVAL', "for i = 1, 90 do redis.call('RPUSH', KEYS[1], i .. string.rep('x', 1e5)) end", 1, 'k:big');
   const digest = await client.ask('DUMP', 'k:stream');
   // The node deletes this key a moment after the entry that the test goes back to.
@@ -55,17 +56,19 @@ test('deleted keys come back as they were, and nothing is overwritten unasked', 
 
   expect(await key('restore', 'k:kept', ...at)).toMatch(/^1 holdfast: k:kept exists now; --replace/);
   const restored = await key('restore', '--match', 'k:*', ...at);
-  expect(restored).toMatch(/^0 [^]*restored 4 keys in database 2 [^]*left out 2 keys: 1 existing, 1 expired/);
+  expect(restored).toMatch(/^0 [^]*restored 5 keys in database 2 [^]*left out 2 keys: 1 existing, 1 expired/);
   expect(await client.ask('MGET', 'k:\xff', 'k:kept', 'k:expired')).toEqual(['binary', 'new', null]);
   expect(await client.ask('PEXPIRETIME', 'k:later')).toBe(4_000_000_000_000);
   expect(await client.ask('DUMP', 'k:stream')).toBe(digest);
   expect([await client.ask('LLEN', 'k:big'), await client.ask('TTL', 'k:big')]).toEqual([90, -1]);
-  expect(await client.ask('DBSIZE')).toBe(5);
+  expect(await client.ask('JSON.GET', 'k:json')).toBe('[1,null]');
+  expect(await client.ask('DBSIZE')).toBe(6);
 
   expect(await key('restore', 'k:expired', ...at, '--as', 'k:kept', '--replace', '--ttl', '5000')).toMatch(/^0 rest/);
   expect(await client.ask('GET', 'k:kept')).toBe('v');
   expect(await client.ask('TTL', 'k:kept')).toBeGreaterThan(1000);
   expect(await key('show', 'k:stream', ...at)).toMatch(/^0 k:stream: stream of 1, no TTL\n {2}1-1 a "b c"\n/);
+  expect(await key('show', 'k:json', ...at)).toContain('k:json: ReJSON-RL of 8 bytes, no TTL\n  [1,null]\n');
   expect(await key('show', 'k:kept', '--at', '-0s')).toMatch(/^1 .*it was in database 2/);
   expect(await key('show', 'k:kept', ...at, '--memory', '1mb')).toMatch(/^1 .*no room for a second copy/);
 

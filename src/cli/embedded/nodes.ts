@@ -20,7 +20,7 @@ import { PEER_PORT_OFFSET } from './free-ports.ts';
  */
 const HUGE_PAGES = 'glibc.malloc.hugetlb=1';
 /**
- * V8 flags for a single node: a young generation of 8 MiB in place of 16 and more saves 7 MiB and is no slower. Can't
+ * V8 flags for a single node: a young generation of 8 MiB in place of 16 and more saves memory and is no slower. Can't
  * be changed at run time.
  */
 const V8_FLAGS_ALONE = ['--max-semi-space-size=4'];

@@ -71,8 +71,8 @@ export class PastKeys {
   /** Returns "hash of 3, no TTL". */
   describe(h: Handle, nowMs: number): string {
     const { keyspace } = this;
-    const type = keyspace.type(h);
-    const size = type === ValueType.string ? `${this.string(h)!.length} bytes` : keyspace.values(type).count(h);
+    const bytes = this.string(h);
+    const size = bytes === undefined ? keyspace.values(keyspace.type(h)).count(h) : `${bytes.length} bytes`;
     const deadlineMs = keyspace.expiryMs(h);
     const deadline =
       deadlineMs === NO_EXPIRY
@@ -81,9 +81,10 @@ export class PastKeys {
     return `${keyspace.typeName(h)} of ${size}, ${deadline}`;
   }
 
-  /** Returns undefined for other types. */
+  /** Returns a string, or a document's text; undefined for other types. */
   string(h: Handle): Uint8Array | undefined {
-    if (this.keyspace.type(h) !== ValueType.string) return undefined;
+    const type = this.keyspace.type(h);
+    if (type !== ValueType.string) return this.keyspace.values(type).text?.(h);
     const { bytes, start, end } = stringsOf(this.keyspace).span(h);
     return bytes.subarray(start, end);
   }
@@ -91,6 +92,7 @@ export class PastKeys {
   /** Yields a line for each element: a field and its value, a score and its member, an entry of a stream. */
   *lines(h: Handle): Generator<string> {
     const values = this.keyspace.values(this.keyspace.type(h));
+    if (values.text !== undefined) return yield wordText(values.text(h));
     let words: string[] = [];
     for (const part of values.elements(h)) {
       // The entries of a stream vary in length, and begin with their id.

@@ -53,6 +53,8 @@ export interface TypeValues {
    * not change meanwhile.
    */
   elements(h: Handle): Iterable<ByteSpan>;
+  /** Returns the value as people read it, if its elements are in a form of their own. */
+  text?(h: Handle): Uint8Array;
   /** Parts of each element; 0 if the number varies. */
   readonly partsOfElement: number;
   /** Set if elements are few and long: the bytes for which a script pays a step when it goes through a value. */

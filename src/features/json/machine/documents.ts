@@ -84,6 +84,13 @@ export class Documents implements TypeValues {
     yield { bytes, start: at, end: at + this.#records.length(h) };
   }
 
+  text(h: Handle): Uint8Array {
+    const { bytes, at } = this.open(h);
+    const text = new ByteWriter();
+    new Printer(text, UNMETERED).value(bytes, at);
+    return text.view();
+  }
+
   digest(h: Handle, digest: ValueDigest): void {
     for (const { bytes, start, end } of this.elements(h)) digest.mix(bytes, start, end);
   }
