@@ -110,7 +110,9 @@ describe.skipIf(missing !== undefined)(
      * Modules and Redis Sentinel are not installed, HOLDFAST and MEMCACHED are ours, and maintenance is of Redis's
      * hosted servers.
      */
-    const shared = [...ours.keys()].filter((name) => !/^(bf\.|holdfast|memcached|sentinel|client\|maint_)/.test(name));
+    const shared = [...ours.keys()].filter(
+      (name) => !/^((bf|ft|json)\.|holdfast|memcached|sentinel|client\|maint_)/.test(name),
+    );
 
     test('every command has the same arguments, but for the listed differences', () => {
       const expected = new Map(

@@ -1888,7 +1888,7 @@ const MEANT_BESIDE_7: typeof MEANT = { ...MEANT, 'config set loglevel nosuch': '
 /** Hides what is each server's own: the number of the connection, its modules, and the version in HELLO and LOLWUT. */
 const normal = (reply: string): string =>
   reply
-    .replace(/(?<=modules\r\n)\*1\r\n[^]{0,99}?args\r\n/, '')
+    .replace(/\*\d\r\n(?:[*%]\d\r\n\$4\r\nname\r\n[^]{0,99}?args\r\n\*0\r\n)+/, '*0\r\n')
     .replace(/(\$2\r\nid\r\n):\d+/, '$1:1')
     .replace(/[$=]\d+\r\n((txt:)?Redis ver\. )?(7\.0\.\d+|8\.8\.0)/, '$1');
 
@@ -1964,9 +1964,9 @@ besideBoth('odd invocations', [], (redis, dialect) => {
       parseReply((await server.wire([['command', 'list']]))[0]!) as string[];
     const theirs = new Set(await names(oracle));
     const own = (await names(node.connect())).filter((name) => !theirs.has(name));
-    expect(own.filter((name) => !/^(commandlog|holdfast|hotkeys|memcached|sentinel)\|/.test(name)).sort()).toEqual(
-      [...NOT_IN_REDIS.keys()].filter((name) => dialect !== AS_REDIS_8 || !theirs.has(name)).sort(),
-    );
+    expect(
+      own.filter((name) => !/^(commandlog|holdfast|hotkeys|json\.debug|memcached|sentinel)\|/.test(name)).sort(),
+    ).toEqual([...NOT_IN_REDIS.keys()].filter((name) => dialect !== AS_REDIS_8 || !theirs.has(name)).sort());
   });
 
   test.each(Object.entries(SCRIPTS))('%s', async (_area, scripts) => {

@@ -216,6 +216,7 @@ export class FakeServer implements ServerApi {
   readonly version = '0.1.0';
   readonly runId = 'a'.repeat(40);
   readonly startedAtMs = 0;
+  readonly modules = [];
   requirePass = '';
   readonly apis = new Registry<object>();
   readonly published = (): void => undefined;

@@ -182,10 +182,10 @@ test('streams of every release are read, and the value of a module is passed ove
     [27, 5],
   ] as const)
     stream(file.raw(type).string(`x${version}`), version);
-  // "ReJSON-RL", 6 bits a letter, and version 3.
+  // "TSDB-TYPE", 6 bits a letter, and version 3.
   const letters = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_';
   const name =
-    [...'ReJSON-RL'].map((letter) => letters.indexOf(letter).toString(2).padStart(6, '0')).join('') + '0000000011';
+    [...'TSDB-TYPE'].map((letter) => letters.indexOf(letter).toString(2).padStart(6, '0')).join('') + '0000000011';
   const moduleId = Buffer.from(BigInt(`0b${name}`).toString(16).padStart(16, '0'), 'hex');
   file
     .raw(7)
@@ -213,7 +213,7 @@ test('streams of every release are read, and the value of a module is passed ove
   const entries = ['72340172838076673-72340172838076673', 'f', 'v'];
   expect(read(last(file))).toEqual({
     keys: { x1: entries, x2: entries, x3: entries, x4: entries, x5: entries, 'told of': ['x'], last: ['here'] },
-    leftOut: ['1 values of the module ReJSON-RL: "doc"'],
+    leftOut: ['1 values of the module TSDB-TYPE: "doc"'],
     expiredKeys: 1,
   });
 });

@@ -169,11 +169,11 @@ test.each([
 
 test('commands that Holdfast does not have are named with their keys', async () => {
   const { keys, leftOut } = await read(
-    commands('SET a 1', 'JSON.SET doc . 1', 'SELECT 2', 'JSON.SET more . 1', 'RPUSH more 1', 'SADD more 1'),
+    commands('SET a 1', 'TS.ADD doc * 1', 'SELECT 2', 'TS.ADD more * 1', 'RPUSH more 1', 'SADD more 1'),
   );
   expect(keys).toEqual(['0 a=1', '2 more=1']);
   expect(leftOut).toEqual([
-    `2 commands JSON.SET (ERR unknown command 'JSON.SET'): "doc", "more" of database 2`,
+    `2 commands TS.ADD (ERR unknown command 'TS.ADD'): "doc", "more" of database 2`,
     '1 commands SADD (WRONGTYPE Operation against a key holding the wrong kind of value): "more" of database 2',
   ]);
 });

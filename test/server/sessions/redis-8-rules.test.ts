@@ -51,18 +51,18 @@ test('no name counts as absent that this build has', () => {
 test.each([8, MACHINE_VERSION])('with machine version %i, rules about absent commands are kept', (version) => {
   ManualNode.othersVersion = version;
   const node = ManualNode.leader();
-  for (const rules of [EXPORTER, '+@all -failover -@array', '-@all +@json -@write +json.get +ft.config|get']) {
+  for (const rules of [EXPORTER, '+@all -failover -@array', '-@all +@timeseries -@write +ts.get +ft.config|get']) {
     expect(run(node, `ACL SETUSER u ${rules}`)).toBe(OK);
     expect(run(node, 'ACL LIST')).toContain(`user u off resetchannels ${rules}\r\n`);
   }
   expect(run(node, 'ACL DRYRUN u PING')).toContain("This user has no permissions to run the 'ping' command");
   expect(run(node, `ACL SETUSER s ${SENTINEL_EXPORTER}`)).toBe(OK);
-  expect(run(node, 'ACL CAT json')).toBe('*0\r\n');
+  expect(run(node, 'ACL CAT timeseries')).toBe('*0\r\n');
 });
 
 test('misspelled names are refused, in commands and in files', () => {
   const node = ManualNode.leader();
-  for (const rule of ['+json.gte', '-@jsn', '+ft.config|gte', '-cluster|migrations', '(+json.)']) {
+  for (const rule of ['+ts.gte', '-@jsn', '+ft.config|gte', '-cluster|migrations', '(+ts.)']) {
     expect(run(node, `ACL SETUSER u ${rule}`)).toContain('Unknown command or category name');
     const files = new MemoryFiles({ '/users': `# first\nuser u ${rule}` });
     expect(() => loadConfig(files, undefined, ['--aclfile', '/users'])).toThrow(/users:2: .*Unknown command/);
@@ -70,7 +70,7 @@ test('misspelled names are refused, in commands and in files', () => {
 });
 
 test('a snapshot, a standby and another shard get the same rules', () => {
-  const rules = 'on resetchannels -@all +@json -json.del (resetchannels +@all -@array)';
+  const rules = 'on resetchannels -@all +@timeseries -ts.del (resetchannels +@all -@array)';
   const [source, restored, standby, shard] = [new Users(), new Users(), new Users(), new Users()];
   source.set('u', splitRules(rules));
   loadParts([restored], source.save());
@@ -80,18 +80,24 @@ test('a snapshot, a standby and another shard get the same rules', () => {
 });
 
 test('a file with comments seeds a cluster, and its saved rules hold in a release that has the commands', () => {
-  const files = new MemoryFiles({ '/users': '# Readers\n  #user gone on\nuser u on +@json -@fast -json.resp\n' });
+  const files = new MemoryFiles({ '/users': '# Readers\n  #user gone on\nuser u on +@timeseries -@fast -ts.range\n' });
   const node = seeded(files);
   expect(node.machine.users.setNames).toEqual(['u']);
   expect(run(node, 'ACL SAVE')).toBe(OK);
 
-  const command = family({ group: 'json', categories: ['json'], arity: 1, since: '8.0.0', summary: 'A later command' });
-  const names = ['json.get', 'json.type', 'json.resp'];
+  const command = family({
+    group: 'json',
+    categories: ['timeseries'],
+    arity: 1,
+    since: '8.0.0',
+    summary: 'A later command',
+  });
+  const names = ['ts.get', 'ts.info', 'ts.range'];
   ManualNode.moreCommands = names.map((name) =>
-    command(name, { flags: name === 'json.type' ? ['fast'] : [], handler: ({ reply }) => reply.ok() }),
+    command(name, { flags: name === 'ts.info' ? ['fast'] : [], handler: ({ reply }) => reply.ok() }),
   );
   const later = seeded(files);
-  expect(names.filter((name) => run(later, `ACL DRYRUN u ${name}`) === OK)).toEqual(['json.get']);
+  expect(names.filter((name) => run(later, `ACL DRYRUN u ${name}`) === OK)).toEqual(['ts.get']);
 });
 
 test.each([
