@@ -1875,8 +1875,6 @@ const MEANT: Readonly<Record<string, string>> = {
 const MEANT_BESIDE_8: typeof MEANT = {
   ...MEANT,
   'info modules': 'modules',
-  'module list': 'modules',
-  'hello 3; module list': 'modules',
   lolwut: 'help',
   'lolwut version': 'help',
   'config set maxmemory-policy nosuch': 'config-missing',

@@ -129,6 +129,7 @@ describe('everything that the documentation names exists', () => {
       'tls',
       'primary-tls',
       'detach',
+      'skip-type',
       'incomplete',
       'cacert',
       'cert',
