@@ -6,13 +6,22 @@ import { nowMs, Random } from './lib/load.mjs';
 import { Workplace } from './lib/lone.mjs';
 import { fixed, median, printTable, record } from './lib/results.mjs';
 
+/** @import { Command, Options, Server } from './lib/asking.mjs' */
+/**
+ * @typedef {{ prepare?: string, insert: (key: string, blob: Buffer) => Command, search: (blob: Buffer) => Command }} Commands
+ * @typedef {{ count: number, blobOf: (i: number) => Buffer, truths: string[][], plain: (round: number) => number }} Data
+ */
+
 const VECTORS = 100_000;
 const DIMENSIONS = 768;
 const CLUSTERS = 200;
 const QUERIES = 50;
 const NEAREST = 10;
 
-/** Returns unit vectors around some centres, with as much noise as centre. */
+/**
+ * Returns unit vectors around some centres, with as much noise as centre.
+ * @param {number} count
+ */
 function makeVectors(count) {
   const random = new Random(7);
   const noise = () => (random.below(2001) + random.below(2001) + random.below(2001)) / 1000 - 3;
@@ -29,9 +38,15 @@ function makeVectors(count) {
   return all;
 }
 
-/** Returns the keys of the nearest among the first `count` vectors. */
+/**
+ * Returns the keys of the nearest among the first `count` vectors.
+ * @param {Float32Array} all
+ * @param {number} count
+ * @param {number} place
+ */
 function plainSearch(all, count, place) {
   const query = all.subarray(place * DIMENSIONS, (place + 1) * DIMENSIONS);
+  /** @type {Array<{ i: number, product: number }>} */
   let best = [];
   for (let i = 0, at = 0; i < count; i++) {
     let product = 0;
@@ -42,11 +57,9 @@ function plainSearch(all, count, place) {
   return best.map(({ i }) => `v:${i}`);
 }
 
+/** @type {Commands} */
 const OF_HOLDFAST = {
-  prepare: ({ control }) =>
-    control.call(
-      ...`FT.CREATE i SCHEMA v VECTOR FLAT 6 TYPE FLOAT32 DIM ${DIMENSIONS} DISTANCE_METRIC COSINE`.split(' '),
-    ),
+  prepare: `FT.CREATE i SCHEMA v VECTOR FLAT 6 TYPE FLOAT32 DIM ${DIMENSIONS} DISTANCE_METRIC COSINE`,
   insert: (key, blob) => ['HSET', key, 'v', blob],
   search: (blob) => [
     'FT.SEARCH',
@@ -63,25 +76,34 @@ const OF_HOLDFAST = {
     2,
   ],
 };
+/** @type {Commands} */
 const OF_REDIS = {
   insert: (key, blob) => ['VADD', 'set', 'FP32', blob, key],
   search: (blob) => ['VSIM', 'set', 'FP32', blob, 'COUNT', NEAREST],
 };
 
+/**
+ * @param {Server} server
+ * @param {Commands} commands
+ * @param {Data} data
+ * @param {number} rounds
+ * @returns {Promise<Record<string, number>>}
+ */
 async function measure(server, { prepare, insert, search }, { count, blobOf, truths, plain }, rounds) {
   const { port } = server;
   await server.start({ snapshotter: true });
-  await prepare?.(server);
+  if (prepare !== undefined) await server.control.call(...prepare.split(' '));
   const inserted = await askAll(port, count, 32, (i) => insert(`v:${i}`, blobOf(i)));
   await server.untilFollowed?.();
   await server.takeSnapshot();
   await server.kill();
   const startMs = nowMs();
-  const searchAll = (queries) => askAll(port, queries, 1, (i) => search(blobOf(count + i)));
+  const searchAll = (/** @type {number} */ queries) => askAll(port, queries, 1, (i) => search(blobOf(count + i)));
   await server.start({ snapshotter: false });
   await searchAll(1);
   const readySeconds = (nowMs() - startMs) / 1000;
   const { waitMs } = await besideOther(port, () => searchAll(QUERIES));
+  /** @type {Array<Awaited<ReturnType<typeof askAll>> & { plainMs: number }>} */
   const samples = [];
   for (let round = 0; round < rounds; round++) samples.push({ ...(await searchAll(QUERIES)), plainMs: plain(round) });
   const found = truths.flatMap((keys, i) => keys.filter((key) => samples[0].replies[i].includes(key)));
@@ -96,9 +118,11 @@ async function measure(server, { prepare, insert, search }, { count, blobOf, tru
   };
 }
 
+/** @param {Options} options */
 export async function benchVectors(options) {
   const count = Math.max(1000, Math.round(VECTORS * options.scale));
   const all = makeVectors(count + QUERIES);
+  /** @type {Data} */
   const data = {
     count,
     blobOf: (i) => Buffer.from(all.buffer, 4 * i * DIMENSIONS, 4 * DIMENSIONS),
@@ -110,10 +134,12 @@ export async function benchVectors(options) {
     },
   };
   const place = new Workplace(options, 16 * count * DIMENSIONS + 1e9);
+  /** @type {Record<string, [Server, Commands]>} */
   const servers = { holdfast: [place.holdfast('holdfast'), OF_HOLDFAST] };
   if (whyMissing(REDIS_8) !== undefined) console.log(whyMissing(REDIS_8));
   else if (options.givenPeers?.includes('redis-8') !== false)
     servers['redis-8'] = [place.redis('redis', [], REDIS_8.program), OF_REDIS];
+  /** @type {Record<string, Record<string, number>>} */
   const peers = {};
   try {
     for (const [name, [server, commands]] of Object.entries(servers)) {

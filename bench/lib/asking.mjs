@@ -2,16 +2,30 @@
 import { closedLoop, nowMs, percentile } from './load.mjs';
 import { Connection, encode, parseReply } from './resp.mjs';
 
-/** Encodes a command whose arguments are texts, numbers or Buffers. */
-export function encodeBytes(args) {
+/**
+ * @typedef {Array<string | number | Buffer>} Command
+ * @typedef {import('./three-nodes.mjs').Member & { kill: () => Promise<void>, takeSnapshot: () => Promise<unknown>, untilFollowed?: () => Promise<void> }} Server
+ * @typedef {{ scale: number, case: string, rounds: number, givenPeers?: string[] }} Options
+ */
+
+/** @param {Command} args */
+function encodeBytes(args) {
   const parts = args.map((arg) => (Buffer.isBuffer(arg) ? arg : Buffer.from(String(arg))));
   const framed = parts.flatMap((part) => [Buffer.from(`$${part.length}\r\n`), part, Buffer.from('\r\n')]);
   return Buffer.concat([Buffer.from(`*${parts.length}\r\n`), ...framed]);
 }
 
-/** Sends `command(i)` on one connection, `depth` at a time. Resolves to the replies, the rate, and the median wait. */
+/**
+ * Sends `command(i)` on one connection, `depth` at a time. Resolves to the replies, the rate, and the median wait.
+ * @param {number} port
+ * @param {number} count
+ * @param {number} depth
+ * @param {(i: number) => Command} command
+ * @returns {Promise<{ replies: unknown[][], perSecond: number, medianMs: number }>}
+ */
 export async function askAll(port, count, depth, command) {
   const connection = await Connection.open(port);
+  /** @type {[unknown[][], number[], number[]]} */
   const [replies, sentMs, waits] = [[], [], []];
   const send = () => {
     const bytes = encodeBytes(command(sentMs.length));
@@ -20,7 +34,7 @@ export async function askAll(port, count, depth, command) {
   };
   await new Promise((resolve, reject) => {
     connection.onFailure = reject;
-    connection.onReply = (bytes, at) => {
+    connection.onReply = (/** @type {Buffer} */ bytes, /** @type {number} */ at) => {
       waits.push(nowMs() - sentMs[replies.length]);
       if (replies.push(parseReply(bytes, at)) === count) resolve();
       else if (sentMs.length < count) send();
@@ -38,10 +52,15 @@ export async function askAll(port, count, depth, command) {
   };
 }
 
-/** Runs `work` beside a client that sends PING. Resolves to its duration, and that client's longest wait. */
+/**
+ * Runs `work` beside a client that sends PING. Resolves to its duration, and that client's longest wait.
+ * @param {number} port
+ * @param {() => Promise<unknown>} work
+ */
 export async function besideOther(port, work) {
   const stop = { asked: false };
   let waitMs = 0;
+  /** @type {(fromMs: number, toMs: number) => number} */
   const onDone = (fromMs, toMs) => (waitMs = Math.max(waitMs, toMs - fromMs));
   const other = closedLoop({ port, clients: 1, stop, first: () => encode(['PING']), onDone });
   const startMs = nowMs();
@@ -51,4 +70,5 @@ export async function besideOther(port, work) {
   return { seconds, waitMs };
 }
 
+/** @param {Server} server */
 export const usedBytes = async ({ control }) => Number((await control.info('memory')).get('used_memory'));

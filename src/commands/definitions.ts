@@ -7,7 +7,8 @@ import { type MachinePart, type PartSource, type SavedParts, sidecarError } from
 import type { Stamps } from './stamps.ts';
 
 export const DEFINITIONS_SINCE = 10;
-export const DEFINITIONS_BYTES_MAX = 4 * MiB;
+/** Every node parses all definitions, into objects of up to 50 times their size. */
+export const DEFINITIONS_BYTES_MAX = 1 * MiB;
 /** Bytes that a definition counts besides its name and text, which limits their number too. */
 const ENTRY_BYTES = 512;
 

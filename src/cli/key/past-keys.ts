@@ -92,7 +92,10 @@ export class PastKeys {
   /** Yields a line for each element: a field and its value, a score and its member, an entry of a stream. */
   *lines(h: Handle): Generator<string> {
     const values = this.keyspace.values(this.keyspace.type(h));
-    if (values.text !== undefined) return yield wordText(values.text(h));
+    if (values.text !== undefined) {
+      yield wordText(values.text(h));
+      return;
+    }
     let words: string[] = [];
     for (const part of values.elements(h)) {
       // The entries of a stream vary in length, and begin with their id.

@@ -235,14 +235,23 @@ export class Rights {
     return { reason: 'key', position: use.position };
   }
 
-  /** Returns whether one selector allows the command, and to read or write every key with one of these prefixes. */
-  mayUsePrefixes(spec: CommandDeclaration, args: Args, prefixes: readonly string[], access: Access): boolean {
-    return this.#selectors.some(({ selector: { hasAllKeys, keys }, commands }) => {
+  /** Returns whether one selector allows the command, and to read or write all keys of the database with these prefixes. */
+  mayUsePrefixes(
+    spec: CommandDeclaration,
+    args: Args,
+    scope: Scope,
+    prefixes: readonly string[],
+    access: Access,
+  ): boolean {
+    return this.#selectors.some(({ selector, commands }) => {
+      if (selector.databases?.has(scope.db) === false || !commands.allows(this.#table.fullName(spec), args))
+        return false;
+      if (this.#actingDenial(selector, commands, spec, args, scope) !== undefined) return false;
       // A pattern that ends in a star and matches the prefix also matches all that follows.
-      const open = keys.filter((key) => key[access] && endsInStar(key.pattern));
+      const open = selector.keys.filter((key) => key[access] && endsInStar(key.pattern));
       const isCovered = (prefix: string): boolean =>
         open.some(({ pattern }) => globMatchText(pattern, prefix) || pattern === '*');
-      return commands.allows(this.#table.fullName(spec), args) && (hasAllKeys || prefixes.every(isCovered));
+      return selector.hasAllKeys || prefixes.every(isCovered);
     });
   }
 

@@ -17,6 +17,7 @@ describe('a refused command changes nothing', () => {
   test.each<[string, ...Array<string | number>]>([
     ['at offset 6', 'JSON.SET', 'k', '$', '{"a":1]'],
     ['expected UTF-8 at offset 1', 'JSON.SET', 'k', '$', '"\xfc"'],
+    ['must be UTF-8', 'JSON.SET', 'k', '$.\xfc', '1'],
     ['surrogate pair', 'JSON.SET', 'k', '$', '"\\ud800"'],
     ['below 1.8e308', 'JSON.SET', 'k', '$', '1e999'],
     ['at offset 4', 'JSON.SET', 'k', '$.a[', '1'],

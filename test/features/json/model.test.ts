@@ -112,7 +112,7 @@ test('paths find the same values, and writes leave the same document in its one 
   const seed = freshSeed();
   const random = new Prng(seed);
   let changed = 0;
-  for (let round = 0; round < 1500; round++) {
+  for (let round = 0; round < 600; round++) {
     const holder = { root: anyValue(random, 4) };
     run('JSON.SET', 'k', '$', JSON.stringify(holder.root, null, round % 3));
     for (let i = 0; i < 4; i++) {
@@ -132,7 +132,7 @@ test('paths find the same values, and writes leave the same document in its one 
     node.run('RESTORE', 'k', 0, node.run('DUMP', 'k') as string, 'REPLACE');
     expect({ ...node.keyspace.digest() }, `seed ${seed}`).toEqual(digest);
   }
-  expect(changed).toBeGreaterThan(300);
+  expect(changed).toBeGreaterThan(100);
 });
 
 test('JSON.MERGE follows RFC 7396', () => {

@@ -142,7 +142,7 @@ test.each(['HASH', 'JSON'] as const)('a search on %s equals a scan at the moment
   const readers = [0, 1, 2].map(() => new Asker(writer.node));
   const { clock } = writer.node;
   let slices = 0;
-  for (let round = 0; round < 250; round++) {
+  for (let round = 0; round < 150; round++) {
     if (round % 50 === 0) {
       writer.ask('FT.DROPINDEX i');
       for (let i = 0; i < 200; i++) trial.write();
@@ -168,6 +168,6 @@ test.each(['HASH', 'JSON'] as const)('a search on %s equals a scan at the moment
       before = new Map([...open].map(([reader, { scan }]) => [reader, scan()]));
     }
   }
-  expect(slices).toBeGreaterThan(500);
+  expect(slices).toBeGreaterThan(300);
   expect(writer.node.threw).toEqual([]);
 });

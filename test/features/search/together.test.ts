@@ -1,5 +1,5 @@
 // Indexes with the other features of a node: expiry, transactions, rights, memory, snapshots, the change stream, standbys.
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { KiB } from '../../../src/base/limits.ts';
 import { ManualNode } from '../../server/manual-node.ts';
 import { reloaded } from '../slots/manual-shards.ts';
@@ -92,22 +92,27 @@ describe('rights', () => {
       'AUTH u x',
     ]);
 
-  test.each(['~d:*', '~d:* ~e:1*', '~d:* %W~e:*', '~d:* ~e:', '~d:* (+@all ~e:*)', '~* -@search'])(
-    '%s are too few',
-    (rules) => {
-      const asker = signedIn(rules);
-      for (const command of [
-        'FT.SEARCH i *',
-        'FT.AGGREGATE i *',
-        'FT.INFO i',
-        'FT.DROPINDEX i',
-        'FT.CREATE j SCHEMA t TAG',
-      ])
-        expect(asker.ask(command), command).toEqual(errorWith('NOPERM'));
-    },
-  );
+  test.each([
+    '~d:*',
+    '~d:* ~e:1*',
+    '~d:* %W~e:*',
+    '~d:* ~e:',
+    '~d:* (+@all ~e:*)',
+    '~* -@search',
+    'db=0 (+@all ~* db=1)',
+  ])('%s are too few', (rules) => {
+    const asker = signedIn(rules);
+    for (const command of [
+      'FT.SEARCH i *',
+      'FT.AGGREGATE i *',
+      'FT.INFO i',
+      'FT.DROPINDEX i',
+      'FT.CREATE j SCHEMA t TAG',
+    ])
+      expect(asker.ask(command), command).toEqual(errorWith('NOPERM'));
+  });
 
-  test.each(['%R~d:* ~e:*', '~[de]:* -del'])('%s allow searches, but not DD', (rules) => {
+  test.each(['%R~d:* ~e:*', '~[de]:* -del', '(+@search -del ~*)'])('%s allow searches, but not DD', (rules) => {
     const asker = signedIn(rules);
     expect(asker.ask('FT.DROPINDEX i DD')).toEqual(errorWith('NOPERM'));
     expect(asker.keys('i', '*')).toEqual(['d:1']);
@@ -157,6 +162,63 @@ describe('memory', () => {
     asker.ask('CONFIG SET memory-limit 2gb');
     asker.node.clock.pass(11_000);
     expect(asker.keys('i', '@t1:{7}')).toEqual(['d:0', 'd:7']);
+  });
+});
+
+test("an alias and an index cannot take each other's name", () => {
+  const asker = after([CREATE, 'FT.ALIASADD live i']);
+  expect(asker.ask('FT.CREATE live SCHEMA t TAG')).toEqual(errorWith('an alias has this name'));
+  expect(asker.ask('FT.ALIASADD i live')).toEqual(errorWith('an index has this name'));
+});
+
+describe('no step without a pause is long', () => {
+  const LARGE = JSON.stringify(Array.from({ length: 100_000 }, () => [1]));
+  const paths = Array.from({ length: 64 }, (_, i) => `$..x${i}`);
+
+  test('the paths in one document share a budget, in the index and in results', () => {
+    const fields = paths.map((path) => `${path} TAG`).join(' ');
+    const asker = after([
+      `FT.CREATE i ON JSON SCHEMA ${fields}`,
+      'FT.CREATE j ON JSON SCHEMA $..x TAG',
+      `JSON.SET d $ ${LARGE}`,
+    ]);
+    expect([asker.keys('i', '*'), asker.keys('j', '*')]).toEqual([[], ['d']]);
+    expect(asker.ask('FT.SEARCH', 'j', '*', 'RETURN', 64, ...paths)).toEqual(errorWith('too much work'));
+  });
+
+  test('parameters and operands count at each use', () => {
+    const asker = after([CREATE, 'HSET d:1 t x']);
+    const given = ['PARAMS', 4, 'p', 'a'.repeat(200 * KiB), 'q', 'a'.repeat(100 * KiB)];
+    expect(asker.keys('i', `@t:{${Array(100).fill('$p').join('|')}}`, ...given)).toEqual(errorWith('at each use'));
+    const applied = (expression: string): unknown => asker.ask('FT.AGGREGATE', 'i', '*', 'APPLY', expression, ...given);
+    expect(applied('contains($p,$q)')).toEqual(errorWith('too long for contains'));
+    expect(applied(Array(100).fill('strlen($p)').join('+'))).toEqual(errorWith('for a row'));
+  });
+
+  test('the documents of a large page are read in slices', () => {
+    const asker = after([CREATE]);
+    fill(asker, 20_000);
+    expect(asker.keys('i', '@t:{y}')).toEqual([]);
+    const { clock, machine } = asker.node;
+    const lookups = vi.spyOn(machine.keyspace.database(0), 'find');
+    clock.holdsTurns = true;
+    let most = 0;
+    for (asker.send('FT.SEARCH i * LIMIT 0 20000'); !asker.hasReply; lookups.mockClear()) {
+      clock.oneTurn();
+      most = Math.max(most, lookups.mock.calls.length);
+    }
+    expect(asker.reply()).toHaveLength(40_001);
+    expect(most).toBeGreaterThan(0);
+    expect(most).toBeLessThan(5000);
+  });
+
+  test('a large hash that keeps changing in another field does not starve searches', () => {
+    const writer = after([CREATE, `HSET d:1 t ${'x'.repeat(2000 * KiB)}`], slicingLeader(1000));
+    const reader = new Asker(writer.node);
+    writer.node.clock.holdsTurns = true;
+    reader.send('FT.SEARCH i * NOCONTENT');
+    for (let i = 0; i < 30 && !reader.hasReply; i++) writer.ask('HINCRBY d:1 views 1');
+    expect(reader.socket.take()).toContain('d:1');
   });
 });
 

@@ -1,11 +1,12 @@
 // Changes of a document at the matches of a path, for all writes. They go to the call's draft, and `save` stores that.
+import { isUtf8 } from 'node:buffer';
 import { spanAt } from '../../../commands/arguments.ts';
 import type { Handle } from '../../../store/keyspace/types.ts';
 import type { Call } from './call.ts';
 import { JsonError, JsonErrors } from './errors.ts';
 import { findMember } from './members.ts';
 import { Ticks } from './meter.ts';
-import { DEPTH_MAX, endOf, Kind, kindAt, type Value } from './packed.ts';
+import { DEPTH_MAX, endOf, Kind, kindAt, textAt, type Value } from './packed.ts';
 import type { Path } from './path.ts';
 
 /** Stores a document under the key at argument `i`, whose handle is `key`, or 0 if it is missing. */
@@ -105,6 +106,8 @@ function putMember(call: Call, entry: number, name: Uint8Array, replacement: Rep
   const old = member < 0 ? undefined : { bytes, at: endOf(bytes, member) };
   const value = replacement(old);
   if (value === undefined || (value === null && old === undefined)) return 1;
+  if (old === undefined && !isUtf8(name.subarray(textAt(name, 0))))
+    throw new JsonError('SYNTAXERR The name of a new member must be UTF-8');
   checkDepth(call, entry);
   const end = endOf(bytes, old?.at ?? object);
   if (value === null) draft.splice(matches, entry, member, end, name.subarray(0, 0), -1);

@@ -52,9 +52,10 @@ export type Asker = Pick<
 /** Throws unless the user may use all keys that the index may have. */
 export function checkRights(asker: Asker, { prefixes }: Schema, access: Access): void {
   const { args, command, machineVersion, scripting, sessionId, user, users } = asker;
+  const scope = { machineVersion, hasRedis8Forms: false, db: 0, databases: 1 };
   if (
     user === undefined ||
-    user.rights(scripting!.table, machineVersion).mayUsePrefixes(command!, args, prefixes, access)
+    user.rights(scripting!.table, machineVersion).mayUsePrefixes(command!, args, scope, prefixes, access)
   )
     return;
   const object = prefixes.map((prefix) => `${prefix}*`).join(' ');

@@ -1,6 +1,6 @@
 // Handlers of the commands that change the definitions of indexes. None of them reads an index's contents, which differ
 // between nodes while they are filled.
-import { KiB } from '../../../base/limits.ts';
+import { KiB, RECORD_WORK_MAX } from '../../../base/limits.ts';
 import { sha1Hex } from '../../../base/sha.ts';
 import type { CommandContext } from '../../../commands/context.ts';
 import { Errors } from '../../../commands/errors.ts';
@@ -69,6 +69,7 @@ export function create(context: CommandContext): void {
   const { texts } = definitionsOf(context);
   const name = nameAt(context, 1);
   if (texts.has(indexEntry(name))) throw new SearchError('Index already exists');
+  if (texts.has(aliasEntry(name))) throw new SearchError('ERR an alias has this name');
   const text = JSON.stringify(wordsAt(context, 2));
   schemaFor(context, text);
   define(context, indexEntry(name), text);
@@ -93,7 +94,13 @@ function deleteDocuments(context: CommandContext, schema: Schema): void {
   const { db, keyspace } = context;
   checkRights(context, schema, 'writes');
   const error = 'ERR too many keys for DD: drop the index without it, and delete its keys with SCAN and UNLINK';
-  spend(context, db.size / 2, error);
+  // The records of other shards have no budget, and yet must end in time.
+  let spent = 0;
+  const pay = (units: number): void => {
+    if ((spent += units) > RECORD_WORK_MAX) throw new SearchError(error);
+    spend(context, units, error);
+  };
+  pay(db.size / 2);
   const prefixes = new Prefixes([schema], (each) => each.prefixes);
   const isDoomed = new Uint8Array(db.size);
   let doomed = 0;
@@ -102,14 +109,15 @@ function deleteDocuments(context: CommandContext, schema: Schema): void {
     const key = db.at(position);
     if (keyspace.type(key) !== typeOf(schema)) continue;
     prefixes.each(keyspace.keySpan(key), doom, position);
-    if (keyspace.keyLength(key) > 4 * COMPARED_BYTES_PER_UNIT)
-      spend(context, keyspace.keyLength(key) / COMPARED_BYTES_PER_UNIT, error);
+    if (keyspace.keyLength(key) > 4 * COMPARED_BYTES_PER_UNIT) pay(keyspace.keyLength(key) / COMPARED_BYTES_PER_UNIT);
   }
-  spend(context, doomed * DELETION_UNITS, error);
+  pay(doomed * DELETION_UNITS);
   // The key that moves into a gap comes from behind it, and stays.
   for (let position = isDoomed.length - 1; position >= 0; position--)
     if (isDoomed[position] === 1) db.remove(db.at(position));
   context.dirty += doomed;
+  // Some may have been arriving from another shard, which still has them.
+  if (doomed > 0) context.slots.flushed();
 }
 
 export function drop(context: CommandContext): void {
@@ -142,6 +150,8 @@ function checkAlias(context: CommandContext, entry: string): boolean {
 export function putAlias(context: CommandContext, mayReplace: boolean): void {
   const entry = aliasEntry(nameAt(context, 1));
   const { name } = indexAt(context, 2);
+  if (definitionsOf(context).texts.has(indexEntry(nameAt(context, 1))))
+    throw new SearchError('ERR an index has this name');
   if (checkAlias(context, entry) && !mayReplace) throw new SearchError('Alias already exists');
   define(context, entry, indexEntry(name));
 }

@@ -4,13 +4,13 @@ import { hashesOf } from '../../../commands/hash/values.ts';
 import { formatGeneral, notFinite } from '../../../commands/lua/numbers.ts';
 import type { ByteSpan, Handle } from '../../../store/keyspace/types.ts';
 import { JsonError } from '../../json/machine/errors.ts';
-import { UNMETERED } from '../../json/machine/meter.ts';
+import { type Meter, UNMETERED } from '../../json/machine/meter.ts';
 import { endOf, Kind, kindAt, textAt } from '../../json/machine/packed.ts';
 import { Printer } from '../../json/machine/print.ts';
 import { type Source, sourceOf } from '../machine/schema.ts';
 import { SearchError, shown } from '../machine/words.ts';
 import type { Index } from './index/index.ts';
-import { fieldOf, matchesOf, Unfit } from './index/values.ts';
+import { documentMeter, fieldOf, matchesOf, Unfit } from './index/values.ts';
 
 const WHOLE_DOCUMENT = sourceOf('$', true);
 const printed = new ByteWriter();
@@ -21,8 +21,8 @@ export function numberText(value: number): string {
   return Number.isNaN(value) ? 'nan' : (notFinite(value) ?? formatGeneral(value, 12, false));
 }
 
-function jsonAt(index: Index, key: Handle, { path }: Source, givesArrays: boolean): ByteSpan | undefined {
-  const [bytes, found] = matchesOf(index.data, key, path!, index.store.pace);
+function jsonAt(index: Index, key: Handle, { path }: Source, givesArrays: boolean, meter: Meter): ByteSpan | undefined {
+  const [bytes, found] = matchesOf(index.data, key, path!, meter);
   if (found.count === 0) return undefined;
   const printer = new Printer(printed.clear(), UNMETERED);
   const at = found.at(found.first);
@@ -43,9 +43,17 @@ function jsonAt(index: Index, key: Handle, { path }: Source, givesArrays: boolea
 }
 
 /** Returns a hash's field, or a path's first match with a string unquoted. The span is valid until the next call. */
-export function storedValue(index: Index, key: Handle, source: Source, givesArrays = false): ByteSpan | undefined {
+export function storedValue(
+  index: Index,
+  key: Handle,
+  source: Source,
+  givesArrays = false,
+  meter = documentMeter(index.store.pace),
+): ByteSpan | undefined {
   try {
-    return index.schema.isJson ? jsonAt(index, key, source, givesArrays) : fieldOf(index.data, key, source.field);
+    return index.schema.isJson
+      ? jsonAt(index, key, source, givesArrays, meter)
+      : fieldOf(index.data, key, source.field);
   } catch (thrown) {
     if (!(thrown instanceof Unfit || thrown instanceof JsonError)) throw thrown;
     throw new SearchError(

@@ -1,13 +1,12 @@
 // Runs a search on this node's index, and makes its page of results.
 import { ByteWriter } from '../../../base/byte-writer.ts';
-import { MiB } from '../../../base/limits.ts';
 import { shortestText } from '../../../base/shortest-double.ts';
 import type { ByteSpan } from '../../../store/keyspace/types.ts';
-import { SearchError } from '../machine/words.ts';
 import { eachValue, numberText, storedValue, textOf } from './content.ts';
 import type { Index } from './index/index.ts';
 import { NO_BYTES, type Ordinal } from './index/store.ts';
 import { lowered, rankOfText, TERM_BYTES_MAX } from './index/text.ts';
+import { documentMeter } from './index/values.ts';
 import type { Work } from './pace.ts';
 import { Compiler, hasWords } from './query/matchers.ts';
 import { compareRanked, type Entry, type HeldBytes, type Ranked, Ranking } from './query/ranking.ts';
@@ -15,9 +14,10 @@ import { type Collector, Sweep } from './query/sweep.ts';
 import type { Query } from './query/tree.ts';
 import type { Property, SearchRequest } from './request.ts';
 
-export const PAGE_BYTES_MAX = 512 * MiB;
 /** Documents that are kept beyond the wanted ones, in case some of those change before the search ends. */
 const SPARE_MIN = 16;
+/** Entries that are taken out of a ranking at a time. */
+const TAKEN_ENTRIES = 64;
 
 /** Place of a search. */
 export interface Site {
@@ -45,6 +45,41 @@ export interface Page {
 /** Puts a matching document into a ranking. */
 export type Offer<Payload> = (ranking: Ranking<Payload>, ordinal: Ordinal, score: number, compiler: Compiler) => void;
 
+/** Reads what results show of their documents, once for each version, and counts that as held until `close`. */
+export class Readings<Payload, Read> {
+  readonly #held: HeldBytes;
+  readonly #read: (entry: Entry<Payload>, compiler: Compiler, hold: (bytes: number) => void) => Read;
+  readonly #known = new Map<Entry<Payload>, Read>();
+  #bytes = 0;
+
+  constructor(
+    held: HeldBytes,
+    read: (entry: Entry<Payload>, compiler: Compiler, hold: (bytes: number) => void) => Read,
+  ) {
+    this.#held = held;
+    this.#read = read;
+  }
+
+  of(entry: Entry<Payload>, compiler: Compiler): Read {
+    const read = this.#known.get(entry) ?? this.#read(entry, compiler, this.#hold);
+    this.#known.set(entry, read);
+    return read;
+  }
+
+  readonly #hold = (bytes: number): void => {
+    this.#bytes += bytes;
+    this.#held.add(bytes);
+  };
+
+  /** Returns the bytes that were held. */
+  close(): number {
+    const bytes = this.#bytes;
+    this.#hold(-bytes);
+    this.#known.clear();
+    return bytes;
+  }
+}
+
 interface Selection<Payload> {
   readonly query: Query;
   readonly needsScores: boolean;
@@ -52,6 +87,8 @@ interface Selection<Payload> {
   readonly wanted: number;
   readonly isDescending: boolean;
   readonly offer: Offer<Payload>;
+  /** Places whose documents are read in slices beforehand, since `finish` can read only without a pause. */
+  readonly ahead?: { readonly from: number; readonly to: number; readonly readings: Readings<Payload, unknown> };
 }
 
 /**
@@ -60,7 +97,7 @@ interface Selection<Payload> {
  */
 export function* select<Payload, Result>(
   { held, index, serves }: Site,
-  { query, needsScores, wanted, isDescending, offer }: Selection<Payload>,
+  { ahead, query, needsScores, wanted, isDescending, offer }: Selection<Payload>,
   finish: (ranking: Ranking<Payload>, total: number, compiler: Compiler) => Work<Result>,
 ): Work<Result> {
   for (let spare = SPARE_MIN; ; spare *= 8) {
@@ -79,12 +116,23 @@ export function* select<Payload, Result>(
         drop: (ordinal) => ranking.drop(ordinal),
       };
       const sweep = new Sweep(index, compiler, yield* compiler.compile(query.condition), collector);
-      yield* sweep.run();
+      yield* sweep.run(function* () {
+        const { pace } = index.store;
+        for (let at = ahead?.from ?? 0; ahead !== undefined && at < Math.min(ahead.to, ranking.size);) {
+          for (const entry of ranking.slice(at, Math.min(TAKEN_ENTRIES, ahead.to - at))) {
+            ahead.readings.of(entry, compiler);
+            at++;
+            if (pace.spend(200)) break;
+          }
+          if (pace.isDue) yield* sweep.pause();
+        }
+      });
       compiler.sets.close();
       if (ranking.hasFirst(wanted)) return yield* finish(ranking, sweep.total, compiler);
     } finally {
       compiler.sets.close();
       ranking.close();
+      ahead?.readings.close();
     }
   }
 }
@@ -141,15 +189,16 @@ function contentOf(
   ordinal: Ordinal,
   request: SearchRequest,
   compiler: Compiler,
-  roomBytes: number,
+  hold: (bytes: number) => void,
 ): Uint8Array {
   const { givesArrays, hasRest, properties } = request;
   const key = index.keyOf(ordinal);
+  const meter = documentMeter(index.store.pace);
   content.clear();
   const put = (name: string, value: ByteSpan | string): void => {
     const length = typeof value === 'string' ? value.length : value.end - value.start;
-    if (content.length + name.length + length > roomBytes)
-      throw new SearchError(`ERR the results of a search may have ${PAGE_BYTES_MAX / MiB} MiB: ask for fewer`);
+    hold(8 + name.length + length);
+    index.store.pace.spend(10 + length / 32);
     content.uint32(name.length);
     content.latin1(name);
     content.uint32(length);
@@ -160,7 +209,7 @@ function contentOf(
     const value =
       property.kind === 'distance'
         ? distanceOf(ordinal, property, compiler)
-        : storedValue(index, key, property.source, givesArrays);
+        : storedValue(index, key, property.source, givesArrays, meter);
     if (value !== undefined) put(property.name, typeof value === 'number' ? numberText(value) : value);
   }
   if (hasRest)
@@ -186,27 +235,28 @@ export function* find(site: Site, request: SearchRequest, isPart: boolean): Work
   };
   const wanted = count === 0 ? 0 : (nearest?.count ?? offset + count);
   const needsScores = request.withScores || (sort === undefined && nearest === undefined && count > 0);
+  const readings = new Readings<number, Uint8Array>(site.held, ({ ordinal }, compiler, hold) =>
+    request.hasContent ? contentOf(index, ordinal, request, compiler, hold) : NO_BYTES,
+  );
+  const ahead = { from: isPart ? 0 : offset, to: isPart ? wanted : offset + count, readings };
   const selection = nearest
-    ? { query, needsScores, wanted, isDescending: false, offer: byDistance(query) }
-    : { query, needsScores, wanted, isDescending, offer: bySort };
-  // eslint-disable-next-line require-yield -- The page must be that of one moment, so it is made without a pause.
+    ? { ahead, query, needsScores, wanted, isDescending: false, offer: byDistance(query) }
+    : { ahead, query, needsScores, wanted, isDescending, offer: bySort };
+  // The page must be that of one moment, so it is made without a pause.
   return yield* select(site, selection, function* (ranking, total, compiler): Work<Page> {
-    const placeOf = (
-      entry: Entry<number>,
-    ): Entry<number> & { distance: number; value: number | string | undefined } => {
-      const value = sort && sortValueOf(index, entry.ordinal, sort, compiler);
-      const place = sort && { rank: rankOf(value, isDescending), text: textIn(value) };
-      return { ...entry, ...place, value, distance: nearest ? entry.rank : 0 };
+    const placeOf = (entry: Entry<number>): Ranked & { entry: Entry<number>; value: number | string | undefined } => {
+      const { key, ordinal, rank, text } = entry;
+      if (sort === undefined || !(nearest || request.withSortKeys)) return { entry, key, rank, text, value: undefined };
+      const value = sortValueOf(index, ordinal, sort, compiler);
+      return { entry, key, rank: rankOf(value, isDescending), text: textIn(value), value };
     };
     let placed = (isPart || nearest ? ranking.slice(0, wanted) : ranking.slice(offset, count)).map(placeOf);
     if (nearest && !isPart)
       placed = placed.sort((a, b) => compareRanked(a, b, isDescending)).slice(offset, offset + count);
-    let roomBytes = PAGE_BYTES_MAX;
-    const hits = placed.map(({ distance, key, ordinal, payload: score, rank, text, value }): Hit => {
-      const bytes = request.hasContent ? contentOf(index, ordinal, request, compiler, roomBytes) : NO_BYTES;
-      roomBytes -= bytes.length;
+    const hits = placed.map(({ entry, key, rank, text, value }): Hit => {
       const sortKey = value === undefined ? '' : typeof value === 'number' ? `#${shortestText(value)}` : `$${value}`;
-      return { key, rank, text, distance, score, sortKey, content: bytes };
+      const distance = nearest ? entry.rank : 0;
+      return { key, rank, text, distance, score: entry.payload, sortKey, content: readings.of(entry, compiler) };
     });
     return { total: Math.min(total, nearest?.count ?? total), hits };
   });

@@ -15,7 +15,7 @@ import { type IndexDefinition, indexesIn, schemaIn } from '../machine/catalog.ts
 import { Prefixes } from '../machine/prefixes.ts';
 import type { Schema } from '../machine/schema.ts';
 import { SearchError } from '../machine/words.ts';
-import { Index } from './index/index.ts';
+import { heapBytesOf, Index } from './index/index.ts';
 import { Store } from './index/store.ts';
 import type { Pace, Work } from './pace.ts';
 
@@ -25,6 +25,7 @@ type Host = Pick<ServerHost, 'ceiling' | 'engine' | 'log' | 'monotonicMs' | 'obs
 const UPKEEP_MS = 5;
 /** Growth after which the machine's free memory is read again, which costs system calls. */
 const SPARE_READ_BYTES = 16 * MiB;
+const NO_MEMORY = 'this node lacks the memory for it';
 const RETRY_MS = 10_000;
 /** A fill is tried again once there is this much more room than it had. */
 const RETRY_ROOM_FACTOR = 1.25;
@@ -116,12 +117,16 @@ export class Indexes implements ApplyObserver, KeyChanges {
 
   /** Gives every index that has not failed its contents, and listens for their keys. */
   #arrange(): void {
-    const { engine, observers } = this.#server;
+    const { ceiling, engine, observers } = this.#server;
     const { all } = this;
     if (all.every(({ index }) => index === undefined)) this.#abandon();
-    for (const held of all)
-      if (held.schema !== undefined && held.failure === undefined)
-        held.index ??= new Index(held.schema, (this.#store ??= new Store(this.#pace)), engine.machine);
+    for (const held of all) {
+      const { failure, index, schema } = held;
+      if (schema === undefined || failure !== undefined || index !== undefined) continue;
+      if (ceiling.ownRoomBytes < heapBytesOf(schema)) this.#fail(held, NO_MEMORY, heapBytesOf(schema));
+      else held.index = new Index(schema, (this.#store ??= new Store(this.#pace)), engine.machine);
+      engine.derivedBytes = this.usedBytes;
+    }
     const indexes = all.flatMap(({ index }) => index ?? []);
     const isListening = indexes.length > 0;
     this.#prefixes = prefixesOf(indexes);
@@ -182,7 +187,7 @@ export class Indexes implements ApplyObserver, KeyChanges {
     const others = this.all.filter((held) => held.index !== undefined).length;
     this.#fail(
       this.all.find((held) => held.index === index)!,
-      'this node lacks the memory for it',
+      NO_MEMORY,
       usedBytes / others,
     );
     this.#arrange();

@@ -157,7 +157,7 @@ export class OtherShards {
         if (!(thrown instanceof Passing || thrown instanceof OperationalError)) throw thrown;
         const nowMs = server.monotonicMs();
         patientMs = Math.min(patientMs, nowMs + PATIENCE_MS);
-        if (nowMs >= untilMs) throw new SearchError(`${TIMED_OUT}: ${errorText(thrown)}`);
+        if (nowMs + 2 * RETRY_MS >= untilMs) throw new SearchError(`${TIMED_OUT}: ${errorText(thrown)}`);
         if (nowMs >= patientMs) throw new SearchError(`TRYAGAIN ${errorText(thrown)}`);
       }
       await new Promise<void>((resolve) => server.after(RETRY_MS, resolve));

@@ -1,9 +1,9 @@
 // Compiles the expressions of APPLY and FILTER into functions of a row.
 import { power } from '../../../../base/exponential.ts';
-import { KiB } from '../../../../base/limits.ts';
+import { KiB, MiB } from '../../../../base/limits.ts';
 import { numberOf, SearchError, shown } from '../../machine/words.ts';
 import { unescaped } from '../index/text.ts';
-import { compareValues, FUNCTIONS, isTrue, needNumber, toNumber, type Value } from './functions.ts';
+import { bytesOf, compareValues, FUNCTIONS, isTrue, needNumber, toNumber, type Value } from './functions.ts';
 
 /** Values by their columns; undefined: the document has none. */
 export type Row = Array<Value | undefined>;
@@ -11,8 +11,11 @@ export type Expression = (row: Row) => Value;
 
 export const EXPRESSION_BYTES_MAX = 4 * KiB;
 const DEPTH_MAX = 128;
+/** Most bytes of all operands for one row, which is computed without a pause. */
+const OPERAND_BYTES_MAX = 4 * MiB;
+const BLANKS = ' \t\r\n';
 const TOKEN =
-  /[ \t\r\n]*(\d+(?:\.\d*)?(?:[eE][+-]?\d+)?|\.\d+|[@$]?[\w\x80-\xff]+|"(?:[^"\\]|\\[^])*"|'(?:[^'\\]|\\[^])*'|&&|\|\||[=!<>]=|[^ \t\r\n])/y;
+  /(\d+(?:\.\d*)?(?:[eE][+-]?\d+)?|\.\d+|[@$]?[\w\x80-\xff]+|"(?:[^"\\]|\\[^])*"|'(?:[^'\\]|\\[^])*'|&&|\|\||[=!<>]=|[^ \t\r\n])/y;
 
 type Binary = (a: Expression, b: Expression) => Expression;
 
@@ -73,6 +76,8 @@ class Compiler {
   readonly #names: Names;
   #at = 0;
   #depth = 0;
+  /** Bytes of the operands so far in the present row. */
+  #operandBytes = 0;
 
   constructor(text: string, names: Names) {
     this.#text = text;
@@ -82,10 +87,14 @@ class Compiler {
   whole(): Expression {
     const expression = this.#level(0);
     if (this.#peek() !== '') throw this.#error('the end');
-    return expression;
+    return (row) => {
+      this.#operandBytes = 0;
+      return expression(row);
+    };
   }
 
   #peek(): string {
+    while (BLANKS.includes(this.#text[this.#at] ?? 'end')) this.#at++;
     TOKEN.lastIndex = this.#at;
     return TOKEN.exec(this.#text)?.[1] ?? '';
   }
@@ -116,7 +125,12 @@ class Compiler {
     if (++this.#depth > DEPTH_MAX) throw this.#error(`at most ${DEPTH_MAX} levels of nesting`);
     const operand = this.#operandOf(this.#next());
     this.#depth--;
-    return operand;
+    return (row) => {
+      const value = operand(row);
+      if ((this.#operandBytes += bytesOf(value)) > OPERAND_BYTES_MAX)
+        throw new SearchError(`ERR the operands of an expression may have ${OPERAND_BYTES_MAX / MiB} MiB for a row`);
+      return value;
+    };
   }
 
   #operandOf(token: string): Expression {

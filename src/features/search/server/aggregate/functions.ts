@@ -11,6 +11,7 @@ export type Value = number | string | null | readonly Value[];
 
 /** Longest text that a function takes or makes. */
 const TEXT_BYTES_MAX = 1 * MiB;
+const COMPARED_BYTES_MAX = 16 * MiB;
 const [MINUTE, HOUR, DAY] = [60, 3600, 86_400];
 
 export const toNumber = (value: Value): number =>
@@ -112,6 +113,8 @@ function substring([value, from, count]: readonly Value[]): string {
 function contains([value, part]: readonly Value[]): number {
   const [text, sought] = [needText(value), needText(part)];
   if (sought === '') return text.length + 1;
+  if (text.length * sought.length > COMPARED_BYTES_MAX)
+    throw new SearchError('ERR the texts are too long for contains');
   let count = 0;
   for (let at = text.indexOf(sought); at >= 0; at = text.indexOf(sought, at + 1)) count++;
   return count;

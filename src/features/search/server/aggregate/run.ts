@@ -4,10 +4,11 @@ import { replyLatin1 } from '../../../../commands/common/reply-forms.ts';
 import type { Reply } from '../../../../resp/reply.ts';
 import { numberOf } from '../../machine/words.ts';
 import { eachValue, storedValue, textOf } from '../content.ts';
-import { byDistance, distanceOf, type Offer, select, type Site } from '../find.ts';
+import { byDistance, distanceOf, type Offer, Readings, select, type Site } from '../find.ts';
 import type { Index } from '../index/index.ts';
 import type { Ordinal } from '../index/store.ts';
 import { rankOfText } from '../index/text.ts';
+import { documentMeter } from '../index/values.ts';
 import type { Work } from '../pace.ts';
 import type { Compiler } from '../query/matchers.ts';
 import { replyResults } from '../replies.ts';
@@ -36,6 +37,7 @@ function rowOf(
 ): Row {
   const { givesArrays, loaded, restColumn } = request;
   const key = loaded.size > 0 || restColumn >= 0 ? index.keyOf(ordinal) : 0;
+  const meter = documentMeter(index.store.pace);
   const held = <Held extends Value | undefined>(value: Held): Held => {
     hold(bytesOf(value));
     index.store.pace.spend(10 + bytesOf(value) / 16);
@@ -44,7 +46,7 @@ function rowOf(
   const valueOf = (what: Loaded): Value | undefined => {
     if (what.kind === 'distance') return distanceOf(ordinal, what, compiler);
     if (what.kind !== 'stored') return what.kind === 'key' ? index.keys.nameOf(ordinal) : score;
-    const span = storedValue(index, key, what.source, givesArrays);
+    const span = storedValue(index, key, what.source, givesArrays, meter);
     const text = span && textOf(span);
     const number = text !== undefined && what.field?.type === 'NUMERIC' ? numberOf(text) : NaN;
     return Number.isNaN(number) ? text : number;
@@ -88,12 +90,15 @@ function nearestRows(
   hold: (bytes: number) => void,
 ): Work<Row[]> {
   const { query } = request;
-  const selection = { query, needsScores, wanted: query.nearest!.count, isDescending: false, offer: byDistance(query) };
+  const wanted = query.nearest!.count;
+  const readings = new Readings<number, Row>(site.held, ({ ordinal, payload }, compiler, holdRow) =>
+    rowOf(site.index, request, ordinal, payload, compiler, holdRow),
+  );
+  const ahead = { from: 0, to: wanted, readings };
+  const selection = { ahead, query, needsScores, wanted, isDescending: false, offer: byDistance(query) };
   return select(site, selection, function* (ranking, _total, compiler): Work<Row[]> {
-    const rows = ranking
-      .slice(0, selection.wanted)
-      .map(({ ordinal, payload }) => rowOf(site.index, request, ordinal, payload, compiler, hold));
-    if (compiler.judging.pace.isDue) yield;
+    const rows = ranking.slice(0, wanted).map((entry) => readings.of(entry, compiler));
+    hold(readings.close());
     return rows;
   });
 }

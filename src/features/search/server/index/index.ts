@@ -4,6 +4,7 @@
 // by the log's time, with their present values. Searches read it only then, and learn of each change as watchers.
 import { ByteWriter } from '../../../../base/byte-writer.ts';
 import { Murmur64 } from '../../../../base/murmur.ts';
+import { sha1Latin1 } from '../../../../base/sha.ts';
 import { hashesOf } from '../../../../commands/hash/values.ts';
 import { NO_EXPIRY } from '../../../../store/keyspace/record.ts';
 import type { ByteSpan, Handle, ValueType } from '../../../../store/keyspace/types.ts';
@@ -17,7 +18,7 @@ import { NumberField } from './number-field.ts';
 import { type Ordinal, Postings, type Store } from './store.ts';
 import { TermField } from './term-field.ts';
 import { stopwordsOf } from './text.ts';
-import { type Data, fieldOf, readValues, Unfit } from './values.ts';
+import { type Data, documentMeter, fieldOf, readValues, Unfit } from './values.ts';
 import { VectorField } from './vector-field.ts';
 
 /** Running search. Both calls come inside apply, and must be quick. */
@@ -28,8 +29,12 @@ export interface IndexWatcher {
   came(ordinal: Ordinal): void;
 }
 
-/** Bytes that are hashed between two pauses. */
-const HASHED_BYTES = 1 << 16;
+/** Length from which the native SHA-1 is faster than Murmur in JavaScript. */
+const NATIVE_HASH_BYTES = 1024;
+
+/** Heap that an index takes for each field. */
+const FIELD_HEAP_BYTES = 4096;
+export const heapBytesOf = ({ fields }: Schema): number => fields.length * FIELD_HEAP_BYTES;
 
 export class Index {
   readonly schema: Schema;
@@ -57,6 +62,7 @@ export class Index {
     this.type = typeOf(schema);
     this.store = store;
     this.data = data;
+    store.heapBytes += heapBytesOf(schema);
     this.keys = new Keys(store, new KeyedHash(data.keyspace.hashKey));
     this.#deadlines = new Postings(store);
     this.#fields = schema.fields.map((field) => this.#newField(field));
@@ -129,8 +135,8 @@ export class Index {
     let i = 0;
     try {
       // All values are copied before the first pause, since the key may change then.
-      for (; exists && i < fields.length; i++) {
-        readValues(this.data, key, fields[i]!.schema, this.#values, this.store.pace);
+      for (const meter = documentMeter(this.store.pace); exists && i < fields.length; i++) {
+        readValues(this.data, key, fields[i]!.schema, this.#values, meter);
         this.#ends[i] = this.#values.length;
       }
       for (i = 0; exists && i < fields.length; i++) yield* this.#updateField(ordinal, i);
@@ -157,20 +163,21 @@ export class Index {
     const field = this.#fields[i]!;
     const { bytes } = this.#values;
     const [start, end] = [i === 0 ? 0 : this.#ends[i - 1]!, this.#ends[i]!];
-    const murmur = this.#murmur;
-    let [low, high] = [0, 0];
-    for (let at = start; at < end; at += HASHED_BYTES) {
-      const to = Math.min(end, at + HASHED_BYTES);
-      murmur.hash(bytes, at, to, low, high);
-      ({ low, high } = murmur);
-      if (this.store.pace.spend(10 + ((to - at) >>> 2))) yield;
-    }
-    const fingerprint = start === end ? 0 : (high >>> 11) * 2 ** 32 + (low >>> 0) || 1;
+    const fingerprint = start === end ? 0 : this.#fingerprintOf(bytes, start, end) || 1;
     const old = field.fingerprintOf(ordinal);
     if (fingerprint === old) return;
     if (old !== 0) yield* field.remove(ordinal);
     field.setFingerprint(ordinal, fingerprint);
     if (fingerprint !== 0) yield* field.add(ordinal, bytes, start, end);
+  }
+
+  /** Does not pause, or a large key that changes often in another field would never be settled. */
+  #fingerprintOf(bytes: Uint8Array, start: number, end: number): number {
+    this.store.pace.spend(10 + ((end - start) >>> 3));
+    const murmur = this.#murmur;
+    if (end - start < NATIVE_HASH_BYTES) murmur.hash(bytes, start, end, 0, 0);
+    else murmur.hash(Buffer.from(sha1Latin1(bytes.subarray(start, end)), 'latin1'), 0, 16, 0, 0);
+    return (murmur.high >>> 11) * 2 ** 32 + (murmur.low >>> 0);
   }
 
   /** Returns the next deadline of a key or of one of its fields; 0: none. */
@@ -204,6 +211,7 @@ export class Index {
     for (const field of this.#fields) yield* field.free();
     yield* this.#deadlines.free();
     yield* this.keys.free();
+    this.store.heapBytes -= heapBytesOf(this.schema);
   }
 }
 

@@ -22,13 +22,15 @@ export class Store {
   readonly pace: Pace;
   /** Nothing may be read or freed any more. */
   isAbandoned = false;
+  /** Estimate of the indexes' own objects. */
+  heapBytes = 0;
 
   constructor(pace: Pace) {
     this.pace = pace;
   }
 
   get usedBytes(): number {
-    return this.memory.usedBytes + this.vectors.usedBytes;
+    return this.memory.usedBytes + this.vectors.usedBytes + this.heapBytes;
   }
 
   abandon(): void {

@@ -18,8 +18,8 @@ export class Unfit extends Error {}
 
 /** Most bytes in the indexed fields of one document, which are copied at once. */
 export const INDEXED_BYTES_MAX = 15 * MiB;
-/** Most work for one path, which can't pause: enough to visit a million values. */
-const PATH_TICKS_MAX = 32_000_000;
+/** Most work for all paths in one document, which can't pause: enough to visit half a million values. */
+const PATH_TICKS_MAX = 16_000_000;
 const TICKS_PER_UNIT = 4;
 
 const matches = new Matches();
@@ -38,23 +38,27 @@ export function fieldOf({ keyspace, timeMs }: Data, key: Handle, field: Uint8Arr
   return deadlineMs !== 0 && deadlineMs < timeMs ? undefined : span;
 }
 
+/** Returns the meter for reading one document. */
+export function documentMeter(pace: Pace): Meter {
+  let left = PATH_TICKS_MAX;
+  return new Meter((ticks) => {
+    pace.spend(ticks / TICKS_PER_UNIT);
+    return (left -= ticks) >= 0;
+  });
+}
+
 /** Returns the matches of a path in a document, which are valid until the next call. Throws Unfit. */
 export function matchesOf(
   { keyspace }: Data,
   key: Handle,
   path: Path,
-  pace: Pace,
+  meter: Meter,
 ): [bytes: Uint8Array, found: Matches] {
   const document = documentsOf(keyspace).open(key);
-  let left = PATH_TICKS_MAX;
-  const meter = new Meter((ticks) => {
-    pace.spend(ticks / TICKS_PER_UNIT);
-    return (left -= ticks) >= 0;
-  });
   try {
     return [document.bytes, matches.find(document, path, meter)];
   } catch (thrown) {
-    throw thrown instanceof JsonError ? new Unfit('its path takes too much work') : thrown;
+    throw thrown instanceof JsonError ? new Unfit('the paths take too much work') : thrown;
   }
 }
 
@@ -64,14 +68,14 @@ function checkRoom(out: ByteWriter, bytes: number): void {
 }
 
 /** Appends the values to `out`. Throws Unfit. */
-export function readValues(data: Data, key: Handle, { field, path }: Source, out: ByteWriter, pace: Pace): void {
+export function readValues(data: Data, key: Handle, { field, path }: Source, out: ByteWriter, meter: Meter): void {
   if (path === undefined) {
     const span = fieldOf(data, key, field);
     if (span === undefined) return;
     checkRoom(out, span.end - span.start);
     return putText(out, Kind.string, span.bytes, span.start, span.end);
   }
-  const [bytes, found] = matchesOf(data, key, path, pace);
+  const [bytes, found] = matchesOf(data, key, path, meter);
   for (let entry = found.first; entry < found.end; entry++) {
     const at = found.at(entry);
     checkRoom(out, endOf(bytes, at) - at);

@@ -8,7 +8,7 @@ import { latin1Of } from '../../../../base/byte-writer.ts';
 import { powerOfTwo } from '../../../../base/exponential.ts';
 import type { ByteSpan } from '../../../../store/keyspace/types.ts';
 import { CONTAINER_HEAD_BYTES, countAt, endOf, Kind, kindAt, textAt } from '../../../json/machine/packed.ts';
-import type { FieldSchema, VectorSchema, VectorType } from '../../machine/schema.ts';
+import { DIMENSIONS_MAX, type FieldSchema, type VectorSchema, type VectorType } from '../../machine/schema.ts';
 import type { Work } from '../pace.ts';
 import { Field } from './field.ts';
 import type { Ordinal, Store } from './store.ts';
@@ -21,6 +21,9 @@ const HEAD_BYTES = 32;
 const [LENGTH_MIN, LENGTH_MAX] = [1e-150, 1e150];
 /** Share of the lengths by which a bound stays clear of the rounding errors of doubles. */
 const MARGIN = 1e-9;
+
+/** Vector that is being read. No field uses it across a pause. */
+const scratch = new Float64Array(DIMENSIONS_MAX);
 
 const ELEMENT_BYTES: Readonly<Record<VectorType, number>> = {
   FLOAT64: 8,
@@ -122,7 +125,7 @@ export class VectorField extends Field {
     this.#paddedDimensions = Math.ceil(this.vector.dimensions / STRIDE) * STRIDE;
     this.#rowBytes = HEAD_BYTES + this.#paddedDimensions;
     this.#rowsOfPage = Math.floor(PAGE_BYTES / this.#rowBytes);
-    this.#full = new Float64Array(this.vector.dimensions);
+    this.#full = scratch.subarray(0, this.vector.dimensions);
     this.#listType = this.vector.type === 'FLOAT64' ? 'FLOAT64' : 'FLOAT32';
   }
 

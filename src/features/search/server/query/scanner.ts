@@ -1,10 +1,12 @@
 // Reads the characters of a query: blanks, words, parameters, and the lists of tags. All text is latin1.
+import { MiB } from '../../../../base/limits.ts';
 import { SearchError, shown } from '../../machine/words.ts';
 import { separates, termOf, trimmed, unescaped, wordEnd } from '../index/text.ts';
 import { type Pattern, SLOW_PATTERN_BYTES_MAX } from './patterns.ts';
 
 /** Most words, tags and conditions in a query. */
 export const PARTS_MAX = 16_384;
+const PARAMETER_BYTES_MAX = 1 * MiB;
 /** Punctuation with a meaning. All other stands between words, like a blank. */
 const OPERATORS = '"$%()*-:;@[]{|}~';
 const ARROW = /=>\s*[[{]/y;
@@ -21,6 +23,7 @@ export class Scanner {
   readonly #parameters: ReadonlyMap<string, string>;
   readonly #hasSingleQuotes: boolean;
   #parts = 0;
+  #parameterBytes = 0;
 
   constructor(text: string, parameters: ReadonlyMap<string, string>, dialect: number) {
     this.text = text;
@@ -97,6 +100,11 @@ export class Scanner {
   parameter(name: string): string {
     const value = this.#parameters.get(name);
     if (value === undefined) throw new SearchError(`ERR No such parameter ${shown(name)}`);
+    this.#parameterBytes += value.length;
+    if (this.#parameterBytes > PARAMETER_BYTES_MAX)
+      throw new SearchError(
+        `ERR the parameters of a query may have ${PARAMETER_BYTES_MAX / MiB} MiB, counted at each use`,
+      );
     return value;
   }
 

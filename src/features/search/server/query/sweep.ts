@@ -92,8 +92,8 @@ export class Sweep implements IndexWatcher {
     this.#marks.set(ordinal, SEEN | WAITING);
   }
 
-  /** The index must be settled whenever this goes on. */
-  *run(): Work {
+  /** The index must be settled whenever this goes on. `then` runs after the last candidate, and may call `pause`. */
+  *run(then: () => Work): Work {
     const { keys, size, store, watchers } = this.#index;
     watchers.add(this);
     try {
@@ -105,9 +105,10 @@ export class Sweep implements IndexWatcher {
       else
         for (let ordinal = 1, { limit } = keys; ordinal < limit; ordinal++) {
           this.#offer(ordinal);
-          if (store.pace.spend(3)) yield* this.#pause();
+          if (store.pace.spend(3)) yield* this.pause();
         }
       yield* this.#catchUp();
+      yield* then();
     } finally {
       watchers.delete(this);
       this.#marks.release();
@@ -120,9 +121,9 @@ export class Sweep implements IndexWatcher {
       for (const reader = new RangeReader(range); reader.next();)
         for (const ordinal of reader.ids) {
           this.#offer(ordinal);
-          if (pace.spend(10)) yield* this.#pause();
+          if (pace.spend(10)) yield* this.pause();
         }
-      if (pace.spend(60)) yield* this.#pause();
+      if (pace.spend(60)) yield* this.pause();
     }
   }
 
@@ -144,7 +145,7 @@ export class Sweep implements IndexWatcher {
     this.total++;
   }
 
-  *#pause(): Work {
+  *pause(): Work {
     yield;
     yield* this.#catchUp();
   }
