@@ -10,6 +10,8 @@ export class LoggedOut extends Error {}
 export class Refused extends Error {}
 /** The user lacks the permission. Do not retry: each refusal adds an entry to ACL LOG. */
 export class Forbidden extends Refused {}
+/** The request or its replies exceed the console's limit. */
+export class TooLarge extends Refused {}
 
 const ANSWER_MS_MAX = 20_000;
 
@@ -31,15 +33,18 @@ export async function ask(name, body, msMax = ANSWER_MS_MAX) {
   }
   const answer = await response.json().catch(() => ({ error: `The node answered with ${response.status}.` }));
   if (response.ok) return answer;
+  if (response.status === 413) throw new TooLarge(String(answer.error));
   throw response.status === 401 ? new LoggedOut(kindly(String(answer.error))) : refusal(String(answer.error));
 }
 
 /** @param {string} error */
-const refusal = (error) => new (error.startsWith('NOPERM') ? Forbidden : Refused)(kindly(error));
+export const refusal = (error) => new (error.startsWith('NOPERM') ? Forbidden : Refused)(kindly(error));
 
 /** Turns a Redis error reply into a sentence for the user. @param {string} error */
 export function kindly(error) {
   const denied = /^NOPERM .*?'([^']+)'/.exec(error) ?? /^NOPERM (.*)/.exec(error);
+  if (/^NOPERM .* all keys of the index/.test(error))
+    return `Your user may not read all keys of this index (${denied?.[1]}). An administrator can allow it.`;
   if (error.startsWith('NOPERM'))
     return `Your user may not do this${denied?.[1] === undefined ? '' : ` (${denied[1]})`}. An administrator can allow it.`;
   if (error.startsWith('WRONGPASS')) return 'Wrong user or password.';
@@ -48,7 +53,7 @@ export function kindly(error) {
   if (/^CLUSTERDOWN .*slot/.test(error)) return "No shard serves this key's slot at present.";
   if (error.startsWith('CLUSTERDOWN'))
     return 'There is no leader: a majority of the nodes is unreachable, or an election is in progress.';
-  return error.replace(/^(ERR|DENIED|WRONGTYPE|MISCONF) /, '');
+  return error.replace(/^(ERR|DENIED|WRONGTYPE|MISCONF|TRYAGAIN|SYNTAXERR|LIMIT) /, '');
 }
 
 /** @typedef {(Bytes | number)[]} Command */

@@ -1,4 +1,4 @@
-// Indents JSON for display. Only whitespace changes: numbers keep all their digits, and members their order.
+// Indents and splits JSON as text, so that numbers keep all their digits, and members their order.
 
 /** Maximum depth of indentation. Without a limit, a text of only brackets would grow quadratically. */
 const INDENTED_MAX = 40;
@@ -26,4 +26,20 @@ export function indented(text) {
     before = token;
   }
   return lines;
+}
+
+/** Returns the text of each element of an array. @param {string} array valid JSON, or '' @returns {string[]} */
+export function elementsOf(array) {
+  const elements = [];
+  let depth = 0;
+  let start = 1;
+  for (const { 0: token, index } of array.matchAll(TOKEN)) {
+    if (depth === 1 && (token === ',' || token === ']') && index > start) {
+      elements.push(array.slice(start, index));
+      start = index + 1;
+    }
+    if (token === '{' || token === '[') depth++;
+    else if (token === '}' || token === ']') depth--;
+  }
+  return elements;
 }

@@ -1,5 +1,6 @@
 // The view of one key: its value and, in edit mode, the actions on it.
 import { errorOf, Refused, run, runAll } from './api.js';
+import { DOCUMENT, showDocument } from './document.js';
 import { BLOOM_FILTER, showFilter } from './filter.js';
 import { confirmed, copyButton, h, put, toast } from './dom.js';
 import { bytes, shown, some, span } from './format.js';
@@ -48,7 +49,8 @@ export async function showKey(app, place, at, changed, isEditing = false) {
   }
   const kind = KINDS[type];
   const isFilter = type === BLOOM_FILTER;
-  const length = await run([kind?.length ?? (isFilter ? 'BF.CARD' : 'STRLEN'), key], { db });
+  const measure = type === DOCUMENT ? ['JSON.DEBUG', 'MEMORY'] : [kind?.length ?? (isFilter ? 'BF.CARD' : 'STRLEN')];
+  const length = await run([...measure, key], { db });
   const unit = isFilter ? 'items' : kind?.unit;
   /** @type {Write} */
   const write = (commands, said, seen) =>
@@ -95,6 +97,7 @@ export async function showKey(app, place, at, changed, isEditing = false) {
       isEditing ? write : undefined,
     );
   else if (isFilter) await showFilter(app, content, at, isEditing ? write : undefined);
+  else if (type === DOCUMENT) await showDocument(app, content, at, length, isEditing ? write : undefined);
   else await showText(app, content, at, length, isEditing ? write : undefined);
   if (type === 'stream') await showGroups(groups, at);
 }

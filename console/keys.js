@@ -1,5 +1,6 @@
 // The key browser: finds keys by a part of their name or by a pattern, and opens one.
 import { errorOf, infoOf, run, runAll } from './api.js';
+import { DOCUMENT } from './document.js';
 import { h, put } from './dom.js';
 import { count, shown, some, span } from './format.js';
 import { historyButton, showKey } from './key.js';
@@ -52,7 +53,7 @@ export function keys(app) {
     'select',
     { 'aria-label': 'Type', onchange: () => void app.attempt(() => search(true)) },
     h('option', { value: '' }, 'all types'),
-    ['string', ...Object.keys(KINDS), BLOOM_FILTER].map((one) => h('option', { value: one }, one)),
+    ['string', ...Object.keys(KINDS), DOCUMENT, BLOOM_FILTER].map((one) => h('option', { value: one }, one)),
   );
 
   const loadDatabases = async () => {
@@ -90,7 +91,7 @@ export function keys(app) {
     const isFiltered = wanted !== undefined || type['value'] !== '';
     const step = isFiltered ? KEYS_A_STEP : KEYS_A_PAGE;
     const startedMs = Date.now();
-    const elsewhere = isNew && wanted !== undefined ? await otherShardOf(app, wanted.key) : undefined;
+    const [elsewhere] = isNew && wanted !== undefined ? await otherShardsOf(app, [wanted.key]) : [];
     let found = isNew && wanted !== undefined && elsewhere === undefined ? await add([wanted.key], db, own) : 0;
     const isThere = found > 0;
     while (cursor !== null && found < KEYS_A_PAGE && Date.now() - startedMs < SEARCH_MS) {
@@ -254,13 +255,17 @@ export function keys(app) {
   };
 }
 
-/** Returns the shard that has the key's slot, unless it is this one. @param {import('./app.js').App} app @param {string} key */
-async function otherShardOf(app, key) {
-  if (app.who.shard === '') return undefined;
-  const [reply] = await runAll([['TYPE', key]]);
-  const [, slot] = /^MOVED (\d+) /.exec(String(reply?.error)) ?? [];
-  const owner = slot === undefined ? undefined : ownerOf(app.shards, Number(slot));
-  return owner?.name === app.who.shard ? undefined : owner;
+/**
+ * Returns for each key the shard that has its slot, unless it is this one.
+ * @param {import('./app.js').App} app @param {Bytes[]} names
+ */
+export async function otherShardsOf(app, names) {
+  if (app.who.shard === '') return [];
+  return (await runAll(names.map((key) => ['TYPE', key]))).map((reply) => {
+    const [, slot] = /^MOVED (\d+) /.exec(String(reply?.error)) ?? [];
+    const owner = slot === undefined ? undefined : ownerOf(app.shards, Number(slot));
+    return owner?.name === app.who.shard ? undefined : owner;
+  });
 }
 
 /** Wraps an action so that it is skipped after its first success. @param {() => Promise<void>} what */

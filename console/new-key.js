@@ -1,5 +1,6 @@
 // A form that creates a key, unless the name is taken.
 import { Refused, run } from './api.js';
+import { DOCUMENT } from './document.js';
 import { card, h, put, toast } from './dom.js';
 import { writeAll } from './key.js';
 import { KINDS } from './values.js';
@@ -20,7 +21,7 @@ export function newKey(app, db, made) {
   const type = h(
     'select',
     { id: 'type', 'aria-label': 'Type of the new key', onchange: () => choose() },
-    ['string', ...Object.keys(KINDS)].map((one) => h('option', { value: one }, one)),
+    ['string', ...Object.keys(KINDS), DOCUMENT].map((one) => h('option', { value: one }, one)),
   );
   const seconds = h('input', {
     type: 'number',
@@ -46,7 +47,8 @@ export function newKey(app, db, made) {
     if ((await run(['EXISTS', key], { db })) !== 0)
       throw new Refused(`The key ${key} already exists. Nothing was written.`);
     const ends = seconds['value'] === '' ? [] : [['EXPIRE', key, seconds['value']]];
-    await writeAll([KINDS[type['value']]?.add(key, values) ?? ['SET', key, values[0] ?? ''], ...ends], db, {
+    const set = type['value'] === DOCUMENT ? ['JSON.SET', key, '$'] : ['SET', key];
+    await writeAll([KINDS[type['value']]?.add(key, values) ?? [...set, values[0] ?? ''], ...ends], db, {
       key,
       read: ['EXISTS', key],
       reply: 0,

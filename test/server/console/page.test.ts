@@ -16,7 +16,10 @@ const { linkOf, linkedKey } = await load<{
   linkOf: (db: number, key: Bytes) => string;
   linkedKey: (hash: string) => { db: number; key: Bytes } | undefined;
 }>('links');
-const { indented } = await load<{ indented: (text: string) => string | undefined }>('json-text');
+const { elementsOf, indented } = await load<{
+  elementsOf: (array: string) => string[];
+  indented: (text: string) => string | undefined;
+}>('json-text');
 const { wordsOf, replyText } = await load<{
   wordsOf: (line: string) => Bytes[] | undefined;
   replyText: (reply: unknown) => string;
@@ -84,6 +87,12 @@ test('JSON is indented and keeps every digit, member and character', () => {
   for (const text of ['12', '"a"', '{"a":', '{a}', 'hello']) expect(indented(text)).toBeUndefined();
   const deep = 3000;
   expect(indented('['.repeat(deep) + ']'.repeat(deep))?.length).toBeLessThan(100 * 2 * deep);
+});
+
+test('a JSON array is split into the texts of its elements', () => {
+  const elements = ['12345678901234567890', '1.0', '"a,]\\"\\\\"', '[]', '[1,[2]]', '{"a":[1,2],"}":{}}', 'null'];
+  expect(elementsOf(`[${elements.join(',')}]`)).toEqual(elements);
+  for (const empty of ['[]', '']) expect(elementsOf(empty)).toEqual([]);
 });
 
 test('a command line has words and quotes as redis-cli has them', () => {
