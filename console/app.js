@@ -7,6 +7,7 @@ import { activity } from './activity.js';
 import { alarmsOf } from './alarms.js';
 import { clients } from './clients.js';
 import { commands } from './commands.js';
+import { indexes } from './indexes.js';
 import { keys } from './keys.js';
 import { members } from './members.js';
 import { overview } from './overview.js';
@@ -39,6 +40,7 @@ const PAGES = /** @type {const} */ ({
   overview: ['Overview', overview],
   shards: ['Shards', shards],
   keys: ['Keys', keys],
+  indexes: ['Indexes', indexes],
   commands: ['Commands', commands],
   activity: ['Hot & slow', activity],
   clients: ['Clients', clients],

@@ -90,6 +90,9 @@ export function clipped(text, most) {
   return `${text.slice(0, end)}… (${text.length - end} more)`;
 }
 
+/** Returns a name or a value as a line of a list shows it. @param {unknown} value */
+export const short = (value) => clipped(shown(value), 200);
+
 /** @param {string} text */
 const visible = (text) => text.replace(/[\x00-\x08\x0b-\x1f\x7f]/g, (char) => hex(char.charCodeAt(0)));
 /** @param {string} latin1 */

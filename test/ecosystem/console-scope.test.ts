@@ -128,7 +128,7 @@ test('the console of a standby says so on every page, and offers writes only onc
   await browser.sees('this node', '.nodes');
   await picture('standby-overview');
   const pages = await browser.eval<string[]>("[...document.querySelectorAll('nav a')].map((link) => link.innerText)");
-  expect([pages.length, pages.includes('Shards')]).toEqual([9, false]);
+  expect([pages.length, pages.includes('Shards')]).toEqual([10, false]);
   for (const page of pages) {
     await browser.click('nav a', page);
     await browser.sees(page, 'nav a[aria-current]');
