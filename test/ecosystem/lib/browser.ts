@@ -159,6 +159,12 @@ export class Browser {
     );
   }
 
+  /** Presses a key as a user does, so that the browser itself moves the focus or activates an element. */
+  async press(key: 'Tab' | 'Enter'): Promise<void> {
+    const event = key === 'Tab' ? { key, windowsVirtualKeyCode: 9 } : { key, windowsVirtualKeyCode: 13, text: '\r' };
+    for (const type of ['keyDown', 'keyUp']) await this.#send('Input.dispatchKeyEvent', { type, ...event });
+  }
+
   /** Saves a screenshot. */
   async picture(file: string): Promise<void> {
     const { data } = (await this.#send('Page.captureScreenshot', { format: 'png', captureBeyondViewport: false })) as {
