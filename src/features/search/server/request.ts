@@ -8,6 +8,7 @@ import type { Condition, Nearness, Query } from './query/tree.ts';
 
 export const TIMEOUT_MS_DEFAULT = 30_000;
 export const RESULTS_MAX = 1_000_000;
+export const SCORERS = ['BM25', 'BM25STD'];
 const QUERY_BYTES_MAX = 512 * KiB;
 const RETURNED_MAX = 1024;
 const ABSENT_OPTIONS = ['HIGHLIGHT', 'SUMMARIZE', 'EXPLAINSCORE', 'EXPANDER', 'PAYLOAD', 'WITHPAYLOADS', 'WITHCURSOR'];
@@ -54,7 +55,7 @@ export class CommonOptions implements QueryOptions {
       const slop = words.integer('SLOP', -1);
       this.slop = slop < 0 ? Infinity : slop;
     } else if (words.takes('LANGUAGE')) checkLanguage(words);
-    else if (words.takes('SCORER')) words.oneOf('SCORER', ['BM25', 'BM25STD']);
+    else if (words.takes('SCORER')) words.oneOf('SCORER', SCORERS);
     else if (words.takesOneOf(['WITHCOUNT', 'WITHOUTCOUNT']) === undefined) throw words.unknown(ABSENT_OPTIONS);
   }
 

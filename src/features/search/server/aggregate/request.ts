@@ -2,7 +2,7 @@
 import type { Schema } from '../../machine/schema.ts';
 import { SearchError, shown, Words } from '../../machine/words.ts';
 import type { Query } from '../query/tree.ts';
-import { CommonOptions, namesFrom, type Property, propertyOf } from '../request.ts';
+import { CommonOptions, namesFrom, type Property, propertyOf, SCORERS } from '../request.ts';
 import { compileExpression, type Names } from './expression.ts';
 import { applying, filtering, grouping, limiting, type Reducer, reducerOf, sorting, type Step } from './steps.ts';
 
@@ -127,10 +127,12 @@ export function aggregateRequestOf(given: readonly string[], schema: Schema): Ag
     planners.push((plan) => plan.steps.push(limiting(offset, count)));
   /** A SORTBY has had neither MAX nor LIMIT so far. */
   let isUnlimited = false;
+  let scorer = 'BM25';
   while (!words.isOver) {
     if (planners.length > STEPS_MAX) throw new SearchError(`ERR FT.AGGREGATE may have ${STEPS_MAX} steps`);
     if (words.takes('LOAD')) planners.push(loadFrom(words));
     else if (words.takes('ADDSCORES')) planners.push((plan) => plan.load('__score', '__score'));
+    else if (words.takes('SCORER')) scorer = words.next('SCORER');
     else if (words.takes('APPLY')) planners.push(applyFrom(words));
     else if (words.takes('FILTER')) {
       const test = words.next('FILTER');
@@ -152,5 +154,8 @@ export function aggregateRequestOf(given: readonly string[], schema: Schema): Ag
   const plan = new Plan(schema, query, options.parameters);
   for (const planner of planners) planner(plan);
   const { columns, loaded, restColumn, steps } = plan;
+  // redis-py 7 adds SCORER TFIDF to every aggregation. The scorer makes no difference unless scores are loaded.
+  const hasScores = [...loaded.values()].some(({ kind }) => kind === 'score');
+  new Words([scorer]).oneOf('SCORER', hasScores ? SCORERS : [...SCORERS, 'TFIDF']);
   return { query, timeoutMs: options.timeoutMs, givesArrays: options.dialect >= 3, loaded, restColumn, steps, columns };
 }
