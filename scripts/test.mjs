@@ -102,6 +102,7 @@ install();
 ensureTools();
 if (suite !== 'own') {
   install('test/programs');
+  install('test/programs/search');
   ensureLibraries();
 }
 

@@ -5,7 +5,6 @@ import path from 'node:path';
 import { expect, type TestContext } from 'vitest';
 
 export const PROGRAMS = path.join(import.meta.dirname, '../../programs');
-const LIBRARIES = path.join(PROGRAMS, 'node_modules');
 const COMMANDS: Readonly<Record<string, readonly string[]>> = {
   '.mjs': [process.execPath],
   '.py': ['/usr/bin/python3'],
@@ -17,6 +16,12 @@ const COMMANDS: Readonly<Record<string, readonly string[]>> = {
 
 export const programsIn = (folder: string): string[] =>
   fs.readdirSync(path.join(PROGRAMS, folder)).filter((file) => path.extname(file) in COMMANDS);
+
+/** Returns the folder whose package.json names the program's libraries. */
+function packageOf(file: string): string {
+  const folder = path.dirname(file);
+  return fs.existsSync(path.join(PROGRAMS, folder, 'package.json')) ? folder : '.';
+}
 
 interface Outcome {
   readonly code: number | null;
@@ -40,8 +45,11 @@ export async function expectToWork(
   variables: Readonly<Record<string, string>>,
   context: TestContext,
 ): Promise<void> {
-  if (file.endsWith('.mjs') && !fs.existsSync(LIBRARIES))
-    context.skip('its libraries are not installed: npm run test:ecosystem does it, or npm ci in test/programs');
+  const folder = packageOf(file);
+  if (file.endsWith('.mjs') && !fs.existsSync(path.join(PROGRAMS, folder, 'node_modules')))
+    context.skip(
+      `its libraries are not installed: npm run test:ecosystem does it, or npm ci in ${path.join('test/programs', folder)}`,
+    );
   const outcome = await run(file, variables).catch((error: NodeJS.ErrnoException) =>
     error.code === 'ENOENT' ? { code: 0, output: `skipped: ${error.message}` } : Promise.reject(error),
   );
