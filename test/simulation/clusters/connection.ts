@@ -39,7 +39,12 @@ export class Connection implements SocketPeer {
   }
 
   /** Connects to the leader or to any node, as a client or as another shard. Returns undefined if all are down. */
-  static to({ nodes }: Simulator, prng: Prng, leaderShare: number, isShard = false): Connection | undefined {
+  static to(
+    { nodes }: Pick<Simulator, 'nodes'>,
+    prng: Prng,
+    leaderShare: number,
+    isShard = false,
+  ): Connection | undefined {
     const lives = nodes.flatMap(({ life }) => (life?.serves === true ? [life] : []));
     const leader = prng.chance(leaderShare) ? lives.find(({ engine }) => engine.isLeader) : undefined;
     return lives.length === 0 ? undefined : new Connection(leader ?? prng.pick(lives), prng, isShard);

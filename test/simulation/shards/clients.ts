@@ -1,7 +1,8 @@
 // Simulated cluster clients, and the operator who orders moves. Each asks the shard that it takes for the slot's, and
 // learns from MOVED.
 import { slotOfName } from '../../../src/commands/cluster/slots.ts';
-import { Client, type Commands, type Outcome, type Steps, type World } from '../clusters/client.ts';
+import type { Commands, Outcome, Steps, World } from '../clusters/caller.ts';
+import { Client } from '../clusters/client.ts';
 import type { Ledger } from '../clusters/ledger.ts';
 
 export interface ShardWorld extends World {

@@ -7,7 +7,8 @@ import { ownershipOf } from '../../../src/features/shards/machine/part.ts';
 import type { OwnershipRecord } from '../../../src/features/shards/machine/record.ts';
 import { Ownership } from '../../../src/features/shards/machine/state.ts';
 import type { Word } from '../../../src/server/links/connection.ts';
-import { Client, type Steps } from '../clusters/client.ts';
+import type { Steps } from '../clusters/caller.ts';
+import { Client } from '../clusters/client.ts';
 import type { Ledger } from '../clusters/ledger.ts';
 import type { Shard, ShardSimulator } from './shard-simulator.ts';
 

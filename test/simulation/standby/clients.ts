@@ -6,7 +6,8 @@
 import type { Prng } from '../../../src/base/prng.ts';
 import type { Word } from '../../../src/server/links/connection.ts';
 import type { Plain } from '../checkers/model.ts';
-import { Client, type Commands, type Outcome, RETRY_MS, type Steps, type World } from '../clusters/client.ts';
+import { type Commands, type Outcome, RETRY_MS, type Steps, type World } from '../clusters/caller.ts';
+import { Client } from '../clusters/client.ts';
 import type { Ledger } from '../clusters/ledger.ts';
 import { Violation } from '../trace.ts';
 import { type RegionLog, VIEWED, viewText } from './region-log.ts';

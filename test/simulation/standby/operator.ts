@@ -2,7 +2,7 @@
 // fenced region a standby again. It sees the committed logs, but its orders take the way of any client's, so they may
 // be lost or late.
 import type { Word } from '../../../src/server/links/connection.ts';
-import type { Steps } from '../clusters/client.ts';
+import type { Steps } from '../clusters/caller.ts';
 import { StandbyClient } from './clients.ts';
 import type { RegionLog } from './region-log.ts';
 
