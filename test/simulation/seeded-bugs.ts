@@ -8,6 +8,7 @@ import { writeUint32 } from '../../src/base/uint.ts';
 import type { Machine } from '../../src/engine/machine/machine.ts';
 import { loadParts } from '../../src/engine/machine/parts.ts';
 import { MEMBERSHIP_BUGS } from '../log/raft/membership-bugs.ts';
+import { SEARCH_BUGS } from './documents/seeded-bugs.ts';
 import { FOUNDING_BUGS } from './founding/seeded-bugs.ts';
 import { SHARD_BUGS } from './shards/seeded-bugs.ts';
 import type { RunOptions, SeededBugs } from './simulator.ts';
@@ -546,6 +547,7 @@ export const SEEDED_BUGS: readonly SeededBug[] = [
   ...FOUNDING_BUGS,
   ...SHARD_BUGS,
   ...STANDBY_BUGS,
+  ...SEARCH_BUGS,
   // --- members
   ...MEMBERSHIP_BUGS.map(({ name, breaks }): SeededBug => ({
     name,

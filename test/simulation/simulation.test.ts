@@ -13,6 +13,7 @@ const SEEDS = 10;
 const SHARD_SEEDS = 6;
 const STANDBY_SEEDS = 6;
 const FOUNDING_SEEDS = 30;
+const DOCUMENTS_SEED = 1;
 const OLD_COPY_SEEDS = 3;
 /** Fixed, so that no run fails because its seeds happen to miss a seeded bug. */
 const HUNT_SEED = 1;
@@ -66,6 +67,15 @@ describe('the cluster in simulation', () => {
     console.log(`simulation of a standby: ${describeTotals(totals)}`);
     for (const name of ['switchovers', 'fences', 'standby reads', 'ids retried across a promotion', 'linearizable'])
       expect(totals.counts[name], name).toBeGreaterThan(0);
+  });
+
+  test.each([
+    ['one cluster', {}, 'searches across a change'],
+    ['shards', { shards: true }, 'slots with documents moved'],
+    ['a primary and its standby', { standby: true }, 'switchovers'],
+  ])('searches of %s equal a scan at one moment within the call', (_, layout, name) => {
+    const { counts } = mustHold({ seed: DOCUMENTS_SEED, documents: true, chaosMs: 1500, ...layout });
+    for (const each of ['searches', name]) expect(counts[each], each).toBeGreaterThan(0);
   });
 
   test('empty nodes found, enter and restore clusters while volumes are lost', () => {

@@ -69,6 +69,8 @@ export interface RunOptions {
   readonly standby?: boolean;
   /** If true, nodes start by `holdfast start`, lose their volumes, and the cluster is resized. */
   readonly founding?: boolean;
+  /** If true, clients write documents and search them: on one cluster, or beside the clients of shards or a standby. */
+  readonly documents?: boolean;
   /** Whether the operator of a standby also promotes by force; chosen by the seed if absent. */
   readonly forces?: boolean;
   readonly part?: ClusterPart;

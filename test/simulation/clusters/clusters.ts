@@ -1,23 +1,11 @@
 // Common part of the simulations of several clusters: shards, and a primary with its standby. Each is a whole simulated
 // cluster with faults of its own. They share only the scheduler and the trace.
-import { Machine } from '../../../src/engine/machine/machine.ts';
-import { DEFINITION } from '../../../src/features/all.ts';
+import { Documents } from '../documents/documents.ts';
 import { Scheduler } from '../scheduler.ts';
 import { type ClusterPart, type RunOptions, type RunResult, Simulator } from '../simulator.ts';
 import { Trace, Violation } from '../trace.ts';
 
 const HEAL_LIMIT_MS = 60_000;
-const REPORT = {
-  handlerThrew: (command: string, _index: number, error: unknown): never => {
-    throw new Violation('machine', `${command} threw: ${error instanceof Error ? error.stack : String(error)}`);
-  },
-  diverged: (index: number): never => {
-    throw new Violation('checkpoint', `the log of a cluster gives another digest at ${index}`);
-  },
-};
-
-/** Returns a machine for the checkers, which is to apply a cluster's committed log. */
-export const logMachine = (): Machine => new Machine(DEFINITION, REPORT, () => 0);
 
 export abstract class Clusters {
   readonly scheduler = new Scheduler();
@@ -25,10 +13,13 @@ export abstract class Clusters {
   /** True once faults have ended, and clients are to begin nothing new. */
   isCalm = false;
   protected readonly options: RunOptions;
+  /** Present if the run has documents and searches; `play` starts them. */
+  protected readonly documents: Documents | undefined;
   readonly #events = new Trace();
 
   constructor(options: RunOptions) {
     this.options = options;
+    this.documents = options.documents === true ? new Documents(this, options) : undefined;
   }
 
   /** Runs faults, heals them, and checks the end. Throws at a violation. */
@@ -58,7 +49,7 @@ export abstract class Clusters {
       fatalRecords: false,
       consumer: false,
       workload: { clients: 0 },
-      part: { ...part, scheduler, trace },
+      part: { ...(this.documents?.watched(name, part) ?? part), scheduler, trace },
     });
     this.clusters.set(name, cluster);
     return cluster;
@@ -73,6 +64,7 @@ export abstract class Clusters {
     let failure: Error | undefined;
     try {
       this.play();
+      this.documents?.finish((what, condition) => this.await(what, condition));
     } catch (thrown) {
       failure = thrown instanceof Error ? thrown : new Error(String(thrown));
       this.trace(`--- FAILED: ${failure.message}`);
@@ -88,6 +80,7 @@ export abstract class Clusters {
       traceHash: this.#events.hash,
       counts: {
         ...this.counts,
+        ...this.documents?.checker.counts,
         leaders: sum(({ checker }) => checker.leadersElected),
         'snapshots loaded': sum(({ snapshots }) => snapshots.counts.starts + snapshots.counts.installs),
         'live snapshots': sum(({ snapshots }) => snapshots.live.counts['live snapshots']),

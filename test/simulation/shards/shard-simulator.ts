@@ -21,9 +21,10 @@ import type { ShardReport } from '../../../src/features/shards/server/report.ts'
 import type { ShardNetwork } from '../../../src/features/shards/server/slots/shard-options.ts';
 import type { Word } from '../../../src/server/links/connection.ts';
 import { servicesWith, keeperOf } from '../../lib/features.ts';
-import { Clusters, logMachine } from '../clusters/clusters.ts';
+import { Clusters } from '../clusters/clusters.ts';
 import { Connection } from '../clusters/connection.ts';
 import { Ledger } from '../clusters/ledger.ts';
+import { logMachine } from '../clusters/log-machine.ts';
 import { FAULT_KINDS } from '../faults.ts';
 import type { Life } from '../node.ts';
 import type { ClusterPart, RunOptions, Simulator } from '../simulator.ts';
@@ -84,7 +85,7 @@ export class ShardSimulator extends Clusters {
   readonly #counts = { 'slots closed': 0, 'slots opened': 0, 'slots reopened': 0, 'late commands': 0 };
 
   constructor(options: RunOptions) {
-    const isSecondDay = options.secondDay ?? new Prng(options.seed, 42).chance(0.6);
+    const isSecondDay = options.documents !== true && (options.secondDay ?? new Prng(options.seed, 42).chance(0.6));
     // A destroyed cluster must not get new members.
     super(isSecondDay ? { ...options, membership: false } : options);
     const prng = (this.#prng = new Prng(options.seed, 40));
@@ -307,6 +308,7 @@ export class ShardSimulator extends Clusters {
     const secondDay = this.#secondDay;
     for (const client of clients) client.start(client === operator ? client.operate(gapMs) : client.work(thinkMs));
     secondDay?.start(secondDay.operate());
+    this.documents?.start();
     while (this.scheduler.step(chaosMs ?? (secondDay === undefined ? lastsMs : 2 * lastsMs)));
 
     this.heal();

@@ -5,7 +5,7 @@ import { NO_CLIENTS } from '../../../src/engine/machine/apply-sink.ts';
 import { digestText, type Machine } from '../../../src/engine/machine/machine.ts';
 import { clusterRoleOf } from '../../../src/features/standby/machine/part.ts';
 import type { StandbyState } from '../../../src/features/standby/machine/state.ts';
-import { logMachine } from '../clusters/clusters.ts';
+import { logMachine } from '../clusters/log-machine.ts';
 import { Contents, textOf } from './contents.ts';
 
 /** Keys of a tag that a view has, besides its queue. None of them expires. */

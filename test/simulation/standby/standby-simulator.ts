@@ -138,6 +138,7 @@ export class StandbySimulator extends Clusters implements StandbyWorld {
     };
     operator.start(operator.operate({ gapMs, forceShare: (forces ?? drawnForces) ? 0.35 : 0, beforeForce }));
     this.#link.start(linkGapMs);
+    this.documents?.start();
     while (this.scheduler.step(chaosMs ?? lastsMs));
 
     this.heal();

@@ -1,0 +1,201 @@
+// Simulated clients that write documents and search them. Only searches are judged (checker.ts), so a write may fail in
+// any expected way. Each format has one index, which is named after it.
+//
+// A node that merges the parts of shards waits for promises, which the simulation cannot run. So with shards a client
+// asks for one part, as that node would. `holdfast chaos --shards` checks the merging.
+import { sha1Hex } from '../../../src/base/sha.ts';
+import { parseSlotRanges } from '../../../src/base/slot-ranges.ts';
+import { SlotSet } from '../../../src/base/slot-set.ts';
+import { slotOfName } from '../../../src/commands/cluster/slots.ts';
+import {
+  anyFields,
+  anyFilter,
+  anyQuery,
+  creationOf,
+  EVERYTHING,
+  FIELD_NAMES,
+  type Format,
+  FORMATS,
+  jsonOf,
+  pageOf,
+  type Query,
+  removalOf,
+  updateOf,
+  wordsOf,
+} from '../../../src/features/search/cli/scan.ts';
+import type { Plain } from '../checkers/model.ts';
+import { Caller, type Commands, RETRY_MS, type Steps, type World } from '../clusters/caller.ts';
+import { Connection } from '../clusters/connection.ts';
+import type { SimNode } from '../node.ts';
+import type { Simulator } from '../simulator.ts';
+import { definitionAt, type Found, type SearchChecker } from './checker.ts';
+import { PREFIXES, TAGS } from './moments.ts';
+
+export interface DocumentWorld extends World {
+  readonly checker: SearchChecker;
+  readonly hasShards: boolean;
+  /** Number of keys of each format, prefix and hash tag. */
+  readonly keyCount: number;
+}
+
+const NO_INDEX = /: no such index$|^-Unknown index name$/;
+/** Errors of writes that meet another format, no key, their own source, or an index that exists. */
+const UNFIT = /^-WRONGTYPE |^-NONEXISTENT |no such key|are the same|Index already exists/;
+
+export class Writer extends Caller<DocumentWorld> {
+  /** Place of the cluster that is taken to accept each tag's writes. */
+  readonly #places = new Map<string, number>();
+
+  protected clusterOf(tag: string): string {
+    const names = [...this.world.clusters.keys()];
+    return names[(this.#places.get(tag) ?? 0) % names.length]!;
+  }
+
+  protected refused(tag: string, error: string): void {
+    if (/^-MOVED |READONLY/.test(error)) this.#places.set(tag, (this.#places.get(tag) ?? 0) + 1);
+  }
+
+  protected override isRefusal(error: string): boolean {
+    return super.isRefusal(error) || UNFIT.test(error) || NO_INDEX.test(error);
+  }
+
+  *write(thinkMs: number): Steps {
+    while (!this.world.isCalm) {
+      const tag = this.prng.pick(TAGS);
+      const count = this.prng.pick([1, 1, 8]);
+      yield* this.ask(tag, Array.from({ length: count }, () => this.#anyWrite(tag)).flat());
+      yield* this.sleep(this.prng.unit() * 2 * thinkMs);
+    }
+    this.hangUp();
+  }
+
+  #anyKey(format: Format, tag: string): string {
+    const { prng } = this;
+    // Now and then a key changes its format, and so its index.
+    return `${prng.pick(PREFIXES)}${tag}${prng.chance(0.05) ? 'either' : format + prng.below(this.world.keyCount)}`;
+  }
+
+  #anyWrite(tag: string): Commands {
+    const { prng } = this;
+    const format = prng.pick(FORMATS);
+    const [key, other] = [this.#anyKey(format, tag), this.#anyKey(format, tag)];
+    const [whole, field, ttlMs] = [anyFields(prng, 0.9), prng.pick(FIELD_NAMES), 1 + prng.below(prng.pick([20, 500]))];
+    const isHash = format === 'HASH';
+    if (prng.chance(0.35))
+      return isHash
+        ? [['MULTI'], ['DEL', key], updateOf(format, key, whole), ['EXEC']]
+        : [['JSON.SET', key, '$', jsonOf(whole)]];
+    if (prng.chance(0.4)) return [updateOf(format, key, anyFields(prng, 0.2))];
+    return [
+      prng.pick([
+        removalOf(format, key, field),
+        isHash ? ['HINCRBY', key, 'n', 7] : ['JSON.NUMINCRBY', key, '$.n', 7],
+        isHash ? ['HPEXPIRE', key, ttlMs, 'FIELDS', 1, field] : ['JSON.STRAPPEND', key, '$.text', '" berry"'],
+        ['PEXPIRE', key, ttlMs],
+        ['PERSIST', key],
+        ['DEL', key],
+        ['RENAME', key, other],
+        ['COPY', key, other, 'REPLACE'],
+      ]),
+    ];
+  }
+
+  /** Drops indexes, and creates them again with any prefixes. */
+  *redefine(gapMs: number): Steps {
+    while (!this.world.isCalm) {
+      yield* this.define();
+      yield* this.sleep(this.prng.unit() * 2 * gapMs);
+      const drop = ['FT.DROPINDEX', this.prng.pick(FORMATS), ...(this.prng.chance(0.1) ? ['DD'] : [])];
+      yield* this.ask(this.#anyPlace(), [drop]);
+    }
+    this.hangUp();
+  }
+
+  /** Shards do not share definitions here, so each gets its own. */
+  #anyPlace(): string {
+    if (this.world.hasShards) this.#places.set('', this.prng.below(this.world.clusters.size));
+    return '';
+  }
+
+  /** Creates the indexes that are missing. */
+  *define(): Steps {
+    const { checker, clusters, hasShards } = this.world;
+    const lacks = (cluster: string, format: Format): boolean =>
+      definitionAt(checker.logOf(cluster).now, format) === undefined;
+    for (const format of FORMATS)
+      while ((hasShards ? [...clusters.keys()] : [this.clusterOf('')]).some((name) => lacks(name, format))) {
+        const creation = creationOf(format, format, PREFIXES.slice(0, this.prng.between(1, 2)));
+        if ((yield* this.ask(this.#anyPlace(), [creation])).fate !== 'done') yield* this.sleep(RETRY_MS);
+      }
+  }
+}
+
+/** Reads the reply of HOLDFAST SEARCHPART. */
+function partOf(query: Query, reply: Plain): Found {
+  const [slots, total, ...rest] = reply as string[];
+  const textsOf = (content: string): string[] => {
+    if (content === '') return [];
+    const end = 4 + Buffer.from(content, 'latin1').readUint32LE();
+    return [content.slice(4, end), ...textsOf(content.slice(end))];
+  };
+  const hits = rest.map((text, i) => (i % 2 === 0 ? (JSON.parse(text) as string[])[0]! : textsOf(text)));
+  const open = SlotSet.of(parseSlotRanges(slots!) ?? []);
+  return { ...pageOf(query, [total!, ...hits]), tags: TAGS.filter((tag) => open.has(slotOfName(tag))) };
+}
+
+export class Searcher extends Caller<DocumentWorld> {
+  /** The only node to ask, if any. */
+  #node: SimNode | undefined;
+
+  protected clusterOf(name: string): string {
+    return name;
+  }
+
+  protected refused(): void {}
+
+  protected override connect(cluster: Simulator, leaderShare: number): Connection | undefined {
+    const nodes = this.#node === undefined ? cluster.nodes : [this.#node];
+    return Connection.to({ nodes }, this.prng, leaderShare, this.world.hasShards);
+  }
+
+  protected override isRefusal(error: string): boolean {
+    return super.isRefusal(error) || NO_INDEX.test(error);
+  }
+
+  *search(thinkMs: number): Steps {
+    const { prng, world } = this;
+    while (!world.isCalm) {
+      const query = anyQuery(prng, prng.chance(0.2) ? EVERYTHING : anyFilter(prng), true);
+      yield* this.#search(prng.pick([...world.clusters.keys()]), prng.pick(FORMATS), query);
+      yield* this.sleep(prng.unit() * 2 * thinkMs);
+    }
+    this.hangUp();
+  }
+
+  /** Has each member with data show all documents of each index. */
+  *searchEverywhere(): Steps {
+    const query: Query = { filter: EVERYTHING, order: 'any', offset: 0, count: 1000 };
+    for (const [name, { nodes, members }] of this.world.clusters)
+      for (const node of nodes.filter(({ hasData }) => hasData)) {
+        this.#node = node;
+        for (const format of FORMATS)
+          while (members.isMember(node.id) && !(yield* this.#search(name, format, query))) yield* this.sleep(RETRY_MS);
+        this.hangUp();
+      }
+  }
+
+  /** Returns whether it got a page. */
+  *#search(cluster: string, format: Format, drawn: Query): Steps<boolean> {
+    const { checker, hasShards } = this.world;
+    // A part begins with the first hit, whatever the offset.
+    const query = hasShards ? { ...drawn, offset: 0 } : drawn;
+    const search = { cluster, format, query, calledMs: this.nowMs };
+    const definition = definitionAt(checker.logOf(cluster).now, format) ?? '';
+    const command = hasShards ? ['HOLDFAST', 'SEARCHPART', sha1Hex(definition)] : ['FT.SEARCH'];
+    const { fate, reply, error = '' } = yield* this.ask(cluster, [[...command, format, ...wordsOf(query)]]);
+    if (NO_INDEX.test(error)) checker.answered(search, undefined);
+    if (fate !== 'done') return false;
+    checker.answered(search, hasShards ? partOf(query, reply) : { ...pageOf(query, reply), tags: TAGS });
+    return true;
+  }
+}

@@ -1,0 +1,54 @@
+// Seeded bugs in indexes and searches.
+import type { SeededBug } from '../seeded-bugs.ts';
+
+const bug = (name: string, file: string, from: string, to: string, options: SeededBug['options'] = {}): SeededBug => ({
+  name: `search: ${name}`,
+  edits: [{ file: `src/features/${file}`, from, to }],
+  options: { documents: true, ...options },
+  rules: ['search', 'liveness'],
+});
+
+export const SEARCH_BUGS: readonly SeededBug[] = [
+  {
+    ...bug(
+      'a document that changes during a search is not judged again',
+      'search/server/query/sweep.ts',
+      'this.#waiting.push(ordinal);',
+      ';',
+    ),
+    isQuick: true,
+  },
+  bug(
+    'a search is answered before the fill ends',
+    'search/server/runs.ts',
+    'held.isFilled ? held.index : undefined',
+    'held.index',
+  ),
+  bug(
+    'a search does not wait for changes to be indexed',
+    'search/server/runs.ts',
+    '!this.indexes.settle(index) || ',
+    '',
+  ),
+  bug(
+    'the deadlines of fields are not watched',
+    'search/server/index/index.ts',
+    'this.schema.isJson ? 0 : hashes.earliestMs(key)',
+    '0',
+  ),
+  bug(
+    'a shard shows documents of slots that are not open',
+    'search/server/find.ts',
+    ' || serves?.(index.keys.spanOf(ordinal)) === false',
+    '',
+    { shards: true },
+  ),
+  bug(
+    'a search goes on although slots have opened or closed',
+    'search/server/runs.ts',
+    ' || run.begun.slotChanges !== slots.changes',
+    '',
+    // Without faults, more moves end.
+    { shards: true, nodes: 1, faultGapMs: 60_000 },
+  ),
+];
