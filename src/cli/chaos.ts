@@ -102,9 +102,9 @@ function workloadsOf(named: string | undefined, isTarget: boolean, hasShards: bo
   const names = listOf('workloads', named, WORKLOAD_NAMES);
   if (named !== undefined && hasShards && names.includes('changes'))
     throw wrong('the workload changes cannot be used with --shards: each shard has its own change stream');
-  // A target may be a redis-server, which has no HOLDFAST ONCE.
-  const unfit = isTarget ? 'once' : hasShards ? 'changes' : undefined;
-  return names.filter((name) => named !== undefined || name !== unfit);
+  // A target may be a redis-server, which has no HOLDFAST ONCE, and no search or one with another order of ties.
+  const unfit: readonly WorkloadName[] = isTarget ? ['once', 'search'] : hasShards ? ['changes'] : [];
+  return names.filter((name) => named !== undefined || !unfit.includes(name));
 }
 
 function faultsOf(named: string | undefined, hasLinks: boolean): readonly AnyFaultName[] {

@@ -307,7 +307,7 @@ guarantee was violated. Writes report.html and run.sqlite; for the second, Node.
                         replace, wipe, disk-fails, disk-slow, clock, fatal-command, log-ahead; with --standby or --shards also
                         link-cut, link-slow, link-narrow, link-lossy; none: no faults (all)
   --workloads LIST      any of register, counter, append, bank, queue, once, set, hash, leaderboard, transactions, inventory, expiry,
-                        changes (all)
+                        changes, search (all)
   --dir D               where to create the run's folder, with the history and the nodes' logs (./chaos)
   --directive value     for every node
   --target HOST:PORT,...

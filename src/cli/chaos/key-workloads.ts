@@ -29,7 +29,7 @@ interface Kind<State> {
   act(notes: Notes, client: Caller, key: string, random: Prng, unique: number): Promise<Done | undefined>;
 }
 
-class KeyWorkload<State> implements Workload {
+export class KeyWorkload<State> implements Workload {
   readonly name: string;
   readonly #kind: Kind<State>;
   readonly #notes: Notes;

@@ -26,6 +26,7 @@ const READS: ReadonlySet<string | undefined> = new Set([
   'HGETALL',
   'ZSCORE',
   'ZRANGE',
+  'FT.SEARCH',
 ]);
 /** Returns whether the command only reads; in a transaction, all commands must. */
 export const isRead = ({ words }: Pick<KeyCall, 'words'>): boolean =>

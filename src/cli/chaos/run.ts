@@ -6,6 +6,7 @@ import { errorText } from '../../base/errors.ts';
 import { Prng } from '../../base/prng.ts';
 import { Changes, type ChangeStreams } from '../../features/changes/cli/chaos-workload.ts';
 import { Once } from '../../features/once/cli/chaos-workload.ts';
+import { Searches } from '../../features/search/cli/chaos-workload.ts';
 import { ChaosShards } from '../../features/shards/cli/chaos.ts';
 import { ChaosPair } from '../../features/standby/cli/chaos.ts';
 import { Bank } from './bank.ts';
@@ -36,6 +37,7 @@ export const WORKLOADS = {
   inventory: (notes) => new Inventory(notes),
   expiry: (notes) => new Expiry(notes),
   changes: (notes, streams?) => new Changes(notes, streams),
+  search: (notes) => new Searches(notes),
 } as const satisfies Readonly<Record<string, (notes: Notes, streams?: ChangeStreams) => Workload>>;
 
 export type WorkloadName = keyof typeof WORKLOADS;

@@ -23,7 +23,8 @@ async function findingsOn(name: WorkloadName, store: Store): Promise<Finding[]> 
   return found;
 }
 
-const names = Object.keys(WORKLOADS) as WorkloadName[];
+// The store has no indexes: test/features/search/chaos-workload.test.ts tries that workload on a node.
+const names = (Object.keys(WORKLOADS) as WorkloadName[]).filter((name) => name !== 'search');
 
 test.each(names)('%s finds nothing where every promise is kept', async (name) => {
   expect(await findingsOn(name, new Store())).toEqual([]);
