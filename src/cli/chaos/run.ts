@@ -73,7 +73,8 @@ export class ChaosRun implements Notes {
   readonly #options: RunOptions;
   readonly #nodes: Tested;
   readonly #history: HistoryFile;
-  readonly startedMs = performance.now();
+  /** Start of the run's duration; undefined while the workloads prepare, which may take seconds. */
+  #startedMs: number | undefined;
   readonly findings = new Findings();
   readonly counts = { answered: 0, refused: 0, unknown: 0, wrong: 0, undecided: 0 };
   readonly faults = new Map<AnyFaultName, number>();
@@ -95,7 +96,7 @@ export class ChaosRun implements Notes {
   }
 
   get elapsedMs(): number {
-    return performance.now() - this.startedMs;
+    return this.#startedMs === undefined ? 0 : performance.now() - this.#startedMs;
   }
 
   async run(): Promise<void> {
@@ -110,6 +111,7 @@ export class ChaosRun implements Notes {
     const workloads: readonly Workload[] = names.map((name) => WORKLOADS[name](this, streams));
     const witness = new ChaosClient(0, this.#nodes.serving, new Prng(seed, 0), () => gaveUp);
     for (const workload of workloads) await workload.prepare?.(witness);
+    this.#startedMs = performance.now();
     const clients = Array.from({ length: CLIENTS }, (_, i) => this.#client(i + 1, workloads));
     // A client's error stops the faults, and is thrown at the end.
     const working = Promise.all(clients).finally(() => (this.#isOver = true));
