@@ -175,6 +175,17 @@ describe('an attempt that fails', () => {
     expect([ownerships(shards), shards.ask('to', 'GET b')]).toEqual([MOVED, name === 'to' ? '1' : null]);
   });
 
+  test.each(['from', 'to'])('brings the documents that the giver has after FT.DROPINDEX DD on %s', (name) => {
+    const shards = pair();
+    shards.ask('from', 'HSET b n 1');
+    expect(shards.ask(name, 'FT.CREATE index SCHEMA n NUMERIC')).toBe('OK');
+    shards.ask('from', MOVE);
+    shards.runUntil(() => ownershipOf(shards.node('to').machine).taking?.steps === 1);
+    expect(shards.ask(name, 'FT.DROPINDEX index DD')).toBe('OK');
+    shards.runToEnd();
+    expect([ownerships(shards), shards.ask('to', 'HGET b n')]).toEqual([MOVED, name === 'to' ? '1' : null]);
+  });
+
   test('keeps its slots closed until the receiver has refused, and its late OPEN opens nothing', () => {
     const shards = pair();
     shards.ask('from', 'SET b 1');

@@ -110,6 +110,8 @@ function deleteDocuments(context: CommandContext, schema: Schema): void {
   for (let position = isDoomed.length - 1; position >= 0; position--)
     if (isDoomed[position] === 1) db.remove(db.at(position));
   context.dirty += doomed;
+  // Documents that were arriving from another shard are gone, and later changes of them would leave only parts.
+  if (doomed > 0) context.slots.flushed();
 }
 
 export function drop(context: CommandContext): void {
