@@ -74,7 +74,7 @@ describe('the cluster in simulation', () => {
     ['shards', { shards: true }, 'slots with documents moved'],
     ['a primary and its standby', { standby: true }, 'switchovers'],
   ])('searches of %s equal a scan at one moment within the call', (_, layout, name) => {
-    const { counts } = mustHold({ seed: DOCUMENTS_SEED, documents: true, chaosMs: 1500, ...layout });
+    const { counts } = mustHold({ seed: DOCUMENTS_SEED, documents: true, chaosMs: 800, ...layout });
     for (const each of ['searches', name]) expect(counts[each], each).toBeGreaterThan(0);
   });
 

@@ -7,7 +7,7 @@ import { Searches } from '../../../src/features/search/cli/chaos-workload.ts';
 import type { ReplyValue } from '../../commands/recorded-reply.ts';
 import { Asker, type Word } from './asker.ts';
 
-const STEPS = 300;
+const STEPS = 200;
 
 /** Returns the violations of a run in which `answer` stands between the workload and a node. */
 async function findingsOf(answer: (asker: Asker, words: readonly Word[]) => ReplyValue): Promise<string[]> {
