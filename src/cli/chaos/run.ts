@@ -6,6 +6,7 @@ import { errorText } from '../../base/errors.ts';
 import { Prng } from '../../base/prng.ts';
 import { Changes, type ChangeStreams } from '../../features/changes/cli/chaos-workload.ts';
 import { Once } from '../../features/once/cli/chaos-workload.ts';
+import { Searches } from '../../features/search/cli/chaos-workload.ts';
 import { ChaosShards } from '../../features/shards/cli/chaos.ts';
 import { ChaosPair } from '../../features/standby/cli/chaos.ts';
 import { Bank } from './bank.ts';
@@ -36,6 +37,7 @@ export const WORKLOADS = {
   inventory: (notes) => new Inventory(notes),
   expiry: (notes) => new Expiry(notes),
   changes: (notes, streams?) => new Changes(notes, streams),
+  search: (notes) => new Searches(notes),
 } as const satisfies Readonly<Record<string, (notes: Notes, streams?: ChangeStreams) => Workload>>;
 
 export type WorkloadName = keyof typeof WORKLOADS;
@@ -71,7 +73,8 @@ export class ChaosRun implements Notes {
   readonly #options: RunOptions;
   readonly #nodes: Tested;
   readonly #history: HistoryFile;
-  readonly startedMs = performance.now();
+  /** Start of the run's duration; undefined while the workloads prepare, which may take seconds. */
+  #startedMs: number | undefined;
   readonly findings = new Findings();
   readonly counts = { answered: 0, refused: 0, unknown: 0, wrong: 0, undecided: 0 };
   readonly faults = new Map<AnyFaultName, number>();
@@ -93,7 +96,7 @@ export class ChaosRun implements Notes {
   }
 
   get elapsedMs(): number {
-    return performance.now() - this.startedMs;
+    return this.#startedMs === undefined ? 0 : performance.now() - this.#startedMs;
   }
 
   async run(): Promise<void> {
@@ -108,6 +111,7 @@ export class ChaosRun implements Notes {
     const workloads: readonly Workload[] = names.map((name) => WORKLOADS[name](this, streams));
     const witness = new ChaosClient(0, this.#nodes.serving, new Prng(seed, 0), () => gaveUp);
     for (const workload of workloads) await workload.prepare?.(witness);
+    this.#startedMs = performance.now();
     const clients = Array.from({ length: CLIENTS }, (_, i) => this.#client(i + 1, workloads));
     // A client's error stops the faults, and is thrown at the end.
     const working = Promise.all(clients).finally(() => (this.#isOver = true));
