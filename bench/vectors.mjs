@@ -28,7 +28,7 @@ function makeVectors(count) {
   const centres = Array.from({ length: CLUSTERS }, () => Float32Array.from({ length: DIMENSIONS }, noise));
   const all = new Float32Array(count * DIMENSIONS);
   for (let i = 0; i < count; i++) {
-    const vector = centres[random.below(CLUSTERS)].map((number) => number + noise());
+    const vector = /** @type {Float32Array} */ (centres[random.below(CLUSTERS)]).map((number) => number + noise());
     const length = Math.sqrt(vector.reduce((sum, number) => sum + number * number, 0));
     all.set(
       vector.map((number) => number / length),
@@ -50,8 +50,9 @@ function plainSearch(all, count, place) {
   let best = [];
   for (let i = 0, at = 0; i < count; i++) {
     let product = 0;
-    for (let k = 0; k < DIMENSIONS; k++) product += all[at++] * query[k];
-    if (best.length < NEAREST || product > best.at(-1).product)
+    for (let k = 0; k < DIMENSIONS; k++)
+      product += /** @type {number} */ (all[at++]) * /** @type {number} */ (query[k]);
+    if (product > (best[NEAREST - 1]?.product ?? -Infinity))
       best = [...best, { i, product }].sort((a, b) => b.product - a.product).slice(0, NEAREST);
   }
   return best.map(({ i }) => `v:${i}`);
@@ -106,7 +107,7 @@ async function measure(server, { prepare, insert, search }, { count, blobOf, tru
   /** @type {Array<Awaited<ReturnType<typeof askAll>> & { plainMs: number }>} */
   const samples = [];
   for (let round = 0; round < rounds; round++) samples.push({ ...(await searchAll(QUERIES)), plainMs: plain(round) });
-  const found = truths.flatMap((keys, i) => keys.filter((key) => samples[0].replies[i].includes(key)));
+  const found = truths.flatMap((keys, i) => keys.filter((key) => samples[0]?.replies[i]?.includes(key)));
   return {
     searches: median(samples.map(({ perSecond }) => perSecond)),
     ofPlain: median(samples.map(({ medianMs, plainMs }) => plainMs / medianMs)),

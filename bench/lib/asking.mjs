@@ -34,14 +34,14 @@ export async function askAll(port, count, depth, command) {
   };
   await new Promise((resolve, reject) => {
     connection.onFailure = reject;
-    connection.onReply = (/** @type {Buffer} */ bytes, /** @type {number} */ at) => {
-      waits.push(nowMs() - sentMs[replies.length]);
-      if (replies.push(parseReply(bytes, at)) === count) resolve();
+    connection.onReply = (bytes, at) => {
+      waits.push(nowMs() - Number(sentMs[replies.length]));
+      if (replies.push(parseReply(bytes, at)) === count) resolve(undefined);
       else if (sentMs.length < count) send();
     };
     while (sentMs.length < Math.min(depth, count)) send();
   }).finally(() => connection.close());
-  const perSecond = (1000 * count) / (nowMs() - sentMs[0]);
+  const perSecond = (1000 * count) / (nowMs() - Number(sentMs[0]));
   return {
     replies,
     perSecond,
@@ -62,7 +62,8 @@ export async function besideOther(port, work) {
   let waitMs = 0;
   /** @type {(fromMs: number, toMs: number) => number} */
   const onDone = (fromMs, toMs) => (waitMs = Math.max(waitMs, toMs - fromMs));
-  const other = closedLoop({ port, clients: 1, stop, first: () => encode(['PING']), onDone });
+  const first = () => encode(['PING']);
+  const other = closedLoop({ port, clients: 1, stop, first, onDone, second: undefined, replyEnd: undefined });
   const startMs = nowMs();
   await work().finally(() => (stop.asked = true));
   const seconds = (nowMs() - startMs) / 1000;

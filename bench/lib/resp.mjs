@@ -73,9 +73,15 @@ export class Connection {
   #rest = undefined;
   /** Finds the end of a reply; another protocol replaces it. */
   replyEnd = replyEnd;
-  /** Called for each whole reply with (bytes, start); the bytes are valid during the call only. */
+  /**
+   * Called for each whole reply; the bytes are valid during the call only.
+   * @type {(bytes: Buffer, start: number) => void}
+   */
   onReply = () => {};
-  /** Called once if the connection fails, or a reply is an error. */
+  /**
+   * Called once if the connection fails, or a reply is an error.
+   * @type {(error: Error) => void}
+   */
   onFailure = (error) => {
     throw error;
   };

@@ -150,6 +150,6 @@ export const searchSubcommands: readonly CommandSpec[] = [
     flags: ['admin', 'noscript', 'no_multi'],
     summary: "Deletes an index's documents for another shard",
     complexity: 'O(N) where N is the number of keys',
-    handler: writing(purge),
+    handler: replyingErrors(purge),
   }),
 ];

@@ -2,6 +2,7 @@
 // between nodes while they are filled.
 import { KiB, RECORD_WORK_MAX } from '../../../base/limits.ts';
 import { sha1Hex } from '../../../base/sha.ts';
+import { slotRangesText, slotRangesWhere } from '../../../base/slot-ranges.ts';
 import type { CommandContext } from '../../../commands/context.ts';
 import { Errors } from '../../../commands/errors.ts';
 import {
@@ -131,12 +132,16 @@ export function drop(context: CommandContext): void {
   define(context, indexEntry(name), undefined);
 }
 
-/** Deletes the documents for another shard's FT.DROPINDEX DD. The definition goes later, as all shards share it. */
+/**
+ * Deletes the documents for another shard's FT.DROPINDEX DD, and replies the open slots. The definition goes later, as
+ * all shards share it.
+ */
 export function purge(context: CommandContext): void {
   if (!context.isFromLink) throw new SearchError('NOPERM only other shards may send this command');
   const { schema, text } = indexAt(context, 2);
   if (sha1Hex(text) !== context.args.latin1(3)) throw new SearchError('TRYAGAIN this shard has another definition');
   deleteDocuments(context, schema);
+  context.reply.bulkText(slotRangesText(slotRangesWhere((slot) => context.slots.isOpen(slot))));
 }
 
 /** Throws unless the user may use the index that the alias stands for, so that it is not taken from others. */

@@ -6,7 +6,7 @@ import { errorText, OperationalError } from '../../../base/errors.ts';
 import { sha1Hex } from '../../../base/sha.ts';
 import { parseSlotRanges, SLOTS, type SlotRange, slotRangesText } from '../../../base/slot-ranges.ts';
 import { replyLatin1 } from '../../../commands/common/reply-forms.ts';
-import type { RespValue } from '../../../resp/reply-parser.ts';
+import { plain, type RespValue } from '../../../resp/reply-parser.ts';
 import type { Reply } from '../../../resp/reply.ts';
 import type { ServerHost } from '../../../server/host.ts';
 import type { Connection, Word } from '../../../server/links/connection.ts';
@@ -64,7 +64,7 @@ function partOf(reply: RespValue): Part {
   return { slots: parseSlotRanges(texts[0]!.toString()) ?? [], total: Number(total.value), hits };
 }
 
-function coversAll(parts: readonly Part[]): boolean {
+function coversAll(parts: ReadonlyArray<Pick<Part, 'slots'>>): boolean {
   let next = 0;
   for (const [first, last] of parts.flatMap(({ slots }) => slots).sort(([a], [b]) => a - b))
     next = first === next ? last + 1 : NaN;
@@ -183,10 +183,14 @@ export class OtherShards {
     });
   }
 
-  /** Has all other shards delete the documents of an index. */
-  async purge({ name, text }: IndexDefinition, untilMs: number): Promise<void> {
+  /** Has the other shards delete the documents of an index, in all slots but those that `own` gives in the end. */
+  async purge({ name, text }: IndexDefinition, untilMs: number, own: () => readonly SlotRange[]): Promise<void> {
     const question = ['HOLDFAST', 'SEARCHPURGE', Buffer.from(name, 'latin1'), sha1Hex(text)];
     if (this.#server.topology.others?.isSeeking() === true) await this.#server.topology.others.refresh();
-    await this.#patiently(untilMs, () => this.#askAll(question, untilMs));
+    await this.#patiently(untilMs, async () => {
+      const texts = (await this.#askAll(question, untilMs)).map((reply) => String(plain(reply)));
+      const parts = [own(), ...texts.map((ranges) => parseSlotRanges(ranges) ?? [])].map((slots) => ({ slots }));
+      if (!coversAll(parts)) throw new Passing('slots have moved while the shards deleted the documents');
+    });
   }
 }
