@@ -42,7 +42,6 @@ async function writeCost(node, keys, round, pipeline) {
  * @param {number} rounds
  */
 async function ofHashes(place, keys, rounds) {
-  /** @type {[Server, Server]} */
   const [plain, indexed] = [place.holdfast('plain'), place.holdfast('indexed')];
   for (const node of [plain, indexed]) {
     await node.start({ snapshotter: false });

@@ -36,7 +36,9 @@ export async function askAll(port, count, depth, command) {
     connection.onFailure = reject;
     connection.onReply = (bytes, at) => {
       waits.push(nowMs() - Number(sentMs[replies.length]));
-      if (replies.push(parseReply(bytes, at)) === count) resolve(undefined);
+      /** @type {unknown} */
+      const reply = parseReply(bytes, at);
+      if (replies.push(Array.isArray(reply) ? reply : [reply]) === count) resolve(undefined);
       else if (sentMs.length < count) send();
     };
     while (sentMs.length < Math.min(depth, count)) send();

@@ -137,7 +137,10 @@ export async function load({ port, count, command, clients = 4, pipeline = 64 })
   return elapsedMs / 1000;
 }
 
-/** Returns a percentile of values that are sorted in ascending order. */
+/**
+ * Returns a percentile of values that are sorted in ascending order.
+ * @returns {number}
+ */
 export function percentile(sorted, share) {
   return sorted[Math.min(sorted.length - 1, Math.ceil(sorted.length * share) - 1)] ?? 0;
 }

@@ -66,6 +66,7 @@ export class Workplace {
     for (const place of [...Workplace.#open]) await place.close();
   }
 
+  /** @returns {import('./asking.mjs').Server} */
   holdfast(name, directives = []) {
     const dir = path.join(this.folder, name);
     return this.#add(
@@ -111,6 +112,7 @@ export class Workplace {
     );
   }
 
+  /** @returns {import('./asking.mjs').Server} */
   redis(name, directives = [], program = 'redis-server') {
     return this.#add(new RedisServer(this.#nextPort, path.join(this.folder, name), directives, program));
   }

@@ -5,6 +5,7 @@ import os from 'node:os';
 import { root } from '../../scripts/prepare.mjs';
 import { hasPageMonitor } from './processes.mjs';
 
+/** @returns {number} */
 export function median(values) {
   const sorted = [...values].sort((a, b) => a - b);
   const middle = sorted.length >> 1;

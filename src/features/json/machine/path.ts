@@ -43,9 +43,9 @@ export interface Path {
 export const LEGACY_ROOT: Path = { isLegacy: true, steps: [], constants: new Uint8Array(0) };
 export const ROOT: Path = { ...LEGACY_ROOT, isLegacy: false };
 
-const OUTER_NAME = /[^.[\] \t\r\n"'<>=!]*/y;
+const OUTER_NAME = /[^.[\] \t\r\n"'<>=!]{1,65536}/y;
 /** Inside a filter a name also ends at an operator. */
-const INNER_NAME = /[^.[\] \t\r\n"'<>=!&|(),]*/y;
+const INNER_NAME = /[^.[\] \t\r\n"'<>=!&|(),]{1,65536}/y;
 const INTEGER = /[+-]?\d+/y;
 const NUMBER = /-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?/y;
 const WORDS = ['null', 'false', 'true'];
@@ -193,7 +193,7 @@ class PathParser {
     pattern.lastIndex = this.#at;
     const found = pattern.exec(this.#text)?.[0];
     this.#at += found?.length ?? 0;
-    return found || undefined;
+    return found;
   }
 
   #skipSpace(): void {
