@@ -1,5 +1,4 @@
 // Changes of a document at the matches of a path, for all writes. They go to the call's draft, and `save` stores that.
-import { isUtf8 } from 'node:buffer';
 import { spanAt } from '../../../commands/arguments.ts';
 import type { Handle } from '../../../store/keyspace/types.ts';
 import type { Call } from './call.ts';
@@ -98,15 +97,18 @@ export function put(call: Call, document: Value, path: Path, replacement: Replac
   }
 }
 
+const isUtf8 = (bytes: Buffer): boolean => Buffer.from(bytes.toString()).equals(bytes);
+
 function putMember(call: Call, entry: number, name: Uint8Array, replacement: Replacement): 1 {
   const { draft, matches, meter } = call;
   const object = matches.at(entry);
   const bytes = draft.reveal(object);
+  meter.spend(4 * Ticks.value + name.length * Ticks.text);
   const member = findMember(bytes, object, name, 0, meter);
   const old = member < 0 ? undefined : { bytes, at: endOf(bytes, member) };
   const value = replacement(old);
   if (value === undefined || (value === null && old === undefined)) return 1;
-  if (old === undefined && !isUtf8(name.subarray(textAt(name, 0))))
+  if (old === undefined && !isUtf8(Buffer.from(name.subarray(textAt(name, 0)))))
     throw new JsonError('SYNTAXERR The name of a new member must be UTF-8');
   checkDepth(call, entry);
   const end = endOf(bytes, old?.at ?? object);

@@ -30,6 +30,7 @@ export function merge(target: Value | undefined, patch: Value, out: ByteWriter, 
   };
   const begin = (old: Value | undefined, at: number): void => {
     if (kindAt(patch.bytes, at) !== Kind.object) return copy(patch.bytes, at);
+    meter.spend(48 * Ticks.value);
     const object =
       old !== undefined && kindAt(old.bytes, old.at) === Kind.object ? old : { bytes: EMPTY_OBJECT, at: 0 };
     const sides = { target: sideOf(object), patch: sideOf({ bytes: patch.bytes, at }) };

@@ -1,4 +1,4 @@
-// Counts the work on documents, in ticks of about 3 ns. Every loop over a document or an argument spends here, so that
+// Counts the work on documents, in ticks of about 6 ns. Every loop over a document or an argument spends here, so that
 // no record can take so long that it ends the nodes.
 import { JsonError, JsonErrors } from './errors.ts';
 

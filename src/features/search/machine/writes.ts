@@ -25,6 +25,8 @@ export const DEFINITION_BYTES_MAX = 256 * KiB;
 /** Prices in units of WorkBudget: bytes of a prefix that are compared for one, and a deleted key with its effects. */
 const COMPARED_BYTES_PER_UNIT = 16;
 const DELETION_UNITS = 20;
+/** Price of a byte of a definition that is parsed. */
+const PARSED_BYTE_UNITS = 6;
 const TOO_MUCH = 'ERR too much work on indexes for one command or transaction';
 
 function spend(context: CommandContext, units: number, error = TOO_MUCH): void {
@@ -47,7 +49,7 @@ function wordsAt(context: CommandContext, from: number): string[] {
 function schemaFor(context: CommandContext, text: string): Schema {
   if (text.length > DEFINITION_BYTES_MAX)
     throw new SearchError(`ERR the definition of an index may have ${DEFINITION_BYTES_MAX / KiB} KiB`);
-  spend(context, text.length);
+  spend(context, text.length * PARSED_BYTE_UNITS);
   const schema = schemaIn(text);
   // Each prefix is compared with each of the user's patterns.
   spend(context, (schema.prefixes.length * (context.user?.rulesBytes ?? 0)) / COMPARED_BYTES_PER_UNIT);
