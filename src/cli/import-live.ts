@@ -30,7 +30,10 @@ export async function importLive(words: string[]): Promise<void> {
   }
   const operator = new Operator();
   const { says, waits } = operator;
-  await RespClient.during(from, ANSWER_MS_MAX, demandSource);
+  const isValkey = await RespClient.during(from, ANSWER_MS_MAX, async (control) => {
+    await demandSource(control);
+    return (await infoOf(control, 'server')).has('valkey_version');
+  });
   const [source, target] = await Promise.all([readLayout(from), readLayout(to)]);
   const known = await RespClient.during(to, ANSWER_MS_MAX, commandNames);
   for (const { address } of source.parts)
@@ -52,6 +55,7 @@ export async function importLive(words: string[]): Promise<void> {
     destination: await openImportTarget({ source, target, flushes, skips, waits, crossesSlots }),
     operator,
     cutsOver,
+    isValkey,
     copied: (keys) =>
       `${keys === undefined ? 'resuming the import' : `${keys} keys were copied`}; replicating from ${partsText(source)}`,
     check: (report, server) => {

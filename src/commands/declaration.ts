@@ -130,6 +130,8 @@ interface CommandTraits {
    * this.
    */
   readonly propagates?: Propagation;
+  /** Returns false if this call may have another outcome in Valkey. Without it, every call has the same. */
+  readonly isPortable?: (args: Args) => boolean;
   /** Keyspace notifications of a write (effects/events.ts). Every write has this. */
   readonly events?: EventRule;
   /** Read that replies the same on every node, so that scripts may call it. scripting/callable.ts lists Redis's own. */

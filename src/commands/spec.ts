@@ -94,6 +94,7 @@ function specOf(
     sharedWhen: fields.sharedWhen,
     validate: fields.validate,
     propagates: fields.propagates,
+    isPortable: fields.isPortable,
     events: fields.events,
     repliesAlike: fields.repliesAlike,
     essential: fields.essential,

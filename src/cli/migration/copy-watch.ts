@@ -47,7 +47,7 @@ export class Operator {
   };
 }
 
-export interface CopyPlan extends Pick<LiveCopyOptions, 'source' | 'check' | 'leavesOut'> {
+export interface CopyPlan extends Pick<LiveCopyOptions, 'source' | 'check' | 'leavesOut' | 'isValkey'> {
   readonly what: 'import' | 'export';
   readonly target: Layout;
   readonly destination: Destination;

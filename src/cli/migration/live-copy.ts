@@ -13,6 +13,7 @@ import type { Destination, PartCopy } from './destination.ts';
 import type { AppliedPlace } from './import-position.ts';
 import { addressText, type Layout, SlotsMoved } from './layout.ts';
 import { isOfSlots, routed, type RoutedUnit } from './routing.ts';
+import { OTHER_IN_VALKEY, unportableKey } from './source-commands.ts';
 import { SourceLink } from './source-link.ts';
 import { StreamUnits, type StreamUnit } from './stream-units.ts';
 
@@ -38,6 +39,7 @@ export interface LiveCopyOptions {
   readonly waits: (reason: string) => void;
   /** Takes names in lower case. */
   readonly leavesOut: (name: string) => boolean;
+  readonly isValkey?: boolean;
 }
 
 /** Stream of one part, for as long as one connection lasts. */
@@ -300,10 +302,19 @@ export class LiveCopy {
   }
 
   #route(part: number, link: SourceLink, unit: StreamUnit): RoutedUnit {
-    const { isPlain, leavesOut } = this.#options;
+    const { isPlain, isValkey, leavesOut } = this.#options;
     const { databases } = this.#destination;
     if (!isPlain && unit.commands.some(isOfSlots)) throw new SlotsMoved(`slots of ${link.address} are moving`);
     const kept = unit.commands.filter(({ name }) => !leavesOut(name));
+    for (const command of isValkey === true ? kept : []) {
+      const key = unportableKey(command);
+      if (key === undefined) continue;
+      throw new Unreplicable(
+        'CONFIG',
+        `${link.address} has sent a ${command.name.toUpperCase()} for ${key} that ${OTHER_IN_VALKEY}. Run this ` +
+          'command again with --flush while no client sends such commands, or import a dump',
+      );
+    }
     const result = isPlain
       ? { flushed: [], commands: kept.map((command) => ({ ...command, slots: [] })) }
       : routed(kept, databases);

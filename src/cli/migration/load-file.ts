@@ -13,6 +13,7 @@ import type { RdbReport } from '../../store/rdb/report.ts';
 import { type FileParts, headOf, isDump, partsOf } from './append-only.ts';
 import { checkTail, findCommand } from './file-tail.ts';
 import { Replay } from './replay.ts';
+import { OTHER_IN_VALKEY, unportableKey } from './source-commands.ts';
 import { StreamUnits } from './stream-units.ts';
 
 const READ_BYTES = 1 * MiB;
@@ -72,7 +73,7 @@ async function loadParts(
             replay.add(0, commandFrame(['FUNCTION', 'LOAD', 'REPLACE', Buffer.from(source, 'latin1')]));
     }
     if (hasCommands) {
-      const end = await readCommands(file, from, databases, replay, progress);
+      const end = await readCommands(file, from, databases, replay, report?.aux.has('valkey-ver') === true, progress);
       if (end < size && !isLast)
         throw new OperationalError(
           'CONFIG',
@@ -149,6 +150,7 @@ async function readCommands(
   from: number,
   databases: number,
   replay: Replay,
+  isValkey: boolean,
   progress: (bytes: number) => void,
 ): Promise<number> {
   const units = new StreamUnits(from, 0, file);
@@ -157,14 +159,17 @@ async function readCommands(
   for await (const chunk of fs.createReadStream(file, { start: from, highWaterMark: READ_BYTES })) {
     units.feed(chunk as Buffer);
     for (let unit = units.next(); unit !== undefined; unit = units.next()) {
-      for (const { db, bytes: command } of unit.commands) {
+      for (const command of unit.commands) {
+        const { db, name } = command;
         if (!(db >= 0 && db < databases))
           throw new OperationalError(
             'CONFIG',
             `${file}: a command after byte ${end} is for database ${db}, but there are only ${databases} ` +
               '(directive databases)',
           );
-        replay.add(db, command);
+        const key = isValkey ? unportableKey(command) : undefined;
+        if (key === undefined) replay.add(db, command.bytes);
+        else replay.refused.add(`commands ${name.toUpperCase()} (${OTHER_IN_VALKEY})`, key, db);
       }
       end = unit.endOffset;
     }

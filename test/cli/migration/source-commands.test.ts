@@ -1,8 +1,9 @@
 // Commands that an import could not replicate are known by what the source says that its clients have sent.
 import net from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
-import { unknownWrites } from '../../../src/cli/migration/source-commands.ts';
+import { unknownWrites, unportableKey } from '../../../src/cli/migration/source-commands.ts';
 import { RespClient } from '../../../src/node/resp-client.ts';
+import { commandFrame } from '../../../src/resp/frame.ts';
 
 const bulk = (text: string): string => `$${text.length}\r\n${text}\r\n`;
 
@@ -46,9 +47,32 @@ test('writes that are not known, and have been done', async () => {
     'COMMAND INFO': `*3\r\n${about('arset', 'write')}${about('arget', 'readonly')}${about('json.set', 'write')}`,
   });
   expect(await unknownWrites(source, new Set(['set', 'xgroup']))).toEqual(['arset', 'json.set']);
+  expect(
+    await unknownWrites(
+      await connect({
+        'INFO commandstats': bulk('cmdstat_JSON.SET:calls=1\r\n'),
+        'COMMAND INFO': `*1\r\n${about('JSON.SET', 'write')}`,
+      }),
+      new Set(['json.set']),
+    ),
+  ).toEqual([]);
 });
 
 test('a source that does not say what its commands do', async () => {
   const source = await connect({ 'INFO commandstats': STATS, 'COMMAND INFO': '-NOPERM no permissions\r\n' });
   expect(await unknownWrites(source, new Set(['set', 'xgroup']))).toEqual([]);
+});
+
+test.each([
+  [undefined, 'SET k ..'],
+  [undefined, 'JSON.SET k $["a:b"][*].c[1:2] [1]'],
+  [undefined, 'JSON.ARRTRIM k . 0 5'],
+  [undefined, 'JSON.STRAPPEND k "[x"'],
+  ['"k"', 'JSON.ARRTRIM k . 0 -1'],
+  ['"k"', 'JSON.CLEAR k'],
+  ['"k"', 'JSON.DEL k $.a[::-2]'],
+  ['"k"', 'JSON.MSET k $ 1 other $[?(@.a)] 2'],
+])('%s may differ from Valkey after %s', (key, command) => {
+  const words = command.split(' ');
+  expect(unportableKey({ name: words[0]!.toLowerCase(), db: 0, bytes: commandFrame(words) })).toBe(key);
 });

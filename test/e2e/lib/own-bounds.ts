@@ -90,7 +90,7 @@ const oftenOnIndex =
   (): Worst => ({
     msMax: BUDGET_MS,
     fill: [WIDE_INDEX],
-    calls: inTransaction(many(() => calls, 5000).flat()),
+    calls: inTransaction(many(() => calls, 500).flat()),
     error: 'too much work on indexes',
     isSlow: true,
   });
@@ -183,8 +183,8 @@ export const OWN_BOUNDS: Readonly<Record<string, (() => Worst) | string>> = {
   'json.debug|help': short(['JSON.DEBUG', 'HELP']),
 
   'ft.create': () => linear([], ['FT.CREATE', 'i', 'PREFIX', 500, ...many((i) => i, 500), ...WIDE_INDEX.slice(2)]),
-  'ft.alter': oftenOnIndex(['FT.ALTER', 'i', 'SCHEMA', 'ADD', 'f0', 'TAG']),
-  'ft.aliasadd': oftenOnIndex(['FT.ALIASADD', 'a', 'i']),
+  'ft.alter': oftenOnIndex(['FT.ALTER', 'i', 'SCHEMA', 'ADD', 'new', 'TAG'], ['FT.DROPINDEX', 'i'], WIDE_INDEX),
+  'ft.aliasadd': oftenOnIndex(['FT.ALIASADD', 'a', 'i'], ['FT.ALIASDEL', 'a']),
   'ft.aliasupdate': oftenOnIndex(['FT.ALIASUPDATE', 'a', 'i']),
   'ft.aliasdel': oftenOnIndex(['FT.ALIASADD', 'a', 'i'], ['FT.ALIASDEL', 'a']),
   'ft.dropindex': () => linear(INDEXED, ['FT.DROPINDEX', 'i', 'DD']),

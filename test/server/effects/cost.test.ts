@@ -3,6 +3,7 @@
 import { expect, test } from 'vitest';
 import { Prng } from '../../../src/base/prng.ts';
 import type { Audience } from '../../../src/commands/effects/effects.ts';
+import { unportableKey } from '../../../src/cli/migration/source-commands.ts';
 import { wholeKeys } from '../../../src/commands/effects/propagation.ts';
 import { CommandTable } from '../../../src/commands/table.ts';
 import { DEFINITION } from '../../../src/features/all.ts';
@@ -25,6 +26,9 @@ const SLACK_SHARE = 1.25;
 const NEW_KEY_IN_CHANGES = ['copy', 'move', 'rename', 'renamenx'];
 /** Redis has no command that prepends to a string. */
 const isPrepend = (words: readonly Word[]): boolean => words[0] === 'MEMCACHED' && words.includes('MP');
+/** Other servers get the key whole after a write that is not. */
+const isPortable = (words: readonly Word[]): boolean =>
+  unportableKey({ name: String(words[0]).toLowerCase(), db: 0, bytes: commandFrame(words) }) === undefined;
 
 interface Cost {
   readonly changes: number;
@@ -111,11 +115,12 @@ test('a write that changes as much of a value 100 times as large costs no more',
       const isAlike = a.changes === b.changes && (!/^(x|spop)/.test(name) || b.replyBytes < 1.2 * a.replyBytes + 16);
       if (!isAlike || a.changes === 0) continue;
       compared.add(name);
-      if (!NEW_KEY_IN_CHANGES.includes(name) && !isPrepend(words)) pairs.push([a, b]);
+      if (!NEW_KEY_IN_CHANGES.includes(name) && !isPrepend(words) && isPortable(words)) pairs.push([a, b]);
       for (const audience of ['redis', 'holdfast', 'feed'] as const) {
         const isBloomCopy = name === 'copy' && String(words[1]).startsWith('bf');
         if (audience === 'feed' ? NEW_KEY_IN_CHANGES.includes(name) : audience === 'redis' && isBloomCopy) continue;
         if (audience !== 'holdfast' && isPrepend(words)) continue;
+        if (audience === 'redis' && !isPortable(words)) continue;
         if (b.bytes[audience] > SLACK_SHARE * a.bytes[audience] + SLACK_BYTES)
           faults.push(
             `${words.join(' ').slice(0, 200)}: ${a.bytes[audience]} and ${b.bytes[audience]} bytes for ${audience}`,

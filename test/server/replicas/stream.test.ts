@@ -163,6 +163,25 @@ test('a replica gets HSET for HPERSIST, which Redis ignores once the old deadlin
   expect(propagated.join('').replace(/[*$]\d+\r\n/g, '')).toBe('SELECT\r\n0\r\nHSET\r\nh\r\na\r\n1\r\nb\r\n2\r\n');
 });
 
+test('replicas get a document whole after a write that means something else in Valkey', () => {
+  const source = new Source();
+  const replica = new Replica(source, false);
+  while (replica.dump !== undefined) replica.goOn(source, 1);
+  const writes = [
+    'JSON.SET k $ {"a":[1,2,3]}',
+    'JSON.ARRTRIM k $.a -2 -1',
+    'JSON.ARRPOP k $.a',
+    'JSON.MERGE k $ {"b":1}',
+    'JSON.MSET k $..b 2',
+  ];
+  const got = writes.map((write) => {
+    source.write(write.split(' '));
+    return replica.context.command?.name;
+  });
+  expect(got).toEqual(['json.set', 'restore', 'json.arrpop', 'restore', 'restore']);
+  expect(replica.run('JSON.GET', 'k')).toBe('{"a":[2],"b":2}');
+});
+
 test('replicas get no COPY of a Bloom filter, which Redis refuses, and no item that was refused', () => {
   const source = new Source();
   source.settings['proto-max-bulk-len'] = 2 ** 20;

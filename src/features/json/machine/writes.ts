@@ -29,6 +29,7 @@ import {
   textAt,
 } from './packed.ts';
 import { LEGACY_ROOT, type Path, ROOT } from './path.ts';
+import { isPortable, portably } from './portable.ts';
 
 /** Most bytes of all documents that one JSON.MSET changes: it keeps their copies until all are ready. */
 const MSET_BYTES_MAX = 512 * MiB;
@@ -327,7 +328,12 @@ function trim(call: Call): void {
   replyEach(call, path, lengths);
 }
 
-const command = family({ ...JSON_FAMILY, keyFlags: ['RW', 'access', 'update'], propagates: asSent });
+const command = family({
+  ...JSON_FAMILY,
+  keyFlags: ['RW', 'access', 'update'],
+  propagates: portably(asSent),
+  isPortable,
+});
 
 interface Write extends Pick<CommandSpec, 'usage' | 'arity' | 'summary' | 'handler'> {
   /** The command never needs more memory. */
@@ -367,7 +373,7 @@ export const jsonWrites: readonly CommandSpec[] = [
     more: {
       keys: { first: 1, last: -1, step: 3 },
       complexity: 'O(N) where N is the size of all documents',
-      propagates: byHandler,
+      propagates: portably(byHandler),
     },
     summary: 'Sets values in several documents',
     handler: handlerOf(setMany),
