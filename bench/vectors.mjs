@@ -39,6 +39,17 @@ function makeVectors(count) {
 }
 
 /**
+ * @param {Float32Array} all
+ * @param {number} at
+ * @param {Float32Array} query
+ */
+function dot(all, at, query) {
+  let sum = 0;
+  for (let i = 0; i < query.length; i++) sum += /** @type {number} */ (all[at + i]) * /** @type {number} */ (query[i]);
+  return sum;
+}
+
+/**
  * Returns the keys of the nearest among the first `count` vectors.
  * @param {Float32Array} all
  * @param {number} count
@@ -48,10 +59,8 @@ function plainSearch(all, count, place) {
   const query = all.subarray(place * DIMENSIONS, (place + 1) * DIMENSIONS);
   /** @type {Array<{ i: number, product: number }>} */
   let best = [];
-  for (let i = 0, at = 0; i < count; i++) {
-    let product = 0;
-    for (let k = 0; k < DIMENSIONS; k++)
-      product += /** @type {number} */ (all[at++]) * /** @type {number} */ (query[k]);
+  for (let i = 0; i < count; i++) {
+    const product = dot(all, i * DIMENSIONS, query);
     if (product > (best[NEAREST - 1]?.product ?? -Infinity))
       best = [...best, { i, product }].sort((a, b) => b.product - a.product).slice(0, NEAREST);
   }
