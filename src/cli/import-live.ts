@@ -30,10 +30,7 @@ export async function importLive(words: string[]): Promise<void> {
   }
   const operator = new Operator();
   const { says, waits } = operator;
-  const isValkey = await RespClient.during(from, ANSWER_MS_MAX, async (control) => {
-    await demandSource(control);
-    return (await infoOf(control, 'server')).has('valkey_version');
-  });
+  const { isValkey } = await RespClient.during(from, ANSWER_MS_MAX, demandSource);
   const [source, target] = await Promise.all([readLayout(from), readLayout(to)]);
   const known = await RespClient.during(to, ANSWER_MS_MAX, commandNames);
   for (const { address } of source.parts)
@@ -96,7 +93,7 @@ async function demandKnown(control: RespClient, known: ReadonlySet<string>): Pro
 /** Servers whose replication stream is known. */
 const REPLICABLE = /^(redis-server [78]|Valkey [789])\./;
 
-async function demandSource(control: RespClient): Promise<void> {
+async function demandSource(control: RespClient): Promise<{ readonly isValkey: boolean }> {
   const server = await infoOf(control, 'server');
   const valkey = server.get('valkey_version');
   const program =
@@ -108,10 +105,11 @@ async function demandSource(control: RespClient): Promise<void> {
         'live; import a dump instead: redis-cli --rdb dump.rdb, then holdfast import dump.rdb',
     );
   }
+  const source = { isValkey: valkey !== undefined };
   const info = await infoOf(control, 'replication');
   // Every Holdfast node sends all changes and accepts writes. Any node of a Redis Cluster names the masters.
-  if (info.get('role') === 'master' || server.has('holdfast_version')) return;
-  if ((await infoOf(control, 'cluster')).get('cluster_enabled') === '1') return;
+  if (info.get('role') === 'master' || server.has('holdfast_version')) return source;
+  if ((await infoOf(control, 'cluster')).get('cluster_enabled') === '1') return source;
   throw new OperationalError(
     'CONFIG',
     `${control.address} is itself a replica, of ${info.get('master_host')}:${info.get('master_port')}: import ` +

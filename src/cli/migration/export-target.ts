@@ -181,7 +181,8 @@ export class ExportTarget implements Destination {
     if (old !== undefined) throw new OperationalError('PEER', `${old.address} is no longer a master. ${AGAIN}`);
     const sizes = await Promise.all(this.#servers.map((server) => server.askText('DBSIZE')));
     const there = sizes.reduce((sum, size) => sum + Number(size), 0);
-    const skipped = this.#count((keyspace, h) => this.#skippedTypes.has(keyspace.typeName(h)));
+    const types = this.#skippedTypes;
+    const skipped = types.size === 0 ? 0 : this.#count((keyspace, h) => types.has(keyspace.typeName(h)));
     const here = this.#mirrors.reduce((sum, { keyspace }) => sum + keyspace.database(0).size, 0) - skipped;
     const table = tableText([
       ['database', 'keys here', 'keys there'],

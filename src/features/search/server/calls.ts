@@ -78,7 +78,7 @@ export class Calls implements SearchApi {
 
   search(context: CommandContext): void {
     const index = this.#indexAt(context, 1, true);
-    this.#search(context, index, wordsFrom(context.args, 2), (reply, request, page) => replyPage(reply, request, page));
+    this.#search(context, index, wordsFrom(context.args, 2), replyPage);
   }
 
   info(context: CommandContext): void {

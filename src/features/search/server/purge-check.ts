@@ -46,7 +46,8 @@ export class PurgeCheck implements CommandCheck {
     const definition = indexNamed(definitions, args.latin1(1));
     const user = account.isFree ? undefined : account;
     const asker = { args, command: dropWithDocuments, machineVersion: version, scripting, sessionId: id, user, users };
-    for (const access of ['reads', 'writes'] as const) checkRights(asker, schemaIn(definition.text), access);
+    const schema = schemaIn(definition.text);
+    for (const access of ['reads', 'writes'] as const) checkRights(asker, schema, access);
     return definition;
   }
 
