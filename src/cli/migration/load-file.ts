@@ -73,7 +73,9 @@ async function loadParts(
             replay.add(0, commandFrame(['FUNCTION', 'LOAD', 'REPLACE', Buffer.from(source, 'latin1')]));
     }
     if (hasCommands) {
-      const end = await readCommands(file, from, databases, replay, report?.aux.has('valkey-ver') === true, progress);
+      // Only a dump names its server.
+      const mayBeValkey = report?.aux.has('valkey-ver') ?? true;
+      const end = await readCommands(file, from, databases, replay, mayBeValkey, progress);
       if (end < size && !isLast)
         throw new OperationalError(
           'CONFIG',
@@ -150,7 +152,7 @@ async function readCommands(
   from: number,
   databases: number,
   replay: Replay,
-  isValkey: boolean,
+  mayBeValkey: boolean,
   progress: (bytes: number) => void,
 ): Promise<number> {
   const units = new StreamUnits(from, 0, file);
@@ -167,7 +169,7 @@ async function readCommands(
             `${file}: a command after byte ${end} is for database ${db}, but there are only ${databases} ` +
               '(directive databases)',
           );
-        const key = isValkey ? unportableKey(command) : undefined;
+        const key = mayBeValkey ? unportableKey(command) : undefined;
         if (key === undefined) replay.add(db, command.bytes);
         else replay.refused.add(`commands ${name.toUpperCase()} (${OTHER_IN_VALKEY})`, key, db);
       }

@@ -167,6 +167,15 @@ test.each([
   });
 });
 
+test.each([
+  ['Valkey', new FileBuilder(80, 'VALKEY080').raw(250).string('valkey-ver').string('9.0.0').end(), true],
+  ['Redis', new FileBuilder().end(), false],
+  ['a server that it does not name', Buffer.alloc(0), true],
+])('a write that means something else in Valkey, in a file of %s', async (_, head, isRefused) => {
+  const { leftOut } = await read(head, commands('JSON.CLEAR k'));
+  expect(leftOut.some((text) => text.includes('otherwise than in Valkey'))).toBe(isRefused);
+});
+
 test('commands that Holdfast does not have are named with their keys', async () => {
   const { keys, leftOut } = await read(
     commands('SET a 1', 'TS.ADD doc * 1', 'SELECT 2', 'TS.ADD more * 1', 'RPUSH more 1', 'SADD more 1'),
