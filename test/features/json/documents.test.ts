@@ -2,8 +2,8 @@
 import { describe, expect, test } from 'vitest';
 import { MiB } from '../../../src/base/limits.ts';
 import { Harness } from '../../commands/harness.ts';
+import { errorWith } from '../../lib/error-with.ts';
 
-const errorWith = (text: string): unknown => ({ error: expect.stringContaining(text) as string });
 const nested = (depth: number): string => '['.repeat(depth) + ']'.repeat(depth);
 
 function holding(text: string, protocol: 2 | 3 = 2): Harness {

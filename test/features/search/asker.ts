@@ -1,5 +1,4 @@
 // Client of a manual node that takes commands as lists of words, and gives replies as values.
-import { expect } from 'vitest';
 import { start } from '../../../src/features/search/server/service.ts';
 import { parseReply, replyEnd, type ReplyValue } from '../../commands/recorded-reply.ts';
 import { SERVICES } from '../../lib/features.ts';
@@ -63,5 +62,3 @@ export function slicingLeader(unitsPerMs: number): ManualNode {
 
 export const vectorOf = (...numbers: number[]): string =>
   Buffer.from(Float32Array.from(numbers).buffer).toString('latin1');
-
-export const errorWith = (text: string): unknown => ({ error: expect.stringContaining(text) as string });

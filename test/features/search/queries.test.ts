@@ -2,8 +2,9 @@
 import { beforeAll, describe, expect, test } from 'vitest';
 import { Prng } from '../../../src/base/prng.ts';
 import type { ReplyValue } from '../../commands/recorded-reply.ts';
+import { errorWith } from '../../lib/error-with.ts';
 import { freshSeed } from '../../lib/seeds.ts';
-import { Asker, errorWith, vectorOf, type Word } from './asker.ts';
+import { Asker, vectorOf, type Word } from './asker.ts';
 
 const utf8 = (text: string): string => Buffer.from(text).toString('latin1');
 

@@ -1,10 +1,11 @@
 // Indexes with the other features of a node: expiry, transactions, rights, memory, snapshots, the change stream, standbys.
 import { describe, expect, test, vi } from 'vitest';
 import { KiB } from '../../../src/base/limits.ts';
+import { errorWith } from '../../lib/error-with.ts';
 import { ManualNode } from '../../server/manual-node.ts';
 import { reloaded } from '../slots/manual-shards.ts';
 import { pair } from '../standby/regions.ts';
-import { Asker, errorWith, slicingLeader } from './asker.ts';
+import { Asker, slicingLeader, vectorOf } from './asker.ts';
 
 const CREATE = 'FT.CREATE i PREFIX 1 d: SCHEMA t TAG';
 
@@ -174,6 +175,8 @@ test("an alias and an index cannot take each other's name", () => {
 describe('no step without a pause is long', () => {
   const LARGE = JSON.stringify(Array.from({ length: 100_000 }, () => [1]));
   const paths = Array.from({ length: 64 }, (_, i) => `$..x${i}`);
+  const VECTOR = 'v VECTOR FLAT 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2';
+  const NEAR = ['PARAMS', 2, 'q', vectorOf(0), 'DIALECT', 2];
 
   test('the paths in one document share a budget, in the index and in results', () => {
     const fields = paths.map((path) => `${path} TAG`).join(' ');
@@ -186,6 +189,17 @@ describe('no step without a pause is long', () => {
     expect(asker.ask('FT.SEARCH', 'j', '*', 'RETURN', 64, ...paths)).toEqual(errorWith('too much work'));
   });
 
+  test('a neighbour outside the result is not read', () => {
+    const asker = after([
+      `FT.CREATE i ON JSON SCHEMA $.v AS ${VECTOR}`,
+      'JSON.SET near $ {"v":[1]}',
+      `JSON.SET far $ {"v":[2],"rest":${LARGE}}`,
+    ]);
+    const nearest = (count: number): unknown =>
+      asker.ask('FT.SEARCH', 'i', `*=>[KNN ${count} @v $q]`, ...NEAR, 'RETURN', 64, ...paths);
+    expect([nearest(1), nearest(2)]).toEqual([[1, 'near', []], errorWith('too much work')]);
+  });
+
   test('parameters and operands count at each use', () => {
     const asker = after([CREATE, 'HSET d:1 t x']);
     const given = ['PARAMS', 4, 'p', 'a'.repeat(200 * KiB), 'q', 'a'.repeat(100 * KiB)];
@@ -195,21 +209,31 @@ describe('no step without a pause is long', () => {
     expect(applied(Array(100).fill('strlen($p)').join('+'))).toEqual(errorWith('for a row'));
   });
 
-  test('the documents of a large page are read in slices', () => {
-    const asker = after([CREATE]);
-    fill(asker, 20_000);
+  test.each([
+    ['a large page', ['*', 'LIMIT', 0, 20_000], 40_001, 5000],
+    ['a page with sort keys', ['*', 'NOCONTENT', 'WITHSORTKEYS', 'SORTBY', 't', 'LIMIT', 0, 20_000], 40_001, 7000],
+    [
+      'neighbours in another order',
+      ['*=>[KNN 20000 @v $q]', ...NEAR, 'SORTBY', 't', 'DESC', 'LIMIT', 0, 8000],
+      16_001,
+      7000,
+    ],
+  ])('the documents of %s are read in slices', (_, words, length, lookupsMax) => {
+    const asker = after([CREATE, `FT.ALTER i SCHEMA ADD ${VECTOR}`]);
+    const values = "'t', string.format('%05d', i), 'v', struct.pack('<f', i)";
+    asker.ask('EVAL', `for i = 1, 20000 do redis.call('HSET', 'd:' .. i, ${values}) end`, 0);
     expect(asker.keys('i', '@t:{y}')).toEqual([]);
     const { clock, machine } = asker.node;
     const lookups = vi.spyOn(machine.keyspace.database(0), 'find');
     clock.holdsTurns = true;
     let most = 0;
-    for (asker.send('FT.SEARCH i * LIMIT 0 20000'); !asker.hasReply; lookups.mockClear()) {
+    for (asker.send('FT.SEARCH', 'i', ...words); !asker.hasReply; lookups.mockClear()) {
       clock.oneTurn();
       most = Math.max(most, lookups.mock.calls.length);
     }
-    expect(asker.reply()).toHaveLength(40_001);
+    expect(asker.reply()).toHaveLength(length);
     expect(most).toBeGreaterThan(0);
-    expect(most).toBeLessThan(5000);
+    expect(most).toBeLessThan(lookupsMax);
   });
 
   test('a large hash that keeps changing in another field does not starve searches', () => {

@@ -9,15 +9,13 @@ import { lowered, rankOfText, TERM_BYTES_MAX } from './index/text.ts';
 import { documentMeter } from './index/values.ts';
 import type { Work } from './pace.ts';
 import { Compiler, hasWords } from './query/matchers.ts';
-import { compareRanked, type Entry, type HeldBytes, type Ranked, Ranking } from './query/ranking.ts';
+import { compareRanked, type Entry, ENTRY_BYTES, type HeldBytes, type Ranked, Ranking } from './query/ranking.ts';
 import { type Collector, Sweep } from './query/sweep.ts';
 import type { Query } from './query/tree.ts';
 import type { Property, SearchRequest } from './request.ts';
 
 /** Documents that are kept beyond the wanted ones, in case some of those change before the search ends. */
 const SPARE_MIN = 16;
-/** Entries that are taken out of a ranking at a time. */
-const TAKEN_ENTRIES = 64;
 
 /** Place of a search. */
 export interface Site {
@@ -61,9 +59,8 @@ export class Readings<Payload, Read> {
   }
 
   of(entry: Entry<Payload>, compiler: Compiler): Read {
-    const read = this.#known.get(entry) ?? this.#read(entry, compiler, this.#hold);
-    this.#known.set(entry, read);
-    return read;
+    if (!this.#known.has(entry)) this.#known.set(entry, this.#read(entry, compiler, this.#hold));
+    return this.#known.get(entry) as Read;
   }
 
   readonly #hold = (bytes: number): void => {
@@ -80,6 +77,12 @@ export class Readings<Payload, Read> {
   }
 }
 
+/** Documents that are read in slices beforehand, since the last step of a search can read only without a pause. */
+export interface Ahead<Payload> {
+  readonly readings: Readings<Payload, unknown>;
+  readonly entriesOf: (ranking: Ranking<Payload>, compiler: Compiler) => Iterable<Entry<Payload>>;
+}
+
 interface Selection<Payload> {
   readonly query: Query;
   readonly needsScores: boolean;
@@ -87,8 +90,7 @@ interface Selection<Payload> {
   readonly wanted: number;
   readonly isDescending: boolean;
   readonly offer: Offer<Payload>;
-  /** Places whose documents are read in slices beforehand, since `finish` can read only without a pause. */
-  readonly ahead?: { readonly from: number; readonly to: number; readonly readings: Readings<Payload, unknown> };
+  readonly ahead?: ReadonlyArray<Ahead<Payload>>;
 }
 
 /**
@@ -97,7 +99,7 @@ interface Selection<Payload> {
  */
 export function* select<Payload, Result>(
   { held, index, serves }: Site,
-  { ahead, query, needsScores, wanted, isDescending, offer }: Selection<Payload>,
+  { ahead = [], query, needsScores, wanted, isDescending, offer }: Selection<Payload>,
   finish: (ranking: Ranking<Payload>, total: number, compiler: Compiler) => Work<Result>,
 ): Work<Result> {
   for (let spare = SPARE_MIN; ; spare *= 8) {
@@ -117,22 +119,19 @@ export function* select<Payload, Result>(
       };
       const sweep = new Sweep(index, compiler, yield* compiler.compile(query.condition), collector);
       yield* sweep.run(function* () {
-        const { pace } = index.store;
-        for (let at = ahead?.from ?? 0; ahead !== undefined && at < Math.min(ahead.to, ranking.size);) {
-          for (const entry of ranking.slice(at, Math.min(TAKEN_ENTRIES, ahead.to - at))) {
-            ahead.readings.of(entry, compiler);
-            at++;
-            if (pace.spend(200)) break;
+        for (const { entriesOf, readings } of ahead)
+          for (const entry of entriesOf(ranking, compiler)) {
+            // The document may have changed in a pause.
+            if (ranking.has(entry)) readings.of(entry, compiler);
+            if (index.store.pace.spend(200)) yield* sweep.pause();
           }
-          if (pace.isDue) yield* sweep.pause();
-        }
       });
       compiler.sets.close();
       if (ranking.hasFirst(wanted)) return yield* finish(ranking, sweep.total, compiler);
     } finally {
       compiler.sets.close();
       ranking.close();
-      ahead?.readings.close();
+      for (const { readings } of ahead) readings.close();
     }
   }
 }
@@ -160,8 +159,16 @@ export function distanceOf(
   return field.fingerprintOf(ordinal) === 0 ? undefined : field.distance(ordinal, vector);
 }
 
+type SortValue = number | string | undefined;
+
+/** Entry with its place in the order of the page. */
+interface Placed extends Ranked {
+  readonly entry: Entry<number>;
+  readonly value: SortValue;
+}
+
 /** Returns what a document is sorted by: a field's first value. Redis ignores the case only in a SORTABLE field. */
-function sortValueOf(index: Index, ordinal: Ordinal, sort: Property, compiler: Compiler): number | string | undefined {
+function sortValueOf(index: Index, ordinal: Ordinal, sort: Property, compiler: Compiler): SortValue {
   if (sort.kind === 'distance') return distanceOf(ordinal, sort, compiler);
   const field = index.fields.get(sort.field!.name)!;
   const { flags, type } = field.schema;
@@ -174,13 +181,13 @@ function sortValueOf(index: Index, ordinal: Ordinal, sort: Property, compiler: C
 }
 
 /** Documents without a value come last in both directions. */
-function rankOf(value: number | string | undefined, isDescending: boolean): number {
+function rankOf(value: SortValue, isDescending: boolean): number {
   if (value === undefined) return Infinity;
   const rank = typeof value === 'string' ? rankOfText(value) : value;
   return Math.min(Number.MAX_VALUE, isDescending ? -rank : rank);
 }
 
-const textIn = (value: number | string | undefined): string => (typeof value === 'string' ? value : '');
+const textIn = (value: SortValue): string => (typeof value === 'string' ? value : '');
 
 const content = new ByteWriter();
 
@@ -238,22 +245,38 @@ export function* find(site: Site, request: SearchRequest, isPart: boolean): Work
   const readings = new Readings<number, Uint8Array>(site.held, ({ ordinal }, compiler, hold) =>
     request.hasContent ? contentOf(index, ordinal, request, compiler, hold) : NO_BYTES,
   );
-  const ahead = { from: isPart ? 0 : offset, to: isPart ? wanted : offset + count, readings };
+  const sortValues = new Readings<number, SortValue>(site.held, ({ ordinal }, compiler, hold) => {
+    const value = sortValueOf(index, ordinal, sort!, compiler);
+    hold(ENTRY_BYTES + textIn(value).length);
+    return value;
+  });
+  const readsSortValues = sort !== undefined && (nearest !== undefined || request.withSortKeys);
+  // Neighbours are ranked by distance, so any of them may belong on the page.
+  const from = isPart || nearest ? 0 : offset;
+  const pageOf = (ranking: Ranking<number>, compiler: Compiler): Placed[] => {
+    const placed = ranking.slice(from, wanted - from).map((entry): Placed => {
+      const { key, rank, text } = entry;
+      if (!readsSortValues) return { entry, key, rank, text, value: undefined };
+      const value = sortValues.of(entry, compiler);
+      return { entry, key, rank: rankOf(value, isDescending), text: textIn(value), value };
+    });
+    if (isPart || !nearest) return placed;
+    return placed.sort((a, b) => compareRanked(a, b, isDescending)).slice(offset, offset + count);
+  };
+  const ahead: Array<Ahead<number>> = [
+    { readings: sortValues, entriesOf: (ranking) => (readsSortValues ? ranking.between(from, wanted) : []) },
+    {
+      readings,
+      entriesOf: (ranking, compiler) =>
+        nearest ? pageOf(ranking, compiler).map(({ entry }) => entry) : ranking.between(from, wanted),
+    },
+  ];
   const selection = nearest
     ? { ahead, query, needsScores, wanted, isDescending: false, offer: byDistance(query) }
     : { ahead, query, needsScores, wanted, isDescending, offer: bySort };
   // The page must be that of one moment, so it is made without a pause.
   return yield* select(site, selection, function* (ranking, total, compiler): Work<Page> {
-    const placeOf = (entry: Entry<number>): Ranked & { entry: Entry<number>; value: number | string | undefined } => {
-      const { key, ordinal, rank, text } = entry;
-      if (sort === undefined || !(nearest || request.withSortKeys)) return { entry, key, rank, text, value: undefined };
-      const value = sortValueOf(index, ordinal, sort, compiler);
-      return { entry, key, rank: rankOf(value, isDescending), text: textIn(value), value };
-    };
-    let placed = (isPart || nearest ? ranking.slice(0, wanted) : ranking.slice(offset, count)).map(placeOf);
-    if (nearest && !isPart)
-      placed = placed.sort((a, b) => compareRanked(a, b, isDescending)).slice(offset, offset + count);
-    const hits = placed.map(({ entry, key, rank, text, value }): Hit => {
+    const hits = pageOf(ranking, compiler).map(({ entry, key, rank, text, value }): Hit => {
       const sortKey = value === undefined ? '' : typeof value === 'number' ? `#${shortestText(value)}` : `$${value}`;
       const distance = nearest ? entry.rank : 0;
       return { key, rank, text, distance, score: entry.payload, sortKey, content: readings.of(entry, compiler) };

@@ -4,7 +4,7 @@ import { replyLatin1 } from '../../../../commands/common/reply-forms.ts';
 import type { Reply } from '../../../../resp/reply.ts';
 import { numberOf } from '../../machine/words.ts';
 import { eachValue, storedValue, textOf } from '../content.ts';
-import { byDistance, distanceOf, type Offer, Readings, select, type Site } from '../find.ts';
+import { type Ahead, byDistance, distanceOf, type Offer, Readings, select, type Site } from '../find.ts';
 import type { Index } from '../index/index.ts';
 import type { Ordinal } from '../index/store.ts';
 import { rankOfText } from '../index/text.ts';
@@ -94,7 +94,7 @@ function nearestRows(
   const readings = new Readings<number, Row>(site.held, ({ ordinal, payload }, compiler, holdRow) =>
     rowOf(site.index, request, ordinal, payload, compiler, holdRow),
   );
-  const ahead = { from: 0, to: wanted, readings };
+  const ahead: Array<Ahead<number>> = [{ readings, entriesOf: (ranking) => ranking.between(0, wanted) }];
   const selection = { ahead, query, needsScores, wanted, isDescending: false, offer: byDistance(query) };
   return select(site, selection, function* (ranking, _total, compiler): Work<Row[]> {
     const rows = ranking.slice(0, wanted).map((entry) => readings.of(entry, compiler));

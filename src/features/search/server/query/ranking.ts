@@ -50,6 +50,8 @@ export interface Entry<Payload> extends Ranked {
 
 /** Heap of an entry without its texts. */
 export const ENTRY_BYTES = 160;
+/** Entries that `between` takes out at a time. */
+const TAKEN_ENTRIES = 64;
 
 export class Ranking<Payload> {
   readonly #index: Index;
@@ -88,6 +90,10 @@ export class Ranking<Payload> {
   /** Returns whether the first `count` documents are here, or all that there are. */
   hasFirst(count: number): boolean {
     return this.#cutoff === undefined || this.size >= count;
+  }
+
+  has(entry: Entry<Payload>): boolean {
+    return this.#entryOf(entry.ordinal) === entry;
   }
 
   #entryOf(ordinal: Ordinal): Entry<Payload> | undefined {
@@ -136,6 +142,12 @@ export class Ranking<Payload> {
     for (this.#tree.seek(cursor, offset); cursor.valid && entries.length < count; cursor.next())
       entries.push(this.#entryOf(cursor.handle)!);
     return entries;
+  }
+
+  /** Goes through the places [from, to). If the ranking changes meanwhile, it may skip entries or give dropped ones. */
+  *between(from: number, to: number): Generator<Entry<Payload>> {
+    for (let at = from; at < Math.min(to, this.size); at += TAKEN_ENTRIES)
+      yield* this.slice(at, Math.min(TAKEN_ENTRIES, to - at));
   }
 
   close(): void {
