@@ -18,6 +18,7 @@ import { type Layout, partsText, readLayout } from './migration/layout.ts';
 import { takeTarget } from './target.ts';
 
 const POLL_MS = 250;
+const ANSWER_MS_MAX = 30_000;
 /** Longest time for the server to reach the member. */
 const REACH_MS_MAX = 60_000;
 const CUT_OVER_MS_MAX = 30_000;
@@ -39,10 +40,11 @@ function takeSkippedTypes(words: string[]): Set<string> {
 
 /** Says nothing if the member may not or cannot list its indexes. */
 async function mentionIndexes(from: RespAddress): Promise<void> {
-  const here = await RespClient.connect(from);
-  const asked = here.send(['FT._LIST']);
-  here.flush();
-  const reply = await asked.finally(() => here.close());
+  const reply = await RespClient.during(from, ANSWER_MS_MAX, (here) => {
+    const asked = here.send(['FT._LIST']);
+    here.flush();
+    return asked;
+  });
   if (reply.kind === 'array' && reply.items.length > 0)
     print(`indexes are not exported: create the ${reply.items.length} that FT._LIST names at the target`);
 }

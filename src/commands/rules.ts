@@ -1,6 +1,7 @@
 // Rules by which a feature narrows what commands may do, and their defaults. They follow from machine state, so apply
 // may depend on them.
 import type { ReplicatedSettings } from '../base/replicated-settings.ts';
+import { SlotSet } from '../base/slot-set.ts';
 import type { Args } from '../resp/args.ts';
 import type { Handle } from '../store/keyspace/database.ts';
 import type { Keyspace } from '../store/keyspace/keyspace.ts';
@@ -29,6 +30,7 @@ export interface SlotRules {
   /** False if the cluster has every key. Hot paths ask nothing else then. */
   readonly isPartial: boolean;
   readonly redirect: Redirect;
+  readonly open: SlotSet;
   isOpen(slot: number): boolean;
   isOwned(slot: number): boolean;
   /** Returns whether the key, as latin1, is another cluster's: a change of it here belongs to a move. */
@@ -59,6 +61,7 @@ export interface RoleRules {
 export const EVERY_SLOT: SlotRules = {
   isPartial: false,
   redirect: () => NOT_SERVED,
+  open: SlotSet.ALL,
   isOpen: () => true,
   isOwned: () => true,
   isForeign: () => false,

@@ -2,6 +2,7 @@
 import type { ByteWriter } from '../../../base/byte-writer.ts';
 import { MiB } from '../../../base/limits.ts';
 import { JsonError } from './errors.ts';
+import type { Matches } from './matches.ts';
 import { type Meter, Ticks } from './meter.ts';
 import { CONTAINER_HEAD_BYTES, DEPTH_MAX, endOf, Kind, kindAt, textAt } from './packed.ts';
 
@@ -71,6 +72,16 @@ export class Printer {
     this.#string(name, start, end);
     this.#out.byte(0x3a);
     if (this.#layout !== COMPACT) this.#out.latin1(this.#layout.space);
+  }
+
+  /** Writes the matches in a document as one array. */
+  matches(bytes: Uint8Array, matches: Matches): void {
+    this.begin(Kind.array);
+    for (let entry = matches.first; entry < matches.end; entry++) {
+      this.element();
+      this.value(bytes, matches.at(entry));
+    }
+    this.end(Kind.array);
   }
 
   value(bytes: Uint8Array, from: number): void {

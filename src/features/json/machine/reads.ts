@@ -39,12 +39,7 @@ function printMatches(call: Call, printer: Printer, document: Value, path: Path,
     if (matches.count > 0) printer.value(document.bytes, matches.at(matches.first));
     return matches.count > 0;
   }
-  printer.begin(Kind.array);
-  for (let entry = matches.first; entry < matches.end; entry++) {
-    printer.element();
-    printer.value(document.bytes, matches.at(entry));
-  }
-  printer.end(Kind.array);
+  printer.matches(document.bytes, matches);
   return true;
 }
 

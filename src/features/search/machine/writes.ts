@@ -2,7 +2,6 @@
 // between nodes while they are filled.
 import { KiB, RECORD_WORK_MAX } from '../../../base/limits.ts';
 import { sha1Hex } from '../../../base/sha.ts';
-import { slotRangesText, slotRangesWhere } from '../../../base/slot-ranges.ts';
 import type { CommandContext } from '../../../commands/context.ts';
 import { Errors } from '../../../commands/errors.ts';
 import {
@@ -143,7 +142,7 @@ export function purge(context: CommandContext): void {
   const { schema, text } = indexAt(context, 2);
   if (sha1Hex(text) !== context.args.latin1(3)) throw new SearchError('TRYAGAIN this shard has another definition');
   deleteDocuments(context, schema);
-  context.reply.bulkText(slotRangesText(slotRangesWhere((slot) => context.slots.isOpen(slot))));
+  context.reply.bulkText(context.slots.open.text);
 }
 
 /** Throws unless the user may use the index that the alias stands for, so that it is not taken from others. */

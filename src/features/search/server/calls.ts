@@ -1,7 +1,6 @@
 // Answers the commands that read an index: at once if that is quick, otherwise as reads that wait.
 import { errorText } from '../../../base/errors.ts';
 import { sha1Hex } from '../../../base/sha.ts';
-import { slotRangesWhere } from '../../../base/slot-ranges.ts';
 import type { CommandContext } from '../../../commands/context.ts';
 import { Errors } from '../../../commands/errors.ts';
 import type { Reply } from '../../../resp/reply.ts';
@@ -123,8 +122,7 @@ export class Calls implements SearchApi {
 
   *#findPart(site: Site, request: SearchRequest, isPart: boolean): Work<Part> {
     const page = yield* find(site, request, isPart);
-    const { slots } = this.#server.engine.machine;
-    return { ...page, slots: isPart ? slotRangesWhere((slot) => slots.isOpen(slot)) : [] };
+    return { ...page, slots: this.#server.engine.machine.slots.open.ranges };
   }
 
   part(context: CommandContext): void {

@@ -1,7 +1,7 @@
 // Makes FT.DROPINDEX DD on a shard wait until the other shards have deleted their documents. The definition goes last,
 // so a command that has failed on the way can be sent again.
 import { errorText } from '../../../base/errors.ts';
-import { type SlotRange, slotRangesWhere } from '../../../base/slot-ranges.ts';
+import type { SlotRange } from '../../../base/slot-ranges.ts';
 import type { CommandSpec } from '../../../commands/spec.ts';
 import type { Args } from '../../../resp/args.ts';
 import type { ServerHost } from '../../../server/host.ts';
@@ -60,7 +60,7 @@ export class PurgeCheck implements CommandCheck {
       server.resumeSoon(session);
       server.flush();
     };
-    const own = (): SlotRange[] => slotRangesWhere((slot) => server.engine.machine.slots.isOpen(slot));
+    const own = (): readonly SlotRange[] => server.engine.machine.slots.open.ranges;
     this.#purges.set(session, 'running');
     this.#others
       .purge(this.#definitionOf(session, args), server.monotonicMs() + TIMEOUT_MS_DEFAULT, own)

@@ -1,5 +1,6 @@
 // The shards' part of the machine: keeps the slots in snapshots and the digest, and has commands and apply obey them.
 import { Key } from '../../../base/registry.ts';
+import { SlotSet } from '../../../base/slot-set.ts';
 import { keySlot, NOT_SERVED } from '../../../commands/cluster/slots.ts';
 import type { CommandContext } from '../../../commands/context.ts';
 import type { CommandDeclaration } from '../../../commands/declaration.ts';
@@ -52,6 +53,10 @@ class SlotsPart implements MachinePart, RecordSlots {
   get transfer(): string {
     const { taking } = this.ownership;
     return taking === undefined ? '' : `slots ${taking.from} ${taking.attempt}`;
+  }
+
+  get open(): SlotSet {
+    return this.isPartial ? this.ownership.open : SlotSet.ALL;
   }
 
   isOpen(slot: number): boolean {
