@@ -20,6 +20,8 @@ const CHANGED_FORMS = [
   'XGROUP CREATE events workers 0',
   'XREADGROUP GROUP workers w STREAMS events >',
 ];
+/** Writes that would remove the keys which the tests read at their end. */
+const OF_ALL_KEYS = /^(?:FLUSHALL|FLUSHDB|SWAPDB)$/i;
 
 async function startOlder(context: TestContext, nodes: number): Promise<Cluster> {
   const older = olderBuild(PREVIOUS_VERSION_COMMIT);
@@ -54,7 +56,9 @@ async function expectChangesArrive(standby: Cluster, primary: Cluster, random: P
 
 async function write(cluster: Cluster, random: Prng): Promise<void> {
   const at = { random, timeMs: Date.now(), appliedIndex: 1 };
-  const commands = Array.from({ length: 60 }, () => anyWrites(at)).flat();
+  const commands = Array.from({ length: 60 }, () => anyWrites(at))
+    .flat()
+    .filter(([name]) => !OF_ALL_KEYS.test(String(name)));
   const leader = await cluster.leader();
   await leader.withClient((client) => client.pipeline([...commands, ...CHANGED_FORMS.map((line) => line.split(' '))]));
 }
