@@ -242,8 +242,8 @@ export function* find(site: Site, request: SearchRequest, isPart: boolean): Work
   };
   const wanted = count === 0 ? 0 : (nearest?.count ?? offset + count);
   const needsScores = request.withScores || (sort === undefined && nearest === undefined && count > 0);
-  const readings = new Readings<number, Uint8Array>(site.held, ({ ordinal }, compiler, hold) =>
-    request.hasContent ? contentOf(index, ordinal, request, compiler, hold) : NO_BYTES,
+  const contents = new Readings<number, Uint8Array>(site.held, ({ ordinal }, compiler, hold) =>
+    contentOf(index, ordinal, request, compiler, hold),
   );
   const sortValues = new Readings<number, SortValue>(site.held, ({ ordinal }, compiler, hold) => {
     const value = sortValueOf(index, ordinal, sort!, compiler);
@@ -263,14 +263,14 @@ export function* find(site: Site, request: SearchRequest, isPart: boolean): Work
     if (isPart || !nearest) return placed;
     return placed.sort((a, b) => compareRanked(a, b, isDescending)).slice(offset, offset + count);
   };
-  const ahead: Array<Ahead<number>> = [
-    { readings: sortValues, entriesOf: (ranking) => (readsSortValues ? ranking.between(from, wanted) : []) },
-    {
-      readings,
+  const ahead: Array<Ahead<number>> = [];
+  if (readsSortValues) ahead.push({ readings: sortValues, entriesOf: (ranking) => ranking.between(from, wanted) });
+  if (request.hasContent)
+    ahead.push({
+      readings: contents,
       entriesOf: (ranking, compiler) =>
         nearest ? pageOf(ranking, compiler).map(({ entry }) => entry) : ranking.between(from, wanted),
-    },
-  ];
+    });
   const selection = nearest
     ? { ahead, query, needsScores, wanted, isDescending: false, offer: byDistance(query) }
     : { ahead, query, needsScores, wanted, isDescending, offer: bySort };
@@ -279,7 +279,8 @@ export function* find(site: Site, request: SearchRequest, isPart: boolean): Work
     const hits = pageOf(ranking, compiler).map(({ entry, key, rank, text, value }): Hit => {
       const sortKey = value === undefined ? '' : typeof value === 'number' ? `#${shortestText(value)}` : `$${value}`;
       const distance = nearest ? entry.rank : 0;
-      return { key, rank, text, distance, score: entry.payload, sortKey, content: readings.of(entry, compiler) };
+      const shown = request.hasContent ? contents.of(entry, compiler) : NO_BYTES;
+      return { key, rank, text, distance, score: entry.payload, sortKey, content: shown };
     });
     return { total: Math.min(total, nearest?.count ?? total), hits };
   });

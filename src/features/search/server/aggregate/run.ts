@@ -24,9 +24,6 @@ export interface Table {
   readonly total: number;
 }
 
-/** Rows that are taken out of the ranking between two pauses. */
-const TAKEN_ROWS = 1024;
-
 function rowOf(
   index: Index,
   request: AggregateRequest,
@@ -119,12 +116,10 @@ function allRows(
   return select(site, selection, function* (ranking): Work<Row[]> {
     const rows: Row[] = [];
     let bytes = 0;
-    while (rows.length < ranking.size) {
-      for (const entry of ranking.slice(rows.length, TAKEN_ROWS)) {
-        rows.push(entry.payload);
-        bytes += entry.bytes;
-      }
-      if (site.index.store.pace.spend(8 * TAKEN_ROWS)) yield;
+    for (const entry of ranking.between(0, Infinity)) {
+      rows.push(entry.payload);
+      bytes += entry.bytes;
+      if (site.index.store.pace.spend(8)) yield;
     }
     ranking.close();
     hold(bytes);
