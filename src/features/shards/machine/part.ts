@@ -59,6 +59,7 @@ class SlotsPart implements MachinePart, RecordSlots {
     return this.isPartial ? this.ownership.open : SlotSet.ALL;
   }
 
+  /** A cluster that has all slots also serves SEVERAL_SLOTS, which is in no set. */
   isOpen(slot: number): boolean {
     return !this.isPartial || this.ownership.open.has(slot);
   }
