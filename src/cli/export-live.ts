@@ -40,11 +40,7 @@ function takeSkippedTypes(words: string[]): Set<string> {
 
 /** Says nothing if the member may not or cannot list its indexes. */
 async function mentionIndexes(from: RespAddress): Promise<void> {
-  const reply = await RespClient.during(from, ANSWER_MS_MAX, (here) => {
-    const asked = here.send(['FT._LIST']);
-    here.flush();
-    return asked;
-  });
+  const reply = await RespClient.during(from, ANSWER_MS_MAX, (here) => here.sendNow(['FT._LIST']));
   if (reply.kind === 'array' && reply.items.length > 0)
     print(`indexes are not exported: create the ${reply.items.length} that FT._LIST names at the target`);
 }

@@ -91,11 +91,7 @@ class Sender {
   constructor(client: RespClient, { keyspace, keys }: LoadedFile, line: ProgressLine) {
     this.#client = client;
     this.#keyspace = keyspace;
-    this.#commands = new KeyCommands(keyspace, (words) => {
-      const reply = client.send(words);
-      client.flush();
-      return reply;
-    });
+    this.#commands = new KeyCommands(keyspace, (words) => client.sendNow(words));
     this.#total = keys;
     this.#line = line;
   }

@@ -293,8 +293,7 @@ async function create(words: string[]): Promise<void> {
   const startedMs = performance.now();
   try {
     for (;;) {
-      const reply = client.send(['SAVE']);
-      client.flush();
+      const reply = client.sendNow(['SAVE']);
       line.show(() => 'waiting for the snapshot to be written and published');
       const error = errorOf(await reply);
       if (error === undefined) break;

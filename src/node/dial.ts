@@ -54,8 +54,7 @@ class ClientConnection implements Connection {
   ask(words: readonly Word[], done: (reply: RespValue | OperationalError) => void): void {
     this.#afterConnect((outcome) => {
       if (outcome instanceof OperationalError) return queueMicrotask(() => done(outcome));
-      void outcome.send(words).then(done, (thrown: unknown) => done(failureIn(thrown)));
-      outcome.flush();
+      void outcome.sendNow(words).then(done, (thrown: unknown) => done(failureIn(thrown)));
     });
   }
 

@@ -146,13 +146,18 @@ export class RespClient {
 
   /** Rejects if the reply is an error. */
   async ask(...words: readonly Word[]): Promise<RespValue> {
-    const reply = this.send(words);
-    this.flush();
-    return okay(await reply, words, this.address);
+    return okay(await this.sendNow(words), words, this.address);
   }
 
   async askText(...words: readonly Word[]): Promise<string> {
     return textOf(await this.ask(...words));
+  }
+
+  /** Sends a command at once. The reply may be an error. */
+  sendNow(words: readonly Word[]): Promise<RespValue> {
+    const reply = this.send(words);
+    this.flush();
+    return reply;
   }
 
   /** Queues a command until `flush`, or until enough has gathered. The reply may be an error. */

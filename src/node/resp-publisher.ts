@@ -156,8 +156,7 @@ class Connection {
     const client = this.#client;
     // `close()` was called while connecting: drop the connection; the request fails as if it had broken.
     if (this.#closed) client.close();
-    const reply = client.send(words);
-    client.flush();
+    const reply = client.sendNow(words);
     const timer = setTimeout(() => client.close(), ANSWER_MS_MAX);
     try {
       return await reply;

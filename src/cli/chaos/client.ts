@@ -130,9 +130,7 @@ export class ChaosClient implements Caller {
       error,
     });
     try {
-      const sent = connection.client.send(words);
-      connection.client.flush();
-      const reply = await sent;
+      const reply = await connection.client.sendNow(words);
       const error = errorOf(reply);
       if (error === undefined) {
         const answered = ended('answered', answerOf(reply), undefined);

@@ -67,14 +67,12 @@ export async function writeFatalCommand(nodes: ChaosNodes, kind: string): Promis
 
 /** Sends a command that ends the node before it can answer. Returns false if it is certainly in no log. */
 function mayBeLogged(member: Member, words: readonly string[]): Promise<boolean> {
-  return RespClient.during({ ...member, password: '' }, ANSWER_MS_MAX, (client) => {
-    const reply = client.send(words);
-    client.flush();
-    return reply.then(
+  return RespClient.during({ ...member, password: '' }, ANSWER_MS_MAX, (client) =>
+    client.sendNow(words).then(
       (answer) => !/^(CLUSTERDOWN|LOADING|TRYAGAIN|READONLY)\b/.test(errorOf(answer) ?? ''),
       () => true,
-    );
-  });
+    ),
+  );
 }
 
 /**

@@ -27,9 +27,7 @@ export async function unknownWrites(source: RespClient, known: ReadonlySet<strin
       names.add(name);
   }
   if (names.size === 0) return [];
-  const asked = source.send(['COMMAND', 'INFO', ...names]);
-  source.flush();
-  const reply = await asked;
+  const reply = await source.sendNow(['COMMAND', 'INFO', ...names]);
   // The source's user may not ask. The import then notices such commands only when they come.
   if (errorOf(reply) !== undefined) return [];
   return [...names].filter((_, i) => itemsOf(itemsOf(itemsOf(reply)[i])[2]).some((flag) => textOf(flag) === 'write'));

@@ -75,9 +75,7 @@ export async function changesCommand(args: readonly string[]): Promise<void> {
     client.limitSilence(SILENCE_MS);
     for (;;) {
       // The first call does not block, so that a failure can't come before `$` has become a position.
-      const sent = client.send(['HOLDFAST', 'CHANGES', 'FROM', position, ...options.slice(0, blockAt())]);
-      client.flush();
-      const reply = await sent;
+      const reply = await client.sendNow(['HOLDFAST', 'CHANGES', 'FROM', position, ...options.slice(0, blockAt())]);
       if (reply.kind !== 'array') return errorOf(reply) ?? 'UNBLOCKED by CLIENT UNBLOCK';
       const [next, found, more] = reply.items;
       const changes = itemsOf(found);

@@ -44,11 +44,9 @@ export const askingMembers =
     for (let tries = 0; performance.now() < untilMs; tries++) {
       try {
         const address = addressOfMember(target, members[tries % members.length]!);
-        const reply = await RespClient.during(address, ANSWER_MS_MAX, (client) => {
-          const sent = client.send(['HOLDFAST', ...words]);
-          client.flush();
-          return sent;
-        });
+        const reply = await RespClient.during(address, ANSWER_MS_MAX, (client) =>
+          client.sendNow(['HOLDFAST', ...words]),
+        );
         error = errorOf(reply) ?? '';
         if (!PASSING.test(error)) return error === '' ? textOf(reply) : `-${error}`;
       } catch (thrown) {

@@ -34,9 +34,7 @@ function apportion({ report, slots }: Owner, shares: Float64Array): Float64Array
 }
 
 async function measureAt(client: RespClient, owner: Owner): Promise<Float64Array> {
-  const sent = client.send(['CLUSTER', 'SLOT-STATS', 'ORDERBY', 'memory-bytes']);
-  client.flush();
-  const reply = await sent;
+  const reply = await client.sendNow(['CLUSTER', 'SLOT-STATS', 'ORDERBY', 'memory-bytes']);
   if (errorOf(reply) === undefined) return metricOf(reply, 'memory-bytes');
   // An older release counts only keys.
   return apportion(owner, metricOf(await client.ask('CLUSTER', 'SLOT-STATS', 'ORDERBY', 'key-count'), 'key-count'));

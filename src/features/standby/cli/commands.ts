@@ -90,9 +90,7 @@ class AnyMember {
       this.#client = await RespClient.connect(this.#addresses[++this.#tries % this.#addresses.length]!);
       this.#client.limitSilence(PATIENCE_MS);
     }
-    const reply = this.#client.send(['HOLDFAST', ...words]);
-    this.#client.flush();
-    return reply;
+    return this.#client.sendNow(['HOLDFAST', ...words]);
   }
 
   async report(): Promise<StandbyReport> {
