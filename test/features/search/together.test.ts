@@ -164,6 +164,55 @@ describe('memory', () => {
     asker.node.clock.pass(11_000);
     expect(asker.keys('i', '@t1:{7}')).toEqual(['d:0', 'd:7']);
   });
+
+  describe('among several indexes', () => {
+    /** Under this limit, indexes with 27 fields in all reach the ceiling, and about 42 fit. */
+    const LIMIT = '128mb';
+    const working = (asker: Asker, names: readonly string[]): string[] =>
+      names.filter((name) => Array.isArray(asker.keys(name, '@t0:{7}')));
+
+    /** Creates and fills indexes with these numbers of fields, one after the other. */
+    function indexed(limit: string, indexes: Record<string, number>): Asker {
+      const asker = new Asker(ManualNode.leader('--memory-limit', limit));
+      fill(asker, 3000, 'i');
+      for (const [name, length] of Object.entries(indexes)) {
+        const fields = Array.from({ length }, (_, i) => `t AS t${i} TAG`);
+        expect(asker.ask(`FT.CREATE ${name} SCHEMA ${fields.join(' ')}`)).toBe('OK');
+        working(asker, [name]);
+      }
+      return asker;
+    }
+
+    /** Returns a node that fills all indexes together under LIMIT, as after a start. */
+    function refilled(indexes: Record<string, number>): Asker {
+      const asker = indexed('2gb', indexes);
+      for (const command of ['SWAPDB 0 1', `CONFIG SET memory-limit ${LIMIT}`, 'SWAPDB 0 1'])
+        expect(asker.ask(command)).toBe('OK');
+      return asker;
+    }
+
+    test('only the largest fails when all are filled together', () => {
+      const asker = refilled({ a: 1, b: 10, large: 50, z: 1 });
+      expect(working(asker, ['a', 'b', 'large', 'z'])).toEqual(['a', 'b', 'z']);
+    });
+
+    test('a new one does not displace a larger one that works, and is filled once that is dropped', () => {
+      const asker = indexed(LIMIT, { old: 25, small: 1, young: 22 });
+      asker.node.clock.pass(11_000);
+      expect(working(asker, ['old', 'small', 'young'])).toEqual(['old', 'small']);
+      asker.ask('FT.DROPINDEX old');
+      asker.node.clock.pass(11_000);
+      expect(working(asker, ['small', 'young'])).toEqual(['small', 'young']);
+    });
+
+    test('an index that does not fit beside another is filled once that is dropped', () => {
+      const asker = refilled({ a: 26, b: 28, small: 1 });
+      expect(working(asker, ['a', 'b', 'small'])).toEqual(['a', 'small']);
+      asker.ask('FT.DROPINDEX a');
+      asker.node.clock.pass(11_000);
+      expect(working(asker, ['b', 'small'])).toEqual(['b', 'small']);
+    });
+  });
 });
 
 test("an alias and an index cannot take each other's name", () => {

@@ -174,22 +174,22 @@ export class Indexes implements ApplyObserver, KeyChanges {
     return (this.#server.options.spareBytes?.() ?? Infinity) - SPARE_BYTES_MIN;
   }
 
-  /** Counts the memory after an index has done some work, and fails that index if there is no more. */
-  #account(index: Index): void {
+  /** Counts the memory after an index has done some work, and fails one index if there is no more. */
+  #account(): void {
     const { ceiling, engine } = this.#server;
     const { usedBytes } = this;
     const hasGrown = usedBytes > engine.derivedBytes;
     engine.derivedBytes = usedBytes;
-    if (!hasGrown) return;
+    // Memory that is being freed may be all that is missing.
+    if (!hasGrown || this.#freeing.length > 0) return;
     const readsSpare = Math.abs(usedBytes - this.#spareReadAtBytes) >= SPARE_READ_BYTES;
     if (readsSpare) this.#spareReadAtBytes = usedBytes;
     if (ceiling.ownRoomBytes >= 0 && (!readsSpare || this.#spareBytes >= 0)) return;
-    const others = this.all.filter((held) => held.index !== undefined).length;
-    this.#fail(
-      this.all.find((held) => held.index === index)!,
-      NO_MEMORY,
-      usedBytes / others,
-    );
+    // An index that answers searches stays as long as any other can go, and the largest makes the most room.
+    const largest = this.all
+      .filter(({ index }) => index !== undefined)
+      .sort((a, b) => Number(a.isFilled) - Number(b.isFilled) || b.index!.usedBytes - a.index!.usedBytes)[0]!;
+    this.#fail(largest, NO_MEMORY, largest.index!.usedBytes);
     this.#arrange();
     this.#wake();
   }
@@ -198,9 +198,11 @@ export class Indexes implements ApplyObserver, KeyChanges {
   settle(index: Index): boolean {
     if (index.store.isAbandoned) return false;
     try {
+      const beforeBytes = this.usedBytes;
       const isSettled = index.settle();
+      index.usedBytes += this.usedBytes - beforeBytes;
       if (isSettled) this.#unsettled.delete(index);
-      this.#account(index);
+      this.#account();
       return isSettled;
     } catch (thrown) {
       this.failAll(thrown);
@@ -225,8 +227,8 @@ export class Indexes implements ApplyObserver, KeyChanges {
   work(): boolean {
     this.follow();
     try {
-      // Freeing comes before filling, which may need the memory.
-      return this.#settleAll() || this.#freeSome() || this.#fillSome();
+      // Freeing comes first, since no index fails for lack of memory until it has ended.
+      return this.#freeSome() || this.#settleAll() || this.#fillSome();
     } catch (thrown) {
       this.failAll(thrown);
       return false;
@@ -277,7 +279,7 @@ export class Indexes implements ApplyObserver, KeyChanges {
       const key = db.at(position);
       prefixes.each(keyspace.keySpan(key), visit, key);
       this.#pace.spend(20);
-      if (!this.#settleAll() && !this.#pace.isDue) continue;
+      if (!this.#settleAll() && !this.#pace.isDue && this.#freeing.length === 0) continue;
       if (this.#fill !== undefined) this.#fill.share = 1 - position / size;
       yield;
     }
@@ -286,7 +288,9 @@ export class Indexes implements ApplyObserver, KeyChanges {
 
   readonly #changed = (index: Index, key: Handle): void => {
     const keyspace = this.#keyspace!;
+    const beforeBytes = this.usedBytes;
     index.changed(keyspace.keySpan(key), keyspace.type(key) === index.type);
+    index.usedBytes += this.usedBytes - beforeBytes;
     this.#unsettled.add(index);
   };
 

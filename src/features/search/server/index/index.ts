@@ -47,6 +47,8 @@ export class Index {
   /** Number of documents that searches find, and of those that are refused. */
   size = 0;
   refused = 0;
+  /** This index's part of the store's `usedBytes`. Whoever calls `changed` or `settle` adds the difference. */
+  usedBytes: number;
   lastRefusal: { readonly key: string; readonly reason: string } | undefined;
   readonly #fields: readonly Field[];
   /** Ordinals by the deadlines of `Keys.deadlineOf`. */
@@ -62,7 +64,8 @@ export class Index {
     this.type = typeOf(schema);
     this.store = store;
     this.data = data;
-    store.heapBytes += heapBytesOf(schema);
+    this.usedBytes = heapBytesOf(schema);
+    store.heapBytes += this.usedBytes;
     this.keys = new Keys(store, new KeyedHash(data.keyspace.hashKey));
     this.#deadlines = new Postings(store);
     this.#fields = schema.fields.map((field) => this.#newField(field));
