@@ -198,9 +198,7 @@ export class Indexes implements ApplyObserver, KeyChanges {
   settle(index: Index): boolean {
     if (index.store.isAbandoned) return false;
     try {
-      const beforeBytes = this.usedBytes;
       const isSettled = index.settle();
-      index.usedBytes += this.usedBytes - beforeBytes;
       if (isSettled) this.#unsettled.delete(index);
       this.#account();
       return isSettled;
@@ -246,6 +244,7 @@ export class Indexes implements ApplyObserver, KeyChanges {
   }
 
   #freeSome(): boolean {
+    if (this.#freeing.length === 0) return false;
     while (this.#freeing[0]?.next().done === true) this.#freeing.shift();
     this.#server.engine.derivedBytes = this.usedBytes;
     return this.#freeing.length > 0;
@@ -288,9 +287,7 @@ export class Indexes implements ApplyObserver, KeyChanges {
 
   readonly #changed = (index: Index, key: Handle): void => {
     const keyspace = this.#keyspace!;
-    const beforeBytes = this.usedBytes;
     index.changed(keyspace.keySpan(key), keyspace.type(key) === index.type);
-    index.usedBytes += this.usedBytes - beforeBytes;
     this.#unsettled.add(index);
   };
 

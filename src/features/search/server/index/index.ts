@@ -47,7 +47,7 @@ export class Index {
   /** Number of documents that searches find, and of those that are refused. */
   size = 0;
   refused = 0;
-  /** This index's part of the store's `usedBytes`. Whoever calls `changed` or `settle` adds the difference. */
+  /** This index's part of the store's `usedBytes`. */
   usedBytes: number;
   lastRefusal: { readonly key: string; readonly reason: string } | undefined;
   readonly #fields: readonly Field[];
@@ -87,8 +87,10 @@ export class Index {
 
   /** Notes a change of a key with one of the prefixes. `isDocument`: it has the index's type now. */
   changed(key: ByteSpan, isDocument: boolean): void {
+    const beforeBytes = this.store.usedBytes;
     const ordinal = this.keys.ordinalOf(key, isDocument);
     if (ordinal !== 0) this.#enqueue(ordinal);
+    this.usedBytes += this.store.usedBytes - beforeBytes;
   }
 
   #enqueue(ordinal: Ordinal): void {
@@ -111,6 +113,13 @@ export class Index {
 
   /** Indexes what has changed or expired. Returns false if the slice is over first. */
   settle(): boolean {
+    const beforeBytes = this.store.usedBytes;
+    const isSettled = this.#updateAll();
+    this.usedBytes += this.store.usedBytes - beforeBytes;
+    return isSettled;
+  }
+
+  #updateAll(): boolean {
     for (;;) {
       if (this.#updating === undefined) {
         if (!this.keys.hasQueued) {
