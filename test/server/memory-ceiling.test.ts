@@ -97,6 +97,8 @@ test('the ceiling leaves a snapshotter room to check the largest value, while th
   expect(after('FLUSHALL')).toBe(621);
   expect(after(`SET short ${'v'.repeat(3 * MiB)}`)).toBe(621);
   expect(after(`SET short ${'v'.repeat(8 * MiB)}`)).toBe(534);
+  // A document's text may be six times its size.
+  expect(after(`JSON.SET document $ "${'v'.repeat(8 * MiB)}"`)).toBe(505);
 });
 
 test('a memory-limit without its unit is refused', () => {

@@ -17,7 +17,7 @@ import { digestChunks, Lanes } from './digest.ts';
 import { FrozenTable, type KeepKey } from './frozen-table.ts';
 import { KeySizes } from './key-sizes.ts';
 import type { KeyspaceContext } from './keyspace-context.ts';
-import { LARGE_VALUE_BYTES, LargeValues, longStringBytes } from './large-values.ts';
+import { LARGE_VALUE_BYTES, LargeValues, packedLoadBytes } from './large-values.ts';
 import { LongDigests } from './long-digests.ts';
 import { INLINE_VALUE_BYTES_MAX, KEY_BYTES_MAX, NO_EXPIRY, recordBytes } from './record.ts';
 import { assertEncoding, type Encoding, type Handle, type ValueType } from './types.ts';
@@ -569,8 +569,9 @@ export class KeyTable {
     const bytes = records.memoryUsage(h);
     this.#keyBytes[0]! += sign * bytes;
     this.sizes.count(h, sign);
-    if (bytes >= LARGE_VALUE_BYTES)
-      this.largeValues.count(records.kind(h) === undefined ? longStringBytes(bytes) : bytes, sign);
+    if (bytes < LARGE_VALUE_BYTES) return;
+    const rdbBytesPerByte = this.internals.rdbBytesPerByte[records.type(h)];
+    this.largeValues.count(records.kind(h) === undefined ? packedLoadBytes(bytes, rdbBytesPerByte) : bytes, sign);
   }
 
   /** Adds the result of the last digest. */

@@ -83,6 +83,8 @@ export class KeyspaceContext {
   /** Large form of hashes, and of sets, whose fields have no values. */
   readonly fields: FieldTable;
   readonly versions = new Versions();
+  /** `ValueTypeDefinition.rdbBytesPerByte` by type. */
+  readonly rdbBytesPerByte: (number | undefined)[] = [];
   readonly access: AccessClock;
   readonly dictionary: Dictionary;
   readonly handles: HandleArray;

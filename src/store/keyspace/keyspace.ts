@@ -74,6 +74,7 @@ export class Keyspace {
       assert(other === undefined, () => `the types ${other?.name} and ${definition.name} have different numbers`);
       this.#values[definition.type] = definition.open(this.#internals);
       this.#definitions[definition.type] = definition;
+      this.#internals.rdbBytesPerByte[definition.type] = definition.rdbBytesPerByte;
     }
     for (let i = 0; i < options.databases; i++) this.#all.push(new Database(i, this.#internals));
     this.hidden = new HiddenDatabases(this.#all, this.#internals);

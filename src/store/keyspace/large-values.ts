@@ -8,8 +8,12 @@ export const LARGE_UNIT_BYTES = 16 * MiB;
 /** Measured: copies of entries of several MiB that a node and its snapshotter hold while they catch up. */
 const PASSING_BYTES = 64 * MiB;
 
-/** Returns the memory to reserve for a long string: it is read whole before it is loaded, and logged as one entry. */
-export const longStringBytes = (bytes: number): number => 2 * bytes + PASSING_BYTES;
+/**
+ * Returns the memory to reserve for a value in one piece, such as a long string: its RDB form is read whole before it is
+ * loaded, and it may be logged as one entry.
+ */
+export const packedLoadBytes = (bytes: number, rdbBytesPerByte = 1): number =>
+  (rdbBytesPerByte + 1) * bytes + PASSING_BYTES;
 
 export class LargeValues {
   /** Numbers of values by their size in units, rounded up. */

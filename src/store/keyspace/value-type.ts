@@ -15,6 +15,8 @@ export interface ValueTypeDefinition<Values extends TypeValues = TypeValues> {
   readonly rdbTypes: readonly number[];
   /** RDB types that RESTORE accepts only from machine version 3 on. */
   readonly rdbTypesOfVersion3?: readonly number[];
+  /** Most bytes in RDB for one byte of a packed value, if more than 1. The memory ceiling leaves room for them. */
+  readonly rdbBytesPerByte?: number;
   /** Set if a module provides this type in Redis. */
   readonly module?: RedisModule;
   /** Machine version from which RESTORE accepts such a module's values. */

@@ -17,6 +17,7 @@ export class EndOfInput extends Error {}
 const KEPT_BYTES_MIN = 64 * KiB;
 /** Largest buffer that is kept when it is empty. */
 const KEPT_BYTES_MAX = 1024 * KiB;
+const GROWTH = 8;
 const TWO_32 = 0x1_0000_0000;
 
 export class RdbInput {
@@ -68,7 +69,7 @@ export class RdbInput {
       this.#end = chunk.length;
       this.#unit = this.#at = this.#summed = 0;
     } else {
-      if (this.#kept.length - this.#end < chunk.length) this.#grow(this.#end + chunk.length);
+      if (this.#kept.length - this.#end < chunk.length) this.#grow(chunk.length);
       this.#kept.set(chunk, this.#end);
       this.#end += chunk.length;
     }
@@ -276,9 +277,14 @@ export class RdbInput {
     this.#summed = to;
   }
 
-  /** Enlarges the buffer by half, but not much beyond what the current unit needs. */
-  #grow(size: number): void {
-    const room = Math.max(size, Math.min(this.#needed + KEPT_BYTES_MIN, Math.ceil(size * 1.5)));
+  /**
+   * Enlarges the buffer for one more chunk. It reaches the unit's length in few steps, since outgrown buffers stay until
+   * they are collected; but not in one, since a damaged file may state any length.
+   */
+  #grow(chunkBytes: number): void {
+    const size = this.#end + chunkBytes;
+    let room = Math.max(size, this.#needed + Math.max(chunkBytes, KEPT_BYTES_MAX));
+    while (room > GROWTH * size) room = Math.ceil(room / GROWTH);
     const grown = new Uint8Array(room);
     grown.set(this.#kept.subarray(0, this.#end));
     this.#kept = grown;

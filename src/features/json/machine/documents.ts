@@ -4,6 +4,7 @@
 // module's id, one string with the JSON text, and the item that ends a module's value.
 import { ByteWriter } from '../../../base/byte-writer.ts';
 import { copyBytes } from '../../../base/bytes.ts';
+import { MiB } from '../../../base/limits.ts';
 import { StringSpan } from '../../../base/string-span.ts';
 import type { Database } from '../../../store/keyspace/database.ts';
 import type { KeyspaceContext } from '../../../store/keyspace/keyspace-context.ts';
@@ -20,11 +21,12 @@ import {
   type ValueTypeDefinition,
 } from '../../../store/keyspace/value-type.ts';
 import type { KeyedHash } from '../../../store/memory/hash.ts';
-import { ModuleItem, RdbType } from '../../../store/rdb/format.ts';
+import { COPY_BYTES, ModuleItem, RdbType } from '../../../store/rdb/format.ts';
 import { JsonError, JsonErrors } from './errors.ts';
 import { UNMETERED } from './meter.ts';
 import type { Value } from './packed.ts';
 import { Parser } from './parse.ts';
+import { printPart, TEXT_BYTES_PER_BYTE, textBytesOf } from './print-parts.ts';
 import { Printer, TEXT_BYTES_MAX } from './print.ts';
 
 /** First machine version with documents. */
@@ -33,6 +35,8 @@ export const JSON_TYPE = extendedType(0);
 
 /** A 64-bit length: the type's name in nine letters of 6 bits, and its version in 10 bits. */
 const MODULE_ID = Uint8Array.of(0x81, 0x45, 0xe2, 0x52, 0x38, 0xdf, 0x91, 0x2c, 0x03);
+/** Packed bytes that one step writes. Not fewer, since each step skips the elements before its part again. */
+const PART_BYTES = MiB;
 
 export class Documents implements TypeValues {
   readonly partsOfElement = 1;
@@ -99,16 +103,23 @@ export class Documents implements TypeValues {
     return RdbType.module;
   }
 
-  /** Writes all at once, since the text's length comes first. */
-  write(h: Handle, _at: number, output: ValueOutput): number {
-    const { bytes, at } = this.open(h);
+  /** `at` counts packed bytes. */
+  write(h: Handle, at: number, output: ValueOutput): number {
+    const document = this.open(h);
+    const next = at + PART_BYTES;
+    const isLast = next >= this.#records.length(h);
     const text = this.#text;
-    new Printer(text, UNMETERED).value(bytes, at);
-    output.bytes(MODULE_ID, 0, MODULE_ID.length);
-    output.length(ModuleItem.string);
-    output.string(text.bytes, 0, text.length);
-    output.length(ModuleItem.end);
+    printPart(text, document, document.at + at, document.at + next);
+    if (at === 0) {
+      output.bytes(MODULE_ID, 0, MODULE_ID.length);
+      output.length(ModuleItem.string);
+      output.length(isLast ? text.length : textBytesOf(document));
+    }
+    for (let from = 0; from < text.length; from += COPY_BYTES)
+      output.bytes(text.bytes, from, Math.min(text.length, from + COPY_BYTES));
     text.clear();
+    if (!isLast) return next;
+    output.length(ModuleItem.end);
     return 0;
   }
 
@@ -177,6 +188,7 @@ export const jsonType: ValueTypeDefinition<Documents> = {
   type: JSON_TYPE,
   name: 'ReJSON-RL',
   rdbTypes: [],
+  rdbBytesPerByte: TEXT_BYTES_PER_BYTE,
   module: {
     id: MODULE_ID,
     hasCopy: true,

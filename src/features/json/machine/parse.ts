@@ -126,9 +126,11 @@ export class Parser {
   }
 
   #word(out: ByteWriter): void {
-    const kind = WORDS.findIndex((word) => word.every((letter, i) => this.#peek(i) === letter));
-    if (kind < 0) throw this.#error('a value');
-    this.#at += WORDS[kind]!.length;
+    const first = this.#peek(0);
+    const kind = first === 0x66 ? Kind.false : first === 0x74 ? Kind.true : Kind.null;
+    const word = WORDS[kind]!;
+    for (let i = 0; i < word.length; i++) if (this.#peek(i) !== word[i]) throw this.#error('a value');
+    this.#at += word.length;
     out.byte(kind);
   }
 

@@ -18,7 +18,7 @@ export interface Layout {
 
 export const COMPACT: Layout = { indent: '', newline: '', space: '' };
 
-const WORDS = ['null', 'false', 'true'];
+export const WORDS = ['null', 'false', 'true'];
 /** Escapes by byte; '' for a byte that needs none. */
 const ESCAPES = Array.from({ length: 256 }, (_, c) =>
   c < 0x20 || c === 0x22 || c === 0x5c ? JSON.stringify(String.fromCharCode(c)).slice(1, -1) : '',
@@ -26,6 +26,24 @@ const ESCAPES = Array.from({ length: 256 }, (_, c) =>
 const NEEDS_ESCAPE = Uint8Array.from(ESCAPES, (escape) => escape.length);
 /** Positions of the containers that `value` is inside of. */
 const open = new Uint32Array(DEPTH_MAX);
+
+export function putEscaped(out: ByteWriter, bytes: Uint8Array, start: number, end: number): void {
+  let from = start;
+  for (let at = start; at < end; at++) {
+    if (NEEDS_ESCAPE[bytes[at]!] === 0) continue;
+    out.put(bytes, from, at);
+    out.latin1(ESCAPES[bytes[at]!]!);
+    from = at + 1;
+  }
+  out.put(bytes, from, end);
+}
+
+/** Returns the number of bytes that `putEscaped` writes. */
+export function escapedBytes(bytes: Uint8Array, start: number, end: number): number {
+  let length = 0;
+  for (let at = start; at < end; at++) length += NEEDS_ESCAPE[bytes[at]!]! || 1;
+  return length;
+}
 
 export class Printer {
   readonly #out: ByteWriter;
@@ -108,17 +126,9 @@ export class Printer {
   }
 
   #string(bytes: Uint8Array, start: number, end: number): void {
-    const out = this.#out;
-    out.byte(0x22);
-    let from = start;
-    for (let at = start; at < end; at++) {
-      if (NEEDS_ESCAPE[bytes[at]!] === 0) continue;
-      out.put(bytes, from, at);
-      out.latin1(ESCAPES[bytes[at]!]!);
-      from = at + 1;
-    }
-    out.put(bytes, from, end);
-    out.byte(0x22);
+    this.#out.byte(0x22);
+    putEscaped(this.#out, bytes, start, end);
+    this.#out.byte(0x22);
   }
 
   #newLine(): void {
