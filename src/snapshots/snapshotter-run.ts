@@ -42,6 +42,8 @@ import type { TurnTaking } from './turn-taking.ts';
 /** Time after which the machine lets sockets and the archive have their turn. */
 const SLICE_MS = 20;
 const REPORT_MS = 1000;
+/** Time without a snapshot after a takeover. All idle snapshotters take over at once, and learn of it by their reports. */
+const TAKEOVER_MS = 3 * REPORT_MS;
 const POLL_MS = 1000;
 /** Longest pause before another node is asked for the snapshot. */
 const QUICK_MS_MAX = 1000;
@@ -166,17 +168,19 @@ export class SnapshotterRun {
   }
 
   /** Runs all tasks. Rejects with the error of the first that fails; with Stopped after `stop`. */
-  async run(): Promise<void> {
+  async run(isTakeover: boolean): Promise<void> {
     this.#state = 'starting';
     try {
-      await this.#runAll([() => this.#reportProgress(), () => this.#main()]);
+      await this.#runAll([() => this.#reportProgress(), () => this.#main(isTakeover)]);
     } finally {
       this.#maker.close();
     }
   }
 
-  async #main(): Promise<void> {
+  async #main(isTakeover: boolean): Promise<void> {
     await this.#begin();
+    const schedule = this.#schedule;
+    if (isTakeover) schedule.notBeforeMs = Math.max(schedule.notBeforeMs, this.#options.clock.wallMs() + TAKEOVER_MS);
     const archiver = must(this.#archiver);
     await this.#runAll([
       () => this.#pump(archiver),

@@ -52,8 +52,7 @@ export class Snapshotter {
       const run = new SnapshotterRun(this.#options, this.#memory, this.#turns);
       this.#run = run;
       try {
-        await this.#idle(run);
-        await run.run();
+        await run.run(await this.#idle(run));
       } catch (thrown) {
         if (this.#signal.stopped) return;
         if (this.#mayGoOn(thrown, run)) continue;
@@ -63,16 +62,17 @@ export class Snapshotter {
     }
   }
 
-  /** Waits while another snapshotter does the work. */
-  async #idle(run: SnapshotterRun): Promise<void> {
+  /** Waits while another snapshotter does the work. Returns true if one did. */
+  async #idle(run: SnapshotterRun): Promise<boolean> {
     const { publisher, logger } = this.#options;
-    for (let before: string | undefined; this.#turns !== undefined; await this.#signal.sleep(IDLE_REPORT_MS)) {
+    if (this.#turns === undefined) return false;
+    for (let before: string | undefined; ; await this.#signal.sleep(IDLE_REPORT_MS)) {
       const { others = [] } = await publisher.report(run.progress()).catch((thrown: unknown) => {
         if (!(thrown instanceof OperationalError)) throw thrown;
         return { others: [] };
       });
       const worker = await this.#turns.worker(others, true);
-      if (worker === undefined) return;
+      if (worker === undefined) return before !== undefined;
       if (worker !== before) logger.info({ worker }, 'another snapshotter works on this object store: this one idles');
       before = worker;
     }

@@ -15,6 +15,8 @@ import { type Started, withPut, World } from './snapshotter-world.ts';
 class Cluster {
   readonly world = new World(freshSeed());
   readonly running = new Map<string, Started>();
+  /** Time that the reply to a report takes. */
+  replyMs = 0;
   readonly #node = new Snapshots({
     machine: () => this.world.log.machine,
     hasObjectStore: true,
@@ -33,6 +35,7 @@ class Cluster {
         const { others = [] } = JSON.parse(
           this.#node.report(JSON.stringify({ name, ...progress }))!,
         ) as SnapshotterOrders;
+        if (this.replyMs > 0) await new Promise<void>((resolve) => clock.after(this.replyMs, resolve));
         return { ...orders, others };
       },
     };
@@ -104,6 +107,28 @@ test('an idle snapshotter takes over when the working one dies, and that one idl
   cluster.start('a');
   await cluster.save();
   expect(cluster.working).toEqual(next);
+  await cluster.end();
+});
+
+test('of two snapshotters that take over at once, only one writes the snapshot that is due', async () => {
+  const cluster = new Cluster();
+  const { store } = cluster.world;
+  const writers = new Set<string>();
+  cluster.replyMs = 300;
+  cluster.start('a');
+  await cluster.pass(5);
+  for (const name of ['b', 'c'])
+    cluster.start(
+      name,
+      withPut(store, (key, source, options) => {
+        if (key.includes('/snapshots/')) writers.add(name);
+        return store.put(key, source, options);
+      }),
+    );
+  await cluster.pass(5);
+  await cluster.stop('a');
+  await cluster.save();
+  expect(writers.size).toBe(1);
   await cluster.end();
 });
 
