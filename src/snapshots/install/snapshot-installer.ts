@@ -189,7 +189,9 @@ export class StoredSnapshots implements SnapshotInstaller {
       }
       const seconds = backoffMs(failures) / 1000;
       const isLogged = failures <= CONFIRM_FAILURES_LOGGED || failures % CONFIRM_LOG_EVERY === 0;
-      if (isLogged && wanted() === snapshot && this.#options.isReplaying?.() !== true)
+      // The state of a snapshot names only the one before it, which retention may have deleted since.
+      const isOutdated = wanted() !== snapshot || snapshot.index < (this.#loaded?.index ?? 0);
+      if (isLogged && !isOutdated && this.#options.isReplaying?.() !== true)
         logger.warn(
           { index: snapshot.index, reason, seconds },
           "a published snapshot is missing from this node's object store: its log is not compacted, and grows " +

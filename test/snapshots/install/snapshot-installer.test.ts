@@ -351,6 +351,22 @@ describe('a snapshot that the log says is published', () => {
     expect(await confirmed).toBe(snapshot);
   });
 
+  test('is missed without a warning if the node has loaded a later one', async () => {
+    const world = new World();
+    world.log.write(30);
+    const old = await world.snapshot();
+    world.store.objects.clear();
+    world.log.write(30);
+    await world.restored(await world.snapshot());
+    let asked = 0;
+    world.installer.confirm(
+      () => (asked++, old),
+      () => expect.unreachable(),
+    );
+    await expect.poll(() => asked, { timeout: 20_000 }).toBeGreaterThan(2);
+    expect(world.lines.join()).not.toContain('is missing');
+  });
+
   test('is missed without a warning while the node replays its log', async () => {
     const world = new World();
     world.log.write(30);
