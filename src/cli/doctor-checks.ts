@@ -83,6 +83,7 @@ export function findingsOf(facts: Facts): Finding[] {
     clock,
     clients,
     memory,
+    indexes,
     kernel,
     processors,
     ports,
@@ -367,6 +368,16 @@ function clients({ values, system, running }: Facts): Finding[] {
   return [ok(check, `enough for maxclients (${wanted}), if the node starts with the limits of this shell`)];
 }
 
+function indexes({ running }: Facts): Finding[] {
+  if (typeof running === 'string' || running.failedIndexes === 0) return [];
+  return [
+    problem(
+      'indexes',
+      `${running.failedIndexes} failed on this node, most likely for lack of memory; the log says why. Add memory, or drop an index`,
+    ),
+  ];
+}
+
 function memory({ values, system, running, configuredStore }: Facts): Finding[] {
   const check = 'memory';
   const hasSnapshotter = configuredStore !== undefined && values.snapshotter;
@@ -404,6 +415,13 @@ function memory({ values, system, running, configuredStore }: Facts): Finding[] 
       problem(
         check,
         `${there}, and maxmemory (${sizeText(maxMemoryBytes)}) is above the memory ceiling of ${sizeText(ceilingBytes)}, where writes get OOM and nothing is evicted; ${advice}`,
+      ),
+    ];
+  if (ceilingBytes > 0 && maxMemoryBytes === 0 && usedBytes >= ceilingBytes)
+    return [
+      problem(
+        check,
+        `the data (${sizeText(usedBytes)}) have reached the memory ceiling of ${sizeText(ceilingBytes)}, so writes get OOM; delete data, or give the member with the lowest ceiling more memory`,
       ),
     ];
   for (const [bytes, text] of sizes) {

@@ -42,6 +42,7 @@ export interface NodeAnswer {
   readonly maxMemoryBytes: number;
   /** Lowest memory ceiling of the members; 0: none. */
   readonly ceilingBytes: number;
+  readonly failedIndexes: number;
   /** Lead of the node's clock over ours, and its largest error. */
   readonly aheadMs: number;
   readonly aheadErrorMs: number;
@@ -107,6 +108,7 @@ async function answerOf(client: RespClient): Promise<NodeAnswer> {
     usedBytes: number('used_memory'),
     maxMemoryBytes: number('maxmemory'),
     ceilingBytes: number('memory_ceiling_lowest'),
+    failedIndexes: number('search_indexes_failed'),
     aheadMs: timeUs / 1000 - (beforeMs + afterMs) / 2,
     aheadErrorMs: (afterMs - beforeMs) / 2 + 1,
     shards: shardFactsOf(info),

@@ -37,6 +37,7 @@ const answer: NodeAnswer = {
   usedBytes: GiB,
   maxMemoryBytes: 2 * GiB,
   ceilingBytes: 0,
+  failedIndexes: 0,
   aheadMs: 3,
   aheadErrorMs: 1,
   members: [],
@@ -405,6 +406,14 @@ const CASES: ReadonlyArray<readonly [string, Facts, Finding['level'], string, Re
     'object store',
     /^access denied/,
   ],
+  [
+    'data at the memory ceiling',
+    { ...well, running: { ...answer, maxMemoryBytes: 0, ceilingBytes: answer.usedBytes } },
+    'problem',
+    'memory',
+    /have reached the memory ceiling of 1.00 GiB, so writes get OOM/,
+  ],
+  ['a failed index', { ...well, running: { ...answer, failedIndexes: 2 } }, 'problem', 'indexes', /^2 failed on this/],
   ['snapshots beside the data', { ...well, ...ownStore }, 'note', 'object store', /not a backup/],
   ['tokens for any service', { ...well, tokenKeys: [{}] }, 'note', 'tokens', /set token-audience$/],
   [
