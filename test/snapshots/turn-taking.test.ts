@@ -110,7 +110,7 @@ test('an idle snapshotter takes over when the working one dies, and that one idl
   await cluster.end();
 });
 
-test('of two snapshotters that take over at once, only one writes the snapshot that is due', async () => {
+test('two snapshotters that take over at once do not both write the snapshot that is due', async () => {
   const cluster = new Cluster();
   const { store } = cluster.world;
   const writers = new Set<string>();
