@@ -23,7 +23,7 @@ export class SnapshotSchedule {
   logBytes = 0;
   /** Size of the last snapshot. */
   snapshotBytes = 0;
-  /** Wall clock before which a failed snapshot is not tried again. */
+  /** Wall clock before which no snapshot begins, after a failure or a takeover. */
   notBeforeMs = 0;
 
   constructor(rules: ScheduleRules) {

@@ -42,7 +42,7 @@ import type { TurnTaking } from './turn-taking.ts';
 /** Time after which the machine lets sockets and the archive have their turn. */
 const SLICE_MS = 20;
 const REPORT_MS = 1000;
-/** Time without a snapshot after a takeover. All idle snapshotters take over at once, and learn of it by their reports. */
+/** Time without a snapshot after a takeover. Idle snapshotters take over together, and must first hear of each other. */
 const TAKEOVER_MS = 3 * REPORT_MS;
 const POLL_MS = 1000;
 /** Longest pause before another node is asked for the snapshot. */

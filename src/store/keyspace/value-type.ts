@@ -84,8 +84,8 @@ export interface TypeValues {
    */
   rdbType(h: Handle, isPlain?: boolean): number;
   /**
-   * Writes the value in RDB format from `at` on (0 at first), until it ends or `output` is full. Returns where to go
-   * on, or 0 at the end.
+   * Writes the value in RDB format from `at` on (0 at first), until it ends or `output` is full; a step may overfill it
+   * by a few MiB. Returns where to go on, or 0 at the end.
    */
   write(h: Handle, at: number, output: ValueOutput, isPlain?: boolean): number;
   /**

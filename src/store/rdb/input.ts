@@ -17,6 +17,7 @@ export class EndOfInput extends Error {}
 const KEPT_BYTES_MIN = 64 * KiB;
 /** Largest buffer that is kept when it is empty. */
 const KEPT_BYTES_MAX = 1024 * KiB;
+/** Largest factor by which the buffer grows. */
 const GROWTH = 8;
 const TWO_32 = 0x1_0000_0000;
 
@@ -283,7 +284,9 @@ export class RdbInput {
    */
   #grow(chunkBytes: number): void {
     const size = this.#end + chunkBytes;
-    let room = Math.max(size, this.#needed + Math.max(chunkBytes, KEPT_BYTES_MAX));
+    // The unit's last chunk goes beyond its end, and must not cost a copy of a long unit.
+    const slackBytes = Math.max(chunkBytes, this.#needed > KEPT_BYTES_MAX ? KEPT_BYTES_MAX : KEPT_BYTES_MIN);
+    let room = Math.max(size, this.#needed + slackBytes);
     while (room > GROWTH * size) room = Math.ceil(room / GROWTH);
     const grown = new Uint8Array(room);
     grown.set(this.#kept.subarray(0, this.#end));

@@ -1,4 +1,4 @@
-// Writes a value in RDB form, without type and key. Large values are written in steps, so that only one or two chunks
+// Writes a value in RDB form, without type and key. Large values are written in steps, so that only a few chunks
 // are in memory.
 import type { Handle } from '../keyspace/database.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';

@@ -1,6 +1,6 @@
 // Writes a keyspace as an RDB file of version 10. The caller pulls chunks by `next`. Keys and hash fields are in their
 // dense order, so that loading gives the same orders. Packed values are copied, large ones written element by element;
-// nothing is compressed. Memory holds one or two chunks, or one key, field or member if that is longer.
+// nothing is compressed. Memory holds a few chunks, or one key, field or member if that is longer.
 //
 // What must hold: the keyspace is neither changed nor defragmented from the first chunk to the last, unless its keys
 // are frozen (frozen-keys.ts).

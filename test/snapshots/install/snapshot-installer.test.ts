@@ -363,7 +363,7 @@ describe('a snapshot that the log says is published', () => {
       () => (asked++, old),
       () => expect.unreachable(),
     );
-    await expect.poll(() => asked, { timeout: 20_000 }).toBeGreaterThan(2);
+    await expect.poll(() => asked).toBeGreaterThan(2);
     expect(world.lines.join()).not.toContain('is missing');
   });
 
