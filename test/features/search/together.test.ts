@@ -1,6 +1,6 @@
 // Indexes with the other features of a node: expiry, transactions, rights, memory, snapshots, the change stream, standbys.
-import { describe, expect, test, vi } from 'vitest';
-import { KiB } from '../../../src/base/limits.ts';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { KiB, MiB } from '../../../src/base/limits.ts';
 import { errorWith } from '../../lib/error-with.ts';
 import { ManualNode } from '../../server/manual-node.ts';
 import { reloaded } from '../slots/manual-shards.ts';
@@ -194,6 +194,23 @@ describe('memory', () => {
     test('only the largest fails when all are filled together', () => {
       const asker = refilled({ a: 1, b: 10, large: 50, z: 1 });
       expect(working(asker, ['a', 'b', 'large', 'z'])).toEqual(['a', 'b', 'z']);
+    });
+
+    test("only the largest fails when the machine's memory is short, even if none comes back", () => {
+      let spareBytes = Infinity;
+      let isShort = false;
+      ManualNode.serverOptions = {
+        spareBytes: () => {
+          if (isShort && asker.node.server.engine.derivedBytes > 40 * MiB) spareBytes = 0;
+          return spareBytes;
+        },
+      };
+      onTestFinished(() => void (ManualNode.serverOptions = {}));
+      const asker = indexed('2gb', { a: 30, large: 250 });
+      isShort = true;
+      asker.ask('SWAPDB 0 1');
+      asker.ask('SWAPDB 0 1');
+      expect(working(asker, ['a', 'large'])).toEqual(['a']);
     });
 
     test('a new one does not displace a larger one that works, and is filled once that is dropped', () => {

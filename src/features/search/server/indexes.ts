@@ -62,6 +62,8 @@ export class Indexes implements ApplyObserver, KeyChanges {
   #upkeepUntilMs = 0;
   /** Size of the store at the last reading of the machine's free memory. */
   #spareReadAtBytes = 0;
+  /** Value of `#spareBytes` below which an index fails. */
+  #spareBytesMin = 0;
 
   constructor(server: Host, pace: Pace, wake: () => void) {
     this.#server = server;
@@ -143,7 +145,7 @@ export class Indexes implements ApplyObserver, KeyChanges {
     this.#freeing = [];
     this.#prefixes = prefixesOf([]);
     this.#unsettled.clear();
-    this.#spareReadAtBytes = this.#server.engine.derivedBytes = 0;
+    this.#spareReadAtBytes = this.#spareBytesMin = this.#server.engine.derivedBytes = 0;
     for (const held of this.#held.values()) Object.assign(held, { index: undefined, isFilled: false });
   }
 
@@ -182,9 +184,7 @@ export class Indexes implements ApplyObserver, KeyChanges {
     engine.derivedBytes = usedBytes;
     // Memory that is being freed may be all that is missing.
     if (!hasGrown || this.#freeing.length > 0) return;
-    const readsSpare = Math.abs(usedBytes - this.#spareReadAtBytes) >= SPARE_READ_BYTES;
-    if (readsSpare) this.#spareReadAtBytes = usedBytes;
-    if (ceiling.ownRoomBytes >= 0 && (!readsSpare || this.#spareBytes >= 0)) return;
+    if (!this.#isMachineShort(usedBytes) && ceiling.ownRoomBytes >= 0) return;
     // An index that answers searches stays as long as any other can go, and the largest makes the most room.
     const largest = this.all
       .filter(({ index }) => index !== undefined)
@@ -192,6 +192,16 @@ export class Indexes implements ApplyObserver, KeyChanges {
     this.#fail(largest, NO_MEMORY, largest.index!.usedBytes);
     this.#arrange();
     this.#wake();
+  }
+
+  #isMachineShort(usedBytes: number): boolean {
+    if (Math.abs(usedBytes - this.#spareReadAtBytes) < SPARE_READ_BYTES) return false;
+    this.#spareReadAtBytes = usedBytes;
+    const spareBytes = this.#spareBytes;
+    const isShort = spareBytes < this.#spareBytesMin;
+    // The machine may not get a failed index's memory back. The other indexes can still grow into it.
+    if (isShort || spareBytes >= 0) this.#spareBytesMin = isShort ? spareBytes - SPARE_READ_BYTES / 2 : 0;
+    return isShort;
   }
 
   /** Does what `Index.settle` does, and watches the memory. */
