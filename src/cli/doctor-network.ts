@@ -38,6 +38,7 @@ export interface NodeAnswer {
   readonly nodeVersion: string;
   readonly pid: number;
   readonly clientsMax: number;
+  /** Memory that counts towards the ceiling. */
   readonly usedBytes: number;
   readonly maxMemoryBytes: number;
   /** Lowest memory ceiling of the members; 0: none. */
@@ -105,7 +106,7 @@ async function answerOf(client: RespClient): Promise<NodeAnswer> {
     nodeVersion: info.get('node_version') ?? '',
     pid: number('process_id'),
     clientsMax: number('maxclients'),
-    usedBytes: number('used_memory'),
+    usedBytes: number('used_memory') + number('once_bytes'),
     maxMemoryBytes: number('maxmemory'),
     ceilingBytes: number('memory_ceiling_lowest'),
     failedIndexes: number('search_indexes_failed'),
