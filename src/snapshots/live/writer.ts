@@ -30,6 +30,12 @@ const SLICE_MS = 1;
 const REST_MS = 1;
 /** Bytes that are written ahead of the next request. */
 const AHEAD_BYTES = SNAPSHOT_CHUNK_BYTES_MAX;
+/**
+ * While large values are spilled nothing is written, and an answer must have a byte. So some bytes are held back, and
+ * given one at a time before the snapshotter takes this node for dead.
+ */
+const HELD_BYTES = KiB;
+const KEEP_ALIVE_MS = 5000;
 const SIZES: Sizes = { chunkBytes: 64 * KiB, largeBytes: 256 * KiB };
 /** Records whose keys are looked up between two readings of the clock. */
 const RECORDS_IN_A_STEP = 64;
@@ -145,7 +151,10 @@ export class LiveWriter implements LiveSnapshotWriter {
     else if (clock.monotonicMs() - attempt.askedMs > PULLER_SILENT_MS) this.abandon('its snapshotter is silent');
     else if (attempt.writer !== undefined && machine.keyspace.heldBytes > 0 && isShortOfMemory())
       this.abandon('it needs the memory of flushed keys');
-    else this.#timer = clock.after(CHECK_MS, () => this.#check(attempt));
+    else {
+      this.#timer = clock.after(CHECK_MS, () => this.#check(attempt));
+      if (attempt.aheadBytes > 1 && clock.monotonicMs() - attempt.askedMs > KEEP_ALIVE_MS) this.#answer(attempt, 1);
+    }
   }
 
   stateChanged(): void {
@@ -219,8 +228,10 @@ export class LiveWriter implements LiveSnapshotWriter {
       spill = openSpill();
       attempt.writer = new SnapshotWriter(machine, clock.wallMs(), { spill, chunkBytes: sizes.chunkBytes });
       attempt.chunks = attempt.writer.chunks();
+      // The next entry may begin a long spill.
+      writeAhead(attempt);
     } catch (thrown) {
-      spill?.close();
+      if (attempt.writer === undefined) spill?.close();
       return this.abandon(`it cannot begin: ${errorText(thrown)}`);
     }
     logger.info({ index: machine.appliedIndex }, 'this node is writing a snapshot');
@@ -265,13 +276,8 @@ export class LiveWriter implements LiveSnapshotWriter {
     const untilMs = clock.monotonicMs() + SLICE_MS;
     try {
       // Writing on would copy the rest of a value at once that an entry is waiting for.
-      while (wantsMore(attempt) && writer.frozen?.isSpilling !== true && clock.monotonicMs() < untilMs) {
-        const chunk = attempt.chunks?.next().value;
-        attempt.isWritten = chunk === undefined;
-        if (chunk === undefined) break;
-        attempt.ahead.push(chunk);
-        attempt.aheadBytes += chunk.length;
-      }
+      while (wantsMore(attempt) && writer.frozen?.isSpilling !== true && clock.monotonicMs() < untilMs)
+        writeAhead(attempt);
     } catch (thrown) {
       return this.abandon(errorText(thrown));
     }
@@ -281,10 +287,14 @@ export class LiveWriter implements LiveSnapshotWriter {
 
   /** Answers the waiting request, if enough is written. */
   #give(attempt: Attempt): void {
+    if (!wantsMore(attempt)) this.#answer(attempt, attempt.aheadBytes - (attempt.isWritten ? 0 : HELD_BYTES));
+  }
+
+  #answer(attempt: Attempt, bytesMax: number): void {
     const { waiting, writer } = attempt;
-    if (waiting === undefined || writer === undefined || wantsMore(attempt)) return;
+    if (waiting === undefined || writer === undefined) return;
     attempt.waiting = undefined;
-    const bytes = takeAhead(attempt, waiting.bytesMax);
+    const bytes = takeAhead(attempt, Math.min(bytesMax, waiting.bytesMax));
     attempt.given += bytes.length;
     const isLast = attempt.isWritten && attempt.aheadBytes === 0;
     const totalBytes = attempt.given + (isLast ? 0 : 1);
@@ -306,12 +316,20 @@ export class LiveWriter implements LiveSnapshotWriter {
   }
 }
 
-/** Asks for one byte more than a full answer, so that the last answer is known to be the last. */
-const wantsMore = ({ isWritten, aheadBytes }: Attempt): boolean => !isWritten && aheadBytes <= AHEAD_BYTES;
+/** Asks for more than a full answer, so that the last answer is known to be the last. */
+const wantsMore = ({ isWritten, aheadBytes }: Attempt): boolean => !isWritten && aheadBytes < AHEAD_BYTES + HELD_BYTES;
+
+function writeAhead(attempt: Attempt): void {
+  const chunk = attempt.chunks?.next().value;
+  attempt.isWritten = chunk === undefined;
+  if (chunk === undefined) return;
+  attempt.ahead.push(chunk);
+  attempt.aheadBytes += chunk.length;
+}
 
 /** Returns the next bytes in a buffer of their own, since it is transferred to another thread. */
-function takeAhead(attempt: Attempt, bytesMax: number): Uint8Array {
-  const bytes = new Uint8Array(Math.min(bytesMax, attempt.aheadBytes - (attempt.isWritten ? 0 : 1)));
+function takeAhead(attempt: Attempt, count: number): Uint8Array {
+  const bytes = new Uint8Array(count);
   for (let at = 0; at < bytes.length;) {
     const chunk = attempt.ahead[0]!;
     const length = Math.min(chunk.length, bytes.length - at);
