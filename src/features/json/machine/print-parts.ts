@@ -52,7 +52,7 @@ export function printPart(out: ByteWriter, { bytes, at: root }: Value, from: num
       if (at >= from) out.byte(kind === Kind.array ? OPEN_ARRAY : OPEN_OBJECT);
       isAtName[depth] = kind === Kind.object ? 1 : 0;
       open[depth++] = at;
-      at += CONTAINER_HEAD_BYTES;
+      at = at >= from ? at + CONTAINER_HEAD_BYTES : firstItemAt(bytes, at, from);
       if (at < end) continue;
     }
     if (at > to) return;
@@ -62,6 +62,18 @@ export function printPart(out: ByteWriter, { bytes, at: root }: Value, from: num
     if (at > from) out.byte(isAtName[depth - 1] === 1 ? COLON : COMMA);
     if (kindAt(bytes, open[depth - 1]!) === Kind.object) isAtName[depth - 1]! ^= 1;
   }
+}
+
+/** Returns the position of a container's first element or member that reaches `from`, which lies in the container. */
+function firstItemAt(bytes: Uint8Array, container: number, from: number): number {
+  const isObject = kindAt(bytes, container) === Kind.object;
+  let at = container + CONTAINER_HEAD_BYTES;
+  while (at < from) {
+    const next = endOf(bytes, isObject ? endOf(bytes, at) : at);
+    if (next > from) break;
+    at = next;
+  }
+  return at;
 }
 
 function printScalar(out: ByteWriter, bytes: Uint8Array, at: number, from: number, to: number): void {
