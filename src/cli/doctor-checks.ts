@@ -378,6 +378,8 @@ function indexes({ running }: Facts): Finding[] {
   ];
 }
 
+const CEILING_SHARE_FULL = 0.98;
+
 function memory({ values, system, running, configuredStore }: Facts): Finding[] {
   const check = 'memory';
   const hasSnapshotter = configuredStore !== undefined && values.snapshotter;
@@ -417,11 +419,12 @@ function memory({ values, system, running, configuredStore }: Facts): Finding[] 
         `${there}, and maxmemory (${sizeText(maxMemoryBytes)}) is above the memory ceiling of ${sizeText(ceilingBytes)}, where writes get OOM and nothing is evicted; ${advice}`,
       ),
     ];
-  if (ceilingBytes > 0 && maxMemoryBytes === 0 && usedBytes >= ceilingBytes)
+  // Large writes are refused a little below the ceiling, so the data may never quite reach it.
+  if (ceilingBytes > 0 && maxMemoryBytes === 0 && usedBytes >= CEILING_SHARE_FULL * ceilingBytes)
     return [
       problem(
         check,
-        `the data (${sizeText(usedBytes)}) have reached the memory ceiling of ${sizeText(ceilingBytes)}, so writes get OOM; delete data, or give the member with the lowest ceiling more memory`,
+        `the data (${sizeText(usedBytes)}) are at the memory ceiling of ${sizeText(ceilingBytes)}, where writes get OOM; delete data, or give the member with the lowest ceiling more memory`,
       ),
     ];
   for (const [bytes, text] of sizes) {

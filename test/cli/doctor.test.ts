@@ -408,10 +408,10 @@ const CASES: ReadonlyArray<readonly [string, Facts, Finding['level'], string, Re
   ],
   [
     'data at the memory ceiling',
-    { ...well, running: { ...answer, maxMemoryBytes: 0, ceilingBytes: answer.usedBytes } },
+    { ...well, running: { ...answer, maxMemoryBytes: 0, ceilingBytes: answer.usedBytes + MiB } },
     'problem',
     'memory',
-    /have reached the memory ceiling of 1.00 GiB, so writes get OOM/,
+    /are at the memory ceiling of 1.00 GiB, where writes get OOM/,
   ],
   ['a failed index', { ...well, running: { ...answer, failedIndexes: 2 } }, 'problem', 'indexes', /^2 failed on this/],
   ['snapshots beside the data', { ...well, ...ownStore }, 'note', 'object store', /not a backup/],
