@@ -1,7 +1,8 @@
 // The snapshotter pulls snapshots from serving nodes: which node writes, and what happens when it can't go on.
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { MiB } from '../../../src/base/limits.ts';
 import { PULLER_SILENT_MS } from '../../../src/snapshots/live/writer.ts';
+import { FrozenKeys } from '../../../src/store/rdb/frozen-keys.ts';
 import { freshSeed } from '../../lib/seeds.ts';
 import { type Started, withPut, World } from '../snapshotter-world.ts';
 import { type ModelNode, nodesOf } from './model-nodes.ts';
@@ -90,6 +91,24 @@ test('keys that change meanwhile are in it as they were, and a large one is copi
   await save(world, started);
   expect(n2.stepsAhead).toBeGreaterThan(5);
   expect(n2.spills.map(({ isClosed, length }) => [isClosed, length > MiB])).toEqual([[true, true]]);
+  await world.stop(started);
+});
+
+test('a node goes on answering while it spills for half a minute', async () => {
+  const { world, n2 } = cluster();
+  const askedMs: number[] = [];
+  n2.onRequest = ({ part }) => void (part === 'data' && askedMs.push(world.clock.monotonicMs()));
+  const isSpilling = vi
+    .spyOn(FrozenKeys.prototype, 'isSpilling', 'get')
+    .mockImplementation(() => world.clock.monotonicMs() < (askedMs[0] ?? Infinity) + 30_000);
+  onTestFinished(() => isSpilling.mockRestore());
+  // The model applies an entry in one go, and would wait for that spill for ever.
+  vi.spyOn(n2.writer, 'copiesAhead').mockReturnValue(false);
+  const started = world.start();
+  await save(world, started);
+  expect(askedMs.at(-1)! - askedMs[0]!).toBeGreaterThanOrEqual(30_000);
+  expect(Math.max(...askedMs.slice(1).map((ms, i) => ms - askedMs[i]!))).toBeLessThan(10_000);
+  expect(attempts(world)).toEqual([0, 1, 0]);
   await world.stop(started);
 });
 
