@@ -22,7 +22,6 @@ function allocatedFor(fileBytes: number, chunkBytes: number, unitBytes: number):
     }
     input.rest();
   }
-  vi.unstubAllGlobals();
   expect(allocated).toBeGreaterThan(0);
   return allocated;
 }

@@ -61,16 +61,19 @@ export class RdbOutput {
     for (const half of [high, low]) for (let shift = 24; shift >= 0; shift -= 8) chunk[this.#at++] = half >>> shift;
   }
 
-  /** Writes at most COPY_BYTES, without a length. */
+  /** Writes bytes without their length. */
   bytes(source: Uint8Array, start: number, end: number): void {
-    this.#reserve(end - start);
-    copyInto(source, start, end, this.#chunk, this.#at);
-    this.#at += end - start;
+    for (let from = start; from < end; from += COPY_BYTES) {
+      const length = Math.min(COPY_BYTES, end - from);
+      this.#reserve(length);
+      copyInto(source, from, from + length, this.#chunk, this.#at);
+      this.#at += length;
+    }
   }
 
   string(source: Uint8Array, start: number, end: number): void {
     this.length(end - start);
-    for (let at = start; at < end; at += COPY_BYTES) this.bytes(source, at, Math.min(end, at + COPY_BYTES));
+    this.bytes(source, start, end);
   }
 
   /**

@@ -21,7 +21,7 @@ import {
   type ValueTypeDefinition,
 } from '../../../store/keyspace/value-type.ts';
 import type { KeyedHash } from '../../../store/memory/hash.ts';
-import { COPY_BYTES, ModuleItem, RdbType } from '../../../store/rdb/format.ts';
+import { ModuleItem, RdbType } from '../../../store/rdb/format.ts';
 import { JsonError, JsonErrors } from './errors.ts';
 import { UNMETERED } from './meter.ts';
 import type { Value } from './packed.ts';
@@ -115,8 +115,7 @@ export class Documents implements TypeValues {
       output.length(ModuleItem.string);
       output.length(isLast ? text.length : textBytesOf(document));
     }
-    for (let from = 0; from < text.length; from += COPY_BYTES)
-      output.bytes(text.bytes, from, Math.min(text.length, from + COPY_BYTES));
+    output.bytes(text.bytes, 0, text.length);
     text.clear();
     if (!isLast) return next;
     output.length(ModuleItem.end);

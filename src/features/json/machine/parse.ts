@@ -16,12 +16,11 @@ import {
   putText,
   setContainerHead,
 } from './packed.ts';
+import { BACKSLASH, CLOSE_ARRAY, CLOSE_OBJECT, COLON, COMMA, OPEN_ARRAY, OPEN_OBJECT, QUOTE, WORDS } from './tokens.ts';
 
-const [QUOTE, BACKSLASH, COMMA, COLON, MINUS, PLUS, POINT, ZERO] = [0x22, 0x5c, 0x2c, 0x3a, 0x2d, 0x2b, 0x2e, 0x30];
-const [OPEN_ARRAY, CLOSE_ARRAY, OPEN_OBJECT, CLOSE_OBJECT] = [0x5b, 0x5d, 0x7b, 0x7d];
+const [MINUS, PLUS, POINT, ZERO] = [0x2d, 0x2b, 0x2e, 0x30];
 const END = -1;
-/** Words by their kinds. */
-const WORDS = ['null', 'false', 'true'].map((word) => Buffer.from(word));
+const WORD_BYTES = WORDS.map((word) => Buffer.from(word));
 const ESCAPED = new Map([...Buffer.from('"\\/bfnrt')].map((letter, i) => [letter, '"\\/\b\f\n\r\t'.charCodeAt(i)]));
 /** Most digits of a number without an exponent that is sure to be finite. */
 const FINITE_DIGITS_MAX = 308;
@@ -61,7 +60,7 @@ export class Parser {
       if (this.#next() !== END) throw this.#error('the end');
     } finally {
       // The text may lie in a large buffer of the log.
-      this.#text = WORDS[0]!;
+      this.#text = WORD_BYTES[0]!;
       this.#scratch.clear();
     }
   }
@@ -128,7 +127,7 @@ export class Parser {
   #word(out: ByteWriter): void {
     const first = this.#peek(0);
     const kind = first === 0x66 ? Kind.false : first === 0x74 ? Kind.true : Kind.null;
-    const word = WORDS[kind]!;
+    const word = WORD_BYTES[kind]!;
     for (let i = 0; i < word.length; i++) if (this.#peek(i) !== word[i]) throw this.#error('a value');
     this.#at += word.length;
     out.byte(kind);

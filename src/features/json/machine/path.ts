@@ -8,6 +8,7 @@ import { ByteWriter } from '../../../base/byte-writer.ts';
 import { KiB } from '../../../base/limits.ts';
 import { JsonError } from './errors.ts';
 import { Kind, putTextHead } from './packed.ts';
+import { WORDS } from './tokens.ts';
 
 export const PATH_BYTES_MAX = 64 * KiB;
 /** Deepest nesting of parentheses and filters, which are parsed and evaluated by recursion. */
@@ -48,7 +49,6 @@ const OUTER_NAME = /[^.[\] \t\r\n"'<>=!]{1,65536}/y;
 const INNER_NAME = /[^.[\] \t\r\n"'<>=!&|(),]{1,65536}/y;
 const INTEGER = /[+-]?\d+/y;
 const NUMBER = /-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?/y;
-const WORDS = ['null', 'false', 'true'];
 const ESCAPED: Readonly<Record<string, string>> = { b: '\b', f: '\f', n: '\n', r: '\r', t: '\t' };
 const CODE_UNITS = /(?:\\u[\da-fA-F]{4})+/y;
 

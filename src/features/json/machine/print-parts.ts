@@ -4,13 +4,11 @@
 // What must hold: the parts of adjacent ranges add up to the text that Printer writes.
 import type { ByteWriter } from '../../../base/byte-writer.ts';
 import { CONTAINER_HEAD_BYTES, countAt, DEPTH_MAX, endOf, Kind, kindAt, textAt, type Value } from './packed.ts';
-import { escapedBytes, putEscaped, WORDS } from './print.ts';
+import { escapedBytes, putEscaped } from './print.ts';
+import { CLOSE_ARRAY, CLOSE_OBJECT, COLON, COMMA, OPEN_ARRAY, OPEN_OBJECT, QUOTE, WORDS } from './tokens.ts';
 
 /** Most text for one packed byte: `false,` or `\u0001`. */
 export const TEXT_BYTES_PER_BYTE = 6;
-
-const [QUOTE, COMMA, COLON] = [0x22, 0x2c, 0x3a];
-const [OPEN_ARRAY, CLOSE_ARRAY, OPEN_OBJECT, CLOSE_OBJECT] = [0x5b, 0x5d, 0x7b, 0x7d];
 
 /** Positions of the containers that `printPart` is inside of, and whether a member's name comes next in each. */
 const open = new Uint32Array(DEPTH_MAX);
@@ -52,7 +50,7 @@ export function printPart(out: ByteWriter, { bytes, at: root }: Value, from: num
       if (at >= from) out.byte(kind === Kind.array ? OPEN_ARRAY : OPEN_OBJECT);
       isAtName[depth] = kind === Kind.object ? 1 : 0;
       open[depth++] = at;
-      at = at >= from ? at + CONTAINER_HEAD_BYTES : firstItemAt(bytes, at, from);
+      at = firstItemAt(bytes, at, from);
       if (at < end) continue;
     }
     if (at > to) return;
@@ -64,7 +62,7 @@ export function printPart(out: ByteWriter, { bytes, at: root }: Value, from: num
   }
 }
 
-/** Returns the position of a container's first element or member that reaches `from`, which lies in the container. */
+/** Returns the position of a container's first element or member that ends behind `from`. */
 function firstItemAt(bytes: Uint8Array, container: number, from: number): number {
   const isObject = kindAt(bytes, container) === Kind.object;
   let at = container + CONTAINER_HEAD_BYTES;

@@ -5,6 +5,7 @@ import { JsonError } from './errors.ts';
 import type { Matches } from './matches.ts';
 import { type Meter, Ticks } from './meter.ts';
 import { CONTAINER_HEAD_BYTES, DEPTH_MAX, endOf, Kind, kindAt, textAt } from './packed.ts';
+import { BACKSLASH, CLOSE_ARRAY, CLOSE_OBJECT, COLON, COMMA, OPEN_ARRAY, OPEN_OBJECT, QUOTE, WORDS } from './tokens.ts';
 
 /** Longest text. The largest document fits, even if all its bytes need the longest escape. */
 export const TEXT_BYTES_MAX = 128 * MiB;
@@ -18,10 +19,9 @@ export interface Layout {
 
 export const COMPACT: Layout = { indent: '', newline: '', space: '' };
 
-export const WORDS = ['null', 'false', 'true'];
 /** Escapes by byte; '' for a byte that needs none. */
 const ESCAPES = Array.from({ length: 256 }, (_, c) =>
-  c < 0x20 || c === 0x22 || c === 0x5c ? JSON.stringify(String.fromCharCode(c)).slice(1, -1) : '',
+  c < 0x20 || c === QUOTE || c === BACKSLASH ? JSON.stringify(String.fromCharCode(c)).slice(1, -1) : '',
 );
 const NEEDS_ESCAPE = Uint8Array.from(ESCAPES, (escape) => escape.length);
 /** Positions of the containers that `value` is inside of. */
@@ -64,7 +64,7 @@ export class Printer {
   }
 
   begin(kind: Kind): void {
-    this.#out.byte(kind === Kind.array ? 0x5b : 0x7b);
+    this.#out.byte(kind === Kind.array ? OPEN_ARRAY : OPEN_OBJECT);
     this.#level++;
     this.#isEmpty = true;
   }
@@ -72,14 +72,14 @@ export class Printer {
   end(kind: Kind): void {
     this.#level--;
     if (!this.#isEmpty) this.#newLine();
-    this.#out.byte(kind === Kind.array ? 0x5d : 0x7d);
+    this.#out.byte(kind === Kind.array ? CLOSE_ARRAY : CLOSE_OBJECT);
     this.#isEmpty = false;
     this.#pay();
   }
 
   /** Begins an element of an array. */
   element(): void {
-    if (!this.#isEmpty) this.#out.byte(0x2c);
+    if (!this.#isEmpty) this.#out.byte(COMMA);
     this.#isEmpty = false;
     this.#newLine();
   }
@@ -88,7 +88,7 @@ export class Printer {
   member(name: Uint8Array, start: number, end: number): void {
     this.element();
     this.#string(name, start, end);
-    this.#out.byte(0x3a);
+    this.#out.byte(COLON);
     if (this.#layout !== COMPACT) this.#out.latin1(this.#layout.space);
   }
 
@@ -126,9 +126,9 @@ export class Printer {
   }
 
   #string(bytes: Uint8Array, start: number, end: number): void {
-    this.#out.byte(0x22);
+    this.#out.byte(QUOTE);
     putEscaped(this.#out, bytes, start, end);
-    this.#out.byte(0x22);
+    this.#out.byte(QUOTE);
   }
 
   #newLine(): void {
