@@ -6,6 +6,8 @@
 // What must hold:
 // - All messages from consensus are handled in the order in which they came, apply included. Pace decides when a record
 //   is applied, never what it does.
+// - Requests for a snapshot's chunks are the exception: they are handled ahead of the others, though never inside a
+//   record. Apply may wait for a spill for longer than the snapshotter waits for an answer.
 // - Between turns an entry may be open: some of its records are applied, and appliedIndex does not count it. Readers
 //   that may see the state then (reads at levels that ask for no index, INFO, maintenance) see the log up to a record;
 //   `Machine.seenIndex` says so.
@@ -96,7 +98,10 @@ export class ApplyLoop {
   }
 
   receive(message: ConsensusMessage): void {
-    if (this.#isRunning || this.#isPaused) this.#waiting.push(message);
+    if (message.type === 'chunk-asked') {
+      if (this.#isRunning) this.#clock.endOfTurn(() => this.receive(message));
+      else this.#host.onMessage(message);
+    } else if (this.#isRunning || this.#isPaused) this.#waiting.push(message);
     else if (message.type === 'committed') {
       this.#begin(message.entries);
       this.#run();

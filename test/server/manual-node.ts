@@ -20,6 +20,7 @@ import { REPLICATED_SETTING_NAMES } from '../../src/base/replicated-settings.ts'
 import type { CommandSpec } from '../../src/commands/spec.ts';
 import type { ApplyPace } from '../../src/engine/apply-loop.ts';
 import { Engine } from '../../src/engine/engine.ts';
+import type { LiveSnapshotHost, LiveSnapshotWriter } from '../../src/engine/live-snapshot.ts';
 import { defineMachine } from '../../src/engine/machine/definition.ts';
 import { Machine, MACHINE_VERSION, type KeyspaceMemory } from '../../src/engine/machine/machine.ts';
 import type { MakeRoom } from '../../src/engine/snapshot-install.ts';
@@ -341,6 +342,7 @@ export class ManualNode {
         return ManualNode.replayTo;
       },
       pace: ManualNode.pace,
+      makeSnapshotWriter: ManualNode.makeSnapshotWriter?.bind(undefined, this),
       ...(ManualNode.discard === undefined ? {} : { discard: ManualNode.discard }),
       installer: {
         start: ({ index }, done) => void this.restores.push({ index, done: (result) => done(result as Machine) }),
@@ -392,6 +394,8 @@ export class ManualNode {
   static replayTo = 0;
   /** Theirs; time stands still here, so that by their own they would never pause. */
   static pace: ApplyPace | undefined;
+  /** Lets them write snapshots. */
+  static makeSnapshotWriter: ((node: ManualNode, host: LiveSnapshotHost) => LiveSnapshotWriter) | undefined;
   /** Listens to what they give back. */
   static discard: ((bytes: Uint8Array) => void) | undefined;
 
