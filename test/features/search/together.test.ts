@@ -196,12 +196,13 @@ describe('memory', () => {
       expect(working(asker, ['a', 'b', 'large', 'z'])).toEqual(['a', 'b', 'z']);
     });
 
-    test("only the largest fails when the machine's memory is short, even if none comes back", () => {
+    /** Fills two indexes together. Once they are large, the machine has this much free, and never gets more back. */
+    function refilledWith(leftBytes: number): Asker {
       let spareBytes = Infinity;
       let isShort = false;
       ManualNode.serverOptions = {
         spareBytes: () => {
-          if (isShort && asker.node.server.engine.derivedBytes > 40 * MiB) spareBytes = 0;
+          if (isShort && asker.node.server.engine.derivedBytes > 40 * MiB) spareBytes = leftBytes;
           return spareBytes;
         },
       };
@@ -210,7 +211,15 @@ describe('memory', () => {
       isShort = true;
       asker.ask('SWAPDB 0 1');
       asker.ask('SWAPDB 0 1');
-      expect(working(asker, ['a', 'large'])).toEqual(['a']);
+      return asker;
+    }
+
+    test("only the largest fails when the machine's memory is short, even if none comes back", () => {
+      expect(working(refilledWith(100 * MiB), ['a', 'large'])).toEqual(['a']);
+    });
+
+    test("the next one fails too when the machine's memory stays nearly exhausted", () => {
+      expect(working(refilledWith(4 * MiB), ['a', 'large'])).toEqual([]);
     });
 
     test('a new one does not displace a larger one that works, and is filled once that is dropped', () => {

@@ -199,8 +199,10 @@ export class Indexes implements ApplyObserver, KeyChanges {
     this.#spareReadAtBytes = usedBytes;
     const spareBytes = this.#spareBytes;
     const isShort = spareBytes < this.#spareBytesMin;
-    // The machine may not get a failed index's memory back. The other indexes can still grow into it.
-    if (isShort || spareBytes >= 0) this.#spareBytesMin = isShort ? spareBytes - SPARE_READ_BYTES / 2 : 0;
+    // The machine may not get a failed index's memory back. The other indexes can still grow into it, as long as
+    // half of the machine's reserve is left.
+    if (isShort) this.#spareBytesMin = Math.max(spareBytes - SPARE_READ_BYTES / 2, -SPARE_BYTES_MIN / 2);
+    else if (spareBytes >= 0) this.#spareBytesMin = 0;
     return isShort;
   }
 
