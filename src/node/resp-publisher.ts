@@ -19,6 +19,8 @@ const ANSWER_MS_MAX = 30_000;
 const REPORT_MS_MAX = 1000;
 /** Validity of a member's orders after its last answer. */
 const ORDERS_MS_MAX = 30_000;
+/** A member whose last answer is this much older than another's may hang. */
+const SILENT_MS = 3 * REPORT_MS_MAX;
 const MOVED = /^MOVED \d+ (.+):(\d+)$/;
 
 export class RespPublisher implements Publisher {
@@ -78,10 +80,16 @@ export class RespPublisher implements Publisher {
     throw new OperationalError('PEER', `HOLDFAST PUBLISH was answered with: ${error}`);
   }
 
-  /** Asks the members in turn. If an earlier one published without answering, the repeated publish is stale. */
+  /**
+   * Asks the members in turn, the silent ones last. If an earlier one published without answering, the repeated publish
+   * is stale.
+   */
   async #askAny(words: readonly Word[]): Promise<RespValue> {
     let last: unknown;
-    for (const { publishing } of [...this.#members.values()]) {
+    const members = [...this.#members.values()];
+    const isSilent = ({ reporting }: Member): boolean =>
+      members.some((other) => other.reporting.answeredMs > reporting.answeredMs + SILENT_MS);
+    for (const { publishing } of members.toSorted((a, b) => Number(isSilent(a)) - Number(isSilent(b)))) {
       try {
         const reply = await publishing.ask(words);
         const error = errorOf(reply);

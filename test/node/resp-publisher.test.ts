@@ -143,3 +143,12 @@ test('a node that takes the connection and answers nothing is given up, also bef
   expect((thrown as Error).message).toMatch(/answered AUTH with: WRONGPASS/);
   expect((thrown as Error).message).not.toContain('s3cr3t');
 });
+
+test('a member that is silent to reports is asked last to publish', async () => {
+  const frozen = await member(() => undefined);
+  const well = await member((request) => (request.includes('PUBLISH') ? '+OK\r\n' : orders(0)()));
+  const publisher = publisherTo(frozen, well);
+  await expect.poll(() => publisher.report(PROGRESS), { timeout: 10_000 }).toEqual({ snapshotIndexMin: 0 });
+  expect(await publisher.publish(SNAPSHOT)).toBe('published');
+  expect(frozen.received.join('')).not.toContain('PUBLISH');
+});
