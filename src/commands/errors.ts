@@ -38,6 +38,7 @@ export const Errors = {
   logFull:
     "MISCONF the leader's log has reached log-disk-bytes-max: writes are refused until the log is compacted or the limit is raised; INFO persistence on the leader shows what compaction waits for",
   stopping: 'CLUSTERDOWN this node is stopping: the command was not applied',
+  behind: 'CLUSTERDOWN this node is behind its leader; the command was not applied',
   clusterDown: 'CLUSTERDOWN no leader with a majority is known to this node; the command was not applied',
   skipped:
     'CLUSTERDOWN this node has skipped to a snapshot that may hold later writes of this connection; the command was not applied',

@@ -190,6 +190,12 @@ export class Engine implements ApplyHost {
     return this.role === 'leader';
   }
 
+  get isElected(): boolean {
+    const { cell } = this.#options;
+    cell.load();
+    return cell.selfIsLeader;
+  }
+
   /** True while forwards of an earlier term may have to be sent again: nothing may overtake them. */
   get isSettling(): boolean {
     return this.#forwards.areOpenBefore(this.term);
@@ -657,7 +663,8 @@ export class Engine implements ApplyHost {
     this.#options.link.poll();
     this.#readiness.tick(this.loading, now);
     const isBehind = !this.#readiness.isReady && !this.isLeader;
-    if (isBehind || !this.#applyLoop.isPaused) this.reads.expire(isBehind);
+    const isLagging = isBehind && !this.loading && this.#options.cell.leaderId !== 0;
+    if (isBehind || !this.#applyLoop.isPaused) this.reads.expire(isBehind, isLagging ? Errors.behind : undefined);
     this.#failLate(now);
     // The open batch is in no log, so its records can be refused with certainty.
     const hasNoMajority = this.leader === 0 || this.#proposals.areStuck;

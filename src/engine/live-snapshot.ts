@@ -19,6 +19,8 @@ export interface LiveSnapshotWriter {
 /** State of the node that decides whether it writes a snapshot. */
 export interface LiveSnapshotHost {
   readonly isLeader: boolean;
+  /** True as soon as consensus leads. `isLeader` follows only once the entries before that are applied. */
+  readonly isElected: boolean;
   /** True while the node loads data or catches up. */
   readonly isBehind: boolean;
 }

@@ -214,22 +214,22 @@ export class Reads {
    * `isBehind`: this node catches up while others serve. Then this may be called at any time, and no read waits longer:
    * the client had better ask another node. The round goes on, as its answer may be queued behind entries to apply.
    */
-  expire(isBehind: boolean): void {
+  expire(isBehind: boolean, error = this.failureText): void {
     const now = this.#clock.monotonicMs();
     if (!isBehind && this.#round !== 0 && now - this.#roundStartedMs > this.#timeoutMs / 4)
       this.onReadFailed(this.#round);
     const { appliedIndex } = this.#state;
-    if (isBehind || appliedIndex === this.#appliedBefore) this.#waiting = this.#failLate(this.#waiting, now);
+    if (isBehind || appliedIndex === this.#appliedBefore) this.#waiting = this.#failLate(this.#waiting, now, error);
     this.#appliedBefore = appliedIndex;
-    this.#inRound = this.#failLate(this.#inRound, now);
-    this.#nextRound = this.#failLate(this.#nextRound, now);
+    this.#inRound = this.#failLate(this.#inRound, now, error);
+    this.#nextRound = this.#failLate(this.#nextRound, now, error);
   }
 
-  #failLate(tickets: ReadTicket[], now: number): ReadTicket[] {
+  #failLate(tickets: ReadTicket[], now: number, error: string): ReadTicket[] {
     if (!tickets.some((ticket) => ticket.deadlineMs <= now)) return tickets;
     const late = tickets.filter((ticket) => ticket.deadlineMs <= now);
     const rest = tickets.filter((ticket) => ticket.deadlineMs > now);
-    for (const ticket of late) ticket.ready(this.failureText);
+    for (const ticket of late) ticket.ready(error);
     return rest;
   }
 }

@@ -40,6 +40,7 @@ const SIZES: Sizes = { chunkBytes: 64 * KiB, largeBytes: 256 * KiB };
 /** Records whose keys are looked up between two readings of the clock. */
 const RECORDS_IN_A_STEP = 64;
 const CHECK_MS = 100;
+const LEADS_NOW = 'it has become the leader';
 /** Silence after which a snapshotter's attempt is given up; after the shorter one, another may take over. */
 export const PULLER_SILENT_MS = 60_000;
 export const PULLER_REPLACED_MS = 10_000;
@@ -145,9 +146,10 @@ export class LiveWriter implements LiveSnapshotWriter {
   }
 
   #check(attempt: Attempt): void {
-    const { clock, isShortOfMemory, machine } = this.#options;
+    const { clock, host, isShortOfMemory, machine } = this.#options;
     const failure = attempt.writer?.frozen?.failure;
     if (failure !== undefined) this.abandon(failure.message);
+    else if (!attempt.mayLead && host.isElected) this.abandon(LEADS_NOW);
     else if (clock.monotonicMs() - attempt.askedMs > PULLER_SILENT_MS) this.abandon('its snapshotter is silent');
     else if (attempt.writer !== undefined && machine.keyspace.heldBytes > 0 && isShortOfMemory())
       this.abandon('it needs the memory of flushed keys');
@@ -158,7 +160,7 @@ export class LiveWriter implements LiveSnapshotWriter {
   }
 
   stateChanged(): void {
-    if (this.#attempt?.mayLead === false && this.#options.host.isLeader) this.abandon('it has become the leader');
+    if (this.#attempt?.mayLead === false && this.#options.host.isLeader) this.abandon(LEADS_NOW);
   }
 
   abandon(reason: string): void {

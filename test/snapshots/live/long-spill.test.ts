@@ -1,7 +1,8 @@
-// A real engine whose apply waits for the spill of a large value must go on answering its snapshotter.
-import { expect, onTestFinished, test } from 'vitest';
+// A real engine whose apply waits for the spill of a large value must go on answering, and must not lead that way.
+import { expect, onTestFinished, test, vi } from 'vitest';
 import type { ChunkAnswer, ChunkPart } from '../../../src/base/interfaces/snapshot-chunks.ts';
 import { MiB } from '../../../src/base/limits.ts';
+import { Errors } from '../../../src/commands/errors.ts';
 import { decodeLiveStatus, encodeLiveKey, type LiveKey } from '../../../src/snapshots/live/messages.ts';
 import { LiveWriter } from '../../../src/snapshots/live/writer.ts';
 import { ManualNode } from '../../server/manual-node.ts';
@@ -23,7 +24,28 @@ function answered(node: ManualNode): Uint8Array | undefined {
   return answer.bytes;
 }
 
-/** Returns a node that has begun a snapshot, and whose open entry waits for a spill until the test ends more turns. */
+/** Returns a leader, and a follower that gets all its entries. */
+function pair(): { leader: ManualNode; node: ManualNode } {
+  const [leader, node] = [new ManualNode(), new ManualNode()];
+  const deliver = leader.deliver.bind(leader);
+  vi.spyOn(leader, 'deliver').mockImplementation((message) => {
+    deliver(message);
+    if (message.type !== 'committed') return;
+    node.cell.commit = leader.cell.commit;
+    node.deliver({ ...message, entries: message.entries.map((entry) => ({ ...entry, proposal: 0 })) });
+  });
+  // A follower that wakes catches up for 100 ms. Time stands still here, so that would end any spill.
+  vi.spyOn(node.engine, 'wakesForEntries').mockReturnValue();
+  node.state('follower', 2, 1);
+  leader.state('leader', 1, 1);
+  leader.noop();
+  leader.commitAll();
+  // It finds itself ready.
+  node.clock.pass(500);
+  return { leader, node };
+}
+
+/** Returns a follower that has begun a snapshot, and whose open entry waits for a spill until more turns end. */
 function spilling(): ManualNode {
   ManualNode.pace = { stepBytes: 1, isOver: () => true };
   ManualNode.makeSnapshotWriter = ({ machine, clock }, host) =>
@@ -36,18 +58,18 @@ function spilling(): ManualNode {
       isShortOfMemory: () => false,
     });
   onTestFinished(() => void (ManualNode.pace = ManualNode.makeSnapshotWriter = undefined));
-  const node = ManualNode.leader();
-  const client = node.connect();
+  const { leader, node } = pair();
+  const client = leader.connect();
   client.send(`SETRANGE large ${8 * MiB} x`);
-  node.commitAll();
-  ask(node, 'manifest', 0, { afterIndex: 0, mayLead: true });
+  leader.commitAll();
+  ask(node, 'manifest', 0, { afterIndex: 0, mayLead: false });
   expect(decodeLiveStatus(answered(node)!)).toMatchObject({ state: 'waiting' });
   const checkpointBehind = node.machine.appliedIndex;
-  node.server.snapshots.report(JSON.stringify({ name: 's', state: 'following', fault: '', checkpointBehind }));
-  while (!node.machine.isAtCheckpoint) node.commitAll();
+  leader.server.snapshots.report(JSON.stringify({ name: 's', state: 'following', fault: '', checkpointBehind }));
+  while (!node.machine.isAtCheckpoint) leader.commitAll();
   client.send('APPEND large y');
   node.clock.holdsTurns = true;
-  node.commitAll();
+  leader.commitAll();
   expect(node.machine.isOpen).toBe(true);
   return node;
 }
@@ -60,10 +82,32 @@ test('a node tells its status while an entry waits for a spill', () => {
 
 test('each request for data gets a byte in time while an entry waits for a minute', () => {
   const node = spilling();
-  for (let from = 0; from < 10; from++) {
+  for (let request = 0, from = 0; request < 10; request++) {
     ask(node, 'data', from);
     node.clock.pass(6000);
-    expect(answered(node)).toHaveLength(1);
+    const length = answered(node)?.length ?? 0;
+    expect(length).toBeGreaterThan(0);
+    from += length;
   }
   expect(node.machine.isOpen).toBe(true);
+});
+
+test('a read on a node that has fallen behind is not told that there is no leader', () => {
+  const node = spilling();
+  const reader = node.connect();
+  node.clock.pass(6000);
+  reader.send('GET a');
+  node.clock.pass(3000);
+  node.clock.oneTurn();
+  expect(reader.take()).toBe(`-${Errors.behind}\r\n`);
+});
+
+test('a node that is elected gives up its snapshot without waiting for the spill', () => {
+  const node = spilling();
+  node.state('leader', 1, 2);
+  node.clock.pass(200);
+  ask(node, 'manifest', 0);
+  expect(() => answered(node)).toThrow('it has become the leader');
+  node.clock.oneTurn();
+  expect(node.machine.isOpen).toBe(false);
 });

@@ -16,6 +16,7 @@ export class ModelNode {
   readonly writer: LiveWriter;
   readonly spills: MemorySpill[] = [];
   isLeader = false;
+  readonly isElected = false;
   isBehind = false;
   isDown = false;
   isShortOfMemory = false;
