@@ -261,6 +261,7 @@ function lineOf(progress: SnapshotterProgress): string {
     snapshotIndex,
     fault: error,
   } = progress;
-  if (bytesDone > 0) return bar(bytesDone, bytesTotal, `${state} ${sizeText(bytesDone)}`);
+  const done = `${state} ${sizeText(bytesDone)}`;
+  if (bytesDone > 0) return bytesTotal > 0 ? bar(bytesDone, bytesTotal, done) : done;
   return `${state}: committed ${commitIndex}, archived ${archivedIndex}, applied ${appliedIndex}; last snapshot ${snapshotIndex}, ${sizeText(logBytes)} of log since${error === '' ? '' : `; ${error}`}`;
 }

@@ -1,8 +1,10 @@
 // Tracks what this node knows of snapshots (SnapshotApi): the published one, from the log; the last report of each
 // snapshotter; clients that wait for a snapshot. The snapshotter makes them, in its own process.
 //
-// What must hold: a request is answered only by a published snapshot with everything that was applied here when it was
-// made.
+// What must hold:
+// - A request is answered only by a published snapshot with everything that was applied here when it was made.
+// - A request is not in the log. The snapshotter's reports spread it to all nodes, so that it outlives the one that
+//   took it.
 import { greatest } from '../base/extremes.ts';
 import type { OtherSnapshotter, SnapshotterOrders, SnapshotterProgress } from '../base/interfaces/publisher.ts';
 import type { SnapshotApi } from '../commands/api.ts';
@@ -12,6 +14,8 @@ import type { Machine } from '../engine/machine/machine.ts';
 
 /** Silence after which a snapshotter counts as gone. */
 export const SNAPSHOTTER_SILENT_MS = 30_000;
+/** Time beyond that silence in which the leader starts another snapshotter. An open request waits for it. */
+export const SUCCESSOR_MS = 10_000;
 /** Time after a SAVE from which a reported fault ends it: an earlier report may be about an older fault. */
 export const SAVE_ERROR_AFTER_MS = 3000;
 /** Interval of counting changes for rdb_changes_since_last_save, and counts kept. */
@@ -64,6 +68,8 @@ export class Snapshots implements SnapshotApi {
   readonly #startedMs: number;
   /** Log index that the newest request wants in a snapshot; 0: no open request. */
   #wantedIndex = 0;
+  /** Monotonic time of that request; undefined once it has failed. The snapshotter then still tries to fulfil it. */
+  #wantedSinceMs: number | undefined;
   #waiters: Waiter[] = [];
   /** Start of the snapshot being made; −1: none. */
   #savingSinceMs = -1;
@@ -78,7 +84,7 @@ export class Snapshots implements SnapshotApi {
   /** Monotonic. */
   #publishedSeenMs = -Infinity;
   #dirtyAtSave = 0;
-  /** Fault with which a SAVE has failed since the last published snapshot, or empty. */
+  /** Fault with which a request has failed since the last published snapshot, or empty. */
   #saveFault = '';
 
   constructor(host: SnapshotsHost) {
@@ -123,9 +129,14 @@ export class Snapshots implements SnapshotApi {
     }
     this.#settle();
     if (this.#saving) return saveInProgress;
-    this.#wantedIndex = this.#host.machine().seenIndex;
+    this.#want(this.#host.machine().seenIndex);
     this.#noteSaving();
     return undefined;
+  }
+
+  #want(index: number): void {
+    this.#wantedIndex = index;
+    this.#wantedSinceMs = this.#host.monotonicMs();
   }
 
   whenPublished(session: number, done: (error: string | undefined) => void): void {
@@ -139,6 +150,9 @@ export class Snapshots implements SnapshotApi {
     this.#settle();
     this.#received.set(received.name, { report: received.report, atMs: this.#host.monotonicMs() });
     if (this.#received.size > REPORTERS_MAX) this.#forgetOldest();
+    const { wantedIndex } = received.report;
+    // A false report must not ask for entries that may never come.
+    if (wantedIndex > this.#wantedIndex && wantedIndex <= this.#host.machine().seenIndex) this.#want(wantedIndex);
     this.#settle();
     const others = [...this.#received].flatMap(([name, other]) =>
       name === received.name ? [] : this.#told(name, other),
@@ -242,7 +256,7 @@ export class Snapshots implements SnapshotApi {
   }
 
   get #saving(): boolean {
-    if (this.#wantedIndex > 0) return true;
+    if (this.#wantedIndex > 0 && this.#wantedSinceMs !== undefined) return true;
     for (const received of this.#received.values()) {
       const { state } = received.report;
       // An earlier report describes the published snapshot.
@@ -331,10 +345,12 @@ export class Snapshots implements SnapshotApi {
       // Counts rather too many changes than too few.
       this.#dirtyAtSave = this.#counts.findLast(({ index }) => index <= publishedIndex)?.dirty ?? 0;
     }
+    const nowMs = this.#host.monotonicMs();
     if (publishedIndex >= this.#wantedIndex) this.#wantedIndex = 0;
+    else if (this.#wantedSinceMs !== undefined && this.#failure(nowMs - this.#wantedSinceMs) !== undefined)
+      this.#wantedSinceMs = undefined;
     this.#noteSaving();
     if (this.#waiters.length === 0) return false;
-    const nowMs = this.#host.monotonicMs();
     const waiters = this.#waiters;
     this.#waiters = [];
     for (const waiter of waiters) {
@@ -347,7 +363,7 @@ export class Snapshots implements SnapshotApi {
   }
 
   #failure(waitedMs: number): string | undefined {
-    if (this.#silentMs() > SNAPSHOTTER_SILENT_MS) {
+    if (this.#silentMs() > SNAPSHOTTER_SILENT_MS + SUCCESSOR_MS) {
       this.#saveFault = 'the snapshotter has stopped reporting';
       return `ERR ${this.#saveFault}: check its log`;
     }
@@ -379,6 +395,7 @@ const COUNTS = [
   'bytesTotal',
   'logBytes',
   'checkpointBehind',
+  'wantedIndex',
   'snapshotIndex',
   'snapshotMs',
   'snapshotBytes',

@@ -54,7 +54,7 @@ export class SnapshotSchedule {
     this.#orders = orders;
   }
 
-  /** Index up to which the log must be archived at once; 0: none. */
+  /** Entry that somebody wants in a snapshot, and that the last one lacks; 0: none. */
   get wantedIndex(): number {
     return this.#isRequested() ? this.#orders.snapshotIndexMin : 0;
   }

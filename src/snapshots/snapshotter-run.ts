@@ -160,6 +160,7 @@ export class SnapshotterRun {
       bytesTotal: this.#bytesTotal,
       logBytes: this.#schedule.logBytes,
       checkpointBehind: this.#awaited.behind,
+      wantedIndex: this.#schedule.wantedIndex,
       snapshotIndex: this.#last.index,
       snapshotMs: this.#last.ms,
       snapshotBytes: this.#last.bytes,
@@ -484,7 +485,7 @@ export class SnapshotterRun {
       folder = snapshotFolder(clusterId, content.head.index, attempt);
       const total = this.#last.bytes;
       const rdb = (): ByteSource =>
-        paced(content.rdb(), this.#signal, (bytes) => this.#counting(bytes, Math.max(bytes, total)));
+        paced(content.rdb(), this.#signal, (bytes) => this.#counting(bytes, bytes < total ? total : 0));
       const written = await writeSnapshot(store, { ...content, rdb }, origin);
       this.#signal.check();
       return written;

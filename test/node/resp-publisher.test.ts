@@ -20,6 +20,7 @@ const PROGRESS: SnapshotterProgress = {
   bytesTotal: 0,
   logBytes: 0,
   checkpointBehind: 0,
+  wantedIndex: 0,
   snapshotIndex: 0,
   snapshotMs: 0,
   snapshotBytes: 0,

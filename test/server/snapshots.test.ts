@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest';
 import { ENTRY_HEADER_BYTES } from '../../src/base/entry.ts';
 import { RecordKind, RecordView } from '../../src/engine/machine/record-codec.ts';
-import { SAVE_ERROR_AFTER_MS, SNAPSHOTTER_SILENT_MS } from '../../src/server/snapshots.ts';
+import { SAVE_ERROR_AFTER_MS, SNAPSHOTTER_SILENT_MS, SUCCESSOR_MS } from '../../src/server/snapshots.ts';
 import { parseReply } from '../commands/recorded-reply.ts';
 import { ManualNode, resp, type ManualSocket } from './manual-node.ts';
 
@@ -164,6 +164,64 @@ test('SAVE tells of trouble that lasts, and of a snapshotter that is gone', () =
   const { snapshotter_state, archive_lag_seconds } = info(client);
   expect(snapshotter_state).toBe('silent');
   expect(Number(archive_lag_seconds)).toBeGreaterThanOrEqual(30);
+});
+
+test('a request that another node took is kept here, for the snapshotter that takes over', () => {
+  const node = ManualNode.follower(...STORE);
+  const client = node.connect();
+  const wantedIndex = node.machine.appliedIndex;
+  orders(client, { name: 'first', wantedIndex });
+  expect(info(client)['rdb_bgsave_in_progress']).toBe('1');
+  expect(orders(client, { name: 'second' })).toMatchObject({ snapshotIndexMin: wantedIndex });
+});
+
+test('a reported request counts neither beyond the log nor once it is published', () => {
+  const node = ManualNode.leader(...STORE);
+  const client = node.connect();
+  const index = node.machine.appliedIndex;
+  published(node, client, index);
+  for (const wantedIndex of [index, 1e15]) {
+    expect(orders(client, { wantedIndex })).toMatchObject({ snapshotIndexMin: 0 });
+    expect(info(client)['rdb_bgsave_in_progress']).toBe('0');
+  }
+});
+
+test('a BGSAVE that fails is over, as in Redis, and the snapshotter is still asked for it', () => {
+  const node = ManualNode.leader(...STORE);
+  const client = node.connect();
+  const wantedIndex = node.machine.appliedIndex;
+  expect(ask(client, 'BGSAVE')).toBe('+Background saving started\r\n');
+  node.clock.pass(SAVE_ERROR_AFTER_MS + 500);
+  orders(client, { fault: 'the bucket is full', wantedIndex });
+  expect(orders(client, { wantedIndex })).toMatchObject({ snapshotIndexMin: wantedIndex });
+  expect(info(client)).toMatchObject({ rdb_bgsave_in_progress: '0', rdb_last_bgsave_status: 'err' });
+  expect(ask(client, 'BGSAVE')).toBe('+Background saving started\r\n');
+  expect(info(client)['rdb_bgsave_in_progress']).toBe('1');
+});
+
+test('a BGSAVE fails if its snapshotter is gone for good', () => {
+  const node = ManualNode.leader(...STORE);
+  const client = node.connect();
+  orders(client);
+  ask(client, 'BGSAVE');
+  node.clock.pass(SNAPSHOTTER_SILENT_MS + SUCCESSOR_MS + 1000);
+  expect(info(client)).toMatchObject({ rdb_bgsave_in_progress: '0', rdb_last_bgsave_status: 'err' });
+});
+
+test('SAVE outlasts the silence after which the leader starts another snapshotter', () => {
+  const node = ManualNode.leader(...STORE);
+  const [client, snapshotter] = [node.connect(), node.connect()];
+  orders(snapshotter, { name: 'first' });
+  client.send('SAVE');
+  node.clock.pass(SNAPSHOTTER_SILENT_MS + 3000);
+  expect(node.server.snapshots.isUntended).toBe(true);
+  orders(snapshotter, { name: 'second' });
+  published(node, snapshotter, node.machine.appliedIndex);
+  node.clock.pass(500);
+  expect(client.take()).toBe('+OK\r\n');
+  client.send('SAVE');
+  node.clock.pass(SNAPSHOTTER_SILENT_MS + SUCCESSOR_MS + 1000);
+  expect(client.take()).toBe('-ERR the snapshotter has stopped reporting: check its log\r\n');
 });
 
 test('the lag of the archive grows also where the snapshotter gets no log and knows of none', () => {

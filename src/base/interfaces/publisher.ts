@@ -28,13 +28,18 @@ export interface SnapshotterProgress {
   readonly rank: number;
   /** Delay of the archive in ms; 0 if it has everything. */
   readonly archiveLagMs: number;
-  /** Bytes written or verified of the current snapshot, and its total (0: not known yet). */
+  /**
+   * Bytes written or verified of the current snapshot, and its total (0: not known). While it is written, that is the
+   * size of the one before.
+   */
   readonly bytesDone: number;
   readonly bytesTotal: number;
   /** Bytes of log since the last snapshot. */
   readonly logBytes: number;
   /** Index after which the leader should write a checkpoint record; 0: none is needed. */
   readonly checkpointBehind: number;
+  /** Entry that somebody wants in a snapshot, by the orders of any node; 0: none. */
+  readonly wantedIndex: number;
   /** Newest snapshot that the log has confirmed; its index is 0 if there is none. */
   readonly snapshotIndex: number;
   readonly snapshotMs: number;

@@ -1,5 +1,6 @@
 // The snapshotter pulls snapshots from serving nodes: which node writes, and what happens when it can't go on.
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import type { SnapshotterProgress } from '../../../src/base/interfaces/publisher.ts';
 import { MiB } from '../../../src/base/limits.ts';
 import { PULLER_SILENT_MS } from '../../../src/snapshots/live/writer.ts';
 import { FrozenKeys } from '../../../src/store/rdb/frozen-keys.ts';
@@ -52,6 +53,18 @@ test('a follower writes the snapshot, and the leader only if none can', async ()
   n3.isDown = true;
   await save(world, started);
   expect(attempts(world)).toEqual([1, 1, 1]);
+  await world.stop(started);
+});
+
+test('reports name the open request, and no total that the snapshot has outgrown', async () => {
+  const { world, n2 } = cluster();
+  const started = world.start();
+  const seen: SnapshotterProgress[] = [];
+  n2.onRequest = ({ part }) => void (part === 'state' && seen.push(started.snapshotter.progress()!));
+  await save(world, started);
+  expect(seen[0]).toMatchObject({ wantedIndex: world.log.orders.snapshotIndexMin, bytesTotal: 0 });
+  expect(seen[0]!.bytesDone).toBeGreaterThan(0);
+  expect(started.snapshotter.progress()).toMatchObject({ wantedIndex: 0 });
   await world.stop(started);
 });
 
