@@ -98,14 +98,17 @@ export class ApplyLoop {
   }
 
   receive(message: ConsensusMessage): void {
-    if (message.type === 'chunk-asked') {
-      if (this.#isRunning) this.#clock.endOfTurn(() => this.receive(message));
-      else this.#host.onMessage(message);
-    } else if (this.#isRunning || this.#isPaused) this.#waiting.push(message);
+    if (message.type === 'chunk-asked') this.#handleAhead(message);
+    else if (this.#isRunning || this.#isPaused) this.#waiting.push(message);
     else if (message.type === 'committed') {
       this.#begin(message.entries);
       this.#run();
     } else this.#host.onMessage(message);
+  }
+
+  #handleAhead(message: OtherMessage): void {
+    if (this.#isRunning) this.#clock.endOfTurn(() => this.#handleAhead(message));
+    else this.#host.onMessage(message);
   }
 
   /** Applies what waits now, beyond this turn's share. */

@@ -502,7 +502,6 @@ export class Engine implements ApplyHost {
     if (led && role !== 'leader') this.#proposals.limitDeadlines(uncertainAt);
     this.#forwards.limitDeadlines(uncertainAt, term, leader);
     this.logVersion.roleChanged(role, term);
-    this.#snapshotWriter?.stateChanged();
     this.#options.host.stateChanged();
     this.flush();
   }

@@ -10,16 +10,13 @@ export interface LiveSnapshotWriter {
   copiesAhead(): boolean;
   /** Called once an entry is applied. */
   endEntry(): void;
-  /** Called after each change of role or leader. */
-  stateChanged(): void;
   /** Gives up the snapshot that is being written, if any. */
   abandon(reason: string): void;
 }
 
 /** State of the node that decides whether it writes a snapshot. */
 export interface LiveSnapshotHost {
-  readonly isLeader: boolean;
-  /** True as soon as consensus leads. `isLeader` follows only once the entries before that are applied. */
+  /** True as soon as consensus leads. The message that says so may be queued behind an entry that waits for a spill. */
   readonly isElected: boolean;
   /** True while the node loads data or catches up. */
   readonly isBehind: boolean;

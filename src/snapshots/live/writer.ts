@@ -40,7 +40,6 @@ const SIZES: Sizes = { chunkBytes: 64 * KiB, largeBytes: 256 * KiB };
 /** Records whose keys are looked up between two readings of the clock. */
 const RECORDS_IN_A_STEP = 64;
 const CHECK_MS = 100;
-const LEADS_NOW = 'it has become the leader';
 /** Silence after which a snapshotter's attempt is given up; after the shorter one, another may take over. */
 export const PULLER_SILENT_MS = 60_000;
 export const PULLER_REPLACED_MS = 10_000;
@@ -118,7 +117,7 @@ export class LiveWriter implements LiveSnapshotWriter {
 
   #begin(id: string, puller: string, { afterIndex, mayLead }: NonNullable<LiveKey['begin']>): ChunkAnswer {
     const { clock, host, machine } = this.#options;
-    if (host.isLeader && !mayLead) return { absent: 'it is the leader' };
+    if (host.isElected && !mayLead) return { absent: 'it is the leader' };
     if (host.isBehind) return { absent: 'it is catching up' };
     const nowMs = clock.monotonicMs();
     const other = this.#attempt;
@@ -149,7 +148,7 @@ export class LiveWriter implements LiveSnapshotWriter {
     const { clock, host, isShortOfMemory, machine } = this.#options;
     const failure = attempt.writer?.frozen?.failure;
     if (failure !== undefined) this.abandon(failure.message);
-    else if (!attempt.mayLead && host.isElected) this.abandon(LEADS_NOW);
+    else if (!attempt.mayLead && host.isElected) this.abandon('it has become the leader');
     else if (clock.monotonicMs() - attempt.askedMs > PULLER_SILENT_MS) this.abandon('its snapshotter is silent');
     else if (attempt.writer !== undefined && machine.keyspace.heldBytes > 0 && isShortOfMemory())
       this.abandon('it needs the memory of flushed keys');
@@ -157,10 +156,6 @@ export class LiveWriter implements LiveSnapshotWriter {
       this.#timer = clock.after(CHECK_MS, () => this.#check(attempt));
       if (attempt.aheadBytes > 1 && clock.monotonicMs() - attempt.askedMs > KEEP_ALIVE_MS) this.#answer(attempt, 1);
     }
-  }
-
-  stateChanged(): void {
-    if (this.#attempt?.mayLead === false && this.#options.host.isLeader) this.abandon(LEADS_NOW);
   }
 
   abandon(reason: string): void {

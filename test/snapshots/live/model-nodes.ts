@@ -15,8 +15,7 @@ export class ModelNode {
   readonly machine = new Machine(DEFINITION, { ...silentReport, diverged: () => undefined }, () => 0);
   readonly writer: LiveWriter;
   readonly spills: MemorySpill[] = [];
-  isLeader = false;
-  readonly isElected = false;
+  isElected = false;
   isBehind = false;
   isDown = false;
   isShortOfMemory = false;

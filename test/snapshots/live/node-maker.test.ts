@@ -14,7 +14,7 @@ const VALUE = 'v'.repeat(10_000);
 function cluster(names = ['n1', 'n2', 'n3']): { world: World; n1: ModelNode; n2: ModelNode; n3: ModelNode } {
   const world = new World(freshSeed(), {}, names);
   for (let i = 0; i < 400; i++) world.log.run(0, ['SET', `k${i}`, VALUE]);
-  world.nodes['n1']!.isLeader = true;
+  world.nodes['n1']!.isElected = true;
   return { world, ...(world.nodes as Record<'n1' | 'n2' | 'n3', ModelNode>) };
 }
 
@@ -127,13 +127,7 @@ test('a node goes on answering while it spills for half a minute', async () => {
 
 describe('another node writes it, no SAVE fails and nothing is left', () => {
   test.each<[string, (node: ModelNode, world: World) => void]>([
-    [
-      'if the writer becomes the leader',
-      (node) => {
-        node.isLeader = true;
-        node.writer.stateChanged();
-      },
-    ],
+    ['if the writer becomes the leader', (node) => void (node.isElected = true)],
     [
       'if its disk is full',
       (node, world) => {
