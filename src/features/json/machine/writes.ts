@@ -30,6 +30,7 @@ import {
 } from './packed.ts';
 import { LEGACY_ROOT, type Path, ROOT } from './path.ts';
 import { isPortable, portably } from './portable.ts';
+import { COMMA } from './tokens.ts';
 
 /** Most bytes of all documents that one JSON.MSET changes: it keeps their copies until all are ready. */
 const MSET_BYTES_MAX = 512 * MiB;
@@ -222,7 +223,7 @@ function calculate(call: Call, isSum: boolean): void {
   if (context.reply.protocol === 3) return replyNumbers(call, results);
   const list = made.clear();
   for (const [i, place] of results.entries()) {
-    if (i > 0) list.byte(0x2c);
+    if (i > 0) list.byte(COMMA);
     if (Number.isNaN(place)) list.latin1('null');
     else list.put(keptText(call, place));
   }
