@@ -172,7 +172,7 @@ exits with 1 and restarts no others.`,
     summary: 'list, verify, export or create snapshots',
     text: `  list                  show the snapshots and the range of the archived log
   verify                load the newest snapshot as a node would, and replay the archive after it; --all: every snapshot
-  export                write a snapshot as an RDB file, which stock redis-server loads
+  export                write a snapshot as an RDB file for redis-server, which needs modules for JSON and Bloom filters
   create                make a snapshot now, and wait until it is published
 
   --index N             use the snapshot with this index instead of the newest
