@@ -44,15 +44,16 @@ export function snapshots(app) {
             ]),
           ],
     );
-    const isBusy = Number(now['bytes-total']) > 0 && (state === 'writing' || state === 'verifying');
+    const [done, total] = [Number(now['bytes-done']), Number(now['bytes-total'])];
+    const isBusy = done > 0 && (state === 'writing' || state === 'verifying');
     put(
       archive,
       h('p.big', now['archive-lag-ms'] === undefined ? '–' : `${span(now['archive-lag-ms'] / 1000)} behind`),
       h('p', STATES[state] ?? state),
       isBusy
         ? [
-            h('progress', { max: Number(now['bytes-total']), value: Number(now['bytes-done']) }),
-            h('p.dim', `${bytes(Number(now['bytes-done']))} of ${bytes(Number(now['bytes-total']))}`),
+            h('progress', total > 0 ? { max: total, value: done } : {}),
+            h('p.dim', total > 0 ? `${bytes(done)} of ${bytes(total)}` : bytes(done)),
           ]
         : null,
       now['fault'] ? h('p.fault', String(now['fault'])) : null,

@@ -68,8 +68,11 @@ export class Snapshots implements SnapshotApi {
   readonly #startedMs: number;
   /** Log index that the newest request wants in a snapshot; 0: no open request. */
   #wantedIndex = 0;
-  /** Monotonic time of that request; undefined once it has failed. The snapshotter then still tries to fulfil it. */
-  #wantedSinceMs: number | undefined;
+  /**
+   * Monotonic time of that request, or of the last look that found no fault; undefined once the request has failed.
+   * The snapshotter then still tries to fulfil it.
+   */
+  #soundAtMs: number | undefined;
   #waiters: Waiter[] = [];
   /** Start of the snapshot being made; −1: none. */
   #savingSinceMs = -1;
@@ -84,7 +87,7 @@ export class Snapshots implements SnapshotApi {
   /** Monotonic. */
   #publishedSeenMs = -Infinity;
   #dirtyAtSave = 0;
-  /** Fault with which a request has failed since the last published snapshot, or empty. */
+  /** Fault with which a request has failed, until a published snapshot fulfils it; or empty. */
   #saveFault = '';
 
   constructor(host: SnapshotsHost) {
@@ -136,7 +139,7 @@ export class Snapshots implements SnapshotApi {
 
   #want(index: number): void {
     this.#wantedIndex = index;
-    this.#wantedSinceMs = this.#host.monotonicMs();
+    this.#soundAtMs = this.#host.monotonicMs();
   }
 
   whenPublished(session: number, done: (error: string | undefined) => void): void {
@@ -256,7 +259,7 @@ export class Snapshots implements SnapshotApi {
   }
 
   get #saving(): boolean {
-    if (this.#wantedIndex > 0 && this.#wantedSinceMs !== undefined) return true;
+    if (this.#wantedIndex > 0 && this.#soundAtMs !== undefined) return true;
     for (const received of this.#received.values()) {
       const { state } = received.report;
       // An earlier report describes the published snapshot.
@@ -340,15 +343,14 @@ export class Snapshots implements SnapshotApi {
     const publishedIndex = machine.publishing.index;
     if (publishedIndex !== this.#publishedSeen) {
       this.#publishedSeen = publishedIndex;
-      this.#saveFault = '';
+      if (publishedIndex >= this.#wantedIndex) this.#saveFault = '';
       this.#publishedSeenMs = this.#host.monotonicMs();
       // Counts rather too many changes than too few.
       this.#dirtyAtSave = this.#counts.findLast(({ index }) => index <= publishedIndex)?.dirty ?? 0;
     }
     const nowMs = this.#host.monotonicMs();
     if (publishedIndex >= this.#wantedIndex) this.#wantedIndex = 0;
-    else if (this.#wantedSinceMs !== undefined && this.#failure(nowMs - this.#wantedSinceMs) !== undefined)
-      this.#wantedSinceMs = undefined;
+    else this.#watchRequest(nowMs);
     this.#noteSaving();
     if (this.#waiters.length === 0) return false;
     const waiters = this.#waiters;
@@ -360,6 +362,13 @@ export class Snapshots implements SnapshotApi {
       else this.#waiters.push(waiter);
     }
     return this.#waiters.length < waiters.length;
+  }
+
+  /** Fails the open request once a fault has lasted, or the snapshotter is gone. */
+  #watchRequest(nowMs: number): void {
+    if (this.#soundAtMs === undefined) return;
+    if (this.#failure(nowMs - this.#soundAtMs) !== undefined) this.#soundAtMs = undefined;
+    else if ((this.#report?.fault ?? '') === '') this.#soundAtMs = nowMs;
   }
 
   #failure(waitedMs: number): string | undefined {

@@ -17,7 +17,7 @@ import {
   snapshotFolder,
 } from './catalog.ts';
 import { backoffMs, isStoreTrouble, ChangeSignal, Retries, Stopped } from './change-signal.ts';
-import { AwaitedCheckpoint } from './checkpoints.ts';
+import { AwaitedCheckpoint, LATE_MS } from './checkpoints.ts';
 import { NodeMaker } from './live/node-maker.ts';
 import { FAILURES_MAX, NodeFailed } from './live/puller.ts';
 import { LogMembers } from './log-members.ts';
@@ -119,6 +119,8 @@ export class SnapshotterRun {
   #fault: string;
   #shortLog = '';
   #late = '';
+  /** Reason why publishing has failed for long, or empty. */
+  #publishFault = '';
 
   constructor(options: SnapshotterOptions, memory: RunMemory, turns: TurnTaking | undefined) {
     const { store, clusterId, logger, clock, rules, nodes } = options;
@@ -164,7 +166,7 @@ export class SnapshotterRun {
       snapshotIndex: this.#last.index,
       snapshotMs: this.#last.ms,
       snapshotBytes: this.#last.bytes,
-      fault: error || this.#shortLog || this.#late || this.#fault,
+      fault: error || this.#shortLog || this.#late || this.#publishFault || this.#fault,
     };
   }
 
@@ -574,17 +576,20 @@ export class SnapshotterRun {
   }
 
   async #publish(): Promise<void> {
-    const { publisher, logger } = this.#options;
-    for (let failures = 0; ;) {
+    const { publisher, logger, clock } = this.#options;
+    for (let failures = 0, firstFailedMs = 0; ;) {
       const snapshot = this.#unpublished;
       if (snapshot === undefined || snapshot.index <= this.#publishedIndex || this.#sameLog?.proven !== true) {
         if (snapshot !== undefined && snapshot.index <= this.#publishedIndex) this.#unpublished = undefined;
+        failures = 0;
+        this.#publishFault = '';
         await this.#signal.wait();
         continue;
       }
       try {
         const outcome = await publisher.publish(snapshot);
         failures = 0;
+        this.#publishFault = '';
         if (this.#unpublished === snapshot) this.#unpublished = undefined;
         this.#publishedIndex = Math.max(this.#publishedIndex, snapshot.index);
         if (outcome === 'published')
@@ -592,11 +597,14 @@ export class SnapshotterRun {
         this.#signal.fire();
       } catch (thrown) {
         if (!(thrown instanceof OperationalError)) throw thrown;
-        if (++failures === 1)
+        if (++failures === 1) {
+          firstFailedMs = clock.monotonicMs();
           logger.warn(
             { index: snapshot.index, reason: thrown.message },
             'a snapshot cannot be published now; will retry',
           );
+        } else if (clock.monotonicMs() - firstFailedMs >= LATE_MS)
+          this.#publishFault = `the snapshot cannot be published: ${thrown.message}`;
         await this.#signal.sleep(backoffMs(failures));
       }
     }

@@ -1,7 +1,7 @@
 // The snapshotter's talk with its cluster, against members that answer, refuse, keep silent, or are not there.
 import net from 'node:net';
 import type { AddressInfo } from 'node:net';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { OperationalError } from '../../src/base/errors.ts';
 import type { SnapshotterProgress } from '../../src/base/interfaces/publisher.ts';
 import { type RespAddress, RespClient } from '../../src/node/resp-client.ts';
@@ -145,11 +145,26 @@ test('a node that takes the connection and answers nothing is given up, also bef
   expect((thrown as Error).message).not.toContain('s3cr3t');
 });
 
-test('a member that is silent to reports is asked last to publish', async () => {
-  const frozen = await member(() => undefined);
-  const well = await member((request) => (request.includes('PUBLISH') ? '+OK\r\n' : orders(0)()));
-  const publisher = publisherTo(frozen, well);
-  await expect.poll(() => publisher.report(PROGRESS), { timeout: 10_000 }).toEqual({ snapshotIndexMin: 0 });
+test.each([
+  { silentMs: 1, asked: 'first' },
+  { silentMs: 60_000, asked: 'second' },
+])('the $asked member publishes if the first has missed reports for $silentMs ms', async ({ silentMs, asked }) => {
+  let nowMs = 0;
+  const clock = vi.spyOn(performance, 'now').mockImplementation(() => nowMs);
+  onTestFinished(() => clock.mockRestore());
+  const answer = (request: string, index: number): string =>
+    request.includes('PUBLISH') ? '+OK\r\n' : orders(index)();
+  const first = await member((request) =>
+    nowMs === 0 || request.includes('PUBLISH') ? answer(request, 1) : undefined,
+  );
+  const second = await member((request) => answer(request, nowMs === 0 ? 0 : 2));
+  const publisher = publisherTo(first, second);
+  await expect.poll(() => publisher.report(PROGRESS), { timeout: 10_000 }).toEqual({ snapshotIndexMin: 1 });
+  nowMs += silentMs;
+  await expect.poll(() => publisher.report(PROGRESS), { timeout: 10_000 }).toEqual({ snapshotIndexMin: 2 });
   expect(await publisher.publish(SNAPSHOT)).toBe('published');
-  expect(frozen.received.join('')).not.toContain('PUBLISH');
+  const publishers = Object.entries({ first, second }).filter(([, { received }]) =>
+    received.join('').includes('PUBLISH'),
+  );
+  expect(publishers.map(([name]) => name)).toEqual([asked]);
 });

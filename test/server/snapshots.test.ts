@@ -191,9 +191,16 @@ test('a BGSAVE that fails is over, as in Redis, and the snapshotter is still ask
   const client = node.connect();
   const wantedIndex = node.machine.appliedIndex;
   expect(ask(client, 'BGSAVE')).toBe('+Background saving started\r\n');
-  node.clock.pass(SAVE_ERROR_AFTER_MS + 500);
+  node.clock.pass(2 * SAVE_ERROR_AFTER_MS);
+  orders(client, { fault: 'a passing one', wantedIndex });
+  node.clock.pass(1000);
+  orders(client, { wantedIndex });
+  expect(info(client)).toMatchObject({ rdb_bgsave_in_progress: '1', rdb_last_bgsave_status: 'ok' });
   orders(client, { fault: 'the bucket is full', wantedIndex });
+  node.clock.pass(SAVE_ERROR_AFTER_MS + 500);
   expect(orders(client, { wantedIndex })).toMatchObject({ snapshotIndexMin: wantedIndex });
+  // An earlier snapshot does not make up for it.
+  expect(published(node, client, wantedIndex - 1)).toBe('+OK\r\n');
   expect(info(client)).toMatchObject({ rdb_bgsave_in_progress: '0', rdb_last_bgsave_status: 'err' });
   expect(ask(client, 'BGSAVE')).toBe('+Background saving started\r\n');
   expect(info(client)['rdb_bgsave_in_progress']).toBe('1');

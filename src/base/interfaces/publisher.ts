@@ -29,8 +29,8 @@ export interface SnapshotterProgress {
   /** Delay of the archive in ms; 0 if it has everything. */
   readonly archiveLagMs: number;
   /**
-   * Bytes written or verified of the current snapshot, and its total (0: not known). While it is written, that is the
-   * size of the one before.
+   * Bytes written or verified of the current snapshot, and its total (0: not known). During a write, the total is
+   * the previous snapshot's size, and 0 once that is exceeded.
    */
   readonly bytesDone: number;
   readonly bytesTotal: number;

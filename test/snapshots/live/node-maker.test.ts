@@ -1,7 +1,9 @@
 // The snapshotter pulls snapshots from serving nodes: which node writes, and what happens when it can't go on.
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { OperationalError } from '../../../src/base/errors.ts';
 import type { SnapshotterProgress } from '../../../src/base/interfaces/publisher.ts';
 import { MiB } from '../../../src/base/limits.ts';
+import { LATE_MS } from '../../../src/snapshots/checkpoints.ts';
 import { PULLER_SILENT_MS } from '../../../src/snapshots/live/writer.ts';
 import { FrozenKeys } from '../../../src/store/rdb/frozen-keys.ts';
 import { freshSeed } from '../../lib/seeds.ts';
@@ -65,6 +67,25 @@ test('reports name the open request, and no total that the snapshot has outgrown
   expect(seen[0]).toMatchObject({ wantedIndex: world.log.orders.snapshotIndexMin, bytesTotal: 0 });
   expect(seen[0]!.bytesDone).toBeGreaterThan(0);
   expect(started.snapshotter.progress()).toMatchObject({ wantedIndex: 0 });
+  await world.stop(started);
+});
+
+test('a snapshot that cannot be published for half a minute is a fault, until it is', async () => {
+  const { world } = cluster();
+  const { log, clock } = world;
+  let firstMs: number | undefined;
+  const publish = vi.fn(() => {
+    firstMs ??= clock.monotonicMs();
+    return Promise.reject(new OperationalError('PEER', 'NOPERM'));
+  });
+  const started = world.start(world.store, { ...log.publisher, publish });
+  world.order();
+  await world.until('a fault', started, () => (log.progress?.fault ?? '') !== '');
+  expect(log.progress!.fault).toBe('the snapshot cannot be published: NOPERM');
+  expect(clock.monotonicMs() - firstMs!).toBeGreaterThanOrEqual(LATE_MS);
+  publish.mockImplementation(log.publisher.publish);
+  await world.until('no fault', started, () => log.progress!.fault === '');
+  expect(log.published).toHaveLength(1);
   await world.stop(started);
 });
 
