@@ -271,8 +271,10 @@ export class Node {
       clock: this.#clock,
       logger: this.#logger,
       snapshots: server.snapshots,
-      leaderName: () =>
-        snapshotterName(engine.isLeader ? values['node-id'] : (server.group.member(engine.leader)?.name ?? '')),
+      leaderName: () => {
+        const name = engine.isLeader ? values['node-id'] : server.group.member(engine.leader)?.name;
+        return name === undefined ? undefined : snapshotterName(name);
+      },
     });
     this.#snapshotter.start(store.isOwn);
   }

@@ -1,6 +1,6 @@
 // Decides which nodes run a snapshotter. With a configured object-store, every node does unless told otherwise. If each
 // node has only its own folder, one serves the cluster: the leader starts it once no other one reports, and any
-// node starts the first one for a SAVE.
+// node starts the first one for a SAVE. If the silence lasts, the leader's hangs, and the followers start theirs.
 //
 // What must hold: such a cluster always gets a snapshotter again, whichever node is lost. If a network partition leaves
 // two, one ends: the leader's stays, or else that with the first name. Two do no harm meanwhile: the log decides which
@@ -10,6 +10,8 @@ import type { Logger } from '../base/interfaces/logger.ts';
 import type { Snapshots } from '../server/snapshots.ts';
 
 const POLL_MS = 1000;
+/** Polls in a row for which a follower leaves it to the leader. They are counted, as this node may have been paused. */
+const FOLLOWER_POLLS = 30;
 
 export interface DutyOptions {
   readonly begin: () => { stop(): void };
@@ -18,14 +20,15 @@ export interface DutyOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly snapshots: Pick<Snapshots, 'isUntended' | 'isAskedInVain' | 'reporting'>;
-  /** Returns the name that the leader's snapshotter has, or would have. */
-  readonly leaderName: () => string;
+  /** Returns the name that the leader's snapshotter has, or would have; undefined: no leader is known. */
+  readonly leaderName: () => string | undefined;
 }
 
 export class SnapshotterDuty {
   readonly #options: DutyOptions;
   #running: { stop(): void } | undefined;
   #timer: Timer | undefined;
+  #untendedPolls = 0;
 
   constructor(options: DutyOptions) {
     this.#options = options;
@@ -44,8 +47,10 @@ export class SnapshotterDuty {
   #reconcile(): void {
     const { begin, name, clock, logger, snapshots, leaderName } = this.#options;
     const leader = leaderName();
+    this.#untendedPolls = snapshots.isUntended && leader !== undefined ? this.#untendedPolls + 1 : 0;
     if (this.#running === undefined) {
-      if (snapshots.isAskedInVain || (name === leader && snapshots.isUntended)) this.#running = begin();
+      if (snapshots.isAskedInVain || this.#untendedPolls > (name === leader ? 0 : FOLLOWER_POLLS))
+        this.#running = begin();
     } else if (name !== leader && snapshots.reporting.some((other) => other === leader || other < name)) {
       logger.info({}, 'another snapshotter tails the log: stopping the one on this node');
       this.#running.stop();

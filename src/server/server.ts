@@ -158,6 +158,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
       hasObjectStore: options.config.hasObjectStore,
       startedAtMs: this.startedAtMs,
       monotonicMs: () => this.monotonicMs(),
+      hasLeader: () => this.engine.leader !== 0,
       // A witness gives no orders, so nobody knows the room on its disk.
       logBytesMax: () => (this.group.hasWitness ? 0 : logRoomOf(options.config.values)),
     });

@@ -16,6 +16,10 @@ import type { Machine } from '../engine/machine/machine.ts';
 export const SNAPSHOTTER_SILENT_MS = 30_000;
 /** Time beyond that silence in which the leader starts another snapshotter. An open request waits for it. */
 export const SUCCESSOR_MS = 10_000;
+/** Age up to which a report counts as a snapshot in progress. Its sender may have ended, and must not hold up SAVE. */
+const PROGRESS_MS_MAX = 5000;
+/** Time without a leader after which a request fails: more than any election takes. */
+const LEADERLESS_MS_MAX = 10_000;
 /** Time after a SAVE from which a reported fault ends it: an earlier report may be about an older fault. */
 export const SAVE_ERROR_AFTER_MS = 3000;
 /** Interval of counting changes for rdb_changes_since_last_save, and counts kept. */
@@ -27,6 +31,7 @@ export interface SnapshotsHost {
   readonly hasObjectStore: boolean;
   readonly startedAtMs: number;
   readonly monotonicMs: () => number;
+  readonly hasLeader: () => boolean;
   /** See SnapshotterOrders. */
   readonly logBytesMax: () => number;
 }
@@ -89,6 +94,8 @@ export class Snapshots implements SnapshotApi {
   #dirtyAtSave = 0;
   /** Fault with which a request has failed, until a published snapshot fulfils it; or empty. */
   #saveFault = '';
+  /** Monotonic; Infinity while a leader is known. */
+  #leaderlessSinceMs = Infinity;
 
   constructor(host: SnapshotsHost) {
     this.#host = host;
@@ -236,6 +243,7 @@ export class Snapshots implements SnapshotApi {
       if (appliedIndex !== this.#counts.at(-1)?.index) this.#counts.push({ index: appliedIndex, dirty, atMs: nowMs });
       if (this.#counts.length > COUNTS_MAX) this.#counts = this.#counts.filter((_, i) => i % 2 === 1);
     }
+    this.#leaderlessSinceMs = this.#host.hasLeader() ? Infinity : Math.min(this.#leaderlessSinceMs, nowMs);
     this.#waiters = this.#waiters.filter(({ session }) => isThere(session));
     return this.#settle();
   }
@@ -264,7 +272,8 @@ export class Snapshots implements SnapshotApi {
       const { state } = received.report;
       // An earlier report describes the published snapshot.
       if (received.atMs < this.#publishedSeenMs) continue;
-      if ((state === 'writing' || state === 'verifying') && !this.#isSilent(received)) return true;
+      if (this.#host.monotonicMs() - received.atMs > PROGRESS_MS_MAX) continue;
+      if (state === 'writing' || state === 'verifying') return true;
     }
     return false;
   }
@@ -364,7 +373,7 @@ export class Snapshots implements SnapshotApi {
     return this.#waiters.length < waiters.length;
   }
 
-  /** Fails the open request once a fault has lasted, or the snapshotter is gone. */
+  /** Fails the open request once a fault has lasted, or the snapshotter or the leader is gone. */
   #watchRequest(nowMs: number): void {
     if (this.#soundAtMs === undefined) return;
     if (this.#failure(nowMs - this.#soundAtMs) !== undefined) this.#soundAtMs = undefined;
@@ -376,8 +385,10 @@ export class Snapshots implements SnapshotApi {
       this.#saveFault = 'the snapshotter has stopped reporting';
       return `ERR ${this.#saveFault}: check its log`;
     }
-    const error = this.#report?.fault ?? '';
-    if (error === '' || waitedMs <= SAVE_ERROR_AFTER_MS) return undefined;
+    let error = waitedMs > SAVE_ERROR_AFTER_MS ? (this.#report?.fault ?? '') : '';
+    if (this.#host.monotonicMs() - this.#leaderlessSinceMs > LEADERLESS_MS_MAX)
+      error = 'no leader with a majority is known to this node';
+    if (error === '') return undefined;
     this.#saveFault = error;
     return `ERR the snapshot is not finished: ${error.replace(/[\r\n]/g, ' ')}`;
   }

@@ -10,11 +10,13 @@ const SILENT_MS = 30_000;
 
 class World {
   readonly clock = new StepClock();
-  leader = 'n1';
+  leader: string | undefined = 'n1';
   /** Nodes that hear each other. */
   parts: string[][] = [['n1', 'n2', 'n3']];
   /** Nodes on which a client waits for a snapshot. */
   asked: string[] = [];
+  /** Nodes whose snapshotter hangs. */
+  hung: string[] = [];
   readonly running = new Set<string>();
   readonly #lastContactMs = new Map<string, number>();
   readonly #duties = new Map<string, SnapshotterDuty>();
@@ -60,7 +62,7 @@ class World {
       this.clock.pass(1000);
       for (const part of this.parts)
         for (const from of part)
-          if (this.running.has(from))
+          if (this.running.has(from) && !this.hung.includes(from))
             for (const to of part) this.#lastContactMs.set(`${to} ${from}`, this.clock.monotonicMs());
     }
     return [...this.running].sort();
@@ -85,6 +87,23 @@ test('a single snapshotter tails the log, whoever leads and whoever is lost, and
   expect(world.pass(40)).toEqual(['n2', 'n3']);
   world.parts = [['n1', 'n2', 'n3']];
   expect(world.pass(3)).toEqual(['n3']);
+});
+
+test("a follower stands in while the leader's snapshotter hangs", () => {
+  const world = new World();
+  for (const node of ['n1', 'n2', 'n3']) world.start(node);
+  expect(world.pass(35)).toEqual(['n1']);
+  world.hung = ['n1'];
+  expect([world.pass(55), world.pass(10), world.pass(100)]).toEqual([['n1'], ['n1', 'n2'], ['n1', 'n2']]);
+  world.hung = [];
+  expect(world.pass(3)).toEqual(['n1']);
+});
+
+test('a node that knows no leader starts none', () => {
+  const world = new World();
+  world.leader = undefined;
+  world.start('n2');
+  expect(world.pass(200)).toEqual([]);
 });
 
 test.each([['n3'], ['n2', 'n3']])('a SAVE on followers leaves one snapshotter, on %s', (...asked) => {

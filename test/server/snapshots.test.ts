@@ -215,6 +215,30 @@ test('a BGSAVE fails if its snapshotter is gone for good', () => {
   expect(info(client)).toMatchObject({ rdb_bgsave_in_progress: '0', rdb_last_bgsave_status: 'err' });
 });
 
+test('SAVE outlasts an election, and fails if no leader comes', () => {
+  const node = ManualNode.follower(...STORE);
+  const [client, other] = [node.connect(), node.connect()];
+  client.send('SAVE');
+  node.state('follower', 0, 2);
+  node.clock.pass(8000);
+  node.state('follower', 2, 2);
+  node.clock.pass(500);
+  node.state('follower', 0, 3);
+  node.clock.pass(8000);
+  expect(client.take()).toBe('');
+  node.clock.pass(3000);
+  expect(client.take()).toBe('-ERR the snapshot is not finished: no leader with a majority is known to this node\r\n');
+  expect(info(other)).toMatchObject({ rdb_bgsave_in_progress: '0', rdb_last_bgsave_status: 'err' });
+});
+
+test('the last report of a snapshotter that ended while it wrote refuses SAVE for seconds only', () => {
+  const node = ManualNode.leader(...STORE);
+  const client = node.connect();
+  orders(client, { state: 'writing' });
+  node.clock.pass(6000);
+  expect(ask(client, 'BGSAVE')).toBe('+Background saving started\r\n');
+});
+
 test('SAVE outlasts the silence after which the leader starts another snapshotter', () => {
   const node = ManualNode.leader(...STORE);
   const [client, snapshotter] = [node.connect(), node.connect()];

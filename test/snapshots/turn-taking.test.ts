@@ -21,6 +21,7 @@ class Cluster {
     machine: () => this.world.log.machine,
     hasObjectStore: true,
     startedAtMs: 0,
+    hasLeader: () => true,
     logBytesMax: () => 0,
     monotonicMs: () => this.world.clock.monotonicMs(),
   });

@@ -1,7 +1,7 @@
 // The snapshotter pulls snapshots from serving nodes: which node writes, and what happens when it can't go on.
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { OperationalError } from '../../../src/base/errors.ts';
-import type { SnapshotterProgress } from '../../../src/base/interfaces/publisher.ts';
+import type { Publisher, SnapshotterProgress } from '../../../src/base/interfaces/publisher.ts';
 import { MiB } from '../../../src/base/limits.ts';
 import { LATE_MS } from '../../../src/snapshots/checkpoints.ts';
 import { PULLER_SILENT_MS } from '../../../src/snapshots/live/writer.ts';
@@ -74,7 +74,7 @@ test('a snapshot that cannot be published for half a minute is a fault, until it
   const { world } = cluster();
   const { log, clock } = world;
   let firstMs: number | undefined;
-  const publish = vi.fn(() => {
+  const publish = vi.fn<Publisher['publish']>(() => {
     firstMs ??= clock.monotonicMs();
     return Promise.reject(new OperationalError('PEER', 'NOPERM'));
   });
@@ -83,7 +83,7 @@ test('a snapshot that cannot be published for half a minute is a fault, until it
   await world.until('a fault', started, () => (log.progress?.fault ?? '') !== '');
   expect(log.progress!.fault).toBe('the snapshot cannot be published: NOPERM');
   expect(clock.monotonicMs() - firstMs!).toBeGreaterThanOrEqual(LATE_MS);
-  publish.mockImplementation(log.publisher.publish);
+  publish.mockImplementation((snapshot) => log.publisher.publish(snapshot));
   await world.until('no fault', started, () => log.progress!.fault === '');
   expect(log.published).toHaveLength(1);
   await world.stop(started);
