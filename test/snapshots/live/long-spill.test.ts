@@ -82,12 +82,10 @@ test('a node tells its status while an entry waits for a spill', () => {
 
 test('each request for data gets a byte in time while an entry waits for a minute', () => {
   const node = spilling();
-  for (let request = 0, from = 0; request < 10; request++) {
+  for (let from = 0; from < 10; from++) {
     ask(node, 'data', from);
     node.clock.pass(6000);
-    const length = answered(node)?.length ?? 0;
-    expect(length).toBeGreaterThan(0);
-    from += length;
+    expect(answered(node)).toHaveLength(1);
   }
   expect(node.machine.isOpen).toBe(true);
 });
