@@ -15,6 +15,8 @@ const PAUSE_MS_MAX = 300_000;
 /** Running time after which a restart is quick again. */
 const HEALTHY_MS = 300_000;
 const SOURCE_POLL_MS = 250;
+/** A snapshotter has nothing to clean up, and one that hangs would never run its handler of SIGTERM. */
+const END_SIGNAL = 'SIGKILL';
 /**
  * Makes glibc give large buffers back to the system. By default it raises this threshold to the largest that was freed,
  * and then keeps some tens of MiB that the memory ceiling has no room for.
@@ -60,7 +62,7 @@ export class SnapshotterChild {
       { source },
       "the snapshotter restarts with another snapshot-source, for this node's members or memory",
     );
-    this.#child?.kill('SIGTERM');
+    this.#child?.kill(END_SIGNAL);
   }
 
   #spawn(): void {
@@ -103,6 +105,6 @@ export class SnapshotterChild {
     this.#stopped = true;
     clearTimeout(this.#timer);
     clearInterval(this.#poll);
-    this.#child?.kill('SIGTERM');
+    this.#child?.kill(END_SIGNAL);
   }
 }

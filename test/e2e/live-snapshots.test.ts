@@ -133,3 +133,17 @@ test('a member without memory for two copies drops its data for a snapshot, but 
   expect(await small.ask('GET', 'missed')).toBe('yes');
   await cluster.sameDigest();
 });
+
+test('a snapshotter that hangs ends with its node', async () => {
+  const cluster = await startCluster({ nodes: 1, directives: ['--object-store', sharedStore()] });
+  const node = await cluster.leader();
+  const { running } = node;
+  await running.says(/snapshotter started.* pid=\d+\s/);
+  const pid = snapshotterOf(node);
+  process.kill(pid, 'SIGSTOP');
+  onTestFinished(() => {
+    if (running.exit === undefined) process.kill(pid, 'SIGKILL');
+  });
+  // The node counts as stopped once its output is closed, which the snapshotter shares.
+  expect(await node.stop()).toEqual({ code: 0, signal: null });
+});
