@@ -3,7 +3,7 @@
 import { ENTRY_HEADER_BYTES, entryIndex, EntryKind, entryKind, entryRecordCount } from '../base/entry.ts';
 import { RecordKind, RecordView } from '../engine/machine/record-codec.ts';
 
-/** Time without a requested record of the log after which a fault is reported. */
+/** Time after which a fault is reported if the log has not taken a requested checkpoint, or a publish. */
 export const LATE_MS = 30_000;
 
 export const lateError = (behind: number): string =>

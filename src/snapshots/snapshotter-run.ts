@@ -577,18 +577,18 @@ export class SnapshotterRun {
 
   async #publish(): Promise<void> {
     const { publisher, logger, clock } = this.#options;
-    for (let failures = 0, firstFailedMs = 0; ;) {
+    for (let firstFailedMs: number | undefined; ;) {
       const snapshot = this.#unpublished;
       if (snapshot === undefined || snapshot.index <= this.#publishedIndex || this.#sameLog?.proven !== true) {
         if (snapshot !== undefined && snapshot.index <= this.#publishedIndex) this.#unpublished = undefined;
-        failures = 0;
+        firstFailedMs = undefined;
         this.#publishFault = '';
         await this.#signal.wait();
         continue;
       }
       try {
         const outcome = await publisher.publish(snapshot);
-        failures = 0;
+        firstFailedMs = undefined;
         this.#publishFault = '';
         if (this.#unpublished === snapshot) this.#unpublished = undefined;
         this.#publishedIndex = Math.max(this.#publishedIndex, snapshot.index);
@@ -597,7 +597,7 @@ export class SnapshotterRun {
         this.#signal.fire();
       } catch (thrown) {
         if (!(thrown instanceof OperationalError)) throw thrown;
-        if (++failures === 1) {
+        if (firstFailedMs === undefined) {
           firstFailedMs = clock.monotonicMs();
           logger.warn(
             { index: snapshot.index, reason: thrown.message },
@@ -605,7 +605,8 @@ export class SnapshotterRun {
           );
         } else if (clock.monotonicMs() - firstFailedMs >= LATE_MS)
           this.#publishFault = `the snapshot cannot be published: ${thrown.message}`;
-        await this.#signal.sleep(backoffMs(failures));
+        // No backoff: the fault is reported until an attempt succeeds, and would fail new requests meanwhile.
+        await this.#signal.sleep(POLL_MS);
       }
     }
   }

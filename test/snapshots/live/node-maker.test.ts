@@ -3,6 +3,7 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { OperationalError } from '../../../src/base/errors.ts';
 import type { Publisher, SnapshotterProgress } from '../../../src/base/interfaces/publisher.ts';
 import { MiB } from '../../../src/base/limits.ts';
+import { SAVE_ERROR_AFTER_MS } from '../../../src/server/snapshots.ts';
 import { LATE_MS } from '../../../src/snapshots/checkpoints.ts';
 import { PULLER_SILENT_MS } from '../../../src/snapshots/live/writer.ts';
 import { FrozenKeys } from '../../../src/store/rdb/frozen-keys.ts';
@@ -84,7 +85,9 @@ test('a snapshot that cannot be published for half a minute is a fault, until it
   expect(log.progress!.fault).toBe('the snapshot cannot be published: NOPERM');
   expect(clock.monotonicMs() - firstMs!).toBeGreaterThanOrEqual(LATE_MS);
   publish.mockImplementation((snapshot) => log.publisher.publish(snapshot));
+  const mendedMs = clock.monotonicMs();
   await world.until('no fault', started, () => log.progress!.fault === '');
+  expect(clock.monotonicMs() - mendedMs, 'a stale fault would fail the next SAVE').toBeLessThan(SAVE_ERROR_AFTER_MS);
   expect(log.published).toHaveLength(1);
   await world.stop(started);
 });
