@@ -100,6 +100,21 @@ test('a read on a node that has fallen behind is not told that there is no leade
   expect(reader.take()).toBe(`-${Errors.behind}\r\n`);
 });
 
+test('a read on a node that has fallen behind and is elected is not told of another leader', () => {
+  const node = spilling();
+  // Both nodes have the same origin here, so the first session gets the replies for the leader's client.
+  node.connect();
+  const reader = node.connect();
+  node.clock.pass(6000);
+  reader.send('GET a');
+  node.clock.pass(1500);
+  // The engine hears of the election only behind the entries that it has still to apply.
+  Object.assign(node.cell, { term: 2, leaderId: 1, selfIsLeader: true });
+  node.clock.pass(1500);
+  node.clock.oneTurn();
+  expect(reader.take()).toBe(`-${Errors.clusterDown}\r\n`);
+});
+
 test('a node that is elected gives up its snapshot without waiting for the spill', () => {
   const node = spilling();
   node.state('leader', 1, 2);
