@@ -16,11 +16,12 @@ import type { Machine } from '../engine/machine/machine.ts';
 export const SNAPSHOTTER_SILENT_MS = 30_000;
 /** Time beyond that silence in which the leader starts another snapshotter. An open request waits for it. */
 export const SUCCESSOR_MS = 10_000;
-/** Age up to which a report counts as a snapshot in progress. Its sender may have ended, and must not hold up SAVE. */
-const PROGRESS_MS_MAX = 5000;
-/** Time without a leader after which a request fails: more than any election takes. */
-const LEADERLESS_MS_MAX = 10_000;
-/** Time after a SAVE from which a reported fault ends it: an earlier report may be about an older fault. */
+/** Age up to which a report counts as the present state. Its sender may have ended, and must not hold up SAVE. */
+const FRESH_MS_MAX = 5000;
+/** A request fails without a leader after this many election timeouts, and no sooner than after this time. */
+const LEADERLESS_ELECTIONS = 10;
+const LEADERLESS_MS_MIN = 10_000;
+/** Time for which a fault must last, from a request on, to fail it. */
 export const SAVE_ERROR_AFTER_MS = 3000;
 /** Interval of counting changes for rdb_changes_since_last_save, and counts kept. */
 const COUNT_EVERY_MS = 1000;
@@ -32,6 +33,7 @@ export interface SnapshotsHost {
   readonly startedAtMs: number;
   readonly monotonicMs: () => number;
   readonly hasLeader: () => boolean;
+  readonly electionTimeoutMs: () => number;
   /** See SnapshotterOrders. */
   readonly logBytesMax: () => number;
 }
@@ -47,7 +49,6 @@ interface ReceivedReport {
 interface Waiter {
   readonly session: number;
   readonly index: number;
-  readonly sinceMs: number;
   readonly done: (error: string | undefined) => void;
 }
 
@@ -94,7 +95,7 @@ export class Snapshots implements SnapshotApi {
   #dirtyAtSave = 0;
   /** Fault with which a request has failed, until a published snapshot fulfils it; or empty. */
   #saveFault = '';
-  /** Monotonic; Infinity while a leader is known. */
+  /** Monotonic time since which no leader is known; Infinity while one is. */
   #leaderlessSinceMs = Infinity;
 
   constructor(host: SnapshotsHost) {
@@ -150,7 +151,7 @@ export class Snapshots implements SnapshotApi {
   }
 
   whenPublished(session: number, done: (error: string | undefined) => void): void {
-    this.#waiters.push({ session, index: this.#wantedIndex, sinceMs: this.#host.monotonicMs(), done });
+    this.#waiters.push({ session, index: this.#wantedIndex, done });
   }
 
   report(json: string): string | undefined {
@@ -224,12 +225,27 @@ export class Snapshots implements SnapshotApi {
 
   /** True if a client of this node has asked for a snapshot, and no snapshotter has ever reported. */
   get isAskedInVain(): boolean {
-    return this.#wantedIndex > 0 && this.#best === undefined;
+    return this.#wantedIndex > 0 && !this.hasHeardAny;
   }
 
-  /** Names of the snapshotters that report. */
-  get reporting(): string[] {
-    return [...this.#received].flatMap(([name, received]) => (this.#isSilent(received) ? [] : name));
+  /** True if a snapshotter has reported to this node since its start. */
+  get hasHeardAny(): boolean {
+    return this.#received.size > 0;
+  }
+
+  /** Names of the snapshotters that have just reported, are past their start, and have no fault. */
+  get working(): string[] {
+    return [...this.#received].flatMap(([name, received]) =>
+      this.#isFresh(received) && received.report.state !== 'starting' && received.report.fault === '' ? name : [],
+    );
+  }
+
+  /** Returns whether that snapshotter writes or verifies a snapshot. */
+  isSaving(name: string): boolean {
+    const received = this.#received.get(name);
+    // An earlier report describes the published snapshot.
+    if (received === undefined || received.atMs < this.#publishedSeenMs || !this.#isFresh(received)) return false;
+    return received.report.state === 'writing' || received.report.state === 'verifying';
   }
 
   /**
@@ -268,14 +284,7 @@ export class Snapshots implements SnapshotApi {
 
   get #saving(): boolean {
     if (this.#wantedIndex > 0 && this.#soundAtMs !== undefined) return true;
-    for (const received of this.#received.values()) {
-      const { state } = received.report;
-      // An earlier report describes the published snapshot.
-      if (received.atMs < this.#publishedSeenMs) continue;
-      if (this.#host.monotonicMs() - received.atMs > PROGRESS_MS_MAX) continue;
-      if (state === 'writing' || state === 'verifying') return true;
-    }
-    return false;
+    return [...this.#received.keys()].some((name) => this.isSaving(name));
   }
 
   /**
@@ -304,6 +313,10 @@ export class Snapshots implements SnapshotApi {
   /** Reported fault, or else that of the last SAVE: a snapshotter that takes over has none until it fails too. */
   get #fault(): string {
     return (this.#report?.fault ?? '') || this.#saveFault;
+  }
+
+  #isFresh({ atMs }: ReceivedReport): boolean {
+    return this.#host.monotonicMs() - atMs <= FRESH_MS_MAX;
   }
 
   #isSilent({ atMs }: ReceivedReport): boolean {
@@ -357,36 +370,41 @@ export class Snapshots implements SnapshotApi {
       // Counts rather too many changes than too few.
       this.#dirtyAtSave = this.#counts.findLast(({ index }) => index <= publishedIndex)?.dirty ?? 0;
     }
-    const nowMs = this.#host.monotonicMs();
     if (publishedIndex >= this.#wantedIndex) this.#wantedIndex = 0;
-    else this.#watchRequest(nowMs);
+    const error = this.#wantedIndex === 0 ? undefined : this.#watchRequest();
     this.#noteSaving();
     if (this.#waiters.length === 0) return false;
     const waiters = this.#waiters;
     this.#waiters = [];
     for (const waiter of waiters) {
-      const isPublished = publishedIndex >= waiter.index;
-      const error = isPublished ? undefined : this.#failure(nowMs - waiter.sinceMs);
-      if (isPublished || error !== undefined) waiter.done(error);
+      if (publishedIndex >= waiter.index) waiter.done(undefined);
+      else if (error !== undefined) waiter.done(error);
       else this.#waiters.push(waiter);
     }
     return this.#waiters.length < waiters.length;
   }
 
-  /** Fails the open request once a fault has lasted, or the snapshotter or the leader is gone. */
-  #watchRequest(nowMs: number): void {
-    if (this.#soundAtMs === undefined) return;
-    if (this.#failure(nowMs - this.#soundAtMs) !== undefined) this.#soundAtMs = undefined;
+  /**
+   * Fails the open request once a fault has lasted, or the snapshotter or the leader is gone. Returns the error for the
+   * clients that wait, if it fails now.
+   */
+  #watchRequest(): string | undefined {
+    if (this.#soundAtMs === undefined) return undefined;
+    const nowMs = this.#host.monotonicMs();
+    const error = this.#failure(nowMs - this.#soundAtMs);
+    if (error !== undefined) this.#soundAtMs = undefined;
     else if ((this.#report?.fault ?? '') === '') this.#soundAtMs = nowMs;
+    return error;
   }
 
-  #failure(waitedMs: number): string | undefined {
+  #failure(faultyMs: number): string | undefined {
     if (this.#silentMs() > SNAPSHOTTER_SILENT_MS + SUCCESSOR_MS) {
       this.#saveFault = 'the snapshotter has stopped reporting';
       return `ERR ${this.#saveFault}: check its log`;
     }
-    let error = waitedMs > SAVE_ERROR_AFTER_MS ? (this.#report?.fault ?? '') : '';
-    if (this.#host.monotonicMs() - this.#leaderlessSinceMs > LEADERLESS_MS_MAX)
+    let error = faultyMs > SAVE_ERROR_AFTER_MS ? (this.#report?.fault ?? '') : '';
+    const leaderlessMsMax = Math.max(LEADERLESS_MS_MIN, LEADERLESS_ELECTIONS * this.#host.electionTimeoutMs());
+    if (this.#host.monotonicMs() - this.#leaderlessSinceMs > leaderlessMsMax)
       error = 'no leader with a majority is known to this node';
     if (error === '') return undefined;
     this.#saveFault = error;

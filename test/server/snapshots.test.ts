@@ -206,6 +206,33 @@ test('a BGSAVE that fails is over, as in Redis, and the snapshotter is still ask
   expect(info(client)['rdb_bgsave_in_progress']).toBe('1');
 });
 
+test('SAVE outlasts a passing fault, and can be repeated as soon as a lasting one has failed it', () => {
+  const node = ManualNode.leader(...STORE);
+  const [client, snapshotter] = [node.connect(), node.connect()];
+  client.send('SAVE');
+  node.clock.pass(2 * SAVE_ERROR_AFTER_MS);
+  orders(snapshotter, { fault: 'a passing one' });
+  node.clock.pass(1000);
+  orders(snapshotter);
+  expect(client.take()).toBe('');
+  expect(info(snapshotter)).toMatchObject({ rdb_bgsave_in_progress: '1', rdb_last_bgsave_status: 'ok' });
+  orders(snapshotter, { fault: 'the bucket is full' });
+  node.clock.pass(SAVE_ERROR_AFTER_MS + 500);
+  expect(client.take()).toBe('-ERR the snapshot is not finished: the bucket is full\r\n');
+  expect(ask(client, 'BGSAVE')).toBe('+Background saving started\r\n');
+});
+
+test('SAVE outlasts slow elections', () => {
+  const node = ManualNode.follower(...STORE, '--election-timeout-ms', '3000');
+  const client = node.connect();
+  client.send('SAVE');
+  node.state('follower', 0, 2);
+  node.clock.pass(29_000);
+  expect(client.take()).toBe('');
+  node.clock.pass(2000);
+  expect(client.take()).toContain('no leader with a majority');
+});
+
 test('a BGSAVE fails if its snapshotter is gone for good', () => {
   const node = ManualNode.leader(...STORE);
   const client = node.connect();
@@ -536,10 +563,7 @@ test('a node whose store is its own is told when the cluster has no snapshotter,
   expect(ask(client, 'BGSAVE')).toBe('+Background saving started\r\n');
   expect(snapshots.isAskedInVain).toBe(true);
   orders(node.connect(), { name: 'snapshotter of n1' });
-  expect([snapshots.isUntended || snapshots.isAskedInVain, snapshots.reporting]).toEqual([
-    false,
-    ['snapshotter of n1'],
-  ]);
+  expect([snapshots.isUntended || snapshots.isAskedInVain, snapshots.working]).toEqual([false, ['snapshotter of n1']]);
   node.clock.pass(SNAPSHOTTER_SILENT_MS + 1);
-  expect([snapshots.isUntended, snapshots.reporting]).toEqual([true, []]);
+  expect([snapshots.isUntended, snapshots.working]).toEqual([true, []]);
 });

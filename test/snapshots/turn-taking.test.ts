@@ -22,6 +22,7 @@ class Cluster {
     hasObjectStore: true,
     startedAtMs: 0,
     hasLeader: () => true,
+    electionTimeoutMs: () => 500,
     logBytesMax: () => 0,
     monotonicMs: () => this.world.clock.monotonicMs(),
   });
