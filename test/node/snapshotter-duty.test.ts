@@ -143,8 +143,10 @@ test('followers that no report reaches, as with closed client ports, start none'
 
 test('a node that knows no leader starts none', () => {
   const world = new World();
+  for (const node of ['n1', 'n2', 'n3']) world.start(node);
+  expect(world.pass(40)).toEqual(['n1']);
+  world.kill('n1');
   world.leader = undefined;
-  world.start('n2');
   expect(world.pass(200)).toEqual([]);
 });
 
