@@ -19,6 +19,8 @@ export class SnapshotSchedule {
   /** Text for the data at the last snapshot (dataOf). */
   #data = '';
   #orders: SnapshotterOrders = { snapshotIndexMin: 0 };
+  /** Entry that the oldest open request wants; orders name only the newest. */
+  #firstWanted = 0;
   /** Bytes applied since the last snapshot. */
   logBytes = 0;
   /** Size of the last snapshot. */
@@ -52,6 +54,7 @@ export class SnapshotSchedule {
 
   order(orders: SnapshotterOrders): void {
     this.#orders = orders;
+    if (this.#firstWanted <= this.#index) this.#firstWanted = orders.snapshotIndexMin;
   }
 
   /** Entry that somebody wants in a snapshot, and that the last one lacks; 0: none. */
@@ -72,9 +75,9 @@ export class SnapshotSchedule {
     return isCaughtUp && this.#sinceMs !== undefined && nowMs - this.#sinceMs >= intervalMs && data() !== this.#data;
   }
 
-  /** Returns true if a snapshot at this index is the one that somebody waits for. */
+  /** Returns true if a snapshot at this index is one that somebody waits for. */
   isAskedFor(index: number): boolean {
-    return this.#isRequested() && index >= this.#orders.snapshotIndexMin;
+    return [this.#firstWanted, this.#orders.snapshotIndexMin].some((wanted) => wanted > this.#index && index >= wanted);
   }
 
   #isRequested(): boolean {

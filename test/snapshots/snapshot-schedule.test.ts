@@ -25,3 +25,13 @@ test("the log between two snapshots grows with their size, up to the members' ro
     10, 30, 50, 10, 10,
   ]);
 });
+
+test('a snapshot counts as asked for although a later request overtakes the one that it answers', () => {
+  const schedule = new SnapshotSchedule({ logBytes: 1e9, intervalMs: 1e9 });
+  for (const snapshotIndexMin of [100, 110]) schedule.order({ snapshotIndexMin });
+  expect([schedule.isAskedFor(99), schedule.isAskedFor(105)]).toEqual([false, true]);
+  schedule.begin(105, 0, '', 0);
+  expect([schedule.isAskedFor(109), schedule.isAskedFor(112)]).toEqual([false, true]);
+  schedule.begin(112, 0, '', 0);
+  expect(schedule.isAskedFor(120)).toBe(false);
+});
