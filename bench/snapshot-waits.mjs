@@ -1,5 +1,6 @@
 // Measures what clients of a cluster wait over a snapshot, while a large sorted set changes all the time: on the
-// leader, and on the follower that writes the snapshot and has to copy that set first.
+// leader, and on the follower that writes the snapshot and has to copy that set first. A window with a burner on that
+// follower's CPU is the control: it shows how much waits differ for reasons other than the snapshot.
 import { execFileSync } from 'node:child_process';
 import os from 'node:os';
 import { loadBoard } from './lib/datasets.mjs';
@@ -7,10 +8,11 @@ import { Histogram } from './lib/histogram.mjs';
 import { saturationOf, twelveDigits } from './lib/load.mjs';
 import { pause, Workplace } from './lib/lone.mjs';
 import { PacedLoad } from './lib/paced.mjs';
-import { childrenOf } from './lib/processes.mjs';
+import { childrenOf, cpuSeconds } from './lib/processes.mjs';
 import { encode } from './lib/resp.mjs';
 import { fixed, printTable, record } from './lib/results.mjs';
 import { saved, startMembers } from './lib/three-nodes.mjs';
+import { burn } from './lib/windows.mjs';
 
 const CLIENTS = 50;
 /** Linearizable reads on the follower that writes. */
@@ -20,6 +22,7 @@ const LEADER_RATIO_MAX = 1.2;
 const DISK_BYTES = 8e9;
 const LAST_CPU = os.cpus().length - 1;
 const WRITTEN = 'this node has written a snapshot';
+const WINDOWS = ['no snapshot', 'a snapshot', 'a burner'];
 
 /**
  * @typedef {import('./lib/load.mjs').Random} Random
@@ -28,15 +31,19 @@ const WRITTEN = 'this node has written a snapshot';
  */
 
 /**
- * Resolves to each load's waits while `run` runs, and to its seconds.
+ * Resolves to each load's waits while `run` runs, to its seconds, and to the CPU seconds of each group of processes.
  * @param {PacedLoad[]} loads
+ * @param {number[][]} groups
  * @param {() => Promise<unknown>} run
- * @returns {Promise<{ waits: Histogram[], seconds: number }>}
+ * @returns {Promise<{ waits: Histogram[], seconds: number, cpu: number[] }>}
  */
-async function during(loads, run) {
+async function during(loads, groups, run) {
+  const used = () => groups.map((pids) => pids.reduce((sum, pid) => sum + cpuSeconds(pid), 0));
+  const before = used();
   const running = run();
   const windows = (await Promise.all(loads.map((load) => load.during(() => running)))).map(({ window }) => window);
-  return { waits: windows.map(({ waits }) => waits), seconds: windows[0]?.seconds ?? 0 };
+  const cpu = used().map((seconds, at) => seconds - (before[at] ?? 0));
+  return { waits: windows.map(({ waits }) => waits), seconds: windows[0]?.seconds ?? 0, cpu };
 }
 
 /**
@@ -81,22 +88,30 @@ export async function benchSnapshotWaits(options) {
     loads.push(await PacedLoad.start({ port: leader.port, clients: CLIENTS, perSecond, command: write }));
     loads.push(await PacedLoad.start({ port: writer.port, ...READERS, command: read }));
     await pause(WARM_UP_MS);
-    const windows = ['leader', 'writing follower'].flatMap((node) =>
-      ['no snapshot', 'a snapshot'].map((window) => ({ node, window, waits: new Histogram() })),
+    const groups = [[leader.pid], [writer.pid, ...members.flatMap(({ pid }) => childrenOf(pid))]];
+    const windows = ['leader', 'writing follower'].map((node) =>
+      WINDOWS.map((window) => ({ node, window, waits: new Histogram(), cores: 0 })),
     );
     for (let i = 0; i < repeats; i++) {
       const before = writer.logged(WRITTEN)?.['index'];
-      const saving = await during(loads, () => saved(leader));
-      const quiet = await during(loads, () => pause(saving.seconds * 1000));
+      const saving = await during(loads, groups, () => saved(leader));
+      const quiet = await during(loads, groups, () => pause(saving.seconds * 1000));
+      const cores = ((saving.cpu[1] ?? 0) - (quiet.cpu[1] ?? 0)) / saving.seconds;
+      const burning = await during(loads, groups, () => burn(cores, saving.seconds, { cpus: String(LAST_CPU) }));
       if (writer.logged(WRITTEN)?.['index'] === before) throw new Error('another node has written the snapshot');
-      const waits = [quiet.waits[0], saving.waits[0], quiet.waits[1], saving.waits[1]];
-      for (const [at, one] of waits.entries()) if (one !== undefined) windows[at]?.waits.add(one);
+      for (const [kind, { waits, cpu, seconds }] of [quiet, saving, burning].entries())
+        for (const [node, one] of waits.entries()) {
+          const sum = windows[node]?.[kind];
+          if (sum === undefined) continue;
+          sum.waits.add(one);
+          sum.cores += (cpu[node] ?? 0) / seconds / repeats;
+        }
       process.stderr.write(`snapshot ${i + 1} of ${repeats}: ${saving.seconds.toFixed(1)} s\n`);
     }
     report(
       options,
       perSecond,
-      windows.map(({ node, window, waits }) => ({ node, window, ...waits.summary() })),
+      windows.flat().map(({ waits, ...row }) => ({ ...row, ...waits.summary() })),
     );
   } finally {
     for (const load of loads) await load.stop();
@@ -108,7 +123,7 @@ export async function benchSnapshotWaits(options) {
 /**
  * @param {Options} options
  * @param {number} perSecond
- * @param {{ node: string, window: string, p50: number, p99: number, p999: number, max: number }[]} rows
+ * @param {{ node: string, window: string, cores: number, p50: number, p99: number, p999: number, max: number }[]} rows
  */
 function report(options, perSecond, rows) {
   const { members, repeats, share } = options;
@@ -116,10 +131,11 @@ function report(options, perSecond, rows) {
     `${members} members; ${perSecond} ZINCRBYs a second, ${share} of what saturates the cluster; ${repeats} snapshots; ms\n`,
   );
   printTable(
-    ['clients on the', 'window', 'p50', 'p99', 'p99.9', 'longest'],
-    rows.map(({ node, window, p50, p99, p999, max }) => [
+    ['clients on the', 'window', 'cores', 'p50', 'p99', 'p99.9', 'longest'],
+    rows.map(({ node, window, cores, p50, p99, p999, max }) => [
       node,
       window,
+      fixed(cores),
       ...[p50, p99, p999, max].map((ms) => fixed(ms, 1)),
     ]),
   );

@@ -23,13 +23,13 @@ export async function windowOf(server, load, run) {
 
 /**
  * Burns `cores` of CPU in slices of `sliceMs`, at priority `nice`, and resolves to the CPU seconds that it got. The
- * process's memory grows at a constant rate to `bytes`, all of it in use.
+ * process's memory grows at a constant rate to `bytes`, all of it in use. `cpus` is a list for taskset.
  */
-export function burn(cores, seconds, { nice = 0, sliceMs = 5, bytes = 0 }) {
+export function burn(cores, seconds, { nice = 0, sliceMs = 5, bytes = 0, cpus = '' }) {
   const options = JSON.stringify({ cores, seconds, nice, sliceMs, bytes });
-  const child = spawn(process.execPath, [fileURLToPath(new URL('./burn.mjs', import.meta.url)), options], {
-    stdio: ['ignore', 'pipe', 'inherit'],
-  });
+  const burner = [process.execPath, fileURLToPath(new URL('./burn.mjs', import.meta.url)), options];
+  const [command, ...args] = cpus === '' ? burner : ['taskset', '--cpu-list', cpus, ...burner];
+  const child = spawn(command, args, { stdio: ['ignore', 'pipe', 'inherit'] });
   let text = '';
   child.stdout.on('data', (data) => (text += data));
   return new Promise((resolve, reject) =>
