@@ -13,6 +13,7 @@ const STATES = {
   following: 'Tailing the log.',
   writing: 'A snapshot is being written.',
   verifying: 'A snapshot was written, and is being verified.',
+  stalled: 'A snapshot is due, but the snapshotter makes no progress.',
 };
 
 /** @param {import('./app.js').App} app */

@@ -38,6 +38,7 @@ import {
   type WrittenSnapshot,
 } from './stored-snapshot.ts';
 import type { TurnTaking } from './turn-taking.ts';
+import { Watchdog } from './watchdog.ts';
 
 /** Time after which the machine lets sockets and the archive have their turn. */
 const SLICE_MS = 20;
@@ -96,6 +97,7 @@ export class SnapshotterRun {
   readonly #schedule: SnapshotSchedule;
   readonly #retention: Retention;
   readonly #members: LogMembers;
+  readonly #watchdog: Watchdog;
   #feed: LogFeed | undefined;
   #archiver: Archiver | undefined;
   #sameLog: SameLog | undefined;
@@ -131,6 +133,7 @@ export class SnapshotterRun {
     this.#maker =
       nodes === undefined ? new ReplayMaker(options) : new NodeMaker(options, nodes, this.#signal, memory.nodeFailures);
     this.#turns = turns;
+    this.#watchdog = new Watchdog(logger);
     this.#fault = memory.fault;
     this.#schedule = new SnapshotSchedule(rules);
     this.#schedule.notBeforeMs = memory.notBeforeMs;
@@ -150,8 +153,9 @@ export class SnapshotterRun {
 
   progress(): SnapshotterProgress {
     const { fault: error } = this.#retries;
+    const state = this.#watchdog.isStalled ? 'stalled' : this.#state;
     return {
-      state: this.#state === 'following' && error !== '' ? 'waiting for the object store' : this.#state,
+      state: this.#state === 'following' && error !== '' ? 'waiting for the object store' : state,
       appliedIndex: this.#appliedIndex,
       archivedIndex: Math.max(0, this.archivedIndex),
       commitIndex: this.#commitIndex,
@@ -166,7 +170,7 @@ export class SnapshotterRun {
       snapshotIndex: this.#last.index,
       snapshotMs: this.#last.ms,
       snapshotBytes: this.#last.bytes,
-      fault: error || this.#shortLog || this.#late || this.#publishFault || this.#fault,
+      fault: error || this.#shortLog || this.#late || this.#publishFault || this.#watchdog.fault || this.#fault,
     };
   }
 
@@ -611,6 +615,12 @@ export class SnapshotterRun {
     }
   }
 
+  /** See Watchdog.check. The archive does not count: it may grow while the snapshot hangs. */
+  get #position(): string | undefined {
+    const isDue = this.#schedule.wantedIndex > 0 || this.#state === 'writing' || this.#state === 'verifying';
+    return isDue ? `${this.#attempt} ${this.#state} ${this.#bytesDone} ${this.#appliedIndex}` : undefined;
+  }
+
   /** Reports progress to the leader, and takes its orders. */
   async #reportProgress(): Promise<void> {
     const { publisher, logger, clock } = this.#options;
@@ -623,6 +633,7 @@ export class SnapshotterRun {
       const late = this.#awaited.errorOf(this.#appliedIndex, beganMs);
       if (late !== '' && this.#late === '') logger.warn({ reason: late }, 'a snapshot waits for the log');
       this.#late = late;
+      this.#watchdog.check(beganMs, this.#feed !== undefined && this.#feed.status() === undefined, this.#position);
       const progress = this.progress();
       try {
         const orders = await publisher.report(progress);

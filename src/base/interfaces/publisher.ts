@@ -13,7 +13,7 @@ export interface PublishedSnapshot {
 }
 
 export type SnapshotterState =
-  'idle' | 'starting' | 'following' | 'writing' | 'verifying' | 'waiting for the object store';
+  'idle' | 'starting' | 'following' | 'writing' | 'verifying' | 'stalled' | 'waiting for the object store';
 
 /** Progress for INFO and the log. */
 export interface SnapshotterProgress {
