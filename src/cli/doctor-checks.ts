@@ -386,11 +386,6 @@ function memory({ values, system, running, configuredStore }: Facts): Finding[] 
   const snapshotter = snapshotterBeside(hasSnapshotter, values['snapshot-source']);
   const memoryBytes = Math.min(system.memoryBytes, values['memory-limit'] || Infinity);
   const there = `${sizeText(memoryBytes)} are available`;
-  const most = fittingBytes(memoryBytes, snapshotter) / MiB;
-  const advice =
-    most === 0
-      ? 'add memory'
-      : `set maxmemory to at most ${most}mb${snapshotter === 'replay' ? ', set snapshot-source auto,' : ''} or add memory`;
   // Maxmemory belongs to the cluster, so a running node knows the value in force.
   const { usedBytes, maxMemoryBytes, ceilingBytes } =
     typeof running === 'string'
@@ -400,6 +395,15 @@ function memory({ values, system, running, configuredStore }: Facts): Finding[] 
           ceilingBytes: ceilingBytesOf(values['memory-limit'] || system.groupBytes, snapshotter),
         }
       : running;
+  const fitting = fittingBytes(memoryBytes, snapshotter);
+  // A large value, or a member with less memory, lowers the ceiling below what fits here.
+  const mostBytes = Math.min(fitting, ceilingBytes || Infinity);
+  const most = Math.floor(mostBytes / MiB);
+  const add = mostBytes < fitting ? 'add memory, first to the member with the lowest ceiling' : 'add memory';
+  const advice =
+    most === 0
+      ? add
+      : `set maxmemory to at most ${most}mb${snapshotter === 'replay' ? ', set snapshot-source auto,' : ''} or ${add}`;
   const sizes: (readonly [bytes: number, text: string])[] = [[0, 'without any data']];
   if (values['member-data'])
     sizes.push(

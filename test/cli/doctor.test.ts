@@ -465,6 +465,13 @@ test('a maxmemory above the ceiling is a problem, since nothing would be evicted
   });
 });
 
+test.each([2 * GiB, 9 * GiB])('the advice for a maxmemory of %d stays within the lowest ceiling', (maxMemoryBytes) => {
+  const facts = { ...well, running: { ...answer, maxMemoryBytes, ceilingBytes: 1552.5 * MiB } };
+  expect(findingsOf(facts).find(({ check }) => check === 'memory')?.text).toContain(
+    'set maxmemory to at most 1552mb or add memory, first to the member with the lowest ceiling',
+  );
+});
+
 const file = (uid: number, mode: number, isUsable: boolean): NodeFile => ({ name: 'log', uid, mode, isUsable });
 
 test.each([
