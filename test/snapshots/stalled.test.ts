@@ -1,8 +1,9 @@
 // Snapshotters that keep reporting while their work stands still, and what a client's SAVE gets.
 import { expect, onTestFinished, test } from 'vitest';
 import type { LogFeed } from '../../src/base/interfaces/log-feed.ts';
-import type { ObjectStore } from '../../src/base/interfaces/object-store.ts';
+import type { ByteSource, ObjectStore } from '../../src/base/interfaces/object-store.ts';
 import type { Publisher, SnapshotterOrders } from '../../src/base/interfaces/publisher.ts';
+import { SNAPSHOT_CHUNK_BYTES_MAX } from '../../src/base/interfaces/snapshot-chunks.ts';
 import type { Machine } from '../../src/engine/machine/machine.ts';
 import { Snapshots } from '../../src/server/snapshots.ts';
 import type { SnapshotterOptions } from '../../src/snapshots/snapshotter-options.ts';
@@ -100,15 +101,17 @@ test('a snapshotter that hangs in a snapshot is relieved, and refuses no later S
 
 test('a slow snapshot is not stalled', async () => {
   const cluster = new Cluster();
-  const { store } = cluster.world;
-  const slow = withPut(store, async (key, source, options) => {
-    if (key.includes('manifest')) await cluster.sleep(200);
-    return store.put(key, source, options);
-  });
-  slow.get = async (key, options) => {
-    if (key.endsWith('.rdb')) await cluster.sleep(200);
-    return store.get(key, options);
-  };
+  const { store, log } = cluster.world;
+  for (let key = 0; key < 20; key++) log.run(0, ['SET', `large${key}`, 'v'.repeat(SNAPSHOT_CHUNK_BYTES_MAX)]);
+  async function* slowly(source: ByteSource): AsyncGenerator<Uint8Array> {
+    for await (const chunk of source) {
+      await cluster.sleep(20);
+      yield chunk;
+    }
+  }
+  const slow = withPut(store, (key, source, options) =>
+    store.put(key, key.endsWith('.rdb') ? slowly(source) : source, options),
+  );
   await cluster.start('a', { store: slow });
   expect(await cluster.save(900)).toBe('OK');
   expect(cluster.node.info().lastSaveSeconds).toBeGreaterThan(400);
