@@ -185,7 +185,11 @@ export class DirectoryStore implements ObjectStore {
     assertGet(key, options);
     const path = join(this.#root, key);
     return translated(`reading ${path}`, async () => {
-      const file = await fs.open(path, 'r');
+      const file = await fs.open(path, 'r').catch(async (thrown: unknown) => {
+        // Objects on an unmounted volume are not missing.
+        await translated(`checking ${this.#root}`, () => fs.access(this.#root));
+        throw thrown;
+      });
       try {
         const stats = await file.stat({ bigint: true });
         if (!stats.isFile()) throw notFound(path);

@@ -76,6 +76,7 @@ describe('the directory store', () => {
       () => store.put('a/k', [content(1)]),
       () => store.list(''),
       () => store.head('k'),
+      () => store.get('k'),
       () => store.delete('k'),
     ]) {
       expect(await refusal(f(), 'OBJECT_STORE_UNREACHABLE')).toContain('mounted');
