@@ -14,6 +14,7 @@ import { openSegment } from '../snapshots/archiver.ts';
 import {
   type Catalog,
   hasManifest,
+  manifestKeyOf,
   readCatalog,
   segmentChain,
   type StoredSegment,
@@ -165,7 +166,9 @@ class Verification {
   /** Loads a snapshot, or begins with the first entry, and applies the archive up to the next snapshot or its end. */
   async stretch(start: SoundSnapshot | undefined, nextIndex: number | undefined): Promise<void> {
     const report = new ReplayReport({ debug: () => {}, info: () => {}, warn: () => {}, error: () => {} });
-    let machine = await this.#begin(start, report);
+    // The last stretch must hold in any case, or nothing might be verified.
+    const mayGo = nextIndex !== undefined;
+    let machine = await this.#begin(start, report, mayGo);
     const from = start?.index ?? 0;
     const to = nextIndex ?? Infinity;
     this.#firstIndex ??= from + 1;
@@ -193,6 +196,7 @@ class Verification {
         if (!isSnapshotError(thrown)) throw thrown;
         // Later entries can't be applied: only read the rest.
         machine = undefined;
+        if (mayGo && (await this.#wasDeleted(segment.key, start, thrown))) continue;
         if (!this.#broken.has(segment.key)) this.fault(`${segment.key}: verification failed: ${thrown.message}`);
         this.#broken.add(segment.key);
       }
@@ -205,8 +209,8 @@ class Verification {
       this.fault(`archive: entries are missing after ${chain.lastIndex}`);
   }
 
-  /** Returns undefined if the snapshot is damaged. */
-  async #begin(start: SoundSnapshot | undefined, report: ReplayReport): Promise<Machine | undefined> {
+  /** Returns undefined if the snapshot is damaged or gone. */
+  async #begin(start: SoundSnapshot | undefined, report: ReplayReport, mayGo: boolean): Promise<Machine | undefined> {
     if (start === undefined) return new Machine(DEFINITION, report, () => 0);
     const { manifest, folder } = start;
     const startedMs = performance.now();
@@ -221,9 +225,19 @@ class Verification {
       return machine;
     } catch (thrown) {
       if (!isSnapshotError(thrown)) throw thrown;
-      this.fault(`${folder}: verification failed: ${thrown.message}`);
+      if (!mayGo || !(await this.#wasDeleted(folder, start, thrown)))
+        this.fault(`${folder}: verification failed: ${thrown.message}`);
       return undefined;
     }
+  }
+
+  /** Returns true, and says so, if retention has deleted this object of a stretch. It deletes the manifest first. */
+  async #wasDeleted(name: string, start: SoundSnapshot | undefined, { code }: OperationalError): Promise<boolean> {
+    if (code !== 'OBJECT_NOT_FOUND') return false;
+    if (start !== undefined && (await this.#store.head(manifestKeyOf(start.manifest))) !== undefined) return false;
+    this.#line.clear();
+    print(`${name}: deleted meanwhile; the log up to the next snapshot is only read`);
+    return true;
   }
 
   /** Reports how much was checked, unless there were faults. */

@@ -6,10 +6,11 @@ import { OperationalError } from '../../src/base/errors.ts';
 import { Prng } from '../../src/base/prng.ts';
 import { snapshotCommand } from '../../src/cli/snapshot-command.ts';
 import { DEFINITION } from '../../src/features/all.ts';
+import { removeWhole } from '../../src/platform/remove-whole.ts';
 import { encodeSegment } from '../../src/snapshots/archive-segments.ts';
 import { readCatalog } from '../../src/snapshots/catalog.ts';
 import { Restore } from '../../src/snapshots/restore.ts';
-import { openDirectoryStore } from '../../src/snapshots/stores/directory-store.ts';
+import { DirectoryStore, openDirectoryStore } from '../../src/snapshots/stores/directory-store.ts';
 import { freshSeed } from '../lib/seeds.ts';
 import { flipBit, tempDir } from '../lib/temp-dir.ts';
 import { archived, type Archived } from '../snapshots/archived.ts';
@@ -79,6 +80,28 @@ test('verify finds a segment that is whole and belongs to another log, as a rest
     { progress: () => {} },
   );
   await expect(restoring).rejects.toThrow(`ends at entry ${firstIndex - 1}`);
+});
+
+test.each([
+  { gone: ['snapshot'], flags: ['--all'], failure: /^$/ },
+  { gone: ['snapshot', 'segment'], flags: ['--all'], failure: /^$/ },
+  { gone: ['segment'], flags: ['--all'], failure: /^1 of the above/ },
+  { gone: ['snapshot'], flags: [], failure: /^1 of the above/ },
+])('verify $flags allows only what retention does, if $gone go meanwhile', async ({ gone, flags, failure }) => {
+  const { dir, store } = await world();
+  const { snapshots, segments } = await readCatalog(store, 'c');
+  const { folder, index } = snapshots[0]!;
+  const segment = segments.find(({ firstIndex }) => firstIndex > index)!;
+  const get = store.get.bind(store);
+  const spy = vi.spyOn(DirectoryStore.prototype, 'get').mockImplementation((key, options) => {
+    if (key === `${folder}state`)
+      for (const what of gone) removeWhole(path.join(dir, what === 'snapshot' ? folder : segment.key));
+    return get(key, options);
+  });
+  onTestFinished(() => spy.mockRestore());
+  const result = await run('verify', ...flags, '--index', String(index), '--from', dir);
+  expect(result.failure).toMatch(failure);
+  expect(result.output.includes(`${folder}: deleted meanwhile`)).toBe(result.failure === '');
 });
 
 test('export gives no name to what does not hold, and says where it cannot write', async () => {
