@@ -662,8 +662,8 @@ export class Engine implements ApplyHost {
     this.#options.link.poll();
     this.#readiness.tick(this.loading, now);
     const isBehind = !this.#readiness.isReady && !this.isLeader;
-    const isLagging = isBehind && !this.loading && !this.isElected && this.#options.cell.leaderId !== 0;
-    if (isBehind || !this.#applyLoop.isPaused) this.reads.expire(isBehind, isLagging ? Errors.behind : undefined);
+    const hasOtherLeader = !this.loading && !this.isElected && this.#options.cell.leaderId !== 0;
+    if (isBehind || !this.#applyLoop.isPaused) this.reads.expire(isBehind, hasOtherLeader ? Errors.behind : undefined);
     this.#failLate(now);
     // The open batch is in no log, so its records can be refused with certainty.
     const hasNoMajority = this.leader === 0 || this.#proposals.areStuck;

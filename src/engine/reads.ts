@@ -213,14 +213,17 @@ export class Reads {
    *
    * `isBehind`: this node catches up while others serve. Then this may be called at any time, and no read waits longer:
    * the client had better ask another node. The round goes on, as its answer may be queued behind entries to apply.
+   * `behindError`: for those reads, and for any whose index the leader has confirmed.
    */
-  expire(isBehind: boolean, error = this.failureText): void {
+  expire(isBehind: boolean, behindError = this.failureText): void {
     const now = this.#clock.monotonicMs();
     if (!isBehind && this.#round !== 0 && now - this.#roundStartedMs > this.#timeoutMs / 4)
       this.onReadFailed(this.#round);
     const { appliedIndex } = this.#state;
-    if (isBehind || appliedIndex === this.#appliedBefore) this.#waiting = this.#failLate(this.#waiting, now, error);
+    if (isBehind || appliedIndex === this.#appliedBefore)
+      this.#waiting = this.#failLate(this.#waiting, now, behindError);
     this.#appliedBefore = appliedIndex;
+    const error = isBehind ? behindError : this.failureText;
     this.#inRound = this.#failLate(this.#inRound, now, error);
     this.#nextRound = this.#failLate(this.#nextRound, now, error);
   }

@@ -100,6 +100,17 @@ test('a read on a node that has fallen behind is not told that there is no leade
   expect(reader.take()).toBe(`-${Errors.behind}\r\n`);
 });
 
+test('a read that waits for entries which the node lacks is not told that there is no leader', () => {
+  const { node } = pair();
+  node.connect();
+  const reader = node.connect();
+  reader.send('GET a');
+  const { id } = node.outbox.findLast((message) => message.type === 'read-index')!;
+  node.deliver({ type: 'read-state', id, index: node.machine.appliedIndex + 100, timeMs: node.clock.wallMs() });
+  node.clock.pass(6000);
+  expect(reader.take()).toBe(`-${Errors.behind}\r\n`);
+});
+
 test('a read on a node that has fallen behind and is elected is not told of another leader', () => {
   const node = spilling();
   // Both nodes have the same origin here, so the first session gets the replies for the leader's client.
