@@ -159,7 +159,8 @@ export class SnapshotterRun {
       appliedIndex: this.#appliedIndex,
       archivedIndex: Math.max(0, this.archivedIndex),
       commitIndex: this.#commitIndex,
-      segmentIndex: this.#archiver?.last?.firstIndex ?? 0,
+      // Others leave the work to one that names a segment, so it must have reached the log.
+      segmentIndex: this.#sameLog?.proven === true ? (this.#archiver?.last?.firstIndex ?? 0) : 0,
       rank: this.#options.identity?.rank ?? 0,
       archiveLagMs: Math.round(this.#archiver?.lagMs ?? 0),
       bytesDone: this.#bytesDone,

@@ -52,6 +52,23 @@ class Cluster {
     });
   }
 
+  /** Returns a feed that reaches no member until the repair. */
+  blockedFeed(): LogFeed {
+    const { world, repaired } = this;
+    const feed = world.log.feed();
+    let isConnected = false;
+    return {
+      clusterId: 'c',
+      status: () => (isConnected ? feed.status() : undefined),
+      close: () => feed.close(),
+      async *entries(from) {
+        await repaired;
+        isConnected = true;
+        yield* feed.entries(from);
+      },
+    };
+  }
+
   sleep(seconds: number): Promise<void> {
     return new Promise((resolve) => this.world.clock.after(1000 * seconds, resolve));
   }
@@ -126,22 +143,17 @@ test('a snapshotter of an idle cluster is not stalled', async () => {
 
 test('SAVE fails while the snapshotter reaches no peer port, and works afterwards', async () => {
   const cluster = new Cluster();
-  const feed = cluster.world.log.feed();
-  let isConnected = false;
-  const blocked: LogFeed = {
-    clusterId: 'c',
-    status: () => (isConnected ? feed.status() : undefined),
-    close: () => feed.close(),
-    async *entries(from) {
-      await cluster.repaired;
-      isConnected = true;
-      yield* feed.entries(from);
-    },
-  };
-  await cluster.start('a', { openFeed: () => blocked });
+  await cluster.start('a', { openFeed: () => cluster.blockedFeed() });
   expect(await cluster.save(40)).toMatch(/^ERR .*peer ports/);
   cluster.repair();
   await cluster.pass(10);
   expect(await cluster.save(30)).toBe('OK');
   expect(cluster.node.info().lastOk).toBe(true);
+});
+
+test('a snapshotter that has never reached a peer port takes the work from nobody', async () => {
+  const cluster = new Cluster();
+  await cluster.start('a');
+  await cluster.start('z', { identity: { name: 'z', rank: 1 }, openFeed: () => cluster.blockedFeed() });
+  expect(await cluster.save(5)).toBe('OK');
 });

@@ -22,7 +22,7 @@ export interface SnapshotterProgress {
   readonly appliedIndex: number;
   readonly archivedIndex: number;
   readonly commitIndex: number;
-  /** First entry of the segment that ends at `archivedIndex`; 0: there is none. */
+  /** First entry of the segment that ends at `archivedIndex`; 0: there is none, or the log was not reached yet. */
   readonly segmentIndex: number;
   /** See SnapshotterIdentity. */
   readonly rank: number;
