@@ -39,6 +39,7 @@ import { DRAIN_SHARE, MOVE_SHARE } from '../server/config/shutdown-directives.ts
 import type { StartService } from '../server/host.ts';
 import type { ProcessFacts } from '../server/info/process-facts.ts';
 import { Server } from '../server/server.ts';
+import { REPLACE_TOPIC } from '../server/snapshots.ts';
 import { drain } from '../server/sessions/drain.ts';
 import { createClientListener } from '../server/sockets/client-listener.ts';
 import { StoredSnapshots } from '../snapshots/install/snapshot-installer.ts';
@@ -411,6 +412,7 @@ export class Node {
       accessClockMs: this.#accessClockMs,
       mustDrop: this.#memory.mustDrop,
       onLoaded: this.#memory.loaded,
+      replace: (index) => void server.questions.ask(REPLACE_TOPIC, String(index)),
       isReplaying: () => server.engine.loading,
       discard,
       clock: this.#clock,

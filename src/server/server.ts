@@ -64,7 +64,7 @@ import type { SessionView } from './sessions/session-view.ts';
 import { Session } from './sessions/session.ts';
 import { StalledWriters } from './sessions/stalled-writers.ts';
 import { Shutdown } from './shutdown.ts';
-import { Snapshots } from './snapshots.ts';
+import { REPLACE_TOPIC, Snapshots } from './snapshots.ts';
 import { Topology } from './topology.ts';
 
 /** First machine version whose members understand messages between engines. */
@@ -162,6 +162,10 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
       electionTimeoutMs: () => options.config.values['election-timeout-ms'],
       // A witness gives no orders, so nobody knows the room on its disk.
       logBytesMax: () => (this.group.hasWitness ? 0 : logRoomOf(options.config.values)),
+    });
+    this.questions.answerWith(REPLACE_TOPIC, (index) => {
+      this.snapshots.replace(Number(index));
+      return '';
     });
     this.accounts = new Accounts(this);
     this.clientMemory = new ClientMemory(this, options.machineBytes ?? Infinity);

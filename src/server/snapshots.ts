@@ -23,6 +23,8 @@ const LEADERLESS_ELECTIONS = 10;
 const LEADERLESS_MS_MIN = 10_000;
 /** Time for which a fault must last, from a request on, to fail it. */
 export const SAVE_ERROR_AFTER_MS = 3000;
+/** Topic with which a member has a snapshot replaced. No snapshotter reaches it while its client ports are closed. */
+export const REPLACE_TOPIC = 'replace-snapshot';
 /** Interval of counting changes for rdb_changes_since_last_save, and counts kept. */
 const COUNT_EVERY_MS = 1000;
 const COUNTS_MAX = 4096;
@@ -79,6 +81,8 @@ export class Snapshots implements SnapshotApi {
    * The snapshotter then still tries to fulfil it.
    */
   #soundAtMs: number | undefined;
+  /** Entry behind a snapshot that a member cannot load, until a snapshot with it is published; else 0. */
+  #replacingIndex = 0;
   #waiters: Waiter[] = [];
   /** Start of the snapshot being made; −1: none. */
   #savingSinceMs = -1;
@@ -145,6 +149,12 @@ export class Snapshots implements SnapshotApi {
     return undefined;
   }
 
+  /** Asks for a snapshot behind this one, which a member needs and cannot load. */
+  replace(index: number): void {
+    if (Number.isInteger(index) && index < this.#host.machine().seenIndex)
+      this.#replacingIndex = Math.max(this.#replacingIndex, index + 1);
+  }
+
   #want(index: number): void {
     this.#wantedIndex = index;
     this.#soundAtMs = this.#host.monotonicMs();
@@ -169,7 +179,7 @@ export class Snapshots implements SnapshotApi {
       name === received.name ? [] : this.#told(name, other),
     );
     const orders: SnapshotterOrders = {
-      snapshotIndexMin: this.#wantedIndex,
+      snapshotIndexMin: Math.max(this.#wantedIndex, this.#replacingIndex),
       logBytesMax: this.#host.logBytesMax(),
       ...(others.length > 0 && { others }),
     };
@@ -371,6 +381,7 @@ export class Snapshots implements SnapshotApi {
       this.#dirtyAtSave = this.#counts.findLast(({ index }) => index <= publishedIndex)?.dirty ?? 0;
     }
     if (publishedIndex >= this.#wantedIndex) this.#wantedIndex = 0;
+    if (publishedIndex >= this.#replacingIndex) this.#replacingIndex = 0;
     const error = this.#wantedIndex === 0 ? undefined : this.#watchRequest();
     this.#noteSaving();
     if (this.#waiters.length === 0) return false;

@@ -4,6 +4,7 @@ import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { KiB, MiB } from '../../src/base/limits.ts';
 import { removeWhole } from '../../src/platform/remove-whole.ts';
+import { flipBit } from '../lib/temp-dir.ts';
 import { type Cluster, startCluster, tempDir } from './lib/cluster.ts';
 import { runHoldfast, type TestNode } from './lib/node-process.ts';
 import { until } from './lib/until.ts';
@@ -89,7 +90,7 @@ test('a single node gives up the second copy when its data grow, and goes on mak
   await verified(path.join(node.dir, 'objects'));
 });
 
-test('a member without memory for two copies drops its data for a snapshot, but not for a damaged one', async () => {
+test('a member without memory for two copies drops its data for a snapshot, but has a damaged one replaced', async () => {
   const store = sharedStore();
   const cluster = await startCluster({
     directives: [
@@ -115,23 +116,25 @@ test('a member without memory for two copies drops its data for a snapshot, but 
   for (const value of ['v'.repeat(MiB), 'w'.repeat(MiB), 'yes']) await first.ask('SET', 'missed', value);
   await first.save();
   await first.running.says(CUT);
-  const file = path.join(store, path.dirname(snapshotsIn(store)[0]!), 'data.rdb');
-  const flip = (): void => {
-    const fd = fs.openSync(file, 'r+');
-    const byte = Buffer.alloc(1);
-    fs.readSync(fd, byte, 0, 1, MiB);
-    fs.writeSync(fd, Buffer.from([byte[0]! ^ 1]), 0, 1, MiB);
-    fs.closeSync(fd);
-  };
-  flip();
+  const damageNewest = (): void =>
+    flipBit(path.join(store, path.dirname(snapshotsIn(store).sort().at(-1)!), 'data.rdb'), MiB, 0);
+  damageNewest();
   const running = small.start();
   await running.says(/the snapshot cannot be used; asking the leader again.*does not match the SHA-256/);
-  expect(running.output).not.toMatch(/dropping them/);
-  flip();
+  expect(running.output).not.toMatch(/dropping them[^]*the snapshot cannot be used/);
   await running.says(/dropping them, and answering LOADING meanwhile[^]*the snapshot is installed/);
   await small.waitReady();
   expect(await small.ask('GET', 'missed')).toBe('yes');
   await cluster.sameDigest();
+
+  await small.kill9();
+  damageNewest();
+  await small.start().says(/this node needs a snapshot to start/);
+  await until('a replacement', () => snapshotsIn(store).length > 2);
+  await small.running.says(/the snapshot is installed/);
+  await small.waitReady();
+  await cluster.sameDigest();
+  expect(snapshotsIn(store)).toHaveLength(3);
 });
 
 test('a snapshotter that hangs ends with its node', async () => {

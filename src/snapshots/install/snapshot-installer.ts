@@ -32,7 +32,14 @@ import { SnapshotRestore } from '../machine-snapshot.ts';
 import { decodeManifest, MANIFEST_BYTES_MAX, type SnapshotManifest, type SnapshotPart } from '../manifest.ts';
 import { readAhead } from '../read-ahead.ts';
 import { RestoreFile, type RestoreMeta } from '../restore-files.ts';
-import { assertNamed, partOf, soundSnapshots, type SnapshotFacts, type SnapshotSource } from '../stored-snapshot.ts';
+import {
+  assertNamed,
+  isSnapshotError,
+  partOf,
+  soundSnapshots,
+  type SnapshotFacts,
+  type SnapshotSource,
+} from '../stored-snapshot.ts';
 import { LocalSums } from './byte-sums.ts';
 import { FetchedSnapshots, type FetchedNow, type FetchedSnapshot } from './fetched-snapshots.ts';
 import { GivenSnapshots, type GivenPlace } from './given-snapshots.ts';
@@ -70,6 +77,8 @@ export interface InstallerOptions {
   /** Returns true if there is no memory for a snapshot with an RDB file of this size beside the present data. */
   readonly mustDrop?: (fileBytes: number) => boolean;
   readonly onLoaded?: (machine: Machine) => void;
+  /** Asks the other members for a snapshot behind this index. The request may be lost. */
+  readonly replace?: (index: number) => void;
   /** Returns true while the node applies its old log, which may name snapshots that retention has deleted since. */
   readonly isReplaying?: () => boolean;
   /** Computes the checksums of an RDB file; undefined: this thread does. */
@@ -95,6 +104,8 @@ export class StoredSnapshots implements SnapshotInstaller {
   #restored: RestoreMeta | undefined;
   #offering: Promise<void> | undefined;
   #loaded: SnapshotReference | undefined;
+  /** Index of the first snapshot that has failed since one was loaded. */
+  #unusableIndex: number | undefined;
 
   constructor(options: InstallerOptions) {
     this.#options = options;
@@ -162,7 +173,16 @@ export class StoredSnapshots implements SnapshotInstaller {
   }
 
   restore(snapshot: SnapshotReference, done: (result: Machine | string) => void, makeRoom: MakeRoom): void {
-    this.#named(snapshot, makeRoom).then(done, (thrown: unknown) => done(errorText(thrown)));
+    this.#named(snapshot, makeRoom).then(done, (thrown: unknown) => {
+      if (isSnapshotError(thrown)) this.#replace(snapshot.index);
+      done(errorText(thrown));
+    });
+  }
+
+  /** Repeats the first request: if the fault is this node's, each new snapshot would fail too, and fill the store. */
+  #replace(index: number): void {
+    this.#unusableIndex ??= index;
+    this.#options.replace?.(this.#unusableIndex);
   }
 
   empty(): Machine {
@@ -252,6 +272,7 @@ export class StoredSnapshots implements SnapshotInstaller {
         errors.push(`from a peer: ${errorText(thrown)}`);
       }
     }
+    if (!isStoreDown) this.#replace(candidates[0]?.facts.index ?? base.index);
     throw new OperationalError(
       'SNAPSHOT',
       `no snapshot at entry ${base.index} or later can be loaded: ${errors.join('; ') || 'there is none'}`,
@@ -327,7 +348,7 @@ export class StoredSnapshots implements SnapshotInstaller {
       );
     }
     if (await new Promise<boolean>(makeRoom)) return true;
-    throw new OperationalError('SNAPSHOT', 'this node has no memory for it beside its data, and keeps those for now');
+    throw new OperationalError('LIMIT', 'this node has no memory for it beside its data, and keeps those for now');
   }
 
   async #fetchAndLoad(snapshot: SnapshotReference): Promise<Machine> {
@@ -403,6 +424,7 @@ export class StoredSnapshots implements SnapshotInstaller {
     try {
       const machine = await this.#loadSumming(candidate, sums);
       isLoaded = true;
+      this.#unusableIndex = undefined;
       this.#options.onLoaded?.(machine);
       this.#loaded = await this.#giveToPeers(candidate);
       return machine;

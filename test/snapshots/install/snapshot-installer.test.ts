@@ -424,3 +424,27 @@ describe('a snapshot that the log says is published', () => {
     expect(world.lines.join()).toMatch(/no object store/);
   });
 });
+
+test('a node asks for one replacement of damaged snapshots until it has loaded one, and none for lack of memory', async () => {
+  const world = new World();
+  const asked: number[] = [];
+  let isShort = true;
+  const installer = world.make(() => Promise.resolve(world.store), {
+    replace: (index) => void asked.push(index),
+    mustDrop: () => isShort,
+  });
+  const restore = async (isDamaged: boolean): Promise<number> => {
+    world.log.write(40);
+    const snapshot = await world.snapshot();
+    if (isDamaged) world.store.damage(namedManifest(snapshot.reference).key.replace('manifest.json', 'data.rdb'), 50);
+    await new Promise((resolve) => installer.restore(snapshot, resolve, (done) => done(false)));
+    return snapshot.index;
+  };
+  await restore(false);
+  isShort = false;
+  const first = await restore(true);
+  await restore(true);
+  await restore(false);
+  const last = await restore(true);
+  expect(asked).toEqual([first, first, last]);
+});
