@@ -137,6 +137,11 @@ async function verify(words: string[]): Promise<void> {
   }
 }
 
+interface Replay {
+  readonly machine: Machine;
+  readonly report: ReplayReport;
+}
+
 /** Restores from each snapshot with the code of `holdfast restore`, but continues after faults. */
 class Verification {
   readonly #store: ObjectStore;
@@ -148,6 +153,8 @@ class Verification {
   readonly #broken = new Set<string>();
   #firstIndex: number | undefined;
   #lastIndex = 0;
+  /** Replay at the end of the last stretch; undefined if that has failed. */
+  #replay: Replay | undefined;
   faults = 0;
 
   constructor(store: ObjectStore, clusterId: string, catalog: Catalog, line: ProgressLine) {
@@ -165,10 +172,13 @@ class Verification {
 
   /** Loads a snapshot, or begins with the first entry, and applies the archive up to the next snapshot or its end. */
   async stretch(start: SoundSnapshot | undefined, nextIndex: number | undefined): Promise<void> {
-    const report = new ReplayReport({ debug: () => {}, info: () => {}, warn: () => {}, error: () => {} });
-    // The last stretch must hold in any case, or nothing might be verified.
-    const mayGo = nextIndex !== undefined;
-    let machine = await this.#begin(start, report, mayGo);
+    if (start !== undefined && (await this.#wasThinned(start)))
+      print(`${start.folder}: deleted meanwhile; the replay goes on without it`);
+    else {
+      // The memory may not hold two machines.
+      this.#replay = undefined;
+      this.#replay = await this.#begin(start);
+    }
     const from = start?.index ?? 0;
     const to = nextIndex ?? Infinity;
     this.#firstIndex ??= from + 1;
@@ -184,19 +194,18 @@ class Verification {
           bar(Math.min(done + bytes, total), total, `segment ${segment.firstIndex} to ${segment.lastIndex}`),
         );
       try {
-        if (machine === undefined) await readThrough(this.#store, this.#clusterId, segment);
+        if (this.#replay === undefined) await readThrough(this.#store, this.#clusterId, segment);
         else
           await replaySegment(
-            machine,
+            this.#replay.machine,
             segment,
             { kind: 'index', index: to },
-            { store: this.#store, clusterId: this.#clusterId, report, onBytes },
+            { store: this.#store, clusterId: this.#clusterId, report: this.#replay.report, onBytes },
           );
       } catch (thrown) {
         if (!isSnapshotError(thrown)) throw thrown;
         // Later entries can't be applied: only read the rest.
-        machine = undefined;
-        if (mayGo && (await this.#wasDeleted(segment.key, start, thrown))) continue;
+        this.#replay = undefined;
         if (!this.#broken.has(segment.key)) this.fault(`${segment.key}: verification failed: ${thrown.message}`);
         this.#broken.add(segment.key);
       }
@@ -209,9 +218,16 @@ class Verification {
       this.fault(`archive: entries are missing after ${chain.lastIndex}`);
   }
 
-  /** Returns undefined if the snapshot is damaged or gone. */
-  async #begin(start: SoundSnapshot | undefined, report: ReplayReport, mayGo: boolean): Promise<Machine | undefined> {
-    if (start === undefined) return new Machine(DEFINITION, report, () => 0);
+  /** Returns true if the replay has reached a snapshot that is no longer in the store. */
+  async #wasThinned({ index, manifest }: SoundSnapshot): Promise<boolean> {
+    if (this.#replay?.machine.appliedIndex !== index) return false;
+    return (await this.#store.head(manifestKeyOf(manifest))) === undefined;
+  }
+
+  /** Returns undefined if the snapshot is damaged. */
+  async #begin(start: SoundSnapshot | undefined): Promise<Replay | undefined> {
+    const report = new ReplayReport({ debug: () => {}, info: () => {}, warn: () => {}, error: () => {} });
+    if (start === undefined) return { machine: new Machine(DEFINITION, report, () => 0), report };
     const { manifest, folder } = start;
     const startedMs = performance.now();
     const rateOf = (bytes: number): string => rateText(bytes, performance.now() - startedMs);
@@ -222,22 +238,12 @@ class Verification {
       this.#line.clear();
       const { bytes } = partOf(manifest, 'data');
       print(`${folder}: loaded, ${sizeText(bytes)}, digest ${manifest.digest} as written (${rateOf(bytes)})`);
-      return machine;
+      return { machine, report };
     } catch (thrown) {
       if (!isSnapshotError(thrown)) throw thrown;
-      if (!mayGo || !(await this.#wasDeleted(folder, start, thrown)))
-        this.fault(`${folder}: verification failed: ${thrown.message}`);
+      this.fault(`${folder}: verification failed: ${thrown.message}`);
       return undefined;
     }
-  }
-
-  /** Returns true, and says so, if retention has deleted this object of a stretch. It deletes the manifest first. */
-  async #wasDeleted(name: string, start: SoundSnapshot | undefined, { code }: OperationalError): Promise<boolean> {
-    if (code !== 'OBJECT_NOT_FOUND') return false;
-    if (start !== undefined && (await this.#store.head(manifestKeyOf(start.manifest))) !== undefined) return false;
-    this.#line.clear();
-    print(`${name}: deleted meanwhile; the log up to the next snapshot is only read`);
-    return true;
   }
 
   /** Reports how much was checked, unless there were faults. */

@@ -37,6 +37,13 @@ async function run(...args: readonly string[]): Promise<{ output: string; failur
   return { output, failure };
 }
 
+/** Returns a segment of a cluster that was made anew under the same id: its time stands still. */
+function foreignSegment(firstIndex: number, lastIndex: number): ReturnType<typeof encodeSegment> {
+  const other = new LogModel(new Prng(freshSeed()));
+  while (other.lastIndex < lastIndex) other.run(0, ['INCR', 'other']);
+  return encodeSegment('c', other.entries.slice(firstIndex - 1, lastIndex));
+}
+
 test('verify fails where a snapshot, a segment or the chain does not hold, and goes on to the others', async () => {
   const { dir, store } = await world();
   const { snapshots, segments } = await readCatalog(store, 'c');
@@ -68,10 +75,7 @@ test('verify finds a segment that is whole and belongs to another log, as a rest
   const { dir, store } = await world();
   const { snapshots, segments } = await readCatalog(store, 'c');
   const { key, firstIndex, lastIndex } = segments.find((segment) => segment.firstIndex > snapshots[0]!.index)!;
-  // Of a cluster that was made anew under the same id: its time stands still.
-  const other = new LogModel(new Prng(freshSeed()));
-  while (other.lastIndex < lastIndex) other.run(0, ['INCR', 'other']);
-  await store.put(key, encodeSegment('c', other.entries.slice(firstIndex - 1, lastIndex)));
+  await store.put(key, foreignSegment(firstIndex, lastIndex));
   const { output, failure } = await run('verify', '--all', '--from', dir);
   expect(failure).toMatch(/^1 of the above does not verify/);
   expect(output).toContain(`${key}: verification failed: ${key}: entry ${firstIndex} has term `);
@@ -82,27 +86,26 @@ test('verify finds a segment that is whole and belongs to another log, as a rest
   await expect(restoring).rejects.toThrow(`ends at entry ${firstIndex - 1}`);
 });
 
-test.each([
-  { gone: ['snapshot'], flags: ['--all'], failure: /^$/ },
-  { gone: ['snapshot', 'segment'], flags: ['--all'], failure: /^$/ },
-  { gone: ['segment'], flags: ['--all'], failure: /^1 of the above/ },
-  { gone: ['snapshot'], flags: [], failure: /^1 of the above/ },
-])('verify $flags allows only what retention does, if $gone go meanwhile', async ({ gone, flags, failure }) => {
-  const { dir, store } = await world();
-  const { snapshots, segments } = await readCatalog(store, 'c');
-  const { folder, index } = snapshots[0]!;
-  const segment = segments.find(({ firstIndex }) => firstIndex > index)!;
-  const get = store.get.bind(store);
-  const spy = vi.spyOn(DirectoryStore.prototype, 'get').mockImplementation((key, options) => {
-    if (key === `${folder}state`)
-      for (const what of gone) removeWhole(path.join(dir, what === 'snapshot' ? folder : segment.key));
-    return get(key, options);
-  });
-  onTestFinished(() => spy.mockRestore());
-  const result = await run('verify', ...flags, '--index', String(index), '--from', dir);
-  expect(result.failure).toMatch(failure);
-  expect(result.output.includes(`${folder}: deleted meanwhile`)).toBe(result.failure === '');
-});
+test.each(['sound', 'missing', 'of another log'])(
+  'verify --all replays across a snapshot that is thinned meanwhile, with a segment behind it %s',
+  async (state) => {
+    const { dir, store } = await world();
+    const { snapshots, segments } = await readCatalog(store, 'c');
+    const { folder, index } = snapshots[1]!;
+    const { key, firstIndex, lastIndex } = segments.find((segment) => segment.firstIndex > index)!;
+    if (state === 'of another log') await store.put(key, foreignSegment(firstIndex, lastIndex));
+    const get = store.get.bind(store);
+    const spy = vi.spyOn(DirectoryStore.prototype, 'get').mockImplementation((asked, options) => {
+      if (asked === `${snapshots[0]!.folder}state`)
+        for (const gone of state === 'missing' ? [folder, key] : [folder]) removeWhole(path.join(dir, gone));
+      return get(asked, options);
+    });
+    onTestFinished(() => spy.mockRestore());
+    const { output, failure } = await run('verify', '--all', '--from', dir);
+    expect(output).toContain(`${folder}: deleted meanwhile`);
+    expect(failure).toMatch(state === 'sound' ? /^$/ : /^1 of the above/);
+  },
+);
 
 test('export gives no name to what does not hold, and says where it cannot write', async () => {
   const { dir, store } = await world();
