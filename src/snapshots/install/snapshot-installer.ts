@@ -57,6 +57,8 @@ const CONFIRM_LOG_EVERY = 20;
 const FETCH_AFTER_FAILURES = 3;
 /** Consecutive failures without a byte after which a download for consensus is given up. */
 const ATTEMPTS = 6;
+/** Least time between two replacements. If the fault is this node's, each would fail too, and they would fill the store. */
+const REPLACE_EVERY_MS = 24 * 3_600_000;
 
 export interface InstallerOptions {
   readonly dir: string;
@@ -104,8 +106,8 @@ export class StoredSnapshots implements SnapshotInstaller {
   #restored: RestoreMeta | undefined;
   #offering: Promise<void> | undefined;
   #loaded: SnapshotReference | undefined;
-  /** Index of the first snapshot that has failed since one was loaded. */
-  #unusableIndex: number | undefined;
+  /** Last snapshot that this node has asked to replace, and the monotonic time of its first request. */
+  #replaced = { index: 0, atMs: -Infinity };
 
   constructor(options: InstallerOptions) {
     this.#options = options;
@@ -179,10 +181,11 @@ export class StoredSnapshots implements SnapshotInstaller {
     });
   }
 
-  /** Repeats the first request: if the fault is this node's, each new snapshot would fail too, and fill the store. */
+  /** Asks for a replacement, or repeats the last request if that is recent. */
   #replace(index: number): void {
-    this.#unusableIndex ??= index;
-    this.#options.replace?.(this.#unusableIndex);
+    const atMs = this.#options.clock.monotonicMs();
+    if (atMs - this.#replaced.atMs >= REPLACE_EVERY_MS) this.#replaced = { index, atMs };
+    this.#options.replace?.(this.#replaced.index);
   }
 
   empty(): Machine {
@@ -272,7 +275,6 @@ export class StoredSnapshots implements SnapshotInstaller {
         errors.push(`from a peer: ${errorText(thrown)}`);
       }
     }
-    if (!isStoreDown) this.#replace(candidates[0]?.facts.index ?? base.index);
     throw new OperationalError(
       'SNAPSHOT',
       `no snapshot at entry ${base.index} or later can be loaded: ${errors.join('; ') || 'there is none'}`,
@@ -285,7 +287,10 @@ export class StoredSnapshots implements SnapshotInstaller {
       { index: snapshot.index, reason: errors.join('; ') },
       'the snapshot that this node starts from is damaged or missing: fetching it from a peer',
     );
-    return this.#fetchAndLoad(snapshot);
+    return this.#fetchAndLoad(snapshot).catch((thrown: unknown) => {
+      this.#replace(snapshot.index);
+      throw thrown;
+    });
   }
 
   /** Returns the newest first; of two at one index, the one on this disk. */
@@ -424,7 +429,6 @@ export class StoredSnapshots implements SnapshotInstaller {
     try {
       const machine = await this.#loadSumming(candidate, sums);
       isLoaded = true;
-      this.#unusableIndex = undefined;
       this.#options.onLoaded?.(machine);
       this.#loaded = await this.#giveToPeers(candidate);
       return machine;

@@ -425,13 +425,15 @@ describe('a snapshot that the log says is published', () => {
   });
 });
 
-test('a node asks for one replacement of damaged snapshots until it has loaded one, and none for lack of memory', async () => {
+test('a node asks for one replacement a day of damaged snapshots, and none for lack of memory', async () => {
   const world = new World();
   const asked: number[] = [];
   let isShort = true;
+  let nowMs = 0;
   const installer = world.make(() => Promise.resolve(world.store), {
     replace: (index) => void asked.push(index),
     mustDrop: () => isShort,
+    clock: Object.assign(new NodeClock(), { monotonicMs: () => nowMs }),
   });
   const restore = async (isDamaged: boolean): Promise<number> => {
     world.log.write(40);
@@ -443,8 +445,10 @@ test('a node asks for one replacement of damaged snapshots until it has loaded o
   await restore(false);
   isShort = false;
   const first = await restore(true);
-  await restore(true);
+  // A node that has dropped its data loads its older snapshot after each failure.
   await restore(false);
+  await restore(true);
+  nowMs += 24 * 3_600_000;
   const last = await restore(true);
   expect(asked).toEqual([first, first, last]);
 });
