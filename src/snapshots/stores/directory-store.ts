@@ -222,8 +222,8 @@ export class DirectoryStore implements ObjectStore {
       await fs.access(this.#root);
       for await (const key of this.#keys('', prefix, options.after ?? '')) {
         if (objects.length === limit) return { objects, next: objects.at(-1)?.key };
-        const stats = await fs.stat(join(this.#root, key), { bigint: true }).catch(() => undefined);
-        if (stats?.isFile()) objects.push(infoOf(key, stats)); // missing if it was deleted meanwhile
+        const stats = await fs.stat(join(this.#root, key), { bigint: true }).catch(ignoreMissing);
+        if (stats?.isFile()) objects.push(infoOf(key, stats));
       }
       return { objects, next: undefined };
     });
@@ -231,10 +231,8 @@ export class DirectoryStore implements ObjectStore {
 
   /** Yields keys in ascending order; skips directories without matching ones. */
   async *#keys(folder: string, prefix: string, after: string): AsyncGenerator<string> {
-    const entries = await fs.readdir(join(this.#root, folder), { withFileTypes: true }).catch((thrown: unknown) => {
-      if (isMissing(thrown)) return []; // removed meanwhile
-      throw thrown;
-    });
+    const entries = await fs.readdir(join(this.#root, folder), { withFileTypes: true }).catch(ignoreMissing);
+    if (entries === undefined) return;
     // With a slash after each directory's name, names sort like whole keys.
     const names = entries
       .filter(({ name }) => !name.startsWith('.'))
@@ -276,9 +274,7 @@ export class DirectoryStore implements ObjectStore {
         ))
       ) {
         // A missing one was removed by another delete, which syncs those above.
-        await syncPathAside(at).catch((thrown: unknown) => {
-          if (!isMissing(thrown)) throw thrown;
-        });
+        await syncPathAside(at).catch(ignoreMissing);
         return;
       }
     }
@@ -377,6 +373,11 @@ const isThere = (path: string): Promise<boolean> =>
     () => true,
     () => false,
   );
+
+/** Rethrows all errors but a missing path: another process may delete an object or prune its folder at any time. */
+function ignoreMissing(thrown: unknown): undefined {
+  if (!isMissing(thrown)) throw thrown;
+}
 
 function notFound(path: string): OperationalError {
   return new OperationalError(

@@ -44,6 +44,17 @@ describe('the directory store', () => {
     }
   });
 
+  test('a listing fails on an object that cannot be examined, instead of leaving it out', async () => {
+    const dir = tempDir();
+    const store = await openDirectoryStore(dir);
+    await store.put('a/k', [content(10)]);
+    fs.symlinkSync('nowhere', join(dir, 'a/deleted'));
+    expect(await keysOf(store)).toEqual(['a/k']);
+    // A loop of links makes stat fail for root too, as a bad disk does.
+    fs.symlinkSync('bad', join(dir, 'a/bad'));
+    expect(await refusal(store.list(''), 'OBJECT_STORE_UNREACHABLE')).toContain(join(dir, 'a/bad'));
+  });
+
   test('a store that shares its disk writes no further than the room that is to be left there', async () => {
     const dir = tempDir();
     const { bsize, blocks, bavail } = fs.statfsSync(dir);
