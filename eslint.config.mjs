@@ -8,6 +8,14 @@ const SCRIPTS = './tsconfig.scripts.json';
 const scripts = JSON.parse(fs.readFileSync(new URL(SCRIPTS, import.meta.url), 'utf8'));
 
 const NO_DEFAULT_EXPORT = { selector: 'ExportDefaultDeclaration', message: 'No default exports (style.md).' };
+const NO_RECURSIVE_READDIR = {
+  selector:
+    'CallExpression:matches([callee.name=/^readdir/], [callee.property.name=/^readdir/]) > ObjectExpression > ' +
+    'Property[key.name="recursive"]',
+  message:
+    'This throws if a node removes a folder meanwhile: use filesBelow (src/platform/changing-files.ts), or readFiles ' +
+    '(test/lib/read-files.ts) for the contents.',
+};
 
 export default tseslint.config(
   { ignores: ['dist*/**', '**/node_modules/**', 'data/**', '.scratch/**', ...scripts.exclude] },
@@ -44,11 +52,16 @@ export default tseslint.config(
     },
   },
   {
+    files: ['test/{e2e,ecosystem}/**/*.ts'],
+    rules: { 'no-restricted-syntax': ['error', NO_DEFAULT_EXPORT, NO_RECURSIVE_READDIR] },
+  },
+  {
     files: ['src/**/*.ts'],
     rules: {
       'no-restricted-syntax': [
         'error',
         NO_DEFAULT_EXPORT,
+        NO_RECURSIVE_READDIR,
         {
           selector: 'ObjectExpression > Property[kind!="init"]',
           message:

@@ -65,13 +65,16 @@ export function kill(pid, signal) {
   }
 }
 
-/** Returns the total size of the files under a folder. A file deleted meanwhile counts as 0. */
+/** Returns the total size of the files under a folder. A file or subfolder deleted meanwhile counts as 0. */
 export function folderBytes(folder) {
   let bytes = 0;
   for (const entry of fs.readdirSync(folder, { withFileTypes: true })) {
     const full = path.join(folder, entry.name);
-    if (entry.isDirectory()) bytes += folderBytes(full);
-    else bytes += fs.statSync(full, { throwIfNoEntry: false })?.size ?? 0;
+    try {
+      bytes += entry.isDirectory() ? folderBytes(full) : fs.statSync(full).size;
+    } catch (error) {
+      if (error.code !== 'ENOENT') throw error;
+    }
   }
   return bytes;
 }

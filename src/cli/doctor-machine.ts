@@ -10,6 +10,7 @@ import { DATA_FILE_HEADER_BYTES, dataFileKeyId } from '../log/disk/data-files.ts
 import { type DataDirIdentity, identityPath, readIdentity } from '../log/disk/identity-file.ts';
 import { isKeyError, type LogKeys } from '../log/disk/log-keys.ts';
 import { openSegment, segmentPlaces } from '../log/disk/wal-segment.ts';
+import { filesBelow, unlessGone } from '../platform/changing-files.ts';
 import { groupLimits } from '../platform/control-group.ts';
 import { machineBytes } from '../platform/machine-bytes.ts';
 import { openFilesMax } from '../platform/open-files.ts';
@@ -191,22 +192,13 @@ export function keyFacts(dir: string, keys: LogKeys): KeyFacts {
 function keyIdsBelow(dir: string): string[] {
   if (!fs.existsSync(dir)) return [];
   const header = Buffer.alloc(Math.max(ENCRYPTED_HEADER_BYTES, DATA_FILE_HEADER_BYTES));
-  return fs
-    .readdirSync(dir, { recursive: true, withFileTypes: true })
-    .filter((entry) => entry.isFile())
-    .flatMap((entry) => {
-      let fd: number;
-      try {
-        fd = fs.openSync(path.join(entry.parentPath, entry.name), 'r');
-      } catch (thrown) {
-        // The file has just been removed.
-        if ((thrown as NodeJS.ErrnoException).code === 'ENOENT') return [];
-        throw thrown;
-      }
-      const start = header.subarray(0, fs.readSync(fd, header, 0, header.length, 0));
-      fs.closeSync(fd);
-      return objectKeyId(start) ?? dataFileKeyId(start.subarray(0, DATA_FILE_HEADER_BYTES)) ?? [];
-    });
+  return filesBelow(dir).flatMap((file) => {
+    const fd = unlessGone(() => fs.openSync(file, 'r'));
+    if (fd === undefined) return [];
+    const start = header.subarray(0, fs.readSync(fd, header, 0, header.length, 0));
+    fs.closeSync(fd);
+    return objectKeyId(start) ?? dataFileKeyId(start.subarray(0, DATA_FILE_HEADER_BYTES)) ?? [];
+  });
 }
 
 /** Returns none if the directory is unreadable, which `isWritable` and `identity` report. */

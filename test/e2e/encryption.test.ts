@@ -6,6 +6,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { removeWhole } from '../../src/platform/remove-whole.ts';
+import { readFiles } from '../lib/read-files.ts';
 import { startCluster } from './lib/cluster.ts';
 import { runHoldfast, type TestNode } from './lib/node-process.ts';
 import { until } from './lib/until.ts';
@@ -16,11 +17,7 @@ const newLine = (id: string): string => `${id} ${randomBytes(32).toString('hex')
 
 /** The files under `dir` in which the text stands. */
 function filesWith(dir: string, text: string): string[] {
-  return fs
-    .readdirSync(dir, { recursive: true, withFileTypes: true })
-    .filter((entry) => entry.isFile())
-    .map((entry) => path.join(entry.parentPath, entry.name))
-    .filter((file) => fs.readFileSync(file).includes(text));
+  return [...readFiles(dir)].filter(([, bytes]) => bytes.includes(text)).map(([file]) => file);
 }
 
 async function write(node: TestNode, count: number): Promise<void> {

@@ -3,6 +3,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { KiB, MiB } from '../../src/base/limits.ts';
+import { filesBelow } from '../../src/platform/changing-files.ts';
 import { removeWhole } from '../../src/platform/remove-whole.ts';
 import { flipBit } from '../lib/temp-dir.ts';
 import { type Cluster, startCluster, tempDir } from './lib/cluster.ts';
@@ -31,8 +32,7 @@ const snapshotterOf = (node: TestNode): number =>
 const peakBytes = (pid: number): number =>
   Number(/^VmHWM:\s+(\d+) kB/m.exec(fs.readFileSync(`/proc/${pid}/status`, 'latin1'))![1]) * KiB;
 
-const snapshotsIn = (store: string): string[] =>
-  fs.readdirSync(store, { recursive: true, encoding: 'utf8' }).filter((name) => name.endsWith('manifest.json'));
+const snapshotsIn = (store: string): string[] => filesBelow(store).filter((name) => name.endsWith('manifest.json'));
 
 async function verified(store: string, ...more: string[]): Promise<void> {
   const { exit, output } = await runHoldfast(['snapshot', 'verify', '--from', store, ...more]);
@@ -116,8 +116,7 @@ test('a member without memory for two copies drops its data for a snapshot, but 
   for (const value of ['v'.repeat(MiB), 'w'.repeat(MiB), 'yes']) await first.ask('SET', 'missed', value);
   await first.save();
   await first.running.says(CUT);
-  const damageNewest = (): void =>
-    flipBit(path.join(store, path.dirname(snapshotsIn(store).sort().at(-1)!), 'data.rdb'), MiB, 0);
+  const damageNewest = (): void => flipBit(path.join(path.dirname(snapshotsIn(store).at(-1)!), 'data.rdb'), MiB, 0);
   damageNewest();
   const running = small.start();
   await running.says(/the snapshot cannot be used; asking the leader again.*does not match the SHA-256/);

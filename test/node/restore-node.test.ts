@@ -15,6 +15,7 @@ import { openWalLog } from '../../src/log/disk/wal-log.ts';
 import { SnapshotRestore } from '../../src/snapshots/machine-snapshot.ts';
 import { RestoreFile } from '../../src/snapshots/restore-files.ts';
 import { openDirectoryStore } from '../../src/snapshots/stores/directory-store.ts';
+import { readFiles } from '../lib/read-files.ts';
 import { freshSeed } from '../lib/seeds.ts';
 import { flipBit, segmentsOf, tempDir } from '../lib/temp-dir.ts';
 import { archived } from '../snapshots/archived.ts';
@@ -48,15 +49,7 @@ async function stoppedNode(
 }
 
 function filesOf(dir: string): string[] {
-  const names = fs.readdirSync(dir, { recursive: true, encoding: 'utf8' }).sort();
-  return names
-    .filter((name) => fs.statSync(path.join(dir, name)).isFile())
-    .map(
-      (name) =>
-        `${name} ${createHash('sha256')
-          .update(fs.readFileSync(path.join(dir, name)))
-          .digest('hex')}`,
-    );
+  return [...readFiles(dir)].map(([file, bytes]) => `${file} ${createHash('sha256').update(bytes).digest('hex')}`);
 }
 
 async function run(...args: readonly string[]): Promise<string> {

@@ -7,6 +7,7 @@ import { expect, onTestFinished } from 'vitest';
 import { HTTP_PORT_OFFSET } from '../../../src/cli/embedded/free-ports.ts';
 import type { StandbyReport } from '../../../src/features/standby/machine/state.ts';
 import { Oracle } from '../../commands/oracle.ts';
+import { readFiles } from '../../lib/read-files.ts';
 import type { Cluster } from './cluster.ts';
 import { HoldfastProcess, type TestNode } from './node-process.ts';
 import { addressOf, type Feature, hasData, PASSWORD, type Words, type World } from './pair-world.ts';
@@ -389,11 +390,9 @@ function encryption(world: World): Feature {
     async check() {
       const logs = world.clusters.flatMap(({ nodes }) => nodes.map(({ dir }) => path.join(dir, 'log')));
       for (const dir of [...logs, path.join(world.dir, 'objects')]) {
-        // Files come and go meanwhile.
         const contents = await until(`the files in ${dir}`, () => {
-          const names = fs.readdirSync(dir, { recursive: true, encoding: 'utf8' }).map((name) => path.join(dir, name));
-          const files = names.filter((name) => !name.endsWith('.blank') && fs.statSync(name).isFile());
-          return files.length > 0 && files.map((name) => [name, fs.readFileSync(name).includes(PLAIN)] as const);
+          const files = [...readFiles(dir, (file) => !file.endsWith('.blank'))];
+          return files.length > 0 && files.map(([file, bytes]) => [file, bytes.includes(PLAIN)] as const);
         });
         expect(contents.filter(([, isPlain]) => isPlain)).toEqual([]);
       }
