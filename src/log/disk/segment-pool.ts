@@ -172,7 +172,8 @@ export class SegmentPool {
   get #isSupplied(): boolean {
     if (this.#prepared === undefined && this.#spares.length > 0) return false;
     if (this.#failedAt === must(this.#segments.at(-1)).place) return true;
-    return this.#prepared === undefined ? this.#usedShare < BEGIN_SHARE : this.#spares.length >= this.#sparesWanted;
+    if (this.#prepared === undefined && this.#usedShare >= BEGIN_SHARE) return false;
+    return this.#spares.length >= this.#sparesWanted;
   }
 
   #supply(): void {

@@ -217,6 +217,18 @@ describe('a cut', () => {
     expect(open(path).lastIndex).toBe(130);
   });
 
+  test('is not needed for a spare if the writes end at the start of a segment', async () => {
+    const { path, log } = fresh();
+    // Each large entry nearly fills a segment, and the next entry begins the one that was prepared for it.
+    for (const [i, bytes] of [1010 * KiB, 240 * KiB].entries()) {
+      await fill(log, i + 1, i + 1, bytes);
+      await expect.poll(() => segmentsOf(path)).toHaveLength(i + 2);
+    }
+    await fill(log, 3, 3, 20_000);
+    await expect.poll(() => segmentsOf(path)).toHaveLength(4);
+    await expect.poll(() => fs.readdirSync(path).filter((name) => name.endsWith('.blank'))).toHaveLength(1);
+  });
+
   test('leaves segments that the next open does not need, whatever is in them', async () => {
     const { path, log } = fresh();
     for (let index = 1; index <= 200; index++) {
