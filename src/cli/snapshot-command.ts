@@ -123,13 +123,10 @@ async function verify(words: string[]): Promise<void> {
       if (one.fault !== undefined) (hasManifest(one) ? verification.fault : print)(`${one.folder}: ${one.fault}`);
     }
     const { faults } = verification;
-    const advice = catalog.snapshots.some(({ lacksKey }) => lacksKey === true)
-      ? 'give a --key-file that has their keys'
-      : `check ${store.location}, and create a new snapshot (holdfast snapshot create)`;
     if (faults > 0)
       throw new OperationalError(
         'SNAPSHOT',
-        `${faults} of the above ${faults === 1 ? 'does' : 'do'} not verify: ${advice}`,
+        `${faults} of the above ${faults === 1 ? 'does' : 'do'} not verify: ${await verification.advice()}`,
       );
   } finally {
     line.clear();
@@ -151,6 +148,8 @@ class Verification {
   /** Keys of segments already read. */
   readonly #read = new Set<string>();
   readonly #broken = new Set<string>();
+  /** Starts of the stretches so far; undefined is the first entry of the log. */
+  readonly #starts: (SoundSnapshot | undefined)[] = [];
   #firstIndex: number | undefined;
   #lastIndex = 0;
   /** Replay at the end of the last stretch; undefined if that has failed. */
@@ -179,6 +178,7 @@ class Verification {
       this.#replay = undefined;
       this.#replay = await this.#begin(start);
     }
+    this.#starts.push(start);
     const from = start?.index ?? 0;
     const to = nextIndex ?? Infinity;
     this.#firstIndex ??= from + 1;
@@ -218,10 +218,27 @@ class Verification {
       this.fault(`archive: entries are missing after ${chain.lastIndex}`);
   }
 
-  /** Returns true if the replay has reached a snapshot that is no longer in the store. */
-  async #wasThinned({ index, manifest }: SoundSnapshot): Promise<boolean> {
-    if (this.#replay?.machine.appliedIndex !== index) return false;
-    return (await this.#store.head(manifestKeyOf(manifest))) === undefined;
+  /** Returns true if the replay has reached a snapshot that is gone, and a restore can still begin before it. */
+  async #wasThinned(snapshot: SoundSnapshot): Promise<boolean> {
+    if (this.#replay?.machine.appliedIndex !== snapshot.index || (await this.#isStored(snapshot))) return false;
+    for (const start of this.#starts) if (await this.#isStored(start)) return true;
+    return false;
+  }
+
+  async #isStored(start: SoundSnapshot | undefined): Promise<boolean> {
+    const key = start === undefined ? this.#catalog.segments[0]?.key : manifestKeyOf(start.manifest);
+    return key !== undefined && (await this.#store.head(key)) !== undefined;
+  }
+
+  /** Returns what the operator should do about the faults. */
+  async advice(): Promise<string> {
+    if (this.#catalog.snapshots.some(({ lacksKey }) => lacksKey === true))
+      return 'give a --key-file that has their keys';
+    for (const start of this.#starts) {
+      if (start !== undefined && !(await this.#isStored(start)))
+        return 'snapshots were deleted meanwhile, perhaps by retention; run this again';
+    }
+    return `check ${this.#store.location}, and create a new snapshot (holdfast snapshot create)`;
   }
 
   /** Returns undefined if the snapshot is damaged. */

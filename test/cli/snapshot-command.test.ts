@@ -44,6 +44,20 @@ function foreignSegment(firstIndex: number, lastIndex: number): ReturnType<typeo
   return encodeSegment('c', other.entries.slice(firstIndex - 1, lastIndex));
 }
 
+/** Removes these objects and folders just before the object `trigger` is read. */
+function removeOnRead(
+  { dir, store }: { dir: string; store: Archived['store'] },
+  trigger: string,
+  gone: string[],
+): void {
+  const get = store.get.bind(store);
+  const spy = vi.spyOn(DirectoryStore.prototype, 'get').mockImplementation((key, options) => {
+    if (key === trigger) for (const name of gone) removeWhole(path.join(dir, name));
+    return get(key, options);
+  });
+  onTestFinished(() => spy.mockRestore());
+}
+
 test('verify fails where a snapshot, a segment or the chain does not hold, and goes on to the others', async () => {
   const { dir, store } = await world();
   const { snapshots, segments } = await readCatalog(store, 'c');
@@ -94,18 +108,28 @@ test.each(['sound', 'missing', 'of another log'])(
     const { folder, index } = snapshots[1]!;
     const { key, firstIndex, lastIndex } = segments.find((segment) => segment.firstIndex > index)!;
     if (state === 'of another log') await store.put(key, foreignSegment(firstIndex, lastIndex));
-    const get = store.get.bind(store);
-    const spy = vi.spyOn(DirectoryStore.prototype, 'get').mockImplementation((asked, options) => {
-      if (asked === `${snapshots[0]!.folder}state`)
-        for (const gone of state === 'missing' ? [folder, key] : [folder]) removeWhole(path.join(dir, gone));
-      return get(asked, options);
-    });
-    onTestFinished(() => spy.mockRestore());
+    removeOnRead({ dir, store }, `${snapshots[0]!.folder}state`, state === 'missing' ? [folder, key] : [folder]);
     const { output, failure } = await run('verify', '--all', '--from', dir);
     expect(output).toContain(`${folder}: deleted meanwhile`);
     expect(failure).toMatch(state === 'sound' ? /^$/ : /^1 of the above/);
   },
 );
+
+test.each([
+  { kept: 1, failure: /^$/ },
+  { kept: 0, failure: /^2 of the above do not verify: snapshots were deleted meanwhile.* run this again/ },
+])('verify --all needs a snapshot to restore from, with $kept left at its end', async ({ kept, failure }) => {
+  const { dir, store } = await world();
+  const { snapshots, segments } = await readCatalog(store, 'c');
+  await store.delete(segments[0]!.key);
+  const trigger = segments.find(({ firstIndex }) => firstIndex > snapshots[0]!.index)!.key;
+  removeOnRead(
+    { dir, store },
+    trigger,
+    snapshots.slice(kept).map(({ folder }) => folder),
+  );
+  expect((await run('verify', '--all', '--from', dir)).failure).toMatch(failure);
+});
 
 test('export gives no name to what does not hold, and says where it cannot write', async () => {
   const { dir, store } = await world();
