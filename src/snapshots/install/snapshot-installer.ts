@@ -282,13 +282,18 @@ export class StoredSnapshots implements SnapshotInstaller {
   }
 
   async #newestOfPeers({ index }: LogBase, errors: readonly string[]): Promise<Machine> {
-    const snapshot = await this.#fetched.newest(index);
+    const snapshot = await this.#fetched.newest(index).catch((thrown: unknown) => {
+      // The log's base does not move during a start, so this request needs no daily limit.
+      if (isSnapshotError(thrown)) this.#options.replace?.(index);
+      throw thrown;
+    });
     this.#options.logger.warn(
       { index: snapshot.index, reason: errors.join('; ') },
       'the snapshot that this node starts from is damaged or missing: fetching it from a peer',
     );
     return this.#fetchAndLoad(snapshot).catch((thrown: unknown) => {
-      this.#replace(snapshot.index);
+      // A system error, such as a full disk here, would hit a new snapshot too.
+      if (thrown instanceof OperationalError) this.#replace(snapshot.index);
       throw thrown;
     });
   }

@@ -86,6 +86,8 @@ class World {
   readonly peers = new Peers();
   readonly dir = tempDir();
   readonly lines: string[] = [];
+  /** Indexes of the snapshots that the node has asked to replace. */
+  readonly replaced = new Set<number>();
   readonly clock = new FastClock();
   files = new DataFiles(LogKeys.none);
   readonly logger = (() => {
@@ -114,6 +116,7 @@ class World {
       files: this.files,
       openStore,
       chunks: peers,
+      replace: (index) => void this.replaced.add(index),
       definition: DEFINITION,
       report: silentReport,
       accessClockMs: () => 0,
@@ -600,9 +603,11 @@ describe('a node whose log begins behind a snapshot that its disk has lost', () 
       if (what.startsWith('a file')) {
         // Nothing can be put there until an operator has looked; the node says so and goes on trying.
         const starting = started(world.installer(), snapshot.index);
-        while (!world.lines.join().includes('ENOTDIR')) await new Promise<void>((resolve) => setImmediate(resolve));
+        while (!world.lines.join().includes('from a peer: ENOTDIR'))
+          await new Promise<void>((resolve) => setImmediate(resolve));
         fs.rmSync(path.dirname(folder));
         expectMachine(await starting, snapshot);
+        expect([...world.replaced]).toEqual([]);
         return;
       }
       world.installer().assertCanStart({ index: snapshot.index, term: 1, timeMs: 0 }, true);
@@ -622,7 +627,7 @@ describe('a node whose log begins behind a snapshot that its disk has lost', () 
     },
   );
 
-  test('takes a newer one, never an older one than its log needs, and waits for one', async () => {
+  test('takes a newer one, never an older one than its log needs, and asks for one', async () => {
     const world = new World();
     const old = await world.snapshot();
     const starting = started(world.installer(), old.index + 1);
@@ -630,6 +635,7 @@ describe('a node whose log begins behind a snapshot that its disk has lost', () 
       await new Promise<void>((resolve) => setImmediate(resolve));
     const newer = await world.snapshot();
     expectMachine(await starting, newer);
+    expect([...world.replaced]).toEqual([old.index + 1]);
   });
 
   test('leaves what could not be loaded where it is, as long as no peer answers: the fault may have been a passing one', async () => {
@@ -645,6 +651,7 @@ describe('a node whose log begins behind a snapshot that its disk has lost', () 
     while (!world.lines.join().includes('nobody answers')) await new Promise<void>((resolve) => setImmediate(resolve));
     fs.renameSync(`${data}.away`, data);
     expectMachine(await starting, snapshot);
+    expect([...world.replaced]).toEqual([]);
   });
 
   test('in a cluster that was just restored: it has the restored state from a peer that has loaded it', async () => {
