@@ -5,6 +5,7 @@ import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { removeWhole } from '../../src/platform/remove-whole.ts';
 import { startCluster, tempDir } from './lib/cluster.ts';
+import { doctorSays } from './lib/doctor.ts';
 import { HoldfastProcess, runHoldfast } from './lib/node-process.ts';
 import { freePort } from './lib/ports.ts';
 import { RespClient } from './lib/resp.ts';
@@ -112,12 +113,16 @@ test('doctor knows the node that runs, and its members', async () => {
   const directives = ['--cluster-secret', 'of-these-two-nodes-alone', '--reply-forms', 'redis-8'];
   const cluster = await startCluster({ nodes: 2, directives });
   const node = cluster.node(0);
-  const { exit, output } = await runHoldfast(['doctor', ...node.directives]);
-  expect(output).toMatch(new RegExp(`^ok +ports +this node is running as process ${node.running.pid} `, 'm'));
-  expect(output).toMatch(/^ok +members +n2 answered/m);
+  const { exit, output } = await doctorSays(
+    node.directives,
+    new RegExp(`^ok +ports +this node is running as process ${node.running.pid} `, 'm'),
+    /^ok +members +n2 answered/m,
+  );
   expect(exit.code).toBe(/^problem /m.test(output) ? 1 : 0);
-  const other = await runHoldfast(['doctor', ...node.directives, '--cluster-secret', 'of-others']);
-  expect(other.output).toMatch(/^problem +members +n2 .*cluster-secret differs/m);
+  const other = await doctorSays(
+    [...node.directives, '--cluster-secret', 'of-others'],
+    /^problem +members +n2 .*cluster-secret differs/m,
+  );
   expect(other.exit.code).toBe(1);
 });
 

@@ -8,6 +8,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { removeWhole } from '../../src/platform/remove-whole.ts';
 import { readFiles } from '../lib/read-files.ts';
 import { startCluster } from './lib/cluster.ts';
+import { doctorSays } from './lib/doctor.ts';
 import { runHoldfast, type TestNode } from './lib/node-process.ts';
 import { until } from './lib/until.ts';
 
@@ -54,6 +55,7 @@ test('log, snapshots and what came from peers: no key and no value stands on the
   });
   const leader = await cluster.leader();
   await write(leader, 3000);
+  await cluster.agree();
   await leader.save();
   await until('every log to be cut', () => cluster.nodes.every((node) => /the log was compacted/.test(node.output)));
   await write(leader, 100);
@@ -78,10 +80,6 @@ test('on, with a newer key, and off again; without the right key a node says whi
     expect((await node.running.exited).code).toBe(1);
     return node.output;
   };
-  const doctor = async (...directives: string[]): Promise<string> => {
-    const { output } = await runHoldfast(['doctor', ...node.directives, ...directives], 60_000);
-    return output.split('\n').find((line) => / encryption /.test(line)) ?? '';
-  };
   await write(node, 10);
   expect(filesWith(node.dir, `${VALUE}:9:`)).not.toEqual([]);
 
@@ -91,13 +89,15 @@ test('on, with a newer key, and off again; without the right key a node says whi
   await node.ask('SET', KEY, VALUE);
   expect(filesWith(node.dir, `${VALUE}\r\n`)).toEqual([]);
   fs.appendFileSync(keyFile, newLine('2026-02'));
-  expect(await doctor(...encrypted)).toMatch(
-    /needs key 2026-01, and the node still writes its log with 2026-01; restart it to write the log with 2026-02/,
+  await doctorSays(
+    [...node.directives, ...encrypted],
+    / encryption .*needs key 2026-01, and the node still writes its log with 2026-01; restart it to write the log with 2026-02/,
   );
   await restart(node, ...encrypted);
   await node.ask('INCR', 'counter');
-  expect(await doctor(...encrypted)).toMatch(
-    /needs keys 2026-01, 2026-02, and an older part of the log is unencrypted/,
+  await doctorSays(
+    [...node.directives, ...encrypted],
+    / encryption .*needs keys 2026-01, 2026-02, and an older part of the log is unencrypted/,
   );
 
   expect(await refusal()).toMatch(/is encrypted with key "2026-01", but no key file is set/);

@@ -39,8 +39,11 @@ async function verified(store: string, ...more: string[]): Promise<void> {
   expect(exit.code, output).toBe(0);
 }
 
-const working = (cluster: Cluster): TestNode[] =>
-  cluster.alive.filter(({ output }) => output.lastIndexOf('tailing the log') > output.lastIndexOf('this one idles'));
+/** Returns the nodes whose snapshotter last logged this state; one that is still starting has neither. */
+const inState = (cluster: Cluster, state: string): TestNode[] =>
+  cluster.alive.filter(({ output }) => output.match(/tailing the log(?! of)|this one idles/g)?.at(-1) === state);
+const working = (cluster: Cluster): TestNode[] => inState(cluster, 'tailing the log');
+const idling = (cluster: Cluster): TestNode[] => inState(cluster, 'this one idles');
 
 test.runIf(process.platform === 'linux')(
   'a follower writes the snapshot under writes, one snapshotter stores it, and none holds the data',
@@ -51,9 +54,9 @@ test.runIf(process.platform === 'linux')(
     const cluster = await startCluster({
       directives: [...PATIENT, '--object-store', store, '--object-store-key-file', keyFile, '--disk-encryption', 'yes'],
     });
+    await fill(await cluster.leader(), 250);
+    await until('one snapshotter to work', () => working(cluster).length === 1 && idling(cluster).length === 2);
     const leader = await cluster.leader();
-    await fill(leader, 250);
-    await until('one snapshotter to work', () => working(cluster).length === 1);
     let isSaved = false;
     const writing = (async () => {
       for (let i = 0; !isSaved; i++) await leader.ask('APPEND', `k${24 - (i % 25)}:${1 + (i % 160)}`, 'more');

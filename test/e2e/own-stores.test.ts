@@ -21,6 +21,8 @@ test('logs are cut without an object-store; a damaged snapshot and a lost one ar
   const cluster = await startCluster({ ownStores: true, directives: DIRECTIVES });
   const leader = await cluster.leader();
   await write(leader, 4000);
+  // A follower that lags at the leader's cut would install the snapshot, and have nothing to cut.
+  await cluster.agree();
   await leader.save();
   await until('every log to be cut', () => cluster.nodes.every((node) => CUT.test(node.output)));
   expect(cluster.nodes.filter((node) => /snapshotter started/.test(node.output))).toEqual([leader]);

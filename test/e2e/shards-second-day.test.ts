@@ -4,6 +4,7 @@ import path from 'node:path';
 import { beforeEach, expect, test } from 'vitest';
 import { removeWhole } from '../../src/platform/remove-whole.ts';
 import { Cluster, tempDir } from './lib/cluster.ts';
+import { doctorSays } from './lib/doctor.ts';
 import { runHoldfast, type TestNode } from './lib/node-process.ts';
 import { olderBuild, PREVIOUS_VERSION_COMMIT } from './lib/older-build.ts';
 import { ErrorReply } from './lib/resp.ts';
@@ -185,7 +186,6 @@ test('a shard that joins without the password of the others is reported by its l
   await running.says(/the other shards leave the default user to requirepass/);
   await answers(first, 'INFO shards', /shards_without_login:s2\r/);
   expect(await shardsAt(first, '--password', 'pw')).toMatch(/^1 [^]*problem: shard s2 needs no login/);
-  const { output } = await runHoldfast(['doctor', ...first.directives]);
-  expect(output).toContain('shard s2 needs no login');
+  await doctorSays(first.directives, /shard s2 needs no login/);
   expect(running.output).not.toContain('theirs counts');
 });

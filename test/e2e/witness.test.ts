@@ -5,6 +5,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { HTTP_PORT_OFFSET } from '../../src/cli/embedded/free-ports.ts';
 import { removeWhole } from '../../src/platform/remove-whole.ts';
 import { startCluster, type Cluster, type ClusterOptions } from './lib/cluster.ts';
+import { doctorSays } from './lib/doctor.ts';
 import { HoldfastProcess, runHoldfast, type TestNode } from './lib/node-process.ts';
 import { until } from './lib/until.ts';
 
@@ -72,9 +73,7 @@ test('clients and operators are told what it is, and no client is sent there', a
 
   const to = ['--to', addressOf(leader)];
   expect((await runHoldfast(['members', ...to])).output).toMatch(/n3 +voter, witness /);
-  const { output: checked } = await runHoldfast(['doctor', ...log.directives]);
-  expect(checked).toMatch(/ok +copies +members with data: 2; witnesses: n3/);
-  expect(checked).toMatch(/ok +members +n1, n2 answered/);
+  await doctorSays(log.directives, /ok +copies +members with data: 2; witnesses: n3/, /ok +members +n1, n2 answered/);
   expect((await runHoldfast(['removenode', follower.name, ...to])).output).toContain(
     `only ${leader.name} would have the data`,
   );
