@@ -284,7 +284,7 @@ export class StoredSnapshots implements SnapshotInstaller {
   async #newestOfPeers({ index }: LogBase, errors: readonly string[]): Promise<Machine> {
     const snapshot = await this.#fetched.newest(index).catch((thrown: unknown) => {
       // The log's base does not move during a start, so this request needs no daily limit.
-      if (isSnapshotError(thrown)) this.#options.replace?.(index);
+      this.#options.replace?.(index);
       throw thrown;
     });
     this.#options.logger.warn(

@@ -651,7 +651,17 @@ describe('a node whose log begins behind a snapshot that its disk has lost', () 
     while (!world.lines.join().includes('nobody answers')) await new Promise<void>((resolve) => setImmediate(resolve));
     fs.renameSync(`${data}.away`, data);
     expectMachine(await starting, snapshot);
-    expect([...world.replaced]).toEqual([]);
+  });
+
+  // The reader of peers says PEER if even one of them is down, or was distrusted for offering an older snapshot.
+  test.each(['OBJECT_NOT_FOUND', 'PEER'] as const)('asks for one if its search ends with %s', async (code) => {
+    const world = new World();
+    const snapshot = await world.snapshot();
+    world.peers.before = (number) => {
+      if (number <= 3) throw new OperationalError(code, 'no peer gives it');
+    };
+    expectMachine(await started(world.installer(), snapshot.index), snapshot);
+    expect([...world.replaced]).toEqual([snapshot.index]);
   });
 
   test('in a cluster that was just restored: it has the restored state from a peer that has loaded it', async () => {
