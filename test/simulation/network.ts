@@ -302,10 +302,13 @@ export class SimTransport implements Transport {
     return 0;
   }
 
-  /** Reconnects to all peers with the new identity, like the TCP transport's setRejoining. */
+  /** Reconnects to all peers with the new identity. Reports the lost ones before it returns, as the TCP transport does. */
   setRejoining(rejoining: boolean): void {
     this.identity = { ...this.identity, rejoining };
-    for (const node of [...this.peers.keys()]) this.#network.disconnect(this.identity.nodeId, node);
+    for (const node of [...this.peers.keys()]) {
+      this.#network.disconnect(this.identity.nodeId, node);
+      this.#leave(node);
+    }
   }
 
   rejoinAs(incarnation: string): void {

@@ -90,6 +90,7 @@ export class Consensus {
   #stopping = false;
   #stopped = false;
   #draining = false;
+  #inputDepth = 0;
 
   constructor(options: ConsensusOptions) {
     this.#options = options;
@@ -284,10 +285,19 @@ export class Consensus {
     return this.#options.clock.monotonicMs();
   }
 
-  /** Runs an input through the core, then everything that follows from it. */
+  /**
+   * Runs an input through the core, then everything that follows from it. Inputs nest when one drops a connection. Only
+   * the outermost has the outputs handled, since its state is half updated until it returns.
+   */
   #guard(input: () => void): void {
     if (this.#halted) return;
-    input();
+    this.#inputDepth++;
+    try {
+      input();
+    } finally {
+      this.#inputDepth--;
+    }
+    if (this.#inputDepth > 0) return;
     if (this.#queue.isWaiting) this.#queue.proceed(this.#now());
     this.#drain();
   }

@@ -123,10 +123,11 @@ export class Follower {
     const silent = (): void => undefined;
     this.consensus = new Consensus({
       discard: silent,
+      rejoining: false,
+      onRejoined: silent,
       ...options,
       id: 1,
       incarnation: '01'.repeat(16),
-      rejoining: false,
       configuration: initialConfiguration(
         names.map((name, i) => ({ id: i + 1, name, host: 'h', peerPort: i + 1, clientPort: i + 1 })),
       ),
@@ -158,7 +159,6 @@ export class Follower {
       leaseDriftMs: 10,
       readConsistency: 'lease',
       rejoin: () => '0a'.repeat(16),
-      onRejoined: silent,
     });
     this.consensus.start();
     this.fromEngine({ type: 'readiness', isReady: true });
@@ -186,8 +186,13 @@ export class Follower {
     this.clock.pass(5);
   }
 
-  disconnect(id: number): void {
+  /** Reports a lost connection, and lets no time pass. */
+  lose(id: number): void {
     this.#events.disconnected(id);
+  }
+
+  disconnect(id: number): void {
+    this.lose(id);
     this.clock.pass(5);
   }
 
