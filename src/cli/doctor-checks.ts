@@ -84,6 +84,8 @@ export function findingsOf(facts: Facts): Finding[] {
     clients,
     memory,
     indexes,
+    loading,
+    snapshots,
     kernel,
     processors,
     ports,
@@ -376,6 +378,17 @@ function indexes({ running }: Facts): Finding[] {
       `${running.failedIndexes} failed on this node, most likely for lack of memory; the log says why. Add memory, or drop an index`,
     ),
   ];
+}
+
+function loading({ running }: Facts): Finding[] {
+  if (typeof running === 'string' || !running.isLoading) return [];
+  return [note('data', 'the node answers LOADING; if that lasts, its log says what it waits for')];
+}
+
+/** Reports the node's own view: a store that takes doctor's small probe may still be too full for a snapshot. */
+function snapshots({ running }: Facts): Finding[] {
+  if (typeof running === 'string' || !running.areSnapshotsFailing) return [];
+  return [problem('snapshots', 'the last snapshot or upload of the log has failed; HOLDFAST SNAPSHOTS says why')];
 }
 
 const CEILING_SHARE_FULL = 0.98;

@@ -44,6 +44,8 @@ export interface NodeAnswer {
   /** Lowest memory ceiling of the members; 0: none. */
   readonly ceilingBytes: number;
   readonly failedIndexes: number;
+  readonly isLoading: boolean;
+  readonly areSnapshotsFailing: boolean;
   /** Lead of the node's clock over ours, and its largest error. */
   readonly aheadMs: number;
   readonly aheadErrorMs: number;
@@ -110,6 +112,8 @@ async function answerOf(client: RespClient): Promise<NodeAnswer> {
     maxMemoryBytes: number('maxmemory'),
     ceilingBytes: number('memory_ceiling_lowest'),
     failedIndexes: number('search_indexes_failed'),
+    isLoading: info.get('loading') === '1',
+    areSnapshotsFailing: info.get('rdb_last_bgsave_status') === 'err',
     aheadMs: timeUs / 1000 - (beforeMs + afterMs) / 2,
     aheadErrorMs: (afterMs - beforeMs) / 2 + 1,
     shards: shardFactsOf(info),
