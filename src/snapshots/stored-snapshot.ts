@@ -173,7 +173,8 @@ export async function loadMachine(
   }
 }
 
-function matching(machine: Machine, facts: SnapshotFacts): Machine {
+/** Returns the machine, or throws if it is not the state that the facts describe. */
+export function matching(machine: Machine, facts: SnapshotFacts): Machine {
   const own: SnapshotFacts = {
     index: machine.appliedIndex,
     term: machine.appliedTerm,

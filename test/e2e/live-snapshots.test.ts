@@ -34,6 +34,9 @@ const peakBytes = (pid: number): number =>
 
 const snapshotsIn = (store: string): string[] => filesBelow(store).filter((name) => name.endsWith('manifest.json'));
 
+const damageNewest = (store: string): void =>
+  flipBit(path.join(path.dirname(snapshotsIn(store).at(-1)!), 'data.rdb'), MiB, 0);
+
 async function verified(store: string, ...more: string[]): Promise<void> {
   const { exit, output } = await runHoldfast(['snapshot', 'verify', '--from', store, ...more]);
   expect(exit.code, output).toBe(0);
@@ -119,8 +122,7 @@ test('a member without memory for two copies drops its data for a snapshot, but 
   for (const value of ['v'.repeat(MiB), 'w'.repeat(MiB), 'yes']) await first.ask('SET', 'missed', value);
   await first.save();
   await first.running.says(CUT);
-  const damageNewest = (): void => flipBit(path.join(path.dirname(snapshotsIn(store).at(-1)!), 'data.rdb'), MiB, 0);
-  damageNewest();
+  damageNewest(store);
   const running = small.start();
   await running.says(/the snapshot cannot be used; asking the leader again.*does not match the SHA-256/);
   expect(running.output).not.toMatch(/dropping them[^]*the snapshot cannot be used/);
@@ -130,13 +132,36 @@ test('a member without memory for two copies drops its data for a snapshot, but 
   await cluster.sameDigest();
 
   await small.kill9();
-  damageNewest();
-  await small.start().says(/this node needs a snapshot to start/);
+  damageNewest(store);
+  await small.start().says(/a damaged snapshot was rebuilt/);
   await until('a replacement', () => snapshotsIn(store).length > 2);
   await small.running.says(/the snapshot is installed/);
   await small.waitReady();
   await cluster.sameDigest();
   expect(snapshotsIn(store)).toHaveLength(3);
+});
+
+test('a cluster whose nodes all restart on a damaged snapshot rebuilds it from the archive', async () => {
+  const store = sharedStore();
+  const cluster = await startCluster({
+    directives: [...PATIENT, '--object-store', store, '--log-keep-bytes', '0', '--log-keep-bytes-max', '0'],
+    nodeDirectives: (place) => (place === 0 ? [] : ['--snapshotter', 'no']),
+  });
+  const first = cluster.node(0);
+  for (const key of ['a', 'b', 'c']) await first.ask('SET', key, key.repeat(MiB));
+  await cluster.agree();
+  await first.save();
+  for (const node of cluster.nodes) await node.running.says(CUT);
+  await first.ask('SET', 'later', 'yes');
+  const { dump } = await cluster.agree();
+  await Promise.all(cluster.nodes.map((node) => node.kill9()));
+  damageNewest(store);
+  for (const node of cluster.nodes) node.start();
+  await cluster.waitReady();
+  expect((await cluster.agree()).dump).toEqual(dump);
+  expect(cluster.nodes.map(({ output }) => output).join()).toContain('a damaged snapshot was rebuilt');
+  await until('a new snapshot', async () => (await first.ask('SAVE')) === 'OK');
+  await verified(store);
 });
 
 test('a snapshotter that hangs ends with its node', async () => {

@@ -43,6 +43,7 @@ import {
 import { LocalSums } from './byte-sums.ts';
 import { FetchedSnapshots, type FetchedNow, type FetchedSnapshot } from './fetched-snapshots.ts';
 import { GivenSnapshots, type GivenPlace } from './given-snapshots.ts';
+import { rebuildSnapshot } from './rebuilt-snapshot.ts';
 import { restoredOffer } from './restored-offer.ts';
 import { filesOf, removeSnapshotFolder, usableMeta } from './snapshot-files.ts';
 
@@ -260,10 +261,12 @@ export class StoredSnapshots implements SnapshotInstaller {
     const errors: string[] = [];
     const candidates = await this.#candidates(base, errors);
     const isStoreDown = errors.length > 0;
+    let damaged: SnapshotFacts | undefined;
     for (const candidate of candidates) {
       try {
         return await this.#load(candidate);
       } catch (thrown) {
+        if (isSnapshotError(thrown)) damaged ??= candidate.facts;
         errors.push(`${candidate.from}: ${errorText(thrown)}`);
       }
     }
@@ -273,6 +276,14 @@ export class StoredSnapshots implements SnapshotInstaller {
         return await this.#newestOfPeers(base, errors);
       } catch (thrown) {
         errors.push(`from a peer: ${errorText(thrown)}`);
+      }
+    }
+    // Only a damaged snapshot is rebuilt. A node that has none may be waiting to get past an entry that it cannot apply.
+    if (damaged !== undefined && this.#store !== undefined) {
+      try {
+        return await this.#rebuilt(damaged, this.#store, errors);
+      } catch (thrown) {
+        errors.push(`from the archive: ${errorText(thrown)}`);
       }
     }
     throw new OperationalError(
@@ -296,6 +307,22 @@ export class StoredSnapshots implements SnapshotInstaller {
       if (thrown instanceof OperationalError) this.#replace(snapshot.index);
       throw thrown;
     });
+  }
+
+  async #rebuilt(damaged: SnapshotFacts, store: ObjectStore, errors: readonly string[]): Promise<Machine> {
+    const machine = await rebuildSnapshot(damaged, {
+      store,
+      clusterId: this.#options.clusterId,
+      load: (manifest) => this.#load(this.#storedCandidate(store, manifest, Infinity)),
+      empty: () => this.empty(),
+    });
+    this.#loaded = undefined;
+    this.#options.logger.warn(
+      { index: damaged.index, reason: errors.join('; ') },
+      'a damaged snapshot was rebuilt in memory from the archive: check the object store, and send SAVE',
+    );
+    this.#replace(damaged.index);
+    return machine;
   }
 
   /** Returns the newest first; of two at one index, the one on this disk. */

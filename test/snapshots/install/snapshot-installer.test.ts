@@ -20,7 +20,8 @@ import { DEFINITION } from '../../../src/features/all.ts';
 import { DataFiles } from '../../../src/log/disk/data-files.ts';
 import { LogKeys } from '../../../src/log/disk/log-keys.ts';
 import { NodeClock } from '../../../src/platform/node-clock.ts';
-import { manifestKey } from '../../../src/snapshots/catalog.ts';
+import { encodeSegment } from '../../../src/snapshots/archive-segments.ts';
+import { manifestKey, readCatalog } from '../../../src/snapshots/catalog.ts';
 import { LocalSums } from '../../../src/snapshots/install/byte-sums.ts';
 import { StoredSnapshots, type InstallerOptions } from '../../../src/snapshots/install/snapshot-installer.ts';
 import { SnapshotWriter } from '../../../src/snapshots/machine-snapshot.ts';
@@ -30,6 +31,7 @@ import { contentOf, writeSnapshot } from '../../../src/snapshots/stored-snapshot
 import { RdbStrings } from '../../../src/store/rdb/strings.ts';
 import { freshSeed } from '../../lib/seeds.ts';
 import { tempDir } from '../../lib/temp-dir.ts';
+import { archived } from '../archived.ts';
 import { LogModel, silentReport } from '../log-model.ts';
 import { MemoryStore } from '../memory-store.ts';
 
@@ -152,6 +154,50 @@ describe('a node starts', () => {
     world.store.damage(`cluster-c/snapshots/${String(second.index).padStart(16, '0')}-${ATTEMPT}/data.rdb`, 500);
     const machine = await world.started(at(first.index));
     expect([machine.appliedIndex, digestText(machine.digest())]).toEqual([first.index, first.digest]);
+  });
+
+  test.each([1, 2, 3])('from the archive if the newest %i of three snapshots are damaged', async (count) => {
+    const world = new World();
+    await archived(world.seed, world.store);
+    const { snapshots } = await readCatalog(world.store, 'c');
+    for (const { folder } of snapshots.slice(-count)) world.store.damage(`${folder}data.rdb`, 20);
+    const { index, digest } = snapshots.at(-1)!.manifest!;
+    const asked: number[] = [];
+    const installer = world.make(() => Promise.resolve(world.store), { replace: (one) => void asked.push(one) });
+    const starting = world.started(at(index), installer);
+    await expect.poll(() => world.lines.join()).toMatch(/was rebuilt|needs a snapshot to start/);
+    expect(world.lines.join()).toContain('was rebuilt');
+    const machine = await starting;
+    expect([machine.appliedIndex, digestText(machine.digest())]).toEqual([index, digest]);
+    expect([installer.loaded(), asked]).toEqual([undefined, [index]]);
+  });
+
+  test.each([
+    ['has a gap', /from the archive: it does not lead to entry/],
+    ['is of another log', /from the archive: .*another log/],
+    ['gives other data', /from the archive: .* has digest/],
+  ])('not from an archive that %s, until that is repaired', async (fault, reason) => {
+    const world = new World();
+    await archived(world.seed, world.store);
+    const { snapshots, segments } = await readCatalog(world.store, 'c');
+    const { folder, index, manifest } = snapshots.at(-1)!;
+    world.store.damage(`${folder}data.rdb`, 20);
+    const segment = segments.find(({ firstIndex }) => firstIndex > snapshots.at(-2)!.index)!;
+    const key = fault === 'gives other data' ? `${folder}manifest.json` : segment.key;
+    const sound = await readObject(world.store, key);
+    while (world.log.lastIndex < segment.lastIndex) world.log.run(0, ['INCR', 'other']);
+    if (fault === 'has a gap') await world.store.delete(key);
+    else if (fault === 'is of another log')
+      await world.store.put(
+        key,
+        encodeSegment('c', world.log.entries.slice(segment.firstIndex - 1, segment.lastIndex)),
+      );
+    else await world.store.put(key, [encodeManifest({ ...manifest!, digest: manifest!.digest.replace(/./g, '0') })]);
+    const starting = world.started(at(index));
+    await expect.poll(() => world.lines.join()).toMatch(/needs a snapshot to start/);
+    expect(world.lines.join()).toMatch(reason);
+    await world.store.put(key, [sound]);
+    expect(digestText((await starting).digest())).toBe(manifest!.digest);
   });
 
   test('and gives peers the snapshot that it found, before the log has published it', async () => {
