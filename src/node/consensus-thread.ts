@@ -5,7 +5,7 @@ import { parentPort, workerData } from 'node:worker_threads';
 import { must } from '../base/assert.ts';
 import { errorText, OperationalError } from '../base/errors.ts';
 import type { LogBase } from '../base/log-base.ts';
-import { engineBase } from '../log/consensus/poison-records.ts';
+import { engineBase, fatalIndex } from '../log/consensus/poison-records.ts';
 import { openApplyMarks, type SharedMarks } from '../log/disk/apply-marks.ts';
 import type { PeerTls } from '../log/peers/peer-dial.ts';
 import { PinoLogger, type LoggerOptions } from '../platform/logger.ts';
@@ -36,6 +36,7 @@ export type ConsensusThreadMessage =
        * node past it.
        */
       readonly base: LogBase;
+      readonly fatalIndex: number;
       readonly marks: SharedMarks;
       /** Shared histogram of this thread's stalls: both threads read and reset it. */
       readonly stalls: Histogram;
@@ -70,6 +71,7 @@ async function main(): Promise<void> {
     type: 'ready',
     ...facts,
     base: engineBase(marks, member.store),
+    fatalIndex: fatalIndex(marks),
     marks: forEngine,
     stalls: stallHistogram,
   } satisfies ConsensusThreadMessage);

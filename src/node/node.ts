@@ -390,7 +390,11 @@ export class Node {
     });
   }
 
-  #makeInstaller(machine: Machine, server: Server, { clusterId, base, members }: ConsensusReady): StoredSnapshots {
+  #makeInstaller(
+    machine: Machine,
+    server: Server,
+    { clusterId, base, fatalIndex, members }: ConsensusReady,
+  ): StoredSnapshots {
     const { values } = this.#loaded;
     const store = nodeStoreOf(this.#loaded);
     const installer = new StoredSnapshots({
@@ -410,6 +414,7 @@ export class Node {
       definition: machine.definition,
       report: this.#machineReport(),
       accessClockMs: this.#accessClockMs,
+      fatalIndex,
       mustDrop: this.#memory.mustDrop,
       onLoaded: this.#memory.loaded,
       replace: (index) => void server.questions.ask(REPLACE_TOPIC, String(index)),

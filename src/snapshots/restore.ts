@@ -372,8 +372,7 @@ export class Restore {
 export interface SegmentReplay {
   readonly store: ObjectStore;
   readonly clusterId: string;
-  /** Absent if the machine's own report acts on a divergence. */
-  readonly report?: ReplayReport;
+  readonly report: ReplayReport;
   readonly sink?: ApplySink | undefined;
   /** Called now and then, and at the end, with the bytes read of the segment. */
   readonly onBytes?: (bytes: number) => void;
@@ -398,7 +397,7 @@ export async function replaySegment(
       if (entryIndex(entry) <= machine.appliedIndex) continue;
       if (isBehindTarget(entry, target)) return { index: entryIndex(entry), timeMs: entryTimeMs(entry) };
       applyEntry(machine, entry, segment.key, sink);
-      report?.check();
+      report.check();
       if (machine.appliedIndex % SLICE_ENTRIES !== 0) continue;
       upkeep(machine);
       onBytes?.(bytes);

@@ -173,8 +173,7 @@ export async function loadMachine(
   }
 }
 
-/** Returns the machine, or throws if it is not the state that the facts describe. */
-export function matching(machine: Machine, facts: SnapshotFacts): Machine {
+function matching(machine: Machine, facts: SnapshotFacts): Machine {
   const own: SnapshotFacts = {
     index: machine.appliedIndex,
     term: machine.appliedTerm,

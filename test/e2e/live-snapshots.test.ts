@@ -133,7 +133,7 @@ test('a member without memory for two copies drops its data for a snapshot, but 
 
   await small.kill9();
   damageNewest(store);
-  await small.start().says(/a damaged snapshot was rebuilt/);
+  await small.start().says(/a damaged or lost snapshot was rebuilt/);
   await until('a replacement', () => snapshotsIn(store).length > 2);
   await small.running.says(/the snapshot is installed/);
   await small.waitReady();
@@ -159,7 +159,7 @@ test('a cluster whose nodes all restart on a damaged snapshot rebuilds it from t
   for (const node of cluster.nodes) node.start();
   await cluster.waitReady();
   expect((await cluster.agree()).dump).toEqual(dump);
-  expect(cluster.nodes.map(({ output }) => output).join()).toContain('a damaged snapshot was rebuilt');
+  expect(cluster.nodes.map(({ output }) => output).join()).toContain('a damaged or lost snapshot was rebuilt');
   await until('a new snapshot', async () => (await first.ask('SAVE')) === 'OK');
   await verified(store);
 });

@@ -149,11 +149,15 @@ export function replayBase(marks: ApplyHistory | undefined, store: Pick<LogStore
  * that this one needs a snapshot of it.
  */
 export function engineBase(marks: ApplyHistory, store: Pick<LogStore, 'base' | 'lastIndex' | 'term'>): LogBase {
-  const { ended } = marks;
-  const stuckAt = ended !== undefined && PoisonRecords.needsSnapshot(marks) ? ended.index : 0;
-  const index = Math.max(replayBase(marks, store), stuckAt);
+  const index = Math.max(replayBase(marks, store), stuckAt(marks));
   return index === store.base.index ? store.base : { index, term: store.term(index) ?? 0, timeMs: 0 };
 }
+
+/** Returns the last entry that this node can pass only by a snapshot, even if its log begins later; 0: none. */
+export const fatalIndex = (marks: ApplyHistory): number => Math.max(marks.skippedIndex, stuckAt(marks));
+
+const stuckAt = (marks: ApplyHistory): number =>
+  marks.ended !== undefined && PoisonRecords.needsSnapshot(marks) ? marks.ended.index : 0;
 
 export class PoisonRecords {
   readonly #options: PoisonRecordsOptions;

@@ -31,6 +31,7 @@ import { backoffMs } from '../change-signal.ts';
 import { SnapshotRestore } from '../machine-snapshot.ts';
 import { decodeManifest, MANIFEST_BYTES_MAX, type SnapshotManifest, type SnapshotPart } from '../manifest.ts';
 import { readAhead } from '../read-ahead.ts';
+import { ReplayReport } from '../replay.ts';
 import { RestoreFile, type RestoreMeta } from '../restore-files.ts';
 import {
   assertNamed,
@@ -79,6 +80,8 @@ export interface InstallerOptions {
   readonly logger: Logger;
   /** Returns true if there is no memory for a snapshot with an RDB file of this size beside the present data. */
   readonly mustDrop?: (fileBytes: number) => boolean;
+  /** Last entry that crashes this node alone, and must not be replayed. */
+  readonly fatalIndex?: number;
   readonly onLoaded?: (machine: Machine) => void;
   /** Asks the other members for a snapshot behind this index. The request may be lost. */
   readonly replace?: (index: number) => void;
@@ -189,8 +192,8 @@ export class StoredSnapshots implements SnapshotInstaller {
     this.#options.replace?.(this.#replaced.index);
   }
 
-  empty(): Machine {
-    const { definition, report, accessClockMs, discard } = this.#options;
+  empty(report: MachineReport = this.#options.report): Machine {
+    const { definition, accessClockMs, discard } = this.#options;
     return new Machine(definition, report, accessClockMs, { discard });
   }
 
@@ -261,12 +264,10 @@ export class StoredSnapshots implements SnapshotInstaller {
     const errors: string[] = [];
     const candidates = await this.#candidates(base, errors);
     const isStoreDown = errors.length > 0;
-    let damaged: SnapshotFacts | undefined;
     for (const candidate of candidates) {
       try {
         return await this.#load(candidate);
       } catch (thrown) {
-        if (isSnapshotError(thrown)) damaged ??= candidate.facts;
         errors.push(`${candidate.from}: ${errorText(thrown)}`);
       }
     }
@@ -278,10 +279,11 @@ export class StoredSnapshots implements SnapshotInstaller {
         errors.push(`from a peer: ${errorText(thrown)}`);
       }
     }
-    // Only a damaged snapshot is rebuilt. A node that has none may be waiting to get past an entry that it cannot apply.
-    if (damaged !== undefined && this.#store !== undefined) {
+    if (!isStoreDown && this.#store !== undefined) {
       try {
-        return await this.#rebuilt(damaged, this.#store, errors);
+        const machine = await this.#rebuilt(base, this.#store, errors);
+        this.#replace(candidates[0]?.facts.index ?? base.index);
+        return machine;
       } catch (thrown) {
         errors.push(`from the archive: ${errorText(thrown)}`);
       }
@@ -309,19 +311,23 @@ export class StoredSnapshots implements SnapshotInstaller {
     });
   }
 
-  async #rebuilt(damaged: SnapshotFacts, store: ObjectStore, errors: readonly string[]): Promise<Machine> {
-    const machine = await rebuildSnapshot(damaged, {
+  async #rebuilt(base: LogBase, store: ObjectStore, errors: readonly string[]): Promise<Machine> {
+    const { clusterId, fatalIndex = 0, logger } = this.#options;
+    // The node's own report would take a wrong checkpoint in the archive for a fault of this node, and exit.
+    const report = new ReplayReport(logger);
+    const machine = await rebuildSnapshot(base, {
       store,
-      clusterId: this.#options.clusterId,
-      load: (manifest) => this.#load(this.#storedCandidate(store, manifest, Infinity)),
-      empty: () => this.empty(),
+      clusterId,
+      fatalIndex,
+      report,
+      load: (manifest) => this.#load(this.#storedCandidate(store, manifest, Infinity), report),
+      empty: () => this.empty(report),
     });
     this.#loaded = undefined;
-    this.#options.logger.warn(
-      { index: damaged.index, reason: errors.join('; ') },
-      'a damaged snapshot was rebuilt in memory from the archive: check the object store, and send SAVE',
+    logger.warn(
+      { index: base.index, reason: errors.join('; ') },
+      'a damaged or lost snapshot was rebuilt in memory from the archive: check the object store, and send SAVE',
     );
-    this.#replace(damaged.index);
     return machine;
   }
 
@@ -455,11 +461,11 @@ export class StoredSnapshots implements SnapshotInstaller {
     return { store, manifest, manifestBytes, key };
   }
 
-  async #load(candidate: Candidate): Promise<Machine> {
+  async #load(candidate: Candidate, report: MachineReport = this.#options.report): Promise<Machine> {
     const sums = this.#options.sums?.() ?? new LocalSums(new RdbStrings());
     let isLoaded = false;
     try {
-      const machine = await this.#loadSumming(candidate, sums);
+      const machine = await this.#loadSumming(candidate, sums, report);
       isLoaded = true;
       this.#options.onLoaded?.(machine);
       this.#loaded = await this.#giveToPeers(candidate);
@@ -481,8 +487,8 @@ export class StoredSnapshots implements SnapshotInstaller {
     }
   }
 
-  async #loadSumming(candidate: Candidate, sums: ByteSums): Promise<Machine> {
-    const { definition, report, accessClockMs, discard } = this.#options;
+  async #loadSumming(candidate: Candidate, sums: ByteSums, report: MachineReport): Promise<Machine> {
+    const { definition, accessClockMs, discard } = this.#options;
     const restore = new SnapshotRestore(definition, report, accessClockMs, await candidate.source.sidecar(), {
       isSummedElsewhere: true,
       discard,

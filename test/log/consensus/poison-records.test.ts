@@ -1,5 +1,11 @@
 import { describe, expect, test } from 'vitest';
-import { engineBase, PoisonRecords, ROUNDS_A_TERM, Standing } from '../../../src/log/consensus/poison-records.ts';
+import {
+  engineBase,
+  fatalIndex,
+  PoisonRecords,
+  ROUNDS_A_TERM,
+  Standing,
+} from '../../../src/log/consensus/poison-records.ts';
 import { Group, type Member } from './poison-group.ts';
 
 const FATAL = { index: 50, record: 1 };
@@ -73,12 +79,14 @@ describe('a record that ended processes', () => {
     group.member(3).applies(60);
     group.talk();
     member.endsAt(FATAL);
+    expect([fatalIndex(member.marks), fatalIndex(group.member(3).marks)]).toEqual([50, 0]);
     member.poison.restored(55);
     member.applies(56);
     member.endsAt({ index: 58, record: 0 });
     const startsAfter = (base: number, lastIndex: number): number =>
       engineBase(member.marks, { base: { index: base, term: 1, timeMs: 0 }, lastIndex, term: () => 1 }).index;
     expect([startsAfter(0, 100), startsAfter(53, 100), startsAfter(0, 0)]).toEqual([50, 53, 0]);
+    expect(fatalIndex(member.marks)).toBe(50);
   });
 
   test('a second record of a retried entry is tried again too', () => {

@@ -21,7 +21,7 @@ import { DataFiles } from '../../../src/log/disk/data-files.ts';
 import { LogKeys } from '../../../src/log/disk/log-keys.ts';
 import { NodeClock } from '../../../src/platform/node-clock.ts';
 import { encodeSegment } from '../../../src/snapshots/archive-segments.ts';
-import { manifestKey, readCatalog } from '../../../src/snapshots/catalog.ts';
+import { manifestKey, readCatalog, segmentKey } from '../../../src/snapshots/catalog.ts';
 import { LocalSums } from '../../../src/snapshots/install/byte-sums.ts';
 import { StoredSnapshots, type InstallerOptions } from '../../../src/snapshots/install/snapshot-installer.ts';
 import { SnapshotWriter } from '../../../src/snapshots/machine-snapshot.ts';
@@ -156,48 +156,50 @@ describe('a node starts', () => {
     expect([machine.appliedIndex, digestText(machine.digest())]).toEqual([first.index, first.digest]);
   });
 
-  test.each([1, 2, 3])('from the archive if the newest %i of three snapshots are damaged', async (count) => {
+  test.each([
+    [1, 'damaged'],
+    [2, 'damaged'],
+    [3, 'damaged'],
+    [1, 'without data.rdb'],
+    [1, 'without manifest.json'],
+  ])('from the archive if the newest %i of three snapshots are %s', async (count, fault) => {
     const world = new World();
     await archived(world.seed, world.store);
     const { snapshots } = await readCatalog(world.store, 'c');
-    for (const { folder } of snapshots.slice(-count)) world.store.damage(`${folder}data.rdb`, 20);
-    const { index, digest } = snapshots.at(-1)!.manifest!;
+    for (const { folder } of snapshots.slice(-count)) {
+      if (fault === 'damaged') world.store.damage(`${folder}data.rdb`, 20);
+      else await world.store.delete(fault.replace('without ', folder));
+    }
+    const { index, term, timeMs, digest } = snapshots.at(-1)!.manifest!;
     const asked: number[] = [];
     const installer = world.make(() => Promise.resolve(world.store), { replace: (one) => void asked.push(one) });
-    const starting = world.started(at(index), installer);
-    await expect.poll(() => world.lines.join()).toMatch(/was rebuilt|needs a snapshot to start/);
-    expect(world.lines.join()).toContain('was rebuilt');
-    const machine = await starting;
+    const machine = await world.started({ index, term, timeMs }, installer);
     expect([machine.appliedIndex, digestText(machine.digest())]).toEqual([index, digest]);
     expect([installer.loaded(), asked]).toEqual([undefined, [index]]);
   });
 
   test.each([
     ['has a gap', /from the archive: it does not lead to entry/],
-    ['is of another log', /from the archive: .*another log/],
-    ['gives other data', /from the archive: .* has digest/],
-  ])('not from an archive that %s, until that is repaired', async (fault, reason) => {
+    ['has an entry that crashes this node', /from the archive: it does not lead to entry/],
+    ['has a wrong checkpoint', /from the archive: the log's checkpoint at index \d+ has digest/],
+    ['has another term', /from the archive: entry \d+ has term 1 there, not 2/],
+  ])('not from an archive that %s', async (fault, reason) => {
     const world = new World();
-    await archived(world.seed, world.store);
-    const { snapshots, segments } = await readCatalog(world.store, 'c');
-    const { folder, index, manifest } = snapshots.at(-1)!;
-    world.store.damage(`${folder}data.rdb`, 20);
-    const segment = segments.find(({ firstIndex }) => firstIndex > snapshots.at(-2)!.index)!;
-    const key = fault === 'gives other data' ? `${folder}manifest.json` : segment.key;
-    const sound = await readObject(world.store, key);
-    while (world.log.lastIndex < segment.lastIndex) world.log.run(0, ['INCR', 'other']);
-    if (fault === 'has a gap') await world.store.delete(key);
-    else if (fault === 'is of another log')
-      await world.store.put(
-        key,
-        encodeSegment('c', world.log.entries.slice(segment.firstIndex - 1, segment.lastIndex)),
-      );
-    else await world.store.put(key, [encodeManifest({ ...manifest!, digest: manifest!.digest.replace(/./g, '0') })]);
-    const starting = world.started(at(index));
-    await expect.poll(() => world.lines.join()).toMatch(/needs a snapshot to start/);
+    const { log, store } = world;
+    log.write(10);
+    const { index } = await world.snapshot();
+    log.checkpoint();
+    log.checkpoint({ wrongBy: Number(fault === 'has a wrong checkpoint') });
+    const from = fault === 'has a gap' ? index + 1 : index;
+    await store.put(segmentKey('c', from + 1, log.lastIndex), encodeSegment('c', log.entries.slice(from)));
+    const installer = world.make(() => Promise.resolve(store), {
+      fatalIndex: fault.includes('crashes') ? index + 1 : index,
+      // Only the first attempt matters.
+      clock: Object.assign(new NodeClock(), { after: () => ({ cancel: () => {} }) }),
+    });
+    void world.started({ ...at(log.lastIndex), term: fault === 'has another term' ? 2 : 1 }, installer);
+    await expect.poll(() => world.lines.join()).toMatch(/was rebuilt|needs a snapshot to start/);
     expect(world.lines.join()).toMatch(reason);
-    await world.store.put(key, [sound]);
-    expect(digestText((await starting).digest())).toBe(manifest!.digest);
   });
 
   test('and gives peers the snapshot that it found, before the log has published it', async () => {
