@@ -1,5 +1,5 @@
 // XREADGROUP and XREAD with BLOCK: the first waits in the log, on every node alike, the second on its own node.
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { Errors } from '../../src/commands/errors.ts';
 import { AS_REDIS_7 } from '../commands/dialects.ts';
 import { leaderAtVersion } from '../commands/newer/both-roles.ts';
@@ -330,6 +330,14 @@ describe('XREAD', () => {
     db.copyTo(db.find(Buffer.from('x'), 0, 1), db, Buffer.from('y'), 0, 1);
     node.server.flush();
     expect(other!.take()).toBe(entries('y', entry('1-1', 'f', 'v')));
+  });
+
+  test('the waiters of a machine that was taken over hear of no more changes', () => {
+    const [node, ahead] = [ManualNode.leader(), ManualNode.leader()];
+    waiting(ahead, 'BLPOP list 0');
+    const listen = vi.spyOn(ahead.machine.keyspace, 'listen');
+    node.machine.adopt(ahead.machine);
+    expect(listen.mock.calls.some(([listener, isOn]) => listener === ahead.machine.waiters && !isOn)).toBe(true);
   });
 
   test('in a transaction nobody waits', () => {

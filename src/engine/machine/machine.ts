@@ -345,6 +345,7 @@ export class Machine implements MachineHost {
       other.appliedIndex > this.appliedIndex || (this.isDropped && other.appliedIndex === this.appliedIndex),
       () => `a machine at ${this.appliedIndex} is to go back to ${other.appliedIndex}`,
     );
+    other.waiters.watch(undefined);
     this.#take(other.#stateWithoutParts(), other.keyspace);
     adoptParts(this.parts.all, other.parts.all);
     this.isDropped = false;
