@@ -282,7 +282,7 @@ export class StoredSnapshots implements SnapshotInstaller {
     if (!isStoreDown && this.#store !== undefined) {
       try {
         const machine = await this.#rebuilt(base, this.#store, errors);
-        this.#replace(candidates[0]?.facts.index ?? base.index);
+        if (candidates[0] !== undefined) this.#replace(candidates[0].facts.index);
         return machine;
       } catch (thrown) {
         errors.push(`from the archive: ${errorText(thrown)}`);
@@ -314,15 +314,21 @@ export class StoredSnapshots implements SnapshotInstaller {
   async #rebuilt(base: LogBase, store: ObjectStore, errors: readonly string[]): Promise<Machine> {
     const { clusterId, fatalIndex = 0, logger } = this.#options;
     // The node's own report would take a wrong checkpoint in the archive for a fault of this node, and exit.
-    const report = new ReplayReport(logger);
+    const replayReport = new ReplayReport(logger);
+    let receiver: MachineReport = replayReport;
+    const report: MachineReport = {
+      handlerThrew: (command, index, error) => receiver.handlerThrew(command, index, error),
+      diverged: (index, own, leader) => receiver.diverged(index, own, leader),
+    };
     const machine = await rebuildSnapshot(base, {
       store,
       clusterId,
       fatalIndex,
-      report,
+      report: replayReport,
       load: (manifest) => this.#load(this.#storedCandidate(store, manifest, Infinity), report),
       empty: () => this.empty(report),
     });
+    receiver = this.#options.report;
     this.#loaded = undefined;
     logger.warn(
       { index: base.index, reason: errors.join('; ') },

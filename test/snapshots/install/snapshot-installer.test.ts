@@ -26,6 +26,7 @@ import { LocalSums } from '../../../src/snapshots/install/byte-sums.ts';
 import { StoredSnapshots, type InstallerOptions } from '../../../src/snapshots/install/snapshot-installer.ts';
 import { SnapshotWriter } from '../../../src/snapshots/machine-snapshot.ts';
 import { encodeManifest } from '../../../src/snapshots/manifest.ts';
+import { applyEntry } from '../../../src/snapshots/replay.ts';
 import { encodeRestoreMeta, RestoreFile } from '../../../src/snapshots/restore-files.ts';
 import { contentOf, writeSnapshot } from '../../../src/snapshots/stored-snapshot.ts';
 import { RdbStrings } from '../../../src/store/rdb/strings.ts';
@@ -164,7 +165,7 @@ describe('a node starts', () => {
     [1, 'without manifest.json'],
   ])('from the archive if the newest %i of three snapshots are %s', async (count, fault) => {
     const world = new World();
-    await archived(world.seed, world.store);
+    const { log } = await archived(world.seed, world.store);
     const { snapshots } = await readCatalog(world.store, 'c');
     for (const { folder } of snapshots.slice(-count)) {
       if (fault === 'damaged') world.store.damage(`${folder}data.rdb`, 20);
@@ -172,17 +173,27 @@ describe('a node starts', () => {
     }
     const { index, term, timeMs, digest } = snapshots.at(-1)!.manifest!;
     const asked: number[] = [];
-    const installer = world.make(() => Promise.resolve(world.store), { replace: (one) => void asked.push(one) });
+    const diverged: number[] = [];
+    const installer = world.make(() => Promise.resolve(world.store), {
+      replace: (one) => void asked.push(one),
+      report: { ...silentReport, diverged: (one) => void diverged.push(one) },
+    });
     const machine = await world.started({ index, term, timeMs }, installer);
     expect([machine.appliedIndex, digestText(machine.digest())]).toEqual([index, digest]);
-    expect([installer.loaded(), asked]).toEqual([undefined, [index]]);
+    expect([installer.loaded(), asked]).toEqual([undefined, fault === 'damaged' ? [index] : []]);
+    // From here on the entries are the node's own, and so is the report of a divergence.
+    log.checkpoint();
+    log.checkpoint({ wrongBy: 1 });
+    for (const entry of log.entries.slice(index)) applyEntry(machine, entry, 'log');
+    expect(diverged).toEqual([log.lastIndex - 1]);
   });
 
   test.each([
     ['has a gap', /from the archive: it does not lead to entry/],
     ['has an entry that crashes this node', /from the archive: it does not lead to entry/],
     ['has a wrong checkpoint', /from the archive: the log's checkpoint at index \d+ has digest/],
-    ['has another term', /from the archive: entry \d+ has term 1 there, not 2/],
+    ['has another term', /from the archive: .*it belongs to another log/],
+    ['has another time', /from the archive: .*it belongs to another log/],
   ])('not from an archive that %s', async (fault, reason) => {
     const world = new World();
     const { log, store } = world;
@@ -197,7 +208,8 @@ describe('a node starts', () => {
       // Only the first attempt matters.
       clock: Object.assign(new NodeClock(), { after: () => ({ cancel: () => {} }) }),
     });
-    void world.started({ ...at(log.lastIndex), term: fault === 'has another term' ? 2 : 1 }, installer);
+    const timeMs = log.timeMs + Number(fault === 'has another time');
+    void world.started({ index: log.lastIndex, term: fault === 'has another term' ? 2 : 1, timeMs }, installer);
     await expect.poll(() => world.lines.join()).toMatch(/was rebuilt|needs a snapshot to start/);
     expect(world.lines.join()).toMatch(reason);
   });
