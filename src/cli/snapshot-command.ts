@@ -174,8 +174,7 @@ class Verification {
     if (start !== undefined && (await this.#wasThinned(start)))
       print(`${start.folder}: deleted meanwhile; the replay goes on without it`);
     else {
-      // The memory may not hold two machines.
-      this.#replay = undefined;
+      this.#endReplay();
       this.#replay = await this.#begin(start);
     }
     this.#starts.push(start);
@@ -205,7 +204,7 @@ class Verification {
       } catch (thrown) {
         if (!isSnapshotError(thrown)) throw thrown;
         // Later entries can't be applied: only read the rest.
-        this.#replay = undefined;
+        this.#endReplay();
         if (!this.#broken.has(segment.key)) this.fault(`${segment.key}: verification failed: ${thrown.message}`);
         this.#broken.add(segment.key);
       }
@@ -216,6 +215,11 @@ class Verification {
     this.#lastIndex = chain.lastIndex;
     if (nextIndex === undefined ? chain.hasGap : chain.lastIndex < nextIndex)
       this.fault(`archive: entries are missing after ${chain.lastIndex}`);
+  }
+
+  #endReplay(): void {
+    this.#replay?.machine.abandon();
+    this.#replay = undefined;
   }
 
   /** Returns true if the replay has reached a snapshot that is gone, and a restore can still begin before it. */

@@ -191,7 +191,7 @@ export class SnapshotInstall {
     this.#restored = undefined;
     this.#droppedBase = undefined;
     this.#busy = false;
-    if (!accepted && machine?.bootstrapped === true) machine.keyspace.abandon();
+    if (!accepted) machine?.abandon();
     this.#logger.info(
       { index: machine?.appliedIndex, accepted },
       accepted ? 'the snapshot is installed' : 'the log has caught up past the snapshot: it is not needed',

@@ -276,7 +276,7 @@ export class SnapshotRestore {
 
   /** Gives the memory back now, if `end` is not reached or has failed. */
   abandon(): void {
-    this.#machine.keyspace.abandon();
+    this.#machine.abandon();
   }
 
   /** Expected length of the RDB file. */

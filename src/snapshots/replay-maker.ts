@@ -94,9 +94,8 @@ export class ReplayMaker implements SnapshotMaker {
     return confirmedIndex === index ? { kind: 'confirmed', checkpointIndex } : notCovered(checkpointIndex, index);
   }
 
-  /** The garbage collector would keep the data for long, and the machine has room for only one copy. */
   close(): void {
-    if (this.#machine?.bootstrapped === true) this.#machine.keyspace.abandon();
+    this.#machine?.abandon();
     this.#machine = undefined;
   }
 }

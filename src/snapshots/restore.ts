@@ -348,6 +348,7 @@ export class Restore {
           onBytes: (read) => events.progress('replaying', (bytes = before + read), total),
         });
       } catch (thrown) {
+        machine.abandon();
         const damage = damageOf(segment.key, thrown);
         if (!(damage instanceof DamagedSegment)) throw thrown;
         this.#leaveOut(damage);

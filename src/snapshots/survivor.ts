@@ -169,8 +169,9 @@ export class Survivor {
         const machine = await loadMachine(seed.source, seed, this.#making, (done, total) =>
           events.progress('loading', done, total),
         );
-        if (start?.kind === 'time' && machine.timeMs > start.timeMs) continue;
-        return { machine, from: `the snapshot of entry ${seed.index} on this disk` };
+        if (start?.kind !== 'time' || machine.timeMs <= start.timeMs)
+          return { machine, from: `the snapshot of entry ${seed.index} on this disk` };
+        machine.abandon();
       } catch (thrown) {
         errors.push(`the snapshot of entry ${seed.index}: ${errorText(thrown)}`);
       }

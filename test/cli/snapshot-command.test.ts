@@ -11,6 +11,7 @@ import { encodeSegment } from '../../src/snapshots/archive-segments.ts';
 import { readCatalog } from '../../src/snapshots/catalog.ts';
 import { Restore } from '../../src/snapshots/restore.ts';
 import { DirectoryStore, openDirectoryStore } from '../../src/snapshots/stores/directory-store.ts';
+import { watchMachines } from '../lib/machine-copies.ts';
 import { freshSeed } from '../lib/seeds.ts';
 import { flipBit, tempDir } from '../lib/temp-dir.ts';
 import { archived, type Archived } from '../snapshots/archived.ts';
@@ -83,6 +84,15 @@ test('verify fails where a snapshot, a segment or the chain does not hold, and g
   );
   // The newest alone, which holds, with what is behind it.
   expect((await run('verify', '--index', String(snapshots[2]!.index), '--from', dir)).output).toContain('are intact');
+});
+
+test('verify --all frees each copy of the data, also after a damaged segment', async () => {
+  const { dir, store } = await world();
+  const { snapshots, segments } = await readCatalog(store, 'c');
+  flipBit(path.join(dir, segments.find(({ firstIndex }) => firstIndex > snapshots[0]!.index)!.key), 150, 1);
+  const holding = watchMachines();
+  await run('verify', '--all', '--from', dir);
+  expect(holding()).toEqual([false, false, false, true]);
 });
 
 test('verify finds a segment that is whole and belongs to another log, as a restore does', async () => {

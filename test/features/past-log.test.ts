@@ -1,12 +1,16 @@
-// Refusals of the replay of older changes. test/e2e/changes.test.ts has the replay itself.
+// Refusals and memory of the replay of older changes. test/e2e/changes.test.ts has the replay itself.
 import { expect, test } from 'vitest';
 import { OperationalError } from '../../src/base/errors.ts';
 import type { LogFeed } from '../../src/base/interfaces/log-feed.ts';
 import { GiB } from '../../src/base/limits.ts';
 import { DEFINITION } from '../../src/features/all.ts';
-import { PastLog } from '../../src/features/changes/node/past-log.ts';
+import { PastLog, type PastLogOptions } from '../../src/features/changes/node/past-log.ts';
 import type { OlderAnswer } from '../../src/features/changes/server/older-changes.ts';
 import { NodeClock } from '../../src/platform/node-clock.ts';
+import { watchMachines } from '../lib/machine-copies.ts';
+import { freshSeed } from '../lib/seeds.ts';
+import { archived } from '../snapshots/archived.ts';
+import { MemoryStore } from '../snapshots/memory-store.ts';
 
 const nothing = (): undefined => undefined;
 
@@ -19,10 +23,10 @@ const cutFeed: LogFeed = {
   close: nothing,
 };
 
-function ask(dataBytes: number): Promise<OlderAnswer> {
-  const log = new PastLog({
+const pastLog = (store?: PastLogOptions['store']): PastLog =>
+  new PastLog({
     clusterId: 'c',
-    store: undefined,
+    store,
     seeds: () => [],
     openFeed: () => cutFeed,
     availableBytes: () => GiB,
@@ -30,13 +34,23 @@ function ask(dataBytes: number): Promise<OlderAnswer> {
     clock: new NodeClock(),
     logger: { debug: nothing, info: nothing, warn: nothing, error: nothing },
   });
-  const request = { start: { index: 5, record: 0 }, untilIndex: 100, firstIndex: 50, dataBytes };
+
+function ask(dataBytes: number, log = pastLog(), index = 5): Promise<OlderAnswer> {
+  const request = { start: { index, record: 0 }, untilIndex: index + 1, firstIndex: 50, dataBytes };
   return new Promise((resolve) => log.ask(request, resolve));
 }
 
 test('without memory for a copy of the data, the answer says how much is needed', async () => {
   const answer = await ask(2 * GiB);
   expect(answer.kind === 'failed' && answer.reason).toMatch(/^a replay needs 2\.\d.* and this machine has 1/);
+});
+
+test('a replay from an earlier snapshot frees the copy of the data that it replaces', async () => {
+  const { log, store } = await archived(freshSeed(), new MemoryStore());
+  const past = pastLog(store);
+  const holding = watchMachines();
+  for (const { index } of log.published.toReversed()) expect((await ask(0, past, index + 1)).kind).toBe('page');
+  expect(holding()).toEqual([false, false, true]);
 });
 
 test('without a snapshot, a log that is cut leaves nothing older', async () => {

@@ -363,6 +363,11 @@ export class Machine implements MachineHost {
     keyspace.hidden.silently(() => keyspace.forgetKeys());
   }
 
+  /** Frees the data of a machine that is no longer needed. Garbage collection may come only after the next is loaded. */
+  abandon(): void {
+    this.#keyspace?.abandon();
+  }
+
   digest(): Digest {
     return stateDigest(this);
   }

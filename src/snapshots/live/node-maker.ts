@@ -101,7 +101,7 @@ export class NodeMaker implements SnapshotMaker {
         checkRoom(memory);
       });
       const keys = keysOf(machine);
-      machine.keyspace.abandon();
+      machine.abandon();
       puller.succeeded();
       this.#snapshotIndex = facts.index;
       return keys;

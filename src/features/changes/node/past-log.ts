@@ -128,6 +128,7 @@ export class PastLog {
 
   #drop(): void {
     this.#running?.feed.close();
+    this.#running?.replay.machine.abandon();
     this.#running = undefined;
   }
 
