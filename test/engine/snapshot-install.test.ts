@@ -137,6 +137,17 @@ describe('a follower that is too far behind', () => {
     expect(node.machine.appliedIndex).toBe(machine.appliedIndex + 1);
   });
 
+  test('frees its old data when the machine takes over', () => {
+    const { node, machine } = behind();
+    node.connect().send('SET old 1');
+    node.commitForward(node.forwards[0]!);
+    const old = node.machine.keyspace;
+    node.restores[0]!.done(machine);
+    expect(old.reservedBytes).toBeGreaterThan(0);
+    node.install(machine.appliedIndex);
+    expect(old.reservedBytes).toBe(0);
+  });
+
   test('applies the entry that it has begun before the machine takes over', () => {
     ManualNode.pace = { stepBytes: 1, isOver: () => true };
     const { node, machine } = behind();

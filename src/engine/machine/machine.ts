@@ -346,6 +346,8 @@ export class Machine implements MachineHost {
       () => `a machine at ${this.appliedIndex} is to go back to ${other.appliedIndex}`,
     );
     other.waiters.watch(undefined);
+    // Cursors and cached contexts may refer to the old keyspace for as long as the node runs.
+    if (this.bootstrapped) this.drop();
     this.#take(other.#stateWithoutParts(), other.keyspace);
     adoptParts(this.parts.all, other.parts.all);
     this.isDropped = false;
