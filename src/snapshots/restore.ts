@@ -15,10 +15,11 @@ import type { ObjectStore } from '../base/interfaces/object-store.ts';
 import type { JointBackup } from '../commands/machine-part.ts';
 import { dropParts } from '../commands/parts/hidden.ts';
 import type { ApplySink } from '../engine/machine/apply-sink.ts';
-import { digestText, Machine, type MachineState } from '../engine/machine/machine.ts';
+import { digestText, Machine, type MachineReport, type MachineState } from '../engine/machine/machine.ts';
 import { readSegmentHeader, ARCHIVE_HEADER_BYTES, type SegmentHeader } from './archive-segments.ts';
 import { DamagedSegment, damageOf, openSegment } from './archiver.ts';
 import { type Catalog, hasManifest, readCatalog, segmentChain, type StoredSegment } from './catalog.ts';
+import type { SnapshotManifest } from './manifest.ts';
 import { applyEntry, ReplayReport, upkeep } from './replay.ts';
 import { decodeSidecar } from './sidecar.ts';
 import {
@@ -69,6 +70,21 @@ export interface RestoreEvents {
   progress(phase: 'loading' | 'replaying', done: number, total: number): void;
 }
 
+/** Chooses and loads the state that a replay begins with: a snapshot, or the empty state at index 0, without manifest. */
+export interface RestoreStarts {
+  readonly isAllowed: (index: number) => boolean;
+  readonly load: (manifest: SnapshotManifest | undefined, report: MachineReport) => Promise<Machine>;
+}
+
+const anyStart: RestoreStarts['isAllowed'] = () => true;
+
+/** Says that the store's sound objects do not lead to the target. */
+export class OutOfReach extends OperationalError {
+  constructor(message: string) {
+    super('SNAPSHOT', message);
+  }
+}
+
 export interface Restored {
   readonly machine: Machine;
   readonly plan: RestorePlan;
@@ -108,7 +124,7 @@ export class Restore {
   }
 
   async plan(target: RestoreTarget): Promise<RestorePlan> {
-    return this.#plan(await readCatalog(this.#store, this.#clusterId), target);
+    return this.#plan(await readCatalog(this.#store, this.#clusterId), target, anyStart);
   }
 
   /** Returns true once the store has everything up to the target, or up to the entry `lastIndex`. */
@@ -128,11 +144,11 @@ export class Restore {
     }
   }
 
-  async run(target: RestoreTarget, events: RestoreEvents): Promise<Restored> {
+  async run(target: RestoreTarget, events: RestoreEvents, starts = this.#storedStarts(events)): Promise<Restored> {
     const catalog = await readCatalog(this.#store, this.#clusterId);
     for (;;) {
-      const plan = await this.#plan(catalog, target);
-      const machine = await this.#load(plan, events);
+      const plan = await this.#plan(catalog, target, starts.isAllowed);
+      const machine = await this.#load(plan, starts);
       const restored = machine === undefined ? undefined : await this.#replay(machine, plan, events);
       if (restored !== undefined) return restored;
     }
@@ -195,10 +211,10 @@ export class Restore {
   }
 
   /** Plans without segments whose headers are damaged. */
-  async #plan(catalog: Catalog, target: RestoreTarget): Promise<RestorePlan> {
+  async #plan(catalog: Catalog, target: RestoreTarget, isAllowed: RestoreStarts['isAllowed']): Promise<RestorePlan> {
     for (;;) {
       try {
-        return await this.#planOnce(catalog, target);
+        return await this.#planOnce(catalog, target, isAllowed);
       } catch (thrown) {
         if (!(thrown instanceof DamagedSegment)) throw thrown;
         this.#leaveOut(thrown);
@@ -206,30 +222,33 @@ export class Restore {
     }
   }
 
-  async #planOnce(catalog: Catalog, target: RestoreTarget): Promise<RestorePlan> {
+  async #planOnce(
+    catalog: Catalog,
+    target: RestoreTarget,
+    isAllowed: RestoreStarts['isAllowed'],
+  ): Promise<RestorePlan> {
     const segments = catalog.segments.filter(({ key }) => !this.#damaged.has(key));
-    const sound = soundSnapshots(catalog).filter(({ folder }) => !this.#damaged.has(folder));
+    const sound = soundSnapshots(catalog).filter(({ folder, index }) => isAllowed(index) && !this.#damaged.has(folder));
     const start = startOf(target, this.#observer);
     const snapshot =
       start === undefined ? oldestStart(segments, sound) : sound.find(({ manifest }) => isAtOrBefore(manifest, start));
     const chain = segmentChain(segments, snapshot?.index ?? 0);
     const { lastIndex } = chain;
-    if (snapshot === undefined && lastIndex === 0) throw this.#outOfReach(catalog, start ?? target, sound.at(-1));
+    if (snapshot === undefined && (lastIndex === 0 || !isAllowed(0)))
+      throw this.#outOfReach(catalog, start ?? target, sound.at(-1));
     // Any object of a later entry, even a damaged one, shows that the log continued.
     const isCutShort = [
       ...catalog.segments.map((one) => one.lastIndex),
       ...catalog.snapshots.map(({ index }) => index),
     ].some((index) => index > lastIndex);
     if (target.kind === 'index' && lastIndex < target.index) {
-      throw new OperationalError(
-        'SNAPSHOT',
+      throw new OutOfReach(
         `${this.#what} ends at entry ${lastIndex}${isCutShort ? ', after which entries are missing' : ''}, ` +
           `before ${target.index}; choose an earlier entry`,
       );
     }
     if (target.kind === 'time' && isCutShort && !(await this.#hasEntryBehind(chain.segments, target.timeMs))) {
-      throw new OperationalError(
-        'SNAPSHOT',
+      throw new OutOfReach(
         `${this.#what} has a gap after entry ${lastIndex}: that time may be inside the gap; choose an earlier ` +
           `time, or entry ${lastIndex}`,
       );
@@ -247,7 +266,7 @@ export class Restore {
     return `the backup in ${this.#store.location} of cluster ${this.#clusterId}`;
   }
 
-  #outOfReach({ snapshots }: Catalog, target: RestoreTarget, oldest: SoundSnapshot | undefined): OperationalError {
+  #outOfReach({ snapshots }: Catalog, target: RestoreTarget, oldest: SoundSnapshot | undefined): OutOfReach {
     const unreadable = snapshots.filter((one) => hasManifest(one) && one.manifest === undefined);
     const newest = unreadable.at(-1);
     const why =
@@ -255,15 +274,13 @@ export class Restore {
         ? ''
         : `; ${unreadable.length} snapshots there cannot be used, the newest because: ${newest.fault ?? ''}`;
     if (oldest === undefined)
-      return new OperationalError(
-        'SNAPSHOT',
+      return new OutOfReach(
         `${this.#what} has no usable snapshot and no log from the beginning; check --from, --cluster and ` +
           `--key-file${why}`,
       );
     const { index, timeMs } = oldest.manifest;
     const wanted = target.kind === 'index' ? `entry ${target.index}` : this.#timeText(target.timeMs);
-    return new OperationalError(
-      'SNAPSHOT',
+    return new OutOfReach(
       `${this.#what} begins at entry ${index} of ${this.#timeText(timeMs)}, after ${wanted}; choose a later ` +
         `one${why}`,
     );
@@ -299,20 +316,28 @@ export class Restore {
   }
 
   #leaveOut({ key, message }: DamagedSegment): void {
-    this.#logger.warn(
-      { segment: key, reason: message },
-      'an archived segment is damaged: trying the restore without it',
-    );
+    this.#logger.warn({ segment: key, reason: message }, 'an archived segment is damaged: trying without it');
     this.#damaged.add(key);
   }
 
+  #storedStarts(events: RestoreEvents): RestoreStarts {
+    const { definition } = this.#making;
+    return {
+      isAllowed: anyStart,
+      load: async (manifest, report) =>
+        manifest === undefined
+          ? new Machine(definition, report, () => 0)
+          : loadSnapshot(this.#store, manifest, { definition, report }, (done, total) =>
+              events.progress('loading', done, total),
+            ),
+    };
+  }
+
   /** Loads the plan's snapshot. undefined: it is damaged, and the next plan leaves it out. */
-  async #load({ snapshot }: RestorePlan, events: RestoreEvents): Promise<Machine | undefined> {
-    if (snapshot === undefined) return new Machine(this.#making.definition, this.#making.report, () => 0);
+  async #load({ snapshot }: RestorePlan, { load }: RestoreStarts): Promise<Machine | undefined> {
+    if (snapshot === undefined) return load(undefined, this.#making.report);
     try {
-      return await loadSnapshot(this.#store, snapshot.manifest, this.#making, (done, total) =>
-        events.progress('loading', done, total),
-      );
+      return await load(snapshot.manifest, this.#making.report);
     } catch (thrown) {
       this.#passOver(snapshot.folder, thrown);
       return undefined;
@@ -357,7 +382,7 @@ export class Restore {
       if (next !== undefined) break;
     }
     if (!machine.bootstrapped)
-      throw new OperationalError('SNAPSHOT', "that point is before the start of the cluster's log; choose a later one");
+      throw new OutOfReach("that point is before the start of the cluster's log; choose a later one");
     const endsEarly = target.kind === 'time' && next === undefined;
     return {
       machine,

@@ -141,7 +141,8 @@ test('a member without memory for two copies drops its data for a snapshot, but 
   expect(snapshotsIn(store)).toHaveLength(3);
 });
 
-test('a cluster whose nodes all restart on a damaged snapshot rebuilds it from the archive', async () => {
+/** Starts three nodes whose logs begin behind a snapshot. Only the first has a snapshotter. */
+async function compactedCluster(): Promise<{ cluster: Cluster; store: string }> {
   const store = sharedStore();
   const cluster = await startCluster({
     directives: [...PATIENT, '--object-store', store, '--log-keep-bytes', '0', '--log-keep-bytes-max', '0'],
@@ -153,6 +154,24 @@ test('a cluster whose nodes all restart on a damaged snapshot rebuilds it from t
   await first.save();
   for (const node of cluster.nodes) await node.running.says(CUT);
   await first.ask('SET', 'later', 'yes');
+  return { cluster, store };
+}
+
+test('a node that restarts on a damaged snapshot and a gap in the archive waits for a new snapshot', async () => {
+  const { cluster, store } = await compactedCluster();
+  const { dump } = await cluster.agree();
+  const node = cluster.node(2);
+  await node.kill9();
+  damageNewest(store);
+  fs.rmSync(filesBelow(store).find((name) => name.endsWith('.segment'))!);
+  await node.start().says(/this node needs a snapshot to start[^]*the snapshot is installed/);
+  await node.waitReady();
+  expect((await cluster.agree()).dump).toEqual(dump);
+  expect(snapshotsIn(store)).toHaveLength(2);
+});
+
+test('a cluster whose nodes all restart on a damaged snapshot rebuilds it from the archive', async () => {
+  const { cluster, store } = await compactedCluster();
   const { dump } = await cluster.agree();
   await Promise.all(cluster.nodes.map((node) => node.kill9()));
   damageNewest(store);
@@ -160,7 +179,7 @@ test('a cluster whose nodes all restart on a damaged snapshot rebuilds it from t
   await cluster.waitReady();
   expect((await cluster.agree()).dump).toEqual(dump);
   expect(cluster.nodes.map(({ output }) => output).join()).toContain('a damaged or lost snapshot was rebuilt');
-  await until('a new snapshot', async () => (await first.ask('SAVE')) === 'OK');
+  await until('a new snapshot', async () => (await cluster.node(0).ask('SAVE')) === 'OK');
   await verified(store);
 });
 

@@ -3,61 +3,51 @@
 //
 // What must hold: the result has the index, term and time of the log's base, and has matched every checkpoint on the way.
 import { OperationalError } from '../../base/errors.ts';
+import type { Logger } from '../../base/interfaces/logger.ts';
 import type { ObjectStore } from '../../base/interfaces/object-store.ts';
 import type { LogBase } from '../../base/log-base.ts';
-import type { Machine } from '../../engine/machine/machine.ts';
-import { readCatalog, segmentChain } from '../catalog.ts';
-import type { SnapshotManifest } from '../manifest.ts';
-import type { ReplayReport } from '../replay.ts';
-import { replaySegment } from '../restore.ts';
-import { isSnapshotError, soundSnapshots } from '../stored-snapshot.ts';
+import type { MachineDefinition } from '../../engine/machine/definition.ts';
+import type { Machine, MachineReport } from '../../engine/machine/machine.ts';
+import { OutOfReach, Restore, type RestoreStarts } from '../restore.ts';
 
 export interface RebuildSources {
   readonly store: ObjectStore;
   readonly clusterId: string;
-  /** Entry that would crash this node, so the replay must begin behind it; 0: none. */
-  readonly fatalIndex: number;
-  /** Receives the wrong checkpoints of the machines that `load` and `empty` make. */
-  readonly report: ReplayReport;
-  readonly load: (manifest: SnapshotManifest) => Promise<Machine>;
-  readonly empty: () => Machine;
+  readonly definition: MachineDefinition;
+  readonly logger: Logger;
+  /** Entry that would crash this node, so the replay must begin behind it. */
+  readonly fatalIndex?: number;
+  /** Takes over after the rebuild. Before, it would blame this node for a wrong checkpoint in the archive, and exit. */
+  readonly report: MachineReport;
+  readonly load: RestoreStarts['load'];
 }
 
 export async function rebuildSnapshot(base: LogBase, sources: RebuildSources): Promise<Machine> {
-  const { store, clusterId, fatalIndex, report, load, empty } = sources;
-  const { index } = base;
-  const catalog = await readCatalog(store, clusterId);
-  const segments = catalog.segments.filter(({ firstIndex }) => firstIndex <= index);
-  const reasons = [`it does not lead to entry ${index} from a usable snapshot`];
-  for (const start of [...soundSnapshots(catalog).filter((one) => one.index < index), undefined]) {
-    const from = start?.index ?? 0;
-    const chain = segmentChain(segments, from);
-    if (from < fatalIndex || chain.lastIndex < index) break;
-    let machine: Machine | undefined;
-    try {
-      machine = start === undefined ? empty() : await load(start.manifest);
-      for (const segment of chain.segments)
-        await replaySegment(machine, segment, { kind: 'index', index }, { store, clusterId, report });
-      assertAtBase(machine, base);
-      return machine;
-    } catch (thrown) {
-      if (machine?.bootstrapped === true) machine.keyspace.abandon();
-      // An older snapshot is no help against a fault of the store or the archive.
-      if (machine !== undefined || !isSnapshotError(thrown)) throw thrown;
-      reasons.push(thrown.message);
-    }
+  const { store, clusterId, definition, logger, fatalIndex = 0, report, load } = sources;
+  let isRebuilt = false;
+  const starts: RestoreStarts = {
+    isAllowed: (index) => index >= fatalIndex && index < base.index,
+    load: (manifest, replayReport) =>
+      load(manifest, {
+        handlerThrew: (...facts) => (isRebuilt ? report : replayReport).handlerThrew(...facts),
+        diverged: (...facts) => (isRebuilt ? report : replayReport).diverged(...facts),
+      }),
+  };
+  const { machine } = await new Restore(store, clusterId, definition, logger, String)
+    .run({ kind: 'index', index: base.index }, { progress: () => {} }, starts)
+    .catch((thrown: unknown) => {
+      if (!(thrown instanceof OutOfReach)) throw thrown;
+      throw new OutOfReach(`it does not lead to entry ${base.index} from a usable snapshot`);
+    });
+  // A cluster that was made anew with the same members has the same id, and often the same terms, but not the same times.
+  if (machine.appliedTerm !== base.term || machine.timeMs !== base.timeMs) {
+    machine.abandon();
+    throw new OperationalError(
+      'SNAPSHOT',
+      `entry ${base.index} has term ${machine.appliedTerm} and time ${machine.timeMs} there, not ${base.term} and ` +
+        `${base.timeMs}; it belongs to another log`,
+    );
   }
-  throw new OperationalError('SNAPSHOT', reasons.join('; '));
-}
-
-/** Compares the time too: a cluster that was made anew with the same members has the same id, and often the same terms. */
-function assertAtBase(machine: Machine, { index, term, timeMs }: LogBase): void {
-  if (!machine.bootstrapped)
-    throw new OperationalError('SNAPSHOT', `entry ${index} is before the cluster's first state`);
-  if (machine.appliedTerm === term && machine.timeMs === timeMs) return;
-  throw new OperationalError(
-    'SNAPSHOT',
-    `entry ${index} has term ${machine.appliedTerm} and time ${machine.timeMs} there, not ${term} and ${timeMs}; ` +
-      'it belongs to another log',
-  );
+  isRebuilt = true;
+  return machine;
 }

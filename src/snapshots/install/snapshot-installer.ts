@@ -31,7 +31,6 @@ import { backoffMs } from '../change-signal.ts';
 import { SnapshotRestore } from '../machine-snapshot.ts';
 import { decodeManifest, MANIFEST_BYTES_MAX, type SnapshotManifest, type SnapshotPart } from '../manifest.ts';
 import { readAhead } from '../read-ahead.ts';
-import { ReplayReport } from '../replay.ts';
 import { RestoreFile, type RestoreMeta } from '../restore-files.ts';
 import {
   assertNamed,
@@ -312,25 +311,16 @@ export class StoredSnapshots implements SnapshotInstaller {
   }
 
   async #rebuilt(base: LogBase, store: ObjectStore, errors: readonly string[]): Promise<Machine> {
-    const { clusterId, fatalIndex = 0, logger } = this.#options;
-    // The node's own report would take a wrong checkpoint in the archive for a fault of this node, and exit.
-    const replayReport = new ReplayReport(logger);
-    let receiver: MachineReport = replayReport;
-    const report: MachineReport = {
-      handlerThrew: (command, index, error) => receiver.handlerThrew(command, index, error),
-      diverged: (index, own, leader) => receiver.diverged(index, own, leader),
-    };
     const machine = await rebuildSnapshot(base, {
+      ...this.#options,
       store,
-      clusterId,
-      fatalIndex,
-      report: replayReport,
-      load: (manifest) => this.#load(this.#storedCandidate(store, manifest, Infinity), report),
-      empty: () => this.empty(report),
+      load: async (manifest, report) =>
+        manifest === undefined
+          ? this.empty(report)
+          : this.#load(this.#storedCandidate(store, manifest, Infinity), report),
     });
-    receiver = this.#options.report;
     this.#loaded = undefined;
-    logger.warn(
+    this.#options.logger.warn(
       { index: base.index, reason: errors.join('; ') },
       'a damaged or lost snapshot was rebuilt in memory from the archive: check the object store, and send SAVE',
     );

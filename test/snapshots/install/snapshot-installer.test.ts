@@ -30,6 +30,7 @@ import { applyEntry } from '../../../src/snapshots/replay.ts';
 import { encodeRestoreMeta, RestoreFile } from '../../../src/snapshots/restore-files.ts';
 import { contentOf, writeSnapshot } from '../../../src/snapshots/stored-snapshot.ts';
 import { RdbStrings } from '../../../src/store/rdb/strings.ts';
+import { watchMachines } from '../../lib/machine-copies.ts';
 import { freshSeed } from '../../lib/seeds.ts';
 import { tempDir } from '../../lib/temp-dir.ts';
 import { archived } from '../archived.ts';
@@ -188,6 +189,26 @@ describe('a node starts', () => {
     expect(diverged).toEqual([log.lastIndex - 1]);
   });
 
+  test('from segments that overlap a damaged one, with one copy of the data', async () => {
+    const world = new World();
+    const { log, store } = world;
+    log.write(10);
+    const { index } = await world.snapshot();
+    log.write(20);
+    const { lastIndex, timeMs } = log;
+    for (const [after, last] of [
+      [index, lastIndex],
+      [index, index + 5],
+      [index + 5, lastIndex],
+    ] as const)
+      await store.put(segmentKey('c', after + 1, last), encodeSegment('c', log.entries.slice(after, last)));
+    store.damage(segmentKey('c', index + 1, lastIndex), 150);
+    const holding = watchMachines();
+    const machine = await world.started({ index: lastIndex, term: 1, timeMs });
+    expect(digestText(machine.digest())).toBe(log.digests[lastIndex]);
+    expect(holding()).toEqual([false, true]);
+  });
+
   test.each([
     ['has a gap', /from the archive: it does not lead to entry/],
     ['has an entry that crashes this node', /from the archive: it does not lead to entry/],
@@ -201,7 +222,7 @@ describe('a node starts', () => {
     const { index } = await world.snapshot();
     log.checkpoint();
     log.checkpoint({ wrongBy: Number(fault === 'has a wrong checkpoint') });
-    const from = fault === 'has a gap' ? index + 1 : index;
+    const from = fault === 'has a gap' ? index + 1 : 0;
     await store.put(segmentKey('c', from + 1, log.lastIndex), encodeSegment('c', log.entries.slice(from)));
     const installer = world.make(() => Promise.resolve(store), {
       fatalIndex: fault.includes('crashes') ? index + 1 : index,
@@ -209,9 +230,11 @@ describe('a node starts', () => {
       clock: Object.assign(new NodeClock(), { after: () => ({ cancel: () => {} }) }),
     });
     const timeMs = log.timeMs + Number(fault === 'has another time');
+    const holding = watchMachines();
     void world.started({ index: log.lastIndex, term: fault === 'has another term' ? 2 : 1, timeMs }, installer);
     await expect.poll(() => world.lines.join()).toMatch(/was rebuilt|needs a snapshot to start/);
     expect(world.lines.join()).toMatch(reason);
+    expect(holding()).not.toContain(true);
   });
 
   test('and gives peers the snapshot that it found, before the log has published it', async () => {
