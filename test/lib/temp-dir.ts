@@ -7,6 +7,7 @@ import { afterEach, type TestContext } from 'vitest';
 import { EntryKind, makeEntry, sealEntry } from '../../src/base/entry.ts';
 import type { LogAppend, LogStore } from '../../src/base/interfaces/log-store.ts';
 import { removeWhole } from '../../src/platform/remove-whole.ts';
+import { readFiles } from './read-files.ts';
 
 const made: string[] = [];
 
@@ -79,16 +80,8 @@ export function copyLog(from: string, toDir: string): string {
   return to;
 }
 
-/** Returns the bytes of all files of the log in `path`, in the order of their names. */
-export const allBytes = (path: string): Buffer =>
-  steadily(() =>
-    Buffer.concat(
-      fs
-        .readdirSync(path)
-        .sort()
-        .map((name) => fs.readFileSync(join(path, name))),
-    ),
-  );
+/** Returns the bytes of all files of the log in `path`. */
+export const allBytes = (path: string): Buffer => Buffer.concat([...readFiles(path).values()]);
 
 /** Paths of the segments of the log in `path`, in order. */
 export const segmentsOf = (path: string): string[] =>

@@ -1,15 +1,16 @@
+import { expect } from 'vitest';
 import { runHoldfast } from './node-process.ts';
-import { until } from './until.ts';
+import { PATIENCE_MS } from './until.ts';
 
-/** Runs doctor until one report has all these lines: it waits only two seconds for a node, and a busy machine is slower. */
-export function doctorSays(directives: readonly string[], ...lines: RegExp[]): ReturnType<typeof runHoldfast> {
-  let report = '';
-  return until(
-    () => `doctor to say ${lines.join(' and ')}; it said:\n${report}`,
-    async () => {
-      const result = await runHoldfast(['doctor', ...directives]);
-      report = result.output;
-      return lines.every((line) => line.test(report)) && result;
-    },
-  );
+const SILENCE = /does not answer|no answer/;
+
+/** Expects these lines in doctor's report. Repeats a run that timed out on a node: a busy one takes over two seconds. */
+export async function doctorSays(directives: readonly string[], ...lines: RegExp[]): ReturnType<typeof runHoldfast> {
+  const endMs = performance.now() + PATIENCE_MS;
+  for (;;) {
+    const result = await runHoldfast(['doctor', ...directives]);
+    if (SILENCE.test(result.output) && performance.now() < endMs) continue;
+    for (const line of lines) expect(result.output).toMatch(line);
+    return result;
+  }
 }
