@@ -262,7 +262,9 @@ export function planRetention(
   );
   // If no snapshot is as old as the window, the whole log from its first entry replaces one.
   const logBegins = startAt < 0 && segmentChain(catalog.segments, 0).lastIndex >= oldest.index;
-  const neededBehind = logBegins ? 0 : Math.min(oldest.index, unconfirmed?.index ?? Infinity);
+  // While snapshots are too few, a node rebuilds a damaged one from the log's beginning, or from its `restore/`.
+  const neededBehind =
+    logBegins || indexes.length < rules.snapshotsMin ? 0 : Math.min(oldest.index, unconfirmed?.index ?? Infinity);
   const goneSegments = catalog.segments.filter(({ lastIndex }) => lastIndex <= neededBehind);
   const deletions = [
     ...goneSnapshots.flatMap(({ folder, objects }) => {

@@ -7,8 +7,17 @@ import { errorText } from '../base/errors.ts';
 import type { Clock } from '../base/interfaces/clock.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
 import type { ObjectStore } from '../base/interfaces/object-store.ts';
-import { deleteAll, planRetention, readCatalog, type RetentionRules } from './catalog.ts';
+import {
+  type Catalog,
+  deleteAll,
+  planRetention,
+  readCatalog,
+  type RetentionPlan,
+  type RetentionRules,
+  verifyParts,
+} from './catalog.ts';
 import { isStoreTrouble, type ChangeSignal } from './change-signal.ts';
+import { isSnapshotError } from './stored-snapshot.ts';
 
 const EVERY_MS = 3_600_000;
 const RETRY_MS = 300_000;
@@ -68,9 +77,8 @@ export class Retention {
   }
 
   async once(publishedIndex: number): Promise<void> {
-    const { store, clusterId, logger, clock, signal, rules } = this.#options;
-    const catalog = await readCatalog(store, clusterId);
-    const plan = planRetention(catalog, publishedIndex, rules, clock.wallMs());
+    const { store, clusterId, logger, signal } = this.#options;
+    const plan = await this.#plan(await readCatalog(store, clusterId), publishedIndex);
     const warnings = plan.warnings.join('; ');
     if (warnings !== '' && warnings !== this.#warned) logger.warn({ warnings }, 'the object store is inconsistent');
     this.#warned = warnings;
@@ -85,5 +93,30 @@ export class Retention {
       { objects: plan.deletions.length, leftovers, reachesBackToMs: reachesBackTo },
       'deleted backups that the retention does not need',
     );
+  }
+
+  /**
+   * Reads the oldest snapshot that stays, since the archive can rebuild all others but not that one. If it is damaged,
+   * the plan keeps what would be needed without it too.
+   */
+  async #plan(catalog: Catalog, publishedIndex: number): Promise<Omit<RetentionPlan, 'kept'>> {
+    const { store, clock, signal, rules } = this.#options;
+    const plan = planRetention(catalog, publishedIndex, rules, clock.wallMs());
+    const oldest = plan.kept.find(({ manifest }) => manifest !== undefined);
+    if (plan.deletions.length === 0 || oldest?.manifest === undefined) return plan;
+    try {
+      await verifyParts(store, oldest.manifest, () => signal.check());
+      return plan;
+    } catch (thrown) {
+      if (!isSnapshotError(thrown)) throw thrown;
+      const snapshots = catalog.snapshots.filter((one) => one !== oldest);
+      const without = await this.#plan({ ...catalog, snapshots }, publishedIndex);
+      const needless = new Set(without.deletions);
+      return {
+        deletions: plan.deletions.filter((key) => needless.has(key)),
+        reachesBackToMs: without.reachesBackToMs,
+        warnings: [`the snapshot at index ${oldest.index} is damaged: ${thrown.message}`, ...without.warnings],
+      };
+    }
   }
 }

@@ -1,0 +1,49 @@
+// Retention keeps what the rebuild of a damaged snapshot needs. catalog.test.ts has the plan's rules.
+import { expect, test } from 'vitest';
+import { NodeClock } from '../../src/platform/node-clock.ts';
+import { readCatalog } from '../../src/snapshots/catalog.ts';
+import { ChangeSignal } from '../../src/snapshots/change-signal.ts';
+import { Retention } from '../../src/snapshots/retention.ts';
+import { freshSeed } from '../lib/seeds.ts';
+import { archived } from './archived.ts';
+import { silentLogger } from './log-model.ts';
+import { MemoryStore } from './memory-store.ts';
+
+async function world() {
+  const { store, log } = await archived(freshSeed(), new MemoryStore());
+  const clock = Object.assign(new NodeClock(), { wallMs: () => log.timeMs });
+  const warnings: string[] = [];
+  const retention = new Retention({
+    store,
+    clusterId: 'c',
+    logger: { ...silentLogger, warn: (fields) => void warnings.push(JSON.stringify(fields)) },
+    clock,
+    signal: new ChangeSignal(clock),
+    rules: { windowMs: 0, snapshotsMin: 2, unpublishedMs: 0 },
+  });
+  return { store, retention, warnings, ...(await readCatalog(store, 'c')) };
+}
+
+test('older backups stay while the snapshot that would replace them is damaged', async () => {
+  const { store, retention, warnings, snapshots, segments } = await world();
+  const data = `${snapshots[1]!.folder}data.rdb`;
+  const sound = store.objects.get(data)!;
+  store.damage(data, 20);
+  await retention.once(snapshots[2]!.index);
+  expect(await readCatalog(store, 'c')).toEqual({
+    snapshots,
+    segments: segments.filter(({ lastIndex }) => lastIndex > snapshots[0]!.index),
+  });
+  expect(warnings.join()).toContain(data);
+  store.objects.set(data, sound);
+  await retention.once(snapshots[2]!.index);
+  expect((await readCatalog(store, 'c')).snapshots).toEqual(snapshots.slice(1));
+});
+
+test('the log before the first snapshot stays until the second is published', async () => {
+  const { store, retention, snapshots, segments } = await world();
+  await retention.once(snapshots[0]!.index);
+  expect((await readCatalog(store, 'c')).segments).toEqual(segments);
+  await retention.once(snapshots[1]!.index);
+  expect((await readCatalog(store, 'c')).segments[0]!.lastIndex).toBeGreaterThan(snapshots[0]!.index);
+});
