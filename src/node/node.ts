@@ -417,7 +417,10 @@ export class Node {
       fatalIndex,
       mustDrop: this.#memory.mustDrop,
       onLoaded: this.#memory.loaded,
-      replace: (index) => void server.questions.ask(REPLACE_TOPIC, String(index)),
+      replace: (index) => {
+        server.snapshots.replace(index);
+        void server.questions.ask(REPLACE_TOPIC, String(index));
+      },
       isReplaying: () => server.engine.loading,
       discard,
       clock: this.#clock,

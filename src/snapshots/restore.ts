@@ -70,18 +70,27 @@ export interface RestoreEvents {
   progress(phase: 'loading' | 'replaying', done: number, total: number): void;
 }
 
-/** Chooses and loads the state that a replay begins with: a snapshot, or the empty state at index 0, without manifest. */
-export interface RestoreStarts {
-  readonly isAllowed: (index: number) => boolean;
+/** Chooses and loads the state that a replay begins with: a stored snapshot, or else the origin, without manifest. */
+export interface RestoreStarts extends StartRules {
   readonly load: (manifest: SnapshotManifest | undefined, report: MachineReport) => Promise<Machine>;
 }
 
-const anyStart: RestoreStarts['isAllowed'] = () => true;
+interface StartRules {
+  /** Index of the state before the cluster's first entry; 0: the empty state. */
+  readonly originIndex: number;
+  readonly isAllowed: (index: number) => boolean;
+}
+
+const ANY_START: StartRules = { originIndex: 0, isAllowed: () => true };
 
 /** Says that the store's sound objects do not lead to the target. */
 export class OutOfReach extends OperationalError {
-  constructor(message: string) {
-    super('SNAPSHOT', message);
+  readonly fact: string;
+
+  /** `advice` is for those who chose the target. */
+  constructor(fact: string, advice: string) {
+    super('SNAPSHOT', `${fact}; ${advice}`);
+    this.fact = fact;
   }
 }
 
@@ -124,7 +133,7 @@ export class Restore {
   }
 
   async plan(target: RestoreTarget): Promise<RestorePlan> {
-    return this.#plan(await readCatalog(this.#store, this.#clusterId), target, anyStart);
+    return this.#plan(await readCatalog(this.#store, this.#clusterId), target, ANY_START);
   }
 
   /** Returns true once the store has everything up to the target, or up to the entry `lastIndex`. */
@@ -147,7 +156,7 @@ export class Restore {
   async run(target: RestoreTarget, events: RestoreEvents, starts = this.#storedStarts(events)): Promise<Restored> {
     const catalog = await readCatalog(this.#store, this.#clusterId);
     for (;;) {
-      const plan = await this.#plan(catalog, target, starts.isAllowed);
+      const plan = await this.#plan(catalog, target, starts);
       const machine = await this.#load(plan, starts);
       const restored = machine === undefined ? undefined : await this.#replay(machine, plan, events);
       if (restored !== undefined) return restored;
@@ -211,10 +220,10 @@ export class Restore {
   }
 
   /** Plans without segments whose headers are damaged. */
-  async #plan(catalog: Catalog, target: RestoreTarget, isAllowed: RestoreStarts['isAllowed']): Promise<RestorePlan> {
+  async #plan(catalog: Catalog, target: RestoreTarget, starts: StartRules): Promise<RestorePlan> {
     for (;;) {
       try {
-        return await this.#planOnce(catalog, target, isAllowed);
+        return await this.#planOnce(catalog, target, starts);
       } catch (thrown) {
         if (!(thrown instanceof DamagedSegment)) throw thrown;
         this.#leaveOut(thrown);
@@ -222,19 +231,17 @@ export class Restore {
     }
   }
 
-  async #planOnce(
-    catalog: Catalog,
-    target: RestoreTarget,
-    isAllowed: RestoreStarts['isAllowed'],
-  ): Promise<RestorePlan> {
+  async #planOnce(catalog: Catalog, target: RestoreTarget, starts: StartRules): Promise<RestorePlan> {
     const segments = catalog.segments.filter(({ key }) => !this.#damaged.has(key));
-    const sound = soundSnapshots(catalog).filter(({ folder, index }) => isAllowed(index) && !this.#damaged.has(folder));
+    const sound = soundSnapshots(catalog).filter(
+      ({ folder, index }) => starts.isAllowed(index) && !this.#damaged.has(folder),
+    );
     const start = startOf(target, this.#observer);
     const snapshot =
       start === undefined ? oldestStart(segments, sound) : sound.find(({ manifest }) => isAtOrBefore(manifest, start));
-    const chain = segmentChain(segments, snapshot?.index ?? 0);
+    const chain = segmentChain(segments, snapshot?.index ?? starts.originIndex);
     const { lastIndex } = chain;
-    if (snapshot === undefined && (lastIndex === 0 || !isAllowed(0)))
+    if (snapshot === undefined && (lastIndex === 0 || !starts.isAllowed(starts.originIndex)))
       throw this.#outOfReach(catalog, start ?? target, sound.at(-1));
     // Any object of a later entry, even a damaged one, shows that the log continued.
     const isCutShort = [
@@ -244,13 +251,14 @@ export class Restore {
     if (target.kind === 'index' && lastIndex < target.index) {
       throw new OutOfReach(
         `${this.#what} ends at entry ${lastIndex}${isCutShort ? ', after which entries are missing' : ''}, ` +
-          `before ${target.index}; choose an earlier entry`,
+          `before ${target.index}`,
+        'choose an earlier entry',
       );
     }
     if (target.kind === 'time' && isCutShort && !(await this.#hasEntryBehind(chain.segments, target.timeMs))) {
       throw new OutOfReach(
-        `${this.#what} has a gap after entry ${lastIndex}: that time may be inside the gap; choose an earlier ` +
-          `time, or entry ${lastIndex}`,
+        `${this.#what} has a gap after entry ${lastIndex}: that time may be inside the gap`,
+        `choose an earlier time, or entry ${lastIndex}`,
       );
     }
     const last = target.kind === 'index' ? target.index : await this.#lastSegmentIndex(chain.segments, target.timeMs);
@@ -275,14 +283,14 @@ export class Restore {
         : `; ${unreadable.length} snapshots there cannot be used, the newest because: ${newest.fault ?? ''}`;
     if (oldest === undefined)
       return new OutOfReach(
-        `${this.#what} has no usable snapshot and no log from the beginning; check --from, --cluster and ` +
-          `--key-file${why}`,
+        `${this.#what} has no usable snapshot and no log from the beginning`,
+        `check --from, --cluster and --key-file${why}`,
       );
     const { index, timeMs } = oldest.manifest;
     const wanted = target.kind === 'index' ? `entry ${target.index}` : this.#timeText(target.timeMs);
     return new OutOfReach(
-      `${this.#what} begins at entry ${index} of ${this.#timeText(timeMs)}, after ${wanted}; choose a later ` +
-        `one${why}`,
+      `${this.#what} begins at entry ${index} of ${this.#timeText(timeMs)}, after ${wanted}`,
+      `choose a later one${why}`,
     );
   }
 
@@ -323,7 +331,7 @@ export class Restore {
   #storedStarts(events: RestoreEvents): RestoreStarts {
     const { definition } = this.#making;
     return {
-      isAllowed: anyStart,
+      ...ANY_START,
       load: async (manifest, report) =>
         manifest === undefined
           ? new Machine(definition, report, () => 0)
@@ -382,7 +390,7 @@ export class Restore {
       if (next !== undefined) break;
     }
     if (!machine.bootstrapped)
-      throw new OutOfReach("that point is before the start of the cluster's log; choose a later one");
+      throw new OutOfReach("that point is before the start of the cluster's log", 'choose a later one');
     const endsEarly = target.kind === 'time' && next === undefined;
     return {
       machine,

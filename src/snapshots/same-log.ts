@@ -98,8 +98,9 @@ export class SameLog {
     this.#shortSinceMs ??= nowMs;
     if (nowMs - this.#shortSinceMs < SHORT_LOG_MS) return '';
     return (
-      `the archive ends at entry ${index}, but the log of ${status.nodeName} ends at ${status.commitIndex}: the ` +
-      'archive belongs to another cluster with the same id, or the nodes were rolled back; nothing is archived'
+      `the archive ends at entry ${index}, but the log of ${status.nodeName} ends at ${status.commitIndex}: ` +
+      'unless that node still waits for a snapshot or a leader, the archive belongs to another cluster with the same ' +
+      'id, or the nodes were rolled back; nothing is archived'
     );
   }
 }

@@ -141,10 +141,11 @@ test('a member without memory for two copies drops its data for a snapshot, but 
   expect(snapshotsIn(store)).toHaveLength(3);
 });
 
-/** Starts three nodes whose logs begin behind a snapshot. Only the first has a snapshotter. */
-async function compactedCluster(): Promise<{ cluster: Cluster; store: string }> {
+/** Starts nodes whose logs begin behind a snapshot. Only the first has a snapshotter. */
+async function compactedCluster(nodes = 3): Promise<{ cluster: Cluster; store: string }> {
   const store = sharedStore();
   const cluster = await startCluster({
+    nodes,
     directives: [...PATIENT, '--object-store', store, '--log-keep-bytes', '0', '--log-keep-bytes-max', '0'],
     nodeDirectives: (place) => (place === 0 ? [] : ['--snapshotter', 'no']),
   });
@@ -181,6 +182,17 @@ test('a cluster whose nodes all restart on a damaged snapshot rebuilds it from t
   expect(cluster.nodes.map(({ output }) => output).join()).toContain('a damaged or lost snapshot was rebuilt');
   await until('a new snapshot', async () => (await cluster.node(0).ask('SAVE')) === 'OK');
   await verified(store);
+});
+
+test('a node that has rebuilt a lost snapshot has a new one made', async () => {
+  const { cluster, store } = await compactedCluster(1);
+  const { dump } = await cluster.agree();
+  await cluster.node(0).kill9();
+  removeWhole(path.dirname(snapshotsIn(store)[0]!));
+  cluster.node(0).start();
+  await cluster.waitReady();
+  await until('a new snapshot', () => snapshotsIn(store).length > 0);
+  expect((await cluster.agree()).dump).toEqual(dump);
 });
 
 test('a snapshotter that hangs ends with its node', async () => {

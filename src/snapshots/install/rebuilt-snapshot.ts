@@ -10,7 +10,7 @@ import type { MachineDefinition } from '../../engine/machine/definition.ts';
 import type { Machine, MachineReport } from '../../engine/machine/machine.ts';
 import { OutOfReach, Restore, type RestoreStarts } from '../restore.ts';
 
-export interface RebuildSources {
+export interface RebuildSources extends Pick<RestoreStarts, 'originIndex' | 'load'> {
   readonly store: ObjectStore;
   readonly clusterId: string;
   readonly definition: MachineDefinition;
@@ -19,13 +19,13 @@ export interface RebuildSources {
   readonly fatalIndex?: number;
   /** Takes over after the rebuild. Before, it would blame this node for a wrong checkpoint in the archive, and exit. */
   readonly report: MachineReport;
-  readonly load: RestoreStarts['load'];
 }
 
 export async function rebuildSnapshot(base: LogBase, sources: RebuildSources): Promise<Machine> {
-  const { store, clusterId, definition, logger, fatalIndex = 0, report, load } = sources;
+  const { store, clusterId, definition, logger, fatalIndex = 0, report, originIndex, load } = sources;
   let isRebuilt = false;
   const starts: RestoreStarts = {
+    originIndex,
     isAllowed: (index) => index >= fatalIndex && index < base.index,
     load: (manifest, replayReport) =>
       load(manifest, {
@@ -37,7 +37,7 @@ export async function rebuildSnapshot(base: LogBase, sources: RebuildSources): P
     .run({ kind: 'index', index: base.index }, { progress: () => {} }, starts)
     .catch((thrown: unknown) => {
       if (!(thrown instanceof OutOfReach)) throw thrown;
-      throw new OutOfReach(`it does not lead to entry ${base.index} from a usable snapshot`);
+      throw new OperationalError('SNAPSHOT', `it does not lead to entry ${base.index}: ${thrown.fact}`);
     });
   // A cluster that was made anew with the same members has the same id, and often the same terms, but not the same times.
   if (machine.appliedTerm !== base.term || machine.timeMs !== base.timeMs) {

@@ -82,7 +82,7 @@ export interface InstallerOptions {
   /** Last entry that crashes this node alone, and must not be replayed. */
   readonly fatalIndex?: number;
   readonly onLoaded?: (machine: Machine) => void;
-  /** Asks the other members for a snapshot behind this index. The request may be lost. */
+  /** Asks all members for a snapshot behind this index. The request may be lost. */
   readonly replace?: (index: number) => void;
   /** Returns true while the node applies its old log, which may name snapshots that retention has deleted since. */
   readonly isReplaying?: () => boolean;
@@ -109,6 +109,8 @@ export class StoredSnapshots implements SnapshotInstaller {
   #restored: RestoreMeta | undefined;
   #offering: Promise<void> | undefined;
   #loaded: SnapshotReference | undefined;
+  /** Index of a state that was rebuilt from the archive, until the store has a snapshot from there on; 0: none. */
+  #rebuiltIndex = 0;
   /** Last snapshot that this node has asked to replace, and the monotonic time of its first request. */
   #replaced = { index: 0, atMs: -Infinity };
 
@@ -160,10 +162,12 @@ export class StoredSnapshots implements SnapshotInstaller {
 
   start(base: LogBase, done: (machine: Machine) => void): void {
     const { logger } = this.#options;
-    this.#tidy(() => this.#removeStale(base));
+    this.#tidy(() => this.#fetched.removeBefore(base.index));
     const attempt = async (failures: number): Promise<void> => {
       try {
-        done(await this.#newest(base, failures));
+        const machine = await this.#newest(base, failures);
+        if (this.#rebuiltIndex === 0) this.#tidy(() => this.#removeRestored(base));
+        done(machine);
       } catch (thrown) {
         const seconds = backoffMs(failures) / 1000;
         logger.error(
@@ -210,6 +214,7 @@ export class StoredSnapshots implements SnapshotInstaller {
       const snapshot = wanted();
       const reason = await this.#missing(snapshot, failures);
       if (reason === undefined) {
+        if (snapshot.index >= this.#rebuiltIndex) this.#rebuiltIndex = 0;
         done(snapshot, this.#options.isOwnStore !== true && this.#given.isInStore(snapshot));
         return;
       }
@@ -217,7 +222,10 @@ export class StoredSnapshots implements SnapshotInstaller {
       const isLogged = failures <= CONFIRM_FAILURES_LOGGED || failures % CONFIRM_LOG_EVERY === 0;
       // The state of a snapshot names only the one before it, which retention may have deleted since.
       const isOutdated = wanted() !== snapshot || snapshot.index < (this.#loaded?.index ?? 0);
-      if (isLogged && !isOutdated && this.#options.isReplaying?.() !== true)
+      const isMissed = !isOutdated && this.#options.isReplaying?.() !== true;
+      // A rebuilt node has no snapshot to offer, so a member that is behind would wait for the schedule.
+      if (isMissed && this.#rebuiltIndex > 0) this.#replace(snapshot.index);
+      if (isMissed && isLogged)
         logger.warn(
           { index: snapshot.index, reason, seconds },
           "a published snapshot is missing from this node's object store: its log is not compacted, and grows " +
@@ -311,17 +319,20 @@ export class StoredSnapshots implements SnapshotInstaller {
   }
 
   async #rebuilt(base: LogBase, store: ObjectStore, errors: readonly string[]): Promise<Machine> {
+    const restored = this.#restoredCandidate();
     const machine = await rebuildSnapshot(base, {
       ...this.#options,
       store,
-      load: async (manifest, report) =>
-        manifest === undefined
-          ? this.empty(report)
-          : this.#load(this.#storedCandidate(store, manifest, Infinity), report),
+      originIndex: restored?.facts.index ?? 0,
+      load: async (manifest, report) => {
+        const start = manifest === undefined ? restored : this.#storedCandidate(store, manifest, Infinity);
+        return start === undefined ? this.empty(report) : this.#load(start, report);
+      },
     });
+    this.#rebuiltIndex = base.index;
     this.#loaded = undefined;
     this.#options.logger.warn(
-      { index: base.index, reason: errors.join('; ') },
+      { index: base.index, reason: errors.join('; ') || 'the store has no complete one' },
       'a damaged or lost snapshot was rebuilt in memory from the archive: check the object store, and send SAVE',
     );
     return machine;
@@ -563,19 +574,18 @@ export class StoredSnapshots implements SnapshotInstaller {
 
   /** Returns the snapshots on this disk from which the log continues. */
   #local(base: LogBase): Candidate[] {
-    const restored = this.#readLocalMeta();
+    const restored = this.#restoredCandidate();
     const found = this.#fetched.list().map((one) => this.#fetchedCandidate(one));
-    const tried = (isLoaded: boolean): void => {
-      if (isLoaded) this.#restored = restored;
-    };
-    if (restored !== undefined)
-      found.unshift({
-        facts: restored,
-        from: path.join(this.#options.dir, RestoreFile.folder),
-        source: this.#files(),
-        tried,
-      });
+    if (restored !== undefined) found.unshift(restored);
     return found.filter(({ facts }) => facts.index >= base.index);
+  }
+
+  #restoredCandidate(): Candidate | undefined {
+    const facts = this.#readLocalMeta();
+    const tried = (isLoaded: boolean): void => {
+      if (isLoaded) this.#restored = facts;
+    };
+    return facts && { facts, from: path.join(this.#options.dir, RestoreFile.folder), source: this.#files(), tried };
   }
 
   #readLocalMeta(): RestoreMeta | undefined {
@@ -591,13 +601,13 @@ export class StoredSnapshots implements SnapshotInstaller {
     }
   }
 
-  /** Removes snapshots on this disk from before the log. */
-  #removeStale(base: LogBase): void {
-    this.#fetched.removeBefore(base.index);
+  /** Removes `restore/` if it is from before the log. Until a later snapshot has loaded, it may be the only sound one. */
+  #removeRestored(base: LogBase): void {
     const { dir, logger } = this.#options;
     const index = this.#readLocalMeta()?.index;
     if (index === undefined || index >= base.index) return;
     const folder = path.join(dir, RestoreFile.folder);
+    this.#restored = undefined;
     removeSnapshotFolder(folder);
     logger.info(
       { folder },

@@ -189,6 +189,20 @@ describe('a node starts', () => {
     expect(diverged).toEqual([log.lastIndex - 1]);
   });
 
+  test('from restore/ and the archive if the first snapshot is damaged, and keeps restore/', async () => {
+    const world = new World();
+    const { log, store } = world;
+    log.write(10);
+    const origin = world.local();
+    log.write(10);
+    const { index, term, digest } = await world.snapshot();
+    await store.put(segmentKey('c', origin + 1, index), encodeSegment('c', log.entries.slice(origin)));
+    store.damage(`${(await readCatalog(store, 'c')).snapshots[0]!.folder}data.rdb`, 20);
+    const machine = await world.started({ index, term, timeMs: log.timeMs });
+    expect(digestText(machine.digest())).toBe(digest);
+    expect(fs.existsSync(path.join(world.dir, RestoreFile.meta))).toBe(true);
+  });
+
   test('from segments that overlap a damaged one, with one copy of the data', async () => {
     const world = new World();
     const { log, store } = world;
@@ -210,7 +224,7 @@ describe('a node starts', () => {
   });
 
   test.each([
-    ['has a gap', /from the archive: it does not lead to entry/],
+    ['has a gap', /from the archive: it does not lead to entry .* ends at entry \d+, after which entries are missing/],
     ['has an entry that crashes this node', /from the archive: it does not lead to entry/],
     ['has a wrong checkpoint', /from the archive: the log's checkpoint at index \d+ has digest/],
     ['has another term', /from the archive: .*it belongs to another log/],
