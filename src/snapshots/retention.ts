@@ -20,7 +20,9 @@ import { isStoreTrouble, type ChangeSignal } from './change-signal.ts';
 import { isSnapshotError } from './stored-snapshot.ts';
 
 const EVERY_MS = 3_600_000;
-const RETRY_MS = 300_000;
+/** Retries back off: each downloads a snapshot, and a store may refuse deletions for ever. */
+const RETRY_MS_MIN = 300_000;
+const RETRY_MS_MAX = 6 * 3_600_000;
 /** Age at which an unfinished write is removed. */
 const LEFTOVER_MS = 24 * 3_600_000;
 
@@ -47,17 +49,19 @@ export class Retention {
     const { clock, signal } = this.#options;
     let doneIndex = 0;
     let nextMs = 0;
+    let retryMs = RETRY_MS_MIN;
     for (;;) {
       const index = publishedIndex();
       if (index > 0 && (index > doneIndex || clock.monotonicMs() >= nextMs)) {
-        const isDone = await this.#tryOnce(index);
+        const isDone = await this.#tryOnce(index, retryMs);
         doneIndex = index;
-        nextMs = clock.monotonicMs() + (isDone ? EVERY_MS : RETRY_MS);
+        nextMs = clock.monotonicMs() + (isDone ? EVERY_MS : retryMs);
+        retryMs = isDone ? RETRY_MS_MIN : Math.min(2 * retryMs, RETRY_MS_MAX);
       } else await signal.wait();
     }
   }
 
-  async #tryOnce(publishedIndex: number): Promise<boolean> {
+  async #tryOnce(publishedIndex: number, retryMs: number): Promise<boolean> {
     const { logger } = this.#options;
     try {
       await this.once(publishedIndex);
@@ -68,7 +72,7 @@ export class Retention {
       const reason = errorText(thrown);
       if (reason !== this.#fault)
         logger.warn(
-          { reason, minutes: RETRY_MS / 60_000 },
+          { reason, minutes: retryMs / 60_000 },
           'backups older than the retention cannot be deleted now; will retry',
         );
       this.#fault = reason;

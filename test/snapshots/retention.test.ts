@@ -1,5 +1,6 @@
 // Retention keeps what the rebuild of a damaged snapshot needs. catalog.test.ts has the plan's rules.
-import { expect, test } from 'vitest';
+import { expect, onTestFailed, test, vi } from 'vitest';
+import { OperationalError } from '../../src/base/errors.ts';
 import { NodeClock } from '../../src/platform/node-clock.ts';
 import { readCatalog } from '../../src/snapshots/catalog.ts';
 import { ChangeSignal } from '../../src/snapshots/change-signal.ts';
@@ -10,18 +11,21 @@ import { silentLogger } from './log-model.ts';
 import { MemoryStore } from './memory-store.ts';
 
 async function world() {
-  const { store, log } = await archived(freshSeed(), new MemoryStore());
+  const seed = freshSeed();
+  onTestFailed(() => console.error(`seed ${seed}`));
+  const { store, log } = await archived(seed, new MemoryStore());
   const clock = Object.assign(new NodeClock(), { wallMs: () => log.timeMs });
+  const signal = new ChangeSignal(clock);
   const warnings: string[] = [];
   const retention = new Retention({
     store,
     clusterId: 'c',
     logger: { ...silentLogger, warn: (fields) => void warnings.push(JSON.stringify(fields)) },
     clock,
-    signal: new ChangeSignal(clock),
+    signal,
     rules: { windowMs: 0, snapshotsMin: 2, unpublishedMs: 0 },
   });
-  return { store, retention, warnings, ...(await readCatalog(store, 'c')) };
+  return { store, clock, signal, retention, warnings, ...(await readCatalog(store, 'c')) };
 }
 
 test('older backups stay while the snapshot that would replace them is damaged', async () => {
@@ -46,4 +50,19 @@ test('the log before the first snapshot stays until the second is published', as
   expect((await readCatalog(store, 'c')).segments).toEqual(segments);
   await retention.once(snapshots[1]!.index);
   expect((await readCatalog(store, 'c')).segments[0]!.lastIndex).toBeGreaterThan(snapshots[0]!.index);
+});
+
+test('retries back off while the store refuses deletions, and delete once it allows them', async () => {
+  const { store, clock, signal, retention, snapshots } = await world();
+  const refusal = vi.spyOn(store, 'delete').mockRejectedValue(new OperationalError('OBJECT_STORE_UNREACHABLE', 'no'));
+  const get = vi.spyOn(store, 'get');
+  let minutes = 0;
+  clock.monotonicMs = () => minutes * 60_000;
+  signal.wait = () => {
+    if (++minutes === 24 * 60) refusal.mockRestore();
+    return minutes > 30 * 60 ? Promise.reject(new Error('30 hours')) : Promise.resolve();
+  };
+  await expect(retention.run(() => snapshots[2]!.index)).rejects.toThrow('30 hours');
+  expect(get.mock.calls.filter(([key]) => key.endsWith('data.rdb')).length).toBeLessThan(12);
+  expect((await readCatalog(store, 'c')).snapshots).toEqual(snapshots.slice(1));
 });
