@@ -274,7 +274,10 @@ export class Replicas implements ReplicaApi<SessionView> {
     this.stream.dumped(replica);
     if (mark === undefined) {
       replica.file = [];
-      push(this.#server, session, Buffer.from(`$${file.reduce((sum, { length }) => sum + length, 0)}\r\n`));
+      const bytes = file.reduce((sum, { length }) => sum + length, 0);
+      // From here on the file counts as the connection's output.
+      replica.heldBytes -= bytes;
+      push(this.#server, session, Buffer.from(`$${bytes}\r\n`));
       for (const chunk of file) push(this.#server, session, chunk);
     } else push(this.#server, session, mark);
     if (traits.isFileOnly === true) {

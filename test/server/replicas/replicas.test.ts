@@ -1,5 +1,6 @@
 // SYNC and PSYNC on a connection: what is sent in which order, what a replica may ask, and when it is closed.
 // test/replicas has the data.
+import { randomBytes } from 'node:crypto';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { ManualNode, resp, type ManualSocket } from '../manual-node.ts';
 
@@ -77,6 +78,12 @@ test('a replica that does not read is closed by the limit of its class', () => {
   for (let i = 0; i < 12; i++) write(node, `SET k${i} ${'x'.repeat(100_000)}`);
   expect(replica.closing).toBe(true);
   expect(node.server.replicas.stream.size).toBe(0);
+});
+
+test('a file whose length is sent first counts once toward the limit', () => {
+  const node = ManualNode.leader('--client-output-buffer-limit', 'replica', '8mb', '0', '0');
+  for (let i = 0; i < 60; i++) write(node, `SET k${i} ${randomBytes(75_000).toString('base64')}`);
+  expect(connectReplica(node).closing).toBe(false);
 });
 
 test('a replica that leaves before it has loaded the values of a module is logged, with what it needs', () => {
