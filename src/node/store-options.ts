@@ -115,12 +115,8 @@ export async function storeBeside(
   const others = [...words];
   const givenKeyFile = takeOption(others, 'key-file');
   const ofEnvironment = others.length === 0 ? environmentConfig()?.values : undefined;
-  if ((ofEnvironment?.['object-store'] ?? '') !== '') return chooseStore([...words, '--cluster', clusterId]);
-  if (others.length > 0)
-    return chooseStore([
-      ...words,
-      ...(words.includes('--from') && !words.includes('--cluster') ? ['--cluster', clusterId] : []),
-    ]);
+  if (others.length > 0 || (ofEnvironment?.['object-store'] ?? '') !== '')
+    return chooseStore([...words, ...(words.includes('--cluster') ? [] : ['--cluster', clusterId])]);
   const keyFile = givenKeyFile ?? ofEnvironment?.['object-store-key-file'] ?? '';
   const own = path.join(nodeDir, 'objects');
   return { store: fs.existsSync(own) ? await openStore(own, keyFile, true) : undefined, keyFile };

@@ -235,3 +235,14 @@ describe('a surviving data directory', () => {
     expect(output).toContain(`digest ${log.digests[ended]}`);
   });
 });
+
+test("the node's directory names the cluster in a configured store that has several", async () => {
+  const root = tempDir();
+  const [store, node] = [path.join(root, 'store'), path.join(root, 'node')];
+  fs.mkdirSync(store);
+  const { log } = await archived(1, await openDirectoryStore(store));
+  fs.cpSync(path.join(store, 'cluster-c'), path.join(store, 'cluster-d'), { recursive: true });
+  await stoppedNode(node, log.entries.slice(0, 5), 5);
+  const report = await run('--object-store', store, '--from-node', node, '--dir', path.join(root, 'new'));
+  expect(report).toContain(`the archive, to entry ${log.lastIndex}`);
+});
