@@ -76,7 +76,7 @@ export interface RestoreStarts extends StartRules {
 }
 
 interface StartRules {
-  /** Index of the state before the cluster's first entry; 0: the empty state. */
+  /** Index of a state from outside the store, such as a node's `restore/`; 0: the empty state. */
   readonly originIndex: number;
   readonly isAllowed: (index: number) => boolean;
 }
@@ -86,11 +86,14 @@ const ANY_START: StartRules = { originIndex: 0, isAllowed: () => true };
 /** Says that the store's sound objects do not lead to the target. */
 export class OutOfReach extends OperationalError {
   readonly fact: string;
+  /** Last entry before the gap in the archive, if a gap is the reason. */
+  readonly gapAfter: number | undefined;
 
   /** `advice` is for those who chose the target. */
-  constructor(fact: string, advice: string) {
+  constructor(fact: string, advice: string, gapAfter?: number) {
     super('SNAPSHOT', `${fact}; ${advice}`);
     this.fact = fact;
+    this.gapAfter = gapAfter;
   }
 }
 
@@ -132,8 +135,8 @@ export class Restore {
     this.#logger = logger;
   }
 
-  async plan(target: RestoreTarget): Promise<RestorePlan> {
-    return this.#plan(await readCatalog(this.#store, this.#clusterId), target, ANY_START);
+  async plan(target: RestoreTarget, starts = ANY_START): Promise<RestorePlan> {
+    return this.#plan(await readCatalog(this.#store, this.#clusterId), target, starts);
   }
 
   /** Returns true once the store has everything up to the target, or up to the entry `lastIndex`. */
@@ -237,8 +240,8 @@ export class Restore {
       ({ folder, index }) => starts.isAllowed(index) && !this.#damaged.has(folder),
     );
     const start = startOf(target, this.#observer);
-    const snapshot =
-      start === undefined ? oldestStart(segments, sound) : sound.find(({ manifest }) => isAtOrBefore(manifest, start));
+    const earlier = sound.filter(({ manifest }) => isAtOrBefore(manifest, start ?? target));
+    const snapshot = start === undefined ? oldestStart(segments, earlier) : earlier[0];
     const chain = segmentChain(segments, snapshot?.index ?? starts.originIndex);
     const { lastIndex } = chain;
     if (snapshot === undefined && (lastIndex === 0 || !starts.isAllowed(starts.originIndex)))
@@ -253,12 +256,14 @@ export class Restore {
         `${this.#what} ends at entry ${lastIndex}${isCutShort ? ', after which entries are missing' : ''}, ` +
           `before ${target.index}`,
         'choose an earlier entry',
+        isCutShort ? lastIndex : undefined,
       );
     }
     if (target.kind === 'time' && isCutShort && !(await this.#hasEntryBehind(chain.segments, target.timeMs))) {
       throw new OutOfReach(
         `${this.#what} has a gap after entry ${lastIndex}: that time may be inside the gap`,
         `choose an earlier time, or entry ${lastIndex}`,
+        lastIndex,
       );
     }
     const last = target.kind === 'index' ? target.index : await this.#lastSegmentIndex(chain.segments, target.timeMs);
@@ -456,8 +461,10 @@ export function startOf(
     : from && { kind: 'time', timeMs: from.timeMs - 1 };
 }
 
-const isAtOrBefore = ({ index, timeMs }: SoundSnapshot['manifest'], target: RestoreTarget): boolean =>
-  target.kind === 'index' ? index <= target.index : timeMs <= target.timeMs;
+export const isAtOrBefore = (
+  { index, timeMs }: Pick<MachineState, 'index' | 'timeMs'>,
+  target: RestoreTarget,
+): boolean => (target.kind === 'index' ? index <= target.index : timeMs <= target.timeMs);
 
 /** Returns the oldest snapshot; undefined if the archive has the log's first entry. */
 function oldestStart(segments: readonly StoredSegment[], sound: readonly SoundSnapshot[]): SoundSnapshot | undefined {

@@ -11,18 +11,22 @@ import { entryIndex, entryKind, entryTimeMs } from '../base/entry.ts';
 import { errorText, OperationalError } from '../base/errors.ts';
 import type { LogBase } from '../base/log-base.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
-import { digestText, Machine } from '../engine/machine/machine.ts';
+import { digestText, Machine, type MachineReport } from '../engine/machine/machine.ts';
 import { applyEntry, ReplayReport, upkeep } from './replay.ts';
 import {
   END,
+  isAtOrBefore,
   isBehindTarget,
+  OutOfReach,
   type ReplayObserver,
   type Restore,
   type Restored,
   type RestoreEvents,
+  type RestoreStarts,
   type RestoreTarget,
   startOf,
 } from './restore.ts';
+import { decodeSidecar } from './sidecar.ts';
 import type { Seed } from './snapshotter-options.ts';
 import { loadMachine, type MachineMaking } from './stored-snapshot.ts';
 
@@ -71,20 +75,28 @@ interface Start {
   readonly next?: Restored['next'];
 }
 
+/** Cuts a target to the archive's end; the rest comes from the node's log. */
+const within = (target: RestoreTarget, reachesTo: number): RestoreTarget =>
+  target.kind === 'index' && target.index > reachesTo ? END : target;
+
 export class Survivor {
   readonly #options: SurvivorOptions;
   readonly #making: MachineMaking & { readonly report: ReplayReport };
-  readonly #remarks: string[] = [];
+  readonly #remarks = new Set<string>();
+  readonly #observesAll: boolean;
   #isFromArchive = false;
 
   constructor(options: SurvivorOptions) {
     this.#options = options;
+    this.#observesAll = options.observer !== undefined && options.observer.from === undefined;
     this.#making = { definition: options.definition, report: new ReplayReport(options.logger) };
   }
 
   /** Restores the state at the target; undefined: at the end. */
   async run(target: RestoreTarget | undefined, events: RestoreEvents): Promise<Survived> {
-    const start = (await this.#fromArchive(target ?? END, events)) ?? (await this.#fromDisk(target, events));
+    const archived = await this.#fromArchive(target ?? END, events);
+    this.#isFromArchive = archived !== undefined;
+    const start = archived ?? (await this.#fromDisk(target, events));
     const { machine, from } = start;
     const startIndex = machine.appliedIndex;
     const next = start.next ?? this.#replay(machine, target, events);
@@ -105,7 +117,7 @@ export class Survivor {
       from,
       entriesReplayed: machine.appliedIndex - startIndex,
       next,
-      remarks: this.#remarks,
+      remarks: [...this.#remarks],
     };
   }
 
@@ -136,39 +148,116 @@ export class Survivor {
     const { archive, log, seeds } = this.#options;
     if (archive === undefined) return undefined;
     try {
-      const { reachesTo } = await archive.plan(END);
+      const reachesTo = await this.#reachOf(archive);
       if (reachesTo < log.base.index && seeds.some(({ index }) => index >= log.base.index)) {
-        this.#remarks.push(`the archive ends at entry ${reachesTo}, before this log begins: it is not needed`);
+        this.#remarks.add(`the archive ends at entry ${reachesTo}, before this log begins: it is not needed`);
         return undefined;
       }
-      // The part of the target that is beyond the archive comes from the node's log.
-      const within = target.kind === 'index' && target.index > reachesTo ? END : target;
-      const { machine, next } = await archive.run(within, events);
-      this.#isFromArchive = true;
-      return {
-        machine,
-        from: `the archive, to entry ${machine.appliedIndex}`,
-        ...(next === undefined ? {} : { next }),
-      };
+      const { machine, next } = await this.#replayArchive(archive, within(target, reachesTo), events);
+      return { machine, next, from: `the archive, to entry ${machine.appliedIndex}` };
     } catch (thrown) {
       if (!(thrown instanceof OperationalError)) throw thrown;
-      this.#remarks.push(`the archive is not used: ${thrown.message}`);
-      return undefined;
+      const start = thrown instanceof OutOfReach ? await this.#fromSeedAndArchive(archive, target, events) : undefined;
+      if (start === undefined) this.#remarks.add(`the archive is not used: ${thrown.message}`);
+      return start;
     }
   }
 
+  /**
+   * Replays the archive on a snapshot of this disk, such as `restore/` in place of a damaged first snapshot. undefined:
+   * the archive leads from there neither to the target nor to the node's log.
+   */
+  async #fromSeedAndArchive(
+    archive: Restore,
+    target: RestoreTarget,
+    events: RestoreEvents,
+  ): Promise<Start | undefined> {
+    const { observer } = this.#options;
+    for (const seed of this.#orderedSeeds()) {
+      const name = `the snapshot of entry ${seed.index} on this disk`;
+      const starts: RestoreStarts = {
+        originIndex: seed.index,
+        isAllowed: (index) => index === seed.index,
+        load: (_, report) => this.#load(seed, report, events),
+      };
+      try {
+        const { state } = decodeSidecar(await seed.source.sidecar());
+        if (!isAtOrBefore(state, startOf(target, observer) ?? target)) continue;
+        const reachesTo = await this.#reachOf(archive, starts);
+        const isUseful = this.#continuesFrom(reachesTo) || (await archive.hasArchived(target, Infinity));
+        if (reachesTo === seed.index || !isUseful) return undefined;
+        const { machine, next } = await this.#replayArchive(archive, within(target, reachesTo), events, starts);
+        return { machine, next, from: `${name} and the archive, to entry ${machine.appliedIndex}` };
+      } catch (thrown) {
+        this.#remarks.add(`the archive cannot be replayed from ${name}: ${errorText(thrown)}`);
+        // A later snapshot would hide the history that the node's log has before it.
+        if (this.#observesAll) return undefined;
+      }
+    }
+    return undefined;
+  }
+
+  /** Returns the index at which the archive ends, or has its first gap. */
+  #reachOf(archive: Restore, starts?: RestoreStarts): Promise<number> {
+    return archive.plan(END, starts).then(
+      ({ reachesTo }) => reachesTo,
+      (thrown: unknown) => this.#noteGap(thrown),
+    );
+  }
+
+  /** Replays up to the target, or up to a gap from which the node's log continues. */
+  async #replayArchive(
+    archive: Restore,
+    target: RestoreTarget,
+    events: RestoreEvents,
+    starts?: RestoreStarts,
+  ): Promise<Restored> {
+    try {
+      return await archive.run(target, events, starts);
+    } catch (thrown) {
+      const index = this.#noteGap(thrown);
+      if (!this.#continuesFrom(index)) throw thrown;
+      return this.#replayArchive(archive, { kind: 'index', index }, events, starts);
+    }
+  }
+
+  /** Returns false if the node's log begins after this entry, or a snapshot on its disk is newer than both. */
+  #continuesFrom(index: number): boolean {
+    const { log, seeds } = this.#options;
+    return index >= log.base.index && seeds.every((seed) => seed.index <= Math.max(index, log.lastIndex));
+  }
+
+  /**
+   * Returns the last entry before the gap that an error reports; throws other errors. An observer of everything gives
+   * up an archive with a gap, since the disk's history may begin earlier.
+   */
+  #noteGap(thrown: unknown): number {
+    if (!(thrown instanceof OutOfReach) || thrown.gapAfter === undefined || this.#observesAll) throw thrown;
+    this.#remarks.add(`the archive has a gap after entry ${thrown.gapAfter}`);
+    return thrown.gapAfter;
+  }
+
+  /** Returns the snapshots to try, newest first. An observer of everything needs the oldest, or a whole log. */
+  #orderedSeeds(): readonly Seed[] {
+    const { log, seeds } = this.#options;
+    if (!this.#observesAll) return seeds;
+    return log.base.index === 0 ? [] : seeds.toReversed();
+  }
+
+  #load(seed: Seed, report: MachineReport, events: RestoreEvents): Promise<Machine> {
+    return loadMachine(seed.source, seed, { ...this.#making, report }, (done, total) =>
+      events.progress('loading', done, total),
+    );
+  }
+
   async #fromDisk(target: RestoreTarget | undefined, events: RestoreEvents): Promise<Start> {
-    const { log, seeds, observer } = this.#options;
+    const { log, observer } = this.#options;
     const errors: string[] = [];
-    const start = startOf(target, observer);
-    const isFromOldest = observer !== undefined && start === undefined;
-    for (const seed of isFromOldest ? seeds.toReversed() : seeds) {
-      if (isFromOldest && log.base.index === 0) break;
+    const start = startOf(target, observer) ?? target;
+    for (const seed of this.#orderedSeeds()) {
       if (seed.index < log.base.index || (start?.kind === 'index' && seed.index > start.index)) continue;
       try {
-        const machine = await loadMachine(seed.source, seed, this.#making, (done, total) =>
-          events.progress('loading', done, total),
-        );
+        const machine = await this.#load(seed, this.#making.report, events);
         if (start?.kind !== 'time' || machine.timeMs <= start.timeMs)
           return { machine, from: `the snapshot of entry ${seed.index} on this disk` };
         machine.abandon();
@@ -184,9 +273,9 @@ export class Survivor {
     const why =
       errors.length === 0 ? 'there is none on this disk' : `none on this disk can be loaded (${errors.join('; ')})`;
     const archived =
-      this.#remarks.length === 0
+      this.#remarks.size === 0
         ? '; name the object store of the cluster as well, if it has one'
-        : `; ${this.#remarks.join('; ')}`;
+        : `; ${[...this.#remarks].join('; ')}`;
     throw new OperationalError(
       'SNAPSHOT',
       `${log.place} begins after entry ${log.base.index}, so that point needs a snapshot of that entry or a ` +
@@ -200,19 +289,19 @@ export class Survivor {
     const from = machine.appliedIndex;
     if (from >= log.lastIndex) {
       if (from > log.lastIndex)
-        this.#remarks.push(`the log on this disk ends at entry ${log.lastIndex}, and adds nothing`);
+        this.#remarks.add(`the log on this disk ends at entry ${log.lastIndex}, and adds nothing`);
       return undefined;
     }
     const term = log.term(from);
     if (term === undefined) {
-      this.#remarks.push(
+      this.#remarks.add(
         `the log on this disk begins after entry ${log.base.index}, which leaves a gap from entry ${from}: it ` +
           'adds nothing',
       );
       return undefined;
     }
     if (term !== machine.appliedTerm) {
-      this.#remarks.push(
+      this.#remarks.add(
         `the log on this disk differs from the archive at entry ${from}: its entries from there on were never ` +
           'committed, and are left out',
       );
