@@ -2,6 +2,7 @@ import os from 'node:os';
 import { defineConfig } from 'vitest/config';
 import { nativeSources } from './test/lib/native-sources.ts';
 import { sharingFiles, SlowestFirst } from './test/lib/schedule.ts';
+import { filesOutside, ONLY_TIER, TAGS } from './test/lib/tiers.ts';
 
 // Node.js reads these certificates at every start, for 60 ms. Tests start thousands of processes, and none of them
 // leaves this machine.
@@ -9,6 +10,7 @@ delete process.env['NODE_EXTRA_CA_CERTS'];
 
 const common = {
   pool: 'forks',
+  tags: TAGS,
   // Each keyspace takes 64 MiB outside the heap, which starts a major collection. Helper threads triple its cost.
   execArgv: ['--single-threaded-gc'],
   // These limits only end tests that hang: a busy machine must not reach them.
@@ -18,6 +20,7 @@ const common = {
 };
 
 const sharing = sharingFiles();
+const otherTiers = ONLY_TIER === undefined ? [] : filesOutside(ONLY_TIER);
 const globalSetup = ['test/e2e/global-setup.ts'];
 
 // `unit` and `unit-shared` run src in the workers themselves. `e2e` starts real holdfast processes from dist, and
@@ -26,7 +29,7 @@ const projects = [
   {
     name: 'unit',
     include: ['test/**/*.test.ts'],
-    exclude: ['test/e2e/**', 'test/ecosystem/**', '**/node_modules/**', ...sharing],
+    exclude: ['test/e2e/**', 'test/ecosystem/**', ...sharing],
   },
   // Loading and warming up src takes longer than most of these files' tests.
   { name: 'unit-shared', include: sharing, isolate: false, setupFiles: ['test/lib/fresh-helpers.ts'] },
@@ -40,6 +43,9 @@ export default defineConfig({
     // The extra worker uses the time in which others wait for elections, timers and disks.
     maxWorkers: Math.min(os.availableParallelism() + 1, 8),
     sequence: { sequencer: SlowestFirst },
-    projects: projects.map((project) => ({ plugins: [nativeSources], test: { ...common, ...project } })),
+    projects: projects.map((project) => ({
+      plugins: [nativeSources],
+      test: { ...common, ...project, exclude: ['**/node_modules/**', ...(project.exclude ?? []), ...otherTiers] },
+    })),
   },
 });

@@ -3,6 +3,7 @@ import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { exclusively } from './lock.mjs';
 import { demandNodeVersion } from './node-version.mjs';
 
 export const root = fileURLToPath(new URL('..', import.meta.url));
@@ -30,7 +31,16 @@ const modified = (file) => fs.statSync(path.join(root, file), { throwIfNoEntry: 
 export function install(folder = '.') {
   demandNodeVersion();
   const installed = path.join(folder, 'node_modules/.package-lock.json');
-  if (modified(installed) >= modified(path.join(folder, 'package-lock.json')) && modified(installed) > 0) return;
+  const isStale = () =>
+    modified(installed) === 0 || modified(installed) < modified(path.join(folder, 'package-lock.json'));
+  exclusively(path.join(root, folder, '.install.lock'), isStale, () => {
+    cleanInstall(folder);
+    const now = new Date();
+    fs.utimesSync(path.join(root, installed), now, now);
+  });
+}
+
+function cleanInstall(folder) {
   const modules = path.join(root, folder, 'node_modules');
   if (fs.lstatSync(modules, { throwIfNoEntry: false })?.isSymbolicLink()) {
     console.error(`holdfast: ${modules} is out of date, and a link whose target npm ci would empty. Remove the link.`);
@@ -44,8 +54,6 @@ export function install(folder = '.') {
     cwd: path.join(root, folder),
     stdio: TO_STDERR,
   });
-  const now = new Date();
-  fs.utimesSync(path.join(root, installed), now, now);
 }
 
 function newest(dir) {
@@ -73,18 +81,27 @@ const isFresh = (dist, marker) => {
 
 /** Builds src into dist if dist is missing or stale: checks types, compiles each module, and bundles (bundle.mjs). */
 export function build(force = false) {
-  if (!force && isFresh(DIST, '.built')) return;
-  console.error('holdfast: checking types and compiling src, which takes about a minute');
-  run(process.execPath, [compiler, '-p', 'tsconfig.build.json'], { stdio: TO_STDERR });
-  join(DIST);
-  fs.writeFileSync(path.join(DIST, '.built'), '');
+  const isStale = () => force || !isFresh(DIST, '.built');
+  exclusively(buildLock(DIST), isStale, () => {
+    console.error('holdfast: checking types and compiling src, which takes about a minute');
+    run(process.execPath, [compiler, '-p', 'tsconfig.build.json'], { stdio: TO_STDERR });
+    join(DIST);
+    fs.writeFileSync(path.join(DIST, '.built'), '');
+  });
 }
 
 /** Builds only the package's files. It skips the type check, and is about twenty times faster. */
 export function buildPackage(dist = DIST) {
-  if (isFresh(dist, '.joined')) return;
-  console.error('holdfast: compiling src, which takes a few seconds');
-  join(dist);
+  const isStale = () => !isFresh(dist, '.joined');
+  exclusively(buildLock(dist), isStale, () => {
+    console.error('holdfast: compiling src, which takes a few seconds');
+    join(dist);
+  });
+}
+
+function buildLock(dist) {
+  fs.mkdirSync(dist, { recursive: true });
+  return path.join(dist, '.build.lock');
 }
 
 function join(dist) {
@@ -95,7 +112,6 @@ function join(dist) {
 
 /** Removes earlier bundles, and the output of sources that no longer exist. */
 function removeStale(dist) {
-  if (!fs.existsSync(dist)) return;
   for (const file of fs.readdirSync(dist, { recursive: true })) {
     const source = file.replace(/(\.js|\.js\.map|\.d\.ts)$/, '.ts');
     if (source !== file && !fs.existsSync(path.join(root, 'src', source))) fs.rmSync(path.join(dist, file));

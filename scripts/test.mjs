@@ -1,7 +1,8 @@
-// `npm test`, `npm run test:ecosystem` and `npm run test:all`, as `test.mjs own|ecosystem|all [vitest's arguments]`.
-// Installs, builds, runs the tests in one pool of workers, and closes with the slowest files and the true counts of all
-// that ran. With RECORD_TIMES=1 it writes the time of each file to test/times.json.
+// `npm test`, `npm run test:ci`, `test:ecosystem` and `test:all`, as `test.mjs SUITE [vitest's arguments]`. Installs,
+// builds, runs the tests in one pool of workers, and closes with the slowest files, what did not run, and the true
+// counts. With RECORD_TIMES=1 it writes the time of each file to test/times.json. test/lib/tiers.ts defines the tiers.
 import { spawnSync } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
@@ -13,12 +14,44 @@ const SLOWEST_FILES = 10;
 const TIMES = path.join(root, 'test/times.json');
 /** Faster files are not recorded: their order does not matter. */
 const RECORDED_SECONDS_MIN = 2;
-/** Vitest's arguments for each suite. */
-const SUITES = new Map([
-  ['own', ['--project=!ecosystem']],
-  ['ecosystem', ['--project=ecosystem']],
-  ['all', []],
-]);
+/** The seed of the first two tiers, which must fail only because of a change. */
+const FIXED_SEED = 'holdfast';
+
+/**
+ * @typedef {object} Suite
+ * @property {string} [tier] Limits the run to the files of this tier, and to their tests without a tag.
+ * @property {string[]} args Vitest's arguments.
+ * @property {() => void} prepare Installs what the suite needs beyond the project's own packages.
+ * @property {string} [rest] Tells the reader how to run what the suite leaves out.
+ */
+
+function prepareEcosystem() {
+  ensureTools();
+  install('test/programs');
+  install('test/programs/search');
+  ensureLibraries();
+}
+
+/** @type {Record<string, Suite>} */
+const SUITES = {
+  quick: {
+    tier: 'quick',
+    args: [],
+    prepare: () => undefined,
+    rest:
+      'This was the quick tier, which installs no system packages. These commands install them, and run the rest:\n' +
+      '  npm run test:ci     the slower unit tests, and the end-to-end tests that guard data\n' +
+      '  npm run test:all    every test, with fresh seeds; about an hour on two cores',
+  },
+  ci: {
+    tier: 'ci',
+    args: [],
+    prepare: ensureTools,
+    rest: 'This was the second tier. `npm run test:all` runs every test.',
+  },
+  ecosystem: { args: ['--project=ecosystem'], prepare: prepareEcosystem },
+  all: { args: [], prepare: prepareEcosystem },
+};
 
 /** @typedef {import('vitest/node').JsonTestResults} Report */
 /** @typedef {Report['testResults']} Files */
@@ -29,8 +62,9 @@ const readJson = (file) => JSON.parse(fs.readFileSync(file, 'utf8'));
 /**
  * Returns vitest's exit, and its JSON report unless it ended without one.
  * @param {readonly string[]} args
+ * @param {NodeJS.ProcessEnv} env
  */
-function runVitest(args) {
+function runVitest(args, env) {
   const out = fs.mkdtempSync(path.join(os.tmpdir(), 'holdfast-test-'));
   const file = path.join(out, 'report.json');
   const { status, signal } = spawnSync(
@@ -43,7 +77,7 @@ function runVitest(args) {
       `--outputFile.json=${file}`,
       ...args,
     ],
-    { cwd: root, stdio: 'inherit' },
+    { cwd: root, stdio: 'inherit', env },
   );
   const report = fs.existsSync(file) ? /** @type {Report} */ (readJson(file)) : undefined;
   fs.rmSync(out, { recursive: true, force: true });
@@ -92,21 +126,43 @@ function printFailures(files) {
   }
 }
 
-const [suite = '', ...more] = process.argv.slice(2);
-const projects = SUITES.get(suite);
-if (projects === undefined) {
-  console.error(`holdfast: the first argument must be one of ${[...SUITES.keys()].join(', ')}, not '${suite}'`);
+/**
+ * Names the files with tests that were skipped, and returns the number of those tests. Tests that a tag moves to the
+ * third tier do not count.
+ * @param {Files} files
+ * @param {boolean} runsTags
+ */
+function printSkipped(files, runsTags) {
+  let total = 0;
+  for (const { name, assertionResults } of files) {
+    const { length } = assertionResults.filter(
+      ({ status, tags }) => status !== 'passed' && status !== 'failed' && (runsTags || tags.length === 0),
+    );
+    if (length === 0) continue;
+    if (total === 0) console.log('Skipped tests, most for want of a tool (--reporter=verbose gives each reason):');
+    console.log(`${String(length).padStart(7)}    ${path.relative(root, name)}`);
+    total += length;
+  }
+  return total;
+}
+
+const [name = '', ...more] = process.argv.slice(2);
+const suite = Object.hasOwn(SUITES, name) ? SUITES[name] : undefined;
+if (suite === undefined) {
+  console.error(`holdfast: the first argument must be one of ${Object.keys(SUITES).join(', ')}, not '${name}'`);
   process.exit(1);
 }
 install();
-ensureTools();
-if (suite !== 'own') {
-  install('test/programs');
-  install('test/programs/search');
-  ensureLibraries();
-}
+suite.prepare();
 
-const { status, signal, report } = runVitest([...projects, ...more]);
+// Files that are asked for by their path run whole, whatever their tier.
+const tier = more.some((arg) => /(^|\/)test\//.test(arg)) ? undefined : suite.tier;
+const seed = process.env['TEST_SEED'] ?? (suite.tier === undefined ? randomBytes(6).toString('hex') : FIXED_SEED);
+console.log(`TEST_SEED=${seed}`);
+const { status, signal, report } = runVitest(
+  [...suite.args, ...(tier === undefined ? [] : ['--tagsFilter=!timed && !long']), ...more],
+  { ...process.env, TEST_TIER: tier, TEST_SEED: seed },
+);
 if (report === undefined) {
   console.error(`holdfast: the tests left no report (status ${status}, signal ${signal})`);
   console.log('\n0 passed, 1 failed');
@@ -114,10 +170,12 @@ if (report === undefined) {
 }
 if (process.env['RECORD_TIMES'] === '1') recordTimes(report.testResults);
 printSlowest(report.testResults);
+const skipped = printSkipped(report.testResults, tier === undefined);
+if (tier !== undefined) console.log(`\n${suite.rest}`);
 printFailures(report.testResults);
 // A file that cannot be loaded, a hook that fails and an unhandled error fail the run without failing a test.
 const failed =
   status !== 0 && report.numFailedTests === 0 ? Math.max(1, report.numFailedTestSuites) : report.numFailedTests;
-const skipped = report.numPendingTests + report.numTodoTests;
+if (failed > 0) console.error(`\nTEST_SEED=${seed} repeats the seeds of this run.`);
 console.log(`\n${report.numPassedTests} passed, ${failed} failed${skipped > 0 ? `, ${skipped} skipped` : ''}`);
 process.exitCode = failed > 0 ? 1 : 0;

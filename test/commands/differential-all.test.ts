@@ -1,5 +1,6 @@
 // One random stream of the commands of all types, on few keys that change their type now and then, to this node and a
 // live redis-server: the same replies, and the same data by DEBUG DIGEST. COMMANDS=2000000 makes it longer.
+// Tier: quick
 import { expect } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
 import { DatasetDigest } from '../../src/commands/server/debug-digest.ts';

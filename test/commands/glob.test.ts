@@ -51,7 +51,7 @@ describe('glob', () => {
     expect(globMatch(bytes, 2, 5, bytes, 7, 12)).toBe(false);
   });
 
-  test('many stars do not take long', () => {
+  test('many stars do not take long', { tags: 'timed' }, () => {
     const started = performance.now();
     expect(globMatchText('a*'.repeat(40) + 'b', 'a'.repeat(20_000))).toBe(false);
     expect(globMatchText('*[a-z]'.repeat(30) + '0', 'a'.repeat(20_000))).toBe(false);

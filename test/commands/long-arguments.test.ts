@@ -44,7 +44,7 @@ test('BITFIELD with more operations than a call has arguments', () => {
   expect(harness.run('bitfield', 'k', 'get', 'u32', '0')).toEqual([count]);
 });
 
-test('a score of 128 KB costs no more than its bytes', () => {
+test('a score of 128 KB costs no more than its bytes', { tags: 'timed' }, () => {
   const harness = new Harness();
   const digits = '1'.repeat(128 * 1024);
   const took = processorMs(() => {
@@ -56,7 +56,7 @@ test('a score of 128 KB costs no more than its bytes', () => {
   expect(took).toBeLessThan(1500);
 });
 
-test('an error text with long rows of line ends costs no more than its characters', () => {
+test('an error text with long rows of line ends costs no more than its characters', { tags: 'timed' }, () => {
   const writer = new ReplyWriter();
   const ends = '\r\n'.repeat(32 * 1024);
   expect(processorMs(() => writer.error(`ERR a${ends}b${ends}`))).toBeLessThan(500);

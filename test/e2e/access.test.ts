@@ -1,4 +1,5 @@
 // Who comes in, with real clients: tokens in place of passwords, and what the audit log has of that.
+// Tier: all
 import { generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,5 @@
 // Members whose addresses change: by the name that they are known by, and by command.
+// Tier: all
 import fs from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';

@@ -1,4 +1,5 @@
 // Announced addresses on real processes. Nothing listens at them, so a node that dialled one would fail.
+// Tier: all
 import { expect, test } from 'vitest';
 import { startCluster } from './lib/cluster.ts';
 import type { TestNode } from './lib/node-process.ts';

@@ -1,5 +1,6 @@
 // Commands over a value that is far larger than the JavaScript heap could copy: the node answers all of them, and
 // starts again from a log that holds them.
+// Tier: all
 import fs from 'node:fs';
 import { expect, test } from 'vitest';
 import { startCluster } from './lib/cluster.ts';

@@ -1,4 +1,5 @@
 // Bloom filters on real nodes: import, node-redis through a follower, restart, and export.
+// Tier: all
 import { fileURLToPath } from 'node:url';
 import { createClient } from 'redis';
 import { expect, onTestFinished, test } from 'vitest';

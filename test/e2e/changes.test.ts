@@ -1,4 +1,5 @@
 // The change stream on real nodes: over a failover, from the archive, and through `holdfast changes`.
+// Tier: all
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { startCluster, tempDir } from './lib/cluster.ts';

@@ -1,4 +1,5 @@
 // The harness can see: three redis-servers, whose failover by hand loses acknowledged writes.
+// Tier: all
 import { spawn, spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import { expect, onTestFinished, test } from 'vitest';

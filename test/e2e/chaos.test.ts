@@ -1,4 +1,5 @@
 // `holdfast chaos` with a fresh seed: it breaks what it can, and finds nothing wrong.
+// Tier: all
 import fs from 'node:fs';
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';

@@ -1,4 +1,5 @@
 // The libraries that people use, against the leader and against followers.
+// Tier: all
 import { spawnSync } from 'node:child_process';
 import { Redis } from 'ioredis';
 import { createClient, RESP_TYPES } from 'redis';

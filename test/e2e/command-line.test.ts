@@ -1,4 +1,5 @@
 // The command line: mistakes are named where they are, nothing starts by accident, and nothing shares a directory.
+// Tier: all
 import fs from 'node:fs';
 import net from 'node:net';
 import path from 'node:path';

@@ -1,6 +1,7 @@
 // Every command with arguments of every kind, beside a redis-server: a fault is what takes twenty times its processor
 // time and over 100 ms, what throws, and what ends the node. Each case has a seed of its own; a block of them shares
 // the data and who listens. Commands that the redis-server lacks have bounds of their own (lib/own-bounds.ts).
+// Tier: all
 import { expect, test } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
 import { Oracle, oracleMissing } from '../commands/oracle.ts';

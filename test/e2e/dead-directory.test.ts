@@ -1,6 +1,7 @@
 // The data directory of a node that could never start again: its log has an entry that says one record more than it
 // has, as builds up to 1eb260c wrote where a script ran while keys were evicted. MAKE_DEAD_DATA=1eb260cd npx vitest run
 // test/e2e/dead-directory.test.ts makes it.
+// Tier: all
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';

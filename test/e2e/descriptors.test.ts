@@ -1,4 +1,5 @@
 // A node that may open few files, and has more clients than it can take.
+// Tier: all
 import fs from 'node:fs';
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';

@@ -1,4 +1,5 @@
 // A cluster inside a program: several at once, kept data, and nothing left behind however the program ends.
+// Tier: all
 import { spawn } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';

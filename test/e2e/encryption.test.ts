@@ -1,5 +1,6 @@
 // Data directories that are encrypted: nobody who has the disk alone finds a key or a value; keys are renewed, and a
 // node without the right one refuses to start and loses nothing.
+// Tier: all
 import { randomBytes } from 'node:crypto';
 import fs from 'node:fs';
 import os from 'node:os';

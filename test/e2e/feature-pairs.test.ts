@@ -1,5 +1,6 @@
 // The test of pairs: runs each "yes" of the table in docs/guarantees.md, and meets the refusal of each "no". Two
 // set-ups have many features at once, and check the promises of all after each kill.
+// Tier: all
 import fs from 'node:fs';
 import { describe, expect, onTestFailed, onTestFinished, test } from 'vitest';
 import { Oracle, oracleMissing } from '../commands/oracle.ts';

@@ -1,5 +1,6 @@
 // Garbage on the port for clients and on the port for peers: the node stays up, serves meanwhile, and its memory
 // returns.
+// Tier: all
 import net from 'node:net';
 import { expect, test } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';

@@ -1,4 +1,5 @@
 // Clean stops: the leadership is handed over, nothing acknowledged is lost, and nobody is left in doubt for long.
+// Tier: all
 import { expect, onTestFinished, test } from 'vitest';
 import { removeWhole } from '../../src/platform/remove-whole.ts';
 import { sharedCluster, tempDir } from './lib/cluster.ts';

@@ -1,4 +1,5 @@
 // Work that is small in bytes and large in time, on real processes: no record of it may run so long that a node ends.
+// Tier: all
 import { expect, test } from 'vitest';
 import { startCluster } from './lib/cluster.ts';
 import type { TestNode } from './lib/node-process.ts';

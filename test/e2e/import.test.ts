@@ -1,5 +1,6 @@
 // `holdfast import` of a file that has more than Holdfast: all of that is named before anything is sent, and the rest
 // loaded where asked.
+// Tier: all
 import fs from 'node:fs';
 import path from 'node:path';
 import { expect, test } from 'vitest';

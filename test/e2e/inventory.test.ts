@@ -1,5 +1,6 @@
 // Players' inventories on three nodes while the leader is killed: what moves from one hash to another in a transaction
 // is never lost and never there twice, as any node shows it at any moment.
+// Tier: all
 import { describe, expect, test } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
 import { freshSeed } from '../lib/seeds.ts';

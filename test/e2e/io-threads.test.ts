@@ -1,4 +1,5 @@
 // What clumsy clients do to a node whose sockets belong to I/O threads.
+// Tier: all
 import { randomBytes } from 'node:crypto';
 import fs from 'node:fs';
 import net from 'node:net';

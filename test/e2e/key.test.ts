@@ -1,4 +1,5 @@
 // `holdfast key` and `holdfast log query` beside a real node with a password, an encrypted store and an audit log.
+// Tier: all
 import { randomBytes } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';

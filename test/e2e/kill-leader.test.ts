@@ -1,5 +1,6 @@
 // The leader is killed with kill -9 again and again under full write load; nothing acknowledged may be missing.
 import { expect, test } from 'vitest';
+import { ASSERTS_DURATIONS } from '../lib/tiers.ts';
 import { startCluster } from './lib/cluster.ts';
 import { Load } from './lib/load.ts';
 import { spread, spreadText } from './lib/until.ts';
@@ -39,6 +40,6 @@ test(
     const { dump } = await cluster.agree();
     expect(load.faults(dump)).toEqual([]);
     // A busy machine may hold up any of them, but a cluster that is slow to elect is slow every time.
-    expect(spread(lasts).min).toBeLessThan(FLOW_MS_MAX);
+    if (ASSERTS_DURATIONS) expect(spread(lasts).min).toBeLessThan(FLOW_MS_MAX);
   },
 );

@@ -1,4 +1,5 @@
 // A value that is larger than a command may be moves in and out of a cluster. Lowered limits keep it small.
+// Tier: all
 import fs from 'node:fs';
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';

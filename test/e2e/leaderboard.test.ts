@@ -1,5 +1,6 @@
 // Leaderboards on three nodes while the leader is killed: every score that was acknowledged stays, and the ranks,
 // neighbours and counts that any node gives are those of a plain sorted list.
+// Tier: all
 import { describe, expect, test } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
 import { freshSeed } from '../lib/seeds.ts';

@@ -1,4 +1,5 @@
 // Limits and locks at the door: maxmemory, requirepass, maxclients, protected mode.
+// Tier: all
 import net from 'node:net';
 import os from 'node:os';
 import { expect, onTestFinished, test } from 'vitest';

@@ -1,4 +1,5 @@
 // `holdfast export` from shards, and into a Redis Cluster.
+// Tier: all
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
 import { Oracle, oracleMissing } from '../commands/oracle.ts';

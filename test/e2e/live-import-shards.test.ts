@@ -1,4 +1,5 @@
 // `holdfast import` from all masters of a Redis Cluster, and into shards.
+// Tier: all
 import fs from 'node:fs';
 import path from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest';

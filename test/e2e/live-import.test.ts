@@ -1,4 +1,5 @@
 // `holdfast import redis://…`: a live server moves in while it is written to, and no write is lost.
+// Tier: all
 import fs from 'node:fs';
 import net from 'node:net';
 import os from 'node:os';

@@ -1,4 +1,5 @@
 // `holdfast local`: ports that are taken, ports that are free, and an end that takes everything along.
+// Tier: all
 import fs from 'node:fs';
 import net from 'node:net';
 import path from 'node:path';

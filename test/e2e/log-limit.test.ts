@@ -1,6 +1,7 @@
 // The object store fails, the log grows to its limit: writes are refused with the reason, all else goes on, and once
 // the store is fixed a snapshot lets the log be cut and writes come back by themselves. Nothing that was acknowledged
 // is missing.
+// Tier: all
 import fs from 'node:fs';
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';

@@ -1,5 +1,6 @@
 // One client sends a long pipeline at once. What the others wait for is compared with the time that all of it takes:
 // that holds on a slow machine too.
+// Tier: all
 import net from 'node:net';
 import { expect, test } from 'vitest';
 import { startCluster } from './lib/cluster.ts';

@@ -1,4 +1,5 @@
 // Members that come and go in real processes, under write load: nothing acknowledged may be missing.
+// Tier: all
 import fs from 'node:fs';
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';

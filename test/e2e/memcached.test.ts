@@ -1,5 +1,6 @@
 // The memcached port of three nodes with I/O threads: a long pipeline, a restart from a snapshot, and a change of the
 // members.
+// Tier: all
 import net from 'node:net';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { CACHE_NODES, cachePort } from './lib/cache-nodes.ts';

@@ -1,4 +1,5 @@
 // The memory ceiling on real processes: a full cluster refuses writes before its processes outgrow their limit.
+// Tier: all
 import fs from 'node:fs';
 import { expect, test } from 'vitest';
 import { KiB, MiB } from '../../src/base/limits.ts';

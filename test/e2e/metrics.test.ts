@@ -1,4 +1,5 @@
 // The HTTP port of a real node, as Prometheus sees it.
+// Tier: all
 import { spawn, spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';

@@ -1,5 +1,6 @@
 // MIGRATE between a node and redis-server, both ways, with its errors beside redis-server's own; and a key that is
 // written while it moves.
+// Tier: all
 import { once } from 'node:events';
 import net from 'node:net';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';

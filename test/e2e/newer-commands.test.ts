@@ -1,5 +1,6 @@
 // Commands that Redis 7.0 lacks, sent through a follower: the same replies as the newer server that has them, and the
 // same data on all nodes.
+// Tier: all
 import { onTestFinished, test } from 'vitest';
 import { besideNewer } from '../commands/beside-redis.ts';
 import { expectSameReplies, WAYS } from '../commands/newer/compare.ts';

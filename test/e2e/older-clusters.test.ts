@@ -1,5 +1,6 @@
 // Shards, and a primary with its standby, go on with what earlier commits wrote. The fixtures of one more commit are
 // made by MAKE_OLDER_DATA=COMMIT npx vitest run test/e2e/older-clusters.test.ts
+// Tier: all
 import { expect, test } from 'vitest';
 import type { TestNode } from './lib/node-process.ts';
 import {

@@ -4,9 +4,12 @@ import path from 'node:path';
 import { expect, test } from 'vitest';
 import { dumpOf, startCluster, type Cluster } from './lib/cluster.ts';
 import { runHoldfast } from './lib/node-process.ts';
+import { FIRST_VERSION_COMMIT } from './lib/older-build.ts';
 import { keptCommits, makeOlderData, unpackOlderData, type OlderData } from './lib/older-data.ts';
 
 const DIRECTIVES = ['--enable-debug-command', 'yes', '--snapshot-retention', '0'];
+/** The oldest and the newest of the kept commits. */
+const IN_CI = [FIRST_VERSION_COMMIT, '806d372'];
 
 const made = process.env['MAKE_OLDER_DATA'];
 if (made !== undefined) test(`the data of ${made} are made`, () => makeOlderData(made));
@@ -19,30 +22,41 @@ async function demandAll(cluster: Cluster, { dump, digest }: OlderData): Promise
   expect(await node.ask('DEBUG', 'DIGEST')).toBe(digest);
 }
 
-test.each([...commits])('a node goes on with the data directory and the object store of %s', async (commit) => {
-  const cluster = await startCluster({ nodes: 1, cold: true, directives: DIRECTIVES });
-  const expected = unpackOlderData(commit, cluster.dir);
-  const store = path.join(cluster.dir, 'objects');
-  const node = cluster.node(0);
-  node.start('--object-store', store);
-  await node.waitReady();
-  await demandAll(cluster, expected);
-  await node.save();
-  const { output } = await runHoldfast(['snapshot', 'verify', '--all', '--from', store]);
-  expect(output).toContain('are intact');
-});
+for (const commit of commits) {
+  const tags = IN_CI.includes(commit) ? [] : ['long'];
 
-test.each([...commits])('a cluster is restored from the object store of %s', async (commit) => {
-  const cluster = await startCluster({
-    nodes: 1,
-    cold: true,
-    directives: DIRECTIVES,
-    nodeDir: (_, dir) => path.join(dir, 'restored/n1'),
+  test(`a node goes on with the data directory and the object store of ${commit}`, { tags }, async () => {
+    const cluster = await startCluster({ nodes: 1, cold: true, directives: DIRECTIVES });
+    const expected = unpackOlderData(commit, cluster.dir);
+    const store = path.join(cluster.dir, 'objects');
+    const node = cluster.node(0);
+    node.start('--object-store', store);
+    await node.waitReady();
+    await demandAll(cluster, expected);
+    await node.save();
+    const { output } = await runHoldfast(['snapshot', 'verify', '--all', '--from', store]);
+    expect(output).toContain('are intact');
   });
-  const expected = unpackOlderData(commit, cluster.dir);
-  const restored = ['--to-index', String(expected.index), '--dir', path.join(cluster.dir, 'restored'), '--nodes', '1'];
-  const { output } = await runHoldfast(['restore', '--from', path.join(cluster.dir, 'objects'), ...restored]);
-  expect(output).toContain(`restored to entry ${expected.index}`);
-  await cluster.initAndStart();
-  await demandAll(cluster, expected);
-});
+
+  test(`a cluster is restored from the object store of ${commit}`, { tags }, async () => {
+    const cluster = await startCluster({
+      nodes: 1,
+      cold: true,
+      directives: DIRECTIVES,
+      nodeDir: (_, dir) => path.join(dir, 'restored/n1'),
+    });
+    const expected = unpackOlderData(commit, cluster.dir);
+    const restored = [
+      '--to-index',
+      String(expected.index),
+      '--dir',
+      path.join(cluster.dir, 'restored'),
+      '--nodes',
+      '1',
+    ];
+    const { output } = await runHoldfast(['restore', '--from', path.join(cluster.dir, 'objects'), ...restored]);
+    expect(output).toContain(`restored to entry ${expected.index}`);
+    await cluster.initAndStart();
+    await demandAll(cluster, expected);
+  });
+}

@@ -1,4 +1,5 @@
 // Runs the wrappers of docs/clients.md and the recipe of docs/fencing.md, as they are printed, while the leader is killed.
+// Tier: all
 import { execFile } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { promisify } from 'node:util';

@@ -1,5 +1,6 @@
 // Nodes of which none has an object-store configured: one snapshotter does for all, every log is cut, and what a disk
 // has spoiled or lost of a snapshot comes from a peer again.
+// Tier: all
 import fs from 'node:fs';
 import path from 'node:path';
 import { expect, test } from 'vitest';

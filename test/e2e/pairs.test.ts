@@ -1,5 +1,6 @@
 // Common settings in pairs, under random writes through three nodes, one of which is killed meanwhile: all stay up and
 // end with the same data.
+// Tier: all
 import { randomBytes } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';

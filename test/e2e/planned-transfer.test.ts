@@ -1,4 +1,5 @@
 // Connections that have asked a node for its role, when that role changes.
+// Tier: all
 import { expect, onTestFinished, test } from 'vitest';
 import { startCluster } from './lib/cluster.ts';
 import { RespClient } from './lib/resp.ts';

@@ -1,5 +1,6 @@
 // Commands that end every node that applies them: the members agree to refuse those, and go on with all that was
 // acknowledged.
+// Tier: all
 import fs from 'node:fs';
 import path from 'node:path';
 import { afterEach, expect, test } from 'vitest';

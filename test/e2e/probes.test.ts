@@ -1,4 +1,5 @@
 // What a container's surroundings see of a node: its probes, its reasons for waiting, and its stop behind a balancer.
+// Tier: all
 import fs from 'node:fs';
 import path from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';

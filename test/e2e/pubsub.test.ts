@@ -1,4 +1,5 @@
 // Messages between the clients of three nodes, while one of the nodes is killed and comes back.
+// Tier: all
 import { expect, test } from 'vitest';
 import { startCluster } from './lib/cluster.ts';
 import type { TestNode } from './lib/node-process.ts';

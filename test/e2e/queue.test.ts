@@ -1,5 +1,6 @@
 // A queue of jobs with workers on every node that wait for them, while leaders are killed: no job is lost, and none is
 // given twice.
+// Tier: all
 import { expect, test } from 'vitest';
 import { startCluster, type Cluster } from './lib/cluster.ts';
 import type { TestNode } from './lib/node-process.ts';

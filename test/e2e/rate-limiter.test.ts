@@ -1,5 +1,6 @@
 // Sliding-window rate limiters on three nodes while the leader is killed: no window, by the times of the admitted
 // operations themselves, ever holds more than the limit.
+// Tier: all
 import { describe, expect, test } from 'vitest';
 import { sharedCluster } from './lib/cluster.ts';
 import { Crew, fence, Fleet, killTheLeader, Roamer } from './lib/crew.ts';

@@ -1,4 +1,5 @@
 // holdfast shards rebalance and drain between real processes.
+// Tier: all
 import { Cluster as ClusterClient } from 'ioredis';
 import { expect, onTestFinished, test } from 'vitest';
 import { slotCount } from '../../src/base/slot-ranges.ts';

@@ -1,5 +1,6 @@
 // The whole way of a Redis Cluster's user, under load: into two shards, a third one with a rebalance, and the first one
 // drained and removed. Prints the longest wait of a client in each stage; a busy machine may make it long.
+// Tier: all
 import { Cluster as IoredisCluster } from 'ioredis';
 import { expect, onTestFinished, test } from 'vitest';
 import { oracleMissing } from '../commands/oracle.ts';

@@ -1,4 +1,5 @@
 // The replay process of this build, as a running node of this or an older release asks it.
+// Tier: all
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import path from 'node:path';

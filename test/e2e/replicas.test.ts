@@ -1,5 +1,6 @@
 // Stock redis-servers as read replicas of a node: whatever is written, also while they are sent all data, they end with
 // the same.
+// Tier: all
 import { randomUUID } from 'node:crypto';
 import { expect, onTestFinished, test } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';

@@ -1,4 +1,5 @@
 // Holdfast's own tools move the same values, whichever reply forms the clusters at their ends have.
+// Tier: all
 import fs from 'node:fs';
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';

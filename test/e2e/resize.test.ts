@@ -1,4 +1,5 @@
 // `holdfast resize` on real processes that all run `holdfast start`.
+// Tier: all
 import fs from 'node:fs';
 import { expect, test } from 'vitest';
 import { RespClient } from './lib/resp.ts';

@@ -1,5 +1,6 @@
 // What applications build on Redis, each across a kill -9 of the leader in the middle, through ioredis and node-redis
 // with their resending off: an unknown outcome is counted as such, never repeated blindly.
+// Tier: all
 import { expect, test } from 'vitest';
 import { attempt, connectLibrary, LIBRARIES, type Library, type TestClient } from './lib/clients.ts';
 import { sharedCluster, type Cluster } from './lib/cluster.ts';

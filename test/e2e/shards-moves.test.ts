@@ -1,4 +1,5 @@
 // Moves between real shards that are hard to finish: a very large key, a killed command, and a dead shard.
+// Tier: all
 import { randomBytes } from 'node:crypto';
 import { expect, onTestFinished, test } from 'vitest';
 import { MiB } from '../../src/base/limits.ts';

@@ -1,4 +1,5 @@
 // What operators do with shards: a backup of all at one moment, and members that move to another machine.
+// Tier: all
 import fs from 'node:fs';
 import path from 'node:path';
 import { expect, onTestFailed, onTestFinished, test } from 'vitest';

@@ -1,4 +1,5 @@
 // Shards that are restored, replaced, removed and lost, on real processes of one node each.
+// Tier: all
 import fs from 'node:fs';
 import path from 'node:path';
 import { beforeEach, expect, test } from 'vitest';

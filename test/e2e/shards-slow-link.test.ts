@@ -1,4 +1,5 @@
 // A move between real shards whose link is so slow that one step takes longer than any time limit.
+// Tier: all
 import { randomBytes } from 'node:crypto';
 import { expect, onTestFinished, test } from 'vitest';
 import { KiB } from '../../src/base/limits.ts';

@@ -1,4 +1,5 @@
 // holdfast shards move between real processes, under a cluster client.
+// Tier: all
 import { Cluster as ClusterClient } from 'ioredis';
 import { expect, onTestFinished, test } from 'vitest';
 import { parseOwnership } from '../../src/features/shards/machine/record.ts';

@@ -1,4 +1,5 @@
 // A node that has much to apply at its start: clients, elections and operators go to the members that can serve.
+// Tier: all
 import fs from 'node:fs';
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';

@@ -1,6 +1,7 @@
 // Object stores that are not shared: one node alone has the snapshots, the others have an empty store of their own, or
 // none. Who is too far behind starts from what a peer gives it, also where it is killed in the middle, and everybody's
 // log is cut.
+// Tier: all
 import { randomBytes } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';

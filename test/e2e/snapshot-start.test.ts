@@ -1,5 +1,6 @@
 // Logs that are cut behind published snapshots, in real processes: nodes that restart, were away, or lost their disk
 // start from a snapshot in the object store, and hold what the others hold.
+// Tier: all
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { removeWhole } from '../../src/platform/remove-whole.ts';

@@ -1,4 +1,5 @@
 // A standby and its primary in different releases: the standby is upgraded first.
+// Tier: all
 import { expect, test, type TestContext } from 'vitest';
 import { MACHINE_VERSION } from '../../src/base/machine-version.ts';
 import { Prng } from '../../src/base/prng.ts';

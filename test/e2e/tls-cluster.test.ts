@@ -1,5 +1,6 @@
 // TLS between nodes: what somebody on the way can read, who gets in, and certificates that are replaced while clients
 // write.
+// Tier: all
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { connect as connectPlain, createServer, type AddressInfo, type Socket } from 'node:net';
 import { join } from 'node:path';

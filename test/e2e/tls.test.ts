@@ -1,5 +1,6 @@
 // Clients over TLS as people have them: redis-cli and the libraries, with and without certificates, and what a wrong
 // one is told.
+// Tier: all
 import { execFile } from 'node:child_process';
 import { copyFileSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';

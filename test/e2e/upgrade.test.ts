@@ -1,4 +1,5 @@
 // `holdfast upgrade`: every member restarted by one command, under load.
+// Tier: all
 import fs from 'node:fs';
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';

@@ -1,4 +1,5 @@
 // Two members with data and a witness, as real processes.
+// Tier: all
 import fs from 'node:fs';
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';

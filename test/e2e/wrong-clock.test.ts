@@ -1,4 +1,5 @@
 // Wall clocks that are wrong, set by libfaketime in the processes' own environment; the monotonic clock is left alone.
+// Tier: all
 import fs from 'node:fs';
 import path from 'node:path';
 import { expect, test } from 'vitest';

@@ -2,6 +2,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
+import { recordedTimes, testFiles } from './tiers.ts';
 
 const ROOT = path.join(import.meta.dirname, '../..');
 const TESTS = path.join(ROOT, 'test');
@@ -37,15 +38,7 @@ export function sharingFiles(): string[] {
     }
     return true;
   };
-  return fs
-    .readdirSync(TESTS)
-    .filter((name) => !['e2e', 'ecosystem', 'programs'].includes(name) && !name.includes('.'))
-    .flatMap((folder) =>
-      fs
-        .readdirSync(path.join(TESTS, folder), { recursive: true, encoding: 'utf8' })
-        .map((name) => path.join('test', folder, name)),
-    )
-    .filter((file) => file.endsWith('.test.ts') && canShare(path.join(ROOT, file)));
+  return testFiles().filter((file) => !/^test\/(e2e|ecosystem)\//.test(file) && canShare(path.join(ROOT, file)));
 }
 
 /** Assumed time of a file that starts nodes and is not in test/times.json. */
@@ -57,7 +50,7 @@ const UNKNOWN_E2E_SECONDS = 30;
  */
 export class SlowestFirst extends BaseSequencer {
   override sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const times = JSON.parse(fs.readFileSync(path.join(TESTS, 'times.json'), 'utf8')) as Record<string, number>;
+    const times = recordedTimes();
     const secondsOf = ({ moduleId, project }: TestSpecification): number =>
       times[path.relative(ROOT, moduleId)] ?? (project.name.startsWith('unit') ? 0 : UNKNOWN_E2E_SECONDS);
     const shares = ({ project }: TestSpecification): number => Number(!project.config.isolate);

@@ -1,5 +1,5 @@
-// Seeds of random tests. They are fresh in every run, unless TEST_SEED fixes them all. CI derives it from the code, so
-// that each change is tried with new seeds, and a run of .ci/run by hand meets the same ones as the submission.
+// Seeds of random tests. TEST_SEED fixes them all: the first two tiers always set the same one, and test:all draws and
+// prints a new one. Without the variable they are fresh in every run.
 import { createHash, randomInt } from 'node:crypto';
 import path from 'node:path';
 import { expect } from 'vitest';

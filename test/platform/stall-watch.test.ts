@@ -24,7 +24,7 @@ async function stallUntilSeen(watch: StallWatch, begin: () => void): Promise<voi
 }
 
 describe('the stall watch', () => {
-  test('shows the longest stall, and none after a reset', async () => {
+  test('shows the longest stall, and none after a reset', { tags: 'timed' }, async () => {
     const watch = new StallWatch(watchStalls(5), 5);
     expect(watch.stallMsMax).toBe(0);
     await stallUntilSeen(watch, () => stall(STALL_MS));
@@ -35,7 +35,7 @@ describe('the stall watch', () => {
     expect(watch.stallMsMax).toBeLessThan(LEAST_MS);
   });
 
-  test("reads and resets another thread's", async () => {
+  test("reads and resets another thread's", { tags: 'timed' }, async () => {
     // The same call as watchStalls: a worker cannot import TypeScript here.
     const worker = new Worker(
       `const { parentPort } = require('node:worker_threads');

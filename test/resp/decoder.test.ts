@@ -235,7 +235,7 @@ describe('memory', () => {
     expect(decoder.memoryBytes).toBeLessThan(4096);
   });
 
-  test('a command of very many bulks in chunks takes linear time', () => {
+  test('a command of very many bulks in chunks takes linear time', { tags: 'timed' }, () => {
     const bulks = Array.from({ length: 200_000 }, (_, i) => `$${String(i).length + 1}\r\nk${i}\r\n`);
     const stream = bytesOf(`*200001\r\n$4\r\nMSET\r\n${bulks.join('')}`);
     const started = performance.now();

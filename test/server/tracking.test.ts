@@ -133,7 +133,7 @@ describe('on one node', () => {
     expect([a.take(), ab.take()]).toEqual([invalidate('abc'), '']);
   });
 
-  test('MSET of many keys costs no more for each than that of a few', () => {
+  test('MSET of many keys costs no more for each than that of a few', { tags: 'timed' }, () => {
     const node = ManualNode.leader('--notify-keyspace-events', 'KEA');
     const client = caching(node, 'BCAST');
     const words = Array.from({ length: 100_000 }, (_, i) => `k${i >> 1}`);

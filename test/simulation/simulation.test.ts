@@ -1,11 +1,9 @@
-// Runs the deterministic simulation in the unit tests: the seeds that once failed, a fixed range of others, and some of
-// the seeded bugs. The result depends only on the commit; `npm run simulate` searches fresh seeds. A failure prints the
-// command that runs it again.
-import { execFileSync } from 'node:child_process';
+// Runs the deterministic simulation on the seeds that once failed, and on a fixed range of others in each layout.
+// `npm run simulate` searches fresh seeds.
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
-import { type Edit, loadSimulation } from '../../scripts/simulation.mjs';
 import { freshSeed } from '../lib/seeds.ts';
+import { mustHold, simulation } from './must-hold.ts';
 import type { RunOptions } from './simulator.ts';
 
 const FIRST_SEED = 837_328_201_520;
@@ -15,8 +13,6 @@ const STANDBY_SEEDS = 6;
 const FOUNDING_SEEDS = 30;
 const DOCUMENTS_SEED = 1;
 const OLD_COPY_SEEDS = 3;
-/** Fixed, so that no run fails because its seeds happen to miss a seeded bug. */
-const HUNT_SEED = 1;
 
 interface Kept {
   readonly seed: number;
@@ -25,21 +21,7 @@ interface Kept {
 }
 
 const kept = JSON.parse(readFileSync(new URL('./regressions.json', import.meta.url), 'utf8')) as Kept[];
-const { addTo, describeFailure, describeTotals, newTotals, runSeed, SEEDED_BUGS } = await loadSimulation();
-
-function commit(): string {
-  try {
-    return execFileSync('git', ['rev-parse', '--short', 'HEAD'], { encoding: 'utf8' }).trim();
-  } catch {
-    return 'unknown';
-  }
-}
-
-function mustHold(options: RunOptions): ReturnType<typeof runSeed> {
-  const result = runSeed(options);
-  if (result.failure !== undefined) throw new Error(describeFailure(result, options, commit()));
-  return result;
-}
+const { addTo, describeTotals, newTotals, runSeed } = simulation;
 
 describe('the cluster in simulation', () => {
   for (const { seed, options, note } of kept) test(`seed ${seed}: ${note}`, () => void mustHold({ seed, ...options }));
@@ -124,22 +106,4 @@ describe('the cluster in simulation', () => {
     });
     expect(runSeed({ seed: seed + 1 }).traceHash).not.toBe(first.traceHash);
   });
-});
-
-describe('the simulation finds what was broken on purpose', () => {
-  test('the text that each seeded bug replaces stands once in its file', () => {
-    const count = ({ file, from }: Edit): number =>
-      readFileSync(new URL(`../../${file}`, import.meta.url), 'utf8').split(from).length - 1;
-    expect(SEEDED_BUGS.flatMap(({ edits = [] }) => edits).filter((edit) => count(edit) !== 1)).toEqual([]);
-  });
-
-  for (const { name, edits } of SEEDED_BUGS.filter(({ isQuick }) => isQuick === true)) {
-    test(name, async () => {
-      const { hunt, SEEDED_BUGS: bugs } = await loadSimulation(edits);
-      hunt(
-        bugs.find((bug) => bug.name === name)!,
-        HUNT_SEED,
-      );
-    });
-  }
 });

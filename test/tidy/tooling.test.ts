@@ -6,26 +6,34 @@ import path from 'node:path';
 import { expect, test } from 'vitest';
 import { cacheCode, withCodeCache } from '../e2e/lib/code-cache.ts';
 import { tempDir } from '../lib/temp-dir.ts';
+import { testFiles, type Tier, tierOf } from '../lib/tiers.ts';
 
 const ROOT = path.join(import.meta.dirname, '../..');
 
 const node = (args: readonly string[], env = process.env) =>
   spawnSync(process.execPath, args, { cwd: ROOT, encoding: 'utf8', env });
 
+/** Returns the files that Vitest would run in a tier, or without one. */
+const listed = (tier?: Tier): string[] =>
+  node(['node_modules/vitest/vitest.mjs', 'list', '--filesOnly'], { ...process.env, TEST_TIER: tier }).stdout.match(
+    /test\/\S+\.test\.ts/g,
+  ) ?? [];
+
 test('each test file belongs to exactly one project', () => {
-  const { stdout } = node(['node_modules/vitest/vitest.mjs', 'list', '--filesOnly']);
-  const present = fs
-    .readdirSync(path.join(ROOT, 'test'), { withFileTypes: true })
-    .filter(({ name }) => name !== 'programs')
-    .flatMap((entry) => {
-      const at = path.join('test', entry.name);
-      if (!entry.isDirectory()) return [at];
-      return fs
-        .readdirSync(path.join(ROOT, at), { recursive: true, encoding: 'utf8' })
-        .map((name) => path.join(at, name));
-    })
-    .filter((file) => file.endsWith('.test.ts'));
-  expect(stdout.match(/test\/\S+\.test\.ts/g)?.sort()).toEqual(present.sort());
+  expect(listed().sort()).toEqual(testFiles().sort());
+});
+
+test('each test file belongs to exactly one tier', () => {
+  expect([...listed('quick'), ...listed('ci'), ...listed('all')].sort()).toEqual(testFiles().sort());
+});
+
+test('a new test file runs in CI, unless it is of the ecosystem or names another tier', () => {
+  expect(tierOf('test/log/new.test.ts', '')).toBe('quick');
+  expect(tierOf('test/log/new.test.ts', '', 3)).toBe('ci');
+  expect(tierOf('test/e2e/new.test.ts', '')).toBe('ci');
+  expect(tierOf('test/ecosystem/new.test.ts', '')).toBe('all');
+  expect(tierOf('test/e2e/new.test.ts', '// Slow.\n// Tier: all\n')).toBe('all');
+  expect(() => tierOf('test/e2e/new.test.ts', '// Tier: slow\n')).toThrow(/new\.test\.ts: .* not 'slow'/);
 });
 
 test('the scripts that are exempt from lint and type check exist, and are named one by one', () => {

@@ -65,7 +65,7 @@ const BODIES: readonly string[] = [
   'local s = big .. t[1] s:byte(1)',
 ];
 
-test('a step takes about as long however long the arguments are', () => {
+test('a step takes about as long however long the arguments are', { tags: 'timed' }, () => {
   const slow: string[] = [];
   for (const body of BODIES) {
     const budget = new Budget();

@@ -75,7 +75,7 @@ beforeAll(async () => {
 });
 afterAll(() => node.stop());
 
-test('however a script runs away, a step takes about as long', async () => {
+test('however a script runs away, a step takes about as long', { tags: 'timed' }, async () => {
   const slow: string[] = [];
   for (const body of LOOPS) {
     const before = process.cpuUsage();

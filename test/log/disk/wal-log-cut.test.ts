@@ -1,4 +1,5 @@
 // Cutting the log and starting it behind a snapshot: what is readable, what a crash leaves, that the space comes back.
+// Tier: quick
 import * as fs from 'node:fs';
 import { basename, join } from 'node:path';
 import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest';

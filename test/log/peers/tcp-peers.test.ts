@@ -166,7 +166,7 @@ describe('two nodes', () => {
     expect([500, 1000, 10_000].map((ms) => timingsFor(ms).patience)).toEqual([1, 1, 10]);
   });
 
-  test('a peer that has gone silent is taken for gone, and found again', async () => {
+  test('a peer that has gone silent is taken for gone, and found again', { tags: 'timed' }, async () => {
     const book = await addressBook(2);
     const b = await new Node(2, book).start();
     const way = await proxy((book.get(2) as PeerAddress).port);
@@ -359,7 +359,7 @@ describe('the peer port', () => {
     expect([a.up.has(2), b.up.has(1)]).toEqual([true, true]);
   });
 
-  test('ends a handshake that is fed a byte now and then', async () => {
+  test('ends a handshake that is fed a byte now and then', { tags: 'timed' }, async () => {
     const [a, b, book] = await pair();
     await bothUp(a, b);
     const client = rawClient((book.get(1) as PeerAddress).port);

@@ -3,6 +3,7 @@
 // that come, vote and go, any number of them in one change. Removed nodes go on running, and must disturb nothing.
 // After every step what Raft promises is checked (thesis figure 3.2), and at the end, with the network whole and
 // everybody up, progress. A failure prints its seed; seeds that once failed run first.
+// Tier: quick
 import { describe, expect, test } from 'vitest';
 import { assert, must } from '../../../src/base/assert.ts';
 import { decodeConfiguration, type ConfigurationAt } from '../../../src/base/configuration.ts';

@@ -12,6 +12,7 @@ import { ChangeRecorder } from '../../../src/features/changes/server/recorder.ts
 import { Backlog } from '../../../src/features/standby/server/backlog.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
 import { EffectStream } from '../../../src/server/effects/effect-stream.ts';
+import { ASSERTS_DURATIONS } from '../../lib/tiers.ts';
 import type { Word } from '../../snapshots/any-command.ts';
 import { ManualNode } from '../manual-node.ts';
 import { DATA_WRITES, KEY_PREFIXES, valueOf, writeOf } from './values.ts';
@@ -128,7 +129,7 @@ test('a write that changes as much of a value 100 times as large costs no more',
       }
     }
     // The fastest of several runs is not lengthened by a busy machine. Writing a large value out takes a millisecond.
-    if (pairs.length < 3) continue;
+    if (!ASSERTS_DURATIONS || pairs.length < 3) continue;
     const [smallMs, largeMs] = [least(pairs.map(([a]) => a)), least(pairs.map(([, b]) => b))];
     if (largeMs > 5 * smallMs + 0.5) faults.push(`${name}: ${smallMs.toFixed(3)} and ${largeMs.toFixed(3)} ms`);
   }

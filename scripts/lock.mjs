@@ -1,0 +1,79 @@
+// A lock between the processes that install or build in one checkout. It uses no library, since it guards the
+// installation of all libraries. The lock is a symbolic link whose target is the holder's process id, so it appears
+// together with its content.
+import fs from 'node:fs';
+
+const POLL_MS = 100;
+
+/** @type {(thrown: unknown) => string | undefined} */
+const codeOf = (thrown) => /** @type {NodeJS.ErrnoException} */ (thrown).code;
+
+/**
+ * Returns the process id in a lock, or undefined if there is no lock.
+ * @param {string} file
+ */
+function holderOf(file) {
+  try {
+    return Number(fs.readlinkSync(file));
+  } catch (thrown) {
+    if (codeOf(thrown) === 'ENOENT') return undefined;
+    throw thrown;
+  }
+}
+
+/** @param {number} pid */
+function isAlive(pid) {
+  // A restarted container gives its processes the ids of their predecessors.
+  if (pid === process.pid) return false;
+  try {
+    return process.kill(pid, 0);
+  } catch (thrown) {
+    return codeOf(thrown) === 'EPERM';
+  }
+}
+
+/**
+ * Takes the lock if it is free, and removes it if its holder has died.
+ * @param {string} file
+ * @returns {boolean}
+ */
+function tryLock(file) {
+  try {
+    fs.symlinkSync(String(process.pid), file);
+    return true;
+  } catch (thrown) {
+    if (codeOf(thrown) !== 'EEXIST') throw thrown;
+  }
+  const holder = holderOf(file);
+  // The removal has a lock of its own. Otherwise a slow process could remove the lock that a faster one has just taken.
+  const removal = `${file}-${holder}`;
+  if (holder !== undefined && !isAlive(holder) && tryLock(removal)) {
+    if (holderOf(file) === holder) fs.unlinkSync(file);
+    fs.unlinkSync(removal);
+  }
+  return false;
+}
+
+/**
+ * Runs `work` under the lock if `isNeeded`, which is asked again after a wait. It waits for a holder in any case,
+ * because half-done work can look complete. With nothing to do it writes nothing, so the checkout may be read-only.
+ * @param {string} file
+ * @param {() => boolean} isNeeded
+ * @param {() => void} work
+ */
+export function exclusively(file, isNeeded, work) {
+  if (!isNeeded() && holderOf(file) === undefined) return;
+  for (let tries = 0; !tryLock(file); tries++) {
+    if (tries === 1) console.error(`holdfast: waiting for another command in this checkout, which holds ${file}`);
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, POLL_MS);
+  }
+  // Work that fails may end the process.
+  const release = () => fs.unlinkSync(file);
+  process.once('exit', release);
+  try {
+    if (isNeeded()) work();
+  } finally {
+    process.off('exit', release);
+    release();
+  }
+}

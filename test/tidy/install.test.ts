@@ -1,0 +1,58 @@
+// Commands that start together in a checkout without node_modules, with a stand-in for npm that notes each call.
+import { execFile, spawnSync } from 'node:child_process';
+import fs from 'node:fs';
+import path from 'node:path';
+import { promisify } from 'node:util';
+import { expect, test } from 'vitest';
+import { tempDir } from '../lib/temp-dir.ts';
+
+const ROOT = path.join(import.meta.dirname, '../..');
+const COMMANDS = 4;
+
+/** Like npm, it writes its record before it has finished. It ends only once every command has started. */
+const NPM = `#!/bin/sh
+echo ci >> calls
+[ -e refuse ] && exit 7
+mkdir -p node_modules && touch node_modules/.package-lock.json
+until [ "$(wc -l < started)" -ge "$COMMANDS" ]; do sleep 0.05; done
+touch node_modules/complete
+`;
+
+const COMMAND = `
+  import fs from 'node:fs';
+  import { install } from './scripts/prepare.mjs';
+  fs.appendFileSync('started', '\\n');
+  install();
+  console.log(fs.existsSync('node_modules/complete'));`;
+
+function newCheckout() {
+  const dir = tempDir();
+  for (const name of ['scripts', 'package.json', 'package-lock.json'])
+    fs.cpSync(path.join(ROOT, name), path.join(dir, name), { recursive: true });
+  fs.writeFileSync(path.join(dir, 'npm'), NPM, { mode: 0o755 });
+  const start = (count: number) => {
+    const env = { ...process.env, PATH: `${dir}:${process.env['PATH']}`, COMMANDS: String(count) };
+    const one = () => promisify(execFile)(process.execPath, ['--input-type=module', '-e', COMMAND], { cwd: dir, env });
+    return Promise.all(Array.from({ length: count }, async () => (await one()).stdout.trim()));
+  };
+  const locks = () => fs.readdirSync(dir).filter((name) => name.startsWith('.install.lock'));
+  return { dir, start, locks, calls: () => fs.readFileSync(path.join(dir, 'calls'), 'utf8') };
+}
+
+test.each([
+  ['in a new checkout', false],
+  ['after an installation was killed', true],
+])('one command installs and the others wait for its end, %s', async (_, wasKilled) => {
+  const { dir, start, locks, calls } = newCheckout();
+  if (wasKilled) fs.symlinkSync(String(spawnSync('true').pid), path.join(dir, '.install.lock'));
+  expect(await start(COMMANDS)).toEqual(Array(COMMANDS).fill('true'));
+  expect(calls()).toBe('ci\n');
+  expect(locks()).toEqual([]);
+});
+
+test('an installation that fails gives its exit code, and leaves no lock', async () => {
+  const { dir, start, locks } = newCheckout();
+  fs.writeFileSync(path.join(dir, 'refuse'), '');
+  await expect(start(1)).rejects.toMatchObject({ code: 7 });
+  expect(locks()).toEqual([]);
+});
