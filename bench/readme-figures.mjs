@@ -1,5 +1,6 @@
-// `node bench/readme-figures.mjs`: writes the newest run of each bench in bench/results.ndjson into docs/performance.md,
-// between its figures markers. A bench that was never run has no table.
+// `node bench/readme-figures.mjs`: writes the newest run of each bench in bench/results.ndjson into bench/figures.md,
+// and the headline ratios into docs/performance.md, between their figures markers. A bench that was never run has no
+// table.
 import fs from 'node:fs';
 import path from 'node:path';
 import { root } from '../scripts/prepare.mjs';
@@ -125,6 +126,52 @@ function memory(run) {
   ];
 }
 
+/** Returns the table for docs/performance.md: the rates of three nodes, divided by those of Redis 8.8. */
+function headlines(writesRun, throughputRun) {
+  const rows = (run, loads, titles) =>
+    run === undefined
+      ? []
+      : Object.entries(titles).map(([peer, title]) => [
+          title,
+          ...loads.map((name) => {
+            const [ours, theirs] = [run.loads[name]?.['holdfast-3'], run.loads[name]?.[peer]];
+            // The ratio to the waiting server is the one of the full table: the median of the rounds' ratios.
+            return share(ours && theirs && (peer === 'redis-8-waited' ? ours.ofWaited : ours.rps / theirs.rps));
+          }),
+        ]);
+  const rates = ['50 clients, P1', '50 clients, P16'].flatMap((name) => writesRun?.loads[name]?.['holdfast-3'] ?? []);
+  return [
+    markdownTable(
+      ['Redis 8.8', 'SET', 'SET, pipeline 16', 'GET', 'GET, pipeline 16'],
+      [
+        ...rows(writesRun, ['50 clients, P1', '50 clients, P16', 'no GET', 'no GET'], {
+          'redis-8-waited': 'Two replicas; clients wait with `WAITAOF`',
+          'redis-8-replicated': 'Two replicas and `appendfsync always`',
+        }),
+        ...rows(throughputRun, ['SET P1', 'SET P16', 'GET P1', 'GET P16'], {
+          'redis-8-replicated': 'The same, in another run with redis-benchmark',
+          'redis-8': 'Alone, with nothing on disk',
+        }),
+      ],
+    ),
+    ...(rates.length === 2
+      ? [
+          `In the first two rows, Holdfast takes ${thousands(rates[0].rps)} SETs a second, and ${thousands(rates[1].rps)} with pipeline 16.`,
+        ]
+      : []),
+  ];
+}
+
+function writeBetweenMarkers(file, parts) {
+  const page = fs.readFileSync(file, 'utf8');
+  const marked = /<!-- figures:start -->[\s\S]*<!-- figures:end -->/;
+  if (!marked.test(page)) throw new Error(`${file} has no figures markers`);
+  fs.writeFileSync(
+    file,
+    page.replace(marked, () => `<!-- figures:start -->\n${parts.join('\n\n')}\n<!-- figures:end -->`),
+  );
+}
+
 const option = (name, fallback) => {
   const at = process.argv.indexOf(`--${name}`);
   return at < 0 ? path.join(root, fallback) : path.resolve(process.argv[at + 1]);
@@ -134,11 +181,8 @@ const parts = Object.entries({ writes, throughput, cost, leaderboard, memory }).
   const run = newest(runs, bench);
   return run === undefined ? [] : write(run);
 });
-const file = option('to', 'docs/performance.md');
-const readme = fs.readFileSync(file, 'utf8');
-const marked = /<!-- figures:start -->[\s\S]*<!-- figures:end -->/;
-if (!marked.test(readme)) throw new Error(`${file} has no figures markers`);
-fs.writeFileSync(
-  file,
-  readme.replace(marked, () => `<!-- figures:start -->\n${parts.join('\n\n')}\n<!-- figures:end -->`),
+writeBetweenMarkers(option('to', 'bench/figures.md'), parts);
+writeBetweenMarkers(
+  option('headlines-to', 'docs/performance.md'),
+  headlines(newest(runs, 'writes'), newest(runs, 'throughput')),
 );
