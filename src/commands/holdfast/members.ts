@@ -130,25 +130,25 @@ export const memberSubcommands: readonly CommandSpec[] = [
   command('addnode', {
     usage: 'node address',
     arity: 4,
-    summary: 'Takes a new member in',
+    summary: 'Adds a member, which votes once it has caught up',
     handler: (context) => changeAddress(context, 'add'),
   }),
   command('movenode', {
     usage: 'node address',
     arity: 4,
-    summary: 'Tells all where a member is from now on',
+    summary: 'Changes the address of a member',
     handler: (context) => changeAddress(context, 'move'),
   }),
   command('refuse', {
     usage: 'entry:int record:double',
     arity: 4,
-    summary: 'Takes a command out of the log that no node can apply',
+    summary: 'Skips a poison record, a command that crashes every node',
     handler: refuse,
   }),
   command('members', {
     arity: 2,
     categories: ['connection'],
-    summary: 'The members, with their roles and log indexes',
+    summary: 'Lists the members, with their roles and log indexes',
     handler: members,
   }),
   command('resize', {
@@ -160,7 +160,7 @@ export const memberSubcommands: readonly CommandSpec[] = [
   command('removenode', {
     usage: 'node [FORCE]',
     arity: -3,
-    summary: 'Has a member leave',
+    summary: 'Removes a member, which then stops by itself',
     handler: remove,
   }),
 ];

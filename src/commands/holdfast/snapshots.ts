@@ -129,7 +129,7 @@ export const snapshotSubcommands: readonly CommandSpec[] = [
     flags: ['admin', 'noscript', 'loading', 'stale', 'no_multi'],
     group: 'holdfast',
     since: '0.1.0',
-    summary: 'The published snapshot, and what the snapshotter does',
+    summary: 'Returns the published snapshot and the state of the snapshotter',
     handler: snapshots,
   }),
   command('snapshotter', {

@@ -86,7 +86,7 @@ export const ownershipSubcommands: readonly CommandSpec[] = [
     arity: 2,
     class: 'read',
     flags: ['admin', 'noscript', 'no_multi'],
-    summary: 'The slots of this shard and its part in moves',
+    summary: 'Returns the slots of this shard and the state of its moves, as JSON',
     handler: slots,
   }),
   command('moveslots', {

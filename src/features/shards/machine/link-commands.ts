@@ -96,7 +96,7 @@ export const shardSubcommands: readonly CommandSpec[] = [
   command('shards', {
     arity: 2,
     flags: ['admin', 'noscript', 'stale', 'no_multi'],
-    summary: 'Returns what each shard says of itself',
+    summary: 'Returns the report of each shard, as JSON',
     complexity: 'O(N) where N is the number of members of all shards',
     handler: inShard((context) => replyLater(context, (done) => linksOf(context.server)!.others.describe(done))),
   }),

@@ -196,7 +196,7 @@ export const standbySubcommands: readonly CommandSpec[] = [
   command('following', {
     arity: 2,
     class: 'read',
-    summary: "This cluster's role towards others",
+    summary: 'Returns the role of this cluster, such as primary or standby, as JSON',
     handler: ({ nowMs, reply, server, sessionId }) =>
       reply.bulkText(JSON.stringify(server.apis.get(STANDBY_API).report(sessionId, nowMs))),
   }),
