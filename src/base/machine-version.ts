@@ -1,6 +1,9 @@
 // Machine version of this build. It stands apart from the machine, which consensus does not load.
 
-/** Newest version that this build can run; an entry that needs a later one stops the node. */
+/**
+ * Newest version that this build can run; an entry that needs a later one stops the node. It is also the N of the
+ * package's version 0.N.P (docs/development.md).
+ */
 export const MACHINE_VERSION = 10;
 
 /** First version in which commands have the results of Redis 8.8 where those of 7.0 differ. */

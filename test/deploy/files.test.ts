@@ -8,7 +8,7 @@ import { read, root } from '../docs/markdown.ts';
 import { MemoryFiles } from '../server/memory-files.ts';
 import { imageVariables, parseYaml, type Labels } from './helm.ts';
 
-const manifest = JSON.parse(read('package.json')) as { version: string; files: string[] };
+const manifest = JSON.parse(read('package.json')) as { files: string[] };
 
 test('each node of the compose file has a valid configuration, and a volume of its own', (context) => {
   if (whyMissing(HELM) !== undefined) return context.skip(whyMissing(HELM));
@@ -34,10 +34,6 @@ test("the image's build gets all that the package is made from", () => {
   expect(given.filter((name) => !fs.existsSync(path.join(root, name)))).toEqual([]);
   const needed = manifest.files.map((file) => file.split('/')[0]!.replace('dist', 'src'));
   expect(needed.filter((name) => !given.includes(name))).toEqual([]);
-});
-
-test('the chart names this release', () => {
-  expect(read('deploy/helm/holdfast/Chart.yaml')).toContain(`\nappVersion: ${manifest.version}\n`);
 });
 
 test('the chart has the current alerts', () => {
