@@ -1,4 +1,4 @@
-// Redis 8, Valkey 9, redis-py 7 and helm, which tests and benches run beside Holdfast. Debian has none of them, so they
+// Redis 8, Valkey 9, redis-py 7, helm and actionlint, which tests and benches run. Debian has none of them, so they
 // come from conda-forge where micromamba is installed. A test that misses one says that it was skipped.
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
@@ -17,13 +17,14 @@ const redisPy = newerServer('redis-py', '7.4.0');
 export const REDIS_PY_7 = { ...redisPy, program: path.join(redisPy.prefix, 'redis', '__init__.py') };
 const helm = newerServer('kubernetes-helm', '4.2.0');
 export const HELM = { ...helm, program: path.join(helm.prefix, 'bin', 'helm') };
+export const ACTIONLINT = newerServer('actionlint', '1.7.12');
 
 /** Returns why a test must skip this server, or undefined if it is installed. */
 export function whyMissing({ name, version, program }) {
   return fs.existsSync(program) ? undefined : `${name} ${version} is not installed (it needs micromamba)`;
 }
 
-export function ensureNewerServers(servers = [REDIS_8, VALKEY_9, HELM]) {
+export function ensureNewerServers(servers = [REDIS_8, VALKEY_9, HELM, ACTIONLINT]) {
   for (const server of servers) {
     if (whyMissing(server) === undefined) continue;
     const { name, version, prefix } = server;

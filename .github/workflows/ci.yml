@@ -1,0 +1,40 @@
+# Runs .ci/run. A test that lacks a tool is skipped, so this job is set up to let the tests install all their tools.
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ci-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+jobs:
+  ci:
+    runs-on: ubuntu-24.04
+    # Twice the limit of .ci/run on two cores.
+    timeout-minutes: 60
+    container:
+      # The tests install redis-server 7.0 and memcached from Debian 12, and only as root. Node.js 20 is the oldest
+      # that Holdfast supports.
+      image: node:20-bookworm
+      # --init reaps the children of killed nodes. The other options let the tests of full disks mount a small tmpfs.
+      options: --init --cap-add SYS_ADMIN --security-opt apparmor=unconfined
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          # The tests of upgrades build older commits.
+          fetch-depth: 0
+          persist-credentials: false
+      - name: Let git read the checkout, which belongs to the runner's user
+        run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - name: Install micromamba, with which the tests install Redis 8, Valkey 9, helm and actionlint
+        uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - run: .ci/run
