@@ -66,7 +66,7 @@ export class SimNode {
   rejoining = false;
   /** The node's apply marks. They are in the data directory and survive a process crash, but are not synced. */
   marks = new Uint8Array(0);
-  /** Number of times that the machine has booted. */
+  /** Number of times that the computer has booted. */
   #boots = 1;
   #isKeptDown = false;
   /** For a node added later: the members that it was told of when it was created. */

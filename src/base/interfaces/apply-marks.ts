@@ -37,11 +37,12 @@ export interface ApplyHistory {
   /** Returns true if clients may have learned of this record from this node. */
   mayBeKnown(place: LogPlace): boolean;
   /**
-   * True from a loss of the marks, as by a reboot, until `noteReadIndex`: clients may know of any entry. The log's end
-   * is no bound, since a node applies an entry that a quorum has before its own sync, and can lose it with its power.
+   * True if the marks were lost, as in a reboot, and `noteReadIndex` has not been called since. Clients may then know
+   * of any entry, even one beyond the end of this node's log: a node applies a committed entry before it has synced
+   * its own copy, and a power failure can destroy that copy.
    */
   readonly needsReadIndex: boolean;
-  /** Notes a read index that this process asked for: no later entry was committed before the reboot. */
+  /** Notes a read index that this process asked for. No entry above it can have been applied before the reboot. */
   noteReadIndex(index: number): void;
   /** Returns true if this process has applied the record. */
   isPast(place: LogPlace): boolean;

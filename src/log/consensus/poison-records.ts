@@ -4,7 +4,7 @@
 // - If no member has applied it, and it ended two members (or a single node twice), it is refused (poison-refusals.ts).
 // - Otherwise an operator may decide, with HOLDFAST REFUSE. A kill looks like a record that fills the memory, and is no
 //   proof against the record. So a node that gets no decision tries again by itself, with growing pauses.
-// Consensus does this without the machine, which can't get past the record.
+// Consensus does this without the state machine, which can't get past the record.
 //
 // Each question has a round, a number that rises with every question and every leader. Answers and decisions name the
 // round, so a late one says nothing about the next question.

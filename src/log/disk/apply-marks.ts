@@ -1,28 +1,42 @@
-// File `applying` in a data directory: how far this node has applied its log. Written without a sync, so it survives
-// the end of the process but not of the machine: words 3 to 9 count only under the boot of the kernel that it names.
+// File `applying` in a data directory: how far this node has applied its log, and which record ended its process.
+//
+// Words 3 to 9 are written without a sync. They survive the end of the process, but not a crash of the computer, so
+// they are trusted only while the kernel's boot id equals the stored one. Words 10 to 27 are synced, and are trusted
+// after a reboot too.
+//
+// A place is an entry's index and the number of a record in that entry. Places are ordered by index, then by record.
 //
 // Layout: 28 numbers of 8 bytes, little-endian float64 except for the boot id
 //  word  0      FORMAT
 //  word  1–2    boot id of the kernel, 16 bytes
-//  word  3–4    reached: place up to which the running process has applied the log: index, record; 0: none noted yet
-//  word  5–6    furthest: furthest place that any process has reached since the machine started: everything before it
-//               is applied, and clients may know of it
-//  word  7      unsure: entries before this index may have been applied before the machine started, and clients told;
-//               0: none; Infinity: the bound is not known yet
-//  word  8–9    trying: the record that is being applied, if noted (see below); index 0: none
-//  word 10–13   ended: a record that ended a process: index, record, how often, 1 if clients may know of it; index 0:
-//               none
+//  word  3–4    reached: a place. The running process has applied every record before it. Each start resets it to 0.
+//  word  5–6    furthest: the highest `reached` of any process since the computer booted. Every record before it has
+//               been applied on this node, and may have been answered.
+//  word  7      unsure: an index. The earlier marks are lost, as after a reboot, so any entry below this index may
+//               already have been applied and answered. It is Infinity from the loss until the node gets a read index,
+//               and then that index + 1. It is 0 if this directory has never lost its marks.
+//  word  8–9    trying: the place of the last record that was noted as being applied (see below). Each start resets it
+//               to 0, which means none.
+//  word 10–13   ended: the place of the record that last ended a process, the number of processes that it has ended
+//               (`retry` resets that), and 1 if it may have been answered before; index 0: none
 //  word 14      retried: index of an entry that is applied although it ended a process; 0: none
 //  word 15–26   four promises: index, record, round; index 0: none
 //  word 27      skipped: index of an entry that this node has passed only by a snapshot; 0: none
-// Valid: 224 bytes and FORMAT, or the first 216 and FORMAT_2. Any other file counts as missing. Words 10 to 27 are
-// synced, and count after a reboot too.
+// Valid: 224 bytes and FORMAT, or the first 216 and FORMAT_2. Any other file counts as missing.
 //
-// `trying` is noted before each record after a process ended without a trace (V8 out of memory, kill -9), for
-// CAREFUL_RECORDS from `reached` on. For a record that throws or takes too long, it is noted then (`nameCurrent`).
+// What must hold:
+// - reached ≤ furthest. `reached` is lower while a restarted process replays the log.
+// - If clients may know of the record at a place p, then p < furthest or p.index < unsure. The engine therefore moves
+//   `reached` and `furthest` before any reply leaves.
+// - If a start in the same boot finds 0 < trying and reached ≤ trying, the previous process is taken to have ended in
+//   that record, and `trying` becomes `ended`. If trying < reached, the record was applied, and is not to blame.
 //
-// The engine thread writes words 3 to 6, 8 and 9, and the consensus thread the rest; the latter also writes words 8 and
-// 9 when the engine hangs. Hot: indexes typed arrays directly.
+// Noting `trying` costs a write, so it is done in two cases only. A record that throws or takes too long is noted at
+// that moment (`nameCurrent`). A process can also end without a trace (V8 out of memory, kill -9), so after a restart
+// in the same boot, CAREFUL_RECORDS records from the old `reached` on are each noted before they are applied.
+//
+// After the start, the engine thread writes words 3 to 6, 8 and 9. The consensus thread writes the rest, and words 8
+// and 9 when the engine hangs. Hot: indexes typed arrays directly.
 import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { isBefore, type LogPlace } from '../../base/log-place.ts';
@@ -44,7 +58,7 @@ const PROMISES_MAX = 4;
 const PROMISE_WORDS = 3;
 const SKIPPED_WORD = PROMISES_WORD + PROMISES_MAX * PROMISE_WORDS;
 const WORDS = SKIPPED_WORD + 1;
-/** Records that are noted one by one: more than a process applies between two notes of its progress. */
+/** Number of records noted in `trying` after a restart. It exceeds what a process applies between two `shown`. */
 const CAREFUL_RECORDS = 20_000;
 const BOOT_ID = '/proc/sys/kernel/random/boot_id';
 const START: LogPlace = { index: 0, record: 0 };
@@ -146,7 +160,7 @@ export class EngineMarks implements ApplyMarker {
     this.#store.write(this.#placeBytes, 8 * REACHED_WORD);
     const shared = this.#shared;
     shared[IS_APPLYING] = 0;
-    // In this order the other thread never sees a place beyond this one.
+    // The record is zeroed first, so that the consensus thread never reads the new index with the old, higher record.
     shared[SHOWN + 1] = 0;
     shared[SHOWN] = index;
     shared[SHOWN + 1] = record;
@@ -187,7 +201,7 @@ export class ApplyMarks implements ApplyHistory {
       words.fill(0, REACHED_WORD, ENDED_WORD);
       const isFirstStart = before.length === 0 && lastIndex === 0;
       words[UNSURE_WORD] = isFirstStart ? 0 : Infinity;
-      // A later try may have applied the record that ended a process, and only the words that are lost said so.
+      // A later attempt may have applied and answered the `ended` record. Only the lost words could rule that out.
       if (words[ENDED_WORD] !== 0) words[ENDED_WORD + 3] = 1;
     }
     this.#furthest = this.#place(FURTHEST_WORD);
@@ -197,17 +211,17 @@ export class ApplyMarks implements ApplyHistory {
     store.sync();
   }
 
-  /** Records where the previous process ended, if that was noted (`trying`); `reached` is how far it had got. */
+  /** Makes the previous process's `trying` the new `ended`, unless that process had got past the record. */
   #nameEnded(trying: LogPlace, reached: LogPlace): void {
     if (trying.index === 0 || isBefore(trying, reached)) return;
     const words = this.#words;
     const isAgain = words[ENDED_WORD] === trying.index && words[ENDED_WORD + 1] === trying.record;
-    // The record may have been applied between two deaths: after `retry`, or because it ends a process only now and
-    // then.
+    // Once clients may know of a record, that stays so. It may have been applied and answered between two deaths: after
+    // `retry`, or because it ends a process only now and then.
     const wasKnown = isAgain && words[ENDED_WORD + 3] === 1;
     words[ENDED_WORD + 2] = isAgain ? words[ENDED_WORD + 2]! + 1 : 1;
     words[ENDED_WORD + 3] = wasKnown || this.#wasKnown(trying) ? 1 : 0;
-    // Another record of a retried entry has not had its second attempt yet.
+    // A different record has ended the process, and the retry was not for that one.
     if (!isAgain) words[RETRIED_WORD] = 0;
     words[ENDED_WORD] = trying.index;
     words[ENDED_WORD + 1] = trying.record;

@@ -82,7 +82,7 @@ export class Member {
     });
   }
 
-  /** Its machine loses power, and starts again with a log that ends at this entry. */
+  /** The member's computer loses power, and starts again with a log that ends at this entry. */
   reboots(lastIndex = LAST_INDEX): void {
     this.#boot++;
     this.start(lastIndex);

@@ -205,7 +205,7 @@ test('a step of a move of slots is refused neither by the members nor by an oper
   expect([group.refused, poison.state.reason]).toEqual([[], 'a step of a move of slots is never refused']);
 });
 
-describe('a member whose machine has restarted', () => {
+describe('a member whose computer has rebooted', () => {
   test.each([50, undefined])('may have answered an entry that its log has lost; read index %s', (readIndex) => {
     const group = ended();
     group.readIndex = readIndex;

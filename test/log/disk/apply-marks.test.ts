@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { beforeEach, describe, expect, test } from 'vitest';
 import { ApplyMarks, EngineMarks, nameCurrent, openApplyMarks } from '../../../src/log/disk/apply-marks.ts';
 
-/** The file of one data directory, and the machine that it is on. */
-class Machine {
+/** The file of one data directory, and the computer that it is on. */
+class Computer {
   bytes = new Uint8Array(0);
   boot = 1;
   readonly #store = {
@@ -26,21 +26,21 @@ class Machine {
   }
 }
 
-let machine: Machine;
+let computer: Computer;
 beforeEach(() => {
-  machine = new Machine();
-  machine.start(0);
+  computer = new Computer();
+  computer.start(0);
 });
 
 const at = (index: number, record = 0): { index: number; record: number } => ({ index, record });
 
 describe('the marks that a process leaves behind', () => {
   test('a node is certain of what earlier processes have shown, and nothing else', () => {
-    const { engine, history } = machine.start();
+    const { engine, history } = computer.start();
     engine.begins(7, 0);
     engine.shown(7, 2);
     expect([history.appliedIndex, history.isPast(at(7, 1)), history.isPast(at(7, 2))]).toEqual([6, true, false]);
-    const next = machine.start().history;
+    const next = computer.start().history;
     expect([next.appliedIndex, next.isApplied(at(7, 1)), next.isApplied(at(7, 2)), next.isPast(at(7, 1))]).toEqual([
       6,
       true,
@@ -52,102 +52,102 @@ describe('the marks that a process leaves behind', () => {
 
   test('a record that was named is known by its deaths', () => {
     for (const deaths of [1, 2]) {
-      const { engine, name } = machine.start();
+      const { engine, name } = computer.start();
       engine.shown(7, 0);
       engine.begins(7, 3);
       name();
-      expect(machine.start().history.ended).toEqual({ index: 7, record: 3, deaths, mayBeKnown: false });
+      expect(computer.start().history.ended).toEqual({ index: 7, record: 3, deaths, mayBeKnown: false });
     }
   });
 
   test('a record that ended a process without a word is named by the next that it ends, also where that had shown nothing yet', () => {
-    machine.boot++;
-    machine.start().engine.begins(7, 3);
-    const second = machine.start();
+    computer.boot++;
+    computer.start().engine.begins(7, 3);
+    const second = computer.start();
     expect(second.history.ended).toBeUndefined();
     second.engine.begins(7, 2);
     second.engine.begins(7, 3);
-    expect(machine.start().history.ended).toMatchObject({ index: 7, record: 3, deaths: 1 });
+    expect(computer.start().history.ended).toMatchObject({ index: 7, record: 3, deaths: 1 });
   });
 
   test('a record before the furthest place ends a process that applies its log again', () => {
-    machine.start().engine.shown(50, 0);
-    const { engine, name } = machine.start();
+    computer.start().engine.shown(50, 0);
+    const { engine, name } = computer.start();
     engine.begins(7, 0);
     name();
-    expect(machine.start().history.ended).toEqual({ index: 7, record: 0, deaths: 1, mayBeKnown: true });
+    expect(computer.start().history.ended).toEqual({ index: 7, record: 0, deaths: 1, mayBeKnown: true });
   });
 
   test('a record that was applied after a retry may be known when it ends a process again', () => {
     const die = (): void => {
-      const { engine, name } = machine.start();
+      const { engine, name } = computer.start();
       engine.begins(7, 0);
       name();
     };
     die();
-    const { history, engine } = machine.start();
+    const { history, engine } = computer.start();
     history.retry();
     expect([history.ended?.deaths, history.retriedIndex]).toEqual([0, 7]);
     engine.shown(8, 0);
     die();
-    expect(machine.start().history.ended).toMatchObject({ deaths: 1, mayBeKnown: true });
+    expect(computer.start().history.ended).toMatchObject({ deaths: 1, mayBeKnown: true });
   });
 });
 
-describe('after the machine has started again', () => {
+describe('after the computer has rebooted', () => {
   test.each([0, 40])('clients may know of any entry, also beyond the %i that the log has', (lastIndex) => {
-    machine.start().engine.shown(50, 0);
-    machine.boot++;
+    computer.start().engine.shown(50, 0);
+    computer.boot++;
     for (let i = 0; i < 2; i++) {
-      const { history } = machine.start(lastIndex);
+      const { history } = computer.start(lastIndex);
       expect([history.appliedIndex, history.isApplied(at(7))]).toEqual([0, false]);
       expect([history.needsReadIndex, history.mayBeKnown(at(101))]).toEqual([true, true]);
     }
   });
 
   test('a read index bounds what clients may know, until the next reboot', () => {
-    machine.boot++;
-    const { history } = machine.start(40);
+    computer.boot++;
+    const { history } = computer.start(40);
     history.noteReadIndex(100);
-    for (const each of [history, machine.start().history])
+    for (const each of [history, computer.start().history])
       expect([each.needsReadIndex, each.mayBeKnown(at(100, 5)), each.mayBeKnown(at(101))]).toEqual([
         false,
         true,
         false,
       ]);
-    machine.boot++;
-    expect(machine.start().history.mayBeKnown(at(101))).toBe(true);
+    computer.boot++;
+    expect(computer.start().history.mayBeKnown(at(101))).toBe(true);
   });
 
   test('poison records and promises still count, but a later try may have applied the record', () => {
-    const { engine, name } = machine.start();
+    const { engine, name } = computer.start();
     engine.begins(7, 0);
     name();
-    machine.start().history.promise({ ...at(7), round: 3 });
-    machine.boot++;
-    const { history } = machine.start();
+    computer.start().history.promise({ ...at(7), round: 3 });
+    computer.boot++;
+    const { history } = computer.start();
     expect(history.ended).toMatchObject({ index: 7, mayBeKnown: true });
     expect(history.promises).toEqual([{ index: 7, record: 0, round: 3 }]);
   });
 });
 
 test('promises are kept one by one, up to four', () => {
-  const { history } = machine.start();
+  const { history } = computer.start();
   for (const index of [1, 2, 3, 4]) expect(history.promise({ index, record: 0, round: index })).toBe(true);
   expect(history.promise({ index: 5, record: 0, round: 5 })).toBe(false);
   expect(history.promise({ index: 4, record: 0, round: 6 })).toBe(true);
   history.release(({ round }) => round < 3);
-  expect(machine.start().history.promises.map(({ index, round }) => [index, round])).toEqual([
+  expect(computer.start().history.promises.map(({ index, round }) => [index, round])).toEqual([
     [3, 3],
     [4, 6],
   ]);
 });
 
 test('a file of format 2 keeps its promises', () => {
-  machine.start().history.promise({ ...at(9, 1), round: 5 });
-  machine.bytes = machine.bytes.slice(0, 216);
-  new DataView(machine.bytes.buffer).setFloat64(0, 0x4846_0002, true);
-  const { history } = machine.start();
+  computer.start().history.promise({ ...at(9, 1), round: 5 });
+  computer.bytes = computer.bytes.slice(0, 216);
+  new DataView(computer.bytes.buffer).setFloat64(0, 0x4846_0002, true);
+  const { history } = computer.start();
   expect([history.promises, history.skippedIndex]).toEqual([[{ ...at(9, 1), round: 5 }], 0]);
 });
 
