@@ -21,7 +21,7 @@ import type { Destination, PartCopy } from './destination.ts';
 import { ExactlyOnce, printed } from './exactly-once.ts';
 import type { AppliedPlace, ImportPosition } from './import-position.ts';
 import { KeyCommands } from './key-commands.ts';
-import { type Layout, ownersOf, type Part } from './layout.ts';
+import { type Layout, ownersOf, type SlotOwner } from './layout.ts';
 import { isGoneAlready } from './libraries.ts';
 import { allOrFirstError, Unreplicable } from './live-copy.ts';
 import { divide, type RoutedCommand } from './routing.ts';
@@ -76,7 +76,7 @@ export async function openImportTarget(options: ImportTargetOptions): Promise<Im
 
 async function openLane(
   client: RespClient,
-  { address, slots }: Part,
+  { address, slots }: SlotOwner,
   options: ImportTargetOptions,
 ): Promise<Lane & { databases: number }> {
   const info = await infoOf(client, 'cluster', 'raft');

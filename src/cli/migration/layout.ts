@@ -14,19 +14,20 @@ import { type ClusterNode, mastersOf, parseNodes } from './cluster-nodes.ts';
 
 const ANSWER_MS_MAX = 10_000;
 
-export interface Part {
+/** Part of a source or target that owns a set of slots: a single server or cluster, a master, or a shard. */
+export interface SlotOwner {
   readonly slots: SlotSet;
   /** Node to use. `check` changes it after a failover. */
   address: RespAddress;
 }
 
 export interface Layout {
-  /** one: has all keys, whatever their slots. masters: Redis or Valkey Cluster. */
+  /** `one`: a single part has all keys, whatever their slots. `masters`: a Redis or Valkey Cluster. */
   readonly kind: 'one' | 'masters' | 'shards';
   /** Address that the operator has named. */
   readonly name: string;
   /** Ordered by their first slots. */
-  readonly parts: readonly Part[];
+  readonly parts: readonly SlotOwner[];
   /** Text that is the same in a later run only if the parts have the same slots. */
   readonly signature: string;
   /** Throws SlotsMoved. Returns a reason if not every part has confirmed its slots. */
@@ -51,7 +52,7 @@ export const partsText = ({ kind, name, parts }: Layout): string =>
   parts.length === 1 ? name : `the ${parts.length} ${kind} of ${name}`;
 
 /** Returns the place of each slot's part. */
-export function ownersOf(parts: ReadonlyArray<Pick<Part, 'slots'>>): Uint16Array {
+export function ownersOf(parts: ReadonlyArray<Pick<SlotOwner, 'slots'>>): Uint16Array {
   const owners = new Uint16Array(SLOTS);
   for (const [place, { slots }] of parts.entries())
     for (const [first, last] of slots.ranges) owners.fill(place, first, last + 1);
@@ -155,7 +156,7 @@ async function readMasters(named: RespAddress): Promise<Layout> {
 
 // --- Shards
 
-interface Shard extends Part {
+interface Shard extends SlotOwner {
   readonly members: readonly RespAddress[];
   readonly first: OwnershipRecord;
 }

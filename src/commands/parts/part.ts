@@ -11,13 +11,16 @@ export const PART_BYTES = 256 * KiB;
 /** Weight of an element beyond its bytes, so that many small ones end a part too. */
 export const ELEMENT_BYTES = 32;
 
-/** Verb and its arguments, without a key. They are copies, and stay valid when the value changes. */
-export type Part = readonly Word[];
+/**
+ * Words that add one part to a value: a verb and its arguments, without the key. The words are copies, so they stay
+ * valid when the value changes.
+ */
+export type ValuePart = readonly Word[];
 
 export const copyOf = ({ bytes, start, end }: ByteSpan): Uint8Array => bytes.slice(start, end);
 
-/** Yields parts that begin with `head` and together have all elements, each of which is some words. */
-export function* partsFrom(head: Part, elements: Iterable<Part>, partBytes: number): Generator<Part> {
+/** Packs the elements into parts of about `partBytes`, each beginning with `head`. An element is never split. */
+export function* partsFrom(head: ValuePart, elements: Iterable<ValuePart>, partBytes: number): Generator<ValuePart> {
   let words = [...head];
   let bytes = 0;
   for (const element of elements) {

@@ -1,13 +1,13 @@
 // Interface to the redis-servers that replicate this node. Implemented by src/server/replicas/replicas.ts.
 
 export interface ReplicaTraits {
-  /** Accepts a file of unknown length. */
-  takesMark?: boolean;
-  /** Wants the file only, without later changes. */
+  /** The replica sent `REPLCONF capa eof`: it accepts an RDB file that ends with a random mark and has no length. */
+  hasCapaEof?: boolean;
+  /** The replica sent `REPLCONF rdb-only 1`: it wants the RDB file, and no later changes. */
   isFileOnly?: boolean;
-  /** Wants only the functions. */
+  /** The replica sent `REPLCONF rdb-filter-only`: it wants the functions, and no keys. */
   isFunctionsOnly?: boolean;
-  /** Valkey 9 or later; others do not tell their version. */
+  /** The replica is Valkey 9 or later. Other servers do not send their version. */
   isValkey?: boolean;
   port?: number;
 }

@@ -25,7 +25,7 @@ function handleReplconf({ args, reply, server, session }: CommandContext): void 
       return reply.error(Errors.notInteger);
     if (args.is(i, 'LISTENING-PORT')) replicas.say(session, { port: number });
     else if (args.is(i, 'CAPA')) {
-      if (args.is(i + 1, 'EOF')) replicas.say(session, { takesMark: true });
+      if (args.is(i + 1, 'EOF')) replicas.say(session, { hasCapaEof: true });
     } else if (args.is(i, 'ACK')) return replicas.acknowledged(session, number);
     // GETACK is meant for replicas.
     else if (args.is(i, 'GETACK')) return;

@@ -16,7 +16,7 @@ import { BTreeCursor } from '../../store/memory/btree-cursor.ts';
 import { isListpack, Listpack } from '../../store/memory/listpack.ts';
 import { spanAt } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
-import { copyOf, type Part, partsFrom } from '../parts/part.ts';
+import { copyOf, type ValuePart, partsFrom } from '../parts/part.ts';
 import type { GroupForm } from './group-form.ts';
 import { ID_WORDS } from './ids.ts';
 import {
@@ -58,18 +58,18 @@ function* handlesIn(tree: Tree, words: Uint32Array, at: number): Generator<Handl
   for (tree.seekRank(words, at, 0, cursor); cursor.valid; cursor.next()) yield cursor.handle;
 }
 
-function* each(handles: Iterable<Handle>, elementOf: (handle: Handle) => Part): Generator<Part> {
+function* each(handles: Iterable<Handle>, elementOf: (handle: Handle) => ValuePart): Generator<ValuePart> {
   for (const handle of handles) yield elementOf(handle);
 }
 
-export function* streamParts(streams: Streams, h: Handle, partBytes: number): Generator<Part> {
+export function* streamParts(streams: Streams, h: Handle, partBytes: number): Generator<ValuePart> {
   const { form } = streams;
   const { groups, producers } = form;
   const [words, root] = [streams.words(h), streams.root(h)];
   const numbers = [bytesOf(words, root + ADDED, HEAD_WORDS), bytesOf(words, root + IDMP_ADDED, COUNTER_WORDS)];
   yield ['XHEAD', Buffer.concat(numbers), producers.seconds(words, root), producers.size(words, root)];
   const list = new Listpack();
-  const blockOf = (block: Handle): Part => {
+  const blockOf = (block: Handle): ValuePart => {
     form.open(block, list);
     const id = bytesOf(groups.words(block), groups.at(block), ID_WORDS);
     return [id, list.bytes.slice(list.start, list.start + list.totalBytes)];
@@ -82,13 +82,17 @@ export function* streamParts(streams: Streams, h: Handle, partBytes: number): Ge
   }
 }
 
-function* groupParts(form: GroupForm, group: Handle, partBytes: number): Generator<Part> {
+function* groupParts(form: GroupForm, group: Handle, partBytes: number): Generator<ValuePart> {
   const [words, at] = [form.words(group), form.at(group)];
   const name = copyOf(form.nameOf(group, GROUP_WORDS));
   const consumers = (): Iterable<Handle> => handlesIn(form.consumers, words, at + GROUP_CONSUMERS);
   const nameOf = (consumer: Handle): Uint8Array => copyOf(form.nameOf(consumer, CONSUMER_WORDS));
-  const consumerOf = (consumer: Handle): Part => [nameOf(consumer), form.seenMsOf(consumer), form.activeMsOf(consumer)];
-  const entryOf = (entry: Handle): Part => [
+  const consumerOf = (consumer: Handle): ValuePart => [
+    nameOf(consumer),
+    form.seenMsOf(consumer),
+    form.activeMsOf(consumer),
+  ];
+  const entryOf = (entry: Handle): ValuePart => [
     bytesOf(form.words(entry), form.at(entry), ID_WORDS),
     form.timeOf(entry),
     String(form.countOf(entry)),
@@ -102,7 +106,7 @@ function* groupParts(form: GroupForm, group: Handle, partBytes: number): Generat
   yield* partsFrom(['XRELEASED', name], each(handlesIn(form.queues, words, at + GROUP_RELEASED), entryOf), partBytes);
 }
 
-function* receiptsOf(form: ProducerForm, producer: Handle): Generator<Part> {
+function* receiptsOf(form: ProducerForm, producer: Handle): Generator<ValuePart> {
   for (let receipt = form.firstOf(producer); receipt !== 0; receipt = form.nextOf(receipt))
     yield [
       copyOf(form.nameOf(receipt, RECEIPT_WORDS)),

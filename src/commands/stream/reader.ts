@@ -38,8 +38,8 @@ const TIME_MS_MAX = 2 ** 48 - 1;
 /** Name of the consumer that gets released entries below machine version 5. */
 const NOBODY = new Uint8Array(0);
 
-/** Part to read next. */
-const Part = {
+/** Stages of reading a stream from an RDB file. Each is named after the item that the reader expects next. */
+const Stage = {
   blocks: 0,
   block: 1,
   numbers: 2,
@@ -55,7 +55,7 @@ const Part = {
   released: 12,
   releasedOne: 13,
 } as const;
-type Part = (typeof Part)[keyof typeof Part];
+type Stage = (typeof Stage)[keyof typeof Stage];
 
 export class StreamReader implements ValueReader {
   readonly #streams: Streams;
@@ -69,8 +69,8 @@ export class StreamReader implements ValueReader {
   #db: Database | undefined;
   #key: Uint8Array = new Uint8Array(0);
   #type = 0;
-  #part: Part = Part.blocks;
-  /** Remaining parts. `#pending`: those of the group or the consumer. */
+  #stage: Stage = Stage.blocks;
+  /** Items that are still to be read. `#pending` counts those of the current group or consumer. */
   #left = 0;
   #groups = 0;
   #consumers = 0;
@@ -95,7 +95,7 @@ export class StreamReader implements ValueReader {
     this.#db = db;
     this.#key = copyBytes(key.bytes, key.start, key.end);
     this.#type = rdbType;
-    this.#part = Part.blocks;
+    this.#stage = Stage.blocks;
     this.#pending = 0;
   }
 
@@ -112,44 +112,44 @@ export class StreamReader implements ValueReader {
   }
 
   read(input: ValueInput): boolean {
-    switch (this.#part) {
-      case Part.blocks:
+    switch (this.#stage) {
+      case Stage.blocks:
         this.#left = input.length();
         this.#create();
-        this.#part = this.#left > 0 ? Part.block : Part.numbers;
+        this.#stage = this.#left > 0 ? Stage.block : Stage.numbers;
         return false;
-      case Part.block:
+      case Stage.block:
         this.#readBlock(input);
-        if (--this.#left === 0) this.#part = Part.numbers;
+        if (--this.#left === 0) this.#stage = Stage.numbers;
         return false;
-      case Part.numbers:
+      case Stage.numbers:
         this.#readNumbers(input);
         return this.#nextGroup();
-      case Part.group:
+      case Stage.group:
         this.#readGroup(input);
-        this.#part = this.#pending > 0 ? Part.pending : Part.consumers;
+        this.#stage = this.#pending > 0 ? Stage.pending : Stage.consumers;
         return false;
-      case Part.pending:
+      case Stage.pending:
         this.#readPending(input);
-        if (--this.#pending === 0) this.#part = Part.consumers;
+        if (--this.#pending === 0) this.#stage = Stage.consumers;
         return false;
-      case Part.consumers:
+      case Stage.consumers:
         this.#consumers = input.length();
         return this.#nextConsumer();
-      case Part.consumer:
+      case Stage.consumer:
         this.#readConsumer(input);
         this.#consumers--;
-        this.#part = Part.owned;
+        this.#stage = Stage.owned;
         return this.#pending === 0 && this.#nextConsumer();
-      case Part.owned:
+      case Stage.owned:
         this.#readOwned(input);
         return --this.#pending === 0 && this.#nextConsumer();
-      case Part.released:
+      case Stage.released:
         this.#pending = input.length();
         if (this.#pending === 0) return this.#endGroup();
-        this.#part = Part.releasedOne;
+        this.#stage = Stage.releasedOne;
         return false;
-      case Part.releasedOne:
+      case Stage.releasedOne:
         this.#readReleased(input);
         return --this.#pending === 0 && this.#endGroup();
       default:
@@ -158,17 +158,17 @@ export class StreamReader implements ValueReader {
   }
 
   #nextGroup(): boolean {
-    this.#part = this.#groups > 0 ? Part.group : Part.producers;
+    this.#stage = this.#groups > 0 ? Stage.group : Stage.producers;
     return this.#groups === 0 && this.#type < RdbStream.version4;
   }
 
   #nextConsumer(): boolean {
     if (this.#consumers > 0) {
-      this.#part = Part.consumer;
+      this.#stage = Stage.consumer;
       return false;
     }
     if (this.#type < RdbStream.version5) return this.#endGroup();
-    this.#part = Part.released;
+    this.#stage = Stage.released;
     return false;
   }
 
@@ -295,16 +295,16 @@ export class StreamReader implements ValueReader {
   #readProducers(input: ValueInput): boolean {
     const span = this.#span;
     const numbers = this.#numbers;
-    if (this.#part === Part.counters) {
+    if (this.#stage === Stage.counters) {
       for (const at of [0, 2]) input.wideLength(numbers, at);
       if (this.#isNewer) this.#words.set(numbers.subarray(0, 4), this.#root + IDMP_ADDED);
       return true;
     }
-    if (this.#part === Part.producers) {
+    if (this.#stage === Stage.producers) {
       const [seconds, size] = [input.length(), input.length()];
       this.#consumers = input.length();
       if (this.#isNewer) this.#setLimits(seconds, size);
-    } else if (this.#part === Part.producer) {
+    } else if (this.#stage === Stage.producer) {
       input.string(span);
       this.#pending = input.length();
       this.#producer = { bytes: copyBytes(span.bytes, span.start, span.end), start: 0, end: span.length };
@@ -315,7 +315,7 @@ export class StreamReader implements ValueReader {
       if (this.#isNewer) this.#addReceipt(span);
       this.#pending--;
     }
-    this.#part = this.#pending > 0 ? Part.receipt : this.#consumers > 0 ? Part.producer : Part.counters;
+    this.#stage = this.#pending > 0 ? Stage.receipt : this.#consumers > 0 ? Stage.producer : Stage.counters;
     return false;
   }
 

@@ -133,7 +133,7 @@ export class Replicas implements ReplicaApi<SessionView> {
     const { keyspace } = server;
     const { entropy, clock } = server.options;
     const traits = this.#traits.get(session) ?? {};
-    const mark = traits.takesMark === true ? Buffer.from(randomHex(entropy, 40)) : undefined;
+    const mark = traits.hasCapaEof === true ? Buffer.from(randomHex(entropy, 40)) : undefined;
     const aux = [
       ['redis-ver', BASE_REDIS_VERSION],
       ['redis-bits', '64'],

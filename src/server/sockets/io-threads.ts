@@ -306,8 +306,8 @@ class Thread {
   }
 }
 
-/** Output that the thread does not have yet. */
-interface Part {
+/** Output of a socket that waits to be handed to its I/O thread. */
+interface QueuedOutput {
   readonly bytes: Uint8Array;
   from: number;
   readonly done: (() => void) | undefined;
@@ -331,7 +331,7 @@ class ThreadSocket implements ClientSocket {
   #sent = 0;
   /** Bytes of these that the kernel is known to have taken. */
   #taken = 0;
-  #parts: Part[] = [];
+  #parts: QueuedOutput[] = [];
   #queuedBytes = 0;
   /** Number of writeAndNotify without an answer. */
   #asked = 0;
@@ -393,7 +393,7 @@ class ThreadSocket implements ClientSocket {
     this.push();
   }
 
-  #queue(part: Part): void {
+  #queue(part: QueuedOutput): void {
     this.#parts.push(part);
     this.#queuedBytes += part.bytes.length;
     if (this.bufferedBytes > WRITE_HIGH_WATER_BYTES) this.#wasFull = true;
@@ -418,7 +418,7 @@ class ThreadSocket implements ClientSocket {
   }
 
   /** Returns true once the thread has the whole part. */
-  #give(part: Part): boolean {
+  #give(part: QueuedOutput): boolean {
     const { bytes } = part;
     while (part.from < bytes.length) {
       const to = Math.min(bytes.length, part.from + CHUNK_BYTES);

@@ -6,15 +6,21 @@ import { ModuleItem } from './format.ts';
 import type { RdbInput } from './input.ts';
 
 /**
- * length: a number in the form of a length. module id: name and version of a module. module: its items up to their end.
- * array: a sparse array. Number: so many bytes. List: a count, and these parts that many times.
+ * Part of a value's layout in an RDB file:
+ * - 'string': a string;
+ * - 'length': a number in RDB's length encoding;
+ * - 'module id': the name and version of a module;
+ * - 'module': a module's items, up to their end mark;
+ * - 'array': a sparse array;
+ * - a number: that many raw bytes;
+ * - a list: a count, and then the listed parts that many times.
  */
-export type Part = 'string' | 'length' | 'module id' | 'module' | 'array' | number | readonly Part[];
+export type RdbPart = 'string' | 'length' | 'module id' | 'module' | 'array' | number | readonly RdbPart[];
 
 export interface MissingType {
   readonly one: string;
   readonly many: string;
-  readonly parts: readonly Part[];
+  readonly parts: readonly RdbPart[];
 }
 
 /** Types that Holdfast does not support, by the numbers that `typeIn` returns. */
@@ -29,13 +35,19 @@ const ArrayItem = { string: 0, integer: 1, double: 2, short: 3 } as const;
 
 const PENDING_ID = 16;
 const TIME = 8;
-const STREAM_HEAD: readonly Part[] = [['string', 'string'], ...new Array<Part>(8).fill('length')];
-const GROUP_HEAD: readonly Part[] = ['string', 'length', 'length', 'length', [PENDING_ID, TIME, 'length']];
-const ACTIVE_CONSUMERS: Part = ['string', TIME, TIME, [PENDING_ID]];
-const PRODUCERS: readonly Part[] = ['length', 'length', ['string', ['string', 'length', 'length']], 'length', 'length'];
+const STREAM_HEAD: readonly RdbPart[] = [['string', 'string'], ...new Array<RdbPart>(8).fill('length')];
+const GROUP_HEAD: readonly RdbPart[] = ['string', 'length', 'length', 'length', [PENDING_ID, TIME, 'length']];
+const ACTIVE_CONSUMERS: RdbPart = ['string', TIME, TIME, [PENDING_ID]];
+const PRODUCERS: readonly RdbPart[] = [
+  'length',
+  'length',
+  ['string', ['string', 'length', 'length']],
+  'length',
+  'length',
+];
 
 /** Layouts of the types in snapshots, except strings. */
-export const SNAPSHOT_PARTS: Readonly<Record<number, readonly Part[]>> = {
+export const SNAPSHOT_PARTS: Readonly<Record<number, readonly RdbPart[]>> = {
   2: [['string']],
   4: [['string', 'string']],
   5: [['string', 8]],
@@ -59,7 +71,7 @@ export function moduleName({ bytes, start }: StringSpan): string {
 }
 
 interface Frame {
-  readonly parts: readonly Part[];
+  readonly parts: readonly RdbPart[];
   at: number;
   /** Includes the current one. */
   left: number;
@@ -79,7 +91,7 @@ export class ValueWalk {
     this.#takeString = takeString ?? ((input) => input.string(this.string));
   }
 
-  begin(parts: readonly Part[]): void {
+  begin(parts: readonly RdbPart[]): void {
     this.#frames.push({ parts, at: 0, left: 1 });
   }
 
@@ -88,7 +100,7 @@ export class ValueWalk {
   }
 
   /** Reads the next part that is no list and returns what it was; or nothing, if it goes on in the next chunk. */
-  step(input: RdbInput): Part {
+  step(input: RdbInput): RdbPart {
     const frame = must(this.#frames.at(-1), 'a walk that is over has no next part');
     const part = must(frame.parts[frame.at], 'a value has parts');
     if (typeof part === 'object') {

@@ -18,7 +18,7 @@ import type { Work } from './pace.ts';
 import { replyInfo, replyPage } from './replies.ts';
 import { type SearchRequest, searchRequestOf } from './request.ts';
 import { Run, type Runs, type Task } from './runs.ts';
-import { merged, type OtherShards, type Part, replyPart } from './shards.ts';
+import { merged, type OtherShards, type ShardPage, replyPart } from './shards.ts';
 
 const COUNT_ALL = ['*', 'LIMIT', '0', '0'];
 
@@ -105,8 +105,8 @@ export class Calls implements SearchApi {
     if (!context.mayWait)
       throw new SearchError('ERR an index cannot be read in a transaction in a cluster with shards');
     this.#wait<Page>(context, answer, (done) => {
-      const runs: Array<Run<Part>> = [];
-      const ownPart = (): Promise<Part> =>
+      const runs: Array<Run<ShardPage>> = [];
+      const ownPart = (): Promise<ShardPage> =>
         new Promise((resolve, reject) => {
           for (const earlier of runs.splice(0, 1, new Run(task))) this.#runs.cancel(earlier);
           this.#runs.finish(runs[0]!, (outcome) => (outcome instanceof Error ? reject(outcome) : resolve(outcome)));

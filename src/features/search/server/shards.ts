@@ -24,13 +24,13 @@ const PATIENCE_MS = 3000;
 const RETRY_MS = 50;
 const IDLE_CONNECTIONS_MAX = 8;
 
-/** Page of one shard. */
-export interface Part extends Page {
+/** Page of hits that one shard has found, with the slots that its search covered. */
+export interface ShardPage extends Page {
   readonly slots: readonly SlotRange[];
 }
 
 /** Replies the slots, the total, and then for each hit a JSON array and its content. */
-export function replyPart(reply: Reply, { hits, slots, total }: Part): void {
+export function replyPart(reply: Reply, { hits, slots, total }: ShardPage): void {
   reply.array(2 + 2 * hits.length);
   reply.bulkText(slotRangesText(slots));
   reply.integer(total);
@@ -41,7 +41,7 @@ export function replyPart(reply: Reply, { hits, slots, total }: Part): void {
   }
 }
 
-function partOf(reply: RespValue): Part {
+function partOf(reply: RespValue): ShardPage {
   const [head, total, ...rest] = reply.kind === 'array' ? reply.items : [];
   const texts = [head, ...rest].map((item) => (item?.kind === 'bulk' ? Buffer.from(item.bytes) : undefined));
   if (total?.kind !== 'integer' || !texts.every((text) => text !== undefined))
@@ -64,7 +64,7 @@ function partOf(reply: RespValue): Part {
   return { slots: parseSlotRanges(texts[0]!.toString()) ?? [], total: Number(total.value), hits };
 }
 
-function coversAll(parts: ReadonlyArray<Pick<Part, 'slots'>>): boolean {
+function coversAll(parts: ReadonlyArray<Pick<ShardPage, 'slots'>>): boolean {
   let next = 0;
   for (const [first, last] of parts.flatMap(({ slots }) => slots).sort(([a], [b]) => a - b))
     next = first === next ? last + 1 : NaN;
@@ -170,8 +170,8 @@ export class OtherShards {
     { name, text }: IndexDefinition,
     words: readonly string[],
     untilMs: number,
-    own: () => Promise<Part>,
-  ): Promise<Part[]> {
+    own: () => Promise<ShardPage>,
+  ): Promise<ShardPage[]> {
     const question = ['HOLDFAST', 'SEARCHPART', sha1Hex(text), name, ...words].map((word) =>
       Buffer.from(word, 'latin1'),
     );
