@@ -128,38 +128,28 @@ function memory(run) {
 
 /** Returns the table for docs/performance.md: the rates of three nodes, divided by those of Redis 8.8. */
 function headlines(writesRun, throughputRun) {
-  const rows = (run, loads, titles) =>
-    run === undefined
-      ? []
-      : Object.entries(titles).map(([peer, title]) => [
-          title,
-          ...loads.map((name) => {
-            const [ours, theirs] = [run.loads[name]?.['holdfast-3'], run.loads[name]?.[peer]];
-            // The ratio to the waiting server is the one of the full table: the median of the rounds' ratios.
-            return share(ours && theirs && (peer === 'redis-8-waited' ? ours.ofWaited : ours.rps / theirs.rps));
-          }),
-        ]);
-  const rates = ['50 clients, P1', '50 clients, P16'].flatMap((name) => writesRun?.loads[name]?.['holdfast-3'] ?? []);
-  return [
-    markdownTable(
-      ['Redis 8.8', 'SET', 'SET, pipeline 16', 'GET', 'GET, pipeline 16'],
-      [
-        ...rows(writesRun, ['50 clients, P1', '50 clients, P16', 'no GET', 'no GET'], {
-          'redis-8-waited': 'Two replicas; clients wait with `WAITAOF`',
-          'redis-8-replicated': 'Two replicas and `appendfsync always`',
-        }),
-        ...rows(throughputRun, ['SET P1', 'SET P16', 'GET P1', 'GET P16'], {
-          'redis-8-replicated': 'The same, in another run with redis-benchmark',
-          'redis-8': 'Alone, with nothing on disk',
-        }),
-      ],
-    ),
-    ...(rates.length === 2
-      ? [
-          `In the first two rows, Holdfast takes ${thousands(rates[0].rps)} SETs a second, and ${thousands(rates[1].rps)} with pipeline 16.`,
-        ]
-      : []),
-  ];
+  const ofPeer = (peer) => (load) => share(load[peer] && load['holdfast-3']?.rps / load[peer].rps);
+  const rows = [];
+  const notes = [];
+  if (writesRun !== undefined) {
+    const sets = ['50 clients, P1', '50 clients, P16'].map((name) => writesRun.loads[name]);
+    const ours = sets.map((load) => load['holdfast-3']);
+    rows.push(
+      // As in the full table, this is the median of the rounds' ratios. The bench `writes` has no GETs.
+      ['Two replicas; clients wait with `WAITAOF`', ...ours.map((row) => share(row.ofWaited)), '–', '–'],
+      ['Two replicas and `appendfsync always`', ...sets.map(ofPeer('redis-8-replicated')), '–', '–'],
+    );
+    const [plain, pipelined] = ours.map((row) => thousands(row.rps));
+    notes.push(`In the first two rows, Holdfast takes ${plain} SETs a second, and ${pipelined} with pipeline 16.`);
+  }
+  if (throughputRun !== undefined) {
+    const loads = ['SET P1', 'SET P16', 'GET P1', 'GET P16'].map((name) => throughputRun.loads[name]);
+    rows.push(
+      ['The same, in another run with redis-benchmark', ...loads.map(ofPeer('redis-8-replicated'))],
+      ['Alone, with nothing on disk', ...loads.map(ofPeer('redis-8'))],
+    );
+  }
+  return [markdownTable(['Redis 8.8', 'SET', 'SET, pipeline 16', 'GET', 'GET, pipeline 16'], rows), ...notes];
 }
 
 function writeBetweenMarkers(file, parts) {
