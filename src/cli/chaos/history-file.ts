@@ -1,4 +1,4 @@
-// Writes and reads a run's history: lines of JSON, in the order in which events ended. docs/chaos.md describes them.
+// Writes and reads a run's history: lines of JSON, in the order in which events ended.
 import fs from 'node:fs';
 import { createInterface } from 'node:readline';
 import { errorText, OperationalError } from '../../base/errors.ts';

@@ -1,4 +1,4 @@
-// Writes a run to an SQLite file for queries. Owns its schema, which docs/chaos.md describes.
+// Writes a run to an SQLite file for queries. Owns its schema; docs/chaos.md names the tables.
 import fs from 'node:fs';
 import { openSqlite, type SqlDatabase, type SqlStatement, type SqlValue } from '../../platform/sqlite.ts';
 import { type HistoryLine, outcomeOf } from './history-file.ts';
