@@ -81,7 +81,7 @@ describe('COMMAND', () => {
   });
 });
 
-/** Flags of Redis 8.8 that would be untrue here. docs/compatibility.md has the reasons. */
+/** Flags of Redis 8.8 that would be untrue here. test/redis-suite/README.md has the reasons. */
 const LACKED_FLAGS: ReadonlyArray<readonly [commands: RegExp, flag: string]> = [
   [/^cluster\|(?:info|links|nodes|replicas|shards|slaves|slots)$/, 'loading'],
   [/^[ps]?subscribe$/, 'denyoom'],

@@ -1861,7 +1861,7 @@ const PASSWORD_SCRIPTS: readonly string[] = [
   `auth ${PASSWORD}; config set requirepass ''; reset; get nosuch; auth x; auth default x; config set requirepass ${PASSWORD}; get nosuch`,
 ];
 
-/** Differences that are meant: script → id in docs/compatibility.md. */
+/** Differences that are meant: script → id in docs/compatibility.md or test/redis-suite/README.md. */
 const MEANT: Readonly<Record<string, string>> = {
   readonly: 'read-consistency',
   readwrite: 'read-consistency',

@@ -84,7 +84,7 @@ class Stream {
     const command = random.pick(this.#makers)();
     if (random.chance(0.01)) command.push(random.pick(['x', 'COUNT', '']));
     if (random.chance(0.01) && command.length > 1) command.pop();
-    // After subtracting several sets the encoding may differ (docs/compatibility.md), so both sides choose it anew.
+    // After subtracting several sets the encoding may differ (test/redis-suite/README.md), so both choose it anew.
     if (command[0] === 'SDIFFSTORE' && command.length > 4) this.#queued.push(['SUNIONSTORE', command[1]!, command[1]!]);
     if (random.chance(0.2)) command[0] = String(command[0]).toLowerCase();
     return command;

@@ -1,5 +1,5 @@
-// expected.json: every failing test of Redis's suite has a reason, each reason stands in docs/compatibility.md, and the
-// counts agree.
+// expected.json: every failing test of Redis's suite has a reason, each reason stands in docs/compatibility.md or
+// in the README.md beside this file, and the counts agree.
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, test } from 'vitest';
@@ -40,10 +40,15 @@ interface Expectation {
 
 const read = (path: string): string => readFileSync(fileURLToPath(new URL(`../../${path}`, import.meta.url)), 'utf8');
 const expectation = JSON.parse(read('test/redis-suite/expected.json')) as Expectation;
-const differences = read('docs/compatibility.md');
+/** The page for users, and the page with the differences that only a test suite notices. */
+const differences = read('docs/compatibility.md') + read('test/redis-suite/README.md');
 
-/** Rows of the page's tables: id → the row. */
-const rows = new Map(Array.from(differences.matchAll(/^\| `([a-z-]+)` \|.*$/gm), ([row, id]) => [id!, row] as const));
+/** Returns the id and the text of each row in the tables of differences. */
+const rowsOf = (text: string): Array<readonly [string, string]> =>
+  Array.from(text.matchAll(/^\| id \|.*\n(?:\|.*\n)+/gm)).flatMap(([table]) =>
+    Array.from(table.matchAll(/^\| `([a-z-]+)` \|.*$/gm), ([row, id]) => [id!, row] as const),
+  );
+const rows = new Map(rowsOf(differences));
 
 const failures: Array<readonly [string, string, Failure]> = [
   ...Object.entries(expectation.units).flatMap(([unit, { misses: of }]) =>
@@ -95,7 +100,7 @@ describe("the expected result of Redis's suite", () => {
 
   test.each(failures)('%s: %s has a reason that is documented', (unit, _name, { reason, needs, after }) => {
     if (reason !== 'follows') {
-      expect(rows.get(reason), `'${reason}' is an id in docs/compatibility.md`).toBeDefined();
+      expect(rows.get(reason), `'${reason}' is the id of a difference`).toBeDefined();
       expect(needs ?? '', 'what it needs').not.toBe('');
       return;
     }
@@ -114,12 +119,13 @@ describe("the expected result of Redis's suite", () => {
   });
 });
 
-describe('docs/compatibility.md', () => {
+describe('the tables of differences', () => {
   test('each table is sorted by id, and no id is there twice', () => {
-    for (const table of differences.split(/^## /m)) {
-      const ids = Array.from(table.matchAll(/^\| `([a-z-]+)` \|/gm), ([, id]) => id!);
+    for (const table of differences.split(/^#+ /m)) {
+      const ids = rowsOf(table).map(([id]) => id);
       expect(ids).toEqual([...new Set(ids)].sort());
     }
+    expect(rowsOf(differences)).toHaveLength(rows.size);
     expect(rows.size).toBeGreaterThan(20);
   });
 

@@ -1,4 +1,4 @@
-// Compares with the recorded answers of Redis Stack. Each miss must be of a kind that docs/compatibility.md explains.
+// Compares with the recorded answers of Redis Stack. test/redis-suite/README.md must explain each kind of miss.
 import { expect, test } from 'vitest';
 import { hasOracles, NO_ORACLES } from '../../lib/oracles.ts';
 import { type Outcome, outcomesOf } from './recorded.ts';
