@@ -3,7 +3,7 @@ import tseslint from 'typescript-eslint';
 import { plainComments, plainTitles } from './scripts/lint/comment-subject.mjs';
 import { linear } from './scripts/lint/linear.mjs';
 
-/** JavaScript in scripts and bench is linted like TypeScript, except for the files that this project excludes. */
+/** JavaScript in scripts, bench and examples is linted like TypeScript, except for the files this project excludes. */
 const SCRIPTS = './tsconfig.scripts.json';
 const scripts = JSON.parse(fs.readFileSync(new URL(SCRIPTS, import.meta.url), 'utf8'));
 
