@@ -120,7 +120,7 @@ export class Calls implements SearchApi {
     });
   }
 
-  *#findPart(site: Site, request: SearchRequest, isPart: boolean): Work<Part> {
+  *#findPart(site: Site, request: SearchRequest, isPart: boolean): Work<ShardPage> {
     const page = yield* find(site, request, isPart);
     return { ...page, slots: this.#server.engine.machine.slots.open.ranges };
   }
