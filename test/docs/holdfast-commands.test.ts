@@ -37,7 +37,7 @@ const SECTIONS: readonly Section[] = [
     notes:
       'A `node` is the name of a member. An `address` is `host:peer-port`, or `host:peer-port/client-port`. `FORCE` ' +
       'removes a member even if that lowers the fault tolerance while a new member catches up, or leaves only one ' +
-      'member with data. See [operations](operations.md), and read about ' +
+      'member with data. See [operations](operations.md) and [members by hand](manual-members.md). Read about ' +
       '[poison records](troubleshooting.md#poison-records) before you use `REFUSE`.',
   },
   {
