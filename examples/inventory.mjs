@@ -84,3 +84,4 @@ for (const port of ports) {
     `port ${port} has ${stock} in stock, ${paidOnce} buyers charged once, ${others} charged wrongly`,
   );
 }
+process.exit(); // ioredis leaves the socketTimeout of a broken connection running

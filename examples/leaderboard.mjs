@@ -92,3 +92,4 @@ for (const port of ports) {
   const all = await onNode(port, (redis) => top(redis, PLAYERS + 1));
   check(String(all) === String(ranking), `port ${port} ranks all ${PLAYERS} players rightly`);
 }
+process.exit(); // ioredis leaves the socketTimeout of a broken connection running
