@@ -33,37 +33,41 @@ function isAlive(pid) {
 }
 
 /**
- * Takes the lock if it is free, and removes it if its holder has died.
+ * Takes the lock if it is free, or if its holder has died. Returns which of these it found.
  * @param {string} file
- * @returns {boolean}
+ * @returns {'free' | 'abandoned' | 'held'}
  */
 function tryLock(file) {
   try {
     fs.symlinkSync(String(process.pid), file);
-    return true;
+    return 'free';
   } catch (thrown) {
     if (codeOf(thrown) !== 'EEXIST') throw thrown;
   }
   const holder = holderOf(file);
-  // The removal has a lock of its own. Otherwise a slow process could remove the lock that a faster one has just taken.
-  const removal = `${file}-${holder}`;
-  if (holder !== undefined && !isAlive(holder) && tryLock(removal)) {
-    if (holderOf(file) === holder) fs.unlinkSync(file);
-    fs.unlinkSync(removal);
+  // The takeover has a lock of its own. Otherwise a slow process could replace the lock that a faster one has just taken.
+  const takeover = `${file}-${holder}`;
+  if (holder === undefined || isAlive(holder) || tryLock(takeover) === 'held') return 'held';
+  if (holderOf(file) === holder) {
+    fs.renameSync(takeover, file);
+    return 'abandoned';
   }
-  return false;
+  fs.unlinkSync(takeover);
+  return 'held';
 }
 
 /**
- * Runs `work` under the lock if `isNeeded`, which is asked again after a wait. It waits for a holder in any case,
- * because half-done work can look complete. With nothing to do it writes nothing, so the checkout may be read-only.
+ * Runs `work` under the lock if `isNeeded`, which is asked again after a wait. Half-done work can look complete, so it
+ * waits for a holder in any case, and repeats the work of one that was killed. With nothing to do it writes nothing, so
+ * the checkout may be read-only.
  * @param {string} file
  * @param {() => boolean} isNeeded
  * @param {() => void} work
  */
 export function exclusively(file, isNeeded, work) {
   if (!isNeeded() && holderOf(file) === undefined) return;
-  for (let tries = 0; !tryLock(file); tries++) {
+  let found;
+  for (let tries = 0; (found = tryLock(file)) === 'held'; tries++) {
     if (tries === 1) console.error(`holdfast: waiting for another command in this checkout, which holds ${file}`);
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, POLL_MS);
   }
@@ -71,7 +75,7 @@ export function exclusively(file, isNeeded, work) {
   const release = () => fs.unlinkSync(file);
   process.once('exit', release);
   try {
-    if (isNeeded()) work();
+    if (found === 'abandoned' || isNeeded()) work();
   } finally {
     process.off('exit', release);
     release();

@@ -44,7 +44,11 @@ test.each([
   ['after an installation was killed', true],
 ])('one command installs and the others wait for its end, %s', async (_, wasKilled) => {
   const { dir, start, locks, calls } = newCheckout();
-  if (wasKilled) fs.symlinkSync(String(spawnSync('true').pid), path.join(dir, '.install.lock'));
+  if (wasKilled) {
+    fs.mkdirSync(path.join(dir, 'node_modules'));
+    fs.writeFileSync(path.join(dir, 'node_modules/.package-lock.json'), '');
+    fs.symlinkSync(String(spawnSync('true').pid), path.join(dir, '.install.lock'));
+  }
   expect(await start(COMMANDS)).toEqual(Array(COMMANDS).fill('true'));
   expect(calls()).toBe('ci\n');
   expect(locks()).toEqual([]);
