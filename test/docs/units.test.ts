@@ -16,6 +16,9 @@ test('systemd takes the units and the user', (context) => {
     fs.writeFileSync(file, read(`config/${name}`).replace('/opt/holdfast/bin/holdfast', '/bin/true'));
     return file;
   });
+  const dropIn = 'holdfast.service.d/start.conf';
+  fs.mkdirSync(path.dirname(path.join(dir, dropIn)));
+  fs.writeFileSync(path.join(dir, dropIn), read(`config/${dropIn}`).replace('/opt/holdfast/bin/holdfast', '/bin/true'));
   const checked = spawnSync('systemd-analyze', ['verify', '--man=no', ...units], { encoding: 'utf8' });
   expect(checked.stderr.split('\n').filter((line) => line.includes('holdfast'))).toEqual([]);
   // In tenths; Debian's redis-server.service has 1.2.
