@@ -155,8 +155,9 @@ if (suite === undefined) {
 install();
 suite.prepare();
 
-// Files that are asked for by their path run whole, whatever their tier.
-const tier = more.some((arg) => /(^|\/)test\//.test(arg)) ? undefined : suite.tier;
+// Files that are asked for by name run whole, whatever their tier.
+const namesFiles = more[0]?.startsWith('-') === false || more.some((arg) => /(^|\/)test\//.test(arg));
+const tier = namesFiles ? undefined : suite.tier;
 const seed = process.env['TEST_SEED'] ?? (suite.tier === undefined ? randomBytes(6).toString('hex') : FIXED_SEED);
 console.log(`TEST_SEED=${seed}`);
 const { status, signal, report } = runVitest(

@@ -19,14 +19,14 @@ const SEED = Number(process.env['COST_SEED'] ?? freshSeed());
 const BLOCK = 64;
 const GROUP = 16;
 /**
- * Mostly the middle one, where a square shows and most calls are still cheap. The sample that `npm test` takes has no
+ * Mostly the middle one, where a square shows and most calls are still cheap. The default sample has no
  * dearer ones.
  */
 const SIZES = [1024, 65_536, 65_536, 65_536, ...(COST_SECONDS === undefined ? [] : [1_048_576])];
 const REPEAT = COST_SECONDS === undefined ? '' : 'COST_SECONDS=1 ';
 const TIMES_MAX = 20;
 /**
- * The sample that `npm test` takes only looks for what grows faster than its arguments: a busy machine makes cheap
+ * The default sample only looks for what grows faster than its arguments: a busy machine makes cheap
  * calls cost more.
  */
 const FREE_MS = COST_SECONDS === undefined ? 1000 : 100;

@@ -1,5 +1,4 @@
 // A disk that fails under the leader: an fsync that errors, and a file system that is full.
-// Tier: all
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';

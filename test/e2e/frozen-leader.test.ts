@@ -1,6 +1,7 @@
 // The leader's process is frozen (SIGSTOP) under load until another leads, and thawed: it comes back as a leader that
 // does not know that it was deposed, with clients that still wait for it.
 import { expect, test } from 'vitest';
+import { ASSERTS_DURATIONS } from '../lib/tiers.ts';
 import { startCluster } from './lib/cluster.ts';
 import { Load } from './lib/load.ts';
 import { spread, spreadText } from './lib/until.ts';
@@ -34,5 +35,5 @@ test(`the leader frozen ${FREEZES} times until another leads: what it then tells
   const { dump } = await cluster.agree();
   expect(load.faults(dump)).toEqual([]);
   // A busy machine may hold up any of them, but a cluster that is slow to elect is slow every time.
-  expect(spread(firsts).min).toBeLessThan(2000);
+  if (ASSERTS_DURATIONS) expect(spread(firsts).min).toBeLessThan(2000);
 });

@@ -4,12 +4,11 @@ import path from 'node:path';
 import { expect, test } from 'vitest';
 import { dumpOf, startCluster, type Cluster } from './lib/cluster.ts';
 import { runHoldfast } from './lib/node-process.ts';
-import { FIRST_VERSION_COMMIT } from './lib/older-build.ts';
 import { keptCommits, makeOlderData, unpackOlderData, type OlderData } from './lib/older-data.ts';
 
 const DIRECTIVES = ['--enable-debug-command', 'yes', '--snapshot-retention', '0'];
-/** The oldest and the newest of the kept commits. */
-const IN_CI = [FIRST_VERSION_COMMIT, '806d372'];
+/** Kept commits that CI leaves out: all but the oldest and the newest. */
+const BETWEEN = ['8119c3a8', '1eb260cd', '56f629df', '6ca61a10', '44ac36f4', '96df8127', '4f90635'];
 
 const made = process.env['MAKE_OLDER_DATA'];
 if (made !== undefined) test(`the data of ${made} are made`, () => makeOlderData(made));
@@ -23,7 +22,7 @@ async function demandAll(cluster: Cluster, { dump, digest }: OlderData): Promise
 }
 
 for (const commit of commits) {
-  const tags = IN_CI.includes(commit) ? [] : ['long'];
+  const tags = BETWEEN.includes(commit) ? ['long'] : [];
 
   test(`a node goes on with the data directory and the object store of ${commit}`, { tags }, async () => {
     const cluster = await startCluster({ nodes: 1, cold: true, directives: DIRECTIVES });

@@ -21,7 +21,7 @@ export interface SeededBug {
   readonly options: Partial<RunOptions>;
   /** The run must fail with one of these rules. */
   readonly rules: readonly string[];
-  /** True if the first few runs find the bug. `npm test` searches only for these. */
+  /** True if the first few runs find the bug. `npm run test:all` searches only for these. */
   readonly isQuick?: boolean;
 }
 

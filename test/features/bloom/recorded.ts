@@ -1,5 +1,5 @@
 // What redis-server 8.8.0 with RedisBloom 8.8.0 (tag v8.8.0, x86-64, glibc) answered and wrote. No package has that
-// module, so `npm test` compares with these files; module.test.ts makes them anew.
+// module, so the tests compare with these files; module.test.ts makes them anew.
 import fs from 'node:fs';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import type { Command } from '../../commands/newer/compare.ts';

@@ -10,7 +10,7 @@ import type { ClusterPart, RunOptions } from '../simulator.ts';
 import { SearchChecker } from './checker.ts';
 import { type DocumentWorld, Searcher, Writer } from './clients.ts';
 
-type Part = Omit<ClusterPart, 'scheduler' | 'trace'>;
+type ClusterHooks = Omit<ClusterPart, 'scheduler' | 'trace'>;
 
 export class Documents implements DocumentWorld {
   readonly checker = new SearchChecker();
@@ -46,7 +46,7 @@ export class Documents implements DocumentWorld {
   }
 
   /** Shows a cluster's log to the checker, and makes its slices so short that writes come between them. */
-  watched(name: string, part: Part): Part {
+  watched(name: string, part: ClusterHooks): ClusterHooks {
     return {
       ...part,
       committed: (entry) => {
