@@ -79,19 +79,19 @@ export function writeStandbyMetrics(text: MetricsText, info: StandbyInfo): void 
   text.one(
     'holdfast_follow_lag_seconds',
     'gauge',
-    "Age of the moment up to which a follower has all of its primary's writes",
+    "Age of the moment up to which a standby has all of its primary's writes",
     lag?.seconds,
   );
   text.one(
     'holdfast_follow_lag_entries',
     'gauge',
-    "Entries of the primary's log that a follower lacked at the last contact",
+    "Entries of the primary's log that a standby lacked at the last contact",
     lag?.entries,
   );
   text.one(
     'holdfast_follow_restorable_timestamp_seconds',
     'gauge',
-    "Moment of the primary that a follower's backups can bring back; present only while it has given up its whole state",
+    "Moment of the primary that a standby's backups can bring back; present only while it has given up its whole state",
     lastWhole && lastWhole.asOfMs / 1000,
   );
   text.one(
