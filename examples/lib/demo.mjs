@@ -5,7 +5,7 @@ import fs from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Redis } from 'ioredis';
 
-const PATIENCE_MS = 60_000;
+const PATIENCE_MS = 120_000;
 const RUN_MS_MAX = 240_000;
 
 /** @type {(message: string) => never} */
@@ -64,7 +64,7 @@ export function check(holds, claim) {
 }
 
 /**
- * Polls until `attempt` returns something other than undefined or false. Exits after a minute, with the last error.
+ * Polls until `attempt` returns something other than undefined or false. Gives up by exiting, with the last error.
  *
  * @template T
  * @param {string} what
