@@ -254,12 +254,18 @@ describe('the README', () => {
     expect(diagnostics?.map((fault) => ts.flattenDiagnosticMessageText(fault.messageText, ' '))).toEqual([]);
   });
 
-  test('names no command of a type that is not there as if it were', () => {
-    const commands = DEFINITION.table;
-    const shell = fences(readme, 'sh').join('\n');
-    const used = [...shell.matchAll(/redis-cli -p \S+ ([a-z]+)/g)].map((match) => match[1] ?? '');
-    expect(used.length).toBeGreaterThan(4);
-    expect(used.filter((name) => commands.lookupName(name) === undefined)).toEqual([]);
+  test('links each example, and shows a run of the inventory that proved its claims', () => {
+    const examples = files('examples', '.mjs').filter((file) => path.dirname(file) === 'examples');
+    expect(examples.length).toBeGreaterThan(2);
+    expect(links(readme)).toEqual(expect.arrayContaining(examples));
+    expect(fences(readme, 'console')[0]).toMatch(/^\$ npm run example inventory\n(?:(?!FAILED).*\n)+ok: .*\n$/);
+  });
+
+  test('takes its ratios to Redis from the figures on the page on performance', () => {
+    const figures = /^## Figures\n[\s\S]*?^## /m.exec(page('docs/performance.md'))?.[0] ?? '';
+    const ratios = (text: string): string[] => matches(/(?<![\d.])(0\.\d+)(?!\.?\d)/g)(prose(text));
+    expect(ratios(readme).length).toBeGreaterThan(3);
+    expect(ratios(figures)).toEqual(expect.arrayContaining(ratios(readme)));
   });
 });
 

@@ -21,6 +21,9 @@ let ports: number[];
 const threeFrom = (first: number): number[] => [first, first + 1, first + 2];
 const kills = (): number => local.output.match(/exited \(SIGKILL\)/g)?.length ?? 0;
 
+/** Hides what differs between two runs of the inventory. */
+const steady = (output: string): string => output.replace(/port \d+|^\d+ requests/gm, '…');
+
 /** Runs `npm run example NAME`. An example ends itself if it takes too long. */
 async function example(name: string, on: readonly (number | string)[] = ports, runtime: string[] = []) {
   const env = { ...process.env, PORTS: on.join(',') };
@@ -79,6 +82,10 @@ test.each([
   const { code, output } = await example(name);
   expect(code, output).toBe(0);
   expect(output.match(claim), output).toHaveLength(3);
+  if (name === 'inventory') {
+    const readme = fs.readFileSync(path.join(ROOT, 'README.md'), 'utf8');
+    expect(steady(readme), 'the README shows this output').toContain(steady(output));
+  }
   await until('the kill to be reported', () => kills() === killsBefore + 1);
   const keys = (await ask('KEYS', '*')) as string[];
   expect(keys.filter((key) => !key.startsWith('example:'))).toEqual(['not-theirs']);
