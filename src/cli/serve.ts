@@ -59,18 +59,18 @@ export async function start(file: string | undefined, directives: readonly strin
     witnessConfig(file, directives) ??
     (await import('../node/load-config.ts')).loadConfig(nodeConfigFiles, file, directives);
   await (await import('../node/start/prepare.ts')).prepareDirectory(loaded, await tlsOf(loaded.values));
-  await serve(file, directives);
+  await serve(file, directives, true);
 }
 
 /** Ends the process when the node stops. */
-export async function serve(file: string | undefined, directives: readonly string[]): Promise<void> {
-  const parent = watchParent();
+export async function serve(file: string | undefined, directives: readonly string[], isByStart = false): Promise<void> {
+  const launch = { create: watchParent()?.create, isByStart };
   const words = [...directives];
   const witness = witnessConfig(file, words);
   if (witness !== undefined) {
     for (const flag of [...V8_FLAGS, ...V8_FLAGS_WITNESS]) setFlagsFromString(flag);
     const { serveWitness } = await import('../node/witness/node.ts');
-    return serveWitness(witness, await tlsOf(witness.values), parent?.create);
+    return serveWitness(witness, await tlsOf(witness.values), launch);
   }
   const [{ loadConfig }, { Access }] = await Promise.all([
     import('../node/load-config.ts'),
@@ -87,7 +87,7 @@ export async function serve(file: string | undefined, directives: readonly strin
   // Check the files before starting anything that would have to be stopped again.
   const access = new Access(loaded.values, new NodeClock());
   const tls = await tlsOf(loaded.values);
-  const consensus = new ConsensusThread(loaded.values, observersOf(loaded), tls?.forPeers(), parent?.create);
+  const consensus = new ConsensusThread(loaded.values, observersOf(loaded), tls?.forPeers(), launch);
   const { Node } = await import('../node/node.ts');
   await new Node(loaded, [...(file === undefined ? [] : [file]), ...words], consensus, access, tls).start();
 }

@@ -17,6 +17,7 @@ import {
   type DataDir,
   type DataDirInit,
 } from '../log/disk/data-dir.ts';
+import { markReplaced } from '../log/disk/empty-dir.ts';
 import { logIdentityOf, type DataDirIdentity } from '../log/disk/identity-file.ts';
 import { LogKeys } from '../log/disk/log-keys.ts';
 import { delaySyncs, failAfterSyncs, openWalLog, type WalLog } from '../log/disk/wal-log.ts';
@@ -39,10 +40,16 @@ const noPeers: Transport = {
   close: () => undefined,
 };
 
-export interface ConsensusSettings {
-  readonly dir: string;
+/** Wishes of the command that has started the node. */
+export interface Launch {
   /** Contents of a data directory to make first, if the starting process wants one. */
   readonly create: DataDirInit | undefined;
+  /** True under `holdfast start`, which can set a replaced directory aside and rejoin. */
+  readonly isByStart: boolean;
+}
+
+export interface ConsensusSettings extends Launch {
+  readonly dir: string;
   readonly nodeName: string;
   /** False for a witness. */
   readonly hasData: boolean;
@@ -330,6 +337,7 @@ export async function setUpConsensus(
       });
     },
     ...rejoiningIn(dataDir, peers),
+    onReplaced: data.isByStart ? () => markReplaced(dataDir.path, dataDir.identity.incarnation) : undefined,
   });
   const facts: ConsensusFacts = {
     nodeId,

@@ -3,7 +3,6 @@
 import path from 'node:path';
 import { Worker } from 'node:worker_threads';
 import { OperationalError } from '../base/errors.ts';
-import type { DataDirInit } from '../log/disk/data-dir.ts';
 import type { PeerTls } from '../log/peers/peer-dial.ts';
 import { createSharedCell } from '../platform/shared-cell.ts';
 import { createLink, type LinkEnd } from '../platform/thread-link.ts';
@@ -11,7 +10,7 @@ import type { TlsIdentity } from '../platform/tls-acceptor.ts';
 import { clientPortOf, peerPortOf, type ConfigValues } from '../server/config/directives.ts';
 import { leaveMsOf } from '../server/config/shutdown-directives.ts';
 import { labelOf } from './cluster-layout.ts';
-import type { ConsensusSettings } from './consensus-setup.ts';
+import type { ConsensusSettings, Launch } from './consensus-setup.ts';
 import type { ConsensusThreadData, ConsensusThreadMessage } from './consensus-thread.ts';
 
 export type ConsensusReady = Extract<ConsensusThreadMessage, { type: 'ready' }>;
@@ -45,18 +44,17 @@ export class ConsensusThread {
   #death: string | undefined;
   #onDeath: (reason: string) => void = () => {};
 
-  /** `create`: contents of a data directory to make first. */
   constructor(
     values: ConfigValues,
     observers: ConsensusThreadData['observers'],
     tls: PeerTls | undefined,
-    create?: DataDirInit,
+    launch: Launch,
   ) {
     const { engine, consensus } = createLink();
     this.link = engine;
     const worker = new Worker(threadEntry('consensus-thread'), {
       workerData: {
-        ...consensusSettingsOf(values, observers, create),
+        ...consensusSettingsOf(values, observers, launch),
         stallResolutionMs: values['stall-resolution-ms'],
         recordSecondsMax: values['record-seconds-max'],
         cell: this.cell,
@@ -113,11 +111,11 @@ export class ConsensusThread {
 export function consensusSettingsOf(
   values: ConfigValues,
   observers: ConsensusSettings['observers'],
-  create: DataDirInit | undefined,
+  launch: Launch,
 ): ConsensusSettings {
   return {
     dir: path.resolve(values.dir),
-    create,
+    ...launch,
     nodeName: values['node-id'],
     hasData: values['member-data'],
     clusterId: values['cluster-id'],

@@ -202,3 +202,25 @@ test('a cluster that an older release has founded keeps the old reply forms, upg
   }
   expect(set.log(0)).not.toContain('reply-forms');
 });
+
+test('a volume that returns after its replacement is set aside, and its node rejoins', async () => {
+  const set = await StatefulSet.make(3);
+  set.start(0, 1, 2);
+  await set.voting(0, 1, 2);
+  await set.answers(1, 'SET k old', 'OK');
+  const unmounted = path.join(set.dir, 'unmounted');
+  await set.kill(1);
+  fs.renameSync(set.volume(1), unmounted);
+  set.start(1);
+  await set.voting(1);
+  await set.answers(1, 'SET k new', 'OK');
+
+  await set.lose(1);
+  fs.renameSync(unmounted, set.volume(1));
+  set.start(1);
+  await until('the second rejoining', () => set.log(1).match(/way=rejoins/g)?.length === 2, { timeoutMs: 120_000 });
+  await set.voting(1);
+  await set.answers(1, 'GET k', 'new');
+  const aside = fs.readdirSync(set.volume(1)).filter((name) => name.startsWith('removed-'));
+  expect(aside.map((name) => fs.readdirSync(path.join(set.volume(1), name)).includes('log'))).toEqual([true]);
+});

@@ -92,6 +92,7 @@ test('messages of peers', () => {
     encodeForward(1, 2, 3),
     encodeMember(1, 'ab', 2),
     encodeSelfReport(1_700_000_000_000, true),
+    encodeSelfReport(1_700_000_000_000, true, { through: 9, namings: [{ node: 2, incarnation: 'ab', index: 7 }] }),
     encodeEngineMessage({ type: 'forward-refused', to: 1, id: 1, term: 1, reason: 'x' } as never)[0],
     encodeConfigurationNews({ index: 1, configuration } as never),
   ];
@@ -100,7 +101,7 @@ test('messages of peers', () => {
     headFields(bytes);
   });
   for (const head of heads)
-    expect(typeof decodePeerMessage(1, 2, head, [head])).toBe(head === heads[4] ? 'string' : 'object');
+    expect(typeof decodePeerMessage(1, 2, head, [head])).toBe(head === heads.at(-1) ? 'string' : 'object');
 });
 
 test('a length alone takes no memory', () => {

@@ -4,9 +4,10 @@
 // These invariants ensure that a fault found is the product's: an append is reported only after it is in `durable`;
 // appends become durable in order; after a failure none does.
 import { assert } from '../../src/base/assert.ts';
-import { entryError, entryIndex, entryTerm, entryTimeMs } from '../../src/base/entry.ts';
+import { entryError, entryIndex, EntryKind, entryKind, entryTerm, entryTimeMs } from '../../src/base/entry.ts';
 import { LOG_START, type LogBase } from '../../src/base/log-base.ts';
 import type { HardState, LogAppend, LogStore } from '../../src/base/interfaces/log-store.ts';
+import { decodeIncarnationChange } from '../../src/log/consensus/incarnations.ts';
 import type { Prng } from '../../src/base/prng.ts';
 import type { SimThread } from './clock.ts';
 import type { Scheduler } from './scheduler.ts';
@@ -144,6 +145,8 @@ export class SimDisk {
   onCut: (baseIndex: number) => void = () => undefined;
   /** Called at points where a crash is especially interesting. */
   onPoint: (what: string) => void = () => undefined;
+  /** Called when an entry that replaces the directory of this member has become durable. */
+  onReplacement: (node: number) => void = () => undefined;
 
   constructor(profile: DiskProfile, bugs: DiskBugs) {
     this.profile = profile;
@@ -371,6 +374,10 @@ export class SimLogStore implements LogStore {
     }
     this.#disk.makeDurable(next.append);
     if (next.append.base !== undefined) this.#disk.onPoint('a reset is on disk');
+    for (const entry of next.append.entries) {
+      const change = entryKind(entry) === EntryKind.membership ? decodeIncarnationChange(entry) : undefined;
+      if (change?.op === 'replace') this.#disk.onReplacement(change.node);
+    }
     if (report) this.#thread.post(this.#prng.unit() * 0.1, () => next.done());
   }
 

@@ -2,6 +2,7 @@
 // kind strikes at random moments. Every fault ends by itself or with `heal`.
 //
 // Faults stay within the product's stated limits: one node at a time loses its disk, and disks fail only on a minority.
+// A lost disk may come back at any later time.
 import { Prng } from '../../src/base/prng.ts';
 import type { SimNode } from './node.ts';
 import type { RunOptions, Simulator } from './simulator.ts';
@@ -94,6 +95,8 @@ export class Faults {
   forgotten = 0;
   /** Logs that did not verify. */
   damaged = 0;
+  /** Lost directories that came back. */
+  returned = 0;
   #active = false;
 
   constructor(
@@ -346,14 +349,30 @@ export class Faults {
         if (!this.#mayLoseDisk(node)) return;
         node.replace();
         this.#restartLater(node);
+        this.#returnLater(node, new Prng(this.#sim.seed, 20_000 + this.struck));
         return;
     }
   }
 
-  /** Returns true if the cluster can recover from the loss of this node's disk without a restore. */
-  #mayLoseDisk(node: SimNode): boolean {
+  /** Lets lost directories of this node come back: before their replacement is logged, meanwhile, or long after. */
+  #returnLater(node: SimNode, prng: Prng): void {
+    if (prng.chance(0.4)) return;
+    this.#sim.scheduler.after(prng.unit() * prng.pick([300, 2000, 8000]), () => {
+      if (!this.#active || !this.#mayLoseDisk(node, node)) return;
+      node.returnDirectory(prng);
+      node.start();
+      this.#returnLater(node, prng);
+    });
+  }
+
+  /**
+   * Returns true if the cluster can recover from the loss of this node's disk without a restore. Every node but
+   * `exempt` must have a directory that counts.
+   */
+  #mayLoseDisk(node: SimNode, exempt?: SimNode): boolean {
     const { nodes, fatal } = this.#sim;
-    return !nodes.some((each) => each.rejoining) && !fatal.isNeeded(node.id);
+    const isWhole = (each: SimNode): boolean => each === exempt || !(each.rejoining || each.hasOldDirectory);
+    return nodes.every(isWhole) && !fatal.isNeeded(node.id);
   }
 
   #oldCopies = 0;

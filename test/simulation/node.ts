@@ -52,6 +52,14 @@ const NO_FILES: ConfigFiles = {
 
 const HASH_KEY_BYTES = 16;
 
+/** Data directory that a node has lost, and that may come back. */
+interface LostDirectory {
+  readonly putBack: () => void;
+  readonly incarnation: string;
+  readonly rejoining: boolean;
+  readonly marks: Uint8Array<ArrayBuffer>;
+}
+
 export class SimNode {
   readonly id: number;
   readonly sim: Simulator;
@@ -64,6 +72,11 @@ export class SimNode {
   incarnation: string;
   /** In the data directory: survives a crash. */
   rejoining = false;
+  /** Set once the node has learned that its directory was replaced. Its next start sets that one aside. */
+  isReplaced = false;
+  /** True while the node has an earlier directory again, which an entry may replace or have replaced. */
+  hasOldDirectory = false;
+  readonly #lost: LostDirectory[] = [];
   /** The node's apply marks. They are in the data directory and survive a process crash, but are not synced. */
   marks = new Uint8Array(0);
   /** Number of times that the computer has booted. */
@@ -105,6 +118,7 @@ export class SimNode {
 
   start(): void {
     if (this.life !== undefined || this.#isKeptDown) return;
+    if (this.isReplaced) this.replace();
     this.lives++;
     this.sim.note(
       `node ${this.id} starts (life ${this.lives}${this.rejoining ? ', rejoining' : ''}, log from ${this.disk.durable.base.index} to ${this.disk.durable.lastIndex})`,
@@ -160,13 +174,32 @@ export class SimNode {
 
   /** Replaces the data directory with an empty one, set up with --rejoin. */
   replace(): void {
-    this.crash();
+    this.#loseDirectory();
+    this.hasOldDirectory = false;
     this.disk.wipe();
     this.marks = new Uint8Array(0);
     this.sim.checker.diskLost = true;
     this.incarnation = this.newIncarnation();
     this.rejoining = true;
     this.sim.note(`node ${this.id} is replaced: incarnation ${this.incarnation.slice(0, 8)}`);
+  }
+
+  #loseDirectory(): void {
+    this.crash();
+    const { disk, incarnation, rejoining, marks } = this;
+    if (!disk.isDamaged) this.#lost.push({ putBack: disk.copy(), incarnation, rejoining, marks });
+    this.isReplaced = false;
+  }
+
+  /** Exchanges the data directory for one that was lost earlier, if there is any. */
+  returnDirectory(prng: Prng): void {
+    if (this.#lost.length === 0) return;
+    const { putBack, incarnation, rejoining, marks } = this.#lost.splice(prng.below(this.#lost.length), 1)[0]!;
+    this.#loseDirectory();
+    putBack();
+    Object.assign(this, { incarnation, rejoining, marks, hasOldDirectory: true });
+    this.sim.faults.returned++;
+    this.sim.note(`node ${this.id} has its directory ${incarnation.slice(0, 8)} again`);
   }
 }
 
@@ -297,6 +330,10 @@ export class Life {
         sim.note(`node ${node.id} is a member again`);
         this.transport.setRejoining(false);
       },
+      onReplaced: () => {
+        if (!node.hasOldDirectory) throw new Violation('recognition', `node ${node.id} gives up its newest directory`);
+        node.isReplaced = true;
+      },
     });
     this.machine = this.#machine();
     const clock = this.engineThread.clock;
@@ -371,7 +408,7 @@ export class Life {
 
   #stopped(reason: string): void {
     const { node } = this;
-    if (reason !== '' && !node.sim.members.stopped(node))
+    if (reason !== '' && !node.isReplaced && !node.sim.members.stopped(node))
       throw new Violation('stopped', `node ${node.id} stopped itself: ${reason}`);
     this.stopping = true;
     if (node.hasData) {

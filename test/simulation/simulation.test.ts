@@ -64,7 +64,16 @@ describe('the cluster in simulation', () => {
     const totals = newTotals();
     for (let seed = 1; seed <= FOUNDING_SEEDS; seed++) addTo(totals, mustHold({ seed, founding: true }));
     console.log(`simulation of foundings: ${describeTotals(totals)}`);
-    for (const name of ['acknowledged', 'restores', 'joins', 'rejoins', 'resizes', 'set aside', 'operator steps'])
+    for (const name of [
+      'acknowledged',
+      'restores',
+      'joins',
+      'rejoins',
+      'resizes',
+      'set aside',
+      'operator steps',
+      'volumes returned',
+    ])
       expect(totals.counts[name], name).toBeGreaterThan(0);
   });
 

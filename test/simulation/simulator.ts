@@ -349,6 +349,7 @@ export class Simulator {
         'paused entries': this.pausedEntries,
         forgotten: this.faults.forgotten,
         damaged: this.faults.damaged,
+        'directories returned': this.faults.returned,
         'torn appends': this.nodes.reduce((sum, { disk }) => sum + disk.torn, 0),
         messages: this.network.stats.sent,
         ...this.judged,

@@ -59,4 +59,9 @@ export interface ConsensusOptions {
   readonly rejoin: (reason: string) => string;
   /** Records beside the log that this node was readmitted: from now on it votes. */
   readonly onRejoined: () => void;
+  /**
+   * Records beside the log that a committed entry has replaced this data directory; the node then stops. Without this
+   * option it goes on, and counts for nothing.
+   */
+  readonly onReplaced?: (() => void) | undefined;
 }

@@ -105,10 +105,8 @@ export class Consensus {
     this.#peers = new PeerAdmission(options, {
       raft: this.#raft,
       memberNews: this.#memberNews,
-      persist: (meta, then) => this.#append([], undefined, meta, then),
-      remember: (meta) => {
-        for (const [name, value] of meta) this.#meta.set(name, value);
-      },
+      remember: (name, value) => this.#meta.set(name, value),
+      persist: (then) => this.#append([], undefined, undefined, then),
     });
     const { id, observers, link, clock, logger } = options;
     const isConnected = (node: number): boolean => this.#peers.isConnected(node);
@@ -458,19 +456,23 @@ export class Consensus {
     }
   }
 
-  /** Acts on newly committed configurations. A node that was removed stops, once its last messages are sent. */
+  /** Acts on newly committed configurations. A node that was removed or replaced stops, once its last messages are sent. */
   #membersMoved(): void {
     if (this.#halted) return;
     this.#memberNews.committed();
     this.#changes.settle();
     const { removal } = this.#memberNews;
-    if (removal === undefined || this.#stopping) return;
+    if (this.#stopping || (removal === undefined && !this.#peers.isReplaced)) return;
     this.#stopping = true;
-    this.#options.logger.warn(
-      { reason: removal },
-      'this node was removed from the cluster and is stopping; its data directory cannot be used again',
-    );
-    this.#stop(removal);
+    const { logger } = this.#options;
+    if (removal === undefined)
+      logger.warn({}, 'the cluster has replaced this data directory: this node stops, and rejoins at its next start');
+    else
+      logger.warn(
+        { reason: removal },
+        'this node was removed from the cluster and is stopping; its data directory cannot be used again',
+      );
+    this.#stop(removal ?? 'its data directory was replaced');
   }
 
   #handleReady(ready: Ready): void {
@@ -484,6 +486,7 @@ export class Consensus {
     if (ready.restore !== undefined) this.#options.link.send({ type: 'restore', snapshot: ready.restore });
     if (ready.reset !== undefined) {
       this.#appendsInFlight++;
+      this.#peers.reset(ready.reset.index);
       for (const [name, value] of this.#log.refusals.reset()) this.#meta.set(name, value);
       this.#log.reset(
         ready.reset,
@@ -507,6 +510,7 @@ export class Consensus {
     } else {
       for (const message of ready.messagesAfterPersist) this.#send(message);
     }
+    this.#peers.committed(ready.commit);
     for (const state of ready.readStates) this.#reads.answer(state.context, state.index, state.timeMs);
     for (const context of ready.readFailures) this.#reads.fail(context);
     this.#deliver();
@@ -546,9 +550,9 @@ export class Consensus {
   /** Adds to #meta what must be stored with these entries. Returns true if the refused records have changed. */
   #noteAppended(entries: readonly Entry[]): boolean {
     const all = this.#meta;
+    this.#peers.appended(entries);
     for (const entry of entries) {
       if (entry.kind !== EntryKind.membership) continue;
-      for (const [name, value] of this.#peers.appended(entry)) all.set(name, value);
       for (const [name, value] of this.#departures.appended(entry)) all.set(name, value);
     }
     const refusals = this.#log.refusals.appended(entries, this.#log.base.index);
@@ -577,7 +581,6 @@ export class Consensus {
     const wasLoading = this.#raft.loading;
     const accepted = base.index > this.#delivered || (wasLoading && base.index === this.#delivered);
     this.#raft.restored(base, configuration);
-    this.#peers.caughtUp(base.index);
     if (base.index > this.#commit) this.#commit = base.index;
     this.#publish();
     if (accepted) {
@@ -672,10 +675,7 @@ export class Consensus {
         this.#unappliedBytes += entry.bytes.length;
         const own = this.#proposals.committed(entry);
         const proposal = own?.id ?? 0;
-        if (entry.kind === EntryKind.membership) {
-          this.#peers.committed(entry);
-          this.#isRemovalDelivered = removesMember(entry, this.#options.id);
-        }
+        if (entry.kind === EntryKind.membership) this.#isRemovalDelivered = removesMember(entry, this.#options.id);
         this.#commitNotifier.committed(entryRecordCount(entry.bytes));
         out.push({
           index: entry.index,

@@ -1,25 +1,24 @@
 // Data directory (incarnation) that each member is known by. Owns the pins, which keep a wiped disk from coming back as
-// a voter that forgot its votes, and the membership entries that move them.
+// a voter that forgot its votes, and the membership entries that move them: JSON {op: 'pin' | 'replace', node,
+// incarnation, wasLogOnly?}. docs/consistency.md has the proof.
 //
-// A pin is taken at first contact, on disk before anything that the peer says is used, and again from the log. Rules of
-// `admit`:
-// - removed member: refused, in words that it recognizes (saysRemoved);
-// - build that cannot run the log's machine version: refused;
-// - build that does not know witnesses, if this is one: refused;
-// - pinned incarnation, or one that an entry in our log names: admitted;
-// - other incarnation that asks to rejoin: admitted, but muted (its votes and acknowledgements don't count) until the
-//   log names it;
-// - other incarnation: refused, with instructions.
-// Entry payload (kind membership): JSON {op: 'pin' | 'replace', node, incarnation, wasLogOnly?}. `replace` counts from its
-// commit. One step is safe because the replaced node is muted: the entry commits without it, so a quorum of the others
-// holds everything that was ever committed (docs/consistency.md).
-// A node that was away during a replacement refuses the new incarnation, even as its leader, and after a snapshot it
-// never sees the entry. So peers tell it what their committed membership entries say: when they connect, before they
-// send it a snapshot, and when it asks for a pre-vote (`known`, `attested`).
-import { EntryKind, ENTRY_HEADER_BYTES, entryIndex, makeEntry } from '../../base/entry.ts';
+// A pin is taken at first contact, on disk before anything that the peer says is used, and moved by committed entries.
+// An entry in our log that is not known to be committed is *pending*.
+//
+// What must hold:
+// - A directory's votes and acknowledgements count only while it is pinned, and no pending entry names another one. So
+//   an old directory stops counting when the replacing entry is appended, and the new one begins when that is committed.
+// - Pending entries are stored with the log, and go when the log overwrites them.
+// - A node whose log a snapshot has replaced may have skipped such entries. It has a *gap*, and does not stand for
+//   election until a peer has reported all that was committed up to there.
+//
+// A node that was away during a replacement refuses the new directory, even as its leader. So peers report their
+// committed entries: when they connect, regularly, before they send a snapshot, and when asked for a pre-vote.
+import { EntryKind, ENTRY_HEADER_BYTES, entryKind, makeEntry } from '../../base/entry.ts';
 import { isWitness } from '../../base/incarnation.ts';
 import type { LogStore } from '../../base/interfaces/log-store.ts';
 import type { PeerIdentity } from '../../base/interfaces/transport.ts';
+import type { Entry } from '../raft/types.ts';
 import type { PeerAddresses } from './peer-addresses.ts';
 
 export interface IncarnationChange {
@@ -32,191 +31,281 @@ export interface IncarnationChange {
 
 /** First machine version whose builds know witnesses. */
 const WITNESS_SINCE = 6;
+/** Newest ids that a report covers even if their members were removed: a peer's older log may still count them. */
+const REPORTED_IDS = 100;
 
-export type PeerVerdict =
-  { readonly admit: true; readonly muted: boolean } | { readonly admit: false; readonly reason: string };
+/** Statement that the entry at `index` names this data directory for member `node`. */
+export interface Naming {
+  readonly node: number;
+  readonly incarnation: string;
+  readonly index: number;
+}
+
+/** Newest committed naming of each member. None is missing that the log has at or before `through`. */
+export interface DirectoryReport {
+  readonly through: number;
+  readonly namings: readonly Naming[];
+}
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
+/** Names of the values beside the log. */
 const pinName = (node: number): string => `pin:${node}`;
 const pinnedAtName = (node: number): string => `pinned-at:${node}`;
+const PENDING = 'pending-directories';
+const GAP = 'directories-gap';
+/** Builds that say 0.1.0 keep only each member's newest entry, here, and leave it when the log overwrites the entry. */
 const loggedName = (node: number): string => `logged:${node}`;
 const loggedAtName = (node: number): string => `logged-at:${node}`;
 
 export type MemberLookup = Pick<PeerAddresses, 'all' | 'find' | 'standing' | 'newest'>;
 
-export class Incarnations {
-  #self: { readonly id: number; readonly incarnation: string };
-  /** Incarnations pinned at first contact or by a committed entry; on disk. */
-  readonly #pins = new Map<number, string>();
-  /** Index of the committed entry behind each pin; absent for first contact. Never goes back; on disk with the pin. */
-  readonly #pinnedAt = new Map<number, number>();
-  /**
-   * Incarnations in the newest membership entries, committed or not, of our log and its snapshot; on disk with the
-   * entries.
-   */
-  readonly #logged = new Map<number, string>();
-  /** Indexes of these entries; absent in old data directories. */
-  readonly #loggedAt = new Map<number, number>();
-  readonly #addresses: MemberLookup;
-  readonly #store: LogStore;
-  /** Nodes whose values were read from the store. */
-  readonly #loaded = new Set<number>();
+export interface IncarnationsOptions {
+  readonly id: number;
+  readonly incarnation: string;
+  readonly addresses: MemberLookup;
+  readonly store: Pick<LogStore, 'meta' | 'firstIndex' | 'lastIndex' | 'read'>;
+  /** Writes a value beside the log, with the next write to disk. */
+  readonly remember: (name: string, value: Uint8Array) => void;
+}
 
-  constructor(self: { id: number; incarnation: string }, addresses: MemberLookup, store: LogStore) {
-    this.#self = self;
-    this.#addresses = addresses;
-    this.#store = store;
-    for (const { id } of addresses.all) this.#load(id);
+export class Incarnations {
+  readonly #options: IncarnationsOptions;
+  #own: string;
+  /** Pins by member. `index` is 0 for a first contact, and never goes back. */
+  readonly #pins = new Map<number, Naming>();
+  /** Members whose pin was read from the store. */
+  readonly #loaded = new Set<number>();
+  /** Pending entries, ascending; each lies beyond its member's pin. */
+  #pending: readonly Naming[] = [];
+  /** Index up to which entries may have been skipped; 0 without a gap. */
+  #gapTo: number;
+  /** Index up to which the pins follow all committed entries. */
+  #through = 0;
+
+  constructor(options: IncarnationsOptions) {
+    this.#options = options;
+    this.#own = options.incarnation;
+    this.#gapTo = Number(this.#stored(GAP) ?? 0);
+    this.#loadPending();
+  }
+
+  #stored(name: string): string | undefined {
+    const bytes = this.#options.store.meta(name);
+    return bytes && decoder.decode(bytes);
+  }
+
+  #store(name: string, value: string | number): void {
+    this.#options.remember(name, encoder.encode(String(value)));
+  }
+
+  #storedNaming(node: number, name: string, indexName: string): Naming | undefined {
+    const incarnation = this.#stored(name);
+    return incarnation === undefined ? undefined : { node, incarnation, index: Number(this.#stored(indexName) ?? 0) };
+  }
+
+  /** Checks the stored entries against the log, which an older release may have written since. */
+  #loadPending(): void {
+    const { store, addresses } = this.#options;
+    const stored = [
+      ...(JSON.parse(this.#stored(PENDING) ?? '[]') as Naming[]),
+      ...addresses.all.flatMap(({ id }) => this.#storedNaming(id, loggedName(id), loggedAtName(id)) ?? []),
+    ];
+    const found = new Map<number, Naming>();
+    for (const naming of stored) {
+      const { node, incarnation, index } = naming;
+      if (index <= this.pinnedAt(node) || index > store.lastIndex) continue;
+      if (index >= store.firstIndex) {
+        const change = changeIn(store.read(index, index, 0)[0]!);
+        if (change !== undefined) found.set(index, { node: change.node, incarnation: change.incarnation, index });
+      } else if (incarnation !== this.pin(node)) {
+        // The log no longer shows whether this entry was committed or overwritten.
+        found.set(index, naming);
+        this.#gapTo = Math.max(this.#gapTo, index);
+      }
+    }
+    this.#pending = [...found.values()].sort((a, b) => a.index - b.index);
   }
 
   /** Gives this node's data directory a new incarnation. */
   renew(incarnation: string): void {
-    this.#self = { id: this.#self.id, incarnation };
+    this.#own = incarnation;
   }
 
   get ownIncarnation(): string {
-    return this.#self.incarnation;
+    return this.#own;
   }
 
-  #load(id: number): void {
-    if (this.#loaded.has(id)) return;
-    this.#loaded.add(id);
-    const pin = this.#store.meta(pinName(id));
-    if (pin !== undefined) this.#pins.set(id, decoder.decode(pin));
-    const pinnedAt = this.#store.meta(pinnedAtName(id));
-    if (pinnedAt !== undefined) this.#pinnedAt.set(id, Number(decoder.decode(pinnedAt)));
-    const logged = this.#store.meta(loggedName(id));
-    if (logged !== undefined) this.#logged.set(id, decoder.decode(logged));
-    const loggedAt = this.#store.meta(loggedAtName(id));
-    if (loggedAt !== undefined) this.#loggedAt.set(id, Number(decoder.decode(loggedAt)));
-  }
-
-  /** Returns the incarnation that the log gives this node, or undefined. */
-  logged(node: number): string | undefined {
-    this.#load(node);
-    return this.#logged.get(node);
-  }
-
-  /** Returns the index of the entry behind `logged`; 0 if it was not stored. */
-  loggedAt(node: number): number {
-    this.#load(node);
-    return this.#loggedAt.get(node) ?? 0;
+  #pinOf(node: number): Naming | undefined {
+    if (!this.#loaded.has(node)) {
+      this.#loaded.add(node);
+      const stored = this.#storedNaming(node, pinName(node), pinnedAtName(node));
+      if (stored !== undefined) this.#pins.set(node, stored);
+    }
+    return this.#pins.get(node);
   }
 
   pin(node: number): string | undefined {
-    this.#load(node);
-    return this.#pins.get(node);
+    return this.#pinOf(node)?.incarnation;
+  }
+
+  /** Returns the index of the committed entry behind the pin; 0 if there is none. */
+  pinnedAt(node: number): number {
+    return this.#pinOf(node)?.index ?? 0;
+  }
+
+  #newest(node: number): Naming | undefined {
+    return (
+      this.#pending.findLast((naming) => naming.node === node) ??
+      (this.pinnedAt(node) > 0 ? this.#pinOf(node) : undefined)
+    );
+  }
+
+  /** Returns the incarnation in the member's newest entry, committed or not; undefined if no entry names it. */
+  logged(node: number): string | undefined {
+    return this.#newest(node)?.incarnation;
+  }
+
+  #pendingOf(node: number): string[] {
+    return this.#pending.flatMap((naming) => (naming.node === node ? [naming.incarnation] : []));
+  }
+
+  /** Returns true if the votes and acknowledgements of this directory count. */
+  counts(node: number, incarnation: string): boolean {
+    const pin = this.pin(node) ?? (node === this.#options.id ? this.#own : undefined);
+    return pin === incarnation && this.#pendingOf(node).every((other) => other === incarnation);
+  }
+
+  get hasGap(): boolean {
+    return this.#gapTo > 0;
+  }
+
+  /** Index of a committed entry that has replaced this node's own directory; 0 if none has, or one may undo it. */
+  get ownReplacedAt(): number {
+    const { id } = this.#options;
+    return this.pin(id) === this.#own || this.#pendingOf(id).includes(this.#own) ? 0 : this.pinnedAt(id);
   }
 
   /** Returns true if the member is known to be a witness, and no entry in our log may give it data. */
   isWitness(node: number): boolean {
-    const pin = this.pin(node);
-    return isWitness(pin) && isWitness(this.logged(node) ?? pin);
+    return isWitness(this.pin(node)) && this.#pendingOf(node).every(isWitness);
   }
 
-  admit(peer: PeerIdentity, logVersion: number): PeerVerdict {
-    const name = this.#addresses.find(peer.nodeId)?.name ?? `with id ${peer.nodeId}`;
-    if (this.#addresses.standing(peer.nodeId) === 'removed') {
-      return { admit: false, reason: removalText(name, this.#addresses.newest.index) };
+  /** Returns why this peer may not connect, or undefined. A peer that connects need not count. */
+  refusal(peer: PeerIdentity, logVersion: number): string | undefined {
+    const { addresses } = this.#options;
+    const { nodeId, incarnation, machineVersion } = peer;
+    const name = addresses.find(nodeId)?.name ?? `with id ${nodeId}`;
+    if (addresses.standing(nodeId) === 'removed') return removalText(name, addresses.newest.index);
+    if (machineVersion < logVersion)
+      return `the log of this cluster needs machine version ${logVersion}, and node ${name} runs ${machineVersion}: upgrade ${name} to the release of the other members`;
+    if (isWitness(this.#own) && machineVersion < WITNESS_SINCE)
+      return `a member with the log only needs machine version ${WITNESS_SINCE} on all members, and node ${name} runs ${machineVersion}: upgrade ${name}`;
+    const pin = this.#pinOf(nodeId);
+    if (peer.rejoining || pin === undefined || [pin.incarnation, ...this.#pendingOf(nodeId)].includes(incarnation))
+      return undefined;
+    return otherDirectoryText(name, pin, incarnation);
+  }
+
+  /** Pins the directory of a peer that is met for the first time. Returns whether it did. */
+  meet({ nodeId: node, incarnation, rejoining }: PeerIdentity): boolean {
+    if (rejoining || this.pin(node) !== undefined) return false;
+    this.#pins.set(node, { node, incarnation, index: 0 });
+    this.#store(pinName(node), incarnation);
+    return true;
+  }
+
+  /** Records entries that replace all from the first of them on. Returns true if that changed the pending ones. */
+  appended(entries: readonly Entry[]): boolean {
+    const first = entries[0]?.index ?? Infinity;
+    const isOverwritten = (this.#pending.at(-1)?.index ?? 0) >= first;
+    if (!isOverwritten && !entries.some(({ kind }) => kind === EntryKind.membership)) return false;
+    const added = entries.flatMap(({ bytes, index }) => {
+      const change = changeIn(bytes);
+      return change === undefined ? [] : [{ node: change.node, incarnation: change.incarnation, index }];
+    });
+    this.#setPending([...this.#pending.filter(({ index }) => index < first), ...added]);
+    return true;
+  }
+
+  #setPending(namings: readonly Naming[]): void {
+    const nodes = new Set([...this.#pending, ...namings].map(({ node }) => node));
+    this.#pending = namings.filter(({ node, index }) => index > this.pinnedAt(node));
+    if (nodes.size > 0) this.#store(PENDING, JSON.stringify(this.#pending));
+    for (const node of nodes) {
+      const newest = this.#newest(node);
+      if (newest === undefined) continue;
+      this.#store(loggedName(node), newest.incarnation);
+      this.#store(loggedAtName(node), newest.index);
     }
-    if (peer.machineVersion < logVersion) {
-      return {
-        admit: false,
-        reason: `the log of this cluster needs machine version ${logVersion}, and node ${name} runs ${peer.machineVersion}: upgrade ${name} to the release of the other members`,
-      };
-    }
-    if (isWitness(this.#self.incarnation) && peer.machineVersion < WITNESS_SINCE) {
-      return {
-        admit: false,
-        reason: `a member with the log only needs machine version ${WITNESS_SINCE} on all members, and node ${name} runs ${peer.machineVersion}: upgrade ${name}`,
-      };
-    }
-    if (peer.rejoining) return { admit: true, muted: true };
-    const pin = this.pin(peer.nodeId);
-    if (pin === undefined || pin === peer.incarnation || this.logged(peer.nodeId) === peer.incarnation) {
-      return { admit: true, muted: false };
-    }
-    return {
-      admit: false,
-      reason:
-        `node ${name} is known with data directory ${pin}, but this one is ${peer.incarnation}: it was wiped, replaced or ` +
-        `restored from a copy. A voter that forgot its votes could lose acknowledged writes, so it is not let in. ` +
-        `Put the old directory back, or take the node in again as a replaced member: empty the directory and run ` +
-        `"holdfast init --rejoin yes" with its configuration, then start it`,
-    };
   }
 
-  /** Returns the values to store to pin `peer`, or undefined if it is pinned. Call `pinned` once they are on disk. */
-  pinMeta(peer: PeerIdentity): ReadonlyMap<string, Uint8Array> | undefined {
-    if (peer.rejoining || this.#pins.get(peer.nodeId) === peer.incarnation) return undefined;
-    return new Map([[pinName(peer.nodeId), encoder.encode(peer.incarnation)]]);
+  /** Records that the log, as `appended` has shown it, is committed up to `commit`. Returns true if a pin moved. */
+  committed(commit: number): boolean {
+    if (!this.hasGap && commit > this.#through) this.#through = commit;
+    if (this.#pending.length === 0) return false;
+    const settled = this.#pending.filter(({ index }) => index > this.#gapTo && index <= commit);
+    for (const naming of settled) this.attested(naming);
+    return settled.length > 0;
   }
 
-  pinned(node: number, incarnation: string): void {
-    this.#pins.set(node, incarnation);
+  /** Pins the directory that a committed entry names, unless a later one is known. */
+  attested({ node, incarnation, index }: Naming): void {
+    if (index <= this.pinnedAt(node)) return;
+    const naming = { node, incarnation, index };
+    this.#pins.set(node, naming);
+    this.#store(pinName(node), incarnation);
+    this.#store(pinnedAtName(node), index);
+    this.#setPending([naming, ...this.#pending]);
   }
 
-  /** Records a membership entry that is being appended; returns the values to store with it. */
-  appended(entry: Uint8Array): ReadonlyMap<string, Uint8Array> | undefined {
-    const change = decodeIncarnationChange(entry);
-    if (change === undefined) return undefined;
-    this.#load(change.node);
-    return this.#setLogged(change.node, change.incarnation, entryIndex(entry));
+  /** Records that a snapshot up to `index` replaces the log. Earlier entries stay pending until the gap is closed. */
+  reset(index: number): void {
+    this.#setPending(this.#pending.filter((naming) => naming.index <= index));
+    this.#gapTo = index;
+    this.#store(GAP, index);
+    if (index <= this.#through) this.closeGap();
   }
 
-  #setLogged(node: number, incarnation: string, index: number): Map<string, Uint8Array> {
-    this.#logged.set(node, incarnation);
-    this.#loggedAt.set(node, index);
-    return new Map([
-      [loggedName(node), encoder.encode(incarnation)],
-      [loggedAtName(node), encoder.encode(String(index))],
-    ]);
+  /** Trusts the pins as they are: a pending entry in the gap that is not pinned by now was never committed. */
+  closeGap(): void {
+    if (!this.hasGap) return;
+    this.#setPending(this.#pending.filter(({ index }) => index > this.#gapTo));
+    this.#gapTo = 0;
+    this.#store(GAP, 0);
   }
 
-  /**
-   * Handles a committed membership entry, after a restart also old ones. Returns the change and the values to store.
-   */
-  committed(
-    entry: Uint8Array,
-  ): { change: IncarnationChange; meta: ReadonlyMap<string, Uint8Array>; self: boolean } | undefined {
-    const change = decodeIncarnationChange(entry);
-    if (change === undefined) return undefined;
-    return {
-      change,
-      meta: this.attested(change.node, change.incarnation, entryIndex(entry)) ?? new Map<string, Uint8Array>(),
-      self: change.node === this.#self.id && change.incarnation === this.#self.incarnation,
-    };
+  report(): DirectoryReport {
+    const { all, newest } = this.#options.addresses;
+    const { lastId } = newest.configuration;
+    const ids = new Set(all.map(({ id }) => id));
+    for (let id = Math.max(1, lastId - REPORTED_IDS + 1); id <= lastId; id++) ids.add(id);
+    for (const id of this.#pins.keys()) if (id > lastId) ids.add(id);
+    const namings = [...ids].flatMap((id) => this.#pinOf(id) ?? []).filter(({ index }) => index > 0);
+    return { through: this.#through, namings };
   }
 
-  /**
-   * Pins the data directory that a committed entry, here or at a peer, names for this member. Returns the values to
-   * store, or undefined if that was known.
-   */
-  attested(node: number, incarnation: string, index: number): ReadonlyMap<string, Uint8Array> | undefined {
-    this.#load(node);
-    if (index <= (this.#pinnedAt.get(node) ?? 0)) return undefined;
-    this.#pins.set(node, incarnation);
-    this.#pinnedAt.set(node, index);
-    // Our log lacks this entry, perhaps because of a snapshot, and says less.
-    const meta =
-      index > (this.#loggedAt.get(node) ?? 0)
-        ? this.#setLogged(node, incarnation, index)
-        : new Map<string, Uint8Array>();
-    meta.set(pinName(node), encoder.encode(incarnation));
-    meta.set(pinnedAtName(node), encoder.encode(String(index)));
-    return meta;
+  /** Takes over a peer's report. */
+  learn({ through, namings }: DirectoryReport): void {
+    for (const naming of namings) this.attested(naming);
+    if (through > this.#through) this.#through = through;
+    if (this.#through >= this.#gapTo) this.closeGap();
   }
+}
 
-  /** Returns the content of all known committed membership entries. */
-  known(): { node: number; incarnation: string; index: number }[] {
-    const reported: { node: number; incarnation: string; index: number }[] = [];
-    for (const [node, index] of this.#pinnedAt) {
-      const incarnation = this.#pins.get(node);
-      if (incarnation !== undefined) reported.push({ node, incarnation, index });
-    }
-    return reported;
-  }
+function otherDirectoryText(name: string, pin: Naming, incarnation: string): string {
+  return (
+    `node ${name} is known with data directory ${pin.incarnation}${pin.index > 0 ? ` (entry ${pin.index})` : ''}, but ` +
+    `this one is ${incarnation}: it was wiped, replaced or restored from a copy. A voter that forgot its votes could ` +
+    `lose acknowledged writes, so it is not let in. Put the known directory back, or take the node in again as a ` +
+    `replaced member: empty the directory and run "holdfast init --rejoin yes" with its configuration, then start it`
+  );
+}
+
+/** Returns the committed entry that a peer cites when it refuses the directory of `node`, or undefined. */
+export function namingInRefusal(node: number, reason: string): Naming | undefined {
+  const [, incarnation, index] = / is known with data directory (\w{32}) \(entry (\d{1,15})\)/.exec(reason) ?? [];
+  return incarnation === undefined ? undefined : { node, incarnation, index: Number(index) };
 }
 
 const REMOVED = 'removed from the cluster:';
@@ -242,3 +331,6 @@ export function decodeIncarnationChange(entry: Uint8Array): IncarnationChange | 
     return undefined;
   return { op, node, incarnation, ...(wasLogOnly === true ? { wasLogOnly } : {}) };
 }
+
+const changeIn = (entry: Uint8Array): IncarnationChange | undefined =>
+  entryKind(entry) === EntryKind.membership ? decodeIncarnationChange(entry) : undefined;

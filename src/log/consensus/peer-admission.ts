@@ -2,7 +2,10 @@
 // entries the leader proposes. Owns the connections' state, the pins (rules in incarnations.ts) and this node's own
 // rejoining.
 //
-// What must hold: nothing that a peer says is used before its data directory is pinned on disk (`isPinning`).
+// What must hold:
+// - Nothing that a peer says is used before its data directory is pinned on disk (`isPinning`).
+// - Raft mutes exactly the directories that do not count, this node's own included. Only `#recount` mutes and unmutes,
+//   and every change of the pins or of the pending entries calls it.
 import { least } from '../../base/extremes.ts';
 import { isWitness } from '../../base/incarnation.ts';
 import { NO_DIRECTORY } from '../../base/inquiry.ts';
@@ -23,7 +26,7 @@ import type { Logger } from '../../base/interfaces/logger.ts';
 import type { PeerIdentity, Transport } from '../../base/interfaces/transport.ts';
 import type { RaftNode } from '../raft/raft.ts';
 import type { Entry } from '../raft/types.ts';
-import { encodeIncarnationChange, Incarnations, type IncarnationChange } from './incarnations.ts';
+import { encodeIncarnationChange, Incarnations, namingInRefusal, type IncarnationChange } from './incarnations.ts';
 import type { MemberNews } from './member-news.ts';
 import { DATA_VOTERS_MIN } from './membership-changes.ts';
 import { ClockWatch } from './peer-clocks.ts';
@@ -42,15 +45,17 @@ export interface PeerAdmissionOptions {
   readonly onRejoined: () => void;
   /** ConsensusOptions.rejoin */
   readonly rejoin: (reason: string) => string;
+  /** ConsensusOptions.onReplaced */
+  readonly onReplaced?: (() => void) | undefined;
 }
 
 export interface PeerAdmissionHost {
   readonly raft: RaftNode;
   readonly memberNews: MemberNews;
-  /** Writes these values beside the log; calls `then` when they are on disk. */
-  persist(meta: ReadonlyMap<string, Uint8Array>, then: () => void): void;
-  /** Writes these values with the next write to disk. */
-  remember(meta: Iterable<readonly [string, Uint8Array]>): void;
+  /** Writes a value beside the log, with the next write to disk. */
+  readonly remember: (name: string, value: Uint8Array) => void;
+  /** Calls `then` once all that was remembered or appended so far is on disk. */
+  persist(then: () => void): void;
 }
 
 /** Bytes queued for the leader above which nothing more is forwarded to it. */
@@ -82,8 +87,13 @@ export class PeerAdmission {
   #ticks = 0;
   /** Nodes for which this leader has proposed a membership entry in this term. */
   #changesProposed = new Set<number>();
-  /** Index of the committed entry that names this node's data directory, as told by peers. */
-  #ownEntryAt = Infinity;
+  /** Commit index of the last Ready, whose entries the store has been given. */
+  #commit = 0;
+  /** True while this node's readmission is being written to disk. */
+  #isEndingRejoin = false;
+  /** Last logged reason why this node does not stand for election; '' if it may. */
+  #bar = '';
+  #isReplaced = false;
   /** Machine version of the log, as far as the engine has applied it. Peers that can't run it are refused. */
   logVersion = 1;
   /** True when this node could serve clients if it led. */
@@ -96,11 +106,21 @@ export class PeerAdmission {
     this.#host = host;
     this.#rejoining = options.rejoining;
     this.clocks = new ClockWatch({ ...options, raft: host.raft });
-    this.#incarnations = new Incarnations(options, host.memberNews.addresses, options.store);
+    this.#incarnations = new Incarnations({
+      ...options,
+      addresses: host.memberNews.addresses,
+      remember: host.remember,
+    });
     host.raft.setReady(options.id, false);
     // A witness must not leave elections to members that it has not heard from.
     if (isWitness(options.incarnation))
       for (const { id } of host.raft.configuration.members) host.raft.setReady(id, false);
+    this.#recount();
+  }
+
+  /** True if this node must stop, so that its next start sets its replaced directory aside. */
+  get isReplaced(): boolean {
+    return this.#isReplaced;
   }
 
   isConnected(node: number): boolean {
@@ -285,24 +305,66 @@ export class PeerAdmission {
     this.#options.link.send({ type: 'versions', others });
   }
 
-  /** Returns the values to write to disk with this membership entry. */
-  appended(entry: Entry): Iterable<readonly [string, Uint8Array]> {
-    return this.#incarnations.appended(entry.bytes) ?? [];
+  /** Records entries that are about to go to the store. */
+  appended(entries: readonly Entry[]): void {
+    if (this.#incarnations.appended(entries)) this.#recount();
   }
 
-  /** Handles a peer's message that the committed entry `index` names this data directory for `node`. */
-  attested(node: number, incarnation: string, index: number): void {
-    this.#host.remember(this.#incarnations.attested(node, incarnation, index) ?? []);
-    if (node === this.#options.id && incarnation === this.#incarnations.ownIncarnation) this.#ownEntryAt = index;
-    this.caughtUp(this.#host.raft.commit);
+  /** Records that a snapshot up to `index` is about to replace the log. */
+  reset(index: number): void {
+    this.#incarnations.reset(index);
+    this.#recount();
+  }
+
+  /** Handles the commit index of a Ready, once its entries have gone to the store. */
+  committed(commit: number): void {
+    this.#commit = commit;
+    if (this.#incarnations.committed(commit)) this.#recount();
+    this.#maybeEndRejoin();
+  }
+
+  /** Tells Raft whose votes and acknowledgements count, after a change of what is known of the directories. */
+  #recount(): void {
+    const { id, logger, onReplaced } = this.#options;
+    const { raft } = this.#host;
+    const known = this.#incarnations;
+    // A single voter has nobody to ask, and counts nobody else.
+    if (raft.isSingleVoter) known.closeGap();
+    const uncounted = [...this.#welcomed].filter(([node, incarnation]) => !known.counts(node, incarnation));
+    const bar = this.#ownBar();
+    raft.setMuted([...uncounted.map(([node]) => node), ...(bar === '' ? [] : [id])]);
+    if (this.#rejoining || bar === this.#bar) return;
+    this.#bar = bar;
+    if (bar === '') return logger.info({}, 'this node may stand for election again');
+    logger.warn({ reason: bar }, 'this node does not stand for election');
+    if (onReplaced === undefined || known.ownReplacedAt === 0) return;
+    onReplaced();
+    this.#isReplaced = true;
+  }
+
+  /** Returns why this node's own vote does not count, or ''. */
+  #ownBar(): string {
+    const known = this.#incarnations;
+    if (known.ownReplacedAt > 0) return `entry ${known.ownReplacedAt} has replaced its data directory`;
+    if (!known.counts(this.#options.id, known.ownIncarnation))
+      return 'an entry in its log replaces its data directory, and may have been committed';
+    return known.hasGap ? 'a snapshot has replaced its log, and no peer has confirmed the members since' : '';
   }
 
   /**
-   * Ends rejoining if the entry that readmits this node is at or before `index`. After a snapshot, this node may never
-   * see the entry itself.
+   * Ends rejoining once this node has the log up to the committed entry that readmits it. The pin goes to disk first:
+   * after a restart, this node may be the only one that can tell its peers of that commit.
    */
-  caughtUp(index: number): void {
-    if (this.#rejoining && this.#ownEntryAt <= index) this.#rejoined();
+  #maybeEndRejoin(): void {
+    if (!this.#rejoining || this.#isEndingRejoin) return;
+    const { id } = this.#options;
+    const known = this.#incarnations;
+    if (known.pin(id) !== known.ownIncarnation || known.pinnedAt(id) > this.#commit) return;
+    this.#isEndingRejoin = true;
+    this.#host.persist(() => {
+      this.#isEndingRejoin = false;
+      if (known.pin(id) === known.ownIncarnation) this.#rejoined();
+    });
   }
 
   /**
@@ -310,15 +372,14 @@ export class PeerAdmission {
    * member, even as its leader.
    */
   sendMembers(to: number): void {
-    for (const member of this.#incarnations.known()) {
+    for (const member of this.#incarnations.report().namings) {
       this.#options.transport.send(to, encodeMember(member.node, member.incarnation, member.index), NO_BODY);
     }
   }
 
   /** Returns why this peer is refused. undefined lets it in; `welcome` must follow. */
   refusal(peer: PeerIdentity): string | undefined {
-    const admission = this.#incarnations.admit(peer, this.logVersion);
-    const reason = admission.admit ? this.#dataLoss(peer) : admission.reason;
+    const reason = this.#incarnations.refusal(peer, this.logVersion) ?? this.#dataLoss(peer);
     if (reason !== undefined) this.logRefusal(peer.nodeId, reason, true);
     return reason;
   }
@@ -338,6 +399,8 @@ export class PeerAdmission {
   refused(nodeId: number, reason: string): void {
     this.#host.memberNews.refused(reason);
     if (reason !== NO_DIRECTORY) this.logRefusal(nodeId, reason, false);
+    const naming = namingInRefusal(this.#options.id, reason);
+    if (naming !== undefined) this.receive(nodeId, { kind: 'member', ...naming });
   }
 
   /** Logs a refusal once a minute: peers try again many times a second. */
@@ -354,19 +417,15 @@ export class PeerAdmission {
 
   /** Pins the peer's data directory on disk before any of its messages is used, and decides whether its votes count. */
   welcome(peer: PeerIdentity): void {
-    const meta = this.#incarnations.pinMeta(peer);
-    if (meta !== undefined && this.#incarnations.pin(peer.nodeId) === undefined && !this.#pinning.has(peer.nodeId)) {
+    if (this.#incarnations.meet(peer)) {
       this.#pinning.add(peer.nodeId);
-      this.#incarnations.pinned(peer.nodeId, peer.incarnation);
-      this.#host.persist(meta, () => this.#pinning.delete(peer.nodeId));
+      this.#host.persist(() => this.#pinning.delete(peer.nodeId));
     }
     const before = this.#welcomed.get(peer.nodeId);
     this.#welcomed.set(peer.nodeId, peer.incarnation);
-    // Acknowledgements from another data directory must not count for this one.
+    // Votes and acknowledgements from another data directory must not count for this one.
     if (before !== undefined && before !== peer.incarnation) this.#host.raft.resetProgress(peer.nodeId);
-    // Every role does this: votes and acknowledgements of a rejoining member don't count, those of an admitted one do.
-    if (peer.rejoining) this.#host.raft.mute(peer.nodeId);
-    else this.#host.raft.unmute(peer.nodeId);
+    this.#recount();
   }
 
   /** Takes over the log's machine version or this node's readiness; notifies the other members of the latter. */
@@ -383,12 +442,17 @@ export class PeerAdmission {
 
   /** Handles a peer's report on itself, or on a member's data directory. */
   receive(from: number, word: SelfReport | MemberWord): void {
-    if (word.kind === 'member') {
-      this.attested(word.node, word.incarnation, word.index);
-      return;
+    const known = this.#incarnations;
+    if (word.kind === 'member') known.attested(word);
+    else {
+      // An older release sends its entries one by one, just before this report.
+      if (word.directories === undefined) known.closeGap();
+      else known.learn(word.directories);
+      this.clocks.update(from, word.wallMs);
+      if (this.#reportsReadiness(from)) this.#host.raft.setReady(from, word.isReady);
     }
-    this.clocks.update(from, word.wallMs);
-    if (this.#reportsReadiness(from)) this.#host.raft.setReady(from, word.isReady);
+    this.#recount();
+    this.#maybeEndRejoin();
   }
 
   #reportsReadiness(node: number): boolean {
@@ -413,8 +477,9 @@ export class PeerAdmission {
 
   #report({ nodeId: to, machineVersion }: PeerIdentity): void {
     // Builds of machine version 1 do not know the message and would log each.
-    if (machineVersion > 1)
-      this.#options.transport.send(to, encodeSelfReport(this.#options.clock.wallMs(), this.#isReady), NO_BODY);
+    if (machineVersion <= 1) return;
+    const { transport, clock } = this.#options;
+    transport.send(to, encodeSelfReport(clock.wallMs(), this.#isReady, this.#incarnations.report()), NO_BODY);
   }
 
   disconnected(nodeId: number): void {
@@ -430,27 +495,17 @@ export class PeerAdmission {
    * would see it.
    */
   #notifyTakenIn({ nodeId, incarnation }: PeerIdentity): void {
-    const { raft } = this.#host;
-    const index = this.#incarnations.loggedAt(nodeId);
-    if (
-      raft.role !== 'leader' ||
-      this.#incarnations.logged(nodeId) !== incarnation ||
-      index === 0 ||
-      index > raft.commit
-    )
-      return;
-    this.#host.remember(this.#incarnations.attested(nodeId, incarnation, index) ?? []);
-    raft.unmute(nodeId);
-    this.#options.transport.send(nodeId, encodeMember(nodeId, incarnation, index), NO_BODY);
+    const known = this.#incarnations;
+    if (known.counts(nodeId, incarnation))
+      this.#options.transport.send(nodeId, encodeMember(nodeId, incarnation, known.pinnedAt(nodeId)), NO_BODY);
   }
 
-  /** Mutes a rejoining peer, and has the log name every peer's data directory, if this node leads. */
+  /** Has the log name every peer's data directory, if this node leads. */
   #reconcile(peer: PeerIdentity): void {
     if (this.#host.raft.role !== 'leader') return;
     const logged = this.#incarnations.logged(peer.nodeId);
     if (peer.rejoining) {
       if (!this.#changesProposed.has(peer.nodeId) || logged !== peer.incarnation) {
-        this.#host.raft.mute(peer.nodeId);
         this.#host.raft.resetProgress(peer.nodeId);
         const before: Partial<IncarnationChange> = this.#incarnations.isWitness(peer.nodeId)
           ? { wasLogOnly: true }
@@ -475,16 +530,6 @@ export class PeerAdmission {
     }
   }
 
-  committed(entry: Entry): void {
-    const result = this.#incarnations.committed(entry.bytes);
-    if (result === undefined) return;
-    const { change, meta, self } = result;
-    this.#host.remember(meta);
-    const peer = this.#connected.get(change.node);
-    if (peer?.incarnation === change.incarnation) this.#host.raft.unmute(change.node);
-    if (self && this.#rejoining) this.#rejoined();
-  }
-
   /** Handles the loss of acknowledged entries, on another member or on this node itself. */
   forgot(node: number): void {
     const { id, logger } = this.#options;
@@ -505,8 +550,8 @@ export class PeerAdmission {
         'old copy. It does not vote, and rejoins as a replaced member',
     );
     this.#rejoining = true;
-    this.#ownEntryAt = Infinity;
     this.#incarnations.renew(this.#options.rejoin(reason));
+    this.#recount();
   }
 
   #rejoined(): void {
@@ -514,6 +559,7 @@ export class PeerAdmission {
     this.#options.onRejoined();
     this.#host.raft.setRejoining(false);
     this.#options.logger.info({}, 'this node is a full member again: it votes and acknowledges from now on');
+    this.#recount();
   }
 
   #pinSelf(): void {

@@ -10,8 +10,9 @@
 //  [4, node, incarnation, index] the committed entry `index` names this data directory for member `node`
 //  [7, index, configuration]     the committed entry `index` holds this configuration (src/base/configuration.ts), as
 //                                JSON
-//  [10, wallMs, isReady]         wall clock of the sender, and whether it could serve clients if it led (builds of
-//                                machine version 3 neither send nor read that); only to machine version 2 or later
+//  [10, wallMs, isReady, directories]   wall clock of the sender, whether it could serve clients if it led (from
+//                                machine version 4 on), and its DirectoryReport as JSON (from release 0.10.1 on); only to
+//                                machine version 2 or later
 //  [11]                          from engine to engine; body: one part, opaque here; only to machine version 3 or later
 //  [12, 1, round, index, record, standing]   standing of the sender to a poison record (poison-records.ts);
 //                                            like the
@@ -22,7 +23,7 @@
 //                                its reference; only to witnesses
 import { Packr } from 'msgpackr';
 import { copyBytes } from '../../base/bytes.ts';
-import { isCount } from '../../base/checks.ts';
+import { isCount, isRecord } from '../../base/checks.ts';
 import { configurationAtFrom, type ConfigurationAt } from '../../base/configuration.ts';
 import { entryError, entryIndex, entryKind, entryTerm } from '../../base/entry.ts';
 import { greatest } from '../../base/extremes.ts';
@@ -31,6 +32,7 @@ import { honestMsgpack } from '../../base/msgpack-claims.ts';
 import { isPlaceOfRecord } from '../../base/record-envelope.ts';
 import { NO_REFERENCE } from '../raft/message.ts';
 import { MessageType, type Entry, type Message, type NodeId } from '../raft/types.ts';
+import type { DirectoryReport, Naming } from './incarnations.ts';
 import { packPlain, unpackPlain } from './plain-list.ts';
 import { isStanding, type PoisonMessage } from './poison-records.ts';
 import type { HeldSnapshot } from './snapshot-holders.ts';
@@ -52,12 +54,9 @@ export type PeerMessage =
   | SelfReport
   | MemberWord;
 
-/** Statement that the committed entry `index` names this data directory for member `node`. */
-export interface MemberWord {
+/** Naming by a committed entry. */
+export interface MemberWord extends Naming {
   readonly kind: 'member';
-  readonly node: number;
-  readonly incarnation: string;
-  readonly index: number;
 }
 
 /** Report of a member on itself. */
@@ -66,6 +65,8 @@ export interface SelfReport {
   readonly wallMs: number;
   /** True when the member could serve clients if it led. */
   readonly isReady: boolean;
+  /** Absent if the member runs an older release. */
+  readonly directories?: DirectoryReport;
 }
 
 const packr = new Packr({ useRecords: false, int64AsType: 'number' });
@@ -98,8 +99,22 @@ export function encodeMember(node: number, incarnation: string, index: number): 
   return packr.pack([4, node, incarnation, index]);
 }
 
-export function encodeSelfReport(wallMs: number, isReady: boolean): Uint8Array {
-  return packr.pack([10, wallMs, isReady]);
+export function encodeSelfReport(wallMs: number, isReady: boolean, directories?: DirectoryReport): Uint8Array {
+  return packr.pack([10, wallMs, isReady, ...(directories === undefined ? [] : [JSON.stringify(directories)])]);
+}
+
+const isNaming = (value: unknown): value is Naming =>
+  isRecord(value) && isCount(value['node']) && typeof value['incarnation'] === 'string' && isCount(value['index']);
+
+function decodeSelfReport([, wallMs, isReady, text]: readonly unknown[]): SelfReport | string {
+  if (!isCount(wallMs)) return 'clock message is malformed';
+  const report = { kind: 'self', wallMs, isReady: isReady !== false } as const;
+  if (text === undefined) return report;
+  const parsed = parsedJson(text);
+  const { through, namings } = isRecord(parsed) ? parsed : {};
+  return isCount(through) && Array.isArray(namings) && namings.every(isNaming)
+    ? { ...report, directories: { through, namings } }
+    : 'report of data directories is malformed';
 }
 
 export function encodeSnapshotHead({ index, term, isInStore }: HeldSnapshot): Uint8Array {
@@ -164,17 +179,15 @@ export function decodePeerMessage(
     }
     case 4: {
       const [, node, incarnation, index] = list;
-      if (!isCount(node) || typeof incarnation !== 'string' || !isCount(index)) return 'member message is malformed';
-      return { kind: 'member', node, incarnation, index };
+      const naming = { node, incarnation, index };
+      return isNaming(naming) ? { kind: 'member', ...naming } : 'member message is malformed';
     }
     case 7: {
       const at = configurationAtFrom({ index: list[1], configuration: parsedJson(list[2]) });
       return at === undefined ? 'configuration message is malformed' : { kind: 'configuration', at };
     }
     case 10:
-      return isCount(list[1])
-        ? { kind: 'self', wallMs: list[1], isReady: list[2] !== false }
-        : 'clock message is malformed';
+      return decodeSelfReport(list);
     case 12: {
       const message = decodePoisonMessage(list);
       return message === undefined ? 'poison-record message is malformed' : { kind: 'poison', message };

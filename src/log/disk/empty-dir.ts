@@ -2,7 +2,8 @@
 //  incarnation     the incarnation that the node will have: 32 hex digits. It is told to the other nodes.
 //  creating        marks log/ as the one that `create` is making
 //  restoring/      a backup that is being restored, which becomes restore/ once the node exists
-//  removed-TIME/   the files of a member that its cluster has removed, kept until an operator removes them
+//  replaced        the incarnation of a node that has learned that its cluster has replaced this directory
+//  removed-TIME/   the files of a member that its cluster has removed or replaced, kept until an operator removes them
 //
 // What must hold:
 // - The file `incarnation` is gone before the node first runs. So while it is there, its incarnation has never voted.
@@ -15,15 +16,16 @@ import { isIncarnation } from '../../base/inquiry.ts';
 import { replaceSynced, syncPath } from '../../platform/fsync.ts';
 import { type DataDirInit, initDataDir, LOG, makeDirectory, makeIncarnation } from './data-dir.ts';
 import { lockDirectory } from './directory-lock.ts';
-import { IDENTITY_FILES, refuse } from './identity-file.ts';
+import { IDENTITY_FILES, readIdentity, refuse } from './identity-file.ts';
 
 const INCARNATION = 'incarnation';
 export const RESTORING = 'restoring';
 const CREATING = 'creating';
 const RESTORE = 'restore';
 const REMOVED = 'removed-';
+const REPLACED = 'replaced';
 /** Files of a node besides its identity. The directory may hold others, such as the configuration. */
-const PARTS = [LOG, 'applying', 'objects', 'fetched', RESTORE, 'shards.json', 'profiles.json'];
+const PARTS = [LOG, 'applying', 'objects', 'fetched', RESTORE, 'shards.json', 'profiles.json', REPLACED];
 
 export const hasNode = (dir: string): boolean => IDENTITY_FILES.some((name) => fs.existsSync(join(dir, name)));
 
@@ -131,7 +133,17 @@ export function finishDirectory(dir: string): void {
   });
 }
 
-/** Moves the files of a removed member away, and returns where. The identity goes last, so a crash leaves a node. */
+export function markReplaced(dir: string, incarnation: string): void {
+  changing(dir, () => replaceSynced(join(dir, REPLACED), join(dir, `${REPLACED}.new`), incarnation));
+}
+
+/** Returns true if the node is marked as replaced, and has not taken a new incarnation since. */
+export function wasReplaced(dir: string): boolean {
+  const file = join(dir, REPLACED);
+  return fs.existsSync(file) && fs.readFileSync(file, 'latin1') === readIdentity(dir).incarnation;
+}
+
+/** Moves the files of a removed or replaced member away, and returns where. The identity goes last, so a crash leaves a node. */
 export function setRemovedAside(dir: string): string {
   const target = join(dir, `${REMOVED}${new Date().toISOString().replaceAll(':', '')}`);
   const unlock = lockDirectory(dir);

@@ -27,12 +27,13 @@ export function tickElection(core: RaftCore): void {
 
 /**
  * Starts an election: with pre-votes, or in a `transfer` with real votes at once. Returns false when this node may not:
- * it is no voter, not trusted, loading, leader, or bound by a promise, which only the leader's consent lifts.
+ * it is no voter, not trusted, muted, loading, leader, or bound by a promise, which only the leader's consent lifts.
  */
 export function campaign(core: RaftCore, transfer: boolean): boolean {
   if (
     core.role === 'leader' ||
     core.rejoining ||
+    core.muted.has(core.id) ||
     core.loading ||
     !core.configurations.mayCampaign(core.id, core.log.commit)
   )

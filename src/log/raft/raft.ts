@@ -295,31 +295,29 @@ export class RaftNode {
   }
 
   /**
-   * Mutes a voter that is being replaced: it still gets entries and counts in the size of quorums, but its
-   * acknowledgements and votes do not count.
+   * Sets the members that are muted because they are being replaced. They still get entries and count in the size of
+   * quorums, but their acknowledgements and votes do not count. A node that mutes itself only follows.
    */
-  mute(id: NodeId): void {
-    const { leadership, muted } = this.#core;
-    assert(id !== this.#core.id, 'a node must not mute itself');
-    muted.add(id);
-    if (leadership === undefined) return;
-    leadership.progress.get(id)?.forgetRounds(leadership.round);
-    if (leadership.transferee === id) abortTransfer(leadership);
-  }
-
-  unmute(id: NodeId): void {
+  setMuted(ids: readonly NodeId[]): void {
     const core = this.#core;
-    if (!core.muted.delete(id) || core.leadership === undefined) return;
-    core.leadership.progress.get(id)?.forgetRounds(core.leadership.round);
-    if (maybeCommit(core, core.leadership)) broadcastAppend(core, core.leadership);
+    const changed = [...[...core.muted].filter((id) => !ids.includes(id)), ...ids.filter((id) => !core.muted.has(id))];
+    if (changed.length === 0) return;
+    for (const id of changed) if (!core.muted.delete(id)) core.muted.add(id);
+    if (core.muted.has(core.id) && core.role !== 'follower') core.becomeFollower(core.term, 0);
+    const { leadership } = core;
+    if (leadership === undefined) return;
+    for (const id of changed) leadership.progress.get(id)?.forgetRounds(leadership.round);
+    if (core.muted.has(leadership.transferee)) abortTransfer(leadership);
+    if (maybeCommit(core, leadership)) broadcastAppend(core, leadership);
     this.#advance();
   }
 
   /**
-   * Forgets what a member with a new, empty log acknowledged, and probes it from scratch. Answers still on their way
-   * don't count.
+   * Forgets the vote and the acknowledgements of a member that has another log now, and probes it from scratch. Answers
+   * still on their way don't count.
    */
   resetProgress(id: NodeId): void {
+    this.#core.votes.delete(id);
     const { leadership, log } = this.#core;
     const progress = leadership?.progress.get(id);
     if (leadership === undefined || progress === undefined) return;

@@ -12,6 +12,7 @@ import {
   hasNode,
   RESTORING,
   setRemovedAside,
+  wasReplaced,
 } from '../../log/disk/empty-dir.ts';
 import { readIdentity } from '../../log/disk/identity-file.ts';
 import type { NewMember, StartOptions } from '../../log/founding/start-options.ts';
@@ -59,6 +60,11 @@ export async function prepareDirectory(loaded: LoadedConfig, tls: NodeTls | unde
   // A container's first process gets only the signals that it handles.
   const stop = (): never => process.exit(0);
   for (const signal of STOP_SIGNALS) process.on(signal, stop);
+  if (hasNode(dir) && wasReplaced(dir))
+    logger.warn(
+      { files: setRemovedAside(dir) },
+      'the cluster has replaced this data directory: its files are set aside, and this node starts empty',
+    );
   if (hasNode(dir) && (await wasRemoved(around)))
     logger.warn(
       { files: setRemovedAside(dir) },

@@ -1,7 +1,6 @@
 // Runs a witness (`member-data no`): consensus on the main thread, without engine, data or snapshotter.
 import { randomBytes } from 'node:crypto';
 import { WitnessEngine } from '../../log/consensus/witness-engine.ts';
-import type { DataDirInit } from '../../log/disk/data-dir.ts';
 import { PinoLogger } from '../../platform/logger.ts';
 import { NodeClock } from '../../platform/node-clock.ts';
 import { notifyServiceManager } from '../../platform/service-manager.ts';
@@ -11,7 +10,7 @@ import { createClientListener } from '../../server/sockets/client-listener.ts';
 import { HttpPort, METRICS_TYPE, type HttpPage } from '../../server/sockets/http-port.ts';
 import { CatchUp } from '../catch-up.ts';
 import { logIgnored } from '../config-files.ts';
-import { openMember, setUpConsensus } from '../consensus-setup.ts';
+import { type Launch, openMember, setUpConsensus } from '../consensus-setup.ts';
 import { consensusSettingsOf, loggerOptionsOf } from '../consensus-start.ts';
 import { die } from '../die.ts';
 import { listenerOptionsOf, tlsWayOf } from '../listening.ts';
@@ -25,17 +24,13 @@ import { infoText, metricsText, refusalText, waitingReasonOf, whyNoVoter, type W
 /** Age at which the state for INFO and metrics is renewed. */
 const STATUS_MS = 100;
 
-/** Ends the process when the member stops. `create`: contents of a data directory to make first. */
-export async function serveWitness(
-  loaded: LoadedConfig,
-  tls: NodeTls | undefined,
-  create: DataDirInit | undefined,
-): Promise<void> {
+/** Ends the process when the member stops. */
+export async function serveWitness(loaded: LoadedConfig, tls: NodeTls | undefined, launch: Launch): Promise<void> {
   const { values } = loaded;
   const logger = new PinoLogger({ ...loggerOptionsOf(values), thread: 'consensus' });
   logIgnored(loaded, logger);
   const clock = new NodeClock();
-  const settings = consensusSettingsOf(values, 'none', create);
+  const settings = consensusSettingsOf(values, 'none', launch);
   const engine = new WitnessEngine({ clock, logger, onStopped: () => process.exit(0) });
   const { consensus, facts } = await setUpConsensus(settings, openMember(settings, logger), {
     logger,

@@ -4,6 +4,7 @@ import { describe, expect, test } from 'vitest';
 import { EntryKind, sealEntry } from '../../../src/base/entry.ts';
 import { incarnationFrom } from '../../../src/base/incarnation.ts';
 import type { PeerIdentity } from '../../../src/base/interfaces/transport.ts';
+import { entryOf } from '../../../src/log/consensus/cached-log.ts';
 import { Departures } from '../../../src/log/consensus/departures.ts';
 import {
   encodeIncarnationChange,
@@ -18,6 +19,7 @@ import {
 } from '../../../src/log/consensus/peer-admission.ts';
 import { decodePeerMessage } from '../../../src/log/consensus/peer-message.ts';
 import { initialConfiguration } from '../../../src/log/raft/membership.ts';
+import type { Entry } from '../../../src/log/raft/types.ts';
 
 const OLD = '0a'.repeat(16);
 const NEW = '0b'.repeat(16);
@@ -38,76 +40,77 @@ const identity = (nodeId: number, incarnation: string): PeerIdentity => ({
   machineVersion: 1,
 });
 
-function entry(node: number, incarnation: string, index: number): Uint8Array {
+function entry(node: number, incarnation: string, index: number): Entry {
   const bytes = encodeIncarnationChange({ op: 'replace', node, incarnation });
   sealEntry(bytes, 1, index, 0);
-  return bytes;
+  return entryOf(bytes);
 }
 
 class Disk {
   readonly values = new Map<string, Uint8Array>();
 
+  /** The log is compacted beyond all entries of these tests. */
   store(): PeerAdmissionOptions['store'] {
-    return { meta: (name: string) => this.values.get(name) } as PeerAdmissionOptions['store'];
+    const meta = (name: string) => this.values.get(name);
+    return { meta, firstIndex: 100, lastIndex: 99 } as PeerAdmissionOptions['store'];
   }
 
-  keep(meta: Iterable<readonly [string, Uint8Array]> | undefined): void {
-    for (const [name, value] of meta ?? []) this.values.set(name, value);
-  }
-
-  membership(): Incarnations {
-    return new Incarnations({ id: 1, incarnation: OWN }, BOOK, this.store());
+  membership(incarnation = OWN): Incarnations {
+    const remember = (name: string, value: Uint8Array): void => void this.values.set(name, value);
+    return new Incarnations({ id: 1, incarnation, addresses: BOOK, store: this.store(), remember });
   }
 }
+
+const admits = (known: Incarnations, incarnation: string): boolean =>
+  known.refusal(identity(2, incarnation), 1) === undefined;
 
 describe('a peer’s report of committed entries', () => {
   function replacedUnseen(): { disk: Disk; membership: Incarnations } {
     const disk = new Disk();
     const membership = disk.membership();
-    disk.keep(membership.appended(entry(2, OLD, 7)));
-    disk.keep(membership.committed(entry(2, OLD, 7))?.meta);
-    expect(membership.admit(identity(2, NEW), 1).admit).toBe(false);
-    disk.keep(membership.attested(2, NEW, 30));
+    membership.appended([entry(2, OLD, 7)]);
+    membership.committed(7);
+    expect(admits(membership, NEW)).toBe(false);
+    membership.attested({ node: 2, incarnation: NEW, index: 30 });
     return { disk, membership };
   }
 
   test('lets the new data directory in, and the old one no more, also after a restart', () => {
     const { disk, membership } = replacedUnseen();
     for (const node of [membership, disk.membership()]) {
-      expect(node.admit(identity(2, NEW), 1)).toEqual({ admit: true, muted: false });
-      expect(node.admit(identity(2, OLD), 1).admit).toBe(false);
+      expect([admits(node, NEW), node.counts(2, NEW)]).toEqual([true, true]);
+      expect(admits(node, OLD)).toBe(false);
       expect(node.logged(2)).toBe(NEW);
-      expect(node.known()).toEqual([{ node: 2, incarnation: NEW, index: 30 }]);
+      expect(node.report().namings).toEqual([{ node: 2, incarnation: NEW, index: 30 }]);
     }
   });
 
   test('changes nothing where what is known is newer', () => {
     const { membership } = replacedUnseen();
-    expect(membership.attested(2, OLD, 7)).toBeUndefined();
-    expect(membership.admit(identity(2, OLD), 1).admit).toBe(false);
+    membership.attested({ node: 2, incarnation: OLD, index: 7 });
+    expect(admits(membership, OLD)).toBe(false);
   });
 
   test('does not take back what a newer entry in the log says, committed or not', () => {
     const { membership } = replacedUnseen();
-    membership.appended(entry(2, OWN, 40));
-    membership.attested(2, OLD, 35);
+    membership.appended([entry(2, OWN, 40)]);
+    membership.attested({ node: 2, incarnation: OLD, index: 35 });
     expect(membership.logged(2)).toBe(OWN);
-    expect(membership.admit(identity(2, OWN), 1).admit).toBe(true);
+    expect(admits(membership, OWN)).toBe(true);
   });
 });
 
 test('a removed member is refused in words that it knows; one that is not known yet is let in', () => {
   const membership = new Disk().membership();
-  const removed = membership.admit(identity(4, NEW), 1);
-  expect(removed).toMatchObject({ admit: false });
-  expect('reason' in removed && saysRemoved(removed.reason)).toBe(true);
-  expect(membership.admit(identity(5, NEW), 1)).toEqual({ admit: true, muted: false });
+  expect(saysRemoved(membership.refusal(identity(4, NEW), 1) ?? '')).toBe(true);
+  expect(membership.refusal(identity(5, NEW), 1)).toBeUndefined();
+  expect([membership.meet(identity(5, NEW)), membership.counts(5, NEW)]).toEqual([true, true]);
 });
 
 test('a peer that connects is told what committed entries say of the members', () => {
   const sent: { to: number; head: Uint8Array }[] = [];
   const host = {
-    raft: { status: () => ({ role: 'follower' }), commit: 50, setReady: silent },
+    raft: { status: () => ({ role: 'follower' }), commit: 50, setReady: silent, setMuted: silent },
     memberNews: { addresses: BOOK, members: [], meet: silent },
     persist: silent,
     remember: silent,
@@ -124,7 +127,7 @@ test('a peer that connects is told what committed entries say of the members', (
     onRejoined: silent,
   } as unknown as PeerAdmissionOptions;
   const members = new PeerAdmission(options, host);
-  members.attested(2, NEW, 30);
+  members.receive(3, { kind: 'member', node: 2, incarnation: NEW, index: 30 });
   members.connected(identity(3, OLD));
   expect(sent.map(({ to, head }) => ({ to, message: decodePeerMessage(1, to, head, []) }))).toEqual([
     { to: 3, message: { kind: 'member', node: 2, incarnation: NEW, index: 30 } },
@@ -135,20 +138,19 @@ describe('a witness', () => {
   const WITNESS = incarnationFrom(OLD, false);
 
   test('refuses builds that would take it for a member with data', () => {
-    const own = new Incarnations({ id: 1, incarnation: WITNESS }, BOOK, new Disk().store());
-    expect(own.admit({ ...identity(2, NEW), machineVersion: 5 }, 1)).toEqual({
-      admit: false,
-      reason: expect.stringMatching(/needs machine version 6 on all members, and node n2 runs 5/) as string,
-    });
-    expect(own.admit({ ...identity(2, NEW), machineVersion: 6 }, 1).admit).toBe(true);
+    const own = new Disk().membership(WITNESS);
+    expect(own.refusal({ ...identity(2, NEW), machineVersion: 5 }, 1)).toMatch(
+      /needs machine version 6 on all members, and node n2 runs 5/,
+    );
+    expect(own.refusal({ ...identity(2, NEW), machineVersion: 6 }, 1)).toBeUndefined();
   });
 
   test('counts as having data from the moment that an entry may give it some', () => {
     const known = new Disk().membership();
     expect(known.isWitness(2)).toBe(false);
-    known.pinned(2, WITNESS);
+    known.meet(identity(2, WITNESS));
     expect(known.isWitness(2)).toBe(true);
-    known.appended(entry(2, NEW, 5));
+    known.appended([entry(2, NEW, 5)]);
     expect(known.isWitness(2)).toBe(false);
   });
 

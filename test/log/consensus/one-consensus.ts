@@ -69,11 +69,17 @@ export class MemoryStore implements LogStore {
     this.entries = this.entries.slice(to - this.base.index);
     this.base = { index: to, term: last.term, timeMs: 0 };
   }
-  reset(base: LogBase, hardState: HardState, done: (error?: Error) => void): void {
+  reset(base: LogBase, hardState: HardState, done: (error?: Error) => void, meta?: LogAppend['meta']): void {
+    for (const [name, value] of meta ?? []) this.#meta.set(name, value);
     this.base = base;
     this.entries = [];
     this.hardState = hardState;
     this.#clock.after(1, () => done());
+  }
+  /** Takes over the contents of another store, as after a restart. */
+  copyFrom(other: MemoryStore): void {
+    Object.assign(this, { hardState: other.hardState, base: other.base, entries: [...other.entries] });
+    for (const [name, value] of other.#meta) this.#meta.set(name, value);
   }
   cutKeeping(): number {
     return this.lastIndex;
@@ -183,6 +189,20 @@ export class Follower {
 
   connect(id: number, rejoining = false, machineVersion = 1): void {
     this.#events.connected({ nodeId: id, incarnation: `0${id}`.repeat(16), rejoining, machineVersion });
+    this.clock.pass(5);
+  }
+
+  /** Runs the handshake of a peer with this data directory. Returns the refusal, if any. */
+  meet(nodeId: number, incarnation: string, rejoining = false): string | undefined {
+    const peer = { nodeId, incarnation, rejoining, machineVersion: 2 };
+    const refusal = this.#events.admit(peer);
+    if (refusal === undefined) this.#events.connected(peer);
+    this.clock.pass(5);
+    return refusal;
+  }
+
+  refusedBy(nodeId: number, reason: string): void {
+    this.#events.refused(nodeId, reason);
     this.clock.pass(5);
   }
 

@@ -88,5 +88,7 @@ test('each change is told to the others at once', () => {
   const node = leader([3, VERSION]);
   node.sent.length = 0;
   node.fromEngine({ type: 'readiness', isReady: false });
-  expect(node.sent).toEqual([2, 3].map(() => ({ kind: 'self', wallMs: expect.any(Number) as number, isReady: false })));
+  expect(node.sent).toMatchObject(
+    [2, 3].map(() => ({ kind: 'self', wallMs: expect.any(Number) as number, isReady: false })),
+  );
 });

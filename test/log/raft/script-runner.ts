@@ -59,6 +59,7 @@ export function formatScript(blocks: readonly Block[]): string {
 }
 
 export class ScriptRunner {
+  readonly #muted = new WeakMap<object, number[]>();
   #nodes = new Map<number, SimNode>();
   #queues = new Map<string, Message[]>();
   #aside = new Map<string, Message[]>();
@@ -148,8 +149,8 @@ export class ScriptRunner {
     /** `unready 2 3`: node 2 hears that member 3, which may be itself, could serve nobody yet. */
     unready: ([id, member]) => this.#node(id).raft.setReady(Number(member), false),
     ready: ([id, member]) => this.#node(id).raft.setReady(Number(member), true),
-    mute: ([id, peer]) => this.#node(id).raft.mute(Number(peer)),
-    unmute: ([id, peer]) => this.#node(id).raft.unmute(Number(peer)),
+    mute: ([id, peer]) => this.#setMuted(id, Number(peer), true),
+    unmute: ([id, peer]) => this.#setMuted(id, Number(peer), false),
     reset: ([id, peer]) => this.#node(id).raft.resetProgress(Number(peer)),
     unreachable: ([id, peer]) => this.#node(id).raft.unreachable(Number(peer)),
     /** Node 4 is to learn, to vote, or to go: `add 1 4`, `promote 1 4`, `remove 1 4`. */
@@ -245,6 +246,14 @@ export class ScriptRunner {
   #restart(node: SimNode, wiped: boolean, loading = false): void {
     node.restart({ wiped, loading });
     this.#commits.delete(node.id);
+  }
+
+  #setMuted(id: string | undefined, peer: number, isMuted: boolean): void {
+    const { raft } = this.#node(id);
+    const others = (this.#muted.get(raft) ?? []).filter((one) => one !== peer);
+    const muted = isMuted ? [...others, peer] : others;
+    this.#muted.set(raft, muted);
+    raft.setMuted(muted);
   }
 
   #node(id: string | undefined): SimNode {

@@ -1,6 +1,7 @@
 // Runs one seed of nodes that all start by `holdfast start`, as the pods of a StatefulSet: they found a cluster, lose
-// their volumes at any moment, and the cluster grows and shrinks. ledger.ts checks safety. Once the faults stop, the
-// cluster must become whole without an operator, unless a majority of its directories is lost.
+// their volumes at any moment and get them back, and the cluster grows and shrinks. ledger.ts checks safety. Once the
+// faults stop, the cluster must become whole without an operator, unless a majority of its directories is lost or
+// replaced. Only a returned volume of an earlier cluster needs one, who deletes it.
 import { type Configuration, isMemberOf } from '../../../src/base/configuration.ts';
 import type { Inquiry, NodeAddress, Standing } from '../../../src/base/inquiry.ts';
 import { Prng } from '../../../src/base/prng.ts';
@@ -14,18 +15,33 @@ import type { RunOptions, RunResult } from '../simulator.ts';
 import { Trace, Violation } from '../trace.ts';
 import { Ledger } from './ledger.ts';
 import { Pod } from './pod.ts';
+import { Returns } from './returns.ts';
 import { ARCHIVE_MS, SimStore } from './store.ts';
 
 const PODS = 5;
 const ANSWER_MS_MAX = 3000;
 /** Longer than the pause after a restore that has failed. */
 const HEAL_LIMIT_MS = 90_000;
+/** Faults, each as often as its weight. */
+const LOSSES = ['wipe', 'wipe', 'return', 'return'];
+const FAULTS = [...LOSSES, 'kill', 'kill', 'wipe all', 'wipe others', 'isolate', 'outage', 'resize', 'resize'];
 
 export class FoundingSimulator {
   readonly scheduler = new Scheduler();
   readonly store: SimStore | undefined;
   readonly ledger: Ledger;
-  readonly counts = { founds: 0, joins: 0, rejoins: 0, wipes: 0, resizes: 0, 'set aside': 0, 'operator steps': 0 };
+  readonly pods: readonly Pod[];
+  readonly returns: Returns;
+  readonly counts = {
+    founds: 0,
+    joins: 0,
+    rejoins: 0,
+    wipes: 0,
+    resizes: 0,
+    'set aside': 0,
+    'operator steps': 0,
+    'volumes returned': 0,
+  };
   /** Setting restore-if-empty, and the number of pods, for processes that start from now on. */
   mayRestore: boolean;
   #replicas: number;
@@ -34,7 +50,6 @@ export class FoundingSimulator {
   readonly #options: RunOptions;
   readonly #prng: Prng;
   readonly #events = new Trace();
-  readonly #pods: readonly Pod[];
   readonly #networks = new Map<string, { readonly network: SimNetwork; readonly ids: number[] }>();
   readonly #isolated = new Set<Pod>();
   /** Chances that a fault strikes at a step of a founding, and that an inquiry is slow. */
@@ -54,13 +69,19 @@ export class FoundingSimulator {
     const drawn = prng.chance(0.7) ? 3 : 5;
     this.#replicas = this.#wanted = options.nodes ?? drawn;
     const witness = prng.chance(0.3) ? prng.below(3) : -1;
-    this.#pods = Array.from({ length: PODS }, (_, i) => new Pod(this, `n${i}`, i !== witness, new Prng(seed, 100 + i)));
-    this.#aimChance = prng.pick([0, 0.1, 0.4]);
+    this.pods = Array.from({ length: PODS }, (_, i) => new Pod(this, `n${i}`, i !== witness, new Prng(seed, 100 + i)));
+    this.returns = new Returns(this, new Prng(seed, 3), this.#onlyLosses ? 1 : prng.pick([0, 0.2, 0.6]));
+    this.#aimChance = this.#onlyLosses ? 0 : prng.pick([0, 0.1, 0.4]);
     this.#slowChance = prng.pick([0, 0.05, 0.3]);
   }
 
+  /** True with the option `faults: ['replace']`, which aims all faults at the replacement of single volumes. */
+  get #onlyLosses(): boolean {
+    return this.#options.faults?.includes('replace') === true;
+  }
+
   get present(): readonly Pod[] {
-    return this.#pods.slice(0, this.#replicas);
+    return this.pods.slice(0, this.#replicas);
   }
 
   trace(text: string): void {
@@ -118,7 +139,7 @@ export class FoundingSimulator {
 
   ask(from: Pod, to: NodeAddress, inquiry: Inquiry, done: (answer: Standing | string) => void): void {
     const { thread } = from.process!;
-    const target = this.#pods.find(({ address }) => address.name === to.name)!;
+    const target = this.pods.find(({ address }) => address.name === to.name)!;
     const delayMs = (): number =>
       this.#prng.unit() * (this.#isFaulty && this.#prng.chance(this.#slowChance) ? 2000 : 5);
     let isOver = false;
@@ -138,8 +159,8 @@ export class FoundingSimulator {
   created(pod: Pod, { way, clusterId, founding }: NewMember): void {
     this.counts[way]++;
     if (founding !== undefined) this.ledger.founded(founding, this.mayRestore, pod.restored !== undefined);
-    for (const { address, directory } of this.#pods) {
-      if (directory === undefined || directory.clusterId === clusterId) continue;
+    for (const { address, directory } of this.pods) {
+      if (directory === undefined || directory.clusterId === clusterId || directory.hasReturned) continue;
       // A removed member may keep its directory for ever, also beside a later cluster.
       const other = this.ledger.clusters.get(directory.clusterId)!;
       if (isMemberOf(other.configuration, directory.id))
@@ -163,8 +184,8 @@ export class FoundingSimulator {
   #begin(): void {
     const prng = this.#prng;
     this.trace(`${this.#replicas} pods, store ${this.store !== undefined}, restore-if-empty ${this.mayRestore}`);
-    for (const pod of this.#pods) this.#every(prng.pick([50, 400]), () => this.present.includes(pod) && pod.start());
-    this.#every(60, () => prng.pick([...this.#pods]).process?.writer?.write(++this.#writes));
+    for (const pod of this.pods) this.#every(prng.pick([50, 400]), () => this.present.includes(pod) && pod.start());
+    this.#every(60, () => prng.pick([...this.pods]).process?.writer?.write(++this.#writes));
     this.#every(ARCHIVE_MS / 2, () => this.#archive());
     this.#every(200, () => this.#resize());
     this.#every(this.#options.faultGapMs ?? 200 + prng.unit() * 2000, () => this.#fault());
@@ -172,12 +193,12 @@ export class FoundingSimulator {
 
   #archive(): void {
     for (const [id, { log, founding }] of this.ledger.clusters)
-      if (this.#pods.some(({ directory, process }) => directory?.clusterId === id && process?.writer !== undefined))
+      if (this.pods.some(({ directory, process }) => directory?.clusterId === id && process?.writer !== undefined))
         this.store?.archive(id, log.length, founding.backup !== undefined);
   }
 
   /** Counts a fault, and returns whether it happens. */
-  #strikes(): boolean {
+  strikes(): boolean {
     if (!this.#isFaulty) return false;
     const number = this.#faults++;
     return this.#options.without?.includes(number) !== true;
@@ -199,7 +220,7 @@ export class FoundingSimulator {
       digest: `${source.id}@${source.lastIndex}`,
     };
     const restored = restores && backup !== undefined ? { clusterId: `restored-${this.#faults}`, backup } : undefined;
-    for (const pod of this.#pods) {
+    for (const pod of this.pods) {
       this.#wipe(pod);
       pod.restored = this.present.includes(pod) ? restored : undefined;
     }
@@ -209,7 +230,7 @@ export class FoundingSimulator {
     if (!this.#prng.chance(this.#aimChance)) return;
     const wipes = this.#prng.chance(0.6);
     this.scheduler.after(this.#prng.unit() * withinMs, () => {
-      if (!this.#strikes()) return;
+      if (!this.strikes()) return;
       if (wipes) this.#wipe(pod);
       else pod.kill();
     });
@@ -218,28 +239,22 @@ export class FoundingSimulator {
   #fault(): void {
     const prng = this.#prng;
     const pod = prng.pick([...this.present]);
-    const kind = prng.pick([
-      'kill',
-      'kill',
-      'wipe',
-      'wipe',
-      'wipe all',
-      'wipe others',
-      'isolate',
-      'outage',
-      'resize',
-      'resize',
-    ]);
+    const kind = prng.pick(this.#onlyLosses ? LOSSES : FAULTS);
     const lastsMs = prng.unit() * 4000;
-    if (!this.#strikes()) return;
+    if (!this.strikes()) return;
     this.trace(`--- ${kind} ${pod.address.name}`);
     if (kind === 'kill') pod.kill();
     else if (kind === 'wipe') this.#wipe(pod);
+    else if (kind === 'return') this.returns.strike(pod);
     else if (kind === 'wipe all') this.#wipeAll(prng.chance(0.3));
     else if (kind === 'outage' && this.store !== undefined) this.store.outageUntilMs = this.scheduler.nowMs + lastsMs;
     else if (kind === 'resize' && this.#wanted === this.#replicas) this.#wanted = 3 + prng.below(PODS - 2);
-    if (kind === 'wipe others') for (const each of this.#pods) if (each !== pod) this.#wipe(each);
-    if (kind !== 'isolate' && kind !== 'wipe others') return;
+    if (kind === 'wipe others') for (const each of this.pods) if (each !== pod) this.#wipe(each);
+    if (kind === 'isolate' || kind === 'wipe others') this.isolate(pod, lastsMs);
+  }
+
+  isolate(pod: Pod, lastsMs: number): void {
+    if (!this.#isFaulty) return;
     this.#isolated.add(pod);
     this.#partition();
     this.scheduler.after(lastsMs, () => {
@@ -265,7 +280,7 @@ export class FoundingSimulator {
   /** Does what the chart does: pods are added before the cluster grows, and deleted only once it has shrunk. */
   #resize(): void {
     this.#replicas = Math.max(this.#replicas, this.#wanted);
-    for (const { process } of this.#pods) {
+    for (const { process } of this.pods) {
       if (process?.writer?.leads !== true) continue;
       const { raft } = process.consensus!;
       const { members, size = members.length } = raft.configuration;
@@ -274,7 +289,7 @@ export class FoundingSimulator {
       else if (this.#wanted < this.#replicas && this.#hasShrunk()) {
         this.trace(`--- the pods beyond ${this.#wanted} are deleted`);
         this.counts.resizes++;
-        for (const pod of this.#pods.slice(this.#wanted)) pod.kill();
+        for (const pod of this.pods.slice(this.#wanted)) pod.kill();
         this.#replicas = this.#wanted;
       }
     }
@@ -287,7 +302,7 @@ export class FoundingSimulator {
   /** Returns true if the newest cluster has committed the wanted size, with members that all stay. */
   #hasShrunk(): boolean {
     const { members, size = members.length } = [...this.ledger.clusters.values()].at(-1)!.configuration;
-    const stay = this.#pods.slice(0, this.#wanted).map(({ address }) => address.name);
+    const stay = this.pods.slice(0, this.#wanted).map(({ address }) => address.name);
     return size === this.#wanted && members.every(({ name }) => stay.includes(name));
   }
 
@@ -306,6 +321,7 @@ export class FoundingSimulator {
     if (this.store !== undefined) this.store.outageUntilMs = 0;
     for (let waitedMs = 0, steps = 0; !this.#isWhole(); waitedMs += 100) {
       this.#runFor(100);
+      if (waitedMs % 10_000 === 4900) this.#wipeStrangers();
       if (waitedMs % 10_000 === 9900 && steps === 0 && this.#needsOperator()) {
         this.trace('--- an operator wipes all volumes, and accepts the loss');
         this.counts['operator steps'] = ++steps;
@@ -320,6 +336,13 @@ export class FoundingSimulator {
     this.#runFor(5000);
     if (this.ledger.counts.acknowledged === acknowledged)
       throw new Violation('liveness', `no write is taken: ${this.#state()}`);
+  }
+
+  /** Deletes the directories of other clusters beside one that serves. Only a returned volume can lead to that. */
+  #wipeStrangers(): void {
+    const serving = this.present.find(({ process }) => process?.writer?.leads)?.directory?.clusterId;
+    if (serving === undefined || this.counts['volumes returned'] === 0) return;
+    for (const pod of this.present) if ((pod.directory?.clusterId ?? serving) !== serving) this.#wipe(pod);
   }
 
   #isWhole(): boolean {
@@ -363,9 +386,15 @@ export class FoundingSimulator {
   }
 
   #hasMajority(clusterId: string, configuration: Configuration): boolean {
+    const own = this.present.filter(({ directory }) => directory?.clusterId === clusterId);
+    const isReplaced = (id: number, incarnation: string | undefined): boolean =>
+      own.some(({ directory }) => {
+        const logged = directory!.disk.durable.meta.get(`logged:${id}`);
+        return logged !== undefined && new TextDecoder().decode(logged) !== incarnation;
+      });
     const votes = (id: number): boolean =>
-      this.present.some(
-        ({ directory }) => directory?.clusterId === clusterId && directory.id === id && !directory.rejoining,
+      own.some(
+        ({ directory, incarnation }) => directory!.id === id && !directory!.rejoining && !isReplaced(id, incarnation),
       );
     const { founders } = this.ledger.clusters.get(clusterId)!.founding;
     const mayFinish = (id: number): boolean =>

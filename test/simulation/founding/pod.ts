@@ -23,7 +23,13 @@ interface Directory extends NewMember {
   readonly id: number;
   readonly disk: SimDisk;
   rejoining: boolean;
+  isReplaced?: boolean;
+  /** True once its volume was lost and has come back. */
+  hasReturned?: boolean;
 }
+
+/** Contents of a volume that a pod has lost. */
+export type Volume = Pick<Pod, 'incarnation' | 'directory' | 'wasRemoved'>;
 
 export interface Process {
   readonly thread: SimThread;
@@ -48,6 +54,8 @@ export class Pod {
   wasRemoved = false;
   /** An operator's restore. It is put back on the volume whenever that is lost, as by an init container. */
   restored: StartOptions['restored'];
+  /** Volumes that were lost, and directories that were set aside. Each may come back. */
+  readonly lost: Volume[] = [];
 
   process: Process | undefined;
   reason = '';
@@ -76,8 +84,31 @@ export class Pod {
   wipe(): void {
     this.kill();
     this.#note('loses its volume');
-    this.incarnation = this.directory = undefined;
+    this.#putAway();
     this.wasRemoved = false;
+  }
+
+  #putAway(): void {
+    const { incarnation, directory, wasRemoved } = this;
+    if (incarnation !== undefined) this.lost.push({ incarnation, directory, wasRemoved });
+    this.incarnation = this.directory = undefined;
+  }
+
+  /** Mounts one of the lost volumes in place of the present one. */
+  takeBack(volume: Volume): void {
+    this.wipe();
+    this.#note(`has its volume ${volume.incarnation} again`);
+    this.lost.splice(this.lost.indexOf(volume), 1);
+    Object.assign(this, volume);
+    if (this.directory !== undefined) this.directory.hasReturned = true;
+    this.#sim.counts['volumes returned']++;
+  }
+
+  #setAside(): void {
+    this.#note('sets its directory aside');
+    this.#sim.counts['set aside']++;
+    this.#putAway();
+    this.wasRemoved = true;
   }
 
   start(): void {
@@ -90,6 +121,7 @@ export class Pod {
       mayRestore: sim.mayRestore,
     });
     this.#note('starts');
+    if (this.directory?.isReplaced === true) this.#setAside();
     if (this.directory === undefined) this.#wait(process);
     else this.#askIfRemoved(process, this.directory);
   }
@@ -101,18 +133,19 @@ export class Pod {
       this.#sim.ask(this, to, { from: this.address, incarnation: this.incarnation!, wish: 'look' }, (answer) => {
         if (answers.push(answer) < others.length) return;
         if (!answers.some((one) => knowsRemoval(one, clusterId, id))) return this.#serve(process);
-        this.#note('sets its directory aside');
-        this.#sim.counts['set aside']++;
-        this.incarnation = this.directory = undefined;
-        this.wasRemoved = true;
+        this.#setAside();
         this.#wait(process);
       });
     }
   }
 
+  #newIncarnation(): string {
+    const hex = Array.from({ length: 4 }, () => this.#prng.uint32().toString(16).padStart(8, '0')).join('');
+    return incarnationFrom(hex, this.hasData);
+  }
+
   #wait(process: Process): void {
     const sim = this.#sim;
-    const hex = Array.from({ length: 4 }, () => this.#prng.uint32().toString(16).padStart(8, '0')).join('');
     const starter = new Starter({
       self: this.address,
       peers: process.peers,
@@ -121,7 +154,7 @@ export class Pod {
       clusterId: '',
       mayRestore: process.mayRestore,
       restored: this.restored,
-      incarnation: (this.incarnation ??= incarnationFrom(hex, this.hasData)),
+      incarnation: (this.incarnation ??= this.#newIncarnation()),
       objection: () => (this.wasRemoved ? 'it was removed' : ''),
       backups: sim.store?.backupsFor(process.thread),
       clock: process.thread.clock,
@@ -129,6 +162,7 @@ export class Pod {
       create: (member) => {
         const { id } = member.members.find(({ name }) => name === this.address.name)!;
         const disk = new SimDisk({ meanMs: 1, slowChance: 0.02, slowMs: 100 }, {});
+        disk.onReplacement = (node) => sim.returns.replacementStored(this, node);
         this.directory = { ...member, id, disk, rejoining: member.way === 'rejoins' };
         this.#note(`${member.way} ${member.clusterId} as ${id}`);
         delete process.answer;
@@ -182,8 +216,14 @@ export class Pod {
       leaseDriftMs: 10,
       readConsistency: 'lease',
       rejoin: (reason) => {
-        throw new Error(`${this.address.name} has lost entries under its incarnation: ${reason}`);
+        // A late heartbeat may speak of the directory that a returned one has displaced.
+        if (directory.hasReturned !== true)
+          throw new Error(`${this.address.name} has lost entries under its incarnation: ${reason}`);
+        directory.rejoining = true;
+        transport.rejoinAs((this.incarnation = this.#newIncarnation()));
+        return this.incarnation;
       },
+      onReplaced: () => (directory.isReplaced = true),
       onRejoined: () => {
         directory.rejoining = false;
         transport.setRejoining(false);

@@ -56,4 +56,15 @@ export const FOUNDING_BUGS: readonly SeededBug[] = [
     'if (isRestorable || record?.founders',
     'if (record?.founders',
   ),
+  {
+    ...bug(
+      'a directory counts until its replacement is known to be committed',
+      [...LOSS, 'assertion'],
+      'consensus/incarnations.ts',
+      ' && this.#pendingOf(node).every((other) => other === incarnation)',
+      '',
+    ),
+    options: { founding: true, nodes: 3, faults: ['replace'], faultGapMs: 3000 },
+    isQuick: true,
+  },
 ];

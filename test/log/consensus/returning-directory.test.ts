@@ -1,0 +1,202 @@
+// A data directory that was replaced comes back. The node under test is n1; n2 leads term 1.
+import { describe, expect, test } from 'vitest';
+import { sealEntry } from '../../../src/base/entry.ts';
+import { entryOf } from '../../../src/log/consensus/cached-log.ts';
+import type { ConsensusOptions } from '../../../src/log/consensus/consensus-options.ts';
+import { encodeIncarnationChange, type Naming } from '../../../src/log/consensus/incarnations.ts';
+import { encodeMember, encodeSelfReport } from '../../../src/log/consensus/peer-message.ts';
+import { MessageType, type Entry } from '../../../src/log/raft/types.ts';
+import { entry, Follower } from './one-consensus.ts';
+
+const [OWN, LEADER, OLD, NEW, NEWER] = ['01', '02', '03', '0b', '0c'].map((byte) => byte.repeat(16)) as [
+  string,
+  string,
+  string,
+  string,
+  string,
+];
+/** Longer than a restarted node's promise and an election timeout together. */
+const ELECTIONS_MS = 1500;
+
+function replacing(node: number, incarnation: string, index: number): Entry {
+  const bytes = encodeIncarnationChange({ op: 'replace', node, incarnation });
+  sealEntry(bytes, 1, index, 0);
+  return entryOf(bytes);
+}
+
+/** Returns n1 with these entries after the first, which alone is committed. */
+function following(entries: readonly Entry[], options: Partial<ConsensusOptions> = {}): Follower {
+  const node = new Follower(undefined, undefined, options);
+  node.meet(2, LEADER);
+  node.meet(3, OLD);
+  node.append(2, 1, 0, 0, [entry(1, 1, 'a'), ...entries], 1);
+  return node;
+}
+
+function restarted(before: Follower, incarnation = OLD): Follower {
+  const node = new Follower(undefined, (store) => store.copyFrom(before.store));
+  const { base } = node.store;
+  if (base.index > 0) node.fromEngine({ type: 'restored', base, configuration: undefined });
+  expect(node.meet(3, incarnation)).toBeUndefined();
+  return node;
+}
+
+function stands(node: Follower): boolean {
+  node.sent.length = 0;
+  node.clock.pass(ELECTIONS_MS);
+  return node.sentOf(MessageType.preVote).length > 0;
+}
+
+/** Lets the leader fall silent, and has n3 grant all that n1 asks for. */
+function winsWithN3(node: Follower): boolean {
+  const { raft } = node.consensus;
+  node.clock.pass(ELECTIONS_MS);
+  const term = raft.term + 1;
+  node.receive(MessageType.preVoteResponse, 3, { term });
+  node.receive(MessageType.voteResponse, 3, { term });
+  return raft.role === 'leader';
+}
+
+describe.each([
+  ['on its open connection', (node: Follower) => node],
+  ['after a restart', (node: Follower) => restarted(node)],
+])('the vote of another member’s directory, %s', (_, then) => {
+  test('counts without a replacement', () => {
+    expect(winsWithN3(then(following([])))).toBe(true);
+  });
+
+  test('does not count once the replacing entry is in the log', () => {
+    expect(winsWithN3(then(following([replacing(3, NEW, 2)])))).toBe(false);
+  });
+
+  test('counts again once that entry is overwritten', () => {
+    const node = following([replacing(3, NEW, 2)]);
+    node.append(2, 2, 1, 1, [entry(2, 2, 'b')], 1);
+    expect(winsWithN3(then(node))).toBe(true);
+  });
+
+  test('does not count while an earlier replacement is left', () => {
+    const node = following([replacing(3, NEW, 2), replacing(3, NEWER, 3)]);
+    node.append(2, 2, 2, 1, [entry(3, 2, 'b')], 1);
+    expect(winsWithN3(then(node))).toBe(false);
+  });
+});
+
+test('a new directory counts only once its entry is known to be committed', () => {
+  const node = restarted(following([replacing(3, NEW, 2)]), NEW);
+  expect(winsWithN3(node)).toBe(false);
+  node.receiveBytes(3, encodeMember(3, NEW, 2), []);
+  expect(winsWithN3(node)).toBe(true);
+});
+
+test('the vote of an old directory is not counted for the new one that connects later', () => {
+  const node = new Follower(['n1', 'n2', 'n3', 'n4', 'n5']);
+  node.meet(3, OLD);
+  node.append(2, 1, 0, 0, [entry(1, 1, 'a'), replacing(3, NEW, 2)], 1);
+  node.clock.pass(ELECTIONS_MS);
+  for (const from of [4, 5]) node.receive(MessageType.preVoteResponse, from, { term: 2 });
+  node.receive(MessageType.voteResponse, 3, { term: 2 });
+  node.meet(3, NEW);
+  node.receiveBytes(3, encodeMember(3, NEW, 2), []);
+  node.receive(MessageType.voteResponse, 4, { term: 2 });
+  expect(node.consensus.raft.role).toBe('candidate');
+});
+
+test('a leader commits nothing by the acknowledgement of a directory that its log replaces', () => {
+  const node = following([replacing(3, NEW, 2)]);
+  const { raft } = node.consensus;
+  node.clock.pass(ELECTIONS_MS);
+  node.receive(MessageType.preVoteResponse, 2, { term: 2 });
+  node.receive(MessageType.voteResponse, 2, { term: 2 });
+  node.receive(MessageType.appendResponse, 3, { term: 2, index: 3 });
+  expect([raft.role, raft.commit]).toEqual(['leader', 1]);
+  node.receive(MessageType.appendResponse, 2, { term: 2, index: 3 });
+  expect(raft.commit).toBe(3);
+});
+
+test('an entry that an older release has recorded, and that its log has overwritten, mutes nobody', () => {
+  const node = following([entry(2, 1, 'b')]);
+  const meta = new Map([
+    ['logged:3', Buffer.from(NEW)],
+    ['logged-at:3', Buffer.from('2')],
+  ]);
+  node.store.append({ entries: [], meta }, () => undefined);
+  expect(winsWithN3(restarted(node))).toBe(true);
+});
+
+describe('a node whose own directory is replaced', () => {
+  const hasStopped = (node: Follower): boolean => node.reported.some(({ message }) => message.type === 'stopped');
+
+  test('does not stand, but follows, until the entry is overwritten', () => {
+    const node = following([replacing(1, NEW, 2)], { onReplaced: () => expect.fail('nothing is committed') });
+    expect([stands(node), stands(restarted(node))]).toEqual([false, false]);
+    node.append(3, 2, 1, 1, [entry(2, 2, 'b')], 2);
+    expect(node.consensus.raft.leader).toBe(3);
+    expect([stands(node), stands(restarted(node))]).toEqual([true, true]);
+  });
+
+  const refusalOfOwn = (index: number): string => {
+    const peer = following([]);
+    peer.receiveBytes(2, encodeMember(3, NEW, index), []);
+    return peer.meet(3, OWN)!;
+  };
+
+  test.each([
+    ['its log', (node: Follower) => node.append(2, 1, 1, 1, [replacing(1, NEW, 2)], 2)],
+    ['a report', (node: Follower) => node.receiveBytes(2, encodeMember(1, NEW, 9), [])],
+    ['a refusal', (node: Follower) => node.refusedBy(2, refusalOfOwn(9))],
+  ])('learns of the commit from %s, and stops only if it can rejoin', (_, inform) => {
+    let marks = 0;
+    const [started, served] = [following([], { onReplaced: () => marks++ }), following([])];
+    [started, served].forEach(inform);
+    expect([marks, hasStopped(started), hasStopped(served), stands(served)]).toEqual([1, true, false, false]);
+  });
+
+  test('is not misled by the refusal of a peer that has missed its readmission', () => {
+    const node = following([], { onReplaced: () => expect.fail('this is the newest directory') });
+    node.receiveBytes(2, encodeMember(1, OWN, 30), []);
+    node.refusedBy(3, refusalOfOwn(9));
+    expect(stands(node)).toBe(true);
+  });
+});
+
+describe('a node that starts from a snapshot beyond its log', () => {
+  const report = (node: Follower, through: number, namings: readonly Naming[] = []): void =>
+    node.receiveBytes(2, encodeSelfReport(1000, true, { through, namings }), []);
+
+  function jumped(entries: readonly Entry[] = []): Follower {
+    const node = following(entries);
+    node.fromEngine({ type: 'restored', base: { index: 90, term: 1, timeMs: 1090 }, configuration: undefined });
+    return node;
+  }
+
+  test('does not stand until a peer has reported the replacements that it has skipped', () => {
+    const node = jumped();
+    report(node, 89);
+    expect([stands(node), stands(restarted(node))]).toEqual([false, false]);
+    report(node, 90, [{ node: 3, incarnation: NEW, index: 50 }]);
+    expect([stands(node), winsWithN3(node)]).toEqual([true, false]);
+  });
+
+  test('admits the directory that its old log named, until a report shows that the entry was lost', () => {
+    const node = restarted(jumped([replacing(3, NEW, 2)]), NEW);
+    report(node, 90);
+    expect([node.meet(3, NEW) === undefined, node.meet(3, OLD), winsWithN3(node)]).toEqual([false, undefined, true]);
+  });
+
+  test('stands again beside a peer of an older release', () => {
+    const node = jumped();
+    node.receiveBytes(2, encodeSelfReport(1000, true), []);
+    expect(stands(node)).toBe(true);
+  });
+});
+
+test('a readmission is on disk before the node calls itself a member again', () => {
+  const pins: unknown[] = [];
+  const node: Follower = new Follower(undefined, undefined, {
+    rejoining: true,
+    onRejoined: () => pins.push(new TextDecoder().decode(node.store.meta('pin:1'))),
+  });
+  node.append(2, 1, 0, 0, [replacing(1, OWN, 1)], 1);
+  expect(pins).toEqual([OWN]);
+});

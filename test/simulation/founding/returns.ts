@@ -1,0 +1,57 @@
+// Brings lost volumes back: at random moments, and aimed at the moment of a replacement.
+//
+// A volume of an earlier cluster comes back only alone. Together, a majority of them would be that cluster again, beside
+// its successor; the operator who restores gives their word that this does not happen.
+import type { Prng } from '../../../src/base/prng.ts';
+import type { FoundingSimulator } from './founding-simulator.ts';
+import type { Pod, Volume } from './pod.ts';
+
+/** Time in which a follower sends its acknowledgement, and time in which the leader receives it. */
+const SENT_MS = 0.3;
+const RECEIVED_MS = 5;
+
+export class Returns {
+  readonly #sim: FoundingSimulator;
+  readonly #prng: Prng;
+  readonly #aimChance: number;
+
+  constructor(sim: FoundingSimulator, prng: Prng, aimChance: number) {
+    this.#sim = sim;
+    this.#prng = prng;
+    this.#aimChance = aimChance;
+  }
+
+  #mayReturn({ directory }: Volume): boolean {
+    const { ledger, pods } = this.#sim;
+    if (directory === undefined || directory.clusterId === [...ledger.clusters.keys()].at(-1)) return true;
+    return pods.every((pod) => pod.directory?.clusterId !== directory.clusterId);
+  }
+
+  /** Gives the pod one of its lost volumes, most often the last. */
+  strike(pod: Pod): void {
+    const volumes = pod.lost.filter((volume) => this.#mayReturn(volume));
+    if (volumes.length > 0) pod.takeBack(this.#prng.chance(0.6) ? volumes.at(-1)! : this.#prng.pick(volumes));
+  }
+
+  /**
+   * Ends a follower that has acknowledged the replacement of member `id`, before it learns of the commit. Later the
+   * old volume returns, and meets that follower while the leader is cut off.
+   */
+  replacementStored(follower: Pod, id: number): void {
+    const sim = this.#sim;
+    const { scheduler } = sim;
+    const inCluster = sim.pods.filter(({ directory }) => directory?.clusterId === follower.directory?.clusterId);
+    const replaced = inCluster.find(({ directory }) => directory?.id === id);
+    const leader = inCluster.find(({ process }) => process?.consensus?.raft.role === 'leader');
+    if (replaced === undefined || leader === undefined || [replaced, leader].includes(follower)) return;
+    if (!this.#prng.chance(this.#aimChance) || !sim.strikes()) return;
+    const awayMs = this.#prng.unit() * 1500;
+    scheduler.after(SENT_MS, () => follower.kill());
+    scheduler.after(RECEIVED_MS, () => sim.isolate(follower, awayMs));
+    scheduler.after(awayMs, () => {
+      if (!sim.strikes()) return;
+      sim.isolate(leader, this.#prng.unit() * 8000);
+      this.strike(replaced);
+    });
+  }
+}
