@@ -185,10 +185,14 @@ export class FoundingSimulator {
     const prng = this.#prng;
     this.trace(`${this.#replicas} pods, store ${this.store !== undefined}, restore-if-empty ${this.mayRestore}`);
     for (const pod of this.pods) this.#every(prng.pick([50, 400]), () => this.present.includes(pod) && pod.start());
-    this.#every(60, () => prng.pick([...this.pods]).process?.writer?.write(++this.#writes));
+    this.#every(60, () => this.write(prng.pick([...this.pods])));
     this.#every(ARCHIVE_MS / 2, () => this.#archive());
     this.#every(200, () => this.#resize());
     this.#every(this.#options.faultGapMs ?? 200 + prng.unit() * 2000, () => this.#fault());
+  }
+
+  write(pod: Pod): void {
+    pod.process?.writer?.write(++this.#writes);
   }
 
   #archive(): void {

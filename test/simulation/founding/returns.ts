@@ -34,8 +34,8 @@ export class Returns {
   }
 
   /**
-   * Ends a follower that has acknowledged the replacement of member `id`, before it learns of the commit. Later the
-   * old volume returns, and meets that follower while the leader is cut off.
+   * Ends a follower that has acknowledged the replacement of member `id`, before it learns of the commit. The leader
+   * takes a write. Then the old volume returns, and meets that follower while the leader is cut off.
    */
   replacementStored(follower: Pod, id: number): void {
     const sim = this.#sim;
@@ -45,12 +45,13 @@ export class Returns {
     const leader = inCluster.find(({ process }) => process?.consensus?.raft.role === 'leader');
     if (replaced === undefined || leader === undefined || [replaced, leader].includes(follower)) return;
     if (!this.#prng.chance(this.#aimChance) || !sim.strikes()) return;
-    const awayMs = this.#prng.unit() * 1500;
+    const awayMs = 200 + this.#prng.unit() * 1500;
     scheduler.after(SENT_MS, () => follower.kill());
     scheduler.after(RECEIVED_MS, () => sim.isolate(follower, awayMs));
+    scheduler.after(awayMs / 2, () => sim.write(leader));
     scheduler.after(awayMs, () => {
       if (!sim.strikes()) return;
-      sim.isolate(leader, this.#prng.unit() * 8000);
+      sim.isolate(leader, 2000 + this.#prng.unit() * 6000);
       this.strike(replaced);
     });
   }
