@@ -83,10 +83,13 @@ export async function listClusters(store: ObjectStore): Promise<string[]> {
   for (;;) {
     const page = await store.list('cluster-', { after, limit: 1 });
     const key = page.objects[0]?.key;
-    if (key === undefined && page.next === undefined) return [...found];
-    const folder = (key ?? page.next ?? '').split('/')[0] ?? '';
-    if (key !== undefined) found.add(folder.slice('cluster-'.length));
-    after = `${folder}/~`; // sorts after all keys of this cluster: no key has a ~
+    if (key !== undefined) {
+      const folder = key.split('/')[0] ?? '';
+      found.add(folder.slice('cluster-'.length));
+      after = `${folder}/~`; // sorts after all keys of this cluster: no key has a ~
+    } else if (page.next === undefined) return [...found];
+    // The page had only a foreign name, such as a console's marker for a folder. Keys of that folder may follow.
+    else after = page.next;
   }
 }
 

@@ -11,7 +11,7 @@ import type { ClusterRecord, StoredCluster } from '../base/cluster-record.ts';
 import { OperationalError } from '../base/errors.ts';
 import { greatest } from '../base/extremes.ts';
 import { type ClusterLabel, isIncarnation, isLabel, mayBeSame } from '../base/inquiry.ts';
-import { type ObjectStore, readObject } from '../base/interfaces/object-store.ts';
+import { listAll, type ObjectStore, readObject } from '../base/interfaces/object-store.ts';
 import { KiB } from '../base/limits.ts';
 import { clusterFolder, hasManifest, listClusters, readCatalog } from './catalog.ts';
 
@@ -55,8 +55,9 @@ async function readRecord(
 
 /** Returns false for a cluster that has only its record, as after an interrupted founding. */
 export async function hasBackup(store: ObjectStore, clusterId: string): Promise<boolean> {
-  const { objects, next } = await store.list(clusterFolder(clusterId), { limit: 2 });
-  return next !== undefined || objects.some(({ key }) => key !== keyOf(clusterId));
+  for await (const { key } of listAll(store, clusterFolder(clusterId), { limit: 2 }))
+    if (key !== keyOf(clusterId)) return true;
+  return false;
 }
 
 /** Lists the clusters that may have this label. Those without a record may be anybody's. */

@@ -98,7 +98,10 @@ export interface ListOptions {
 export interface ListPage {
   /** Objects in ascending order of their keys' bytes. */
   readonly objects: readonly ListedObject[];
-  /** Value of `after` for the next page; undefined on the last one. */
+  /**
+   * Value of `after` for the next page; undefined on the last one. Only this field tells where a listing ends: any page
+   * may be short or empty, also the last.
+   */
   readonly next: string | undefined;
 }
 
@@ -124,10 +127,15 @@ export interface ObjectStore {
   close(): void;
 }
 
-export async function* listAll(store: ObjectStore, prefix: string): AsyncGenerator<ListedObject> {
+/** Yields the objects of all pages. A caller that needs only the first few limits the size of a page. */
+export async function* listAll(
+  store: ObjectStore,
+  prefix: string,
+  options: Pick<ListOptions, 'limit'> = {},
+): AsyncGenerator<ListedObject> {
   let after: string | undefined;
   do {
-    const page: ListPage = await store.list(prefix, after === undefined ? {} : { after });
+    const page: ListPage = await store.list(prefix, after === undefined ? options : { ...options, after });
     yield* page.objects;
     after = page.next;
   } while (after !== undefined);

@@ -33,6 +33,7 @@ import type {
 } from '../../base/interfaces/object-store.ts';
 import { ContentCheck, SOURCE_ADVICE, assertGet, assertKey, checked } from './object-check.ts';
 import { isGone, refusesHeaders, s3Error, statusOf } from './s3-errors.ts';
+import { brokenListing, pagesOf } from './s3-pages.ts';
 
 export const PART_BYTES_DEFAULT = 8 * MiB;
 /** Smallest part in S3, except for the last one. */
@@ -429,34 +430,38 @@ export class S3Store implements ObjectStore {
   async list(prefix: string, options: ListOptions = {}): Promise<ListPage> {
     const limit = Math.min(options.limit ?? PAGE_OBJECTS_MAX, PAGE_OBJECTS_MAX);
     const { after } = options;
-    const answer = await this.#request('listing', prefix, () =>
-      this.#client.send(
-        new this.#sdk.ListObjectsV2Command({
-          Bucket: this.#options.bucket,
-          Prefix: this.#folder + prefix,
-          MaxKeys: limit,
-          ...(after === undefined ? {} : { StartAfter: this.#folder + after }),
-        }),
-      ),
-    );
-    const found = (answer.Contents ?? []).map(({ Key = '', Size = 0, LastModified }) => ({
-      key: Key.slice(this.#folder.length),
-      storedBytes: Size,
-      modifiedMs: LastModified?.getTime() ?? 0,
-    }));
-    const last = found.at(-1)?.key;
-    // An empty page must not pass for the end: objects would seem to be missing.
-    if (answer.IsTruncated === true && last === undefined) {
-      throw new OperationalError(
-        'OBJECT_STORE_UNREACHABLE',
-        `listing ${this.#name(prefix)}: the server sent an empty page of a truncated listing; retry, and check ` +
-          'the server',
-      );
-    }
-    return {
-      objects: found.filter(({ key }) => objectKeyError(key) === undefined),
-      next: answer.IsTruncated === true ? last : undefined,
+    const what = `listing ${this.#name(prefix)}`;
+    const request = {
+      Bucket: this.#options.bucket,
+      Prefix: this.#folder + prefix,
+      MaxKeys: limit,
+      ...(after === undefined ? {} : { StartAfter: this.#folder + after }),
     };
+    const pages = pagesOf(
+      what,
+      (marker) =>
+        this.#request('listing', prefix, () =>
+          this.#client.send(new this.#sdk.ListObjectsV2Command({ ...request, ...marker })),
+        ),
+      (page) => ({ ContinuationToken: page.NextContinuationToken }),
+    );
+    for await (const { Contents = [], IsTruncated, NextContinuationToken = '' } of pages) {
+      const found = Contents.map(({ Key = '', Size = 0, LastModified }) => ({
+        key: Key.slice(this.#folder.length),
+        storedBytes: Size,
+        modifiedMs: LastModified?.getTime() ?? 0,
+      }));
+      const last = found.at(-1)?.key;
+      // Callers go on after a key. An empty page has none, so only its token leads further.
+      if (last === undefined) continue;
+      if (after !== undefined && after !== '' && Buffer.compare(Buffer.from(last), Buffer.from(after)) <= 0)
+        throw brokenListing(what, `the server lists ${last} after ${after}, but it must support start-after`);
+      return {
+        objects: found.filter(({ key }) => objectKeyError(key) === undefined),
+        next: (IsTruncated ?? NextContinuationToken !== '') ? last : undefined,
+      };
+    }
+    return { objects: [], next: undefined };
   }
 
   async delete(key: string): Promise<void> {
@@ -504,13 +509,17 @@ export class S3Store implements ObjectStore {
       );
       removed++;
     };
-    let marker: { KeyMarker?: string; VersionIdMarker?: string } = {};
-    for (;;) {
-      const page = await this.#ofVersions(() =>
-        this.#client.send(
-          new this.#sdk.ListObjectVersionsCommand({ Bucket: this.#options.bucket, Prefix: this.#folder, ...marker }),
+    const pages = pagesOf(
+      `listing the versions under ${this.#name('')}`,
+      (marker) =>
+        this.#ofVersions(() =>
+          this.#client.send(
+            new this.#sdk.ListObjectVersionsCommand({ Bucket: this.#options.bucket, Prefix: this.#folder, ...marker }),
+          ),
         ),
-      );
+      (page) => ({ KeyMarker: page.NextKeyMarker, VersionIdMarker: page.NextVersionIdMarker }),
+    );
+    for await (const page of pages) {
       const marks = new Map(
         (page.DeleteMarkers ?? [])
           .filter(
@@ -528,11 +537,6 @@ export class S3Store implements ObjectStore {
         hidden = marks.get(one.Key) ?? (hidden?.Key === one.Key ? hidden : undefined);
         if (hidden !== undefined && one.VersionId !== hidden.VersionId) await remove(one);
       }
-      if (page.IsTruncated !== true || page.NextKeyMarker === undefined) break;
-      marker = {
-        KeyMarker: page.NextKeyMarker,
-        ...(page.NextVersionIdMarker === undefined ? {} : { VersionIdMarker: page.NextVersionIdMarker }),
-      };
     }
     if (hidden !== undefined) await remove(hidden);
     return removed;
@@ -574,17 +578,21 @@ export class S3Store implements ObjectStore {
   ): Promise<{ readonly listed: number; readonly removed: number }> {
     let listed = 0;
     let removed = 0;
-    let marker: { KeyMarker?: string; UploadIdMarker?: string } = {};
-    for (;;) {
-      const page = await this.#request('listing the unfinished uploads under', '', () =>
-        this.#client.send(
-          new this.#sdk.ListMultipartUploadsCommand({
-            Bucket: this.#options.bucket,
-            ...(prefix === '' ? {} : { Prefix: prefix }),
-            ...marker,
-          }),
+    const pages = pagesOf(
+      `listing the unfinished uploads under ${this.#name('')}`,
+      (marker) =>
+        this.#request('listing the unfinished uploads under', '', () =>
+          this.#client.send(
+            new this.#sdk.ListMultipartUploadsCommand({
+              Bucket: this.#options.bucket,
+              ...(prefix === '' ? {} : { Prefix: prefix }),
+              ...marker,
+            }),
+          ),
         ),
-      );
+      (page) => ({ KeyMarker: page.NextKeyMarker, UploadIdMarker: page.NextUploadIdMarker }),
+    );
+    for await (const page of pages) {
       for (const { Key = '', UploadId = '', Initiated } of page.Uploads ?? []) {
         if (!Key.startsWith(this.#folder)) continue;
         listed++;
@@ -593,12 +601,8 @@ export class S3Store implements ObjectStore {
         await this.#abort(Key.slice(this.#folder.length), UploadId);
         removed++;
       }
-      if (page.IsTruncated !== true || page.NextKeyMarker === undefined) return { listed, removed };
-      marker = {
-        KeyMarker: page.NextKeyMarker,
-        ...(page.NextUploadIdMarker === undefined ? {} : { UploadIdMarker: page.NextUploadIdMarker }),
-      };
     }
+    return { listed, removed };
   }
 
   /**
@@ -606,14 +610,19 @@ export class S3Store implements ObjectStore {
    * parts: it takes no space.
    */
   async #lastPartMs(Key: string, UploadId: string): Promise<number> {
-    const { Parts = [] } = await this.#request(
-      'checking the unfinished upload of',
-      Key.slice(this.#folder.length),
-      () => this.#client.send(new this.#sdk.ListPartsCommand({ Bucket: this.#options.bucket, Key, UploadId })),
+    const key = Key.slice(this.#folder.length);
+    const pages = pagesOf(
+      `checking the unfinished upload of ${this.#name(key)}`,
+      (marker) =>
+        this.#request('checking the unfinished upload of', key, () =>
+          this.#client.send(new this.#sdk.ListPartsCommand({ Bucket: this.#options.bucket, Key, UploadId, ...marker })),
+        ),
+      (page) => ({ PartNumberMarker: page.NextPartNumberMarker }),
     );
-    return Parts.length === 0
-      ? Infinity
-      : greatest(Parts.map(({ LastModified }) => LastModified?.getTime() ?? Infinity));
+    const timesMs: number[] = [];
+    for await (const { Parts = [] } of pages)
+      for (const { LastModified } of Parts) timesMs.push(LastModified?.getTime() ?? Infinity);
+    return timesMs.length === 0 ? Infinity : greatest(timesMs);
   }
 
   close(): void {
