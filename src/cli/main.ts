@@ -4,6 +4,7 @@ import { demandNodeVersion } from '../../scripts/node-version.mjs';
 import { errorText, OperationalError } from '../base/errors.ts';
 import { featureCommandNamed } from '../features/all-cli.ts';
 import { VERSION } from '../node/version.ts';
+import { routeLookups } from '../platform/names/lookups.ts';
 import { split, takeOption } from '../platform/options.ts';
 import { helpAsked, helpOf, overview } from './help.ts';
 
@@ -122,6 +123,7 @@ async function run(argv: readonly string[]): Promise<void> {
 
 // Must run before code that an old release of Node.js can't load.
 demandNodeVersion();
+routeLookups();
 run(process.argv.slice(2)).catch((thrown: unknown) => {
   const text =
     thrown instanceof OperationalError

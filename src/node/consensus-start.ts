@@ -1,7 +1,7 @@
 // Starts the consensus thread (consensus-thread.ts) and tells when it is ready or dead. Imports little, since a node's
 // start begins here.
 import path from 'node:path';
-import { Worker } from 'node:worker_threads';
+import type { Worker } from 'node:worker_threads';
 import { OperationalError } from '../base/errors.ts';
 import type { PeerTls } from '../log/peers/peer-dial.ts';
 import { createSharedCell } from '../platform/shared-cell.ts';
@@ -12,6 +12,7 @@ import { leaveMsOf } from '../server/config/shutdown-directives.ts';
 import { labelOf } from './cluster-layout.ts';
 import type { ConsensusSettings, Launch } from './consensus-setup.ts';
 import type { ConsensusThreadData, ConsensusThreadMessage } from './consensus-thread.ts';
+import { startThread } from './workers.ts';
 
 export type ConsensusReady = Extract<ConsensusThreadMessage, { type: 'ready' }>;
 
@@ -20,10 +21,6 @@ export type ConsensusReady = Extract<ConsensusThreadMessage, { type: 'ready' }>;
  * discarded.
  */
 const YOUNG_MIB_ALONE = 4;
-
-/** Finds the module of a thread. The build joins modules into files in the folders `cli` and `node`. */
-export const threadEntry = (name: string): URL =>
-  new URL(`../node/${name}${import.meta.url.endsWith('.ts') ? '.ts' : '.js'}`, import.meta.url);
 
 export function loggerOptionsOf(values: ConfigValues) {
   return {
@@ -52,16 +49,16 @@ export class ConsensusThread {
   ) {
     const { engine, consensus } = createLink();
     this.link = engine;
-    const worker = new Worker(threadEntry('consensus-thread'), {
-      workerData: {
-        ...consensusSettingsOf(values, observers, launch),
-        stallResolutionMs: values['stall-resolution-ms'],
-        recordSecondsMax: values['record-seconds-max'],
-        cell: this.cell,
-        link: consensus,
-        logger: loggerOptionsOf(values),
-        tls: tls && { isOptional: tls.isOptional, identity: tls.identity() },
-      } satisfies ConsensusThreadData,
+    const data: ConsensusThreadData = {
+      ...consensusSettingsOf(values, observers, launch),
+      stallResolutionMs: values['stall-resolution-ms'],
+      recordSecondsMax: values['record-seconds-max'],
+      cell: this.cell,
+      link: consensus,
+      logger: loggerOptionsOf(values),
+      tls: tls && { isOptional: tls.isOptional, identity: tls.identity() },
+    };
+    const worker = startThread('consensus-thread', data, {
       transferList: [consensus.port],
       ...(values.peers.length === 0 ? { resourceLimits: { maxYoungGenerationSizeMb: YOUNG_MIB_ALONE } } : {}),
     });

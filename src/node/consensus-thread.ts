@@ -9,6 +9,7 @@ import { engineBase, fatalIndex } from '../log/consensus/poison-records.ts';
 import { openApplyMarks, type SharedMarks } from '../log/disk/apply-marks.ts';
 import type { PeerTls } from '../log/peers/peer-dial.ts';
 import { PinoLogger, type LoggerOptions } from '../platform/logger.ts';
+import { routeLookups } from '../platform/names/lookups.ts';
 import { SharedCellWriter } from '../platform/shared-cell.ts';
 import { watchStalls } from '../platform/stall-watch.ts';
 import { PortConsensusLink, type LinkEnd } from '../platform/thread-link.ts';
@@ -79,6 +80,7 @@ async function main(): Promise<void> {
   consensus.start();
 }
 
+routeLookups();
 main().catch((thrown: unknown) => {
   must(parentPort).postMessage({
     type: 'failed',

@@ -7,6 +7,7 @@
 //   too.
 import { errorText } from '../base/errors.ts';
 import type { Migration } from '../commands/keys/migration.ts';
+import { lookupCurrent } from '../platform/names/lookups.ts';
 import type { RespValue } from '../resp/reply-parser.ts';
 import { errorOf, RespClient, type RespAddress, type Word } from './resp-client.ts';
 
@@ -70,7 +71,9 @@ class Mover {
 
   async #connect(): Promise<RespClient> {
     const { host, port, timeoutMs, credentials, targetDb } = this.#migration;
-    const target = await RespClient.connect({ host, port: Number(port), password: '' }, timeoutMs).catch(() => {
+    // Keys are deleted here once they are sent, so they must not go to a server that had the name earlier.
+    const address = { host, port: Number(port), password: '', lookup: lookupCurrent };
+    const target = await RespClient.connect(address, timeoutMs).catch(() => {
       throw new Ended(CONNECT);
     });
     this.#target = target;

@@ -1,10 +1,8 @@
 // Runs the node of `holdfast serve` in this process (serve.ts): connects the engine with the consensus thread, and ends
 // the process.
 import { randomBytes } from 'node:crypto';
-import { lookup } from 'node:dns/promises';
 import os from 'node:os';
 import path from 'node:path';
-import { Worker } from 'node:worker_threads';
 import { LocalFault } from '../base/assert.ts';
 import { OperationalError } from '../base/errors.ts';
 import type { ClientListener } from '../base/interfaces/client-listener.ts';
@@ -24,6 +22,7 @@ import { groupMemoryReader } from '../platform/control-group.ts';
 import { discard } from '../platform/discard.ts';
 import { PinoLogger } from '../platform/logger.ts';
 import { machineBytes } from '../platform/machine-bytes.ts';
+import { addressesOf } from '../platform/names/lookups.ts';
 import { NodeClock } from '../platform/node-clock.ts';
 import { NodeEntropy } from '../platform/node-entropy.ts';
 import { openFilesMax } from '../platform/open-files.ts';
@@ -47,7 +46,7 @@ import { ThreadSums } from '../snapshots/install/sums-thread.ts';
 import { LiveWriter } from '../snapshots/live/writer.ts';
 import type { Access } from './access.ts';
 import { logIgnored, nodeConfigFiles } from './config-files.ts';
-import { loggerOptionsOf, threadEntry, type ConsensusReady, type ConsensusThread } from './consensus-start.ts';
+import { loggerOptionsOf, type ConsensusReady, type ConsensusThread } from './consensus-start.ts';
 import { dialWith } from './dial.ts';
 import { die } from './die.ts';
 import { openHttpPort, type Phase } from './http-pages.ts';
@@ -66,6 +65,7 @@ import { snapshotterName } from './snapshotter-process.ts';
 import { LEFT_TO_LOG, nodeStoreOf, openNodeStore } from './store-options.ts';
 import { VERSION } from './version.ts';
 import { logWaiting } from './waiting-log.ts';
+import { startThread } from './workers.ts';
 
 /** Election timeouts that reads and writes wait for a leader before they are refused. */
 const LEADER_WAIT_ELECTIONS = 4;
@@ -333,7 +333,7 @@ export class Node {
       hasSnapshotter: this.#hasSnapshotter,
       migrate: (migration, done) => void migrate(migration, ownClientAddress(config.values)).then(done),
       dial: dialWith(this.#tls),
-      lookUp: async (host) => (await lookup(host, { all: true })).map(({ address }) => address),
+      lookUp: addressesOf,
       spareBytes,
       openReplayer: ready.servesLog ? replayerWith(this.#childArgs(ready)) : undefined,
       onShutdown: () => this.#stop('SHUTDOWN'),
@@ -425,7 +425,7 @@ export class Node {
       discard,
       clock: this.#clock,
       logger: this.#logger,
-      sums: () => new ThreadSums((workerData) => new Worker(threadEntry('snapshot-sums-thread'), { workerData })),
+      sums: () => new ThreadSums((data) => startThread('snapshot-sums-thread', data)),
     });
     installer.assertCanStart(base, members.length > 1);
     return installer;
@@ -445,7 +445,7 @@ export class Node {
         ...tlsWayOf(values, this.#tls),
         ioThreads: {
           count: values['io-threads'] === 1 ? 0 : values['io-threads'],
-          start: (workerData) => new Worker(threadEntry('io-thread'), { workerData }),
+          start: (data) => startThread('io-thread', data),
         },
       },
     );

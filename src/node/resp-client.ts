@@ -14,6 +14,8 @@ export interface RespAddress {
   readonly port: number;
   /** Unix socket, instead of host and port. */
   readonly path?: string;
+  /** Resolver for the host; undefined: that of every socket. */
+  readonly lookup?: net.LookupFunction;
   /** Certificate to show, and authorities to trust; undefined: no TLS. */
   readonly tls?: (() => TlsCredentials) | undefined;
   /** Undefined: the default user. */
@@ -74,13 +76,13 @@ export class RespClient {
   }
 
   static async connect(
-    { host, port, path, tls, user, password, passwordFrom }: RespAddress,
+    { host, port, path, lookup, tls, user, password, passwordFrom }: RespAddress,
     timeoutMs = CONNECT_MS_MAX,
   ): Promise<RespClient> {
     const address = path ?? `${host}:${port}`;
     const socket = await new Promise<net.Socket>((resolve, reject) => {
       const identity = path === undefined ? tls?.() : undefined;
-      const where = { ...(path === undefined ? { host, port } : { path }), timeout: timeoutMs };
+      const where = { ...(path === undefined ? { host, port, lookup } : { path }), timeout: timeoutMs };
       const dialled =
         identity === undefined ? net.connect(where) : connectTls({ ...where, ...credentialsOf(identity) });
       const fail = (reason: string): void => {

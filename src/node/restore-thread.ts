@@ -10,6 +10,7 @@ import { digestText } from '../engine/machine/machine.ts';
 import { DEFINITION } from '../features/all.ts';
 import { syncPath, writeSynced } from '../platform/fsync.ts';
 import { type LoggerOptions, PinoLogger } from '../platform/logger.ts';
+import { routeLookups } from '../platform/names/lookups.ts';
 import { timeText } from '../platform/terminal.ts';
 import { SnapshotWriter } from '../snapshots/machine-snapshot.ts';
 import { RestoreFile } from '../snapshots/restore-files.ts';
@@ -50,6 +51,7 @@ async function restore(order: RestoreOrder): Promise<BackupPoint> {
   return { clusterId, index: appliedIndex, term, timeMs, digest: digestText(machine.digest()) };
 }
 
+routeLookups();
 void restore(workerData as RestoreOrder)
   .catch(errorText)
   .then((outcome) => must(parentPort).postMessage(outcome));

@@ -11,7 +11,16 @@ import { until } from './lib/until.ts';
 
 const resolver = fileURLToPath(new URL('fixtures/names.cjs', import.meta.url));
 
-test('a member that comes back under another address is found by all, by its name or after MOVENODE', async () => {
+interface NamedCluster {
+  readonly cluster: Cluster;
+  readonly nodes: readonly TestNode[];
+  /** Addresses of the members' names; a change takes effect with `resolve`. */
+  readonly names: Record<string, string>;
+  readonly resolve: () => void;
+}
+
+/** Returns three members that know each other by name, and have not started. */
+async function namedCluster(): Promise<NamedCluster> {
   const dir = tempDir();
   const namesFile = path.join(dir, 'names.json');
   const names: Record<string, string> = { 'n1.test': '127.0.0.1', 'n2.test': '127.0.0.1', 'n3.test': '127.0.0.1' };
@@ -52,6 +61,11 @@ test('a member that comes back under another address is found by all, by its nam
   const cluster = new Cluster(dir, nodes);
   onTestFinished(() => cluster.dispose());
   resolve();
+  return { cluster, nodes, names, resolve };
+}
+
+test('a member that comes back under another address is found by all, by its name or after MOVENODE', async () => {
+  const { cluster, nodes, names, resolve } = await namedCluster();
   await cluster.initAndStart();
   const [n1, n2, n3] = nodes as [TestNode, TestNode, TestNode];
   const allMeet = (): Promise<boolean> =>
@@ -97,4 +111,22 @@ test('a member that comes back under another address is found by all, by its nam
   await cluster.waitReady();
   await n1.ask('SET', 'here', 'yes');
   expect(await n3.ask('GET', 'here')).toBe('yes');
+});
+
+test('two members find each other while the look-up of the third does not end', async () => {
+  const { nodes, names, resolve } = await namedCluster();
+  const [n1, n2] = nodes as [TestNode, TestNode, TestNode];
+  await Promise.all([n1.init(), n2.init()]);
+  names['n3.test'] = 'silent';
+  resolve();
+  n1.start();
+  await until('a dial of n3 to give up', async () =>
+    /n3 \(no connection within/.test((await n1.info()).get('waiting_reason') ?? ''),
+  );
+
+  // With a new address, n1 can reach n2 only through a new look-up.
+  names['n2.test'] = '127.0.0.2';
+  resolve();
+  n2.start('--peer-bind', '127.0.0.2');
+  await until('a write to be taken', async () => (await n1.ask('SET', 'here', 'yes')) === 'OK');
 });

@@ -2,6 +2,7 @@
 // accepted.
 import { connect, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
+import { usesLastAddress } from '../../platform/names/lookups.ts';
 import { credentialsOf, distrustOf } from '../../platform/tls-dial.ts';
 import type { TlsIdentity } from '../../platform/tls-acceptor.ts';
 
@@ -35,9 +36,11 @@ export const unresolved = (host: string): string => `the name ${host} does not r
 function errorOf(error: NodeJS.ErrnoException, { host, port }: DialOptions): string {
   if (error.syscall === 'getaddrinfo') return unresolved(host);
   // The error for a name with several addresses has a code, but no message.
-  return error.code === 'ECONNREFUSED'
-    ? `connection refused at ${host}:${port}`
-    : error.message || (error.code ?? String(error));
+  const reason =
+    error.code === 'ECONNREFUSED'
+      ? `connection refused at ${host}:${port}`
+      : error.message || (error.code ?? String(error));
+  return usesLastAddress(host) ? `${unresolved(host)}, and its last address fails: ${reason}` : reason;
 }
 
 /** Dials; calls `done` once, unless the returned function is called before. */

@@ -146,7 +146,7 @@ export class PeerLink {
       }
       if (outcome.isDistrusted)
         this.#host.reportOnce(`distrust ${this.#nodeId}`, { ...this.#fields(), reason: outcome.fault }, 'peer refused');
-      else if (outcome.fault === unresolved(host))
+      else if (outcome.fault.startsWith(unresolved(host)))
         this.#host.reportOnce(`unresolved ${host}`, this.#fields(), 'the name of a peer does not resolve');
       this.drop(outcome.fault);
     });

@@ -1,7 +1,6 @@
 // Gives a node with an empty directory its object store (src/log/founding/start-options.ts).
 import fs from 'node:fs';
 import path from 'node:path';
-import { Worker } from 'node:worker_threads';
 import type { ClusterRecord, StoredCluster } from '../../base/cluster-record.ts';
 import { errorText, OperationalError } from '../../base/errors.ts';
 import type { BackupPoint } from '../../base/inquiry.ts';
@@ -11,9 +10,10 @@ import { RESTORING } from '../../log/disk/empty-dir.ts';
 import type { Backups } from '../../log/founding/start-options.ts';
 import type { ConfigValues } from '../../server/config/directives.ts';
 import { labelOf } from '../cluster-layout.ts';
-import { loggerOptionsOf, threadEntry } from '../consensus-start.ts';
+import { loggerOptionsOf } from '../consensus-start.ts';
 import type { RestoreOrder } from '../restore-thread.ts';
 import type { NodeStore } from '../store-options.ts';
+import { startThread } from '../workers.ts';
 
 /** Returns the job that waits for a promise. `doing` begins the text of its error. */
 const awaited = <Result>(doing: string, promise: Promise<Result>): Job<Result> =>
@@ -76,8 +76,8 @@ export class StoreBackups implements Backups {
   }
 }
 
-async function restoreAside(workerData: RestoreOrder): Promise<BackupPoint> {
-  const worker = new Worker(threadEntry('restore-thread'), { workerData });
+async function restoreAside(order: RestoreOrder): Promise<BackupPoint> {
+  const worker = startThread('restore-thread', order);
   try {
     const outcome = await new Promise<BackupPoint | string>((resolve, reject) => {
       worker.once('message', resolve).once('error', reject);
