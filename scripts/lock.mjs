@@ -4,6 +4,7 @@
 import fs from 'node:fs';
 
 const POLL_MS = 100;
+const STOP_SIGNALS = /** @type {const} */ (['SIGINT', 'SIGTERM', 'SIGHUP']);
 
 /** @type {(thrown: unknown) => string | undefined} */
 const codeOf = (thrown) => /** @type {NodeJS.ErrnoException} */ (thrown).code;
@@ -57,6 +58,22 @@ function tryLock(file) {
 }
 
 /**
+ * Lets a signal end this process only after its present, synchronous work. An interrupted npm takes long to undo its
+ * changes, and the lock must be held until it has.
+ */
+function deferSignals() {
+  /** @param {NodeJS.Signals} signal */
+  const end = (signal) => {
+    restore();
+    process.kill(process.pid, signal);
+  };
+  const restore = () => STOP_SIGNALS.forEach((signal) => process.off(signal, end));
+  for (const signal of STOP_SIGNALS) process.on(signal, end);
+  // The event loop delivers signals before the second of these callbacks, wherever it is now.
+  setImmediate(() => setImmediate(restore));
+}
+
+/**
  * Runs `work` under the lock if `isNeeded`, which is asked again after a wait. Half-done work can look complete, so it
  * waits for a holder in any case, and repeats the work of one that was killed. With nothing to do it writes nothing, so
  * the checkout may be read-only.
@@ -71,6 +88,7 @@ export function exclusively(file, isNeeded, work) {
     if (tries === 1) console.error(`holdfast: waiting for another command in this checkout, which holds ${file}`);
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, POLL_MS);
   }
+  deferSignals();
   // Work that fails may end the process.
   const release = () => fs.unlinkSync(file);
   process.once('exit', release);

@@ -34,7 +34,11 @@ export function install(folder = '.') {
   const isStale = () =>
     modified(installed) === 0 || modified(installed) < modified(path.join(folder, 'package-lock.json'));
   exclusively(path.join(root, folder, '.install.lock'), isStale, () => {
+    // npm may have written its record before it fails, or is interrupted.
+    const forget = () => fs.rmSync(path.join(root, installed), { force: true });
+    process.prependOnceListener('exit', forget);
     cleanInstall(folder);
+    process.off('exit', forget);
     const now = new Date();
     fs.utimesSync(path.join(root, installed), now, now);
   });

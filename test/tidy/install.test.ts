@@ -12,8 +12,14 @@ const COMMANDS = 4;
 /** Like npm, it writes its record before it has finished. It ends only once every command has started. */
 const NPM = `#!/bin/sh
 echo ci >> calls
-[ -e refuse ] && exit 7
 mkdir -p node_modules && touch node_modules/.package-lock.json
+[ -e refuse ] && exit 7
+if [ -e interrupt ]; then
+  rm interrupt && kill -INT $PPID
+  until [ "$(wc -l < started)" -ge 2 ]; do sleep 0.05; done
+  kill -0 $PPID && echo undone >> calls
+  exit 1
+fi
 until [ "$(wc -l < started)" -ge "$COMMANDS" ]; do sleep 0.05; done
 touch node_modules/complete
 `;
@@ -54,9 +60,21 @@ test.each([
   expect(locks()).toEqual([]);
 });
 
-test('an installation that fails gives its exit code, and leaves no lock', async () => {
+test('an installation that fails gives its exit code, leaves no lock, and is repeated', async () => {
   const { dir, start, locks } = newCheckout();
   fs.writeFileSync(path.join(dir, 'refuse'), '');
   await expect(start(1)).rejects.toMatchObject({ code: 7 });
   expect(locks()).toEqual([]);
+  fs.rmSync(path.join(dir, 'refuse'));
+  expect(await start(1)).toEqual(['true']);
+});
+
+test('after Ctrl-C the lock is held until npm has undone its work', async () => {
+  const { dir, start, calls } = newCheckout();
+  fs.writeFileSync(path.join(dir, 'interrupt'), '');
+  const interrupted = start(1).catch((thrown: unknown) => thrown);
+  await expect.poll(() => fs.existsSync(path.join(dir, 'interrupt'))).toBe(false);
+  expect(await start(1)).toEqual(['true']);
+  expect(await interrupted).toMatchObject({ code: 1 });
+  expect(calls()).toBe('ci\nundone\nci\n');
 });
