@@ -3,6 +3,9 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { expect, onTestFailed, onTestFinished, test } from 'vitest';
+import type { MemberStanding } from '../../src/base/inquiry.ts';
+import { sizeOf } from '../../src/log/consensus/cluster-size.ts';
+import { inquire } from '../../src/log/peers/inquiries.ts';
 import { RespClient, type RespAddress } from '../../src/node/resp-client.ts';
 import { removeWhole } from '../../src/platform/remove-whole.ts';
 import { tempDir } from './lib/cluster.ts';
@@ -133,5 +136,15 @@ test.skipIf(process.platform !== 'linux')(
       return true;
     });
     expect(await successor.ask('GET', KEYS[0]!)).toBe('kept');
+
+    // The shard has no room left, in which the old member could join again under holdfast start.
+    const from = { name: old.name, host: '127.0.0.1', peerPort, clientPort: port };
+    const standing = await inquire(
+      { ...from, name: 'n2', host: '127.0.0.2' },
+      { from, incarnation: '0a'.repeat(16), wish: 'look' },
+      { clusterSecret: SHARD_SECRET, tls: undefined, timeoutMs: 60_000 },
+    );
+    expect((standing as MemberStanding).committed.configuration.members).toHaveLength(1);
+    expect(sizeOf((standing as MemberStanding).committed.configuration)).toBe(1);
   },
 );

@@ -7,7 +7,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { endpointText } from '../../../base/endpoint.ts';
 import { errorText, OperationalError } from '../../../base/errors.ts';
 import { membersAt } from '../../../cli/members-command.ts';
-import type { RespAddress } from '../../../node/resp-client.ts';
+import type { RespAddress, RespClient } from '../../../node/resp-client.ts';
 import { takeFlag, takeOption } from '../../../platform/options.ts';
 import { print, tableText } from '../../../platform/terminal.ts';
 import { endpointOf } from '../../../server/announced.ts';
@@ -68,15 +68,19 @@ class Watch {
   change(shard: string, words: readonly string[], isDone: (report: ShardReport) => boolean): Promise<ShardReport> {
     return this.until(shard, async (report) => {
       if (isDone(report)) return true;
-      const leader = await connectShard(this.target, report);
-      try {
-        leader.limitSilence(PATIENCE_MS);
-        await leader.ask('HOLDFAST', ...words); // at most 3: subcommand, name and address
-      } finally {
-        leader.close();
-      }
+      await this.atLeader(report, (leader) => leader.ask('HOLDFAST', ...words)); // at most 3: subcommand, name and address
       return false;
     });
+  }
+
+  async atLeader<Result>(report: ShardReport, ask: (leader: RespClient) => Promise<Result>): Promise<Result> {
+    const leader = await connectShard(this.target, report);
+    try {
+      leader.limitSilence(PATIENCE_MS);
+      return await ask(leader);
+    } finally {
+      leader.close();
+    }
   }
 }
 
@@ -102,6 +106,11 @@ async function startMember(command: string, { shard, to }: Step, join: string): 
 async function carryOut(watch: Watch, step: Step, start: string | undefined): Promise<void> {
   const { shard, from, to } = step;
   const member = ({ members }: ShardReport, { name }: Place) => members.find((each) => each.name === name);
+  let size = 0;
+  await watch.until(shard, async (report) => {
+    size = (await watch.atLeader(report, membersAt)).length;
+    return true;
+  });
   const added = await watch.change(
     shard,
     ['ADDNODE', to.name, addressText(to)],
@@ -109,17 +118,22 @@ async function carryOut(watch: Watch, step: Step, start: string | undefined): Pr
   );
   const join = endpointText(endpointOf(leaderOf(added)!, watch.target.tls !== undefined));
   print(
-    `${shard}: added ${to.name}. If this command is interrupted, finish the step once ${to.name} votes: holdfast removenode ${from.name} --to ${join}`,
+    `${shard}: added ${to.name}. If this command is interrupted, finish the step once ${to.name} votes: holdfast removenode ${from.name} --to ${join}, then holdfast resize ${size}`,
   );
   if (start !== undefined) await startMember(start, step, join);
   else
     print(
       `${shard}: on ${to.host}, give FILE the lines "shard ${shard}", "node-id ${to.name}", "port ${to.plainPort}"` +
         `${to.tlsPort === 0 ? '' : `, "tls-port ${to.tlsPort}"`} and "peer-port ${to.peerPort}", then run: ` +
-        `holdfast init FILE --join ${join} && holdfast serve FILE`,
+        `holdfast start FILE, with ${to.name}=${addressText(to)} added to its peers; or holdfast init FILE --join ${join} && holdfast serve FILE`,
     );
   await watch.until(shard, (now) => member(now, to)?.health === 'online');
   await watch.change(shard, ['REMOVENODE', from.name], (now) => member(now, from) === undefined);
+  // ADDNODE has raised the size. Under holdfast start, the removed node would use that room to join again.
+  await watch.until(shard, async (report) => {
+    await watch.atLeader(report, (leader) => leader.ask('HOLDFAST', 'RESIZE', String(size)));
+    return true;
+  });
   print(`${shard}: ${to.name} on ${to.host} has replaced ${from.name} on ${from.host}, which stops by itself`);
 }
 
