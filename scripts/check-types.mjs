@@ -1,4 +1,4 @@
-// Checks the types of the JavaScript in scripts and bench, except for the files that tsconfig.scripts.json excludes.
+// Checks the types of the JavaScript in scripts, bench and examples, except for the files that tsconfig.scripts.json excludes.
 // `tsc` cannot do that: it also reports on an excluded file as soon as another imports it.
 import path from 'node:path';
 import ts from 'typescript';

@@ -39,7 +39,7 @@ const SUITES = {
     args: [],
     prepare: () => undefined,
     rest:
-      'This was the quick tier, which installs no system packages. These commands install them, and run the rest:\n' +
+      'This was the quick tier, which installs no system packages such as redis-server, memcached and lua5.1.\nThese commands install them, and run the rest:\n' +
       '  npm run test:ci     the slower unit tests, and the end-to-end tests that guard data\n' +
       '  npm run test:all    every test, with fresh seeds; about an hour on two cores',
   },

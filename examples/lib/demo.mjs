@@ -26,7 +26,9 @@ export async function localCluster() {
   const answers = await Promise.allSettled(ports.map(info));
   const troubles = answers.flatMap((answer) => (answer.status === 'rejected' ? [String(answer.reason)] : []));
   if (troubles.length > 1)
-    fail(`found no cluster of three on 127.0.0.1:${text} (${troubles[0]}). Run \`npm start\` in another terminal.`);
+    fail(
+      `found no cluster of three on 127.0.0.1:${text} (${troubles[0]}). Run \`npm start\` in another terminal, without a password, and wait until it is ready. PORTS names other ports.`,
+    );
   for (const port of ports) {
     pidOf(port, await until(`the node on port ${port}`, () => info(port)));
     await onNode(port, (redis) => redis.exists('example:ready'));

@@ -35,6 +35,7 @@ const SECTIONS: readonly Section[] = [
     title: 'Members and recovery',
     names: ['transfer', 'resize', 'addnode', 'movenode', 'removenode', 'refuse'],
     notes:
+      'Send these to the leader. ' +
       'A `node` is the name of a member. An `address` is `host:peer-port`, or `host:peer-port/client-port`. `FORCE` ' +
       'removes a member even if that lowers the fault tolerance while a new member catches up, or leaves only one ' +
       'member with data. See [operations](operations.md) and [members by hand](manual-members.md). Read about ' +
@@ -44,6 +45,7 @@ const SECTIONS: readonly Section[] = [
     title: 'Standby',
     names: ['following', 'follow', 'promote', 'link'],
     notes:
+      '`INCOMPLETE` goes only with `FORCE` or `DETACH`. ' +
       '`holdfast standby` and `holdfast promote` send these for you; see [standby](standby.md). Operators need only ' +
       'one form of `LINK`: `HOLDFAST LINK FORGET cluster-id` forgets a standby or a replaced primary that is gone ' +
       'for good.',
