@@ -45,6 +45,8 @@ export interface Naming {
 export interface DirectoryReport {
   readonly through: number;
   readonly namings: readonly Naming[];
+  /** Last entry of the sender's gap. It is committed, which a peer that has stored it may not know yet. */
+  readonly gap?: { readonly index: number; readonly term: number };
 }
 
 const encoder = new TextEncoder();
@@ -54,7 +56,7 @@ const pinName = (node: number): string => `pin:${node}`;
 const pinnedAtName = (node: number): string => `pinned-at:${node}`;
 const PENDING = 'pending-directories';
 const GAP = 'directories-gap';
-/** Builds that say 0.1.0 keep only each member's newest entry, here, and leave it when the log overwrites the entry. */
+/** Builds that say 0.1.0 keep only each member's newest entry, here, and keep it even if the log overwrites the entry. */
 const loggedName = (node: number): string => `logged:${node}`;
 const loggedAtName = (node: number): string => `logged-at:${node}`;
 
@@ -180,7 +182,14 @@ export class Incarnations {
     return this.#gapTo > 0;
   }
 
-  /** Index of a committed entry that has replaced this node's own directory; 0 if none has, or one may undo it. */
+  get gapTo(): number {
+    return this.#gapTo;
+  }
+
+  /**
+   * Index of the committed entry that has replaced this node's own directory, or 0. It is also 0 while a later, pending
+   * entry would take this directory in again.
+   */
   get ownReplacedAt(): number {
     const { id } = this.#options;
     return this.pin(id) === this.#own || this.#pendingOf(id).includes(this.#own) ? 0 : this.pinnedAt(id);

@@ -24,9 +24,17 @@ import {
 import type { LogStore } from '../../base/interfaces/log-store.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
 import type { PeerIdentity, Transport } from '../../base/interfaces/transport.ts';
+import { quorumOf } from '../raft/membership.ts';
+import { quorumHas } from '../raft/quorum.ts';
 import type { RaftNode } from '../raft/raft.ts';
 import type { Entry } from '../raft/types.ts';
-import { encodeIncarnationChange, Incarnations, namingInRefusal, type IncarnationChange } from './incarnations.ts';
+import {
+  encodeIncarnationChange,
+  Incarnations,
+  namingInRefusal,
+  type IncarnationChange,
+  type Naming,
+} from './incarnations.ts';
 import type { MemberNews } from './member-news.ts';
 import { DATA_VOTERS_MIN } from './membership-changes.ts';
 import { ClockWatch } from './peer-clocks.ts';
@@ -78,8 +86,10 @@ export class PeerAdmission {
   readonly clocks: ClockWatch;
   #rejoining: boolean;
   readonly #connected = new Map<number, PeerIdentity>();
-  /** Incarnation under which each peer was last let in, since the start. */
-  readonly #welcomed = new Map<number, string>();
+  /** Identity under which each peer was last let in, since the start. */
+  readonly #welcomed = new Map<number, PeerIdentity>();
+  /** Entries that peers have cited when they refused this node's directory, since they last let it in. */
+  readonly #cited = new Map<number, Naming>();
   /** Peers whose pin is being written to disk: their messages are dropped until then. */
   readonly #pinning = new Set<number>();
   readonly #lastContactMs = new Map<number, number>();
@@ -257,8 +267,8 @@ export class PeerAdmission {
     for (const peer of this.#connected.values()) {
       if (isNewsDue) this.#announce(peer);
       if (!peer.rejoining && !raft.configuration.learners.includes(peer.nodeId)) continue;
-      if (!this.#changesProposed.has(peer.nodeId)) this.#reconcile(peer);
-      else if (peer.rejoining) this.#notifyTakenIn(peer);
+      this.#reconcile(peer);
+      if (peer.rejoining && raft.role === 'leader') this.#notifyTakenIn(peer);
     }
     this.#notifyVersions();
     this.#beginFirstTerm();
@@ -330,16 +340,29 @@ export class PeerAdmission {
     const known = this.#incarnations;
     // A single voter has nobody to ask, and counts nobody else.
     if (raft.isSingleVoter) known.closeGap();
-    const uncounted = [...this.#welcomed].filter(([node, incarnation]) => !known.counts(node, incarnation));
+    const uncounted = [...this.#welcomed.keys()].filter((node) => !this.#counts(node));
     const bar = this.#ownBar();
-    raft.setMuted([...uncounted.map(([node]) => node), ...(bar === '' ? [] : [id])]);
+    raft.setMuted([...uncounted, ...(bar === '' ? [] : [id])]);
     if (this.#rejoining || bar === this.#bar) return;
     this.#bar = bar;
+    for (const peer of this.#connected.values()) this.#report(peer);
     if (bar === '') return logger.info({}, 'this node may stand for election again');
     logger.warn({ reason: bar }, 'this node does not stand for election');
     if (onReplaced === undefined || known.ownReplacedAt === 0) return;
     onReplaced();
     this.#isReplaced = true;
+  }
+
+  /**
+   * Returns true if the votes and acknowledgements of this peer count. A directory that still rejoins may know no term
+   * at all, and would acknowledge a deposed leader's entries. So a report of its readmission is not enough: this node's
+   * own log must be committed that far.
+   */
+  #counts(node: number): boolean {
+    const peer = this.#welcomed.get(node);
+    if (peer === undefined) return true;
+    const known = this.#incarnations;
+    return known.counts(node, peer.incarnation) && (!peer.rejoining || known.pinnedAt(node) <= this.#commit);
   }
 
   /** Returns why this node's own vote does not count, or ''. */
@@ -400,7 +423,19 @@ export class PeerAdmission {
     this.#host.memberNews.refused(reason);
     if (reason !== NO_DIRECTORY) this.logRefusal(nodeId, reason, false);
     const naming = namingInRefusal(this.#options.id, reason);
-    if (naming !== undefined) this.receive(nodeId, { kind: 'member', ...naming });
+    if (naming !== undefined) this.#weighCitation(nodeId, naming);
+  }
+
+  /**
+   * Accepts that this node's directory was replaced once a majority refuses it for that. A single peer is not trusted,
+   * since it is not connected: it may have the directory of an earlier cluster with the same id.
+   */
+  #weighCitation(from: number, naming: Naming): void {
+    this.#cited.set(from, naming);
+    const ownIndex = this.#incarnations.pinnedAt(this.#options.id);
+    const cites = (node: number): boolean => (this.#cited.get(node)?.index ?? 0) > ownIndex;
+    if (cites(from) && quorumHas(quorumOf(this.#host.raft.configuration), cites))
+      this.receive(from, { kind: 'member', ...naming });
   }
 
   /** Logs a refusal once a minute: peers try again many times a second. */
@@ -421,8 +456,8 @@ export class PeerAdmission {
       this.#pinning.add(peer.nodeId);
       this.#host.persist(() => this.#pinning.delete(peer.nodeId));
     }
-    const before = this.#welcomed.get(peer.nodeId);
-    this.#welcomed.set(peer.nodeId, peer.incarnation);
+    const before = this.#welcomed.get(peer.nodeId)?.incarnation;
+    this.#welcomed.set(peer.nodeId, peer);
     // Votes and acknowledgements from another data directory must not count for this one.
     if (before !== undefined && before !== peer.incarnation) this.#host.raft.resetProgress(peer.nodeId);
     this.#recount();
@@ -445,14 +480,21 @@ export class PeerAdmission {
     const known = this.#incarnations;
     if (word.kind === 'member') known.attested(word);
     else {
-      // An older release sends its entries one by one, just before this report.
-      if (word.directories === undefined) known.closeGap();
-      else known.learn(word.directories);
+      this.#learn(word.directories);
       this.clocks.update(from, word.wallMs);
       if (this.#reportsReadiness(from)) this.#host.raft.setReady(from, word.isReady);
     }
     this.#recount();
     this.#maybeEndRejoin();
+  }
+
+  #learn(report: SelfReport['directories']): void {
+    const known = this.#incarnations;
+    // Builds that say 0.1.0 send their entries one by one, and never say whether these are all.
+    if (report === undefined) return known.closeGap();
+    known.learn(report);
+    const { gap } = report;
+    if (gap !== undefined && this.#host.raft.entryTerm(gap.index) === gap.term) known.committed(gap.index);
   }
 
   #reportsReadiness(node: number): boolean {
@@ -461,6 +503,7 @@ export class PeerAdmission {
 
   connected(peer: PeerIdentity): void {
     this.#connected.set(peer.nodeId, peer);
+    this.#cited.delete(peer.nodeId);
     this.#host.raft.setReady(peer.nodeId, !this.#reportsReadiness(peer.nodeId));
     this.markActive(peer.nodeId);
     this.#announce(peer);
@@ -479,7 +522,11 @@ export class PeerAdmission {
     // Builds of machine version 1 do not know the message and would log each.
     if (machineVersion <= 1) return;
     const { transport, clock } = this.#options;
-    transport.send(to, encodeSelfReport(clock.wallMs(), this.#isReady, this.#incarnations.report()), NO_BODY);
+    const { hasGap, gapTo: index } = this.#incarnations;
+    const term = hasGap ? this.#host.raft.entryTerm(index) : undefined;
+    const directories = { ...this.#incarnations.report(), ...(term === undefined ? {} : { gap: { index, term } }) };
+    // A node that does not stand is no target for a handover.
+    transport.send(to, encodeSelfReport(clock.wallMs(), this.#isReady && this.#bar === '', directories), NO_BODY);
   }
 
   disconnected(nodeId: number): void {
@@ -505,7 +552,8 @@ export class PeerAdmission {
     if (this.#host.raft.role !== 'leader') return;
     const logged = this.#incarnations.logged(peer.nodeId);
     if (peer.rejoining) {
-      if (!this.#changesProposed.has(peer.nodeId) || logged !== peer.incarnation) {
+      const isDue = !this.#changesProposed.has(peer.nodeId) || logged !== peer.incarnation;
+      if (isDue && this.#mayCommitWithout(peer.nodeId)) {
         this.#host.raft.resetProgress(peer.nodeId);
         const before: Partial<IncarnationChange> = this.#incarnations.isWitness(peer.nodeId)
           ? { wasLogOnly: true }
@@ -515,6 +563,15 @@ export class PeerAdmission {
     } else if (logged === undefined && !this.#changesProposed.has(peer.nodeId)) {
       this.#proposeMembership({ op: 'pin', node: peer.nodeId, incarnation: peer.incarnation });
     }
+  }
+
+  /**
+   * Returns true if the connected members could commit an entry without this one. Otherwise a replacing entry would only
+   * mute the old directory, which may yet return and complete the majority.
+   */
+  #mayCommitWithout(node: number): boolean {
+    const helps = (id: number): boolean => id === this.#options.id || (this.isConnected(id) && this.#counts(id));
+    return quorumHas(quorumOf(this.#host.raft.configuration), (id) => id !== node && helps(id));
   }
 
   #proposeMembership(change: IncarnationChange): void {

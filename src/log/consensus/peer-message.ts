@@ -106,15 +106,19 @@ export function encodeSelfReport(wallMs: number, isReady: boolean, directories?:
 const isNaming = (value: unknown): value is Naming =>
   isRecord(value) && isCount(value['node']) && typeof value['incarnation'] === 'string' && isCount(value['index']);
 
+function isDirectoryReport(value: unknown): value is DirectoryReport {
+  if (!isRecord(value)) return false;
+  const { through, namings, gap } = value;
+  const isGap = gap === undefined || (isRecord(gap) && isCount(gap['index']) && isCount(gap['term']));
+  return isGap && isCount(through) && Array.isArray(namings) && namings.every(isNaming);
+}
+
 function decodeSelfReport([, wallMs, isReady, text]: readonly unknown[]): SelfReport | string {
   if (!isCount(wallMs)) return 'clock message is malformed';
   const report = { kind: 'self', wallMs, isReady: isReady !== false } as const;
   if (text === undefined) return report;
   const parsed = parsedJson(text);
-  const { through, namings } = isRecord(parsed) ? parsed : {};
-  return isCount(through) && Array.isArray(namings) && namings.every(isNaming)
-    ? { ...report, directories: { through, namings } }
-    : 'report of data directories is malformed';
+  return isDirectoryReport(parsed) ? { ...report, directories: parsed } : 'report of data directories is malformed';
 }
 
 export function encodeSnapshotHead({ index, term, isInStore }: HeldSnapshot): Uint8Array {

@@ -295,7 +295,7 @@ export class RaftNode {
   }
 
   /**
-   * Sets the members that are muted because they are being replaced. They still get entries and count in the size of
+   * Sets the muted members, such as those that are being replaced. They still get entries and count in the size of
    * quorums, but their acknowledgements and votes do not count. A node that mutes itself only follows.
    */
   setMuted(ids: readonly NodeId[]): void {

@@ -114,6 +114,45 @@ test('a leader commits nothing by the acknowledgement of a directory that its lo
   expect(raft.commit).toBe(3);
 });
 
+/** Returns n1 as the leader of term 1, with all members connected and its log committed. */
+function leading(size: number): Follower {
+  const others = Array.from({ length: size - 1 }, (_, i) => i + 2);
+  const node = new Follower([1, ...others].map((id) => `n${id}`));
+  for (const id of others) node.meet(id, `0${id}`.repeat(16));
+  node.clock.pass(ELECTIONS_MS);
+  for (const type of [MessageType.preVoteResponse, MessageType.voteResponse])
+    for (const id of others) node.receive(type, id, { term: 1 });
+  const { raft } = node.consensus;
+  for (const id of others) node.receive(MessageType.appendResponse, id, { term: 1, index: raft.lastIndex });
+  expect([raft.role, raft.commit]).toEqual(['leader', raft.lastIndex]);
+  return node;
+}
+
+test('a deposed leader commits nothing by a rejoining directory that has only heard of its readmission', () => {
+  const node = leading(5);
+  const { raft } = node.consensus;
+  node.fromEngine({ type: 'propose', id: 1, term: 1, entry: entry(1, 1, 'overwritten elsewhere').bytes });
+  const index = raft.lastIndex;
+  node.receive(MessageType.appendResponse, 2, { term: 1, index });
+  node.meet(5, NEW, true);
+  node.receiveBytes(5, encodeMember(5, NEW, index + 1), []);
+  for (const context of [0, 1, 2, 3]) node.receive(MessageType.appendResponse, 5, { term: 1, index, context });
+  expect([raft.status().peers.at(-1)?.match, raft.commit]).toEqual([index, index - 1]);
+});
+
+test('a leader logs no replacement while the others could not commit it', () => {
+  const node = leading(3);
+  const { raft } = node.consensus;
+  const before = raft.lastIndex;
+  node.disconnect(2);
+  node.meet(3, NEW, true);
+  node.clock.pass(100);
+  expect(raft.lastIndex).toBe(before);
+  node.meet(2, LEADER);
+  node.clock.pass(100);
+  expect(raft.lastIndex).toBe(before + 1);
+});
+
 test('an entry that an older release has recorded, and that its log has overwritten, mutes nobody', () => {
   const node = following([entry(2, 1, 'b')]);
   const meta = new Map([
@@ -144,7 +183,7 @@ describe('a node whose own directory is replaced', () => {
   test.each([
     ['its log', (node: Follower) => node.append(2, 1, 1, 1, [replacing(1, NEW, 2)], 2)],
     ['a report', (node: Follower) => node.receiveBytes(2, encodeMember(1, NEW, 9), [])],
-    ['a refusal', (node: Follower) => node.refusedBy(2, refusalOfOwn(9))],
+    ['the refusals of a majority', (node: Follower) => [2, 3].forEach((id) => node.refusedBy(id, refusalOfOwn(9)))],
   ])('learns of the commit from %s, and stops only if it can rejoin', (_, inform) => {
     let marks = 0;
     const [started, served] = [following([], { onReplaced: () => marks++ }), following([])];
@@ -155,7 +194,13 @@ describe('a node whose own directory is replaced', () => {
   test('is not misled by the refusal of a peer that has missed its readmission', () => {
     const node = following([], { onReplaced: () => expect.fail('this is the newest directory') });
     node.receiveBytes(2, encodeMember(1, OWN, 30), []);
-    node.refusedBy(3, refusalOfOwn(9));
+    for (const id of [2, 3]) node.refusedBy(id, refusalOfOwn(9));
+    expect(stands(node)).toBe(true);
+  });
+
+  test('is not misled by one peer, which may have the directory of an earlier cluster with the same id', () => {
+    const node = following([], { onReplaced: () => expect.fail('nothing has replaced it') });
+    node.refusedBy(3, refusalOfOwn(5000));
     expect(stands(node)).toBe(true);
   });
 });
@@ -183,6 +228,22 @@ describe('a node that starts from a snapshot beyond its log', () => {
     report(node, 90);
     expect([node.meet(3, NEW) === undefined, node.meet(3, OLD), winsWithN3(node)]).toEqual([false, undefined, true]);
   });
+
+  test.each([
+    ['is its snapshot’s', 1, 2],
+    ['is of another term', 2, 1],
+  ])(
+    'gets the report from a peer that has stored an entry, not known to be committed, which %s',
+    (_, term, through) => {
+      const lastReport = ({ sent }: Follower) =>
+        sent.flatMap((one) => (typeof one !== 'string' && one.kind === 'self' ? [one.directories] : [])).at(-1);
+      expect(lastReport(jumped())?.gap).toEqual({ index: 90, term: 1 });
+      const peer = following([entry(2, 1, 'b')]);
+      peer.receiveBytes(3, encodeSelfReport(1000, true, { through: 0, namings: [], gap: { index: 2, term } }), []);
+      peer.clock.pass(ELECTIONS_MS);
+      expect(lastReport(peer)?.through).toBe(through);
+    },
+  );
 
   test('stands again beside a peer of an older release', () => {
     const node = jumped();
