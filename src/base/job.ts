@@ -1,6 +1,5 @@
 // Jobs: work that waits, written as generators. Promises would not do, since the simulation must decide when each job
 // goes on.
-import { OperationalError } from './errors.ts';
 
 /** Pause of a job, which goes on after `wake` is called. */
 type Wait = (wake: () => void) => void;
@@ -11,8 +10,8 @@ export type Job<Result = void> = Generator<Wait, Result, void>;
  * Calls `start` at once, and returns the job that waits for its result, or throws its error. The caller may do other
  * work before it runs that job, or drop it. Only the first call of `done` counts.
  */
-export function begun<Result>(start: (done: (outcome: Result | OperationalError) => void) => void): Job<Result> {
-  let settled: { readonly outcome: Result | OperationalError } | undefined;
+export function begun<Result>(start: (done: (outcome: Result | Error) => void) => void): Job<Result> {
+  let settled: { readonly outcome: Result | Error } | undefined;
   let wake: (() => void) | undefined;
   start((outcome) => {
     if (settled !== undefined) return;
@@ -21,7 +20,7 @@ export function begun<Result>(start: (done: (outcome: Result | OperationalError)
   });
   return (function* (): Job<Result> {
     while (settled === undefined) yield (resume) => (wake = resume);
-    if (settled.outcome instanceof OperationalError) throw settled.outcome;
+    if (settled.outcome instanceof Error) throw settled.outcome;
     return settled.outcome;
   })();
 }

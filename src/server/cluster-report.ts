@@ -1,6 +1,7 @@
 // Members of a cluster as its clients must reach them, for CLUSTER SLOTS, SENTINEL and the like. Clusters send each
 // other these reports as JSON, so the names of their fields never change.
 import { hostSeenAt } from '../base/endpoint.ts';
+import type { Job } from '../base/job.ts';
 import type { SlotRange } from '../base/slot-ranges.ts';
 import type { MemberRole } from '../commands/api.ts';
 import type { ShardNode } from '../commands/cluster/topology.ts';
@@ -40,13 +41,13 @@ export interface SlotShare {
 /** Clusters that share the slots with this one. */
 export interface OtherClusters {
   /** Opens a connection with all rights to a member, if possible the leader. */
-  connect(name: string): Promise<Connection>;
+  connect(name: string): Job<Connection>;
   /** Name of this cluster among them. */
   readonly name: string;
   /** True while one of them is electing a leader. */
   isSeeking(): boolean;
   /** Asks them anew, and waits a short time for their answers. */
-  refresh(): Promise<void>;
+  refresh(): Job;
   all(): ReadonlyArray<SlotShare & { readonly report: ClusterReport; readonly isLed: boolean }>;
 }
 

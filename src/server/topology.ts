@@ -24,8 +24,10 @@ import {
   type SlotShare,
 } from './cluster-report.ts';
 import type { ServerHost } from './host.ts';
+import { Task, type TaskHost } from './links/jobs.ts';
 
-type Host = Pick<ServerHost, 'engine' | 'group' | 'monotonicMs' | 'options' | 'profiles' | 'pubsub' | 'sessions'>;
+type Host = TaskHost &
+  Pick<ServerHost, 'engine' | 'group' | 'monotonicMs' | 'options' | 'profiles' | 'pubsub' | 'sessions'>;
 
 interface Waiter {
   readonly deadlineMs: number;
@@ -45,7 +47,7 @@ const nodeIdOf = ({ name, clusterId }: Pick<ClusterReport, 'name' | 'clusterId'>
 
 /** Leaves out witnesses, which take no clients. `ownPort` stands for a client port that the system chose. */
 export function reportedMembers(
-  { options, profiles }: Pick<Host, 'options' | 'profiles'>,
+  { options, profiles }: Pick<ServerHost, 'options' | 'profiles'>,
   members: readonly GroupMember[],
   ownPort = 0,
 ): ReportedMember[] {
@@ -148,7 +150,7 @@ export class Topology implements TopologyApi {
           return isLed ? shard : { ...shard, isLed, master: { ...shard.master, health: 'fail' } };
         }),
       ]);
-    void others.refresh().then(() =>
+    new Task(this.#server, others.refresh(), undefined, () =>
       this.#when(
         () => !others.isSeeking(),
         () => this.#describe(session, 'next', 'cluster', notify),

@@ -96,8 +96,15 @@ const SYNCHRONOUS = new Set([
   'features/NAME/machine',
 ]);
 
-/** Folders whose jobs are generators (base/job.ts). */
-const JOBS = ['log/founding', 'server/links', 'features/standby/server', 'features/shards/server/slots'];
+/** Folders and files whose jobs are generators (base/job.ts). */
+const JOBS = [
+  'log/founding',
+  'server/links',
+  'server/topology.ts',
+  'features/standby/server',
+  'features/shards/server',
+  'features/search/server',
+];
 
 const FEATURE = /^features\/([^/]+)\//;
 const featureOf = (file: string): string | undefined => FEATURE.exec(file)?.[1];

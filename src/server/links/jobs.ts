@@ -1,4 +1,5 @@
-// Runs the longer jobs between clusters (src/base/job.ts): a standby's replication, and moving slots.
+// Runs the longer jobs between clusters (src/base/job.ts): a standby's replication, and all that shards
+// ask each other.
 //
 // What must hold:
 // - A job never runs inside apply.
@@ -6,15 +7,18 @@
 // - A deposed leader's job may overlap with its successor's, so the machine must judge what either logs.
 import { LocalFault } from '../../base/assert.ts';
 import { OperationalError } from '../../base/errors.ts';
+import type { Clock } from '../../base/interfaces/clock.ts';
 import { begun, type Job, sleepOn } from '../../base/job.ts';
 import type { ServerHost } from '../host.ts';
 
+/** Part of the server that runs a job. */
+export type TaskHost = Pick<ServerHost, 'flush' | 'log'> & { readonly options: { readonly clock: Clock } };
 export type JobHost = Pick<ServerHost, 'engine' | 'flush' | 'log' | 'monotonicMs' | 'options'>;
 
 /** Pause after a job that could not do its work. */
 export const REST_MS = 500;
 
-export const sleep = ({ options }: Pick<JobHost, 'options'>, delayMs: number): Job => sleepOn(options.clock, delayMs);
+export const sleep = ({ options }: Pick<TaskHost, 'options'>, delayMs: number): Job => sleepOn(options.clock, delayMs);
 
 /** Runs a job, and returns what it threw, if anything. Errors that are bugs are logged. */
 export function* failureOf({ log }: Pick<JobHost, 'log'>, job: Job): Job<Error | undefined> {
@@ -32,14 +36,14 @@ export function* failureOf({ log }: Pick<JobHost, 'log'>, job: Job): Job<Error |
 
 /** Single run of a job, which begins at the end of the turn. */
 export class Task {
-  readonly #server: JobHost;
+  readonly #server: TaskHost;
   readonly #job: Job;
   readonly #isWanted: () => boolean;
   readonly #onEnd: () => void;
   #isCancelled = false;
 
   /** `isWanted` is asked after each wait, and ends the job by false. `onEnd` is not called after `cancel`. */
-  constructor(server: JobHost, job: Job, isWanted = (): boolean => true, onEnd = (): void => undefined) {
+  constructor(server: TaskHost, job: Job, isWanted = (): boolean => true, onEnd = (): void => undefined) {
     this.#server = server;
     this.#job = restingAfterFailure(server, job);
     this.#isWanted = isWanted;
@@ -65,8 +69,38 @@ export class Task {
 }
 
 /** Keeps a failing job from running in a tight loop. The log says how to go on, as after a crash. */
-function* restingAfterFailure(server: JobHost, job: Job): Job {
+function* restingAfterFailure(server: TaskHost, job: Job): Job {
   if ((yield* failureOf(server, job)) !== undefined) yield* sleep(server, REST_MS);
+}
+
+/** Runs a job as a task of its own. `done` gets its result, or the error that it threw. */
+export function runJob<Result>(server: TaskHost, job: Job<Result>, done: (outcome: Result | Error) => void): void {
+  function* run(): Job {
+    let outcome: Result | Error;
+    try {
+      outcome = yield* job;
+    } catch (thrown) {
+      if (thrown instanceof LocalFault || !(thrown instanceof Error)) throw thrown;
+      outcome = thrown;
+    }
+    done(outcome);
+  }
+  new Task(server, run());
+}
+
+/** Starts all jobs at once, and returns their results in order. The first error is thrown at once; the others run on. */
+export function allResults<Result>(server: TaskHost, jobs: readonly Job<Result>[]): Job<Result[]> {
+  return begun((done) => {
+    const results: Result[] = [];
+    let left = jobs.length;
+    if (left === 0) done(results);
+    for (const [i, job] of jobs.entries())
+      runJob(server, job, (outcome) => {
+        if (outcome instanceof Error) return done(outcome);
+        results[i] = outcome;
+        if (--left === 0) done(results);
+      });
+  });
 }
 
 /** Starts all jobs at once. The result is that of the first to succeed; undefined if none does within `msMax`. */

@@ -1,12 +1,16 @@
 // Questions to other shards, with made-up replies.
 import { expect, test } from 'vitest';
+import { begun } from '../../../src/base/job.ts';
+import type { SlotRange } from '../../../src/base/slot-ranges.ts';
 import { OtherShards } from '../../../src/features/search/server/shards.ts';
 import type { RespValue } from '../../../src/resp/reply-parser.ts';
 import type { ServerHost } from '../../../src/server/host.ts';
+import { ManualJobs } from '../../lib/manual-jobs.ts';
 
-/** Returns a shard beside one other, which replies these texts in turn. Only waiting lets time pass. */
-function beside(replies: string[]): OtherShards {
-  let nowMs = 0;
+const INDEX = { name: 'i', text: '[]' };
+
+/** Returns the outcome of a purge on a shard beside one other, which replies these texts in turn. */
+function purgeBeside(replies: string[], timeoutMs: number, own: readonly SlotRange[]): unknown {
   const ask = (_words: unknown, done: (reply: RespValue) => void): void =>
     done(
       replies.length === 0
@@ -15,25 +19,24 @@ function beside(replies: string[]): OtherShards {
     );
   const others = {
     all: () => [{ slots: [[0, 99]], report: { name: 's2', term: 1 } }],
-    connect: () => Promise.resolve({ ask, close: () => undefined, closed: false }),
+    connect: () => begun((done) => done({ ask, close: () => undefined, closed: false })),
     isSeeking: () => false,
-    refresh: () => Promise.resolve(),
+    refresh: () => begun<void>((done) => done()),
   };
-  const after = (ms: number, callback: () => void): void => {
-    nowMs += ms;
-    callback();
-  };
-  return new OtherShards({ after, monotonicMs: () => nowMs, topology: { others } } as unknown as ServerHost);
+  const jobs = new ManualJobs();
+  const server = Object.assign(jobs, {
+    monotonicMs: () => jobs.clock.nowMs,
+    topology: { others },
+  }) as unknown as ServerHost;
+  return jobs.start(new OtherShards(server).purge(INDEX, jobs.clock.nowMs + timeoutMs, () => own))(timeoutMs);
 }
 
-const INDEX = { name: 'i', text: '[]' };
-
-test('DD is sent again if a slot has reached a shard after that had deleted its documents', async () => {
+test('DD is sent again if a slot has reached a shard after that had deleted its documents', () => {
   const replies = ['0-99', '0-199', 'unused'];
-  await beside(replies).purge(INDEX, 1000, () => [[200, 16_383]]);
+  expect(purgeBeside(replies, 1000, [[200, 16_383]])).toBeUndefined();
   expect(replies).toEqual(['unused']);
 });
 
-test('a timeout names the shard that has not answered', async () => {
-  await expect(beside([]).purge(INDEX, 250, () => [])).rejects.toThrow(/Timeout .*shard s2 says: CLUSTERDOWN/);
+test('a timeout names the shard that has not answered', () => {
+  expect((purgeBeside([], 250, []) as Error).message).toMatch(/Timeout .*shard s2 says: CLUSTERDOWN/);
 });

@@ -1,11 +1,14 @@
 // What a node believes of other shards: which reports it takes, whom it asks, and the map that follows.
 import { expect, test } from 'vitest';
+import type { Endpoint } from '../../../src/base/endpoint.ts';
+import { begun } from '../../../src/base/job.ts';
 import { parseSlotRanges, slotRangesText } from '../../../src/base/slot-ranges.ts';
 import { parseReports, type ShardReport } from '../../../src/features/shards/server/report.ts';
 import { ShardLink } from '../../../src/features/shards/server/shard-link.ts';
 import { SlotMap } from '../../../src/features/shards/server/slot-map.ts';
 import { seenAt } from '../../../src/server/cluster-report.ts';
 import type { Connection } from '../../../src/server/links/connection.ts';
+import { ManualJobs } from '../../lib/manual-jobs.ts';
 
 const FIRST: ShardReport = {
   ...{ name: 'b', clusterId: 'c1', reporter: 1, leader: 1, term: 5, index: 100, items: '', keys: 0, usedBytes: 0 },
@@ -24,12 +27,15 @@ function answering(): Connection {
   };
 }
 
+const jobs = new ManualJobs();
+
 /** Returns a link whose members all answer; the one at `strangerPort` belongs to another shard. */
 const linkOf = (strangerPort = 0): ShardLink =>
   new ShardLink(FIRST, {
+    server: jobs,
     isTls: false,
     monotonicMs: () => 0,
-    open: (at) => Promise.resolve({ connection: answering(), at, shard: at.port === strangerPort ? 'z' : 'b' }),
+    open: (at) => begun((done) => done({ connection: answering(), at, shard: at.port === strangerPort ? 'z' : 'b' })),
   });
 
 test.each<[string, Partial<ShardReport>, isDirect: boolean, isTaken: boolean]>([
@@ -51,16 +57,17 @@ test('a new leader that has applied less does not turn the slots back', () => {
   expect(link.report).toMatchObject({ leader: 2, slots: [[0, 99]] });
 });
 
-test('members that do not lead are passed over in turn, and a stranger at an old address is never asked', async () => {
+test('members that do not lead are passed over in turn, and a stranger at an old address is never asked', () => {
   const link = linkOf(2);
+  const askedPort = (): number => (jobs.start(link.ask(['PING']))() as { at: Endpoint }).at.port;
   const ports: number[] = [];
   for (let i = 0; i < 3; i++) {
-    ports.push((await link.ask(['PING'])).at.port);
+    ports.push(askedPort());
     link.lose();
   }
   expect(ports).toEqual([1, 3, 1]);
   link.take({ ...FIRST, reporter: 3, leader: 3, term: 6 }, true);
-  expect((await link.ask(['PING'])).at.port).toBe(3);
+  expect(askedPort()).toBe(3);
 });
 
 test('the map has no gap while slots are in no report, and the later claim wins', () => {

@@ -1,6 +1,6 @@
 // Users and settings from the files of shards: those of a shard that joins never replace what the running ones have.
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { begun } from '../../../src/base/job.ts';
 import { MACHINE_VERSION, REDIS_8_MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import { SlotSet } from '../../../src/base/slot-set.ts';
 import { ORIGINS_SINCE, STAMPS_SINCE } from '../../../src/commands/stamps.ts';
@@ -65,17 +65,13 @@ class Sharing {
       isLed: () => true,
       announce: () => undefined,
       answerWith: (topic, answer) => void topics.set(topic, answer),
-      ask: async (other, [, , topic, ...words]) => {
+      ask: (other, [, , topic, ...words]) => {
         const answer = this.#shards.get(other as string)!.topics.get(String(topic))!;
-        return {
-          kind: 'bulk',
-          bytes: Buffer.from(
-            await answer(
-              words.map((word) => Buffer.from(String(word))),
-              '',
-            ),
-          ),
-        };
+        const text = answer(
+          words.map((word) => Buffer.from(String(word))),
+          '',
+        ) as string;
+        return begun((done) => done({ kind: 'bulk', bytes: Buffer.from(text) }));
       },
     });
     this.#shards.set(name, { node, items, topics });
@@ -87,22 +83,21 @@ class Sharing {
   }
 
   /** Runs long enough for several shards to take all items, one in each round. */
-  async settle(): Promise<void> {
+  settle(): void {
     for (let round = 0; round < 200; round++) {
       for (const { node, items } of this.#shards.values()) {
         node.clock.pass(20);
         items.cron(node.clock.nowMs);
         node.commitAll();
       }
-      await nextTurn();
     }
   }
 
   /** Starts the shard "a", which serves before any other. */
-  static async running(start: Start = {}): Promise<[Sharing, ManualNode]> {
+  static running(start: Start = {}): [Sharing, ManualNode] {
     const sharing = new Sharing();
     const a = sharing.start('a', RUNNING, { slots: '0-8191', hasSeeds: false, ...start });
-    await sharing.settle();
+    sharing.settle();
     return [sharing, a];
   }
 }
@@ -120,114 +115,114 @@ const NEWCOMERS: readonly Start[] = [{}, { slots: '8192-16383' }, { slots: '8192
 
 test.each(
   NEWCOMERS.flatMap((start) => [ORIGINS_SINCE - 1, MACHINE_VERSION].map((version) => [start, version] as const)),
-)('a newcomer with %j takes what a running shard of version %i has, set or unset', async (start, version) => {
-  const [sharing, a] = await Sharing.running({ version });
+)('a newcomer with %j takes what a running shard of version %i has, set or unset', (start, version) => {
+  const [sharing, a] = Sharing.running({ version });
   // Its clock starts anew, and makes it the older one.
   const b = sharing.start('b', JOINING, start);
-  await sharing.settle();
+  sharing.settle();
   expect([itemsOf(a), itemsOf(b), b.server.accounts.isOpen]).toEqual([AS_RUNNING, AS_RUNNING, false]);
   expect(reloaded(b.machine).digest()).toEqual(b.machine.digest());
 });
 
-test('a newcomer logs no items in vain while a missing member keeps its machine version too low, and takes all afterwards', async () => {
-  const [sharing] = await Sharing.running();
+test('a newcomer logs no items in vain while a missing member keeps its machine version too low, and takes all afterwards', () => {
+  const [sharing] = Sharing.running();
   const b = sharing.start('b', JOINING, { version: STAMPS_SINCE - 1 });
-  await sharing.settle();
+  sharing.settle();
   const { appliedIndex } = b.machine;
-  await sharing.settle();
+  sharing.settle();
   expect(b.machine.appliedIndex).toBe(appliedIndex);
   b.othersRun(MACHINE_VERSION);
-  await sharing.settle();
+  sharing.settle();
   expect(itemsOf(b)).toEqual(AS_RUNNING);
 });
 
-test('a shard that was started first, and has waited for the cluster to become a shard, is the newcomer', async () => {
+test('a shard that was started first, and has waited for the cluster to become a shard, is the newcomer', () => {
   const sharing = new Sharing();
   const b = sharing.start('b', JOINING);
-  await sharing.settle();
+  sharing.settle();
   const a = sharing.start('a', RUNNING, { slots: '0-16383', hasSeeds: false, clockErrorMs: 60_000 });
-  await sharing.settle();
+  sharing.settle();
   expect([itemsOf(a), itemsOf(b)]).toEqual([AS_RUNNING, AS_RUNNING]);
 });
 
-test('newcomers that have served among themselves give way to the shards that served before', async () => {
-  const [sharing, a] = await Sharing.running();
+test('newcomers that have served among themselves give way to the shards that served before', () => {
+  const [sharing, a] = Sharing.running();
   sharing.apart.add('a');
   const others = ['b', 'c'].map((name, i) =>
     sharing.start(name, JOINING, { slots: `${9000 + i}`, clockErrorMs: 60_000 }),
   );
-  await sharing.settle();
+  sharing.settle();
   expect(others.map(({ machine }) => machine.stamps.origin?.name)).toEqual(Array(2).fill(expect.stringMatching(/b|c/)));
   sharing.apart.clear();
-  await sharing.settle();
+  sharing.settle();
   expect([a, ...others].map(itemsOf)).toEqual(Array(3).fill(AS_RUNNING));
 });
 
-test('the seeds of the first shard outlive it', async () => {
-  const [sharing] = await Sharing.running();
+test('the seeds of the first shard outlive it', () => {
+  const [sharing] = Sharing.running();
   const b = sharing.start('b', JOINING);
-  await sharing.settle();
+  sharing.settle();
   sharing.stop('a');
   const c = sharing.start('c', JOINING, { slots: '0-8191' });
-  await sharing.settle();
+  sharing.settle();
   expect([itemsOf(b), itemsOf(c)]).toEqual([AS_RUNNING, AS_RUNNING]);
 });
 
-test('shards that start together keep the users of their equal files, and agree where these differ', async () => {
+test('shards that start together keep the users of their equal files, and agree where these differ', () => {
   const sharing = new Sharing();
   const nodes = [0, 1, 2].map((i) =>
     sharing.start(`s${i}`, [...JOINING, '--maxmemory', `${9000 + i}`], { slots: `${i}` }),
   );
-  await sharing.settle();
+  sharing.settle();
   const [first, ...others] = nodes.map(itemsOf);
   expect([first!.includes(undefined), ...others]).toEqual([false, first, first]);
 });
 
-test('commands count on every shard, also those on a newcomer before it has met the others', async () => {
-  const [sharing, a] = await Sharing.running();
+test('commands count on every shard, also those on a newcomer before it has met the others', () => {
+  const [sharing, a] = Sharing.running();
   sharing.apart.add('b');
   const b = sharing.start('b', RUNNING);
-  await sharing.settle();
+  sharing.settle();
   run(b, 'ACL SETUSER eve on');
   run(a, 'CONFIG SET maxmemory 3000000');
   sharing.apart.clear();
-  await sharing.settle();
+  sharing.settle();
   expect([a, b].map(itemsOf)).toEqual(Array(2).fill([undefined, expect.stringContaining('on'), '3000000']));
 });
 
 test.each([ORIGINS_SINCE - 1, MACHINE_VERSION])(
   'users that a later start finds in the files stay in that shard, beside version %i',
-  async (version) => {
-    const [sharing, a] = await Sharing.running({ version });
+  (version) => {
+    const [sharing, a] = Sharing.running({ version });
     const b = sharing.start('b', RUNNING, { slots: '8192-16383' });
-    await sharing.settle();
+    sharing.settle();
     Object.defineProperty(b.server.options.config, 'users', { value: ['user default on nopass ~* &* +@all'] });
-    await sharing.settle();
+    sharing.settle();
     expect([itemsOf(a), b.machine.users.isSet]).toEqual([AS_RUNNING, true]);
   },
 );
 
-test('a newcomer without requirepass keeps the password of its files, and an upgrade gives it to nobody', async () => {
-  const [sharing, a] = await Sharing.running({ version: ORIGINS_SINCE - 1 });
+test('a newcomer without requirepass keeps the password of its files, and an upgrade gives it to nobody', () => {
+  const [sharing, a] = Sharing.running({ version: ORIGINS_SINCE - 1 });
   const late = sharing.start('late', RUNNING, { slots: '9000', version: ORIGINS_SINCE - 1 });
   const b = sharing.start('b', user('default on >other ~* &* +@all'), { slots: '9001' });
   for (const upgraded of [undefined, a, late]) {
     upgraded?.othersRun(MACHINE_VERSION);
-    await sharing.settle();
+    sharing.settle();
     expect([itemsOf(a), itemsOf(late), b.server.accounts.isOpen]).toEqual([AS_RUNNING, AS_RUNNING, false]);
   }
   expect(b.machine.stamps.origin).toMatchObject({ isTaken: true });
 });
 
-test('a newcomer below version 8 takes the seeds of the running shard, and gives it none', async () => {
+test('a newcomer below version 8 takes the seeds of the running shard, and gives it none', () => {
   const sharing = new Sharing();
   const a = sharing.start('a', [...RUNNING, ...user('ann on')], { slots: '0-8191', hasSeeds: false });
-  await sharing.settle();
+  sharing.settle();
   const b = sharing.start('b', JOINING, { slots: '9000', version: ORIGINS_SINCE - 1 });
-  await sharing.settle();
+  sharing.settle();
   expect([itemsOf(a), b.machine.users.setNames.includes('ann')]).toEqual([AS_RUNNING, true]);
   b.othersRun(MACHINE_VERSION);
-  await sharing.settle();
+  sharing.settle();
   expect(itemsOf(a)).toEqual(AS_RUNNING);
 });
 
@@ -244,51 +239,48 @@ describe('reply-forms', () => {
     return warnings;
   }
 
-  test.each([...OLDER, MACHINE_VERSION])(
-    'a newcomer takes the old forms of version %i, until a command',
-    async (version) => {
-      const [sharing, a] = await Sharing.running({ version });
-      const b = sharing.start('b', NEW_FORMS);
-      const warnings = warningsOf(b);
-      await sharing.settle();
-      expect(formsOf(b)).toBe('redis-7');
-      expect(warnings).toContainEqual({ shard: 'a', kind: 'setting', name: 'reply-forms' });
-      a.othersRun(MACHINE_VERSION);
-      await sharing.settle();
-      expect([a, b].map(formsOf)).toEqual(['redis-7', 'redis-7']);
-      for (const forms of ['redis-8', 'redis-7']) {
-        run(b, `CONFIG SET reply-forms ${forms}`);
-        await sharing.settle();
-        expect([a, b].map(formsOf)).toEqual([forms, forms]);
-      }
-    },
-  );
+  test.each([...OLDER, MACHINE_VERSION])('a newcomer takes the old forms of version %i, until a command', (version) => {
+    const [sharing, a] = Sharing.running({ version });
+    const b = sharing.start('b', NEW_FORMS);
+    const warnings = warningsOf(b);
+    sharing.settle();
+    expect(formsOf(b)).toBe('redis-7');
+    expect(warnings).toContainEqual({ shard: 'a', kind: 'setting', name: 'reply-forms' });
+    a.othersRun(MACHINE_VERSION);
+    sharing.settle();
+    expect([a, b].map(formsOf)).toEqual(['redis-7', 'redis-7']);
+    for (const forms of ['redis-8', 'redis-7']) {
+      run(b, `CONFIG SET reply-forms ${forms}`);
+      sharing.settle();
+      expect([a, b].map(formsOf)).toEqual([forms, forms]);
+    }
+  });
 
-  test('a newcomer whose files name no forms takes the new ones without a warning', async () => {
+  test('a newcomer whose files name no forms takes the new ones without a warning', () => {
     const sharing = new Sharing();
     sharing.start('a', NEW_FORMS, { slots: '0-8191', hasSeeds: false });
-    await sharing.settle();
+    sharing.settle();
     const b = sharing.start('b', RUNNING);
     const warnings = warningsOf(b);
-    await sharing.settle();
+    sharing.settle();
     expect([formsOf(b), warnings]).toEqual(['redis-8', []]);
   });
 
-  test('a newcomer whose files name the old forms takes the new ones with a warning', async () => {
+  test('a newcomer whose files name the old forms takes the new ones with a warning', () => {
     const sharing = new Sharing();
     sharing.start('a', NEW_FORMS, { slots: '0-8191', hasSeeds: false });
-    await sharing.settle();
+    sharing.settle();
     const b = sharing.start('b', [...RUNNING, '--reply-forms', 'redis-7']);
     const warnings = warningsOf(b);
-    await sharing.settle();
+    sharing.settle();
     expect(formsOf(b)).toBe('redis-8');
     expect(warnings).toContainEqual({ shard: 'a', kind: 'setting', name: 'reply-forms' });
   });
 
-  test.each(OLDER)('a shard of version %i is not offered the old forms, which it cannot take', async (version) => {
-    const [sharing] = await Sharing.running();
+  test.each(OLDER)('a shard of version %i is not offered the old forms, which it cannot take', (version) => {
+    const [sharing] = Sharing.running();
     const warnings = warningsOf(sharing.start('b', RUNNING, { version }));
-    await sharing.settle();
+    sharing.settle();
     expect(warnings).toEqual([]);
   });
 });

@@ -1,12 +1,12 @@
 // Steps of moves on slow and on dead links, as their sender sees them.
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { OperationalError } from '../../../src/base/errors.ts';
+import { begun, type Job } from '../../../src/base/job.ts';
 import { KiB } from '../../../src/base/limits.ts';
 import { StepSender } from '../../../src/features/shards/server/step-sender.ts';
 import type { RespValue } from '../../../src/resp/reply-parser.ts';
 import type { Connection } from '../../../src/server/links/connection.ts';
-import { ManualClock } from '../../server/manual-node.ts';
+import { ManualJobs, WAITS } from '../../lib/manual-jobs.ts';
 
 const OK: RespValue = { kind: 'simple', text: 'OK' };
 const STEP = ['HOLDFAST', 'RECEIVE', new Uint8Array(512 * KiB)];
@@ -37,43 +37,40 @@ class ManualConnection implements Connection {
   }
 }
 
-/** `check`: the leader's answer to the question how much has arrived. */
-function link(check: (nowMs: number) => Promise<RespValue>) {
-  const clock = new ManualClock();
+/** Gives the leader's answer to the question how much has arrived; undefined: it gives none. */
+type Check = (nowMs: number) => RespValue | OperationalError | undefined;
+
+function link(check: Check) {
+  const jobs = new ManualJobs();
   const connections: ManualConnection[] = [];
-  const connect = (): Promise<Connection> =>
-    Promise.resolve(connections[connections.push(new ManualConnection()) - 1]!);
-  const sender = new StepSender({ ask: () => check(clock.nowMs), connect }, clock);
-  const pass = async (seconds: number): Promise<void> => {
-    await nextTurn();
-    for (let i = 0; i < seconds; i++) {
-      clock.pass(1000);
-      await nextTurn();
-    }
-  };
-  return { connections, pass, send: () => sender.send('to', STEP).catch(() => 'failed') };
+  const connect = (): Job<Connection> =>
+    begun((done) => done(connections[connections.push(new ManualConnection()) - 1]!));
+  const ask = (): Job<RespValue> =>
+    begun((done) => {
+      const answer = check(jobs.clock.nowMs);
+      if (answer !== undefined) done(answer);
+    });
+  const sender = new StepSender(jobs, { ask, connect });
+  return { connections, clock: jobs.clock, send: () => jobs.start(sender.send('to', STEP)) };
 }
 
-test('a step takes as long as its bytes keep arriving, and the next one uses its connection', async () => {
-  const { connections, pass, send } = link((nowMs) => Promise.resolve(line(5000, nowMs)));
+test('a step takes as long as its bytes keep arriving, and the next one uses its connection', () => {
+  const { connections, clock, send } = link((nowMs) => line(5000, nowMs));
   for (const seconds of [120, 0]) {
-    const sent = send();
-    await pass(seconds);
+    const outcomeAfter = send();
+    expect(outcomeAfter(1000 * seconds)).toBe(WAITS);
     connections[0]!.answer(OK);
-    expect([await sent, connections.length, connections[0]!.silenceMs]).toEqual([OK, 1, 0]);
+    expect([outcomeAfter(), connections.length, connections[0]!.silenceMs]).toEqual([OK, 1, 0]);
   }
-  await pass(3);
+  clock.pass(3000);
   expect(connections[0]!.closed).toBe(true);
 });
 
-test.each<[string, (nowMs: number) => Promise<RespValue>]>([
-  ['its bytes stand still', () => Promise.resolve(line(5000, 100))],
-  ['another member leads, whose client has that id', (nowMs) => Promise.resolve(line(5001, nowMs))],
-  ['the shard cannot be reached', () => Promise.reject(new Error('no answer'))],
-  ['the shard is silent', () => new Promise(() => undefined)],
-])('a step fails within seconds if %s', async (_, check) => {
-  const { pass, send } = link(check);
-  const sent = send();
-  await pass(5);
-  expect(await Promise.race([sent, nextTurn('waits')])).toBe('failed');
+test.each<[string, Check]>([
+  ['its bytes stand still', () => line(5000, 100)],
+  ['another member leads, whose client has that id', (nowMs) => line(5001, nowMs)],
+  ['the shard cannot be reached', () => new OperationalError('PEER', 'no answer')],
+  ['the shard is silent', () => undefined],
+])('a step fails within seconds if %s', (_, check) => {
+  expect(link(check).send()(5000)).toBeInstanceOf(OperationalError);
 });

@@ -1,10 +1,12 @@
 // Answers the commands that read an index: at once if that is quick, otherwise as reads that wait.
 import { errorText } from '../../../base/errors.ts';
+import { begun, type Job } from '../../../base/job.ts';
 import { sha1Hex } from '../../../base/sha.ts';
 import type { CommandContext } from '../../../commands/context.ts';
 import { Errors } from '../../../commands/errors.ts';
 import type { Reply } from '../../../resp/reply.ts';
 import type { ServerHost } from '../../../server/host.ts';
+import { runJob } from '../../../server/links/jobs.ts';
 import type { SearchApi } from '../machine/api.ts';
 import { checkRights, definitionsOf, type IndexDefinition, indexNamed } from '../machine/catalog.ts';
 import type { Schema } from '../machine/schema.ts';
@@ -106,16 +108,14 @@ export class Calls implements SearchApi {
       throw new SearchError('ERR an index cannot be read in a transaction in a cluster with shards');
     this.#wait<Page>(context, answer, (done) => {
       const runs: Array<Run<ShardPage>> = [];
-      const ownPart = (): Promise<ShardPage> =>
-        new Promise((resolve, reject) => {
+      const ownPart = (): Job<ShardPage> =>
+        begun((found) => {
           for (const earlier of runs.splice(0, 1, new Run(task))) this.#runs.cancel(earlier);
-          this.#runs.finish(runs[0]!, (outcome) => (outcome instanceof Error ? reject(outcome) : resolve(outcome)));
+          this.#runs.finish(runs[0]!, found);
         });
-      void this.#others
-        .search(index, words, task.untilMs, ownPart)
-        .then((parts) => done(merged(parts, request)))
-        .catch(done)
-        .finally(() => this.#server.flush());
+      runJob(this.#server, this.#others.search(index, words, task.untilMs, ownPart), (parts) =>
+        done(parts instanceof Error ? parts : merged(parts, request)),
+      );
       return () => runs.forEach((run) => this.#runs.cancel(run));
     });
   }

@@ -5,6 +5,7 @@ import type { SlotRange } from '../../../base/slot-ranges.ts';
 import type { CommandSpec } from '../../../commands/spec.ts';
 import type { Args } from '../../../resp/args.ts';
 import type { ServerHost } from '../../../server/host.ts';
+import { runJob } from '../../../server/links/jobs.ts';
 import type { CommandCheck } from '../../../server/service.ts';
 import type { SessionView } from '../../../server/sessions/session-view.ts';
 import { checkRights, type IndexDefinition, indexNamed, schemaIn } from '../machine/catalog.ts';
@@ -55,16 +56,13 @@ export class PurgeCheck implements CommandCheck {
     if (spec !== dropWithDocuments) return false;
     if (this.#purges.has(session)) return this.#purges.get(session) !== 'done' || !this.#purges.delete(session);
     const server = this.#server;
-    const settle = (state: 'done' | Error): void => {
-      this.#purges.set(session, state);
-      server.resumeSoon(session);
-      server.flush();
-    };
     const own = (): readonly SlotRange[] => server.engine.machine.slots.open.ranges;
     this.#purges.set(session, 'running');
-    this.#others
-      .purge(this.#definitionOf(session, args), server.monotonicMs() + TIMEOUT_MS_DEFAULT, own)
-      .then(() => settle('done'), settle);
+    const purge = this.#others.purge(this.#definitionOf(session, args), server.monotonicMs() + TIMEOUT_MS_DEFAULT, own);
+    runJob(server, purge, (outcome) => {
+      this.#purges.set(session, outcome instanceof Error ? outcome : 'done');
+      server.resumeSoon(session);
+    });
     return true;
   }
 }

@@ -3,6 +3,7 @@
 //
 // What must hold: pages are merged only if they cover each slot exactly once.
 import { errorText, OperationalError } from '../../../base/errors.ts';
+import { begun, type Job } from '../../../base/job.ts';
 import { sha1Hex } from '../../../base/sha.ts';
 import { parseSlotRanges, SLOTS, type SlotRange, slotRangesText } from '../../../base/slot-ranges.ts';
 import { replyLatin1 } from '../../../commands/common/reply-forms.ts';
@@ -10,6 +11,7 @@ import { plain, type RespValue } from '../../../resp/reply-parser.ts';
 import type { Reply } from '../../../resp/reply.ts';
 import type { ServerHost } from '../../../server/host.ts';
 import type { Connection, Word } from '../../../server/links/connection.ts';
+import { allResults, sleep, type TaskHost } from '../../../server/links/jobs.ts';
 import type { IndexDefinition } from '../machine/catalog.ts';
 import { SearchError } from '../machine/words.ts';
 import type { Hit, Page } from './find.ts';
@@ -17,7 +19,7 @@ import { compare, compareRanked } from './query/ranking.ts';
 import type { SearchRequest } from './request.ts';
 import { TIMED_OUT } from './runs.ts';
 
-type Host = Pick<ServerHost, 'after' | 'monotonicMs' | 'topology'>;
+type Host = TaskHost & Pick<ServerHost, 'monotonicMs' | 'topology'>;
 
 /** Time for which a search is tried again: a new index reaches the other shards, or one of them elects a leader. */
 const PATIENCE_MS = 3000;
@@ -127,32 +129,36 @@ export class OtherShards {
     line.connection.close();
   }
 
-  async #ask(shard: string, term: number, words: readonly Word[], untilMs: number): Promise<RespValue> {
+  *#ask(shard: string, term: number, words: readonly Word[], untilMs: number): Job<RespValue> {
     const idle = (): Line[] =>
       [...this.#lines].filter((each) => each.shard === shard && each.untilMs === undefined && !each.connection.closed);
-    const line = idle()[0] ?? { connection: await this.#server.topology.others!.connect(shard), shard, term, untilMs };
+    const line = idle()[0] ?? { connection: yield* this.#server.topology.others!.connect(shard), shard, term, untilMs };
     line.untilMs = untilMs;
     this.#lines.add(line);
-    const reply = await new Promise<RespValue | OperationalError>((resolve) => line.connection.ask(words, resolve));
-    const isPassing = !(reply instanceof OperationalError) && reply.kind === 'error' && !reply.text.startsWith('ERR ');
+    // A connection that fails is closed, and `tick` drops its line.
+    const reply = yield* begun<RespValue>((done) => line.connection.ask(words, done));
+    const isPassing = reply.kind === 'error' && !reply.text.startsWith('ERR ');
     if (isPassing || idle().length >= IDLE_CONNECTIONS_MAX) this.#close(line);
     line.untilMs = undefined;
-    if (reply instanceof OperationalError) throw reply;
     if (reply.kind !== 'error') return reply;
     throw isPassing
       ? new Passing(`shard ${shard} says: ${reply.text}`)
       : new SearchError(`${reply.text} (shard ${shard})`);
   }
 
-  #askAll(words: readonly Word[], untilMs: number): Promise<RespValue[]> {
-    return Promise.all(Array.from(this.#terms, ([shard, term]) => this.#ask(shard, term, words, untilMs)));
+  /** Returns a job for each shard, which asks it and reads its reply. */
+  #questions<Result>(words: readonly Word[], untilMs: number, read: (reply: RespValue) => Result): Job<Result>[] {
+    function* reading(question: Job<RespValue>): Job<Result> {
+      return read(yield* question);
+    }
+    return Array.from(this.#terms, ([shard, term]) => reading(this.#ask(shard, term, words, untilMs)));
   }
 
-  async #patiently<Result>(untilMs: number, attempt: () => Promise<Result>): Promise<Result> {
+  *#patiently<Result>(untilMs: number, attempt: () => Job<Result>): Job<Result> {
     const server = this.#server;
     for (let patientMs = Infinity; ;) {
       try {
-        return await attempt();
+        return yield* attempt();
       } catch (thrown) {
         if (!(thrown instanceof Passing || thrown instanceof OperationalError)) throw thrown;
         const nowMs = server.monotonicMs();
@@ -160,8 +166,8 @@ export class OtherShards {
         if (nowMs + 2 * RETRY_MS >= untilMs) throw new SearchError(`${TIMED_OUT}: ${errorText(thrown)}`);
         if (nowMs >= patientMs) throw new SearchError(`TRYAGAIN ${errorText(thrown)}`);
       }
-      await new Promise<void>((resolve) => server.after(RETRY_MS, resolve));
-      await server.topology.others?.refresh();
+      yield* sleep(server, RETRY_MS);
+      if (server.topology.others !== undefined) yield* server.topology.others.refresh();
     }
   }
 
@@ -170,27 +176,31 @@ export class OtherShards {
     { name, text }: IndexDefinition,
     words: readonly string[],
     untilMs: number,
-    own: () => Promise<ShardPage>,
-  ): Promise<ShardPage[]> {
+    own: () => Job<ShardPage>,
+  ): Job<ShardPage[]> {
     const question = ['HOLDFAST', 'SEARCHPART', sha1Hex(text), name, ...words].map((word) =>
       Buffer.from(word, 'latin1'),
     );
-    return this.#patiently(untilMs, async () => {
-      const [replies, part] = await Promise.all([this.#askAll(question, untilMs), own()]);
-      const parts = [part, ...replies.map(partOf)];
-      if (!coversAll(parts)) throw new Passing('the answers of the shards do not cover each slot exactly once');
-      return parts;
-    });
+    return this.#patiently(untilMs, () => this.#searchOnce(question, untilMs, own()));
+  }
+
+  *#searchOnce(question: readonly Word[], untilMs: number, own: Job<ShardPage>): Job<ShardPage[]> {
+    const parts = yield* allResults(this.#server, [own, ...this.#questions(question, untilMs, partOf)]);
+    if (!coversAll(parts)) throw new Passing('the answers of the shards do not cover each slot exactly once');
+    return parts;
   }
 
   /** Has the other shards delete the documents of an index, in all slots but those that `own` gives in the end. */
-  async purge({ name, text }: IndexDefinition, untilMs: number, own: () => readonly SlotRange[]): Promise<void> {
+  *purge({ name, text }: IndexDefinition, untilMs: number, own: () => readonly SlotRange[]): Job {
     const question = ['HOLDFAST', 'SEARCHPURGE', Buffer.from(name, 'latin1'), sha1Hex(text)];
-    if (this.#server.topology.others?.isSeeking() === true) await this.#server.topology.others.refresh();
-    await this.#patiently(untilMs, async () => {
-      const texts = (await this.#askAll(question, untilMs)).map((reply) => String(plain(reply)));
-      const parts = [own(), ...texts.map((ranges) => parseSlotRanges(ranges) ?? [])].map((slots) => ({ slots }));
-      if (!coversAll(parts)) throw new Passing('slots have moved while the shards deleted the documents');
-    });
+    if (this.#server.topology.others?.isSeeking() === true) yield* this.#server.topology.others.refresh();
+    yield* this.#patiently(untilMs, () => this.#purgeOnce(question, untilMs, own));
+  }
+
+  *#purgeOnce(question: readonly Word[], untilMs: number, own: () => readonly SlotRange[]): Job {
+    const purges = this.#questions(question, untilMs, (reply) => parseSlotRanges(String(plain(reply))) ?? []);
+    const purged = yield* allResults(this.#server, purges);
+    if (!coversAll([own(), ...purged].map((slots) => ({ slots }))))
+      throw new Passing('slots have moved while the shards deleted the documents');
   }
 }

@@ -12,6 +12,7 @@
 // - Shards below machine version 8 take any item that they lack, so lists hide a newcomer's own seeds from them.
 // - An older shard cannot take a setting of version 9 or later. So a list without one means the default as its seed.
 import { errorText, OperationalError } from '../../../base/errors.ts';
+import { begun, type Job } from '../../../base/job.ts';
 import { IMPLIED_SETTINGS } from '../../../base/replicated-settings.ts';
 import { sha1Hex } from '../../../base/sha.ts';
 import { DEFAULT_USER, type UserState } from '../../../commands/acl/user.ts';
@@ -27,13 +28,14 @@ import { RecordKind } from '../../../engine/machine/record-codec.ts';
 import { commandFrame } from '../../../resp/frame.ts';
 import type { ServerHost } from '../../../server/host.ts';
 import type { Word } from '../../../server/links/connection.ts';
+import { Task } from '../../../server/links/jobs.ts';
 import { itemNames, itemText } from '../machine/common-items.ts';
 import { ownershipOf } from '../machine/part.ts';
 import type { OtherShards } from './other-shards.ts';
 import { bulkTextOf } from './replies.ts';
 import type { ShardReport } from './report.ts';
 
-type Host = Pick<ServerHost, 'accounts' | 'engine' | 'log' | 'monotonicMs' | 'options'>;
+type Host = Pick<ServerHost, 'accounts' | 'engine' | 'flush' | 'log' | 'monotonicMs' | 'options'>;
 type Report = Pick<ShardReport, 'items' | 'name' | 'slots'>;
 export type ItemSources = Pick<OtherShards, 'announce' | 'answerWith' | 'ask' | 'isLed' | 'names'> & {
   readonly reports: readonly Report[];
@@ -177,9 +179,14 @@ export class CommonItems {
     if (this.#hadOrigins !== this.#hasOrigins) this.#taken.clear();
     this.#hadOrigins = this.#hasOrigins;
     const origin = this.#ownOrigin();
-    if (origin !== undefined) return void this.#become(origin);
+    if (origin !== undefined) return this.#start(this.#become(origin));
     const news = this.#others.reports.filter((report) => this.#isNews(report) && this.#others.isLed(report.name));
-    if (news.length > 0) void this.#takeFromAll(news);
+    if (news.length > 0) this.#start(this.#takeFromAll(news));
+  }
+
+  #start(job: Job): void {
+    this.#isBusy = true;
+    new Task(this.#server, job, undefined, () => (this.#isBusy = false));
   }
 
   #isNews({ name, items }: Report): boolean {
@@ -200,21 +207,18 @@ export class CommonItems {
     return isFirst ? { name, timeMs: logClock.nowMs() } : undefined;
   }
 
-  async #become({ name, timeMs }: Origin): Promise<void> {
-    this.#isBusy = true;
-    if ((await this.#log('origin', name, 0, timeMs)) !== undefined) this.#rest();
-    this.#isBusy = false;
+  *#become({ name, timeMs }: Origin): Job {
+    if ((yield* this.#log('origin', name, 0, timeMs)) !== undefined) this.#rest();
   }
 
   #rest(): void {
     this.#retryMs = this.#server.monotonicMs() + RETRY_MS;
   }
 
-  async #takeFromAll(reports: readonly Report[]): Promise<void> {
-    this.#isBusy = true;
+  *#takeFromAll(reports: readonly Report[]): Job {
     for (const report of reports) {
       try {
-        if (!(await this.#takeFrom(report))) this.#rest();
+        if (!(yield* this.#takeFrom(report))) this.#rest();
       } catch (thrown) {
         this.#rest();
         this.#server.log.debug(
@@ -223,16 +227,15 @@ export class CommonItems {
         );
       }
     }
-    this.#isBusy = false;
   }
 
-  async #ask(shard: string, ...words: readonly string[]): Promise<unknown> {
-    return JSON.parse(bulkTextOf(await this.#others.ask(shard, ['HOLDFAST', 'SHARDASK', ...words]), `shard ${shard}`));
+  *#ask(shard: string, ...words: readonly string[]): Job<unknown> {
+    return JSON.parse(bulkTextOf(yield* this.#others.ask(shard, ['HOLDFAST', 'SHARDASK', ...words]), `shard ${shard}`));
   }
 
   /** Returns whether all was taken that this shard should have of the other's list. */
-  async #takeFrom({ name: shard, slots }: Report): Promise<boolean> {
-    const lines = (await this.#ask(shard, 'items')) as readonly Line[];
+  *#takeFrom({ name: shard, slots }: Report): Job<boolean> {
+    const lines = (yield* this.#ask(shard, 'items')) as readonly Line[];
     const line = lines.find(([kind]) => kind === 'origin');
     const origin = line !== undefined && line[2] > 0 ? { name: line[1], timeMs: line[2] } : undefined;
     const ownOrigin = this.#server.engine.machine.stamps.origin;
@@ -241,7 +244,7 @@ export class CommonItems {
     const adopts = this.#hasOrigins && (origin === undefined ? isRunningOlder : isEarlier(origin, ownOrigin));
     let isWhole = true;
     for (const [kind, name] of this.#wantedOf(lines, adopts)) {
-      const error = await this.#takeItem(shard, kind, name, adopts);
+      const error = yield* this.#takeItem(shard, kind, name, adopts);
       if (error === undefined) continue;
       isWhole = false;
       const problem = `${kind} ${name} ${error}`;
@@ -253,7 +256,7 @@ export class CommonItems {
       this.#warned = problem;
     }
     if (isWhole && adopts && origin !== undefined)
-      isWhole = (await this.#log('origin', origin.name, 0, origin.timeMs, 'TAKEN')) === undefined;
+      isWhole = (yield* this.#log('origin', origin.name, 0, origin.timeMs, 'TAKEN')) === undefined;
     if (isWhole)
       this.#taken.set(shard, { digest: digestOf(lines), isOlder: line === undefined || line[3] === WAS_OLDER });
     return isWhole;
@@ -283,8 +286,8 @@ export class CommonItems {
   }
 
   /** Returns an error text if the item was not taken although it should be. */
-  async #takeItem(shard: string, kind: ItemKind, name: string, adopts: boolean): Promise<string | undefined> {
-    const [version, sent] = (await this.#ask(shard, 'item', kind, name)) as readonly [Version, string | null];
+  *#takeItem(shard: string, kind: ItemKind, name: string, adopts: boolean): Job<string | undefined> {
+    const [version, sent] = (yield* this.#ask(shard, 'item', kind, name)) as readonly [Version, string | null];
     const text = sent ?? impliedText(version);
     const { accounts, engine, log } = this.#server;
     const stamp = engine.machine.stamps.find(kind, name);
@@ -297,7 +300,7 @@ export class CommonItems {
     // Without its own default user, this shard would lose its password.
     if (lacksPassword && !accounts.isOpen) return undefined;
     const timeMs = isAdopted ? SEED_MS : version[2];
-    const error = await this.#log(kind, name, stamp?.timeMs ?? 0, timeMs, ...(text === null ? [] : [text]));
+    const error = yield* this.#log(kind, name, stamp?.timeMs ?? 0, timeMs, ...(text === null ? [] : [text]));
     if (error === undefined && isAdopted && !lacksPassword && this.#isFromFiles(own) && own[3] !== version[3])
       log.warn({ shard, kind, name }, "the running shards differ from this shard's files; theirs counts");
     return error;
@@ -315,15 +318,10 @@ export class CommonItems {
   }
 
   /** Logs HOLDFAST SHARDTAKE. Returns its error text, if any. */
-  #log(...words: readonly Word[]): Promise<string | undefined> {
+  #log(...words: readonly Word[]): Job<string | undefined> {
     const bytes = commandFrame(['HOLDFAST', 'SHARDTAKE', ...words]);
-    return new Promise((resolve) =>
-      this.#server.engine.submitInternal(
-        RecordKind.command,
-        0,
-        (builder) => builder.put(bytes, 0, bytes.length),
-        resolve,
-      ),
+    return begun((done) =>
+      this.#server.engine.submitInternal(RecordKind.command, 0, (builder) => builder.put(bytes, 0, bytes.length), done),
     );
   }
 }

@@ -7,6 +7,7 @@
 // What must hold: the secret is never sent, a nonce counts once, and the server proves nothing before the client has.
 import { OperationalError } from '../../../base/errors.ts';
 import { type Entropy, randomHex } from '../../../base/interfaces/entropy.ts';
+import type { Job } from '../../../base/job.ts';
 import { hmacHex, sha256Hex } from '../../../base/sha.ts';
 import type { Connection } from '../../../server/links/connection.ts';
 import { askNow, bulkTextOf } from './replies.ts';
@@ -46,12 +47,13 @@ export class ShardLogins {
   }
 
   /** Logs in as a client. Returns the name of the server's shard. */
-  async logIn(connection: Connection): Promise<string> {
-    const ask = async (...words: readonly string[]): Promise<string> =>
-      bulkTextOf(await askNow(connection, ['HOLDFAST', 'SHARDLOGIN', ...words]), connection.address);
-    const challenge = await ask();
+  *logIn(connection: Connection): Job<string> {
+    function* ask(...words: readonly string[]): Job<string> {
+      return bulkTextOf(yield* askNow(connection, ['HOLDFAST', 'SHARDLOGIN', ...words]), connection.address);
+    }
+    const challenge = yield* ask();
     const nonce = randomHex(this.#entropy, NONCE_DIGITS);
-    const [shard = '', proof = ''] = (await ask(nonce, proofOf(this.#secret, 'client', challenge, nonce))).split(' ');
+    const [shard = '', proof = ''] = (yield* ask(nonce, proofOf(this.#secret, 'client', challenge, nonce))).split(' ');
     if (isSame(proof, proofOf(this.#secret, 'server', challenge, nonce, shard))) return shard;
     throw new OperationalError('PEER', `${connection.address} does not know this node's cluster-secret`);
   }

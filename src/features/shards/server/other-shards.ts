@@ -11,6 +11,7 @@ import type { ClientSocket } from '../../../base/interfaces/client-listener.ts';
 import type { Clock } from '../../../base/interfaces/clock.ts';
 import type { Entropy } from '../../../base/interfaces/entropy.ts';
 import type { Logger } from '../../../base/interfaces/logger.ts';
+import { begun, type Job } from '../../../base/job.ts';
 import type { SlotRange } from '../../../base/slot-ranges.ts';
 import type { RespValue } from '../../../resp/reply-parser.ts';
 import { endpointOf, shownAddress } from '../../../server/announced.ts';
@@ -18,6 +19,7 @@ import { seenAt } from '../../../server/cluster-report.ts';
 import type { Config } from '../../../server/config/config.ts';
 import { isKnownByTlsPort } from '../../../server/config/directives.ts';
 import type { Connection, Dial, Word } from '../../../server/links/connection.ts';
+import { runJob, type TaskHost } from '../../../server/links/jobs.ts';
 import type { OtherShardsApi, TextOrError } from '../machine/api.ts';
 import { areRelated, clusterKey, holdersOf, type ShardId } from '../machine/lines.ts';
 import type { Roster } from '../machine/roster.ts';
@@ -28,8 +30,9 @@ import { idOf, parseReports, type ShardReport } from './report.ts';
 import { type Opened, ShardLink } from './shard-link.ts';
 import { ShardsFile } from './shards-file.ts';
 import { SlotMap } from './slot-map.ts';
+import { Turns } from './turns.ts';
 
-export interface OtherShardsOptions {
+interface OtherShardsOptions {
   readonly config: Config;
   readonly clock: Clock;
   readonly entropy: Entropy;
@@ -42,20 +45,23 @@ export interface OtherShardsOptions {
 export interface OwnShard {
   /** Returns 'loading' until the node may speak for its shard. */
   state(): 'loading' | 'follower' | 'leader';
-  report(): Promise<ShardReport>;
+  report(): Job<ShardReport>;
   slots(): readonly SlotRange[];
   roster(): Roster;
   id(): string;
   /** Asks the other members for their `knownReports`. */
-  askMembers(): Promise<Iterable<string>>;
+  askMembers(): Job<Iterable<string>>;
   /** Returns the host of a client. */
   hostOf(session: number): string;
-  /** Sends the replies to clients. */
-  flush(): void;
 }
 
 /** Answers another shard's node, which runs on the host `from`. An error that it throws becomes the reply. */
-export type ShardAnswer = (words: readonly Buffer[], from: string) => string | Promise<string>;
+export type ShardAnswer = (words: readonly Buffer[], from: string) => string | Job<string>;
+
+function* answering(answer: ShardAnswer, words: readonly Buffer[], from: string): Job<string> {
+  const given = answer(words, from);
+  return typeof given === 'string' ? given : yield* given;
+}
 
 /** Intervals between reports: normally, and while a shard has just been lost or the first is sought. */
 const REPORT_MS = 1000;
@@ -70,6 +76,7 @@ const SEEKING_ELECTIONS = 4;
 const FORGET_MS = 60_000;
 
 export class OtherShards implements OtherShardsApi {
+  readonly #server: TaskHost;
   readonly #options: OtherShardsOptions;
   readonly #own: OwnShard;
   readonly name: string;
@@ -81,9 +88,8 @@ export class OtherShards implements OtherShardsApi {
   readonly #map = new SlotMap();
   readonly #file: ShardsFile;
   readonly #topics = new Map<string, ShardAnswer>();
-  /** Exchanges under way, and the next ones, by shard or seed; '': with the own members. */
-  readonly #running = new Map<string, Promise<void>>();
-  readonly #queued = new Map<string, Promise<void>>();
+  /** Exchanges by shard or seed; '': with the own members. */
+  readonly #turns: Turns;
   /** Seeds that have answered since the start. */
   readonly #answered = new Set<Endpoint>();
   /** Shards and seeds whose failure has been logged. */
@@ -94,20 +100,19 @@ export class OtherShards implements OtherShardsApi {
   /** Another shard has answered since the start. */
   #hasMet = false;
 
-  constructor(options: OtherShardsOptions, own: OwnShard) {
+  constructor(server: TaskHost & { readonly options: OtherShardsOptions }, own: OwnShard) {
+    const { options } = server;
     const { clock, config, entropy } = options;
+    this.#server = server;
     this.#options = options;
+    this.#turns = new Turns(server);
     this.#own = own;
     this.name = config.values.shard;
     this.logins = new ShardLogins(this.name, config.values['cluster-secret'], entropy);
     this.#startedMs = clock.monotonicMs();
     this.#file = new ShardsFile(options);
     for (const report of this.#file.load()) this.#take(report, false);
-    this.answerWith('report', async (words, from) => {
-      for (const report of parseReports(words.at(-1)?.toString('utf8') ?? '', from))
-        this.#take(seenAt(report, from), true);
-      return JSON.stringify([await this.#own.report(), ...this.#reportsToShare]);
-    });
+    this.answerWith('report', (words, from) => this.#answerReport(words, from));
     this.answerWith('cluster', () => own.id());
   }
 
@@ -227,6 +232,7 @@ export class OtherShards implements OtherShardsApi {
     let link = this.#links.get(clusterKey({ name, id }));
     if (link === undefined) {
       link = new ShardLink(report, {
+        server: this.#server,
         isTls: isKnownByTlsPort(this.#options.config.values),
         open: (at) => this.#open(at),
         monotonicMs: () => this.#options.clock.monotonicMs(),
@@ -242,12 +248,12 @@ export class OtherShards implements OtherShardsApi {
 
   // --- asking
 
-  async ask(name: string | ShardId, words: readonly Word[]): Promise<RespValue> {
-    return (await this.#link(name).ask(words)).reply;
+  *ask(name: string | ShardId, words: readonly Word[]): Job<RespValue> {
+    return (yield* this.#link(name).ask(words)).reply;
   }
 
-  async connect(name: string | ShardId): Promise<Connection> {
-    const { connection } = await this.#link(name).connect();
+  *connect(name: string | ShardId): Job<Connection> {
+    const { connection } = yield* this.#link(name).connect();
     connection.limitSilence(0);
     return connection;
   }
@@ -259,7 +265,7 @@ export class OtherShards implements OtherShardsApi {
     throw new OperationalError('PEER', `shard ${this.name} knows no address of ${what}; check shard-seeds`);
   }
 
-  async #open(at: Endpoint): Promise<Opened> {
+  *#open(at: Endpoint): Job<Opened> {
     const { config, dial } = this.#options;
     if (dial === undefined) throw new OperationalError('PEER', 'this node cannot connect to other servers');
     const connection = dial(endpointText(at), {
@@ -268,8 +274,8 @@ export class OtherShards implements OtherShardsApi {
       silenceMsMax: ANSWER_MS_MAX,
     });
     try {
-      const shard = await this.logins.logIn(connection);
-      const reply = await askNow(connection, ['HOLDFAST', 'SHARDASK', 'cluster']);
+      const shard = yield* this.logins.logIn(connection);
+      const reply = yield* askNow(connection, ['HOLDFAST', 'SHARDASK', 'cluster']);
       const isOlder = reply.kind === 'error' && reply.text.startsWith('ERR unknown topic');
       return { connection, at, shard, id: isOlder ? undefined : bulkTextOf(reply, connection.address) };
     } catch (thrown) {
@@ -287,88 +293,72 @@ export class OtherShards implements OtherShardsApi {
   answer(topic: string, words: readonly Buffer[], session: number, done: (answer: TextOrError) => void): void {
     const answer = this.#topics.get(topic);
     if (answer === undefined) done({ error: `ERR unknown topic '${topic.slice(0, 128)}'` });
-    else void this.#deliver(() => answer(words, this.#own.hostOf(session)), done);
+    else this.#deliver(answering(answer, words, this.#own.hostOf(session)), done);
+  }
+
+  *#answerReport(words: readonly Buffer[], from: string): Job<string> {
+    for (const report of parseReports(words.at(-1)?.toString('utf8') ?? '', from))
+      this.#take(seenAt(report, from), true);
+    return JSON.stringify([yield* this.#own.report(), ...this.#reportsToShare]);
   }
 
   describe(done: (answer: TextOrError) => void): void {
-    void this.#deliver(async () => {
-      await this.refreshBriefly();
-      const others = this.reports.map((report) => (this.isLed(report.name) ? report : { ...report, leader: 0 }));
-      const outsiders = [...this.#links.values()]
-        .filter((link) => link.lostMs === undefined && this.#listed.get(link.report.name) !== link)
-        .map(({ report }) => report);
-      return JSON.stringify([{ ...(await this.#own.report()), ...(outsiders.length > 0 && { outsiders }) }, ...others]);
-    }, done);
+    this.#deliver(this.#description(), done);
   }
 
-  async #deliver(make: () => string | Promise<string>, done: (answer: TextOrError) => void): Promise<void> {
-    let answer: TextOrError;
-    try {
-      answer = await make();
-    } catch (thrown) {
-      answer = { error: `ERR ${errorText(thrown)}` };
-    }
-    done(answer);
-    this.#own.flush();
+  *#description(): Job<string> {
+    yield* this.refreshBriefly();
+    const others = this.reports.map((report) => (this.isLed(report.name) ? report : { ...report, leader: 0 }));
+    const outsiders = [...this.#links.values()]
+      .filter((link) => link.lostMs === undefined && this.#listed.get(link.report.name) !== link)
+      .map(({ report }) => report);
+    return JSON.stringify([{ ...(yield* this.#own.report()), ...(outsiders.length > 0 && { outsiders }) }, ...others]);
+  }
+
+  #deliver(job: Job<string>, done: (answer: TextOrError) => void): void {
+    runJob(this.#server, job, (answer) => done(answer instanceof Error ? { error: `ERR ${answer.message}` } : answer));
   }
 
   // --- exchanging reports
 
   /** Asks all shards, but does not wait long for one that is silent. */
-  refreshBriefly(): Promise<void> {
-    return new Promise((resolve) => {
-      const timer = this.#options.clock.after(BRIEF_MS, resolve);
-      void this.#refresh([...this.#listed.values()]).then(() => {
-        timer.cancel();
-        resolve();
-      });
+  *refreshBriefly(): Job {
+    const links = [...this.#listed.values()];
+    let left = links.length;
+    if (left === 0) return;
+    yield* begun<void>((done) => {
+      const timer = this.#options.clock.after(BRIEF_MS, done);
+      for (const link of links)
+        this.#refresh(link, () => {
+          if (--left > 0) return;
+          timer.cancel();
+          done();
+        });
     });
   }
 
-  async #refresh(links: readonly ShardLink[]): Promise<void> {
-    await Promise.all(
-      links.map((link) =>
-        this.#inTurn(clusterKey({ name: link.report.name, id: idOf(link.report) }), () => this.#exchange(link)),
-      ),
-    );
+  #refresh(link: ShardLink, done?: () => void): void {
+    this.#turns.run(clusterKey({ name: link.report.name, id: idOf(link.report) }), this.#exchange(link), done);
   }
 
   announce(): void {
     this.#reportedMs = this.#options.clock.monotonicMs();
     this.#listing = undefined;
     this.#currentMap();
-    void this.#refresh([...this.#links.values()]);
+    for (const link of this.#links.values()) this.#refresh(link);
     const listed = [...this.#listed.values()];
     const isAnyUnknown = holdersOf(this.#own.roster().lines).some(
       ({ name }) => name !== this.name && !this.#listed.has(name),
     );
     const isAnyLost = listed.length === 0 || isAnyUnknown || listed.some(({ lostMs }) => lostMs !== undefined);
-    if (isAnyLost) void this.#inTurn('', () => this.#askMembers());
+    if (isAnyLost) this.#turns.run('', this.#askMembers());
     // Seeds that have answered are called again only once a new leader is overdue: they may lead elsewhere by now.
     const seeds = isAnyLost && !this.isSeeking ? this.#options.config.values['shard-seeds'] : this.#unmetSeeds;
-    for (const seed of seeds) void this.#inTurn(endpointText(seed), () => this.#greet(seed));
+    for (const seed of seeds) this.#turns.run(endpointText(seed), this.#greet(seed));
   }
 
-  /** Runs `exchange` after the running one for the same name. All who ask meanwhile share that run. */
-  #inTurn(name: string, exchange: () => Promise<void>): Promise<void> {
-    const running = this.#running.get(name);
-    if (running === undefined) {
-      const run = exchange().finally(() => this.#running.delete(name));
-      this.#running.set(name, run);
-      return run;
-    }
-    const queued =
-      this.#queued.get(name) ??
-      running.then(() => {
-        this.#queued.delete(name);
-        return this.#inTurn(name, exchange);
-      });
-    this.#queued.set(name, queued);
-    return queued;
-  }
-
-  async #question(): Promise<Word[]> {
-    const report = await this.#own.report();
+  *#question(): Job<Word[]> {
+    const report = yield* this.#own.report();
     // Older releases take any caller for its shard, and read only the first list.
     const lists = report.standing === undefined ? [[report]] : [[], [report]];
     return ['HOLDFAST', 'SHARDASK', 'report', ...lists.map((list) => JSON.stringify(list))];
@@ -384,10 +374,10 @@ export class OtherShards implements OtherShardsApi {
     return reports[0];
   }
 
-  async #exchange(link: ShardLink): Promise<void> {
+  *#exchange(link: ShardLink): Job {
     const { name } = link.report;
     try {
-      const { reply, at } = await link.ask(await this.#question());
+      const { reply, at } = yield* link.ask(yield* this.#question());
       const report = this.#takeAnswer(reply, at);
       if (report !== undefined && report.reporter === report.leader && idOf(report) === idOf(link.report)) {
         link.find();
@@ -406,20 +396,20 @@ export class OtherShards implements OtherShardsApi {
     }
   }
 
-  async #askMembers(): Promise<void> {
+  *#askMembers(): Job {
     try {
-      for (const json of await this.#own.askMembers())
+      for (const json of yield* this.#own.askMembers())
         for (const report of parseReports(json, 'a member')) this.#take(report, false);
     } catch (thrown) {
       this.#options.logger.debug({ error: errorText(thrown) }, "a member's list of shards was ignored");
     }
   }
 
-  async #greet(seed: Endpoint): Promise<void> {
+  *#greet(seed: Endpoint): Job {
     try {
-      const { connection } = await this.#open(seed);
+      const { connection } = yield* this.#open(seed);
       try {
-        this.#takeAnswer(await askNow(connection, await this.#question()), seed);
+        this.#takeAnswer(yield* askNow(connection, yield* this.#question()), seed);
       } finally {
         connection.close();
       }

@@ -6,10 +6,14 @@
 //   again. So publications are lost while a shard can't be reached, as they are in Redis Cluster.
 // - At most QUEUE_BYTES_MAX wait for one shard, beside the newest publication.
 import { errorText } from '../../../base/errors.ts';
+import type { Job } from '../../../base/job.ts';
 import { MiB } from '../../../base/limits.ts';
 import type { ServerHost } from '../../../server/host.ts';
+import { Task, type TaskHost } from '../../../server/links/jobs.ts';
 import type { OtherShards } from './other-shards.ts';
 import { bulkTextOf } from './replies.ts';
+
+type Host = TaskHost & Pick<ServerHost, 'pubsub'>;
 
 const QUEUE_BYTES_MAX = 64 * MiB;
 const BATCH_BYTES = MiB;
@@ -28,14 +32,14 @@ interface Queue {
 }
 
 export class ShardPublications {
-  readonly #server: Pick<ServerHost, 'log' | 'pubsub'>;
+  readonly #server: Host;
   readonly #others: OtherShards;
   /** Queues of the shards to which something is being sent. */
   readonly #queues = new Map<string, Queue>();
   /** Publications that a shard may not have got. */
   lost = 0;
 
-  constructor(server: Pick<ServerHost, 'log' | 'pubsub'>, others: OtherShards) {
+  constructor(server: Host, others: OtherShards) {
     this.#server = server;
     this.#others = others;
     others.answerWith('publish', (words) => {
@@ -55,15 +59,16 @@ export class ShardPublications {
       batch.words.push(channel, message);
       batch.bytes += bytes;
       queue.bytes += bytes;
-      if (running === undefined) void this.#send(shard, queue);
+      if (running !== undefined) continue;
+      this.#queues.set(shard, queue);
+      new Task(this.#server, this.#send(shard, queue));
     }
   }
 
-  async #send(shard: string, queue: Queue): Promise<void> {
-    this.#queues.set(shard, queue);
+  *#send(shard: string, queue: Queue): Job {
     for (let batch = next(queue); batch !== undefined; batch = next(queue)) {
       try {
-        bulkTextOf(await this.#others.ask(shard, ['HOLDFAST', 'SHARDASK', 'publish', ...batch.words]), shard);
+        bulkTextOf(yield* this.#others.ask(shard, ['HOLDFAST', 'SHARDASK', 'publish', ...batch.words]), shard);
       } catch (thrown) {
         this.lost += batch.words.length / 2;
         this.#server.log.debug({ shard, error: errorText(thrown) }, 'publications for another shard were dropped');

@@ -1,13 +1,12 @@
 // Reads the replies of another shard's member.
 import { OperationalError } from '../../../base/errors.ts';
+import { begun, type Job } from '../../../base/job.ts';
 import type { RespValue } from '../../../resp/reply-parser.ts';
 import type { Connection, Word } from '../../../server/links/connection.ts';
 
-/** Rejects if the connection ends first; the reply may be an error. */
-export function askNow(connection: Connection, words: readonly Word[]): Promise<RespValue> {
-  return new Promise((resolve, reject) =>
-    connection.ask(words, (reply) => (reply instanceof OperationalError ? reject(reply) : resolve(reply))),
-  );
+/** Sends a command at once. The job throws if the connection ends first; the reply may be an error. */
+export function askNow(connection: Connection, words: readonly Word[]): Job<RespValue> {
+  return begun((done) => connection.ask(words, done));
 }
 
 /** Returns the text of a bulk reply. Throws for any other. */

@@ -4,9 +4,11 @@
 // member that is cut off, or a third shard with old news, never turns the map back.
 import { type Endpoint, endpointText } from '../../../base/endpoint.ts';
 import { errorText, OperationalError } from '../../../base/errors.ts';
+import { begun, type Job } from '../../../base/job.ts';
 import type { RespValue } from '../../../resp/reply-parser.ts';
 import { endpointOf } from '../../../server/announced.ts';
 import type { Connection, Word } from '../../../server/links/connection.ts';
+import { runJob, type TaskHost } from '../../../server/links/jobs.ts';
 import { askNow } from './replies.ts';
 import { idOf, leaderOf, type ShardReport } from './report.ts';
 
@@ -20,9 +22,10 @@ export interface Opened {
 }
 
 export interface LinkOptions {
+  readonly server: TaskHost;
   readonly isTls: boolean;
   /** Connects and logs in. */
-  open(at: Endpoint): Promise<Opened>;
+  open(at: Endpoint): Job<Opened>;
   monotonicMs(): number;
 }
 
@@ -37,7 +40,8 @@ export class ShardLink {
   readonly #options: LinkOptions;
   #report: ShardReport;
   #shared: Shared | undefined;
-  #opening: Promise<Shared> | undefined;
+  /** Commands that wait for the shared connection while it is being opened. */
+  readonly #waiting: Array<(outcome: Shared | Error) => void> = [];
   /** Addresses that did not answer as the leader since one last did, the latest last. They are tried last. */
   #passedOver: string[] = [];
   /** Address of the last shared connection. */
@@ -87,7 +91,7 @@ export class ShardLink {
   }
 
   /** Opens a connection to the leader, else to any member. */
-  async connect(): Promise<Opened> {
+  *connect(): Job<Opened> {
     const { name, leader, members } = this.#report;
     const wanted = idOf(this.#report);
     const rank = (at: Endpoint, id: number): number =>
@@ -98,7 +102,7 @@ export class ShardLink {
     const errors: string[] = [];
     for (const { at } of candidates) {
       try {
-        const opened = await this.#options.open(at);
+        const opened = yield* this.#options.open(at);
         if (opened.shard === name && (opened.id ?? wanted) === wanted) return opened;
         opened.connection.close();
         errors.push(
@@ -112,23 +116,34 @@ export class ShardLink {
   }
 
   /** Sends a command on the shared connection. Returns the reply and the address that gave it. */
-  async ask(words: readonly Word[]): Promise<{ readonly reply: RespValue; readonly at: Endpoint }> {
-    const shared = this.#shared?.connection.closed === false ? this.#shared : await (this.#opening ??= this.#open());
-    shared.asked++;
+  *ask(words: readonly Word[]): Job<{ readonly reply: RespValue; readonly at: Endpoint }> {
+    const shared = yield* this.#share();
     this.#askedAt = endpointText(shared.at);
     try {
-      return { reply: await askNow(shared.connection, words), at: shared.at };
+      return { reply: yield* askNow(shared.connection, words), at: shared.at };
     } finally {
       if (--shared.asked === 0 && shared.isRetired) shared.connection.close();
     }
   }
 
-  async #open(): Promise<Shared> {
-    try {
-      return (this.#shared = { ...(await this.connect()), asked: 0, isRetired: false });
-    } finally {
-      this.#opening = undefined;
+  /** Returns the shared connection with one more command counted, so that `retire` leaves it open for that command. */
+  *#share(): Job<Shared> {
+    if (this.#shared?.connection.closed === false) {
+      this.#shared.asked++;
+      return this.#shared;
     }
+    return yield* begun<Shared>((done) => {
+      if (this.#waiting.push(done) === 1) this.#open();
+    });
+  }
+
+  #open(): void {
+    runJob(this.#options.server, this.connect(), (opened) => {
+      const waiting = this.#waiting.splice(0);
+      const outcome =
+        opened instanceof Error ? opened : (this.#shared = { ...opened, asked: waiting.length, isRetired: false });
+      for (const done of waiting) done(outcome);
+    });
   }
 
   /** Gives up the shared connection, without losing the replies that are on their way. */

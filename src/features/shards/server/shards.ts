@@ -1,5 +1,6 @@
 // Puts together what a node does as a shard: its gate and jobs for slots, and its links to the other shards.
 import { addressOf } from '../../../base/endpoint.ts';
+import { begun } from '../../../base/job.ts';
 import { ALL_SLOTS, slotCount } from '../../../base/slot-ranges.ts';
 import type { OtherClusters, SlotShare } from '../../../server/cluster-report.ts';
 import type { ServerHost } from '../../../server/host.ts';
@@ -51,20 +52,22 @@ export class Shards implements ShardsApi {
 
   #link(): Links {
     const server = this.#server;
-    const others = new OtherShards(server.options, {
+    const others = new OtherShards(server, {
       state: () => (server.engine.loading ? 'loading' : server.engine.isLeader ? 'leader' : 'follower'),
       report: () =>
-        new Promise((resolve) =>
-          server.group.members((members) =>
-            resolve(ownReport(server, members, items.digest, this.keeper?.waitingReason)),
-          ),
+        begun((done) =>
+          server.group.members((members) => done(ownReport(server, members, items.digest, this.keeper?.waitingReason))),
         ),
       slots: () => ownSlots(server),
       id: () => ownRosterId(server),
       roster: () => ownershipOf(server.engine.machine).roster,
-      askMembers: async () => (await server.questions.ask('shards', '')).values(),
+      askMembers: () =>
+        begun((done) => {
+          const answers: string[] = [];
+          const answered = (_from: number, answer: string): void => void (answer !== '' && answers.push(answer));
+          server.questions.askEach('shards', '', answered, () => done(answers));
+        }),
       hostOf: (session) => addressOf(server.sessions.get(session)?.socket.remoteAddr ?? '').host,
-      flush: () => server.flush(),
     });
     server.questions.answerWith('shards', () => others.knownReports());
     const items: CommonItems = new CommonItems(server, others);

@@ -1,12 +1,12 @@
 // Connects the slots in this shard's log to what is known of the other shards: redirects, and the way for moves.
 import { addressOf } from '../../../base/endpoint.ts';
-import { errorText } from '../../../base/errors.ts';
 import { SlotSet } from '../../../base/slot-set.ts';
 import { NOT_SERVED } from '../../../commands/cluster/slots.ts';
 import type { RespValue } from '../../../resp/reply-parser.ts';
 import { endpointOf, shownAddress } from '../../../server/announced.ts';
 import type { ServerHost } from '../../../server/host.ts';
 import type { Word } from '../../../server/links/connection.ts';
+import { runJob } from '../../../server/links/jobs.ts';
 import type { SessionView } from '../../../server/sessions/session-view.ts';
 import type { ShardId } from '../machine/lines.ts';
 import { ownershipOf } from '../machine/part.ts';
@@ -17,11 +17,10 @@ import { StepSender } from './step-sender.ts';
 
 export function shardOptionsOf(server: ServerHost, others: OtherShards): ShardOptions {
   const { options } = server;
-  const steps = new StepSender(others, options.clock);
+  const steps = new StepSender(server, others);
   const ask = (shard: string | ShardId, words: readonly Word[], done: (reply: string) => void): void =>
-    void steps.send(shard, words).then(
-      (reply) => done(textOf(reply)),
-      (thrown) => done(`-IOERR ${errorText(thrown)}`),
+    runJob(server, steps.send(shard, words), (reply) =>
+      done(reply instanceof Error ? `-IOERR ${reply.message}` : textOf(reply)),
     );
   return {
     name: others.name,

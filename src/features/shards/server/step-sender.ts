@@ -2,10 +2,13 @@
 //
 // What must hold: no time limit includes a transfer. The sender cannot see one, since the system takes megabytes at
 // once, so it asks the receiver how much has arrived, and gives up only when that stands still.
+import { OperationalError } from '../../../base/errors.ts';
 import type { Clock, Timer } from '../../../base/interfaces/clock.ts';
+import type { Job } from '../../../base/job.ts';
 import { KiB, MiB } from '../../../base/limits.ts';
 import type { RespValue } from '../../../resp/reply-parser.ts';
 import type { Connection, Word } from '../../../server/links/connection.ts';
+import { Task, type TaskHost } from '../../../server/links/jobs.ts';
 import type { ShardId } from '../machine/lines.ts';
 import type { OtherShards } from './other-shards.ts';
 import { askNow, bulkTextOf } from './replies.ts';
@@ -29,24 +32,26 @@ interface Channel {
 }
 
 export class StepSender {
+  readonly #server: TaskHost;
   readonly #others: Pick<OtherShards, 'ask' | 'connect'>;
   readonly #clock: Clock;
   /** Connections between two steps, by shard. */
   readonly #idle = new Map<string, { readonly channel: Channel; readonly timer: Timer }>();
 
-  constructor(others: Pick<OtherShards, 'ask' | 'connect'>, clock: Clock) {
+  constructor(server: TaskHost, others: Pick<OtherShards, 'ask' | 'connect'>) {
+    this.#server = server;
     this.#others = others;
-    this.#clock = clock;
+    this.#clock = server.options.clock;
   }
 
-  async send(shard: string | ShardId, words: readonly Word[]): Promise<RespValue> {
+  *send(shard: string | ShardId, words: readonly Word[]): Job<RespValue> {
     const bytes = words.reduce((sum: number, word) => sum + (typeof word === 'number' ? 0 : word.length), 0);
     // Only questions go to a certain cluster, and they are short.
-    if (bytes <= SHARED_BYTES_MAX || typeof shard !== 'string') return this.#others.ask(shard, words);
-    const channel = this.#takeIdle(shard) ?? (await this.#open(shard));
+    if (bytes <= SHARED_BYTES_MAX || typeof shard !== 'string') return yield* this.#others.ask(shard, words);
+    const channel = this.#takeIdle(shard) ?? (yield* this.#open(shard));
     const watch = this.#watch(shard, channel, STILL_CHECKS_MAX + Math.floor(bytes / BYTES_PER_CHECK));
     try {
-      const reply = await askNow(channel.connection, words);
+      const reply = yield* askNow(channel.connection, words);
       // After an error another member may lead.
       if (reply.kind === 'error') channel.connection.close();
       else this.#keepIdle(shard, channel);
@@ -56,11 +61,11 @@ export class StepSender {
     }
   }
 
-  async #open(shard: string): Promise<Channel> {
-    const connection = await this.#others.connect(shard);
+  *#open(shard: string): Job<Channel> {
+    const connection = yield* this.#others.connect(shard);
     try {
       connection.limitSilence(STILL_CHECKS_MAX * POLL_MS);
-      const line = bulkTextOf(await askNow(connection, ['CLIENT', 'INFO']), `shard ${shard}`);
+      const line = bulkTextOf(yield* askNow(connection, ['CLIENT', 'INFO']), `shard ${shard}`);
       connection.limitSilence(0);
       return { connection, id: line.slice('id='.length, line.indexOf(' ')), head: line.slice(0, line.indexOf(' fd=')) };
     } catch (thrown) {
@@ -85,15 +90,15 @@ export class StepSender {
   /** Closes the connection once the receiver has got no byte of it for this many ticks. */
   #watch(shard: string, channel: Channel, stillChecksMax: number): Timer {
     let [arrivedBytes, stillChecks, isAsking] = [0, 0, false];
-    const ask = async (): Promise<void> => {
-      isAsking = true;
-      const bytes = (await this.#arrivedBytes(shard, channel)) ?? arrivedBytes;
+    function* note(question: Job<number | undefined>): Job {
+      const bytes = (yield* question) ?? arrivedBytes;
       if (bytes !== arrivedBytes) [arrivedBytes, stillChecks] = [bytes, 0];
       isAsking = false;
-    };
+    }
     const check = (): void => {
       if (++stillChecks >= stillChecksMax) return channel.connection.close();
-      if (!isAsking) void ask();
+      if (!isAsking) new Task(this.#server, note(this.#arrivedBytes(shard, channel)));
+      isAsking = true;
       timer = this.#clock.after(POLL_MS, check);
     };
     let timer = this.#clock.after(POLL_MS, check);
@@ -101,11 +106,12 @@ export class StepSender {
   }
 
   /** Returns the bytes of the unfinished command at the receiver; undefined if its leader does not tell them. */
-  async #arrivedBytes(shard: string, { id, head }: Channel): Promise<number | undefined> {
+  *#arrivedBytes(shard: string, { id, head }: Channel): Job<number | undefined> {
     try {
-      const line = bulkTextOf(await this.#others.ask(shard, ['CLIENT', 'LIST', 'ID', id]), `shard ${shard}`);
+      const line = bulkTextOf(yield* this.#others.ask(shard, ['CLIENT', 'LIST', 'ID', id]), `shard ${shard}`);
       return line.startsWith(head) ? Number(/ qbuf=(\d+)/.exec(line)?.[1] ?? 0) : undefined;
-    } catch {
+    } catch (thrown) {
+      if (!(thrown instanceof OperationalError)) throw thrown;
       // The step fails by itself if this lasts, and that is reported.
       return undefined;
     }
