@@ -121,8 +121,10 @@ export class OtherShards implements OtherShardsApi {
   /** Includes the successor of this cluster, if it was replaced. */
   get #listed(): ReadonlyMap<string, ShardLink> {
     const roster = this.#own.roster();
-    if (this.#listing?.lines !== roster.lines)
-      this.#listing = { lines: roster.lines, links: listedShards(this.name, roster, [...this.#links.values()]) };
+    if (this.#listing?.lines !== roster.lines) {
+      const known = [...this.#links.values()].filter(({ report }) => !this.#isOwn(report));
+      this.#listing = { lines: roster.lines, links: listedShards(this.name, roster, known) };
+    }
     return this.#listing.links;
   }
 
@@ -224,10 +226,21 @@ export class OtherShards implements OtherShardsApi {
     return JSON.stringify(this.#reportsToShare);
   }
 
+  /** Others may still tell of this cluster as it was before it became a shard. */
+  #isOwn(report: ShardReport): boolean {
+    return report.name === this.name && [this.#options.clusterId, this.#own.id()].includes(idOf(report));
+  }
+
+  /** A node that is behind its log does not know its cluster's id, so it may have taken that cluster for another. */
+  #dropOwnLink(): void {
+    const key = clusterKey({ name: this.name, id: this.#own.id() });
+    this.#links.get(key)?.retire();
+    this.#links.delete(key);
+  }
+
   #take(report: ShardReport, isDirect: boolean): void {
+    if (this.#isOwn(report)) return;
     const [name, id] = [report.name, idOf(report)];
-    // Others may still tell of this cluster as it was before it became a shard.
-    if (name === this.name && (id === this.#options.clusterId || id === this.#own.id())) return;
     this.#listing = undefined;
     let link = this.#links.get(clusterKey({ name, id }));
     if (link === undefined) {
@@ -431,6 +444,7 @@ export class OtherShards implements OtherShardsApi {
   }
 
   cron(nowMs: number): void {
+    this.#dropOwnLink();
     this.stateChanged();
     if (this.#own.state() === 'loading' || nowMs - this.#reportedMs < (this.isSeeking ? SEEKING_MS : REPORT_MS)) return;
     for (const [key, link] of this.#links) {
