@@ -3,7 +3,7 @@
 //
 // A member that lost its disk needs a majority of the others to rejoin, so runs that lose disks keep at least three
 // voters.
-import { decodeConfiguration, type Configuration, type MemberAddress } from '../../src/base/configuration.ts';
+import { decodeConfiguration, type Configuration } from '../../src/base/configuration.ts';
 import { entryKind } from '../../src/base/entry.ts';
 import type { MemberChange } from '../../src/base/interfaces/link.ts';
 import type { Prng } from '../../src/base/prng.ts';
@@ -15,10 +15,7 @@ const VOTERS_MIN = 3;
 const VOTERS_MAX = 5;
 /** Maximum number of nodes ever created in a run. */
 const NODES_MAX = 12;
-
-export function addressOf(id: number): MemberAddress {
-  return { id, name: `n${id}`, host: `host${id}`, peerPort: 16379, clientPort: 6379 };
-}
+const PORTS = { peerPort: 16379, clientPort: 6379 };
 
 export class MemberWork {
   readonly #sim: Simulator;
@@ -32,6 +29,7 @@ export class MemberWork {
   configuration: Configuration;
   active = true;
   #named = 0;
+  readonly #hosts = new Map<number, string>();
   /** Lives with an unanswered request. */
   readonly #asked = new Set<Life>();
   readonly counts = {
@@ -56,8 +54,20 @@ export class MemberWork {
     this.#gapMs = hasty?.gapMs ?? 300 + prng.unit() * 1500;
     this.#hasty = hasty !== undefined;
     this.#votersMin = hasty?.votersMin ?? VOTERS_MIN;
-    this.#first = initialConfiguration(first.map(addressOf));
+    const members = first.map((id) => ({ id, name: `n${id}`, host: this.#hostNamed(`host${id}`), ...PORTS }));
+    for (const { id, host } of members) this.#hosts.set(id, host);
+    this.#first = initialConfiguration(members);
     this.configuration = this.#first;
+  }
+
+  #hostNamed(name: string): string {
+    const domain = this.#sim.part?.domain;
+    return domain === undefined ? name : `${name}.${domain}`;
+  }
+
+  /** Returns the host of a node that is or was a member. */
+  hostOf(id: number): string | undefined {
+    return this.#hosts.get(id);
   }
 
   /** The configuration that the cluster started with. */
@@ -92,7 +102,8 @@ export class MemberWork {
     if (configuration === undefined) return;
     this.counts.configurations++;
     this.configuration = configuration;
-    for (const { id } of configuration.members) {
+    for (const { id, host } of configuration.members) {
+      this.#hosts.set(id, host);
       if (this.#sim.nodes.some((node) => node.id === id)) continue;
       this.counts['nodes added']++;
       this.#sim.addNode(id, configuration.members);
@@ -117,7 +128,7 @@ export class MemberWork {
     if (mayAdd && (voters.length <= this.#votersMin || prng.chance(0.5))) {
       const name = `m${++this.#named}`;
       this.counts['adds asked']++;
-      this.#change(leader, { kind: 'add', name, host: name, peerPort: 16379, clientPort: 6379 });
+      this.#change(leader, { kind: 'add', name, host: this.#hostNamed(name), ...PORTS });
     } else if (voters.length > this.#votersMin) {
       const member = prng.chance(0.3) ? members.find(({ id }) => id === leader.node.id) : prng.pick([...members]);
       if (member === undefined || !this.#sim.witnesses.mayRemove(member.id) || this.#sim.fatal.isNeeded(member.id))

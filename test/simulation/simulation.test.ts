@@ -8,7 +8,8 @@ import type { RunOptions } from './simulator.ts';
 
 const FIRST_SEED = 837_328_201_520;
 const SEEDS = 10;
-const SHARD_SEEDS = 6;
+/** A seed with many clusters costs ten times as much as one with two. These take a few seconds each. */
+const SHARD_SEEDS = [3, 4, 5, 6, 7];
 const STANDBY_SEEDS = 6;
 const FOUNDING_SEEDS = 30;
 const DOCUMENTS_SEED = 1;
@@ -36,9 +37,9 @@ describe('the cluster in simulation', () => {
 
   test('shards whose slots move', () => {
     const totals = newTotals();
-    for (let seed = 1; seed <= SHARD_SEEDS; seed++) addTo(totals, mustHold({ seed, shards: true }));
+    for (const seed of SHARD_SEEDS) addTo(totals, mustHold({ seed, shards: true }));
     console.log(`simulation of shards: ${describeTotals(totals)}`);
-    for (const name of ['slots opened', 'slots reopened', 'late commands', 'popped', 'linearizable'])
+    for (const name of ['slots opened', 'slots reopened', 'late commands', 'items changed', 'popped', 'linearizable'])
       expect(totals.counts[name], name).toBeGreaterThan(0);
   });
 
@@ -52,12 +53,12 @@ describe('the cluster in simulation', () => {
   });
 
   test.each([
-    ['one cluster', {}, 'searches across a change'],
-    ['shards', { shards: true }, 'slots with documents moved'],
-    ['a primary and its standby', { standby: true }, 'switchovers'],
-  ])('searches of %s equal a scan at one moment within the call', (_, layout, name) => {
+    ['one cluster', {}, ['searches across a change']],
+    ['shards', { shards: true }, ['slots with documents moved', 'searches merged']],
+    ['a primary and its standby', { standby: true }, ['switchovers']],
+  ])('searches of %s equal a scan at one moment within the call', (_, layout, names) => {
     const { counts } = mustHold({ seed: DOCUMENTS_SEED, documents: true, chaosMs: 800, ...layout });
-    for (const each of ['searches', name]) expect(counts[each], each).toBeGreaterThan(0);
+    for (const each of ['searches', ...names]) expect(counts[each], each).toBeGreaterThan(0);
   });
 
   test('empty nodes found, enter and restore clusters while volumes are lost', () => {

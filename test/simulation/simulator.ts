@@ -51,9 +51,11 @@ export interface ClusterPart {
   readonly scheduler: Scheduler;
   /** Error of the wall clocks of all its nodes. */
   readonly wallSkewMs: number;
+  /** End of its members' host names, which tells them from those of other clusters. */
+  readonly domain?: string;
   trace(text: string): void;
   committed(entry: Uint8Array): void;
-  serverOptions(life: Life): Pick<Partial<ServerOptions>, 'clusterId' | 'dial' | 'services'>;
+  serverOptions(life: Life): Pick<Partial<ServerOptions>, 'clusterId' | 'config' | 'dial' | 'services'>;
   /** Gives a machine the state that the log begins with, as a restore would. */
   prepare?(machine: Machine): void;
   started(life: Life): void;

@@ -97,11 +97,13 @@ export abstract class Clusters {
   }
 
   /** Runs until `condition` holds. Taking too long violates `rule`. */
-  protected await(what: string, condition: () => boolean, rule = 'liveness'): void {
+  protected await(what: string | (() => string), condition: () => boolean, rule = 'liveness'): void {
     const deadlineMs = this.scheduler.nowMs + HEAL_LIMIT_MS;
     while (!condition()) {
-      if (this.scheduler.nowMs >= deadlineMs)
-        throw new Violation(rule, `after ${HEAL_LIMIT_MS} ms without faults: ${what}; ${this.stateText}`);
+      if (this.scheduler.nowMs >= deadlineMs) {
+        const text = typeof what === 'string' ? what : what();
+        throw new Violation(rule, `after ${HEAL_LIMIT_MS} ms without faults: ${text}; ${this.stateText}`);
+      }
       const untilMs = this.scheduler.nowMs + 20;
       while (this.scheduler.step(untilMs));
     }

@@ -1,20 +1,23 @@
 // Checks searches against the committed logs:
 //   search       an answer equals a scan of its cluster's documents at one moment within the call, under the index's
-//                definition at that moment. A shard's part covers the slots that were open then. "No such index" is
-//                true at one such moment.
+//                definition at that moment. With shards each has a moment of its own: all have the same definition then,
+//                and each slot is open in exactly one. "No such index" is true at one such moment of the asked cluster.
 //   moved whole  a slot opens with the documents that it had when it was last open, in whichever shard
 import {
   type Fields,
   type Format,
   FORMATS,
   isSamePage,
+  matchesOf,
   type Page,
   type Query,
   scan,
   wordsOf,
 } from '../../../src/features/search/cli/scan.ts';
 import { Violation } from '../trace.ts';
-import { documentsAt, type Moment, Moments, PREFIXES, tagOf } from './moments.ts';
+import { documentsAt, type Moment, Moments, PREFIXES, tagOf, TAGS } from './moments.ts';
+
+const SCANS_SHOWN = 20;
 
 export interface Search {
   readonly cluster: string;
@@ -24,27 +27,37 @@ export interface Search {
   readonly calledMs: number;
 }
 
-/** Answer to a search. `tags` are those whose slots it claims to cover. */
-export interface Found extends Page {
+/** Share that a cluster may have in an answer: the documents that match at one moment, in the slots of `tags`. */
+interface Share {
+  readonly definition: string;
   readonly tags: readonly string[];
+  readonly documents: ReadonlyArray<readonly [string, Fields]>;
 }
 
 export const definitionAt = ({ definitions }: Moment, format: Format): string | undefined =>
   definitions.get(`index ${format}`);
 
 /** Returns undefined if there is no index. */
-function expectedAt(moment: Moment, { format, query }: Search): Found | undefined {
+function shareAt(moment: Moment, { format, query }: Search): Share | undefined {
   const definition = definitionAt(moment, format);
   if (definition === undefined) return undefined;
   const prefixes = PREFIXES.filter((prefix) => definition.includes(prefix));
   const { tags } = moment;
   const isIndexed = ([key]: readonly [string, Fields]): boolean =>
     prefixes.some((prefix) => key.startsWith(prefix)) && tags.includes(tagOf(key));
-  return { ...scan(query, documentsAt(moment, format).filter(isIndexed)), tags };
+  const matches = matchesOf(query, documentsAt(moment, format).filter(isIndexed));
+  return { definition, tags, documents: matches.map(({ key, fields }) => [key, fields]) };
 }
 
-const isSame = (a: Found | undefined, b: Found | undefined): boolean =>
-  a === undefined || b === undefined ? a === b : isSamePage(a, b) && a.tags.join() === b.tags.join();
+/** Yields each way to take one share of every cluster, such that they have one definition and each tag once. */
+function* unions(clusters: ReadonlyArray<readonly Share[]>, taken: readonly Share[] = []): Generator<readonly Share[]> {
+  const tags = taken.flatMap((share) => share.tags);
+  const shares = clusters[taken.length];
+  if (shares === undefined && tags.length === TAGS.length) yield taken;
+  for (const share of shares ?? [])
+    if (share.definition === (taken[0] ?? share).definition && !share.tags.some((tag) => tags.includes(tag)))
+      yield* unions(clusters, [...taken, share]);
+}
 
 const textOfSlot = (moment: Moment, tag: string): string =>
   FORMATS.flatMap((format) => documentsAt(moment, format))
@@ -57,6 +70,7 @@ export class SearchChecker {
   readonly counts = {
     searches: 0,
     'searches across a change': 0,
+    'searches merged': 0,
     'without an index': 0,
     'slots with documents moved': 0,
   };
@@ -91,19 +105,40 @@ export class SearchChecker {
     if (has !== '') this.counts['slots with documents moved']++;
   }
 
-  /** `found` is undefined if the index was said to be missing. */
-  answered(search: Search, found: Found | undefined): void {
+  foundNoIndex(search: Search): void {
     const moments = this.logOf(search.cluster).since(search.calledMs);
-    const fitting = moments.findIndex((moment) => isSame(expectedAt(moment, search), found));
-    if (fitting < 0) {
-      const allowed = new Set(moments.map((moment) => JSON.stringify(expectedAt(moment, search))));
-      throw new Violation(
-        'search',
-        `${search.cluster} answered ${JSON.stringify([search.format, ...wordsOf(search.query)])}, sent at ` +
-          `${search.calledMs.toFixed(1)}, with\n${JSON.stringify(found)}\nand scans give\n${[...allowed].join('\n')}`,
-      );
+    if (moments.every((moment) => definitionAt(moment, search.format) !== undefined))
+      throw new Violation('search', `${textOf(search)} with "no such index", but it had the index all the time`);
+    this.counts['without an index']++;
+  }
+
+  /** `clusters` have the documents: all shards, or the asked cluster alone. */
+  answered(search: Search, clusters: readonly string[], found: Page): void {
+    const scans = new Set<string>();
+    for (const shares of unions(clusters.map((cluster) => this.#sharesOf(cluster, search)))) {
+      const documents = shares.flatMap((share) => share.documents);
+      const page = scan(search.query, documents);
+      if (isSamePage(page, found)) {
+        this.counts.searches++;
+        if (scans.size > 0) this.counts['searches across a change']++;
+        if (shares.filter((share) => share.documents.length > 0).length > 1) this.counts['searches merged']++;
+        return;
+      }
+      if (scans.size < SCANS_SHOWN) scans.add(JSON.stringify(page));
     }
-    this.counts[found === undefined ? 'without an index' : 'searches']++;
-    if (found !== undefined && fitting > 0) this.counts['searches across a change']++;
+    throw new Violation(
+      'search',
+      `${textOf(search)} with\n${JSON.stringify(found)}\nand scans give\n${[...scans].join('\n')}`,
+    );
+  }
+
+  /** Returns the different shares that a cluster has had since the call, oldest first. */
+  #sharesOf(cluster: string, search: Search): Share[] {
+    const moments = this.logOf(cluster).since(search.calledMs);
+    const shares = moments.flatMap((moment) => shareAt(moment, search) ?? []);
+    return [...new Map(shares.map((share) => [JSON.stringify(share), share])).values()];
   }
 }
+
+const textOf = ({ calledMs, cluster, format, query }: Search): string =>
+  `${cluster} answered ${JSON.stringify([format, ...wordsOf(query)])}, sent at ${calledMs.toFixed(1)},`;

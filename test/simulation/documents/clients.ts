@@ -1,12 +1,5 @@
 // Simulated clients that write documents and search them. Only searches are judged (checker.ts), so a write may fail in
 // any expected way. Each format has one index, which is named after it.
-//
-// A node that merges the parts of shards waits for promises, which the simulation cannot run. So with shards a client
-// asks for one part, as that node would. `holdfast chaos --shards` checks the merging.
-import { sha1Hex } from '../../../src/base/sha.ts';
-import { parseSlotRanges } from '../../../src/base/slot-ranges.ts';
-import { SlotSet } from '../../../src/base/slot-set.ts';
-import { slotOfName } from '../../../src/commands/cluster/slots.ts';
 import {
   anyFields,
   anyFilter,
@@ -23,12 +16,11 @@ import {
   updateOf,
   wordsOf,
 } from '../../../src/features/search/cli/scan.ts';
-import type { Plain } from '../checkers/model.ts';
 import { Caller, type Commands, RETRY_MS, type Steps, type World } from '../clusters/caller.ts';
 import { Connection } from '../clusters/connection.ts';
 import type { SimNode } from '../node.ts';
 import type { Simulator } from '../simulator.ts';
-import { definitionAt, type Found, type SearchChecker } from './checker.ts';
+import { definitionAt, type SearchChecker } from './checker.ts';
 import { PREFIXES, TAGS } from './moments.ts';
 
 export interface DocumentWorld extends World {
@@ -111,7 +103,7 @@ export class Writer extends Caller<DocumentWorld> {
     this.hangUp();
   }
 
-  /** Shards do not share definitions here, so each gets its own. */
+  /** Any shard takes a change of a definition, and the others copy it. */
   #anyPlace(): string {
     if (this.world.hasShards) this.#places.set('', this.prng.below(this.world.clusters.size));
     return '';
@@ -130,19 +122,6 @@ export class Writer extends Caller<DocumentWorld> {
   }
 }
 
-/** Reads the reply of HOLDFAST SEARCHPART. */
-function partOf(query: Query, reply: Plain): Found {
-  const [slots, total, ...rest] = reply as string[];
-  const textsOf = (content: string): string[] => {
-    if (content === '') return [];
-    const end = 4 + Buffer.from(content, 'latin1').readUint32LE();
-    return [content.slice(4, end), ...textsOf(content.slice(end))];
-  };
-  const hits = rest.map((text, i) => (i % 2 === 0 ? (JSON.parse(text) as string[])[0]! : textsOf(text)));
-  const open = SlotSet.of(parseSlotRanges(slots!) ?? []);
-  return { ...pageOf(query, [total!, ...hits]), tags: TAGS.filter((tag) => open.has(slotOfName(tag))) };
-}
-
 export class Searcher extends Caller<DocumentWorld> {
   /** The only node to ask, if any. */
   #node: SimNode | undefined;
@@ -155,7 +134,7 @@ export class Searcher extends Caller<DocumentWorld> {
 
   protected override connect(cluster: Simulator, leaderShare: number): Connection | undefined {
     const nodes = this.#node === undefined ? cluster.nodes : [this.#node];
-    return Connection.to({ nodes }, this.prng, leaderShare, this.world.hasShards);
+    return Connection.to({ nodes }, this.prng, leaderShare);
   }
 
   protected override isRefusal(error: string): boolean {
@@ -185,17 +164,13 @@ export class Searcher extends Caller<DocumentWorld> {
   }
 
   /** Returns whether it got a page. */
-  *#search(cluster: string, format: Format, drawn: Query): Steps<boolean> {
-    const { checker, hasShards } = this.world;
-    // A part begins with the first hit, whatever the offset.
-    const query = hasShards ? { ...drawn, offset: 0 } : drawn;
+  *#search(cluster: string, format: Format, query: Query): Steps<boolean> {
+    const { checker, clusters, hasShards } = this.world;
     const search = { cluster, format, query, calledMs: this.nowMs };
-    const definition = definitionAt(checker.logOf(cluster).now, format) ?? '';
-    const command = hasShards ? ['HOLDFAST', 'SEARCHPART', sha1Hex(definition)] : ['FT.SEARCH'];
-    const { fate, reply, error = '' } = yield* this.ask(cluster, [[...command, format, ...wordsOf(query)]]);
-    if (NO_INDEX.test(error)) checker.answered(search, undefined);
+    const { fate, reply, error = '' } = yield* this.ask(cluster, [['FT.SEARCH', format, ...wordsOf(query)]]);
+    if (NO_INDEX.test(error)) checker.foundNoIndex(search);
     if (fate !== 'done') return false;
-    checker.answered(search, hasShards ? partOf(query, reply) : { ...pageOf(query, reply), tags: TAGS });
+    checker.answered(search, hasShards ? [...clusters.keys()] : [cluster], pageOf(query, reply));
     return true;
   }
 }

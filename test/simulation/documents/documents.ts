@@ -1,6 +1,6 @@
 // Adds documents and searches to a run of one or several clusters. It draws from random streams of its own.
 //
-// Once the faults stop, every node must answer searches on both indexes, and a standby has its primary's definitions.
+// Once the faults stop, every node must answer searches on both indexes, and all clusters have the same definitions.
 import { Prng } from '../../../src/base/prng.ts';
 import { start as startSearch } from '../../../src/features/search/server/service.ts';
 import type { StartService } from '../../../src/server/host.ts';
@@ -96,7 +96,6 @@ export class Documents implements DocumentWorld {
       return this.isIdle;
     });
     const definitionsOf = (name: string): string => [...this.checker.logOf(name).now.definitions].sort().join();
-    if (!this.hasShards)
-      until('the definitions are equal', () => new Set(Array.from(this.clusters.keys(), definitionsOf)).size === 1);
+    until('the definitions are equal', () => new Set(Array.from(this.clusters.keys(), definitionsOf)).size === 1);
   }
 }

@@ -51,4 +51,18 @@ export const SEARCH_BUGS: readonly SeededBug[] = [
     // Without faults, more moves end.
     { shards: true, nodes: 1, faultGapMs: 60_000 },
   ),
+  bug(
+    'parts are merged although they do not cover each slot once',
+    'search/server/shards.ts',
+    'if (!coversAll(parts))',
+    'if (false)',
+    { shards: true, nodes: 1, faultGapMs: 60_000 },
+  ),
+  bug(
+    'the merge ignores the offset',
+    'search/server/shards.ts',
+    'hits.slice(offset, offset + count)',
+    'hits.slice(0, count)',
+    { shards: true, nodes: 1, faultGapMs: 60_000 },
+  ),
 ];

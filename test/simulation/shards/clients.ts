@@ -8,6 +8,8 @@ import type { Ledger } from '../clusters/ledger.ts';
 export interface ShardWorld extends World {
   readonly tags: readonly string[];
   readonly ledger: Ledger;
+  /** Returns the name of the shard that has this address; undefined for a node's own loopback address. */
+  shardAt(address: string): string | undefined;
 }
 
 export class ShardClient extends Client<ShardWorld> {
@@ -29,9 +31,11 @@ export class ShardClient extends Client<ShardWorld> {
   }
 
   protected refused(tag: string, error: string): void {
-    const [code, , goneTo = ''] = error.split(' ');
-    if (code === '-MOVED' && this.world.clusters.has(goneTo)) this.#map.set(tag, goneTo);
-    else if (code === '-MOVED') this.#map.delete(tag);
+    const [code, , address = ''] = error.split(' ');
+    const goneTo = code === '-MOVED' ? this.world.shardAt(address) : undefined;
+    if (goneTo === undefined) return;
+    if (this.world.clusters.has(goneTo)) this.#map.set(tag, goneTo);
+    else this.#map.delete(tag);
   }
 
   /** Cluster clients look for a slot anew when no node of its shard takes a connection: the shard may be gone. */

@@ -87,10 +87,12 @@ export class SecondDay extends Client<ShardSimulator> {
 
   *#agreed(): Steps {
     yield* this.#until(() =>
-      this.#shards.every(({ id, name, log }) => {
+      this.#shards.every((shard) => {
+        const { name, log } = shard;
         const { lines } = ownershipOf(this.#shards[0]!.log).roster;
         return (
-          ownershipOf(log).roster.holderOf(name) === id &&
+          rosterIdOf(shard) !== undefined &&
+          ownershipOf(log).roster.holderOf(name) === rosterIdOf(shard) &&
           disputedName(ownershipOf(log).roster.lines, lines) === undefined
         );
       }),
@@ -106,7 +108,6 @@ export class SecondDay extends Client<ShardSimulator> {
     if (!this.world.production.has('F') && this.prng.chance(0.3)) {
       // A second newcomer, which the first may hear of before any other shard.
       const second = this.world.start({ name: 'F', firstSlots, seeds: [shard, this.prng.pick(this.#shards)] });
-      shard.known.add(second);
       this.world.promote(second);
     }
     if (!this.world.production.has(name)) return this.world.promote(shard);
@@ -166,7 +167,8 @@ export class SecondDay extends Client<ShardSimulator> {
     for (const copy of copies) copy.isWanted = true;
     const hasPlace = ({ log }: Shard): boolean => ownershipOf(log).standing === undefined;
     while (!copies.some(hasPlace)) {
-      for (const copy of copies) yield* this.#send(copy, 'REPLACESHARD', old.id, ...(isForced ? ['FORCE'] : []));
+      for (const copy of copies)
+        yield* this.#send(copy, 'REPLACESHARD', rosterIdOf(old)!, ...(isForced ? ['FORCE'] : []));
       yield* this.sleep(POLL_MS);
     }
     this.world.promote(copies.find(hasPlace)!);
@@ -196,5 +198,7 @@ export class SecondDay extends Client<ShardSimulator> {
     yield* this.#agreed();
   }
 }
+
+const rosterIdOf = ({ log }: Shard): string | undefined => ownershipOf(log).roster.id;
 
 const ordered = ({ orders }: Ownership): SlotSet => orders.reduce((all, { slots }) => all.with(slots), SlotSet.NONE);

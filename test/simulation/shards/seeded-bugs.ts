@@ -1,13 +1,25 @@
-// Seeded bugs in the protocol that moves slots.
+// Seeded bugs in the protocol that moves slots, and in what else shards tell each other.
 import type { SeededBug } from '../seeded-bugs.ts';
 
 /** Rules that a lost, doubled or stale value violates. */
 const WRONG_DATA = ['history', 'once', 'whole'];
 
-const bug = (name: string, rules: readonly string[], file: string, from: string, to: string): SeededBug => ({
+/** For bugs that any move may show. Without faults of nodes more moves end, and single nodes are cheap. */
+const MANY_MOVES = { nodes: 1, faultGapMs: 60_000, chaosMs: 8000 };
+/** For bugs that need a follower, which is behind its leader when it admits a command. */
+const MANY_MOVES_WITH_FOLLOWERS = { ...MANY_MOVES, nodes: 3, chaosMs: 4000, workload: { clients: 12 } };
+
+const bug = (
+  name: string,
+  rules: readonly string[],
+  file: string,
+  from: string,
+  to: string,
+  options: SeededBug['options'] = {},
+): SeededBug => ({
   name: `shards: ${name}`,
   edits: [{ file, from, to }],
-  options: { shards: true, secondDay: false },
+  options: { shards: true, secondDay: false, ...options },
   rules,
 });
 
@@ -40,6 +52,7 @@ export const SHARD_BUGS: readonly SeededBug[] = [
       'src/features/shards/machine/record-slots.ts',
       'ownership.open.has(slot) ? undefined',
       'true ? undefined',
+      MANY_MOVES_WITH_FOLLOWERS,
     ),
     isQuick: true,
   },
@@ -49,6 +62,7 @@ export const SHARD_BUGS: readonly SeededBug[] = [
     'src/server/sessions/local-commands.ts',
     'slot !== SEVERAL_SLOTS && context.slots.isOpen(slot)',
     'true',
+    MANY_MOVES_WITH_FOLLOWERS,
   ),
   bug(
     'changes during the copy are not sent after CLOSE',
@@ -56,6 +70,7 @@ export const SHARD_BUGS: readonly SeededBug[] = [
     'src/features/shards/server/slots/move-source.ts',
     '(yield* sendAll(() => copy.nextKeys(true), send)) ??',
     '',
+    MANY_MOVES,
   ),
   bug(
     'ids of ONCE stay behind',
@@ -63,6 +78,7 @@ export const SHARD_BUGS: readonly SeededBug[] = [
     'src/features/once/machine/ids.ts',
     'if (slot >= 0 && slots?.has(slot) === true)',
     'if (false)',
+    MANY_MOVES,
   ),
   bug(
     "the receiver's time is not raised",
@@ -70,6 +86,35 @@ export const SHARD_BUGS: readonly SeededBug[] = [
     'src/features/shards/machine/steps.ts',
     'if (closedMs > logTimeMs) {',
     'if (false) {',
+    MANY_MOVES,
+  ),
+  bug(
+    'reports of a later term are ignored',
+    ['map'],
+    'src/features/shards/server/shard-link.ts',
+    'if (!isOfLeader && !isLater) return;',
+    'if (report.term > known.term || (!isOfLeader && !isLater)) return;',
+  ),
+  bug(
+    'deletions of users and libraries are not listed',
+    ['items'],
+    'src/features/shards/server/common-items.ts',
+    "if (isDeleted && kind !== 'origin' && timeMs > SEED_MS)",
+    'if (false)',
+  ),
+  bug(
+    'a newcomer keeps users of its files that the first shard lacks',
+    ['items'],
+    'src/features/shards/server/common-items.ts',
+    'return [...unset, ...theirs',
+    'return [...theirs',
+  ),
+  bug(
+    'publications whose reply is lost are sent again',
+    ['publications'],
+    'src/features/shards/server/publications.ts',
+    'this.lost += batch.words.length / 2;',
+    'queue.batches.unshift(batch);',
   ),
   {
     name: 'shards: a copy takes its place without a fence',

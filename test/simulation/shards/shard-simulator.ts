@@ -1,10 +1,12 @@
-// Runs one seed of two or three shards whose slots move all the time. Commands between shards are lost, doubled, and
-// delivered long after their sender has given up. In most seeds shards also join, leave and are restored (second-day.ts).
+// Runs one seed of two or three shards whose slots move all the time, while users and settings change. The shards find
+// and ask each other by their real code, over faulty links (links.ts). In most seeds shards also join, leave and are
+// restored (second-day.ts).
 //
 // Rules, besides those of consensus and of clusters/ledger.ts:
 // - After every commit in any log, no slot is open in two logs of one set of shards, unless an operator has used force.
 //   Every slot is owned in one, unless a shard was restored or lost.
 // - Once the faults stop, every move ends, every slot opens, a new one succeeds, and no shard keeps a key of a foreign slot.
+// - Then every node has the right map, and the same users and settings (agreement.ts), and publications arrive.
 import { entryIndex, entryTerm, entryTimeMs } from '../../../src/base/entry.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { shareOfSlots, SLOTS } from '../../../src/base/slot-ranges.ts';
@@ -13,29 +15,28 @@ import { keySlot } from '../../../src/commands/cluster/slots.ts';
 import { NO_CLIENTS } from '../../../src/engine/machine/apply-sink.ts';
 import type { Machine } from '../../../src/engine/machine/machine.ts';
 import { areRelated } from '../../../src/features/shards/machine/lines.ts';
-import { ownershipOf, slotsOf } from '../../../src/features/shards/machine/part.ts';
+import { ownershipOf } from '../../../src/features/shards/machine/part.ts';
 import type { OwnershipRecord } from '../../../src/features/shards/machine/record.ts';
 import type { Ownership } from '../../../src/features/shards/machine/state.ts';
-import { listedShards } from '../../../src/features/shards/server/listed-shards.ts';
-import type { ShardReport } from '../../../src/features/shards/server/report.ts';
-import type { ShardNetwork } from '../../../src/features/shards/server/slots/shard-options.ts';
-import type { Word } from '../../../src/server/links/connection.ts';
-import { servicesWith, keeperOf } from '../../lib/features.ts';
+import { keeperOf } from '../../lib/features.ts';
 import { Clusters } from '../clusters/clusters.ts';
-import { Connection } from '../clusters/connection.ts';
 import { Ledger } from '../clusters/ledger.ts';
 import { logMachine } from '../clusters/log-machine.ts';
 import { FAULT_KINDS } from '../faults.ts';
-import type { Life } from '../node.ts';
 import type { ClusterPart, RunOptions, Simulator } from '../simulator.ts';
 import { Violation } from '../trace.ts';
+import { Administrator } from './administrator.ts';
+import { itemDifference, mapDifference } from './agreement.ts';
 import { ShardClient, type ShardWorld } from './clients.ts';
+import { Configs } from './configs.ts';
+import { clusterAt, Links } from './links.ts';
+import { Publisher, Subscriber } from './publications.ts';
 import { SecondDay } from './second-day.ts';
 
 /** Largest error of a shard's clocks. Shards whose times differ by much more refuse to move slots. */
 const SKEW_MS_MAX = 500;
-const LATE_MS_MAX = 3000;
-const HANG_CHANCE = 0.1;
+/** Share of lives with a subscriber. Followers without one apply in bulk, which must be run too. */
+const SUBSCRIBED_SHARE = 0.3;
 
 /** How a cluster begins. */
 interface Beginning {
@@ -53,8 +54,6 @@ export interface Shard {
   readonly cluster: Simulator;
   /** Machine that tails its committed log. */
   readonly log: Machine;
-  /** Clusters whose addresses it knows. */
-  readonly known: Set<Shard>;
   /** An operator has made it a shard of production, or is trying to. */
   isWanted: boolean;
   /** An operator has taken its place by force, and accepts that it may go on serving. */
@@ -74,15 +73,11 @@ export class ShardSimulator extends Clusters {
   readonly #served = new Map<string, Simulator>();
   readonly #secondDay: SecondDay | undefined;
   readonly #prng: Prng;
-  /** Chance of each fault for a command between shards. */
-  readonly #troubleChance: number;
-  /** No command passes between shards until this time. */
-  #cutUntilMs = 0;
+  readonly #links: Links;
+  readonly #administrator: Administrator;
   /** Every slot has had a shard. */
   #hasBegun = false;
-  /** OPENs that hang in the network, by attempt. Each arrives at about the time of the REFUSE that follows it. */
-  readonly #hanging = new Map<string, () => void>();
-  readonly #counts = { 'slots closed': 0, 'slots opened': 0, 'slots reopened': 0, 'late commands': 0 };
+  readonly #counts = { 'slots closed': 0, 'slots opened': 0, 'slots reopened': 0 };
 
   constructor(options: RunOptions) {
     const isSecondDay = options.documents !== true && (options.secondDay ?? new Prng(options.seed, 42).chance(0.6));
@@ -92,11 +87,13 @@ export class ShardSimulator extends Clusters {
     this.#secondDay = isSecondDay ? new SecondDay(this, new Prng(options.seed, 43)) : undefined;
     this.losesData = isSecondDay && prng.chance(0.65);
     this.tags = ['{a}', '{b}', '{c}', '{d}'].slice(0, 2 + prng.below(3));
-    this.#troubleChance = prng.pick([0, 0.01, 0.05]);
+    this.#links = new Links(this, new Prng(options.seed, 44));
+    this.#administrator = new Administrator(this.#worldOfClients(), 'admin', new Prng(options.seed, 45));
     const names = ['A', 'B', 'C'].slice(0, prng.chance(isSecondDay ? 0.4 : 0.7) ? 2 : 3);
-    for (const [place, name] of names.entries())
-      this.promote(this.start({ name, firstSlots: SlotSet.of([shareOfSlots(place, names.length)]), seeds: [] }));
-    for (const shard of this.all.values()) for (const other of this.all.values()) shard.known.add(other);
+    for (const [place, name] of names.entries()) {
+      const seeds = place === 0 ? [] : [prng.pick([...this.all.values()])];
+      this.promote(this.start({ name, firstSlots: SlotSet.of([shareOfSlots(place, names.length)]), seeds }));
+    }
   }
 
   start(beginning: Beginning): Shard {
@@ -109,7 +106,7 @@ export class ShardSimulator extends Clusters {
       faultGapMs: 300 + prng.unit() * 1500,
     };
     const cluster = this.add(id, drawn, this.#part(id, beginning));
-    const shard = { name, id, cluster, log: logMachine(), known: new Set(seeds) };
+    const shard = { name, id, cluster, log: logMachine() };
     ownershipOf(shard.log).restore(restored);
     this.all.set(id, { ...shard, isWanted: false, isForcedOut: false, isDestroyed: false });
     this.trace(
@@ -152,109 +149,23 @@ export class ShardSimulator extends Clusters {
     // Small steps make a move of a few keys as long as a real one.
     const stepSize = { bytes: prng.pick([64, 4096]), keys: prng.pick([2, 8, 100]), keysExamined: prng.pick([8, 1000]) };
     const searchesExpired = prng.chance(0.3);
+    const seedIds = seeds.map((seed) => seed.id);
+    const configs = new Configs(name, id, firstSlots, seedIds);
     return {
+      domain: id,
       wallSkewMs: (prng.unit() * 2 - 1) * SKEW_MS_MAX,
       committed: (entry) => this.#committed(this.all.get(id)!, entry),
-      serverOptions: (life) => ({
-        clusterId: id,
-        services: servicesWith({ name, firstSlots, hasSeeds: seeds.length > 0, network: this.#network(id, life) }),
-      }),
+      serverOptions: (life) => ({ clusterId: id, config: configs.of(life), dial: this.#links.dialOf(life) }),
       prepare: (machine) => ownershipOf(machine).restore(restored),
-      started: ({ machine, node, server }) => {
-        const ownership = ownershipOf(machine);
+      started: (life) => {
+        const { node, server } = life;
         if (!node.hasData) return;
         // Without the search, expired keys are still there when their slot moves.
         server.expiry.active = searchesExpired;
         keeperOf(server).source.stepSize = stepSize;
-        slotsOf(server.engine.machine).redirect = (slot) =>
-          `MOVED ${slot} ${ownership.owned.has(slot) ? name : (this.#reportedOwner(slot) ?? ownership.givenTo(slot))}`;
+        if (prng.chance(SUBSCRIBED_SHARE)) new Subscriber(life);
       },
     };
-  }
-
-  /** Once the faults stop, reports tell every shard the owner. After a restore, `givenTo` alone can lead in a circle. */
-  #reportedOwner(slot: number): string | undefined {
-    return this.isCalm ? this.#states.find(({ owned }) => owned.has(slot))?.name : undefined;
-  }
-
-  /** Addresses spread as reports do: to whoever is called, and from a related cluster to its caller. */
-  #network(id: string, life: Life): ShardNetwork {
-    const own = (): Shard => this.all.get(id)!;
-    const others = (): Shard[] => [...own().known].filter((other) => other !== own());
-    const listed = (): Map<string, { readonly shard: Shard }> =>
-      listedShards(
-        own().name,
-        ownershipOf(life.machine).roster,
-        others().map((shard) => {
-          const { roster, standing } = ownershipOf(shard.log);
-          const report = { name: shard.name, clusterId: shard.id, lines: roster.lines, standing } as ShardReport;
-          return { shard, report, lostMs: shard.isDestroyed ? 0 : undefined };
-        }),
-      );
-    const ask = (to: Shard | undefined, words: readonly Word[], done: (reply: string) => void): void => {
-      if (to === undefined) return void life.engineThread.post(1, () => done('-IOERR no address is known'));
-      this.#carry(life, to.id, words, (reply) => {
-        if (!reply.startsWith('-')) {
-          to.known.add(own());
-          if (isRelated(own(), to)) for (const other of to.known) if (isRelated(to, other)) own().known.add(other);
-        }
-        done(reply);
-      });
-    };
-    return {
-      names: () => [...listed().keys()],
-      ask: (name, words, done) => ask(listed().get(name)?.shard, words, done),
-      clusters: others,
-      askCluster: (to, words, done) =>
-        ask(
-          others().find((other) => other.id === to.id),
-          words,
-          done,
-        ),
-      hasAllSeeds: () => false,
-    };
-  }
-
-  /** Carries a command from one shard to another, and the reply back. */
-  #carry(life: Life, to: string, words: readonly Word[], done: (reply: string) => void): void {
-    const prng = this.#prng;
-    const strikes = (): boolean => !this.isCalm && prng.chance(this.#troubleChance);
-    const step = words
-      .slice(1, 8)
-      .filter((word) => typeof word !== 'object')
-      .join(' ');
-    const answer = (reply: string, delayMs: number): void => {
-      life.engineThread.post(delayMs, () => done(reply));
-      life.node.sim.trace(`n${life.node.id} ${step} ← ${reply.slice(0, 80)}`);
-    };
-    const deliver = (then: (reply: string) => void): void => {
-      const connection = Connection.to(this.clusters.get(to)!, prng, 0.7, true);
-      if (connection === undefined) return then('-IOERR no node runs');
-      connection.ask([words], (replies) => {
-        connection.close();
-        then(replies === undefined ? '-IOERR the connection ended' : String(replies[0]));
-      });
-    };
-    const deliverLate = (): void => {
-      this.#counts['late commands']++;
-      deliver((reply) => this.trace(`late: ${step} ← ${reply}`));
-    };
-    const attempt = words.slice(3, 6).join(' ');
-    if (words[2] === 'OPEN' && (this.#hanging.has(attempt) || (!this.isCalm && prng.chance(HANG_CHANCE)))) {
-      this.#hanging.set(attempt, deliverLate);
-      // It also comes during later attempts, just when they have as many steps.
-      this.#hanging.set([words[3], words[4], words[6]].join(), deliverLate);
-      life.engine.requests.transfer(0, () => undefined);
-      return answer('-IOERR no answer', prng.unit() * 300);
-    }
-    const hanging = this.#hanging.get(words[2] === 'REFUSE' ? attempt : [words[2], words[3], words[5]].join());
-    if (hanging !== undefined) this.scheduler.after(prng.unit() * prng.pick([1, 10, 10, 2000]), hanging);
-    if (words[2] === 'OPEN') life.node.sim.faults.point(life.node, 'OPEN is on its way');
-    if (words[2] === 'OPEN' && strikes()) this.#cutUntilMs = this.scheduler.nowMs + prng.unit() * 2 * LATE_MS_MAX;
-    const isLost = (!this.isCalm && this.scheduler.nowMs < this.#cutUntilMs) || strikes();
-    if (isLost ? prng.chance(0.3) : strikes()) this.scheduler.after(prng.unit() * LATE_MS_MAX, deliverLate);
-    if (isLost) answer('-IOERR lost', prng.unit() * 300);
-    else deliver((reply) => answer(strikes() ? '-IOERR the reply is lost' : reply, prng.unit() * 2));
   }
 
   #committed(shard: Shard, entry: Uint8Array): void {
@@ -282,7 +193,13 @@ export class ShardSimulator extends Clusters {
   }
 
   protected get counts(): Readonly<Record<string, number>> {
-    return { ...this.#counts, ...this.ledger.counts, ...this.#secondDay?.counts };
+    return {
+      ...this.#counts,
+      ...this.#links.counts,
+      ...this.#administrator.counts,
+      ...this.ledger.counts,
+      ...this.#secondDay?.counts,
+    };
   }
 
   protected get stateText(): string {
@@ -307,6 +224,9 @@ export class ShardSimulator extends Clusters {
     const operator = clients[0]!;
     const secondDay = this.#secondDay;
     for (const client of clients) client.start(client === operator ? client.operate(gapMs) : client.work(thinkMs));
+    const [administrator, publisher] = [this.#administrator, new Publisher(world, 'news', new Prng(seed, 46))];
+    administrator.start(administrator.change(prng.pick([100, 500])));
+    publisher.start(publisher.publish(100));
     secondDay?.start(secondDay.operate());
     this.documents?.start();
     while (this.scheduler.step(chaosMs ?? (secondDay === undefined ? lastsMs : 2 * lastsMs)));
@@ -314,7 +234,8 @@ export class ShardSimulator extends Clusters {
     this.heal();
     // Healing starts every node that is down.
     for (const shard of this.all.values()) if (shard.isDestroyed) this.destroy(shard);
-    this.await('the clients have their answers', () => [...clients, secondDay].every((one) => one?.isBusy !== true));
+    const callers = [...clients, administrator, publisher, secondDay];
+    this.await('the clients have their answers', () => callers.every((one) => one?.isBusy !== true));
     this.await('every move has ended', () => this.#isQuiet(false));
     secondDay?.start(secondDay.takeOrphans());
     this.await('every slot is open', () => this.opened.size === SLOTS && this.#isQuiet(false));
@@ -327,11 +248,31 @@ export class ShardSimulator extends Clusters {
     this.ledger.check();
     this.await('the keys of foreign slots are deleted', () => this.#isQuiet(true));
     for (const { log } of this.production.values()) checkNoForeignKeys(log);
+    this.#awaitAgreement(publisher);
+  }
+
+  #awaitAgreement(publisher: Publisher): void {
+    const shards = [...this.production.values()];
+    const awaitNone = (rule: string, differenceOf: (all: readonly Shard[]) => string | undefined): void =>
+      this.await(
+        () => differenceOf(shards)!,
+        () => differenceOf(shards) === undefined,
+        rule,
+      );
+    awaitNone('map', mapDifference);
+    const administrator = this.#administrator;
+    administrator.start(administrator.logInEverywhere());
+    publisher.start(publisher.reachEveryShard());
+    this.await('a new user logs in on every shard', () => !administrator.isBusy, 'items');
+    awaitNone('items', itemDifference);
+    this.await('publications reach every shard', () => !publisher.isBusy, 'publications');
   }
 
   #worldOfClients(): ShardWorld {
     const { ledger, scheduler, tags } = this;
-    const world = { clusters: this.#served, ledger, scheduler, tags, trace: (text: string) => this.trace(text) };
+    const shardAt = (address: string): string | undefined => this.all.get(clusterAt(address))?.name;
+    const trace = (text: string): void => this.trace(text);
+    const world = { clusters: this.#served, ledger, scheduler, shardAt, tags, trace };
     return Object.defineProperty(world, 'isCalm', { get: () => this.isCalm }) as typeof world & { isCalm: boolean };
   }
 

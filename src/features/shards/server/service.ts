@@ -6,7 +6,7 @@ import { shardsFields, shardsOf, writeShardMetrics } from './info.ts';
 import { Shards } from './shards.ts';
 import type { ShardOptions } from './slots/shard-options.ts';
 
-/** `given` makes the node a shard's without the directives for that, as in the simulation. */
+/** `given` makes the node a shard's without the directives for that, as in unit tests. */
 export function start(server: ServerHost, given?: ShardOptions): Service {
   const node = new Shards(server, given);
   const { keeper, links } = node;

@@ -31,7 +31,7 @@ export class Shards implements ShardsApi {
   /** Undefined for a cluster without shards. */
   readonly keeper: SlotKeeper | undefined;
 
-  /** `given` makes the node a shard's without the directives for that, as in the simulation. */
+  /** `given` makes the node a shard's without the directives for that, as in unit tests. */
   constructor(server: ServerHost, given: ShardOptions | undefined) {
     this.#server = server;
     this.links = server.options.config.values.shard === '' ? undefined : this.#link();
