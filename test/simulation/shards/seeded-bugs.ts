@@ -86,7 +86,6 @@ export const SHARD_BUGS: readonly SeededBug[] = [
     'src/features/shards/machine/steps.ts',
     'if (closedMs > logTimeMs) {',
     'if (false) {',
-    MANY_MOVES,
   ),
   bug(
     'reports of a later term are ignored',
