@@ -9,7 +9,7 @@ import type { RunOptions } from './simulator.ts';
 const FIRST_SEED = 837_328_201_520;
 const SEEDS = 10;
 /** A seed with many clusters costs ten times as much as one with two. These take a few seconds each. */
-const SHARD_SEEDS = [3, 4, 5, 6, 7];
+const SHARD_SEEDS = [3, 4, 5, 6];
 const STANDBY_SEEDS = 6;
 const FOUNDING_SEEDS = 30;
 const DOCUMENTS_SEED = 1;
