@@ -1,4 +1,5 @@
 // Snapshots without a second copy of the data, on real processes.
+// Tier: all
 import fs from 'node:fs';
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';

@@ -3,13 +3,14 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { freshSeed } from '../lib/seeds.ts';
+import { ONLY_TIER } from '../lib/tiers.ts';
 import { mustHold, simulation } from './must-hold.ts';
 import type { RunOptions } from './simulator.ts';
 
 const FIRST_SEED = 837_328_201_520;
 const SEEDS = 10;
-/** A seed with many clusters costs ten times as much as one with two. These take a few seconds each. */
-const SHARD_SEEDS = [3, 4, 5, 6];
+/** CI leaves out the seeds with many clusters, which cost ten times as much as those with two. */
+const SHARD_SEEDS = [...(ONLY_TIER === 'ci' ? [] : [1, 2]), 3, 4, 5, 6];
 const STANDBY_SEEDS = 6;
 const FOUNDING_SEEDS = 30;
 const DOCUMENTS_SEED = 1;

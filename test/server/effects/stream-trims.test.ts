@@ -79,7 +79,8 @@ test.each([
       for (const stream of streams) {
         for (const command of roundOf(random, stream, movesBack)) {
           stream.sent.push(command.join(' '));
-          expect(String(primary!.ask(command)), stream.sent.join('\n')).not.toMatch(/ERR|NOGROUP/);
+          const reply = String(primary!.ask(command));
+          if (/ERR|NOGROUP/.test(reply)) expect.fail(`${reply}, after:\n${stream.sent.join('\n')}`);
         }
       }
       await regions.caughtUp(standby!, primary!);
