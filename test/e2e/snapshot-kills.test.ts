@@ -1,6 +1,7 @@
 // kill -9 (and SIGTERM now and then) of the snapshotter, kill -9 of its node and of `holdfast restore`, at random
 // moments: whatever is published holds, the log is never cut beyond it, and every node starts. E2E_KILLS sets the
 // rounds (3; with E2E_LONG=1 200), E2E_SEED repeats a run.
+// Tier: all
 import { createHash } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';

@@ -9,7 +9,7 @@ const { describeFailure, runSeed } = await loadSimulation();
 const SEEDS_MAX = 60;
 const WANTED = { 'live snapshots': 20, 'with spilled keys': 8, 'abandoned snapshots': 1, drops: 3, rebuilds: 1 };
 
-test('each is the same as a replay, byte for byte, and dropped data come back', () => {
+test('each is the same as a replay, byte for byte, and dropped data come back', { tags: 'long' }, () => {
   const counts: Record<string, number> = {};
   const missing = (): string[] =>
     Object.entries(WANTED).flatMap(([name, least]) => ((counts[name] ?? 0) < least ? name : []));

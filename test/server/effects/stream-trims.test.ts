@@ -10,9 +10,11 @@ import { besideBoth } from '../../commands/beside-redis.ts';
 import { AS_REDIS_7 } from '../../commands/dialects.ts';
 import { parseReply } from '../../commands/recorded-reply.ts';
 import { type Region, Regions } from '../../features/standby/regions.ts';
+import { ONLY_TIER } from '../../lib/tiers.ts';
 import { ManualNode } from '../manual-node.ts';
 
-const STREAMS = 600;
+/** CI takes a sample. */
+const STREAMS = ONLY_TIER === 'ci' ? 100 : 600;
 const ROUNDS = 4;
 
 /** Makes the commands that add to a stream, delete and acknowledge some of its entries, and trim it. */
