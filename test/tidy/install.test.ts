@@ -48,7 +48,7 @@ function newCheckout() {
 test.each([
   ['in a new checkout', false],
   ['after an installation was killed', true],
-])('one command installs and the others wait for its end, %s', async (_, wasKilled) => {
+])('the first command installs and the others wait for its end, %s', async (_, wasKilled) => {
   const { dir, start, locks, calls } = newCheckout();
   if (wasKilled) {
     fs.mkdirSync(path.join(dir, 'node_modules'));

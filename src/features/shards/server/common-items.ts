@@ -230,7 +230,8 @@ export class CommonItems {
   }
 
   *#ask(shard: string, ...words: readonly string[]): Job<unknown> {
-    return JSON.parse(bulkTextOf(yield* this.#others.ask(shard, ['HOLDFAST', 'SHARDASK', ...words]), `shard ${shard}`));
+    const reply = yield* this.#others.ask(shard, ['HOLDFAST', 'SHARDASK', ...words]);
+    return JSON.parse(bulkTextOf(reply, `shard ${shard}`)) as unknown;
   }
 
   /** Returns whether all was taken that this shard should have of the other's list. */
