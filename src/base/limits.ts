@@ -38,6 +38,8 @@ export const COMMITTED_MESSAGE_BYTES_MAX = 1 * MiB;
  * about to be removed.
  */
 export const LOG_DISK_BYTES_MIN = 64 * MiB;
+/** Size of the log's files, which is the unit in which it takes and frees disk space. */
+export const LOG_SEGMENT_BYTES = 16 * MiB;
 /**
  * Size of the recent entries that consensus keeps in memory for followers that keep up. For others they are read from
  * disk.

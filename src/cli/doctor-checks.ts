@@ -1,5 +1,6 @@
 // Judges the facts that `holdfast doctor` has collected. A problem keeps a node from starting or working, now or later;
 // a note is worth knowing and may be intended.
+import { LEFT_BY_WRITES, reserveOn } from '../base/disk-reserve.ts';
 import { DESCRIPTORS_KEPT, LOG_DISK_BYTES_MIN, MiB } from '../base/limits.ts';
 import { AT_REST, ceilingBytesOf, fittingBytes, neededBytes, snapshotterBeside } from '../base/memory-needs.ts';
 import { shardFindings } from '../features/shards/cli/doctor.ts';
@@ -7,7 +8,7 @@ import { DATA_VOTERS_MIN } from '../log/consensus/membership-changes.ts';
 import { otherOwner } from '../log/disk/data-dir.ts';
 import { clusterSecretWarning } from '../log/peers/tcp-peers.ts';
 import { ENDS_SOON_DAYS } from '../node/node-tls.ts';
-import { LEFT_TO_LOG, type NodeStore } from '../node/store-options.ts';
+import type { NodeStore } from '../node/store-options.ts';
 import { sizeText } from '../platform/terminal.ts';
 import { clientsOf } from '../server/config/config.ts';
 import type { ConfigMistake, ConfigValues } from '../server/config/directives.ts';
@@ -253,7 +254,7 @@ function diskSpace({ values, directory, configuredStore, store, running, growsLo
   const check = 'disk space';
   const { freeBytes, totalBytes, logBytes } = directory;
   const isShared = configuredStore?.isOwn === true;
-  const kept = isShared ? Math.min(LEFT_TO_LOG.bytesMax, LEFT_TO_LOG.share * totalBytes) : 0;
+  const kept = reserveOn(totalBytes, LEFT_BY_WRITES);
   const limit = values['log-disk-bytes-max'];
   const snapshot = isShared ? (store?.newestSnapshotBytes ?? 0) : 0;
   // Growth of the log while snapshots are made, as in docs/performance.md.
@@ -286,8 +287,8 @@ function diskSpace({ values, directory, configuredStore, store, running, growsLo
     return [
       note(
         check,
-        `${free}, so if snapshots keep failing, the disk fills up before the log reaches log-disk-bytes-max ` +
-          `(${sizeText(limit)}); set it to less than ${sizeText(room)}, so that writes are refused first`,
+        `${free}, so if snapshots keep failing, the log fills the disk before it reaches log-disk-bytes-max ` +
+          `(${sizeText(limit)}); set it to less than ${sizeText(room)} if other programs need space there`,
       ),
     ];
   return [ok(check, `${free}, the log has ${sizeText(logBytes)}`)];

@@ -37,6 +37,8 @@ export const Errors = {
   waitDemoted: 'UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)',
   logFull:
     "MISCONF the leader's log has reached log-disk-bytes-max: writes are refused until the log is compacted or the limit is raised; INFO persistence on the leader shows what compaction waits for",
+  disksFull:
+    'MISCONF the disks have too little space for this write: it is refused until a snapshot has freed the log, or there is more space; the log of the leader names the members',
   stopping: 'CLUSTERDOWN this node is stopping: the command was not applied',
   behind: 'CLUSTERDOWN this node is behind its leader; the command was not applied',
   clusterDown: 'CLUSTERDOWN no leader with a majority is known to this node; the command was not applied',

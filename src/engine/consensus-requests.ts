@@ -1,6 +1,6 @@
 // Occasional requests to consensus: status, handover of leadership, changes of members. Owns the callbacks.
 import type { LogPlace } from '../base/log-place.ts';
-import type { ConsensusMessage, EngineLink, MemberChange } from '../base/interfaces/link.ts';
+import type { ConsensusMessage, EngineLink, MemberChange, SnapshotNeeds } from '../base/interfaces/link.ts';
 import type { EngineHost } from './engine-options.ts';
 
 export type ConsensusStatus = Extract<ConsensusMessage, { type: 'status' }>;
@@ -9,6 +9,7 @@ export class ConsensusRequests {
   readonly #link: EngineLink;
   readonly #host: Pick<EngineHost, 'membersChanged'>;
   readonly #status = new Map<number, (status: ConsensusStatus) => void>();
+  #needs: SnapshotNeeds | undefined;
   /** Callbacks of transfers, changes of members and refusals. */
   readonly #ends = new Map<number, (error: string | undefined) => void>();
   #next = 1;
@@ -27,6 +28,14 @@ export class ConsensusRequests {
   /** Sets the limit of the log on disk; 0: none. */
   limitLog(bytes: number): void {
     this.#link.send({ type: 'limit-log', bytes });
+  }
+
+  /** Has consensus keep disk space for the next snapshot. */
+  keepRoomFor(needs: SnapshotNeeds): void {
+    const last = this.#needs;
+    if (last?.index === needs.index && last.archivedIndex === needs.archivedIndex) return;
+    this.#needs = needs;
+    this.#link.send({ type: 'snapshot-needs', needs });
   }
 
   /** Sends a message to the engine of another member; it may get lost. */

@@ -26,12 +26,12 @@ import { GracefulStop } from './graceful-stop.ts';
 import { FULL_RECORDS, GroupCommitDelay } from './group-commit-delay.ts';
 import { InternalRecords } from './internal-records.ts';
 import type { LiveSnapshotWriter } from './live-snapshot.ts';
-import { isEssential, LOG_FULL, LogQuota } from './log-quota.ts';
+import { isShortage, LogQuota, shortageError } from './log-quota.ts';
 import { LogVersion } from './log-version.ts';
 import type { Machine } from './machine/machine.ts';
 import { type Origin, RecordBuilder, type RecordKind } from './machine/record-codec.ts';
 import { withoutGrowth } from './out-of-memory-filter.ts';
-import { isKept, NOT_LEADER, OutboundForwards, type Forward } from './outbound-forwards.ts';
+import { isKept, NOT_LEADER, OutboundForwards, type Forward, type KeptForward } from './outbound-forwards.ts';
 import { Outbox } from './outbox.ts';
 import { REFUSED_AGAIN, PoisonCommands } from './poison-commands.ts';
 import { ProposalResolver, NOT_APPLIED } from './proposal-resolver.ts';
@@ -123,7 +123,11 @@ export class Engine implements ApplyHost {
     this.machine.marker = options.marker;
     this.logClock = new LogClock(options.clock);
     this.logVersion = new LogVersion(options, this.logClock, (entry) => this.#send(entry, options.clock.monotonicMs()));
-    this.logQuota = new LogQuota(options.clock, () => this.role === 'leader');
+    this.logQuota = new LogQuota(options.clock, {
+      leads: () => this.role === 'leader',
+      openBytes: () => this.#batch.recordBytes,
+      table: () => this.machine.table,
+    });
     this.#groupCommit = new GroupCommitDelay(options.clock, () => this.flush());
     this.requests = new ConsensusRequests(options.link, options.host);
     this.#snapshotWriter = options.makeSnapshotWriter?.(this);
@@ -364,6 +368,7 @@ export class Engine implements ApplyHost {
   #send(entry: Uint8Array, openedMs: number): number {
     const id = this.#nextProposal++;
     this.#proposals.add(id, entry, openedMs, this.#options.clock.monotonicMs(), openedMs + patienceMs(this.#options));
+    this.logQuota.proposed(entry.length);
     this.outbox.send({ type: 'propose', id, term: this.term, entry });
     return id;
   }
@@ -379,18 +384,28 @@ export class Engine implements ApplyHost {
   }
 
   /**
-   * Puts forwards that are known to be in no log back into the batch. Fails those whose records were too large to keep.
+   * Puts forwards that are known to be in no log back into the batch. Fails those whose records were too large to keep,
+   * and those for which the log has no room.
    */
   #repeat(lost: readonly Forward[]): void {
-    const kept = lost.filter(isKept);
-    for (const forward of lost)
-      if (!isKept(forward)) this.sink.fail(forward.waiters.subarray(2 * forward.applied), NOT_APPLIED);
+    const kept: KeptForward[] = [];
+    for (const forward of lost) {
+      const shortage = isKept(forward) ? this.logQuota.shortageOf(forward.records, forward.waiters.length / 2) : undefined;
+      if (isKept(forward) && shortage === undefined) kept.push(forward);
+      else this.sink.fail(forward.waiters.subarray(2 * forward.applied), shortage ? shortageError(shortage) : NOT_APPLIED);
+    }
     if (kept.length === 0) return;
     this.#batchOpenedMs = kept.reduce(
       (ms, { openedMs }) => Math.min(ms, openedMs),
       this.#batch.count === 0 ? Infinity : this.#batchOpenedMs,
     );
     putInFront(this.#batch, kept, BATCH_KEEP_BYTES);
+  }
+
+  #refuseIfShort(): void {
+    const { bytes, length, count } = this.#batch;
+    const shortage = this.logQuota.shortageOf(bytes.subarray(ENTRY_HEADER_BYTES, length), count);
+    if (shortage !== undefined) this.#refuseBatch(shortageError(shortage));
   }
 
   #refuseBatch(error: string): void {
@@ -453,6 +468,10 @@ export class Engine implements ApplyHost {
       case 'log-room':
         this.logQuota.setFull(message.isFull);
         return;
+      case 'disk-room':
+        // Consensus may have measured before it got the last proposals.
+        this.logQuota.setRoom(message.bytes - this.#proposals.bytes, message.wantsSnapshot);
+        return;
       case 'versions':
         this.logVersion.met(message.others);
         this.#options.host.peersMet(message.others);
@@ -502,17 +521,18 @@ export class Engine implements ApplyHost {
     if (led && role !== 'leader') this.#proposals.limitDeadlines(uncertainAt);
     this.#forwards.limitDeadlines(uncertainAt, term, leader);
     this.logVersion.roleChanged(role, term);
+    // Writes that have waited for a leader were taken without a look at its room.
+    if (!led && role === 'leader') this.#refuseIfShort();
     this.#options.host.stateChanged();
     this.flush();
   }
 
   #forwardFailed(id: number, reason: string): void {
-    const isFull = reason === LOG_FULL;
-    if (isFull) this.logQuota.refusedByLeader();
+    if (isShortage(reason)) this.logQuota.refusedByLeader(reason);
     if (reason === LEADER_GONE) this.#repeat(this.#forwards.unsent(id));
     else
       for (const { waiters } of this.#forwards.refused(id, this.isSettling || reason === NOT_LEADER))
-        this.sink.fail(waiters, isFull ? Errors.logFull : Errors.clusterDown);
+        this.sink.fail(waiters, isShortage(reason) ? shortageError(reason) : Errors.clusterDown);
     this.#options.host.flush();
     this.flush();
   }
@@ -522,8 +542,9 @@ export class Engine implements ApplyHost {
     const verdict = this.#forwarded.judge(from, id, count, records);
     if (verdict === 'old') return;
     const takes = this.role === 'leader' && this.term === term && this.machine.bootstrapped && verdict === 'new';
-    if (!takes || (this.logQuota.isFull && !isEssential(records, count, this.machine.table))) {
-      this.#options.link.send({ type: 'forward-refused', to: from, id, term, reason: takes ? LOG_FULL : NOT_LEADER });
+    const reason = takes ? this.logQuota.shortageOf(records, count) : NOT_LEADER;
+    if (reason !== undefined) {
+      this.#options.link.send({ type: 'forward-refused', to: from, id, term, reason });
       return;
     }
     // Called first: to make room, the leader evicts keys, which adds records of its own to this batch.

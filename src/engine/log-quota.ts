@@ -1,48 +1,96 @@
-// Room in the leader's log, as far as this engine knows: from its own consensus, or from refusals by another leader. A
-// full log takes only records that help to empty it (isEssential); the server asks before a write begins.
+// Room in the leader's log and on the members' disks, as far as this engine knows: from its own consensus, or from
+// refusals by another leader. A full log takes only records that help to empty it (isEssential); the server asks before
+// a write begins.
 //
 // What must hold:
 // - A write is refused for a full log before it is proposed, or not at all.
 // - After refusals by the leader, writes are tried again without an operator; a follower has no other way to learn that
 //   there is room.
 import type { Clock } from '../base/interfaces/clock.ts';
+import { Errors } from '../commands/errors.ts';
 import type { CommandTable } from '../commands/table.ts';
 import { Args } from '../resp/args.ts';
 import { parseRequestInto } from '../resp/multibulk.ts';
 import { RecordKind, RecordView } from './machine/record-codec.ts';
 
-/** Reason with which the leader returns a forwarded batch; sent as this text. */
+/** Reasons with which the leader returns a forwarded batch; sent as these texts. */
 export const LOG_FULL = 'the log is full';
+export const DISKS_FULL = 'the disks are nearly full';
 /** Interval between trial batches after the leader has refused one. */
 export const TRIAL_MS = 250;
 
+type Shortage = typeof LOG_FULL | typeof DISKS_FULL;
+
+export const isShortage = (reason: string): reason is Shortage => reason === LOG_FULL || reason === DISKS_FULL;
+export const shortageError = (reason: Shortage): string => (reason === LOG_FULL ? Errors.logFull : Errors.disksFull);
+
+export interface LogQuotaHost {
+  readonly leads: () => boolean;
+  /** Returns the bytes of records that are not proposed yet. */
+  readonly openBytes: () => number;
+  readonly table: () => CommandTable;
+}
+
 export class LogQuota {
   readonly #clock: Clock;
-  readonly #leads: () => boolean;
+  readonly #host: LogQuotaHost;
   #isOwnFull = false;
-  #leaderFullUntilMs = 0;
+  /** Bytes that the disks can take beyond what is proposed. */
+  #roomBytes = Infinity;
+  #ofLeader: { readonly reason: Shortage; readonly untilMs: number } | undefined;
+  /** True while a snapshot should free the members' disks. Only a leader knows. */
+  wantsSnapshot = false;
 
-  constructor(clock: Clock, leads: () => boolean) {
+  constructor(clock: Clock, host: LogQuotaHost) {
     this.#clock = clock;
-    this.#leads = leads;
+    this.#host = host;
   }
 
   get isFull(): boolean {
-    return this.#leads()
-      ? this.#isOwnFull
-      : this.#leaderFullUntilMs > 0 && this.#clock.monotonicMs() < this.#leaderFullUntilMs;
+    return this.shortage(0) !== undefined;
+  }
+
+  /** Returns the reason why a write of so many bytes is refused, if it is. */
+  shortage(bytes: number): Shortage | undefined {
+    if (!this.#host.leads()) {
+      const refusal = this.#ofLeader;
+      return refusal !== undefined && this.#clock.monotonicMs() < refusal.untilMs ? refusal.reason : undefined;
+    }
+    if (this.#isOwnFull) return LOG_FULL;
+    return this.#roomBytes === Infinity || this.#host.openBytes() + bytes < this.#roomBytes ? undefined : DISKS_FULL;
+  }
+
+  /** Returns the same for records that are encoded already. Those that a full log takes have no shortage. */
+  shortageOf(records: Uint8Array, count: number): Shortage | undefined {
+    const reason = this.shortage(records.length);
+    return reason === undefined || isEssential(records, count, this.#host.table()) ? undefined : reason;
+  }
+
+  /** Returns the error for a write of so many bytes, if it is refused. */
+  refusal(bytes: number): string | undefined {
+    const reason = this.shortage(bytes);
+    return reason && shortageError(reason);
   }
 
   setFull(isFull: boolean): void {
     this.#isOwnFull = isFull;
   }
 
-  refusedByLeader(): void {
-    this.#leaderFullUntilMs = this.#clock.monotonicMs() + TRIAL_MS;
+  setRoom(bytes: number, wantsSnapshot: boolean): void {
+    this.#roomBytes = bytes;
+    this.wantsSnapshot = wantsSnapshot;
+  }
+
+  proposed(bytes: number): void {
+    this.#roomBytes -= bytes;
+  }
+
+  refusedByLeader(reason: Shortage): void {
+    this.#ofLeader = { reason, untilMs: this.#clock.monotonicMs() + TRIAL_MS };
   }
 
   leaderChanged(): void {
-    this.#leaderFullUntilMs = 0;
+    this.#ofLeader = undefined;
   }
 }
 
@@ -53,7 +101,7 @@ const args = new Args();
  * Returns true if a full log takes these records: the cluster's own (so that reads go on), settings, and essential
  * commands.
  */
-export function isEssential(records: Uint8Array, count: number, table: CommandTable): boolean {
+function isEssential(records: Uint8Array, count: number, table: CommandTable): boolean {
   for (let at = 0, i = 0; i < count; i++) {
     view.read(records, at, records.length);
     if (view.kind === RecordKind.exec) return false;

@@ -117,8 +117,10 @@ export class RespPublisher implements Publisher {
     this.#silent = false;
     const others = othersOf(recent);
     const logBytesMax = least(recent.map(({ orders }) => orders.logBytesMax ?? 0));
+    const dueIndex = greatest(recent.map(({ orders }) => orders.dueIndex ?? 0));
     return {
       snapshotIndexMin: greatest(recent.map(({ orders }) => orders.snapshotIndexMin)),
+      ...(dueIndex > 0 && { dueIndex }),
       ...(logBytesMax > 0 && { logBytesMax }),
       ...(others.length > 0 && { others }),
     };
@@ -224,9 +226,10 @@ function ordersFrom(json: string): SnapshotterOrders {
   } catch (thrown) {
     throw new OperationalError('PEER', `HOLDFAST SNAPSHOTTER was answered with invalid JSON: ${errorText(thrown)}`);
   }
-  const { snapshotIndexMin, logBytesMax, others } = (orders ?? {}) as Partial<Record<keyof SnapshotterOrders, unknown>>;
+  const { snapshotIndexMin, dueIndex, logBytesMax, others } = (orders ?? {}) as Partial<Record<keyof SnapshotterOrders, unknown>>;
   return {
     snapshotIndexMin: typeof snapshotIndexMin === 'number' ? snapshotIndexMin : 0,
+    dueIndex: typeof dueIndex === 'number' ? dueIndex : 0,
     logBytesMax: typeof logBytesMax === 'number' ? logBytesMax : 0,
     others: Array.isArray(others) ? (others as OtherSnapshotter[]) : [],
   };

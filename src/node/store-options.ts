@@ -1,9 +1,9 @@
 // Chooses the object store of a node or a command, from the configuration or from --from.
 import fs from 'node:fs';
 import path from 'node:path';
+import { LEFT_TO_LOG } from '../base/disk-reserve.ts';
 import { OperationalError } from '../base/errors.ts';
 import type { ObjectStore } from '../base/interfaces/object-store.ts';
-import { GiB } from '../base/limits.ts';
 import type { DataDirMember } from '../log/disk/identity-file.ts';
 import { readEncryptionKeys } from '../platform/encryption-keys.ts';
 import { takeOption } from '../platform/options.ts';
@@ -17,9 +17,6 @@ import { firstMembers, identityIn, knownMembers } from './cluster-layout.ts';
 import { nodeConfigFiles } from './config-files.ts';
 import { environmentConfig } from './environment-config.ts';
 import { loadConfig } from './load-config.ts';
-
-/** Space left to a log on the same disk: a tenth, up to this limit. */
-export const LEFT_TO_LOG = { share: 0.1, bytesMax: 4 * GiB } as const;
 
 export interface NodeStore {
   readonly url: string;

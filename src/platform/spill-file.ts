@@ -4,14 +4,14 @@ import { createCipheriv, randomBytes } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
 import { promisify } from 'node:util';
+import type { Reserve } from '../base/disk-reserve.ts';
 import type { SpillFile } from '../base/interfaces/spill-file.ts';
 import { MiB } from '../base/limits.ts';
 import { freeGradually } from './free-gradually.ts';
+import { FreeSpace } from './free-space.ts';
 import { writeAll } from './write-all.ts';
 
 const NAME = 'snapshot.spill';
-/** Bytes appended between two checks of the free space. */
-const CHECK_BYTES = 8 * MiB;
 /** Bytes after which a sync begins. The kernel would write all at once, and the log's syncs would wait for that. */
 const SYNC_BYTES = MiB;
 const BLOCK_BYTES = 16;
@@ -19,23 +19,24 @@ const BLOCK_BYTES = 16;
 export interface SpillOptions {
   readonly dir: string;
   readonly isEncrypted: boolean;
-  /** Space that is left to the log: a share of the disk, up to a limit. */
-  readonly leave: { readonly share: number; readonly bytesMax: number };
+  /** Space that is left to the log. */
+  readonly leave: Reserve;
 }
 
 export class DiskSpill implements SpillFile {
-  readonly #options: SpillOptions;
+  readonly #dir: string;
+  readonly #space: FreeSpace;
   readonly #key: Uint8Array | undefined;
   readonly #fd: number;
   #length = 0;
-  #checkedLength = -Infinity;
   #syncedLength = 0;
   #isSyncing = false;
   #isClosed = false;
   #syncFailure: Error | null = null;
 
   constructor(options: SpillOptions) {
-    this.#options = options;
+    this.#dir = options.dir;
+    this.#space = new FreeSpace(options.dir, options.leave);
     this.#key = options.isEncrypted ? randomBytes(32) : undefined;
     const file = path.join(options.dir, NAME);
     this.#fd = fs.openSync(file, 'w+', 0o600);
@@ -43,7 +44,8 @@ export class DiskSpill implements SpillFile {
   }
 
   append(bytes: Uint8Array): void {
-    if (this.#length - this.#checkedLength >= CHECK_BYTES) this.#checkRoom();
+    const shortage = this.#space.take(bytes.length);
+    if (shortage !== undefined) throw new RangeError(`${this.#dir} ${shortage}; free some space`);
     const stored = this.#crypt(bytes, this.#length);
     writeAll(this.#fd, stored, this.#length);
     this.#length += stored.length;
@@ -82,18 +84,6 @@ export class DiskSpill implements SpillFile {
   #free(): void {
     const close = (): void => fs.close(this.#fd, () => undefined);
     freeGradually(this.#length, (length) => promisify(fs.ftruncate)(this.#fd, length)).then(close, close);
-  }
-
-  #checkRoom(): void {
-    const { dir, leave } = this.#options;
-    const { bsize, blocks, bavail } = fs.statfsSync(dir);
-    const left = Math.min(leave.bytesMax, leave.share * blocks * bsize);
-    if (bavail * bsize < left)
-      throw new RangeError(
-        `${dir} has ${Math.round((bavail * bsize) / MiB)} MiB left, and the last ${Math.round(left / MiB)} MiB are ` +
-          'reserved for the log; free some space',
-      );
-    this.#checkedLength = this.#length;
   }
 
   /** Counter mode, so that any range can be read. The snapshot's digest detects changed bytes. */

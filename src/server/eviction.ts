@@ -174,7 +174,7 @@ export class Eviction {
     const excess = heldBytes + this.#wantedBytes - bytes;
     // A standby deletes only what its primary deletes.
     const decides = engine.isLeader && engine.machine.role.writeRefusal === undefined;
-    const may = decides && !engine.congested && !engine.logQuota.isFull && bytes > 0 && policy !== 'noeviction';
+    const may = decides && !engine.logQuota.isFull && bytes > 0 && policy !== 'noeviction';
     if (may && excess > 0) {
       if (this.#slice(excess)) {
         this.#schedule();

@@ -76,7 +76,7 @@ export class Expiry {
   findExpired(): void {
     const engine = this.#engine;
     if (!this.active || this.#rests || this.#leaving.size >= LEAVING_MAX) return;
-    if (!engine.isLeader || engine.congested || engine.logQuota.isFull) return;
+    if (!engine.isLeader || engine.logQuota.isFull) return;
     const startedMs = this.#clock.monotonicMs();
     const nowMs = engine.logClock.nowMs();
     const handles: Handle[] = [];
@@ -184,7 +184,6 @@ export class Expiry {
     if (this.#skips(key) || this.#leaving.size >= LEAVING_MAX || this.#met.length >= SLICE_KEYS_MAX) return;
     if (
       !engine.isLeader ||
-      engine.congested ||
       engine.logQuota.isFull ||
       this.#isLeftToSource(keyspace, engine.logClock.nowMs())
     )

@@ -2,7 +2,10 @@
 // makes checkpoints, through the log. Each node frees and moves memory in its own time: no replicated state depends on
 // that.
 //
-// What must hold: a checkpoint record ends its entry, since a snapshot is taken there and contains whole entries.
+// What must hold:
+// - A checkpoint record ends its entry, since a snapshot is taken there and contains whole entries.
+// - This work goes on while the leader is congested, which clients can keep up for ever. Each kind limits its own
+//   records under way.
 import { KiB, MiB } from '../base/limits.ts';
 import type { Clock } from '../base/interfaces/clock.ts';
 import type { Engine } from '../engine/engine.ts';
@@ -74,7 +77,7 @@ export class Maintenance {
     if (!this.#freeing) this.#free();
     // Freeing comes first: it may make moving unnecessary.
     if (!this.#freeing) this.#defragment(machine.keyspace);
-    if (!this.#engine.isLeader || this.#engine.isSettling || this.#engine.congested) return;
+    if (!this.#engine.isLeader || this.#engine.isSettling) return;
     const { isFull } = this.#engine.logQuota;
     this.#expiry.findExpired();
     for (const eviction of this.#evictions) eviction.evictIfNeeded();

@@ -18,7 +18,7 @@ interface Waiter<W> {
   readonly bytes: number;
 }
 
-const sizeOf = (args: Args): number => args.ends[args.count - 1]! - args.starts[0]!;
+export const sizeOf = (args: Args): number => args.ends[args.count - 1]! - args.starts[0]!;
 
 /**
  * Returns the size of the write that this command, or the transaction that it runs, would send; 0: it needs no memory.

@@ -162,6 +162,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
       electionTimeoutMs: () => options.config.values['election-timeout-ms'],
       // A witness gives no orders, so nobody knows the room on its disk.
       logBytesMax: () => (this.group.hasWitness ? 0 : logRoomOf(options.config.values)),
+      wantsRoom: () => this.engine.logQuota.wantsSnapshot,
     });
     this.questions.answerWith(REPLACE_TOPIC, (index) => {
       this.snapshots.replace(Number(index));
@@ -580,6 +581,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
       this.memoryPeakAtMs = this.wallMs();
     }
     if (this.snapshots.cron(now, (session) => this.sessions.has(session))) this.flush();
+    if (this.options.config.keepsSnapshots && this.engine.machine.bootstrapped) this.engine.requests.keepRoomFor(this.snapshots.needs);
     this.group.cron(now);
     this.ceiling.cron(now);
     this.profiles.cron(now);

@@ -6,6 +6,7 @@
 // - A request is not in the log. The snapshotter's reports spread it to all nodes, so that it outlives the one that
 //   took it.
 import { greatest } from '../base/extremes.ts';
+import type { SnapshotNeeds } from '../base/interfaces/link.ts';
 import type { OtherSnapshotter, SnapshotterOrders, SnapshotterProgress } from '../base/interfaces/publisher.ts';
 import type { SnapshotApi } from '../commands/api.ts';
 import type { PublishedRecord } from '../commands/holdfast/publishing.ts';
@@ -25,6 +26,8 @@ const LEADERLESS_MS_MIN = 10_000;
 export const SAVE_ERROR_AFTER_MS = 3000;
 /** Topic with which a member has a snapshot replaced. No snapshotter reaches it while its client ports are closed. */
 export const REPLACE_TOPIC = 'replace-snapshot';
+/** Usual time from a publication until the logs are cut. */
+const FOUND_WITHIN_MS = 2000;
 /** Interval of counting changes for rdb_changes_since_last_save, and counts kept. */
 const COUNT_EVERY_MS = 1000;
 const COUNTS_MAX = 4096;
@@ -38,6 +41,8 @@ export interface SnapshotsHost {
   readonly electionTimeoutMs: () => number;
   /** See SnapshotterOrders. */
   readonly logBytesMax: () => number;
+  /** Returns true while a snapshot should free the members' disks. */
+  readonly wantsRoom?: () => boolean;
 }
 
 const REPORTERS_MAX = 16;
@@ -83,6 +88,8 @@ export class Snapshots implements SnapshotApi {
   #soundAtMs: number | undefined;
   /** Entry behind a snapshot that a member cannot load, until a snapshot with it is published; else 0. */
   #replacingIndex = 0;
+  /** Entry that a snapshot for the disks' sake is to include, until one is published; else 0. */
+  #dueIndex = 0;
   #waiters: Waiter[] = [];
   /** Start of the snapshot being made; −1: none. */
   #savingSinceMs = -1;
@@ -180,6 +187,7 @@ export class Snapshots implements SnapshotApi {
     );
     const orders: SnapshotterOrders = {
       snapshotIndexMin: Math.max(this.#wantedIndex, this.#replacingIndex),
+      ...(this.#dueIndex > 0 && { dueIndex: this.#dueIndex }),
       logBytesMax: this.#host.logBytesMax(),
       ...(others.length > 0 && { others }),
     };
@@ -233,9 +241,21 @@ export class Snapshots implements SnapshotApi {
     return this.#silentMs() > SNAPSHOTTER_SILENT_MS;
   }
 
-  /** True if a client of this node has asked for a snapshot, and no snapshotter has ever reported. */
+  /** True if a client of this node or a filling disk needs a snapshot, and no snapshotter has ever reported. */
   get isAskedInVain(): boolean {
-    return this.#wantedIndex > 0 && !this.hasHeardAny;
+    return (this.#wantedIndex > 0 || this.#dueIndex > 0) && !this.hasHeardAny;
+  }
+
+  /** Estimates the next snapshot: the last one and the log since, but no more than the data take in memory. */
+  get needs(): SnapshotNeeds {
+    const { appliedIndex: index, keyspace, publishing } = this.#host.machine();
+    const report = this.#report;
+    const grownBytes = report === undefined || report.snapshotIndex === 0 ? Infinity : report.snapshotBytes + report.logBytes;
+    return {
+      snapshotBytes: Math.min(keyspace.usedBytes, grownBytes),
+      index,
+      archivedIndex: Math.max(this.#archivedIndex, publishing.index),
+    };
   }
 
   /** True if a snapshotter has reported to this node since its start. */
@@ -269,9 +289,18 @@ export class Snapshots implements SnapshotApi {
       if (appliedIndex !== this.#counts.at(-1)?.index) this.#counts.push({ index: appliedIndex, dirty, atMs: nowMs });
       if (this.#counts.length > COUNTS_MAX) this.#counts = this.#counts.filter((_, i) => i % 2 === 1);
     }
+    this.#noteDue(nowMs);
     this.#leaderlessSinceMs = this.#host.hasLeader() ? Infinity : Math.min(this.#leaderlessSinceMs, nowMs);
     this.#waiters = this.#waiters.filter(({ session }) => isThere(session));
     return this.#settle();
+  }
+
+  #noteDue(nowMs: number): void {
+    const { appliedIndex, publishing } = this.#host.machine();
+    if (this.#host.wantsRoom?.() !== true || publishing.index >= this.#dueIndex) this.#dueIndex = 0;
+    // Consensus learns of a publication only once this node has found the snapshot, so its wish lags behind.
+    const isSettled = publishing.index === this.#publishedSeen && nowMs - this.#publishedSeenMs >= FOUND_WITHIN_MS;
+    if (this.#dueIndex === 0 && isSettled && this.#host.wantsRoom?.() === true) this.#dueIndex = appliedIndex;
   }
 
   info(): SnapshotInfo {

@@ -1,4 +1,4 @@
-// Decides when the next snapshot is due: by the log since the last one, its age, and requests.
+// Decides when the next snapshot is due: by the log since the last one, its age, requests, and disks that fill.
 import type { SnapshotterOrders } from '../base/interfaces/publisher.ts';
 
 export interface ScheduleRules {
@@ -62,12 +62,19 @@ export class SnapshotSchedule {
     return this.#isRequested() ? this.#orders.snapshotIndexMin : 0;
   }
 
+  /** Entry that the next snapshot waits for, by request or to free the disks; 0: none. */
+  get awaitedIndex(): number {
+    const { snapshotIndexMin, dueIndex = 0 } = this.#orders;
+    const index = Math.max(snapshotIndexMin, dueIndex);
+    return index > this.#index ? index : 0;
+  }
+
   /**
    * Returns true if a snapshot is due. A machine behind the archive catches up first, unless a lot of log has gathered.
    */
   isDue(nowMs: number, appliedIndex: number, isCaughtUp: boolean, data: () => string): boolean {
     if (nowMs < this.notBeforeMs || appliedIndex <= this.#index) return false;
-    if (this.#isRequested() && appliedIndex >= this.#orders.snapshotIndexMin && isCaughtUp) return true;
+    if (this.awaitedIndex > 0 && appliedIndex >= this.awaitedIndex && isCaughtUp) return true;
     const { logBytes: logBytesMin, growsLog, intervalMs } = this.#rules;
     const logBytesMax = growsLog === true ? (this.#orders.logBytesMax ?? 0) : 0;
     const logBytes = Math.max(logBytesMin, Math.min(this.snapshotBytes, logBytesMax));

@@ -640,7 +640,7 @@ export class SnapshotterRun {
         const orders = await publisher.report(progress);
         this.#worker = await this.#turns?.worker(orders.others ?? [], false);
         this.#schedule.order(orders);
-        this.#archiver?.flush(this.#schedule.wantedIndex);
+        this.#archiver?.flush(this.#schedule.awaitedIndex);
       } catch (thrown) {
         if (!(thrown instanceof OperationalError)) throw thrown;
       }

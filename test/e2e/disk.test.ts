@@ -1,13 +1,11 @@
 // A disk that fails under the leader: an fsync that errors, and a file system that is full.
-import { spawnSync } from 'node:child_process';
-import fs from 'node:fs';
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { removeWhole } from '../../src/platform/remove-whole.ts';
-import { startCluster, tempDir, type Cluster } from './lib/cluster.ts';
+import { startCluster, type Cluster } from './lib/cluster.ts';
 import { Load } from './lib/load.ts';
 import { TestNode } from './lib/node-process.ts';
 import { ErrorReply } from './lib/resp.ts';
+import { resize, smallDisk } from './lib/small-disk.ts';
 import { until } from './lib/until.ts';
 
 const CANNOT_WRITE = /ERROR.*the log cannot be written: this node stops acknowledging writes/;
@@ -114,21 +112,8 @@ async function startAgain(cluster: Cluster, directives: readonly string[]): Prom
   return node;
 }
 
-function mountSmall(dir: string, sizeMb: number): string | undefined {
-  fs.mkdirSync(dir, { recursive: true });
-  const mount = spawnSync('mount', ['-t', 'tmpfs', '-o', `size=${sizeMb}m`, 'tmpfs', dir], { encoding: 'utf8' });
-  if (mount.status !== 0) return (mount.error?.message ?? mount.stderr).trim();
-  onTestFinished(() => {
-    spawnSync('umount', ['-l', dir]);
-  });
-  return undefined;
-}
-
 test('a full disk under the leader: no acknowledgement after it, the others go on, and with space it comes back', async (context) => {
-  const mountPoint = path.join(tempDir(), 'small');
-  onTestFinished(() => removeWhole(path.dirname(mountPoint)));
-  const trouble = mountSmall(mountPoint, 12);
-  if (trouble !== undefined) return context.skip(`a tmpfs cannot be mounted here: ${trouble}`);
+  const mountPoint = smallDisk(context, 12);
   const cluster = await startCluster({
     nodeDir: (place, dir) => (place === 0 ? path.join(mountPoint, 'n1') : path.join(dir, `n${place + 1}`)),
   });
@@ -136,9 +121,8 @@ test('a full disk under the leader: no acknowledgement after it, the others go o
   await cluster.lead(failing);
   const load = new Load(cluster.nodes, { valueBytes: 4000 });
   const others = await expectToStepAside(cluster, load, failing, NO_ROOM, 'there is space on its disk');
-  expect(failing.output).toMatch(/ENOSPC/);
-  const remount = spawnSync('mount', ['-o', 'remount,size=400m', mountPoint], { encoding: 'utf8' });
-  expect(remount.status, remount.stderr).toBe(0);
+  expect(failing.output).toMatch(/ENOSPC|no space left/);
+  resize(mountPoint, 400);
   // Nobody restarts it.
   await failing.running.says(/the disk has space for the log again: this node resumes/);
   await failing.waitReady();

@@ -1,8 +1,9 @@
 // A log that has reached its limit: writes are refused before they are proposed, what helps it out and reads go on, and
 // writes come back with the room; on the leader and on a follower that forwards.
-import { expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { entryRecordCount } from '../../src/base/entry.ts';
-import { LOG_FULL, TRIAL_MS } from '../../src/engine/log-quota.ts';
+import { Errors } from '../../src/commands/errors.ts';
+import { DISKS_FULL, LOG_FULL, TRIAL_MS } from '../../src/engine/log-quota.ts';
 import { ManualNode, resp } from '../server/manual-node.ts';
 
 const FULL = /^-MISCONF the leader's log has reached log-disk-bytes-max[^\n]*\r\n$/;
@@ -148,4 +149,64 @@ test('a follower knows nothing yet of another leader; its own full log is no rea
   node.state('follower', 3, 3);
   client.send('SET a 1');
   expect(node.forwards).toHaveLength(1);
+});
+
+describe('disks that are nearly full', () => {
+  const REFUSED = `-${Errors.disksFull}\r\n`;
+  const set = (bytes: number): string => `SET k ${'x'.repeat(bytes)}`;
+  const room = (node: ManualNode, bytes: number): void => node.deliver({ type: 'disk-room', bytes, wantsSnapshot: false });
+
+  test('take the writes that fit, counting those under way, and always a publication', () => {
+    const node = ManualNode.leader();
+    const client = node.connect();
+    room(node, 3000);
+    client.send(set(4000), set(1000), set(1000));
+    client.send(set(1000));
+    room(node, 3000);
+    client.send(set(1500));
+    room(node, 0);
+    client.send(PUBLISH);
+    while (node.commitAll().length > 0);
+    expect(client.take()).toBe(`${REFUSED}+OK\r\n+OK\r\n${REFUSED}${REFUSED}+OK\r\n`);
+  });
+
+  test('refuse a transaction by its whole size', () => {
+    const node = ManualNode.leader();
+    const client = node.connect();
+    room(node, 3000);
+    client.send('MULTI', set(2000), set(2000), 'EXEC');
+    expect(client.take()).toMatch(/QUEUED\r\n-EXECABORT [^\n]*MISCONF the disks/);
+  });
+
+  test('refuse writes that have waited for a leader, if this node becomes one', () => {
+    const node = ManualNode.follower();
+    node.state('follower', 0, 2);
+    const client = node.connect();
+    room(node, 0);
+    client.send(set(10));
+    node.state('leader', 1, 3);
+    expect(client.take()).toBe(REFUSED);
+  });
+
+  test("give a follower's clients the leader's reason", () => {
+    const node = ManualNode.follower();
+    const client = node.connect();
+    client.send(set(10));
+    node.deliver({ type: 'forward-failed', id: node.forwards[0]!.id, reason: DISKS_FULL });
+    client.send(set(10));
+    expect(client.take()).toBe(REFUSED + REFUSED);
+  });
+});
+
+test('on a node whose disk is full, every error names the disk, and an appended write stays uncertain', () => {
+  const node = ManualNode.leader();
+  const [appended, waiting, reader] = [node.connect(), node.connect(), node.connect()];
+  appended.send('SET a 1');
+  waiting.send('SET b 1');
+  node.state('follower', 0, 1);
+  node.deliver({ type: 'log-failed', reason: '/data/log: ENOSPC', isLasting: false });
+  reader.send('GET a');
+  node.clock.pass(30_000);
+  expect(appended.take()).toMatch(/^-UNCERTAIN .*\/data\/log: ENOSPC.*may or may not have been applied/);
+  for (const client of [waiting, reader]) expect(client.take()).toMatch(/^-MISCONF .*\/data\/log: ENOSPC/);
 });

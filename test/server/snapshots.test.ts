@@ -567,3 +567,35 @@ test('a node whose store is its own is told when the cluster has no snapshotter,
   node.clock.pass(SNAPSHOTTER_SILENT_MS + 1);
   expect([snapshots.isUntended, snapshots.working]).toEqual([true, []]);
 });
+
+test('filling disks make one snapshot due at a time, which counts as no request', () => {
+  const node = ManualNode.leader(...STORE);
+  const client = node.connect();
+  node.deliver({ type: 'disk-room', bytes: 1000, wantsSnapshot: true });
+  node.clock.pass(200);
+  const dueIndex = node.machine.appliedIndex;
+  client.send('SET a 1');
+  node.commitAll();
+  client.take();
+  node.clock.pass(200);
+  expect(orders(client)).toMatchObject({ dueIndex, snapshotIndexMin: 0 });
+  published(node, client, dueIndex);
+  node.clock.pass(200);
+  expect(orders(client)).not.toHaveProperty('dueIndex');
+});
+
+test('a congested leader still logs checkpoints, expiry and eviction', () => {
+  const node = ManualNode.leader(...STORE, '--maxmemory-policy', 'allkeys-random');
+  const client = node.connect();
+  client.send('SET soon 1 PX 50', `SET kept ${'x'.repeat(10_000)}`, 'CONFIG SET maxmemory 1gb');
+  while (node.commitAll().length > 0);
+  client.take();
+  Object.defineProperty(node.engine, 'congested', { value: true });
+  node.clock.pass(200);
+  node.engine.derivedBytes = 2 ** 30 - 5000;
+  orders(client, { checkpointBehind: node.machine.appliedIndex });
+  node.clock.pass(200);
+  expect(proposedKinds(node).flat()).toEqual(
+    expect.arrayContaining([RecordKind.checkpoint, RecordKind.expire, RecordKind.evict]),
+  );
+});

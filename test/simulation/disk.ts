@@ -6,7 +6,7 @@
 import { assert } from '../../src/base/assert.ts';
 import { entryError, entryIndex, EntryKind, entryKind, entryTerm, entryTimeMs } from '../../src/base/entry.ts';
 import { LOG_START, type LogBase } from '../../src/base/log-base.ts';
-import type { HardState, LogAppend, LogStore } from '../../src/base/interfaces/log-store.ts';
+import type { DiskSpace, HardState, LogAppend, LogStore } from '../../src/base/interfaces/log-store.ts';
 import { decodeIncarnationChange } from '../../src/log/consensus/incarnations.ts';
 import type { Prng } from '../../src/base/prng.ts';
 import type { SimThread } from './clock.ts';
@@ -28,6 +28,10 @@ class Contents {
 
   get lastIndex(): number {
     return this.base.index + this.entries.length;
+  }
+
+  get bytes(): number {
+    return bytesOf(this.entries);
   }
 
   apply(append: Write, bugs: DiskBugs): void {
@@ -97,6 +101,10 @@ class Contents {
   }
 }
 
+const bytesOf = (entries: readonly Uint8Array[]): number => entries.reduce((sum, entry) => sum + entry.length, 0);
+
+/** Sizes of a disk that can fill, scaled to the few bytes that simulated clients write. */
+export const SMALL_DISK = { totalBytes: 1 << 20, segmentBytes: 1 << 13 } as const;
 const CUT_TOO_FAR = 20;
 /** Interval between checks for space on a full disk. */
 const ROOM_WAIT_MS = 5;
@@ -115,6 +123,8 @@ export interface DiskBugs {
   readonly forgetBaseTerm?: boolean;
   /** Entries that fail verification are used anyway. */
   readonly trustDamage?: boolean;
+  /** The disk tells no size, so the log fills it. */
+  readonly hidesSpace?: boolean;
 }
 
 export interface DiskProfile {
@@ -134,6 +144,8 @@ export class SimDisk {
   failNext = false;
   /** If set, appends wait, even across a restart of the node. */
   isFull = false;
+  /** Bytes that other files leave to the log. */
+  capacityBytes = Infinity;
   /** Number of appends torn by a crash. */
   torn = 0;
   /** Until this time every operation is slow. */
@@ -324,11 +336,14 @@ export class SimLogStore implements LogStore {
     const cutTo = bugs.cutTooFar === true ? Math.min(to + CUT_TOO_FAR, Math.max(to, this.#view.hardState.commit)) : to;
     this.#view.cut(cutTo, bugs);
     this.#disk.onCut(this.base.index);
-    this.#scheduler.at(this.#lastEndMs + 20 * this.#prng.unit(), () => {
+    const cutDisk = (): void => {
       if (this.#disk.store !== this || this.#failed) return;
+      // The real log writes a cut after the appends that wait for space.
+      if (this.#isOutOfSpace) return void this.#scheduler.after(ROOM_WAIT_MS, cutDisk);
       this.#disk.durable.cut(cutTo, bugs);
       this.#disk.onPoint('a cut is on disk');
-    });
+    };
+    this.#scheduler.at(this.#lastEndMs + 20 * this.#prng.unit(), cutDisk);
   }
 
   cutKeeping(bytes: number): number {
@@ -341,7 +356,7 @@ export class SimLogStore implements LogStore {
   }
 
   behind(index: number): number {
-    return this.#view.entries.slice(Math.max(0, index - this.base.index)).reduce((sum, entry) => sum + entry.length, 0);
+    return bytesOf(this.#view.entries.slice(Math.max(0, index - this.base.index)));
   }
 
   #write(own: Write, done: (error?: Error) => void): void {
@@ -358,8 +373,22 @@ export class SimLogStore implements LogStore {
     } else this.#scheduler.at(this.#lastEndMs, () => this.#end(true));
   }
 
+  get #isOutOfSpace(): boolean {
+    const { capacityBytes, durable } = this.#disk;
+    const entries = this.#pending[0]?.append.entries ?? [];
+    return capacityBytes < Infinity && entries.length > 0 && durable.bytes + bytesOf(entries) > capacityBytes;
+  }
+
+  space(): DiskSpace | undefined {
+    const { capacityBytes, durable, bugs } = this.#disk;
+    if (bugs.hidesSpace === true) return undefined;
+    if (capacityBytes === Infinity) return { ...SMALL_DISK, freeBytes: Infinity, preparedBytes: 0 };
+    const waitingBytes = bytesOf(this.#pending.flatMap(({ append }) => append.entries));
+    return { ...SMALL_DISK, freeBytes: capacityBytes - durable.bytes - waitingBytes, preparedBytes: 0 };
+  }
+
   #end(report: boolean): void {
-    if (this.#pending.length > 0 && this.#disk.isFull && !this.#failed) {
+    if (this.#pending.length > 0 && (this.#disk.isFull || this.#isOutOfSpace) && !this.#failed) {
       this.waitsForRoom = 'simulated: the disk is full';
       this.#scheduler.after(ROOM_WAIT_MS, () => this.#end(report));
       return;
@@ -389,7 +418,7 @@ export class SimLogStore implements LogStore {
   }
 
   sizeBytes(): number {
-    return this.#view.entries.reduce((sum, entry) => sum + entry.length, 0);
+    return this.#view.bytes;
   }
 
   close(): void {

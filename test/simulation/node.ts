@@ -343,6 +343,8 @@ export class Life {
         '20',
         '--enable-debug-command',
         'yes',
+        '--snapshotter',
+        sim.filling.keepsSnapshots ? 'yes' : 'no',
         '--min-replicas-to-write',
         String(sim.settings.replicas),
       ]),

@@ -458,6 +458,12 @@ export const SEEDED_BUGS: readonly SeededBug[] = [
     options: { faults: [] },
     rules: ['state machine safety'],
   },
+  {
+    name: 'writes are taken until the disks are full',
+    bugs: { disk: { hidesSpace: true } },
+    options: { snapshots: true, filling: true, faults: ['store-outage'], chaosMs: 10_000 },
+    rules: ['liveness'],
+  },
   // --- snapshots
   {
     name: 'who starts from a snapshot lacks a key',

@@ -17,6 +17,7 @@ import { Consumer } from './consumer.ts';
 import { SimDisk, type DiskBugs } from './disk.ts';
 import { FatalRecords } from './fatal-records.ts';
 import { FAULT_KINDS, Faults, type FaultKind } from './faults.ts';
+import { FillingDisks } from './filling-disks.ts';
 import { MemberWork } from './members.ts';
 import { SimNetwork, type NetworkProfile } from './network.ts';
 import { type Life, SimNode, type NodeBugs } from './node.ts';
@@ -97,6 +98,8 @@ export interface RunOptions {
   /** Whether logs are compacted up to snapshots. If absent, the seed chooses; off in runs with seeded bugs. */
   readonly snapshots?: boolean;
   readonly snapshotProfile?: Partial<SnapshotProfile>;
+  /** Whether the disks are nearly full; needs snapshots. If absent, the seed chooses; off in runs with seeded bugs. */
+  readonly filling?: boolean;
   /** Whether members are added and removed. If absent, the seed chooses; off in runs with seeded bugs. */
   readonly membership?: boolean;
   /**
@@ -171,6 +174,7 @@ export class Simulator {
   readonly faults: Faults;
   readonly workload: Workload;
   readonly snapshots: Snapshots;
+  readonly filling: FillingDisks;
   readonly members: MemberWork;
   readonly witnesses: Witnesses;
   readonly fatal: FatalRecords;
@@ -267,6 +271,9 @@ export class Simulator {
       bugs ?? {},
       options.snapshotProfile ?? {},
     );
+    const fillingPrng = new Prng(seed, 83);
+    const fills = options.filling ?? (bugs === undefined && fillingPrng.chance(0.3));
+    this.filling = new FillingDisks(this, fillingPrng, fills && this.snapshots.enabled);
     const fatalPrng = new Prng(seed, 7);
     this.fatal = new FatalRecords(
       this,
@@ -357,6 +364,7 @@ export class Simulator {
         ...this.judged,
         ...this.snapshots.counts,
         ...this.snapshots.live.counts,
+        ...(this.filling.enabled ? this.filling.counts : {}),
         ...(this.members.enabled ? this.members.counts : {}),
         ...(this.witnesses.enabled ? this.witnesses.counts : {}),
         ...(this.consumer.enabled ? this.consumer.counts : {}),
@@ -386,6 +394,7 @@ export class Simulator {
     this.consumer.start();
     this.snapshots.start();
     this.members.start();
+    this.filling.start();
     this.scheduler.after(500, () => faults.start());
   }
 
@@ -452,6 +461,7 @@ export class Simulator {
     this.#await('changes of members are over, and everybody votes', HEAL_LIMIT_MS, () => this.members.settled);
     this.#everyNodeServes();
     this.#await('the consumer has read all changes', HEAL_LIMIT_MS, () => this.consumer.hasCaughtUp());
+    this.#await('no snapshot is wanted to free a disk', HEAL_LIMIT_MS, () => this.filling.isCalm);
     this.#await('all nodes have applied everything', HEAL_LIMIT_MS, () =>
       this.#present.every((node) => this.#isCurrent(node)),
     );

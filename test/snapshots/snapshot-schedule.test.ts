@@ -35,3 +35,12 @@ test('a snapshot counts as asked for although a later request overtakes the one 
   schedule.begin(112, 0, '', 0);
   expect(schedule.isAskedFor(120)).toBe(false);
 });
+
+test('a snapshot for filling disks is due at once, and is not kept as one that somebody asked for', () => {
+  const schedule = new SnapshotSchedule({ logBytes: 1e9, intervalMs: 1e9 });
+  schedule.order({ snapshotIndexMin: 0, dueIndex: 5 });
+  expect([4, 5].map((applied) => schedule.isDue(0, applied, true, () => ''))).toEqual([false, true]);
+  expect([schedule.isAskedFor(5), schedule.wantedIndex]).toEqual([false, 0]);
+  schedule.begin(5, 0, '', 0);
+  expect(schedule.isDue(0, 9, true, () => '')).toBe(false);
+});

@@ -82,6 +82,8 @@ export type EngineMessage =
   | { readonly type: 'chunk'; readonly id: number; readonly answer: ChunkAnswer }
   /** Limits the size of the log on this node's disk; 0 allows as much as there is room for. */
   | { readonly type: 'limit-log'; readonly bytes: number }
+  /** Sent now and then by a node that keeps snapshots on the log's disk. */
+  | { readonly type: 'snapshot-needs'; readonly needs: SnapshotNeeds }
   /**
    * Changes the members. Answered by `members-changed` once the change is complete, has certainly not begun, or has an
    * unknown outcome.
@@ -159,12 +161,20 @@ export interface MemberVersion {
   readonly hasData?: boolean;
 }
 
+/** Facts from which the disk space for the next snapshot, and for the archive up to it, is estimated. */
+export interface SnapshotNeeds {
+  /** Likely size of a snapshot at entry `index`. */
+  readonly snapshotBytes: number;
+  readonly index: number;
+  readonly archivedIndex: number;
+}
+
 /** Size of this node's log on disk, and what keeps it from being cut. */
 export interface LogState {
   readonly bytes: number;
   /** Limit of `bytes`; 0: none. */
   readonly bytesMax: number;
-  /** True if the log has reached its limit: as leader, this node accepts no more writes. */
+  /** True if the log has reached its limit, or the disks are nearly full: as leader, this node accepts no more writes. */
   readonly isFull: boolean;
   /** Raft id of the follower that still needs the log; 0 if only the lack of a newer snapshot keeps it. */
   readonly heldBy: number;
@@ -229,6 +239,11 @@ export type ConsensusMessage =
   | { readonly type: 'refused-records'; readonly records: readonly Uint8Array[] }
   /** Reports that the log on this node's disk has reached its limit, or is below it again. */
   | { readonly type: 'log-room'; readonly isFull: boolean }
+  /**
+   * Bytes of writes that the disks can still take, and whether a snapshot should free the logs. Sent at each tick while
+   * space is short, and once with Infinity after that.
+   */
+  | { readonly type: 'disk-room'; readonly bytes: number; readonly wantsSnapshot: boolean }
   | { readonly type: 'read-state'; readonly id: number; readonly index: number; readonly timeMs: number }
   | { readonly type: 'read-failed'; readonly id: number }
   | { readonly type: 'transferred'; readonly id: number; readonly error: string | undefined }

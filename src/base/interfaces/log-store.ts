@@ -31,6 +31,17 @@ export interface LogAppend {
   readonly meta?: ReadonlyMap<string, Uint8Array> | undefined;
 }
 
+/** Space on the log's disk. */
+export interface DiskSpace {
+  readonly totalBytes: number;
+  /** Bytes that any file may take, less those of appends that are not written yet. */
+  readonly freeBytes: number;
+  /** Bytes that the log has preallocated and not used. */
+  readonly preparedBytes: number;
+  /** Unit in which the log gives space back. */
+  readonly segmentBytes: number;
+}
+
 export interface LogStore {
   readonly hardState: HardState;
   readonly base: LogBase;
@@ -80,5 +91,7 @@ export interface LogStore {
   readonly waitsForRoom?: string | undefined;
   /** Returns the bytes on disk. Cheap: called many times a second. */
   sizeBytes(): number;
+  /** Measures the disk; undefined if it tells no size. Called many times a second. */
+  space?(): DiskSpace | undefined;
   close(): void;
 }

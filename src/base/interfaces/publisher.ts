@@ -66,6 +66,11 @@ export interface SnapshotterOrders {
   readonly others?: readonly OtherSnapshotter[];
   /** Entry that the next snapshot must include, since someone asked for one; 0: nobody waits. */
   readonly snapshotIndexMin: number;
+  /**
+   * Entry that the next snapshot should include, since disks are filling. Unlike one that was asked for, such a
+   * snapshot may be thinned out. Absent if there is no hurry.
+   */
+  readonly dueIndex?: number;
   /** Log between two snapshots that every member has room for. Absent if that is unknown. */
   readonly logBytesMax?: number;
 }

@@ -5,7 +5,6 @@
 // - A Ready's `messagesAfterPersist` leave only after its entries and hard state, and all before them, are on disk.
 // - The commit index stands in the shared cell before any message or reply carries it.
 // - After the log store fails, this node sends, acknowledges and publishes nothing as leader again.
-// - While its disk is full, this node behaves like a paused one.
 import { must } from '../../base/assert.ts';
 import { copyBytes } from '../../base/bytes.ts';
 import type { ConfigurationAt } from '../../base/configuration.ts';
@@ -14,7 +13,7 @@ import { errorText } from '../../base/errors.ts';
 import { isWitness } from '../../base/incarnation.ts';
 import type { Inquiry, MemberView } from '../../base/inquiry.ts';
 import type { ApplyHistory } from '../../base/interfaces/apply-marks.ts';
-import type { CommittedEntry, EngineMessage, PoisonState, ConsensusLink } from '../../base/interfaces/link.ts';
+import type { CommittedEntry, EngineMessage, PoisonState } from '../../base/interfaces/link.ts';
 import type { PeerIdentity } from '../../base/interfaces/transport.ts';
 import { APPLY_WINDOW_BYTES, COMMITTED_MESSAGE_BYTES_MAX } from '../../base/limits.ts';
 import type { LogBase } from '../../base/log-base.ts';
@@ -22,6 +21,7 @@ import { isSamePlace, type LogPlace } from '../../base/log-place.ts';
 import type { RecordDescription } from '../../base/record-envelope.ts';
 import { RaftNode } from '../raft/raft.ts';
 import { MessageType, type Entry, type Message, type Ready } from '../raft/types.ts';
+import { Absence, refuseIfLogIsNeeded } from './absence.ts';
 import { CachedLog } from './cached-log.ts';
 import { CommitNotifier } from './commit-notifier.ts';
 import type { ConsensusOptions } from './consensus-options.ts';
@@ -33,6 +33,7 @@ import { LogMaintenance } from './log-maintenance.ts';
 import { encodeLogStart } from './log-start.ts';
 import { MemberNews } from './member-news.ts';
 import { MembershipChanges } from './membership-changes.ts';
+import { OwnDisk } from './own-disk.ts';
 import { PeerAdmission } from './peer-admission.ts';
 import {
   decodePeerMessage,
@@ -82,11 +83,7 @@ export class Consensus {
   #heldMessages: Message[] = [];
   #meta = new Map<string, Uint8Array>();
   #failed: string | undefined;
-  /**
-   * True while the disk is full: this node then takes no part in the cluster, with the same guarantees as a paused
-   * node.
-   */
-  #isAway = false;
+  readonly #absence: Absence;
   #stopping = false;
   #stopped = false;
   #draining = false;
@@ -113,7 +110,18 @@ export class Consensus {
     this.#proposals = new ProposalIndex(link);
     this.#queue = new ProposalQueue(this.#raft, link, this.#proposals);
     this.#reads = new ReadRequests(this.#raft, link, () => this.#logTimeMs());
+    const disk = new OwnDisk(options.store);
+    this.#absence = new Absence(options, {
+      disk,
+      leads: () => this.#raft.role === 'leader',
+      changed: () => {
+        this.#publish();
+        this.#leaderNotifier.notify();
+      },
+    });
     this.#maintenance = new LogMaintenance(options, {
+      disk,
+      handOver: (target) => this.#handover.transfer(target, () => undefined),
       log: this.#log,
       raft: this.#raft,
       isConnected,
@@ -260,8 +268,8 @@ export class Consensus {
   #scheduleTick(): void {
     this.#options.clock.after(this.#options.tickMs, () => {
       if (this.#halted) return;
-      this.#checkDiskSpace();
-      if (!this.#isAway)
+      this.#absence.tick();
+      if (!this.#absence.isPaused)
         this.#guard(() => {
           this.#raft.tick(this.#now());
           this.#peers.tick();
@@ -273,6 +281,10 @@ export class Consensus {
         });
       this.#scheduleTick();
     });
+  }
+
+  get #isAway(): boolean {
+    return this.#absence.isAway;
   }
 
   get #halted(): boolean {
@@ -337,6 +349,9 @@ export class Consensus {
       case 'limit-log':
         this.#maintenance.limit(message.bytes);
         return;
+      case 'snapshot-needs':
+        this.#maintenance.keepRoomFor(message.needs);
+        return;
       case 'log-version':
       case 'readiness':
         this.#peers.fromEngine(message);
@@ -396,7 +411,8 @@ export class Consensus {
     this.#peers.markActive(from);
     switch (decoded.kind) {
       case 'raft':
-        if (this.#isAway) return;
+        if (!this.#absence.admits(decoded.message)) return;
+        if (decoded.message.type === MessageType.heartbeatResponse) this.#maintenance.answered(from, decoded.room);
         this.#raft.step(decoded.message, this.#now());
         if (decoded.message.type === MessageType.preVote) this.#peers.sendMembers(from);
         return;
@@ -604,7 +620,8 @@ export class Consensus {
     // The follower's read waits until the commit index reaches it.
     if (message.type === MessageType.readIndexResponse) this.#raft.sendCommit(message.to);
     const filled = this.#filled(message);
-    this.#options.transport.send(message.to, encodeRaftHead(filled), raftBody(filled));
+    const room = message.type === MessageType.heartbeatResponse ? this.#maintenance.roomReport : undefined;
+    this.#options.transport.send(message.to, encodeRaftHead(filled, room), raftBody(filled));
   }
 
   /** Adds to a message what the Raft core does not know. */
@@ -698,26 +715,6 @@ export class Consensus {
     this.#options.link.send({ type: 'refused-records', records: this.#log.refusedRecords() });
   }
 
-  /** Leaves the cluster to the others while the disk is full, and returns once the waiting appends can be written. */
-  #checkDiskSpace(): void {
-    const { store, logger, link } = this.#options;
-    const reason = store.waitsForRoom;
-    if (this.#isAway === (reason !== undefined)) return;
-    this.#isAway = reason !== undefined;
-    this.#publish();
-    if (reason === undefined) {
-      logger.warn({}, 'the disk has space for the log again: this node resumes');
-      link.send({ type: 'log-mended' });
-    } else {
-      logger.error(
-        { reason },
-        'the disk is full: this node acknowledges nothing until there is space for the log; free some space',
-      );
-    }
-    this.#leaderNotifier.notify();
-    if (reason !== undefined) link.send({ type: 'log-failed', reason, isLasting: false });
-  }
-
   #logFailed(reason: string): void {
     this.#failed = reason;
     this.#options.cell.publish(0, this.#raft.term, this.#commit, 0, false);
@@ -759,32 +756,5 @@ export class Consensus {
     this.#options.transport.close();
     this.#options.store.close();
     this.#options.link.send({ type: 'stopped', reason });
-  }
-}
-
-const LOG_UNWRITABLE = 'the log of this node cannot be written';
-
-/**
- * Refuses a message that needs the log while it can't be written, so that no client waits. Returns false for others.
- */
-function refuseIfLogIsNeeded(link: ConsensusLink, message: EngineMessage): boolean {
-  switch (message.type) {
-    case 'propose':
-      link.send({ type: 'refused', id: message.id, reason: LOG_UNWRITABLE });
-      return true;
-    case 'forward':
-      link.send({ type: 'forward-failed', id: message.id, reason: LOG_UNWRITABLE });
-      return true;
-    case 'read-index':
-      link.send({ type: 'read-failed', id: message.id });
-      return true;
-    case 'transfer':
-      link.send({ type: 'transferred', id: message.id, error: LOG_UNWRITABLE });
-      return true;
-    case 'change-members':
-      link.send({ type: 'members-changed', id: message.id, error: LOG_UNWRITABLE });
-      return true;
-    default:
-      return false;
   }
 }

@@ -6,8 +6,10 @@
 // - Nothing is cut while this node has no data: it may rebuild them from an older snapshot and the log.
 // - For a connected follower that starts from a snapshot, the entries after it are kept, up to startKeepBytes, until
 //   the follower is within keepBytesMax of the end. Otherwise it would soon need the next snapshot, and so on.
-// - Entries kept for followers must not leave the log at its limit on disk after a snapshot is published: writes would
-//   stay refused.
+// - Entries kept for followers must not leave the log at its limit, or the disk nearly full, after a snapshot is
+//   published: writes would stay refused.
+// - No entry is kept for a follower whose disk can't take it. That follower is sent the snapshot, which frees its log.
+import { greatest } from '../../base/extremes.ts';
 import { LOG_DISK_BYTES_MIN, MiB } from '../../base/limits.ts';
 import type { LogState } from '../../base/interfaces/link.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
@@ -27,6 +29,10 @@ export interface LogCompactorOptions {
   readonly keepBytesMax: number;
   /** Returns the limit of the log on disk, 0 for none. */
   readonly diskBytesMax: () => number;
+  /** Returns the bytes of writes that this node's disk can still take. */
+  readonly roomBytes: () => number;
+  /** Returns the last entry of each follower whose disk can take no more. */
+  readonly stuckIndexes: () => readonly number[];
   /** Returns the member with data whose snapshot a witness waits for; 0: none. */
   readonly laggard?: () => number;
 }
@@ -105,10 +111,15 @@ export class LogCompactor {
     this.#warn();
   }
 
+  /** Last entry that a published snapshot is known to cover. */
+  get snapshotIndex(): number {
+    return Math.max(this.#published?.index ?? 0, this.#options.log.base.index);
+  }
+
   /** Returns what keeps the log from being cut further. */
   held(): Pick<LogState, 'heldBy' | 'heldAt' | 'heldEntries' | 'heldBytes'> {
     const { log } = this.#options;
-    const snapshot = Math.max(this.#published?.index ?? 0, log.base.index);
+    const snapshot = this.snapshotIndex;
     const { id, has } = this.#need(this.#followers());
     const heldAt = Math.max(Math.min(snapshot, has), log.base.index);
     return {
@@ -174,12 +185,22 @@ export class LogCompactor {
     if (this.#published === undefined || this.#published.index <= log.base.index || raft.loading) return 0;
     const wanted = Math.min(log.cutKeeping(keepBytes), this.#need(followers).has);
     const starting = this.#need(followers.filter(({ id }) => this.#starting.has(id))).has;
-    return Math.min(
-      this.#published.index,
-      raft.status().persistedIndex,
+    const unneeded = Math.min(
       Math.max(wanted, log.cutKeeping(this.#keepBytesMax)),
       Math.max(starting, log.cutKeeping(this.#startKeepBytes)),
     );
+    const unaffordable = Math.max(this.#cutForRoom(), greatest(this.#options.stuckIndexes(), -1) + 1);
+    return Math.min(this.#published.index, raft.status().persistedIndex, Math.max(unneeded, unaffordable));
+  }
+
+  /** Returns the entry up to which the log must go so that it keeps no more for followers than its share of the disk. */
+  #cutForRoom(): number {
+    const { log, roomBytes } = this.#options;
+    const room = roomBytes();
+    if (room === Infinity) return 0;
+    const keptBytes = log.behind(log.base.index) - log.behind(this.snapshotIndex);
+    const keptBytesMax = room === 0 ? 0 : KEEP_SHARE * (room + keptBytes);
+    return keptBytesMax === 0 ? log.lastIndex : log.cutKeeping(log.behind(this.snapshotIndex) + keptBytesMax);
   }
 
   get #keepBytesMax(): number {

@@ -1,14 +1,17 @@
-// Upkeep of the log: cuts it (log-compactor.ts) and watches its size (log-limit.ts). Members with data report their
-// snapshots to witnesses, which cut their logs by these reports (snapshot-holders.ts).
+// Upkeep of the log: cuts it (log-compactor.ts), and watches its size (log-limit.ts) and the members' disks
+// (disk-room.ts). Members with data report their snapshots to witnesses, which cut their logs by these reports
+// (snapshot-holders.ts).
 import { isWitness } from '../../base/incarnation.ts';
-import type { LogState } from '../../base/interfaces/link.ts';
+import type { LogState, SnapshotNeeds } from '../../base/interfaces/link.ts';
 import { quorumOf } from '../raft/membership.ts';
 import type { RaftNode } from '../raft/raft.ts';
 import type { SnapshotOffer } from '../raft/types.ts';
 import type { CachedLog } from './cached-log.ts';
 import type { ConsensusOptions } from './consensus-options.ts';
+import { DiskRoom } from './disk-room.ts';
 import { LOG_KEEP_BYTES, LOG_KEEP_BYTES_MAX, LogCompactor } from './log-compactor.ts';
 import { LogLimit } from './log-limit.ts';
+import type { OwnDisk, RoomReport } from './own-disk.ts';
 import { encodeSnapshotHead } from './peer-message.ts';
 import { SnapshotHolders, type HeldSnapshot } from './snapshot-holders.ts';
 
@@ -18,6 +21,9 @@ const TICKS_BETWEEN_REPORTS = 10;
 export interface LogMaintenanceHost {
   readonly log: CachedLog;
   readonly raft: RaftNode;
+  readonly disk: OwnDisk;
+  /** Begins to hand leadership to this member. */
+  readonly handOver: (target: number) => void;
   readonly isConnected: (node: number) => boolean;
   readonly memberName: (node: number) => string;
   /** Writes these values beside the log. */
@@ -29,6 +35,7 @@ export interface LogMaintenanceHost {
 export class LogMaintenance {
   readonly #compactor: LogCompactor;
   readonly #limit: LogLimit;
+  readonly #room: DiskRoom;
   readonly #transport: ConsensusOptions['transport'];
   readonly #host: LogMaintenanceHost;
   /** Present on a witness. */
@@ -51,6 +58,8 @@ export class LogMaintenance {
       keepBytes: options.logKeepBytes ?? LOG_KEEP_BYTES,
       keepBytesMax: options.logKeepBytesMax ?? LOG_KEEP_BYTES_MAX,
       diskBytesMax: () => this.#limit.bytesMax,
+      roomBytes: () => host.disk.roomBytes,
+      stuckIndexes: () => this.#room.stuckIndexes,
       laggard: () => this.#holders?.laggard ?? 0,
     });
     this.#limit = new LogLimit({
@@ -62,11 +71,14 @@ export class LogMaintenance {
       leads: () => raft.role === 'leader',
       held: () => this.#compactor.held(),
     });
+    this.#room = new DiskRoom({ ...options, ...host, snapshotIndex: () => this.#compactor.snapshotIndex });
   }
 
-  /** Offers the snapshot that a witness chose before its restart. */
+  /** Measures the disk before the first write, and offers the snapshot that a witness chose before its restart. */
   start(): void {
-    const { raft } = this.#host;
+    const { raft, disk } = this.#host;
+    disk.measure();
+    this.#room.tick();
     const chosen = this.#holders?.chosen;
     if (chosen === undefined || raft.entryTerm(chosen.index) !== chosen.term) return;
     // The commit index on disk may be older than the snapshot.
@@ -113,13 +125,29 @@ export class LogMaintenance {
     this.#limit.bytesMax = bytesMax;
   }
 
+  keepRoomFor(needs: SnapshotNeeds): void {
+    this.#host.disk.snapshotNeeds = needs;
+  }
+
+  /** Report that this node adds to its answers to heartbeats. */
+  get roomReport(): RoomReport | undefined {
+    return this.#host.disk.report;
+  }
+
+  /** Handles a follower's answer to a heartbeat. */
+  answered(from: number, report: RoomReport | undefined): void {
+    this.#room.answered(from, report);
+  }
+
   state(): LogState {
-    return this.#limit.state();
+    const state = this.#limit.state();
+    return { ...state, isFull: state.isFull || this.#room.isFull };
   }
 
   tick(): void {
     this.#compactor.tick();
     this.#limit.tick();
+    this.#room.tick();
     if (++this.#ticks % TICKS_BETWEEN_REPORTS === 0) this.#report();
   }
 }

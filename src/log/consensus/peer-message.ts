@@ -3,8 +3,9 @@
 //
 // Heads; the first element is the kind:
 //  [1, type, term, index, logTerm, commit, reject, hint, context, transfer, timeMs]   Raft message; body: its entries,
-//                                                                                     or
-//                                one part, the reference of a snapshot
+//                                or one part, the reference of a snapshot. A follower that is short of disk space adds
+//                                roomBytes, lastIndex and needsSnapshot (own-disk.ts) to its answers to heartbeats;
+//                                releases before 0.10.2 ignore them
 //  [2, id, term, count]          records forwarded to the leader of `term`; body: one part, the records
 //  [3, id, term, reason]         the leader of `term` refuses the forwarded records `id`
 //  [4, node, incarnation, index] the committed entry `index` names this data directory for member `node`
@@ -33,12 +34,13 @@ import { isPlaceOfRecord } from '../../base/record-envelope.ts';
 import { NO_REFERENCE } from '../raft/message.ts';
 import { MessageType, type Entry, type Message, type NodeId } from '../raft/types.ts';
 import type { DirectoryReport, Naming } from './incarnations.ts';
+import type { RoomReport } from './own-disk.ts';
 import { packPlain, unpackPlain } from './plain-list.ts';
 import { isStanding, type PoisonMessage } from './poison-records.ts';
 import type { HeldSnapshot } from './snapshot-holders.ts';
 
 export type PeerMessage =
-  | { readonly kind: 'raft'; readonly message: Message }
+  | { readonly kind: 'raft'; readonly message: Message; readonly room: RoomReport | undefined }
   | {
       readonly kind: 'forward';
       readonly id: number;
@@ -73,8 +75,9 @@ const packr = new Packr({ useRecords: false, int64AsType: 'number' });
 const NO_BODY: readonly Uint8Array[] = [];
 const MESSAGE_TYPE_MAX = greatest(Object.values(MessageType));
 
-export function encodeRaftHead(m: Message): Uint8Array {
+export function encodeRaftHead(m: Message, room?: RoomReport): Uint8Array {
   const list = [1, m.type, m.term, m.index, m.logTerm, m.commit, m.reject, m.hint, m.context, m.transfer, m.timeMs];
+  if (room !== undefined) list.push(room.roomBytes, room.lastIndex, room.needsSnapshot);
   return packPlain(list) ?? packr.pack(list);
 }
 
@@ -222,7 +225,7 @@ export function parsedJson(text: unknown): unknown {
 }
 
 function decodeRaft(from: NodeId, to: NodeId, list: unknown[], body: readonly Uint8Array[]): PeerMessage | string {
-  const [, type, term, index, logTerm, commit, reject, hint, context, transfer, timeMs] = list;
+  const [, type, term, index, logTerm, commit, reject, hint, context, transfer, timeMs, roomBytes, lastIndex] = list;
   if (
     !isCount(type) ||
     type < 1 ||
@@ -250,6 +253,8 @@ function decodeRaft(from: NodeId, to: NodeId, list: unknown[], body: readonly Ui
   }
   return {
     kind: 'raft',
+    room:
+      isCount(roomBytes) && isCount(lastIndex) ? { roomBytes, lastIndex, needsSnapshot: list[13] === true } : undefined,
     message: {
       type: type as MessageType,
       from,

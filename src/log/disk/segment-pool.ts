@@ -10,6 +10,7 @@ import * as fs from 'node:fs';
 import { setTimeout as after } from 'node:timers/promises';
 import { assert, must } from '../../base/assert.ts';
 import { errorText } from '../../base/errors.ts';
+import type { DiskSpace } from '../../base/interfaces/log-store.ts';
 import { MiB } from '../../base/limits.ts';
 import { freeGradually } from '../../platform/free-gradually.ts';
 import { syncPath, syncPathAside } from '../../platform/fsync.ts';
@@ -26,6 +27,8 @@ const HASTY_SEGMENT_BYTES = 1 * MiB;
 const SPARES_MAX = 4;
 /** Free disk space, in segments, required for making spares that are not needed next. */
 const ROOM_SEGMENTS_MIN = 64;
+/** Free disk space, in segments, below which a cut segment is removed: a spare's space is of no use to a snapshot. */
+const KEEP_ROOM_SEGMENTS_MIN = 16;
 /** Shares of the active segment that are full when a spare for the next one is begun, and when it must be ready. */
 const BEGIN_SHARE = 0.25;
 const READY_SHARE = 0.75;
@@ -60,6 +63,8 @@ export class SegmentPool {
   /** Number of segments begun, an estimate of how many a burst may need. */
   #begun = 0;
   #isSupplying = false;
+  /** Bytes of the spare that is being written, or turned into a segment. */
+  #makingBytes = 0;
   /** True once the log takes no more writes, so no segment is prepared. */
   #halted = false;
   /** Place of the segment during which no spare could be written. */
@@ -187,7 +192,9 @@ export class SegmentPool {
       while (this.#isOpen && !(making === undefined && this.#isSupplied)) {
         if (this.#prepared === undefined && this.#spares.length > 0) {
           const spare = this.#takeSpare();
+          this.#makingBytes += this.#segmentBytes;
           if (spare !== undefined) await this.#prepare(spare).catch((thrown: unknown) => this.#putBack(spare, thrown));
+          this.#makingBytes -= this.#segmentBytes;
           continue;
         }
         if (making === undefined) {
@@ -201,6 +208,7 @@ export class SegmentPool {
         }
         if (!(await this.#sliceIsDue(making.share))) continue;
         const made = await making.writeNext();
+        this.#makingBytes = made === undefined ? making.share * this.#segmentBytes : 0;
         if (made === undefined) continue;
         this.#spares.push(made);
         making = undefined;
@@ -216,6 +224,7 @@ export class SegmentPool {
         );
     } finally {
       await making?.abandon().catch(() => {});
+      this.#makingBytes = 0;
       this.#isSupplying = false;
     }
   }
@@ -314,7 +323,8 @@ export class SegmentPool {
 
   async #remove(segment: Segment): Promise<void> {
     const isFit = segment.bytes === this.#segmentBytes && !(this.#keys.encrypts && segment.form.keyId === undefined);
-    const isWanted = isFit && this.#spares.length < SPARES_MAX;
+    const hasRoom = (this.space()?.freeBytes ?? Infinity) >= KEEP_ROOM_SEGMENTS_MIN * this.#segmentBytes;
+    const isWanted = isFit && hasRoom && this.#spares.length < SPARES_MAX;
     if (isWanted && (await this.#keepAsSpare(segment))) return;
     // No blocks are freed while the file is open; if it can't be opened, all are freed at once.
     const file = await fs.promises.open(segment.path, 'r+').catch(() => undefined);
@@ -325,6 +335,8 @@ export class SegmentPool {
     } finally {
       await file?.close();
     }
+    // There may be room for the next segment by now.
+    this.#failedAt = undefined;
   }
 
   /** Returns false if the segment can't be renamed: a new name may need room on a full disk. */
@@ -353,6 +365,24 @@ export class SegmentPool {
   /** Returns the size of the log, without spares. */
   sizeBytes(): number {
     return this.#fullBytes + must(this.#segments.at(-1)).bytes + (this.#prepared?.bytes ?? 0);
+  }
+
+  /** Returns undefined if the file system tells no size. A fault of the disk shows at the next append. */
+  space(): DiskSpace | undefined {
+    let disk: fs.StatsFs;
+    try {
+      disk = fs.statfsSync(this.#dir);
+    } catch {
+      return undefined;
+    }
+    if (disk.blocks === 0) return undefined;
+    const active = must(this.#segments.at(-1));
+    const sparesBytes = this.#spares.length * this.#segmentBytes;
+    const preparedBytes = active.bytes - active.end + (this.#prepared?.bytes ?? 0) + sparesBytes + this.#makingBytes;
+    // The log takes free space only in whole segments, of which those made at once are the smallest.
+    const stepBytes = Math.min(this.#segmentBytes, HASTY_SEGMENT_BYTES);
+    const freeBytes = Math.floor((disk.bavail * disk.bsize) / stepBytes) * stepBytes;
+    return { totalBytes: disk.blocks * disk.bsize, freeBytes, preparedBytes, segmentBytes: this.#segmentBytes };
   }
 
   close(): void {

@@ -23,10 +23,10 @@ import { assert, must } from '../../base/assert.ts';
 import { copyBytes } from '../../base/bytes.ts';
 import { ENTRY_HEADER_BYTES, entryIndex, entryTimeMs } from '../../base/entry.ts';
 import { OperationalError, errorText } from '../../base/errors.ts';
-import { ENTRY_BYTES_MAX, KiB, MiB } from '../../base/limits.ts';
+import { ENTRY_BYTES_MAX, KiB, MiB, LOG_SEGMENT_BYTES } from '../../base/limits.ts';
 import { LOG_START, type LogBase } from '../../base/log-base.ts';
 import { LogShape } from '../../base/log-shape.ts';
-import type { HardState, LogAppend, LogStore } from '../../base/interfaces/log-store.ts';
+import type { DiskSpace, HardState, LogAppend, LogStore } from '../../base/interfaces/log-store.ts';
 import { isOutOfDescriptors } from '../../platform/open-files.ts';
 import { writeAll } from '../../platform/write-all.ts';
 import { encoded, type EntryForm } from './entry-form.ts';
@@ -42,7 +42,6 @@ import type { RecoveredLog } from './wal-recovery.ts';
 import { SEGMENT_HEADER_BYTES, createLogDirectory, isOutOfRoom } from './wal-segment.ts';
 import type { LogIdentity, Segment } from './wal-segment.ts';
 
-const SEGMENT_BYTES = 16 * MiB;
 /** Size of a log's first segment, which is made at once. */
 const FIRST_SEGMENT_BYTES = 1 * MiB;
 /** Largest append that is written at once; the thread pool writes larger ones in slices. */
@@ -175,7 +174,7 @@ class SegmentedLog implements WalLog {
     this.#written = found.state;
     this.#writtenValues = new Map(found.values);
     this.#direct = DirectWriter.open(this.#active.path);
-    this.#segmentBytes = options.segmentBytes ?? SEGMENT_BYTES;
+    this.#segmentBytes = options.segmentBytes ?? LOG_SEGMENT_BYTES;
     this.#pool = new SegmentPool(options, this.#segmentBytes, found);
     this.#trim();
   }
@@ -517,6 +516,13 @@ class SegmentedLog implements WalLog {
 
   sizeBytes(): number {
     return this.#pool.sizeBytes();
+  }
+
+  space(): DiskSpace | undefined {
+    const disk = this.#pool.space();
+    if (disk === undefined) return undefined;
+    const waitingBytes = this.#queue.reduce((sum, { entries }) => sum + bytesOf(entries), 0);
+    return { ...disk, freeBytes: disk.freeBytes - waitingBytes };
   }
 
   /** Closes the log. A job being written in slices is finished first, without a call of its `done`. */

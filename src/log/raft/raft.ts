@@ -438,6 +438,10 @@ export class RaftNode {
     return ready;
   }
 
+  isMuted(id: NodeId): boolean {
+    return this.#core.isMuted(id);
+  }
+
   status(): RaftStatus {
     const core = this.#core;
     const { leadership, log } = core;

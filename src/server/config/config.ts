@@ -97,12 +97,15 @@ export class Config {
     undefined;
   /** True also for the node's own store. */
   readonly hasObjectStore: boolean;
+  /** True if snapshots are made, and kept in the data directory. */
+  readonly keepsSnapshots: boolean;
 
   /** `cluster`: the machine; undefined: settings come from the file. */
   constructor(loaded: LoadedConfig, files: ConfigFiles, cluster?: ClusterSettings) {
     this.#values = { ...loaded.values };
     this.#file = loaded.file;
     this.hasObjectStore = loaded.values['object-store'] !== '' || hasOwnStore(loaded);
+    this.keepsSnapshots = hasOwnStore(loaded) && loaded.values.snapshotter;
     this.files = files;
     this.users = loaded.users;
     this.#given = new Set(loaded.sources.keys());

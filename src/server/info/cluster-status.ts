@@ -1,7 +1,7 @@
 // Shows the Raft group to the server: members, their progress, and requests that only consensus can carry out (WAIT,
 // leadership transfers, changes of members). Owns the last status from consensus, and the clients in WAIT.
 import type { MemberAddress } from '../../base/configuration.ts';
-import type { PoisonState, LogState, MemberChange, MemberState } from '../../base/interfaces/link.ts';
+import type { PoisonState, LogFailure, LogState, MemberChange, MemberState } from '../../base/interfaces/link.ts';
 import type { LogPlace } from '../../base/log-place.ts';
 import type { GroupMember, RaftStatus, SessionApi } from '../../commands/api.ts';
 import { Errors } from '../../commands/errors.ts';
@@ -30,6 +30,16 @@ export interface ClusterLog extends LogState {
 /** Intervals between requests for the status: normally, and while a client WAITs. */
 const STATUS_IDLE_MS = 1000;
 const STATUS_WAITING_MS = 10;
+
+/** A node whose log can't be written knows no leader, but that is not what its clients need to hear. */
+function explainByDisk(error: string, { reason, isLasting }: LogFailure): string {
+  const cause = `the log of this node cannot be written (${reason})`;
+  if (error === Errors.uncertain)
+    return `UNCERTAIN the write was appended to the log but ${cause}: it may or may not have been applied`;
+  if (error !== Errors.clusterDown && error !== Errors.loading) return error;
+  const until = isLasting ? 'its disk is repaired and it is restarted' : 'there is space on its disk';
+  return `MISCONF ${cause}; it accepts no writes until ${until}`;
+}
 
 export class ClusterStatus {
   readonly #server: Host;
@@ -74,8 +84,10 @@ export class ClusterStatus {
     return this.#whyNoMajority === undefined || this.#server.engine.leader !== 0 ? undefined : this.#whyNoMajority;
   }
 
-  /** Adds the reason to an error that comes from the lack of a majority. Returns any other error as it is. */
+  /** Gives the reason in an error that comes from this node's disk, or from the lack of a majority. */
   explain(error: string): string {
+    const { logFailure } = this.#server.engine;
+    if (logFailure !== undefined) return explainByDisk(error, logFailure);
     const reason = error === Errors.clusterDown || error === Errors.loading ? this.waitingReason : undefined;
     return reason === undefined ? error : `${Errors.clusterDown}; ${reason}`;
   }

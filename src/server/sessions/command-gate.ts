@@ -8,6 +8,7 @@ import type { Args } from '../../resp/args.ts';
 import { clientAddressOf, endpointOf } from '../announced.ts';
 import type { ServerHost } from '../host.ts';
 import { stopsBefore } from '../info/metrics-source.ts';
+import { sizeOf } from '../memory-gate.ts';
 import { subscribedError } from '../pubsub/client-feeds.ts';
 import type { ConnectionAdmission } from './connection-admission.ts';
 import { SessionMode } from './session-modes.ts';
@@ -166,10 +167,7 @@ export class CommandGate {
         config: { values },
       },
     } = this.#server;
-    if (engine.logFailure !== undefined && engine.leader === 0) {
-      const { reason, isLasting } = engine.logFailure;
-      return `MISCONF the log of this node cannot be written (${reason}); it accepts no writes until ${isLasting ? 'its disk is repaired and it is restarted' : 'there is space on its disk'}`;
-    }
+    if (engine.logFailure !== undefined && engine.leader === 0) return this.#server.group.explain(Errors.clusterDown);
     // Only clients in cluster mode send READONLY, to a supposed replica. One that writes here doesn't know the new
     // leader yet.
     const redirects =
@@ -191,7 +189,8 @@ export class CommandGate {
       // Scripts lack the `write` flag: they may read, and learn of this when they write.
       if ((spec.name === 'exec' || spec.flags.includes('write')) && !this.#server.group.hasReplicasToWrite)
         return Errors.noReplicas;
-      if (engine.logQuota.isFull) return Errors.logFull;
+      const shortage = engine.logQuota.refusal(spec.name === 'exec' ? session.transaction.bytes : sizeOf(args));
+      if (shortage !== undefined) return shortage;
     }
     return this.#server.memory.refusal(session, spec, args);
   }

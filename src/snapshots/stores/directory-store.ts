@@ -14,9 +14,10 @@ import type { BigIntStats } from 'node:fs';
 import * as fs from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
+import type { Reserve } from '../../base/disk-reserve.ts';
 import { OperationalError, errorText } from '../../base/errors.ts';
 import type { OperationalCode } from '../../base/errors.ts';
-import { KiB, MiB } from '../../base/limits.ts';
+import { KiB } from '../../base/limits.ts';
 import type {
   ByteRange,
   ByteSource,
@@ -30,6 +31,7 @@ import type {
   PutOptions,
   PutResult,
 } from '../../base/interfaces/object-store.ts';
+import { FreeSpace } from '../../platform/free-space.ts';
 import { SlicedFile, syncPathAside } from '../../platform/fsync.ts';
 import { ContentCheck, DAMAGED_ADVICE, SOURCE_ADVICE, assertGet, assertKey } from './object-check.ts';
 
@@ -44,12 +46,9 @@ const MAKE_ATTEMPTS_MAX = 10;
 const TEMPORARY = /^\.put-(.*)-(\d+)-[0-9a-f]{16}$/;
 const HOST = hostname();
 
-/** Bytes written between checks of the free space. */
-const CHECK_BYTES = 16 * MiB;
-
 export interface DirectoryStoreOptions {
-  /** Space to leave free for others: a share of the disk, or `bytesMax` if that is less. */
-  readonly leave?: { readonly share: number; readonly bytesMax: number };
+  /** Space to leave free for a log on the same disk. */
+  readonly leave?: Reserve;
   /** Called before each step of a put in tests, and may throw. */
   readonly before?: (step: PutStep, key: string) => void;
 }
@@ -84,20 +83,6 @@ export class DirectoryStore implements ObjectStore {
     this.#leave = leave;
   }
 
-  /** Throws if the disk's free space is at its limit. */
-  async #leaveRoom(what: string): Promise<void> {
-    if (this.#leave === undefined) return;
-    const { bsize, blocks, bavail } = await fs.statfs(this.#root);
-    const left = Math.min(this.#leave.bytesMax, this.#leave.share * blocks * bsize);
-    if (bavail * bsize >= left) return;
-    throw new OperationalError(
-      'OBJECT_STORE_FULL',
-      `${what}: the disk has ${Math.round((bavail * bsize) / MiB)} MiB left, and the last ` +
-        `${Math.round(left / MiB)} MiB are reserved for the log on the same disk; free some space, or set ` +
-        'object-store to another disk or a bucket',
-    );
-  }
-
   async put(key: string, source: ByteSource, options: PutOptions = {}): Promise<PutResult> {
     assertKey(key);
     const path = join(this.#root, key);
@@ -109,15 +94,18 @@ export class DirectoryStore implements ObjectStore {
     try {
       const check = new ContentCheck(options);
       const sliced = new SlicedFile(file);
-      let checkAt = 0;
+      const space = this.#leave && new FreeSpace(this.#root, this.#leave);
       // Translate only errors of the file, not of the source.
       for await (const chunk of source) {
         check.update(chunk);
-        if (check.bytes >= checkAt) {
-          await translated(what, () => this.#leaveRoom(what));
-          checkAt = check.bytes + CHECK_BYTES;
-        }
         await translated(what, async () => {
+          const shortage = space?.take(chunk.length);
+          if (shortage !== undefined)
+            throw new OperationalError(
+              'OBJECT_STORE_FULL',
+              `${what}: the disk ${shortage} on the same disk; free some space, or set object-store to another disk ` +
+                'or a bucket',
+            );
           this.#before('write', key);
           await sliced.append(chunk);
         });

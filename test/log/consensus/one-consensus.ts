@@ -3,12 +3,13 @@ import { expect } from 'vitest';
 import { EntryKind, entryIndex, entryTerm, makeEntry, sealEntry } from '../../../src/base/entry.ts';
 import { LOG_START, type LogBase } from '../../../src/base/log-base.ts';
 import type { ConsensusMessage, EngineMessage } from '../../../src/base/interfaces/link.ts';
-import type { HardState, LogAppend, LogStore } from '../../../src/base/interfaces/log-store.ts';
+import type { DiskSpace, HardState, LogAppend, LogStore } from '../../../src/base/interfaces/log-store.ts';
 import type { FeedAnswer, ObserverEvents } from '../../../src/base/interfaces/observers.ts';
 import type { TransportEvents } from '../../../src/base/interfaces/transport.ts';
 import { entryOf } from '../../../src/log/consensus/cached-log.ts';
 import type { ConsensusOptions } from '../../../src/log/consensus/consensus-options.ts';
 import { Consensus } from '../../../src/log/consensus/consensus.ts';
+import type { RoomReport } from '../../../src/log/consensus/own-disk.ts';
 import {
   decodePeerMessage,
   encodeRaftHead,
@@ -84,8 +85,14 @@ export class MemoryStore implements LogStore {
   cutKeeping(): number {
     return this.lastIndex;
   }
-  behind(): number {
-    return 0;
+  behind(index: number): number {
+    if (this.disk === undefined) return 0;
+    return this.entries.slice(Math.max(0, index - this.base.index)).reduce((sum, bytes) => sum + bytes.length, 0);
+  }
+  /** Disk without the log's entries. Only a store that has one tells its sizes. */
+  disk: DiskSpace | undefined;
+  space(): DiskSpace | undefined {
+    return this.disk && { ...this.disk, freeBytes: this.disk.freeBytes - this.behind(0) };
   }
   /** On disk, as the test says. */
   size = 0;
@@ -175,9 +182,9 @@ export class Follower {
     this.receive(MessageType.append, from, { term, index, logTerm, entries, commit });
   }
 
-  receive(type: MessageType, from: number, fields: Partial<Message>): void {
+  receive(type: MessageType, from: number, fields: Partial<Message>, room?: RoomReport): void {
     const message = makeMessage(type, from, 1, 0, fields);
-    this.#events.message(from, encodeRaftHead(message), raftBody(message));
+    this.#events.message(from, encodeRaftHead(message, room), raftBody(message));
     this.clock.pass(5);
   }
 

@@ -1,0 +1,139 @@
+// Room on the members' disks, as the leader knows it: from its own disk (own-disk.ts), and from the reports that
+// followers add to their answers. Decides how many bytes of writes the engine may take, and when a snapshot must free
+// the logs.
+//
+// What must hold:
+// - Writes are taken only while the leader and a quorum have room for them. Members' disks usually fill together, so
+//   this leaves a quorum with space for the checkpoints and the publication of a snapshot.
+// - A minority without room stops no writes: a leader among it hands over, and a follower is sent a snapshot.
+import type { ConsensusLink } from '../../base/interfaces/link.ts';
+import type { Logger } from '../../base/interfaces/logger.ts';
+import { MiB } from '../../base/limits.ts';
+import { quorumOf } from '../raft/membership.ts';
+import { quorumValue } from '../raft/quorum.ts';
+import type { RaftNode } from '../raft/raft.ts';
+import type { CachedLog } from './cached-log.ts';
+import { AMPLE_BYTES, type OwnDisk, type RoomReport } from './own-disk.ts';
+
+/** Election timeouts between two attempts to hand over. Writes wait during each. */
+const HANDOVER_ELECTIONS = 10;
+
+export interface DiskRoomOptions {
+  readonly id: number;
+  readonly link: ConsensusLink;
+  readonly logger: Logger;
+  readonly electionTicks: number;
+  readonly disk: OwnDisk;
+  readonly log: CachedLog;
+  readonly raft: RaftNode;
+  readonly memberName: (node: number) => string;
+  /** Returns the last entry of the newest published snapshot. */
+  readonly snapshotIndex: () => number;
+  readonly handOver: (target: number) => void;
+}
+
+export class DiskRoom {
+  readonly #options: DiskRoomOptions;
+  /** Last answer of each follower, and its tick. Those with ample room, or of an older release, add no report. */
+  readonly #answers = new Map<number, { readonly report: RoomReport | undefined; readonly tick: number }>();
+  #ticks = 0;
+  #handoverTick = 0;
+  #roomBytes = Infinity;
+  #wantsSnapshot = false;
+  #isShort = false;
+
+  constructor(options: DiskRoomOptions) {
+    this.#options = options;
+  }
+
+  /** True if this node refuses writes for lack of room, or would as leader. */
+  get isFull(): boolean {
+    return this.#roomBytes === 0;
+  }
+
+  answered(from: number, report: RoomReport | undefined): void {
+    this.#answers.set(from, { report, tick: this.#ticks });
+  }
+
+  /** Returns the last entry of each follower that can take no more, and goes on only after a snapshot beyond that. */
+  get stuckIndexes(): number[] {
+    if (this.#options.raft.role !== 'leader') return [];
+    return this.#followers.flatMap((id) => {
+      const report = this.#answers.get(id)?.report;
+      return report?.needsSnapshot === true ? report.lastIndex : [];
+    });
+  }
+
+  /** Followers that have answered lately. A node whose disk is quite full answers nothing. */
+  get #followers(): number[] {
+    const oldest = this.#ticks - this.#options.electionTicks;
+    return [...this.#answers].flatMap(([id, { tick }]) => (tick >= oldest ? id : []));
+  }
+
+  /** Returns the bytes that fit on a member's disk once it has the leader's whole log, up to AMPLE_BYTES; −1 if it does not answer. */
+  #roomOf(id: number): number {
+    const { id: self, disk, log, raft } = this.#options;
+    if (id === self) return Math.min(disk.roomBytes, AMPLE_BYTES);
+    if (!this.#followers.includes(id) || raft.isMuted(id)) return -1;
+    const report = this.#answers.get(id)?.report;
+    return report === undefined ? AMPLE_BYTES : Math.max(0, report.roomBytes - log.behind(report.lastIndex));
+  }
+
+  tick(): void {
+    const { link, disk, raft } = this.#options;
+    this.#ticks++;
+    const leads = raft.role === 'leader';
+    const quorumRoom = leads ? quorumValue(quorumOf(raft.configuration), (id) => this.#roomOf(id)) : Infinity;
+    // Without a quorum nothing is committed, and the disks are not the reason. The last verdict then stands.
+    const roomBytes = Math.min(disk.roomBytes, quorumRoom < 0 ? this.#roomBytes : quorumRoom, AMPLE_BYTES);
+    const wasCalm = this.#roomBytes === Infinity && !this.#wantsSnapshot;
+    this.#roomBytes = roomBytes === AMPLE_BYTES ? Infinity : roomBytes;
+    this.#wantsSnapshot = leads && this.#isSnapshotWanted();
+    // The engine counts its writes down from this figure, so it needs a new one even if the figure is the same.
+    if (!wasCalm || this.#roomBytes !== Infinity || this.#wantsSnapshot)
+      link.send({ type: 'disk-room', bytes: this.#roomBytes, wantsSnapshot: this.#wantsSnapshot });
+    if (leads && disk.roomBytes < disk.worthBytes && quorumRoom >= disk.segmentBytes) this.#handOver();
+    this.#log();
+  }
+
+  /** A snapshot begins when the log has used half of the least room, so that it ends before writes are refused. */
+  #isSnapshotWanted(): boolean {
+    const { disk, log, snapshotIndex } = this.#options;
+    const index = snapshotIndex();
+    if (this.stuckIndexes.some((lastIndex) => lastIndex >= index)) return true;
+    const rooms = this.#followers.map((id) => this.#roomOf(id)).filter((room) => room >= 0 && room < AMPLE_BYTES);
+    const leastRoom = rooms.reduce((least, room) => Math.min(least, room), disk.roomBytes);
+    // One member that stays short of room must not cause one snapshot after another.
+    const bytesMax = Math.min(this.#roomBytes, Math.max(leastRoom, disk.segmentBytes));
+    return bytesMax < Infinity && log.behind(index) > Math.max(bytesMax, disk.worthBytes);
+  }
+
+  #handOver(): void {
+    const { logger, raft, disk, electionTicks, memberName, handOver } = this.#options;
+    if (this.#ticks < this.#handoverTick) return;
+    const [target] = raft.configuration.voters
+      .filter((id) => raft.hasData(id) && this.#roomOf(id) >= disk.segmentBytes)
+      .sort((a, b) => this.#roomOf(b) - this.#roomOf(a));
+    if (target === undefined) return;
+    this.#handoverTick = this.#ticks + HANDOVER_ELECTIONS * electionTicks;
+    logger.warn({ to: memberName(target) }, 'handing leadership to a member with more free disk space');
+    handOver(target);
+  }
+
+  #log(): void {
+    const { id: self, logger, disk, raft, memberName } = this.#options;
+    // The second limit lies higher, so that a disk at the first one does not fill the operator's log.
+    const isShort = this.#roomBytes <= (this.#isShort ? 2 * disk.worthBytes : disk.worthBytes / 2) && this.#roomBytes < Infinity;
+    if (isShort === this.#isShort) return;
+    this.#isShort = isShort;
+    const megabytesFree = Math.round(disk.freeBytes / MiB);
+    if (!isShort) return logger.warn({ megabytesFree }, 'there is disk space for writes again');
+    if (raft.role !== 'leader')
+      return logger.warn({ megabytesFree }, 'the disk of this follower is nearly full; free some space');
+    const members = [self, ...this.#followers].filter((id) => this.#roomOf(id) <= disk.worthBytes);
+    logger.error(
+      { megabytesFree, members: members.map(memberName).join(', ') },
+      'the disks are nearly full: writes are refused until a snapshot has freed the log',
+    );
+  }
+}

@@ -1,0 +1,181 @@
+// Disks that fill, in consensus: the room that the engine is told, the wish for a snapshot, the handover, and a
+// follower that declines entries.
+import { describe, expect, test } from 'vitest';
+import { EntryKind, makeEntry } from '../../../src/base/entry.ts';
+import { KiB, MiB } from '../../../src/base/limits.ts';
+import type { RoomReport } from '../../../src/log/consensus/own-disk.ts';
+import { MessageType } from '../../../src/log/raft/types.ts';
+import { entry, Follower } from './one-consensus.ts';
+
+const TICK_MS = 50;
+/** The reserve of this disk is 1 MiB, and a log of 8 KiB is worth a snapshot. */
+const DISK = { totalBytes: 8 * MiB, preparedBytes: 0, segmentBytes: 64 * KiB };
+const RESERVE = MiB;
+const OFFER = { term: 1, reference: Uint8Array.of(1) };
+
+const withRoom = (roomBytes: number, names?: readonly string[]): Follower =>
+  new Follower(names, (store) => (store.disk = { ...DISK, freeBytes: RESERVE + roomBytes }));
+
+function told(node: Follower) {
+  const message = node.reported.findLast((one) => one.message.type === 'disk-room')?.message;
+  return message?.type === 'disk-room' ? message : undefined;
+}
+
+function leader(roomBytes: number): Follower {
+  const node = withRoom(roomBytes);
+  for (const id of [2, 3]) node.connect(id);
+  node.clock.pass(500);
+  node.receive(MessageType.preVoteResponse, 2, { term: 1 });
+  node.receive(MessageType.voteResponse, 2, { term: 1 });
+  acknowledge(node, 2, 3);
+  return node;
+}
+
+function acknowledge(node: Follower, ...ids: number[]): void {
+  for (const id of ids) {
+    const { context } = node.sentOf(MessageType.append).findLast(({ to }) => to === id)!;
+    node.receive(MessageType.appendResponse, id, { term: 1, index: node.store.lastIndex, context });
+  }
+}
+
+/** Followers 2 and 3 answer a heartbeat, with these reports; null: not at all. */
+function answer(node: Follower, ...rooms: (Partial<RoomReport> | undefined | null)[]): void {
+  rooms.forEach((room, i) => {
+    const report = room && { roomBytes: 0, lastIndex: node.store.lastIndex, needsSnapshot: false, ...room };
+    if (report !== null) node.receive(MessageType.heartbeatResponse, 2 + i, { term: 1 }, report);
+  });
+  node.clock.pass(TICK_MS);
+}
+
+function write(node: Follower, bytes: number): void {
+  const proposed = makeEntry(EntryKind.commands, 1, 1, 1000, new Uint8Array(bytes));
+  node.fromEngine({ type: 'propose', id: node.store.lastIndex, term: 1, entry: proposed });
+  node.clock.pass(5);
+}
+
+describe('the room for writes', () => {
+  test('is not mentioned while the disks are ample', () => {
+    const node = leader(2 ** 40);
+    answer(node, undefined, undefined);
+    expect(told(node)).toBeUndefined();
+  });
+
+  test('is that of the leader or of a quorum, whichever is less', () => {
+    const node = leader(2 * MiB);
+    answer(node, { roomBytes: 0 }, undefined);
+    expect(told(node)!.bytes).toBeGreaterThan(2 * MiB - KiB);
+    answer(node, { roomBytes: 0 }, { roomBytes: 5000 });
+    expect(told(node)!.bytes).toBe(5000);
+  });
+
+  test('counts entries that a follower has yet to get, and no follower that is silent', () => {
+    const node = leader(2 * MiB);
+    const { lastIndex } = node.store;
+    write(node, 3000);
+    for (let ticks = 0; ticks < 12; ticks++) answer(node, { roomBytes: 5000, lastIndex }, ticks === 0 ? undefined : null);
+    expect(told(node)!.bytes).toBe(5000 - node.store.behind(lastIndex));
+  });
+
+  test('ends with a log line that names the members, and returns with the space', () => {
+    const node = leader(2 * MiB);
+    answer(node, {}, {});
+    expect(told(node)!.bytes).toBe(0);
+    expect(node.lines.at(-1)).toMatch(/^the disks are nearly full: writes are refused.*"members":"n2, n3"/);
+    node.store.disk = { ...DISK, freeBytes: 2 ** 40 };
+    answer(node, undefined, undefined);
+    expect(told(node)!.bytes).toBe(Infinity);
+    expect(node.lines.at(-1)).toMatch(/^there is disk space for writes again/);
+  });
+
+  test('leaves space for the next snapshot and its archive on a disk that holds those too', () => {
+    const node = withRoom(900 * KiB, ['n1']);
+    node.clock.pass(TICK_MS);
+    const index = node.store.lastIndex;
+    const before = told(node)!.bytes;
+    node.fromEngine({ type: 'snapshot-needs', needs: { snapshotBytes: 300 * KiB, index, archivedIndex: index } });
+    node.clock.pass(2 * TICK_MS);
+    expect(told(node)!.bytes).toBe(Math.floor((before - 300 * KiB) / 3));
+  });
+});
+
+describe('a snapshot', () => {
+  test('is wanted when the log has used half of the room, and no longer once it is published', () => {
+    const node = withRoom(400 * KiB, ['n1']);
+    node.clock.pass(TICK_MS);
+    write(node, 190 * KiB);
+    node.clock.pass(TICK_MS);
+    expect(told(node)!.wantsSnapshot).toBe(false);
+    write(node, 20 * KiB);
+    node.clock.pass(TICK_MS);
+    expect(told(node)!.wantsSnapshot).toBe(true);
+    node.fromEngine({ type: 'published', snapshot: { ...OFFER, index: node.store.lastIndex } });
+    node.clock.pass(TICK_MS);
+    expect(told(node)!.wantsSnapshot).toBe(false);
+  });
+
+  test('is not wanted for a disk that other files have filled', () => {
+    const node = withRoom(-KiB, ['n1']);
+    node.clock.pass(TICK_MS);
+    expect(told(node)).toMatchObject({ bytes: 0, wantsSnapshot: false });
+  });
+
+  test('is offered to a follower that can take no more entries, although the log could be kept for it', () => {
+    const node = leader(2 * MiB);
+    const { lastIndex } = node.store;
+    write(node, 100);
+    acknowledge(node, 3);
+    answer(node, { lastIndex, needsSnapshot: true }, undefined);
+    node.fromEngine({ type: 'published', snapshot: { ...OFFER, index: lastIndex } });
+    answer(node, { lastIndex, needsSnapshot: true }, undefined);
+    expect(told(node)!.wantsSnapshot).toBe(true);
+    node.fromEngine({ type: 'published', snapshot: { ...OFFER, index: lastIndex + 1 } });
+    answer(node, { lastIndex, needsSnapshot: true }, undefined);
+    expect([node.store.base.index, told(node)!.wantsSnapshot]).toEqual([lastIndex + 1, false]);
+  });
+});
+
+test('a leader without room hands over to the member with the most, but only if a quorum has room', () => {
+  const node = leader(0);
+  answer(node, {}, { roomBytes: MiB });
+  expect(node.sentOf(MessageType.timeoutNow)).toEqual([]);
+  answer(node, { roomBytes: 100 * KiB }, undefined);
+  expect(node.sentOf(MessageType.timeoutNow).map(({ to }) => to)).toEqual([3]);
+});
+
+describe('a follower', () => {
+  const large = (index: number, term = 1) => entry(index, term, 'x'.repeat(300 * KiB));
+  const failures = (node: Follower): string[] =>
+    node.reported.flatMap(({ message: { type } }) => (type === 'log-failed' || type === 'log-mended' ? type : []));
+
+  function declining(): Follower {
+    const node = withRoom(0);
+    node.connect(2);
+    for (let index = 1; index <= 3; index++) node.append(2, 1, index - 1, Math.sign(index - 1), [large(index)], 0);
+    node.clock.pass(TICK_MS);
+    return node;
+  }
+
+  test('uses the reserve, declines the entry that would fill its disk, and tells its leader and its engine', () => {
+    const node = declining();
+    expect([node.store.lastIndex, failures(node)]).toEqual([2, ['log-failed']]);
+    node.receive(MessageType.heartbeat, 2, { term: 1 });
+    expect(node.sent.at(-1)).toMatchObject({ room: { roomBytes: 0, lastIndex: 2, needsSnapshot: true } });
+  });
+
+  test('takes entries again after a snapshot', () => {
+    const node = declining();
+    node.receive(MessageType.snapshot, 2, { ...OFFER, index: 9, logTerm: 1 });
+    node.fromEngine({ type: 'restored', base: { index: 9, term: 1, timeMs: 0 }, configuration: node.consensus.raft.configurations[0] });
+    node.clock.pass(TICK_MS);
+    node.append(2, 1, 9, 1, [large(10)], 9);
+    expect([node.store.lastIndex, failures(node)]).toEqual([10, ['log-failed', 'log-mended']]);
+  });
+
+  test("takes a new leader's small entries", () => {
+    const node = declining();
+    node.receive(MessageType.heartbeat, 3, { term: 2 });
+    node.clock.pass(TICK_MS);
+    node.append(3, 2, 2, 1, [entry(3, 2, 'small')], 0);
+    expect(node.store.lastIndex).toBe(3);
+  });
+});

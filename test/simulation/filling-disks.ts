@@ -1,0 +1,66 @@
+// Other files take nearly all of each disk, and stay: no operator frees any space. Mostly the disks fill together, and
+// often the object store is out meanwhile, so that the logs can't be cut.
+//
+// Invariant, so that a fault found is the product's: the other files leave the reserve, and room for some writes.
+import { LEFT_BY_WRITES, reserveOn } from '../../src/base/disk-reserve.ts';
+import type { Prng } from '../../src/base/prng.ts';
+import { SMALL_DISK } from './disk.ts';
+import type { Simulator } from './simulator.ts';
+
+const RESERVE_BYTES = reserveOn(SMALL_DISK.totalBytes, LEFT_BY_WRITES);
+/** More than the simulated clients' data ever take. */
+const SNAPSHOT_BYTES = 1 << 15;
+const WATCH_MS = 100;
+
+export class FillingDisks {
+  readonly #sim: Simulator;
+  readonly #prng: Prng;
+  readonly enabled: boolean;
+  /** True if the nodes keep room for snapshots, as if those were on their own disks. */
+  readonly keepsSnapshots: boolean;
+  readonly counts = { 'ms without room': 0, 'ms that a follower declined entries': 0 };
+
+  constructor(sim: Simulator, prng: Prng, enabled: boolean) {
+    this.#sim = sim;
+    this.#prng = prng;
+    this.enabled = enabled;
+    this.keepsSnapshots = enabled && prng.chance(0.3);
+  }
+
+  start(): void {
+    if (!this.enabled) return;
+    this.#sim.scheduler.after(this.#prng.unit() * 2000, () => this.#fill());
+    this.#watch();
+  }
+
+  /** True if no leader wants another snapshot. One that always did would keep a real snapshotter busy for ever. */
+  get isCalm(): boolean {
+    return this.#sim.nodes.every(({ life }) => life?.engine.isLeader !== true || !life.engine.logQuota.wantsSnapshot);
+  }
+
+  #fill(): void {
+    const sim = this.#sim;
+    const prng = this.#prng;
+    const roomBytes = SMALL_DISK.segmentBytes * (0.5 + 2.5 * prng.unit());
+    // With one tight disk the others go on, and its log grows into the reserve.
+    const tight = prng.chance(0.4) ? prng.pick(sim.nodes) : undefined;
+    for (const { id, disk } of sim.nodes) {
+      const isRoomy = tight !== undefined && tight.id !== id;
+      const usedBytes = Math.max(disk.durable.bytes, disk.store?.sizeBytes() ?? 0) + (this.keepsSnapshots ? SNAPSHOT_BYTES : 0);
+      const leftBytes = tight?.id === id && prng.chance(0.7) ? RESERVE_BYTES / 32 : RESERVE_BYTES;
+      disk.capacityBytes = usedBytes + leftBytes + roomBytes * (isRoomy ? 30 : 1 + prng.unit() / 2);
+    }
+    sim.note(`other files leave the logs ${sim.nodes.map(({ disk }) => Math.round(disk.capacityBytes)).join(', ')} bytes`);
+    if (prng.chance(0.6) && !sim.workload.stopped)
+      sim.snapshots.outageUntilMs = sim.scheduler.nowMs + prng.unit() * 8000;
+  }
+
+  #watch(): void {
+    for (const { life, disk } of this.#sim.nodes) {
+      if (life?.engine.isLeader === true && life.engine.logQuota.isFull) this.counts['ms without room'] += WATCH_MS;
+      if (life?.engine.logFailure?.isLasting === false && disk.store?.waitsForRoom === undefined)
+        this.counts['ms that a follower declined entries'] += WATCH_MS;
+    }
+    this.#sim.scheduler.after(WATCH_MS, () => this.#watch());
+  }
+}
