@@ -68,6 +68,11 @@ groups:
         for: 1m
         labels: { severity: warning }
         annotations: { summary: "The log of {{ $labels.instance }} is close to log-disk-bytes-max, at which writes are refused" }
+      - alert: HoldfastLogFull
+        expr: holdfast_log_full == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations: { summary: "The log of {{ $labels.instance }} has no room: as leader it refuses writes" }
       - alert: HoldfastArchiveBehind
         expr: holdfast_archive_lag_seconds > 120
         for: 5m

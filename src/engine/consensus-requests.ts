@@ -9,7 +9,8 @@ export class ConsensusRequests {
   readonly #link: EngineLink;
   readonly #host: Pick<EngineHost, 'membersChanged'>;
   readonly #status = new Map<number, (status: ConsensusStatus) => void>();
-  #needs: SnapshotNeeds | undefined;
+  /** Last SnapshotNeeds that were sent, as JSON. An idle node does not wake consensus with the same again. */
+  #needs = '';
   /** Callbacks of transfers, changes of members and refusals. */
   readonly #ends = new Map<number, (error: string | undefined) => void>();
   #next = 1;
@@ -32,9 +33,9 @@ export class ConsensusRequests {
 
   /** Has consensus keep disk space for the next snapshot. */
   keepRoomFor(needs: SnapshotNeeds): void {
-    const last = this.#needs;
-    if (last?.index === needs.index && last.archivedIndex === needs.archivedIndex) return;
-    this.#needs = needs;
+    const text = JSON.stringify(needs);
+    if (text === this.#needs) return;
+    this.#needs = text;
     this.#link.send({ type: 'snapshot-needs', needs });
   }
 

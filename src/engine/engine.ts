@@ -174,8 +174,9 @@ export class Engine implements ApplyHost {
     return !this.machine.bootstrapped || this.machine.appliedIndex < (this.#options.replayTo ?? 0);
   }
 
-  /** True while this node loads data, or is far from having applied what is committed. */
+  /** True while this node loads data, is far from having applied what is committed, or gets no more entries. */
   get isBehind(): boolean {
+    if (this.logFailure !== undefined) return true;
     return this.loading || this.#snapshotInstall.isBusy || (!this.#readiness.isReady && !this.isLeader);
   }
 
@@ -390,9 +391,12 @@ export class Engine implements ApplyHost {
   #repeat(lost: readonly Forward[]): void {
     const kept: KeptForward[] = [];
     for (const forward of lost) {
-      const shortage = isKept(forward) ? this.logQuota.shortageOf(forward.records, forward.waiters.length / 2) : undefined;
+      const shortage = isKept(forward)
+        ? this.logQuota.shortageOf(forward.records, forward.waiters.length / 2)
+        : undefined;
       if (isKept(forward) && shortage === undefined) kept.push(forward);
-      else this.sink.fail(forward.waiters.subarray(2 * forward.applied), shortage ? shortageError(shortage) : NOT_APPLIED);
+      else
+        this.sink.fail(forward.waiters.subarray(2 * forward.applied), shortage ? shortageError(shortage) : NOT_APPLIED);
     }
     if (kept.length === 0) return;
     this.#batchOpenedMs = kept.reduce(

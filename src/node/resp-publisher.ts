@@ -226,7 +226,9 @@ function ordersFrom(json: string): SnapshotterOrders {
   } catch (thrown) {
     throw new OperationalError('PEER', `HOLDFAST SNAPSHOTTER was answered with invalid JSON: ${errorText(thrown)}`);
   }
-  const { snapshotIndexMin, dueIndex, logBytesMax, others } = (orders ?? {}) as Partial<Record<keyof SnapshotterOrders, unknown>>;
+  const { snapshotIndexMin, dueIndex, logBytesMax, others } = (orders ?? {}) as Partial<
+    Record<keyof SnapshotterOrders, unknown>
+  >;
   return {
     snapshotIndexMin: typeof snapshotIndexMin === 'number' ? snapshotIndexMin : 0,
     dueIndex: typeof dueIndex === 'number' ? dueIndex : 0,

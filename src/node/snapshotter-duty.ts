@@ -1,5 +1,5 @@
 // Decides which nodes run a snapshotter. With a configured object-store, every node does unless told otherwise. If each
-// node has only its own folder, one serves the cluster: the leader starts it once no other one reports, and any
+// node has only its own folder, one serves the cluster: the leader starts it once no other one reports without a fault, and any
 // node starts the first one for a SAVE. If the silence lasts, the followers take the leader's snapshotter for hung, and
 // start theirs.
 //
@@ -20,7 +20,10 @@ export interface DutyOptions {
   readonly name: string;
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly snapshots: Pick<Snapshots, 'isUntended' | 'isAskedInVain' | 'hasHeardAny' | 'working' | 'isSaving'>;
+  readonly snapshots: Pick<
+    Snapshots,
+    'isUntended' | 'isAskedInVain' | 'hasHeardAny' | 'working' | 'isSaving' | 'ownSnapshotter'
+  >;
   /** Returns the name that the leader's snapshotter has, or would have; undefined: no leader is known. */
   readonly leaderName: () => string | undefined;
 }
@@ -62,6 +65,7 @@ export class SnapshotterDuty {
       this.#running.stop();
       this.#running = undefined;
     }
+    snapshots.ownSnapshotter = this.#running === undefined ? undefined : name;
     this.#timer = clock.after(POLL_MS, () => this.#reconcile());
   }
 }

@@ -182,12 +182,7 @@ export class Expiry {
   meet(keyspace: Keyspace, number: number, key: Handle): void {
     const engine = this.#engine;
     if (this.#skips(key) || this.#leaving.size >= LEAVING_MAX || this.#met.length >= SLICE_KEYS_MAX) return;
-    if (
-      !engine.isLeader ||
-      engine.logQuota.isFull ||
-      this.#isLeftToSource(keyspace, engine.logClock.nowMs())
-    )
-      return;
+    if (!engine.isLeader || engine.logQuota.isFull || this.#isLeftToSource(keyspace, engine.logClock.nowMs())) return;
     this.#leaving.add(key);
     this.#met.push({ handle: key, key: expiredKey(keyspace, number, key) });
     if (this.#met.length > 1) return;

@@ -581,7 +581,8 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
       this.memoryPeakAtMs = this.wallMs();
     }
     if (this.snapshots.cron(now, (session) => this.sessions.has(session))) this.flush();
-    if (this.options.config.keepsSnapshots && this.engine.machine.bootstrapped) this.engine.requests.keepRoomFor(this.snapshots.needs);
+    if (this.options.config.keepsSnapshots && this.engine.machine.bootstrapped)
+      this.engine.requests.keepRoomFor(this.snapshots.needs);
     this.group.cron(now);
     this.ceiling.cron(now);
     this.profiles.cron(now);

@@ -79,6 +79,10 @@ export class Snapshots implements SnapshotApi {
   /** Last reports by snapshotter. */
   readonly #received = new Map<string, ReceivedReport>();
   readonly #startedMs: number;
+  /** Monotonic time of the last report without a fault, or of the start. */
+  #tendedMs: number;
+  /** Name of the snapshotter that runs beside this node, if one does. */
+  ownSnapshotter: string | undefined;
   /** Log index that the newest request wants in a snapshot; 0: no open request. */
   #wantedIndex = 0;
   /**
@@ -111,7 +115,7 @@ export class Snapshots implements SnapshotApi {
 
   constructor(host: SnapshotsHost) {
     this.#host = host;
-    this.#startedMs = host.monotonicMs();
+    this.#startedMs = this.#tendedMs = host.monotonicMs();
   }
 
   get published(): PublishedRecord | undefined {
@@ -177,6 +181,7 @@ export class Snapshots implements SnapshotApi {
     // Settle first: a snapshot that is published by now is older than this report.
     this.#settle();
     this.#received.set(received.name, { report: received.report, atMs: this.#host.monotonicMs() });
+    if (received.report.fault === '') this.#tendedMs = this.#host.monotonicMs();
     if (this.#received.size > REPORTERS_MAX) this.#forgetOldest();
     const { wantedIndex } = received.report;
     // A false report must not ask for entries that may never come.
@@ -236,9 +241,9 @@ export class Snapshots implements SnapshotApi {
     return false;
   }
 
-  /** True if no snapshotter has reported for long. */
+  /** True if no snapshotter has reported for long, or only with a fault such as a full disk. */
   get isUntended(): boolean {
-    return this.#silentMs() > SNAPSHOTTER_SILENT_MS;
+    return this.#host.monotonicMs() - this.#tendedMs > SNAPSHOTTER_SILENT_MS;
   }
 
   /** True if a client of this node or a filling disk needs a snapshot, and no snapshotter has ever reported. */
@@ -250,11 +255,14 @@ export class Snapshots implements SnapshotApi {
   get needs(): SnapshotNeeds {
     const { appliedIndex: index, keyspace, publishing } = this.#host.machine();
     const report = this.#report;
-    const grownBytes = report === undefined || report.snapshotIndex === 0 ? Infinity : report.snapshotBytes + report.logBytes;
+    const grownBytes =
+      report === undefined || report.snapshotIndex === 0 ? Infinity : report.snapshotBytes + report.logBytes;
     return {
       snapshotBytes: Math.min(keyspace.usedBytes, grownBytes),
       index,
       archivedIndex: Math.max(this.#archivedIndex, publishing.index),
+      // Once it has a fault, another member's snapshotter takes over.
+      hasSnapshotter: this.ownSnapshotter !== undefined && this.#received.get(this.ownSnapshotter)?.report.fault === '',
     };
   }
 

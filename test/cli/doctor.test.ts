@@ -517,11 +517,12 @@ test.runIf(process.getuid?.() === 0)(
 );
 
 test('a snapshot beside the data leaves room for the log', () => {
-  const [space] = remarks({ ...well, ...ownStore, directory: { ...directory, freeBytes: 5 * GiB } });
+  const store = { ...ownStore.store, newestSnapshotBytes: 5 * GiB };
+  const [space] = remarks({ ...well, ...ownStore, store, directory: { ...directory, freeBytes: 5 * GiB } });
   expect(space).toEqual({
     check: 'disk space',
     level: 'problem',
-    text: expect.stringContaining('the next snapshot, about 2.00 GiB, does not fit; ') as string,
+    text: expect.stringContaining('the next snapshot, about 5.00 GiB, does not fit; ') as string,
   });
 });
 

@@ -32,7 +32,7 @@ class Writer {
   async writeMegabytes(node: TestNode, megabytes: number): Promise<void> {
     for (let left = megabytes * WRITES_A_MEGABYTE; left > 0; left--)
       if ((await this.write(node)) !== undefined)
-        await until('a write to be taken again', async () => (await this.write(node)) === undefined, 90_000);
+        await until('a write to be taken again', async () => (await this.write(node)) === undefined);
   }
 
   async expectAll(cluster: Cluster): Promise<void> {
@@ -101,7 +101,7 @@ test('a member with a smaller disk stops no writes, and comes back by a snapshot
   await small.running.says(/the disk is full: this node acknowledges nothing/);
   expect(await writer.write(small)).toMatch(/^MISCONF the log of this node cannot be written/);
   store.mend();
-  await until('the member to serve again', async () => (await writer.write(small)) === undefined, 90_000);
+  await until('the member to serve again', async () => (await writer.write(small)) === undefined);
   await writer.expectAll(cluster);
 }, 240_000);
 

@@ -154,7 +154,8 @@ test('a follower knows nothing yet of another leader; its own full log is no rea
 describe('disks that are nearly full', () => {
   const REFUSED = `-${Errors.disksFull}\r\n`;
   const set = (bytes: number): string => `SET k ${'x'.repeat(bytes)}`;
-  const room = (node: ManualNode, bytes: number): void => node.deliver({ type: 'disk-room', bytes, wantsSnapshot: false });
+  const room = (node: ManualNode, bytes: number): void =>
+    node.deliver({ type: 'disk-room', bytes, wantsSnapshot: false });
 
   test('take the writes that fit, counting those under way, and always a publication', () => {
     const node = ManualNode.leader();

@@ -167,3 +167,12 @@ test('with an object-store that is configured it runs at once, and stays', () =>
   world.kill('n2');
   expect(world.pass(0)).toEqual(['n1']);
 });
+
+test("the leader's snapshotter takes over from a follower's whose disk stays full", () => {
+  const world = new World();
+  for (const node of ['n1', 'n2', 'n3']) world.start(node);
+  expect(world.pass(35)).toEqual(['n1']);
+  world.leader = 'n2';
+  world.reports = { n1: { fault: 'the disk is full' } };
+  expect([world.pass(25), world.pass(10)]).toEqual([['n1'], ['n2']]);
+});

@@ -590,6 +590,7 @@ test('a congested leader still logs checkpoints, expiry and eviction', () => {
   client.send('SET soon 1 PX 50', `SET kept ${'x'.repeat(10_000)}`, 'CONFIG SET maxmemory 1gb');
   while (node.commitAll().length > 0);
   client.take();
+  node.server.expiry.active = true;
   Object.defineProperty(node.engine, 'congested', { value: true });
   node.clock.pass(200);
   node.engine.derivedBytes = 2 ** 30 - 5000;

@@ -1,10 +1,16 @@
-// Other files take nearly all of each disk, and stay: no operator frees any space. Mostly the disks fill together, and
-// often the object store is out meanwhile, so that the logs can't be cut.
+// Other files take nearly all of each disk, and stay. Mostly the disks fill together, and often the object store is out
+// meanwhile, so that the logs can't be cut.
 //
-// Invariant, so that a fault found is the product's: the other files leave the reserve, and room for some writes.
+// Invariants, so that a fault found is the product's:
+// - The other files leave room for some writes, and on all disks but one also the reserve.
+// - A member that has filled its disk counts as failed. An operator frees space only if the loss or removal of others
+//   has left no quorum without that member.
 import { LEFT_BY_WRITES, reserveOn } from '../../src/base/disk-reserve.ts';
 import type { Prng } from '../../src/base/prng.ts';
+import { quorumOf } from '../../src/log/raft/membership.ts';
+import { quorumHas } from '../../src/log/raft/quorum.ts';
 import { SMALL_DISK } from './disk.ts';
+import type { Life, SimNode } from './node.ts';
 import type { Simulator } from './simulator.ts';
 
 const RESERVE_BYTES = reserveOn(SMALL_DISK.totalBytes, LEFT_BY_WRITES);
@@ -15,10 +21,11 @@ const WATCH_MS = 100;
 export class FillingDisks {
   readonly #sim: Simulator;
   readonly #prng: Prng;
+  #tight: SimNode | undefined;
   readonly enabled: boolean;
   /** True if the nodes keep room for snapshots, as if those were on their own disks. */
   readonly keepsSnapshots: boolean;
-  readonly counts = { 'ms without room': 0, 'ms that a follower declined entries': 0 };
+  readonly counts = { 'ms without room': 0, 'ms that a follower declined entries': 0, 'disks freed': 0 };
 
   constructor(sim: Simulator, prng: Prng, enabled: boolean) {
     this.#sim = sim;
@@ -43,24 +50,39 @@ export class FillingDisks {
     const prng = this.#prng;
     const roomBytes = SMALL_DISK.segmentBytes * (0.5 + 2.5 * prng.unit());
     // With one tight disk the others go on, and its log grows into the reserve.
-    const tight = prng.chance(0.4) ? prng.pick(sim.nodes) : undefined;
+    const tight = (this.#tight = prng.chance(0.4) ? prng.pick(sim.nodes) : undefined);
     for (const { id, disk } of sim.nodes) {
       const isRoomy = tight !== undefined && tight.id !== id;
-      const usedBytes = Math.max(disk.durable.bytes, disk.store?.sizeBytes() ?? 0) + (this.keepsSnapshots ? SNAPSHOT_BYTES : 0);
+      const usedBytes =
+        Math.max(disk.durable.bytes, disk.store?.sizeBytes() ?? 0) + (this.keepsSnapshots ? SNAPSHOT_BYTES : 0);
       const leftBytes = tight?.id === id && prng.chance(0.7) ? RESERVE_BYTES / 32 : RESERVE_BYTES;
       disk.capacityBytes = usedBytes + leftBytes + roomBytes * (isRoomy ? 30 : 1 + prng.unit() / 2);
     }
-    sim.note(`other files leave the logs ${sim.nodes.map(({ disk }) => Math.round(disk.capacityBytes)).join(', ')} bytes`);
+    sim.note(
+      `other files leave the logs ${sim.nodes.map(({ disk }) => Math.round(disk.capacityBytes)).join(', ')} bytes`,
+    );
     if (prng.chance(0.6) && !sim.workload.stopped)
       sim.snapshots.outageUntilMs = sim.scheduler.nowMs + prng.unit() * 8000;
   }
 
   #watch(): void {
-    for (const { life, disk } of this.#sim.nodes) {
-      if (life?.engine.isLeader === true && life.engine.logQuota.isFull) this.counts['ms without room'] += WATCH_MS;
-      if (life?.engine.logFailure?.isLasting === false && disk.store?.waitsForRoom === undefined)
-        this.counts['ms that a follower declined entries'] += WATCH_MS;
+    const { nodes, scheduler } = this.#sim;
+    const declining = nodes.filter(({ life, disk }) => life?.engine.logFailure?.isLasting === false && !disk.isFull);
+    this.counts['ms that a follower declined entries'] += declining.length * WATCH_MS;
+    const leader = nodes.find(({ life }) => life?.cell.current.selfIsLeader)?.life;
+    if (leader?.engine.logQuota.isFull === true) this.counts['ms without room'] += WATCH_MS;
+    if (this.#tight !== undefined && leader !== undefined && this.#isNeeded(this.#tight, leader)) {
+      this.#sim.note(`the operator frees the disk of node ${this.#tight.id}`);
+      this.counts['disks freed']++;
+      this.#tight.disk.capacityBytes = Infinity;
+      this.#tight = undefined;
     }
-    this.#sim.scheduler.after(WATCH_MS, () => this.#watch());
+    scheduler.after(WATCH_MS, () => this.#watch());
+  }
+
+  /** Returns true if, with the faults over, this node has less than the reserve and no quorum does without it. */
+  #isNeeded({ id, disk }: SimNode, { consensus: { raft } }: Life): boolean {
+    if (!this.#sim.workload.stopped || disk.capacityBytes - disk.durable.bytes >= RESERVE_BYTES / 2) return false;
+    return !quorumHas(quorumOf(raft.configuration), (voter) => voter !== id && !raft.isMuted(voter));
   }
 }

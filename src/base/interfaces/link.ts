@@ -167,6 +167,8 @@ export interface SnapshotNeeds {
   readonly snapshotBytes: number;
   readonly index: number;
   readonly archivedIndex: number;
+  /** True if the cluster's one snapshotter works on this disk, so that no log is freed without room here. */
+  readonly hasSnapshotter: boolean;
 }
 
 /** Size of this node's log on disk, and what keeps it from being cut. */

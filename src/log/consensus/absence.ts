@@ -31,11 +31,13 @@ export class Absence {
   }
 
   /** Returns whether the Raft core gets this message. */
-  admits({ entries }: Message): boolean {
+  admits({ entries, index, logTerm }: Message): boolean {
     if (this.isPaused) return false;
+    // The core refuses entries that don't continue this log, and so tells the leader where the log ends.
+    if (entries.length === 0 || this.#options.store.term(index) !== logTerm) return true;
     let bytes = 0;
     for (const entry of entries) bytes += entry.bytes.length;
-    return bytes === 0 || this.#host.disk.takes(bytes);
+    return this.#host.disk.takes(bytes);
   }
 
   tick(): void {

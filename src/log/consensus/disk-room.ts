@@ -3,8 +3,8 @@
 // the logs.
 //
 // What must hold:
-// - Writes are taken only while the leader and a quorum have room for them. Members' disks usually fill together, so
-//   this leaves a quorum with space for the checkpoints and the publication of a snapshot.
+// - Writes are taken only while the leader, a quorum, and the member on whose disk snapshots are made have room for
+//   them. So there is always space for the checkpoints, the snapshot and its publication.
 // - A minority without room stops no writes: a leader among it hands over, and a follower is sent a snapshot.
 import type { ConsensusLink } from '../../base/interfaces/link.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
@@ -79,11 +79,24 @@ export class DiskRoom {
     return report === undefined ? AMPLE_BYTES : Math.max(0, report.roomBytes - log.behind(report.lastIndex));
   }
 
+  /** Returns the room of the members that no leader could do without; −1 if no quorum answers. */
+  #quorumRoom(): number {
+    const { id: self, disk, raft } = this.#options;
+    const reportOf = (id: number): RoomReport | undefined =>
+      id === self ? disk.report : this.#answers.get(id)?.report;
+    return [self, ...this.#followers]
+      .filter((id) => reportOf(id)?.hasSnapshotter === true && !raft.isMuted(id))
+      .reduce(
+        (least, id) => Math.min(least, this.#roomOf(id)),
+        quorumValue(quorumOf(raft.configuration), (id) => this.#roomOf(id)),
+      );
+  }
+
   tick(): void {
     const { link, disk, raft } = this.#options;
     this.#ticks++;
     const leads = raft.role === 'leader';
-    const quorumRoom = leads ? quorumValue(quorumOf(raft.configuration), (id) => this.#roomOf(id)) : Infinity;
+    const quorumRoom = leads ? this.#quorumRoom() : Infinity;
     // Without a quorum nothing is committed, and the disks are not the reason. The last verdict then stands.
     const roomBytes = Math.min(disk.roomBytes, quorumRoom < 0 ? this.#roomBytes : quorumRoom, AMPLE_BYTES);
     const wasCalm = this.#roomBytes === Infinity && !this.#wantsSnapshot;
@@ -123,14 +136,17 @@ export class DiskRoom {
   #log(): void {
     const { id: self, logger, disk, raft, memberName } = this.#options;
     // The second limit lies higher, so that a disk at the first one does not fill the operator's log.
-    const isShort = this.#roomBytes <= (this.#isShort ? 2 * disk.worthBytes : disk.worthBytes / 2) && this.#roomBytes < Infinity;
+    const isShort =
+      this.#roomBytes <= (this.#isShort ? 2 * disk.worthBytes : disk.worthBytes / 2) && this.#roomBytes < Infinity;
     if (isShort === this.#isShort) return;
     this.#isShort = isShort;
     const megabytesFree = Math.round(disk.freeBytes / MiB);
     if (!isShort) return logger.warn({ megabytesFree }, 'there is disk space for writes again');
     if (raft.role !== 'leader')
       return logger.warn({ megabytesFree }, 'the disk of this follower is nearly full; free some space');
-    const members = [self, ...this.#followers].filter((id) => this.#roomOf(id) <= disk.worthBytes);
+    const members = [self, ...this.#followers].filter(
+      (id) => this.#roomOf(id) >= 0 && this.#roomOf(id) <= disk.worthBytes,
+    );
     logger.error(
       { megabytesFree, members: members.map(memberName).join(', ') },
       'the disks are nearly full: writes are refused until a snapshot has freed the log',

@@ -19,7 +19,12 @@ const FLOOR_SHARE = 1 / 64;
 /** Share of a segment below which freeing the log is not worth a snapshot. */
 const WORTH_SHARE = 1 / 8;
 
-const UNKNOWN: DiskSpace = { totalBytes: Infinity, freeBytes: Infinity, preparedBytes: 0, segmentBytes: LOG_SEGMENT_BYTES };
+const UNKNOWN: DiskSpace = {
+  totalBytes: Infinity,
+  freeBytes: Infinity,
+  preparedBytes: 0,
+  segmentBytes: LOG_SEGMENT_BYTES,
+};
 
 /** Report of a follower to its leader. */
 export interface RoomReport {
@@ -28,6 +33,8 @@ export interface RoomReport {
   readonly lastIndex: number;
   /** True if it declines entries, and would take them again after a snapshot. */
   readonly needsSnapshot: boolean;
+  /** See SnapshotNeeds. */
+  readonly hasSnapshotter: boolean;
 }
 
 export class OwnDisk {
@@ -77,10 +84,13 @@ export class OwnDisk {
     this.#takenBytes = 0;
     const { bytes, term, baseIndex } = this.#declined ?? { bytes: 0 };
     // Under another leader, or after a snapshot, the declined entries may never come again.
-    if (this.#fits(bytes) || term !== store.hardState.term || baseIndex !== store.base.index) this.#declined = undefined;
+    if (this.#fits(bytes) || term !== store.hardState.term || baseIndex !== store.base.index)
+      this.#declined = undefined;
     const roomBytes = this.#clientsRoom();
     const needsSnapshot = this.isDeclining && store.behind(store.base.index) + bytes >= this.worthBytes;
-    this.report = roomBytes >= AMPLE_BYTES ? undefined : { roomBytes, lastIndex: store.lastIndex, needsSnapshot };
+    const hasSnapshotter = this.snapshotNeeds?.hasSnapshotter === true;
+    this.report =
+      roomBytes >= AMPLE_BYTES ? undefined : { roomBytes, lastIndex: store.lastIndex, needsSnapshot, hasSnapshotter };
   }
 
   #clientsRoom(): number {

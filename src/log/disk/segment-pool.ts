@@ -78,6 +78,8 @@ export class SegmentPool {
   /** True after a segment could not be removed. */
   #stuck = false;
   readonly #onTrouble: ((text: string) => void) | undefined;
+  /** Last failure to make a spare that was reported, until one is made. */
+  #lastTrouble = '';
   #closed = false;
 
   constructor(
@@ -199,6 +201,7 @@ export class SegmentPool {
         }
         if (making === undefined) {
           if (this.#prepared !== undefined && !(await this.#hasRoomToSpare())) continue;
+          this.#assertRoomForSpare();
           making = await SpareFile.create(
             sparePath(this.#dir, ++this.#lastSpareNumber),
             this.#segmentBytes,
@@ -211,22 +214,28 @@ export class SegmentPool {
         this.#makingBytes = made === undefined ? making.share * this.#segmentBytes : 0;
         if (made === undefined) continue;
         this.#spares.push(made);
+        this.#lastTrouble = '';
         making = undefined;
       }
     } catch (thrown) {
       // The segment is then made at once when it is needed; if the cause persists, that fails the append.
       this.#failedAt = this.#segments.at(-1)?.place;
       const isNeeded = this.#syncFailure !== undefined || (this.#prepared === undefined && this.#spares.length === 0);
-      if (isNeeded && !this.#closed)
-        this.#onTrouble?.(
-          `${this.#dir}: the next segment cannot be preallocated: ${errorText(thrown)}. If this still fails ` +
-            'when the current segment is full, this node stops acknowledging writes',
-        );
+      const trouble =
+        `${this.#dir}: the next segment cannot be preallocated: ${errorText(thrown)}. The log goes on in small ` +
+        'segments; if those fail too, this node stops acknowledging writes';
+      if (isNeeded && !this.#closed && trouble !== this.#lastTrouble) this.#onTrouble?.((this.#lastTrouble = trouble));
     } finally {
       await making?.abandon().catch(() => {});
       this.#makingBytes = 0;
       this.#isSupplying = false;
     }
+  }
+
+  /** A spare that took the last of the disk would fail the appends, spill files and snapshots that come meanwhile. */
+  #assertRoomForSpare(): void {
+    if ((this.space()?.freeBytes ?? Infinity) < 2 * this.#segmentBytes)
+      throw new Error('ENOSPC: less than twice its size is free');
   }
 
   /** Checks the disk space for a spare that may never be needed. Without enough, the next segment checks again. */

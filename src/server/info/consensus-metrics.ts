@@ -46,5 +46,9 @@ export function writeConsensusMetrics(text: MetricsText, raft: ConsensusMetrics)
   gauge('holdfast_log_writable', "1 if this node's log can be written", raft.isLogWritable);
   gauge('holdfast_log_bytes', "Size of this node's log on disk", raft.log.bytes);
   gauge('holdfast_log_limit_bytes', 'log-disk-bytes-max; 0: no limit', raft.log.bytesMax);
-  gauge('holdfast_log_full', '1 if the log is at its limit: as leader this node refuses writes', raft.log.isFull);
+  gauge(
+    'holdfast_log_full',
+    '1 if the log is at its limit, or the disks are nearly full: as leader this node refuses writes',
+    raft.log.isFull,
+  );
 }

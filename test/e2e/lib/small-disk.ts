@@ -12,7 +12,8 @@ export function smallDisk(context: TestContext, megabytes: number): string {
   onTestFinished(() => removeWhole(path.dirname(dir)));
   fs.mkdirSync(dir);
   const mount = spawnSync('mount', ['-t', 'tmpfs', '-o', `size=${megabytes}m`, 'tmpfs', dir], { encoding: 'utf8' });
-  if (mount.status !== 0) context.skip(`a tmpfs cannot be mounted here: ${(mount.error?.message ?? mount.stderr).trim()}`);
+  if (mount.status !== 0)
+    context.skip(`a tmpfs cannot be mounted here: ${(mount.error?.message ?? mount.stderr).trim()}`);
   onTestFinished(() => void spawnSync('umount', ['-l', dir]));
   return dir;
 }

@@ -41,7 +41,13 @@ function acknowledge(node: Follower, ...ids: number[]): void {
 /** Followers 2 and 3 answer a heartbeat, with these reports; null: not at all. */
 function answer(node: Follower, ...rooms: (Partial<RoomReport> | undefined | null)[]): void {
   rooms.forEach((room, i) => {
-    const report = room && { roomBytes: 0, lastIndex: node.store.lastIndex, needsSnapshot: false, ...room };
+    const report = room && {
+      roomBytes: 0,
+      lastIndex: node.store.lastIndex,
+      needsSnapshot: false,
+      hasSnapshotter: false,
+      ...room,
+    };
     if (report !== null) node.receive(MessageType.heartbeatResponse, 2 + i, { term: 1 }, report);
   });
   node.clock.pass(TICK_MS);
@@ -68,11 +74,18 @@ describe('the room for writes', () => {
     expect(told(node)!.bytes).toBe(5000);
   });
 
+  test('is no more than that of the member on whose disk snapshots are made', () => {
+    const node = leader(2 * MiB);
+    answer(node, { roomBytes: 5000, hasSnapshotter: true }, undefined);
+    expect(told(node)!.bytes).toBe(5000);
+  });
+
   test('counts entries that a follower has yet to get, and no follower that is silent', () => {
     const node = leader(2 * MiB);
     const { lastIndex } = node.store;
     write(node, 3000);
-    for (let ticks = 0; ticks < 12; ticks++) answer(node, { roomBytes: 5000, lastIndex }, ticks === 0 ? undefined : null);
+    for (let ticks = 0; ticks < 12; ticks++)
+      answer(node, { roomBytes: 5000, lastIndex }, ticks === 0 ? undefined : null);
     expect(told(node)!.bytes).toBe(5000 - node.store.behind(lastIndex));
   });
 
@@ -92,7 +105,10 @@ describe('the room for writes', () => {
     node.clock.pass(TICK_MS);
     const index = node.store.lastIndex;
     const before = told(node)!.bytes;
-    node.fromEngine({ type: 'snapshot-needs', needs: { snapshotBytes: 300 * KiB, index, archivedIndex: index } });
+    node.fromEngine({
+      type: 'snapshot-needs',
+      needs: { snapshotBytes: 300 * KiB, index, archivedIndex: index, hasSnapshotter: true },
+    });
     node.clock.pass(2 * TICK_MS);
     expect(told(node)!.bytes).toBe(Math.floor((before - 300 * KiB) / 3));
   });
@@ -162,10 +178,20 @@ describe('a follower', () => {
     expect(node.sent.at(-1)).toMatchObject({ room: { roomBytes: 0, lastIndex: 2, needsSnapshot: true } });
   });
 
+  test('still tells a leader that probes further on where its log ends', () => {
+    const node = declining();
+    node.append(2, 1, 7, 1, [large(8)], 0);
+    expect(node.sentOf(MessageType.appendResponse).at(-1)).toMatchObject({ reject: true, hint: 2 });
+  });
+
   test('takes entries again after a snapshot', () => {
     const node = declining();
     node.receive(MessageType.snapshot, 2, { ...OFFER, index: 9, logTerm: 1 });
-    node.fromEngine({ type: 'restored', base: { index: 9, term: 1, timeMs: 0 }, configuration: node.consensus.raft.configurations[0] });
+    node.fromEngine({
+      type: 'restored',
+      base: { index: 9, term: 1, timeMs: 0 },
+      configuration: node.consensus.raft.configurations[0],
+    });
     node.clock.pass(TICK_MS);
     node.append(2, 1, 9, 1, [large(10)], 9);
     expect([node.store.lastIndex, failures(node)]).toEqual([10, ['log-failed', 'log-mended']]);

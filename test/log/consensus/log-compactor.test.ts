@@ -69,6 +69,8 @@ function make(options: {
     keepBytesMax: options.keepMax ?? 400,
     memberName: (id) => `n${id}`,
     diskBytesMax: () => options.diskMax ?? 0,
+    roomBytes: () => Infinity,
+    stuckIndexes: () => [],
   });
   const published = (index: number, term = 1): void => keeper.published({ index, term, reference: new Uint8Array(1) });
   const check = (): void => {

@@ -257,7 +257,8 @@ class Visit implements CopyLink {
   *step(step: Step, commands?: Uint8Array): Job {
     const { engine } = this.#server;
     const shortage = engine.logQuota.shortage(commands?.length ?? 0);
-    if (shortage === LOG_FULL) throw new OperationalError('CONFIG', "this cluster's log has reached log-disk-bytes-max");
+    if (shortage === LOG_FULL)
+      throw new OperationalError('CONFIG', "this cluster's log has reached log-disk-bytes-max");
     if (shortage !== undefined) throw new OperationalError('CONFIG', "this cluster's disks are nearly full");
     // A standby cannot refuse its primary's writes, so it falls behind instead.
     const error = step.kind === 'page' && (commands?.length ?? 0) > 0 ? this.#server.ceiling.copyError() : undefined;
