@@ -261,8 +261,11 @@ export class Snapshots implements SnapshotApi {
       snapshotBytes: Math.min(keyspace.usedBytes, grownBytes),
       index,
       archivedIndex: Math.max(this.#archivedIndex, publishing.index),
-      // Once it has a fault, another member's snapshotter takes over.
-      hasSnapshotter: this.ownSnapshotter !== undefined && this.#received.get(this.ownSnapshotter)?.report.fault === '',
+      // After a lasting fault another member's snapshotter takes over.
+      hasSnapshotter:
+        this.ownSnapshotter !== undefined &&
+        !this.isUntended &&
+        this.working.every((name) => name === this.ownSnapshotter),
     };
   }
 

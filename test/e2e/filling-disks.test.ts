@@ -47,17 +47,19 @@ function onDisks(context: TestContext, ...megabytes: number[]) {
   return { nodes: disks.length, nodeDir: (place: number) => path.join(disks[place]!, 'node') };
 }
 
-/** A store in a directory, which is out while that has another name. */
+/** A store in a directory behind a link, which points to a file while the store is out. */
 function sharedStore() {
   const top = tempDir();
   onTestFinished(() => removeWhole(top));
-  const [dir, away] = [path.join(top, 'store'), path.join(top, 'away')];
+  const [dir, file, link] = [path.join(top, 'dir'), path.join(top, 'file'), path.join(top, 'store')];
   fs.mkdirSync(dir);
-  return {
-    directives: ['--object-store', dir],
-    fail: () => fs.renameSync(dir, away),
-    mend: () => fs.renameSync(away, dir),
+  fs.writeFileSync(file, '');
+  const point = (target: string): void => {
+    fs.symlinkSync(target, `${link}.new`);
+    fs.renameSync(`${link}.new`, link);
   };
+  point(dir);
+  return { directives: ['--object-store', link], fail: () => point(file), mend: () => point(dir) };
 }
 
 async function tailing(cluster: Cluster): Promise<void> {

@@ -94,13 +94,15 @@ export class OwnDisk {
   }
 
   #clientsRoom(): number {
-    const { freeBytes, preparedBytes } = this.#space;
+    const { freeBytes, preparedBytes, segmentBytes } = this.#space;
     const reserve = this.#reserveBytes;
     // Half of the reserve must be free for other files: a spill file can't use the log's preallocated segments.
     const room = freeBytes + Math.min(preparedBytes, reserve / 2) - reserve;
     if (this.snapshotNeeds === undefined) return Math.max(0, Math.floor(room));
     const { snapshotBytes, index, archivedIndex } = this.snapshotNeeds;
-    const needed = snapshotBytes + this.#store.behind(index) + this.#store.behind(archivedIndex);
+    // The log may preallocate its next segment at any moment, if that takes at most half of the free space.
+    const nextSegment = Math.min(segmentBytes, Math.max(0, freeBytes / 2));
+    const needed = nextSegment + snapshotBytes + this.#store.behind(index) + this.#store.behind(archivedIndex);
     return Math.max(0, Math.floor((room - needed) / COPIES));
   }
 

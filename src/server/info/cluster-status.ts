@@ -33,12 +33,11 @@ const STATUS_WAITING_MS = 10;
 
 /** A node whose log can't be written knows no leader, but that is not what its clients need to hear. */
 function explainByDisk(error: string, { reason, isLasting }: LogFailure): string {
-  const cause = `the log of this node cannot be written (${reason})`;
   if (error === Errors.uncertain)
-    return `UNCERTAIN the write was appended to the log but ${cause}: it may or may not have been applied`;
+    return `UNCERTAIN the write was appended to the log but the disk of this node cannot store it (${reason}): it may or may not have been applied`;
   if (error !== Errors.clusterDown && error !== Errors.loading) return error;
   const until = isLasting ? 'its disk is repaired and it is restarted' : 'there is space on its disk';
-  return `MISCONF ${cause}; it accepts no writes until ${until}`;
+  return `MISCONF the log of this node cannot be written (${reason}); it accepts no writes until ${until}`;
 }
 
 export class ClusterStatus {

@@ -110,7 +110,7 @@ describe('the room for writes', () => {
       needs: { snapshotBytes: 300 * KiB, index, archivedIndex: index, hasSnapshotter: true },
     });
     node.clock.pass(2 * TICK_MS);
-    expect(told(node)!.bytes).toBe(Math.floor((before - 300 * KiB) / 3));
+    expect(told(node)!.bytes).toBe(Math.floor((before - 300 * KiB - DISK.segmentBytes) / 3));
   });
 });
 
