@@ -474,7 +474,7 @@ export class Engine implements ApplyHost {
         return;
       case 'disk-room':
         // Consensus may have measured before it got the last proposals.
-        this.logQuota.setRoom(message.bytes - this.#proposals.bytes, message.wantsSnapshot);
+        this.logQuota.setRoom(message.bytes - this.#proposals.bytes, message.wish);
         return;
       case 'versions':
         this.logVersion.met(message.others);

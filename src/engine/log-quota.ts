@@ -7,6 +7,7 @@
 // - After refusals by the leader, writes are tried again without an operator; a follower has no other way to learn that
 //   there is room.
 import type { Clock } from '../base/interfaces/clock.ts';
+import type { SnapshotWish } from '../base/interfaces/link.ts';
 import { Errors } from '../commands/errors.ts';
 import type { CommandTable } from '../commands/table.ts';
 import { Args } from '../resp/args.ts';
@@ -37,9 +38,9 @@ export class LogQuota {
   #isOwnFull = false;
   /** Bytes that the disks can take beyond what is proposed. */
   #roomBytes = Infinity;
-  #ofLeader: { readonly reason: Shortage; readonly untilMs: number } | undefined;
-  /** True while a snapshot should free the members' disks. Only a leader knows. */
-  wantsSnapshot = false;
+  #leaderFullUntilMs = 0;
+  /** Set while a snapshot should free the members' disks. Only a leader knows. */
+  wish: SnapshotWish | undefined;
 
   constructor(clock: Clock, host: LogQuotaHost) {
     this.#clock = clock;
@@ -52,10 +53,8 @@ export class LogQuota {
 
   /** Returns the reason why a write of so many bytes is refused, if it is. */
   shortage(bytes: number): Shortage | undefined {
-    if (!this.#host.leads()) {
-      const refusal = this.#ofLeader;
-      return refusal !== undefined && this.#clock.monotonicMs() < refusal.untilMs ? refusal.reason : undefined;
-    }
+    if (!this.#host.leads())
+      return this.#leaderFullUntilMs > 0 && this.#clock.monotonicMs() < this.#leaderFullUntilMs ? LOG_FULL : undefined;
     if (this.#isOwnFull) return LOG_FULL;
     return this.#roomBytes === Infinity || this.#host.openBytes() + bytes < this.#roomBytes ? undefined : DISKS_FULL;
   }
@@ -76,9 +75,9 @@ export class LogQuota {
     this.#isOwnFull = isFull;
   }
 
-  setRoom(bytes: number, wantsSnapshot: boolean): void {
+  setRoom(bytes: number, wish: SnapshotWish | undefined): void {
     this.#roomBytes = bytes;
-    this.wantsSnapshot = wantsSnapshot;
+    this.wish = wish;
   }
 
   proposed(bytes: number): void {
@@ -86,11 +85,12 @@ export class LogQuota {
   }
 
   refusedByLeader(reason: Shortage): void {
-    this.#ofLeader = { reason, untilMs: this.#clock.monotonicMs() + TRIAL_MS };
+    // Disks without room for one batch may still take a smaller one.
+    if (reason === LOG_FULL) this.#leaderFullUntilMs = this.#clock.monotonicMs() + TRIAL_MS;
   }
 
   leaderChanged(): void {
-    this.#ofLeader = undefined;
+    this.#leaderFullUntilMs = 0;
   }
 }
 

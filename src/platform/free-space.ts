@@ -20,7 +20,8 @@ export class FreeSpace {
   take(bytes: number): string | undefined {
     if (bytes > this.#uncheckedBytes) {
       const { bsize, blocks, bavail } = fs.statfsSync(this.#dir);
-      const free = bavail * bsize;
+      // Some file systems tell no size.
+      const free = blocks === 0 ? Infinity : bavail * bsize;
       const reserved = reserveOn(blocks * bsize, this.#leave);
       if (free - bytes < reserved)
         return `has ${Math.round(free / MiB)} MiB left, and the last ${Math.round(reserved / MiB)} MiB are reserved for the log`;

@@ -162,7 +162,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
       electionTimeoutMs: () => options.config.values['election-timeout-ms'],
       // A witness gives no orders, so nobody knows the room on its disk.
       logBytesMax: () => (this.group.hasWitness ? 0 : logRoomOf(options.config.values)),
-      wantsRoom: () => this.engine.logQuota.wantsSnapshot,
+      wish: () => this.engine.logQuota.wish,
     });
     this.questions.answerWith(REPLACE_TOPIC, (index) => {
       this.snapshots.replace(Number(index));

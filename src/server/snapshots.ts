@@ -6,7 +6,7 @@
 // - A request is not in the log. The snapshotter's reports spread it to all nodes, so that it outlives the one that
 //   took it.
 import { greatest } from '../base/extremes.ts';
-import type { SnapshotNeeds } from '../base/interfaces/link.ts';
+import type { SnapshotNeeds, SnapshotWish } from '../base/interfaces/link.ts';
 import type { OtherSnapshotter, SnapshotterOrders, SnapshotterProgress } from '../base/interfaces/publisher.ts';
 import type { SnapshotApi } from '../commands/api.ts';
 import type { PublishedRecord } from '../commands/holdfast/publishing.ts';
@@ -26,8 +26,10 @@ const LEADERLESS_MS_MIN = 10_000;
 export const SAVE_ERROR_AFTER_MS = 3000;
 /** Topic with which a member has a snapshot replaced. No snapshotter reaches it while its client ports are closed. */
 export const REPLACE_TOPIC = 'replace-snapshot';
-/** Usual time from a publication until the logs are cut. */
-const FOUND_WITHIN_MS = 2000;
+/** Pause before a snapshot that only a minority's disks need, as a multiple of the time that the last one took. */
+const UNHURRIED_SAVES = 10;
+/** Time after a publication in which members fetch the snapshot and delete an older one, beyond two such times. */
+const SETTLE_MS = 5000;
 /** Interval of counting changes for rdb_changes_since_last_save, and counts kept. */
 const COUNT_EVERY_MS = 1000;
 const COUNTS_MAX = 4096;
@@ -41,8 +43,7 @@ export interface SnapshotsHost {
   readonly electionTimeoutMs: () => number;
   /** See SnapshotterOrders. */
   readonly logBytesMax: () => number;
-  /** Returns true while a snapshot should free the members' disks. */
-  readonly wantsRoom?: () => boolean;
+  readonly wish?: () => SnapshotWish | undefined;
 }
 
 const REPORTERS_MAX = 16;
@@ -253,13 +254,14 @@ export class Snapshots implements SnapshotApi {
 
   /** Estimates the next snapshot: the last one and the log since, but no more than the data take in memory. */
   get needs(): SnapshotNeeds {
-    const { appliedIndex: index, keyspace, publishing } = this.#host.machine();
+    const { appliedIndex, keyspace, publishing } = this.#host.machine();
     const report = this.#report;
-    const grownBytes =
-      report === undefined || report.snapshotIndex === 0 ? Infinity : report.snapshotBytes + report.logBytes;
+    const settledMs = this.#publishedSeenMs + SETTLE_MS + 2 * this.#lastSaveMs;
     return {
-      snapshotBytes: Math.min(keyspace.usedBytes, grownBytes),
-      index,
+      // Until a snapshotter reports, only the log since the last snapshot is known.
+      snapshotBytes: report === undefined ? 0 : Math.min(keyspace.usedBytes, report.snapshotBytes + report.logBytes),
+      index: report === undefined ? publishing.index : appliedIndex,
+      isSaving: this.#saving || this.#host.monotonicMs() < settledMs,
       archivedIndex: Math.max(this.#archivedIndex, publishing.index),
       // After a lasting fault another member's snapshotter takes over.
       hasSnapshotter:
@@ -300,18 +302,24 @@ export class Snapshots implements SnapshotApi {
       if (appliedIndex !== this.#counts.at(-1)?.index) this.#counts.push({ index: appliedIndex, dirty, atMs: nowMs });
       if (this.#counts.length > COUNTS_MAX) this.#counts = this.#counts.filter((_, i) => i % 2 === 1);
     }
-    this.#noteDue(nowMs);
     this.#leaderlessSinceMs = this.#host.hasLeader() ? Infinity : Math.min(this.#leaderlessSinceMs, nowMs);
     this.#waiters = this.#waiters.filter(({ session }) => isThere(session));
-    return this.#settle();
+    const hasAnswered = this.#settle();
+    this.#noteDue(nowMs);
+    return hasAnswered;
   }
 
   #noteDue(nowMs: number): void {
     const { appliedIndex, publishing } = this.#host.machine();
-    if (this.#host.wantsRoom?.() !== true || publishing.index >= this.#dueIndex) this.#dueIndex = 0;
-    // Consensus learns of a publication only once this node has found the snapshot, so its wish lags behind.
-    const isSettled = publishing.index === this.#publishedSeen && nowMs - this.#publishedSeenMs >= FOUND_WITHIN_MS;
-    if (this.#dueIndex === 0 && isSettled && this.#host.wantsRoom?.() === true) this.#dueIndex = appliedIndex;
+    const wish = this.#host.wish?.();
+    const hasRested = nowMs - this.#publishedSeenMs >= UNHURRIED_SAVES * this.#lastSaveMs;
+    const isDue = wish !== undefined && wish.afterIndex >= publishing.index && (wish.isUrgent || hasRested);
+    if (!isDue) this.#dueIndex = 0;
+    else if (this.#dueIndex <= publishing.index) this.#dueIndex = appliedIndex;
+  }
+
+  get #lastSaveMs(): number {
+    return 1000 * Math.max(0, this.#lastSaveSeconds);
   }
 
   info(): SnapshotInfo {

@@ -154,8 +154,7 @@ test('a follower knows nothing yet of another leader; its own full log is no rea
 describe('disks that are nearly full', () => {
   const REFUSED = `-${Errors.disksFull}\r\n`;
   const set = (bytes: number): string => `SET k ${'x'.repeat(bytes)}`;
-  const room = (node: ManualNode, bytes: number): void =>
-    node.deliver({ type: 'disk-room', bytes, wantsSnapshot: false });
+  const room = (node: ManualNode, bytes: number): void => node.deliver({ type: 'disk-room', bytes });
 
   test('take the writes that fit, counting those under way, and always a publication', () => {
     const node = ManualNode.leader();
@@ -189,13 +188,14 @@ describe('disks that are nearly full', () => {
     expect(client.take()).toBe(REFUSED);
   });
 
-  test("give a follower's clients the leader's reason", () => {
+  test("give a follower's client the leader's reason, and stop no other write", () => {
     const node = ManualNode.follower();
     const client = node.connect();
     client.send(set(10));
     node.deliver({ type: 'forward-failed', id: node.forwards[0]!.id, reason: DISKS_FULL });
     client.send(set(10));
-    expect(client.take()).toBe(REFUSED + REFUSED);
+    node.commitForward(node.forwards.at(-1)!);
+    expect(client.take()).toBe(`${REFUSED}+OK\r\n`);
   });
 });
 

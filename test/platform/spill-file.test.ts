@@ -49,3 +49,12 @@ test('a closed spill file is freed in steps, and its descriptor once', async () 
   expect(truncate.mock.calls.map(([, length]) => length)).toEqual([5 * MiB, 3 * MiB, MiB]);
   expect(close).toHaveBeenCalledTimes(1);
 });
+
+test('a file system that tells no size takes a spill file', () => {
+  const dir = tempDir();
+  const statfs = vi.spyOn(fs, 'statfsSync').mockReturnValue({ ...fs.statfsSync(dir), blocks: 0, bavail: 0 });
+  const spill = new DiskSpill({ dir, isEncrypted: false, leave: LEAVE });
+  expect(() => spill.append(new Uint8Array(1))).not.toThrow();
+  statfs.mockRestore();
+  spill.close();
+});

@@ -571,7 +571,7 @@ test('a node whose store is its own is told when the cluster has no snapshotter,
 test('filling disks make one snapshot due at a time, which counts as no request', () => {
   const node = ManualNode.leader(...STORE);
   const client = node.connect();
-  node.deliver({ type: 'disk-room', bytes: 1000, wantsSnapshot: true });
+  node.deliver({ type: 'disk-room', bytes: 1000, wish: { afterIndex: 0, isUrgent: true } });
   node.clock.pass(200);
   const dueIndex = node.machine.appliedIndex;
   client.send('SET a 1');
@@ -580,8 +580,23 @@ test('filling disks make one snapshot due at a time, which counts as no request'
   node.clock.pass(200);
   expect(orders(client)).toMatchObject({ dueIndex, snapshotIndexMin: 0 });
   published(node, client, dueIndex);
-  node.clock.pass(200);
+  // The wish lasts until this node has found the snapshot, which may be never.
+  node.clock.pass(10_000);
   expect(orders(client)).not.toHaveProperty('dueIndex');
+});
+
+test("a snapshot that only a minority's disks need waits ten times as long as the last one took", () => {
+  const node = ManualNode.leader(...STORE);
+  const client = node.connect();
+  const afterIndex = node.machine.appliedIndex;
+  orders(client, { state: 'writing' });
+  node.clock.pass(3000);
+  published(node, client, afterIndex);
+  node.deliver({ type: 'disk-room', bytes: Infinity, wish: { afterIndex, isUrgent: false } });
+  node.clock.pass(29_000);
+  expect(orders(client)).not.toHaveProperty('dueIndex');
+  node.clock.pass(2000);
+  expect(orders(client)).toHaveProperty('dueIndex');
 });
 
 test('a congested leader still logs checkpoints, expiry and eviction', () => {

@@ -42,7 +42,9 @@ export class FillingDisks {
 
   /** True if no leader wants another snapshot. One that always did would keep a real snapshotter busy for ever. */
   get isCalm(): boolean {
-    return this.#sim.nodes.every(({ life }) => life?.engine.isLeader !== true || !life.engine.logQuota.wantsSnapshot);
+    return this.#sim.nodes.every(
+      ({ life }) => life?.engine.isLeader !== true || life.engine.logQuota.wish === undefined,
+    );
   }
 
   #fill(): void {

@@ -161,12 +161,22 @@ export interface MemberVersion {
   readonly hasData?: boolean;
 }
 
+/** Wish for a snapshot that frees the members' disks. */
+export interface SnapshotWish {
+  /** Last entry of the newest snapshot that consensus knows. A later one may be published, and not yet found here. */
+  readonly afterIndex: number;
+  /** False if only a minority of the members is short of space, so that writes will go on without the snapshot. */
+  readonly isUrgent: boolean;
+}
+
 /** Facts from which the disk space for the next snapshot, and for the archive up to it, is estimated. */
 export interface SnapshotNeeds {
   /** Likely size of a snapshot at entry `index`. */
   readonly snapshotBytes: number;
   readonly index: number;
   readonly archivedIndex: number;
+  /** True from the start of a snapshot until members should have fetched it, and deleted an older one. */
+  readonly isSaving: boolean;
   /** True if the cluster's one snapshotter works on this disk, so that no log is freed without room here. */
   readonly hasSnapshotter: boolean;
 }
@@ -245,7 +255,7 @@ export type ConsensusMessage =
    * Bytes of writes that the disks can still take, and whether a snapshot should free the logs. Sent at each tick while
    * space is short, and once with Infinity after that.
    */
-  | { readonly type: 'disk-room'; readonly bytes: number; readonly wantsSnapshot: boolean }
+  | { readonly type: 'disk-room'; readonly bytes: number; readonly wish?: SnapshotWish | undefined }
   | { readonly type: 'read-state'; readonly id: number; readonly index: number; readonly timeMs: number }
   | { readonly type: 'read-failed'; readonly id: number }
   | { readonly type: 'transferred'; readonly id: number; readonly error: string | undefined }

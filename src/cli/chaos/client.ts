@@ -20,7 +20,7 @@ const MOVE_CHANCE = 0.02;
 /** Errors which promise that the command never takes effect. */
 const REFUSALS = /^(EXECABORT|CLUSTERDOWN|MISCONF|LOADING|READONLY|MOVED|OOM|BUSY|UNBLOCKED) /;
 /** Errors of a node that can't serve now. */
-const AWAY = /^(CLUSTERDOWN|LOADING|READONLY) /;
+const AWAY = /^(CLUSTERDOWN|LOADING|MISCONF|READONLY) /;
 const MOVED = /^MOVED \d+ .*:(\d+)$/;
 const REDIRECTS_MAX = 5;
 const UNKNOWN = /^UNCERTAIN /;

@@ -69,7 +69,7 @@ export async function writeFatalCommand(nodes: ChaosNodes, kind: string): Promis
 function mayBeLogged(member: Member, words: readonly string[]): Promise<boolean> {
   return RespClient.during({ ...member, password: '' }, ANSWER_MS_MAX, (client) =>
     client.sendNow(words).then(
-      (answer) => !/^(CLUSTERDOWN|LOADING|TRYAGAIN|READONLY)\b/.test(errorOf(answer) ?? ''),
+      (answer) => !/^(CLUSTERDOWN|LOADING|MISCONF|TRYAGAIN|READONLY)\b/.test(errorOf(answer) ?? ''),
       () => true,
     ),
   );

@@ -5,8 +5,8 @@
 // What must hold:
 // - Writes are taken only while the leader, a quorum, and the member on whose disk snapshots are made have room for
 //   them. So there is always space for the checkpoints, the snapshot and its publication.
-// - A minority without room stops no writes: a leader among it hands over, and a follower is sent a snapshot.
-import type { ConsensusLink } from '../../base/interfaces/link.ts';
+// - Any other minority without room stops no writes: a leader among it hands over, and a follower is sent a snapshot.
+import type { ConsensusLink, SnapshotWish } from '../../base/interfaces/link.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
 import { MiB } from '../../base/limits.ts';
 import { quorumOf } from '../raft/membership.ts';
@@ -39,7 +39,7 @@ export class DiskRoom {
   #ticks = 0;
   #handoverTick = 0;
   #roomBytes = Infinity;
-  #wantsSnapshot = false;
+  #wish: SnapshotWish | undefined;
   #isShort = false;
 
   constructor(options: DiskRoomOptions) {
@@ -99,26 +99,31 @@ export class DiskRoom {
     const quorumRoom = leads ? this.#quorumRoom() : Infinity;
     // Without a quorum nothing is committed, and the disks are not the reason. The last verdict then stands.
     const roomBytes = Math.min(disk.roomBytes, quorumRoom < 0 ? this.#roomBytes : quorumRoom, AMPLE_BYTES);
-    const wasCalm = this.#roomBytes === Infinity && !this.#wantsSnapshot;
+    const wasCalm = this.#isCalm;
     this.#roomBytes = roomBytes === AMPLE_BYTES ? Infinity : roomBytes;
-    this.#wantsSnapshot = leads && this.#isSnapshotWanted();
+    this.#wish = leads ? this.#snapshotWish() : undefined;
     // The engine counts its writes down from this figure, so it needs a new one even if the figure is the same.
-    if (!wasCalm || this.#roomBytes !== Infinity || this.#wantsSnapshot)
-      link.send({ type: 'disk-room', bytes: this.#roomBytes, wantsSnapshot: this.#wantsSnapshot });
+    if (!wasCalm || !this.#isCalm) link.send({ type: 'disk-room', bytes: this.#roomBytes, wish: this.#wish });
     if (leads && disk.roomBytes < disk.worthBytes && quorumRoom >= disk.segmentBytes) this.#handOver();
     this.#log();
   }
 
   /** A snapshot begins when the log has used half of the least room, so that it ends before writes are refused. */
-  #isSnapshotWanted(): boolean {
+  #snapshotWish(): SnapshotWish | undefined {
     const { disk, log, snapshotIndex } = this.#options;
-    const index = snapshotIndex();
-    if (this.stuckIndexes.some((lastIndex) => lastIndex >= index)) return true;
     const rooms = this.#followers.map((id) => this.#roomOf(id)).filter((room) => room >= 0 && room < AMPLE_BYTES);
-    const leastRoom = rooms.reduce((least, room) => Math.min(least, room), disk.roomBytes);
-    // One member that stays short of room must not cause one snapshot after another.
-    const bytesMax = Math.min(this.#roomBytes, Math.max(leastRoom, disk.segmentBytes));
-    return bytesMax < Infinity && log.behind(index) > Math.max(bytesMax, disk.worthBytes);
+    const leastRoom = rooms.reduce((least, room) => Math.min(least, room), this.#roomBytes);
+    if (leastRoom === Infinity) return undefined;
+    const afterIndex = snapshotIndex();
+    const logBytes = log.behind(afterIndex);
+    const isUrgent = logBytes > Math.max(this.#roomBytes, disk.worthBytes);
+    const isUseful =
+      logBytes > Math.max(leastRoom, disk.segmentBytes) || this.stuckIndexes.some((index) => index >= afterIndex);
+    return isUrgent || isUseful ? { afterIndex, isUrgent } : undefined;
+  }
+
+  get #isCalm(): boolean {
+    return this.#roomBytes === Infinity && this.#wish === undefined;
   }
 
   #handOver(): void {

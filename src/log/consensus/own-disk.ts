@@ -44,6 +44,8 @@ export class OwnDisk {
   #takenBytes = 0;
   /** Size of the entries that did not fit, and the term and base of the log at that time. */
   #declined: { readonly bytes: number; readonly term: number; readonly baseIndex: number } | undefined;
+  /** Room before the present snapshot began to take its space. */
+  #plan = { roomBytes: -Infinity, lastIndex: 0 };
   /** Set if snapshots are kept on this disk. */
   snapshotNeeds: SnapshotNeeds | undefined;
   /** Result of the last measurement; undefined while the room is ample. */
@@ -86,24 +88,35 @@ export class OwnDisk {
     // Under another leader, or after a snapshot, the declined entries may never come again.
     if (this.#fits(bytes) || term !== store.hardState.term || baseIndex !== store.base.index)
       this.#declined = undefined;
-    const roomBytes = this.#clientsRoom();
-    const needsSnapshot = this.isDeclining && store.behind(store.base.index) + bytes >= this.worthBytes;
-    const hasSnapshotter = this.snapshotNeeds?.hasSnapshotter === true;
-    this.report =
-      roomBytes >= AMPLE_BYTES ? undefined : { roomBytes, lastIndex: store.lastIndex, needsSnapshot, hasSnapshotter };
+    const room = this.#clientsRoom();
+    const logBytes = room < AMPLE_BYTES ? store.behind(store.base.index) : 0;
+    const report = {
+      roomBytes: Math.max(0, Math.floor(room)),
+      lastIndex: store.lastIndex,
+      needsSnapshot: this.isDeclining && logBytes + bytes >= this.worthBytes,
+      // If other files have filled this disk, waiting frees nothing, and the snapshotter must move.
+      hasSnapshotter: this.snapshotNeeds?.hasSnapshotter === true && room + logBytes >= 2 * this.worthBytes,
+    };
+    this.report = room < AMPLE_BYTES ? report : undefined;
   }
 
+  /** Returns a negative number if more is needed than is free. */
   #clientsRoom(): number {
+    const store = this.#store;
     const { freeBytes, preparedBytes, segmentBytes } = this.#space;
     const reserve = this.#reserveBytes;
     // Half of the reserve must be free for other files: a spill file can't use the log's preallocated segments.
-    const room = freeBytes + Math.min(preparedBytes, reserve / 2) - reserve;
-    if (this.snapshotNeeds === undefined) return Math.max(0, Math.floor(room));
-    const { snapshotBytes, index, archivedIndex } = this.snapshotNeeds;
+    const free = freeBytes + Math.min(preparedBytes, reserve / 2) - reserve;
+    if (this.snapshotNeeds === undefined) return free;
+    const { snapshotBytes, index, archivedIndex, isSaving } = this.snapshotNeeds;
     // The log may preallocate its next segment at any moment, if that takes at most half of the free space.
     const nextSegment = Math.min(segmentBytes, Math.max(0, freeBytes / 2));
-    const needed = nextSegment + snapshotBytes + this.#store.behind(index) + this.#store.behind(archivedIndex);
-    return Math.max(0, Math.floor((room - needed) / COPIES));
+    const room = (free - nextSegment - snapshotBytes - store.behind(index) - store.behind(archivedIndex)) / COPIES;
+    // A snapshot that is being stored uses the space that was kept for it, and takes none from the clients.
+    const planned = isSaving ? this.#plan.roomBytes - store.behind(this.#plan.lastIndex) : -Infinity;
+    if (planned > room) return Math.min(planned, room + snapshotBytes / COPIES);
+    this.#plan = { roomBytes: room, lastIndex: store.lastIndex };
+    return room;
   }
 
   /** Returns whether this follower takes entries of so many bytes. After it has declined some, it takes none for a while. */

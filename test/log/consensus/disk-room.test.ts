@@ -99,18 +99,34 @@ describe('the room for writes', () => {
     expect(told(node)!.bytes).toBe(Infinity);
     expect(node.lines.at(-1)).toMatch(/^there is disk space for writes again/);
   });
+});
 
-  test('leaves space for the next snapshot and its archive on a disk that holds those too', () => {
-    const node = withRoom(900 * KiB, ['n1']);
-    node.clock.pass(TICK_MS);
-    const index = node.store.lastIndex;
-    const before = told(node)!.bytes;
-    node.fromEngine({
-      type: 'snapshot-needs',
-      needs: { snapshotBytes: 300 * KiB, index, archivedIndex: index, hasSnapshotter: true },
-    });
-    node.clock.pass(2 * TICK_MS);
-    expect(told(node)!.bytes).toBe(Math.floor((before - 300 * KiB - DISK.segmentBytes) / 3));
+describe('a disk that holds the snapshots too', () => {
+  const SNAPSHOT = 300 * KiB;
+
+  function keeping(roomBytes: number) {
+    const node = withRoom(roomBytes);
+    const needs = { snapshotBytes: SNAPSHOT, index: 0, archivedIndex: 0, hasSnapshotter: true };
+    /** Returns the node's report once files other than the log have taken so many bytes. */
+    return (takenBytes: number, isSaving: boolean): RoomReport | undefined => {
+      node.store.disk = { ...DISK, freeBytes: RESERVE + roomBytes - takenBytes };
+      node.fromEngine({ type: 'snapshot-needs', needs: { ...needs, isSaving } });
+      node.clock.pass(TICK_MS);
+      node.receive(MessageType.heartbeat, 2, { term: 1 });
+      const sent = node.sent.at(-1);
+      return typeof sent !== 'string' && sent?.kind === 'raft' ? sent.room : undefined;
+    };
+  }
+
+  test('keeps space for the next one and its archive, and does not count one twice while it is stored', () => {
+    const after = keeping(SNAPSHOT + DISK.segmentBytes + 90 * KiB);
+    const rooms = [after(0, false), after(SNAPSHOT, true), after(SNAPSHOT + 30 * KiB, true), after(SNAPSHOT, false)];
+    expect(rooms.map((report) => report?.roomBytes)).toEqual([30 * KiB, 30 * KiB, 20 * KiB, 0]);
+  });
+
+  test('holds no writes back for its snapshotter once other files have filled it', () => {
+    const after = keeping(900 * KiB);
+    expect([after(0, false)?.hasSnapshotter, after(900 * KiB, false)?.hasSnapshotter]).toEqual([true, false]);
   });
 });
 
@@ -120,19 +136,19 @@ describe('a snapshot', () => {
     node.clock.pass(TICK_MS);
     write(node, 190 * KiB);
     node.clock.pass(TICK_MS);
-    expect(told(node)!.wantsSnapshot).toBe(false);
+    expect(told(node)!.wish).toBeUndefined();
     write(node, 20 * KiB);
     node.clock.pass(TICK_MS);
-    expect(told(node)!.wantsSnapshot).toBe(true);
+    expect(told(node)!.wish).toMatchObject({ isUrgent: true });
     node.fromEngine({ type: 'published', snapshot: { ...OFFER, index: node.store.lastIndex } });
     node.clock.pass(TICK_MS);
-    expect(told(node)!.wantsSnapshot).toBe(false);
+    expect(told(node)!.wish).toBeUndefined();
   });
 
   test('is not wanted for a disk that other files have filled', () => {
     const node = withRoom(-KiB, ['n1']);
     node.clock.pass(TICK_MS);
-    expect(told(node)).toMatchObject({ bytes: 0, wantsSnapshot: false });
+    expect(told(node)).toMatchObject({ bytes: 0, wish: undefined });
   });
 
   test('is offered to a follower that can take no more entries, although the log could be kept for it', () => {
@@ -143,10 +159,10 @@ describe('a snapshot', () => {
     answer(node, { lastIndex, needsSnapshot: true }, undefined);
     node.fromEngine({ type: 'published', snapshot: { ...OFFER, index: lastIndex } });
     answer(node, { lastIndex, needsSnapshot: true }, undefined);
-    expect(told(node)!.wantsSnapshot).toBe(true);
+    expect(told(node)!.wish).toEqual({ afterIndex: lastIndex, isUrgent: false });
     node.fromEngine({ type: 'published', snapshot: { ...OFFER, index: lastIndex + 1 } });
     answer(node, { lastIndex, needsSnapshot: true }, undefined);
-    expect([node.store.base.index, told(node)!.wantsSnapshot]).toEqual([lastIndex + 1, false]);
+    expect([node.store.base.index, told(node)!.wish]).toEqual([lastIndex + 1, undefined]);
   });
 });
 

@@ -13,7 +13,7 @@ const BLOCK_MS = 5000;
 const SILENCE_MS = 3 * BLOCK_MS;
 const RETRY_MS = 500;
 /** Errors that another node, or a later try, may not give. */
-const PASSING = /^(CLUSTERDOWN|LOADING|TRYAGAIN|UNBLOCKED|UNCERTAIN) /;
+const PASSING = /^(CLUSTERDOWN|LOADING|MISCONF|TRYAGAIN|UNBLOCKED|UNCERTAIN) /;
 
 const wrong = (text: string): OperationalError => new OperationalError('CONFIG', `command line: ${text}`);
 

@@ -58,7 +58,7 @@ export function failureOf(error: string): Failure {
   if (code === 'WRONGPASS' || code === 'NOAUTH') return Failures.auth;
   if (code === 'NOPERM') return [Failures.auth[0], error];
   if (code === 'OOM') return [OUT_OF_MEMORY, 'Out of memory'];
-  return [code === 'CLUSTERDOWN' || code === 'LOADING' ? TEMPORARY_FAILURE : INTERNAL_ERROR, error];
+  return [['CLUSTERDOWN', 'LOADING', 'MISCONF'].includes(code ?? '') ? TEMPORARY_FAILURE : INTERNAL_ERROR, error];
 }
 
 export interface Response {

@@ -22,7 +22,7 @@ import {
 import { jsonIn } from '../server/remote.ts';
 
 /** Errors that end by themselves. All commands here may be sent again. */
-const PASSING = /^(ERR )?(UNCERTAIN|CLUSTERDOWN|LOADING|TRYAGAIN|MOVED|READONLY) /;
+const PASSING = /^(ERR )?(UNCERTAIN|CLUSTERDOWN|LOADING|MISCONF|TRYAGAIN|MOVED|READONLY) /;
 const POLL_MS = 20;
 const COPY_POLL_MS = 100;
 /** Longest time for which the cluster may be out of reach, or a node silent. */
