@@ -14,23 +14,23 @@ import type { Life, SimNode } from './node.ts';
 import type { Simulator } from './simulator.ts';
 
 const RESERVE_BYTES = reserveOn(SMALL_DISK.totalBytes, LEFT_BY_WRITES);
-/** More than the simulated clients' data ever take. */
-const SNAPSHOT_BYTES = 1 << 15;
 const WATCH_MS = 100;
 
 export class FillingDisks {
   readonly #sim: Simulator;
   readonly #prng: Prng;
+  readonly #entryBytesMax: number;
   #tight: SimNode | undefined;
   readonly enabled: boolean;
   /** True if the nodes keep room for snapshots, as if those were on their own disks. */
   readonly keepsSnapshots: boolean;
   readonly counts = { 'ms without room': 0, 'ms that a follower declined entries': 0, 'disks freed': 0 };
 
-  constructor(sim: Simulator, prng: Prng, enabled: boolean) {
+  constructor(sim: Simulator, prng: Prng, enabled: boolean, entryBytesMax: number) {
     this.#sim = sim;
     this.#prng = prng;
     this.enabled = enabled;
+    this.#entryBytesMax = entryBytesMax;
     this.keepsSnapshots = enabled && prng.chance(0.3);
   }
 
@@ -51,14 +51,15 @@ export class FillingDisks {
     const sim = this.#sim;
     const prng = this.#prng;
     const roomBytes = SMALL_DISK.segmentBytes * (0.5 + 2.5 * prng.unit());
+    // A node that keeps snapshots sets a segment aside, and counts each write three times.
+    const neededBytes = SMALL_DISK.segmentBytes + 4 * this.#entryBytesMax;
     // With one tight disk the others go on, and its log grows into the reserve.
     const tight = (this.#tight = prng.chance(0.4) ? prng.pick(sim.nodes) : undefined);
     for (const { id, disk } of sim.nodes) {
       const isRoomy = tight !== undefined && tight.id !== id;
-      const usedBytes =
-        Math.max(disk.durable.bytes, disk.store?.sizeBytes() ?? 0) + (this.keepsSnapshots ? SNAPSHOT_BYTES : 0);
+      const usedBytes = Math.max(disk.durable.bytes, disk.store?.sizeBytes() ?? 0);
       const leftBytes = tight?.id === id && prng.chance(0.7) ? RESERVE_BYTES / 32 : RESERVE_BYTES;
-      disk.capacityBytes = usedBytes + leftBytes + roomBytes * (isRoomy ? 30 : 1 + prng.unit() / 2);
+      disk.capacityBytes = usedBytes + leftBytes + neededBytes + roomBytes * (isRoomy ? 30 : 1 + prng.unit() / 2);
     }
     sim.note(
       `other files leave the logs ${sim.nodes.map(({ disk }) => Math.round(disk.capacityBytes)).join(', ')} bytes`,

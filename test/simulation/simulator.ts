@@ -100,6 +100,8 @@ export interface RunOptions {
   readonly snapshotProfile?: Partial<SnapshotProfile>;
   /** Whether the disks are nearly full; needs snapshots. If absent, the seed chooses; off in runs with seeded bugs. */
   readonly filling?: boolean;
+  /** Size of the largest entry, if the clients write large values. Filling disks leave room for it. */
+  readonly entryBytesMax?: number;
   /** Whether members are added and removed. If absent, the seed chooses; off in runs with seeded bugs. */
   readonly membership?: boolean;
   /**
@@ -273,7 +275,7 @@ export class Simulator {
     );
     const fillingPrng = new Prng(seed, 83);
     const fills = options.filling ?? (bugs === undefined && fillingPrng.chance(0.3));
-    this.filling = new FillingDisks(this, fillingPrng, fills && this.snapshots.enabled);
+    this.filling = new FillingDisks(this, fillingPrng, fills && this.snapshots.enabled, options.entryBytesMax ?? 0);
     const fatalPrng = new Prng(seed, 7);
     this.fatal = new FatalRecords(
       this,

@@ -210,3 +210,19 @@ describe('a forced failover', () => {
     expect([a.info('follow_followers'), a.info('follow_backlog_bytes')]).toEqual(['0', '0']);
   });
 });
+
+test('a full copy waits for room in the log, and does not begin anew', async () => {
+  const { regions, a } = await pair();
+  for (let i = 0; i < 12; i++) a.ask(['SET', `k${i}`, 'x'.repeat(200_000)]);
+  const c = regions.add('c');
+  let hasWaited = false;
+  regions.check = () => {
+    if (hasWaited || c.info('follow_copies') !== '1') return;
+    hasWaited = true;
+    c.node.deliver({ type: 'log-room', isFull: true });
+    c.node.clock.after(5000, () => c.node.deliver({ type: 'log-room', isFull: false }));
+  };
+  await regions.becomeStandby(c, a);
+  await regions.caughtUp(c, a);
+  expect([hasWaited, c.info('follow_copies')]).toEqual([true, '1']);
+});

@@ -9,6 +9,7 @@ import { KiB } from '../../../src/base/limits.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { digestText, type Machine } from '../../../src/engine/machine/machine.ts';
 import type { StandbyState } from '../../../src/features/standby/machine/state.ts';
+import { PAGE_BYTES } from '../../../src/server/links/steps.ts';
 import { Clusters } from '../clusters/clusters.ts';
 import { Ledger } from '../clusters/ledger.ts';
 import { FAULT_KINDS } from '../faults.ts';
@@ -55,6 +56,7 @@ export class StandbySimulator extends Clusters implements StandbyWorld {
       nodes: prng.chance(0.75) ? 3 : 1,
       faults: FAULT_KINDS.filter((kind) => prng.chance(kind === 'crash' ? 0.8 : 0.4) && kind !== 'wall-jump'),
       faultGapMs: 800 + prng.unit() * 3000,
+      entryBytesMax: this.ballastBytes > 0 ? PAGE_BYTES + this.ballastBytes : 16 * KiB,
       snapshotProfile: { gapMs: (this.ballastBytes > 0 ? 700 : 200) + prng.unit() * 1000 },
       // Heartbeats would take much of the time of a run.
       timing: { tickMs: 30, heartbeatTicks: 2, electionTicks: 6 + prng.below(3) },

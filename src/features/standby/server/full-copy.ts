@@ -28,6 +28,9 @@ const PAGES_AHEAD = 8;
 /** Memory of deleted data above which a copy waits, so that a node never needs room for both. */
 const UNFREED_BYTES_MAX = 64 * MiB;
 const UNFREED_POLL_MS = 20;
+/** Longest wait for room in the log. The primary gives a copy up after five idle minutes. */
+const ROOM_WAIT_MS = 240_000;
+const ROOM_POLL_MS = 100;
 /** Memory of the machine that a staged copy leaves free, and the share of the data that it adds for snapshots. */
 const SPARE_BYTES_MIN = 256 * MiB;
 const SPARE_SHARE = 0.25;
@@ -53,7 +56,7 @@ export function* loadFullCopy(server: Host, link: CopyLink): Job {
   const error = server.ceiling.copyError(first!.head.dataBytes ?? 0);
   if (error !== undefined) throw new OperationalError('CONFIG', error);
   allowSilence(link.remote, cutMs(first!.head.dataBytes ?? 0));
-  const pages = new CopyPages(link);
+  const pages = new CopyPages(server, link);
   if (link.position !== undefined && engine.machine.version >= STAGING_SINCE && hasRoom(server)) {
     log.warn({ primary }, 'loading a full copy of the primary; the old data are served meanwhile');
     if (yield* stage(server, link, first!, pages)) return;
@@ -68,11 +71,13 @@ export function* loadFullCopy(server: Host, link: CopyLink): Job {
 
 /** Pages of a copy after its first. */
 class CopyPages {
+  readonly #server: Host;
   readonly #link: CopyLink;
   readonly #asked: Job<PulledPage[]>[] = [];
   readonly #arrived: PulledPage[] = [];
 
-  constructor(link: CopyLink) {
+  constructor(server: Host, link: CopyLink) {
+    this.#server = server;
     this.#link = link;
   }
 
@@ -82,7 +87,17 @@ class CopyPages {
       while (this.#asked.length < PAGES_AHEAD) this.#asked.push(pagesOf(this.#link.remote, ['MORE']));
       for (const page of yield* this.#asked.shift()!) this.#arrived.push(page);
     }
-    return this.#arrived.shift()!;
+    const page = this.#arrived.shift()!;
+    yield* this.#awaitRoom(page.commands.length);
+    return page;
+  }
+
+  /** Waits for a snapshot to free the log. A copy that is larger than the log's room would else begin anew for ever. */
+  *#awaitRoom(bytes: number): Job {
+    const server = this.#server;
+    const untilMs = server.monotonicMs() + ROOM_WAIT_MS;
+    while (server.engine.logQuota.shortage(bytes) !== undefined && server.monotonicMs() < untilMs)
+      yield* sleep(server, ROOM_POLL_MS);
   }
 }
 
