@@ -7,7 +7,7 @@ import { removeWhole } from '../../src/platform/remove-whole.ts';
 import { startCluster, tempDir, type Cluster } from './lib/cluster.ts';
 import { outcomeOf } from './lib/load.ts';
 import type { TestNode } from './lib/node-process.ts';
-import { ErrorReply } from './lib/resp.ts';
+import type { ErrorReply } from './lib/resp.ts';
 import { smallDisk } from './lib/small-disk.ts';
 import { until } from './lib/until.ts';
 
