@@ -28,15 +28,49 @@ export const isAbandoned = (cluster: StoredCluster, all: readonly StoredCluster[
 /** `empty`: incarnations of nodes that have never had a data directory. */
 export function descentOf(stored: readonly StoredCluster[], empty: readonly string[]): Descent {
   const clusters = stored.filter((cluster) => !isAbandoned(cluster, stored, empty));
-  // A cluster that went on after it was restored elsewhere is a line of its own.
-  const ends = clusters.filter(
-    ({ id, modifiedMs }) =>
-      !clusters.some(({ record, recordedMs }) => record?.predecessor === id && recordedMs >= modifiedMs),
-  );
+  const ends = clusters.filter(({ id, modifiedMs }) => !isContinued(id, modifiedMs, clusters));
   const [last] = ends;
   if (clusters.length === 0) return { kind: 'none' };
   if (last === undefined || ends.length > 1) return { kind: 'several', ids: ends.map(({ id }) => id) };
   return { kind: 'one', last, source: sourceOf(last, clusters) };
+}
+
+/** Returns true for a cluster that `holdfast start` has founded, and that has ended before it had a backup. */
+const leftNoBackup = ({ record, isRestorable }: StoredCluster): boolean =>
+  !isRestorable && record?.founders !== undefined;
+
+/**
+ * Returns true if a successor stands for an archive that last grew at `modifiedMs`. An archive that grew after its
+ * restore is a line of its own: its cluster went on, or a volume of it came back. But a successor without a backup
+ * offers no other state to choose.
+ */
+function isContinued(id: string, modifiedMs: number, clusters: readonly StoredCluster[]): boolean {
+  const rest = clusters.filter((cluster) => cluster.id !== id);
+  const successorsOf = (of: string): StoredCluster[] => rest.filter(({ record }) => record?.predecessor === of);
+  return successorsOf(id).some(
+    (next) =>
+      next.recordedMs >= modifiedMs ||
+      (leftNoBackup(next) && (successorsOf(next.id).length === 0 || isContinued(next.id, modifiedMs, rest))),
+  );
+}
+
+/**
+ * Returns a cluster that was founded after the one with the record `own`, and may have served. `first` is the
+ * incarnation that made the first directory of the founding in question: a record that names it was written before that,
+ * however late it has reached the store. `own` itself is returned if an operator's restore was founded again.
+ */
+export function foundedAfter(
+  own: StoredCluster,
+  first: string,
+  stored: readonly StoredCluster[],
+  empty: readonly string[],
+): StoredCluster | undefined {
+  return stored.find(
+    (other) =>
+      (other === own || other.record?.predecessor === own.id || other.recordedMs > own.recordedMs) &&
+      other.record?.founders?.includes(first) !== true &&
+      !isAbandoned(other, stored, empty),
+  );
 }
 
 /**
@@ -44,9 +78,9 @@ export function descentOf(stored: readonly StoredCluster[], empty: readonly stri
  * behind an operator's restore, which may have left writes out on purpose.
  */
 function sourceOf(cluster: StoredCluster, others: readonly StoredCluster[]): StoredCluster | undefined {
-  const { record, isRestorable, hasData } = cluster;
-  if (isRestorable || record?.founders === undefined) return cluster;
-  if (record.predecessor === undefined) return hasData ? cluster : undefined;
+  const { record, hasData } = cluster;
+  if (!leftNoBackup(cluster)) return cluster;
+  if (record?.predecessor === undefined) return hasData ? cluster : undefined;
   const rest = others.filter((other) => other !== cluster);
   const before = rest.find(({ id }) => id === record.predecessor);
   return before === undefined ? cluster : sourceOf(before, rest);

@@ -8,6 +8,7 @@
 //   last directory has been wiped since, and must not bring that one back to life.
 // - A node votes from the start only under an incarnation that the founding names. Such an incarnation was empty until
 //   now, so it has no vote and no entry to remember.
+// - A founding without a leader is finished only if it is the newest. Its volumes may come back after a later one.
 // - An operator's restore begins a cluster by the same rules, and only once: its copies may be put back on lost volumes.
 // - A node enters a running cluster only on the word of its leader. Without a majority it stays empty, since nobody
 //   could admit it, and an empty directory leaves the way open for a restore.
@@ -29,7 +30,7 @@ import {
 } from '../../base/inquiry.ts';
 import { begun, type Job, sleepOn } from '../../base/job.ts';
 import { sha256Hex } from '../../base/sha.ts';
-import { descentOf, isAbandoned } from './descent.ts';
+import { descentOf, foundedAfter, isAbandoned } from './descent.ts';
 import type { Backups, NewMember, StartOptions } from './start-options.ts';
 
 const ROUND_PAUSE_MS = 250;
@@ -54,6 +55,11 @@ const waiting = (reason: string): OperationalError => new OperationalError('PEER
 
 const isMemberStanding = (answer: Standing | string): answer is MemberStanding =>
   typeof answer !== 'string' && answer.kind === 'member';
+
+/** Returns true if the member has its directory from this founding. An operator's restore keeps its id over several. */
+const isFoundedBy = (member: MemberStanding, { clusterId, founders }: Founding): boolean =>
+  member.clusterId === clusterId &&
+  (member.founding?.founders ?? founders).every(({ incarnation }, i) => incarnation === founders[i]?.incarnation);
 
 /** Returns true if a member of this cluster knows of a committed configuration that has removed the node. */
 export const knowsRemoval = (answer: Standing | string, clusterId: string, nodeId: number): boolean =>
@@ -118,7 +124,7 @@ export class Starter {
         this.#isOvertaken = false;
         const answers = yield* this.#askAll('look');
         const members = [...answers.values()].filter(isMemberStanding);
-        const member = members.length > 0 ? yield* this.#enter(members) : yield* this.#found(answers);
+        const member = members.length > 0 ? yield* this.#enter(members, answers) : yield* this.#found(answers);
         this.#mayGoOn();
         return this.#options.create(member);
       } catch (thrown) {
@@ -150,7 +156,7 @@ export class Starter {
 
   // --- A cluster exists
 
-  *#enter(members: readonly MemberStanding[]): Job<NewMember> {
+  *#enter(members: readonly MemberStanding[], answers: Answers): Job<NewMember> {
     const { self, label, clusterId, incarnation, restored } = this.#options;
     const stranger = members.find((one) => !mayBeSame(one.label, label) || ![one.clusterId, ''].includes(clusterId));
     if (stranger !== undefined)
@@ -165,9 +171,12 @@ export class Starter {
     const known = members.toSorted((a, b) => b.committed.index - a.committed.index);
     this.#named = known[0]!.committed.configuration.members;
     const leaders = known.filter((one) => one.leads && one.clusterId === (restored ?? one).clusterId);
-    const founding = known.find((one) =>
-      one.founding?.founders.some((founder) => founder.name === self.name && founder.incarnation === incarnation),
+    const founding = known.find(
+      ({ founding: own }) =>
+        own?.founders.some((founder) => founder.name === self.name && founder.incarnation === incarnation) === true &&
+        leaders.every((one) => isFoundedBy(one, own)),
     )?.founding;
+    if (founding !== undefined && leaders.length === 0) yield* this.#demandNewest(founding, answers);
     try {
       if (founding !== undefined) return yield* this.#finish(founding);
     } catch (thrown) {
@@ -187,6 +196,37 @@ export class Starter {
     if (!configuration.members.some(({ name }) => name === self.name)) return yield* this.#askToJoin(leader);
     const way = leader.askerIncarnation === incarnation ? 'joins' : 'rejoins';
     return { way, clusterId: leader.clusterId, members: configuration.members, isLate: index > 0 };
+  }
+
+  /**
+   * Waits if a later cluster may have replaced this founding, to which this node might give a majority again. The store
+   * has a record of every founding. Without it, only the other founders can tell.
+   */
+  *#demandNewest(founding: Founding, answers: Answers): Job {
+    const { backups } = this.#options;
+    const standings = [...answers.values()].filter((answer) => typeof answer !== 'string');
+    const empty = standings.flatMap((standing) => (standing.kind === 'empty' ? [standing.incarnation] : []));
+    if (backups !== undefined && (yield* this.#isNewestIn(backups, founding, empty))) return;
+    const other = standings.find((standing) => standing.kind === 'member' && !isFoundedBy(standing, founding));
+    if (other !== undefined) throw waiting(staleText(founding, `${other.name} has a directory from another founding`));
+    this.#demandAnswers(answers);
+  }
+
+  /** Returns false if the store has no record of the founding, and so can't tell. Waits if it shows a later one. */
+  *#isNewestIn(backups: Backups, founding: Founding, empty: readonly string[]): Job<boolean> {
+    this.#demandNoObstacle(false);
+    try {
+      const stored = yield* backups.list();
+      const own = stored.find(({ id, record }) => id === founding.clusterId && record !== undefined);
+      if (own === undefined) return false;
+      const first = founding.founders.find(({ incarnation }) => !isWitness(incarnation))?.incarnation ?? '';
+      const later = foundedAfter(own, first, stored, empty);
+      if (later === undefined) return true;
+      throw waiting(staleText(founding, `${backups.location} shows that cluster ${later.id} was founded later`));
+    } catch (thrown) {
+      if (thrown instanceof OperationalError) this.#waitFor(thrown.message, STORE_PAUSE_MS, false);
+      throw thrown;
+    }
   }
 
   *#finish(founding: Founding): Job<NewMember> {
@@ -256,8 +296,7 @@ export class Starter {
     return { way: 'founds', clusterId, members: founders, isLate: false, founding };
   }
 
-  /** Returns the founders' answers if all are empty and agree, and no other node has data. */
-  #agreed(answers: Answers): EmptyStanding[] {
+  #demandAnswers(answers: Answers): void {
     const names = this.#founders.map(({ name }) => name);
     const silent = names.flatMap((name) => {
       const answer = answers.get(name);
@@ -268,6 +307,12 @@ export class Starter {
         `this node is empty, and gets no answer from ${silent.join(', ')}. A cluster is founded only once all of ` +
           `${names.join(', ')} answer that they are empty: start them, or correct peers and cluster-secret`,
       );
+  }
+
+  /** Returns the founders' answers if all are empty and agree, and no other node has data. */
+  #agreed(answers: Answers): EmptyStanding[] {
+    this.#demandAnswers(answers);
+    const names = this.#founders.map(({ name }) => name);
     for (const [name, answer] of answers) {
       if (typeof answer === 'string') continue;
       if (answer.kind === 'member') throw waiting(OVERTAKEN);
@@ -337,12 +382,12 @@ export class Starter {
       pauseMs = STORE_PAUSE_MS;
       yield* sleepOn(this.#options.clock, Math.max(0, quietAtMs - clock.monotonicMs()));
       const now = descentOf(yield* backups.list(), empty);
-      if (now.kind === 'one' && now.last.id === last.id && now.last.lastIndex === last.lastIndex)
-        return { predecessor: last.id, ...(backup === undefined ? {} : { backup }) };
+      const grown = now.kind === 'one' ? (ifChanged(last, now.last) ?? ifChanged(source, now.source)) : (source ?? last);
+      if (grown === undefined) return { predecessor: last.id, ...(backup === undefined ? {} : { backup }) };
       // An instance that runs may fall idle, so a later quiet time would prove nothing.
       pauseMs = Infinity;
       throw waiting(
-        `the archive of cluster ${last.id} in ${backups.location} still grows, so that cluster runs elsewhere, and is not restored. ` +
+        `the archive of cluster ${grown.id} in ${backups.location} still grows, so that cluster runs elsewhere, and is not restored. ` +
           `Stop it and restart ${this.#options.self.name}, or ${ELSEWHERE}`,
       );
     } catch (thrown) {
@@ -366,6 +411,14 @@ export class Starter {
     this.#options.waits(reason);
   }
 }
+
+/** Returns the cluster if a second look at the store shows another one in its place, or more of its log. */
+const ifChanged = (before: StoredCluster | undefined, now: StoredCluster | undefined): StoredCluster | undefined =>
+  before?.id === now?.id && before?.lastIndex === now?.lastIndex ? undefined : (before ?? now);
+
+const staleText = ({ clusterId }: Founding, reason: string): string =>
+  `this node does not finish the founding of cluster ${clusterId}: ${reason}. ` +
+  'Mount the volumes of the newer cluster, or empty the directories of the older one';
 
 const ELSEWHERE = 'use another prefix in object-store';
 

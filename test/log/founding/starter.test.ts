@@ -2,7 +2,7 @@
 // clusters have left in the object store.
 import { describe, expect, test } from 'vitest';
 import type { StoredCluster } from '../../../src/base/cluster-record.ts';
-import { byName, type Standing } from '../../../src/base/inquiry.ts';
+import { byName, type Founding, type Standing } from '../../../src/base/inquiry.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { descentOf } from '../../../src/log/founding/descent.ts';
 import type { NewMember, StartOptions } from '../../../src/log/founding/start-options.ts';
@@ -84,7 +84,7 @@ describe('an empty node', () => {
     const founders = [{ ...node('n1'), id: 1, incarnation }];
     const committed = { index: 0, configuration: initialConfiguration(founders) };
     const late: ((answer: Standing | string) => void)[] = [];
-    start('n1', { ask: (_to, _inquiry, done) => late.push(done) });
+    start('n1', { backups: undefined, ask: (_to, _inquiry, done) => late.push(done) });
     after(10);
     starters.get('n1')!.answer({ from: node('n2'), incarnation: 'b'.repeat(32), wish });
     const view = { leads: false, committed, askerIncarnation: '', refusal: '' };
@@ -94,15 +94,84 @@ describe('an empty node', () => {
     expect({ outcome: after(10) }).toMatchObject({ outcome });
   });
 
-  test('refuses an archive that grows, even after that has stopped', () => {
+  test.each([false, true])('refuses an archive that grows, even after that has stopped (successor: %s)', (has) => {
     const { store, start, after } = world();
     store.archive('old', 1, false);
+    const record = { clusterId: 'next', name: '', shard: '', predecessor: 'old', founders: ['f'] };
+    if (has) store.clusters.set('next', { ...store.clusters.get('old')!, id: 'next', record, isRestorable: false });
     for (const name of ['n1', 'n2', 'n10']) start(name, { mayRestore: true });
     for (let index = 2; index < 20; index++) {
       after(ARCHIVE_MS);
       store.archive('old', index, false);
     }
     expect(after(600_000)).toMatch(/the archive of cluster old in the store still grows/);
+  });
+});
+
+describe('a founder that is still empty when it hears of its founding', () => {
+  const OWN = '1'.padStart(32, 'a');
+  /** Returns a founding by n2, of n2, n1 and n10. Each letter stands for an incarnation; "1" is that of n1. */
+  const foundingOf = (clusterId: string, letters: string): Founding => ({
+    clusterId,
+    founders: ['n2', 'n1', 'n10'].map((name, i) => ({
+      ...node(name),
+      id: i + 1,
+      incarnation: letters[i]!.padStart(32, 'a'),
+    })),
+  });
+  const MINE = foundingOf('mine', 'b1c');
+  const label = { name: 'shop', shard: '' };
+  const member = (name: string, founding: Founding, leads = false): Standing => ({
+    kind: 'member',
+    name,
+    label,
+    clusterId: founding.clusterId,
+    founding,
+    leads,
+    committed: { index: 0, configuration: initialConfiguration(founding.founders) },
+    askerIncarnation: '',
+    refusal: '',
+  });
+
+  /** Returns what n1 does if n2 has the founding MINE. `recorded`: the store's records, oldest first. */
+  function outcome(n10: Standing | string, recorded?: readonly Founding[], n2 = member('n2', MINE)) {
+    const { store, start, after } = world();
+    for (const [recordedMs, { clusterId: id, founders }] of (recorded ?? []).entries()) {
+      const record = { ...label, clusterId: id, founders: founders.map(({ incarnation }) => incarnation) };
+      store.clusters.set(id, { id, record, recordedMs, hasData: false, isRestorable: false, lastIndex: 0, modifiedMs: 0 });
+    }
+    start('n1', {
+      incarnation: OWN,
+      ask: (to, _inquiry, done) => done(to.name === 'n2' ? n2 : n10),
+      ...(recorded === undefined ? { backups: undefined } : {}),
+    });
+    return after(5000);
+  }
+
+  test.each([
+    ['other founders', foundingOf('later', 'def')],
+    ['this node among its founders', foundingOf('later', 'd1c')],
+    ['the same id, by an operator’s restore', foundingOf('mine', 'd1c')],
+  ])('does not revive it beside a later cluster with %s', (_, later) => {
+    expect(outcome('down', [MINE, later])).toMatch(/the store shows that cluster \w+ was founded later/);
+    expect(outcome(member('n10', later))).toMatch(/n10 has a directory from another founding/);
+    expect(outcome('down')).toMatch(/gets no answer from n10/);
+  });
+
+  test('enters the cluster that has a leader', () => {
+    const later = foundingOf('later', 'def');
+    expect(outcome(member('n10', later, true), [MINE])).toMatchObject({ way: 'rejoins', clusterId: 'later' });
+    expect(outcome('down', undefined, member('n2', MINE, true))).toMatchObject({ way: 'founds', clusterId: 'mine' });
+  });
+
+  test('finishes the newest founding in the store, whoever else answers', () => {
+    const earlier = foundingOf('earlier', 'def');
+    for (const n10 of ['down', member('n10', earlier)])
+      expect(outcome(n10, [earlier, MINE])).toMatchObject({ way: 'founds', clusterId: 'mine' });
+  });
+
+  test('ignores the record of an earlier attempt that has reached the store late', () => {
+    expect(outcome('down', [MINE, foundingOf('attempt', 'bde')])).toMatchObject({ way: 'founds' });
   });
 });
 
@@ -138,6 +207,14 @@ describe('the line of descent', () => {
     ],
   ])('is not chosen between %s', (_, clusters) => {
     expect(descentOf(clusters, [])).toEqual({ kind: 'several', ids: ['a', 'b'] });
+  });
+
+  test('goes on through a successor without a backup, although a returned volume has added to the archive', () => {
+    const record = { clusterId: 'b', name: '', shard: '', predecessor: 'a', founders: ['f'] };
+    const clusters = [stored('a', 0, undefined, { modifiedMs: 50 }), stored('b', 10, 'a', { record, isRestorable: false })];
+    expect(descentOf(clusters, [])).toMatchObject({ last: { id: 'b' }, source: { id: 'a' } });
+    expect(descentOf([...clusters, stored('c', 60, 'b')], [])).toMatchObject({ source: { id: 'c' } });
+    expect(descentOf([...clusters, stored('c', 40, 'b')], [])).toEqual({ kind: 'several', ids: ['a', 'c'] });
   });
 
   test("does not go behind an operator's restore, which may have undone writes", () => {

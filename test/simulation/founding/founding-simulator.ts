@@ -24,7 +24,8 @@ const ANSWER_MS_MAX = 3000;
 const HEAL_LIMIT_MS = 90_000;
 /** Faults, each as often as its weight. */
 const LOSSES = ['wipe', 'wipe', 'return', 'return'];
-const FAULTS = [...LOSSES, 'kill', 'kill', 'wipe all', 'wipe others', 'isolate', 'outage', 'resize', 'resize'];
+const MASS_LOSSES = ['wipe all', 'wipe others', 'return several'];
+const FAULTS = [...LOSSES, ...MASS_LOSSES, 'kill', 'kill', 'isolate', 'outage', 'resize', 'resize'];
 
 export class FoundingSimulator {
   readonly scheduler = new Scheduler();
@@ -58,6 +59,8 @@ export class FoundingSimulator {
   #isFaulty = true;
   #faults = 0;
   #writes = 0;
+  /** Cluster for which a directory was made last. */
+  #newest = '';
 
   constructor(options: RunOptions) {
     const { seed } = options;
@@ -159,7 +162,9 @@ export class FoundingSimulator {
   created(pod: Pod, { way, clusterId, founding }: NewMember): void {
     this.counts[way]++;
     if (founding !== undefined) this.ledger.founded(founding, this.mayRestore, pod.restored !== undefined);
-    for (const { address, directory } of this.pods) {
+    this.#newest = clusterId;
+    this.noteRevivals();
+    for (const { address, directory } of this.ledger.hasRevival ? [] : this.pods) {
       if (directory === undefined || directory.clusterId === clusterId || directory.hasReturned) continue;
       // A removed member may keep its directory for ever, also beside a later cluster.
       const other = this.ledger.clusters.get(directory.clusterId)!;
@@ -170,6 +175,16 @@ export class FoundingSimulator {
         );
     }
     this.#aimAt(pod, 400);
+  }
+
+  /** Tells the ledger which directories of earlier clusters have come back. */
+  noteRevivals(): void {
+    const returned = this.pods.flatMap(({ directory }) => (directory?.hasReturned === true ? [directory] : []));
+    for (const { clusterId } of returned) {
+      if (clusterId === this.#newest) continue;
+      const ids = this.pods.flatMap(({ directory }) => (directory?.clusterId === clusterId ? [directory.id] : []));
+      this.ledger.mounted(clusterId, ids);
+    }
   }
 
   // --- Faults, clients and the operator
@@ -250,6 +265,7 @@ export class FoundingSimulator {
     if (kind === 'kill') pod.kill();
     else if (kind === 'wipe') this.#wipe(pod);
     else if (kind === 'return') this.returns.strike(pod);
+    else if (kind === 'return several') this.returns.strikeSeveral();
     else if (kind === 'wipe all') this.#wipeAll(prng.chance(0.3));
     else if (kind === 'outage' && this.store !== undefined) this.store.outageUntilMs = this.scheduler.nowMs + lastsMs;
     else if (kind === 'resize' && this.#wanted === this.#replicas) this.#wanted = 3 + prng.below(PODS - 2);
@@ -382,11 +398,12 @@ export class FoundingSimulator {
     );
   }
 
-  /** True if a late put or an operator's restore may have left a store in which no line of descent is the one. */
+  /** True if a late put, a late archive or an operator's restore has left no line of descent that is the one. */
   get #hasSeveralLines(): boolean {
     const ids = [...(this.store?.clusters.keys() ?? [])];
     const descent = descentOf([...(this.store?.clusters.values() ?? [])], []);
-    return descent.kind === 'several' && (this.store!.hasLatePuts || ids.some((id) => id.startsWith('restored-')));
+    if (descent.kind !== 'several') return false;
+    return (this.store!.hasLatePuts || this.store!.hasLateArchives || ids.some((id) => id.startsWith('restored-')));
   }
 
   #hasMajority(clusterId: string, configuration: Configuration): boolean {
@@ -402,6 +419,7 @@ export class FoundingSimulator {
       );
     const { founders } = this.ledger.clusters.get(clusterId)!.founding;
     const mayFinish = (id: number): boolean =>
+      this.store?.hasLaterThan(clusterId) !== true &&
       this.present.some(
         ({ directory, incarnation }) => directory === undefined && founders[id - 1]?.incarnation === incarnation,
       );

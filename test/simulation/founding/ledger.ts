@@ -6,6 +6,9 @@
 //                  unless restore-if-empty was set, or all disks were lost and there is no store
 //   old backup     a restore has all that was archived of the cluster that served last
 //   two writers    a cluster acknowledges nothing once its successor has
+//
+// A majority of an earlier cluster's directories is that cluster again, which no node can tell from a restart
+// (docs/guarantees.md, "Not promised"). After such a revival, only log matching is checked.
 import type { Configuration } from '../../../src/base/configuration.ts';
 import type { Founding } from '../../../src/base/inquiry.ts';
 import { initialConfiguration } from '../../../src/log/raft/membership.ts';
@@ -29,10 +32,21 @@ export class Ledger {
   readonly #store: SimStore | undefined;
   #serving: Lineage | undefined;
   #acknowledged: number[] = [];
-  readonly counts = { acknowledged: 0, foundings: 0, restores: 0, 'accepted losses': 0 };
+  readonly counts = { acknowledged: 0, foundings: 0, restores: 0, 'accepted losses': 0, revivals: 0 };
 
   constructor(store: SimStore | undefined) {
     this.#store = store;
+  }
+
+  get hasRevival(): boolean {
+    return this.counts.revivals > 0;
+  }
+
+  /** Records the members whose directories of this cluster are mounted, after another cluster has taken its place. */
+  mounted(clusterId: string, ids: readonly number[]): void {
+    const { voters, outgoing } = this.clusters.get(clusterId)!.configuration;
+    const hasMajority = (set: readonly number[]): boolean => 2 * set.filter((id) => ids.includes(id)).length > set.length;
+    if (hasMajority(voters) || hasMajority(outgoing)) this.counts.revivals = 1;
   }
 
   #writesUpTo(id: string, index: number): number[] {
@@ -51,7 +65,7 @@ export class Ledger {
     const stored = this.#serving && this.#store?.clusters.get(this.#serving.founding.clusterId);
     const missing =
       stored?.isRestorable === true && this.#writesUpTo(stored.id, stored.lastIndex).find((one) => !base.has(one));
-    if (missing && mayRestore && !isByOperator)
+    if (missing && mayRestore && !isByOperator && !this.hasRevival)
       throw new Violation('old backup', `${clusterId} begins without the archived write ${missing}`);
     this.counts.foundings++;
     if (backup !== undefined) this.counts.restores++;
@@ -79,6 +93,8 @@ export class Ledger {
   /** Within one cluster, log matching shows that the write stays. */
   acknowledged(clusterId: string, write: number): void {
     const cluster = this.clusters.get(clusterId)!;
+    this.counts.acknowledged++;
+    if (this.hasRevival) return;
     if (cluster.isSuperseded) throw new Violation('two writers', `${clusterId} takes a write after its successor has`);
     if (cluster !== this.#serving) {
       const lost = this.#acknowledged.find((one) => !cluster.base.has(one));
@@ -90,6 +106,5 @@ export class Ledger {
       this.#acknowledged = this.#acknowledged.filter((one) => cluster.base.has(one));
     }
     this.#acknowledged.push(write);
-    this.counts.acknowledged++;
   }
 }

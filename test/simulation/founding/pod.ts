@@ -102,6 +102,7 @@ export class Pod {
     Object.assign(this, volume);
     if (this.directory !== undefined) this.directory.hasReturned = true;
     this.#sim.counts['volumes returned']++;
+    this.#sim.noteRevivals();
   }
 
   #setAside(): void {

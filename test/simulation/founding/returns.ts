@@ -1,10 +1,8 @@
 // Brings lost volumes back: at random moments, and aimed at the moment of a replacement.
-//
-// A volume of an earlier cluster comes back only alone. Together, a majority of them would be that cluster again, beside
-// its successor; the operator who restores gives their word that this does not happen.
+// Any volume may come back at any time, also one from before a restore.
 import type { Prng } from '../../../src/base/prng.ts';
 import type { FoundingSimulator } from './founding-simulator.ts';
-import type { Pod, Volume } from './pod.ts';
+import type { Pod } from './pod.ts';
 
 /** Time in which a follower sends its acknowledgement, and time in which the leader receives it. */
 const SENT_MS = 0.3;
@@ -21,16 +19,26 @@ export class Returns {
     this.#aimChance = aimChance;
   }
 
-  #mayReturn({ directory }: Volume): boolean {
-    const { ledger, pods } = this.#sim;
-    if (directory === undefined || directory.clusterId === [...ledger.clusters.keys()].at(-1)) return true;
-    return pods.every((pod) => pod.directory?.clusterId !== directory.clusterId);
-  }
-
   /** Gives the pod one of its lost volumes, most often the last. */
   strike(pod: Pod): void {
-    const volumes = pod.lost.filter((volume) => this.#mayReturn(volume));
-    if (volumes.length > 0) pod.takeBack(this.#prng.chance(0.6) ? volumes.at(-1)! : this.#prng.pick(volumes));
+    const { lost } = pod;
+    if (lost.length > 0) pod.takeBack(this.#prng.chance(0.6) ? lost.at(-1)! : this.#prng.pick(lost));
+  }
+
+  /** Gives some pods their volumes of one cluster, with or without the directory that its founding had promised. */
+  strikeSeveral(): void {
+    const prng = this.#prng;
+    const clusters = [...this.#sim.ledger.clusters.values()];
+    if (clusters.length === 0) return;
+    const { clusterId, founders } = prng.pick(clusters).founding;
+    for (const pod of this.#sim.present) {
+      const volume = pod.lost.findLast(({ directory, incarnation }) =>
+        directory === undefined
+          ? founders.some((founder) => founder.incarnation === incarnation)
+          : directory.clusterId === clusterId,
+      );
+      if (volume !== undefined && prng.chance(0.6)) pod.takeBack(volume);
+    }
   }
 
   /**

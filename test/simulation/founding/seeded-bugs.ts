@@ -53,8 +53,15 @@ export const FOUNDING_BUGS: readonly SeededBug[] = [
     'a restore goes back to an older cluster of the line',
     ['old backup'],
     'founding/descent.ts',
-    'if (isRestorable || record?.founders',
-    'if (record?.founders',
+    'if (!leftNoBackup(cluster))',
+    'if (record?.founders === undefined)',
+  ),
+  bug(
+    'a returned volume revives a founding beside its successor',
+    LOSS,
+    'founding/starter.ts',
+    'yield* this.#demandNewest(founding, answers);',
+    ';',
   ),
   {
     ...bug(

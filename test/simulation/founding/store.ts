@@ -17,6 +17,8 @@ export class SimStore {
   readonly clusters = new Map<string, StoredCluster>();
   outageUntilMs = 0;
   hasLatePuts = false;
+  /** True once a returned volume has added to the archive of a cluster after another was founded. */
+  hasLateArchives = false;
 
   constructor(scheduler: Scheduler, prng: Prng) {
     this.#scheduler = scheduler;
@@ -40,10 +42,16 @@ export class SimStore {
     this.clusters.set(id, { ...none, ...this.clusters.get(id), ...change });
   }
 
+  hasLaterThan(id: string): boolean {
+    const ownMs = this.clusters.get(id)?.recordedMs ?? 0;
+    return [...this.clusters.values()].some(({ recordedMs }) => recordedMs > ownMs);
+  }
+
   /** Archives a cluster's log. One that began with a backup can be restored only once it has a snapshot. */
   archive(id: string, lastIndex: number, needsSnapshot: boolean): void {
     const before = this.clusters.get(id);
     if (this.#isDown || lastIndex <= (before?.lastIndex ?? 0)) return;
+    this.hasLateArchives ||= this.hasLaterThan(id);
     const isRestorable = !needsSnapshot || before?.isRestorable === true || this.#prng.chance(0.4);
     this.#change(id, { hasData: true, isRestorable, lastIndex, modifiedMs: this.#scheduler.nowMs });
   }
