@@ -305,6 +305,7 @@ export async function setUpConsensus(
     incarnation,
     rejoining: rejoining !== null,
     configuration: dataDir.identity.joined === true ? seedConfiguration(members) : initialConfiguration(members),
+    founders: self.founding?.founders,
     localAddress: localAddress(data, dataDir.identity.members),
     unreachable: alone
       ? 'this node is the only member and its peer port is closed: set peer-port in its configuration, restart ' +

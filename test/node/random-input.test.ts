@@ -91,7 +91,6 @@ test('messages of peers', () => {
   const heads = [
     encodeForward(1, 2, 3),
     encodeMember(1, 'ab', 2),
-    encodeSelfReport(1_700_000_000_000, true),
     encodeSelfReport(1_700_000_000_000, true, { through: 9, namings: [{ node: 2, incarnation: 'ab', index: 7 }] }),
     encodeEngineMessage({ type: 'forward-refused', to: 1, id: 1, term: 1, reason: 'x' } as never)[0],
     encodeConfigurationNews({ index: 1, configuration } as never),

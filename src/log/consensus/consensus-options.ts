@@ -1,6 +1,7 @@
 // Options of consensus: this node's identity, its interfaces, and the times.
 import type { Configuration, MemberAddress } from '../../base/configuration.ts';
 import type { ApplyHistory } from '../../base/interfaces/apply-marks.ts';
+import type { Founder } from '../../base/inquiry.ts';
 import type { Clock } from '../../base/interfaces/clock.ts';
 import type { LeaseCellWriter } from '../../base/interfaces/lease-cell.ts';
 import type { ConsensusLink } from '../../base/interfaces/link.ts';
@@ -15,6 +16,11 @@ export interface ConsensusOptions {
   readonly rejoining: boolean;
   /** Initial configuration of the node; those in the log come first. */
   readonly configuration: Configuration;
+  /**
+   * Directories that the cluster was founded with, if this node knows. An operator's restore keeps its id when its
+   * founding begins again, so a directory from the first attempt would otherwise be pinned at first contact.
+   */
+  readonly founders?: readonly Pick<Founder, 'id' | 'incarnation'>[] | undefined;
   /** Returns the operator's own address for a member, if configured, instead of the log's. */
   readonly localAddress?: (member: MemberAddress) => MemberAddress;
   /** Called when a newer configuration is known to be committed. */

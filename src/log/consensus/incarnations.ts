@@ -15,9 +15,12 @@
 // A node that was away during a replacement refuses the new directory, even as its leader. So peers report their
 // committed entries: when they connect, regularly, before they send a snapshot, and when asked for a pre-vote.
 import { EntryKind, ENTRY_HEADER_BYTES, entryKind, makeEntry } from '../../base/entry.ts';
+import { least } from '../../base/extremes.ts';
 import { isWitness } from '../../base/incarnation.ts';
+import type { Founder } from '../../base/inquiry.ts';
 import type { LogStore } from '../../base/interfaces/log-store.ts';
 import type { PeerIdentity } from '../../base/interfaces/transport.ts';
+import { MiB } from '../../base/limits.ts';
 import type { Entry } from '../raft/types.ts';
 import type { PeerAddresses } from './peer-addresses.ts';
 
@@ -33,6 +36,7 @@ export interface IncarnationChange {
 const WITNESS_SINCE = 6;
 /** Newest ids that a report covers even if their members were removed: a peer's older log may still count them. */
 const REPORTED_IDS = 100;
+const SCAN_BYTES_MAX = MiB;
 
 /** Statement that the entry at `index` names this data directory for member `node`. */
 export interface Naming {
@@ -65,8 +69,10 @@ export type MemberLookup = Pick<PeerAddresses, 'all' | 'find' | 'standing' | 'ne
 export interface IncarnationsOptions {
   readonly id: number;
   readonly incarnation: string;
+  /** ConsensusOptions.founders */
+  readonly founders?: readonly Pick<Founder, 'id' | 'incarnation'>[] | undefined;
   readonly addresses: MemberLookup;
-  readonly store: Pick<LogStore, 'meta' | 'firstIndex' | 'lastIndex' | 'read'>;
+  readonly store: Pick<LogStore, 'meta' | 'hardState' | 'firstIndex' | 'lastIndex' | 'read'>;
   /** Writes a value beside the log, with the next write to disk. */
   readonly remember: (name: string, value: Uint8Array) => void;
 }
@@ -109,14 +115,17 @@ export class Incarnations {
   /** Checks the stored entries against the log, which an older release may have written since. */
   #loadPending(): void {
     const { store, addresses } = this.#options;
+    const listed = this.#stored(PENDING);
     const stored = [
-      ...(JSON.parse(this.#stored(PENDING) ?? '[]') as Naming[]),
+      ...(JSON.parse(listed ?? '[]') as Naming[]),
       ...addresses.all.flatMap(({ id }) => this.#storedNaming(id, loggedName(id), loggedAtName(id)) ?? []),
-    ];
-    const found = new Map<number, Naming>();
+    ].filter(({ node, index }) => index > this.pinnedAt(node));
+    // An older release forgets an entry when a second one names the same member, and pins it only when it is applied.
+    const hidden = listed === undefined ? stored.map(({ node }) => this.pinnedAt(node)) : [];
+    const found = this.#namingsAfter(least([store.hardState.commit, ...hidden]));
     for (const naming of stored) {
       const { node, incarnation, index } = naming;
-      if (index <= this.pinnedAt(node) || index > store.lastIndex) continue;
+      if (index > store.lastIndex) continue;
       if (index >= store.firstIndex) {
         const change = changeIn(store.read(index, index, 0)[0]!);
         if (change !== undefined) found.set(index, { node: change.node, incarnation: change.incarnation, index });
@@ -127,6 +136,22 @@ export class Incarnations {
       }
     }
     this.#pending = [...found.values()].sort((a, b) => a.index - b.index);
+    if (hidden.length > 0 || found.size > 0) this.#store(PENDING, JSON.stringify(this.#pending));
+  }
+
+  /** Reads the log after `after`, and returns the entries that lie beyond their member's pin, by their index. */
+  #namingsAfter(after: number): Map<number, Naming> {
+    const { store } = this.#options;
+    const found = new Map<number, Naming>();
+    for (let index = Math.max(after + 1, store.firstIndex); index <= store.lastIndex; ) {
+      for (const entry of store.read(index, store.lastIndex, SCAN_BYTES_MAX)) {
+        const change = changeIn(entry);
+        if (change !== undefined && index > this.pinnedAt(change.node))
+          found.set(index, { node: change.node, incarnation: change.incarnation, index });
+        index++;
+      }
+    }
+    return found;
   }
 
   /** Gives this node's data directory a new incarnation. */
@@ -210,7 +235,8 @@ export class Incarnations {
       return `the log of this cluster needs machine version ${logVersion}, and node ${name} runs ${machineVersion}: upgrade ${name} to the release of the other members`;
     if (isWitness(this.#own) && machineVersion < WITNESS_SINCE)
       return `a member with the log only needs machine version ${WITNESS_SINCE} on all members, and node ${name} runs ${machineVersion}: upgrade ${name}`;
-    const pin = this.#pinOf(nodeId);
+    const founder = this.#options.founders?.find(({ id }) => id === nodeId);
+    const pin = this.#pinOf(nodeId) ?? (founder && { node: nodeId, incarnation: founder.incarnation, index: 0 });
     if (peer.rejoining || pin === undefined || [pin.incarnation, ...this.#pendingOf(nodeId)].includes(incarnation))
       return undefined;
     return otherDirectoryText(name, pin, incarnation);

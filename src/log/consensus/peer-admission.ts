@@ -1,6 +1,6 @@
 // Other members as this node sees them: who is let in, who is connected, whose votes count, and which membership
 // entries the leader proposes. Owns the connections' state, the pins (rules in incarnations.ts) and this node's own
-// rejoining.
+// standing (own-standing.ts).
 //
 // What must hold:
 // - Nothing that a peer says is used before its data directory is pinned on disk (`isPinning`).
@@ -22,39 +22,24 @@ import {
   type MemberVersion,
 } from '../../base/interfaces/link.ts';
 import type { LogStore } from '../../base/interfaces/log-store.ts';
-import type { Logger } from '../../base/interfaces/logger.ts';
 import type { PeerIdentity, Transport } from '../../base/interfaces/transport.ts';
 import { quorumOf } from '../raft/membership.ts';
 import { quorumHas } from '../raft/quorum.ts';
 import type { RaftNode } from '../raft/raft.ts';
 import type { Entry } from '../raft/types.ts';
-import {
-  encodeIncarnationChange,
-  Incarnations,
-  namingInRefusal,
-  type IncarnationChange,
-  type Naming,
-} from './incarnations.ts';
+import { encodeIncarnationChange, Incarnations, namingInRefusal, type IncarnationChange, type IncarnationsOptions } from './incarnations.ts';
 import type { MemberNews } from './member-news.ts';
 import { DATA_VOTERS_MIN } from './membership-changes.ts';
+import { OwnStanding, type OwnStandingOptions } from './own-standing.ts';
 import { ClockWatch } from './peer-clocks.ts';
 import { encodeMember, encodeSelfReport, type MemberWord, type SelfReport } from './peer-message.ts';
 
-export interface PeerAdmissionOptions {
-  readonly id: number;
+export interface PeerAdmissionOptions extends OwnStandingOptions, Pick<IncarnationsOptions, 'founders'> {
   readonly incarnation: string;
-  readonly rejoining: boolean;
   readonly store: LogStore;
   readonly transport: Transport;
   readonly link: ConsensusLink;
   readonly clock: Clock;
-  readonly logger: Logger;
-  /** Records beside the log that this node was readmitted: from now on it votes. */
-  readonly onRejoined: () => void;
-  /** ConsensusOptions.rejoin */
-  readonly rejoin: (reason: string) => string;
-  /** ConsensusOptions.onReplaced */
-  readonly onReplaced?: (() => void) | undefined;
 }
 
 export interface PeerAdmissionHost {
@@ -84,12 +69,12 @@ export class PeerAdmission {
   readonly #host: PeerAdmissionHost;
   readonly #incarnations: Incarnations;
   readonly clocks: ClockWatch;
-  #rejoining: boolean;
+  readonly #own: OwnStanding;
   readonly #connected = new Map<number, PeerIdentity>();
   /** Identity under which each peer was last let in, since the start. */
   readonly #welcomed = new Map<number, PeerIdentity>();
-  /** Entries that peers have cited when they refused this node's directory, since they last let it in. */
-  readonly #cited = new Map<number, Naming>();
+  /** Connected peers whose reports list data directories. They read this node's list, and need no message for each. */
+  readonly #readsReports = new Set<number>();
   /** Peers whose pin is being written to disk: their messages are dropped until then. */
   readonly #pinning = new Set<number>();
   readonly #lastContactMs = new Map<number, number>();
@@ -99,11 +84,6 @@ export class PeerAdmission {
   #changesProposed = new Set<number>();
   /** Commit index of the last Ready, whose entries the store has been given. */
   #commit = 0;
-  /** True while this node's readmission is being written to disk. */
-  #isEndingRejoin = false;
-  /** Last logged reason why this node does not stand for election; '' if it may. */
-  #bar = '';
-  #isReplaced = false;
   /** Machine version of the log, as far as the engine has applied it. Peers that can't run it are refused. */
   logVersion = 1;
   /** True when this node could serve clients if it led. */
@@ -114,12 +94,17 @@ export class PeerAdmission {
   constructor(options: PeerAdmissionOptions, host: PeerAdmissionHost) {
     this.#options = options;
     this.#host = host;
-    this.#rejoining = options.rejoining;
     this.clocks = new ClockWatch({ ...options, raft: host.raft });
     this.#incarnations = new Incarnations({
       ...options,
       addresses: host.memberNews.addresses,
       remember: host.remember,
+    });
+    this.#own = new OwnStanding(options, {
+      raft: host.raft,
+      incarnations: this.#incarnations,
+      persist: (then) => host.persist(then),
+      recount: () => this.#recount(),
     });
     host.raft.setReady(options.id, false);
     // A witness must not leave elections to members that it has not heard from.
@@ -130,7 +115,7 @@ export class PeerAdmission {
 
   /** True if this node must stop, so that its next start sets its replaced directory aside. */
   get isReplaced(): boolean {
-    return this.#isReplaced;
+    return this.#own.isReplaced;
   }
 
   isConnected(node: number): boolean {
@@ -195,7 +180,7 @@ export class PeerAdmission {
           role: part,
           incarnation,
           match: lastIndex,
-          rejoining: this.#rejoining,
+          rejoining: this.#own.isRejoining,
           connected: true,
           isVoteBlocked: raft.isVoteBlocked,
           ready: this.#isReady,
@@ -330,27 +315,17 @@ export class PeerAdmission {
   committed(commit: number): void {
     this.#commit = commit;
     if (this.#incarnations.committed(commit)) this.#recount();
-    this.#maybeEndRejoin();
+    this.#own.maybeEndRejoin(commit);
   }
 
   /** Tells Raft whose votes and acknowledgements count, after a change of what is known of the directories. */
   #recount(): void {
-    const { id, logger, onReplaced } = this.#options;
     const { raft } = this.#host;
-    const known = this.#incarnations;
     // A single voter has nobody to ask, and counts nobody else.
-    if (raft.isSingleVoter) known.closeGap();
+    if (raft.isSingleVoter) this.#incarnations.closeGap();
     const uncounted = [...this.#welcomed.keys()].filter((node) => !this.#counts(node));
-    const bar = this.#ownBar();
-    raft.setMuted([...uncounted, ...(bar === '' ? [] : [id])]);
-    if (this.#rejoining || bar === this.#bar) return;
-    this.#bar = bar;
-    for (const peer of this.#connected.values()) this.#report(peer);
-    if (bar === '') return logger.info({}, 'this node may stand for election again');
-    logger.warn({ reason: bar }, 'this node does not stand for election');
-    if (onReplaced === undefined || known.ownReplacedAt === 0) return;
-    onReplaced();
-    this.#isReplaced = true;
+    raft.setMuted([...uncounted, ...(this.#own.bar === '' ? [] : [this.#options.id])]);
+    if (this.#own.review()) for (const peer of this.#connected.values()) this.#report(peer);
   }
 
   /**
@@ -363,31 +338,6 @@ export class PeerAdmission {
     if (peer === undefined) return true;
     const known = this.#incarnations;
     return known.counts(node, peer.incarnation) && (!peer.rejoining || known.pinnedAt(node) <= this.#commit);
-  }
-
-  /** Returns why this node's own vote does not count, or ''. */
-  #ownBar(): string {
-    const known = this.#incarnations;
-    if (known.ownReplacedAt > 0) return `entry ${known.ownReplacedAt} has replaced its data directory`;
-    if (!known.counts(this.#options.id, known.ownIncarnation))
-      return 'an entry in its log replaces its data directory, and may have been committed';
-    return known.hasGap ? 'a snapshot has replaced its log, and no peer has confirmed the members since' : '';
-  }
-
-  /**
-   * Ends rejoining once this node has the log up to the committed entry that readmits it. The pin goes to disk first:
-   * after a restart, this node may be the only one that can tell its peers of that commit.
-   */
-  #maybeEndRejoin(): void {
-    if (!this.#rejoining || this.#isEndingRejoin) return;
-    const { id } = this.#options;
-    const known = this.#incarnations;
-    if (known.pin(id) !== known.ownIncarnation || known.pinnedAt(id) > this.#commit) return;
-    this.#isEndingRejoin = true;
-    this.#host.persist(() => {
-      this.#isEndingRejoin = false;
-      if (known.pin(id) === known.ownIncarnation) this.#rejoined();
-    });
   }
 
   /**
@@ -423,19 +373,8 @@ export class PeerAdmission {
     this.#host.memberNews.refused(reason);
     if (reason !== NO_DIRECTORY) this.logRefusal(nodeId, reason, false);
     const naming = namingInRefusal(this.#options.id, reason);
-    if (naming !== undefined) this.#weighCitation(nodeId, naming);
-  }
-
-  /**
-   * Accepts that this node's directory was replaced once a majority refuses it for that. A single peer is not trusted,
-   * since it is not connected: it may have the directory of an earlier cluster with the same id.
-   */
-  #weighCitation(from: number, naming: Naming): void {
-    this.#cited.set(from, naming);
-    const ownIndex = this.#incarnations.pinnedAt(this.#options.id);
-    const cites = (node: number): boolean => (this.#cited.get(node)?.index ?? 0) > ownIndex;
-    if (cites(from) && quorumHas(quorumOf(this.#host.raft.configuration), cites))
-      this.receive(from, { kind: 'member', ...naming });
+    if (naming !== undefined && this.#own.isConfirmedBy(nodeId, naming))
+      this.receive(nodeId, { kind: 'member', ...naming });
   }
 
   /** Logs a refusal once a minute: peers try again many times a second. */
@@ -480,12 +419,13 @@ export class PeerAdmission {
     const known = this.#incarnations;
     if (word.kind === 'member') known.attested(word);
     else {
+      if (word.directories !== undefined) this.#readsReports.add(from);
       this.#learn(word.directories);
       this.clocks.update(from, word.wallMs);
       if (this.#reportsReadiness(from)) this.#host.raft.setReady(from, word.isReady);
     }
     this.#recount();
-    this.#maybeEndRejoin();
+    this.#own.maybeEndRejoin(this.#commit);
   }
 
   #learn(report: SelfReport['directories']): void {
@@ -503,7 +443,8 @@ export class PeerAdmission {
 
   connected(peer: PeerIdentity): void {
     this.#connected.set(peer.nodeId, peer);
-    this.#cited.delete(peer.nodeId);
+    this.#readsReports.delete(peer.nodeId);
+    this.#own.admittedBy(peer.nodeId);
     this.#host.raft.setReady(peer.nodeId, !this.#reportsReadiness(peer.nodeId));
     this.markActive(peer.nodeId);
     this.#announce(peer);
@@ -514,7 +455,7 @@ export class PeerAdmission {
   /** Notifies a peer of the members, their data directories, and the state of this node. */
   #announce(peer: PeerIdentity): void {
     this.#host.memberNews.meet(peer.nodeId);
-    this.sendMembers(peer.nodeId);
+    if (!this.#readsReports.has(peer.nodeId)) this.sendMembers(peer.nodeId);
     this.#report(peer);
   }
 
@@ -526,7 +467,7 @@ export class PeerAdmission {
     const term = hasGap ? this.#host.raft.entryTerm(index) : undefined;
     const directories = { ...this.#incarnations.report(), ...(term === undefined ? {} : { gap: { index, term } }) };
     // A node that does not stand is no target for a handover.
-    transport.send(to, encodeSelfReport(clock.wallMs(), this.#isReady && this.#bar === '', directories), NO_BODY);
+    transport.send(to, encodeSelfReport(clock.wallMs(), this.#isReady && !this.#own.isBarred, directories), NO_BODY);
   }
 
   disconnected(nodeId: number): void {
@@ -590,33 +531,13 @@ export class PeerAdmission {
   /** Handles the loss of acknowledged entries, on another member or on this node itself. */
   forgot(node: number): void {
     const { id, logger } = this.#options;
-    const { raft } = this.#host;
-    if (node !== id) {
-      logger.error(
-        { peer: this.name(node) },
-        'a member has lost entries that it had acknowledged: its disk lost synced data, or its directory is an ' +
-          'old copy. It does not count towards a majority until it has rejoined, which is automatic. A member of ' +
-          'an earlier release does not rejoin, and catches up after the next leader change',
-      );
-      return;
-    }
-    const reason = `the log ends at entry ${raft.lastIndex} or differs from there on, and the leader, ${this.name(raft.leader)}, had this node's word for more`;
+    if (node === id) return this.#own.beginRejoin(this.name(this.#host.raft.leader));
     logger.error(
-      { reason },
-      'this node has lost entries that it had acknowledged: its disk lost synced data, or its directory is an ' +
-        'old copy. It does not vote, and rejoins as a replaced member',
+      { peer: this.name(node) },
+      'a member has lost entries that it had acknowledged: its disk lost synced data, or its directory is an ' +
+        'old copy. It does not count towards a majority until it has rejoined, which is automatic. A member of ' +
+        'an earlier release does not rejoin, and catches up after the next leader change',
     );
-    this.#rejoining = true;
-    this.#incarnations.renew(this.#options.rejoin(reason));
-    this.#recount();
-  }
-
-  #rejoined(): void {
-    this.#rejoining = false;
-    this.#options.onRejoined();
-    this.#host.raft.setRejoining(false);
-    this.#options.logger.info({}, 'this node is a full member again: it votes and acknowledges from now on');
-    this.#recount();
   }
 
   #pinSelf(): void {

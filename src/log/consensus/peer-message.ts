@@ -102,8 +102,8 @@ export function encodeMember(node: number, incarnation: string, index: number): 
   return packr.pack([4, node, incarnation, index]);
 }
 
-export function encodeSelfReport(wallMs: number, isReady: boolean, directories?: DirectoryReport): Uint8Array {
-  return packr.pack([10, wallMs, isReady, ...(directories === undefined ? [] : [JSON.stringify(directories)])]);
+export function encodeSelfReport(wallMs: number, isReady: boolean, directories: DirectoryReport): Uint8Array {
+  return packr.pack([10, wallMs, isReady, JSON.stringify(directories)]);
 }
 
 const isNaming = (value: unknown): value is Naming =>

@@ -1,4 +1,5 @@
 // One real Consensus over a log store in memory; its peers, its engine and its observers are played by the test.
+import { pack } from 'msgpackr';
 import { expect } from 'vitest';
 import { EntryKind, entryIndex, entryTerm, makeEntry, sealEntry } from '../../../src/base/entry.ts';
 import { LOG_START, type LogBase } from '../../../src/base/log-base.ts';
@@ -108,6 +109,9 @@ export const entry = (index: number, term: number, text: string): Entry => {
   sealEntry(bytes, term, index, 0);
   return entryOf(bytes);
 };
+
+/** Returns a report of readiness as builds that say 0.1.0 send it, without data directories. */
+export const olderSelfReport = (wallMs: number): Uint8Array => pack([10, wallMs, true]);
 
 export class Follower {
   readonly clock = new StepClock();

@@ -25,7 +25,7 @@ function leader(versions: readonly number[] = [VERSION, VERSION]): Follower {
 }
 
 const say = (node: Follower, from: number, isReady: boolean): void =>
-  node.receiveBytes(from, encodeSelfReport(1000, isReady), []);
+  node.receiveBytes(from, encodeSelfReport(1000, isReady, { through: 0, namings: [] }), []);
 
 /** Whom it tells to take over, once that one has the whole log. */
 function successor(node: Follower): number | undefined {

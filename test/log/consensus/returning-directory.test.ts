@@ -6,7 +6,7 @@ import type { ConsensusOptions } from '../../../src/log/consensus/consensus-opti
 import { encodeIncarnationChange, type Naming } from '../../../src/log/consensus/incarnations.ts';
 import { encodeMember, encodeSelfReport } from '../../../src/log/consensus/peer-message.ts';
 import { MessageType, type Entry } from '../../../src/log/raft/types.ts';
-import { entry, Follower } from './one-consensus.ts';
+import { entry, Follower, olderSelfReport } from './one-consensus.ts';
 
 const [OWN, LEADER, OLD, NEW, NEWER] = ['01', '02', '03', '0b', '0c'].map((byte) => byte.repeat(16)) as [
   string,
@@ -163,6 +163,40 @@ test('an entry that an older release has recorded, and that its log has overwrit
   expect(winsWithN3(restarted(node))).toBe(true);
 });
 
+test.each([
+  ['is pending', 1],
+  ['was committed, but not yet applied', 2],
+])('an upgrade finds a replacement that %s, after an older release has overwritten a second one', (_, commit) => {
+  const node = new Follower(undefined, (store) => {
+    const entries = [entry(1, 1, 'a'), replacing(3, NEW, 2), entry(3, 2, 'b')].map(({ bytes }) => bytes);
+    const values = { 'pin:3': OLD, 'logged:3': NEWER, 'logged-at:3': '3' };
+    const meta = new Map(Object.entries(values).map(([name, value]) => [name, Buffer.from(value)]));
+    store.append({ entries, hardState: { term: 2, vote: 0, commit }, meta }, () => undefined);
+  });
+  const oldCounts = node.meet(3, OLD) === undefined && winsWithN3(node);
+  expect([oldCounts, node.meet(3, NEW)]).toEqual([false, undefined]);
+});
+
+test('a founder knows the others’ directories before it has met them', () => {
+  const node = new Follower(undefined, undefined, { founders: [{ id: 3, incarnation: NEW }] });
+  expect(node.meet(3, OLD)).toMatch(/is known with data directory/);
+  expect([node.meet(3, NEW), winsWithN3(node)]).toEqual([undefined, true]);
+});
+
+test.each([
+  ['an older release', olderSelfReport(1000), ['member', 'self']],
+  ['this release', encodeSelfReport(1000, true, { through: 0, namings: [] }), ['self']],
+])('a peer of %s is reminded of each directory once', (_, report, kinds) => {
+  const node = new Follower(['n1', 'n2']);
+  node.meet(2, LEADER);
+  node.append(2, 1, 0, 0, [replacing(2, LEADER, 1)], 1);
+  node.receiveBytes(2, report, []);
+  node.sent.length = 0;
+  node.clock.pass(ELECTIONS_MS);
+  const sent = node.sent.flatMap((one) => (typeof one === 'string' ? [] : [one.kind]));
+  expect([...new Set(sent)].filter((kind) => kind === 'member' || kind === 'self')).toEqual(kinds);
+});
+
 describe('a node whose own directory is replaced', () => {
   const hasStopped = (node: Follower): boolean => node.reported.some(({ message }) => message.type === 'stopped');
 
@@ -247,7 +281,7 @@ describe('a node that starts from a snapshot beyond its log', () => {
 
   test('stands again beside a peer of an older release', () => {
     const node = jumped();
-    node.receiveBytes(2, encodeSelfReport(1000, true), []);
+    node.receiveBytes(2, olderSelfReport(1000), []);
     expect(stands(node)).toBe(true);
   });
 });

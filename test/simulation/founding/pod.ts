@@ -202,6 +202,7 @@ export class Pod {
       incarnation,
       rejoining,
       configuration: isLate ? seedConfiguration(members) : initialConfiguration(members),
+      founders: founding?.founders,
       store: directory.disk.open(sim.scheduler, this.#prng, thread),
       transport,
       link: process.writer ?? new WitnessEngine({ clock, logger, onStopped }),
