@@ -174,6 +174,7 @@ export class FoundingSimulator {
           `${pod.address.name} ${way} ${clusterId} while ${address.name} is a member of ${directory.clusterId}`,
         );
     }
+    if (way === 'founds') this.ledger.finished(clusterId);
     this.#aimAt(pod, 400);
   }
 
@@ -300,13 +301,13 @@ export class FoundingSimulator {
   /** Does what the chart does: pods are added before the cluster grows, and deleted only once it has shrunk. */
   #resize(): void {
     this.#replicas = Math.max(this.#replicas, this.#wanted);
-    for (const { process } of this.pods) {
+    for (const { process, directory } of this.pods) {
       if (process?.writer?.leads !== true) continue;
       const { raft } = process.consensus!;
       const { members, size = members.length } = raft.configuration;
       if (size !== this.#wanted)
         process.writer.deliver({ type: 'change-members', id: 0, change: { kind: 'resize', size: this.#wanted } });
-      else if (this.#wanted < this.#replicas && this.#hasShrunk()) {
+      else if (this.#wanted < this.#replicas && this.#hasShrunk(directory!.clusterId)) {
         this.trace(`--- the pods beyond ${this.#wanted} are deleted`);
         this.counts.resizes++;
         for (const pod of this.pods.slice(this.#wanted)) pod.kill();
@@ -319,9 +320,9 @@ export class FoundingSimulator {
     if (this.#prng.chance(0.2)) this.present.findLast(isOld)?.kill();
   }
 
-  /** Returns true if the newest cluster has committed the wanted size, with members that all stay. */
-  #hasShrunk(): boolean {
-    const { members, size = members.length } = [...this.ledger.clusters.values()].at(-1)!.configuration;
+  /** Returns true if the cluster has committed the wanted size, with members that all stay. */
+  #hasShrunk(clusterId: string): boolean {
+    const { members, size = members.length } = this.ledger.clusters.get(clusterId)!.configuration;
     const stay = this.pods.slice(0, this.#wanted).map(({ address }) => address.name);
     return size === this.#wanted && members.every(({ name }) => stay.includes(name));
   }
@@ -358,11 +359,15 @@ export class FoundingSimulator {
       throw new Violation('liveness', `no write is taken: ${this.#state()}`);
   }
 
-  /** Deletes the directories of other clusters beside one that serves. Only a returned volume can lead to that. */
+  /** Deletes the directories and restores of other clusters beside one that serves. Only a returned volume can lead to that. */
   #wipeStrangers(): void {
     const serving = this.present.find(({ process }) => process?.writer?.leads)?.directory?.clusterId;
     if (serving === undefined || this.counts['volumes returned'] === 0) return;
-    for (const pod of this.present) if ((pod.directory?.clusterId ?? serving) !== serving) this.#wipe(pod);
+    for (const pod of this.present) {
+      if (((pod.directory ?? pod.restored)?.clusterId ?? serving) === serving) continue;
+      this.#wipe(pod);
+      if (pod.restored?.clusterId !== serving) pod.restored = undefined;
+    }
   }
 
   #isWhole(): boolean {

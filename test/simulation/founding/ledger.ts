@@ -49,6 +49,11 @@ export class Ledger {
     if (hasMajority(voters) || hasMajority(outgoing)) this.counts.revivals = 1;
   }
 
+  /** Records a founder's directory. Without a store, nothing shows a successor whose directories are all lost. */
+  finished(clusterId: string): void {
+    if (this.#store === undefined && this.clusters.get(clusterId)!.isSuperseded) this.counts.revivals = 1;
+  }
+
   #writesUpTo(id: string, index: number): number[] {
     const { base, log } = this.clusters.get(id)!;
     return [...base, ...log.slice(0, index).map(({ write }) => write)];
