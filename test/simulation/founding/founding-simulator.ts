@@ -1,7 +1,7 @@
 // Runs one seed of nodes that all start by `holdfast start`, as the pods of a StatefulSet: they found a cluster, lose
 // their volumes at any moment and get them back, and the cluster grows and shrinks. ledger.ts checks safety. Once the
 // faults stop, the cluster must become whole without an operator, unless a majority of its directories is lost or
-// replaced. Only a returned volume of an earlier cluster needs one, who deletes it.
+// replaced. Only returned volumes of an earlier cluster need one, who deletes them.
 import { type Configuration, isMemberOf } from '../../../src/base/configuration.ts';
 import type { Inquiry, NodeAddress, Standing } from '../../../src/base/inquiry.ts';
 import { Prng } from '../../../src/base/prng.ts';
