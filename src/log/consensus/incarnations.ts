@@ -143,7 +143,7 @@ export class Incarnations {
   #namingsAfter(after: number): Map<number, Naming> {
     const { store } = this.#options;
     const found = new Map<number, Naming>();
-    for (let index = Math.max(after + 1, store.firstIndex); index <= store.lastIndex; ) {
+    for (let index = Math.max(after + 1, store.firstIndex); index <= store.lastIndex;) {
       for (const entry of store.read(index, store.lastIndex, SCAN_BYTES_MAX)) {
         const change = changeIn(entry);
         if (change !== undefined && index > this.pinnedAt(change.node))

@@ -27,7 +27,13 @@ import { quorumOf } from '../raft/membership.ts';
 import { quorumHas } from '../raft/quorum.ts';
 import type { RaftNode } from '../raft/raft.ts';
 import type { Entry } from '../raft/types.ts';
-import { encodeIncarnationChange, Incarnations, namingInRefusal, type IncarnationChange, type IncarnationsOptions } from './incarnations.ts';
+import {
+  encodeIncarnationChange,
+  Incarnations,
+  namingInRefusal,
+  type IncarnationChange,
+  type IncarnationsOptions,
+} from './incarnations.ts';
 import type { MemberNews } from './member-news.ts';
 import { DATA_VOTERS_MIN } from './membership-changes.ts';
 import { OwnStanding, type OwnStandingOptions } from './own-standing.ts';

@@ -382,7 +382,8 @@ export class Starter {
       pauseMs = STORE_PAUSE_MS;
       yield* sleepOn(this.#options.clock, Math.max(0, quietAtMs - clock.monotonicMs()));
       const now = descentOf(yield* backups.list(), empty);
-      const grown = now.kind === 'one' ? (ifChanged(last, now.last) ?? ifChanged(source, now.source)) : (source ?? last);
+      const grown =
+        now.kind === 'one' ? (ifChanged(last, now.last) ?? ifChanged(source, now.source)) : (source ?? last);
       if (grown === undefined) return { predecessor: last.id, ...(backup === undefined ? {} : { backup }) };
       // An instance that runs may fall idle, so a later quiet time would prove nothing.
       pauseMs = Infinity;

@@ -52,7 +52,12 @@ class Disk {
   /** The log is compacted beyond all entries of these tests. */
   store(): PeerAdmissionOptions['store'] {
     const meta = (name: string) => this.values.get(name);
-    return { meta, hardState: { term: 1, vote: 0, commit: 99 }, firstIndex: 100, lastIndex: 99 } as PeerAdmissionOptions['store'];
+    return {
+      meta,
+      hardState: { term: 1, vote: 0, commit: 99 },
+      firstIndex: 100,
+      lastIndex: 99,
+    } as PeerAdmissionOptions['store'];
   }
 
   membership(incarnation = OWN): Incarnations {

@@ -138,7 +138,15 @@ describe('a founder that is still empty when it hears of its founding', () => {
     const { store, start, after } = world();
     for (const [recordedMs, { clusterId: id, founders }] of (recorded ?? []).entries()) {
       const record = { ...label, clusterId: id, founders: founders.map(({ incarnation }) => incarnation) };
-      store.clusters.set(id, { id, record, recordedMs, hasData: false, isRestorable: false, lastIndex: 0, modifiedMs: 0 });
+      store.clusters.set(id, {
+        id,
+        record,
+        recordedMs,
+        hasData: false,
+        isRestorable: false,
+        lastIndex: 0,
+        modifiedMs: 0,
+      });
     }
     start('n1', {
       incarnation: OWN,
@@ -211,7 +219,10 @@ describe('the line of descent', () => {
 
   test('goes on through a successor without a backup, although a returned volume has added to the archive', () => {
     const record = { clusterId: 'b', name: '', shard: '', predecessor: 'a', founders: ['f'] };
-    const clusters = [stored('a', 0, undefined, { modifiedMs: 50 }), stored('b', 10, 'a', { record, isRestorable: false })];
+    const clusters = [
+      stored('a', 0, undefined, { modifiedMs: 50 }),
+      stored('b', 10, 'a', { record, isRestorable: false }),
+    ];
     expect(descentOf(clusters, [])).toMatchObject({ last: { id: 'b' }, source: { id: 'a' } });
     expect(descentOf([...clusters, stored('c', 60, 'b')], [])).toMatchObject({ source: { id: 'c' } });
     expect(descentOf([...clusters, stored('c', 40, 'b')], [])).toEqual({ kind: 'several', ids: ['a', 'c'] });

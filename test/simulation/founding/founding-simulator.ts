@@ -408,7 +408,7 @@ export class FoundingSimulator {
     const ids = [...(this.store?.clusters.keys() ?? [])];
     const descent = descentOf([...(this.store?.clusters.values() ?? [])], []);
     if (descent.kind !== 'several') return false;
-    return (this.store!.hasLatePuts || this.store!.hasLateArchives || ids.some((id) => id.startsWith('restored-')));
+    return this.store!.hasLatePuts || this.store!.hasLateArchives || ids.some((id) => id.startsWith('restored-'));
   }
 
   #hasMajority(clusterId: string, configuration: Configuration): boolean {

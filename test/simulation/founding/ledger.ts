@@ -45,7 +45,8 @@ export class Ledger {
   /** Records the members whose directories of this cluster are mounted, after another cluster has taken its place. */
   mounted(clusterId: string, ids: readonly number[]): void {
     const { voters, outgoing } = this.clusters.get(clusterId)!.configuration;
-    const hasMajority = (set: readonly number[]): boolean => 2 * set.filter((id) => ids.includes(id)).length > set.length;
+    const hasMajority = (set: readonly number[]): boolean =>
+      2 * set.filter((id) => ids.includes(id)).length > set.length;
     if (hasMajority(voters) || hasMajority(outgoing)) this.counts.revivals = 1;
   }
 
