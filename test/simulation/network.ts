@@ -148,7 +148,8 @@ export class SimNetwork {
       return false;
     };
     hop(left.thread, () => {
-      if (!meets(left, right)) return;
+      // Real nodes both dial, so each hears the other's refusal.
+      if (!meets(left, right)) return void right.thread.post(1, () => alive() && meets(right, left));
       hop(right.thread, () => {
         if (!meets(right, left)) return;
         right.connect(left);

@@ -66,9 +66,9 @@ export class FoundingSimulator {
     const { seed } = options;
     const prng = (this.#prng = new Prng(seed, 1));
     this.#options = options;
-    this.store = prng.chance(0.7) ? new SimStore(this.scheduler, new Prng(seed, 2)) : undefined;
+    this.store = prng.chance(0.7) || this.#losesAllEarly ? new SimStore(this.scheduler, new Prng(seed, 2)) : undefined;
     this.ledger = new Ledger(this.store);
-    this.mayRestore = prng.chance(0.6);
+    this.mayRestore = prng.chance(0.6) && !this.#losesAllEarly;
     const drawn = prng.chance(0.7) ? 3 : 5;
     this.#replicas = this.#wanted = options.nodes ?? drawn;
     const witness = prng.chance(0.3) ? prng.below(3) : -1;
@@ -81,6 +81,11 @@ export class FoundingSimulator {
   /** True with the option `faults: ['replace']`, which aims all faults at the replacement of single volumes. */
   get #onlyLosses(): boolean {
     return this.#options.faults?.includes('replace') === true;
+  }
+
+  /** True with the option `faults: ['crash-all']`, which aims at the loss of all volumes before the first archive. */
+  get #losesAllEarly(): boolean {
+    return this.#options.faults?.includes('crash-all') === true;
   }
 
   get present(): readonly Pod[] {
@@ -176,6 +181,9 @@ export class FoundingSimulator {
     }
     if (way === 'founds') this.ledger.finished(clusterId);
     this.#aimAt(pod, 400);
+    // Between its first write and its first archive, only its record shows that a cluster has run.
+    if (way === 'founds' && this.#prng.chance(this.#losesAllEarly ? 0.5 : this.#aimChance / 3))
+      this.scheduler.after(ARCHIVE_MS * (0.5 + this.#prng.unit()), () => this.strikes() && this.#wipeAll(false));
   }
 
   /** Tells the ledger which directories of earlier clusters have come back. */

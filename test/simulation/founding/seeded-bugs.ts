@@ -11,13 +11,16 @@ const bug = (name: string, rules: readonly string[], file: string, from: string,
 });
 
 export const FOUNDING_BUGS: readonly SeededBug[] = [
-  bug(
-    'a cluster without an archive is overlooked',
-    LOSS,
-    'founding/descent.ts',
-    '!isAbandoned(cluster, stored, empty)',
-    'cluster.hasData',
-  ),
+  {
+    ...bug(
+      'a cluster without an archive is overlooked',
+      LOSS,
+      'founding/descent.ts',
+      '!isAbandoned(cluster, stored, empty)',
+      'cluster.hasData',
+    ),
+    options: { founding: true, nodes: 3, faults: ['crash-all'], chaosMs: 5000 },
+  },
   bug(
     'an interrupted founding counts as a cluster',
     ['liveness'],
