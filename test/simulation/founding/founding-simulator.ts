@@ -83,7 +83,7 @@ export class FoundingSimulator {
     return this.#options.faults?.includes('replace') === true;
   }
 
-  /** True with the option `faults: ['crash-all']`, which aims at the loss of all volumes before the first archive. */
+  /** True with the option `faults: ['crash-all']`, which holds the archive back, so that all volumes are lost first. */
   get #losesAllEarly(): boolean {
     return this.#options.faults?.includes('crash-all') === true;
   }
@@ -182,7 +182,7 @@ export class FoundingSimulator {
     if (way === 'founds') this.ledger.finished(clusterId);
     this.#aimAt(pod, 400);
     // Between its first write and its first archive, only its record shows that a cluster has run.
-    if (way === 'founds' && this.#prng.chance(this.#losesAllEarly ? 0.5 : this.#aimChance / 3))
+    if (way === 'founds' && this.#prng.chance(this.#aimChance / 3))
       this.scheduler.after(ARCHIVE_MS * (0.5 + this.#prng.unit()), () => this.strikes() && this.#wipeAll(false));
   }
 
@@ -220,6 +220,7 @@ export class FoundingSimulator {
   }
 
   #archive(): void {
+    if (this.#losesAllEarly && this.#isFaulty) return;
     for (const [id, { log, founding }] of this.ledger.clusters)
       if (this.pods.some(({ directory, process }) => directory?.clusterId === id && process?.writer !== undefined))
         this.store?.archive(id, log.length, founding.backup !== undefined);

@@ -19,7 +19,7 @@ export const FOUNDING_BUGS: readonly SeededBug[] = [
       '!isAbandoned(cluster, stored, empty)',
       'cluster.hasData',
     ),
-    options: { founding: true, nodes: 3, faults: ['crash-all'], chaosMs: 5000 },
+    options: { founding: true, nodes: 3, faults: ['crash-all'] },
   },
   bug(
     'an interrupted founding counts as a cluster',
