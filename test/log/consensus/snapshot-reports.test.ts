@@ -1,0 +1,42 @@
+// A member with data reports its snapshot to witnesses, which then compact their logs up to it. After a crash the member
+// needs every entry that its disk lacks, so it must report only what the disk has.
+import { expect, test } from 'vitest';
+import { incarnationFrom } from '../../../src/base/incarnation.ts';
+import { MessageType } from '../../../src/log/raft/types.ts';
+import { entry, Follower } from './one-consensus.ts';
+
+const SNAPSHOT = { index: 90, term: 1, reference: new Uint8Array(1) };
+/** Longer than the interval between two reports. */
+const REPORTS_MS = 600;
+
+function reported(node: Follower): number[] {
+  node.sent.length = 0;
+  node.clock.pass(REPORTS_MS);
+  return node.sent.flatMap((sent) => (typeof sent !== 'string' && sent.kind === 'snapshot' ? sent.snapshot.index : []));
+}
+
+test.each([
+  ['has the reset of the log in hand', false],
+  ['is still busy with an earlier append', true],
+])('a loaded snapshot is not reported while a slow disk %s', (_, isAppending) => {
+  const node = new Follower();
+  node.connect(2);
+  node.meet(3, incarnationFrom('03'.repeat(16), false));
+  node.append(2, 1, 0, 0, [entry(1, 1, 'a')], 1);
+
+  const { store } = node;
+  const [append, reset] = [store.append.bind(store), store.reset.bind(store)];
+  const unfinished: Array<() => void> = [];
+  store.append = (entries, done) => append(entries, () => void unfinished.push(done));
+  store.reset = (base, hardState, done, meta) => reset(base, hardState, () => void unfinished.push(done), meta);
+  if (isAppending) node.append(2, 1, 1, 1, [entry(2, 1, 'b')], 1);
+  node.receive(MessageType.snapshot, 2, { ...SNAPSHOT, logTerm: SNAPSHOT.term });
+  const base = { index: SNAPSHOT.index, term: SNAPSHOT.term, timeMs: 0 };
+  node.fromEngine({ type: 'restored', base, configuration: undefined, snapshot: SNAPSHOT });
+  node.fromEngine({ type: 'published', snapshot: SNAPSHOT });
+  expect(reported(node)).toEqual([]);
+
+  Object.assign(store, { append, reset });
+  for (const finish of unfinished) finish();
+  expect(reported(node)).toContain(SNAPSHOT.index);
+});
