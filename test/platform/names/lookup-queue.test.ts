@@ -47,6 +47,18 @@ test('names that failed slowly take turns in one place, and hold up no other nam
   }
 });
 
+test('a name that is slow for the first time takes the place of the slow ones as soon as that is free', async () => {
+  await endAfter(SLOW_FAILURE_MS, NO_ANSWER, 'dead');
+  ask('dead', 'dying');
+  await system.running();
+  await endAfter(SLOW_FAILURE_MS, NO_ANSWER, 'dead');
+  ask('dead');
+  expect(await system.running()).toEqual(['dying']);
+  await system.end('dying', NO_ANSWER);
+  ask('dying');
+  expect(await system.running()).toEqual(['dead']);
+});
+
 test.each([
   ['resolves again', SLOW_FAILURE_MS, found('127.0.0.1')],
   ['now fails quickly', SLOW_FAILURE_MS - 1, GONE],
