@@ -97,8 +97,11 @@ export class RequestDecoder {
   authenticated = true;
   /** After 'error': the reply's text after "-ERR ", or the reason to close the connection without a reply. */
   error = '';
-  /** 'queryBufferLimit': close without a reply and log it, as Redis does. */
-  errorKind: 'protocol' | 'queryBufferLimit' = 'protocol';
+  /**
+   * 'queryBufferLimit': close without a reply and log it, as Redis does. 'unauthenticated': the command is well formed,
+   * but too long for a connection without a login.
+   */
+  errorKind: 'protocol' | 'unauthenticated' | 'queryBufferLimit' = 'protocol';
   /** Last command as RESP: args.bytes[commandStart, commandEnd). */
   commandStart = 0;
   commandEnd = 0;
@@ -371,7 +374,7 @@ export class RequestDecoder {
     const count = wholeNumber(this.#carry, this.#lineStart + 1, this.#used - 2);
     if (Number.isNaN(count) || count > this.#multibulkMax) return this.#protocolError('invalid multibulk length');
     if (count > UNAUTHENTICATED_MULTIBULK_MAX && !this.authenticated) {
-      return this.#protocolError('unauthenticated multibulk length');
+      return this.#protocolError('unauthenticated multibulk length', 'unauthenticated');
     }
     this.#missing = Math.max(count, 0);
     return true;
@@ -383,7 +386,7 @@ export class RequestDecoder {
     const length = wholeNumber(this.#carry, this.#lineStart + 1, this.#used - 2);
     if (!(length >= 0) || length > this.bulkBytesMax) return this.#protocolError('invalid bulk length');
     if (length > UNAUTHENTICATED_BULK_BYTES_MAX && !this.authenticated) {
-      return this.#protocolError('unauthenticated bulk length');
+      return this.#protocolError('unauthenticated bulk length', 'unauthenticated');
     }
     this.#bulkMissing = length + 2;
     if (this.#count === this.#starts.length) this.#growOffsets();
@@ -502,8 +505,8 @@ export class RequestDecoder {
     this.#sourceIsOwn = false;
   }
 
-  #protocolError(text: string): false {
-    this.errorKind = 'protocol';
+  #protocolError(text: string, kind: 'protocol' | 'unauthenticated' = 'protocol'): false {
+    this.errorKind = kind;
     return this.#fail(`Protocol error: ${text}`);
   }
 

@@ -156,7 +156,6 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     // A step of a move wraps values of the largest size in one argument.
     const { settings } = this.#server.engine.machine;
     this.decoder.bulkBytesMax = this.isLink ? RECORD_BYTES_MAX : settings['proto-max-bulk-len'];
-    this.decoder.authenticated = this.authenticated || this.#server.accounts.isOpen;
     this.decoder.feed(chunk);
     this.#yieldIfDue(this.lastActiveMs);
     this.process();
@@ -179,6 +178,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     if (this.#processing || this.closing) return;
     this.#processing = true;
     this.#reads.requireAdmission();
+    this.decoder.authenticated = this.authenticated || this.#server.accounts.isOpen;
     const outputRoom = this.outputAllowance - this.socket.bufferedBytes;
     const acceptedBefore = this.traffic.commands;
     let commands = 0;
@@ -260,7 +260,10 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
       this.close();
       return;
     }
-    const text = `ERR ${decoder.error}`;
+    // The client may need no login, or may have sent one that this node could not judge yet. So it should try again.
+    const { accounts } = this.#server;
+    const isEarly = decoder.errorKind === 'unauthenticated' && !accounts.knowsUsers;
+    const text = isEarly ? accounts.noUsersError : `ERR ${decoder.error}`;
     this.order.answer(false, (reply) => reply.error(text));
     this.closeAfterReply();
   }

@@ -279,6 +279,13 @@ describe('logins', () => {
     expect(cache.ask('set a 0 0 17', 'default two words', 'get a')).toBe('STORED | END');
   });
 
+  test('a node that does not know its users yet asks to try again, and not for a login', () => {
+    const connect = (): Client =>
+      new Client(ManualNode.leader(...WITH_PORT, '--user', 'default', 'on', 'nopass', '~*', '+@all'), MEMCACHED_PORT);
+    expect(connect().ask('get a', 'set a 0 0 1', 'x')).toMatch(/^SERVER_ERROR LOADING .* \| SERVER_ERROR LOADING /);
+    expect(responses(connect().send(packet(0, { key: 'a' })))).toMatchObject([{ status: 0x86 }]);
+  });
+
   test('binary: SASL PLAIN', () => {
     const one = new CacheNode('--requirepass', 'secret');
     const plain = (password: string): string => packet(0x21, { key: 'PLAIN', value: `\0default\0${password}` });

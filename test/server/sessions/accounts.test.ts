@@ -99,6 +99,24 @@ test('users of the configuration are for a cluster that has none, which nobody u
   expect(node.machine.users.all.map(({ name }) => name)).toEqual(['default']);
 });
 
+test.each([
+  ['a long argument', `SET a ${'x'.repeat(20_000)}`],
+  ['many arguments', `DEL${' a'.repeat(10)}`],
+])('a command with %s gets LOADING until the users are known, and only then a protocol error', (_, command) => {
+  const node = ManualNode.leader('--user', 'default', 'off');
+  const early = node.connect();
+  early.send(command);
+  expect(early.take()).toMatch(/^-LOADING [^\n]*\n$/);
+  expect(early.closing).toBe(true);
+  expect(run(node, node.connect(), 'PING')).toMatch(/^-LOADING/);
+  const garbled = node.connect();
+  garbled.sendBytes(Buffer.from('*x\r\n'));
+  expect(garbled.take()).toMatch(/^-ERR Protocol error/);
+  node.clock.pass(200);
+  node.commitAll();
+  expect(run(node, node.connect(), command)).toMatch(/^-ERR Protocol error: unauthenticated/);
+});
+
 test('a follower judges a login by the users as of now', () => {
   const node = ManualNode.follower();
   const client = node.connect();

@@ -33,9 +33,9 @@ export interface Outcome {
   readonly error?: string;
 }
 
-/** Errors that say that nothing was applied. A node that does not know its users yet takes no long command. */
+/** Errors that say that nothing was applied. */
 const REFUSAL =
-  /^-(?:MOVED|CLUSTERDOWN|LOADING|MISCONF|EXECABORT|UNBLOCKED|BUSY|TRYAGAIN|READONLY) |machine version|not have the slots|not a shard|was removed|unauthenticated/;
+  /^-(?:MOVED|CLUSTERDOWN|LOADING|MISCONF|EXECABORT|UNBLOCKED|BUSY|TRYAGAIN|READONLY) |machine version|not have the slots|not a shard|was removed/;
 export const RETRY_MS = 20;
 
 export abstract class Caller<W extends World> {

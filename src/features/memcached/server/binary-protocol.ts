@@ -294,7 +294,10 @@ export class BinaryProtocol implements Protocol {
     const [loud, quiet, operation] = ROWS.get(opcode) ?? [];
     const valueLength = bodyLength - extrasLength - keyLength;
     if (valueLength < 0) return inTurn(fails(header, Failures.unknown), QUIT);
-    if (!this.#host.isLoggedIn && operation?.isOpen !== true) return inTurn(fails(header, Failures.auth), QUIT);
+    if (!this.#host.isLoggedIn && operation?.isOpen !== true) {
+      const { noUsersError } = this.#host;
+      return inTurn(fails(header, noUsersError === undefined ? Failures.auth : failureOf(noUsersError)), QUIT);
+    }
     if (keyLength > KEY_BYTES_MAX || (operation !== undefined && !fits(operation, header)))
       return inTurn(fails(header, Failures.invalid), QUIT);
     if (operation === undefined) {

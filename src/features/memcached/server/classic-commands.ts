@@ -189,17 +189,18 @@ export function parseClassic(tokens: Tokens, host: RequestHost): Parsed {
 const isHttp = (tokens: Tokens): boolean => tokens.at(-1)?.startsWith('HTTP/') === true;
 
 /** Parses a line of a client that has yet to log in: by a `set` of any key, with "user password" as its data. */
-export function parseLogin(tokens: Tokens): Parsed {
+export function parseLogin(tokens: Tokens, { noUsersError }: RequestHost): Parsed {
   const name = tokens[0] ?? '';
   if (name === 'quit' || isHttp(tokens)) return inTurn(silence, QUIT);
-  const request = refuse(tokens, UNAUTHENTICATED);
+  const notYet = noUsersError === undefined ? undefined : `SERVER_ERROR ${noUsersError}`;
+  const request = refuse(tokens, notYet ?? UNAUTHENTICATED);
   const length = parseLength((name === 'ms' ? tokens[2] : STORE_MODES.has(name) ? tokens[4] : undefined) ?? '');
   if (length === undefined) return request;
   if (name !== 'set' || length > LOGIN_BYTES_MAX) return { length, request };
   const finish = (value: Uint8Array | undefined): Request => {
     if (value === undefined) return refuse(tokens, 'CLIENT_ERROR bad command line termination');
     const space = value.indexOf(0x20);
-    if (space < 1) return refuse(tokens, 'CLIENT_ERROR bad authentication token format');
+    if (space < 1) return refuse(tokens, notYet ?? 'CLIENT_ERROR bad authentication token format');
     return logIn(tokens, value, space);
   };
   return { length, finish };

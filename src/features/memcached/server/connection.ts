@@ -174,6 +174,11 @@ export class MemcachedConnection implements CommandSource, ReplySocket, RequestH
     return this.#session.authenticated || this.#server.accounts.isOpen;
   }
 
+  get noUsersError(): string | undefined {
+    const { accounts } = this.#server;
+    return accounts.knowsUsers ? undefined : accounts.noUsersError;
+  }
+
   get hasChosenUser(): boolean {
     // The requests behind a login may be read before its reply is sent.
     return this.#hasLoggedIn || (this.#givenUser !== undefined && this.#session.account !== this.#givenUser);

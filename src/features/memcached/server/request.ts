@@ -44,6 +44,8 @@ export interface Protocol {
 export interface RequestHost {
   /** The connection has a user: by a login, by memcached-user, or because the default user needs no password. */
   readonly isLoggedIn: boolean;
+  /** Error in place of a demand to log in, while the node does not know its users: it may turn out to need no login. */
+  readonly noUsersError: string | undefined;
   /**
    * Judges "name password" in the first `set` of a connection that has a user without a login. right: a user's
    * password, or a token. wrong: the user has other passwords. none: the user has no password. Undefined: no such user.

@@ -134,7 +134,9 @@ export class TextProtocol implements Protocol {
         return this.#retrieve(tokens[0]!, start, end, next);
     }
     input.at = next;
-    const parsed = isLoggedIn ? (this.#meta.parse(tokens) ?? parseClassic(tokens, this.#host)) : parseLogin(tokens);
+    const parsed = isLoggedIn
+      ? (this.#meta.parse(tokens) ?? parseClassic(tokens, this.#host))
+      : parseLogin(tokens, this.#host);
     if ('words' in parsed) return parsed;
     if ('finish' in parsed) {
       const mayBeLogin = this.#mayLogIn && isLoggedIn && tokens[0] === 'set' && !this.#host.hasChosenUser;
