@@ -19,16 +19,27 @@ export function slotRangesWhere(test: (slot: number) => boolean): SlotRange[] {
   return ranges;
 }
 
+/** Takes ranges in any order, and returns their slots as ascending ranges that do not touch. */
+export function mergedSlotRanges(ranges: readonly SlotRange[]): SlotRange[] {
+  const merged: [number, number][] = [];
+  for (const [first, last] of ranges.toSorted((a, b) => a[0] - b[0])) {
+    const before = merged.at(-1);
+    if (before !== undefined && first <= before[1] + 1) before[1] = Math.max(before[1], last);
+    else merged.push([first, last]);
+  }
+  return merged;
+}
+
 /** Reads ranges between spaces or commas, in any order, and merges them. Returns undefined for a faulty one. */
 export function parseSlotRanges(text: string): SlotRange[] | undefined {
-  const isGiven = new Uint8Array(SLOTS);
+  const ranges: SlotRange[] = [];
   for (const [word] of text.matchAll(/[^ ,]+/g)) {
     const [, from, to = from] = /^(\d{1,5})(?:-(\d{1,5}))?$/.exec(word) ?? [];
     const [first, last] = [Number(from), Number(to)];
     if (!(first <= last && last < SLOTS)) return undefined;
-    isGiven.fill(1, first, last + 1);
+    ranges.push([first, last]);
   }
-  return slotRangesWhere((slot) => isGiven[slot] === 1);
+  return mergedSlotRanges(ranges);
 }
 
 export const slotRangesText = (ranges: readonly SlotRange[]): string =>

@@ -1,6 +1,14 @@
 // Immutable sets of hash slots. `has` is on the path of every command of a shard.
 import { must } from './assert.ts';
-import { ALL_SLOTS, parseSlotRanges, slotCount, type SlotRange, slotRangesText, SLOTS } from './slot-ranges.ts';
+import {
+  ALL_SLOTS,
+  mergedSlotRanges,
+  parseSlotRanges,
+  slotCount,
+  type SlotRange,
+  slotRangesText,
+  SLOTS,
+} from './slot-ranges.ts';
 
 /** Longest text that is parsed. The text of any set is shorter. */
 const TEXT_BYTES_MAX = 6 * SLOTS;
@@ -23,13 +31,7 @@ export class SlotSet {
 
   /** Takes ranges in any order. */
   static of(ranges: readonly SlotRange[]): SlotSet {
-    const merged: [number, number][] = [];
-    for (const [first, last] of ranges.toSorted((a, b) => a[0] - b[0])) {
-      const before = merged.at(-1);
-      if (before !== undefined && first <= before[1] + 1) before[1] = Math.max(before[1], last);
-      else merged.push([first, last]);
-    }
-    return new SlotSet(merged);
+    return new SlotSet(mergedSlotRanges(ranges));
   }
 
   /** Returns undefined for a malformed text. */
