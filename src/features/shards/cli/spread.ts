@@ -73,6 +73,16 @@ class Watch {
     });
   }
 
+  /** Asks the shard's leader until it has answered. */
+  async askLeader<Result>(shard: string, ask: (leader: RespClient) => Promise<Result>): Promise<Result> {
+    let result!: Result;
+    await this.until(shard, async (report) => {
+      result = await this.atLeader(report, ask);
+      return true;
+    });
+    return result;
+  }
+
   async atLeader<Result>(report: ShardReport, ask: (leader: RespClient) => Promise<Result>): Promise<Result> {
     const leader = await connectShard(this.target, report);
     try {
@@ -106,11 +116,7 @@ async function startMember(command: string, { shard, to }: Step, join: string): 
 async function carryOut(watch: Watch, step: Step, start: string | undefined): Promise<void> {
   const { shard, from, to } = step;
   const member = ({ members }: ShardReport, { name }: Place) => members.find((each) => each.name === name);
-  let size = 0;
-  await watch.until(shard, async (report) => {
-    size = (await watch.atLeader(report, membersAt)).length;
-    return true;
-  });
+  const size = (await watch.askLeader(shard, membersAt)).length;
   const added = await watch.change(
     shard,
     ['ADDNODE', to.name, addressText(to)],
@@ -130,10 +136,7 @@ async function carryOut(watch: Watch, step: Step, start: string | undefined): Pr
   await watch.until(shard, (now) => member(now, to)?.health === 'online');
   await watch.change(shard, ['REMOVENODE', from.name], (now) => member(now, from) === undefined);
   // ADDNODE has raised the size. Under holdfast start, the removed node would use that room to join again.
-  await watch.until(shard, async (report) => {
-    await watch.atLeader(report, (leader) => leader.ask('HOLDFAST', 'RESIZE', String(size)));
-    return true;
-  });
+  await watch.askLeader(shard, (leader) => leader.ask('HOLDFAST', 'RESIZE', String(size)));
   print(`${shard}: ${to.name} on ${to.host} has replaced ${from.name} on ${from.host}, which stops by itself`);
 }
 
@@ -147,11 +150,10 @@ function demandHealth(reports: readonly ShardReport[]): void {
 }
 
 /** Asks the leaders, since reports name only members that serve clients. */
-async function witnesses(target: RespAddress, reports: readonly ShardReport[]): Promise<Member[]> {
+async function witnesses(watch: Watch, reports: readonly ShardReport[]): Promise<Member[]> {
   const found: Member[] = [];
   for (const report of reports) {
-    const leader = await connectShard(target, report);
-    for (const { hasData, name, host, clientPort, peerPort } of await membersAt(leader).finally(() => leader.close()))
+    for (const { hasData, name, host, clientPort, peerPort } of await watch.atLeader(report, membersAt))
       if (!hasData)
         found.push({ shard: report.name, place: { name, host, plainPort: clientPort, tlsPort: 0, peerPort } });
   }
@@ -169,7 +171,7 @@ export async function spreadShards(args: readonly string[]): Promise<void> {
   const watch = new Watch(await takeOnlyTarget(words, 'spread'));
   const reports = await watch.reports();
   demandHealth(reports);
-  const steps = planSpread(reports, hosts, await witnesses(watch.target, reports));
+  const steps = planSpread(reports, hosts, await witnesses(watch, reports));
   if (steps.length === 0) return print('the members are spread evenly; nothing to do');
   const rows = steps.map(({ shard, from, to }) => [shard, from.name, addressText(from), to.name, addressText(to)]);
   print(tableText([['shard', 'member', 'at', 'becomes', 'at'], ...rows]));
