@@ -108,15 +108,21 @@ export class Calls implements SearchApi {
       throw new SearchError('ERR an index cannot be read in a transaction in a cluster with shards');
     this.#wait<Page>(context, answer, (done) => {
       const runs: Array<Run<ShardPage>> = [];
+      // The job begins in a later turn, and tries again after errors: the client may be gone by then.
+      let isCancelled = false;
       const ownPart = (): Job<ShardPage> =>
         begun((found) => {
+          if (isCancelled) return found(new SearchError('ERR the search was cancelled'));
           for (const earlier of runs.splice(0, 1, new Run(task))) this.#runs.cancel(earlier);
           this.#runs.finish(runs[0]!, found);
         });
       runJob(this.#server, this.#others.search(index, words, task.untilMs, ownPart), (parts) =>
         done(parts instanceof Error ? parts : merged(parts, request)),
       );
-      return () => runs.forEach((run) => this.#runs.cancel(run));
+      return () => {
+        isCancelled = true;
+        for (const run of runs) this.#runs.cancel(run);
+      };
     });
   }
 
