@@ -56,16 +56,30 @@ export class InboundPublications {
 
   deliver(index: number, deliver: (publication: Publication) => void): void {
     if (this.#waiting === 0) return;
+    let publications: Publication[] = [];
     for (const sender of this.#senders.values()) {
       let due = 0;
-      while (due < sender.waiting.length && sender.waiting[due]!.index <= index) due++;
+      while (due < sender.waiting.length && sender.waiting[due]!.index <= index)
+        sender.bytes -= bytesOf(sender.waiting[due++]!);
       if (due === 0) continue;
-      const publications = sender.waiting.splice(0, due);
+      publications = inLogOrder(publications, sender.waiting.splice(0, due));
       this.#waiting -= due;
-      for (const publication of publications) {
-        sender.bytes -= bytesOf(publication);
-        deliver(publication);
-      }
     }
+    for (const publication of publications) deliver(publication);
   }
+}
+
+/**
+ * Merges the publications of two senders by their indexes, and keeps the order of each. Otherwise a node that catches up
+ * could put a new leader's before its predecessor's, and would have to drop relayed ones (relay-order.ts).
+ */
+function inLogOrder(some: readonly Publication[], others: Publication[]): Publication[] {
+  if (some.length === 0) return others;
+  const merged: Publication[] = [];
+  let at = 0;
+  for (const other of others) {
+    while (at < some.length && some[at]!.index <= other.index) merged.push(some[at++]!);
+    merged.push(other);
+  }
+  return merged.concat(some.slice(at));
 }

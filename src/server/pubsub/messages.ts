@@ -2,6 +2,8 @@
 //   [1, boot, floor, first, batch]   publications `first`, `first` + 1, … of the sender's boot; those before `floor` do
 //                                    not come any more. batch: msgpack of
 //   [index, shard, channel, message, …], four elements each
+//   [1, …, batch, relayed]           the same, if some come from another cluster. relayed: [at, count, sender, number,
+//                                    …], four elements for each run of them. Older releases ignore that field
 //   [2, boot, number]                acknowledges all publications of that boot up to this number
 //   [3, id, kind, names, glob]       asks for numbers of subscribers. names: an array or null; glob: a text or null;
 //                                    texts as latin1 bytes
@@ -12,12 +14,25 @@ import { isCount } from '../../base/checks.ts';
 import { honestMsgpack } from '../../base/msgpack-claims.ts';
 import type { PublicationKind, SubscriptionKind, SubscriptionQuery } from '../../commands/api.ts';
 
+/** Batch in which a node of another cluster has sent a publication. Its numbers rise, but may have gaps. */
+export interface Relayed {
+  readonly sender: string;
+  readonly batch: number;
+}
+
 export interface Publication {
   /** Log index up to which, or into which, the sender had applied the log. */
   readonly index: number;
   readonly kind: PublicationKind;
   readonly channel: Uint8Array;
   readonly message: Uint8Array;
+  readonly relayed?: Relayed | undefined;
+}
+
+export interface EncodedBatch {
+  readonly bytes: Uint8Array;
+  /** Field `relayed` of the message. */
+  readonly runs: ReadonlyArray<string | number>;
 }
 
 export type PubSubMessage =
@@ -38,14 +53,29 @@ const bytesOf = (text: string): Uint8Array => Buffer.from(text, 'latin1');
 const textOf = (bytes: Uint8Array): string =>
   Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1');
 
-export function encodeBatch(publications: readonly Publication[]): Uint8Array {
-  return packr.pack(
-    publications.flatMap(({ index, kind, channel, message }) => [index, kind === 'shard', channel, message]),
-  );
+export function encodeBatch(publications: readonly Publication[]): EncodedBatch {
+  const runs: Array<string | number> = [];
+  for (let at = 0, end = 1; at < publications.length; at = end++) {
+    const { relayed } = publications[at]!;
+    if (relayed === undefined) continue;
+    while (publications[end]?.relayed === relayed) end++;
+    runs.push(at, end - at, relayed.sender, relayed.batch);
+  }
+  const fields = publications.flatMap(({ index, kind, channel, message }) => [
+    index,
+    kind === 'shard',
+    channel,
+    message,
+  ]);
+  return { bytes: packr.pack(fields), runs };
 }
 
-export const encodePublications = (boot: number, floor: number, first: number, batch: Uint8Array): Uint8Array =>
-  packr.pack([1, boot, floor, first, batch]);
+export const encodePublications = (
+  boot: number,
+  floor: number,
+  first: number,
+  { bytes, runs }: EncodedBatch,
+): Uint8Array => packr.pack(runs.length === 0 ? [1, boot, floor, first, bytes] : [1, boot, floor, first, bytes, runs]);
 
 export const encodeReceived = (boot: number, number: number): Uint8Array => packr.pack([2, boot, number]);
 
@@ -67,11 +97,11 @@ export function encodeCounted(id: number, counts: ReadonlyMap<string, number>): 
 export function decodePubSubMessage(bytes: Uint8Array): PubSubMessage | undefined {
   const fields = unpackedArray(bytes);
   if (fields === undefined) return undefined;
-  const [kind, a, b, c, d] = fields;
+  const [kind, a, b, c, d, runs = []] = fields;
   if (!isCount(a)) return undefined;
   switch (kind) {
     case 1: {
-      const publications = isBytes(d) ? decodeBatch(d) : undefined;
+      const publications = isBytes(d) && Array.isArray(runs) ? decodeBatch(d, runs) : undefined;
       return isCount(b) && isCount(c) && publications !== undefined
         ? { type: 'publications', boot: a, floor: b, first: c, publications }
         : undefined;
@@ -102,7 +132,7 @@ function unpackedArray(bytes: Uint8Array): unknown[] | undefined {
   }
 }
 
-function decodeBatch(bytes: Uint8Array): Publication[] | undefined {
+function decodeBatch(bytes: Uint8Array, runs: readonly unknown[]): Publication[] | undefined {
   const fields = unpackedArray(bytes);
   if (fields === undefined || fields.length % 4 !== 0) return undefined;
   const publications: Publication[] = [];
@@ -110,6 +140,13 @@ function decodeBatch(bytes: Uint8Array): Publication[] | undefined {
     const [index, isShard, channel, message] = fields.slice(i, i + 4);
     if (!isCount(index) || typeof isShard !== 'boolean' || !isBytes(channel) || !isBytes(message)) return undefined;
     publications.push({ index, kind: isShard ? 'shard' : 'channel', channel, message });
+  }
+  for (let i = 0, end = 0; i < runs.length; i += 4) {
+    const [at, count, sender, batch] = runs.slice(i, i + 4);
+    if (!isCount(at) || !isCount(count) || typeof sender !== 'string' || !isCount(batch)) return undefined;
+    if (at < end || at + count > publications.length) return undefined;
+    const relayed = { sender, batch };
+    for (end = at; end < at + count; end++) publications[end] = { ...publications[end]!, relayed };
   }
   return publications;
 }

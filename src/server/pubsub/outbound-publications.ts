@@ -8,7 +8,7 @@
 //   them, and the floor tells these nodes.
 // - No node waits for a disconnected one. A node that was away for AWAY_MS_MAX begins anew.
 import { MiB } from '../../base/limits.ts';
-import { encodeBatch, encodePublications, type Publication } from './messages.ts';
+import { encodeBatch, type EncodedBatch, encodePublications, type Publication } from './messages.ts';
 
 const QUEUE_BYTES_MAX = 64 * MiB;
 /** Most unacknowledged bytes on their way to one node. */
@@ -16,10 +16,9 @@ const IN_FLIGHT_BYTES_MAX = 8 * MiB;
 const RESEND_MS = 500;
 const AWAY_MS_MAX = 10_000;
 
-interface Batch {
+interface Batch extends EncodedBatch {
   readonly first: number;
   readonly count: number;
-  readonly bytes: Uint8Array;
 }
 
 interface Peer {
@@ -61,9 +60,9 @@ export class OutboundPublications {
 
   readonly #close = (): void => {
     const count = this.#open.length;
-    const bytes = encodeBatch(this.#open);
+    const { bytes, runs } = encodeBatch(this.#open);
     this.#open = [];
-    this.#batches.push({ first: this.#next, count, bytes });
+    this.#batches.push({ first: this.#next, count, bytes, runs });
     this.#next += count;
     this.#bytes += bytes.length;
     for (const [id, peer] of this.#peers) this.#send(id, peer);
@@ -127,13 +126,14 @@ export class OutboundPublications {
 
   #send(id: number, peer: Peer): void {
     if (peer.awaySinceMs !== undefined) return;
-    for (const { first, count, bytes } of this.#batches) {
+    for (const batch of this.#batches) {
+      const { first, count, bytes } = batch;
       const last = first + count - 1;
       if (last <= peer.sent) continue;
       if (peer.inFlightBytes > IN_FLIGHT_BYTES_MAX) return;
       if (peer.inFlightBytes === 0) peer.progressMs = this.#options.monotonicMs();
       const floor = Math.max(peer.acknowledged + 1, this.#batches[0]!.first);
-      this.#options.send(id, encodePublications(this.#options.boot, floor, first, bytes));
+      this.#options.send(id, encodePublications(this.#options.boot, floor, first, batch));
       peer.sent = last;
       peer.inFlightBytes += bytes.length;
     }

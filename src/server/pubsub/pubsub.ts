@@ -10,8 +10,9 @@ import type {
   SubscriptionQuery,
 } from '../../commands/api.ts';
 import { InboundPublications } from './inbound-publications.ts';
-import { decodePubSubMessage, encodeCount, encodeCounted, encodeReceived } from './messages.ts';
+import { decodePubSubMessage, encodeCount, encodeCounted, encodeReceived, type Relayed } from './messages.ts';
 import { OutboundPublications } from './outbound-publications.ts';
+import { RelayOrder } from './relay-order.ts';
 import { type Delivery, type Subscriber, Subscriptions } from './subscriptions.ts';
 
 /** Longest wait for another node's answer. */
@@ -38,6 +39,7 @@ interface Question {
 export class PubSub<S extends SessionApi & Subscriber> implements PubSubApi {
   readonly #options: PubSubOptions<S>;
   readonly local = new Subscriptions<S>();
+  readonly relayOrder = new RelayOrder();
   readonly #inbound = new InboundPublications();
   #outbound: OutboundPublications | undefined;
   #connected: readonly number[] = [];
@@ -81,8 +83,10 @@ export class PubSub<S extends SessionApi & Subscriber> implements PubSubApi {
     return this.local.clients === 0 ? 0 : this.local.deliver(kind, channel, message, this.#options);
   }
 
-  publish(kind: PublicationKind, channel: Uint8Array, message: Uint8Array): number {
-    this.#out.add({ index: this.#options.seenIndex(), kind, channel, message });
+  /** `relayed` is given for a publication from another cluster, and is the same object for all of its batch. */
+  publish(kind: PublicationKind, channel: Uint8Array, message: Uint8Array, relayed?: Relayed): number {
+    if (relayed !== undefined && !this.relayOrder.admits(relayed)) return 0;
+    this.#out.add({ index: this.#options.seenIndex(), kind, channel, message, relayed });
     this.#options.onPublication(kind, channel, message);
     return this.publishLocally(kind, channel, message);
   }
@@ -150,7 +154,8 @@ export class PubSub<S extends SessionApi & Subscriber> implements PubSubApi {
 
   /** Delivers the publications that waited for the entries applied since. */
   applied(): void {
-    this.#inbound.deliver(this.#options.appliedIndex(), ({ kind, channel, message }) => {
+    this.#inbound.deliver(this.#options.appliedIndex(), ({ kind, channel, message, relayed }) => {
+      if (relayed !== undefined && !this.relayOrder.admits(relayed)) return;
       this.#options.onPublication(kind, channel, message);
       this.publishLocally(kind, channel, message);
     });

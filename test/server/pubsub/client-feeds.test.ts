@@ -349,7 +349,7 @@ describe('other nodes', () => {
       Buffer.from('x'),
       Buffer.alloc(0),
       Buffer.from([0x91, 0xc1]),
-      encodePublications(1, 1, 1, Buffer.from('x')),
+      encodePublications(1, 1, 1, { bytes: Buffer.from('x'), runs: [] }),
     ])
       node.deliver({ type: 'from-engine', from: 2, payload });
     expect(said(node).filter(({ message: each }) => each?.type === 'received')).toEqual([]);

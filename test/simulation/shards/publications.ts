@@ -1,7 +1,7 @@
 // Publishes on one channel through any node, and listens on nodes of all shards.
 //
 // Rules:
-// - No subscriber gets a message twice.
+// - No subscriber gets a message twice, nor behind a later one that was published on the same connection.
 // - Once the faults stop, the messages of one connection reach a node of every shard, all of them and in order. The
 //   other nodes may still miss some, since a cluster's own network goes on losing messages.
 import { commandFrame } from '../../../src/resp/frame.ts';
@@ -22,6 +22,8 @@ export class Subscriber implements SocketPeer {
   readonly scheduler: Scheduler;
   /** Messages in the order of their arrival. */
   readonly heard = new Set<string>();
+  /** Number of the last message from each connection. */
+  readonly #latest = new Map<string, number>();
   readonly #parser = new ReplyParser();
   readonly #life: Life;
   readonly #socket: SimSocket;
@@ -55,6 +57,10 @@ export class Subscriber implements SocketPeer {
       if (kind !== 'message') continue;
       if (this.heard.has(message)) throw new Violation('publications', `a subscriber gets ${message} twice`);
       this.heard.add(message);
+      const [connection = '', number] = message.split(':');
+      if (Number(number) < (this.#latest.get(connection) ?? 0))
+        throw new Violation('publications', `a subscriber gets ${message} behind a later message`);
+      this.#latest.set(connection, Number(number));
     }
   }
 
@@ -74,10 +80,18 @@ export class Publisher extends Caller<World> {
 
   *publish(gapMs: number): Steps {
     while (!this.world.isCalm) {
-      yield* this.ask('', [['PUBLISH', CHANNEL, this.value()]]);
-      yield* this.sleep(this.prng.unit() * 2 * gapMs);
+      const [name, connection] = [this.value(), this.#connectAnywhere()];
+      for (let number = 1; connection?.isOpen === true && !this.world.isCalm && !this.prng.chance(0.03); number++) {
+        yield (resume) => connection.ask([['PUBLISH', CHANNEL, `${name}:${number}`]], resume);
+        yield* this.sleep(this.prng.unit() * 2 * gapMs);
+      }
+      connection?.close();
+      yield* this.sleep(RETRY_MS);
     }
-    this.hangUp();
+  }
+
+  #connectAnywhere(): Connection | undefined {
+    return Connection.to(this.world.clusters.get(this.clusterOf())!, this.prng, 0);
   }
 
   /** Publishes until each shard has heard one whole round. The first may still meet a connection that is dead. */
@@ -87,8 +101,8 @@ export class Publisher extends Caller<World> {
         servingNodes(cluster).flatMap(({ life }) => (life === undefined ? [] : new Subscriber(life))),
       );
       yield* this.sleep(5);
-      const messages = [this.value(), this.value(), this.value()];
-      const connection = Connection.to(this.world.clusters.get(this.clusterOf())!, this.prng, 0);
+      const [name, connection] = [this.value(), this.#connectAnywhere()];
+      const messages = [1, 2, 3].map((number) => `${name}:${number}`);
       for (const message of messages)
         if (connection?.isOpen === true) yield (resume) => connection.ask([['PUBLISH', CHANNEL, message]], resume);
       connection?.close();

@@ -112,7 +112,7 @@ export const SHARD_BUGS: readonly SeededBug[] = [
     'publications whose reply is lost are sent again',
     ['publications'],
     'src/features/shards/server/publications.ts',
-    'this.lost += batch.words.length / 2;',
+    'this.#unsent += batch.words.length / 2;',
     'queue.batches.unshift(batch);',
   ),
   {

@@ -84,7 +84,7 @@ export function writeShardMetrics(text: MetricsText, { own, crossSlot }: InfoSha
   text.one(
     'holdfast_shard_publications_lost_total',
     'counter',
-    'Publications of this node that another shard may not have got',
+    'Publications of this node that another shard may not have got, and of other shards that came too late for their order',
     own.publicationsLost,
   );
 }
