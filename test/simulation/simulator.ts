@@ -68,6 +68,8 @@ export interface RunOptions {
   readonly shards?: boolean;
   /** Whether shards also join, leave and are restored; chosen by the seed if absent. */
   readonly secondDay?: boolean;
+  /** If true, no command between shards is lost, doubled or late. */
+  readonly soundLinks?: boolean;
   /** If true, runs switchovers between a primary and its standby. */
   readonly standby?: boolean;
   /** If true, nodes start by `holdfast start`, lose their volumes, and the cluster is resized. */

@@ -104,7 +104,7 @@ export abstract class Client<W extends World> extends Caller<W> {
   *#useKeys(tag: string): Steps {
     const ledger = this.ledgerOf(tag);
     const recent = [...ledger.written.keys()].filter((key) => key.startsWith(tag)).slice(-6);
-    if (recent.length > 0 && this.prng.chance(0.6)) return yield* this.#read(tag, recent, false);
+    if (recent.length > 0 && this.prng.chance(0.6)) return yield* this.read(tag, recent, false);
     const key = `${tag}k${this.value()}`;
     const expires = this.prng.chance(0.5);
     const deadline = expires ? ['PX', 1 + this.prng.below(300)] : [];
@@ -112,7 +112,7 @@ export abstract class Client<W extends World> extends Caller<W> {
     ledger.written.set(key, { fate, expires, goneMs: Infinity });
   }
 
-  *#read(tag: string, keys: readonly string[], insists: boolean): Steps {
+  protected *read(tag: string, keys: readonly string[], insists: boolean): Steps {
     const calledMs = this.nowMs;
     const commands = [['MGET', ...keys]];
     const { fate, reply } = insists
@@ -135,7 +135,7 @@ export abstract class Client<W extends World> extends Caller<W> {
       for (const element of (yield* this.insist(tag, [['LRANGE', `${tag}q`, 0, -1]])) as string[])
         ledger.found(`${tag}q`, element);
       const keys = [...ledger.written.keys()].filter((key) => key.startsWith(tag));
-      if (keys.length > 0) yield* this.#read(tag, keys, true);
+      if (keys.length > 0) yield* this.read(tag, keys, true);
     }
   }
 }

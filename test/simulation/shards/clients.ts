@@ -3,7 +3,14 @@
 import { slotOfName } from '../../../src/commands/cluster/slots.ts';
 import type { Commands, Outcome, Steps, World } from '../clusters/caller.ts';
 import { Client } from '../clusters/client.ts';
+import { Connection } from '../clusters/connection.ts';
 import type { Ledger } from '../clusters/ledger.ts';
+import type { Simulator } from '../simulator.ts';
+
+/** Share of the moves during which keys expire, their number, and the time for which they are watched. */
+const EXPIRING_SHARE = 0.5;
+const EXPIRING_KEYS = 8;
+const WATCH_MS = 200;
 
 export interface ShardWorld extends World {
   readonly tags: readonly string[];
@@ -15,6 +22,12 @@ export interface ShardWorld extends World {
 export class ShardClient extends Client<ShardWorld> {
   /** Shard that each tag is taken to be in. */
   readonly #map = new Map<string, string>();
+  #wantsFollower = false;
+
+  protected override connect(cluster: Simulator, leaderShare: number): Connection | undefined {
+    const nodes = this.#wantsFollower ? cluster.nodes.filter(({ life }) => life?.engine.isLeader === false) : [];
+    return Connection.to({ nodes }, this.prng, 0) ?? super.connect(cluster, leaderShare);
+  }
 
   protected get tags(): readonly string[] {
     return this.world.tags;
@@ -51,10 +64,37 @@ export class ShardClient extends Client<ShardWorld> {
       yield* this.sleep(this.prng.unit() * 2 * gapMs);
       const [tag, other] = this.prng.shuffle([...this.tags]) as [string, string];
       if ((yield* this.ask(tag, [['EXISTS', tag]])).fate !== 'done') continue;
+      const expiring = this.prng.chance(EXPIRING_SHARE) ? yield* this.#writeExpiring(tag) : [];
       const slots = [tag, ...(this.prng.chance(0.3) ? [other] : [])].map(slotOfName).join();
       const order = this.prng.chance(0.1) ? ['CANCEL'] : [this.#otherShard(tag), slots];
-      yield* this.ask(tag, [['HOLDFAST', 'MOVESLOTS', ...order]]);
+      const { fate } = yield* this.ask(tag, [['HOLDFAST', 'MOVESLOTS', ...order]]);
+      if (fate === 'done' && expiring.length > 0) yield* this.#readAcrossMove(tag, expiring);
     }
+  }
+
+  /**
+   * Writes keys that expire just before the next move, and during it. A follower shows a key as gone without deleting it,
+   * if a later entry has passed its deadline. Such a key moves with its slot.
+   */
+  *#writeExpiring(tag: string): Steps<string[]> {
+    const keys = Array.from({ length: EXPIRING_KEYS }, () => `${tag}k${this.value()}`);
+    const writes = keys.map((key, i) => ['SET', key, 1, 'PX', 2 ** i]);
+    const { fate } = yield* this.ask(tag, [['MULTI'], ...writes, ['EXEC']]);
+    for (const key of keys) this.world.ledger.written.set(key, { fate, expires: true, goneMs: Infinity });
+    yield* this.sleep(this.prng.unit() * 10);
+    return keys;
+  }
+
+  /** Reads keys until another shard has answered for them. Its clock may be behind, and must not bring any back. */
+  *#readAcrossMove(tag: string, keys: readonly string[]): Steps {
+    this.hangUp();
+    this.#wantsFollower = true;
+    const [giver, untilMs] = [this.clusterOf(tag), this.nowMs + WATCH_MS];
+    for (let isMoved = false; !isMoved && this.nowMs < untilMs; yield* this.sleep(this.prng.unit() * 40)) {
+      isMoved = this.clusterOf(tag) !== giver;
+      yield* this.read(tag, keys, false);
+    }
+    this.#wantsFollower = false;
   }
 
   #otherShard(tag: string): string {

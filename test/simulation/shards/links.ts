@@ -22,6 +22,7 @@ export class Links {
   readonly counts = { 'late commands': 0 };
   readonly #world: World;
   readonly #prng: Prng;
+  readonly #isSound: boolean;
   /** Chance of each fault for a command. */
   readonly #troubleChance: number;
   readonly #silenceMsMax: number;
@@ -30,7 +31,8 @@ export class Links {
   /** OPENs that hang in the network, by attempt. Each arrives at about the time of the REFUSE that follows it. */
   readonly #hanging = new Map<string, () => void>();
 
-  constructor(world: World, prng: Prng) {
+  constructor(world: World, prng: Prng, isSound: boolean) {
+    this.#isSound = isSound;
     this.#world = world;
     this.#prng = prng;
     this.#troubleChance = prng.pick([0, 0.01, 0.05]);
@@ -57,7 +59,7 @@ export class Links {
   }
 
   #strikes(chance = this.#troubleChance): boolean {
-    return !this.#world.isCalm && this.#prng.chance(chance);
+    return !this.#isSound && !this.#world.isCalm && this.#prng.chance(chance);
   }
 
   #lossOf(from: Life, to: Simulator, words: readonly Word[]): Loss {

@@ -8,6 +8,13 @@ const WRONG_DATA = ['history', 'once', 'whole'];
 const MANY_MOVES = { nodes: 1, faultGapMs: 60_000, chaosMs: 8000 };
 /** For bugs that need a follower, which is behind its leader when it admits a command. */
 const MANY_MOVES_WITH_FOLLOWERS = { ...MANY_MOVES, nodes: 3, chaosMs: 4000, workload: { clients: 12 } };
+/** For bugs that need a move to end soon after its order. Only the operator reads, so expired keys are not deleted. */
+const QUICK_MOVES = {
+  ...MANY_MOVES_WITH_FOLLOWERS,
+  soundLinks: true,
+  network: { lossChance: 0, slowChance: 0 },
+  workload: { clients: 0 },
+};
 
 const bug = (
   name: string,
@@ -86,6 +93,7 @@ export const SHARD_BUGS: readonly SeededBug[] = [
     'src/features/shards/machine/steps.ts',
     'if (closedMs > logTimeMs) {',
     'if (false) {',
+    QUICK_MOVES,
   ),
   bug(
     'reports of a later term are ignored',
@@ -114,6 +122,14 @@ export const SHARD_BUGS: readonly SeededBug[] = [
     'src/features/shards/server/publications.ts',
     'this.#unsent += batch.words.length / 2;',
     'queue.batches.unshift(batch);',
+  ),
+  bug(
+    'publications that later ones have overtaken are delivered',
+    ['publications'],
+    'src/server/pubsub/relay-order.ts',
+    'return batch === latest;',
+    'return true;',
+    { nodes: 3, faults: ['pause', 'stall-engine', 'transfer'], faultGapMs: 300, workload: { clients: 0 } },
   ),
   {
     name: 'shards: a copy takes its place without a fence',

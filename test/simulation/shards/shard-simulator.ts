@@ -87,7 +87,7 @@ export class ShardSimulator extends Clusters {
     this.#secondDay = isSecondDay ? new SecondDay(this, new Prng(options.seed, 43)) : undefined;
     this.losesData = isSecondDay && prng.chance(0.65);
     this.tags = ['{a}', '{b}', '{c}', '{d}'].slice(0, 2 + prng.below(3));
-    this.#links = new Links(this, new Prng(options.seed, 44));
+    this.#links = new Links(this, new Prng(options.seed, 44), options.soundLinks === true);
     this.#administrator = new Administrator(this.#worldOfClients(), 'admin', new Prng(options.seed, 45));
     const names = ['A', 'B', 'C'].slice(0, prng.chance(isSecondDay ? 0.4 : 0.7) ? 2 : 3);
     for (const [place, name] of names.entries()) {
