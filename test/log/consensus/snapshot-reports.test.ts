@@ -15,28 +15,35 @@ function reported(node: Follower): number[] {
   return node.sent.flatMap((sent) => (typeof sent !== 'string' && sent.kind === 'snapshot' ? sent.snapshot.index : []));
 }
 
-test.each([
-  ['has the reset of the log in hand', false],
-  ['is still busy with an earlier append', true],
-])('a loaded snapshot is not reported while a slow disk %s', (_, isAppending) => {
+/** Returns a node with two entries of term 1, beside the leader n2 and the witness n3. */
+function besideWitness(): Follower {
   const node = new Follower();
   node.connect(2);
   node.meet(3, incarnationFrom('03'.repeat(16), false));
-  node.append(2, 1, 0, 0, [entry(1, 1, 'a')], 1);
+  node.append(2, 1, 0, 0, [entry(1, 1, 'a'), entry(2, 1, 'b')], 1);
+  return node;
+}
 
-  const { store } = node;
-  const [append, reset] = [store.append.bind(store), store.reset.bind(store)];
+test('a loaded snapshot is reported only once the reset of the log is on disk', () => {
+  const node = besideWitness();
+  const reset = node.store.reset.bind(node.store);
   const unfinished: Array<() => void> = [];
-  store.append = (entries, done) => append(entries, () => void unfinished.push(done));
-  store.reset = (base, hardState, done, meta) => reset(base, hardState, () => void unfinished.push(done), meta);
-  if (isAppending) node.append(2, 1, 1, 1, [entry(2, 1, 'b')], 1);
+  node.store.reset = (base, hardState, done, meta) => reset(base, hardState, () => void unfinished.push(done), meta);
   node.receive(MessageType.snapshot, 2, { ...SNAPSHOT, logTerm: SNAPSHOT.term });
   const base = { index: SNAPSHOT.index, term: SNAPSHOT.term, timeMs: 0 };
   node.fromEngine({ type: 'restored', base, configuration: undefined, snapshot: SNAPSHOT });
   node.fromEngine({ type: 'published', snapshot: SNAPSHOT });
   expect(reported(node)).toEqual([]);
 
-  Object.assign(store, { append, reset });
   for (const finish of unfinished) finish();
   expect(reported(node)).toContain(SNAPSHOT.index);
+});
+
+test('a snapshot is not reported while the disk has an entry of another term at its index', () => {
+  const node = besideWitness();
+  node.fromEngine({ type: 'published', snapshot: { ...SNAPSHOT, index: 2, term: 2 } });
+  expect(reported(node)).toEqual([]);
+
+  node.append(2, 2, 1, 1, [entry(2, 2, 'c')], 2);
+  expect(reported(node)).toContain(2);
 });
