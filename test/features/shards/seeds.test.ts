@@ -42,6 +42,8 @@ class Sharing {
   readonly #shards = new Map<string, Shard>();
   /** Shards that know no other, and that no other knows. */
   readonly apart = new Set<string>();
+  /** Shard that answers for single items in any other's place, like a copy or a follower that is behind. */
+  standIn: string | undefined;
 
   start(name: string, directives: readonly string[], start: Start = {}): ManualNode {
     const { slots = '', hasSeeds = true, version = MACHINE_VERSION, clockErrorMs = 0 } = start;
@@ -66,7 +68,8 @@ class Sharing {
       announce: () => undefined,
       answerWith: (topic, answer) => void topics.set(topic, answer),
       ask: (other, [, , topic, ...words]) => {
-        const answer = this.#shards.get(other as string)!.topics.get(String(topic))!;
+        const asked = (topic === 'item' ? this.standIn : undefined) ?? (other as string);
+        const answer = this.#shards.get(asked)!.topics.get(String(topic))!;
         const text = answer(
           words.map((word) => Buffer.from(String(word))),
           '',
@@ -122,6 +125,33 @@ test.each(
   sharing.settle();
   expect([itemsOf(a), itemsOf(b), b.server.accounts.isOpen]).toEqual([AS_RUNNING, AS_RUNNING, false]);
   expect(reloaded(b.machine).digest()).toEqual(b.machine.digest());
+});
+
+describe('a link that moves between a list and its items, to a node that has other ones', () => {
+  function settleWithStandIn(sharing: Sharing): void {
+    sharing.apart.add('copy');
+    sharing.start('copy', [...user('eve on >other'), '--maxmemory', '7000']);
+    sharing.standIn = 'copy';
+    sharing.settle();
+    sharing.standIn = undefined;
+    sharing.settle();
+  }
+
+  test('does not leave a newcomer with other seeds than the running shards', () => {
+    const [sharing] = Sharing.running();
+    const b = sharing.start('b', JOINING);
+    settleWithStandIn(sharing);
+    expect(itemsOf(b)).toEqual(AS_RUNNING);
+  });
+
+  test('does not lose a change', () => {
+    const [sharing, a] = Sharing.running();
+    const b = sharing.start('b', JOINING);
+    sharing.settle();
+    run(a, 'ACL SETUSER eve off');
+    settleWithStandIn(sharing);
+    expect(itemsOf(b)).toEqual(itemsOf(a));
+  });
 });
 
 test('a newcomer logs no items in vain while a missing member keeps its machine version too low, and takes all afterwards', () => {

@@ -9,6 +9,8 @@
 // - All shards order two versions of an item alike, by time and then by hash, so they end with the same.
 // - A shard becomes an origin only if it serves slots and has found no other. So a newcomer's seeds reach no running
 //   shard, whatever its clock says. Times decide only between origins that did not know of each other.
+// - A list counts as taken only if each item came as listed, or later. The link may move between the two questions, to a
+//   member that is behind, or to a cluster that has replaced the shard.
 // - Shards below machine version 8 take any item that they lack, so lists hide a newcomer's own seeds from them.
 // - An older shard cannot take a setting of version 9 or later. So a list without one means the default as its seed.
 import { errorText, OperationalError } from '../../../base/errors.ts';
@@ -85,6 +87,13 @@ const withHidden = (lines: readonly Line[]): Version[] =>
 function isLater([, , timeMs, hash]: Version, own: Version | undefined): boolean {
   if (own === undefined) return hash !== '';
   return timeMs > own[2] || (timeMs === own[2] && hash > own[3]);
+}
+
+/** Returns whether an item that was sent is the one of its list, or a later change. `listed`: undefined if it was not. */
+function isAsListed(sent: Version, listed: Version | undefined): boolean {
+  if (!isSeed(sent)) return listed === undefined || !isLater(listed, sent);
+  if (listed === undefined) return sent[3] === '' || isImplied(sent);
+  return isSeed(listed) && sent[3] === listed[3];
 }
 
 export class CommonItems {
@@ -244,8 +253,10 @@ export class CommonItems {
     const isRunningOlder = line === undefined && slots.length > 0 && ownOrigin === undefined;
     const adopts = this.#hasOrigins && (origin === undefined ? isRunningOlder : isEarlier(origin, ownOrigin));
     let isWhole = true;
-    for (const [kind, name] of this.#wantedOf(lines, adopts)) {
-      const error = yield* this.#takeItem(shard, kind, name, adopts);
+    const listed = new Map(withHidden(lines).map((version) => [keyOf(version), version]));
+    for (const wanted of this.#wantedOf(lines, adopts)) {
+      const [kind, name] = wanted;
+      const error = yield* this.#takeItem(shard, wanted, listed.get(keyOf(wanted)), adopts);
       if (error === undefined) continue;
       isWhole = false;
       const problem = `${kind} ${name} ${error}`;
@@ -287,8 +298,14 @@ export class CommonItems {
   }
 
   /** Returns an error text if the item was not taken although it should be. */
-  *#takeItem(shard: string, kind: ItemKind, name: string, adopts: boolean): Job<string | undefined> {
+  *#takeItem(
+    shard: string,
+    [kind, name]: Version,
+    listed: Version | undefined,
+    adopts: boolean,
+  ): Job<string | undefined> {
     const [version, sent] = (yield* this.#ask(shard, 'item', kind, name)) as readonly [Version, string | null];
+    if (!isAsListed(version, listed)) return 'TRYAGAIN the item differs from its list';
     const text = sent ?? impliedText(version);
     const { accounts, engine, log } = this.#server;
     const stamp = engine.machine.stamps.find(kind, name);
