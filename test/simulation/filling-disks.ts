@@ -74,7 +74,9 @@ export class FillingDisks {
     this.counts['ms that a follower declined entries'] += declining.length * WATCH_MS;
     const leader = nodes.find(({ life }) => life?.cell.current.selfIsLeader)?.life;
     if (leader?.engine.logQuota.isFull === true) this.counts['ms without room'] += WATCH_MS;
-    if (this.#tight !== undefined && leader !== undefined && this.#isNeeded(this.#tight, leader)) {
+    // A single node with a full disk cannot lead, so it is asked itself.
+    const judge = nodes.length === 1 ? nodes[0]!.life : leader;
+    if (this.#tight !== undefined && judge !== undefined && this.#isNeeded(this.#tight, judge)) {
       this.#sim.note(`the operator frees the disk of node ${this.#tight.id}`);
       this.counts['disks freed']++;
       this.#tight.disk.capacityBytes = Infinity;
