@@ -29,13 +29,14 @@ export interface SnapshotInstaller {
   /** Restores the newest snapshot that ends at `base` or later, retrying until there is one. Calls `done` later. */
   start(base: LogBase, done: (machine: Machine) => void): void;
   /**
-   * Restores this snapshot; calls `done` later, with the machine or the reason for failure. If it has no room, it
-   * checks the snapshot's files, and then calls `makeRoom`.
+   * Restores this snapshot, or gets that state or a later one another way; calls `done` later, with the machine or the
+   * reason for failure. If it has no room, it checks the snapshot's files, and then calls `makeRoom`, which may drop
+   * the data only once.
    */
   restore(snapshot: SnapshotReference, done: (result: Machine | string) => void, makeRoom: MakeRoom): void;
   /** Returns a machine that has applied nothing. */
   empty(): Machine;
-  /** Returns the snapshot from which the last machine was restored, if peers can be given it. */
+  /** Returns what this node can offer to followers for the state of the last restored machine. */
   loaded(): SnapshotReference | undefined;
   /**
    * Reads a chunk of a snapshot that was loaded or confirmed; calls `done` later, with the chunk or why there is none.
@@ -148,6 +149,7 @@ export class SnapshotInstall {
         { index: this.#machine.appliedIndex },
         'there is no memory for the snapshot beside the current data: dropping them, and answering LOADING meanwhile',
       );
+      this.#writer?.abandon('it drops its data');
       this.#machine.drop();
       this.#onDropped();
     }
@@ -191,7 +193,8 @@ export class SnapshotInstall {
     this.#restored = undefined;
     this.#droppedBase = undefined;
     this.#busy = false;
-    if (!accepted) machine?.abandon();
+    if (accepted) this.#writer?.abandon('it has loaded a snapshot itself');
+    else machine?.abandon();
     this.#logger.info(
       { index: machine?.appliedIndex, accepted },
       accepted ? 'the snapshot is installed' : 'the log has caught up past the snapshot: it is not needed',

@@ -125,14 +125,16 @@ test('a member without memory for two copies drops its data for a snapshot, but 
   await first.running.says(CUT);
   damageNewest(store);
   const running = small.start();
-  await running.says(/the snapshot cannot be used; asking the leader again.*does not match the SHA-256/);
-  expect(running.output).not.toMatch(/dropping them[^]*the snapshot cannot be used/);
-  await running.says(/dropping them, and answering LOADING meanwhile[^]*the snapshot is installed/);
+  await running.says(/dropping them[^]*replaced by a copy of a peer's data.*does not match the SHA-256/);
+  await running.says(/the snapshot is installed/);
   await small.waitReady();
   expect(await small.ask('GET', 'missed')).toBe('yes');
   await cluster.sameDigest();
 
+  await until('a replacement', () => snapshotsIn(store).length > 1);
   await small.kill9();
+  // Without its copy, the node must start from the store.
+  removeWhole(path.join(small.dir, 'fetched'));
   damageNewest(store);
   await small.start().says(/a damaged or lost snapshot was rebuilt/);
   await until('a replacement', () => snapshotsIn(store).length > 2);
@@ -169,7 +171,7 @@ test('a node that restarts on a damaged snapshot and a gap in the archive waits 
   await node.start().says(/this node needs a snapshot to start[^]*the snapshot is installed/);
   await node.waitReady();
   expect((await cluster.agree()).dump).toEqual(dump);
-  expect(snapshotsIn(store)).toHaveLength(2);
+  await until('a replacement', () => snapshotsIn(store).length === 2);
 });
 
 test('a cluster whose nodes all restart on a damaged snapshot rebuilds it from the archive', async () => {

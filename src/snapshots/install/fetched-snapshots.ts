@@ -1,5 +1,6 @@
 // Fetches snapshots from peers into the data directory's folder `fetched/`, if no object store here has them. Continues
-// interrupted fetches, and removes what is no longer needed.
+// interrupted fetches, and removes what is no longer needed. A copy of a peer's data (peer-copy.ts) is kept there too,
+// with a manifest that this node makes.
 //
 //   fetched/INDEX-SHA/manifest       same bytes as in the object store; INDEX has 16 digits, SHA the first 16 of the
 //                                    manifest's SHA-256
@@ -32,9 +33,10 @@ import { MiB } from '../../base/limits.ts';
 import { decodeNewest, namedManifest, type ManifestReference } from '../../engine/snapshot-reference.ts';
 import type { DataFiles } from '../../log/disk/data-files.ts';
 import { syncPathAside } from '../../platform/fsync.ts';
-import { decodeManifest, MANIFEST_BYTES_MAX, type SnapshotManifest } from '../manifest.ts';
+import { decodeManifest, encodeManifest, MANIFEST_BYTES_MAX, type SnapshotManifest } from '../manifest.ts';
 import { encodeRestoreMeta, type RestoreMeta } from '../restore-files.ts';
 import { assertNamed, partOf, type SnapshotSource } from '../stored-snapshot.ts';
+import { PeerCopy } from './peer-copy.ts';
 import { filesOf, metaFile, removeSnapshotFolder, usableMeta } from './snapshot-files.ts';
 
 const FOLDER = 'fetched';
@@ -126,6 +128,43 @@ export class FetchedSnapshots {
     return this.#inTurn(() => this.#fetch(snapshot, keepsOldest));
   }
 
+  /** Stores a copy of a peer's data at entry `index` or later. After a failure nothing of it stays. */
+  copy(index: number): Promise<FetchedNow> {
+    return this.#inTurn(() => this.#copy(index));
+  }
+
+  async #copy(indexMin: number): Promise<FetchedNow> {
+    const chunks = must(this.#options.chunks, 'peers must be configured');
+    const copy = new PeerCopy({ ...this.#options, chunks });
+    let folder: string | undefined;
+    try {
+      const head = await copy.begin(indexMin);
+      this.#removeUpTo(head.index, (one) => this.#metaIn(one) === undefined);
+      // The manifest's checksum, and so the folder's name, is known only at the end.
+      folder = this.#folderOf(head.index, '0'.repeat(16));
+      fs.mkdirSync(folder, { recursive: true, mode: 0o700 });
+      const manifest = await copy.write(folder, head);
+      const manifestBytes = encodeManifest(manifest);
+      await fs.promises.writeFile(path.join(folder, MANIFEST), manifestBytes, { mode: 0o600 });
+      const named = this.#folderOf(head.index, createHash('sha256').update(manifestBytes).digest('hex'));
+      await fs.promises.rename(folder, named);
+      folder = named;
+      const { clusterId, index, term, timeMs, digest } = manifest;
+      const meta: RestoreMeta = { clusterId, index, term, timeMs, digest };
+      await this.#complete(folder, meta);
+      return { folder, meta, manifest, manifestBytes };
+    } catch (thrown) {
+      if (folder !== undefined) removeSnapshotFolder(folder);
+      throw thrown;
+    } finally {
+      chunks.close();
+    }
+  }
+
+  #folderOf(index: number, sha256: string): string {
+    return path.join(this.#root, `${String(index).padStart(16, '0')}-${sha256.slice(0, 16)}`);
+  }
+
   #inTurn<T>(task: () => Promise<T>): Promise<T> {
     const running = this.#last.then(task);
     this.#last = running.catch(() => undefined);
@@ -149,7 +188,7 @@ export class FetchedSnapshots {
   async #fetch(snapshot: SnapshotReference, keepsOldest: boolean): Promise<FetchedNow> {
     const { clusterId, logger, clock, chunks } = this.#options;
     const named = namedManifest(snapshot.reference);
-    const folder = path.join(this.#root, `${String(snapshot.index).padStart(16, '0')}-${named.sha256.slice(0, 16)}`);
+    const folder = this.#folderOf(snapshot.index, named.sha256);
     const startedMs = clock.monotonicMs();
     this.#removeUpTo(snapshot.index, (one) => one !== folder && this.#metaIn(one) === undefined);
     fs.mkdirSync(folder, { recursive: true, mode: 0o700 });

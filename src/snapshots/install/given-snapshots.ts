@@ -52,7 +52,11 @@ export class GivenSnapshots {
   noteFound(manifestBytes: Uint8Array, place: GivenPlace): SnapshotReference {
     const manifest = decodeManifest(manifestBytes, 'the manifest of the loaded snapshot');
     const manifestSha256 = createHash('sha256').update(manifestBytes).digest('hex');
-    const reference = encodeReference({ manifestKey: manifestKeyOf(manifest), manifestSha256 });
+    const reference = encodeReference({
+      manifestKey: manifestKeyOf(manifest),
+      manifestSha256,
+      digest: manifest.digest,
+    });
     const snapshot = { index: manifest.index, term: manifest.term, reference };
     this.note(snapshot, manifest, manifestBytes, place);
     return snapshot;

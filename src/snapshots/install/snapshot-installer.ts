@@ -1,6 +1,7 @@
 // Finds and loads snapshots for a serving node: from `restore/` and `fetched/` in its data directory
 // (src/snapshots/restore-files.ts, fetched-snapshots.ts), the object store, or peers. Builds the machine in slices, so
-// that the present one goes on serving. Continues interrupted downloads.
+// that the present one goes on serving. Continues interrupted downloads. If no sound snapshot is found, it gets the data
+// another way (src/snapshots/recovery.ts).
 //
 // What must hold: a snapshot counts only if its length, SHA-256, CRCs and digest are those of the manifest.
 import { createHash } from 'node:crypto';
@@ -18,19 +19,23 @@ import {
   type ChunkReader,
   type ChunkRequest,
 } from '../../base/interfaces/snapshot-chunks.ts';
+import type { Job } from '../../base/job.ts';
 import { KiB, MiB } from '../../base/limits.ts';
 import type { LogBase } from '../../base/log-base.ts';
 import type { MachineDefinition } from '../../engine/machine/definition.ts';
 import { digestText, Machine, type MachineReport } from '../../engine/machine/machine.ts';
 import type { MakeRoom, SnapshotInstaller } from '../../engine/snapshot-install.ts';
-import { namedManifest } from '../../engine/snapshot-reference.ts';
+import { isUnstored, namedManifest, unstoredReference } from '../../engine/snapshot-reference.ts';
 import type { DataFiles } from '../../log/disk/data-files.ts';
 import { RdbStrings } from '../../store/rdb/strings.ts';
-import { manifestKeyOf, readCatalog } from '../catalog.ts';
+import { openSegment } from '../archiver.ts';
+import { manifestKeyOf, readCatalog, type StoredSegment } from '../catalog.ts';
 import { backoffMs } from '../change-signal.ts';
 import { SnapshotRestore } from '../machine-snapshot.ts';
 import { decodeManifest, MANIFEST_BYTES_MAX, type SnapshotManifest, type SnapshotPart } from '../manifest.ts';
 import { readAhead } from '../read-ahead.ts';
+import type { Archive } from '../rebuild.ts';
+import { type Recovered, Recovery, type Room } from '../recovery.ts';
 import { RestoreFile, type RestoreMeta } from '../restore-files.ts';
 import {
   assertNamed,
@@ -43,7 +48,7 @@ import {
 import { LocalSums } from './byte-sums.ts';
 import { FetchedSnapshots, type FetchedNow, type FetchedSnapshot } from './fetched-snapshots.ts';
 import { GivenSnapshots, type GivenPlace } from './given-snapshots.ts';
-import { rebuildSnapshot } from './rebuilt-snapshot.ts';
+import { awaited, finished } from './promised-jobs.ts';
 import { restoredOffer } from './restored-offer.ts';
 import { filesOf, removeSnapshotFolder, usableMeta } from './snapshot-files.ts';
 
@@ -100,6 +105,14 @@ interface Candidate {
   readonly tried?: (isLoaded: boolean) => void;
 }
 
+/** Restore of a snapshot that the leader has offered. */
+interface Install {
+  readonly makeRoom: MakeRoom;
+  isDropped: boolean;
+  /** Set once it has been read. */
+  manifest?: SnapshotManifest;
+}
+
 export class StoredSnapshots implements SnapshotInstaller {
   readonly #options: InstallerOptions;
   readonly #fetched: FetchedSnapshots;
@@ -109,7 +122,7 @@ export class StoredSnapshots implements SnapshotInstaller {
   #restored: RestoreMeta | undefined;
   #offering: Promise<void> | undefined;
   #loaded: SnapshotReference | undefined;
-  /** Index of a state that was rebuilt from the archive, until the store has a snapshot from there on; 0: none. */
+  /** Index of a state that was rebuilt or copied, until the store has a snapshot from there on; 0: none. */
   #rebuiltIndex = 0;
   /** Last snapshot that this node has asked to replace, and the monotonic time of its first request. */
   #replaced = { index: 0, atMs: -Infinity };
@@ -182,10 +195,34 @@ export class StoredSnapshots implements SnapshotInstaller {
   }
 
   restore(snapshot: SnapshotReference, done: (result: Machine | string) => void, makeRoom: MakeRoom): void {
-    this.#named(snapshot, makeRoom).then(done, (thrown: unknown) => {
+    this.#offered(snapshot, { makeRoom, isDropped: false }).then(done, (thrown: unknown) => done(errorText(thrown)));
+  }
+
+  async #offered(snapshot: SnapshotReference, install: Install): Promise<Machine> {
+    const errors: string[] = [];
+    let isPeerFailure = false;
+    try {
+      if (!isUnstored(snapshot.reference)) return await this.#named(snapshot, install);
+      errors.push('the leader has no sound snapshot to offer');
+    } catch (thrown) {
+      // While a member is down, peers that lack the snapshot or give a damaged one cause PEER: not all could be asked.
+      isPeerFailure = thrown instanceof OperationalError && thrown.code === 'PEER';
       if (isSnapshotError(thrown)) this.#replace(snapshot.index);
-      done(errorText(thrown));
-    });
+      else if (!isPeerFailure) throw thrown;
+      errors.push(errorText(thrown));
+    }
+    // A short log may make large data, by scripts for example.
+    const offeredBytes = install.manifest === undefined ? 0 : partOf(install.manifest, 'data').bytes;
+    const room: Room = {
+      isShort: (fileBytes) => this.#isShort(Math.max(fileBytes, offeredBytes), install),
+      make: () => awaited(this.#drop(install)),
+    };
+    const recovery = this.#recovery(await this.#openStore(), this.#fetched.canFetch, errors, install);
+    const machine = await this.#recovered(recovery.forOffer(snapshot, room, install.manifest?.digest));
+    if (machine === undefined) throw new OperationalError('SNAPSHOT', errors.join('; '));
+    // Asking sooner would spend the day's replacement on every cut of the network.
+    if (isPeerFailure) this.#replace(snapshot.index);
+    return machine;
   }
 
   /** Asks for a replacement, or repeats the last request if that is recent. */
@@ -223,7 +260,7 @@ export class StoredSnapshots implements SnapshotInstaller {
       // The state of a snapshot names only the one before it, which retention may have deleted since.
       const isOutdated = wanted() !== snapshot || snapshot.index < (this.#loaded?.index ?? 0);
       const isMissed = !isOutdated && this.#options.isReplaying?.() !== true;
-      // A rebuilt node has no snapshot to offer, so a member that is behind would wait for the schedule.
+      // Until the next scheduled snapshot, every restart and every member that is behind would have to rebuild too.
       if (isMissed && this.#rebuiltIndex > 0) this.#replace(snapshot.index);
       if (isMissed && isLogged)
         logger.warn(
@@ -286,14 +323,12 @@ export class StoredSnapshots implements SnapshotInstaller {
         errors.push(`from a peer: ${errorText(thrown)}`);
       }
     }
-    if (!isStoreDown && this.#store !== undefined) {
-      try {
-        const machine = await this.#rebuilt(base, this.#store, errors);
-        if (candidates[0] !== undefined) this.#replace(candidates[0].facts.index);
-        return machine;
-      } catch (thrown) {
-        errors.push(`from the archive: ${errorText(thrown)}`);
-      }
+    if (!isStoreDown) {
+      // The peers were asked for a new snapshot, which they can often make without this node.
+      const mayCopy = this.#fetched.canFetch && failures > FETCH_AFTER_FAILURES;
+      const machine = await this.#recovered(this.#recovery(this.#store, mayCopy, errors).forStart(base));
+      if (machine !== undefined && candidates[0] !== undefined) this.#replace(candidates[0].facts.index);
+      if (machine !== undefined) return machine;
     }
     throw new OperationalError(
       'SNAPSHOT',
@@ -318,24 +353,59 @@ export class StoredSnapshots implements SnapshotInstaller {
     });
   }
 
-  async #rebuilt(base: LogBase, store: ObjectStore, errors: readonly string[]): Promise<Machine> {
+  #recovery(store: ObjectStore | undefined, mayCopy: boolean, errors: string[], install?: Install): Recovery {
+    const { logger, report, fatalIndex = 0 } = this.#options;
+    const archive = store && this.#archive(store, install === undefined ? Infinity : ATTEMPTS);
+    const copy = mayCopy ? (index: number) => awaited(this.#copy(index, install)) : undefined;
+    return new Recovery({ archive, copy, logger, report, fatalIndex }, errors);
+  }
+
+  async #recovered(job: Job<Recovered | undefined>): Promise<Machine | undefined> {
+    const recovered = await finished(job);
+    if (recovered === undefined) return undefined;
+    this.#loaded = recovered.offer;
+    this.#rebuiltIndex = recovered.offer.index;
+    return recovered.machine;
+  }
+
+  #archive(store: ObjectStore, attempts: number): Archive {
     const restored = this.#restoredCandidate();
-    const machine = await rebuildSnapshot(base, {
-      ...this.#options,
-      store,
+    const load = async (manifest: SnapshotManifest | undefined, report: MachineReport): Promise<Machine> => {
+      const start = manifest === undefined ? restored : this.#storedCandidate(store, manifest, attempts);
+      return start === undefined ? this.empty(report) : this.#load(start, report);
+    };
+    return {
       originIndex: restored?.facts.index ?? 0,
-      load: async (manifest, report) => {
-        const start = manifest === undefined ? restored : this.#storedCandidate(store, manifest, Infinity);
-        return start === undefined ? this.empty(report) : this.#load(start, report);
-      },
-    });
-    this.#rebuiltIndex = base.index;
-    this.#loaded = undefined;
-    this.#options.logger.warn(
-      { index: base.index, reason: errors.join('; ') || 'the store has no complete one' },
-      'a damaged or lost snapshot was rebuilt in memory from the archive: check the object store, and send SAVE',
-    );
-    return machine;
+      catalog: () => awaited(readCatalog(store, this.#options.clusterId)),
+      load: (manifest, report) => awaited(load(manifest, report)),
+      read: (segment, take) => awaited(this.#readSegment(store, segment, take)),
+    };
+  }
+
+  async #readSegment(store: ObjectStore, segment: StoredSegment, take: (entry: Uint8Array) => boolean): Promise<void> {
+    const { clock, clusterId } = this.#options;
+    const entries = await openSegment(store, clusterId, segment);
+    let sliceMs = clock.monotonicMs();
+    for await (const entry of { [Symbol.asyncIterator]: () => entries }) {
+      if (!take(entry)) return;
+      if (clock.monotonicMs() - sliceMs < SLICE_MS) continue;
+      await new Promise<void>((resolve) => clock.endOfTurn(resolve));
+      sliceMs = clock.monotonicMs();
+    }
+  }
+
+  async #copy(index: number, install: Install | undefined): Promise<Recovered> {
+    const copy = await this.#fetched.copy(index);
+    try {
+      const candidate = this.#fetchedCandidate(copy);
+      if (install !== undefined) await this.#makeRoomFor(candidate, copy.manifest, install);
+      const machine = await this.#load(candidate);
+      return { machine, offer: this.#given.noteFound(copy.manifestBytes, this.#fetchedPlace(copy)) };
+    } catch (thrown) {
+      // No peer has these bytes to mend the copy with, and the log must not be compacted behind it.
+      if (isSnapshotError(thrown)) this.#tidy(() => removeSnapshotFolder(copy.folder));
+      throw thrown;
+    }
   }
 
   /** Returns the newest first; of two at one index, the one on this disk. */
@@ -353,10 +423,10 @@ export class StoredSnapshots implements SnapshotInstaller {
     return found.sort((a, b) => b.facts.index - a.facts.index);
   }
 
-  async #named(snapshot: SnapshotReference, makeRoom: MakeRoom): Promise<Machine> {
-    let isDropped = false;
+  async #named(snapshot: SnapshotReference, install: Install): Promise<Machine> {
     const prepare = async (candidate: Candidate, manifest: SnapshotManifest): Promise<Candidate> => {
-      isDropped ||= await this.#makeRoomFor(candidate, manifest, makeRoom);
+      install.manifest = manifest;
+      await this.#makeRoomFor(candidate, manifest, install);
       return candidate;
     };
     try {
@@ -376,14 +446,10 @@ export class StoredSnapshots implements SnapshotInstaller {
     return this.#load(await prepare(this.#fetchedCandidate(fetched), fetched.manifest));
   }
 
-  /** Returns whether the present data were dropped. That happens only for a snapshot whose files are sound. */
-  async #makeRoomFor(
-    { source, from, tried }: Candidate,
-    manifest: SnapshotManifest,
-    makeRoom: MakeRoom,
-  ): Promise<boolean> {
+  /** Drops the present data if memory is short, but only for a snapshot whose files are sound. */
+  async #makeRoomFor({ source, from, tried }: Candidate, manifest: SnapshotManifest, install: Install): Promise<void> {
     const [data, state] = [partOf(manifest, 'data'), partOf(manifest, 'state')];
-    if (this.#options.mustDrop?.(data.bytes) !== true) return false;
+    if (!this.#isShort(data.bytes, install)) return;
     for (const [part, read] of [
       [state, async () => [await source.sidecar()]],
       [data, () => source.rdb()],
@@ -397,7 +463,16 @@ export class StoredSnapshots implements SnapshotInstaller {
         `the ${part.name} of ${from} does not match the SHA-256 in its manifest`,
       );
     }
-    if (await new Promise<boolean>(makeRoom)) return true;
+    await this.#drop(install);
+  }
+
+  #isShort(fileBytes: number, { isDropped }: Install): boolean {
+    return !isDropped && this.#options.mustDrop?.(fileBytes) === true;
+  }
+
+  async #drop(install: Install): Promise<void> {
+    install.isDropped = await new Promise<boolean>(install.makeRoom);
+    if (install.isDropped) return;
     throw new OperationalError('LIMIT', 'this node has no memory for it beside its data, and keeps those for now');
   }
 
@@ -483,14 +558,14 @@ export class StoredSnapshots implements SnapshotInstaller {
     }
   }
 
-  async #giveToPeers({ forPeers, from }: Candidate): Promise<SnapshotReference | undefined> {
+  async #giveToPeers({ forPeers, from, facts }: Candidate): Promise<SnapshotReference | undefined> {
     if (forPeers === undefined) return undefined;
     try {
       const [manifestBytes, place] = await forPeers();
       return this.#given.noteFound(manifestBytes, place);
     } catch (thrown) {
       this.#options.logger.warn({ from, reason: errorText(thrown) }, 'the loaded snapshot cannot be given to peers');
-      return undefined;
+      return { index: facts.index, term: facts.term, reference: unstoredReference(facts.digest) };
     }
   }
 

@@ -4,6 +4,8 @@
 //  manifest key               part          answer
 //  live/ATTEMPT/INDEX/ROLE    manifest      LiveStatus as JSON. The node begins at its first checkpoint after INDEX.
 //                                           ROLE: `follower` if it must not lead, else `any`
+//  live/ATTEMPT/INDEX/copy    manifest      the same, for a member that has no sound snapshot. The node must be past
+//                                           INDEX, and begins without a checkpoint, which may need that member's vote
 //  live/ATTEMPT               manifest      LiveStatus as JSON
 //  live/ATTEMPT               data, state   the next bytes of the RDB file, then of the sidecar
 //
@@ -22,19 +24,23 @@ export type LiveStatus =
 export interface LiveKey {
   readonly attempt: string;
   /** Set in the first request only. */
-  readonly begin?: { readonly afterIndex: number; readonly mayLead: boolean };
+  readonly begin?: { readonly afterIndex: number; readonly mayLead: boolean; readonly isCopy?: boolean };
 }
 
-const KEY = /^live\/([0-9a-f]{8,32})(?:\/(\d{1,15})\/(follower|any))?$/;
+const KEY = /^live\/([0-9a-f]{8,32})(?:\/(\d{1,15})\/(follower|any|copy))?$/;
 
 export function encodeLiveKey({ attempt, begin }: LiveKey): string {
-  return `live/${attempt}${begin === undefined ? '' : `/${begin.afterIndex}/${begin.mayLead ? 'any' : 'follower'}`}`;
+  if (begin === undefined) return `live/${attempt}`;
+  const role = begin.mayLead ? 'any' : 'follower';
+  return `live/${attempt}/${begin.afterIndex}/${begin.isCopy === true ? 'copy' : role}`;
 }
 
 export function decodeLiveKey(key: string): LiveKey | undefined {
   const [, attempt, index, role] = KEY.exec(key) ?? [];
   if (attempt === undefined) return undefined;
-  return index === undefined ? { attempt } : { attempt, begin: { afterIndex: Number(index), mayLead: role === 'any' } };
+  if (index === undefined) return { attempt };
+  const begin = { afterIndex: Number(index), mayLead: role !== 'follower', ...(role === 'copy' && { isCopy: true }) };
+  return { attempt, begin };
 }
 
 export const encodeLiveStatus = (status: LiveStatus): Uint8Array => new TextEncoder().encode(JSON.stringify(status));

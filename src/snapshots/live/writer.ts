@@ -1,6 +1,6 @@
 // Writes a snapshot from a serving node's machine, for the snapshotter that pulls it (messages.ts). It begins at a
 // checkpoint, and is written in slices while apply goes on; keys that change meanwhile are copied first
-// (src/store/rdb/frozen-keys.ts).
+// (src/store/rdb/frozen-keys.ts). A copy for a member (src/snapshots/recovery.ts) begins after any entry.
 //
 // What must hold:
 // - The snapshot has the same bytes as one written by a machine that stopped at that checkpoint.
@@ -69,6 +69,8 @@ interface Attempt {
   readonly puller: string;
   readonly afterIndex: number;
   readonly mayLead: boolean;
+  /** True if a member pulls it, and not a snapshotter. */
+  readonly isCopy: boolean;
   /** Monotonic clock at the last request. */
   askedMs: number;
   /** Set at the checkpoint. */
@@ -115,20 +117,22 @@ export class LiveWriter implements LiveSnapshotWriter {
     return true;
   }
 
-  #begin(id: string, puller: string, { afterIndex, mayLead }: NonNullable<LiveKey['begin']>): ChunkAnswer {
-    const { clock, host, machine } = this.#options;
-    if (host.isElected && !mayLead) return { absent: 'it is the leader' };
-    if (host.isBehind) return { absent: 'it is catching up' };
+  #begin(id: string, puller: string, begin: NonNullable<LiveKey['begin']>): ChunkAnswer {
+    const { afterIndex, mayLead, isCopy = false } = begin;
+    const { clock, machine } = this.#options;
     const nowMs = clock.monotonicMs();
-    const other = this.#attempt;
-    if (other !== undefined && other.puller !== puller && nowMs - other.askedMs < PULLER_REPLACED_MS)
-      return answerOf({ state: 'busy' });
-    this.abandon('a snapshotter has begun another one');
+    const last = this.#attempt;
+    const other =
+      last?.puller !== puller && nowMs - (last?.askedMs ?? -Infinity) < PULLER_REPLACED_MS ? last : undefined;
+    const refusal = isCopy ? this.#refusesCopy(afterIndex, other) : this.#refusesSnapshot(mayLead, other);
+    if (refusal !== undefined) return refusal;
+    this.abandon(isCopy ? 'a member needs a copy of its data first' : 'a snapshotter has begun another one');
     const attempt: Attempt = {
       id,
       puller,
-      afterIndex: Math.max(afterIndex, machine.appliedIndex),
+      afterIndex: isCopy ? afterIndex : Math.max(afterIndex, machine.appliedIndex),
       mayLead,
+      isCopy,
       askedMs: nowMs,
       writer: undefined,
       part: 'data',
@@ -141,7 +145,24 @@ export class LiveWriter implements LiveSnapshotWriter {
     };
     this.#attempt = attempt;
     this.#check(attempt);
-    return answerOf(statusOf(attempt));
+    if (isCopy && !machine.isOpen) this.endEntry();
+    return this.#attempt === attempt ? answerOf(statusOf(attempt)) : { absent: this.#abandoned.reason };
+  }
+
+  /** `other`: the attempt of another puller that is still asking. */
+  #refusesSnapshot(mayLead: boolean, other: Attempt | undefined): ChunkAnswer | undefined {
+    const { host } = this.#options;
+    if (host.isElected && !mayLead) return { absent: 'it is the leader' };
+    if (host.isBehind) return { absent: 'it is catching up' };
+    return other && answerOf({ state: 'busy' });
+  }
+
+  /** A snapshotter that still waits gives way: its checkpoint may not commit before the member has the copy. */
+  #refusesCopy(afterIndex: number, other: Attempt | undefined): ChunkAnswer | undefined {
+    const { machine } = this.#options;
+    if (!machine.bootstrapped || machine.appliedIndex <= afterIndex) return { absent: 'it lacks those data too' };
+    const isBusy = other !== undefined && (other.isCopy || other.writer !== undefined);
+    return isBusy ? { absent: 'it is writing another snapshot' } : undefined;
   }
 
   #check(attempt: Attempt): void {
@@ -219,7 +240,7 @@ export class LiveWriter implements LiveSnapshotWriter {
     const attempt = this.#attempt;
     if (attempt === undefined || attempt.writer !== undefined) return;
     const { clock, logger, machine, openSpill, sizes = SIZES } = this.#options;
-    if (machine.appliedIndex <= attempt.afterIndex || !machine.isAtCheckpoint) return;
+    if (machine.appliedIndex <= attempt.afterIndex || !(attempt.isCopy || machine.isAtCheckpoint)) return;
     let spill: SpillFile | undefined;
     try {
       spill = openSpill();

@@ -145,7 +145,7 @@ class World {
     await this.store.put(key, [bytes]);
     const { index, term, digest } = manifest;
     const sha256 = createHash('sha256').update(bytes).digest('hex');
-    const reference = encodeReference({ manifestKey: key, manifestSha256: sha256 });
+    const reference = encodeReference({ manifestKey: key, manifestSha256: sha256, digest });
     const taken = { index, term, digest, key, sha256, reference, manifest };
     this.peers.given.note(taken, manifest, bytes, { store: this.store });
     return taken;
@@ -495,7 +495,7 @@ describe('a node that has no store with the snapshot in it', () => {
     world.peers.before = (number) => {
       if (number === length + 5) throw new OperationalError('OBJECT_NOT_FOUND', 'gone');
     };
-    expect(await restored(world.installer(), newer)).toBe('gone');
+    expect(await restored(world.installer(), newer)).toMatch(/^gone;/);
     expect(world.folders()).toHaveLength(1);
     const newest = await world.snapshot();
     await new Promise<Machine>((resolve) =>
@@ -558,7 +558,7 @@ describe('a node that has no store with the snapshot in it', () => {
     world.peers.before = () => {
       throw new OperationalError('OBJECT_NOT_FOUND', 'no peer can serve the snapshot');
     };
-    expect(await restored(world.installer(), snapshot)).toBe('no peer can serve the snapshot');
+    expect(await restored(world.installer(), snapshot)).toMatch(/^no peer can serve the snapshot;/);
     world.peers.hasPeers = false;
     world.peers.before = () => expect.unreachable();
     expect(await restored(world.installer(), snapshot)).toMatch(/object-store: not set/);

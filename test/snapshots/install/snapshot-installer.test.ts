@@ -115,7 +115,7 @@ class World {
       index,
       term,
       digest,
-      reference: encodeReference({ manifestKey: key, manifestSha256 }),
+      reference: encodeReference({ manifestKey: key, manifestSha256, digest }),
     };
   }
 
@@ -181,7 +181,7 @@ describe('a node starts', () => {
     });
     const machine = await world.started({ index, term, timeMs }, installer);
     expect([machine.appliedIndex, digestText(machine.digest())]).toEqual([index, digest]);
-    expect([installer.loaded(), asked]).toEqual([undefined, fault === 'damaged' ? [index] : []]);
+    expect([installer.loaded()?.index, asked]).toEqual([index, fault === 'damaged' ? [index] : []]);
     // From here on the entries are the node's own, and so is the report of a divergence.
     log.checkpoint();
     log.checkpoint({ wrongBy: 1 });

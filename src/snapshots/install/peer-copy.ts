@@ -1,0 +1,104 @@
+// Pulls a copy of the data that a peer holds in memory (src/snapshots/live/messages.ts), and writes its two parts.
+//
+// What must hold: the copy is of the wanted entry or a later one. No checkpoint confirms it, so it stays on this node
+// and its peers, and is never published.
+import { createHash, randomBytes } from 'node:crypto';
+import fs from 'node:fs';
+import path from 'node:path';
+import { OperationalError } from '../../base/errors.ts';
+import type { Clock } from '../../base/interfaces/clock.ts';
+import {
+  type Chunk,
+  type ChunkPart,
+  type ChunkReader,
+  SNAPSHOT_CHUNK_BYTES_MAX,
+} from '../../base/interfaces/snapshot-chunks.ts';
+import { KiB, LOG_DISK_BYTES_MIN } from '../../base/limits.ts';
+import { MACHINE_VERSION } from '../../engine/machine/machine.ts';
+import type { DataFiles } from '../../log/disk/data-files.ts';
+import { snapshotFolder } from '../catalog.ts';
+import { decodeLiveStatus, encodeLiveKey, type LiveKey } from '../live/messages.ts';
+import type { SnapshotManifest, SnapshotPart } from '../manifest.ts';
+import type { SnapshotHead } from '../stored-snapshot.ts';
+
+const STATUS_BYTES = KiB;
+/** A peer waits only for the end of the entry that it is applying. */
+const POLL_MS = 20;
+const POLLS_MAX = 1500;
+
+export interface PeerCopyOptions {
+  readonly clusterId: string;
+  readonly chunks: ChunkReader;
+  readonly files: DataFiles;
+  readonly clock: Clock;
+}
+
+export class PeerCopy {
+  readonly #options: PeerCopyOptions;
+  readonly #attempt = randomBytes(8).toString('hex');
+
+  constructor(options: PeerCopyOptions) {
+    this.#options = options;
+  }
+
+  /** Finds a peer that has applied this entry, and returns the place at which its copy is made. */
+  async begin(index: number): Promise<SnapshotHead> {
+    for (let polls = 0; polls < POLLS_MAX; polls++) {
+      const begin = polls === 0 ? { afterIndex: index - 1, mayLead: true, isCopy: true } : undefined;
+      const status = decodeLiveStatus((await this.#read('manifest', 0, STATUS_BYTES, begin)).bytes);
+      if (status?.state === 'writing' && status.head.index >= index) return runnable(status.head);
+      if (status?.state !== 'waiting') break;
+      await new Promise<void>((resolve) => void this.#options.clock.after(POLL_MS, resolve));
+    }
+    throw new OperationalError('PEER', `a peer has agreed to copy its data, but gives none of entry ${index} or later`);
+  }
+
+  /** Writes the parts into an empty folder, and returns their manifest. */
+  async write(folder: string, head: SnapshotHead): Promise<SnapshotManifest> {
+    const { index, term, timeMs, machineVersion, digest } = head;
+    const parts = [await this.#part(folder, 'data', index), await this.#part(folder, 'state', index)];
+    const origin = { clusterId: this.#options.clusterId, createdMs: timeMs, release: 'copy', encryptionKeyId: null };
+    return { ...origin, index, term, timeMs, machineVersion, digest, parts };
+  }
+
+  async #part(folder: string, name: 'data' | 'state', index: number): Promise<SnapshotPart> {
+    const { clusterId, files } = this.#options;
+    const hash = createHash('sha256');
+    const file = await files.grow(path.join(folder, name), Infinity);
+    try {
+      for (let totalBytes = 1; file.have < totalBytes;) {
+        await assertRoom(folder);
+        const chunk = await this.#read(name, file.have, SNAPSHOT_CHUNK_BYTES_MAX);
+        hash.update(chunk.bytes);
+        await file.append(chunk.bytes);
+        ({ totalBytes } = chunk);
+      }
+      await file.finish();
+    } finally {
+      await file.close();
+    }
+    const key = snapshotFolder(clusterId, index, this.#attempt) + name;
+    return { name, key, bytes: file.have, sha256: hash.digest('hex') };
+  }
+
+  #read(part: ChunkPart, from: number, bytesMax: number, begin?: LiveKey['begin']): Promise<Chunk> {
+    const attempt = this.#attempt;
+    const manifestKey = encodeLiveKey({ attempt, ...(begin && { begin }) });
+    return this.#options.chunks.read({ manifestKey, manifestSha256: attempt.repeat(4), part, from, bytesMax });
+  }
+}
+
+function runnable(head: SnapshotHead): SnapshotHead {
+  if (head.machineVersion <= MACHINE_VERSION) return head;
+  throw new OperationalError(
+    'SNAPSHOT',
+    `the peer's data need machine version ${head.machineVersion}, and this release runs ${MACHINE_VERSION}: upgrade this node`,
+  );
+}
+
+/** With an object store, a node's disk may not be meant to hold a snapshot, and the size is not known ahead. */
+async function assertRoom(folder: string): Promise<void> {
+  const { bavail, bsize } = await fs.promises.statfs(folder);
+  if (bavail * bsize >= LOG_DISK_BYTES_MIN) return;
+  throw new OperationalError('LIMIT', `the disk of ${folder} has no room for the copy beside the log: free some space`);
+}

@@ -1,0 +1,213 @@
+// A node gets its data although the snapshot that it needs is damaged or lost, and no entry can be committed.
+import { createHash } from 'node:crypto';
+import fs from 'node:fs';
+import path from 'node:path';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { OperationalError } from '../../../src/base/errors.ts';
+import type { SnapshotReference } from '../../../src/base/interfaces/link.ts';
+import type { Chunk, ChunkRequest } from '../../../src/base/interfaces/snapshot-chunks.ts';
+import { Prng } from '../../../src/base/prng.ts';
+import { digestText, type Machine } from '../../../src/engine/machine/machine.ts';
+import { encodeReference } from '../../../src/engine/snapshot-reference.ts';
+import { DEFINITION } from '../../../src/features/all.ts';
+import { DataFiles } from '../../../src/log/disk/data-files.ts';
+import { LogKeys } from '../../../src/log/disk/log-keys.ts';
+import { encodeSegment } from '../../../src/snapshots/archive-segments.ts';
+import { manifestKeyOf, segmentKey } from '../../../src/snapshots/catalog.ts';
+import { type InstallerOptions, StoredSnapshots } from '../../../src/snapshots/install/snapshot-installer.ts';
+import { encodeManifest } from '../../../src/snapshots/manifest.ts';
+import { contentOf, writeSnapshot } from '../../../src/snapshots/stored-snapshot.ts';
+import { freshSeed } from '../../lib/seeds.ts';
+import { tempDir } from '../../lib/temp-dir.ts';
+import { logKeys } from '../../log/disk/log-forms.ts';
+import { FastClock } from '../fast-clock.ts';
+import { ModelNode } from '../live/model-nodes.ts';
+import { LogModel, silentLogger, silentReport } from '../log-model.ts';
+import { MemoryStore } from '../memory-store.ts';
+
+type Offer = SnapshotReference & { readonly folder: string };
+
+class World {
+  readonly seed = freshSeed();
+  readonly log = new LogModel(new Prng(this.seed));
+  readonly store = new MemoryStore();
+  readonly clock = new FastClock();
+  /** Serves no stored snapshot. Its own clock stands still, so that it never takes its puller for silent. */
+  readonly peer = new ModelNode(this.log, {
+    wallMs: () => 0,
+    monotonicMs: () => 0,
+    after: (ms, callback) => (ms < 100 ? this.clock.after(ms, callback) : { cancel: () => undefined }),
+    endOfTurn: (callback) => this.clock.endOfTurn(callback),
+  });
+  readonly replaced: number[] = [];
+  drops = 0;
+  alter = (chunk: Chunk, _request: ChunkRequest): Chunk => chunk;
+  #archivedIndex = 0;
+
+  constructor() {
+    onTestFinished(() => this.clock.close());
+  }
+
+  /** Writes, archives, and stores a snapshot. */
+  async snapshot(): Promise<Offer> {
+    const { log, store } = this;
+    log.write(15);
+    const entries = log.entries.slice(this.#archivedIndex);
+    await store.put(segmentKey('c', this.#archivedIndex + 1, log.lastIndex), encodeSegment('c', entries));
+    this.#archivedIndex = log.lastIndex;
+    const origin = { clusterId: 'c', attempt: 'abcdef01', release: 'test', encryptionKeyId: null, createdMs: 0 };
+    const { manifest, folder } = await writeSnapshot(store, contentOf(log.machine, 0), origin);
+    const manifestKey = manifestKeyOf(manifest);
+    await store.put(manifestKey, [encodeManifest(manifest)]);
+    const manifestSha256 = createHash('sha256').update(encodeManifest(manifest)).digest('hex');
+    const { index, term, digest } = manifest;
+    return { index, term, folder, reference: encodeReference({ manifestKey, manifestSha256, digest }) };
+  }
+
+  /** Stores two snapshots, damages the second, and writes on. */
+  async damaged(): Promise<Offer> {
+    await this.snapshot();
+    const offer = await this.snapshot();
+    this.store.damage(`${offer.folder}data.rdb`, 30);
+    this.log.write(5);
+    return offer;
+  }
+
+  lose(prefix: string): void {
+    for (const key of this.store.objects.keys()) if (key.startsWith(prefix)) this.store.objects.delete(key);
+  }
+
+  installer(more: Partial<InstallerOptions> = {}): StoredSnapshots {
+    const reader = this.peer.reader('n2');
+    const read = async (request: ChunkRequest): Promise<Chunk> => {
+      if (!request.manifestKey.startsWith('live/')) throw new OperationalError('PEER', 'n1 is down, and n2 lacks it');
+      return this.alter(await reader.read(request), request);
+    };
+    return new StoredSnapshots({
+      dir: tempDir(),
+      clusterId: 'c',
+      files: new DataFiles(LogKeys.none),
+      openStore: () => Promise.resolve(this.store),
+      chunks: { ...reader, read },
+      replace: (index) => void this.replaced.push(index),
+      definition: DEFINITION,
+      report: silentReport,
+      accessClockMs: () => 0,
+      clock: this.clock,
+      logger: silentLogger,
+      ...more,
+    });
+  }
+
+  /** Returns the index of the restored state, after checking it against the log, or else the reason for failure. */
+  async restored(offer: SnapshotReference, installer = this.installer()): Promise<number | string> {
+    const makeRoom = (done: (isDropped: boolean) => void): void => done(++this.drops > 0);
+    const result = await new Promise<Machine | string>((resolve) => installer.restore(offer, resolve, makeRoom));
+    return typeof result === 'string' ? result : this.#checked(result);
+  }
+
+  async started(index: number, installer: StoredSnapshots): Promise<number> {
+    const base = { index, term: 1, timeMs: this.log.timeAt(index) };
+    return this.#checked(await new Promise<Machine>((resolve) => installer.start(base, resolve)));
+  }
+
+  #checked(machine: Machine): number {
+    expect(digestText(machine.digest()), `seed ${this.seed}`).toBe(this.log.digests[machine.appliedIndex]);
+    return machine.appliedIndex;
+  }
+}
+
+describe('a follower rebuilds the offered state from the archive', () => {
+  test.each(['damaged', 'data.rdb', 'manifest.json', ''])('and has the snapshot replaced (%s)', async (fault) => {
+    const world = new World();
+    const offer = await world.damaged();
+    if (fault !== 'damaged') world.lose(offer.folder + fault);
+    expect([await world.restored(offer), world.replaced]).toEqual([offer.index, [offer.index]]);
+  });
+
+  test('for a leader that has rebuilt its own', async () => {
+    const world = new World();
+    const { index, folder } = await world.damaged();
+    world.lose(folder);
+    world.peer.isDown = true;
+    const leader = world.installer();
+    await world.started(index, leader);
+    expect(leader.loaded()?.index).toBe(index);
+    expect(await world.restored(leader.loaded()!)).toBe(index);
+  });
+
+  test('but not from the archive of another log', async () => {
+    const [world, other] = [new World(), new World()];
+    const offer = await world.damaged();
+    other.log.run(0, ['SET', 'other', 'log']);
+    while (other.log.lastIndex < offer.index) await other.snapshot();
+    other.peer.isDown = true;
+    other.lose('cluster-c/snapshots/');
+    expect(await other.restored(offer)).toMatch(/from the archive: .*it belongs to another log/);
+  });
+
+  test('and drops its data for that only if no peer gives a copy', async () => {
+    const world = new World();
+    const offer = await world.damaged();
+    const small = (): StoredSnapshots => world.installer({ mustDrop: () => true });
+    expect([await world.restored(offer, small()), world.drops]).toEqual([world.log.lastIndex, 1]);
+    world.peer.isDown = true;
+    expect([await world.restored(offer, small()), world.drops]).toEqual([offer.index, 2]);
+    world.lose('cluster-c/log/');
+    expect([await world.restored(offer, small()), world.drops]).toEqual([expect.stringMatching(/not lead to/), 2]);
+  });
+});
+
+describe("a node copies a peer's data", () => {
+  test.each(['plain', 'encrypted'] as const)('without a shared store, and restarts from that %s copy', async (form) => {
+    const world = new World();
+    const offer = await world.damaged();
+    const files = new DataFiles(logKeys(form));
+    const own = { dir: tempDir(), files, openStore: undefined };
+    const index = world.log.lastIndex;
+    expect([await world.restored(offer, world.installer(own)), world.replaced]).toEqual([index, [offer.index]]);
+    const [folder = ''] = fs.readdirSync(path.join(own.dir, 'fetched'));
+    const data = fs.readFileSync(path.join(own.dir, 'fetched', folder, 'data'), 'latin1');
+    expect(data.startsWith('REDIS')).toBe(form === 'plain');
+    world.peer.isDown = true;
+    expect(await world.started(index, world.installer(own))).toBe(index);
+  });
+
+  test('if the archive is damaged too, ahead of a snapshotter that waits for a checkpoint', async () => {
+    const world = new World();
+    const offer = await world.damaged();
+    world.store.damage(
+      [...world.store.objects.keys()].findLast((key) => key.endsWith('.segment'))!,
+      200,
+    );
+    const manifestKey = 'live/abcdef01/0/any';
+    await world.peer.ask({ manifestKey, manifestSha256: 'a'.repeat(64), part: 'manifest', from: 0, bytesMax: 1000 });
+    expect(await world.restored(offer)).toBe(world.log.lastIndex);
+  });
+
+  test('at its start, once no new snapshot has come', async () => {
+    const world = new World();
+    const { index } = await world.damaged();
+    world.lose('cluster-c/log/');
+    expect(await world.started(index, world.installer())).toBe(world.log.lastIndex);
+  });
+
+  test('but none from before the offered entry', async () => {
+    const world = new World();
+    const offer = { ...(await world.damaged()), index: world.log.lastIndex + 1 };
+    expect(await world.restored(offer)).toMatch(/from a peer's memory/);
+  });
+
+  test.each(['breaks off', 'is damaged'])('and keeps nothing of a copy that %s', async (fault) => {
+    const world = new World();
+    const offer = await world.damaged();
+    world.alter = (chunk, { part }) => {
+      if (part === 'state' && fault === 'breaks off') throw new OperationalError('PEER', 'n2 is gone');
+      if (part === 'data') chunk.bytes[chunk.bytes.length >> 1]! ^= 1;
+      return chunk;
+    };
+    const dir = tempDir();
+    expect(await world.restored(offer, world.installer({ dir, openStore: undefined }))).toMatch(/from a peer's memory/);
+    expect(fs.readdirSync(path.join(dir, 'fetched'))).toEqual([]);
+  });
+});
