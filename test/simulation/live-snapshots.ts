@@ -1,5 +1,6 @@
 // Pulls snapshots from serving nodes, as a snapshotter does, while faults and clients go on. Each must have the same
 // bytes as the snapshot of a machine that has replayed the log up to that entry: the digest ignores the keys' order.
+import { sealEntry } from '../../src/base/entry.ts';
 import type { Clock } from '../../src/base/interfaces/clock.ts';
 import type { Chunk, ChunkPart } from '../../src/base/interfaces/snapshot-chunks.ts';
 import type { Prng } from '../../src/base/prng.ts';
@@ -49,6 +50,19 @@ export class LiveSnapshots {
     if (index === this.#entries.length + 1) this.#entries.push({ entry, term, timeMs });
   }
 
+  /** Index of the last entry that a node has applied. */
+  get lastIndex(): number {
+    return this.#entries.length;
+  }
+
+  /** Returns the entry as the archive has it. Its proposer may have applied an unsealed copy. */
+  entryAt(index: number): Uint8Array {
+    const { entry, term, timeMs } = this.#entries[index - 1]!;
+    const sealed = Uint8Array.from(entry);
+    sealEntry(sealed, term, index, timeMs);
+    return sealed;
+  }
+
   /** The simulation has few keys, so chunks are tiny and slices far apart. */
   writer(life: Life, host: LiveSnapshotHost): LiveWriter {
     const prng = this.#prng;
@@ -79,17 +93,23 @@ export class LiveSnapshots {
     return writer;
   }
 
-  /** Calls `done` once if the node gives a whole snapshot, and never otherwise. */
-  pull(life: Life, lives: () => readonly Life[], done: (pulled: Pulled) => void): void {
+  /** Calls `done` once if the node gives a whole snapshot, and never otherwise. With `copy`, a member pulls. */
+  pull(
+    life: Life,
+    lives: () => readonly Life[],
+    done: (pulled: Pulled) => void,
+    copy?: { readonly afterIndex: number; readonly refused: () => void },
+  ): void {
     const attempt = (++this.#attempts).toString(16).padStart(8, '0');
     const ask = (part: ChunkPart, from: number, begin: LiveKey['begin'], then: (chunk: Chunk) => void): void => {
       const manifestKey = encodeLiveKey({ attempt, ...(begin && { begin }) });
       const bytesMax = part === 'manifest' ? 1000 : this.#prng.pick([300, 100_000]);
       // Every tenth attempt is another snapshotter's.
-      const manifestSha256 = (this.#attempts % 10 === 0 ? 'b' : 'a').repeat(64);
+      const manifestSha256 = copy ? attempt.repeat(8) : (this.#attempts % 10 === 0 ? 'b' : 'a').repeat(64);
       life.engineThread.post(this.#prng.unit() * 20, () =>
         this.#writers.get(life)?.answers({ manifestKey, manifestSha256, part, from, bytesMax }, (answer) => {
           if ('bytes' in answer) then(answer);
+          else copy?.refused();
         }),
       );
     };
@@ -118,7 +138,8 @@ export class LiveSnapshots {
           poll(undefined, polls + 1);
         }
       });
-    poll({ afterIndex: 0, mayLead: this.#prng.chance(0.5) }, 0);
+    if (copy === undefined) poll({ afterIndex: 0, mayLead: this.#prng.chance(0.5) }, 0);
+    else poll({ afterIndex: copy.afterIndex, mayLead: true, isCopy: true }, 0);
   }
 
   #compared(life: Life, head: SnapshotHead, rdb: Uint8Array, sidecar: Uint8Array): Pulled {

@@ -12,6 +12,7 @@ import { SEARCH_BUGS } from './documents/seeded-bugs.ts';
 import { FOUNDING_BUGS } from './founding/seeded-bugs.ts';
 import { SHARD_BUGS } from './shards/seeded-bugs.ts';
 import type { RunOptions, SeededBugs } from './simulator.ts';
+import { SNAPSHOT_DAMAGE_BUGS } from './snapshot-damage-bugs.ts';
 import { STANDBY_BUGS } from './standby/seeded-bugs.ts';
 
 export interface SeededBug {
@@ -554,6 +555,7 @@ export const SEEDED_BUGS: readonly SeededBug[] = [
   ...SHARD_BUGS,
   ...STANDBY_BUGS,
   ...SEARCH_BUGS,
+  ...SNAPSHOT_DAMAGE_BUGS,
   // --- members
   ...MEMBERSHIP_BUGS.map(({ name, breaks }): SeededBug => ({
     name,

@@ -22,6 +22,7 @@ import { MemberWork } from './members.ts';
 import { SimNetwork, type NetworkProfile } from './network.ts';
 import { type Life, SimNode, type NodeBugs } from './node.ts';
 import { Scheduler } from './scheduler.ts';
+import { SnapshotDamage } from './snapshot-damage.ts';
 import { Snapshots, type SnapshotProfile } from './snapshots.ts';
 import { Trace, Violation } from './trace.ts';
 import { Witnesses, type WitnessProfile } from './witnesses.ts';
@@ -104,6 +105,8 @@ export interface RunOptions {
   readonly filling?: boolean;
   /** Size of the largest entry, if the clients write large values. Filling disks leave room for it. */
   readonly entryBytesMax?: number;
+  /** Whether snapshots are damaged and lost. If absent, the seed chooses; off in runs that name their faults. */
+  readonly snapshotDamage?: boolean;
   /** Whether members are added and removed. If absent, the seed chooses; off in runs with seeded bugs. */
   readonly membership?: boolean;
   /**
@@ -179,6 +182,7 @@ export class Simulator {
   readonly workload: Workload;
   readonly snapshots: Snapshots;
   readonly filling: FillingDisks;
+  readonly damage: SnapshotDamage;
   readonly members: MemberWork;
   readonly witnesses: Witnesses;
   readonly fatal: FatalRecords;
@@ -284,6 +288,7 @@ export class Simulator {
       fatalPrng,
       options.fatalRecords ?? (bugs === undefined && fatalPrng.chance(0.4)),
     );
+    this.damage = new SnapshotDamage(this, options);
     const consumerPrng = new Prng(seed, 35);
     this.consumer = new Consumer(
       this,
@@ -338,6 +343,7 @@ export class Simulator {
     const recover = this.#breakMembership();
     try {
       this.#chaos();
+      this.damage.trial((what, condition) => this.#await(what, HEAL_LIMIT_MS, condition));
       this.#liveness();
       this.#judge();
       this.consumer.check();
@@ -369,6 +375,7 @@ export class Simulator {
         ...this.snapshots.counts,
         ...this.snapshots.live.counts,
         ...(this.filling.enabled ? this.filling.counts : {}),
+        ...(this.damage.enabled ? this.damage.counts : {}),
         ...(this.members.enabled ? this.members.counts : {}),
         ...(this.witnesses.enabled ? this.witnesses.counts : {}),
         ...(this.consumer.enabled ? this.consumer.counts : {}),
@@ -397,6 +404,7 @@ export class Simulator {
     this.workload.start();
     this.consumer.start();
     this.snapshots.start();
+    this.damage.start();
     this.members.start();
     this.filling.start();
     this.scheduler.after(500, () => faults.start());

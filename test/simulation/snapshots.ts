@@ -9,7 +9,7 @@ import type { SnapshotReference } from '../../src/base/interfaces/link.ts';
 import type { LogBase } from '../../src/base/log-base.ts';
 import type { Prng } from '../../src/base/prng.ts';
 import type { PublishedRecord } from '../../src/commands/holdfast/publishing.ts';
-import { digestText, type Machine } from '../../src/engine/machine/machine.ts';
+import { digestText, type Machine, type MachineReport } from '../../src/engine/machine/machine.ts';
 import { RecordKind } from '../../src/engine/machine/record-codec.ts';
 import type { SnapshotInstaller } from '../../src/engine/snapshot-install.ts';
 import { decodeReference, encodeReference } from '../../src/engine/snapshot-reference.ts';
@@ -20,7 +20,7 @@ import type { Life } from './node.ts';
 import type { SeededBugs, Simulator } from './simulator.ts';
 import { Violation } from './trace.ts';
 
-interface Stored {
+export interface Stored {
   readonly index: number;
   readonly digest: string;
   readonly published: string;
@@ -58,7 +58,7 @@ export class Snapshots {
   coveredIndex = 0;
   readonly profile: SnapshotProfile;
   readonly #loaded = new WeakMap<Life, SnapshotReference>();
-  readonly #stored = new Map<string, Stored>();
+  readonly stored = new Map<string, Stored>();
   /** The object store is unavailable until this time. */
   outageUntilMs = 0;
   readonly counts = {
@@ -114,7 +114,7 @@ export class Snapshots {
 
   /** Takes a snapshot of any node: its state is the log's state at its index. */
   #take(): void {
-    if (this.#isOut) return;
+    if (this.#isOut || this.#sim.damage.stopsSnapshotter) return;
     const prng = this.#prng;
     const lives = this.#lives().filter(({ machine }) => machine.bootstrapped && !machine.isOpen);
     if (lives.length === 0) return;
@@ -135,7 +135,7 @@ export class Snapshots {
       this.#sim.scheduler.after(prng.unit() * 200, () => publish(`made-up-${index}`));
       return;
     }
-    this.#stored.set(key, {
+    this.stored.set(key, {
       index,
       digest,
       rdb,
@@ -155,7 +155,7 @@ export class Snapshots {
       ({ head, rdb, sidecar, published }) => {
         const { index, term, digest } = head;
         const key = `s${++this.counts.snapshots}-${index}`;
-        this.#stored.set(key, { index, digest, rdb: [rdb], sidecar, published });
+        this.stored.set(key, { index, digest, rdb: [rdb], sidecar, published });
         this.#sim.trace(`snapshot ${key} is pulled from a node and stored, digest ${digest}`);
         this.#publish(['HOLDFAST', 'PUBLISH', String(index), String(term), key, digest.repeat(4), digest]);
       },
@@ -182,13 +182,13 @@ export class Snapshots {
 
   /** Called when a node has applied a publication record. */
   published(newest: PublishedRecord | undefined): void {
-    const stored = newest === undefined ? undefined : this.#stored.get(newest.manifestKey);
+    const stored = newest === undefined ? undefined : this.stored.get(newest.manifestKey);
     if (stored === undefined || stored.index <= this.coveredIndex) return;
     this.coveredIndex = stored.index;
     if (!this.profile.tidy) return;
-    const old = [...this.#stored].filter(([, { index }]) => index < stored.index).map(([key]) => key);
+    const old = [...this.stored].filter(([, { index }]) => index < stored.index).map(([key]) => key);
     this.#sim.scheduler.after(RETAINED_MS, () => {
-      for (const key of old) this.#stored.delete(key);
+      for (const key of old) this.stored.delete(key);
     });
   }
 
@@ -215,6 +215,8 @@ export class Snapshots {
       start: (base, done) => this.#start(life, base, done, later),
       restore: (snapshot, done, makeRoom) =>
         later(() => {
+          const { damage } = this.#sim;
+          if (!this.#isOut && damage.affects(snapshot)) return damage.forOffer(life, snapshot, makeRoom, done);
           if (!life.machine.bootstrapped || !this.#livePrng.chance(0.7)) return done(this.#restore(life, snapshot));
           makeRoom((isDropped) =>
             later(() => {
@@ -247,16 +249,22 @@ export class Snapshots {
   }
 
   #named({ index, reference }: SnapshotReference): Stored | undefined {
-    const stored = this.#stored.get(decodeReference(reference)?.key ?? '');
-    return stored?.index === index ? stored : undefined;
+    const key = decodeReference(reference)?.key ?? '';
+    const stored = this.stored.get(key);
+    return stored?.index === index && this.#sim.damage.unsound.get(key) !== 'lost' ? stored : undefined;
   }
 
   #start(life: Life, base: LogBase, done: (machine: Machine) => void, later: (task: () => void) => void): void {
     later(() => {
-      const usable = [...this.#stored.values()].filter((stored) => stored.index >= base.index);
+      const { damage } = this.#sim;
+      const usable = [...this.stored].flatMap(([key, one]) =>
+        one.index < base.index || damage.unsound.has(key) ? [] : one,
+      );
       const stored = this.#isOut ? undefined : usable.sort((a, b) => b.index - a.index)[0];
       if (stored === undefined) {
-        life.engineThread.post(RETRY_MS, () => this.#start(life, base, done, later));
+        const retry = (): void => void life.engineThread.post(RETRY_MS, () => this.#start(life, base, done, later));
+        if (this.#isOut || !damage.enabled) retry();
+        else damage.forStart(life, base, (result) => (typeof result === 'string' ? retry() : done(result)));
         return;
       }
       this.counts.starts++;
@@ -269,6 +277,7 @@ export class Snapshots {
       this.counts['failed installs']++;
       return 'simulated: the object store does not answer';
     }
+    if (this.#sim.damage.affects(snapshot)) return 'simulated: it was damaged meanwhile';
     const stored = this.#named(snapshot);
     if (stored === undefined) {
       if (!this.profile.tidy)
@@ -283,19 +292,32 @@ export class Snapshots {
     return this.#load(life, stored);
   }
 
-  #load(life: Life, stored: Stored): Machine {
-    const restore = new SnapshotRestore(DEFINITION, life.report, () => life.node.time.monotonicMs(), stored.sidecar);
+  decode(life: Life, stored: Stored, report: MachineReport): Machine {
+    const restore = new SnapshotRestore(DEFINITION, report, () => life.node.time.monotonicMs(), stored.sidecar);
     for (const chunk of stored.rdb) restore.feed(chunk);
-    const machine = restore.end();
+    return restore.end();
+  }
+
+  referenceOf(manifestKey: string, { digest }: Stored): Uint8Array {
+    return encodeReference({ manifestKey, manifestSha256: digest.repeat(4), digest });
+  }
+
+  #load(life: Life, stored: Stored): Machine {
+    const machine = this.decode(life, stored, life.report);
     const database = machine.keyspace.database(0);
     if (this.#bugs.snapshotsLose === 'key' && database.size > 0) database.remove(database.at(0));
     if (this.#bugs.snapshotsLose === 'published') machine.publishing.beginCluster();
-    const [manifestKey] = must([...this.#stored].find(([, one]) => one === stored));
-    const reference = encodeReference({ manifestKey, manifestSha256: stored.digest.repeat(4) });
-    this.#loaded.set(life, { index: stored.index, term: machine.appliedTerm, reference });
-    this.#sim.checker.restored(life, stored.index, stored.digest);
-    this.#sim.faults.point(life.node, 'a snapshot is loaded');
-    this.#sim.note(`node ${life.node.id} has loaded the snapshot at ${stored.index}`);
+    const [manifestKey] = must([...this.stored].find(([, one]) => one === stored));
+    const reference = this.referenceOf(manifestKey, stored);
+    this.restored(life, { index: stored.index, term: machine.appliedTerm, reference }, stored.digest);
     return machine;
+  }
+
+  /** Checks the state that a node has restored, and notes what it offers for it. */
+  restored(life: Life, offer: SnapshotReference, digest: string): void {
+    this.#loaded.set(life, offer);
+    this.#sim.checker.restored(life, offer.index, digest);
+    this.#sim.faults.point(life.node, 'a snapshot is loaded');
+    this.#sim.note(`node ${life.node.id} has loaded the snapshot at ${offer.index}`);
   }
 }
