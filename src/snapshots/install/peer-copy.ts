@@ -3,8 +3,8 @@
 // What must hold: the copy is of the wanted entry or a later one. No checkpoint confirms it, so it stays on this node
 // and its peers, and is never published.
 import { createHash, randomBytes } from 'node:crypto';
-import fs from 'node:fs';
 import path from 'node:path';
+import { LEFT_TO_LOG } from '../../base/disk-reserve.ts';
 import { OperationalError } from '../../base/errors.ts';
 import type { Clock } from '../../base/interfaces/clock.ts';
 import {
@@ -13,9 +13,10 @@ import {
   type ChunkReader,
   SNAPSHOT_CHUNK_BYTES_MAX,
 } from '../../base/interfaces/snapshot-chunks.ts';
-import { KiB, LOG_DISK_BYTES_MIN } from '../../base/limits.ts';
+import { KiB } from '../../base/limits.ts';
 import { MACHINE_VERSION } from '../../engine/machine/machine.ts';
 import type { DataFiles } from '../../log/disk/data-files.ts';
+import { FreeSpace } from '../../platform/free-space.ts';
 import { snapshotFolder } from '../catalog.ts';
 import { decodeLiveStatus, encodeLiveKey, type LiveKey } from '../live/messages.ts';
 import type { SnapshotManifest, SnapshotPart } from '../manifest.ts';
@@ -64,11 +65,14 @@ export class PeerCopy {
   async #part(folder: string, name: 'data' | 'state', index: number): Promise<SnapshotPart> {
     const { clusterId, files } = this.#options;
     const hash = createHash('sha256');
+    // With an object store, this disk may not be meant to hold a snapshot.
+    const space = new FreeSpace(folder, LEFT_TO_LOG);
     const file = await files.grow(path.join(folder, name), Infinity);
     try {
       for (let totalBytes = 1; file.have < totalBytes;) {
-        await assertRoom(folder);
         const chunk = await this.#read(name, file.have, SNAPSHOT_CHUNK_BYTES_MAX);
+        const shortage = space.take(chunk.bytes.length);
+        if (shortage !== undefined) throw new OperationalError('LIMIT', `${folder} ${shortage}; free some space`);
         hash.update(chunk.bytes);
         await file.append(chunk.bytes);
         ({ totalBytes } = chunk);
@@ -94,11 +98,4 @@ function runnable(head: SnapshotHead): SnapshotHead {
     'SNAPSHOT',
     `the peer's data need machine version ${head.machineVersion}, and this release runs ${MACHINE_VERSION}: upgrade this node`,
   );
-}
-
-/** With an object store, a node's disk may not be meant to hold a snapshot, and the size is not known ahead. */
-async function assertRoom(folder: string): Promise<void> {
-  const { bavail, bsize } = await fs.promises.statfs(folder);
-  if (bavail * bsize >= LOG_DISK_BYTES_MIN) return;
-  throw new OperationalError('LIMIT', `the disk of ${folder} has no room for the copy beside the log: free some space`);
 }
