@@ -58,4 +58,5 @@ for (const [i, each] of queues.entries()) {
   const { completed, failed } = await until(`port ${ports[i]}`, () => each.getJobCounts('completed', 'failed'));
   check(completed === JOBS && failed === 0, `port ${ports[i]} has ${completed} jobs completed, ${failed} failed`);
 }
-await Promise.all([...workers, ...queues].map((each) => each.close()));
+// All jobs have ended. Without `true`, a worker that is just reconnecting would wait for ever.
+await Promise.all([...workers.map((worker) => worker.close(true)), ...queues.map((each) => each.close())]);

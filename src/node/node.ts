@@ -406,6 +406,7 @@ export class Node {
       isOwnStore: store?.isOwn === true,
       chunks: new PeerChunks({
         members: () => server.group.others.map(({ name, host, peerPort }) => ({ name, host, port: peerPort })),
+        isAdmitted: (name) => server.group.status().members.some((one) => one.name === name && one.connected),
         clusterSecret: values['cluster-secret'],
         clusterId,
         name: `node ${values['node-id']}`,

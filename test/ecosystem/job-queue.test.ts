@@ -69,7 +69,10 @@ test.skipIf(!fs.existsSync(path.join(PROGRAMS, 'node_modules')))(
     const workers = Array.from({ length: WORKERS }, (_, place) =>
       open(new Worker('jobs', work, { ...at(place), ...STALLING, concurrency: AT_ONCE })),
     );
-    onTestFinished(async () => void (await Promise.all([...queues, ...workers].map((one) => one.close()))));
+    onTestFinished(
+      async () =>
+        void (await Promise.all([...queues.map((one) => one.close()), ...workers.map((one) => one.close(true))])),
+    );
 
     const startedMs = performance.now();
     let next = 0;

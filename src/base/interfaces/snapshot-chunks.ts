@@ -51,8 +51,11 @@ export interface ChunkReader {
   /**
    * Reads a chunk. Throws OperationalError OBJECT_NOT_FOUND if every peer has answered that it does not have it, PEER
    * if not all could be asked. Its cause is the peers' reasons, as a text.
+   *
+   * `isUnchecked`: no checksum from the log names these bytes. Then only peers that consensus has admitted are asked,
+   * since any other could hold the data of an earlier cluster with the same id.
    */
-  read(request: ChunkRequest): Promise<Chunk>;
+  read(request: ChunkRequest, isUnchecked?: boolean): Promise<Chunk>;
   /** Excludes the peer that was last read from until `close`, since its bytes failed their check. */
   distrust(): void;
   /** Closes the connection, until the next read. */

@@ -67,7 +67,8 @@ export class SnapshotHolders {
     const holders = this.#options.holders();
     const reports = holders.flatMap((id) => this.#reports.get(id) ?? []).sort((a, b) => a.index - b.index);
     const haveAllReported = reports.length === holders.length;
-    if (haveAllReported && reports.every(({ reference }) => Buffer.compare(reference, report.reference) === 0))
+    // The log publishes one snapshot for an entry at most. References to it differ between releases.
+    if (haveAllReported && reports.every(({ index }) => index === report.index))
       this.#store({ ...this.#stored, sharers: holders.filter((id) => this.#reports.get(id)?.isInStore) });
     const isShared = this.#shareStore(holders);
     const safe = reports.filter(({ isInStore }, i) => (haveAllReported && i === 0) || (isShared && isInStore));

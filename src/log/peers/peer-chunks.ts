@@ -20,6 +20,8 @@ const TIMINGS_DEFAULT: ChunkTimings = { handshakeTimeoutMs: 5000, idleTimeoutMs:
 export interface PeerChunksOptions {
   /** Returns the members that may be asked now, in order. */
   readonly members: () => readonly FeedMember[];
+  /** Returns whether consensus is connected to this member. Absent: all count as admitted. */
+  readonly isAdmitted?: (name: string) => boolean;
   readonly clusterSecret: string;
   readonly clusterId: string;
   /** Name of this node, for members' messages. */
@@ -40,11 +42,11 @@ export class PeerChunks implements ChunkReader {
     this.#options = options;
   }
 
-  async read(request: ChunkRequest): Promise<Chunk> {
+  async read(request: ChunkRequest, isUnchecked = false): Promise<Chunk> {
     assert(!this.#reading, 'only one read may be pending');
     this.#reading = true;
     try {
-      return await this.#read(request);
+      return await this.#read(request, isUnchecked);
     } finally {
       this.#reading = false;
     }
@@ -69,7 +71,7 @@ export class PeerChunks implements ChunkReader {
     this.#connection = undefined;
   }
 
-  async #read(request: ChunkRequest): Promise<Chunk> {
+  async #read(request: ChunkRequest, isUnchecked: boolean): Promise<Chunk> {
     const all = this.#options.members();
     const members = all.filter(({ name }) => !this.#distrusted.has(name));
     const reasons: string[] = [];
@@ -78,7 +80,8 @@ export class PeerChunks implements ChunkReader {
     // Start with the member that gave the last chunk.
     const order = now === undefined ? members : [now.member, ...members.filter(({ name }) => name !== now.member.name)];
     for (const member of order) {
-      const answer = await this.#ask(member, request);
+      const isStranger = isUnchecked && this.#options.isAdmitted?.(member.name) === false;
+      const answer = isStranger ? 'it is not connected as a member' : await this.#ask(member, request);
       if (typeof answer === 'object' && 'bytes' in answer) return answer;
       if (typeof answer === 'object') absent++;
       reasons.push(`${member.name}: ${typeof answer === 'object' ? answer.absent : answer}`);

@@ -21,7 +21,8 @@ import { MessageType } from './types.ts';
 
 /** Sets the snapshot that this node, as leader, sends to followers that need one. */
 export function offerSnapshot(core: RaftCore, offer: SnapshotOffer): void {
-  if (offer.index <= (core.offer?.index ?? 0)) return;
+  // Another reference to the same state replaces the old one: the driver may have found a better place.
+  if (offer.index === 0 || offer.index < (core.offer?.index ?? 0)) return;
   assert(
     offer.index <= core.log.commit,
     () => `a snapshot at ${offer.index} is offered with commit ${core.log.commit}`,

@@ -14,7 +14,7 @@
 // - One snapshot is fetched at a time. A complete one is removed only when a later one is complete, or the log begins
 //   behind a later one.
 // - A snapshot that could not be loaded is summed again before it counts as fetched. Damaged parts are fetched again.
-import { createHash } from 'node:crypto';
+import { createHash, randomBytes } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
 import { must } from '../../base/assert.ts';
@@ -74,6 +74,7 @@ export interface FetchedNow extends FetchedSnapshot {
 export class FetchedSnapshots {
   readonly #options: FetchedOptions;
   readonly #root: string;
+  readonly #puller = randomBytes(32).toString('hex');
   #last: Promise<unknown> = Promise.resolve();
   /** Snapshots that could not be loaded. */
   readonly #suspect = new Set<string>();
@@ -135,7 +136,7 @@ export class FetchedSnapshots {
 
   async #copy(indexMin: number): Promise<FetchedNow> {
     const chunks = must(this.#options.chunks, 'peers must be configured');
-    const copy = new PeerCopy({ ...this.#options, chunks });
+    const copy = new PeerCopy({ ...this.#options, chunks, puller: this.#puller });
     let folder: string | undefined;
     try {
       const head = await copy.begin(indexMin);

@@ -30,6 +30,8 @@ const POLLS_MAX = 1500;
 export interface PeerCopyOptions {
   readonly clusterId: string;
   readonly chunks: ChunkReader;
+  /** 64 hex digits, the same in each attempt, so that a peer lets the next one replace one that broke off. */
+  readonly puller: string;
   readonly files: DataFiles;
   readonly clock: Clock;
 }
@@ -86,9 +88,9 @@ export class PeerCopy {
   }
 
   #read(part: ChunkPart, from: number, bytesMax: number, begin?: LiveKey['begin']): Promise<Chunk> {
-    const attempt = this.#attempt;
-    const manifestKey = encodeLiveKey({ attempt, ...(begin && { begin }) });
-    return this.#options.chunks.read({ manifestKey, manifestSha256: attempt.repeat(4), part, from, bytesMax });
+    const { chunks, puller } = this.#options;
+    const manifestKey = encodeLiveKey({ attempt: this.#attempt, ...(begin && { begin }) });
+    return chunks.read({ manifestKey, manifestSha256: puller, part, from, bytesMax }, true);
   }
 }
 

@@ -252,7 +252,10 @@ export class StoredSnapshots implements SnapshotInstaller {
       const reason = await this.#missing(snapshot, failures);
       if (reason === undefined) {
         if (snapshot.index >= this.#rebuiltIndex) this.#rebuiltIndex = 0;
-        done(snapshot, this.#options.isOwnStore !== true && this.#given.isInStore(snapshot));
+        const isInStore = this.#options.isOwnStore !== true && this.#given.isInStore(snapshot);
+        // An older copy of a peer's data may take the space that the log needs.
+        if (isInStore) this.#tidy(() => this.#fetched.removeBefore(snapshot.index));
+        done(snapshot, isInStore);
         return;
       }
       const seconds = backoffMs(failures) / 1000;

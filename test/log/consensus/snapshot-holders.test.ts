@@ -69,3 +69,14 @@ test('a snapshot beyond the committed log waits', () => {
   expect(member.receives(2, 10, false, 9)).toBeUndefined();
   expect(member.receives(2, 10, false, 10)).toBe(10);
 });
+
+test('members of two releases, whose references to one snapshot differ, still show that they share a store', () => {
+  const member = new LogMember();
+  member.holders.receive(
+    1,
+    { index: 10, term: 1, reference: Buffer.from('s10 and digest'), isInStore: true },
+    Infinity,
+  );
+  member.receives(2, 10, true);
+  expect(member.receives(1, 20, true)).toBe(20);
+});

@@ -99,6 +99,7 @@ const from =
 function reader(members: readonly { name: string; host: string; port: number }[]): PeerChunks {
   const chunks = new PeerChunks({
     members: () => members,
+    isAdmitted: (name) => name !== 'stranger',
     clusterSecret: SECRET,
     clusterId: 'c',
     name: 'node n9',
@@ -119,6 +120,13 @@ const failure = async (reading: Promise<unknown>): Promise<OperationalError> => 
 };
 
 describe('a node that asks its peers', () => {
+  test('takes bytes that no checksum names only from a member that consensus has admitted', async () => {
+    const members = [await started('stranger', from(Uint8Array.of(1))), await started('n2', from(Uint8Array.of(2)))];
+    const chunks = reader(members);
+    const answers = [await chunks.read(request), await chunks.read(request, true)];
+    expect(answers.map(({ bytes }) => bytes[0])).toEqual([1, 2]);
+  });
+
   test('gets all of a part, a chunk at a time, on one connection', async () => {
     const content = Buffer.alloc(3 * SNAPSHOT_CHUNK_BYTES_MAX + 17);
     for (let at = 0; at < content.length; at += 4)

@@ -79,8 +79,9 @@ class World {
 
   installer(more: Partial<InstallerOptions> = {}): StoredSnapshots {
     const reader = this.peer.reader('n2');
-    const read = async (request: ChunkRequest): Promise<Chunk> => {
+    const read = async (request: ChunkRequest, isUnchecked = false): Promise<Chunk> => {
       if (!request.manifestKey.startsWith('live/')) throw new OperationalError('PEER', 'n1 is down, and n2 lacks it');
+      expect(isUnchecked).toBe(true);
       return this.alter(await reader.read(request), request);
     };
     return new StoredSnapshots({
@@ -171,6 +172,20 @@ describe("a node copies a peer's data", () => {
     expect(data.startsWith('REDIS')).toBe(form === 'plain');
     world.peer.isDown = true;
     expect(await world.started(index, world.installer(own))).toBe(index);
+  });
+
+  test('and removes the copy once the store has a later snapshot', async () => {
+    const world = new World();
+    const offer = await world.damaged();
+    world.lose('cluster-c/log/');
+    const dir = tempDir();
+    const installer = world.installer({ dir });
+    await world.restored(offer, installer);
+    const copies = (): number => fs.readdirSync(path.join(dir, 'fetched')).length;
+    const before = copies();
+    const later = await world.snapshot();
+    await new Promise((resolve) => installer.confirm(() => later, resolve));
+    expect([before, copies()]).toEqual([1, 0]);
   });
 
   test('if the archive is damaged too, ahead of a snapshotter that waits for a checkpoint', async () => {
