@@ -89,6 +89,8 @@ export interface RunOptions {
    */
   readonly until?: { readonly operations: number; readonly faults: number };
   readonly faults?: readonly FaultKind[];
+  /** Kinds of faults that are on beside those that the seed chooses. */
+  readonly alsoFaults?: readonly FaultKind[];
   /** Target of the fault 'transfer'; any node if absent. */
   readonly transferTo?: number;
   readonly bugs?: SeededBugs;
@@ -265,7 +267,7 @@ export class Simulator {
       return node;
     };
     for (const id of ids) this.#makeNode(id, undefined);
-    const kinds = FAULT_KINDS.filter(() => prng.chance(0.5));
+    const kinds = FAULT_KINDS.filter((kind) => prng.chance(0.5) || options.alsoFaults?.includes(kind));
     // A run bounded by counts injects faults more densely, so that little time is spent between them.
     const density = options.until === undefined ? 1 : 4;
     const gapMs = (100 + prng.unit() * 1200) / density;
