@@ -472,10 +472,11 @@ export class Engine implements ApplyHost {
       case 'log-room':
         this.logQuota.setFull(message.isFull);
         return;
-      case 'disk-room':
+      case 'disk-room': {
         // Consensus may have measured before it got the last proposals.
-        this.logQuota.setRoom(message.bytes - this.#proposals.bytes, message.wish);
-        return;
+        const { bytes } = this.#proposals;
+        return this.logQuota.setRoom(message.bytes - bytes, (message.deletionBytes ?? 0) - bytes, message.wish);
+      }
       case 'versions':
         this.logVersion.met(message.others);
         this.#options.host.peersMet(message.others);

@@ -1,5 +1,5 @@
 // Room in the leader's log and on the members' disks, as far as this engine knows: from its own consensus, or from
-// refusals by another leader. A full log takes only records that help to empty it (isEssential); the server asks before
+// refusals by another leader. A full log takes only records that help to empty it (`essential`); the server asks before
 // a write begins.
 //
 // What must hold:
@@ -9,6 +9,7 @@
 import type { Clock } from '../base/interfaces/clock.ts';
 import type { SnapshotWish } from '../base/interfaces/link.ts';
 import { Errors } from '../commands/errors.ts';
+import type { CommandSpec } from '../commands/spec.ts';
 import type { CommandTable } from '../commands/table.ts';
 import { Args } from '../resp/args.ts';
 import { parseRequestInto } from '../resp/multibulk.ts';
@@ -38,6 +39,7 @@ export class LogQuota {
   #isOwnFull = false;
   /** Bytes that the disks can take beyond what is proposed. */
   #roomBytes = Infinity;
+  #deletionBytes = 0;
   #leaderFullUntilMs = 0;
   /** Set while a snapshot should free the members' disks. Only a leader knows. */
   wish: SnapshotWish | undefined;
@@ -47,27 +49,32 @@ export class LogQuota {
     this.#host = host;
   }
 
+  /** True if not even expiry and eviction have room. */
   get isFull(): boolean {
-    return this.shortage(0) !== undefined;
+    return this.shortage(0, true) !== undefined;
   }
 
   /** Returns the reason why a write of so many bytes is refused, if it is. */
-  shortage(bytes: number): Shortage | undefined {
+  shortage(bytes: number, isDeletion = false): Shortage | undefined {
     if (!this.#host.leads())
       return this.#leaderFullUntilMs > 0 && this.#clock.monotonicMs() < this.#leaderFullUntilMs ? LOG_FULL : undefined;
     if (this.#isOwnFull) return LOG_FULL;
-    return this.#roomBytes === Infinity || this.#host.openBytes() + bytes < this.#roomBytes ? undefined : DISKS_FULL;
+    const room = isDeletion ? Math.max(this.#roomBytes, this.#deletionBytes) : this.#roomBytes;
+    return room === Infinity || this.#host.openBytes() + bytes < room ? undefined : DISKS_FULL;
   }
 
   /** Returns the same for records that are encoded already. Those that a full log takes have no shortage. */
   shortageOf(records: Uint8Array, count: number): Shortage | undefined {
-    const reason = this.shortage(records.length);
-    return reason === undefined || isEssential(records, count, this.#host.table()) ? undefined : reason;
+    if (this.shortage(records.length) === undefined) return undefined;
+    const areAll = (test: (spec: CommandSpec) => boolean): boolean => hasOnly(records, count, this.#host.table(), test);
+    if (areAll(({ essential }) => essential === true)) return undefined;
+    return this.shortage(records.length, areAll(onlyDeletes));
   }
 
   /** Returns the error for a write of so many bytes, if it is refused. */
-  refusal(bytes: number): string | undefined {
-    const reason = this.shortage(bytes);
+  refusal(spec: CommandSpec, bytes: number): string | undefined {
+    if (this.shortage(bytes) === undefined) return undefined;
+    const reason = this.shortage(bytes, onlyDeletes(spec));
     return reason && shortageError(reason);
   }
 
@@ -75,13 +82,15 @@ export class LogQuota {
     this.#isOwnFull = isFull;
   }
 
-  setRoom(bytes: number, wish: SnapshotWish | undefined): void {
+  setRoom(bytes: number, deletionBytes: number, wish: SnapshotWish | undefined): void {
     this.#roomBytes = bytes;
+    this.#deletionBytes = deletionBytes;
     this.wish = wish;
   }
 
   proposed(bytes: number): void {
     this.#roomBytes -= bytes;
+    this.#deletionBytes -= bytes;
   }
 
   refusedByLeader(reason: Shortage): void {
@@ -97,17 +106,23 @@ export class LogQuota {
 const view = new RecordView();
 const args = new Args();
 
-/**
- * Returns true if a full log takes these records: the cluster's own (so that reads go on), settings, and essential
- * commands.
- */
-function isEssential(records: Uint8Array, count: number, table: CommandTable): boolean {
+/** Returns true for the writes that Redis takes without memory, such as DEL, FLUSHALL and LPOP. */
+const onlyDeletes = ({ flags }: CommandSpec): boolean => flags.includes('write') && !flags.includes('denyoom');
+
+/** Returns true if each record is the cluster's own (so that reads go on), a setting, or a command that passes the test. */
+function hasOnly(
+  records: Uint8Array,
+  count: number,
+  table: CommandTable,
+  test: (spec: CommandSpec) => boolean,
+): boolean {
   for (let at = 0, i = 0; i < count; i++) {
     view.read(records, at, records.length);
     if (view.kind === RecordKind.exec) return false;
     if (view.kind === RecordKind.command) {
       if (!parseRequestInto(args, records, view.payload, view.end)) return false;
-      if (table.lookup(args)?.essential !== true) return false;
+      const spec = table.lookup(args);
+      if (spec === undefined || !test(spec)) return false;
     }
     at = view.end;
   }

@@ -170,6 +170,15 @@ describe('disks that are nearly full', () => {
     expect(client.take()).toBe(`${REFUSED}+OK\r\n+OK\r\n${REFUSED}${REFUSED}+OK\r\n`);
   });
 
+  test('take deletions within a room of their own', () => {
+    const node = ManualNode.leader();
+    const client = node.connect();
+    node.deliver({ type: 'disk-room', bytes: 0, deletionBytes: 1000 });
+    client.send(set(10), 'DEL k', 'FLUSHALL', `DEL ${'k'.repeat(1000)}`);
+    while (node.commitAll().length > 0);
+    expect(client.take()).toBe(`${REFUSED}:0\r\n+OK\r\n${REFUSED}`);
+  });
+
   test('refuse a transaction by its whole size', () => {
     const node = ManualNode.leader();
     const client = node.connect();

@@ -255,7 +255,13 @@ export type ConsensusMessage =
    * Bytes of writes that the disks can still take, and whether a snapshot should free the logs. Sent at each tick while
    * space is short, and once with Infinity after that.
    */
-  | { readonly type: 'disk-room'; readonly bytes: number; readonly wish?: SnapshotWish | undefined }
+  | {
+      readonly type: 'disk-room';
+      readonly bytes: number;
+      /** Bytes that writes which only delete may take, even if others have less room. */
+      readonly deletionBytes?: number;
+      readonly wish?: SnapshotWish | undefined;
+    }
   | { readonly type: 'read-state'; readonly id: number; readonly index: number; readonly timeMs: number }
   | { readonly type: 'read-failed'; readonly id: number }
   | { readonly type: 'transferred'; readonly id: number; readonly error: string | undefined }

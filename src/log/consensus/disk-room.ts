@@ -17,6 +17,8 @@ import { AMPLE_BYTES, type OwnDisk, type RoomReport } from './own-disk.ts';
 
 /** Election timeouts between two attempts to hand over. Writes wait during each. */
 const HANDOVER_ELECTIONS = 10;
+/** Election timeouts with room after which the log says that a shortage is over. */
+const CALM_ELECTIONS = 20;
 
 export interface DiskRoomOptions {
   readonly id: number;
@@ -41,6 +43,7 @@ export class DiskRoom {
   #roomBytes = Infinity;
   #wish: SnapshotWish | undefined;
   #isShort = false;
+  #shortUntilTick = 0;
 
   constructor(options: DiskRoomOptions) {
     this.#options = options;
@@ -103,8 +106,11 @@ export class DiskRoom {
     this.#roomBytes = roomBytes === AMPLE_BYTES ? Infinity : roomBytes;
     this.#wish = leads ? this.#snapshotWish() : undefined;
     // The engine counts its writes down from this figure, so it needs a new one even if the figure is the same.
-    if (!wasCalm || !this.#isCalm) link.send({ type: 'disk-room', bytes: this.#roomBytes, wish: this.#wish });
-    if (leads && disk.roomBytes < disk.worthBytes && quorumRoom >= disk.segmentBytes) this.#handOver();
+    if (!wasCalm || !this.#isCalm)
+      link.send({ type: 'disk-room', bytes: this.#roomBytes, deletionBytes: this.#deletionBytes, wish: this.#wish });
+    // The margin keeps members with equally full disks from passing the leadership round.
+    const betterBytes = disk.roomBytes + disk.worthBytes / 2;
+    if (leads && disk.roomBytes < disk.worthBytes && quorumRoom >= betterBytes) this.#handOver(betterBytes);
     this.#log();
   }
 
@@ -122,15 +128,24 @@ export class DiskRoom {
     return isUrgent || isUseful ? { afterIndex, isUrgent } : undefined;
   }
 
+  /**
+   * Room for writes that only delete. While the log is too short for a snapshot to free anything, the size of the data
+   * may be the cause, and such writes the cure.
+   */
+  get #deletionBytes(): number {
+    const { disk, log, snapshotIndex } = this.#options;
+    return disk.hasReserve ? Math.max(0, 2 * disk.worthBytes - log.behind(snapshotIndex())) : 0;
+  }
+
   get #isCalm(): boolean {
     return this.#roomBytes === Infinity && this.#wish === undefined;
   }
 
-  #handOver(): void {
-    const { logger, raft, disk, electionTicks, memberName, handOver } = this.#options;
+  #handOver(roomBytesMin: number): void {
+    const { logger, raft, electionTicks, memberName, handOver } = this.#options;
     if (this.#ticks < this.#handoverTick) return;
     const [target] = raft.configuration.voters
-      .filter((id) => raft.hasData(id) && this.#roomOf(id) >= disk.segmentBytes)
+      .filter((id) => raft.hasData(id) && this.#roomOf(id) >= roomBytesMin)
       .sort((a, b) => this.#roomOf(b) - this.#roomOf(a));
     if (target === undefined) return;
     this.#handoverTick = this.#ticks + HANDOVER_ELECTIONS * electionTicks;
@@ -139,10 +154,10 @@ export class DiskRoom {
   }
 
   #log(): void {
-    const { id: self, logger, disk, raft, memberName } = this.#options;
-    // The second limit lies higher, so that a disk at the first one does not fill the operator's log.
-    const isShort =
-      this.#roomBytes <= (this.#isShort ? 2 * disk.worthBytes : disk.worthBytes / 2) && this.#roomBytes < Infinity;
+    const { id: self, logger, disk, raft, electionTicks, memberName } = this.#options;
+    // Disks at their limit have room again after each snapshot, which must not fill the operator's log.
+    if (this.#roomBytes <= disk.worthBytes / 2) this.#shortUntilTick = this.#ticks + CALM_ELECTIONS * electionTicks;
+    const isShort = this.#ticks < this.#shortUntilTick;
     if (isShort === this.#isShort) return;
     this.#isShort = isShort;
     const megabytesFree = Math.round(disk.freeBytes / MiB);

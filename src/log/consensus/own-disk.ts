@@ -72,6 +72,11 @@ export class OwnDisk {
     return WORTH_SHARE * this.#space.segmentBytes;
   }
 
+  /** True while the log still has half of the reserve. */
+  get hasReserve(): boolean {
+    return this.#space.freeBytes + this.#space.preparedBytes >= this.#reserveBytes / 2;
+  }
+
   get isDeclining(): boolean {
     return this.#declined !== undefined;
   }
@@ -94,10 +99,14 @@ export class OwnDisk {
       roomBytes: Math.max(0, Math.floor(room)),
       lastIndex: store.lastIndex,
       needsSnapshot: this.isDeclining && logBytes + bytes >= this.worthBytes,
-      // If other files have filled this disk, waiting frees nothing, and the snapshotter must move.
-      hasSnapshotter: this.snapshotNeeds?.hasSnapshotter === true && room + logBytes >= 2 * this.worthBytes,
+      hasSnapshotter: this.snapshotNeeds?.hasSnapshotter === true && this.#isFreedBySnapshot(room, logBytes),
     };
     this.report = room < AMPLE_BYTES ? report : undefined;
+  }
+
+  /** Returns false if other files have filled this disk: a snapshot would then not fit, or would leave no room. */
+  #isFreedBySnapshot(room: number, logBytes: number): boolean {
+    return COPIES * room >= -(this.#reserveBytes + this.#space.segmentBytes) && room + logBytes >= 2 * this.worthBytes;
   }
 
   /** Returns a negative number if more is needed than is free. */

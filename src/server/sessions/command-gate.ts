@@ -189,7 +189,7 @@ export class CommandGate {
       // Scripts lack the `write` flag: they may read, and learn of this when they write.
       if ((spec.name === 'exec' || spec.flags.includes('write')) && !this.#server.group.hasReplicasToWrite)
         return Errors.noReplicas;
-      const shortage = engine.logQuota.refusal(spec.name === 'exec' ? session.transaction.bytes : sizeOf(args));
+      const shortage = engine.logQuota.refusal(spec, spec.name === 'exec' ? session.transaction.bytes : sizeOf(args));
       if (shortage !== undefined) return shortage;
     }
     return this.#server.memory.refusal(session, spec, args);

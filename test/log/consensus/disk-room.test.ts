@@ -96,8 +96,9 @@ describe('the room for writes', () => {
     expect(node.lines.at(-1)).toMatch(/^the disks are nearly full: writes are refused.*"members":"n2, n3"/);
     node.store.disk = { ...DISK, freeBytes: 2 ** 40 };
     answer(node, undefined, undefined);
-    expect(told(node)!.bytes).toBe(Infinity);
-    expect(node.lines.at(-1)).toMatch(/^there is disk space for writes again/);
+    expect([told(node)!.bytes, node.lines.length]).toEqual([Infinity, 1]);
+    for (let ticks = 0; ticks < 200; ticks++) answer(node, undefined, undefined);
+    expect(node.lines).toContainEqual(expect.stringMatching(/^there is disk space for writes again/));
   });
 });
 
@@ -170,8 +171,20 @@ test('a leader without room hands over to the member with the most, but only if 
   const node = leader(0);
   answer(node, {}, { roomBytes: MiB });
   expect(node.sentOf(MessageType.timeoutNow)).toEqual([]);
-  answer(node, { roomBytes: 100 * KiB }, undefined);
+  answer(node, { roomBytes: 5 * KiB }, undefined);
   expect(node.sentOf(MessageType.timeoutNow).map(({ to }) => to)).toEqual([3]);
+});
+
+test('deletions have room while the log is too short to be worth a snapshot, and half of the reserve is left', () => {
+  const deletionBytes = (roomBytes: number, logBytes: number): number | undefined => {
+    const node = withRoom(roomBytes, ['n1']);
+    node.clock.pass(TICK_MS);
+    write(node, logBytes);
+    node.clock.pass(TICK_MS);
+    return told(node)!.deletionBytes;
+  };
+  expect(deletionBytes(0, 0)).toBeGreaterThan(15 * KiB);
+  expect([deletionBytes(0, 16 * KiB), deletionBytes(-600 * KiB, 0)]).toEqual([0, 0]);
 });
 
 describe('a follower', () => {

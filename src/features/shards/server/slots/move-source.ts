@@ -35,6 +35,10 @@ const BRIEF_STEP_MS = 100;
 /** Time for which a step is sent again after its first failure. A failover of the receiver takes less. */
 const PATIENCE_MS = 3000;
 const RETRY_MS = 20;
+/** The same two times while the receiver waits for a snapshot to free its log. A new attempt would fill it again. */
+const ROOM_PATIENCE_MS = 300_000;
+const ROOM_RETRY_MS = 500;
+const NO_ROOM = [Errors.disksFull, Errors.logFull].map((error) => `-${error}`);
 /** Errors that another attempt would get too. */
 const FINAL = /^-(?:ERR|OOM|IDSFULL|NOPERM|REFUSED) /;
 /** Errors after which the same step may succeed. */
@@ -171,17 +175,23 @@ export class MoveSource {
 
   /** Sends a step until the receiver has acknowledged it. Steps are numbered, so one may arrive twice. */
   *#insist({ attempt, to }: Giving<SlotSet>, copy: SlotCopy, words: () => readonly Word[]): Job<Failure | undefined> {
-    for (let untilMs: number | undefined; ;) {
+    for (let failedMs: number | undefined, hasWaited = false; ;) {
       const { giving, move } = this.#ownership;
       if (giving?.attempt !== attempt || (move === undefined && !giving.isClosed)) return NOT_CLOSED;
       if (copy.failure !== undefined) return copy.failure;
       const reply = yield* askShard(this.#network, to, words());
       if (reply === 'OK') return undefined;
-      untilMs ??= this.#server.monotonicMs() + PATIENCE_MS;
+      failedMs ??= this.#server.monotonicMs();
+      // Clients wait while the slots are closed, so that time stays short.
+      const waitsForRoom = !giving.isClosed && NO_ROOM.includes(reply);
+      if (waitsForRoom && !hasWaited)
+        this.#server.log.warn({ to }, 'a move of slots waits for room in the log of its receiver');
+      hasWaited ||= waitsForRoom;
+      const untilMs = failedMs + (waitsForRoom ? ROOM_PATIENCE_MS : PATIENCE_MS);
       const isFinal = FINAL.test(reply);
       if (isFinal || !PASSING.test(reply) || this.#server.monotonicMs() >= untilMs)
         return { text: `shard ${to}: ${reply.slice(1)}`, isFinal };
-      if (reply !== `-${TIME_BEHIND}`) yield* sleep(this.#server, RETRY_MS);
+      if (reply !== `-${TIME_BEHIND}`) yield* sleep(this.#server, waitsForRoom ? ROOM_RETRY_MS : RETRY_MS);
     }
   }
 
