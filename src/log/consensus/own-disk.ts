@@ -5,7 +5,7 @@
 //   snapshots are kept on this disk.
 // - A follower declines entries before its disk is full. It then still has space to begin its log anew after a
 //   snapshot, and needs no operator. To its leader such entries look lost.
-import { LEFT_BY_WRITES, reserveOn } from '../../base/disk-reserve.ts';
+import { LEFT_BY_WRITES, LEFT_TO_LOG, reserveOn } from '../../base/disk-reserve.ts';
 import type { SnapshotNeeds } from '../../base/interfaces/link.ts';
 import type { DiskSpace, LogStore } from '../../base/interfaces/log-store.ts';
 import { ENTRY_BYTES_MAX, LOG_SEGMENT_BYTES } from '../../base/limits.ts';
@@ -106,6 +106,7 @@ export class OwnDisk {
 
   /** Returns false if other files have filled this disk: a snapshot would then not fit, or would leave no room. */
   #isFreedBySnapshot(room: number, logBytes: number): boolean {
+    if (this.#space.freeBytes < reserveOn(this.#space.totalBytes, LEFT_TO_LOG)) return false;
     return COPIES * room >= -(this.#reserveBytes + this.#space.segmentBytes) && room + logBytes >= 2 * this.worthBytes;
   }
 

@@ -125,6 +125,17 @@ describe('a disk that holds the snapshots too', () => {
     expect(rooms.map((report) => report?.roomBytes)).toEqual([30 * KiB, 30 * KiB, 20 * KiB, 0]);
   });
 
+  test('holds no writes back for a snapshotter that may not write, however much log it could free', () => {
+    const node = withRoom(2 * MiB);
+    node.append(2, 1, 0, 0, [entry(1, 1, 'x'.repeat(MiB))], 0);
+    node.store.disk = { ...DISK, freeBytes: MiB + 200 * KiB, preparedBytes: MiB };
+    const needs = { snapshotBytes: 0, index: 1, archivedIndex: 1, isSaving: false, hasSnapshotter: true };
+    node.fromEngine({ type: 'snapshot-needs', needs });
+    node.clock.pass(TICK_MS);
+    node.receive(MessageType.heartbeat, 2, { term: 1 });
+    expect(node.sent.at(-1)).toMatchObject({ room: { lastIndex: 1, hasSnapshotter: false } });
+  });
+
   test('holds no writes back for its snapshotter once other files have filled it', () => {
     const after = keeping(900 * KiB);
     expect([after(0, false)?.hasSnapshotter, after(900 * KiB, false)?.hasSnapshotter]).toEqual([true, false]);
