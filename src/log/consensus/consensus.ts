@@ -154,7 +154,11 @@ export class Consensus {
             clock,
             logger,
             commit: () => this.#committedForOthers,
-            leadership: () => ({ leads: this.#raft.role === 'leader', hasLeader: this.#raft.leader !== 0 }),
+            // A node that is away gets no more entries, so its observers must go to another member.
+            leadership: () => ({
+              leads: this.#raft.role === 'leader' && !this.#isAway,
+              hasLeader: this.#raft.leader !== 0 && !this.#isAway,
+            }),
             isHalted: () => this.#halted,
             hasData,
           });

@@ -224,6 +224,16 @@ describe('a follower', () => {
     expect(node.sentOf(MessageType.appendResponse).at(-1)).toMatchObject({ reject: true, hint: 2 });
   });
 
+  test('sends a snapshotter that tails its log on to another member', () => {
+    const node = declining();
+    node.fetch(1);
+    for (let ticks = 0; ticks < 100 && node.answers.length === 0; ticks++) {
+      node.receive(MessageType.heartbeat, 2, { term: 1 });
+      node.clock.pass(TICK_MS);
+    }
+    expect([node.consensus.raft.leader, node.answers[0]?.hasLeader]).toEqual([2, false]);
+  });
+
   test('takes entries again after a snapshot', () => {
     const node = declining();
     node.receive(MessageType.snapshot, 2, { ...OFFER, index: 9, logTerm: 1 });
