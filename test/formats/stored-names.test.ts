@@ -101,18 +101,18 @@ test('the options of kept seeds are options of the simulation', () => {
   // A run ignores an option that it does not know, and so would no longer meet the bug that the seed was kept for.
   const known = [
     'fatalRecords',
+    'forces',
     'founding',
     'logOnly',
     'membership',
     'nodes',
-    'shards',
     'snapshots',
     'standby',
     'without',
     'workload',
   ] satisfies Array<keyof RunOptions>;
   const kept = jsonIn('../simulation/regressions.json') as Array<{ options: object }>;
-  expect(kept.flatMap(({ options }) => Object.keys(options))).toEqual(expect.arrayContaining(known));
+  expect(known).toEqual(expect.arrayContaining(kept.flatMap(({ options }) => Object.keys(options))));
 });
 
 // The type check fails here if one of these fields is renamed.
