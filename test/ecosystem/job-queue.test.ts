@@ -27,7 +27,7 @@ interface Connection {
 }
 interface Closing {
   on(event: 'error', onError: (error: Error) => void): unknown;
-  close(): Promise<void>;
+  close(force?: boolean): Promise<void>;
 }
 interface Queue extends Closing {
   add(name: string, data: { n: number }, options: { jobId: string; attempts: number }): Promise<unknown>;
