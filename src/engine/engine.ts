@@ -391,12 +391,14 @@ export class Engine implements ApplyHost {
   #repeat(lost: readonly Forward[]): void {
     const kept: KeptForward[] = [];
     for (const forward of lost) {
-      const shortage = isKept(forward)
-        ? this.logQuota.shortageOf(forward.records, forward.waiters.length / 2)
-        : undefined;
-      if (isKept(forward) && shortage === undefined) kept.push(forward);
-      else
-        this.sink.fail(forward.waiters.subarray(2 * forward.applied), shortage ? shortageError(shortage) : NOT_APPLIED);
+      const unanswered = forward.waiters.subarray(2 * forward.applied);
+      if (!isKept(forward)) {
+        this.sink.fail(unanswered, NOT_APPLIED);
+        continue;
+      }
+      const shortage = this.logQuota.shortageOf(forward.records, forward.waiters.length / 2);
+      if (shortage === undefined) kept.push(forward);
+      else this.sink.fail(unanswered, shortageError(shortage));
     }
     if (kept.length === 0) return;
     this.#batchOpenedMs = kept.reduce(

@@ -121,7 +121,7 @@ export class Consensus {
     });
     this.#maintenance = new LogMaintenance(options, {
       disk,
-      handOver: (target) => this.#handover.transfer(target, () => undefined),
+      handOver: (target, done) => this.#handover.transfer(target, done),
       log: this.#log,
       raft: this.#raft,
       isConnected,

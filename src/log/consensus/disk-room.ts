@@ -6,6 +6,7 @@
 // - Writes are taken only while the leader, a quorum, and the member on whose disk snapshots are made have room for
 //   them. So there is always space for the checkpoints, the snapshot and its publication.
 // - Any other minority without room stops no writes: a leader among it hands over, and a follower is sent a snapshot.
+import { least } from '../../base/extremes.ts';
 import type { ConsensusLink, SnapshotWish } from '../../base/interfaces/link.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
 import { MiB } from '../../base/limits.ts';
@@ -31,7 +32,7 @@ export interface DiskRoomOptions {
   readonly memberName: (node: number) => string;
   /** Returns the last entry of the newest published snapshot. */
   readonly snapshotIndex: () => number;
-  readonly handOver: (target: number) => void;
+  readonly handOver: (target: number, done: (error: string | undefined) => void) => void;
 }
 
 export class DiskRoom {
@@ -67,17 +68,20 @@ export class DiskRoom {
     });
   }
 
-  /** Followers that have answered lately. A node whose disk is quite full answers nothing. */
   get #followers(): number[] {
-    const oldest = this.#ticks - this.#options.electionTicks;
-    return [...this.#answers].flatMap(([id, { tick }]) => (tick >= oldest ? id : []));
+    return [...this.#answers.keys()].filter((id) => this.#hasAnsweredLately(id));
+  }
+
+  /** A node whose disk is quite full answers nothing. */
+  #hasAnsweredLately(id: number): boolean {
+    return (this.#answers.get(id)?.tick ?? -Infinity) >= this.#ticks - this.#options.electionTicks;
   }
 
   /** Returns the bytes that fit on a member's disk once it has the leader's whole log, up to AMPLE_BYTES; −1 if it does not answer. */
   #roomOf(id: number): number {
     const { id: self, disk, log, raft } = this.#options;
     if (id === self) return Math.min(disk.roomBytes, AMPLE_BYTES);
-    if (!this.#followers.includes(id) || raft.isMuted(id)) return -1;
+    if (!this.#hasAnsweredLately(id) || raft.isMuted(id)) return -1;
     const report = this.#answers.get(id)?.report;
     return report === undefined ? AMPLE_BYTES : Math.max(0, report.roomBytes - log.behind(report.lastIndex));
   }
@@ -87,12 +91,11 @@ export class DiskRoom {
     const { id: self, disk, raft } = this.#options;
     const reportOf = (id: number): RoomReport | undefined =>
       id === self ? disk.report : this.#answers.get(id)?.report;
-    return [self, ...this.#followers]
-      .filter((id) => reportOf(id)?.hasSnapshotter === true && !raft.isMuted(id))
-      .reduce(
-        (least, id) => Math.min(least, this.#roomOf(id)),
-        quorumValue(quorumOf(raft.configuration), (id) => this.#roomOf(id)),
-      );
+    const roomOf = (id: number): number => this.#roomOf(id);
+    const snapshotters = [self, ...this.#followers].filter(
+      (id) => reportOf(id)?.hasSnapshotter === true && !raft.isMuted(id),
+    );
+    return least(snapshotters.map(roomOf), quorumValue(quorumOf(raft.configuration), roomOf));
   }
 
   tick(): void {
@@ -118,7 +121,7 @@ export class DiskRoom {
   #snapshotWish(): SnapshotWish | undefined {
     const { disk, log, snapshotIndex } = this.#options;
     const rooms = this.#followers.map((id) => this.#roomOf(id)).filter((room) => room >= 0 && room < AMPLE_BYTES);
-    const leastRoom = rooms.reduce((least, room) => Math.min(least, room), this.#roomBytes);
+    const leastRoom = least(rooms, this.#roomBytes);
     if (leastRoom === Infinity) return undefined;
     const afterIndex = snapshotIndex();
     const logBytes = log.behind(afterIndex);
@@ -150,7 +153,9 @@ export class DiskRoom {
     if (target === undefined) return;
     this.#handoverTick = this.#ticks + HANDOVER_ELECTIONS * electionTicks;
     logger.warn({ to: memberName(target) }, 'handing leadership to a member with more free disk space');
-    handOver(target);
+    handOver(target, (reason) => {
+      if (reason !== undefined) logger.warn({ to: memberName(target), reason }, 'leadership was not handed over');
+    });
   }
 
   #log(): void {

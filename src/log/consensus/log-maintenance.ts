@@ -8,7 +8,7 @@ import type { RaftNode } from '../raft/raft.ts';
 import type { SnapshotOffer } from '../raft/types.ts';
 import type { CachedLog } from './cached-log.ts';
 import type { ConsensusOptions } from './consensus-options.ts';
-import { DiskRoom } from './disk-room.ts';
+import { DiskRoom, type DiskRoomOptions } from './disk-room.ts';
 import { LOG_KEEP_BYTES, LOG_KEEP_BYTES_MAX, LogCompactor } from './log-compactor.ts';
 import { LogLimit } from './log-limit.ts';
 import type { OwnDisk, RoomReport } from './own-disk.ts';
@@ -23,7 +23,7 @@ export interface LogMaintenanceHost {
   readonly raft: RaftNode;
   readonly disk: OwnDisk;
   /** Begins to hand leadership to this member. */
-  readonly handOver: (target: number) => void;
+  readonly handOver: DiskRoomOptions['handOver'];
   readonly isConnected: (node: number) => boolean;
   readonly memberName: (node: number) => string;
   /** Writes these values beside the log. */

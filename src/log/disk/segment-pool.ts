@@ -80,6 +80,7 @@ export class SegmentPool {
   readonly #onTrouble: ((text: string) => void) | undefined;
   /** Last failure to make a spare that was reported, until one is made. */
   #lastTrouble = '';
+  #isSpaceKnown = true;
   #closed = false;
 
   constructor(
@@ -376,14 +377,18 @@ export class SegmentPool {
     return this.#fullBytes + must(this.#segments.at(-1)).bytes + (this.#prepared?.bytes ?? 0);
   }
 
-  /** Returns undefined if the file system tells no size. A fault of the disk shows at the next append. */
+  /** Returns undefined if the file system tells no size. Writes are then taken until an append fails. */
   space(): DiskSpace | undefined {
     let disk: fs.StatsFs;
     try {
       disk = fs.statfsSync(this.#dir);
-    } catch {
+    } catch (thrown) {
+      if (this.#isSpaceKnown)
+        this.#onTrouble?.(`${this.#dir}: the free space cannot be read, so the disk may fill: ${errorText(thrown)}`);
+      this.#isSpaceKnown = false;
       return undefined;
     }
+    this.#isSpaceKnown = true;
     if (disk.blocks === 0) return undefined;
     const active = must(this.#segments.at(-1));
     const sparesBytes = this.#spares.length * this.#segmentBytes;

@@ -186,6 +186,12 @@ test('a leader without room hands over to the member with the most, but only if 
   expect(node.sentOf(MessageType.timeoutNow).map(({ to }) => to)).toEqual([3]);
 });
 
+test('a leader logs why a handover for room has failed', () => {
+  const node = leader(0);
+  for (let tick = 0; tick < 40; tick++) answer(node, undefined, undefined);
+  expect(node.lines.join('\n')).toMatch(/leadership was not handed over .*did not take over in time/);
+});
+
 test('deletions have room while the log is too short to be worth a snapshot, and half of the reserve is left', () => {
   const deletionBytes = (roomBytes: number, logBytes: number): number | undefined => {
     const node = withRoom(roomBytes, ['n1']);

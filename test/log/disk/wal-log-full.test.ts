@@ -153,3 +153,15 @@ describe('a log on a full disk', () => {
       await expect.poll(() => small.trouble.join()).toMatch(/cannot be preallocated: ENOSPC/);
     }));
 });
+
+test('a disk whose free space cannot be read is reported once', (context) =>
+  withSmallLog(context, async (small) => {
+    await small.add();
+    // The open log goes on without its path.
+    fs.renameSync(small.path, small.others);
+    const spaces = [small.log.space(), small.log.space()];
+    fs.renameSync(small.others, small.path);
+    expect(spaces).toEqual([undefined, undefined]);
+    expect(small.trouble).toEqual([expect.stringMatching(/the free space cannot be read.*ENOENT/)]);
+    expect(small.log.space()).toBeDefined();
+  }));
