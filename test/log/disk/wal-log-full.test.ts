@@ -159,9 +159,9 @@ test('a disk whose free space cannot be read is reported once', (context) =>
     await small.add();
     // The open log goes on without its path.
     fs.renameSync(small.path, small.others);
-    const spaces = [small.log.space(), small.log.space()];
+    const spaces = [small.log.space!(), small.log.space!()];
     fs.renameSync(small.others, small.path);
     expect(spaces).toEqual([undefined, undefined]);
     expect(small.trouble).toEqual([expect.stringMatching(/the free space cannot be read.*ENOENT/)]);
-    expect(small.log.space()).toBeDefined();
+    expect(small.log.space!()).toBeDefined();
   }));
