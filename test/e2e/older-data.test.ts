@@ -8,7 +8,7 @@ import { keptCommits, makeOlderData, unpackOlderData, type OlderData } from './l
 
 const DIRECTIVES = ['--enable-debug-command', 'yes', '--snapshot-retention', '0'];
 /** Kept commits that CI leaves out: all but the oldest and the newest. */
-const BETWEEN = ['8119c3a8', '1eb260cd', '56f629df', '6ca61a10', '44ac36f4', '96df8127', '4f90635'];
+const BETWEEN = ['8119c3a8', '1eb260cd', '56f629df', '6ca61a10', '44ac36f4', '96df8127', '4f90635', '806d372'];
 
 const made = process.env['MAKE_OLDER_DATA'];
 if (made !== undefined) test(`the data of ${made} are made`, () => makeOlderData(made));
