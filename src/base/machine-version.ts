@@ -4,7 +4,10 @@
  * Newest version that this build can run; an entry that needs a later one stops the node. It is also the N of the
  * package's version 0.N.P (docs/development.md).
  */
-export const MACHINE_VERSION = 10;
+export const MACHINE_VERSION = 11;
 
 /** First version in which commands have the results of Redis 8.8 where those of 7.0 differ. */
 export const REDIS_8_MACHINE_VERSION = 9;
+
+/** First version with the corrections that job queues need: whole scripts, a rising TIME, no lost expiry events. */
+export const QUEUES_MACHINE_VERSION = 11;

@@ -19,6 +19,9 @@ export const PREVIOUS_VERSION_COMMIT = '44ac36f4';
 /** The last commit of machine version 8, which has holdfast start but no reply-forms. */
 export const VERSION_8_COMMIT = '4f90635';
 
+/** The release of machine version 10 whose programs and data every later one must keep working. */
+export const VERSION_10_COMMIT = '37df880f';
+
 /**
  * Returns the main module of that commit's build, or undefined if the history lacks the commit (a shallow clone, a
  * source archive).
