@@ -5,6 +5,7 @@
 // What must hold:
 // - Writes are taken only while the leader, a quorum, and the member on whose disk snapshots are made have room for
 //   them. So there is always space for the checkpoints, the snapshot and its publication.
+// - A few deletions may go beyond that room, while those members have half of their reserve.
 // - Any other minority without room stops no writes: a leader among it hands over, and a follower is sent a snapshot.
 import { least } from '../../base/extremes.ts';
 import type { ConsensusLink, SnapshotWish } from '../../base/interfaces/link.ts';
@@ -86,23 +87,24 @@ export class DiskRoom {
     return report === undefined ? AMPLE_BYTES : Math.max(0, report.roomBytes - log.behind(report.lastIndex));
   }
 
-  /** Returns the room of the members that no leader could do without; −1 if no quorum answers. */
-  #quorumRoom(): number {
-    const { id: self, disk, raft } = this.#options;
-    const reportOf = (id: number): RoomReport | undefined =>
-      id === self ? disk.report : this.#answers.get(id)?.report;
-    const roomOf = (id: number): number => this.#roomOf(id);
+  #reportOf(id: number): RoomReport | undefined {
+    return id === this.#options.id ? this.#options.disk.report : this.#answers.get(id)?.report;
+  }
+
+  /** Returns the least value among the members that no leader could do without: a quorum, and the snapshotter's. */
+  #leastNeeded(valueOf: (id: number) => number): number {
+    const { id: self, raft } = this.#options;
     const snapshotters = [self, ...this.#followers].filter(
-      (id) => reportOf(id)?.hasSnapshotter === true && !raft.isMuted(id),
+      (id) => this.#reportOf(id)?.hasSnapshotter === true && !raft.isMuted(id),
     );
-    return least(snapshotters.map(roomOf), quorumValue(quorumOf(raft.configuration), roomOf));
+    return least(snapshotters.map(valueOf), quorumValue(quorumOf(raft.configuration), valueOf));
   }
 
   tick(): void {
     const { link, disk, raft } = this.#options;
     this.#ticks++;
     const leads = raft.role === 'leader';
-    const quorumRoom = leads ? this.#quorumRoom() : Infinity;
+    const quorumRoom = leads ? this.#leastNeeded((id) => this.#roomOf(id)) : Infinity;
     // Without a quorum nothing is committed, and the disks are not the reason. The last verdict then stands.
     const roomBytes = Math.min(disk.roomBytes, quorumRoom < 0 ? this.#roomBytes : quorumRoom, AMPLE_BYTES);
     const wasCalm = this.#isCalm;
@@ -136,8 +138,10 @@ export class DiskRoom {
    * may be the cause, and such writes the cure.
    */
   get #deletionBytes(): number {
-    const { disk, log, snapshotIndex } = this.#options;
-    return disk.hasReserve ? Math.max(0, 2 * disk.worthBytes - log.behind(snapshotIndex())) : 0;
+    const { id: self, disk, log, snapshotIndex } = this.#options;
+    const bytes = Math.max(0, 2 * disk.worthBytes - log.behind(snapshotIndex()));
+    const bytesOf = (id: number): number => (this.#reportOf(id)?.lacksReserve === true ? 0 : bytes);
+    return Math.min(bytesOf(self), this.#leastNeeded(bytesOf));
   }
 
   get #isCalm(): boolean {

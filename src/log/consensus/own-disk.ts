@@ -35,6 +35,8 @@ export interface RoomReport {
   readonly needsSnapshot: boolean;
   /** See SnapshotNeeds. */
   readonly hasSnapshotter: boolean;
+  /** True if less than half of the reserve is left, so that not even deletions should be logged. */
+  readonly lacksReserve: boolean;
 }
 
 export class OwnDisk {
@@ -72,11 +74,6 @@ export class OwnDisk {
     return WORTH_SHARE * this.#space.segmentBytes;
   }
 
-  /** True while the log still has half of the reserve. */
-  get hasReserve(): boolean {
-    return this.#space.freeBytes + this.#space.preparedBytes >= this.#reserveBytes / 2;
-  }
-
   get isDeclining(): boolean {
     return this.#declined !== undefined;
   }
@@ -100,6 +97,7 @@ export class OwnDisk {
       lastIndex: store.lastIndex,
       needsSnapshot: this.isDeclining && logBytes + bytes >= this.worthBytes,
       hasSnapshotter: this.snapshotNeeds?.hasSnapshotter === true && this.#isFreedBySnapshot(room, logBytes),
+      lacksReserve: this.#space.freeBytes + this.#space.preparedBytes < this.#reserveBytes / 2,
     };
     this.report = room < AMPLE_BYTES ? report : undefined;
   }

@@ -4,7 +4,7 @@
 // Heads; the first element is the kind:
 //  [1, type, term, index, logTerm, commit, reject, hint, context, transfer, timeMs]   Raft message; body: its entries,
 //                                or one part, the reference of a snapshot. A follower that is short of disk space adds
-//                                the four fields of RoomReport (own-disk.ts) to its answers to heartbeats;
+//                                the five fields of RoomReport (own-disk.ts) to its answers to heartbeats;
 //                                releases before 0.10.2 ignore them
 //  [2, id, term, count]          records forwarded to the leader of `term`; body: one part, the records
 //  [3, id, term, reason]         the leader of `term` refuses the forwarded records `id`
@@ -77,7 +77,8 @@ const MESSAGE_TYPE_MAX = greatest(Object.values(MessageType));
 
 export function encodeRaftHead(m: Message, room?: RoomReport): Uint8Array {
   const list = [1, m.type, m.term, m.index, m.logTerm, m.commit, m.reject, m.hint, m.context, m.transfer, m.timeMs];
-  if (room !== undefined) list.push(room.roomBytes, room.lastIndex, room.needsSnapshot, room.hasSnapshotter);
+  if (room !== undefined)
+    list.push(room.roomBytes, room.lastIndex, room.needsSnapshot, room.hasSnapshotter, room.lacksReserve);
   return packPlain(list) ?? packr.pack(list);
 }
 
@@ -255,7 +256,13 @@ function decodeRaft(from: NodeId, to: NodeId, list: unknown[], body: readonly Ui
     kind: 'raft',
     room:
       isCount(roomBytes) && isCount(lastIndex)
-        ? { roomBytes, lastIndex, needsSnapshot: list[13] === true, hasSnapshotter: list[14] === true }
+        ? {
+            roomBytes,
+            lastIndex,
+            needsSnapshot: list[13] === true,
+            hasSnapshotter: list[14] === true,
+            lacksReserve: list[15] === true,
+          }
         : undefined,
     message: {
       type: type as MessageType,

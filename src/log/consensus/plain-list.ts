@@ -6,8 +6,9 @@ const [FALSE, TRUE, UINT8, UINT16, UINT32] = [0xc2, 0xc3, 0xcc, 0xcd, 0xce];
 const FIXINT_END = 0x80;
 const LENGTH_MAX = 15;
 
-/** Packs up to LENGTH_MAX values. Returns undefined if a number is no 32-bit count. */
+/** Returns undefined for more than LENGTH_MAX values, or if a number is no 32-bit count. */
 export function packPlain(list: readonly (number | boolean)[]): Uint8Array | undefined {
+  if (list.length > LENGTH_MAX) return undefined;
   const bytes = Buffer.allocUnsafe(1 + 5 * list.length);
   bytes[0] = FIXARRAY + list.length;
   let at = 1;

@@ -46,6 +46,7 @@ function answer(node: Follower, ...rooms: (Partial<RoomReport> | undefined | nul
       lastIndex: node.store.lastIndex,
       needsSnapshot: false,
       hasSnapshotter: false,
+      lacksReserve: false,
       ...room,
     };
     if (report !== null) node.receive(MessageType.heartbeatResponse, 2 + i, { term: 1 }, report);
@@ -202,6 +203,17 @@ test('deletions have room while the log is too short to be worth a snapshot, and
   };
   expect(deletionBytes(0, 0)).toBeGreaterThan(15 * KiB);
   expect([deletionBytes(0, 16 * KiB), deletionBytes(-600 * KiB, 0)]).toEqual([0, 0]);
+});
+
+test("deletions have no room once a quorum, or the snapshotter's member, lacks its reserve", () => {
+  const node = leader(MiB);
+  const hasRoom = (...rooms: Partial<RoomReport>[]): boolean => {
+    answer(node, ...rooms);
+    return told(node)!.deletionBytes! > 0;
+  };
+  expect(hasRoom({ lacksReserve: true }, {})).toBe(true);
+  expect(hasRoom({ lacksReserve: true }, { lacksReserve: true })).toBe(false);
+  expect(hasRoom({ lacksReserve: true, hasSnapshotter: true }, {})).toBe(false);
 });
 
 describe('a follower', () => {

@@ -37,3 +37,7 @@ test('reads damaged bytes like msgpackr, or not at all', () => {
   }
   expect(read).toBeGreaterThan(500);
 });
+
+test('a list that is too long for the short form is left to the general codec', () => {
+  expect(packPlain(Array.from({ length: 16 }, () => 1))).toBeUndefined();
+});
