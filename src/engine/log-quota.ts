@@ -43,6 +43,8 @@ export class LogQuota {
   #leaderFullUntilMs = 0;
   /** Set while a snapshot should free the members' disks. Only a leader knows. */
   wish: SnapshotWish | undefined;
+  /** Monotonic time at which a write was last refused. */
+  refusedMs = -Infinity;
 
   constructor(clock: Clock, host: LogQuotaHost) {
     this.#clock = clock;
@@ -68,14 +70,20 @@ export class LogQuota {
     if (this.shortage(records.length) === undefined) return undefined;
     const areAll = (test: (spec: CommandSpec) => boolean): boolean => hasOnly(records, count, this.#host.table(), test);
     if (areAll(({ essential }) => essential === true)) return undefined;
-    return this.shortage(records.length, areAll(onlyDeletes));
+    return this.#refuse(records.length, areAll(onlyDeletes));
   }
 
   /** Returns the error for a write of so many bytes, if it is refused. */
   refusal(spec: CommandSpec, bytes: number): string | undefined {
     if (this.shortage(bytes) === undefined) return undefined;
-    const reason = this.shortage(bytes, onlyDeletes(spec));
+    const reason = this.#refuse(bytes, onlyDeletes(spec));
     return reason && shortageError(reason);
+  }
+
+  #refuse(bytes: number, isDeletion: boolean): Shortage | undefined {
+    const reason = this.shortage(bytes, isDeletion);
+    if (reason !== undefined) this.refusedMs = this.#clock.monotonicMs();
+    return reason;
   }
 
   setFull(isFull: boolean): void {

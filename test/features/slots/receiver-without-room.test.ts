@@ -1,41 +1,69 @@
 // A move of slots into a shard whose log has no room until its next snapshot.
-import { expect, onTestFinished, test } from 'vitest';
-import { SlotSet } from '../../../src/base/slot-set.ts';
+import { expect, test } from 'vitest';
+import { slotOfName } from '../../../src/commands/cluster/slots.ts';
 import { Errors } from '../../../src/commands/errors.ts';
-import type { ShardNetwork } from '../../../src/features/shards/server/slots/shard-options.ts';
-import { ManualNode } from '../../server/manual-node.ts';
+import { ownershipOf } from '../../../src/features/shards/machine/part.ts';
+import { ManualShards } from './manual-shards.ts';
 
-test.each([Errors.disksFull, Errors.logFull])(
-  'an attempt waits for the room, and does not begin anew (%.20s)',
-  (error) => {
-    const steps: string[] = [];
-    let refusesUntilMs = Infinity;
-    const network: ShardNetwork = {
-      names: () => ['b'],
-      clusters: () => [],
-      hasAllSeeds: () => true,
-      askCluster: () => expect.unreachable(),
-      ask: (_shard, [, command, step], done) => {
-        if (command === 'HANDOVER') steps.push(String(step));
-        const isRefused = command === 'RECEIVE' && node.clock.nowMs < refusesUntilMs;
-        node.clock.after(1, () => done(isRefused ? `-${error}` : 'OK'));
-      },
-    };
-    ManualNode.shard = { name: 'a', firstSlots: SlotSet.ofText('0-16383'), network };
-    onTestFinished(() => void (ManualNode.shard = undefined));
-    const node = ManualNode.leader('--shard', 'a', '--cluster-secret', 's');
-    const pass = (ms: number): void => {
-      for (let left = ms; left > 0; left -= 50) {
-        node.clock.pass(50);
-        node.commitAll();
-      }
-    };
-    pass(500);
-    refusesUntilMs = node.clock.nowMs + 10_000;
-    node.connect().send('SET k v', 'HOLDFAST MOVESLOTS b 7629');
-    pass(9000);
-    expect(steps).toEqual(['TAKE']);
-    pass(2000);
-    expect(steps.slice(0, 2)).toEqual(['TAKE', 'OPEN']);
-  },
-);
+/** Begins a move of the key `b`, and takes the receiver's room away before the first data arrive. */
+function begin() {
+  const shards = new ManualShards({ from: '0-8191', to: '8192-16383' });
+  const [source, receiver] = [shards.node('from'), shards.node('to')];
+  const setRoom = (bytes: number) => receiver.deliver({ type: 'disk-room', bytes });
+  shards.ask('from', 'SET b 1');
+  shards.ask('from', `HOLDFAST MOVESLOTS to ${slotOfName('b')}`);
+  shards.runToStep('RECEIVE');
+  setRoom(0);
+  const { attempt } = ownershipOf(source.machine).giving!;
+  const wait = (ms: number) => {
+    const untilMs = receiver.clock.nowMs + ms;
+    shards.runUntil(() => receiver.clock.nowMs >= untilMs);
+  };
+  const expectMovedAtFirstAttempt = () => {
+    shards.runToEnd();
+    expect(ownershipOf(source.machine).lastAttempt).toBe(attempt);
+    expect(shards.ask('to', 'EXISTS b')).toBe(1);
+  };
+  return { shards, source, receiver, setRoom, wait, expectMovedAtFirstAttempt };
+}
+
+test('both shards wait for the room, and do not begin anew', () => {
+  const { setRoom, wait, expectMovedAtFirstAttempt } = begin();
+  wait(30_000);
+  setRoom(Infinity);
+  expectMovedAtFirstAttempt();
+});
+
+test.each(['logFull', 'clusterDown'] as const)('a step is sent again after such a wait and the error %s', (error) => {
+  const { shards, setRoom, wait, expectMovedAtFirstAttempt } = begin();
+  wait(5000);
+  shards.runToStep('RECEIVE');
+  shards.sent.shift()!.done(`-${Errors[error]}`);
+  setRoom(Infinity);
+  expectMovedAtFirstAttempt();
+});
+
+test('changes that were made during the wait are sent before the slots close', () => {
+  const { shards, source, setRoom, wait } = begin();
+  for (const value of ['first', 'second']) {
+    setRoom(0);
+    wait(1000);
+    shards.ask('from', `SET {b}${value} ${value}`);
+    shards.runToStep('RECEIVE');
+    setRoom(Infinity);
+    const { words, done } = shards.sent.shift()!;
+    done(String(shards.ask('to', words, true)));
+  }
+  shards.runUntil(() => ownershipOf(source.machine).giving!.isClosed);
+  shards.runUntil(() => shards.sent.length > 0);
+  expect(shards.sent[0]!.words.slice(1, 3)).toEqual(['HANDOVER', 'OPEN']);
+});
+
+test("a receiver that refuses its own clients' writes still gives up a silent source", () => {
+  const { shards, receiver } = begin();
+  for (let seconds = 0; seconds < 320; seconds += 5) {
+    expect(shards.ask('to', 'SET a 1')).toMatch(/^-MISCONF/);
+    shards.pass(5000);
+  }
+  expect(ownershipOf(receiver.machine).taking).toBeUndefined();
+});

@@ -36,7 +36,7 @@ const BRIEF_STEP_MS = 100;
 const PATIENCE_MS = 3000;
 const RETRY_MS = 20;
 /** The same two times while the receiver waits for a snapshot to free its log. A new attempt would fill it again. */
-const ROOM_PATIENCE_MS = 300_000;
+export const ROOM_PATIENCE_MS = 300_000;
 const ROOM_RETRY_MS = 500;
 const NO_ROOM = [Errors.disksFull, Errors.logFull].map((error) => `-${error}`);
 /** Errors that another attempt would get too. */
@@ -62,6 +62,8 @@ export class MoveSource {
   #slotsMax = Infinity;
   /** Set for one attempt after the receiver has not understood parts, or a later effect on their key. */
   #sendsWhole = false;
+  /** Number of steps so far that have waited for room in a receiver's log. */
+  #roomWaits = 0;
   stepSize = STEP_SIZE;
 
   constructor(server: MoveSourceHost, network: ShardNetwork, gate: SlotGate) {
@@ -119,17 +121,19 @@ export class MoveSource {
       const words = ['RECEIVE', ...address, ++steps, ...step.words];
       return this.#insist(giving, copy, () => words);
     };
-    const failure =
+    let failure =
       (yield* this.#insist(giving, copy, () => [
         'HANDOVER',
         'TAKE',
         ...address,
         slots.text,
         engine.logClock.nowMs(),
-      ])) ??
-      (yield* sendAll(() => copy.nextIds(), send)) ??
-      (yield* this.#catchUp(slots, copy, send)) ??
-      (yield* sendAll(() => copy.nextIds(), send));
+      ])) ?? (yield* sendAll(() => copy.nextIds(), send));
+    // Changes gather during a wait for room. Another round sends them before the slots close, so no client waits.
+    for (let waits = -1; failure === undefined && waits !== this.#roomWaits;) {
+      waits = this.#roomWaits;
+      failure = (yield* this.#catchUp(slots, copy, send)) ?? (yield* sendAll(() => copy.nextIds(), send));
+    }
     if (failure !== undefined) return failure;
 
     this.#gate.closing(slots);
@@ -175,21 +179,23 @@ export class MoveSource {
 
   /** Sends a step until the receiver has acknowledged it. Steps are numbered, so one may arrive twice. */
   *#insist({ attempt, to }: Giving<SlotSet>, copy: SlotCopy, words: () => readonly Word[]): Job<Failure | undefined> {
-    for (let failedMs: number | undefined, hasWaited = false; ;) {
+    for (let failedMs: number | undefined, noRoomMs: number | undefined; ;) {
       const { giving, move } = this.#ownership;
       if (giving?.attempt !== attempt || (move === undefined && !giving.isClosed)) return NOT_CLOSED;
       if (copy.failure !== undefined) return copy.failure;
       const reply = yield* askShard(this.#network, to, words());
       if (reply === 'OK') return undefined;
-      failedMs ??= this.#server.monotonicMs();
+      const nowMs = this.#server.monotonicMs();
       // Clients wait while the slots are closed, so that time stays short.
       const waitsForRoom = !giving.isClosed && NO_ROOM.includes(reply);
-      if (waitsForRoom && !hasWaited)
+      if (waitsForRoom && noRoomMs === undefined) {
         this.#server.log.warn({ to }, 'a move of slots waits for room in the log of its receiver');
-      hasWaited ||= waitsForRoom;
-      const untilMs = failedMs + (waitsForRoom ? ROOM_PATIENCE_MS : PATIENCE_MS);
+        this.#roomWaits++;
+      }
+      if (waitsForRoom) failedMs = undefined;
+      const untilMs = waitsForRoom ? (noRoomMs ??= nowMs) + ROOM_PATIENCE_MS : (failedMs ??= nowMs) + PATIENCE_MS;
       const isFinal = FINAL.test(reply);
-      if (isFinal || !PASSING.test(reply) || this.#server.monotonicMs() >= untilMs)
+      if (isFinal || !PASSING.test(reply) || nowMs >= untilMs)
         return { text: `shard ${to}: ${reply.slice(1)}`, isFinal };
       if (reply !== `-${TIME_BEHIND}`) yield* sleep(this.#server, waitsForRoom ? ROOM_RETRY_MS : RETRY_MS);
     }

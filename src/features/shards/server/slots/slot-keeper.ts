@@ -7,7 +7,7 @@ import { ownershipOf } from '../../machine/part.ts';
 import { ROSTER_SINCE } from '../../machine/roster.ts';
 import { strandedKeysError } from '../../machine/steps.ts';
 import { logHandover } from './job-steps.ts';
-import { MoveSource, type MoveSourceHost } from './move-source.ts';
+import { MoveSource, type MoveSourceHost, ROOM_PATIENCE_MS } from './move-source.ts';
 import { RosterKeeper } from './roster-keeper.ts';
 import type { ShardOptions } from './shard-options.ts';
 import type { SlotGate } from './slot-gate.ts';
@@ -122,7 +122,10 @@ export class SlotKeeper {
     const nowMs = this.#server.monotonicMs();
     if (attempt !== this.#taking.attempt || steps !== this.#taking.steps)
       this.#taking = { attempt, steps, seenMs: nowMs };
-    const isPatient = nowMs - this.#taking.seenMs < TAKING_IDLE_MS + announcedSilenceMs;
+    // A step that is refused for lack of room leaves no trace in the log, but its source goes on sending it.
+    const { seenMs } = this.#taking;
+    const refusedMs = Math.min(this.#server.engine.logQuota.refusedMs, seenMs + ROOM_PATIENCE_MS);
+    const isPatient = nowMs - Math.max(seenMs, refusedMs) < TAKING_IDLE_MS + announcedSilenceMs;
     return isPatient || this.#isStepArriving(nowMs)
       ? undefined
       : logHandover(this.#server, 'REFUSE', name, from, attempt);
