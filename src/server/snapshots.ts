@@ -252,15 +252,26 @@ export class Snapshots implements SnapshotApi {
     return (this.#wantedIndex > 0 || this.#dueIndex > 0) && !this.hasHeardAny;
   }
 
-  /** Estimates the next snapshot: the last one and the log since, but no more than the data take in memory. */
-  get needs(): SnapshotNeeds {
+  /**
+   * Estimates a snapshot at the last entry that the snapshotter has read: the last one and the log since, but no more
+   * than the data take in memory. Consensus adds the log after that entry, of which a new snapshotter lacks much.
+   */
+  get #knownSize(): Pick<SnapshotNeeds, 'snapshotBytes' | 'index'> {
     const { appliedIndex, keyspace, publishing } = this.#host.machine();
-    const report = this.#report;
+    const { snapshotBytes = 0, logBytes = 0, appliedIndex: readIndex = 0 } = this.#report ?? {};
+    // Only a snapshotter knows the size of the last snapshot, once it has found it.
+    if (snapshotBytes === 0 && publishing.index > 0) return { snapshotBytes: keyspace.usedBytes, index: appliedIndex };
+    return {
+      snapshotBytes: Math.min(keyspace.usedBytes, snapshotBytes + logBytes),
+      index: Math.min(readIndex, appliedIndex),
+    };
+  }
+
+  get needs(): SnapshotNeeds {
+    const { publishing } = this.#host.machine();
     const settledMs = this.#publishedSeenMs + SETTLE_MS + 2 * this.#lastSaveMs;
     return {
-      // Until a snapshotter reports, only the log since the last snapshot is known.
-      snapshotBytes: report === undefined ? 0 : Math.min(keyspace.usedBytes, report.snapshotBytes + report.logBytes),
-      index: report === undefined ? publishing.index : appliedIndex,
+      ...this.#knownSize,
       isSaving: this.#saving || this.#host.monotonicMs() < settledMs,
       archivedIndex: Math.max(this.#archivedIndex, publishing.index),
       // After a lasting fault another member's snapshotter takes over.

@@ -615,3 +615,22 @@ test('a congested leader still logs checkpoints, expiry and eviction', () => {
     expect.arrayContaining([RecordKind.checkpoint, RecordKind.expire, RecordKind.evict]),
   );
 });
+
+test('the room kept for the next snapshot covers the log that the snapshotter has not read yet', () => {
+  const node = ManualNode.leader(...STORE);
+  const [client, snapshotter] = [node.connect(), node.connect()];
+  client.send(`SET a ${'x'.repeat(5000)}`);
+  node.commitAll();
+  const { appliedIndex } = node.machine;
+  expect(node.server.snapshots.needs).toMatchObject({ snapshotBytes: 0, index: 0 });
+  orders(snapshotter, { appliedIndex: 1, logBytes: 100 });
+  expect(node.server.snapshots.needs).toMatchObject({ snapshotBytes: 100, index: 1 });
+
+  // A snapshotter that has just started has not found the last snapshot yet.
+  published(node, snapshotter, appliedIndex);
+  snapshotter.take();
+  orders(snapshotter, { state: 'starting', appliedIndex: 0 });
+  expect(node.server.snapshots.needs.snapshotBytes).toBeGreaterThan(5000);
+  orders(snapshotter, { appliedIndex, snapshotBytes: 3000, logBytes: 0 });
+  expect(node.server.snapshots.needs).toMatchObject({ snapshotBytes: 3000, index: appliedIndex });
+});

@@ -333,7 +333,8 @@ function otherDirectoryText(name: string, pin: Naming, incarnation: string): str
     `node ${name} is known with data directory ${pin.incarnation}${pin.index > 0 ? ` (entry ${pin.index})` : ''}, but ` +
     `this one is ${incarnation}: it was wiped, replaced or restored from a copy. A voter that forgot its votes could ` +
     `lose acknowledged writes, so it is not let in. Put the known directory back, or take the node in again as a ` +
-    `replaced member: empty the directory and run "holdfast init --rejoin yes" with its configuration, then start it`
+    `replaced member: empty the directory and run "holdfast init --rejoin yes" with its configuration, then start ` +
+    `it. Under "holdfast start", a directory whose replacement is committed rejoins by itself`
   );
 }
 
