@@ -201,8 +201,14 @@ export interface PubSubApi {
   /** Returns them oldest first. */
   subscriptions(session: SessionApi, kind: SubscriptionKind): readonly string[];
   isSubscribed(session: SessionApi): boolean;
-  /** Publishes on all nodes. Returns the number of subscribers on this one. */
-  publish(kind: PublicationKind, channel: Uint8Array, message: Uint8Array): number;
+  /** Publishes on all nodes. Replies with the number of their subscribers, which may take a while. */
+  publishAndReply(
+    session: SessionApi,
+    reply: Reply,
+    kind: PublicationKind,
+    channel: Uint8Array,
+    message: Uint8Array,
+  ): void;
   /** Returns this node's number of subscribers for each name. */
   count(wanted: SubscriptionQuery): ReadonlyMap<string, number>;
   /** Asks all nodes that can be reached. */

@@ -97,6 +97,8 @@ export class Engine implements ApplyHost {
   outOfMemoryError = (): string => Errors.oom;
   /** Returns true when fewer members are connected than min-replicas-to-write asks for. Set by the server. */
   isShortOfReplicas = (): boolean => false;
+  /** Returns true while a PUBLISH waits for other nodes. Set by the server. */
+  isPublishing = (): boolean => false;
   readonly #snapshotInstall: SnapshotInstall;
   readonly #snapshotWriter: LiveSnapshotWriter | undefined;
   readonly #applyLoop: ApplyLoop;
@@ -148,7 +150,7 @@ export class Engine implements ApplyHost {
       options,
       this.outbox,
       this,
-      () => this.#batch.count === 0 && this.#proposals.bytes === 0 && this.#forwards.isEmpty,
+      () => this.#batch.count === 0 && this.#proposals.bytes === 0 && this.#forwards.isEmpty && !this.isPublishing(),
     );
     this.#applyLoop = new ApplyLoop(machine, options.clock, this, options.pace);
     this.reads = makeReads(options, this.logClock);

@@ -45,6 +45,7 @@ import { MemoryCeiling } from './memory-ceiling.ts';
 import { MemoryGate } from './memory-gate.ts';
 import { PeerQuestions } from './peer-questions.ts';
 import { makePubSub, makeTracking } from './pubsub/client-feeds.ts';
+import { Gaps } from './pubsub/gaps.ts';
 import type { PubSub } from './pubsub/pubsub.ts';
 import type { Tracking } from './pubsub/tracking.ts';
 import { Replicas } from './replicas/replicas.ts';
@@ -81,6 +82,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   readonly clientMemory: ClientMemory;
   readonly blocked: BlockedClients = new BlockedClients(this);
   readonly pubsub: PubSub<SessionView>;
+  readonly #gaps: Gaps = new Gaps(this);
   readonly questions: PeerQuestions;
   readonly tracking: Tracking<SessionView>;
   readonly #lateApply: LateApply = new LateApply(this);
@@ -136,7 +138,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.table = options.table;
     this.log = options.logger;
     this.local = new LocalCommands(this);
-    this.pubsub = makePubSub(this);
+    this.pubsub = makePubSub(this, this.#gaps);
     this.questions = new PeerQuestions(options.clock, (to, bytes) => this.engine.requests.toEngine(to, bytes));
     this.tracking = makeTracking(this);
     this.watching = new CommandWatch(this);
@@ -183,6 +185,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.services = this.options.services.map((start) => start(this));
     engine.machine.scripting.stats = this.stats;
     engine.isShortOfReplicas = () => !this.group.hasReplicasToWrite;
+    engine.isPublishing = () => this.pubsub.isAwaiting;
     const { clock, config, entropy } = this.options;
     this.#faults = listenerFaultsOf(this);
     engine.machine.listener = new ServerListener(this, this.#faults);
@@ -470,7 +473,8 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     const engines = others
       .filter(({ machineVersion, hasData }) => machineVersion >= PEER_ENGINES_SINCE && hasData !== false)
       .map(({ id }) => id);
-    this.pubsub.connected(engines);
+    this.pubsub.connected(engines, others);
+    this.#gaps.peersMet(others);
     this.questions.connected(engines);
     this.profiles.connected(engines);
     for (const service of this.services) service.peersMet?.();
@@ -484,6 +488,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   applied(): void {
     const { machine } = this.engine;
     if (machine.bootstrapped) machine.listener?.watch(machine.keyspace);
+    this.#gaps.applied();
     guarded(() => this.pubsub.applied(), this.#faults.ofChanges);
     this.accounts.cron();
     for (const service of this.services) service.applied?.();
@@ -592,7 +597,8 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.#admission.cron(now);
     this.clientMemory.cron();
     this.blocked.cron(now);
-    this.pubsub.cron(now);
+    this.#gaps.cron(now);
+    guarded(() => this.pubsub.cron(now), this.#faults.ofChanges);
     this.tracking.trim();
     this.replicas.cron(now);
     this.#lateApply.cron();

@@ -247,6 +247,8 @@ export class FakeServer implements ServerApi {
       after: () => ({ cancel: () => undefined }),
       endOfTurn: () => undefined,
     },
+    node: 1,
+    after: () => undefined,
     boot: () => 1,
     seenIndex: () => 0,
     appliedIndex: () => 0,
@@ -254,6 +256,10 @@ export class FakeServer implements ServerApi {
     push: () => undefined,
     refuse: () => undefined,
     onPublication: () => undefined,
+    hasReplicas: () => false,
+    replyLater: () => () => undefined,
+    onGap: () => undefined,
+    onSkipped: () => undefined,
   });
   readonly replicas: ReplicaApi<SessionApi> = {
     say: (_, traits) => void this.calls.push(`replica ${JSON.stringify(traits)}`),

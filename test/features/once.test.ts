@@ -247,7 +247,7 @@ describe('the gate', () => {
     b.ask('MONITOR');
     for (let i = 0; i < 2; i++) {
       a.once(id('x'), 'INCR n');
-      expect(a.once(id('y'), 'PUBLISH news hello')).toBe(':0\r\n');
+      expect(a.once(id('y'), 'PUBLISH news hello')).toBe(':1\r\n');
     }
     expect(b.socket.take().match(/\] .*/g)).toEqual(['] "INCR" "n"', '] "PUBLISH" "news" "hello"']);
     expect(subscriber.socket.take().match(/incrby|hello/g)).toEqual(['incrby', 'hello']);

@@ -29,6 +29,7 @@ import type { ShardOptions } from '../../src/features/shards/server/slots/shard-
 import { loadConfig } from '../../src/node/load-config.ts';
 import { Config } from '../../src/server/config/config.ts';
 import type { ServerOptions } from '../../src/server/host.ts';
+import { decodePubSubMessage, encodeReport } from '../../src/server/pubsub/messages.ts';
 import { Server } from '../../src/server/server.ts';
 import { servicesWith } from '../lib/features.ts';
 import { MemoryFiles } from './memory-files.ts';
@@ -237,6 +238,8 @@ export class ManualNode {
   readonly threw: string[] = [];
   /** The other members commit while this node's own appends are not synced. */
   isDiskBehind = false;
+  /** The other members report at once that they have delivered each publication, to nobody. */
+  othersDeliver = true;
   /** Members that `answerStatus` calls witnesses. */
   witnesses: readonly number[] = [];
   /** What the audit log would have. */
@@ -303,6 +306,7 @@ export class ManualNode {
     const link: EngineLink = {
       send: (message) => {
         if (message.type === 'status') this.#statusIds.push(message.id);
+        if (message.type === 'to-engine' && this.othersDeliver) this.#reportDelivery(message.to, message.payload);
         if (
           message.type !== 'applied' &&
           message.type !== 'status' &&
@@ -328,7 +332,7 @@ export class ManualNode {
       clock: this.clock,
       logger: silent,
       host: this.server,
-      origin: { node: 1, boot: BOOT },
+      origin: { node: 1, boot: ManualNode.boot },
       bootstrap: () => ({
         databases: loaded.values.databases,
         hashKey,
@@ -365,6 +369,14 @@ export class ManualNode {
     this.othersRun(ManualNode.othersVersion);
   }
 
+  #reportDelivery(from: number, sent: Uint8Array): void {
+    const message = decodePubSubMessage(sent);
+    if (message?.type !== 'publications' || message.progress === undefined) return;
+    const last = message.first + message.publications.length - 1;
+    const payload = encodeReport({ boot: message.boot, received: last, after: 0, delivered: last, counts: [] });
+    this.clock.endOfTurn(() => this.#deliver({ type: 'from-engine', from, payload }));
+  }
+
   /** Tells the node the newest machine version of the other members. A leader raises the log's to it. */
   othersRun(machineVersion: number): void {
     this.deliver({ type: 'versions', others: [2, 3].map((id) => ({ id, name: `n${id}`, machineVersion })) });
@@ -372,6 +384,8 @@ export class ManualNode {
 
   /** Machine version at which the clusters that are made next begin. */
   static othersVersion = MACHINE_VERSION;
+  /** Boot of the nodes that are made next. */
+  static boot = BOOT;
   /** Hash key of the clusters that are made next. */
   static hashKey = new Uint8Array(16);
   /** Of nodes that are made next. */

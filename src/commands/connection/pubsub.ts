@@ -2,6 +2,7 @@
 //
 // PUBLISH outside a transaction bypasses the log, but follows the earlier writes of its connection. In a transaction it
 // is a write: each node notifies its own subscribers when it applies it.
+import { QUEUES_MACHINE_VERSION } from '../../base/machine-version.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { PublicationKind, SubscriptionKind, SubscriptionQuery } from '../api.ts';
 import { replyLatin1 } from '../common/reply-forms.ts';
@@ -109,17 +110,19 @@ function patternCount(context: CommandContext): void {
 
 const publishNow =
   (kind: PublicationKind) =>
-  ({ args, reply, server }: CommandContext): void => {
+  ({ args, reply, server, session }: CommandContext): void => {
     const [channel, message] = [args.copy(1), args.copy(2)];
     if (kind === 'channel') server.published(channel, message);
-    reply.integer(server.pubsub.publish(kind, channel, message));
+    server.pubsub.publishAndReply(session, reply, kind, channel, message);
   };
 
 const publishInApply =
   (kind: PublicationKind) =>
   (context: CommandContext): void => {
     const { args } = context;
-    context.reply.integer(context.publish(kind, args.copy(1), args.copy(2)));
+    const here = context.publish(kind, args.copy(1), args.copy(2));
+    // Apply can't know the subscribers of all nodes, and libraries that are told 0 publish no more.
+    context.reply.integer(context.machineVersion >= QUEUES_MACHINE_VERSION ? 1 : here);
   };
 
 const listening: readonly CommandFlag[] = ['pubsub', 'noscript', 'loading', 'stale'];

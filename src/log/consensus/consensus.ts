@@ -340,6 +340,8 @@ export class Consensus {
       case 'forward-refused':
       case 'to-engine':
         transport.send(message.to, ...encodeEngineMessage(message)); // at most 2: head and body
+        // A publication waits until its receiver has applied as much as this node, and its publisher waits for that.
+        this.#raft.sendCommit(message.to);
         return;
       case 'read-index':
         this.#reads.ask(message.id, this.#now());

@@ -52,6 +52,7 @@ export function writeHoldfastMetrics(text: MetricsText, source: MetricsSource): 
     log: persistence.log,
   });
   writeRaft(text, info);
+  writePubSub(text, info);
   writeSnapshots(text, info);
   text.family(
     'holdfast_write_duration_seconds',
@@ -99,6 +100,21 @@ function writeRaft(text: MetricsText, { raft }: InfoSource): void {
     raft.poison.refused,
   );
   text.one('holdfast_machine_version', 'gauge', 'Machine version of the log', raft.machineVersion);
+}
+
+function writePubSub(text: MetricsText, { stats: { events } }: InfoSource): void {
+  text.one(
+    'holdfast_pubsub_gap_disconnections_total',
+    'counter',
+    'Subscribers and tracking clients that were closed because they may have missed messages',
+    events.gapCloses,
+  );
+  text.one(
+    'holdfast_pubsub_publish_timeouts_total',
+    'counter',
+    'Times that PUBLISH stopped waiting for a member that had not delivered within a second',
+    events.publishTimeouts,
+  );
 }
 
 function writeSnapshots(text: MetricsText, { persistence: { snapshots }, server }: InfoSource): void {

@@ -283,6 +283,8 @@ function statsSection({ stats, threads }: InfoSource): InfoField[] {
     ['acl_access_denied_channel', events.denied.channel],
     ['acl_access_denied_tls_cert', 0],
     ['acl_access_denied_db', events.denied.database],
+    ['pubsub_gap_disconnections', events.gapCloses],
+    ['pubsub_publish_timeouts', events.publishTimeouts],
     ['engine_stall_max_ms', stats.engineStallMsMax.toFixed(2)],
     ['consensus_stall_max_ms', stats.consensusStallMsMax.toFixed(2)],
   ];

@@ -61,6 +61,10 @@ export class EventCounts {
   /** Clients that were closed for client-query-buffer-limit, and for client-output-buffer-limit. */
   inputLimitCloses = 0;
   outputLimitCloses = 0;
+  /** Subscribers and tracking clients that were closed because they may have missed messages. */
+  gapCloses = 0;
+  /** Times that PUBLISH stopped waiting for a member. */
+  publishTimeouts = 0;
   readonly slow = new SlowCalls();
   /** Refusals by their reason in ACL LOG. */
   readonly denied = { auth: 0, command: 0, key: 0, channel: 0, database: 0 };

@@ -1,12 +1,24 @@
 // Connects Pub/Sub and client-side caching to this server's connections.
 import type { ServerHost } from '../host.ts';
 import type { SessionView } from '../sessions/session-view.ts';
+import type { Gaps } from './gaps.ts';
 import { PubSub } from './pubsub.ts';
 import { Tracking } from './tracking.ts';
 
 type Host = Pick<
   ServerHost,
-  'clientMemory' | 'engine' | 'failed' | 'log' | 'markDirty' | 'options' | 'pubsub' | 'replicas' | 'sessions'
+  | 'after'
+  | 'clientMemory'
+  | 'engine'
+  | 'failed'
+  | 'group'
+  | 'log'
+  | 'markDirty'
+  | 'options'
+  | 'pubsub'
+  | 'replicas'
+  | 'sessions'
+  | 'stats'
 >;
 
 /** Commands allowed to subscribers in RESP2, where other replies could be taken for messages. */
@@ -40,9 +52,12 @@ export function push(
   }
 }
 
-export function makePubSub(server: Host): PubSub<SessionView> {
+export function makePubSub(server: Host, gaps: Gaps): PubSub<SessionView> {
+  const nameOf = (node: number): string => server.group.member(node)?.name ?? String(node);
   return new PubSub<SessionView>({
     clock: server.options.clock,
+    node: server.options.nodeId,
+    after: (delayMs, callback) => server.after(delayMs, callback),
     boot: () => server.engine.origin.boot,
     seenIndex: () => server.engine.machine.seenIndex,
     appliedIndex: () => server.engine.machine.appliedIndex,
@@ -57,6 +72,13 @@ export function makePubSub(server: Host): PubSub<SessionView> {
     },
     onPublication: (kind, channel, message) => {
       if (server.replicas.stream.size > 0) server.replicas.stream.publish(kind, channel, message);
+    },
+    hasReplicas: () => server.replicas.stream.size > 0,
+    replyLater: (session, reply, commandBytes) => session.order.integerLater(reply, commandBytes),
+    onGap: (node) => gaps.missed(`publications of ${node === undefined ? 'another shard' : nameOf(node)} were lost`),
+    onSkipped: (node) => {
+      server.stats.events.publishTimeouts++;
+      server.log.warn({ member: nameOf(node) }, 'PUBLISH no longer waits for a slow member, until it has caught up');
     },
   });
 }

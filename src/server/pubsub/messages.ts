@@ -4,26 +4,32 @@
 //   [index, shard, channel, message, …], four elements each
 //   [1, …, batch, relayed]           the same, if some come from another cluster. relayed: [at, count, sender, number,
 //                                    …], four elements for each run of them. Older releases ignore that field
+//   [1, …, relayed, acknowledged, answered]   the same for a node that reports (`Progress`). An empty batch asks it
+//                                    for a whole report. `shard` is null in a notice of lost publications
 //   [2, boot, number]                acknowledges all publications of that boot up to this number
 //   [3, id, kind, names, glob]       asks for numbers of subscribers. names: an array or null; glob: a text or null;
 //                                    texts as latin1 bytes
 //   [4, id, [name, count, …]]        answers
-// The peer is authenticated but may run another version: everything is checked, and unknown kinds are ignored.
+//   [5, boot, received, after, delivered, [number, count, …]]   takes the place of kind 2 (`Report`)
+//   [6, sender, receiver, boot, acknowledged, last]             goes to `receiver` through a third node (`Rumour`)
+// The peer is authenticated but may run another version: everything is checked, and unknown kinds are ignored. Only
+// builds of QUEUES_MACHINE_VERSION or later report, and only they get kinds 5 and 6, or the longest form of kind 1.
 import { Packr } from 'msgpackr';
 import { isCount } from '../../base/checks.ts';
 import { honestMsgpack } from '../../base/msgpack-claims.ts';
 import type { PublicationKind, SubscriptionKind, SubscriptionQuery } from '../../commands/api.ts';
 
-/** Batch in which a node of another cluster has sent a publication. Its numbers rise, but may have gaps. */
+/** Batch in which a node of another cluster has sent a publication. Its numbers rise. */
 export interface Relayed {
   readonly sender: string;
   readonly batch: number;
 }
 
 export interface Publication {
-  /** Log index up to which, or into which, the sender had applied the log. */
+  /** Log index up to which, or into which, the sender had applied the log; at least that of any that it had received. */
   readonly index: number;
-  readonly kind: PublicationKind;
+  /** lost: no message, but the notice that another cluster has dropped some. */
+  readonly kind: PublicationKind | 'lost';
   readonly channel: Uint8Array;
   readonly message: Uint8Array;
   readonly relayed?: Relayed | undefined;
@@ -35,14 +41,46 @@ export interface EncodedBatch {
   readonly runs: ReadonlyArray<string | number>;
 }
 
+/** Sender's view of a node that reports. */
+export interface Progress {
+  /** Last number that the node has acknowledged, in any of its boots. Those between it and the floor were dropped. */
+  readonly acknowledged: number;
+  /** Number up to which the sender needs no counts. */
+  readonly answered: number;
+}
+
+export interface Publications {
+  readonly boot: number;
+  readonly floor: number;
+  readonly first: number;
+  readonly publications: readonly Publication[];
+  readonly progress?: Progress | undefined;
+}
+
+/** Receiver's progress with the publications of one boot: after ≤ delivered ≤ received. */
+export interface Report {
+  readonly boot: number;
+  readonly received: number;
+  /** `delivered` of the report before; 0 in a whole report. */
+  readonly after: number;
+  readonly delivered: number;
+  /** Numbers in (after, delivered] that had subscribers and are not answered, each followed by their count. */
+  readonly counts: readonly number[];
+}
+
+/** News that `receiver` has not acknowledged the sender's publications in (acknowledged, last]. */
+export interface Rumour {
+  readonly sender: number;
+  readonly receiver: number;
+  readonly boot: number;
+  readonly acknowledged: number;
+  readonly last: number;
+}
+
 export type PubSubMessage =
-  | {
-      readonly type: 'publications';
-      readonly boot: number;
-      readonly floor: number;
-      readonly first: number;
-      readonly publications: readonly Publication[];
-    }
+  | ({ readonly type: 'publications' } & Publications)
+  | ({ readonly type: 'report' } & Report)
+  | ({ readonly type: 'rumour' } & Rumour)
   | { readonly type: 'received'; readonly boot: number; readonly number: number }
   | { readonly type: 'count'; readonly id: number; readonly wanted: SubscriptionQuery }
   | { readonly type: 'counted'; readonly id: number; readonly counts: ReadonlyMap<string, number> };
@@ -63,19 +101,31 @@ export function encodeBatch(publications: readonly Publication[]): EncodedBatch 
   }
   const fields = publications.flatMap(({ index, kind, channel, message }) => [
     index,
-    kind === 'shard',
+    kind === 'lost' ? null : kind === 'shard',
     channel,
     message,
   ]);
   return { bytes: packr.pack(fields), runs };
 }
 
-export const encodePublications = (
+export function encodePublications(
   boot: number,
   floor: number,
   first: number,
   { bytes, runs }: EncodedBatch,
-): Uint8Array => packr.pack(runs.length === 0 ? [1, boot, floor, first, bytes] : [1, boot, floor, first, bytes, runs]);
+  progress?: Progress,
+): Uint8Array {
+  const fields: unknown[] = [1, boot, floor, first, bytes];
+  if (progress !== undefined) fields.push(runs, progress.acknowledged, progress.answered);
+  else if (runs.length > 0) fields.push(runs);
+  return packr.pack(fields);
+}
+
+export const encodeReport = ({ boot, received, after, delivered, counts }: Report): Uint8Array =>
+  packr.pack([5, boot, received, after, delivered, counts]);
+
+export const encodeRumour = ({ sender, receiver, boot, acknowledged, last }: Rumour): Uint8Array =>
+  packr.pack([6, sender, receiver, boot, acknowledged, last]);
 
 export const encodeReceived = (boot: number, number: number): Uint8Array => packr.pack([2, boot, number]);
 
@@ -97,13 +147,14 @@ export function encodeCounted(id: number, counts: ReadonlyMap<string, number>): 
 export function decodePubSubMessage(bytes: Uint8Array): PubSubMessage | undefined {
   const fields = unpackedArray(bytes);
   if (fields === undefined) return undefined;
-  const [kind, a, b, c, d, runs = []] = fields;
+  const [kind, a, b, c, d, e = [], acknowledged, answered] = fields;
   if (!isCount(a)) return undefined;
   switch (kind) {
     case 1: {
-      const publications = isBytes(d) && Array.isArray(runs) ? decodeBatch(d, runs) : undefined;
+      const publications = isBytes(d) && Array.isArray(e) ? decodeBatch(d, e) : undefined;
+      const progress = isCount(acknowledged) && isCount(answered) ? { acknowledged, answered } : undefined;
       return isCount(b) && isCount(c) && publications !== undefined
-        ? { type: 'publications', boot: a, floor: b, first: c, publications }
+        ? { type: 'publications', boot: a, floor: b, first: c, publications, progress }
         : undefined;
     }
     case 2:
@@ -116,12 +167,22 @@ export function decodePubSubMessage(bytes: Uint8Array): PubSubMessage | undefine
       const counts = decodeCounts(b);
       return counts === undefined ? undefined : { type: 'counted', id: a, counts };
     }
+    case 5:
+      return isCount(b) && isCount(c) && isCount(d) && d <= b && isPairs(e)
+        ? { type: 'report', boot: a, received: b, after: c, delivered: d, counts: e }
+        : undefined;
+    case 6:
+      return isCount(b) && isCount(c) && isCount(d) && isCount(e)
+        ? { type: 'rumour', sender: a, receiver: b, boot: c, acknowledged: d, last: e }
+        : undefined;
     default:
       return undefined;
   }
 }
 
 const isBytes = (value: unknown): value is Uint8Array => value instanceof Uint8Array;
+const isPairs = (value: unknown): value is number[] =>
+  Array.isArray(value) && value.length % 2 === 0 && value.every(isCount);
 
 function unpackedArray(bytes: Uint8Array): unknown[] | undefined {
   try {
@@ -138,8 +199,9 @@ function decodeBatch(bytes: Uint8Array, runs: readonly unknown[]): Publication[]
   const publications: Publication[] = [];
   for (let i = 0; i < fields.length; i += 4) {
     const [index, isShard, channel, message] = fields.slice(i, i + 4);
-    if (!isCount(index) || typeof isShard !== 'boolean' || !isBytes(channel) || !isBytes(message)) return undefined;
-    publications.push({ index, kind: isShard ? 'shard' : 'channel', channel, message });
+    const kind = isShard === null ? 'lost' : isShard === true ? 'shard' : isShard === false ? 'channel' : undefined;
+    if (!isCount(index) || kind === undefined || !isBytes(channel) || !isBytes(message)) return undefined;
+    publications.push({ index, kind, channel, message });
   }
   for (let i = 0, end = 0; i < runs.length; i += 4) {
     const [at, count, sender, batch] = runs.slice(i, i + 4);

@@ -1,155 +1,208 @@
 // Queue of publications for the other nodes. Links may lose, repeat and reorder messages, so publications are numbered
-// and kept until every connected node has acknowledged them.
+// and kept until every member has acknowledged them.
 //
 // What must hold:
 // - Numbers rise by one with each publication of this process. A node gets them in order, and again until it
 //   acknowledges them.
-// - The queue has at most QUEUE_BYTES_MAX beside the newest batch. Older publications are lost for nodes that lack
-//   them, and the floor tells these nodes.
-// - No node waits for a disconnected one. A node that was away for AWAY_MS_MAX begins anew.
+// - The queue has at most QUEUE_BYTES_MAX beside the newest batch, and keeps nothing for a node that has been away for
+//   AWAY_MS_MAX. The floor of each message tells its receiver which publications were dropped.
+// - A node is told of dropped publications even if no other follows. While it does not answer, the other nodes are
+//   asked to tell it how many there are, since this one may never reach it again.
+// - A node that is not `isReporting` gets only the messages of older releases.
 import { MiB } from '../../base/limits.ts';
-import { encodeBatch, type EncodedBatch, encodePublications, type Publication } from './messages.ts';
+import { encodeBatch, type EncodedBatch, encodePublications, encodeRumour, type Publication } from './messages.ts';
 
 const QUEUE_BYTES_MAX = 64 * MiB;
 /** Most unacknowledged bytes on their way to one node. */
 const IN_FLIGHT_BYTES_MAX = 8 * MiB;
 const RESEND_MS = 500;
-const AWAY_MS_MAX = 10_000;
+export const AWAY_MS_MAX = 10_000;
+
+const NO_PUBLICATIONS = encodeBatch([]);
+
+/** Other member that has data. */
+export interface Receiver {
+  readonly id: number;
+  readonly isConnected: boolean;
+  /** True if it is connected, and its build reports deliveries. */
+  readonly isReporting: boolean;
+}
 
 interface Batch extends EncodedBatch {
   readonly first: number;
-  readonly count: number;
+  readonly last: number;
 }
 
+/** Progress of a receiver: acknowledged ≤ passed ≤ sent. */
 interface Peer {
-  /** Last number that the node has acknowledged, and last number sent to it. */
+  readonly id: number;
+  isReporting: boolean;
+  /** Last number that the node has acknowledged, in any of its boots. */
   acknowledged: number;
+  /** Last number that is not kept for the node any more: it is acknowledged or dropped. */
+  passed: number;
   sent: number;
   inFlightBytes: number;
-  /** Time of its last acknowledgement, or of the first message after an idle time. */
+  /** Time of its last acknowledgement, of the last repetition, or of the first message after an idle time. */
   progressMs: number;
   awaySinceMs: number | undefined;
 }
 
 export interface OutboundOptions {
+  readonly node: number;
   readonly boot: number;
   monotonicMs(): number;
   endOfTurn(callback: () => void): void;
   send(to: number, bytes: Uint8Array): void;
+  /** Returns the number up to which no client waits for a count. */
+  answered(): number;
+  /** Returns the number up to which this reporting node is known to have delivered. */
+  deliveredBy(node: number): number;
 }
 
 export class OutboundPublications {
   readonly #options: OutboundOptions;
   readonly #peers = new Map<number, Peer>();
+  /** Publications of this turn, which are in no batch yet. */
   #open: Publication[] = [];
-  #next = 1;
   readonly #batches: Batch[] = [];
   #bytes = 0;
-  /** Publications dropped before every node had them. */
-  lost = 0;
+  /** Number of the newest publication. */
+  last = 0;
 
   constructor(options: OutboundOptions) {
     this.#options = options;
   }
 
-  /** Sends the publication at the end of this turn, together with others. */
-  add(publication: Publication): void {
-    if (this.#peers.size === 0) return;
-    if (this.#open.push(publication) === 1) this.#options.endOfTurn(this.#close);
+  get #lastClosed(): number {
+    return this.last - this.#open.length;
+  }
+
+  /** Sends the publication at the end of this turn, together with others. Returns its number. */
+  add(publication: Publication): number {
+    const isWanted = this.#peers.size > 0 || this.#open.length > 0;
+    if (isWanted && this.#open.push(publication) === 1) this.#options.endOfTurn(this.#close);
+    return ++this.last;
   }
 
   readonly #close = (): void => {
-    const count = this.#open.length;
     const { bytes, runs } = encodeBatch(this.#open);
+    this.#batches.push({ first: this.#lastClosed + 1, last: this.last, bytes, runs });
     this.#open = [];
-    this.#batches.push({ first: this.#next, count, bytes, runs });
-    this.#next += count;
     this.#bytes += bytes.length;
-    for (const [id, peer] of this.#peers) this.#send(id, peer);
-    while (this.#bytes > QUEUE_BYTES_MAX && this.#batches.length > 1) this.#dropFirst();
+    for (const peer of this.#peers.values()) this.#send(peer);
+    while (this.#bytes > QUEUE_BYTES_MAX && this.#batches.length > 1) {
+      for (const peer of this.#peers.values()) this.#pass(peer, this.#batches[0]!.last);
+      this.#forget();
+    }
   };
 
-  #dropFirst(): void {
-    const batch = this.#batches.shift()!;
-    this.#bytes -= batch.bytes.length;
-    const last = batch.first + batch.count - 1;
-    for (const peer of this.#peers.values()) {
-      if (peer.acknowledged >= last) continue;
-      this.lost += last - Math.max(peer.acknowledged, batch.first - 1);
-      if (peer.sent >= last) peer.inFlightBytes -= batch.bytes.length;
+  /** Keeps the publications up to `number` no longer for this node. */
+  #pass(peer: Peer, number: number): void {
+    for (const { last, bytes } of this.#batches) {
+      if (last > number) break;
+      if (last > peer.passed && last <= peer.sent) peer.inFlightBytes -= bytes.length;
     }
-  }
-
-  /** Takes the connected nodes that understand publications. */
-  connected(ids: readonly number[]): void {
-    const nowMs = this.#options.monotonicMs();
-    for (const [id, peer] of this.#peers) if (!ids.includes(id)) peer.awaySinceMs ??= nowMs;
-    for (const id of ids) {
-      const peer = this.#peers.get(id);
-      if (peer === undefined) {
-        const last = this.#next - 1;
-        this.#peers.set(id, {
-          acknowledged: last,
-          sent: last,
-          inFlightBytes: 0,
-          progressMs: nowMs,
-          awaySinceMs: undefined,
-        });
-      } else if (peer.awaySinceMs !== undefined) {
-        peer.awaySinceMs = undefined;
-        this.#sendAgain(id, peer);
-      }
-    }
-  }
-
-  acknowledged(from: number, boot: number, number: number): void {
-    const peer = this.#peers.get(from);
-    if (peer === undefined || boot !== this.#options.boot || number <= peer.acknowledged || number >= this.#next)
-      return;
-    for (const { first, count, bytes } of this.#batches) {
-      const last = first + count - 1;
-      if (last > peer.acknowledged && last <= number && last <= peer.sent) peer.inFlightBytes -= bytes.length;
-    }
-    peer.acknowledged = number;
+    peer.passed = Math.max(peer.passed, number);
     peer.sent = Math.max(peer.sent, number);
-    peer.progressMs = this.#options.monotonicMs();
-    this.#send(from, peer);
-    this.#forget();
   }
 
   #forget(): void {
     let common = Infinity;
-    for (const { acknowledged } of this.#peers.values()) common = Math.min(common, acknowledged);
-    while (this.#batches.length > 0 && this.#batches[0]!.first + this.#batches[0]!.count - 1 <= common)
+    for (const { passed } of this.#peers.values()) common = Math.min(common, passed);
+    while (this.#batches.length > 0 && this.#batches[0]!.last <= common)
       this.#bytes -= this.#batches.shift()!.bytes.length;
   }
 
-  #send(id: number, peer: Peer): void {
-    if (peer.awaySinceMs !== undefined) return;
-    for (const batch of this.#batches) {
-      const { first, count, bytes } = batch;
-      const last = first + count - 1;
-      if (last <= peer.sent) continue;
-      if (peer.inFlightBytes > IN_FLIGHT_BYTES_MAX) return;
-      if (peer.inFlightBytes === 0) peer.progressMs = this.#options.monotonicMs();
-      const floor = Math.max(peer.acknowledged + 1, this.#batches[0]!.first);
-      this.#options.send(id, encodePublications(this.#options.boot, floor, first, batch));
-      peer.sent = last;
-      peer.inFlightBytes += bytes.length;
+  setReceivers(receivers: readonly Receiver[]): void {
+    const nowMs = this.#options.monotonicMs();
+    for (const id of this.#peers.keys()) if (!receivers.some((each) => each.id === id)) this.#peers.delete(id);
+    for (const { id, isConnected, isReporting } of receivers) {
+      const peer = this.#peers.get(id) ?? this.#addPeer(id, nowMs);
+      const isBack = isConnected && peer.awaySinceMs !== undefined;
+      peer.isReporting = isReporting;
+      peer.awaySinceMs = isConnected ? undefined : (peer.awaySinceMs ?? nowMs);
+      if (isBack && peer.acknowledged < this.#lastClosed) this.#sendAgain(peer);
     }
   }
 
-  #sendAgain(id: number, peer: Peer): void {
-    peer.sent = peer.acknowledged;
+  #addPeer(id: number, nowMs: number): Peer {
+    const passed = this.#lastClosed;
+    const peer: Peer = {
+      id,
+      isReporting: false,
+      acknowledged: 0,
+      passed,
+      sent: passed,
+      inFlightBytes: 0,
+      progressMs: nowMs,
+      awaySinceMs: nowMs,
+    };
+    this.#peers.set(id, peer);
+    return peer;
+  }
+
+  isReporting(id: number): boolean {
+    return this.#peers.get(id)?.isReporting === true;
+  }
+
+  acknowledged(from: number, number: number): void {
+    const peer = this.#peers.get(from);
+    if (peer === undefined || number <= peer.acknowledged || number > this.#lastClosed) return;
+    this.#pass(peer, number);
+    peer.acknowledged = number;
+    peer.progressMs = this.#options.monotonicMs();
+    this.#send(peer);
+    this.#forget();
+  }
+
+  #send(peer: Peer): void {
+    if (peer.awaySinceMs !== undefined) return;
+    for (const batch of this.#batches) {
+      if (batch.last <= peer.sent) continue;
+      if (peer.inFlightBytes > IN_FLIGHT_BYTES_MAX) return;
+      if (peer.inFlightBytes === 0) peer.progressMs = this.#options.monotonicMs();
+      this.#post(peer, batch.first, batch);
+      peer.sent = batch.last;
+      peer.inFlightBytes += batch.bytes.length;
+    }
+  }
+
+  #post({ id, isReporting, acknowledged, passed }: Peer, first: number, batch: EncodedBatch): void {
+    const options = this.#options;
+    const progress = isReporting ? { acknowledged, answered: options.answered() } : undefined;
+    options.send(id, encodePublications(options.boot, passed + 1, first, batch, progress));
+  }
+
+  /** Tells a node the floor, and asks it for a whole report. */
+  probe(id: number): void {
+    const peer = this.#peers.get(id);
+    if (peer?.isReporting === true) this.#post(peer, peer.sent + 1, NO_PUBLICATIONS);
+  }
+
+  #sendAgain(peer: Peer): void {
+    peer.sent = peer.passed;
     peer.inFlightBytes = 0;
-    this.#send(id, peer);
+    peer.progressMs = this.#options.monotonicMs();
+    this.#send(peer);
+    this.probe(peer.id);
+  }
+
+  #spreadRumour({ id: receiver, acknowledged }: Peer): void {
+    const { node: sender, boot } = this.#options;
+    const rumour = encodeRumour({ sender, receiver, boot, acknowledged, last: this.#lastClosed });
+    for (const { id, isReporting } of this.#peers.values())
+      if (isReporting && id !== receiver) this.#options.send(id, rumour);
   }
 
   cron(nowMs: number): void {
-    for (const [id, peer] of this.#peers) {
-      if (peer.awaySinceMs !== undefined) {
-        if (nowMs - peer.awaySinceMs > AWAY_MS_MAX) this.#peers.delete(id);
-      } else if (peer.sent > peer.acknowledged && nowMs - peer.progressMs > RESEND_MS) this.#sendAgain(id, peer);
+    const last = this.#lastClosed;
+    for (const peer of this.#peers.values()) {
+      if (peer.awaySinceMs !== undefined && nowMs - peer.awaySinceMs > AWAY_MS_MAX) this.#pass(peer, last);
+      if (nowMs - peer.progressMs <= RESEND_MS) continue;
+      const isLacking = peer.acknowledged < last;
+      if (isLacking) this.#spreadRumour(peer);
+      if (isLacking || (peer.isReporting && this.#options.deliveredBy(peer.id) < last)) this.#sendAgain(peer);
     }
     this.#forget();
   }

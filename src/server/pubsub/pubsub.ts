@@ -1,7 +1,12 @@
 // Publish and subscribe over all nodes.
 //
-// What must hold: no node delivers a client's publication before it has applied what that client had written before.
+// What must hold:
+// - No node delivers a client's publication before it has applied what that client had written before.
+// - PUBLISH is answered once this node and all connected nodes that report have delivered (awaited-deliveries.ts).
+// - `onGap` is called as soon as this node knows that its subscribers will never get a publication.
 import type { Clock } from '../../base/interfaces/clock.ts';
+import type { MemberVersion } from '../../base/interfaces/link.ts';
+import { QUEUES_MACHINE_VERSION } from '../../base/machine-version.ts';
 import type {
   PublicationKind,
   PubSubApi,
@@ -9,8 +14,19 @@ import type {
   SubscriptionKind,
   SubscriptionQuery,
 } from '../../commands/api.ts';
+import type { Reply } from '../../resp/reply.ts';
+import { AwaitedDeliveries } from './awaited-deliveries.ts';
 import { InboundPublications } from './inbound-publications.ts';
-import { decodePubSubMessage, encodeCount, encodeCounted, encodeReceived, type Relayed } from './messages.ts';
+import {
+  decodePubSubMessage,
+  encodeCount,
+  encodeCounted,
+  encodeReceived,
+  encodeReport,
+  type Publication,
+  type Relayed,
+  type Report,
+} from './messages.ts';
 import { OutboundPublications } from './outbound-publications.ts';
 import { RelayOrder } from './relay-order.ts';
 import { type Delivery, type Subscriber, Subscriptions } from './subscriptions.ts';
@@ -18,8 +34,13 @@ import { type Delivery, type Subscriber, Subscriptions } from './subscriptions.t
 /** Longest wait for another node's answer. */
 const ANSWER_MS_MAX = 1000;
 
+const NO_BYTES = new Uint8Array(0);
+
 export interface PubSubOptions<S> extends Delivery<S> {
   readonly clock: Clock;
+  readonly node: number;
+  /** Calls back after the delay, and then sends the replies. */
+  readonly after: (delayMs: number, callback: () => void) => void;
   /** Random number of this process. */
   readonly boot: () => number;
   /** Last entry that is partly applied, and last that is completely applied. */
@@ -28,6 +49,14 @@ export interface PubSubOptions<S> extends Delivery<S> {
   readonly send: (to: number, bytes: Uint8Array) => void;
   /** Called for each publication on this node that did not come by the log. */
   readonly onPublication: (kind: PublicationKind, channel: Uint8Array, message: Uint8Array) => void;
+  /** Returns whether `onPublication` passes publications on to a client. */
+  readonly hasReplicas: () => boolean;
+  /** Leaves the place of an integer in `reply`. Returns the function that fills it. */
+  readonly replyLater: (session: S, reply: Reply, commandBytes: number) => (value: number) => void;
+  /** Called when subscribers have missed publications of this member; undefined: of another cluster. */
+  readonly onGap: (node: number | undefined) => void;
+  /** Called when PUBLISH stops waiting for a member. */
+  readonly onSkipped: (node: number) => void;
 }
 
 interface Question {
@@ -39,25 +68,55 @@ interface Question {
 export class PubSub<S extends SessionApi & Subscriber> implements PubSubApi {
   readonly #options: PubSubOptions<S>;
   readonly local = new Subscriptions<S>();
-  readonly relayOrder = new RelayOrder();
-  readonly #inbound = new InboundPublications();
+  readonly relayOrder: RelayOrder;
+  readonly #inbound: InboundPublications;
+  readonly #awaited: AwaitedDeliveries;
   #outbound: OutboundPublications | undefined;
   #connected: readonly number[] = [];
   readonly #questions = new Map<number, Question>();
   #nextQuestion = 1;
 
   constructor(options: PubSubOptions<S>) {
+    const { after, appliedIndex, clock, hasReplicas, node, onGap, onSkipped, send } = options;
     this.#options = options;
+    this.relayOrder = new RelayOrder(() => onGap(undefined));
+    this.#awaited = new AwaitedDeliveries({
+      monotonicMs: () => clock.monotonicMs(),
+      after,
+      last: () => this.#outbound?.last ?? 0,
+      onSkipped,
+    });
+    this.#awaited.setNodes([node]);
+    this.#inbound = new InboundPublications({
+      appliedIndex,
+      isWanted: ({ kind, channel }) => kind !== 'lost' && (hasReplicas() || this.local.mayHear(kind, channel)),
+      deliver: (publication) => this.#deliver(publication),
+      acknowledge: (to, boot, number) => send(to, encodeReceived(boot, number)),
+      report: (to, report) => (to === node ? this.#awaited.reported(node, report) : send(to, encodeReport(report))),
+      onGap,
+    });
   }
 
   get #out(): OutboundPublications {
-    const { clock, boot, send } = this.#options;
-    return (this.#outbound ??= new OutboundPublications({
+    return (this.#outbound ??= this.#makeOutbound());
+  }
+
+  #makeOutbound(): OutboundPublications {
+    const { clock, boot, node, send } = this.#options;
+    return new OutboundPublications({
+      node,
       boot: boot(),
       monotonicMs: () => clock.monotonicMs(),
       endOfTurn: (callback) => clock.endOfTurn(callback),
       send,
-    }));
+      answered: () => this.#awaited.answered,
+      deliveredBy: (id) => this.#awaited.deliveredBy(id),
+    });
+  }
+
+  /** True while a publisher waits for other nodes. */
+  get isAwaiting(): boolean {
+    return !this.#awaited.isEmpty;
   }
 
   // --- Clients of this node
@@ -83,10 +142,53 @@ export class PubSub<S extends SessionApi & Subscriber> implements PubSubApi {
     return this.local.clients === 0 ? 0 : this.local.deliver(kind, channel, message, this.#options);
   }
 
-  /** `relayed` is given for a publication from another cluster, and is the same object for all of its batch. */
-  publish(kind: PublicationKind, channel: Uint8Array, message: Uint8Array, relayed?: Relayed): number {
+  /** Publishes on all nodes, and waits for none. */
+  publish(kind: PublicationKind, channel: Uint8Array, message: Uint8Array): void {
+    this.#publish(kind, channel, message, undefined);
+  }
+
+  publishAndReply(session: S, reply: Reply, kind: PublicationKind, channel: Uint8Array, message: Uint8Array): void {
+    const count = this.#publish(kind, channel, message, undefined);
+    const { last } = this.#out;
+    if (last <= this.#awaited.reach) reply.integer(count);
+    else this.#awaited.wait(last, count, this.#options.replyLater(session, reply, channel.length + message.length));
+  }
+
+  /**
+   * Publishes a batch of another cluster: channels and messages in turn. An empty batch says that earlier ones were
+   * lost; only builds that report can read that.
+   */
+  relay(words: readonly Uint8Array[], relayed: Relayed | undefined): void {
+    if (words.length === 0) this.#publish('lost', NO_BYTES, NO_BYTES, relayed);
+    for (let i = 0; i < words.length; i += 2) this.#publish('channel', words[i]!, words[i + 1]!, relayed);
+  }
+
+  /** Calls back once the batch just relayed is delivered, as PUBLISH would answer. */
+  whenRelayed(done: () => void): void {
+    const { last } = this.#out;
+    if (last <= this.#awaited.reach) done();
+    else this.#awaited.wait(last, 0, done);
+  }
+
+  /** Returns the number of this node's subscribers, or 0 if they get the publication later. */
+  #publish(kind: Publication['kind'], channel: Uint8Array, message: Uint8Array, relayed: Relayed | undefined): number {
+    const { boot, node, onGap, seenIndex } = this.#options;
+    const inbound = this.#inbound;
+    const publication = { index: Math.max(seenIndex(), inbound.highestIndex), kind, channel, message, relayed };
+    const number = this.#out.add(publication);
+    this.#awaited.advanced(node, number, inbound.isEmpty ? number : 0);
+    if (inbound.isEmpty) return this.#deliver(publication);
+    const answered = Math.min(this.#awaited.answered, number - 1);
+    if (!inbound.takeOwn(node, boot(), number, answered, publication)) onGap(node);
+    return 0;
+  }
+
+  #deliver({ kind, channel, message, relayed }: Publication): number {
     if (relayed !== undefined && !this.relayOrder.admits(relayed)) return 0;
-    this.#out.add({ index: this.#options.seenIndex(), kind, channel, message, relayed });
+    if (kind === 'lost') {
+      this.#options.onGap(undefined);
+      return 0;
+    }
     this.#options.onPublication(kind, channel, message);
     return this.publishLocally(kind, channel, message);
   }
@@ -112,10 +214,18 @@ export class PubSub<S extends SessionApi & Subscriber> implements PubSubApi {
 
   // --- Other nodes
 
-  /** Takes the connected nodes that understand these messages. */
-  connected(nodes: readonly number[]): void {
+  /** Takes the connected nodes that understand these messages, and all other members. */
+  connected(nodes: readonly number[], others: readonly MemberVersion[]): void {
+    const receivers = others
+      .filter(({ hasData }) => hasData !== false)
+      .map(({ id, machineVersion }) => ({
+        id,
+        isConnected: nodes.includes(id),
+        isReporting: machineVersion >= QUEUES_MACHINE_VERSION,
+      }));
     this.#connected = nodes;
-    this.#out.connected(nodes);
+    this.#out.setReceivers(receivers);
+    this.#awaited.setNodes([this.#options.node, ...nodes.filter((id) => this.#out.isReporting(id))]);
     for (const [id, { missing }] of this.#questions) {
       for (const node of missing) if (!nodes.includes(node)) missing.delete(node);
       if (missing.size === 0) this.#conclude(id);
@@ -126,14 +236,20 @@ export class PubSub<S extends SessionApi & Subscriber> implements PubSubApi {
   receive(from: number, bytes: Uint8Array): void {
     const message = decodePubSubMessage(bytes);
     switch (message?.type) {
-      case 'publications': {
-        const number = this.#inbound.take(from, message);
-        if (number !== undefined) this.#options.send(from, encodeReceived(message.boot, number));
-        this.applied();
+      case 'publications':
+        this.#inbound.take(from, message);
+        this.#inbound.deliver();
         return;
-      }
       case 'received':
-        this.#out.acknowledged(from, message.boot, message.number);
+        if (message.boot === this.#options.boot()) this.#out.acknowledged(from, message.number);
+        return;
+      case 'report':
+        if (message.boot === this.#options.boot()) this.#reported(from, message);
+        return;
+      case 'rumour':
+        if (message.receiver === this.#options.node) this.#inbound.takeRumour(message);
+        else if (message.sender === from && this.#out.isReporting(message.receiver))
+          this.#options.send(message.receiver, bytes);
         return;
       case 'count':
         this.#options.send(from, encodeCounted(message.id, this.local.count(message.wanted)));
@@ -145,6 +261,12 @@ export class PubSub<S extends SessionApi & Subscriber> implements PubSubApi {
     }
   }
 
+  #reported(from: number, report: Report): void {
+    const isWhole = this.#awaited.reported(from, report);
+    this.#out.acknowledged(from, report.received);
+    if (!isWhole) this.#out.probe(from);
+  }
+
   #counted(from: number, id: number, counts: ReadonlyMap<string, number>): void {
     const question = this.#questions.get(id);
     if (question?.missing.delete(from) !== true) return;
@@ -154,14 +276,13 @@ export class PubSub<S extends SessionApi & Subscriber> implements PubSubApi {
 
   /** Delivers the publications that waited for the entries applied since. */
   applied(): void {
-    this.#inbound.deliver(this.#options.appliedIndex(), ({ kind, channel, message, relayed }) => {
-      if (relayed !== undefined && !this.relayOrder.admits(relayed)) return;
-      this.#options.onPublication(kind, channel, message);
-      this.publishLocally(kind, channel, message);
-    });
+    this.#inbound.deliver();
   }
 
   cron(nowMs: number): void {
     this.#outbound?.cron(nowMs);
+    this.#inbound.cron(nowMs);
+    // The subscribers that a publication waited for may have left.
+    this.#inbound.deliver();
   }
 }

@@ -118,6 +118,17 @@ export class Subscriptions<S extends Subscriber> {
       for (const name of own[kind]) this.#unlist(client, kind, name);
   }
 
+  /** Returns false if no client would get a message on this channel. Does not match patterns. */
+  mayHear(kind: PublicationKind, channel: Uint8Array): boolean {
+    return (kind === 'channel' && this.#listeners.pattern.size > 0) || this.#find(kind, channel) !== undefined;
+  }
+
+  #find(kind: PublicationKind, channel: Uint8Array): Listeners<S> | undefined {
+    const table = this.#listeners[kind];
+    if (table.size === 0) return undefined;
+    return table.get(Buffer.from(channel.buffer, channel.byteOffset, channel.length).toString('latin1'));
+  }
+
   /** Sends the message to each subscriber, those of the channel first, as in Redis. Returns the number of messages. */
   deliver(kind: PublicationKind, channel: Uint8Array, message: Uint8Array, to: Delivery<S>): number {
     let sent = 0;
@@ -126,12 +137,8 @@ export class Subscriptions<S extends Subscriber> {
       for (const client of clients) to.push(client, frames.of(client.protocol));
       sent += clients.size;
     };
-    const table = this.#listeners[kind];
-    if (table.size > 0) {
-      const listeners = table.get(Buffer.from(channel.buffer, channel.byteOffset, channel.length).toString('latin1'));
-      if (listeners !== undefined)
-        send(listeners.clients, [kind === 'shard' ? 'smessage' : 'message', channel, message]);
-    }
+    const listeners = this.#find(kind, channel);
+    if (listeners !== undefined) send(listeners.clients, [kind === 'shard' ? 'smessage' : 'message', channel, message]);
     if (kind === 'shard') return sent;
     for (const { name, clients } of this.#listeners.pattern.values()) {
       const isMatch = matches(name, channel);

@@ -14,6 +14,7 @@ import { NullReply } from '../../resp/null-reply.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { CommandStat } from '../info/stats.ts';
+import { LateReplies } from './late-replies.ts';
 import { PendingStats } from './pending-stats.ts';
 
 /** Limits above which the input waits for a reply. */
@@ -78,6 +79,8 @@ export class ReplyOrder {
   #applyStartMs = -1;
   #errorsBefore = 0;
   #advancing = false;
+  /** Replies that have had their turn, and are not known yet. They do not count for `idle`. */
+  late: LateReplies | undefined;
 
   constructor(host: ReplyOrderHost) {
     this.#host = host;
@@ -98,7 +101,7 @@ export class ReplyOrder {
 
   /** Bytes of known replies that are not next, and of pushes. */
   get readyBytes(): number {
-    return this.#readyBytes + this.#pushedBytes;
+    return this.#readyBytes + this.#pushedBytes + (this.late?.bytes ?? 0);
   }
 
   /** Sends a message that is no reply. */
@@ -122,7 +125,7 @@ export class ReplyOrder {
 
   /** So much waits that no command may be added. */
   get isFull(): boolean {
-    return this.#pending.length >= PENDING_MAX || this.#readyBytes > READY_BYTES_MAX;
+    return this.#pending.length >= PENDING_MAX || this.#readyBytes > READY_BYTES_MAX || this.late?.isFull === true;
   }
 
   /** Numbers a write for the log. Its answer is counted in `stat`. */
@@ -150,6 +153,16 @@ export class ReplyOrder {
     aside.protocol = protocol;
     write(aside);
     if (aside.pendingBytes > 0) this.#addReady(aside);
+  }
+
+  /** Leaves the place of an integer in `reply`, whose turn it is. Returns the function that fills it. */
+  integerLater(reply: Reply, commandBytes: number): (value: number) => void {
+    const { writer } = this.#host;
+    const fill = (this.late ??= new LateReplies(writer)).add(reply !== writer, commandBytes);
+    return (value) => {
+      fill(value);
+      this.#host.progressed();
+    };
   }
 
   /** HELLO answers in the protocol that it asks for. */

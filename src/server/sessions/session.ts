@@ -319,6 +319,8 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
         return true;
       case 'session':
         if (spec.wraps !== undefined) return this.#dispatchInner(spec.wraps, args, start, end);
+        // A publication might not leave this node any more. Its client sends it again once the connection has ended.
+        if (spec.inTurn === true && server.engine.gracefulStop.refusesWrites) return false;
         if (spec.ahead !== true && !this.order.idle) {
           if (spec.inTurn !== true) return false;
           this.#count(spec, args);
@@ -633,6 +635,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
   flush(): void {
     if (this.closing) return;
     this.order.writePushes();
+    this.order.late?.release();
     if (this.writer.pendingBytes > 0) {
       const bytes = this.writer.pendingBytes;
       this.#server.stats.countWrite(bytes);
@@ -643,6 +646,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
       if (this.#server.clientMemory.closesForOutput(this)) return;
       this.#balanceInput();
     }
+    if ((this.order.late?.bytes ?? 0) > 0) return;
     const ended = this.inputHasEnded && !this.#stallsInput && !this.#isOutputStalled;
     if ((this.#closeWhenAnswered || ended || (this.#isDrained && !this.#deferred)) && this.order.idle) {
       this.closing = true;

@@ -2,41 +2,59 @@
 import { pack, unpack } from 'msgpackr';
 import { expect, test } from 'vitest';
 import { begun } from '../../../src/base/job.ts';
+import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import { ShardPublications } from '../../../src/features/shards/server/publications.ts';
 import type { RespValue } from '../../../src/resp/reply-parser.ts';
 import type { Word } from '../../../src/server/links/connection.ts';
-import { InboundPublications } from '../../../src/server/pubsub/inbound-publications.ts';
 import { decodePubSubMessage, encodeBatch, encodePublications } from '../../../src/server/pubsub/messages.ts';
-import { ManualNode, resp } from '../../server/manual-node.ts';
+import { type ManualClock, ManualNode, resp } from '../../server/manual-node.ts';
 
 const IN_SHARD = ['--shard', 'a', '--cluster-secret', 'the-same-on-all-shards'];
 
+/** Node of another shard, which publishes to shard a. */
+class Sender {
+  /** Commands that it has sent, answered or not. */
+  readonly sent: string[][] = [];
+  readonly clock: ManualClock;
+  readonly publications: ShardPublications;
+  isAnswered = true;
+
+  /** `machineVersion` is that of shard a. */
+  constructor(name: string, machineVersion = MACHINE_VERSION) {
+    const { clock, server } = ManualNode.leader();
+    const textOf = (word: Word): string => (typeof word === 'object' ? Buffer.from(word).toString() : String(word));
+    this.clock = clock;
+    this.publications = new ShardPublications(server, {
+      name,
+      knownNames: ['a'],
+      report: () => ({ machineVersion }),
+      answerWith: () => undefined,
+      ask: (_shard, words) => {
+        this.sent.push(words.map(textOf));
+        const answer = this.isAnswered ? { kind: 'bulk' as const, bytes: new Uint8Array(0) } : new Error('no answer');
+        return begun<RespValue>((done) => done(answer));
+      },
+    });
+  }
+
+  publish(message: string): void {
+    this.publications.add(Buffer.from('news'), Buffer.from(message));
+    this.clock.endTurn();
+  }
+}
+
 /** Returns the commands by which a node of another shard sends these messages, each in a batch of its own. */
 function batchesOf(shard: string, ...messages: string[]): string[][] {
-  const { clock, server } = ManualNode.leader();
-  const sent: string[][] = [];
-  const textOf = (word: Word): string => (typeof word === 'object' ? Buffer.from(word).toString() : String(word));
-  const publications = new ShardPublications(server, {
-    name: shard,
-    knownNames: ['a'],
-    answerWith: () => undefined,
-    ask: (_shard, words) => {
-      sent.push(words.map(textOf));
-      return begun<RespValue>((done) => done({ kind: 'bulk', bytes: new Uint8Array(0) }));
-    },
-  });
-  for (const message of messages) {
-    publications.add(Buffer.from('news'), Buffer.from(message));
-    clock.endTurn();
-  }
-  return sent;
+  const sender = new Sender(shard);
+  for (const message of messages) sender.publish(message);
+  return sender.sent;
 }
 
 /** Node of the receiving shard, with a subscriber and a link from another shard. */
 class Member {
   readonly node = ManualNode.leader(...IN_SHARD);
   readonly #subscriber = this.node.connect();
-  readonly #link = this.node.connect();
+  readonly link = this.node.connect();
 
   constructor() {
     const { accounts, sessions } = this.node.server;
@@ -48,8 +66,8 @@ class Member {
   /** Takes a batch from the link. Returns what the node sends to each other member for it. */
   relay(batch: readonly string[]): Uint8Array {
     this.node.outbox.length = 0;
-    this.#link.sendBytes(resp(batch));
-    expect(this.#link.take()).toBe('$0\r\n\r\n');
+    this.link.sendBytes(resp(batch));
+    expect(this.link.take()).toBe('$0\r\n\r\n');
     const [sent] = this.node.outbox.filter((message) => message.type === 'to-engine');
     return sent?.payload ?? new Uint8Array(0);
   }
@@ -62,6 +80,10 @@ class Member {
     return Array.from(this.#subscriber.take().matchAll(/news\r\n\$\d+\r\n(\w+)/g), ([, message]) => message!);
   }
 
+  get isClosed(): boolean {
+    return this.#subscriber.closing;
+  }
+
   get lost(): string | undefined {
     const client = this.node.connect();
     client.send('INFO shards');
@@ -69,7 +91,7 @@ class Member {
   }
 }
 
-test('a batch that a later one has overtaken is dropped and counted, on every node', () => {
+test('a batch that a later one has overtaken is dropped and counted on every node, which closes its subscribers', () => {
   const [first, second] = batchesOf('b', 'first', 'second') as [string[], string[]];
   const [before, after, third] = [new Member(), new Member(), new Member()];
   const [late, early] = [before.relay(first), after.relay(second)];
@@ -77,11 +99,67 @@ test('a batch that a later one has overtaken is dropped and counted, on every no
   after.receive(2, late);
   third.receive(3, early);
   third.receive(2, late);
-  expect([before, after, third].map(({ heard, lost }) => [heard, lost])).toEqual([
-    [['first', 'second'], '0'],
-    [['second'], '1'],
-    [['second'], '1'],
+  expect([before, after, third].map(({ heard, lost, isClosed }) => [heard, lost, isClosed])).toEqual([
+    [['first', 'second'], '0', false],
+    [['second'], '1', true],
+    [['second'], '1', true],
   ]);
+});
+
+test('a batch without an answer is sent again, and heard once through whichever nodes it came', () => {
+  const sender = new Sender('b');
+  sender.isAnswered = false;
+  sender.publish('first');
+  sender.publish('second');
+  sender.isAnswered = true;
+  sender.clock.pass(1000);
+  const [first, again, second] = sender.sent as [string[], string[], string[]];
+  const [before, after, third] = [new Member(), new Member(), new Member()];
+  const late = before.relay(first);
+  after.receive(2, late);
+  for (const batch of [again, second]) third.receive(3, after.relay(batch));
+  third.receive(2, late);
+  expect([after, third].map(({ heard, lost, isClosed }) => [heard, lost, isClosed])).toEqual([
+    [['first', 'second'], '0', false],
+    [['first', 'second'], '0', false],
+  ]);
+  expect(sender.publications.lost).toBe(0);
+});
+
+test('a batch is answered once the other members have delivered it', () => {
+  const { node, link } = new Member();
+  node.othersDeliver = false;
+  link.sendBytes(resp(batchesOf('b', 'first')[0]!));
+  expect(link.take()).toBe('');
+  node.clock.pass(1000);
+  expect(link.take()).toBe('$0\r\n\r\n');
+});
+
+test('a shard that was out of reach for long is told of the loss, and every node closes its subscribers', () => {
+  const sender = new Sender('b');
+  sender.isAnswered = false;
+  sender.publish('lost');
+  sender.clock.pass(11_000);
+  sender.isAnswered = true;
+  sender.sent.length = 0;
+  sender.clock.pass(1000);
+  const [asked, other] = [new Member(), new Member()];
+  other.receive(2, asked.relay(sender.sent[0]!));
+  expect([sender.sent.length, sender.publications.lost, asked.isClosed, other.isClosed]).toEqual([1, 1, true, true]);
+});
+
+test('a shard that may have older members gets no batch twice and no empty one; newer members see the gap', () => {
+  const sender = new Sender('b', 10);
+  for (const message of ['first', 'lost', 'third']) {
+    sender.isAnswered = message !== 'lost';
+    sender.publish(message);
+    sender.clock.pass(1000);
+  }
+  expect(sender.sent.map((words) => words[4])).toEqual(['first', 'lost', 'third']);
+  const member = new Member();
+  member.relay(sender.sent[0]!);
+  member.relay(sender.sent[2]!);
+  expect([member.heard, member.isClosed]).toEqual([['first'], true]);
 });
 
 test('a node that reads a batch after its sender has given up does not publish it behind later ones', () => {
@@ -93,17 +171,21 @@ test('a node that reads a batch after its sender has given up does not publish i
 });
 
 test('a node that catches up with the log delivers the publications of other nodes in the order of the log', () => {
-  const inbound = new InboundPublications();
-  const take = (from: number, ...indexes: number[]): unknown => {
-    const bytes = new Uint8Array(0);
-    const publications = indexes.map((index) => ({ index, kind: 'channel' as const, channel: bytes, message: bytes }));
-    return inbound.take(from, { type: 'publications', boot: 1, floor: 1, first: 1, publications });
+  const member = new Member();
+  const { appliedIndex } = member.node.machine;
+  const take = (from: number, ...offsets: number[]): void => {
+    const publications = offsets.map((offset) => ({
+      index: appliedIndex + offset,
+      kind: 'channel' as const,
+      channel: Buffer.from('news'),
+      message: Buffer.from(String(offset)),
+    }));
+    member.receive(from, encodePublications(1, 1, 1, encodeBatch(publications)));
   };
   take(3, 2, 5, 9);
   take(2, 1, 3, 4);
-  const delivered: number[] = [];
-  inbound.deliver(8, ({ index }) => delivered.push(index));
-  expect(delivered).toEqual([1, 2, 3, 4, 5]);
+  for (let i = 0; i < 8; i++) member.node.noop();
+  expect(member.heard).toEqual(['1', '2', '3', '4', '5']);
 });
 
 test('a message between nodes says which of its publications are relayed, in a field that older releases ignore', () => {

@@ -55,7 +55,7 @@ function receive(
 }
 
 describe('clients of one node', () => {
-  test('channels, patterns and shard channels; the publisher hears how many of this node there were', () => {
+  test('channels, patterns and shard channels; the publisher hears how many there were', () => {
     const node = ManualNode.leader();
     const a = subscriber(node, 'SUBSCRIBE news.a', 'PSUBSCRIBE news.*');
     const b = subscriber(node, 'HELLO 3', 'SSUBSCRIBE news.a', 'PSUBSCRIBE n?ws.[a-c]');
@@ -177,7 +177,7 @@ describe('pushes and replies', () => {
     );
     node.commitForward(node.forwards[0]!);
     expect(listener.take()).toBe(message('c', 'ho'));
-    expect(client.take()).toBe('*2\r\n:0\r\n:0\r\n');
+    expect(client.take()).toBe('*2\r\n:1\r\n:1\r\n');
     expect(said(node)).toEqual([]);
   });
 });
@@ -230,6 +230,7 @@ describe('changes of keys', () => {
 describe('other nodes', () => {
   test('hear a publication with the index that its sender had, until they acknowledge it', () => {
     const node = ManualNode.leader();
+    node.othersRun(10);
     said(node);
     const client = node.connect();
     client.send('SET k v', 'PUBLISH c one', 'SPUBLISH c two');
@@ -246,7 +247,7 @@ describe('other nodes', () => {
     expect(said(node)).toEqual([]);
   });
 
-  test('a node that comes back gets what it missed; one that was down for long does not, nor one that is new', () => {
+  test('a node that comes back gets what it missed; one that was down for long does not', () => {
     const node = ManualNode.leader();
     const there = (...ids: number[]): void =>
       node.deliver({
@@ -259,6 +260,7 @@ describe('other nodes', () => {
     const client = node.connect();
     client.send('PUBLISH c one');
     expect(said(node).map(({ to }) => to)).toEqual([2]);
+    node.clock.pass(200);
     there();
     there(2, 3);
     expect(said(node).map(({ to }) => to)).toEqual([2]);
@@ -289,13 +291,13 @@ describe('other nodes', () => {
     expect(received).toEqual([1, 1, 3]);
   });
 
-  test('a sender that has started anew counts anew, and what it has dropped is not waited for', () => {
+  test('a sender that has started anew counts anew, and late messages of its earlier boot are heard once', () => {
     const node = ManualNode.leader();
     const listener = subscriber(node, 'SUBSCRIBE c');
     receive(node, 5, [publication(0, 'a')], { floor: 5, boot: 2 });
-    receive(node, 9, [publication(0, 'b')], { floor: 9, boot: 2 });
-    receive(node, 1, [publication(0, 'c')]);
-    receive(node, 10, [publication(0, 'd')], { floor: 9, boot: 2 });
+    receive(node, 1, [publication(0, 'b')]);
+    receive(node, 5, [publication(0, 'a'), publication(0, 'c')], { floor: 5, boot: 2 });
+    receive(node, 1, [publication(0, 'b')]);
     expect(listener.take()).toBe(message('c', 'a') + message('c', 'b') + message('c', 'c'));
   });
 

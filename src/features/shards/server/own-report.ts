@@ -45,6 +45,7 @@ export function ownReport(
     items,
     keys: machine.bootstrapped ? machine.keyspace.database(0).size : 0,
     usedBytes: machine.bootstrapped ? machine.keyspace.usedBytes : 0,
+    machineVersion: machine.version,
     ...stateOf(server, waiting),
   };
 }

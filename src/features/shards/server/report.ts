@@ -30,6 +30,8 @@ export interface ShardReport extends ClusterReport {
   /** The reporter serves clients without a login. */
   readonly isOpen?: boolean;
   readonly lines?: readonly Line[];
+  /** Machine version of its log. */
+  readonly machineVersion?: number;
   /** Only in the first report of HOLDFAST SHARDS: clusters that the node knows, and that are none of its shards. */
   readonly outsiders?: readonly ShardReport[];
 }
@@ -63,13 +65,14 @@ const isMove = (value: unknown): boolean => isText(fieldsOf(value)['to']) && are
 
 function hasValidExtras(value: unknown): boolean {
   const { moves = [], closed = [], waiting = '', standing = '', lines = [], outsiders = [] } = fieldsOf(value);
-  const { predecessor = '', rosterId = '' } = fieldsOf(value);
+  const { predecessor = '', rosterId = '', machineVersion = 0 } = fieldsOf(value);
   return (
     Array.isArray(moves) &&
     moves.every(isMove) &&
     areRanges(closed) &&
     [waiting, standing, predecessor, rosterId].every(isText) &&
     areLines(lines) &&
+    isCount(machineVersion) &&
     Array.isArray(outsiders) &&
     outsiders.every((one) => fieldsOf(one)['outsiders'] === undefined && isReport(one))
   );

@@ -1,0 +1,121 @@
+// Closes the connections of clients that have missed messages, or may have. In Redis a subscriber gets every message or
+// loses its connection, so that is the only sign of a gap that libraries know.
+//
+// What must hold:
+// - A subscriber gets no message from behind a gap on the connection that has the gap.
+// - Commands that have run are answered first, for up to FAREWELL_MS: a library would send them again.
+// - A client that redirects its invalidations is closed together with their receiver.
+// - A Sentinel's subscriber stays. Its messages are made by this node, and ioredis would never connect again.
+// - A client may subscribe on a node without a leader. It is closed at the end of the next period, if that lasts.
+import type { MemberVersion } from '../../base/interfaces/link.ts';
+import type { ServerHost } from '../host.ts';
+import type { SessionView } from '../sessions/session-view.ts';
+
+type Host = Pick<
+  ServerHost,
+  'after' | 'engine' | 'group' | 'log' | 'options' | 'pubsub' | 'roles' | 'sessions' | 'stats' | 'tracking'
+>;
+
+const FAREWELL_MS = 1000;
+/** Time without a leader after which clients are closed: the longer of the two. A failover takes much less. */
+const LEADERLESS_MS = 5000;
+const LEADERLESS_ELECTIONS = 5;
+/** Most time that one tick counts for. After a pause of this process, news of a leader may still be unread. */
+const TICK_MS_MAX = 1000;
+
+const INVALIDATIONS = '__redis__:invalidate';
+const SENTINEL_EVENT = /^[+-][a-z-]+$/;
+
+export class Gaps {
+  readonly #server: Host;
+  #connected: readonly number[] = [];
+  #takeovers = 0;
+  #leaderlessMs = 0;
+  #tickedMs = Infinity;
+
+  constructor(server: Host) {
+    this.#server = server;
+  }
+
+  /** Closes the subscribers. Invalidations come out of this node's own apply, so they have no gap. */
+  missed(reason: string): void {
+    if (this.#server.pubsub.local.clients === 0) return;
+    this.#close(
+      this.#subscribers.filter((session) => !this.#hasOnly(session, (name) => name === INVALIDATIONS)),
+      reason,
+    );
+  }
+
+  /** Call it after apply, before waiting publications are delivered. */
+  applied(): void {
+    const { engine } = this.#server;
+    if (engine.takeovers === this.#takeovers) return;
+    this.#takeovers = engine.takeovers;
+    // A node that still loads has skipped only entries from before its start.
+    if (!engine.loading) this.missed('a snapshot was installed');
+  }
+
+  peersMet(others: readonly MemberVersion[]): void {
+    this.#connected = others.filter(({ machineVersion }) => machineVersion > 0).map(({ id }) => id);
+  }
+
+  /** True while this node can get new entries. A member that may not campaign keeps the name of a lost leader. */
+  get #followsLog(): boolean {
+    const { engine, group } = this.#server;
+    if (engine.logFailure !== undefined || group.poison.isStopped) return false;
+    return engine.isLeader || this.#connected.includes(engine.leader);
+  }
+
+  cron(nowMs: number): void {
+    const { options, sessions, tracking } = this.#server;
+    const passedMs = Math.min(Math.max(0, nowMs - this.#tickedMs), TICK_MS_MAX);
+    this.#tickedMs = nowMs;
+    this.#leaderlessMs = this.#followsLog ? 0 : this.#leaderlessMs + passedMs;
+    const electionsMs = LEADERLESS_ELECTIONS * options.config.values['election-timeout-ms'];
+    if (this.#leaderlessMs < Math.max(LEADERLESS_MS, electionsMs)) return;
+    this.#leaderlessMs = 0;
+    const caching = Array.from(sessions.values()).flatMap((session) => {
+      const redirect = tracking.of(session)?.redirect;
+      return redirect === undefined ? [] : [session, sessions.get(redirect) ?? session];
+    });
+    this.#close([...this.#subscribers, ...caching], 'this node gets no entries from a leader');
+  }
+
+  get #subscribers(): SessionView[] {
+    const { pubsub, sessions } = this.#server;
+    return Array.from(sessions.values()).filter((each) => pubsub.isSubscribed(each) && !this.#asksSentinel(each));
+  }
+
+  #asksSentinel(session: SessionView): boolean {
+    const { pubsub, roles } = this.#server;
+    if (roles.modeOf(session) === 'sentinel') return true;
+    const hearsSwitch = pubsub.local.of(session, 'channel').has('+switch-master');
+    return hearsSwitch && this.#hasOnly(session, (name) => SENTINEL_EVENT.test(name));
+  }
+
+  /** Returns whether all of the session's subscriptions are to such channels. */
+  #hasOnly(session: SessionView, isSuch: (channel: string) => boolean): boolean {
+    const { local } = this.#server.pubsub;
+    const others = local.of(session, 'pattern').size + local.of(session, 'shard').size;
+    return others === 0 && Array.from(local.of(session, 'channel')).every(isSuch);
+  }
+
+  #close(chosen: readonly SessionView[], reason: string): void {
+    const server = this.#server;
+    const { pubsub, sessions, tracking } = server;
+    const ids = new Set(chosen.map(({ id }) => id));
+    const closed = Array.from(sessions.values()).filter(
+      (session) => !session.closing && (ids.has(session.id) || ids.has(tracking.of(session)?.redirect ?? 0)),
+    );
+    if (closed.length === 0) return;
+    for (const session of closed) {
+      pubsub.local.removeAll(session);
+      session.closeAfterReply();
+    }
+    server.after(FAREWELL_MS, () => {
+      for (const session of closed) session.close();
+    });
+    server.stats.events.gapCloses += closed.length;
+    server.log.warn({ clients: closed.length, reason }, 'closing clients that may have missed messages');
+  }
+}

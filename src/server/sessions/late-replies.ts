@@ -1,0 +1,85 @@
+// Integer replies that become known long after their command has run, such as the count of PUBLISH. Each leaves a hole
+// in the connection's output. Later commands run and write their replies as usual, so a pipeline stays one; only the
+// bytes behind an open hole are held back.
+//
+// What must hold: `release` is called just before the writer's bytes are sent, and all of them are sent then.
+import { MiB } from '../../base/limits.ts';
+import type { ReplyWriter } from '../../resp/reply-writer.ts';
+
+/** Limit for the commands with open holes and the replies behind them, above which the input waits. */
+const BYTES_MAX = MiB;
+/** Memory of a hole, and of the wait behind it. */
+const HOLE_BYTES = 200;
+
+interface Hole {
+  /** Bytes that the writer had before it. */
+  readonly offset: number;
+  readonly isSilent: boolean;
+  value: number | undefined;
+}
+
+export class LateReplies {
+  readonly #writer: ReplyWriter;
+  /** Holes among the bytes that the writer has. */
+  readonly #new: Hole[] = [];
+  /** Output that is held back, beginning with a hole. */
+  readonly #held: (Hole | Uint8Array)[] = [];
+  /** Size of the commands whose holes are open; 0 if none is. */
+  #openBytes = 0;
+  /** Memory of all holes and held bytes; 0 if there is none. */
+  bytes = 0;
+
+  constructor(writer: ReplyWriter) {
+    this.#writer = writer;
+  }
+
+  /** True while no command may be added. A filled hole may end that. */
+  get isFull(): boolean {
+    return this.#openBytes > 0 && this.#openBytes + this.bytes > BYTES_MAX;
+  }
+
+  /** Leaves a hole behind what the writer has. Returns the function that fills it, to be called once. */
+  add(isSilent: boolean, commandBytes: number): (value: number) => void {
+    const hole: Hole = { offset: this.#writer.pendingBytes, isSilent, value: undefined };
+    this.#new.push(hole);
+    this.#openBytes += commandBytes + 1;
+    this.bytes += HOLE_BYTES;
+    return (value) => {
+      hole.value = value;
+      this.#openBytes -= commandBytes + 1;
+    };
+  }
+
+  /** Leaves in the writer exactly the output before the first open hole. */
+  release(): void {
+    if (this.bytes === 0) return;
+    this.#holdAll();
+    let released = 0;
+    for (const part of this.#held) {
+      if (part instanceof Uint8Array) {
+        this.#writer.raw(part, 0, part.length);
+        this.bytes -= part.length;
+      } else {
+        if (part.value === undefined) break;
+        if (!part.isSilent) this.#writer.integer(part.value);
+        this.bytes -= HOLE_BYTES;
+      }
+      released++;
+    }
+    this.#held.splice(0, released);
+  }
+
+  #holdAll(): void {
+    const buffers = this.#writer.take();
+    const bytes = Buffer.concat(buffers);
+    for (const buffer of buffers) this.#writer.recycle(buffer);
+    this.bytes += bytes.length;
+    let at = 0;
+    for (const hole of this.#new.splice(0)) {
+      if (hole.offset > at) this.#held.push(bytes.subarray(at, hole.offset));
+      this.#held.push(hole);
+      at = hole.offset;
+    }
+    if (bytes.length > at) this.#held.push(bytes.subarray(at));
+  }
+}
