@@ -405,6 +405,7 @@ export class Life {
     });
     if (node.hasData) this.server.attach(this.engine);
     if (node.hasData) sim.part?.prepare?.(this.machine);
+    sim.subscribers.watch(this);
     sim.part?.started(this);
   }
 

@@ -14,6 +14,7 @@ import { SHARD_BUGS } from './shards/seeded-bugs.ts';
 import type { RunOptions, SeededBugs } from './simulator.ts';
 import { SNAPSHOT_DAMAGE_BUGS } from './snapshot-damage-bugs.ts';
 import { STANDBY_BUGS } from './standby/seeded-bugs.ts';
+import { SUBSCRIBER_BUGS } from './subscriber-bugs.ts';
 
 export interface SeededBug {
   readonly name: string;
@@ -378,7 +379,7 @@ export const SEEDED_BUGS: readonly SeededBug[] = [
   },
   {
     name: 'messages come before what was written before them',
-    edits: [E('src/server/pubsub/inbound-publications.ts', ' && sender.waiting[due]!.index <= index', '')],
+    edits: [E('src/server/pubsub/inbound-publications.ts', 'index > appliedIndex && ', 'false && ')],
     options: {
       faults: ['stall-engine', 'slow-link'],
       faultGapMs: 200,
@@ -556,6 +557,7 @@ export const SEEDED_BUGS: readonly SeededBug[] = [
   ...STANDBY_BUGS,
   ...SEARCH_BUGS,
   ...SNAPSHOT_DAMAGE_BUGS,
+  ...SUBSCRIBER_BUGS,
   // --- members
   ...MEMBERSHIP_BUGS.map(({ name, breaks }): SeededBug => ({
     name,

@@ -24,6 +24,7 @@ import { type Life, SimNode, type NodeBugs } from './node.ts';
 import { Scheduler } from './scheduler.ts';
 import { SnapshotDamage } from './snapshot-damage.ts';
 import { Snapshots, type SnapshotProfile } from './snapshots.ts';
+import { Subscribers } from './subscribers.ts';
 import { Trace, Violation } from './trace.ts';
 import { Witnesses, type WitnessProfile } from './witnesses.ts';
 import { Workload, type WorkloadProfile } from './workload.ts';
@@ -119,6 +120,8 @@ export interface RunOptions {
   readonly fatalRecords?: boolean;
   /** Whether a client reads the change stream. If absent, the seed chooses; off in runs with seeded bugs. */
   readonly consumer?: boolean;
+  /** Whether subscribers check for gaps and order. If absent, the seed chooses; off with seeded bugs or a script. */
+  readonly subscribers?: boolean;
   /** Witnesses; false: none. If absent, the seed chooses; none in runs with seeded bugs. */
   readonly logOnly?: WitnessProfile | false;
   /** Called before the run, to schedule faults and checks of a test's own. */
@@ -189,6 +192,7 @@ export class Simulator {
   readonly witnesses: Witnesses;
   readonly fatal: FatalRecords;
   readonly consumer: Consumer;
+  readonly subscribers: Subscribers;
   readonly events = new Trace();
   readonly settings: Settings;
   /** Times that an engine stopped between two records of an entry. */
@@ -297,6 +301,7 @@ export class Simulator {
       consumerPrng,
       options.consumer ?? (bugs === undefined && consumerPrng.chance(0.3)),
     );
+    this.subscribers = new Subscribers(this, options);
     this.workload = new Workload(
       this,
       {
@@ -381,6 +386,7 @@ export class Simulator {
         ...(this.members.enabled ? this.members.counts : {}),
         ...(this.witnesses.enabled ? this.witnesses.counts : {}),
         ...(this.consumer.enabled ? this.consumer.counts : {}),
+        ...(this.subscribers.enabled ? this.subscribers.counts : {}),
         ...(this.fatal.enabled ? this.fatal.counts : {}),
       },
       faults: this.faults.struck,
@@ -405,6 +411,7 @@ export class Simulator {
     this.#startStoppedNodes();
     this.workload.start();
     this.consumer.start();
+    this.subscribers.start();
     this.snapshots.start();
     this.damage.start();
     this.members.start();
@@ -475,6 +482,7 @@ export class Simulator {
     this.#await('changes of members are over, and everybody votes', HEAL_LIMIT_MS, () => this.members.settled);
     this.#everyNodeServes();
     this.#await('the consumer has read all changes', HEAL_LIMIT_MS, () => this.consumer.hasCaughtUp());
+    this.#await('each subscriber has all messages, or is closed', HEAL_LIMIT_MS, () => this.subscribers.areServed);
     this.#await('no snapshot is wanted to free a disk', HEAL_LIMIT_MS, () => this.filling.isCalm);
     this.#await('all nodes have applied everything', HEAL_LIMIT_MS, () =>
       this.#present.every((node) => this.#isCurrent(node)),

@@ -15,8 +15,8 @@ const HANG_CHANCE = 0.1;
 /** Returns the id of the cluster that an address belongs to. */
 export const clusterAt = (address: string): string => addressOf(address).host.split('.').at(-1)!;
 
-/** Logins belong to their connection, and publications are never sent twice. Any other command may be. */
-const mayRepeat = ([, name, topic]: readonly Word[]): boolean => name !== 'SHARDLOGIN' && topic !== 'publish';
+/** Logins belong to their connection. Any other command may be sent twice. */
+const mayRepeat = ([, name]: readonly Word[]): boolean => name !== 'SHARDLOGIN';
 
 export class Links {
   readonly counts = { 'late commands': 0 };

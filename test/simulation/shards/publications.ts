@@ -2,6 +2,7 @@
 //
 // Rules:
 // - No subscriber gets a message twice, nor behind a later one that was published on the same connection.
+// - While the shards stay the same, no subscriber that stays connected misses a message between two that it gets.
 // - Once the faults stop, the messages of one connection reach a node of every shard, all of them and in order. The
 //   other nodes may still miss some, since a cluster's own network goes on losing messages.
 import { commandFrame } from '../../../src/resp/frame.ts';
@@ -26,12 +27,15 @@ export class Subscriber implements SocketPeer {
   readonly #latest = new Map<string, number>();
   readonly #parser = new ReplyParser();
   readonly #life: Life;
+  readonly #mayMiss: boolean;
   readonly #socket: SimSocket;
 
-  constructor(life: Life) {
+  /** `mayMiss`: shards come and go, and a node sends nothing to one that it does not list. */
+  constructor(life: Life, mayMiss = true) {
     const { scheduler, workload } = life.node.sim;
     this.scheduler = scheduler;
     this.#life = life;
+    this.#mayMiss = mayMiss;
     this.#socket = new SimSocket(workload.nextSocketId(), this, life);
     life.engineThread.post(0, () => life.server.connected(this.#socket));
     this.#subscribe(1);
@@ -60,6 +64,8 @@ export class Subscriber implements SocketPeer {
       const [connection = '', number] = message.split(':');
       if (Number(number) < (this.#latest.get(connection) ?? 0))
         throw new Violation('publications', `a subscriber gets ${message} behind a later message`);
+      if (!this.#mayMiss && Number(number) > (this.#latest.get(connection) ?? Infinity) + 1)
+        throw new Violation('publications', `a subscriber gets ${message} behind a gap`);
       this.#latest.set(connection, Number(number));
     }
   }
@@ -81,8 +87,12 @@ export class Publisher extends Caller<World> {
   *publish(gapMs: number): Steps {
     while (!this.world.isCalm) {
       const [name, connection] = [this.value(), this.#connectAnywhere()];
-      for (let number = 1; connection?.isOpen === true && !this.world.isCalm && !this.prng.chance(0.03); number++) {
-        yield (resume) => connection.ask([['PUBLISH', CHANNEL, `${name}:${number}`]], resume);
+      for (let number = 1; connection?.isOpen === true && !this.world.isCalm && !this.prng.chance(0.03);) {
+        yield (resume) =>
+          connection.ask([['PUBLISH', CHANNEL, `${name}:${number}`]], (replies) => {
+            if (typeof replies?.[0] === 'number') number++;
+            resume(replies);
+          });
         yield* this.sleep(this.prng.unit() * 2 * gapMs);
       }
       connection?.close();

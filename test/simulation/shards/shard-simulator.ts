@@ -163,7 +163,7 @@ export class ShardSimulator extends Clusters {
         // Without the search, expired keys are still there when their slot moves.
         server.expiry.active = searchesExpired;
         keeperOf(server).source.stepSize = stepSize;
-        if (prng.chance(SUBSCRIBED_SHARE)) new Subscriber(life);
+        if (prng.chance(SUBSCRIBED_SHARE)) new Subscriber(life, this.#secondDay !== undefined);
       },
     };
   }
