@@ -26,6 +26,7 @@ import { Peers } from './lib/peers.mjs';
 import { hasPageMonitor } from './lib/processes.mjs';
 import { benchMove } from './move.mjs';
 import { benchOnce } from './once.mjs';
+import { benchPublish } from './publish.mjs';
 import { benchResident } from './resident.mjs';
 import { benchRestart } from './restart.mjs';
 import { benchSearch } from './search.mjs';
@@ -49,6 +50,7 @@ const RUN = {
   encryption: benchEncryption,
   tls: benchTls,
   once: benchOnce,
+  publish: benchPublish,
   memcached: benchMemcached,
   witness: benchWitness,
   watching: benchWatching,

@@ -13,6 +13,7 @@ export const BENCHES = [
   'encryption',
   'tls',
   'once',
+  'publish',
   'memcached',
   'witness',
   'watching',

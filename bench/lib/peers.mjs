@@ -240,6 +240,8 @@ class Peer {
     this.dir = dir;
     this.exited = new Promise((resolve) => child.once('exit', resolve));
     this.port = 0;
+    /** Client ports of all nodes. */
+    this.ports = [];
     this.pid = 0;
     /** Of nodes that the child has started in groups of their own. */
     this.nodePids = [];
@@ -376,6 +378,7 @@ export class Peers {
     this.#running.add(peer);
     const ports = Array.from({ length: Math.max(1, kind.nodes) }, (_, i) => port + i);
     for (const each of ports) await this.#waitFor(each, peer);
+    peer.ports = ports;
     peer.port = ports[0];
     for (const each of ports) await adopt(peer, each);
     peer.control = await Client.open(peer.port);
