@@ -59,9 +59,10 @@ export class Gaps {
     this.#connected = others.filter(({ machineVersion }) => machineVersion > 0).map(({ id }) => id);
   }
 
-  /** True while this node can get new entries. A member that may not campaign keeps the name of a lost leader. */
+  /** True while no entry can pass this node by. A member that may not campaign keeps the name of a lost leader. */
   get #followsLog(): boolean {
     const { engine, group } = this.#server;
+    if (group.others.length === 0) return true;
     if (engine.logFailure !== undefined || group.poison.isStopped) return false;
     return engine.isLeader || this.#connected.includes(engine.leader);
   }

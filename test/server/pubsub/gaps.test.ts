@@ -223,6 +223,18 @@ describe('a node without a leader', () => {
     expect(listener.closing).toBe(true);
   });
 
+  test.each([
+    [3, true],
+    [1, false],
+  ])('is also one of %i members whose log has failed, unless it is alone', (size, isClosed) => {
+    const node = ManualNode.leader();
+    const listener = subscriber(node);
+    node.deliver({ type: 'members', members: node.server.options.members.slice(0, size) });
+    node.deliver({ type: 'log-failed', reason: 'the disk is full', isLasting: false });
+    node.clock.pass(5200);
+    expect(listener.closing).toBe(isClosed);
+  });
+
   test('waits for five election timeouts, if these are long', () => {
     const node = ManualNode.follower('--election-timeout-ms', '2000');
     const listener = subscriber(node);
