@@ -1879,6 +1879,8 @@ const MEANT_BESIDE_8: typeof MEANT = {
   'lolwut version': 'help',
   'config set maxmemory-policy nosuch': 'config-missing',
   'config set maxmemory-samples 0': 'numbers',
+  'multi; publish a b; set k 1; exec': 'pubsub',
+  'multi; spublish a b; exec': 'pubsub',
 };
 /** The error lists the level `nothing`, as in Redis 8.8. */
 const MEANT_BESIDE_7: typeof MEANT = { ...MEANT, 'config set loglevel nosuch': 'config-own' };

@@ -1,8 +1,9 @@
 // Messages between the clients of three nodes, while one of the nodes is killed and comes back.
 // Tier: all
 import { expect, test } from 'vitest';
-import { startCluster } from './lib/cluster.ts';
+import { type Cluster, startCluster } from './lib/cluster.ts';
 import type { TestNode } from './lib/node-process.ts';
+import { olderBuild, VERSION_10_COMMIT } from './lib/older-build.ts';
 import { ConnectionLost, type RespClient } from './lib/resp.ts';
 import { until } from './lib/until.ts';
 
@@ -79,15 +80,66 @@ class Publisher {
 
 const upTo = (last: number, first = 1): number[] => Array.from({ length: last - first + 1 }, (_, i) => first + i);
 
+const allConnected = (cluster: Cluster): Promise<boolean> =>
+  until('every node to reach the others', async () => {
+    const infos = await Promise.all(cluster.nodes.map((node) => node.info()));
+    return infos.every((info) => info.get('raft_members_connected') === '3');
+  });
+
+/** Publishes 1, 2, 3… through the nodes in turn, each after the reply before. Returns the replies. */
+async function publishInTurn(cluster: Cluster, last: number): Promise<Set<unknown>> {
+  const pool = await Promise.all(cluster.nodes.map((node) => node.connect()));
+  const replies = new Set<unknown>();
+  for (const n of upTo(last)) {
+    const pair = await pool[n % pool.length]!.pipeline([
+      ['SET', 'pool', n],
+      ['PUBLISH', 'news', `pool:${n}`],
+    ]);
+    replies.add(pair[1]);
+  }
+  return replies;
+}
+
+const timeoutsOf = (nodes: readonly TestNode[]): Promise<(string | undefined)[]> =>
+  Promise.all(nodes.map(async (node) => (await node.info('stats')).get('pubsub_publish_timeouts')));
+
+test(
+  'a pool over three nodes keeps its order, and each PUBLISH counts all subscribers',
+  { tags: 'timed' },
+  async () => {
+    const cluster = await startCluster();
+    await allConnected(cluster);
+    const listeners = await Promise.all(cluster.nodes.map((node) => Listener.on(node)));
+    const replies = await publishInTurn(cluster, BETWEEN);
+    expect([replies, await timeoutsOf(cluster.nodes)]).toEqual([new Set([3]), ['0', '0', '0']]);
+    await until('all to be heard', () => listeners.every(({ received }) => received.get('pool')?.length === BETWEEN));
+    for (const { received } of listeners) expect(received.get('pool')).toEqual(upTo(BETWEEN));
+    await Promise.all(listeners.flatMap(({ checks }) => checks));
+  },
+);
+
+test(
+  'a member of the release before is not waited for, and all hear all messages',
+  { tags: 'timed' },
+  async (context) => {
+    const main = olderBuild(VERSION_10_COMMIT);
+    if (main === undefined) context.skip(`the git history has no ${VERSION_10_COMMIT}`);
+    const cluster = await startCluster({ cold: true });
+    cluster.node(2).main = main;
+    await cluster.initAndStart();
+    await allConnected(cluster);
+    const listeners = await Promise.all(cluster.nodes.map((node) => Listener.on(node)));
+    const replies = await publishInTurn(cluster, BETWEEN);
+    expect([replies, await timeoutsOf(cluster.nodes)]).toEqual([new Set([1, 2]), ['0', '0', undefined]]);
+    await until('all to be heard', () => listeners.every(({ received }) => received.get('pool')?.length === BETWEEN));
+    for (const { received } of listeners) expect(new Set(received.get('pool'))).toEqual(new Set(upTo(BETWEEN)));
+    await Promise.all(listeners.flatMap(({ checks }) => checks));
+  },
+);
+
 test('published on any node, heard on every node once, in order and after the writes before it, also past kill -9 of the leader', async () => {
   const cluster = await startCluster();
-  // A node sends a message only to the members that it has reached since its start.
-  const allConnected = (): Promise<boolean> =>
-    until('every node to reach the others', async () => {
-      const infos = await Promise.all(cluster.nodes.map((node) => node.info()));
-      return infos.every((info) => info.get('raft_members_connected') === '3');
-    });
-  await allConnected();
+  await allConnected(cluster);
   const killed = await cluster.leader();
   const others = await cluster.followers();
   const [doomed, ...listeners] = await Promise.all([killed, ...others].map((node) => Listener.on(node)));
@@ -102,7 +154,7 @@ test('published on any node, heard on every node once, in order and after the wr
   await more();
   killed.start();
   await killed.waitReady();
-  await allConnected();
+  await allConnected(cluster);
   const late = await Listener.on(killed);
   const back = new Publisher('back', killed);
   await more();
