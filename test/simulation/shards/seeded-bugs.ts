@@ -127,8 +127,8 @@ export const SHARD_BUGS: readonly SeededBug[] = [
     'publications that later ones have overtaken are delivered',
     ['publications'],
     'src/server/pubsub/relay-order.ts',
-    'if (run !== undefined && batch <= run.latest.batch) {',
-    'if (run !== undefined && batch === run.latest.batch) {',
+    'return relayed === run.latest;',
+    'return relayed === run.latest || batch < run.latest.batch;',
     { nodes: 3, faults: ['pause', 'stall-engine', 'transfer'], faultGapMs: 300, workload: { clients: 0 } },
   ),
   {
