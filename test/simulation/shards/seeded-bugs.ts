@@ -129,7 +129,7 @@ export const SHARD_BUGS: readonly SeededBug[] = [
     'src/server/pubsub/relay-order.ts',
     'return relayed === run.latest;',
     'return relayed === run.latest || batch < run.latest.batch;',
-    { nodes: 3, faults: ['pause', 'stall-engine', 'transfer'], faultGapMs: 300, workload: { clients: 0 } },
+    { nodes: 3, faults: [], chaosMs: 6000, workload: { clients: 0 } },
   ),
   {
     name: 'shards: a copy takes its place without a fence',
