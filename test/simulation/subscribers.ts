@@ -1,16 +1,18 @@
 // Subscribers that stay on their nodes, and publishers that change nodes with each message, as a pool does.
 //
 // A node is *in touch* with a publisher's node if that one has seen it connected during the whole PUBLISH, and has not
-// skipped it since it connected. A subscriber is *owed* each acknowledged message that was sent after it had subscribed.
+// skipped it since it connected. A subscriber is *owed* each acknowledged message that was sent after it had
+// subscribed.
 //
 // Rules:
 // - No subscriber gets a message twice.
 // - When PUBLISH answers, the subscribers of all nodes in touch have the message. The count includes them, and nobody
 //   who does not have it.
-// - No subscriber gets a later message of the same process while it is owed one. That also holds among scripts' messages.
+// - No subscriber gets a later message of the same process while it is owed one. That also holds among scripts'
+//   messages.
 // - No message overtakes an acknowledged one that both its sender's node and the subscriber's node had received.
-// - Once the faults stop, each subscriber gets all that it is owed, or is closed. Not promised: a message whose node was
-//   out of touch with the subscriber's, and has ended since.
+// - Once the faults stop, each subscriber gets all that it is owed, or is closed. Not promised: a message whose node
+//   was out of touch with the subscriber's, and has ended since.
 import { Prng } from '../../src/base/prng.ts';
 import { plain, ReplyParser } from '../../src/resp/reply-parser.ts';
 import { decodePubSubMessage } from '../../src/server/pubsub/messages.ts';

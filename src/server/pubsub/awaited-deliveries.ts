@@ -1,5 +1,5 @@
-// Publications whose publishers wait for the count of subscribers on all nodes, and how far each node has got. This node
-// is one of them.
+// Publications whose publishers wait for the count of subscribers on all nodes, and how far each node has got. This
+// node is one of them.
 //
 // What must hold:
 // - A wait ends once, in the order of the numbers: when all awaited nodes have delivered, or after WAIT_MS_MAX.

@@ -4,9 +4,9 @@
 // What must hold:
 // - Each publication of a sender's boot is delivered once, in the order of the numbers. No client gets it before this
 //   node has applied the log up to its index.
-// - Waiting publications are in the order of their indexes, and those of one index in the order of their arrival. A node
-//   gives its own publications no lower index than any that it has received. So no publication overtakes one that both
-//   its sender and this node had received before.
+// - Waiting publications are in the order of their indexes, and those of one index in the order of their arrival. A
+//   node gives its own publications no lower index than any that it has received. So no publication overtakes one that
+//   both its sender and this node had received before.
 // - `onGap` is called before any publication is delivered that follows a lost one of its node.
 import { MiB } from '../../base/limits.ts';
 import type { Publication, Publications, Report, Rumour } from './messages.ts';

@@ -26,7 +26,7 @@ export interface Relayed {
 }
 
 export interface Publication {
-  /** Log index up to which, or into which, the sender had applied the log; at least that of any that it had received. */
+  /** Log index up to which, or into which, the sender had applied the log, or a higher one that it received. */
   readonly index: number;
   /** lost: no message, but the notice that another cluster has dropped some. */
   readonly kind: PublicationKind | 'lost';

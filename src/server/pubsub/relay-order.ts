@@ -1,6 +1,6 @@
 // Keeps the order of publications that come from another cluster. Their sender may change to another node of this one
-// at any time, may send a batch again, and two nodes' publications reach a third in any order. So the sender numbers its
-// batches, and each node drops a batch that it has had, or that a later one has overtaken.
+// at any time, may send a batch again, and two nodes' publications reach a third in any order. So the sender numbers
+// its batches, and each node drops a batch that it has had, or that a later one has overtaken.
 //
 // What must hold: no batch is admitted twice or behind a later one, and `onGap` is called for one that is missed.
 import type { Relayed } from './messages.ts';

@@ -1,5 +1,5 @@
-// Three manual nodes whose engines are joined by links that a test can hold up, cut and mend. Each has a log of its own,
-// which a test advances with `noop`.
+// Three manual nodes whose engines are joined by links that a test can hold up, cut and mend. Each has a log of its
+// own, which a test advances with `noop`.
 import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import { BOOT, ManualNode, type ManualSocket } from '../manual-node.ts';
 
