@@ -23,6 +23,7 @@ import type { CommandDeclaration } from './declaration.ts';
 import type { Effects } from './effects/effects.ts';
 import { Publishing } from './holdfast/publishing.ts';
 import type { MachinePart } from './machine-part.ts';
+import { type CommandClock, RecordClock } from './record-clock.ts';
 import { ALWAYS_WRITABLE, EVERY_SLOT, type Redirect, type RoleRules, type SlotRules } from './rules.ts';
 import type { Scripting } from './scripting/state.ts';
 import { Stamps } from './stamps.ts';
@@ -91,6 +92,10 @@ export class CommandContext {
   command: CommandDeclaration | undefined = undefined;
   /** apply: log time of the entry. read: log time at which deadlines are judged. */
   nowMs = 0;
+  /** Source of TIME. apply: the machine's. read: the node's. */
+  clock: CommandClock = new RecordClock();
+  /** TIME of the running script; 0 until it asks. */
+  scriptTimeUs = 0;
   /** apply: the record is an import, whose source deletes expired keys and fields itself. Deadlines are ignored. */
   isImported = false;
   /** apply: the record is a node's own, not a client's. */

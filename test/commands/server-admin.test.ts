@@ -24,7 +24,9 @@ describe('server commands', () => {
   });
 
   test('TIME is seconds and microseconds', () => {
-    expect(new SessionHarness().run('time')).toEqual(['1700000000', '123000']);
+    const harness = new SessionHarness();
+    harness.context.clock = { lastUs: 0, nowUs: () => 1_700_000_000_123_456 };
+    expect(harness.run('time')).toEqual(['1700000000', '123456']);
   });
 
   test('WAIT answers at once when enough members have it, and inside EXEC', () => {

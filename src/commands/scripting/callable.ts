@@ -3,6 +3,7 @@
 // itself reply a constant or are refused.
 import { pong } from '../connection/commands.ts';
 import type { CommandContext } from '../context.ts';
+import { replyTime } from '../record-clock.ts';
 import { waitAofInScript, waitInScript } from '../server/admin.ts';
 import { withoutEntries } from '../server/command-log.ts';
 import { debugProtocol } from '../server/debug.ts';
@@ -91,11 +92,9 @@ const SAME_EVERYWHERE: ReadonlySet<string> = new Set([
 export const repliesAlikeEverywhere = (read: CommandSpec, fullName: string): boolean =>
   read.repliesAlike === true || SAME_EVERYWHERE.has(fullName);
 
-/** Replies the log's time: all calls in a script see the same moment, as in Redis. */
-function time({ reply, nowMs }: CommandContext): void {
-  reply.array(2);
-  reply.bulkInteger(Math.floor(nowMs / 1000));
-  reply.bulkInteger((nowMs % 1000) * 1000);
+/** Replies the same moment to all calls of a script, as Redis does. */
+function time(context: CommandContext): void {
+  replyTime(context.reply, (context.scriptTimeUs ||= context.clock.nowUs(context)));
 }
 
 /** Holds until the script ends. */

@@ -87,6 +87,8 @@ export class ScriptCalls {
     context.mode = outer.mode;
     context.db = outer.db;
     context.nowMs = outer.nowMs;
+    context.clock = outer.clock;
+    context.scriptTimeUs = 0;
     context.isImported = outer.isImported;
     context.logTimeMs = outer.logTimeMs;
     context.entryIndex = outer.entryIndex;

@@ -6,6 +6,7 @@ import type { RaftStatus, SessionApi } from '../api.ts';
 import { integerOrReply } from '../connection/commands.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
+import { replyTime } from '../record-clock.ts';
 import { family, type CommandSpec } from '../spec.ts';
 
 function info({ args, reply, server, session }: CommandContext): void {
@@ -52,11 +53,8 @@ function role({ reply, server, session }: CommandContext): void {
   }
 }
 
-function time({ reply, server }: CommandContext): void {
-  const ms = server.wallMs();
-  reply.array(2);
-  reply.bulkInteger(Math.floor(ms / 1000));
-  reply.bulkInteger((ms % 1000) * 1000);
+function time(context: CommandContext): void {
+  replyTime(context.reply, context.clock.nowUs(context));
 }
 
 function shutdown({ args, reply, server, session }: CommandContext): void {
@@ -229,7 +227,7 @@ export const serverAdminCommands: readonly CommandSpec[] = [
     arity: 1,
     flags: ['loading', 'stale', 'fast'],
     since: '2.6.0',
-    summary: "This node's clock",
+    summary: 'The current time, in seconds and microseconds',
     handler: time,
   }),
   command('shutdown', {

@@ -106,7 +106,9 @@ function handleAdd(context: CommandContext): void {
   if (key === 0) last.fill(0);
   else copyId(streams.words(key), streams.root(key) + LAST_ID, last, 0);
   if (compareIds(last, 0, ID_MAX, 0) === 0) return reply.error(exhausted);
-  if (!settleId(id, options.idForm, last, context.nowMs)) return reply.error(smallId);
+  // TIME may be ahead of log time. A consumer that reads from such a time on must not miss this entry.
+  const nowMs = Math.max(context.nowMs, Math.floor(context.clock.lastUs / 1000));
+  if (!settleId(id, options.idForm, last, nowMs)) return reply.error(smallId);
   let h = key;
   if (key === 0) h = streams.createAs(db, args, 1, settings);
   else streams.begin(db, key);

@@ -28,6 +28,7 @@ import { Errors } from '../../commands/errors.ts';
 import { Publishing } from '../../commands/holdfast/publishing.ts';
 import type { MachinePart, SavedParts } from '../../commands/machine-part.ts';
 import { dropIdleParts, dropTransfer } from '../../commands/parts/hidden.ts';
+import { RECORD_CLOCK, RecordClock } from '../../commands/record-clock.ts';
 import type { SlotRules } from '../../commands/rules.ts';
 import { Scripting } from '../../commands/scripting/state.ts';
 import { Stamps } from '../../commands/stamps.ts';
@@ -96,6 +97,7 @@ export class Machine implements MachineHost {
   readonly stamps = new Stamps();
   readonly scripting: Scripting;
   readonly users = new Users();
+  readonly clock = new RecordClock();
   readonly definitions = new Definitions(this.stamps);
   /** All state beside keyspace and settings: the parts above, then the features'. */
   readonly parts = new Registry<MachinePart>();
@@ -177,6 +179,7 @@ export class Machine implements MachineHost {
     }))
       this.parts.add(new Key<MachinePart>(name), part);
     this.parts.add(DEFINITIONS, this.definitions);
+    this.parts.add(RECORD_CLOCK, this.clock);
     for (const { install } of definition.features) {
       const rules = install?.(this) ?? {};
       for (const name of Object.keys(rules) as Array<keyof ApplyRules>)
@@ -392,6 +395,7 @@ export class Machine implements MachineHost {
     this.#context = new CommandContext(keyspace, this.settings, this.#args, this.#nullReply, this.#random);
     this.#context.mode = 'apply';
     this.#context.stamps = this.stamps;
+    this.#context.clock = this.clock;
     this.#context.publishing = this.publishing;
     this.#context.scripting = this.scripting;
     this.#context.users = this.users;
@@ -563,6 +567,8 @@ export class Machine implements MachineHost {
       if (spec.class === 'write') this.commandsApplied++;
       context.repliesToClient = sink !== undefined;
     } else {
+      // The command may ask for TIME on its client's node, so every node counts the record.
+      this.clock.nowUs(context);
       if (sink === undefined) return;
       context.attach(sink.session(), sink.server());
       context.random = this.#localRandom;

@@ -17,6 +17,7 @@ import type { Reply } from '../../resp/reply.ts';
 import { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { expiredKey, type ExpiredKey } from '../expiry.ts';
 import type { ServerHost } from '../host.ts';
+import { ReadClock } from './read-clock.ts';
 import type { SessionView } from './session-view.ts';
 import type { QueuedCommands } from './transaction.ts';
 
@@ -32,6 +33,7 @@ export class LocalCommands {
   readonly #emptyKeyspace: Keyspace;
   readonly #readArgs = new Args();
   readonly #random: Prng;
+  readonly #clock: ReadClock;
   #expired: ExpiredKey[] = [];
   #expiredAtMs = 0;
   /** Arguments and session of the running session command; WATCH reads them. */
@@ -42,6 +44,7 @@ export class LocalCommands {
     this.#server = server;
     const { entropy, config } = server.options;
     this.#random = new Prng(entropy.uint32(), entropy.uint32());
+    this.#clock = new ReadClock(server);
     this.#emptyKeyspace = new Keyspace({
       databases: config.values.databases,
       types: coreTypes,
@@ -187,6 +190,7 @@ export class LocalCommands {
         this.#expired.push(expiredKey(keyspace, database.number, key));
       };
       context.onGone = (database, key) => this.#server.expiry.meet(keyspace, database.number, key);
+      context.clock = this.#clock;
       context.parts = machine.parts;
       context.scripting = machine.scripting;
       context.users = machine.users;

@@ -1,6 +1,7 @@
 // Subcommands of HOLDFAST for a standby: FOLLOW, PROMOTE and FOLLOWING for operators, PULL and LINK for the other
 // cluster, STEP for this one's nodes.
 import { must } from '../../../base/assert.ts';
+import { QUEUES_MACHINE_VERSION } from '../../../base/machine-version.ts';
 import { IMPLIED_SETTINGS, isReplicatedSettingValue, isSettingAt } from '../../../base/replicated-settings.ts';
 import { replyOutcome, replyOutcomeLater } from '../../../commands/common/reply-forms.ts';
 import type { CommandContext } from '../../../commands/context.ts';
@@ -9,6 +10,7 @@ import { DEFINITIONS, DEFINITIONS_SINCE } from '../../../commands/definitions.ts
 import { noEvents } from '../../../commands/effects/events.ts';
 import { changesNoKey } from '../../../commands/effects/propagation.ts';
 import { Errors } from '../../../commands/errors.ts';
+import { RECORD_CLOCK } from '../../../commands/record-clock.ts';
 import { family, type CommandSpec } from '../../../commands/spec.ts';
 import type { Args } from '../../../resp/args.ts';
 import type { Reply } from '../../../resp/reply.ts';
@@ -164,6 +166,8 @@ function step(context: CommandContext): string | undefined {
     const refusal = clusterRole.step(args.integer(2), change);
     if (refusal !== undefined) return refusal;
     if (ids !== undefined) beginIdsOfStep(ids, change, horizonMs());
+    if (change.kind === 'page' && machineVersion >= QUEUES_MACHINE_VERSION)
+      context.parts.get(RECORD_CLOCK).raiseTo(change.head.timeUs ?? 0);
     if (change.kind === 'copy') context.parts.get(DEFINITIONS).clear();
     context.isImported = true;
     context.onStepError = (text) => {

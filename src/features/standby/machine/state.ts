@@ -246,6 +246,8 @@ export interface PageHead {
   readonly position?: Position | undefined;
   readonly epoch: number;
   readonly asOfMs: number;
+  /** Latest TIME that a record of the primary has had, if any. It may be ahead of `asOfMs`. */
+  readonly timeUs?: number | undefined;
   /** 0 exactly if no change is left. */
   readonly behindEntries: number;
   /** Set on the first page of a copy: memory of all values. */
@@ -260,6 +262,7 @@ const isHead = shape({
   position: optional(isPosition),
   epoch: isCount,
   asOfMs: isCount,
+  timeUs: optional(isCount),
   behindEntries: isCount,
   dataBytes: optional(isCount),
   handover: optional(isHandover),

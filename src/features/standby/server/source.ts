@@ -196,8 +196,9 @@ export class StandbySource implements ApplyObserver {
     if (to === undefined) return { epoch, asOfMs, behindEntries: 0 };
     const position = { cluster: this.#server.options.clusterId, index: to.index, record: to.record };
     const end = this.#end;
-    if (isSamePlace(to, end)) return { position, epoch, asOfMs, behindEntries: 0, handover };
-    return { position, epoch, asOfMs, behindEntries: Math.max(1, end.index - to.index) };
+    const timeUs = this.#server.engine.machine.clock.lastUs || undefined;
+    if (isSamePlace(to, end)) return { position, epoch, asOfMs, timeUs, behindEntries: 0, handover };
+    return { position, epoch, asOfMs, timeUs, behindEntries: Math.max(1, end.index - to.index) };
   }
 
   #changesFrom(from: LogPlace, nowMs: number): OfferedPage[] | string {
