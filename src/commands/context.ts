@@ -305,13 +305,16 @@ export class CommandContext {
   lookupWrite(i: number, db: Database = this.db): Handle {
     const { args } = this;
     const key = db.find(args.bytes, args.starts[i]!, args.ends[i]!);
-    if (key === 0) return 0;
-    if (db.isExpired(key, this.overMs)) {
-      this.effects?.noteExpiry(this, db.number, key, this.overMs);
-      this.keyspace.removeExpired(db, key, this.overMs);
-      return 0;
-    }
+    if (key === 0 || this.removeIfExpired(db, key)) return 0;
     this.keyspace.touch(key);
     return key;
+  }
+
+  /** apply: deletes the key if it has expired, with the effects of an expiry. Returns whether it had. */
+  removeIfExpired(db: Database, key: Handle): boolean {
+    if (!db.isExpired(key, this.overMs)) return false;
+    this.effects?.noteExpiry(this, db.number, key, this.overMs);
+    this.keyspace.removeExpired(db, key, this.overMs);
+    return true;
   }
 }

@@ -51,7 +51,7 @@ describe('served', () => {
   });
 
   test('not by an expired key, which stays until a command meets it', () => {
-    const node = ManualNode.leader('--enable-debug-command', 'yes');
+    const node = ManualNode.leader('--enable-debug-command', 'yes', '--reply-forms', 'redis-8');
     const [client] = waiting(node, 'BLPOP a 0');
     const writer = node.connect();
     send(node, writer, 'DEBUG SET-ACTIVE-EXPIRE 0', 'SELECT 1', 'RPUSH a old', 'PEXPIRE a 1');

@@ -13,7 +13,7 @@ import { ENTRY_HEADER_BYTES, EntryKind, entryKind, entryMachineVersion, entryRec
 import { errorText } from '../../base/errors.ts';
 import { RECORD_BYTES_MAX } from '../../base/limits.ts';
 import type { LogPlace } from '../../base/log-place.ts';
-import { MACHINE_VERSION } from '../../base/machine-version.ts';
+import { MACHINE_VERSION, QUEUES_MACHINE_VERSION } from '../../base/machine-version.ts';
 import { Prng } from '../../base/prng.ts';
 import { SERVING } from '../../base/record-envelope.ts';
 import { Key, Registry } from '../../base/registry.ts';
@@ -402,6 +402,9 @@ export class Machine implements MachineHost {
     this.#context.parts = this.parts;
     this.#context.slots = this.slots;
     this.#context.role = this.role;
+    keyspace.expireBeforeOverwrite(
+      (db, key) => this.isApplying && this.version >= QUEUES_MACHINE_VERSION && this.#context!.removeIfExpired(db, key),
+    );
   }
 
   #applyRecords(entry: Uint8Array, index: number, sink: ApplySink, bytes: number): boolean {

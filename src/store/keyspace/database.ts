@@ -228,9 +228,10 @@ export class Database extends KeyTable {
     const isVolatile = expiryMs !== NO_EXPIRY;
     let old = dictionary.find(this.keys, 0, hash, key, kStart, kEnd);
     if (old !== 0 && records.kind(old) !== undefined) {
-      this.remove(old);
+      if (!this.#removeIfExpired(old, expiryMs)) this.remove(old);
       old = 0;
     }
+    if (old !== 0 && records.isVolatile(old) && this.#removeIfExpired(old, expiryMs)) old = 0;
     const { changes } = this.internals;
     if (changes !== undefined && old !== 0 && records.type(old) !== ValueType.string)
       changes.retyped?.(this.number, old);
@@ -269,6 +270,13 @@ export class Database extends KeyTable {
     }
     this.#fill(h, encoding, value, vStart, vEnd, expiryMs);
     return h;
+  }
+
+  /** Returns true if the key had expired, and is gone. A key that keeps its deadline is left to expire by that. */
+  #removeIfExpired(h: Handle, nextExpiryMs: number): boolean {
+    const { records, removeIfExpired } = this.internals;
+    const keepsDeadline = nextExpiryMs !== NO_EXPIRY && nextExpiryMs === records.expiryMs(h);
+    return !keepsDeadline && removeIfExpired?.(this.number, h) === true;
   }
 
   /**

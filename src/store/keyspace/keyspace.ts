@@ -195,6 +195,14 @@ export class Keyspace {
     this.#internals.changes?.swapped(a, b);
   }
 
+  /**
+   * Sets the function that judges a visible key which may have expired, before a string overwrites it. It returns true if
+   * it has removed the key. Only strings are written without a lookup, which deletes an expired key.
+   */
+  expireBeforeOverwrite(removeIfExpired: (db: Database, key: Handle) => boolean): void {
+    this.#internals.removeIfExpired = (db, key) => db < this.databases && removeIfExpired(this.database(db), key);
+  }
+
   /** Adds or removes a listener for changes of keys. */
   listen(listener: KeyChanges, isListening: boolean): void {
     const others = this.#listeners.filter((other) => other !== listener);
