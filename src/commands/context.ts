@@ -146,6 +146,8 @@ export class CommandContext {
   hasScriptWritten = false;
   /** apply: memory was short when the record was accepted. For scripts, since only some need more. */
   isShortOfMemory = false;
+  /** apply: memory was short because the segments were full. */
+  areSegmentsFull = false;
   /**
    * apply: there were fewer members than min-replicas-to-write of the client's node. For scripts, since only some
    * write.

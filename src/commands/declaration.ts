@@ -136,6 +136,11 @@ interface CommandTraits {
   readonly events?: EventRule;
   /** Read that replies the same on every node, so that scripts may call it. scripting/callable.ts lists Redis's own. */
   readonly repliesAlike?: boolean;
+  /**
+   * Write with the flag `denyoom` that only moves an element. It passes above maxmemory and the ceiling, since workers
+   * take their jobs by it and nothing else would free the memory. Full segments refuse it.
+   */
+  readonly onlyMoves?: boolean;
   /** Write that is accepted even when the leader's log is full, since it helps to shorten it. */
   readonly essential?: boolean;
   /** Version that every member must run before the command is accepted, if not the first. */

@@ -97,6 +97,7 @@ function specOf(
     isPortable: fields.isPortable,
     events: fields.events,
     repliesAlike: fields.repliesAlike,
+    onlyMoves: fields.onlyMoves,
     essential: fields.essential,
     machineVersion: fields.machineVersion,
     laterOptions: fields.laterOptions,

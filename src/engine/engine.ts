@@ -91,6 +91,8 @@ export class Engine implements ApplyHost {
   readonly unappliedBytes = (): number => this.#proposals.bytes + this.#forwards.bytes + this.#batch.recordBytes;
   /** Returns true when the leader has no memory for growing writes, and nothing to evict. Set by the server. */
   isOutOfMemory = (): boolean => false;
+  /** Returns true when the reason is that the segments are full. Set by the server. */
+  areSegmentsFull = (): boolean => false;
   /** Memory of what this node derives from the data, such as indexes. It counts before the log, and never in apply. */
   derivedBytes = 0;
   /** Returns the error for a forwarded write that is refused for that reason. Set by the server. */
@@ -253,7 +255,7 @@ export class Engine implements ApplyHost {
     const isShortOfMemory = runsScripts && this.isOutOfMemory();
     if (batch.count === 0) this.#batchOpenedMs = this.#options.clock.monotonicMs();
     batch.begin(kind, protocol, db, this.#options.origin, session, sequence, user);
-    if (isShortOfMemory) batch.markShortOfMemory();
+    if (isShortOfMemory) batch.markShortOfMemory(this.areSegmentsFull(), this.machine.version);
     if (runsScripts && this.isShortOfReplicas()) batch.markShortOfReplicas();
     return batch;
   }
@@ -559,7 +561,9 @@ export class Engine implements ApplyHost {
     if (this.#batch.count + count > BATCH_RECORDS_MAX) this.flushNow();
     if (this.#batch.count === 0) this.#batchOpenedMs = this.#options.clock.monotonicMs();
     this.#batch.append(
-      isOutOfMemory ? withoutGrowth(records, count, this.machine, this.outOfMemoryError()) : records,
+      isOutOfMemory
+        ? withoutGrowth(records, count, this.machine, this.outOfMemoryError(), this.areSegmentsFull())
+        : records,
       count,
     );
     if (this.#batch.recordBytes >= BATCH_TARGET_BYTES) this.flush();

@@ -2,7 +2,7 @@
 // whose apply tells the client; so replies keep their order. All others are taken, marked as short of memory for the
 // scripts in them.
 import { RECORD_BYTES_MAX } from '../base/limits.ts';
-import type { CommandTable } from '../commands/table.ts';
+import { isRefusedForMemory } from '../commands/memory-shortage.ts';
 import { Args } from '../resp/args.ts';
 import { parseMultibulk, parseRequestInto } from '../resp/multibulk.ts';
 import type { Machine } from './machine/machine.ts';
@@ -17,11 +17,8 @@ const view = new RecordView();
 const args = new Args();
 const encoder = new TextEncoder();
 
-function mayGrow(table: CommandTable): boolean {
-  return table.lookup(args)?.flags.includes('denyoom') === true;
-}
-
-function execMayGrow({ bytes, payload, end }: RecordView, table: CommandTable): boolean {
+/** `mayGrow` judges the command in `args`. */
+function execMayGrow({ bytes, payload, end }: RecordView, mayGrow: () => boolean): boolean {
   const reader = new PayloadReader(bytes, payload, end);
   reader.uint53();
   const watched = reader.uint32();
@@ -34,15 +31,25 @@ function execMayGrow({ bytes, payload, end }: RecordView, table: CommandTable): 
   for (let at = reader.position, i = 0; i < commands; i++) {
     at = parseMultibulk(args, bytes, at, end, 0x7fff_ffff, RECORD_BYTES_MAX);
     if (at === -1) return false;
-    if (mayGrow(table)) return true;
+    if (mayGrow()) return true;
   }
   return false;
 }
 
 /** Returns as many records as it is given. */
-export function withoutGrowth(records: Uint8Array, count: number, machine: Machine, error: string): Uint8Array {
+export function withoutGrowth(
+  records: Uint8Array,
+  count: number,
+  machine: Machine,
+  error: string,
+  areSegmentsFull: boolean,
+): Uint8Array {
   const { table, version } = machine;
   if (version < REFUSED_MACHINE_VERSION) return records;
+  const mayGrow = (): boolean => {
+    const spec = table.lookup(args);
+    return spec !== undefined && isRefusedForMemory(spec, areSegmentsFull);
+  };
   const kept = new RecordBuilder(0, records.length);
   for (let at = 0, i = 0; i < count; i++) {
     view.read(records, at, records.length);
@@ -50,14 +57,14 @@ export function withoutGrowth(records: Uint8Array, count: number, machine: Machi
     const isExec = view.kind === RecordKind.exec;
     const isCommand = view.kind === RecordKind.command && parseRequestInto(args, records, view.payload, view.end);
     const isRepeated = view.hasId && machine.ids.has(view.user, records, view.idStart, view.payload);
-    if (!isRepeated && (isExec ? execMayGrow(view, table) : isCommand && mayGrow(table))) {
+    if (!isRepeated && (isExec ? execMayGrow(view, mayGrow) : isCommand && mayGrow())) {
       const text = encoder.encode(isExec ? `EXECABORT Transaction discarded because of: ${error}` : error);
       kept.begin(RecordKind.refused, view.protocol, view.db, view, view.session, view.sequence);
       kept.put(text, 0, text.length);
       kept.end();
     } else {
       kept.append(records.subarray(view.start, view.end), 1);
-      if (version >= SCRIPTS_MACHINE_VERSION) kept.markShortOfMemory();
+      if (version >= SCRIPTS_MACHINE_VERSION) kept.markShortOfMemory(areSegmentsFull, version);
     }
   }
   return kept.bytes.subarray(0, kept.length);

@@ -3,6 +3,7 @@
 //
 // What must hold: waiting writes are tried again as soon as there is room, in order of arrival.
 import { Errors } from '../commands/errors.ts';
+import { isRefusedForMemory } from '../commands/memory-shortage.ts';
 import type { CommandSpec } from '../commands/spec.ts';
 import type { Args } from '../resp/args.ts';
 import type { Eviction } from './eviction.ts';
@@ -27,6 +28,8 @@ function growingBytes({ mayGrow, bytes }: Transaction, spec: CommandSpec, args: 
   if (spec.name === 'exec') return mayGrow ? bytes : 0;
   return spec.flags.includes('denyoom') ? sizeOf(args) : 0;
 }
+
+const isRefusedAtLimit = (spec: CommandSpec): boolean => isRefusedForMemory(spec, false);
 
 export interface MemoryJudges {
   /** Judges by maxmemory. */
@@ -58,6 +61,13 @@ export class MemoryGate<W extends WritingSession> {
     const bytes = growingBytes(transaction, spec, args);
     if (bytes === 0) return undefined;
     if (this.#eviction.segmentsAreFull) return Errors.segmentsFull;
+    // A move is judged too, so that keys are evicted for it.
+    const error = this.#limitError(db, bytes);
+    if (error === undefined) return undefined;
+    return (spec.name === 'exec' ? transaction.some(isRefusedAtLimit) : isRefusedAtLimit(spec)) ? error : undefined;
+  }
+
+  #limitError(db: number, bytes: number): string | undefined {
     if (this.#ceiling.isFull(bytes)) return this.#ceilingError();
     if (this.#eviction.isFull(bytes)) return Errors.oom;
     for (const cache of this.#caches) if (cache.covers(db) && cache.isFull(bytes)) return Errors.oom;

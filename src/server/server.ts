@@ -197,9 +197,11 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     // The forwarding node has judged the write too, but perhaps by old figures, and only the leader evicts.
     engine.isOutOfMemory = () => {
       if (engine.isLeader) for (const cache of caches) cache.evictIfNeeded();
-      return eviction.isFull(0) || ceiling.isFull(0);
+      return eviction.isFull(0) || ceiling.isFull(0) || eviction.segmentsAreFull;
     };
-    engine.outOfMemoryError = () => (ceiling.isFull(0) ? this.ceiling.error : Errors.oom);
+    engine.areSegmentsFull = () => eviction.segmentsAreFull;
+    engine.outOfMemoryError = () =>
+      eviction.segmentsAreFull ? Errors.segmentsFull : ceiling.isFull(0) ? this.ceiling.error : Errors.oom;
     this.expiry = new Expiry(engine, entropy, clock, () => config.values['active-expire-effort']);
     this.memory = new MemoryGate(
       { eviction, caches, ceiling },

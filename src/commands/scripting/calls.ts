@@ -13,6 +13,7 @@ import { Errors } from '../errors.ts';
 import { namesOnlyWord } from '../keys/scan.ts';
 import { NAN_TEXT } from '../lua/numbers.ts';
 import { LuaTable, type LuaValue } from '../lua/values.ts';
+import { scriptMemoryError } from '../memory-shortage.ts';
 import type { CommandSpec } from '../spec.ts';
 import type { CommandTable } from '../table.ts';
 import { type Callable, CallableCommands } from './callable.ts';
@@ -90,6 +91,7 @@ export class ScriptCalls {
     context.clock = outer.clock;
     context.scriptTimeUs = 0;
     context.isImported = outer.isImported;
+    context.areSegmentsFull = outer.areSegmentsFull;
     context.logTimeMs = outer.logTimeMs;
     context.entryIndex = outer.entryIndex;
     context.machineVersion = outer.machineVersion;
@@ -229,7 +231,10 @@ export class ScriptCalls {
     if (elsewhere !== undefined || !callable.mayWrite) return elsewhere;
     if (run.isReadOnly) return Refusal.readOnly;
     if (run.isShortOfReplicas && !run.hasWritten) return Errors.noReplicas;
-    if (run.isShortOfMemory && !run.hasWritten && callable.needsMemory) return Errors.oom;
+    if (run.isShortOfMemory && !run.hasWritten && callable.needsMemory) {
+      const error = scriptMemoryError(context, spec);
+      if (error !== undefined) return error;
+    }
     run.hasWritten = true;
     run.budget.spend(WRITE_STEPS);
     return undefined;

@@ -440,6 +440,7 @@ export class Machine implements MachineHost {
       context.isImported = false;
       context.isOwnRecord = record.session === 0;
       context.isShortOfMemory = record.isShortOfMemory;
+      context.areSegmentsFull = record.areSegmentsFull;
       context.isShortOfReplicas = record.isShortOfReplicas;
       context.user = record.session === 0 ? undefined : this.users.restricted(record.user);
       context.random.reseed(index, term * 0x1_0000 + number);

@@ -6,7 +6,8 @@
 //   4     1   kind (RecordKind); bit 7, set only by the members' refusal (src/base/record-envelope.ts): waiting clients
 //             are not served
 //   5     1   RESP protocol of the client, 2 or 3; bit 7, from machine version 5 on: the record has an id;
-//             bit 6, from version 6 on: bit 14 of the user's number, which is set only for another shard
+//             bit 6, from version 6 on: bit 14 of the user's number, which is set only for another shard;
+//             bit 5, from version 11 on: memory was short because the segments were full
 //   6     2   database number
 //   8     2   origin: raft id of the node whose client sent the record
 //  10     2   from machine version 3 on:
@@ -31,6 +32,7 @@
 // Valid: lengths add up exactly. The leader wrote them and the CRC covers them, so a fault here is a broken invariant.
 import { assert } from '../../base/assert.ts';
 import { arbitraryBytes } from '../../base/bytes.ts';
+import { QUEUES_MACHINE_VERSION } from '../../base/machine-version.ts';
 import {
   HAS_ID,
   payloadAt,
@@ -43,6 +45,8 @@ import {
 import { readUint32, readUint53, writeUint32, writeUint53 } from '../../base/uint.ts';
 
 export const NO_WATCH = Number.MAX_SAFE_INTEGER;
+/** Flag in a record's protocol byte. */
+const SEGMENTS_FULL = 0x20;
 
 export const RecordKind = {
   command: 1,
@@ -107,6 +111,7 @@ export class RecordView {
   session = 0;
   sequence = 0;
   isShortOfMemory = false;
+  areSegmentsFull = false;
   isShortOfReplicas = false;
   /** Number of the client's user. */
   user = 0;
@@ -142,6 +147,7 @@ export class RecordView {
     this.db = bytes[start + 6]! | (bytes[start + 7]! << 8);
     this.node = bytes[start + 8]! | (bytes[start + 9]! << 8);
     this.isShortOfMemory = (bytes[start + 10]! & 1) !== 0;
+    this.areSegmentsFull = (bytes[start + 5]! & SEGMENTS_FULL) !== 0;
     this.isShortOfReplicas = (bytes[start + 10]! & 2) !== 0;
     this.user = userAt(bytes, start);
     this.boot = readUint32(bytes, start + 12);
@@ -272,8 +278,10 @@ export class RecordBuilder {
   }
 
   /** Marks the open record, or the last one appended alone. */
-  markShortOfMemory(): void {
+  markShortOfMemory(areSegmentsFull: boolean, machineVersion: number): void {
     this.bytes[this.#recordStart + 10]! |= 1;
+    if (areSegmentsFull && machineVersion >= QUEUES_MACHINE_VERSION)
+      this.bytes[this.#recordStart + 5]! |= SEGMENTS_FULL;
   }
 
   /** Marks the open record, or the last one appended alone. */

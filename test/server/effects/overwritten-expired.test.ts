@@ -105,7 +105,10 @@ test.each([
   ['PSETEX k 100000 w', ['set', 'expire']],
   ['MSET k w', ['set']],
   ['MSETEX 1 k w EX 100', ['expire', 'set']],
-  [['EVAL', "redis.call('SETEX', 'k', 100, 'w')", 0], ['set', 'expire']],
+  [
+    ['EVAL', "redis.call('SETEX', 'k', 100, 'w')", 0],
+    ['set', 'expire'],
+  ],
 ])('%s makes a new key of an expired one, whatever its type', (command, own) => {
   const observed = new Observed();
   for (const create of ['SET k v', 'HSET k f v', 'RPUSH k v']) {
