@@ -236,6 +236,14 @@ describe('XREAD', () => {
     expect(send(node, client!, 'PING')).toBe('+PONG\r\n');
   });
 
+  test('gets the entries of all streams that grew together, which its next read from $ would miss', () => {
+    const node = ManualNode.leader();
+    const [client] = waiting(node, 'XREAD BLOCK 0 STREAMS x idle y $ $ $');
+    send(node, node.connect(), 'MULTI', 'XADD y 1-1 f b', 'XADD x 2-1 f a', 'EXEC');
+    const streams = [entries('x', entry('2-1', 'f', 'a')), entries('y', entry('1-1', 'f', 'b'))];
+    expect(client!.take()).toBe(`*2\r\n${streams.map((one) => one.slice('*1\r\n'.length)).join('')}`);
+  });
+
   test('a command behind it waits for its answer, in order', () => {
     const node = ManualNode.leader();
     const client = node.connect();

@@ -84,7 +84,10 @@ function handleRead(context: CommandContext): void {
   }
 }
 
-/** Waits for the first stream that gets an entry. */
+/**
+ * Waits until a stream gets an entry, and then replies all streams that have some. A client goes on from `$` in a stream
+ * that the reply leaves out, and would never see its entries.
+ */
 function waitForMore(
   context: CommandContext,
   { blockMs, count, idsAt, keysAt }: ReadOptions,
@@ -93,20 +96,28 @@ function waitForMore(
   const { args } = context;
   const names = Array.from({ length: idsAt - keysAt }, (_, i) => args.copy(keysAt + i));
   const wantsLast = names.map((_, i) => isSign(args, idsAt + i, '+'));
+  /** Returns stream i if it has new entries, or 0. */
+  const grown = (later: CommandContext, i: number): Handle => {
+    const key = later.lookupReadOf(names[i]!, 0, names[i]!.length);
+    return key !== 0 && later.keyspace.type(key) === ValueType.stream && hasMore(later, key, ids[i]!) ? key : 0;
+  };
   context.waitsHere = {
     keys: names.map((name) => Buffer.from(name).toString('latin1')),
     timeoutMs: blockMs,
-    tryRead: (later, i) => {
-      const name = names[i]!;
-      const key = later.lookupReadOf(name, 0, name.length);
-      if (key === 0 || later.keyspace.type(key) !== ValueType.stream) return false;
-      if (!hasMore(later, key, ids[i]!)) return false;
-      beginStreams(later, 1);
-      nameStream(later.reply, name, 0, name.length);
-      const start = newId();
-      start.set(wantsLast[i]! ? beforeLast(later, key) : ids[i]!);
-      increment(start);
-      replyRange(later, key, start, ID_MAX, countAfterWait(later, count), false);
+    tryRead: (later, changed) => {
+      const first = grown(later, changed);
+      if (first === 0) return false;
+      const found = names
+        .map((name, i) => ({ name, i, key: i === changed ? first : grown(later, i) }))
+        .filter(({ key }) => key !== 0);
+      beginStreams(later, found.length);
+      for (const { name, i, key } of found) {
+        nameStream(later.reply, name, 0, name.length);
+        const start = newId();
+        start.set(wantsLast[i]! ? beforeLast(later, key) : ids[i]!);
+        increment(start);
+        replyRange(later, key, start, ID_MAX, countAfterWait(later, count), false);
+      }
       return true;
     },
   };
