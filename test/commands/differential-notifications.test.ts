@@ -1,6 +1,7 @@
 // Keyspace notifications, beside redis-server: every command that writes, with all that it can do to a key.
 import { expect, onTestFinished, test } from 'vitest';
 import { REDIS_8 } from '../../scripts/newer-servers.mjs';
+import { QUEUES_MACHINE_VERSION } from '../../src/base/machine-version.ts';
 import { formatNotificationClasses, parseNotificationClasses } from '../../src/base/notification-classes.ts';
 import { besideBoth, besideNewer } from './beside-redis.ts';
 import { AS_REDIS_8 } from './dialects.ts';
@@ -71,7 +72,9 @@ const command = (line: string): string[] =>
   );
 
 /** keyspace-notifications in docs/compatibility.md. */
-const MEANT: ReadonlySet<string> = new Set(['ltrim l 0 9', 'set x over']);
+const MEANT: ReadonlySet<string> = new Set(['ltrim l 0 9']);
+/** Older logs overwrite an expired key without its event. */
+const MEANT_IN_OLDER_LOGS: ReadonlySet<string> = new Set([...MEANT, 'set x over']);
 
 type Connection = Pick<Oracle, 'wire'>;
 
@@ -116,13 +119,14 @@ besideBoth('notifications', ['--databases', '4'], (oracle, dialect) => {
     const redis = new Pair(oracle(), await oracle().connect());
     const holdfast = new Pair(node.connect(), node.connect());
     for (const pair of [redis, holdfast]) await pair.begin(dialect === AS_REDIS_8 ? 'KEAnmocSTIV' : 'KEAnm');
+    const meant = dialect.machineVersion < QUEUES_MACHINE_VERSION ? MEANT_IN_OLDER_LOGS : MEANT;
     const differences: string[] = [];
     for (const script of dialect === AS_REDIS_8 ? [...SCRIPTS, ...NEWER_SCRIPTS] : SCRIPTS) {
       const lines = script.split(/; (?=[a-z])/);
       const steps = lines[0] === 'multi' ? [lines] : lines.map((line) => [line]);
       for (const step of [['flushall', 'select 0'], ...steps]) {
         const [theirs, ours] = [await redis.received(step.map(command)), await holdfast.received(step.map(command))];
-        if ((ours.join() === theirs.join()) === MEANT.has(step.join('; ')))
+        if ((ours.join() === theirs.join()) === meant.has(step.join('; ')))
           differences.push(
             `${step.join('; ')} in ${script.slice(0, 60)}\n  redis:    ${theirs.join(', ')}\n  holdfast: ${ours.join(', ')}`,
           );

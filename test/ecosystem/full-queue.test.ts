@@ -11,7 +11,8 @@ import { until } from '../e2e/lib/until.ts';
 
 const PROGRAMS = path.join(import.meta.dirname, '../programs');
 const PAYLOAD = 'x'.repeat(10_000);
-const KINDS: readonly JobOptions[] = [{}, { priority: 2 }, {}, { delay: 100 }];
+/** No job is delayed: a script that promotes one has written, so it may take a job however full the memory is. */
+const KINDS: readonly JobOptions[] = [{}, { priority: 2 }];
 const LIMITS = [
   ['maxmemory', ['--maxmemory', '1mb']],
   ['the memory ceiling', ['--memory-limit', '16mb']],
@@ -19,7 +20,6 @@ const LIMITS = [
 
 interface JobOptions {
   readonly priority?: number;
-  readonly delay?: number;
 }
 
 interface Data {

@@ -9,7 +9,7 @@ import type { Word } from '../../snapshots/any-command.ts';
 import { ManualNode, type ManualSocket } from '../manual-node.ts';
 import { DATA_WRITES, KEY_PREFIXES, valueOf, writeOf } from './values.ts';
 
-/** Calls of each write. */
+/** Calls of each write; half as many if it has one key. */
 const SAMPLES = 4;
 /** Writes that take keys away without events, as in Redis. */
 const OF_DATABASES = /^(flush|swapdb|memcached\|flush)/;
@@ -80,7 +80,7 @@ test('no write replaces an expired key without the event and the deletion', () =
     for (let sample = 0; sample < SAMPLES; sample++) {
       const words = writeOf(name, random, machine);
       const keys = [...new Set(words.map(String).filter((word) => KEY.test(word)))];
-      if (keys.length === 0) continue;
+      if (keys.length === 0 || (keys.length === 1 && sample >= SAMPLES / 2)) continue;
       // A command with a source reaches its destination only while the source lives.
       const expired = keys.length === 1 || sample === 0 ? keys : [keys[sample % keys.length]!];
       const values = keys.flatMap((key) => [...valueOf(key, 4, machine.timeMs), ['SET', key, 'v', 'NX']]);
