@@ -23,6 +23,7 @@ import type { CommandDeclaration } from './declaration.ts';
 import type { Effects } from './effects/effects.ts';
 import { Publishing } from './holdfast/publishing.ts';
 import type { MachinePart } from './machine-part.ts';
+import { type CommandClock, RecordClock } from './record-clock.ts';
 import { ALWAYS_WRITABLE, EVERY_SLOT, type Redirect, type RoleRules, type SlotRules } from './rules.ts';
 import type { Scripting } from './scripting/state.ts';
 import { Stamps } from './stamps.ts';
@@ -91,6 +92,10 @@ export class CommandContext {
   command: CommandDeclaration | undefined = undefined;
   /** apply: log time of the entry. read: log time at which deadlines are judged. */
   nowMs = 0;
+  /** Source of TIME. apply: the machine's. read: the node's. */
+  clock: CommandClock = new RecordClock();
+  /** TIME of the running script; 0 until it asks. */
+  scriptTimeUs = 0;
   /** apply: the record is an import, whose source deletes expired keys and fields itself. Deadlines are ignored. */
   isImported = false;
   /** apply: the record is a node's own, not a client's. */
@@ -141,6 +146,8 @@ export class CommandContext {
   hasScriptWritten = false;
   /** apply: memory was short when the record was accepted. For scripts, since only some need more. */
   isShortOfMemory = false;
+  /** apply: memory was short because the segments were full. */
+  areSegmentsFull = false;
   /**
    * apply: there were fewer members than min-replicas-to-write of the client's node. For scripts, since only some
    * write.
@@ -300,13 +307,16 @@ export class CommandContext {
   lookupWrite(i: number, db: Database = this.db): Handle {
     const { args } = this;
     const key = db.find(args.bytes, args.starts[i]!, args.ends[i]!);
-    if (key === 0) return 0;
-    if (db.isExpired(key, this.overMs)) {
-      this.effects?.noteExpiry(this, db.number, key, this.overMs);
-      this.keyspace.removeExpired(db, key, this.overMs);
-      return 0;
-    }
+    if (key === 0 || this.removeIfExpired(db, key)) return 0;
     this.keyspace.touch(key);
     return key;
+  }
+
+  /** apply: deletes the key if it has expired, with the effects of an expiry. Returns whether it had. */
+  removeIfExpired(db: Database, key: Handle): boolean {
+    if (!db.isExpired(key, this.overMs)) return false;
+    this.effects?.noteExpiry(this, db.number, key, this.overMs);
+    this.keyspace.removeExpired(db, key, this.overMs);
+    return true;
   }
 }

@@ -13,7 +13,7 @@ import { ENTRY_HEADER_BYTES, EntryKind, entryKind, entryMachineVersion, entryRec
 import { errorText } from '../../base/errors.ts';
 import { RECORD_BYTES_MAX } from '../../base/limits.ts';
 import type { LogPlace } from '../../base/log-place.ts';
-import { MACHINE_VERSION } from '../../base/machine-version.ts';
+import { MACHINE_VERSION, QUEUES_MACHINE_VERSION } from '../../base/machine-version.ts';
 import { Prng } from '../../base/prng.ts';
 import { SERVING } from '../../base/record-envelope.ts';
 import { Key, Registry } from '../../base/registry.ts';
@@ -28,6 +28,7 @@ import { Errors } from '../../commands/errors.ts';
 import { Publishing } from '../../commands/holdfast/publishing.ts';
 import type { MachinePart, SavedParts } from '../../commands/machine-part.ts';
 import { dropIdleParts, dropTransfer } from '../../commands/parts/hidden.ts';
+import { RECORD_CLOCK, RecordClock } from '../../commands/record-clock.ts';
 import type { SlotRules } from '../../commands/rules.ts';
 import { Scripting } from '../../commands/scripting/state.ts';
 import { Stamps } from '../../commands/stamps.ts';
@@ -96,6 +97,7 @@ export class Machine implements MachineHost {
   readonly stamps = new Stamps();
   readonly scripting: Scripting;
   readonly users = new Users();
+  readonly clock = new RecordClock();
   readonly definitions = new Definitions(this.stamps);
   /** All state beside keyspace and settings: the parts above, then the features'. */
   readonly parts = new Registry<MachinePart>();
@@ -177,6 +179,7 @@ export class Machine implements MachineHost {
     }))
       this.parts.add(new Key<MachinePart>(name), part);
     this.parts.add(DEFINITIONS, this.definitions);
+    this.parts.add(RECORD_CLOCK, this.clock);
     for (const { install } of definition.features) {
       const rules = install?.(this) ?? {};
       for (const name of Object.keys(rules) as Array<keyof ApplyRules>)
@@ -392,12 +395,16 @@ export class Machine implements MachineHost {
     this.#context = new CommandContext(keyspace, this.settings, this.#args, this.#nullReply, this.#random);
     this.#context.mode = 'apply';
     this.#context.stamps = this.stamps;
+    this.#context.clock = this.clock;
     this.#context.publishing = this.publishing;
     this.#context.scripting = this.scripting;
     this.#context.users = this.users;
     this.#context.parts = this.parts;
     this.#context.slots = this.slots;
     this.#context.role = this.role;
+    keyspace.expireBeforeOverwrite(
+      (db, key) => this.isApplying && this.version >= QUEUES_MACHINE_VERSION && this.#context!.removeIfExpired(db, key),
+    );
   }
 
   #applyRecords(entry: Uint8Array, index: number, sink: ApplySink, bytes: number): boolean {
@@ -433,6 +440,7 @@ export class Machine implements MachineHost {
       context.isImported = false;
       context.isOwnRecord = record.session === 0;
       context.isShortOfMemory = record.isShortOfMemory;
+      context.areSegmentsFull = record.areSegmentsFull;
       context.isShortOfReplicas = record.isShortOfReplicas;
       context.user = record.session === 0 ? undefined : this.users.restricted(record.user);
       context.random.reseed(index, term * 0x1_0000 + number);
@@ -563,6 +571,8 @@ export class Machine implements MachineHost {
       if (spec.class === 'write') this.commandsApplied++;
       context.repliesToClient = sink !== undefined;
     } else {
+      // The command may ask for TIME on its client's node, so every node counts the record.
+      this.clock.nowUs(context);
       if (sink === undefined) return;
       context.attach(sink.session(), sink.server());
       context.random = this.#localRandom;
