@@ -31,6 +31,10 @@ groups:
         expr: increase(holdfast_refused_records[1h]) > 0
         labels: { severity: warning }
         annotations: { summary: "A client's command crashed the nodes that applied it and was refused; the log of {{ $labels.instance }} names it. Please report it" }
+      - alert: HoldfastRecordCut
+        expr: increase(holdfast_cut_records_total[1h]) > 0
+        labels: { severity: warning }
+        annotations: { summary: "A script or transaction used up its budget after a write, and is half done; the log of {{ $labels.instance }} names its entry" }
       - alert: HoldfastFollowerMissing
         expr: holdfast_raft_members_connected < ignoring (role) holdfast_raft_members{role="voter"} and holdfast_raft_leader == 1
         for: 2m

@@ -28,6 +28,13 @@ export const SPARE_BYTES_MIN = 128 * MiB;
 /** Share of a memory limit that data may always take: a small database with few writes runs in little memory. */
 const CEILING_SHARE_MIN = 1 / 16;
 
+/** Share of V8's heap that a script may fill: a table that grows is there twice for a moment. */
+const SCRIPT_HEAP_SHARE = 1 / 2;
+/** Unit, and least value, of the memory for a script. Each new value is sent to the other members, and logged. */
+const SCRIPT_UNIT_BYTES = 16 * MiB;
+/** Needs while a script runs. No entries pass then, so the script may borrow the memory that load takes. */
+const DURING_SCRIPT: Needs = { ...AT_REST, factor: UNDER_LOAD.factor };
+
 const wholeMiB = (bytes: number): number => Math.max(0, Math.floor(bytes / MiB)) * MiB;
 
 const copiesWith = (snapshotter: SnapshotterBeside): number => (snapshotter === 'replay' ? 2 : 1);
@@ -51,4 +58,19 @@ export function ceilingBytesOf(limitBytes: number, snapshotter: SnapshotterBesid
   if (limitBytes === 0) return 0;
   const fitting = fittingBytes(limitBytes - (snapshotter === 'node' ? checkBytes : 0), snapshotter);
   return Math.max(MiB, wholeMiB(limitBytes * CEILING_SHARE_MIN), fitting);
+}
+
+/**
+ * Returns the memory that a script may allocate on a node with this heap, memory limit (0: none) and data. Scripts get
+ * what the data leave, so the memory ceiling reserves nothing for them.
+ */
+export function scriptBytesOf(
+  heapBytes: number,
+  limitBytes: number,
+  dataBytes: number,
+  snapshotter: SnapshotterBeside,
+): number {
+  const freeBytes = limitBytes === 0 ? Infinity : limitBytes - neededBytes(dataBytes, snapshotter, DURING_SCRIPT);
+  const units = Math.floor(Math.min(heapBytes * SCRIPT_HEAP_SHARE, freeBytes) / SCRIPT_UNIT_BYTES);
+  return Math.max(1, units) * SCRIPT_UNIT_BYTES;
 }

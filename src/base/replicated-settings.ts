@@ -6,8 +6,17 @@
 // - Every value is an integer within its range, as records, snapshots and the digest store it.
 // - Snapshots and the digest use the order of REPLICATED_SETTING_NAMES: only add names, at its end.
 // - The class has fields only: its keys are the settings.
-import { BULK_BYTES_DEFAULT, MiB, ONCE_BYTES_MAX, ONCE_REPLY_BYTES_MAX, RECORD_BYTES_MAX } from './limits.ts';
-import { REDIS_8_MACHINE_VERSION } from './machine-version.ts';
+// - SCRIPT_CEILING describes this cluster's members. It is no directive, and never goes to a standby or another shard,
+//   so only `stateNamesAt` lists it.
+import {
+  BULK_BYTES_DEFAULT,
+  MiB,
+  ONCE_BYTES_MAX,
+  ONCE_REPLY_BYTES_MAX,
+  RECORD_BYTES_MAX,
+  SCRIPT_STEPS_DEFAULT,
+} from './limits.ts';
+import { QUEUES_MACHINE_VERSION, REDIS_8_MACHINE_VERSION } from './machine-version.ts';
 import { NOTIFICATION_CLASSES_MAX, olderClassesOf } from './notification-classes.ts';
 
 /** Default of both stream-idmp settings. Streams store it as 0, so it must never change. */
@@ -38,10 +47,10 @@ export class ReplicatedSettings {
   'maxmemory-policy' = 0;
   'maxmemory-samples' = 5;
   /**
-   * Budget of one record's scripts: steps (loops, calls, elements that commands return, and the like), and bytes of
-   * memory allocated.
+   * Budgets of scripts: steps of one record until its first write (loops, calls, elements that commands visit, and the
+   * like), and bytes of memory that one script allocates.
    */
-  'script-steps-max' = 500_000_000;
+  'script-steps-max' = SCRIPT_STEPS_DEFAULT;
   'script-bytes-max' = 1024 * MiB;
   /** Bits of notification-classes.ts. */
   'notify-keyspace-events' = 0;
@@ -56,7 +65,11 @@ export class ReplicatedSettings {
   'reply-forms' = 0;
   'set-max-listpack-entries' = 128;
   'set-max-listpack-value' = 64;
+  /** Bytes that a script may allocate until its record's first write; 0: no limit of its own. The leader sets it. */
+  'script-bytes-ceiling' = 0;
 }
+
+export const SCRIPT_CEILING = 'script-bytes-ceiling';
 
 /** Eviction policies. Records and snapshots store an index: only add names, at the end. */
 export const MAXMEMORY_POLICIES = [
@@ -78,7 +91,7 @@ const REDIS_8_FORMS = REPLY_FORMS.indexOf('redis-8');
 export const hasRedis8Forms = (settings: Pick<ReplicatedSettings, 'reply-forms'>): boolean =>
   settings['reply-forms'] === REDIS_8_FORMS;
 
-export type ReplicatedSettingName = keyof ReplicatedSettings;
+export type ReplicatedSettingName = Exclude<keyof ReplicatedSettings, typeof SCRIPT_CEILING>;
 
 /** Words of the settings whose value is an index. */
 export const REPLICATED_SETTING_WORDS: Readonly<Partial<Record<ReplicatedSettingName, readonly string[]>>> = {
@@ -192,6 +205,16 @@ export function valueMachineVersion(name: ReplicatedSettingName, value: number):
 
 export function settingNamesAt(machineVersion: number): readonly ReplicatedSettingName[] {
   return REPLICATED_SETTING_NAMES.filter((name) => settingMachineVersion(name) <= machineVersion);
+}
+
+/** Returns the settings in the snapshots and the digest of this version. */
+export function stateNamesAt(machineVersion: number): ReadonlyArray<keyof ReplicatedSettings> {
+  const names = settingNamesAt(machineVersion);
+  return isScriptCeilingAt(machineVersion, SCRIPT_CEILING) ? [...names, SCRIPT_CEILING] : names;
+}
+
+export function isScriptCeilingAt(machineVersion: number, name: string): name is typeof SCRIPT_CEILING {
+  return name === SCRIPT_CEILING && machineVersion >= QUEUES_MACHINE_VERSION;
 }
 
 /** Defaults of the settings from version 9 on. Another cluster that names no value for one behaves as with this. */

@@ -5,7 +5,7 @@
 // - In `apply` mode everything that a handler reads here is replicated or derived from replicated state.
 // - `reply`, `session` and `server` never influence the state. Write handlers never use `session` or `server`.
 import { must } from '../base/assert.ts';
-import { REDIS_8_MACHINE_VERSION } from '../base/machine-version.ts';
+import { QUEUES_MACHINE_VERSION, REDIS_8_MACHINE_VERSION } from '../base/machine-version.ts';
 import type { Prng } from '../base/prng.ts';
 import { Registry } from '../base/registry.ts';
 import { hasRedis8Forms, type ReplicatedSettings } from '../base/replicated-settings.ts';
@@ -148,8 +148,12 @@ export class CommandContext {
   isShortOfReplicas = false;
   /** apply: number of changes, as Redis's server.dirty. */
   dirty = 0;
+  /** apply: value that `dirty` exceeds once the record has changed data. */
+  dirtyBeforeRecord = 0;
   /** Work that a handler reports because neither arguments nor reply show it. A script pays it from its budget. */
   steps = 0;
+  /** Steps that `visit` has counted. Only scripts with `paysForVisits` pay them. */
+  visitedSteps = 0;
   /** Work that the record has left, for commands that count theirs. */
   work = new WorkBudget();
   /** The command comes from a client and not from a transaction. */
@@ -162,6 +166,8 @@ export class CommandContext {
   comeKey = 0;
   /** apply: fault that DEBUG RECORD causes in this process, by kind and node name. */
   debugFault: ((kind: string, node: string) => void) | undefined = undefined;
+  /** apply: called when a budget cuts a record after a write (common/cuts.ts). Never influences the state. */
+  onCut: ((reason: string) => void) | undefined = undefined;
   /** Undefined if there are no clients. */
   listener: ApplyListener | undefined = undefined;
   /** Session on this node that sent the command, or 0. */
@@ -223,6 +229,26 @@ export class CommandContext {
   /** apply: a node wrote the record, with the data of a primary or of another shard. */
   get isFromCluster(): boolean {
     return this.isOwnRecord || this.isFromLink;
+  }
+
+  /** Budgets are so wide, and their prices so exact, that only a runaway meets them. Older logs keep their own. */
+  get hasWideBudgets(): boolean {
+    return this.machineVersion >= QUEUES_MACHINE_VERSION;
+  }
+
+  /** The record has changed data. False for a read that runs on one node only, since a cut of it leaves nothing half done. */
+  get hasRecordWritten(): boolean {
+    return this.dirty > this.dirtyBeforeRecord && !this.isLocalRead;
+  }
+
+  /** The command runs in a script that pays for what it visits. */
+  get paysForVisits(): boolean {
+    return this.isInScript && this.hasWideBudgets;
+  }
+
+  /** Counts steps for elements and bytes that neither arguments nor reply show (common/visits.ts). */
+  visit(steps: number): void {
+    if (this.isInScript) this.visitedSteps += Math.ceil(steps);
   }
 
   /** Time before which deadlines have passed. */

@@ -12,7 +12,12 @@ import { least } from '../base/extremes.ts';
 import type { LogClock } from '../base/log-clock.ts';
 import type { Clock } from '../base/interfaces/clock.ts';
 import type { EngineLink, MemberVersion, RaftRole } from '../base/interfaces/link.ts';
-import { isReplicatedSetting, settingMachineVersion, settingValueAt } from '../base/replicated-settings.ts';
+import {
+  isReplicatedSetting,
+  isScriptCeilingAt,
+  settingMachineVersion,
+  settingValueAt,
+} from '../base/replicated-settings.ts';
 import { makeBootstrapEntry, type Bootstrap } from './machine/bootstrap.ts';
 import { MACHINE_VERSION, type Machine } from './machine/machine.ts';
 import { putSettings, RecordBuilder, RecordKind } from './machine/record-codec.ts';
@@ -132,7 +137,9 @@ export class LogVersion {
 
 /** Returns the settings that the older version lacks, and then the values that it could hold only in part. */
 function settingsGained(settings: Bootstrap['settings'], from: number, to: number): Bootstrap['settings'] {
-  const added = settings.filter(([name]) => isReplicatedSetting(name) && settingMachineVersion(name) > from);
+  const added = settings.filter(([name]) =>
+    isReplicatedSetting(name) ? settingMachineVersion(name) > from : isScriptCeilingAt(to, name),
+  );
   return [
     ...added.map(([name, value]) => [name, settingValueAt(from, name, value)] as const),
     ...settings.filter(([name, value]) => settingValueAt(from, name, value) !== settingValueAt(to, name, value)),

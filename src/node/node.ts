@@ -3,6 +3,7 @@
 import { randomBytes } from 'node:crypto';
 import os from 'node:os';
 import path from 'node:path';
+import { getHeapStatistics } from 'node:v8';
 import { LocalFault } from '../base/assert.ts';
 import { LEFT_TO_LOG } from '../base/disk-reserve.ts';
 import { OperationalError } from '../base/errors.ts';
@@ -10,7 +11,7 @@ import type { ClientListener } from '../base/interfaces/client-listener.ts';
 import type { Timer } from '../base/interfaces/clock.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
 import { snapshotterBeside } from '../base/memory-needs.ts';
-import { REPLICATED_SETTING_NAMES } from '../base/replicated-settings.ts';
+import { REPLICATED_SETTING_NAMES, SCRIPT_CEILING } from '../base/replicated-settings.ts';
 import { Engine } from '../engine/engine.ts';
 import { Machine, type MachineReport } from '../engine/machine/machine.ts';
 import { DEFINITION, FEATURES } from '../features/all.ts';
@@ -331,6 +332,7 @@ export class Node {
       certifies: (host) => this.#tls?.certifies(host) === true,
       machineBytes: Math.min(machineBytes(), config.values['memory-limit'] || Infinity),
       groupMemoryBytes: groupMemoryReader(),
+      heapBytes: getHeapStatistics().heap_size_limit,
       hasSnapshotter: this.#hasSnapshotter,
       migrate: (migration, done) => void migrate(migration, ownClientAddress(config.values)).then(done),
       dial: dialWith(this.#tls),
@@ -382,7 +384,10 @@ export class Node {
       bootstrap: () => ({
         databases: values.databases,
         hashKey: randomBytes(16),
-        settings: REPLICATED_SETTING_NAMES.map((name) => [name, config.seed()[name]] as const),
+        settings: [
+          ...REPLICATED_SETTING_NAMES.map((name) => [name, config.seed()[name]] as const),
+          [SCRIPT_CEILING, server.scriptCeiling.lowestBytes],
+        ],
       }),
       readConsistency: values['read-consistency'],
       uncertainAfterMs: () => config.values['uncertain-after-ms'],

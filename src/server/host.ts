@@ -66,6 +66,8 @@ export interface ServerOptions {
   readonly machineBytes?: number;
   /** Returns the memory limit of the process's control group; 0: none. */
   readonly groupMemoryBytes?: () => number;
+  /** Limit of V8's heap, on which scripts allocate. Without it this node asks for no ceiling for scripts. */
+  readonly heapBytes?: number;
   /** A snapshotter runs beside this node, or may do so later. */
   readonly hasSnapshotter?: boolean;
   readonly tls?: (() => TlsFacts) | undefined;
@@ -228,6 +230,8 @@ export interface ServerHost extends ServerApi {
     readonly ownBytes: number;
     readonly lowest: { readonly bytes: number; readonly member: string };
     readonly ownRoomBytes: number;
+    /** Memory that this node can spare for a script; 0: all of `script-bytes-max`. */
+    readonly ownScriptBytes: number;
     readonly isReached: boolean;
     copyError(dataBytes?: number): string | undefined;
     findLowest(): void;
@@ -235,7 +239,13 @@ export interface ServerHost extends ServerApi {
   readonly profiles: {
     of(
       id: number,
-    ): { readonly ceilingBytes?: number | undefined; readonly announced?: Announced | undefined } | undefined;
+    ):
+      | {
+          readonly ceilingBytes?: number | undefined;
+          readonly scriptBytes?: number | undefined;
+          readonly announced?: Announced | undefined;
+        }
+      | undefined;
     endpoint(member: Pick<MemberAddress, 'id' | 'host' | 'clientPort'>, audience: Audience, isTls: boolean): Endpoint;
     renewOwn(): void;
   };

@@ -1,6 +1,6 @@
-// Keeps each member's profile: its memory ceiling and the addresses that it announces. Members exchange all profiles
-// that they know each second, and keep them in their data directories. Message and file are JSON:
-//   {cluster, from, profiles: [{id, sinceMs, ceilingBytes?, announced?}]}
+// Keeps each member's profile: its memory ceiling, its memory for a script, and the addresses that it announces. Members
+// exchange all profiles that they know each second, and keep them in their data directories. Message and file are JSON:
+//   {cluster, from, profiles: [{id, sinceMs, ceilingBytes?, scriptBytes?, announced?}]}
 //
 // What must hold:
 // - The profile of a member that is down stays in force, also on nodes that start meanwhile.
@@ -30,6 +30,7 @@ export interface Profile {
   /** Member's wall time when it started, or changed the profile. */
   readonly sinceMs: number;
   readonly ceilingBytes?: number | undefined;
+  readonly scriptBytes?: number | undefined;
   readonly announced?: Announced | undefined;
 }
 
@@ -44,7 +45,7 @@ const FILE = 'profiles.json';
 const EXCHANGE_MS = 1000;
 
 const hasContent = (profile: Profile | undefined): boolean =>
-  profile?.ceilingBytes !== undefined || profile?.announced !== undefined;
+  profile?.ceilingBytes !== undefined || profile?.scriptBytes !== undefined || profile?.announced !== undefined;
 
 export class MemberProfiles {
   readonly #server: Host;
@@ -79,7 +80,11 @@ export class MemberProfiles {
     const { ceiling, options } = this.#server;
     const { nodeId: id, config } = options;
     const before = this.of(id);
-    const content = { ceilingBytes: ceiling.ownBytes || undefined, announced: announcedOf(config.values) };
+    const content = {
+      ceilingBytes: ceiling.ownBytes || undefined,
+      scriptBytes: ceiling.ownScriptBytes || undefined,
+      announced: announcedOf(config.values),
+    };
     if (before !== undefined && JSON.stringify({ ...before, ...content }) === JSON.stringify(before)) return;
     this.#profiles.set(id, { id, sinceMs: this.#server.wallMs(), ...content });
     this.#exchange();
@@ -176,11 +181,11 @@ function parseProfiles(text: string): Profiles {
 }
 
 function isProfile(value: unknown): value is Profile {
-  const { id, sinceMs, ceilingBytes, announced } = Object(value) as Record<string, unknown>;
+  const { id, sinceMs, ceilingBytes, scriptBytes, announced } = Object(value) as Record<string, unknown>;
   return (
     isCount(id) &&
     Number.isFinite(sinceMs) &&
-    (ceilingBytes === undefined || (isCount(ceilingBytes) && ceilingBytes > 0)) &&
+    [ceilingBytes, scriptBytes].every((bytes) => bytes === undefined || (isCount(bytes) && bytes > 0)) &&
     (announced === undefined || isAnnounced(announced))
   );
 }

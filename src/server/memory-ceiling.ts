@@ -5,7 +5,13 @@
 // - A ceiling only refuses writes before they enter the log. It never evicts, and apply does not know it.
 // - A `maxmemory` at or below the ceiling rules alone: writes that wait for evictions must not be refused.
 import { MiB } from '../base/limits.ts';
-import { ceilingBytesOf, neededBytes, snapshotterBeside } from '../base/memory-needs.ts';
+import {
+  ceilingBytesOf,
+  neededBytes,
+  scriptBytesOf,
+  type SnapshotterBeside,
+  snapshotterBeside,
+} from '../base/memory-needs.ts';
 import { LARGE_UNIT_BYTES } from '../store/keyspace/large-values.ts';
 import type { MemoryLimit } from './eviction.ts';
 import type { ServerHost } from './host.ts';
@@ -41,10 +47,14 @@ export class MemoryCeiling {
   readonly #server: Host;
   /** 0: none. */
   ownBytes = 0;
+  /** Memory that this node can spare for a script (script-ceiling.ts); 0: all of `script-bytes-max`. */
+  ownScriptBytes = 0;
   /** Lowest ceiling, and the name of its member; 0 and '': none. */
   lowest = { bytes: 0, member: '' };
   /** `#checkBytes` at the last `renew`. */
   #reservedBytes = 0;
+  /** `script-bytes-max` at the last `renew` by `cron`. */
+  #scriptBytesMax = 0;
   #readMs = -Infinity;
   #warnedMs = -Infinity;
   #wasAboveCeiling = false;
@@ -127,8 +137,17 @@ export class MemoryCeiling {
         );
     }
     this.ownBytes = ceilingBytes;
+    this.ownScriptBytes = this.#scriptBytes(limitBytes, snapshotter);
     profiles.renewOwn();
     this.findLowest();
+  }
+
+  #scriptBytes(limitBytes: number, snapshotter: SnapshotterBeside): number {
+    const { engine, options } = this.#server;
+    if (options.heapBytes === undefined) return 0;
+    const { bootstrapped, settings } = engine.machine;
+    const bytes = scriptBytesOf(options.heapBytes, limitBytes, bootstrapped ? this.#heldBytes : 0, snapshotter);
+    return bytes < (bootstrapped ? settings : options.config.values)['script-bytes-max'] ? bytes : 0;
   }
 
   /** Looks at the profiles of the present members, whether they are up or not. */
@@ -145,11 +164,14 @@ export class MemoryCeiling {
   }
 
   cron(nowMs: number): void {
-    if (nowMs - this.#readMs >= READ_MS || this.#checkBytes !== this.#reservedBytes) {
+    const { engine, log } = this.#server;
+    const scriptBytesMax = engine.machine.settings['script-bytes-max'];
+    const hasChanged = this.#checkBytes !== this.#reservedBytes || scriptBytesMax !== this.#scriptBytesMax;
+    if (nowMs - this.#readMs >= READ_MS || hasChanged) {
       this.#readMs = nowMs;
+      this.#scriptBytesMax = scriptBytesMax;
       this.renew();
     }
-    const { engine, log } = this.#server;
     if (engine.loading) return;
     this.#checkMaxmemory();
     if (nowMs - this.#warnedMs < WARN_MS || !this.#isInForce || !this.isReached) return;

@@ -47,8 +47,10 @@ import { PeerQuestions } from './peer-questions.ts';
 import { makePubSub, makeTracking } from './pubsub/client-feeds.ts';
 import type { PubSub } from './pubsub/pubsub.ts';
 import type { Tracking } from './pubsub/tracking.ts';
+import { RecordCuts } from './record-cuts.ts';
 import { Replicas } from './replicas/replicas.ts';
 import { Roles } from './roles.ts';
+import { ScriptCeiling } from './script-ceiling.ts';
 import { ActiveList, type ApplyObserver, type CommandCheck, type OtherProtocol, type Service } from './service.ts';
 import { Accounts } from './sessions/accounts.ts';
 import { BlockedClients } from './sessions/blocked-clients.ts';
@@ -106,6 +108,8 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   readonly group: ClusterStatus;
   readonly profiles: MemberProfiles;
   readonly ceiling: MemoryCeiling = new MemoryCeiling(this);
+  readonly scriptCeiling: ScriptCeiling = new ScriptCeiling(this);
+  readonly #cuts: RecordCuts = new RecordCuts(this);
   readonly topology: Topology = new Topology(this);
   readonly apis = new Registry<object>();
   /** Set by `attach`. */
@@ -182,6 +186,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.#engine = engine;
     this.services = this.options.services.map((start) => start(this));
     engine.machine.scripting.stats = this.stats;
+    engine.machine.onCut = this.#cuts.report;
     engine.isShortOfReplicas = () => !this.group.hasReplicasToWrite;
     const { clock, config, entropy } = this.options;
     this.#faults = listenerFaultsOf(this);
@@ -586,6 +591,8 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.group.cron(now);
     this.ceiling.cron(now);
     this.profiles.cron(now);
+    this.scriptCeiling.cron();
+    this.#cuts.cron();
     this.topology.cron(now);
     this.roles.cron();
     this.accounts.cron();

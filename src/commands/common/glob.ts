@@ -27,6 +27,8 @@ const signed = (c: number): number => (c << 24) >> 24;
  */
 export interface GlobBudget {
   left: number;
+  /** If given, rises by the bytes of the pattern that were read, each as often as it was. */
+  compared?: number;
 }
 
 /** Returns false too if `budget` is used up. */
@@ -47,13 +49,18 @@ export function globMatch(
   let starT = 0;
   while (t < tEnd) {
     if (p < pEnd && pattern[p] === STAR) {
+      const from = p;
       while (p < pEnd && pattern[p] === STAR) p++;
+      if (budget?.compared !== undefined) budget.compared += p - from;
       if (p === pEnd) return true;
       starP = p;
       starT = t;
       continue;
     }
     const next = p < pEnd ? matchOne(pattern, p, pEnd, text[t]!, nocase) : -1;
+    // A class that does not match may reach to the pattern's end.
+    if (budget?.compared !== undefined)
+      budget.compared += next >= 0 ? next - p : p < pEnd && pattern[p] === OPEN ? pEnd - p : 1;
     if (next >= 0) {
       p = next;
       t++;

@@ -4,6 +4,7 @@ import { ValueType } from '../../store/keyspace/types.ts';
 import { RDB_VERSION } from '../../store/rdb/format.ts';
 import { footerError, payloadVersion } from '../../store/rdb/payload-footer.ts';
 import { integerClamped } from '../arguments.ts';
+import { Steps, visitWhole } from '../common/visits.ts';
 import type { CommandContext } from '../context.ts';
 import { ALL_BUT_HOLDFAST, Audience, EFFECTS_SINCE } from '../effects/effects.ts';
 import { hasWord, restoreEvents } from '../effects/events.ts';
@@ -18,11 +19,15 @@ import { PayloadReader, payloadOf } from './payload.ts';
 const busyKey = 'BUSYKEY Target key name already exists.';
 const invalidTtl = 'ERR Invalid TTL value, must be >= 0';
 const FREQUENCY_MAX = 255;
+/** Steps of a script for beginning to read a payload. */
+const RESTORE_STEPS = 200;
 
 function handleDump(context: CommandContext): void {
   const key = context.lookupRead(1);
   if (key === 0) return context.reply.null();
   const payload = payloadOf(context.keyspace, key);
+  visitWhole(context, key);
+  context.visit(payload.length * Steps.scannedByte);
   context.reply.bulk(payload, 0, payload.length);
 }
 
@@ -75,6 +80,7 @@ function handleRestore(context: CommandContext): void {
   if (Number.isNaN(ttlMs)) return reply.error(Errors.notInteger);
   if (ttlMs < 0) return reply.error(invalidTtl);
   const [start, end] = [args.start(3), args.end(3)];
+  context.visit(RESTORE_STEPS + (end - start) * Steps.scannedByte);
   const deadlineMs =
     ttlMs === 0 || options.isAbsolute ? ttlMs : Math.min(ttlMs + context.nowMs, Number.MAX_SAFE_INTEGER);
   const error =
@@ -90,6 +96,8 @@ function handleRestore(context: CommandContext): void {
   if (error !== undefined) return reply.error(error);
   const restored = db.find(bytes, args.start(1), args.end(1));
   if (restored !== 0) {
+    if (context.paysForVisits)
+      context.visit(keyspace.values(keyspace.type(restored)).count(restored) * 2 * Steps.change);
     const h = deadlineMs === 0 ? restored : db.setExpiry(restored, deadlineMs);
     if (keyspace.policy === 'lfu' && options.frequency >= 0) keyspace.setLfuFrequency(h, options.frequency);
     if (keyspace.policy !== 'lfu' && options.idleSeconds >= 0) keyspace.setIdleSeconds(h, options.idleSeconds);

@@ -1,6 +1,7 @@
 // Commands GEOSEARCH, GEOSEARCHSTORE and the older GEORADIUS family: one search with arguments in different places.
 import type { Args } from '../../resp/args.ts';
 import { int32, integerClamped, NEWER_COMMANDS_SINCE } from '../arguments.ts';
+import { changeSteps, Steps } from '../common/visits.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
 import { parseScore } from '../zset/arguments.ts';
@@ -196,8 +197,15 @@ const entries = new Uint32Array(BATCH);
 const scores = new Float64Array(BATCH);
 const place = new Place();
 
+/** Steps of a script for finding the cells of an area, and for testing a member against a circle or a box. */
+const AREA_STEPS = 400;
+const TEST_STEPS = 10;
+
 /** Adds members in the area, up to `sizeMax`. */
-function collect(view: ZsetView, area: Area, found: Found, sizeMax: number): void {
+function collect(context: CommandContext, view: ZsetView, area: Area, found: Found, sizeMax: number): void {
+  // Each member is tested against every edge of a polygon, which takes two arguments.
+  const testSteps = TEST_STEPS + (area.polygon === undefined ? 0 : context.args.count / 4);
+  context.visit(AREA_STEPS);
   for (const cell of cellsOf(area)) {
     const from = view.countBelowScore(scoreOfCell(cell, false), false);
     let left = view.countBelowScore(scoreOfCell(cell, true), false) - from;
@@ -205,6 +213,7 @@ function collect(view: ZsetView, area: Area, found: Found, sizeMax: number): voi
     while (left > 0) {
       const count = view.take(entries, scores, left);
       for (let i = 0; i < count; i++) {
+        context.visit(testSteps);
         locate(scores[i]!, place);
         const distance = distanceWithin(area, place);
         if (distance < 0) continue;
@@ -216,11 +225,11 @@ function collect(view: ZsetView, area: Area, found: Found, sizeMax: number): voi
   }
 }
 
-function search(view: ZsetView, { area, any, count, order }: Query): Found {
+function search(context: CommandContext, view: ZsetView, { area, any, count, order }: Query): Found {
   // COUNT wants the nearest, unless ANY is given.
   const sorted = order ?? (count > 0 && !any ? 'asc' : undefined);
   const found = new Found(sorted, count === 0 ? Infinity : count);
-  if (view.size > 0) collect(view, area, found, any ? count : Infinity);
+  if (view.size > 0) collect(context, view, area, found, any ? count : Infinity);
   if (sorted !== undefined) found.sort();
   return found;
 }
@@ -256,6 +265,7 @@ function store(context: CommandContext, view: ZsetView, query: Query, found: Fou
     const entry = found.entry(i);
     const score = storesDistances ? found.distance(i) / area.unitM : view.scoreOfEntry(entry);
     view.loadEntry(entry);
+    context.visit(Steps.change + changeSteps(view.memberEnd - view.memberStart));
     editor.set(score, view.memberBytes, view.memberStart, view.memberEnd);
   }
   editor.close();
@@ -270,7 +280,7 @@ export function handleSearch(context: CommandContext, form: SearchForm): void {
   if (view === undefined) return;
   const query = parseQuery(context, form, view);
   if (typeof query === 'string') return reply.error(query);
-  const found = search(view, query);
+  const found = search(context, view, query);
   if (query.storeAt === 0) replyFound(context, view, query, found);
   else store(context, view, query, found);
 }

@@ -3,6 +3,7 @@ import type { Handle } from '../../store/keyspace/database.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { type ByteSpan, ValueType } from '../../store/keyspace/types.ts';
 import { spanAt } from '../arguments.ts';
+import { Steps } from '../common/visits.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
 import type { Hashes } from './hashes.ts';
@@ -58,7 +59,10 @@ export function countFields(context: CommandContext, key: Handle): number {
 
 /** Moves the walk to the next field that has not expired. Returns false at the end. */
 export function nextField(context: CommandContext, hashes: Hashes, key: Handle): boolean {
-  while (hashes.next()) if (!context.hasRunOut(key, hashes.deadline())) return true;
+  while (hashes.next()) {
+    if (!context.hasRunOut(key, hashes.deadline())) return true;
+    context.visit(Steps.element);
+  }
   return false;
 }
 

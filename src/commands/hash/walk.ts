@@ -2,8 +2,8 @@
 // in Redis. Random samples use the order of fields, whatever the hash's form.
 import type { Handle } from '../../store/keyspace/database.ts';
 import { integerClamped, newerOptions } from '../arguments.ts';
-import { globMatch } from '../common/glob.ts';
 import { drawDistinct, selectInOrder, SAMPLE_SIZE_MAX } from '../common/random-sample.ts';
+import { visitMatch } from '../common/visits.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
 import { invalidCursor, namesOnlyWord, parseCursor, parseScanOptions, replyElements } from '../keys/scan.ts';
@@ -33,11 +33,7 @@ function handleHscan(context: CommandContext): void {
   replyElements(context, hashes, key, hashes.isPacked(key), cursor, options.count, () => {
     if (context.hasRunOut(key, hashes.deadline())) return 0;
     const field = hashes.field();
-    if (
-      pattern !== 0 &&
-      !globMatch(args.bytes, args.start(pattern), args.end(pattern), field.bytes, field.start, field.end)
-    )
-      return 0;
+    if (pattern !== 0 && !visitMatch(context, pattern, field.bytes, field.start, field.end)) return 0;
     reply.bulk(field.bytes, field.start, field.end);
     if (namesOnly) return 1;
     const { bytes, start, end } = hashes.value();

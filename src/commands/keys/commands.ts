@@ -1,6 +1,7 @@
 // Commands on single keys of any type: existence, deletion, names, copies.
 import type { Database } from '../../store/keyspace/database.ts';
 import { int32 } from '../arguments.ts';
+import { visitWhole } from '../common/visits.ts';
 import type { CommandContext } from '../context.ts';
 import { Audience, type Propagation } from '../effects/effects.ts';
 import { copyEvents, delEvent, moveEvents, renameEvents } from '../effects/events.ts';
@@ -121,6 +122,7 @@ function handleCopy(context: CommandContext): void {
     if (!replace) return reply.integer(0);
     target.remove(old);
   }
+  visitWhole(context, key);
   db.copyTo(key, target, args.bytes, args.start(2), args.end(2));
   context.dirty++;
   reply.integer(1);

@@ -10,7 +10,8 @@
 import type { Args } from '../../resp/args.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { integerClamped, NEWER_COMMANDS_SINCE } from '../arguments.ts';
-import { globMatch, isMatchAll } from '../common/glob.ts';
+import { isMatchAll } from '../common/glob.ts';
+import { Steps, visitMatch } from '../common/visits.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
 import { family, type CommandSpec } from '../spec.ts';
@@ -89,6 +90,7 @@ export function replyElements(
   const to = isPacked ? 0 : Math.max(0, from - wanted);
   reply.bulkInteger(to);
   const mark = reply.beginArray();
+  context.visit((from - to) * Steps.element);
   // Order within a call does not matter.
   elements.walk(key, to);
   for (let left = from - to; left > 0 && elements.next(); left--) count += replyElement();
@@ -108,9 +110,8 @@ function replyKeyName(context: CommandContext, key: Handle): void {
 }
 
 function nameMatches(context: CommandContext, key: Handle, i: number): boolean {
-  const { args } = context;
   const span = context.keyspace.keySpan(key);
-  return globMatch(args.bytes, args.start(i), args.end(i), span.bytes, span.start, span.end);
+  return visitMatch(context, i, span.bytes, span.start, span.end);
 }
 
 function handleKeys(context: CommandContext): void {
@@ -118,6 +119,7 @@ function handleKeys(context: CommandContext): void {
   const all = isMatchAll(args.bytes, args.start(1), args.end(1));
   const mark = reply.beginArray();
   let count = 0;
+  context.visit(db.size * Steps.element);
   for (let position = 0; position < db.size; position++) {
     const key = db.at(position);
     if ((!all && !nameMatches(context, key, 1)) || context.slots.isForeignKey(context.keyspace, key)) continue;
@@ -208,6 +210,7 @@ function handleScan(context: CommandContext): void {
   const to = Math.max(0, from - options.count);
   reply.bulkInteger(to);
   const mark = reply.beginArray();
+  context.visit((from - to) * Steps.element);
   for (let position = from - 1; position >= to; position--) visit(position);
   reply.endArray(mark, count);
 }
@@ -222,8 +225,10 @@ function randomKey(context: CommandContext): Handle {
   const { db, nowMs, random } = context;
   const { size } = db;
   if (size === 0) return 0;
-  const isLive = (key: Handle): boolean =>
-    !db.isExpired(key, nowMs) && !context.slots.isForeignKey(context.keyspace, key);
+  const isLive = (key: Handle): boolean => {
+    context.visit(Steps.element);
+    return !db.isExpired(key, nowMs) && !context.slots.isForeignKey(context.keyspace, key);
+  };
   for (let tries = 0; tries < RANDOM_TRIES_MAX; tries++) {
     const key = db.at(random.below(size));
     if (isLive(key)) return key;

@@ -34,12 +34,18 @@ const SUM_HIGH = 3;
 export const HEAD_BYTES = 16;
 /** Blocks above this many times the needed size are replaced by smaller ones. */
 const SPARE_FACTOR = 2;
+/** Bytes that are digested in a step of a script, as a shift. */
+const DIGESTED_SHIFT = 4;
+/** Keeps a count of steps a small integer while nobody takes it. No command counts so many. */
+export const STEPS_MASK = 0x7fff_ffff;
 /** Hash in place of an element before the first one. */
 const START_LOW = 0x13198a2e;
 const START_HIGH = 0x03707344;
 
 export class ListBlocks implements ValueKind {
   readonly rootBytes = (ROOT_HEADER_WORDS + 3) * 4;
+  /** Steps of a script for the elements digested since `Lists.takeSteps`. */
+  steps = 0;
   readonly #memory: Memory;
   /** Listpack for digests; callers have their own. */
   readonly #list = new Listpack();
@@ -216,6 +222,7 @@ export class ListBlocks implements ValueKind {
     }
     const list = this.#list;
     list.read(p);
+    this.steps = (this.steps + 1 + ((list.valueEnd - list.valueStart) >>> DIGESTED_SHIFT)) & STEPS_MASK;
     own.seed(START_HIGH, START_LOW);
     own.text(list.valueBytes, list.valueStart, list.valueEnd);
   }

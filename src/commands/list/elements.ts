@@ -135,8 +135,7 @@ function handleLinsert(context: CommandContext): void {
   if (!isList(context, key)) return;
   const lists = listsOf(keyspace);
   lists.seek(key, 0);
-  while (lists.valid && !lists.is(args.bytes, args.start(3), args.end(3))) lists.next();
-  if (!lists.valid) return reply.integer(-1);
+  if (!lists.find(args.bytes, args.start(3), args.end(3), false)) return reply.integer(-1);
   lists.beginHere(db, key, blockFill(context));
   lists.insert(isBehind, args.bytes, args.start(4), args.end(4));
   lists.end(db, key);
@@ -159,12 +158,7 @@ function handleLrem(context: CommandContext): void {
   const most = wanted === 0 ? Infinity : Math.abs(wanted);
   let removed = 0;
   lists.seek(key, fromTail ? -1 : 0);
-  while (lists.valid && removed < most) {
-    if (!lists.is(bytes, start, end)) {
-      if (fromTail) lists.previous();
-      else lists.next();
-      continue;
-    }
+  while (removed < most && lists.find(bytes, start, end, fromTail)) {
     // Begin a change only if there is an element to remove.
     if (removed++ === 0) lists.beginHere(db, key, blockFill(context));
     if (fromTail) lists.removeBackwards();
@@ -222,8 +216,9 @@ function handleLpos(context: CommandContext): void {
   let matches = 0;
   let found = 0;
   lists.seek(key, fromTail ? -1 : 0);
-  for (let i = 0; i < last && found < most; i++) {
-    if (lists.is(args.bytes, args.start(2), args.end(2)) && ++matches >= Math.abs(search.rank)) {
+  for (let i = 0; found < most && lists.find(args.bytes, args.start(2), args.end(2), fromTail, last - i); i++) {
+    i += lists.passed;
+    if (++matches >= Math.abs(search.rank)) {
       reply.integer(fromTail ? size - 1 - i : i);
       found++;
     }

@@ -11,7 +11,7 @@ import { type ByteSpan, Encoding, encodingName, type Handle, ValueType } from '.
 import { ROOT_COUNT } from '../../store/keyspace/value-kinds.ts';
 import type { TypeValues, ValueDigest, ValueOutput } from '../../store/keyspace/value-type.ts';
 import { Listpack, LISTPACK_EMPTY_BYTES, LISTPACK_ENTRY_EXTRA_BYTES_MAX } from '../../store/memory/listpack.ts';
-import { FIRST, HEAD_BYTES, LAST, ListBlocks } from './blocks.ts';
+import { FIRST, HEAD_BYTES, LAST, ListBlocks, STEPS_MASK } from './blocks.ts';
 
 /** RDB types. */
 export const RdbList = { elements: 1, ziplist: 10, quicklist: 14, quicklist2: 18 } as const;
@@ -29,6 +29,11 @@ const BLOCK_ELEMENTS_MAX = 32_767;
 const PACKED = 2;
 /** Longer chains are freed in steps. */
 const CUT_AT_ONCE_MAX = 64;
+
+/** Longest text that `find` looks for in whole blocks, without counting the bytes that it compares. */
+const SHORT_TEXT_BYTES_MAX = 64;
+/** Steps of a script for reaching a block. */
+const BLOCK_STEPS = 2;
 
 const NO_KEY = new Uint8Array(0);
 
@@ -57,6 +62,10 @@ export class Lists implements TypeValues {
   #root = 0;
   #block: Handle = 0;
   #at = 0;
+  /** Steps of a script for the cursor's moves since `takeSteps`. */
+  #steps = 0;
+  /** Number of elements that the last `find` has passed. */
+  passed = 0;
   // Current change.
   #fill = 0;
   readonly #cuts: Cut[] = [];
@@ -85,6 +94,20 @@ export class Lists implements TypeValues {
     return true;
   }
 
+  /**
+   * Returns the steps of a script for all searches and changes since the last call. They follow from elements and blocks,
+   * so they are the same on every node. Listeners and snapshots read by `elements` and `write`, which count nothing.
+   */
+  takeSteps(): number {
+    const steps = this.#steps + this.#form.steps;
+    this.#steps = this.#form.steps = 0;
+    return steps;
+  }
+
+  #count(steps: number): void {
+    this.#steps = (this.#steps + steps) & STEPS_MASK;
+  }
+
   // Cursor.
 
   /** Moves to the element at `index`, negative from the end. Returns false, on no element, if there is none. */
@@ -97,18 +120,39 @@ export class Lists implements TypeValues {
     const from = index < 0 ? count + index : index;
     if (from < 0 || from >= count) return false;
     const list = this.#list;
-    if (from < count / 2) {
-      let left = from;
-      this.#open(this.#words[this.#root + FIRST]!);
-      for (; left >= list.count; this.#open(this.#form.behind(this.#block))) left -= list.count;
-      this.#at = list.seek(left);
-    } else {
-      let left = count - 1 - from;
-      this.#open(this.#words[this.#root + LAST]!);
-      for (; left >= list.count; this.#open(this.#form.before(this.#block))) left -= list.count;
-      this.#at = list.seek(-1 - left);
-    }
+    const isBackwards = from >= count / 2;
+    let left = isBackwards ? count - 1 - from : from;
+    this.#open(this.#words[this.#root + (isBackwards ? LAST : FIRST)]!);
+    for (; left >= list.count; this.#passBlock(isBackwards)) left -= list.count;
+    this.#at = list.seek(isBackwards ? -1 - left : left);
+    this.#count(Math.min(left, list.count - left) >>> 2);
     return true;
+  }
+
+  #passBlock(isBackwards: boolean): void {
+    this.#open(isBackwards ? this.#form.before(this.#block) : this.#form.behind(this.#block));
+    this.#count(BLOCK_STEPS);
+  }
+
+  /** Moves on to the first element with this text, the cursor's included. Returns false if none of the next `max` has it. */
+  find(bytes: Uint8Array, start: number, end: number, isBackwards: boolean, max = Infinity): boolean {
+    const list = this.#list;
+    for (this.passed = 0; this.valid && this.passed < max;) {
+      if (this.#is(bytes, start, end)) return true;
+      this.passed++;
+      const block = this.#block;
+      if (isBackwards) this.previous();
+      else this.next();
+      if (this.#block === block || end - start > SHORT_TEXT_BYTES_MAX) continue;
+      // A search of a whole block is several times faster, since it does not write integers out.
+      while (this.valid && this.passed + list.count <= max && list.find(list.first(), bytes, start, end, 0) === 0) {
+        this.passed += list.count;
+        this.#count(list.count >>> 1);
+        this.#passBlock(isBackwards);
+      }
+      if (this.valid) this.#at = isBackwards ? list.last() : list.first();
+    }
+    return false;
   }
 
   get valid(): boolean {
@@ -141,11 +185,13 @@ export class Lists implements TypeValues {
   }
 
   /** Compares the element at the cursor. */
-  is(bytes: Uint8Array, start: number, end: number): boolean {
-    const element = this.element();
-    if (element.end - element.start !== end - start) return false;
-    for (let i = element.start, j = start; j < end; i++, j++) if (element.bytes[i] !== bytes[j]) return false;
-    return true;
+  #is(bytes: Uint8Array, start: number, end: number): boolean {
+    const { bytes: own, start: from, end: to } = this.element();
+    const length = end - start;
+    let same = 0;
+    if (to - from === length) while (same < length && own[from + same] === bytes[start + same]) same++;
+    this.#count(1 + (same >>> 4));
+    return same === length && to - from === length;
   }
 
   #open(block: Handle): void {
@@ -288,6 +334,7 @@ export class Lists implements TypeValues {
       form.open(next, this.#list);
       if (count + this.#list.count > max) break;
       count += this.#list.count;
+      this.#count(2 * BLOCK_STEPS);
       last = next;
       blocks++;
     }

@@ -3,9 +3,10 @@
 //
 // Exact budgets (from machine version 4 on) count all work: a step is about 20 ns, at worst a few times that; a byte is
 // one of V8's (test/commands/scripting/prices.test.ts). Older logs count only spend() and allocate().
+import { SCRIPT_STEPS_DEFAULT } from '../../base/limits.ts';
 
 /** Default steps: one per loop turn and call, more for long ones. */
-export const STEPS_DEFAULT = 500_000_000;
+export const STEPS_DEFAULT = SCRIPT_STEPS_DEFAULT;
 /** Default bytes. Freed memory isn't given back. */
 export const ALLOCATED_BYTES_DEFAULT = 1024 * 1024 * 1024;
 /** Limit for steps that older logs don't count, more than an hour of them: no build has ever finished such a script. */
@@ -24,7 +25,9 @@ export class Budget {
   steps: number;
   bytes: number;
   readonly isExact: boolean;
-  readonly #stepsMax: number;
+  /** True between `raise` and `lower`. */
+  isRaised = false;
+  #stepsMax: number;
   #uncounted = UNCOUNTED_STEPS_MAX;
   /** Number of strings by length that `..` has joined without copying. V8 copies when one is first read. */
   readonly #unread = new Map<number, number>();
@@ -39,12 +42,36 @@ export class Budget {
     return this.#stepsMax - this.steps;
   }
 
+  /** Adds to both limits. */
+  raise(steps: number, bytes: number): void {
+    this.isRaised = true;
+    this.#add(steps, bytes);
+  }
+
+  /** Takes back what `raise` has added. The budget may be overdrawn then, which the next charge finds. */
+  lower(steps: number, bytes: number): void {
+    this.isRaised = false;
+    this.#add(-steps, -bytes);
+  }
+
+  #add(steps: number, bytes: number): void {
+    this.steps += steps;
+    this.#stepsMax += steps;
+    this.bytes += bytes;
+  }
+
+  /** Begins a run with these bytes. Earlier runs must hold no values any more. */
+  renew(bytes: number): void {
+    this.bytes = bytes;
+    if (this.#unread.size > 0) this.#unread.clear();
+  }
+
   spend(steps: number): void {
     if ((this.steps -= steps) < 0) this.refuseSteps();
   }
 
   allocate(bytes: number): void {
-    if ((this.bytes -= bytes) < 0) throw new BudgetError('Script used up its budget of memory');
+    if ((this.bytes -= bytes) < 0) this.refuseBytes();
   }
 
   /** Spends steps that only exact budgets count. */
@@ -60,6 +87,10 @@ export class Budget {
 
   refuseSteps(): never {
     throw new BudgetError('Script used up its budget of steps');
+  }
+
+  refuseBytes(): never {
+    throw new BudgetError('Script used up its budget of memory');
   }
 
   /** Charges a join, for which V8 keeps both strings. */

@@ -1,6 +1,7 @@
 // Commands that scripts may call. Scripts run on every node, so replies must follow from the machine's state and the
 // record alone. All writes qualify; reads are listed here, or declare `repliesAlike`. Commands about the node
 // itself reply a constant or are refused.
+import { QUEUES_MACHINE_VERSION } from '../../base/machine-version.ts';
 import { pong } from '../connection/commands.ts';
 import type { CommandContext } from '../context.ts';
 import { waitAofInScript, waitInScript } from '../server/admin.ts';
@@ -10,6 +11,7 @@ import { memoryUsage } from '../server/memory.ts';
 import { redisVersionInScripts } from '../server/redis-version.ts';
 import type { CommandSpec, Handler } from '../spec.ts';
 import type { CommandTable } from '../table.ts';
+import { priced } from './call-prices.ts';
 import { goesThroughWhole, padsString, runPadding } from './whole-values.ts';
 
 /** Reads that reply the same on every node. */
@@ -117,6 +119,12 @@ function debug(context: CommandContext): void {
   else reply.error('ERR This Redis command is not allowed from script');
 }
 
+/** Refuses, since an empty list would be false, and each node has other subscribers. Older logs get that list. */
+function channels({ machineVersion, reply }: CommandContext): void {
+  if (machineVersion >= QUEUES_MACHINE_VERSION) reply.error('ERR This Redis command is not allowed from script');
+  else reply.array(0);
+}
+
 /** Replacements for commands about the node itself. */
 const IN_PLACE: Readonly<Record<string, Handler>> = {
   time,
@@ -137,7 +145,7 @@ const IN_PLACE: Readonly<Record<string, Handler>> = {
   'slowlog|len': ({ reply }) => reply.integer(0),
   'commandlog|get': withoutEntries.get,
   'commandlog|len': withoutEntries.len,
-  'pubsub|channels': ({ reply }) => reply.array(0),
+  'pubsub|channels': channels,
 };
 
 /** Commands that the scripts of older logs may not call, whatever the flags say. None of them waits in a script. */
@@ -164,11 +172,13 @@ function withoutBlock(handler: Handler): Handler {
 const ARGUMENTS_ONLY: ReadonlySet<string> = new Set(['echo']);
 
 export interface Callable {
+  /** Handler for older logs, and one that also counts what it visits (call-prices.ts). */
   readonly handler: Handler;
+  readonly pricedHandler: Handler;
   readonly mayWrite: boolean;
   readonly needsMemory: boolean;
   readonly needsRedis8Results: boolean;
-  /** Reads whole values or all keys (whole-values.ts). */
+  /** Older logs charge it for whole values or all keys (whole-values.ts). */
   readonly isThroughWhole: boolean;
 }
 
@@ -186,9 +196,11 @@ export class CallableCommands {
     if (known !== undefined || this.#callable.has(spec)) return known;
     const handler = this.#handlerOf(spec);
     const { flags } = spec;
+    const mayWrite = spec.class === 'write' || flags.includes('write');
     const callable = handler && {
       handler,
-      mayWrite: spec.class === 'write' || flags.includes('write'),
+      pricedHandler: priced(spec, handler, mayWrite),
+      mayWrite,
       needsMemory: flags.includes('denyoom'),
       needsRedis8Results: SINCE_REDIS_8.has(this.#table.fullName(spec)),
       isThroughWhole: goesThroughWhole(spec),

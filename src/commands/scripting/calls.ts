@@ -15,7 +15,9 @@ import { NAN_TEXT } from '../lua/numbers.ts';
 import { LuaTable, type LuaValue } from '../lua/values.ts';
 import type { CommandSpec } from '../spec.ts';
 import type { CommandTable } from '../table.ts';
+import { callSteps } from './call-prices.ts';
 import { type Callable, CallableCommands } from './callable.ts';
+import { lowerAgain, raiseForWrite } from './record-budget.ts';
 import type { ScriptRun } from './run.ts';
 import type { CallStats } from './state.ts';
 import { countedErrorTable, errorTable, isCountedError, ValueReply } from './value-reply.ts';
@@ -27,7 +29,7 @@ const KEPT_BYTES = 64 * 1024;
 const LOOP_BYTES_MAX = 24;
 /** Most errors of a script that INFO counts. */
 const ERRORS_MAX = 1000;
-/** Steps for a call besides its reply, and more if it may write. */
+/** Steps for a call besides its reply, and more if it may write, in logs before machine version 11. */
 const CALL_STEPS = 70;
 const WRITE_STEPS = 130;
 /** Largest whole number that Redis 8.8 passes to a command as an integer. */
@@ -96,6 +98,8 @@ export class ScriptCalls {
     context.sessionId = outer.sessionId;
     context.random = outer.random;
     context.work = outer.work;
+    context.dirtyBeforeRecord = outer.hasRecordWritten ? -1 : 0;
+    context.onCut = outer.onCut;
     context.isLocalRead = outer.isLocalRead;
     context.onExpired = outer.onExpired;
     context.onGone = outer.onGone;
@@ -186,6 +190,7 @@ export class ScriptCalls {
   #fill(run: ScriptRun, words: readonly LuaValue[]): string | undefined {
     if (words.length === 0) return Refusal.none;
     const args = this.#args;
+    const { hasWideBudgets, settings } = this.#context!;
     let bytes = this.#kept;
     let at = 0;
     args.reset(bytes);
@@ -195,7 +200,10 @@ export class ScriptCalls {
       else if (typeof word === 'number') text = argumentText(this.#context!, words, args.count);
       else return Refusal.type;
       const end = at + text.length;
+      // The script keeps the copy that V8 makes of a joined string, but not the bytes of the arguments.
+      if (hasWideBudgets) run.budget.open(text);
       if (end > bytes.length) {
+        if (hasWideBudgets && end > settings['script-bytes-max']) run.budget.refuseBytes();
         const larger = Buffer.allocUnsafeSlow(Math.max(end, bytes.length * 2));
         larger.set(bytes.subarray(0, at));
         args.bytes = bytes = larger;
@@ -205,8 +213,8 @@ export class ScriptCalls {
       args.push(at, end);
       at = end;
     }
-    run.budget.allocate(at);
-    run.budget.spend(CALL_STEPS + (at >>> 6));
+    if (!hasWideBudgets) run.budget.allocate(at);
+    run.budget.spend(hasWideBudgets ? callSteps(args, at) : CALL_STEPS + (at >>> 6));
     return undefined;
   }
 
@@ -229,11 +237,11 @@ export class ScriptCalls {
     if (run.isShortOfReplicas && !run.hasWritten) return Errors.noReplicas;
     if (run.isShortOfMemory && !run.hasWritten && callable.needsMemory) return Errors.oom;
     run.hasWritten = true;
-    run.budget.spend(WRITE_STEPS);
+    if (!context.hasWideBudgets) run.budget.spend(WRITE_STEPS);
     return undefined;
   }
 
-  #run(run: ScriptRun, spec: CommandSpec, { handler, isThroughWhole }: Callable): LuaValue {
+  #run(run: ScriptRun, spec: CommandSpec, callable: Callable): LuaValue {
     const context = this.#context!;
     const reply = this.#reply;
     const args = this.#args;
@@ -243,13 +251,38 @@ export class ScriptCalls {
     context.args = args;
     context.reply = reply;
     context.command = spec;
+    context.steps = context.visitedSteps = 0;
+    if (!context.hasWideBudgets) return this.#runAsOlder(run, spec, callable, error);
+    const { budget } = run;
+    // The reply of the first write must not be cut by the budget of a record that has not written.
+    const mayBeFirstWrite = callable.mayWrite && !budget.isRaised;
+    if (mayBeFirstWrite) raiseForWrite(budget, context.settings);
+    if (error !== undefined) reply.error(error);
+    else callable.pricedHandler(context);
+    const steps = context.steps + context.visitedSteps + reply.byteSteps;
+    context.listener?.ran(context);
+    if (mayBeFirstWrite && !context.hasRecordWritten) lowerAgain(budget, context.settings);
+    // Stop a script with a spent budget here, never inside a command.
+    budget.allocate(0);
+    budget.spend(steps);
+    return reply.take();
+  }
+
+  /** Runs a call at the prices of logs before machine version 11. */
+  #runAsOlder(
+    run: ScriptRun,
+    spec: CommandSpec,
+    { handler, isThroughWhole }: Callable,
+    error: string | undefined,
+  ): LuaValue {
+    const context = this.#context!;
+    const reply = this.#reply;
+    const args = this.#args;
     if (isThroughWhole) run.budget.spend(stepsThroughWhole(context, spec));
     const isWholeScan = error === undefined && spec.name === 'zscan' && askForAll(context);
-    context.steps = 0;
     if (error !== undefined) reply.error(error);
     else handler(context);
     context.listener?.ran(context);
-    // Stop a script with a spent budget here, never inside a command.
     run.budget.allocate(0);
     run.budget.spend(context.steps);
     const value = reply.take();
@@ -258,8 +291,8 @@ export class ScriptCalls {
 }
 
 /**
- * Makes a script's ZSCAN of a large sorted set return all members at once: the order of its hash table, and how much a
- * call covers, differ between nodes. Returns false, with nothing changed, if that is not needed.
+ * Makes a script's ZSCAN of a large sorted set return all members at once, as in older logs. Returns false, with nothing
+ * changed, if that is not needed.
  */
 function askForAll(context: CommandContext): boolean {
   const { args, keyspace } = context;

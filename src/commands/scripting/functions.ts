@@ -2,6 +2,7 @@
 // the functions registered when it was loaded are state of the machine. Owns compiled code.
 import { assert } from '../../base/assert.ts';
 import { sha1Hex } from '../../base/sha.ts';
+import { cutError } from '../common/cuts.ts';
 import type { CommandContext } from '../context.ts';
 import { EFFECTS_SINCE } from '../effects/effects.ts';
 import { Budget, BudgetError } from '../lua/budget.ts';
@@ -23,11 +24,11 @@ const LOADING_BYTES = 64 * 1024 * 1024;
 /** Error in a library, with the reply's text. */
 export class LibraryError extends Error {}
 
-function compileLibrary(code: string, isExact: boolean, budget?: Budget): LuaChunk {
+function compileLibrary(context: CommandContext, code: string, budget?: Budget): LuaChunk {
   try {
-    return compile(code, CHUNK_NAME, isExact, budget);
+    return compile(code, CHUNK_NAME, hasExactBudgets(context), budget);
   } catch (thrown) {
-    if (thrown instanceof BudgetError) throw new LibraryError(`ERR ${thrown.message}`);
+    if (thrown instanceof BudgetError) throw new LibraryError(cutError(context, `ERR ${thrown.message}`));
     if (thrown instanceof LuaSyntaxError) throw new LibraryError(`ERR Error compiling function: ${thrown.message}`);
     throw thrown;
   }
@@ -81,7 +82,7 @@ export class Functions {
     const isExact = hasExactBudgets(context);
     // A copy brings all libraries in one record, and its source has paid for each in a record of its own.
     const isPaid = context.isImported && context.machineVersion >= EFFECTS_SINCE;
-    const chunk = compileLibrary(code, isExact, isPaid ? undefined : this.#runner.budgetOf(context));
+    const chunk = compileLibrary(context, code, isPaid ? undefined : this.#runner.budgetOf(context));
     const { functionLibrary } = environmentOf(context.machineVersion);
     const run = this.#runner.prepare(context, functionLibrary, new Budget(LOADING_STEPS, LOADING_BYTES, isExact));
     let registered: ReadonlyMap<string, Registration>;
@@ -103,7 +104,7 @@ export class Functions {
     const kept = this.#chunks.get(library);
     if (kept?.isExact === isExact) return kept.chunk;
     const head = libraryHead(library.source);
-    const chunk = compileLibrary(typeof head === 'string' ? '' : head.code, isExact);
+    const chunk = compileLibrary(context, typeof head === 'string' ? '' : head.code);
     this.#chunks.set(library, { chunk, isExact });
     return chunk;
   }

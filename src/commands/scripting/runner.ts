@@ -14,6 +14,7 @@ import { LuaError, LuaTable, type LuaValue } from '../lua/values.ts';
 import type { CommandTable } from '../table.ts';
 import { ScriptCalls } from './calls.ts';
 import { environmentOf } from './globals.ts';
+import { budgetError, renewForScript } from './record-budget.ts';
 import { ValueReplier } from './reply-of-value.ts';
 import { ScriptRun } from './run.ts';
 import type { ScriptFlag } from './shebang.ts';
@@ -69,7 +70,7 @@ export class ScriptRunner {
     run.isShortOfReplicas = isShortOfReplicas;
     this.#calls.begin(context);
     let value: LuaValue;
-    let error: string | undefined;
+    let failure: LuaError | BudgetError | undefined;
     try {
       const { args } = context;
       [value] = runnable.start(
@@ -78,15 +79,18 @@ export class ScriptRunner {
         tableOf(context, FIRST_KEY + keys, args.count),
       );
     } catch (thrown) {
-      const message = messageOf(run, thrown);
-      error = `${message} script: ${name}${placeOf(run, message)}.`;
+      if (!(thrown instanceof LuaError || thrown instanceof BudgetError)) throw thrown;
+      failure = thrown;
       if (thrown instanceof LuaError) value = thrown.value;
     } finally {
       this.#calls.end(context, value);
       context.hasScriptWritten ||= run.hasWritten;
     }
-    if (error !== undefined) reply.error(run.hasWritten ? error : context.slots.scriptError(context, error));
-    else this.#replier.reply(reply, value, run.protocol, context);
+    if (failure === undefined) return this.#replier.reply(reply, value, run.protocol, context);
+    const message =
+      failure instanceof BudgetError ? budgetError(context, run.budget, failure) : messageOf(run, failure);
+    const error = `${message} script: ${name}${placeOf(run, message)}.`;
+    reply.error(run.hasWritten ? error : context.slots.scriptError(context, error));
   }
 
   prepare({ random, hasRedis8Forms }: CommandContext, library: Library, budget: Budget): ScriptRun {
@@ -101,13 +105,15 @@ export class ScriptRunner {
     return run;
   }
 
-  /** Returns the budget left to this command's record. */
+  /** Returns the budget for a script that begins: what is left to this command's record. */
   budgetOf(context: CommandContext): Budget {
     const { settings } = context;
-    return this.#budgets.of(
+    const budget = this.#budgets.of(
       context,
       () => new Budget(settings['script-steps-max'], settings['script-bytes-max'], hasExactBudgets(context)),
     );
+    if (context.hasWideBudgets) renewForScript(budget, context);
+    return budget;
   }
 }
 
@@ -134,7 +140,6 @@ function tableOf({ args }: CommandContext, from: number, end: number): LuaTable 
 
 /** Returns an error's text for the reply. Rethrows what is not the script's. */
 export function messageOf(run: ScriptRun, thrown: unknown): string {
-  if (thrown instanceof BudgetError) return `ERR ${thrown.message}`;
   if (!(thrown instanceof LuaError)) throw thrown;
   const { value } = thrown;
   if (!(value instanceof LuaTable)) return `ERR ${textOf(run, value)}`;

@@ -3,6 +3,7 @@
 import { must } from '../../base/assert.ts';
 import { MiB } from '../../base/limits.ts';
 import { sha1Hex } from '../../base/sha.ts';
+import { cutError } from '../common/cuts.ts';
 import type { CommandContext } from '../context.ts';
 import { Audience, EFFECTS_SINCE } from '../effects/effects.ts';
 import { type Budget, BudgetError } from '../lua/budget.ts';
@@ -116,7 +117,7 @@ export class Scripts {
     try {
       return compileScript(sha, source, hasExactBudgets(context), this.#runner.budgetOf(context));
     } catch (thrown) {
-      if (thrown instanceof BudgetError) return `ERR ${thrown.message}`;
+      if (thrown instanceof BudgetError) return cutError(context, `ERR ${thrown.message}`);
       throw thrown;
     }
   }

@@ -7,7 +7,7 @@ import type { ByteRanges } from '../../base/byte-ranges.ts';
 import { formatDouble, type ReplyForms } from '../../base/double.ts';
 import { errorLine } from '../../resp/reply-writer.ts';
 import type { Reply } from '../../resp/reply.ts';
-import type { Budget } from '../lua/budget.ts';
+import { type Budget, COPIED_SHIFT } from '../lua/budget.ts';
 import { Fields } from '../lua/fields.ts';
 import { LuaTable, type LuaValue } from '../lua/values.ts';
 
@@ -77,6 +77,8 @@ export class ValueReply implements Reply {
   isError = false;
   /** The budget is too small for the whole reply. */
   isTooLarge = false;
+  /** Steps for copying the reply's long strings, which the budget has not paid. */
+  byteSteps = 0;
   #budget: Budget | undefined;
   readonly #open: Open[] = [];
 
@@ -85,6 +87,7 @@ export class ValueReply implements Reply {
     this.value = undefined;
     this.isError = false;
     this.isTooLarge = false;
+    this.byteSteps = 0;
     if (this.#open.length > 0) this.#open.length = 0;
   }
 
@@ -177,6 +180,7 @@ export class ValueReply implements Reply {
   }
 
   bulk(bytes: Uint8Array, start: number, end: number): void {
+    this.byteSteps += (end - start) >>> COPIED_SHIFT;
     this.#put(this.#allows(end - start + VALUE_BYTES) ? bytesToString(bytes, start, end) : undefined);
   }
 

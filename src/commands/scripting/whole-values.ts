@@ -1,5 +1,6 @@
-// Steps of commands that read whole values or all keys but reply little. They are charged in advance, so that scripts
-// that repeat such a command end in time. Commands that pad a string are charged afterwards, by its growth.
+// Steps of commands that read whole values or all keys but reply little, in logs before machine version 11: they are
+// charged in advance, for the whole value. Commands that pad a string are charged afterwards, by its growth, in later
+// logs too.
 import { type Handle, ValueType } from '../../store/keyspace/types.ts';
 import { comparisonAt, NEWER_COMMANDS_SINCE, setComparison } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';

@@ -2,13 +2,13 @@
 // other results are built in a draft outside the JavaScript heap.
 import type { Handle } from '../../store/keyspace/database.ts';
 import { integerClamped } from '../arguments.ts';
+import { changeSteps, lookupSteps, searchSteps, Steps } from '../common/visits.ts';
 import type { CommandContext } from '../context.ts';
 import { storeEvents } from '../effects/events.ts';
 import { wholeKeys } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
 import { ALL_KEYS, family, NO_KEYS, type CommandSpec } from '../spec.ts';
 import type { SetDraft } from './set-draft.ts';
-import type { Sets } from './sets.ts';
 import { isSet, replyMember, setsOf } from './values.ts';
 
 const noKeys = 'ERR numkeys should be greater than 0';
@@ -29,21 +29,37 @@ function openSources(context: CommandContext, from: number, to: number): Handle[
   return sources;
 }
 
+function has(context: CommandContext, set: Handle, bytes: Uint8Array, start: number, end: number): boolean {
+  if (context.isInScript) context.visit(lookupSteps(end - start) + searchSteps(context, set));
+  return setsOf(context.keyspace).has(set, bytes, start, end);
+}
+
+/** Returns a function that adds members to the draft. */
+const addingTo =
+  (context: CommandContext, draft: SetDraft): Visit =>
+  (bytes, start, end) => {
+    context.visit(changeSteps(end - start));
+    draft.add(bytes, start, end);
+  };
+
 /** Visits up to `limit` common members. */
-function intersect(sets: Sets, sources: readonly Handle[], limit: number, visit: Visit): void {
+function intersect(context: CommandContext, sources: readonly Handle[], limit: number, visit: Visit): void {
   if (sources.includes(0)) return;
+  const sets = setsOf(context.keyspace);
   const [smallest, ...others] = [...new Set(sources)].sort((a, b) => sets.count(a) - sets.count(b));
   let left = limit;
   for (sets.walk(smallest!); left > 0 && sets.next();) {
     const { bytes, start, end } = sets.member();
-    if (!others.every((other) => sets.has(other, bytes, start, end))) continue;
+    context.visit(Steps.element);
+    if (!others.every((other) => has(context, other, bytes, start, end))) continue;
     visit(bytes, start, end);
     left--;
   }
 }
 
-function addAll(sets: Sets, source: Handle, visit: Visit): void {
+function addAll(context: CommandContext, source: Handle, visit: Visit): void {
   if (source === 0) return;
+  const sets = setsOf(context.keyspace);
   for (sets.walk(source); sets.next();) {
     const { bytes, start, end } = sets.member();
     visit(bytes, start, end);
@@ -51,28 +67,34 @@ function addAll(sets: Sets, source: Handle, visit: Visit): void {
 }
 
 /** Looks up the first source's members in the others, or removes theirs from a copy, whichever is less work. */
-function subtract(sets: Sets, sources: readonly Handle[], into: SetDraft): void {
+function subtract(context: CommandContext, sources: readonly Handle[], into: SetDraft): void {
   const [first, ...rest] = sources;
   if (first === undefined || first === 0 || rest.includes(first)) return;
+  const sets = setsOf(context.keyspace);
+  const add = addingTo(context, into);
   const others = rest.filter((other) => other !== 0);
   const size = sets.count(first);
   const total = others.reduce((sum, other) => sum + sets.count(other), 0);
   if (size * others.length <= size + total) {
-    addAll(sets, first, (bytes, start, end) => {
-      if (!others.some((other) => sets.has(other, bytes, start, end))) into.add(bytes, start, end);
+    addAll(context, first, (bytes, start, end) => {
+      if (!others.some((other) => has(context, other, bytes, start, end))) add(bytes, start, end);
     });
     return;
   }
-  addAll(sets, first, (bytes, start, end) => into.add(bytes, start, end));
-  for (const other of others) addAll(sets, other, (bytes, start, end) => into.remove(bytes, start, end));
+  addAll(context, first, add);
+  for (const other of others)
+    addAll(context, other, (bytes, start, end) => {
+      context.visit(lookupSteps(end - start));
+      into.remove(bytes, start, end);
+    });
 }
 
-function gather(sets: Sets, operation: Operation, sources: readonly Handle[]): void {
-  const { draft } = sets;
-  const add: Visit = (bytes, start, end) => draft.add(bytes, start, end);
-  if (operation === 'inter') intersect(sets, sources, Infinity, add);
-  else if (operation === 'diff') subtract(sets, sources, draft);
-  else for (const source of sources) addAll(sets, source, add);
+function gather(context: CommandContext, operation: Operation, sources: readonly Handle[]): void {
+  const { draft } = setsOf(context.keyspace);
+  const add = addingTo(context, draft);
+  if (operation === 'inter') intersect(context, sources, Infinity, add);
+  else if (operation === 'diff') subtract(context, sources, draft);
+  else for (const source of sources) addAll(context, source, add);
   draft.finish();
 }
 
@@ -84,7 +106,7 @@ function handleReply(context: CommandContext, operation: Operation): void {
   if (operation === 'inter') {
     const mark = reply.beginArray();
     let count = 0;
-    intersect(sets, sources, Infinity, (bytes, start, end) => {
+    intersect(context, sources, Infinity, (bytes, start, end) => {
       reply.bulk(bytes, start, end);
       count++;
     });
@@ -92,7 +114,7 @@ function handleReply(context: CommandContext, operation: Operation): void {
   }
   const { draft } = sets;
   draft.begin(db, args.bytes, 0, 0);
-  gather(sets, operation, sources);
+  gather(context, operation, sources);
   reply.set(sets.count(draft.handle));
   for (sets.walk(draft.handle); sets.next();) replyMember(context, sets);
   draft.drop();
@@ -105,7 +127,7 @@ function handleStore(context: CommandContext, operation: Operation): void {
   if (sources === undefined) return;
   const { draft } = sets;
   draft.begin(db, args.bytes, args.start(1), args.end(1));
-  gather(sets, operation, sources);
+  gather(context, operation, sources);
   const count = sets.count(draft.handle);
   const old = context.lookupWrite(1);
   if (old !== 0) db.remove(old);
@@ -130,7 +152,7 @@ function handleSintercard(context: CommandContext): void {
   const sources = openSources(context, 2, 2 + keys);
   if (sources === undefined) return;
   let count = 0;
-  intersect(setsOf(context.keyspace), sources, limit, () => count++);
+  intersect(context, sources, limit, () => count++);
   reply.integer(count);
 }
 

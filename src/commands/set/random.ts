@@ -3,8 +3,8 @@
 import { copyBytes } from '../../base/bytes.ts';
 import { Encoding } from '../../store/keyspace/types.ts';
 import { integerClamped } from '../arguments.ts';
-import { globMatch } from '../common/glob.ts';
 import { drawDistinct, SAMPLE_SIZE_MAX, selectInOrder } from '../common/random-sample.ts';
+import { visitMatch } from '../common/visits.ts';
 import type { CommandContext } from '../context.ts';
 import type { Word } from '../effects/effects.ts';
 import { eventThenDel } from '../effects/events.ts';
@@ -135,7 +135,7 @@ function handleSscan(context: CommandContext): void {
   const { pattern } = options;
   replyElements(context, sets, key, sets.encoding(key) !== Encoding.hashtable, cursor, options.count, () => {
     const { bytes, start, end } = sets.member();
-    if (pattern !== 0 && !globMatch(args.bytes, args.start(pattern), args.end(pattern), bytes, start, end)) return 0;
+    if (pattern !== 0 && !visitMatch(context, pattern, bytes, start, end)) return 0;
     reply.bulk(bytes, start, end);
     return 1;
   });

@@ -5,6 +5,7 @@ import type { Handle } from '../../store/keyspace/database.ts';
 import { type ByteSpan, ValueType } from '../../store/keyspace/types.ts';
 import { mayReadAll } from '../acl/denials.ts';
 import { integerClamped } from '../arguments.ts';
+import { changeSteps, lookupSteps, Steps } from '../common/visits.ts';
 import type { CommandContext } from '../context.ts';
 import { storeEvents } from '../effects/events.ts';
 import { wholeKeys } from '../effects/propagation.ts';
@@ -20,6 +21,8 @@ import { Texts } from './texts.ts';
 
 const notNumbers = "ERR One or more scores can't be converted into double";
 const NO_BREAK_SPACE = 0xa0;
+/** Steps of a script for the buffers of a sort. */
+const SORT_STEPS = 200;
 
 const SORTED: ReadonlySet<ValueType> = new Set([ValueType.list, ValueType.set, ValueType.zset]);
 
@@ -82,10 +85,14 @@ function rangeOf({ offset, count }: Query, size: number): { from: number; to: nu
 }
 
 /** Copies elements [from, to) in the value's own order, or backwards for lists and sorted sets. */
-function gather({ keyspace }: CommandContext, key: Handle, from: number, to: number, isBackwards: boolean): Texts {
+function gather(context: CommandContext, key: Handle, from: number, to: number, isBackwards: boolean): Texts {
+  const { keyspace } = context;
   const texts = new Texts();
   if (from === to) return texts;
-  const add = ({ bytes, start, end }: ByteSpan): void => texts.add(bytes, start, end);
+  const add = ({ bytes, start, end }: ByteSpan): void => {
+    context.visit(Steps.lookup + (end - start) * Steps.digestedByte);
+    texts.add(bytes, start, end);
+  };
   const type = keyspace.type(key);
   if (type === ValueType.list) {
     const lists = listsOf(keyspace);
@@ -106,7 +113,7 @@ function gather({ keyspace }: CommandContext, key: Handle, from: number, to: num
       if (rank === from || isBackwards) view.seek(isBackwards ? view.size - 1 - rank : rank);
       else view.next();
       view.load();
-      texts.add(view.memberBytes, view.memberStart, view.memberEnd);
+      add({ bytes: view.memberBytes, start: view.memberStart, end: view.memberEnd });
     }
   }
   return texts;
@@ -130,6 +137,13 @@ function numberFrom(context: CommandContext, { bytes, start, end }: ByteSpan): n
   return exactStrtod(bytes, at, stop);
 }
 
+/** Returns the order of the texts, and counts the comparisons. */
+function sorted(context: CommandContext, texts: Texts, compare: (a: number, b: number) => number): Uint32Array {
+  const order = sortedOrder(texts.count, compare);
+  context.visit(SORT_STEPS + texts.count * (32 - Math.clz32(texts.count)) + texts.comparedBytes * Steps.scannedByte);
+  return order;
+}
+
 /** Sorts by number, equal ones by their bytes. Returns undefined if an element has no number. */
 function byNumber(
   context: CommandContext,
@@ -141,10 +155,11 @@ function byNumber(
   for (let i = 0; i < elements.count; i++) {
     const element = elements.at(i);
     const value = by === undefined ? element : by.valueFor(context, element);
+    if (value !== undefined) context.visit(lookupSteps(value.end - value.start));
     numbers[i] = value === undefined ? 0 : numberFrom(context, value);
     if (Number.isNaN(numbers[i])) return undefined;
   }
-  return sortedOrder(elements.count, (a, b) => {
+  return sorted(context, elements, (a, b) => {
     const [x, y] = [numbers[a]!, numbers[b]!];
     return sign * (x < y ? -1 : x > y ? 1 : elements.compare(a, b));
   });
@@ -152,15 +167,16 @@ function byNumber(
 
 /** Sorts by text. Elements without one come first. */
 function byText(context: CommandContext, elements: Texts, by: Pattern | undefined, sign: number): Uint32Array {
-  if (by === undefined) return sortedOrder(elements.count, (a, b) => sign * elements.compare(a, b));
+  if (by === undefined) return sorted(context, elements, (a, b) => sign * elements.compare(a, b));
   const texts = new Texts();
   const isThere = new Uint8Array(elements.count);
   for (let i = 0; i < elements.count; i++) {
     const { bytes, start, end } = by.valueFor(context, elements.at(i)) ?? { bytes: isThere, start: 0, end: 0 };
     isThere[i] = bytes === isThere ? 0 : 1;
+    context.visit((end - start) * Steps.digestedByte);
     texts.add(bytes, start, end);
   }
-  return sortedOrder(elements.count, (a, b) => sign * (isThere[a]! - isThere[b]! || texts.compare(a, b)));
+  return sorted(context, texts, (a, b) => sign * (isThere[a]! - isThere[b]! || texts.compare(a, b)));
 }
 
 /** Returns undefined if an element has no number. */
@@ -230,6 +246,7 @@ function store(
   let isTooLong = false;
   visit((value) => {
     const { bytes, start, end } = value ?? { bytes: args.bytes, start: 0, end: 0 };
+    context.visit(changeSteps(end - start));
     isTooLong ||= end - start > ELEMENT_BYTES_MAX;
     if (!isTooLong) result.add(bytes, start, end);
   });

@@ -2,6 +2,7 @@
 import type { Args } from '../../resp/args.ts';
 import { type ByteSpan, ValueType } from '../../store/keyspace/types.ts';
 import { keySlot } from '../cluster/slots.ts';
+import { lookupSteps, searchSteps } from '../common/visits.ts';
 import type { CommandContext } from '../context.ts';
 import { hashesOf } from '../hash/values.ts';
 import { stringsOf } from '../string/values.ts';
@@ -47,8 +48,10 @@ export class Pattern {
     if (this.isElement) return element;
     if (!this.hasPlace) return undefined;
     const { keyspace } = context;
-    const key = context.lookupReadOf(this.#key, 0, this.#nameFor(element));
+    const length = this.#nameFor(element);
+    const key = context.lookupReadOf(this.#key, 0, length);
     const field = this.#field;
+    if (context.isInScript) context.visit(2 * lookupSteps(length + field.length) + searchSteps(context, key));
     if (key === 0 || keyspace.type(key) !== (field.length > 0 ? ValueType.hash : ValueType.string)) return undefined;
     if (field.length === 0) return stringsOf(keyspace).span(key);
     const hashes = hashesOf(keyspace);

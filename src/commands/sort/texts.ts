@@ -6,6 +6,8 @@ const FIRST_COUNT = 256;
 
 export class Texts {
   count = 0;
+  /** Bytes that `compare` has found equal. */
+  comparedBytes = 0;
   #bytes = new Uint8Array(FIRST_BYTES);
   /** End of each text, where the next begins. */
   #ends = new Float64Array(FIRST_COUNT);
@@ -44,10 +46,12 @@ export class Texts {
     let a = i === 0 ? 0 : this.#ends[i - 1]!;
     let b = j === 0 ? 0 : this.#ends[j - 1]!;
     const [aEnd, bEnd] = [this.#ends[i]!, this.#ends[j]!];
-    for (; a < aEnd && b < bEnd; a++, b++) {
-      const difference = bytes[a]! - bytes[b]!;
-      if (difference !== 0) return difference;
+    const from = a;
+    while (a < aEnd && b < bEnd && bytes[a] === bytes[b]) {
+      a++;
+      b++;
     }
-    return aEnd - a - (bEnd - b);
+    this.comparedBytes += a - from;
+    return a < aEnd && b < bEnd ? bytes[a]! - bytes[b]! : aEnd - a - (bEnd - b);
   }
 }

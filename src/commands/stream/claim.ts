@@ -3,6 +3,7 @@ import type { Args } from '../../resp/args.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { BTreeCursor } from '../../store/memory/btree-cursor.ts';
 import { integerClamped, printed } from '../arguments.ts';
+import { Steps } from '../common/visits.ts';
 import type { CommandContext } from '../context.ts';
 import { EFFECTS_SINCE } from '../effects/effects.ts';
 import { noEvents } from '../effects/events.ts';
@@ -180,7 +181,7 @@ function handleAutoClaim(context: CommandContext): void {
   if (group === undefined) return;
   const { form, handle, root, streams, words } = group;
   group.noteAttempt(context, PLACES);
-  const reach = reachOf(group, claim, nowMs);
+  const reach = reachOf(context, group, claim);
   const id = newId();
   reply.array(3);
   replyId(reply, reach.next, 0);
@@ -220,7 +221,8 @@ function eachPending(
   }
 }
 
-function reachOf(group: OpenGroup, claim: AutoClaim, nowMs: number): Reach {
+function reachOf(context: CommandContext, group: OpenGroup, claim: AutoClaim): Reach {
+  const { nowMs } = context;
   const { at, form, key, own, streams } = group;
   const reach: Reach = { claimed: 0, gone: 0, next: newId(), isEnd: true };
   const cursor = new BTreeCursor();
@@ -230,6 +232,7 @@ function reachOf(group: OpenGroup, claim: AutoClaim, nowMs: number): Reach {
   for (; cursor.valid && attempts > 0 && reach.claimed + reach.gone < claim.count; cursor.next(), attempts--) {
     const entry = cursor.handle;
     copyId(form.words(entry), form.at(entry), id, 0);
+    context.visit(Steps.entrySearch);
     if (!streams.has(key, id)) reach.gone++;
     else if (isIdle(group, entry, claim, nowMs)) reach.claimed++;
   }

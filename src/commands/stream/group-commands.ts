@@ -3,6 +3,7 @@ import type { Args } from '../../resp/args.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { BTreeCursor } from '../../store/memory/btree-cursor.ts';
 import { integerClamped, printed } from '../arguments.ts';
+import { Steps } from '../common/visits.ts';
 import { replyHelp, replyUnknownSubcommand } from '../connection/commands.ts';
 import type { CommandContext } from '../context.ts';
 import { eventThenDel, noEvents } from '../effects/events.ts';
@@ -166,6 +167,7 @@ function handleDeleteConsumer(context: CommandContext): void {
   if (consumer === 0) return reply.integer(0);
   const { form } = group;
   const pending = form.pending.size(form.words(consumer), form.at(consumer) + CONSUMER_PENDING);
+  context.visit(pending * 2 * Steps.change);
   group.begin(db);
   form.removeConsumer(group.words, group.root, group.handle, consumer);
   group.end(context);
@@ -284,6 +286,7 @@ function listPending(
   for (; cursor.valid && listed < count; cursor.next()) {
     const entry = cursor.handle;
     if (compareIds(form.words(entry), form.at(entry), end, 0) > 0) break;
+    context.visit(Steps.element);
     const idle = nowMs - form.timeOf(entry);
     const isReleased = form.consumerOf(entry) === 0;
     if (idleMs !== 0 && idle < idleMs && !isReleased) continue;

@@ -90,7 +90,7 @@ function handleReadGroup(context: CommandContext): void {
     // Reading a history turns CLAIM off for the following streams too, as in Redis.
     claims &&= source.after === undefined;
     if (source.after === undefined && !hasNew(source.group)) {
-      const fromMs = claims ? claimableFromMs(source.group, options.claimMs) : Infinity;
+      const fromMs = claims ? claimableFromMs(context, source.group, options.claimMs) : Infinity;
       dueMs = Math.min(dueMs, fromMs);
       if (fromMs > nowMs) continue;
     }
@@ -139,7 +139,7 @@ function serveWaiting(context: CommandContext, options: ReadOptions): void {
   const isBehind =
     compareIds(group.words, group.root + LAST_ID, group.own, group.at + GROUP_LAST_ID) > 0 &&
     (context.machineVersion < NEWER_COMMANDS_SINCE || hasNew(group));
-  const dueMs = isBehind ? 0 : claims ? claimableFromMs(group, options.claimMs) : Infinity;
+  const dueMs = isBehind ? 0 : claims ? claimableFromMs(context, group, options.claimMs) : Infinity;
   if (dueMs > context.nowMs) {
     waitForMore(context, options, dueMs);
     return;
@@ -164,7 +164,7 @@ function give(context: CommandContext, options: ReadOptions, source: Source, cou
   nameStream(reply, args.bytes, args.start(at), args.end(at));
   group.begin(context.db);
   const places = placesOf(options, source);
-  const idle = claims ? idleEntries(group, context.nowMs - options.claimMs, count) : NO_ENTRIES;
+  const idle = claims ? idleEntries(context, group, context.nowMs - options.claimMs, count) : NO_ENTRIES;
   const isPending = after !== undefined || !options.isAcknowledged;
   const isActive = idle.length > 0 || (after === undefined && isPending);
   const receiver = { group, places, consumer: group.seenConsumer(context, places.consumer, isActive) };

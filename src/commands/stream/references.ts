@@ -2,6 +2,7 @@
 import type { Args } from '../../resp/args.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { BTreeCursor } from '../../store/memory/btree-cursor.ts';
+import { Steps } from '../common/visits.ts';
 import type { CommandContext } from '../context.ts';
 import type { GroupForm } from './group-form.ts';
 import { compareIds, copyId, type Id, ID_MAX, newId } from './ids.ts';
@@ -47,6 +48,7 @@ export class References implements TrimFilter {
     this.#root = streams.root(key);
     if (policy !== 'ACKED') return;
     const groups = this.#groups;
+    context.visit(form.names.size(this.#words, this.#root + GROUPS) * Steps.element);
     for (form.names.seekRank(this.#words, this.#root + GROUPS, 0, groups); groups.valid; groups.next())
       lowerTo(this.#readByAll, form.words(groups.handle), form.at(groups.handle) + GROUP_LAST_ID);
   }
@@ -63,6 +65,7 @@ export class References implements TrimFilter {
     this.#freeFrom.set(id);
     this.#freeTo.set(ID_MAX);
     for (form.names.seekRank(this.#words, this.#root + GROUPS, 0, groups); groups.valid; groups.next()) {
+      this.#context.visit(Steps.lookup);
       const group = groups.handle;
       form.pending.seek(form.words(group), form.at(group) + GROUP_PENDING, id, 0, false, entries);
       if (!entries.valid) continue;
@@ -80,6 +83,7 @@ export class References implements TrimFilter {
     const { bytes, start, end } = this.#form.nameOf(group, GROUP_WORDS);
     this.#form.removePending(this.#words, this.#root, group, entry);
     this.removed++;
+    this.#context.visit(2 * Steps.change);
     effects?.add(this.#context, ['XACK', args.view(1), bytes.subarray(start, end), idText(id, 0)]);
   }
 }

@@ -9,12 +9,16 @@
 //   (Streams.purgeAbove). Where no threshold then tells what was trimmed, another cluster gets the whole key. Only
 //   for such a stream must it have the same blocks, which the replicated settings see to.
 import type { Handle } from '../../store/keyspace/database.ts';
+import { Steps } from '../common/visits.ts';
 import type { CommandContext } from '../context.ts';
 import { ALL_BUT_HOLDFAST, Audience, type Word } from '../effects/effects.ts';
 import { compareIds, ID_MIN, type Id, increment, isZeroId, newId } from './ids.ts';
 import { type Policy, References } from './references.ts';
 import type { Trim } from './streams.ts';
 import { idText, streamsOf } from './values.ts';
+
+/** Entries that an exact trim marks one by one, in a block of the default size. */
+const MARKED_ENTRIES = 100;
 
 function raiseTo(highest: Id, id: Id): void {
   if (compareIds(id, 0, highest, 0) > 0) highest.set(id);
@@ -32,6 +36,10 @@ export function trimKeepingReferences(context: CommandContext, key: Handle, trim
   const streams = streamsOf(keyspace);
   const dropped = newId();
   const deleted = streams.trim(trim, (lastId) => raiseTo(dropped, lastId));
+  // Most entries go with their block.
+  context.visit(
+    deleted * Steps.packedEntry + (trim.isApproximate ? 0 : Math.min(deleted, MARKED_ENTRIES) * Steps.element),
+  );
   if (effects === undefined) return deleted;
   const add = (threshold: Word[], audience?: number): void =>
     effects.add(context, [entry ? 'XADD' : 'XTRIM', args.view(1), ...threshold, ...(entry?.() ?? [])], audience);
@@ -68,6 +76,7 @@ export function trimByPolicy(context: CommandContext, key: Handle, trim: Trim, p
   const [reached, judged, removed] = [newId(), newId(), newId()];
   const deleted = streams.trim(trim, (lastId) => raiseTo(removed, lastId), {
     keepsFrom: (id) => {
+      context.visit(Steps.lookup);
       raiseTo(reached, id);
       return references.keepsFrom(id);
     },

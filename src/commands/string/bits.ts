@@ -3,6 +3,7 @@ import type { Args } from '../../resp/args.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { countOnes, findOther } from '../../store/memory/bits.ts';
 import { integerClamped, isInteger64, NEWER_COMMANDS_SINCE, newerOptions } from '../arguments.ts';
+import { Steps } from '../common/visits.ts';
 import type { CommandContext } from '../context.ts';
 import { storeEvents, eventThenDel } from '../effects/events.ts';
 import { asSent, wholeKeys } from '../effects/propagation.ts';
@@ -121,6 +122,7 @@ function handleBitcount(context: CommandContext): void {
   const { bytes, start } = stringsOf(keyspace).span(key);
   const first = start + Math.floor(from / 8);
   const last = start + Math.floor((to - 1) / 8);
+  context.visit((last - first) * Steps.digestedByte);
   let count = countOnes(bytes, first, last + 1);
   // Subtract the bits of the first and last byte that are outside the range.
   scratch[0] = bytes[first]! & ~(0xff >>> (from % 8));
@@ -158,6 +160,7 @@ function handleBitpos(context: CommandContext): void {
   if (from === to) return reply.integer(-1);
   const { bytes, start } = stringsOf(keyspace).span(key);
   const found = findBit(bytes, start, from, to, bit);
+  context.visit((((found === -1 ? to : found) - from) / 8) * Steps.copiedByte);
   // Zeros follow the string, unless the caller gave an end.
   reply.integer(found === -1 && bit === 0 && args.count < 5 ? length * 8 : found);
 }
@@ -249,8 +252,10 @@ function handleBitop(context: CommandContext): void {
   const at = (i: number): Uint8Array => {
     if (sources[i] === 0) return NO_BYTES;
     const { bytes, start, end } = stringsOf(keyspace).span(sources[i]!);
+    context.visit((end - start) * Steps.scannedByte);
     return bytes.subarray(start, end);
   };
+  context.visit(length * Steps.scannedByte);
   const result = combine({ count: sources.length, length, at }, operation);
   const old = context.lookupWrite(2);
   if (length > 0) db.setStringRaw(args.bytes, args.start(2), args.end(2), result, 0, length, -1);

@@ -4,6 +4,7 @@ import type { Args } from '../../resp/args.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { ValueType } from '../../store/keyspace/types.ts';
 import { type Comparison, comparisonAt, NEWER_COMMANDS_SINCE } from '../arguments.ts';
+import { Steps } from '../common/visits.ts';
 import type { CommandContext } from '../context.ts';
 import { delEvent } from '../effects/events.ts';
 import { asDeletion } from '../effects/propagation.ts';
@@ -15,9 +16,12 @@ const DIGEST_LENGTH = 16;
 const badDigest = `ERR must be exactly ${DIGEST_LENGTH} hexadecimal characters`;
 const notString = 'ERR Key should be of string type if conditions are specified';
 const badCondition = 'ERR Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE';
+/** Steps of a script for the digest of a short string, which is computed with big integers. */
+const DIGEST_STEPS = 100;
 
-function digestOf({ keyspace }: CommandContext, key: Handle): string {
-  const { bytes, start, end } = stringsOf(keyspace).span(key);
+function digestOf(context: CommandContext, key: Handle): string {
+  const { bytes, start, end } = stringsOf(context.keyspace).span(key);
+  context.visit(DIGEST_STEPS + (end - start) * Steps.scannedByte);
   return xxh3(bytes, start, end).toString(16).padStart(DIGEST_LENGTH, '0');
 }
 

@@ -3,6 +3,7 @@
 // What must hold: PFCOUNT is a read. Unlike Redis, it never stores the count.
 import type { Handle } from '../../store/keyspace/database.ts';
 import { printed } from '../arguments.ts';
+import { Steps } from '../common/visits.ts';
 import type { CommandContext } from '../context.ts';
 import { eventThenDel, noEvents } from '../effects/events.ts';
 import { asSent, wholeKeys } from '../effects/propagation.ts';
@@ -24,6 +25,7 @@ function load(context: CommandContext, key: Handle): boolean {
   }
   if (!isString(context, key)) return false;
   const { bytes, start, end } = stringsOf(context.keyspace).span(key);
+  context.visit((end - start) * Steps.copiedByte);
   const error = work.load(bytes, start, end);
   if (error !== undefined) context.reply.error(error);
   return error === undefined;
@@ -45,6 +47,7 @@ function handlePfadd(context: CommandContext): void {
   if (!load(context, key)) return;
   let changes = key === 0 ? 1 : 0;
   for (let i = 2; i < args.count; i++) {
+    if (work.isSparse) context.visit(work.length * Steps.scannedByte);
     const isChanged = work.add(args.bytes, args.start(i), args.end(i), settings['hll-sparse-max-bytes']);
     if (isChanged === undefined) return reply.error(corrupted);
     if (isChanged) changes++;
@@ -60,6 +63,7 @@ function handlePfadd(context: CommandContext): void {
 /** Loads the union of all keys from argument 1 on. Replies an error if one is no HyperLogLog. */
 function unite(context: CommandContext): { isAnyDense: boolean } | undefined {
   let isAnyDense = false;
+  context.visit(REGISTERS * Steps.scannedByte);
   registers.fill(0);
   for (let i = 1; i < context.args.count; i++) {
     if (!load(context, context.lookupRead(i)) || !readRegisters(context)) return undefined;
@@ -70,6 +74,7 @@ function unite(context: CommandContext): { isAnyDense: boolean } | undefined {
 
 /** Merges the loaded value into `registers`. Replies an error if it is corrupted. */
 function readRegisters(context: CommandContext): boolean {
+  context.visit(work.length * Steps.matchedByte);
   if (work.readInto(registers)) return true;
   context.reply.error(corrupted);
   return false;
@@ -85,6 +90,7 @@ function handlePfcount(context: CommandContext): void {
   if (!load(context, context.lookupRead(1))) return;
   const { cached } = work;
   if (cached !== undefined) return reply.bigInteger(cached);
+  context.visit(work.length * Steps.matchedByte);
   if (work.count(counts)) reply.bigInteger(estimate(counts));
   else reply.error(corrupted);
 }
@@ -97,7 +103,10 @@ function handlePfmerge(context: CommandContext): void {
   let isDense = union.isAnyDense;
   // Raise registers one by one: stored runs depend on the order of changes.
   for (let i = 0; i < REGISTERS && !isDense; i++) {
-    if (registers[i]! > 0) work.raise(i, registers[i]!, context.settings['hll-sparse-max-bytes']);
+    if (registers[i]! > 0) {
+      context.visit(work.length * Steps.scannedByte);
+      work.raise(i, registers[i]!, context.settings['hll-sparse-max-bytes']);
+    }
     isDense = !work.isSparse;
   }
   if (isDense) work.writeDense(registers);

@@ -3,6 +3,7 @@
 import { copyBytes } from '../../base/bytes.ts';
 import { ValueType } from '../../store/keyspace/types.ts';
 import { integerClamped } from '../arguments.ts';
+import { Steps } from '../common/visits.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
 import { family } from '../spec.ts';
@@ -43,6 +44,7 @@ function stringAt(context: CommandContext, i: number): Uint8Array | undefined {
   if (key === 0) return new Uint8Array(0);
   if (context.keyspace.type(key) !== ValueType.string) return undefined;
   const span = stringsOf(context.keyspace).span(key);
+  context.visit((span.end - span.start) * Steps.copiedByte);
   return copyBytes(span.bytes, span.start, span.end);
 }
 
@@ -108,6 +110,7 @@ function handleLcs(context: CommandContext): void {
   if (typeof options === 'string') return reply.error(options);
   const tableBytes = (a.length + 1) * (b.length + 1) * CELL_BYTES;
   if (tableBytes > context.settings['proto-max-bulk-len']) return reply.error(tableTooLarge);
+  context.visit((a.length + 1) * (b.length + 1) * Steps.matchedByte);
   const table = buildTable(a, b);
   const length = table[table.length - 1]!;
   if (options.length) return reply.integer(length);

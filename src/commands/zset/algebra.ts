@@ -3,6 +3,7 @@
 import type { Args } from '../../resp/args.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { integerClamped, NEWER_COMMANDS_SINCE, newerOptions } from '../arguments.ts';
+import { Steps } from '../common/visits.ts';
 import type { CommandContext } from '../context.ts';
 import type { LaterOptions } from '../declaration.ts';
 import { storeEvents } from '../effects/events.ts';
@@ -108,7 +109,8 @@ function unite(draft: ZsetDraft, sources: Sources, aggregate: Aggregate, members
     const view = sources.view(i);
     for (view.seek(0); view.valid; view.next()) {
       const value = numberOr0(weighted(view.score, sources.weight(i), aggregate));
-      view.load();
+      sources.load(view);
+      sources.countResult(view);
       const { memberBytes, memberStart, memberEnd } = view;
       const found = draft.find(memberBytes, memberStart, memberEnd);
       if (found !== 0) {
@@ -128,11 +130,9 @@ function unite(draft: ZsetDraft, sources: Sources, aggregate: Aggregate, members
  * lacks it.
  */
 function scoreOfAll(score: number, first: MemberSource, sources: Sources, aggregate: Aggregate): number {
-  const { memberBytes, memberStart, memberEnd } = first;
   let value = numberOr0(weighted(score, sources.weight(0), aggregate));
   for (let i = 1; i < sources.count; i++) {
-    const other =
-      sources.handle(i) === sources.handle(0) ? score : sources.view(i).scoreOf(memberBytes, memberStart, memberEnd);
+    const other = sources.handle(i) === sources.handle(0) ? score : sources.scoreIn(i, first);
     if (Number.isNaN(other)) return NaN;
     value = combine(value, weighted(other, sources.weight(i), aggregate), aggregate);
   }
@@ -143,9 +143,11 @@ function intersect(draft: ZsetDraft, sources: Sources, aggregate: Aggregate): vo
   const view = sources.view(0);
   for (view.seek(0); view.valid; view.next()) {
     const { score } = view;
-    view.load();
+    sources.load(view);
     const value = scoreOfAll(score, view, sources, aggregate);
-    if (!Number.isNaN(value)) draft.add(value, view.memberBytes, view.memberStart, view.memberEnd);
+    if (Number.isNaN(value)) continue;
+    sources.countResult(view);
+    draft.add(value, view.memberBytes, view.memberStart, view.memberEnd);
   }
 }
 
@@ -155,7 +157,7 @@ function countIntersection(sources: Sources, limit: number): number {
   let count = 0;
   for (view.seek(0); view.valid; view.next()) {
     const { score } = view;
-    view.load();
+    sources.load(view);
     if (!Number.isNaN(scoreOfAll(score, view, sources, 'sum')) && ++count === limit) break;
   }
   return count;
@@ -163,17 +165,17 @@ function countIntersection(sources: Sources, limit: number): number {
 
 function subtract(draft: ZsetDraft, sources: Sources): void {
   const own = sources.view(0);
-  const isElsewhere = (bytes: Uint8Array, start: number, end: number): boolean => {
+  const isElsewhere = (): boolean => {
     for (let i = 1; i < sources.count; i++)
-      if (sources.handle(i) === sources.handle(0) || !Number.isNaN(sources.view(i).scoreOf(bytes, start, end)))
-        return true;
+      if (sources.handle(i) === sources.handle(0) || !Number.isNaN(sources.scoreIn(i, own))) return true;
     return false;
   };
   for (own.seek(0); own.valid; own.next()) {
     const { score } = own;
-    own.load();
-    const { memberBytes, memberStart, memberEnd } = own;
-    if (!isElsewhere(memberBytes, memberStart, memberEnd)) draft.add(score, memberBytes, memberStart, memberEnd);
+    sources.load(own);
+    if (isElsewhere()) continue;
+    sources.countResult(own);
+    draft.add(score, own.memberBytes, own.memberStart, own.memberEnd);
   }
 }
 
@@ -188,6 +190,7 @@ function store(context: CommandContext, draft: ZsetDraft, result: Handle): void 
     const view = zsetsOf(context.keyspace).newView();
     view.open(result);
     const editor = editZset(context, 1, 0);
+    context.visit(size * size * Steps.packedEntry);
     for (view.seek(0); view.valid; view.next()) {
       view.load();
       editor.set(view.score, view.memberBytes, view.memberStart, view.memberEnd);

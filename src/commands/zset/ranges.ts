@@ -2,6 +2,7 @@
 // converted to ranks; LIMIT and reversal are arithmetic on them.
 import type { Args } from '../../resp/args.ts';
 import { integerClamped } from '../arguments.ts';
+import { changeSteps, Steps } from '../common/visits.ts';
 import type { CommandContext } from '../context.ts';
 import { storeEvents, eventThenDel } from '../effects/events.ts';
 import { asSent, byHandler, wholeKeys } from '../effects/propagation.ts';
@@ -138,6 +139,7 @@ function storeRange(
   for (let n = 0; n < count; n++) {
     const { score } = view;
     view.load();
+    context.visit(Steps.change + changeSteps(view.memberEnd - view.memberStart));
     editor.set(score, view.memberBytes, view.memberStart, view.memberEnd);
     if (reverse) view.previous();
     else view.next();
@@ -188,6 +190,8 @@ function handleRemoval(context: CommandContext, kind: RangeKind): void {
   const { view } = zsetsOf(keyspace);
   view.open(key);
   const { from, to } = removalRanks(view, args, kind);
+  // If most members go, the others are copied instead.
+  context.visit(Math.min(to - from, view.size - (to - from)) * (view.isTree ? 2 * Steps.change : Steps.packedEntry));
   const editor = editZset(context, 1, key);
   editor.removeRanks(from, to - from);
   editor.close();

@@ -2,6 +2,7 @@
 import type { Handle } from '../../store/keyspace/database.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { ValueType } from '../../store/keyspace/types.ts';
+import { changeSteps, lookupSteps, searchSteps, Steps } from '../common/visits.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
 import type { Sets } from '../set/sets.ts';
@@ -70,15 +71,17 @@ const OPEN_MAX = 64;
 /** Sources of one command, outside the JavaScript heap: a client may name millions of keys. */
 export class Sources {
   readonly count: number;
+  readonly #context: CommandContext;
   readonly #keyspace: Keyspace;
   #handles: Uint32Array;
   #weights: Float64Array;
   readonly #open: MemberSource[] = [];
   #spare: ZsetView | undefined;
 
-  private constructor(keyspace: Keyspace, count: number) {
+  private constructor(context: CommandContext, count: number) {
     this.count = count;
-    this.#keyspace = keyspace;
+    this.#context = context;
+    this.#keyspace = context.keyspace;
     this.#handles = new Uint32Array(count);
     this.#weights = new Float64Array(count).fill(1);
   }
@@ -86,7 +89,7 @@ export class Sources {
   /** Finds the keys at arguments [from, from + count). Replies WRONGTYPE if one is no set. */
   static find(context: CommandContext, from: number, count: number): Sources | undefined {
     const { keyspace, reply } = context;
-    const sources = new Sources(keyspace, count);
+    const sources = new Sources(context, count);
     for (let i = 0; i < count; i++) {
       const handle = context.lookupRead(from + i);
       const type = handle === 0 ? ValueType.zset : keyspace.type(handle);
@@ -119,6 +122,24 @@ export class Sources {
 
   weight(i: number): number {
     return this.#weights[i]!;
+  }
+
+  /** Finds the bytes of a view's current member. */
+  load(view: MemberSource): void {
+    this.#context.visit(Steps.element);
+    view.load();
+  }
+
+  /** Returns the score in source `i` of a view's loaded member; NaN if the source lacks it. */
+  scoreIn(i: number, { memberBytes, memberStart, memberEnd }: MemberSource): number {
+    const context = this.#context;
+    if (context.isInScript) context.visit(lookupSteps(memberEnd - memberStart) + searchSteps(context, this.handle(i)));
+    return this.view(i).scoreOf(memberBytes, memberStart, memberEnd);
+  }
+
+  /** Counts the steps for putting a view's loaded member into the result, which has a table and a tree. */
+  countResult({ memberStart, memberEnd }: MemberSource): void {
+    this.#context.visit(Steps.change + changeSteps(memberEnd - memberStart));
   }
 
   /** Returns a view that is valid until the next call; the first source's until the end. */

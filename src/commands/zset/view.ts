@@ -7,7 +7,9 @@ import { type ByteRanges, SLICES_MAX } from '../../base/byte-ranges.ts';
 import type { KeyspaceContext } from '../../store/keyspace/keyspace-context.ts';
 import type { Handle } from '../../store/keyspace/types.ts';
 import { BTreeCursor } from '../../store/memory/btree-cursor.ts';
+import { scanPlaceOf } from '../../store/memory/linear-hash-table.ts';
 import { Listpack } from '../../store/memory/listpack.ts';
+import { sortedOrder } from '../sort/order.ts';
 import { readScore } from './score.ts';
 import type { ZsetTree } from './tree.ts';
 
@@ -232,6 +234,34 @@ export class ZsetView {
       this.#loadRecord(handle);
       visit(this.#form.members.score(handle));
     });
+  }
+
+  /**
+   * Returns the members that `scan` visits in a tree, as entries, and the next cursor, both the same on every node. Which
+   * members those are follows from their hashes. But the order and the cursor of `scan` also depend on how the table is
+   * divided into pages, which differs between nodes.
+   */
+  page(cursor: number, count: number): { readonly entries: Uint32Array; readonly cursor: number } {
+    const { records } = this.#internals;
+    const { members } = this.#form;
+    const [words, root] = [records.rootWords(this.#handle), records.rootAt(this.#handle)];
+    let found = new Uint32Array(Math.min(count, SLICES_MAX));
+    let size = 0;
+    const add = (handle: Handle): void => {
+      if (size === found.length) {
+        const more = new Uint32Array(2 * size);
+        more.set(found);
+        found = more;
+      }
+      found[size++] = handle;
+    };
+    if (cursor < 2 ** 32) this.#form.scan(words, root, cursor, count, add);
+    const places = found.slice(0, size).map((handle) => scanPlaceOf(members.hash(handle)));
+    const byBytes = (a: Handle, b: Handle): number =>
+      members.compare(a, members.bytes(b), members.start(b), members.end(b));
+    const order = sortedOrder(size, (a, b) => places[a]! - places[b]! || byBytes(found[a]!, found[b]!));
+    const next = size < count ? 0 : (places[order[size - 1]!]! + 1) % 2 ** 32;
+    return { entries: order.map((i) => found[i]!), cursor: next };
   }
 
   #find(bytes: Uint8Array, start: number, end: number): Handle {

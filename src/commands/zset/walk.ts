@@ -3,8 +3,8 @@
 import { formatDouble17 } from '../../base/double.ts';
 import { shortestText } from '../../base/shortest-double.ts';
 import { integerClamped, newerOptions } from '../arguments.ts';
-import { globMatch } from '../common/glob.ts';
 import { drawDistinct, selectInOrder, SAMPLE_SIZE_MAX } from '../common/random-sample.ts';
+import { Steps, visitMatch } from '../common/visits.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
 import { invalidCursor, namesOnlyWord, parseCursor, parseScanOptions } from '../keys/scan.ts';
@@ -17,6 +17,9 @@ const outOfRange = 'ERR value is out of range';
 const countRange = 'ERR value is out of range, value must between -9223372036854775807 and 9223372036854775807';
 /** LONG_MAX / 2. */
 const PAIRS_MAX = 4611686018427387903n;
+
+/** Steps of a script for finding where a page of ZSCAN begins and ends. */
+const PAGE_STEPS = 200;
 
 const packedScore = new ScoreText();
 
@@ -46,22 +49,26 @@ function handleZscan(context: CommandContext): void {
   const options = parseScanOptions(args, 'ZSCAN', context.machineVersion);
   if (typeof options === 'string') return reply.error(options);
   const { pattern, namesOnly } = options;
+  const page = view.isTree && context.paysForVisits ? view.page(cursor, options.count) : undefined;
   reply.array(2);
   // The cursor precedes the members, so a first scan computes it.
-  reply.bulkInteger(view.scan(cursor, options.count));
+  reply.bulkInteger(page?.cursor ?? view.scan(cursor, options.count));
   const mark = reply.beginArray();
   let found = 0;
-  view.scan(cursor, options.count, (score) => {
+  const visit = (score: number): void => {
     const { memberBytes, memberStart, memberEnd } = view;
-    if (
-      pattern !== 0 &&
-      !globMatch(args.bytes, args.start(pattern), args.end(pattern), memberBytes, memberStart, memberEnd)
-    )
-      return;
+    if (pattern !== 0 && !visitMatch(context, pattern, memberBytes, memberStart, memberEnd)) return;
     reply.bulk(memberBytes, memberStart, memberEnd);
     if (!namesOnly) replyScoreText(context, view, score);
     found++;
-  });
+  };
+  context.visit(page === undefined ? view.size * Steps.element : PAGE_STEPS + page.entries.length * Steps.change);
+  if (page === undefined) view.scan(cursor, options.count, visit);
+  else
+    for (const entry of page.entries) {
+      view.loadEntry(entry);
+      visit(view.scoreOfEntry(entry));
+    }
   reply.endArray(mark, namesOnly ? found : found * 2);
 }
 

@@ -17,7 +17,7 @@ import { MACHINE_VERSION } from '../../base/machine-version.ts';
 import { Prng } from '../../base/prng.ts';
 import { SERVING } from '../../base/record-envelope.ts';
 import { Key, Registry } from '../../base/registry.ts';
-import { isSettingAt, ReplicatedSettings, settingNamesAt } from '../../base/replicated-settings.ts';
+import { isScriptCeilingAt, isSettingAt, ReplicatedSettings, stateNamesAt } from '../../base/replicated-settings.ts';
 import { DATABASE_RULES_SINCE } from '../../commands/acl/databases.ts';
 import { denialIn, scopeOf } from '../../commands/acl/denials.ts';
 import { Users } from '../../commands/acl/users.ts';
@@ -147,6 +147,8 @@ export class Machine implements MachineHost {
   marker: { begins(index: number, record: number): void } | undefined;
   /** CommandContext.debugFault */
   debugFault: CommandContext['debugFault'];
+  /** CommandContext.onCut */
+  onCut: CommandContext['onCut'];
   /** Listener that serves this node's clients. */
   listener: ApplyListener | undefined;
   /** Number of changes since the start, as Redis's server.dirty. */
@@ -308,7 +310,7 @@ export class Machine implements MachineHost {
       checkpoint: this.checkpoint,
       databases: this.keyspace.databases,
       hashKey: this.hashKey,
-      settings: settingNamesAt(this.version).map((name) => [name, this.settings[name]] as const),
+      settings: stateNamesAt(this.version).map((name) => [name, this.settings[name]] as const),
       configuration: this.configuration,
     };
   }
@@ -383,7 +385,8 @@ export class Machine implements MachineHost {
   }
 
   #begin(databases: number, hashKey: Uint8Array, settings: MachineState['settings'], filled?: Keyspace): void {
-    for (const [name, value] of settings) if (isSettingAt(this.version, name)) this.settings[name] = value;
+    for (const [name, value] of settings)
+      if (isSettingAt(this.version, name) || isScriptCeilingAt(this.version, name)) this.settings[name] = value;
     this.hashKey = hashKey;
     const keyspace =
       filled ??
@@ -414,6 +417,7 @@ export class Machine implements MachineHost {
     context.entryIndex = index;
     context.listener = this.listener;
     context.debugFault = this.debugFault;
+    context.onCut = this.onCut;
     this.listener?.watch(context.keyspace);
     context.machineVersion = this.version;
     const { ids, role, slots } = this;
@@ -431,6 +435,7 @@ export class Machine implements MachineHost {
       context.sessionId = writer === undefined ? 0 : record.session;
       context.keyspace.beginRecord(index, number);
       context.isImported = false;
+      context.dirtyBeforeRecord = context.dirty;
       context.isOwnRecord = record.session === 0;
       context.isShortOfMemory = record.isShortOfMemory;
       context.isShortOfReplicas = record.isShortOfReplicas;

@@ -1,7 +1,8 @@
 // Records that nodes write by themselves: expired and evicted keys, from the leader, and replicated settings, from
-// CONFIG SET.
+// CONFIG SET or from the leader.
 import {
   isReplicatedSettingValue,
+  isScriptCeilingAt,
   isSettingAt,
   settingMachineVersion,
   settingValueAt,
@@ -74,14 +75,20 @@ export function applyEvict(context: CommandContext, record: RecordView): void {
 }
 
 export function applySettings(context: CommandContext, record: RecordView): void {
-  const refusal = context.role.writeRefusal;
-  if (refusal !== undefined) return context.reply.error(refusal);
+  let refusal: string | undefined;
   const reader = new PayloadReader(record.bytes, record.payload, record.end);
   for (let left = reader.uint32(); left > 0; left--) {
     const name = Buffer.from(reader.view(reader.uint32())).toString('latin1');
     const negative = reader.uint32() === 1;
     const value = reader.uint53();
     const signed = negative ? -value : value;
+    // A standby has members of its own, and runs scripts that read.
+    if (isScriptCeilingAt(context.machineVersion, name)) {
+      context.settings[name] = value;
+      continue;
+    }
+    refusal = context.role.writeRefusal;
+    if (refusal !== undefined) continue;
     if (!isSettingAt(context.machineVersion, name) || !isReplicatedSettingValue(context.machineVersion, name, signed))
       continue;
     // Raising the version completes a value that the older log held in part, unless the cluster has another by now.
@@ -91,5 +98,6 @@ export function applySettings(context: CommandContext, record: RecordView): void
     // A record without a node raises the machine version. Its values come from a file, and must not replace other clusters'.
     if (record.node !== 0) context.stamps.changed(context, 'setting', name);
   }
-  context.reply.ok();
+  if (refusal !== undefined) context.reply.error(refusal);
+  else context.reply.ok();
 }

@@ -1,5 +1,5 @@
 // Saves, loads and digests all parts of a machine's state (src/commands/machine-part.ts).
-import { type ReplicatedSettings, settingNamesAt } from '../../base/replicated-settings.ts';
+import { type ReplicatedSettings, stateNamesAt } from '../../base/replicated-settings.ts';
 import { type MachinePart, type PartSource, type SavedParts, sidecarError } from '../../commands/machine-part.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import type { Digest } from '../../store/keyspace/types.ts';
@@ -68,7 +68,7 @@ export function stateDigest({ keyspace, settings, version, parts }: State): Dige
   const add = (text: string): void => {
     for (const c of text) rest = Math.imul(rest ^ c.charCodeAt(0), 0x01000193);
   };
-  for (const name of settingNamesAt(version)) add(`${name}=${String(settings[name])};`);
+  for (const name of stateNamesAt(version)) add(`${name}=${String(settings[name])};`);
   for (const part of parts.all) add(part.digestText);
   return { low: (low ^ rest) >>> 0, high: (high + (rest >>> 0)) >>> 0 };
 }

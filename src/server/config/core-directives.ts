@@ -1,5 +1,5 @@
 // Directives that belong to no feature. Names and values are Redis's wherever Redis has the directive.
-import { DATABASES_MAX, GiB, MiB } from '../../base/limits.ts';
+import { DATABASES_MAX, GiB, MiB, RECORD_SECONDS_DEFAULT, SCRIPT_STEPS_DEFAULT } from '../../base/limits.ts';
 import { REPLY_FORMS } from '../../base/replicated-settings.ts';
 import { accessDirectives, auditDirectives } from './access-directives.ts';
 import { announceDirectives } from './announce-directives.ts';
@@ -292,17 +292,18 @@ const memoryUse = {
     ...replicatedMemory,
     docs: 'Keys sampled for each eviction.',
   }),
-  'script-steps-max': int(500_000_000, 1000, SAFE_MAX, {
+  'script-steps-max': int(SCRIPT_STEPS_DEFAULT, 1000, SAFE_MAX, {
     ...replicatedMemory,
     docs:
       'Maximum steps for the scripts of one command or transaction: loop iterations, calls, and elements ' +
-      'returned by commands. A script that exceeds it fails with an error, and keeps the writes that it has made.',
+      'that commands visit. After the first write it is four times as many. A script that exceeds it fails with an ' +
+      'error, and keeps the writes that it has made.',
   }),
   'script-bytes-max': memory(GiB, MiB, SAFE_MAX, {
     ...replicatedMemory,
     docs:
-      'Maximum bytes that the scripts of one command or transaction may allocate in total, including memory that ' +
-      'is freed again.',
+      'Maximum bytes that one script may allocate in total, including memory that is freed again. Until the first ' +
+      'write of its command or transaction, a script gets no more than the smallest member can spare.',
   }),
   'busy-reply-threshold': int(5000, 0, SAFE_MAX, {
     group: 'memory',
@@ -610,11 +611,12 @@ const cluster = {
     group: 'cluster',
     docs: "Subtracted from the leader's lease to allow for clock drift.",
   }),
-  'record-seconds-max': int(20, 0, 86_400, {
+  'record-seconds-max': int(RECORD_SECONDS_DEFAULT, 0, 86_400, {
     group: 'cluster',
     docs:
       'Maximum CPU seconds for applying one command. When they are exceeded, the node exits, and the members ' +
-      'decide whether to refuse the command. 0: no limit. The same on every node.',
+      'decide whether to refuse the command. 0: no limit. The same on every node. Keep it at 40 or more, plus 16 for ' +
+      'each 100 million of script-steps-max.',
   }),
   'uncertain-after-ms': int(5000, 100, 3_600_000, {
     group: 'cluster',

@@ -39,6 +39,12 @@ export function writeHoldfastMetrics(text: MetricsText, source: MetricsSource): 
     "Data that fit into this node's memory limit; 0: no limit",
     memory.ceilingBytes,
   );
+  text.one(
+    'holdfast_cut_records_total',
+    'counter',
+    'Scripts and transactions that a budget has cut after a write',
+    stats.events.cutRecords,
+  );
   text.family('holdfast_stall_seconds_max', 'gauge', 'Longest stall of a thread since the start or CONFIG RESETSTAT', [
     { labels: { thread: 'engine' }, value: stats.engineStallMsMax / 1000 },
     { labels: { thread: 'consensus' }, value: stats.consensusStallMsMax / 1000 },

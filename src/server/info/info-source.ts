@@ -61,6 +61,8 @@ export interface InfoMemory extends MemoryFigures {
   /** Memory ceiling of this node, and the lowest of all members; 0: none. */
   readonly ceilingBytes: number;
   readonly lowestCeiling: { readonly bytes: number; readonly member: string };
+  /** Memory of a script until its record's first write; 0: `script-bytes-max`. */
+  readonly scriptCeilingBytes: number;
   readonly cachedScripts: number;
   readonly functions: number;
   readonly libraries: number;
@@ -321,6 +323,7 @@ export function memoryOf(server: ServerHost, facts: ProcessFacts): InfoMemory {
     policy: options.config.maxmemoryPolicy,
     ceilingBytes: server.ceiling.ownBytes,
     lowestCeiling: server.ceiling.lowest,
+    scriptCeilingBytes: engine.machine.settings['script-bytes-ceiling'],
     clientBytes,
     logBufferBytes: engine.unappliedBytes(),
     scriptBytes: scripts.bytes,

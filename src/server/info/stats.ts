@@ -61,6 +61,8 @@ export class EventCounts {
   /** Clients that were closed for client-query-buffer-limit, and for client-output-buffer-limit. */
   inputLimitCloses = 0;
   outputLimitCloses = 0;
+  /** Records that a budget has cut after a write, whichever node their client is on. */
+  cutRecords = 0;
   readonly slow = new SlowCalls();
   /** Refusals by their reason in ACL LOG. */
   readonly denied = { auth: 0, command: 0, key: 0, channel: 0, database: 0 };

@@ -184,7 +184,7 @@ export class LinearHashTable {
         // since.
         const rest = Array.from(own.subarray(handles, handles + members), (handle) => ({
           handle,
-          place: reverseBits(this.#hash(handle)) >>> 0,
+          place: scanPlaceOf(this.#hash(handle)),
         }))
           .filter(({ place }) => place >= position)
           .sort((a, b) => a.place - b.place);
@@ -499,3 +499,6 @@ function reverseBits(value: number): number {
   v = ((v >>> 8) & 0x00ff_00ff) | ((v & 0x00ff_00ff) << 8);
   return (v >>> 16) | (v << 16);
 }
+
+/** Returns the place of a record with this hash in the order of `LinearHashTable.scan`. */
+export const scanPlaceOf = (hash: number): number => reverseBits(hash) >>> 0;

@@ -78,6 +78,7 @@ const source: InfoSource = {
     policy: 'noeviction',
     ceilingBytes: 0,
     lowestCeiling: { bytes: 0, member: '' },
+    scriptCeilingBytes: 0,
     clientBytes: 9,
     lazyFreeing: { pending: 1, done: 2 },
     logBufferBytes: 10,

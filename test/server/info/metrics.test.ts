@@ -137,6 +137,7 @@ const FIRES: Readonly<Record<string, { readonly series: Readonly<Record<string, 
   HoldfastMemberRejoining: { series: { holdfast_raft_members_rejoining: '1x20' }, at: '12m' },
   HoldfastRecordHeld: { series: { holdfast_record_held: '1x9' }, at: '3m' },
   HoldfastRecordRefused: { series: { holdfast_refused_records: '0 1x9' }, at: '5m' },
+  HoldfastRecordCut: { series: { holdfast_cut_records_total: '0 1x9' }, at: '5m' },
   HoldfastFollowerMissing: {
     series: {
       holdfast_raft_members_connected: '2x9',

@@ -109,7 +109,7 @@ spec:
             httpGet: { path: /health, port: http }
             periodSeconds: 10
             timeoutSeconds: 10
-            failureThreshold: 12
+            failureThreshold: 18
           {{- if $isWitness }}
           lifecycle:
             preStop:

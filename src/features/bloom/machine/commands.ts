@@ -1,6 +1,7 @@
 // Commands on Bloom filters, with the replies and errors of Redis 8.
 import { MiB } from '../../../base/limits.ts';
 import { integerClamped, spanAt } from '../../../commands/arguments.ts';
+import { cutError } from '../../../commands/common/cuts.ts';
 import { replyOutcome } from '../../../commands/common/reply-forms.ts';
 import type { CommandContext } from '../../../commands/context.ts';
 import { onlyNewEvent } from '../../../commands/effects/events.ts';
@@ -59,7 +60,7 @@ function chainOrReply(context: CommandContext, key: Handle): Chain | undefined {
 function rowsOrReply(context: CommandContext, key: Handle, rowProbes = ROW_PROBES): Chain | undefined {
   const chain = chainOrReply(context, key);
   if (chain === undefined || context.work.begin(context).spend(chain.length * rowProbes)) return chain;
-  return void context.reply.error(tooMuchWork);
+  return void context.reply.error(cutError(context, tooMuchWork));
 }
 
 const hashingProbes = (args: Args, i: number): number => Math.ceil(args.length(i) / HASHED_BYTES_PER_PROBE);
@@ -77,7 +78,8 @@ function create(context: CommandContext, shape: Shape | undefined): Handle | str
   const { subFilters } = shape;
   const bytes = sumOf(subFilters, 'bytes');
   if (sizeOf(subFilters.length, bytes) > context.settings['proto-max-bulk-len']) return tooLarge;
-  if (!context.work.begin(context).spend(creationProbes(subFilters.length, bytes))) return tooMuchWork;
+  if (!context.work.begin(context).spend(creationProbes(subFilters.length, bytes)))
+    return cutError(context, tooMuchWork);
   const filters = filtersOf(context);
   const key = filters.create(context.db, spanAt(context.args, 1));
   const chain = filters.open(key);
@@ -133,7 +135,7 @@ function addItems(context: CommandContext, key: Handle, chain: Chain, first: num
     paid = chain.probes;
     if (!isAfforded) {
       refusal = tooMuchWork;
-      reply.error(refusal);
+      reply.error(cutError(context, refusal, added !== 0 || context.hasRecordWritten));
       continue;
     }
     if (chain.has(args.bytes, args.start(i), args.end(i))) {
@@ -148,7 +150,10 @@ function addItems(context: CommandContext, key: Handle, chain: Chain, first: num
       else reply.error(refusal);
       continue;
     }
-    if (added === 0) db.beginChange(key);
+    if (added === 0) {
+      db.beginChange(key);
+      work.raise(context);
+    }
     if (growth !== undefined) {
       append(context, chain, growth);
       work.spend(creationProbes(1, growth.bytes));
@@ -170,7 +175,8 @@ function addItems(context: CommandContext, key: Handle, chain: Chain, first: num
 function insert(context: CommandContext, { reservation, first }: Insertion, repliesArray: boolean): void {
   const { args, reply } = context;
   // A filter that is created gets its first item, so that the propagated command makes the same one.
-  if (!context.work.begin(context).spend(hashingProbes(args, first))) return reply.error(tooMuchWork);
+  if (!context.work.begin(context).spend(hashingProbes(args, first)))
+    return reply.error(cutError(context, tooMuchWork));
   const found = context.lookupWrite(1);
   const key = found === 0 && reservation !== undefined ? create(context, newShape(reservation)) : found;
   if (typeof key === 'string') return reply.error(key);
@@ -210,7 +216,7 @@ function exists(context: CommandContext, repliesArray: boolean): void {
   const key = context.lookupRead(1);
   const hasItems = key !== 0 && isFilter(context, key);
   const found = hasItems ? findItems(context, filtersOf(context).open(key)) : new Uint8Array(args.count - 2);
-  if (found === undefined) return reply.error(tooMuchWork);
+  if (found === undefined) return reply.error(cutError(context, tooMuchWork));
   if (repliesArray) reply.array(found.length);
   for (const flag of found) reply.boolean(flag === 1);
 }
@@ -302,7 +308,7 @@ function handleLoadchunk(context: CommandContext): void {
   if (place === undefined) return reply.error('ERR invalid offset - no link found');
   if (place.offset + length > chain.subFilter(place.subFilter).bytes)
     return reply.error('ERR invalid chunk - Too big for current filter');
-  if (!context.work.spend(hashingProbes(args, 3))) return reply.error(tooMuchWork);
+  if (!context.work.spend(hashingProbes(args, 3))) return reply.error(cutError(context, tooMuchWork));
   if (length > 0) {
     db.beginChange(key);
     chain.overwrite(place.subFilter, place.offset, spanAt(args, 3));

@@ -1,6 +1,7 @@
 // State of the running JSON command, and what all handlers share: arguments, lookups, and the two forms of replies.
 import { ByteWriter } from '../../../base/byte-writer.ts';
 import { integerClamped } from '../../../commands/arguments.ts';
+import { cutError } from '../../../commands/common/cuts.ts';
 import type { CommandContext } from '../../../commands/context.ts';
 import { Errors } from '../../../commands/errors.ts';
 import { type Handler, ONE_KEY } from '../../../commands/spec.ts';
@@ -9,7 +10,7 @@ import { type Documents, documentsOf, JSON_SINCE, JSON_TYPE } from './documents.
 import { Draft } from './draft.ts';
 import { JsonError, JsonErrors } from './errors.ts';
 import { Matches } from './matches.ts';
-import { Meter, Ticks } from './meter.ts';
+import { BYTE_TICKS, Meter, OLDER_BYTE_TICKS, Ticks } from './meter.ts';
 import { Kind, kindAt } from './packed.ts';
 import { checkPathLength, LEGACY_ROOT, parsePath, type Path } from './path.ts';
 import { Printer } from './print.ts';
@@ -65,10 +66,13 @@ export class Call {
     const work = context.work.begin(context);
     this.context = context;
     this.documents = documentsOf(context.keyspace);
-    this.meter = new Meter((ticks) => {
-      context.steps += Math.ceil(ticks / TICKS_PER_STEP);
-      return work.spend(Math.ceil(ticks / TICKS_PER_UNIT));
-    });
+    this.meter = new Meter(
+      (ticks) => {
+        context.steps += Math.ceil(ticks / TICKS_PER_STEP);
+        return work.spend(Math.ceil(ticks / TICKS_PER_UNIT));
+      },
+      context.hasWideBudgets ? BYTE_TICKS : OLDER_BYTE_TICKS,
+    );
   }
 
   /** Returns the legacy root if the argument is missing. */
@@ -130,7 +134,8 @@ export const handlerOf =
       handle(call);
     } catch (thrown) {
       if (!(thrown instanceof JsonError)) throw thrown;
-      context.reply.error(thrown.message);
+      const { message } = thrown;
+      context.reply.error(message === JsonErrors.tooMuchWork ? cutError(context, message) : message);
       context.work.spend(ERROR_TICKS / TICKS_PER_UNIT);
       context.steps += ERROR_TICKS / TICKS_PER_STEP;
     } finally {

@@ -9,7 +9,7 @@ export function compareScalars(a: Uint8Array, aAt: number, b: Uint8Array, bAt: n
   if (kind !== kindAt(b, bAt) || (kind !== Kind.number && kind !== Kind.string)) return NaN;
   const [aBytes, bBytes] = [endOf(a, aAt) - aAt, endOf(b, bAt) - bAt];
   if (kind === Kind.string) {
-    meter.spend(Math.min(aBytes, bBytes) * Ticks.copied);
+    meter.spend(Math.min(aBytes, bBytes) * Ticks.compared);
     return compareTexts(a, aAt, b, bAt);
   }
   meter.spend(4 * Ticks.value + (aBytes + bBytes) * Ticks.text);

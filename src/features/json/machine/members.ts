@@ -16,7 +16,7 @@ function areSameNames(a: Uint8Array, aAt: number, b: Uint8Array, bAt: number): b
 /** Returns the position of the first member whose name equals the packed string at name[nameAt]; otherwise −1. */
 export function findMember(bytes: Uint8Array, object: number, name: Uint8Array, nameAt: number, meter: Meter): number {
   const end = endOf(bytes, object);
-  const nameTicks = Ticks.value + (endOf(name, nameAt) - nameAt) * Ticks.copied;
+  const nameTicks = Ticks.value + (endOf(name, nameAt) - nameAt) * Ticks.compared;
   for (let at = object + CONTAINER_HEAD_BYTES; at < end; at = endOf(bytes, endOf(bytes, at))) {
     meter.spend(bytes[at] === name[nameAt] ? nameTicks : Ticks.value);
     if (areSameNames(bytes, at, name, nameAt)) return at;

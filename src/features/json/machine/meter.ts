@@ -2,18 +2,30 @@
 // no record can take so long that it ends the nodes.
 import { JsonError, JsonErrors } from './errors.ts';
 
-/** Ticks for a byte that is copied and digested, for one that is parsed or printed, and for a value that is visited. */
-export const Ticks = { copied: 1, text: 4, value: 16 } as const;
+/** Ticks for a byte that is compared, for one that is printed or hashed, and for a value that is visited. */
+export const Ticks = { compared: 1, text: 4, value: 16 } as const;
+
+/** Ticks for a byte that is copied and digested, and for one that is parsed. */
+export interface ByteTicks {
+  readonly copied: number;
+  readonly parsed: number;
+}
+
+export const BYTE_TICKS: ByteTicks = { copied: 0.25, parsed: 1 };
+/** Prices in logs before machine version 11. */
+export const OLDER_BYTE_TICKS: ByteTicks = { copied: 1, parsed: 4 };
 
 /** Ticks that are paid together. */
 const BATCH_TICKS = 4096;
 
 export class Meter {
+  readonly byteTicks: ByteTicks;
   readonly #pay: (ticks: number) => boolean;
   #ticks = 0;
 
   /** `pay` returns false once the budget is overdrawn. */
-  constructor(pay: (ticks: number) => boolean) {
+  constructor(pay: (ticks: number) => boolean, byteTicks = OLDER_BYTE_TICKS) {
+    this.byteTicks = byteTicks;
     this.#pay = pay;
   }
 

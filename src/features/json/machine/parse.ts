@@ -49,7 +49,7 @@ export class Parser {
 
   /** Appends the value of text[start, end) to `out`. Throws a JsonError. */
   parse(text: Uint8Array, start: number, end: number, out: ByteWriter, meter: Meter): void {
-    meter.spend((end - start) * Ticks.text);
+    meter.spend((end - start) * meter.byteTicks.parsed);
     this.#text = text;
     this.#start = this.#at = start;
     this.#end = end;

@@ -2,6 +2,7 @@
 // between nodes while they are filled.
 import { KiB, RECORD_WORK_MAX } from '../../../base/limits.ts';
 import { sha1Hex } from '../../../base/sha.ts';
+import { cutError } from '../../../commands/common/cuts.ts';
 import type { CommandContext } from '../../../commands/context.ts';
 import { Errors } from '../../../commands/errors.ts';
 import {
@@ -29,7 +30,7 @@ const PARSED_BYTE_UNITS = 6;
 const TOO_MUCH = 'ERR too much work on indexes for one command or transaction';
 
 function spend(context: CommandContext, units: number, error = TOO_MUCH): void {
-  if (!context.work.begin(context).spend(units)) throw new SearchError(error);
+  if (!context.work.begin(context).spend(units)) throw new SearchError(cutError(context, error));
 }
 
 function nameAt({ args }: CommandContext, i: number): string {
@@ -99,7 +100,7 @@ function deleteDocuments(context: CommandContext, schema: Schema): void {
   // The records of other shards have no budget, and yet must end in time.
   let spent = 0;
   const pay = (units: number): void => {
-    if ((spent += units) > RECORD_WORK_MAX) throw new SearchError(error);
+    if ((spent += units) > RECORD_WORK_MAX) throw new SearchError(cutError(context, error));
     spend(context, units, error);
   };
   pay(db.size / 2);

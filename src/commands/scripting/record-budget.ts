@@ -1,0 +1,45 @@
+// Sizes the budget of a record's scripts, from machine version 11 on. The scripts share their steps, since a record must
+// end in time. Each has bytes of its own, since it keeps nothing when it ends.
+//
+//             until the record's first write                       after it
+//   steps     script-steps-max                                     AFTER_WRITE_FACTOR times as many
+//   bytes     script-bytes-max, and at most script-bytes-ceiling   script-bytes-max
+import { AFTER_WRITE_FACTOR, MiB } from '../../base/limits.ts';
+import type { ReplicatedSettings } from '../../base/replicated-settings.ts';
+import { cutError } from '../common/cuts.ts';
+import type { CommandContext } from '../context.ts';
+import type { Budget, BudgetError } from '../lua/budget.ts';
+
+/** Returns the steps that the first write adds. The sum must stay exact. */
+function moreSteps({ 'script-steps-max': steps }: ReplicatedSettings): number {
+  return Math.min((AFTER_WRITE_FACTOR - 1) * steps, Number.MAX_SAFE_INTEGER - steps);
+}
+
+/** Returns the bytes that the ceiling withholds until the first write. */
+function moreBytes({ 'script-bytes-max': bytes, 'script-bytes-ceiling': ceiling }: ReplicatedSettings): number {
+  return ceiling === 0 ? 0 : Math.max(0, bytes - ceiling);
+}
+
+export function raiseForWrite(budget: Budget, settings: ReplicatedSettings): void {
+  budget.raise(moreSteps(settings), moreBytes(settings));
+}
+
+/** Undoes `raiseForWrite`, after a write command that has changed nothing. */
+export function lowerAgain(budget: Budget, settings: ReplicatedSettings): void {
+  budget.lower(moreSteps(settings), moreBytes(settings));
+}
+
+/** Prepares the record's budget for its next script. */
+export function renewForScript(budget: Budget, context: CommandContext): void {
+  const { settings } = context;
+  if (!budget.isRaised && context.hasRecordWritten) raiseForWrite(budget, settings);
+  budget.renew(settings['script-bytes-max'] - (budget.isRaised ? 0 : moreBytes(settings)));
+}
+
+/** Returns the error for a script that has used up its record's budget. */
+export function budgetError(context: CommandContext, budget: Budget, { message }: BudgetError): string {
+  const { settings } = context;
+  if (budget.bytes >= 0 || budget.isRaised || moreBytes(settings) === 0) return cutError(context, `ERR ${message}`);
+  const ceilingMiB = Math.floor(settings['script-bytes-ceiling'] / MiB);
+  return `ERR ${message} (${ceilingMiB} MiB until its first write: the smallest member has no more to spare)`;
+}
