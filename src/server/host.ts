@@ -237,9 +237,7 @@ export interface ServerHost extends ServerApi {
     findLowest(): void;
   };
   readonly profiles: {
-    of(
-      id: number,
-    ):
+    of(id: number):
       | {
           readonly ceilingBytes?: number | undefined;
           readonly scriptBytes?: number | undefined;

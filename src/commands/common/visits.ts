@@ -16,26 +16,28 @@ export const Steps = {
   /** Entry of a listpack that a search passes. */
   packedEntry: 1 / 4,
   /** Element that a walk reaches. */
-  element: 2,
+  element: 3,
   /** Search in a hash table or a tree. */
-  lookup: 5,
+  lookup: 8,
   /** Element that is added to a hash table or a tree, or removed. */
-  change: 12,
+  change: 20,
   /** Search for an entry of a stream, through a part of its block. */
-  entrySearch: 40,
+  entrySearch: 120,
   copiedByte: 1 / 64,
-  digestedByte: 1 / 32,
-  /** Byte that a loop in JavaScript reads, as in a hash function. */
+  digestedByte: 1 / 12,
+  /** Byte that a simple loop in JavaScript reads. */
   scannedByte: 1 / 12,
+  /** Byte of a name that is hashed for a table, and compared. */
+  hashedByte: 1 / 4,
   /** Byte of a pattern that is compared with one of a name. */
-  matchedByte: 1 / 4,
+  matchedByte: 1 / 2,
 } as const;
 
 /** Returns the steps for finding a member of this length in a value, not counting a search through a packed one. */
-export const lookupSteps = (bytes: number): number => Steps.lookup + bytes * Steps.scannedByte;
+export const lookupSteps = (bytes: number): number => Steps.lookup + bytes * Steps.hashedByte;
 
 /** Returns the steps for adding a member of this length to a value. */
-export const changeSteps = (bytes: number): number => Steps.change + bytes * Steps.scannedByte;
+export const changeSteps = (bytes: number): number => Steps.change + bytes * Steps.hashedByte;
 
 /** Returns the steps of an average search through a packed value; 0 for other forms, and for a missing key. */
 export function searchSteps({ keyspace }: CommandContext, key: Handle): number {
@@ -101,7 +103,7 @@ export function visitWhole(context: CommandContext, key: Handle): void {
   if (!context.paysForVisits) return;
   const { keyspace } = context;
   const length = keyspace.packedLength(key);
-  if (length !== undefined) return context.visit(length * Steps.copiedByte);
+  if (length !== undefined) return context.visit(length * Steps.digestedByte);
   const counter = new StepCounter();
   const values = keyspace.values(keyspace.type(key));
   for (let at = values.write(key, 0, counter); at !== 0;) at = values.write(key, at, counter);

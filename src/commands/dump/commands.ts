@@ -19,15 +19,16 @@ import { PayloadReader, payloadOf } from './payload.ts';
 const busyKey = 'BUSYKEY Target key name already exists.';
 const invalidTtl = 'ERR Invalid TTL value, must be >= 0';
 const FREQUENCY_MAX = 255;
-/** Steps of a script for beginning to read a payload. */
-const RESTORE_STEPS = 200;
+/** Steps of a script for beginning to write a payload, and to read one into a keyspace of its own. */
+const DUMP_STEPS = 150;
+const RESTORE_STEPS = 4000;
 
 function handleDump(context: CommandContext): void {
   const key = context.lookupRead(1);
   if (key === 0) return context.reply.null();
   const payload = payloadOf(context.keyspace, key);
   visitWhole(context, key);
-  context.visit(payload.length * Steps.scannedByte);
+  context.visit(DUMP_STEPS + payload.length * Steps.hashedByte);
   context.reply.bulk(payload, 0, payload.length);
 }
 
@@ -80,7 +81,7 @@ function handleRestore(context: CommandContext): void {
   if (Number.isNaN(ttlMs)) return reply.error(Errors.notInteger);
   if (ttlMs < 0) return reply.error(invalidTtl);
   const [start, end] = [args.start(3), args.end(3)];
-  context.visit(RESTORE_STEPS + (end - start) * Steps.scannedByte);
+  context.visit(RESTORE_STEPS + (end - start) * 2 * Steps.hashedByte);
   const deadlineMs =
     ttlMs === 0 || options.isAbsolute ? ttlMs : Math.min(ttlMs + context.nowMs, Number.MAX_SAFE_INTEGER);
   const error =

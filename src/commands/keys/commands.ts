@@ -1,7 +1,7 @@
 // Commands on single keys of any type: existence, deletion, names, copies.
 import type { Database } from '../../store/keyspace/database.ts';
 import { int32 } from '../arguments.ts';
-import { visitWhole } from '../common/visits.ts';
+import { Steps, visitWhole } from '../common/visits.ts';
 import type { CommandContext } from '../context.ts';
 import { Audience, type Propagation } from '../effects/effects.ts';
 import { copyEvents, delEvent, moveEvents, renameEvents } from '../effects/events.ts';
@@ -120,6 +120,7 @@ function handleCopy(context: CommandContext): void {
   const old = context.lookupWrite(2, target);
   if (old !== 0) {
     if (!replace) return reply.integer(0);
+    context.visit((context.keyspace.packedLength(old) ?? 0) * Steps.digestedByte);
     target.remove(old);
   }
   visitWhole(context, key);

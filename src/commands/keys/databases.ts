@@ -26,10 +26,14 @@ function dropDefinitions(context: CommandContext): void {
     context.parts.get(DEFINITIONS).clear(context);
 }
 
+/** Steps of a script for emptying a database. Its keys are freed later. */
+const FLUSH_STEPS = 80;
+
 function handleFlushdb(context: CommandContext): void {
   const error = validateFlush(context.args);
   if (error !== undefined) return context.reply.error(error);
   context.dirty += context.db.size;
+  context.visit(FLUSH_STEPS);
   context.db.clear();
   if (context.db.number === 0) dropDefinitions(context);
   // Keys that were arriving from another shard are gone, and that shard still needs them.
@@ -42,6 +46,7 @@ function handleFlushall(context: CommandContext): void {
   const error = validateFlush(args);
   if (error !== undefined) return reply.error(error);
   for (let number = 0; number < keyspace.databases; number++) context.dirty += keyspace.database(number).size;
+  context.visit(keyspace.databases * FLUSH_STEPS);
   keyspace.flushAll();
   dropDefinitions(context);
   context.slots.flushed();

@@ -35,7 +35,7 @@ export const HEAD_BYTES = 16;
 /** Blocks above this many times the needed size are replaced by smaller ones. */
 const SPARE_FACTOR = 2;
 /** Bytes that are digested in a step of a script, as a shift. */
-const DIGESTED_SHIFT = 4;
+const DIGESTED_SHIFT = 3;
 /** Keeps a count of steps a small integer while nobody takes it. No command counts so many. */
 export const STEPS_MASK = 0x7fff_ffff;
 /** Hash in place of an element before the first one. */
@@ -222,7 +222,7 @@ export class ListBlocks implements ValueKind {
     }
     const list = this.#list;
     list.read(p);
-    this.steps = (this.steps + 1 + ((list.valueEnd - list.valueStart) >>> DIGESTED_SHIFT)) & STEPS_MASK;
+    this.steps = (this.steps + 3 + ((list.valueEnd - list.valueStart) >>> DIGESTED_SHIFT)) & STEPS_MASK;
     own.seed(START_HIGH, START_LOW);
     own.text(list.valueBytes, list.valueStart, list.valueEnd);
   }

@@ -147,7 +147,7 @@ export class Lists implements TypeValues {
       // A search of a whole block is several times faster, since it does not write integers out.
       while (this.valid && this.passed + list.count <= max && list.find(list.first(), bytes, start, end, 0) === 0) {
         this.passed += list.count;
-        this.#count(list.count >>> 1);
+        this.#count(list.count);
         this.#passBlock(isBackwards);
       }
       if (this.valid) this.#at = isBackwards ? list.last() : list.first();
@@ -190,7 +190,7 @@ export class Lists implements TypeValues {
     const length = end - start;
     let same = 0;
     if (to - from === length) while (same < length && own[from + same] === bytes[start + same]) same++;
-    this.#count(1 + (same >>> 4));
+    this.#count(2 + (same >>> 3));
     return same === length && to - from === length;
   }
 

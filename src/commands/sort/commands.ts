@@ -90,7 +90,7 @@ function gather(context: CommandContext, key: Handle, from: number, to: number, 
   const texts = new Texts();
   if (from === to) return texts;
   const add = ({ bytes, start, end }: ByteSpan): void => {
-    context.visit(Steps.lookup + (end - start) * Steps.digestedByte);
+    context.visit(Steps.lookup + (end - start) * Steps.copiedByte);
     texts.add(bytes, start, end);
   };
   const type = keyspace.type(key);
@@ -140,7 +140,9 @@ function numberFrom(context: CommandContext, { bytes, start, end }: ByteSpan): n
 /** Returns the order of the texts, and counts the comparisons. */
 function sorted(context: CommandContext, texts: Texts, compare: (a: number, b: number) => number): Uint32Array {
   const order = sortedOrder(texts.count, compare);
-  context.visit(SORT_STEPS + texts.count * (32 - Math.clz32(texts.count)) + texts.comparedBytes * Steps.scannedByte);
+  context.visit(
+    SORT_STEPS + 2 * texts.count * (32 - Math.clz32(texts.count)) + texts.comparedBytes * Steps.scannedByte,
+  );
   return order;
 }
 
@@ -173,7 +175,7 @@ function byText(context: CommandContext, elements: Texts, by: Pattern | undefine
   for (let i = 0; i < elements.count; i++) {
     const { bytes, start, end } = by.valueFor(context, elements.at(i)) ?? { bytes: isThere, start: 0, end: 0 };
     isThere[i] = bytes === isThere ? 0 : 1;
-    context.visit((end - start) * Steps.digestedByte);
+    context.visit((end - start) * Steps.copiedByte);
     texts.add(bytes, start, end);
   }
   return sorted(context, texts, (a, b) => sign * (isThere[a]! - isThere[b]! || texts.compare(a, b)));

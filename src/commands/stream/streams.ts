@@ -79,6 +79,8 @@ export class Streams implements TypeValues {
   readonly form: StreamForm;
   /** Shared cursor, for reading one stream at a time. */
   readonly cursor: EntryCursor;
+  /** Bytes of the entries that were marked as deleted, each with its overhead. A script resets it, and pays for them. */
+  markedBytes = 0;
   readonly #internals: KeyspaceContext;
   readonly #list = new Listpack();
   readonly #blocks = new BTreeCursor();
@@ -370,6 +372,7 @@ export class Streams implements TypeValues {
     const [words, root] = [this.#words, this.#root];
     const { at, block, list } = cursor;
     const end = cursor.end;
+    this.markedBytes += end - at + ENTRY_EXTRA_BYTES;
     form.digestBytes(words, root, block, at, end, -1);
     cursor.flags |= DELETED;
     // Every value of the flags takes one byte.

@@ -17,9 +17,6 @@ import { type Policy, References } from './references.ts';
 import type { Trim } from './streams.ts';
 import { idText, streamsOf } from './values.ts';
 
-/** Entries that an exact trim marks one by one, in a block of the default size. */
-const MARKED_ENTRIES = 100;
-
 function raiseTo(highest: Id, id: Id): void {
   if (compareIds(id, 0, highest, 0) > 0) highest.set(id);
 }
@@ -37,9 +34,7 @@ export function trimKeepingReferences(context: CommandContext, key: Handle, trim
   const dropped = newId();
   const deleted = streams.trim(trim, (lastId) => raiseTo(dropped, lastId));
   // Most entries go with their block.
-  context.visit(
-    deleted * Steps.packedEntry + (trim.isApproximate ? 0 : Math.min(deleted, MARKED_ENTRIES) * Steps.element),
-  );
+  context.visit(deleted * Steps.packedEntry);
   if (effects === undefined) return deleted;
   const add = (threshold: Word[], audience?: number): void =>
     effects.add(context, [entry ? 'XADD' : 'XTRIM', args.view(1), ...threshold, ...(entry?.() ?? [])], audience);

@@ -63,12 +63,12 @@ function handlePfadd(context: CommandContext): void {
 /** Loads the union of all keys from argument 1 on. Replies an error if one is no HyperLogLog. */
 function unite(context: CommandContext): { isAnyDense: boolean } | undefined {
   let isAnyDense = false;
-  context.visit(REGISTERS * Steps.scannedByte);
   registers.fill(0);
   for (let i = 1; i < context.args.count; i++) {
     if (!load(context, context.lookupRead(i)) || !readRegisters(context)) return undefined;
     isAnyDense ||= !work.isSparse;
   }
+  context.visit(REGISTERS * Steps.scannedByte);
   return { isAnyDense };
 }
 

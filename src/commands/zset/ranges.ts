@@ -1,6 +1,7 @@
 // Commands on ranges: ZRANGE and the commands that it replaced, counts, removals, ZRANGESTORE. Each range is first
 // converted to ranks; LIMIT and reversal are arithmetic on them.
 import type { Args } from '../../resp/args.ts';
+import { FREED_AT_ONCE_MAX } from '../../store/keyspace/value-kinds.ts';
 import { integerClamped } from '../arguments.ts';
 import { changeSteps, Steps } from '../common/visits.ts';
 import type { CommandContext } from '../context.ts';
@@ -180,6 +181,20 @@ function removalRanks(view: ZsetView, args: Args, kind: RangeKind): RankRange {
   return ranksByIndex(view.size, integerClamped(args, 2), integerClamped(args, 3));
 }
 
+/** Counts the members that a removal from a tree visits: those that go, or the others if most go, which are copied. */
+function visitRemoval(context: CommandContext, view: ZsetView, { from, to }: RankRange): void {
+  const visit = (first: number, end: number): void => {
+    if (first < end) view.seek(first);
+    for (let rank = first; rank < end; rank++, view.next()) {
+      view.load();
+      context.visit(2 * Steps.change + (view.memberEnd - view.memberStart) * Steps.digestedByte);
+    }
+  };
+  if (to - from <= Math.max(FREED_AT_ONCE_MAX, view.size / 2)) return visit(from, to);
+  visit(0, from);
+  visit(to, view.size);
+}
+
 function handleRemoval(context: CommandContext, kind: RangeKind): void {
   const { args, reply, keyspace } = context;
   const error = removalError(args, kind);
@@ -190,8 +205,7 @@ function handleRemoval(context: CommandContext, kind: RangeKind): void {
   const { view } = zsetsOf(keyspace);
   view.open(key);
   const { from, to } = removalRanks(view, args, kind);
-  // If most members go, the others are copied instead.
-  context.visit(Math.min(to - from, view.size - (to - from)) * (view.isTree ? 2 * Steps.change : Steps.packedEntry));
+  if (context.paysForVisits && view.isTree) visitRemoval(context, view, { from, to });
   const editor = editZset(context, 1, key);
   editor.removeRanks(from, to - from);
   editor.close();

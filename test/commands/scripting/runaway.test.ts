@@ -1,6 +1,7 @@
 // Scripts that never end, each in another way: what counts towards the budget must go with the time that it takes, or
 // one of them holds up every node for far longer than another. SCRIPT_COSTS=1 prints what a step takes in each.
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { AFTER_WRITE_FACTOR } from '../../../src/base/limits.ts';
 import { OneNode } from '../one-node.ts';
 
 const STEPS = 1_000_000;
@@ -27,6 +28,9 @@ const LOOPS: readonly string[] = [
   'redis.call("copy", "z", "z2", "replace")',
   'redis.call("zunionstore", "z3", 1, "z")',
   'redis.call("dump", "l")',
+  'redis.call("restore", "l2", 0, redis.call("dump", "l"), "replace")',
+  'redis.call("lrem", "l", 0, "none")',
+  'redis.call("zscan", "z", 0)',
   'redis.call("memory", "usage", "z", "samples", 0)',
   'redis.call("blpop", "none", 0)',
   'os.clock()',
@@ -82,7 +86,8 @@ test('however a script runs away, a step takes about as long', { tags: 'timed' }
     const [reply] = await node.connect().wire([['EVAL', `local t, i = {}, 0 while true do i = i + 1 ${body} end`, 0]]);
     const { user, system } = process.cpuUsage(before);
     expect(reply, body).toMatch(/^-ERR Script used up its budget of (steps|memory) /);
-    const nanoseconds = ((user + system) * 1000) / STEPS;
+    const nanoseconds =
+      ((user + system) * 1000) / (reply!.includes('after a write') ? AFTER_WRITE_FACTOR * STEPS : STEPS);
     if (process.env['SCRIPT_COSTS'] !== undefined)
       console.log(`${nanoseconds.toFixed(1).padStart(8)} ns  ${reply!.slice(30, 36)}  ${body}`);
     if (nanoseconds > STEP_NANOSECONDS_MAX) slow.push(`${Math.round(nanoseconds)} ns: ${body}`);

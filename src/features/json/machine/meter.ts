@@ -5,15 +5,16 @@ import { JsonError, JsonErrors } from './errors.ts';
 /** Ticks for a byte that is compared, for one that is printed or hashed, and for a value that is visited. */
 export const Ticks = { compared: 1, text: 4, value: 16 } as const;
 
-/** Ticks for a byte that is copied and digested, and for one that is parsed. */
+/** Ticks for a byte that is copied, for one that is digested too, and for one that is parsed. */
 export interface ByteTicks {
   readonly copied: number;
+  readonly digested: number;
   readonly parsed: number;
 }
 
-export const BYTE_TICKS: ByteTicks = { copied: 0.25, parsed: 1 };
+export const BYTE_TICKS: ByteTicks = { copied: 1 / 32, digested: 0.5, parsed: 1 };
 /** Prices in logs before machine version 11. */
-export const OLDER_BYTE_TICKS: ByteTicks = { copied: 1, parsed: 4 };
+export const OLDER_BYTE_TICKS: ByteTicks = { copied: 1, digested: 1, parsed: 4 };
 
 /** Ticks that are paid together. */
 const BATCH_TICKS = 4096;

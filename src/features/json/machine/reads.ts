@@ -136,11 +136,22 @@ function inquire(call: Call, { wanted, measure, write, mayMiss }: Inquiry, keyAt
 
 /** Returns a `measure` that pays for going through each match. */
 const wholeValues =
-  ({ meter }: Call, measure = (_bytes: Uint8Array, at: number): number => at) =>
+  ({ context, meter }: Call, measure = (_bytes: Uint8Array, at: number): number => at) =>
   (bytes: Uint8Array, at: number): number => {
-    meter.spend((endOf(bytes, at) - at) * Ticks.value);
+    // Older logs pay as if each byte were a value.
+    if (context.hasWideBudgets) walk(bytes, at, () => meter.spend(Ticks.value));
+    else meter.spend((endOf(bytes, at) - at) * Ticks.value);
     return measure(bytes, at);
   };
+
+/** Returns a `measure` that pays for the members of each match, without their values. */
+function ownMembers(call: Call): NonNullable<Inquiry['measure']> {
+  if (!call.context.hasWideBudgets) return wholeValues(call);
+  return (bytes, at) => {
+    call.meter.spend(countAt(bytes, at) * Ticks.value);
+    return at;
+  };
+}
 
 /** Calls `visit` for a value and all in it, in the order of the text, with the number of containers above each. */
 function walk(bytes: Uint8Array, from: number, visit: (at: number, level: number, isName: boolean) => void): void {
@@ -292,7 +303,7 @@ export const jsonReads: readonly CommandSpec[] = [
   inquiry('json.objlen', 'Returns the sizes of the objects at a path', () => ({ wanted: OBJECT, measure: countAt })),
   inquiry('json.objkeys', 'Returns the names in the objects at a path', (call) => ({
     wanted: OBJECT,
-    measure: wholeValues(call),
+    measure: ownMembers(call),
     write: writeNames,
     mayMiss: true,
   })),

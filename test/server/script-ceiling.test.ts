@@ -1,0 +1,118 @@
+// The memory of a script until its record's first write: the leader takes it from the smallest member.
+import { afterEach, expect, test } from 'vitest';
+import { GiB, KiB, MiB } from '../../src/base/limits.ts';
+import { MACHINE_VERSION, QUEUES_MACHINE_VERSION } from '../../src/base/machine-version.ts';
+import { ceilingBytesOf, scriptBytesOf } from '../../src/base/memory-needs.ts';
+import { SCRIPT_CEILING } from '../../src/base/replicated-settings.ts';
+import { itemNames } from '../../src/features/shards/machine/common-items.ts';
+import { commandFrame } from '../../src/resp/frame.ts';
+import { pair } from '../features/standby/regions.ts';
+import type { Word } from '../snapshots/any-command.ts';
+import { restored, snapshotOf } from '../snapshots/twins.ts';
+import { ManualNode } from './manual-node.ts';
+
+afterEach(() => {
+  ManualNode.serverOptions = {};
+  ManualNode.othersVersion = MACHINE_VERSION;
+});
+
+function ask(node: ManualNode, ...words: Word[]): string {
+  const client = node.connect();
+  client.sendBytes(commandFrame(words));
+  while (node.commitAll().length > 0);
+  return client.take();
+}
+
+function leaderWith(heapBytes: number, ...directives: string[]): ManualNode {
+  ManualNode.serverOptions = { heapBytes };
+  return ManualNode.leader(...directives);
+}
+
+/** Lets the leader act, and returns the setting in MiB. */
+function ceilingOf(node: ManualNode): number {
+  node.clock.pass(200);
+  node.commitAll();
+  return Number(/script_bytes_ceiling:(\d+)/.exec(node.server.info(undefined, ['memory']))![1]) / MiB;
+}
+
+function tell(node: ManualNode, id: number, scriptBytes: number | undefined): void {
+  const question = JSON.stringify({ cluster: 'c', from: id, profiles: [{ id, sinceMs: 1, scriptBytes }] });
+  node.server.fromEngine(id, Buffer.from(JSON.stringify(['ask', 1, 'profiles', question])));
+}
+
+test('a script gets half of the heap, and no more than the data leave', () => {
+  const full = ceilingBytesOf(2 * GiB, 'node');
+  expect([0, GiB, full].map((data) => scriptBytesOf(GiB, 2 * GiB, data, 'node') / MiB)).toEqual([512, 512, 160]);
+  expect(scriptBytesOf(GiB, 0, 9 * GiB, 'node')).toBe(512 * MiB);
+  expect(scriptBytesOf(GiB, 64 * MiB, 0, 'node')).toBe(16 * MiB);
+});
+
+test('the leader follows the smallest member, also while that is down', () => {
+  const node = leaderWith(4 * GiB);
+  expect(ceilingOf(node)).toBe(0);
+  tell(node, 2, 256 * MiB);
+  tell(node, 3, 64 * MiB);
+  node.othersRun(0);
+  expect(ceilingOf(node)).toBe(64);
+  tell(node, 3, undefined);
+  expect(ceilingOf(node)).toBe(256);
+  tell(node, 2, undefined);
+  expect(ceilingOf(node)).toBe(0);
+  ask(node, 'CONFIG', 'SET', 'script-bytes-max', '3gb');
+  expect([ceilingOf(node), ceilingOf(node)].at(-1)).toBe(2048);
+});
+
+test('a follower logs nothing', () => {
+  const node = ManualNode.follower();
+  tell(node, 2, 64 * MiB);
+  expect([ceilingOf(node), node.forwards]).toEqual([0, []]);
+});
+
+test('a script that collects replies is stopped at the ceiling, unless it has written', () => {
+  const node = leaderWith(32 * MiB, '--script-bytes-max', '24mb');
+  expect(ceilingOf(node)).toBe(16);
+  ask(node, 'SET', 'k', 'v'.repeat(100 * KiB));
+  const collects = (count: number): string =>
+    `local t = {} for i = 1, ${count} do t[i] = redis.call('GET', 'k') end return #t`;
+  const stopped = /^-ERR Script used up its budget of memory \(16 MiB until its first write/;
+  expect(ask(node, 'EVAL', collects(200), 0)).toMatch(stopped);
+  expect(ask(node, 'EVAL_RO', collects(200), 0)).toMatch(stopped);
+  expect(ask(node, 'EVAL', `redis.call('INCR', 'n') ${collects(200)}`, 0)).toBe(':200\r\n');
+  expect(ask(node, 'EVAL', `redis.call('INCR', 'n') ${collects(250)}`, 0)).toContain('cut after a write');
+});
+
+test('the setting comes with its machine version, and leaves the memory ceiling alone', () => {
+  ManualNode.othersVersion = QUEUES_MACHINE_VERSION - 1;
+  const node = leaderWith(GiB, '--memory-limit', '2gb');
+  const { appliedIndex } = node.machine;
+  expect([ceilingOf(node), node.machine.appliedIndex]).toEqual([0, appliedIndex]);
+  expect(node.machine.snapshotState().settings.map(([name]) => name)).not.toContain(SCRIPT_CEILING);
+  node.othersRun(MACHINE_VERSION);
+  node.commitAll();
+  expect(ceilingOf(node)).toBe(512);
+  expect(node.server.ceiling.ownBytes).toBe(1643 * MiB);
+});
+
+test('it is in snapshots and the digest, and no item that shards have in common', () => {
+  const node = leaderWith(GiB);
+  const before = node.machine.digest();
+  expect(ceilingOf(node)).toBe(512);
+  expect(node.machine.digest()).not.toEqual(before);
+  node.clock.pass(61_000);
+  node.commitAll();
+  expect(restored(snapshotOf(node.machine)).settings[SCRIPT_CEILING]).toBe(512 * MiB);
+  expect(itemNames(node.machine, 'setting')).not.toContain(SCRIPT_CEILING);
+  expect(ask(node, 'CONFIG', 'SET', SCRIPT_CEILING, 1)).toMatch(/^-ERR Unknown option/);
+});
+
+test('a standby has the ceiling of its own members', async () => {
+  const { regions, a, b } = await pair();
+  tell(a.node, 2, 64 * MiB);
+  tell(b.node, 2, 128 * MiB);
+  expect([a, b].map(({ node }) => ceilingOf(node))).toEqual([64, 128]);
+  a.ask('CONFIG SET script-steps-max 100000');
+  a.ask('SET k v');
+  await regions.caughtUp(b, a);
+  expect(b.node.machine.settings['script-steps-max']).toBe(100_000);
+  expect([a, b].map(({ node }) => node.machine.settings[SCRIPT_CEILING] / MiB)).toEqual([64, 128]);
+});
