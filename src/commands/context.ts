@@ -236,7 +236,10 @@ export class CommandContext {
     return this.machineVersion >= QUEUES_MACHINE_VERSION;
   }
 
-  /** The record has changed data. False for a read that runs on one node only, since a cut of it leaves nothing half done. */
+  /**
+   * The record has changed data. False for a read that runs on one node only, since a cut of it leaves nothing half
+   * done.
+   */
   get hasRecordWritten(): boolean {
     return this.dirty > this.dirtyBeforeRecord && !this.isLocalRead;
   }

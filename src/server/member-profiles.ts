@@ -1,5 +1,6 @@
-// Keeps each member's profile: its memory ceiling, its memory for a script, and the addresses that it announces. Members
-// exchange all profiles that they know each second, and keep them in their data directories. Message and file are JSON:
+// Keeps each member's profile: its memory ceiling, its memory for a script, and the addresses that it announces.
+// Members exchange all profiles that they know each second, and keep them in their data directories. Message and file
+// are JSON:
 //   {cluster, from, profiles: [{id, sinceMs, ceilingBytes?, scriptBytes?, announced?}]}
 //
 // What must hold:

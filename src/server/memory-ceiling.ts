@@ -28,7 +28,9 @@ const WARN_MS = 600_000;
  */
 const copySlackBytes = (ceilingBytes: number): number => Math.max(4 * MiB, ceilingBytes / 20);
 
-/** A limit that evicts nothing. Every write reads it, and V8 keeps an object literal with a getter as a slow dictionary. */
+/**
+ * A limit that evicts nothing. Every write reads it, and V8 keeps an object literal with a getter as a slow dictionary.
+ */
 class RefusingLimit implements MemoryLimit {
   readonly maxmemoryPolicy = 'noeviction';
   readonly maxmemorySamples = 0;

@@ -1,5 +1,5 @@
-// Keeps the replicated setting SCRIPT_CEILING at the memory that the smallest member can spare for a script. Every member
-// runs every script, so a script that fills one member's heap must be stopped on all of them alike.
+// Keeps the replicated setting SCRIPT_CEILING at the memory that the smallest member can spare for a script. Every
+// member runs every script, so a script that fills one member's heap must be stopped on all of them alike.
 //
 // What must hold:
 // - Only the leader logs the setting, and whenever it differs from the members' profiles. So a value from a backup, or

@@ -46,7 +46,8 @@ const PRELUDE = `
   const typed = Object.getPrototypeOf(Uint8Array.prototype);
   const between = (array, from = 0, to = array.length) => Math.max(0, to - from) * array.BYTES_PER_ELEMENT;
   countBuiltIn(typed, 'set', (array, [source]) => source.length * array.BYTES_PER_ELEMENT);
-  for (const name of ['fill', 'copyWithin']) countBuiltIn(typed, name, (array, [, from, to]) => between(array, from, to));
+  for (const name of ['fill', 'copyWithin'])
+    countBuiltIn(typed, name, (array, [, from, to]) => between(array, from, to));
   countBuiltIn(typed, 'slice', (_array, _args, result) => result.byteLength);
   countBuiltIn(typed, 'subarray', () => 0);
   countBuiltIn(Buffer.prototype, 'latin1Slice', (_bytes, _args, text) => text.length);
@@ -54,7 +55,8 @@ const PRELUDE = `
   countBuiltIn(Buffer, 'compare', (_, [a, b]) => Math.min(a.length, b.length));
   // A typed array of more than 64 bytes lies outside the heap. The pages of a large one cost only when they are used.
   const countMade = (made) => {
-    if (ArrayBuffer.isView(made)) workDone[0] += made.byteLength <= 64 ? 100 : 1000 + Math.min(made.byteLength, 65536) / 16;
+    if (ArrayBuffer.isView(made))
+      workDone[0] += made.byteLength <= 64 ? 100 : 1000 + Math.min(made.byteLength, 65536) / 16;
     return made;
   };`;
 
@@ -76,7 +78,7 @@ function withCounters(code: string): string {
     const count = (more = 0): string => `workDone[0] += ${operationsOf(node) + more}`;
     const isBody = ['body', 'consequent', 'alternate'].some((field) => parent[field] === node);
     let [before, behind] = ['', ''];
-    if (isBody && isStatement(node) && /Statement$/.test(parent.type) && parent.type !== 'LabeledStatement')
+    if (isBody && isStatement(node) && parent.type.endsWith('Statement') && parent.type !== 'LabeledStatement')
       [before, behind] = [`{${count(isLoop(parent) ? 1 + operationsOf(parent) : 1)};`, '}'];
     else if (isStatement(node) && ['BlockStatement', 'SwitchCase'].includes(parent.type)) before = `${count()};`;
     else if (isBody && !isStatement(node) && parent.type === 'ArrowFunctionExpression')

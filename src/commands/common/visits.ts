@@ -1,11 +1,11 @@
-// Prices of what a command visits, in steps of a script (about 20 ns). A script pays for each call's arguments and reply
-// by itself. A handler whose work they do not show reports it with `context.visit`.
+// Prices of what a command visits, in steps of a script (about 20 ns). A script pays for each call's arguments and
+// reply by itself. A handler whose work they do not show reports it with `context.visit`.
 //
 // What must hold:
 // - A price follows from the machine's state and the record alone: never from the layout of a table or a tree, from
 //   allocated sizes, or from work for listeners and snapshots.
-// - A price is within ten times the real cost, in both directions. test/commands/scripting/command-prices.test.ts measures
-//   every command that scripts may call.
+// - A price is within ten times the real cost, in both directions. test/commands/scripting/command-prices.test.ts
+//   measures every command that scripts may call.
 // - A changed price is a changed outcome, and needs a machine version.
 import { Encoding, type Handle } from '../../store/keyspace/types.ts';
 import type { ValueOutput } from '../../store/keyspace/value-type.ts';

@@ -1,7 +1,7 @@
-// Limits the work of commands whose cost neither arguments nor reply show: a few megabytes of arguments could take longer
-// than record-seconds-max on every node. Work is counted, never timed, in units of one access to memory that misses the
-// cache. The commands of one record share one budget: a transaction or a script gets no more than a single command.
-// The budget grows once, with the record's first write.
+// Limits the work of commands whose cost neither arguments nor reply show: a few megabytes of arguments could take
+// longer than record-seconds-max on every node. Work is counted, never timed, in units of one access to memory that
+// misses the cache. The commands of one record share one budget: a transaction or a script gets no more than a single
+// command. The budget grows once, with the record's first write.
 import { AFTER_WRITE_FACTOR, RECORD_WORK_MAX } from '../../base/limits.ts';
 import { PerRecord, type RunningCommand } from './per-record.ts';
 

@@ -204,7 +204,7 @@ const TEST_STEPS = 10;
 /** Adds members in the area, up to `sizeMax`. */
 function collect(context: CommandContext, view: ZsetView, area: Area, found: Found, sizeMax: number): void {
   // Each member is tested against every edge of a polygon, which takes two arguments.
-  const testSteps = TEST_STEPS + (area.polygon === undefined ? 0 : context.args.count / 4);
+  const testSteps = TEST_STEPS + (area.polygon === undefined ? 0 : context.args.count / 2);
   context.visit(AREA_STEPS);
   for (const cell of cellsOf(area)) {
     const from = view.countBelowScore(scoreOfCell(cell, false), false);

@@ -3,7 +3,7 @@
 import type { Handle } from '../../store/keyspace/database.ts';
 import { integerClamped, newerOptions } from '../arguments.ts';
 import { drawDistinct, selectInOrder, SAMPLE_SIZE_MAX } from '../common/random-sample.ts';
-import { visitMatch } from '../common/visits.ts';
+import { searchSteps, Steps, visitMatch } from '../common/visits.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
 import { invalidCursor, namesOnlyWord, parseCursor, parseScanOptions, replyElements } from '../keys/scan.ts';
@@ -68,6 +68,7 @@ function pickAny(context: CommandContext, key: Handle, withValue: boolean): void
   let position = random.below(size);
   // If nearly all fields have expired, take the next in order.
   for (let tries = 0; ; tries++) {
+    if (context.isInScript) context.visit(Steps.lookup + 2 * searchSteps(context, key));
     hashes.walk(key, position);
     hashes.next();
     if (!context.hasRunOut(key, hashes.deadline())) return replyPick(context, withValue);

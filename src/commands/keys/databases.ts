@@ -18,8 +18,8 @@ function validateFlush(args: Args): string | undefined {
 }
 
 /**
- * Drops the indexes with the keys, as Redis does. A shard keeps them for the other shards' keys, and a standby does what
- * its primary sends.
+ * Drops the indexes with the keys, as Redis does. A shard keeps them for the other shards' keys, and a standby does
+ * what its primary sends.
  */
 function dropDefinitions(context: CommandContext): void {
   if (context.machineVersion >= DEFINITIONS_SINCE && !context.slots.isPartial && !context.isOwnRecord)

@@ -95,8 +95,9 @@ export class Lists implements TypeValues {
   }
 
   /**
-   * Returns the steps of a script for all searches and changes since the last call. They follow from elements and blocks,
-   * so they are the same on every node. Listeners and snapshots read by `elements` and `write`, which count nothing.
+   * Returns the steps of a script for all searches and changes since the last call. They follow from elements and
+   * blocks, so they are the same on every node. Listeners and snapshots read by `elements` and `write`, which count
+   * nothing.
    */
   takeSteps(): number {
     const steps = this.#steps + this.#form.steps;
@@ -134,7 +135,10 @@ export class Lists implements TypeValues {
     this.#count(BLOCK_STEPS);
   }
 
-  /** Moves on to the first element with this text, the cursor's included. Returns false if none of the next `max` has it. */
+  /**
+   * Moves on to the first element with this text, the cursor's included. Returns false if none of the next `max` has
+   * it.
+   */
   find(bytes: Uint8Array, start: number, end: number, isBackwards: boolean, max = Infinity): boolean {
     const list = this.#list;
     for (this.passed = 0; this.valid && this.passed < max;) {

@@ -1,5 +1,5 @@
-// Prices of a script's calls from machine version 11 on: the part that all commands have, and the parts that follow from
-// a value's form. Handlers count the rest (common/visits.ts).
+// Prices of a script's calls from machine version 11 on: the part that all commands have, and the parts that follow
+// from a value's form. Handlers count the rest (common/visits.ts).
 import type { Args } from '../../resp/args.ts';
 import { DIGEST_CHUNK_BYTES } from '../../store/keyspace/digest.ts';
 import { type Handle, ValueType } from '../../store/keyspace/types.ts';
@@ -33,7 +33,7 @@ const ON_STRINGS: ReadonlySet<string> = new Set(['generic', 'string']);
 /** Returns whether the handler counts the bytes that it digests. COPY's keys may lie in different databases. */
 const countsBytes = ({ group, name }: CommandSpec): boolean => group === 'json' || group === 'bf' || name === 'copy';
 /** Writes that digest only a part of a string again. */
-const IN_PART = /^(?:append|setrange|setbit|bitfield|p?expire(?:at)?|persist|getex|memcached)$/;
+const IN_PART = /^(?:append|setrange|setbit|bitfield|p?expire(?:at)?|persist|getex)$/;
 
 function keyAt({ args, db }: CommandContext, i: number): Handle {
   return db.find(args.bytes, args.start(i), args.end(i));

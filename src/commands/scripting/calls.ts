@@ -47,8 +47,8 @@ const Refusal = {
 const INCREMENTS = /^(?:incrby|decrby|hincrby)$/i;
 
 /**
- * Returns the text of the number at position `i`. Redis 7.0 writes 1e+17 and -0. The old forms keep that, since keys may
- * have been named so, but not for an increment, which would fail.
+ * Returns the text of the number at position `i`. Redis 7.0 writes 1e+17 and -0. The old forms keep that, since keys
+ * may have been named so, but not for an increment, which would fail.
  */
 function argumentText(context: CommandContext, words: readonly LuaValue[], i: number): string {
   const value = words[i] as number;
@@ -291,8 +291,8 @@ export class ScriptCalls {
 }
 
 /**
- * Makes a script's ZSCAN of a large sorted set return all members at once, as in older logs. Returns false, with nothing
- * changed, if that is not needed.
+ * Makes a script's ZSCAN of a large sorted set return all members at once, as in older logs. Returns false, with
+ * nothing changed, if that is not needed.
  */
 function askForAll(context: CommandContext): boolean {
   const { args, keyspace } = context;

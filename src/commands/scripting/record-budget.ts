@@ -1,5 +1,5 @@
-// Sizes the budget of a record's scripts, from machine version 11 on. The scripts share their steps, since a record must
-// end in time. Each has bytes of its own, since it keeps nothing when it ends.
+// Sizes the budget of a record's scripts, from machine version 11 on. The scripts share their steps, since a record
+// must end in time. Each has bytes of its own, since it keeps nothing when it ends.
 //
 //             until the record's first write                       after it
 //   steps     script-steps-max                                     AFTER_WRITE_FACTOR times as many
@@ -9,6 +9,9 @@ import type { ReplicatedSettings } from '../../base/replicated-settings.ts';
 import { cutError } from '../common/cuts.ts';
 import type { CommandContext } from '../context.ts';
 import type { Budget, BudgetError } from '../lua/budget.ts';
+
+/** Bytes of a script for which the record pays a step when its next script begins. */
+const COLLECTED_BYTES_PER_STEP = 8;
 
 /** Returns the steps that the first write adds. The sum must stay exact. */
 function moreSteps({ 'script-steps-max': steps }: ReplicatedSettings): number {
@@ -33,7 +36,11 @@ export function lowerAgain(budget: Budget, settings: ReplicatedSettings): void {
 export function renewForScript(budget: Budget, context: CommandContext): void {
   const { settings } = context;
   if (!budget.isRaised && context.hasRecordWritten) raiseForWrite(budget, settings);
-  budget.renew(settings['script-bytes-max'] - (budget.isRaised ? 0 : moreBytes(settings)));
+  const bytes = settings['script-bytes-max'] - (budget.isRaised ? 0 : moreBytes(settings));
+  // The time for collecting garbage is bounded by bytes, so fresh ones must cost steps.
+  const usedBytes = Math.max(0, bytes - Math.max(0, budget.bytes));
+  budget.steps -= Math.floor(usedBytes / COLLECTED_BYTES_PER_STEP);
+  budget.renew(bytes);
 }
 
 /** Returns the error for a script that has used up its record's budget. */

@@ -4,7 +4,7 @@ import { copyBytes } from '../../base/bytes.ts';
 import { Encoding } from '../../store/keyspace/types.ts';
 import { integerClamped } from '../arguments.ts';
 import { drawDistinct, SAMPLE_SIZE_MAX, selectInOrder } from '../common/random-sample.ts';
-import { visitMatch } from '../common/visits.ts';
+import { searchSteps, Steps, visitMatch } from '../common/visits.ts';
 import type { CommandContext } from '../context.ts';
 import type { Word } from '../effects/effects.ts';
 import { eventThenDel } from '../effects/events.ts';
@@ -115,6 +115,7 @@ function handleSrandmember(context: CommandContext): void {
       () => replyMember(context, sets),
     );
   }
+  if (context.isInScript) context.visit(-wanted * (Steps.lookup + searchSteps(context, key)));
   for (let left = -wanted; left > 0; left--) replyMemberAt(context, sets, key, random.below(size));
 }
 

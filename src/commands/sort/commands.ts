@@ -125,8 +125,8 @@ function sizeOf({ keyspace }: CommandContext, key: Handle): number {
 }
 
 /**
- * Parses a number like C's strtod, with leading blanks and an empty text as 0, but counts 0xA0 as a blank too. Redis 8.8
- * takes only what is a score. Programs may rely on the lax reading, so the forms choose.
+ * Parses a number like C's strtod, with leading blanks and an empty text as 0, but counts 0xA0 as a blank too. Redis
+ * 8.8 takes only what is a score. Programs may rely on the lax reading, so the forms choose.
  */
 function numberFrom(context: CommandContext, { bytes, start, end }: ByteSpan): number {
   if (context.hasRedis8Forms) return exactStrtod(bytes, start, end);

@@ -79,7 +79,9 @@ export class Streams implements TypeValues {
   readonly form: StreamForm;
   /** Shared cursor, for reading one stream at a time. */
   readonly cursor: EntryCursor;
-  /** Bytes of the entries that were marked as deleted, each with its overhead. A script resets it, and pays for them. */
+  /**
+   * Bytes of the entries that were marked as deleted, each with its overhead. A script resets it, and pays for them.
+   */
   markedBytes = 0;
   readonly #internals: KeyspaceContext;
   readonly #list = new Listpack();

@@ -1,8 +1,8 @@
 // Trims the stream at argument 1 within a change, and propagates that.
 //
 // What must hold:
-// - A receiver keeps the same entries, whatever its blocks. What `~` and ACKED trim depends on the blocks, so no trim is
-//   propagated as it was sent.
+// - A receiver keeps the same entries, whatever its blocks. What `~` and ACKED trim depends on the blocks, so no trim
+//   is propagated as it was sent.
 // - Another cluster with the same blocks keeps and drops the same ones, even those without a live entry, which XINFO
 //   STREAM counts.
 // - In a stream from Redis or from an older log, a live entry may follow a deleted one with a higher id
@@ -27,7 +27,9 @@ function thresholdThrough(id: Id): Word[] {
   return increment(next) ? ['MINID', idText(next, 0)] : ['MAXLEN', 0];
 }
 
-/** Trims by KEEPREF, and returns how many entries it deleted. With the id and fields of a new `entry`, propagates XADD. */
+/**
+ * Trims by KEEPREF, and returns how many entries it deleted. With the id and fields of a new `entry`, propagates XADD.
+ */
 export function trimKeepingReferences(context: CommandContext, key: Handle, trim: Trim, entry?: () => Word[]): number {
   const { args, effects, keyspace } = context;
   const streams = streamsOf(keyspace);
@@ -59,8 +61,8 @@ export function trimKeepingReferences(context: CommandContext, key: Handle, trim
 
 /**
  * Trims by DELREF or ACKED, and returns how many entries it deleted. Replicas get commands of Redis 7.0: XDEL for
- * entries behind one that stays, and XTRIM for those before. Another cluster gets the policy, since XDEL would raise its
- * max-deleted-entry-id.
+ * entries behind one that stays, and XTRIM for those before. Another cluster gets the policy, since XDEL would raise
+ * its max-deleted-entry-id.
  */
 export function trimByPolicy(context: CommandContext, key: Handle, trim: Trim, policy: Policy): number {
   const { args, effects, keyspace } = context;

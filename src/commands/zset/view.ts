@@ -237,9 +237,9 @@ export class ZsetView {
   }
 
   /**
-   * Returns the members that `scan` visits in a tree, as entries, and the next cursor, both the same on every node. Which
-   * members those are follows from their hashes. But the order and the cursor of `scan` also depend on how the table is
-   * divided into pages, which differs between nodes.
+   * Returns the members that `scan` visits in a tree, as entries, and the next cursor, both the same on every node.
+   * Which members those are follows from their hashes. But the order and the cursor of `scan` also depend on how the
+   * table is divided into pages, which differs between nodes.
    */
   page(cursor: number, count: number): { readonly entries: Uint32Array; readonly cursor: number } {
     const { records } = this.#internals;

@@ -85,6 +85,7 @@ function replyHead(context: CommandContext, count: number, withScores: boolean):
 /** Replies random members, which may repeat. */
 function replyWithRepetition(context: CommandContext, view: ZsetView, count: number, withScores: boolean): void {
   replyHead(context, count, withScores);
+  context.visit(count * (view.isTree ? Steps.lookup : view.size * Steps.packedEntry));
   for (let n = 0; n < count; n++) {
     view.seek(context.random.below(view.size));
     replyPick(context, view, withScores);

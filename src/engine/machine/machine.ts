@@ -367,7 +367,9 @@ export class Machine implements MachineHost {
     keyspace.hidden.silently(() => keyspace.forgetKeys());
   }
 
-  /** Frees the data of a machine that is no longer needed. Garbage collection may come only after the next is loaded. */
+  /**
+   * Frees the data of a machine that is no longer needed. Garbage collection may come only after the next is loaded.
+   */
   abandon(): void {
     this.#keyspace?.abandon();
   }
@@ -485,7 +487,9 @@ export class Machine implements MachineHost {
     return true;
   }
 
-  /** Drops the hidden data of a transfer from another cluster. Whatever record ends one, no handler has to think of it. */
+  /**
+   * Drops the hidden data of a transfer from another cluster. Whatever record ends one, no handler has to think of it.
+   */
   endTransfer(): void {
     dropTransfer(this.keyspace);
     this.ids.dropStaged();
@@ -504,7 +508,8 @@ export class Machine implements MachineHost {
           parseRequestInto(this.#args, record.bytes, record.payload, record.end),
           () => `a command in entry ${index} cannot be parsed`,
         );
-        // A value that takes over the entry's buffer may move in it, and spoil the arguments before they are propagated.
+        // A value that takes over the entry's buffer may move in it, and spoil the arguments before they are
+        // propagated.
         if (this.ownsEntry && record.end === record.bytes.length && !context.effects?.audience)
           context.keyspace.offer(record.bytes);
         context.mayWait = record.session !== 0;

@@ -95,7 +95,8 @@ export function applySettings(context: CommandContext, record: RecordView): void
     const part = settingValueAt(settingMachineVersion(name), name, signed);
     if (record.node === 0 && part !== signed && part !== context.settings[name]) continue;
     context.settings[name] = signed;
-    // A record without a node raises the machine version. Its values come from a file, and must not replace other clusters'.
+    // A record without a node raises the machine version. Its values come from a file, and must not replace other
+    // clusters'.
     if (record.node !== 0) context.stamps.changed(context, 'setting', name);
   }
   if (refusal !== undefined) context.reply.error(refusal);

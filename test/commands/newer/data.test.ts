@@ -77,8 +77,8 @@ test('SET with GET and a digest of the wrong length gets one reply, and changes 
   expect(harness.run('GET', 'k')).toBe('old');
 });
 
-test('a script gets the members of a large sorted set in order from ZSCAN with NOSCORES', () => {
-  const harness = new Harness();
+test('a script of an older log gets all members of a large sorted set in order from ZSCAN with NOSCORES', () => {
+  const harness = new Harness({ dialect: { machineVersion: 10, forms: 'redis-7' } });
   const members = Array.from({ length: 201 }, (_, i) => `m${i}`);
   members.forEach((member, i) => harness.run('ZADD', 'z', -i, member));
   expect(harness.run('EVAL', "return redis.call('ZSCAN', 'z', 0, 'NOSCORES')", 0)).toEqual(['0', members.toSorted()]);

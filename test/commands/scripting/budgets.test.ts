@@ -140,6 +140,14 @@ describe('bytes', () => {
     expect(ask(node, ['EVAL', "redis.call('SET', 'k', 2) return #('x'):rep(1100000)", 0])).toContain(`memory ${CUT}`);
   });
 
+  test('fresh bytes cost steps, so a transaction cannot keep the collector busy for ever', () => {
+    const node = ManualNode.leader(...BYTES, '--script-steps-max', '100000');
+    const tables = ['EVAL', 'for i = 1, 6000 do local t = {} end return 1', 0];
+    expect(exec(node, tables, tables, tables)).toMatch(
+      /^\*3\r\n:1\r\n(?::1\r\n)?-ERR Script used up its budget of steps/,
+    );
+  });
+
   test('an older log keeps its outcomes', () => {
     const node = leaderAt(OLDER, ...BYTES, '--script-steps-max', '100000');
     expect(ask(node, STORES)).toMatch(/^-ERR Script used up its budget of memory script/);

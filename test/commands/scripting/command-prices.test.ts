@@ -1,5 +1,5 @@
-// Every command that scripts may call, on values of several shapes: its price in steps is within ten times the work that
-// it does, in both directions. The calls come from the command table, so a new command is measured too.
+// Every command that scripts may call, on values of several shapes: its price in steps is within ten times the work
+// that it does, in both directions. The calls come from the command table, so a new command is measured too.
 //
 // Work is counted and not timed, so the result is the same on every machine. runaway.test.ts ties steps to the clock.
 // SCRIPT_COSTS=4 prints the calls that are off by more than four times.

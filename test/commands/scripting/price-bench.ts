@@ -39,7 +39,7 @@ export class Bench {
   constructor(shape: Shape, machineVersion: number) {
     const { settings, parts, scripting, users } = new Machine(
       DEFINITION,
-      { handlerThrew() {}, diverged() {} },
+      { handlerThrew: () => undefined, diverged: () => undefined },
       () => 0,
     );
     const { types } = DEFINITION;

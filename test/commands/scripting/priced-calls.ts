@@ -73,6 +73,7 @@ const EXTREMES = [
   ...['ZREMRANGEBYRANK z0 0 -2', 'ZPOPMIN z0 1000', 'SPOP set0 1000', 'HGET h0 f0', 'HGET h0 none', 'ZSCORE z0 none'],
   ...['SORT l0 BY nosort LIMIT 0 1', 'SORT numbers0 LIMIT 0 1', 'SORT l0 ALPHA LIMIT 0 1', 'SORT l0 BY w* LIMIT 0 1'],
   ...['KEYS none', 'KEYS *none', 'SCAN 0 COUNT 9999 MATCH none', 'ZSCAN z0 0', 'RESTORE new 0 <dump>'],
+  ...['HRANDFIELD h0 -500', 'SRANDMEMBER set0 -500', 'ZRANDMEMBER z0 -500'],
   ...['HSCAN h0', 'SSCAN set0', 'ZSCAN z0'].map((head) => `${head} 0 COUNT 9999 MATCH *none`),
   ...['1 m', '500 km ASC COUNT 1', '500 km COUNT 1 ANY'].map((area) => `GEOSEARCH geo0 FROMMEMBER m0 BYRADIUS ${area}`),
   ...['XPENDING x0 g1 IDLE 99999999 - + 10', 'XGROUP DELCONSUMER x0 g1 alice', 'XAUTOCLAIM x0 g1 bob 99999999 0'],

@@ -53,7 +53,9 @@ function messageOf(i: number): string {
   return `\x08${id}\x08\0\0\0\0\0\0\0${String(i).padStart(8, '0')}`;
 }
 
-/** `end`: of the queue, at which the due messages lie. Those with a short delay behind many with a long one are last. */
+/**
+ * `end`: of the queue, at which the due messages lie. Those with a short delay behind many with a long one are last.
+ */
 export function moveRedissonMessages(node: Harness, messages: number, end: 'head' | 'tail'): object {
   push(node, 'queue', messages, messageOf);
   const first = end === 'head' ? 0 : messages - 100;

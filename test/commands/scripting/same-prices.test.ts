@@ -1,5 +1,5 @@
-// A price decides where a script ends, so it must be the same on every node: on one with listeners, and on one that began
-// from a snapshot.
+// A price decides where a script ends, so it must be the same on every node: on one with listeners, and on one that
+// began from a snapshot.
 // Tier: all
 import { expect, test } from 'vitest';
 import { Backlog } from '../../../src/features/standby/server/backlog.ts';
@@ -10,12 +10,19 @@ import { applyAll, twinsOf } from './twin-machines.ts';
 test('every call has the same price on a node with listeners and on one from a snapshot', { timeout: 300_000 }, () => {
   const node = ManualNode.leader('--notify-keyspace-events', 'KEA', '--hash-max-listpack-entries', '100');
   const machines = twinsOf(node, valuesOf({ name: 'large forms', elements: 150, padding: 60 }));
-  new Backlog(node.machine, node.server.effects, () => Infinity, expect.unreachable);
+  const faults: unknown[] = [];
+  const backlog = new Backlog(
+    node.machine,
+    node.server.effects,
+    () => Infinity,
+    (thrown) => void faults.push(thrown),
+  );
   const priced = 'redis.pcall(unpack(ARGV)) return tostring(os.clock())';
   const calls = everyCall(1, 1, node.machine.timeMs).filter(([name]) => !/^(?:FLUSH|SWAPDB)/.test(name!));
   for (const words of calls) {
     const copies = keysIn(words).map(([key, prefix]) => ['COPY', prefix, key, 'REPLACE']);
     expect(applyAll(machines, [...copies, ['EVAL', priced, 0, ...words]]).at(-1)).toMatch(/^\$/);
   }
-  expect(node.threw).toEqual([]);
+  backlog.end();
+  expect([node.threw, faults]).toEqual([[], []]);
 });

@@ -21,8 +21,8 @@ const LONG = 'x'.repeat(1 << 20);
 const SHORT_MS = 500;
 /** Bound of a call with some work for each of COUNT elements. */
 const LINEAR_MS = 2000;
-/** Bound of a call that spends RECORD_WORK_MAX: below record-seconds-max. */
-const BUDGET_MS = 15_000;
+/** Bound of a call that spends the work of a record that has written: half of record-seconds-max. */
+const BUDGET_MS = 60_000;
 const TOO_MUCH = 'too much work on Bloom filters';
 const ITEM = '1'.repeat(1_000_000);
 const MEMCACHED_DATABASE = 15;
@@ -67,7 +67,8 @@ const onChain = (calls: () => Words[]) => (): Worst => ({
   error: TOO_MUCH,
   isSlow: true,
 });
-const oftenOnChain = (call: (i: number) => Words): (() => Worst) => onChain(() => inTransaction(many(call, 5 * COUNT)));
+const oftenOnChain = (call: (i: number) => Words): (() => Worst) =>
+  onChain(() => inTransaction(many(call, 20 * COUNT)));
 /** Returns the items of that filter that are found last, in its oldest sub-filters. */
 const oldItems = (): string[] => many((i) => `item${i % 10}`, 10 * COUNT);
 
@@ -90,7 +91,7 @@ const oftenOnIndex =
   (): Worst => ({
     msMax: BUDGET_MS,
     fill: [WIDE_INDEX],
-    calls: inTransaction(many(() => calls, 500).flat()),
+    calls: inTransaction(many(() => calls, 2000).flat()),
     error: 'too much work on indexes',
     isSlow: true,
   });

@@ -126,9 +126,9 @@ describe('limits', () => {
   });
 
   test.each([
-    ['creates', `for i = 1, 20 do redis.call('BF.RESERVE', 'big', '0.01', 1e6) redis.call('DEL', 'big') end`],
+    ['creates', `for i = 1, 80 do redis.call('BF.RESERVE', 'big', '0.01', 1e6) redis.call('DEL', 'big') end`],
     ['probes', `for i = 1, 300 do redis.call('BF.EXISTS', 'exact', 'x') end`],
-    ['copies', `for i = 1, 20 do redis.call('COPY', 'large', 'copy', 'REPLACE') end`],
+    ['copies', `for i = 1, 400 do redis.call('COPY', 'large', 'copy', 'REPLACE') end`],
   ])('a script pays for the bits that it %s', (_, script) => {
     const node = new Harness();
     node.settings['script-steps-max'] = 1_000_000;

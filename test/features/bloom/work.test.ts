@@ -1,6 +1,6 @@
 // The limit to the work of Bloom commands. Most tests lower it; test/e2e/cost.test.ts measures the real one.
 import { describe, expect, test } from 'vitest';
-import { RECORD_WORK_MAX } from '../../../src/base/limits.ts';
+import { AFTER_WRITE_FACTOR, RECORD_WORK_MAX } from '../../../src/base/limits.ts';
 import { bloomCommands } from '../../../src/features/bloom/machine/commands.ts';
 import { Harness } from '../../commands/harness.ts';
 import type { ReplyValue } from '../../commands/recorded-reply.ts';
@@ -44,13 +44,14 @@ describe('a command beyond the limit', () => {
   });
 
   test('keeps the items so far, and takes the rest in further commands', () => {
-    const [node, unlimited] = [limitedTo(20_000), limitedTo(Infinity)];
+    const [node, unlimited] = [limitedTo(5000), limitedTo(Infinity)];
     const expected = unlimited.run('BF.MADD', 'k', ...others(150));
     const replies: ReplyValue[] = [];
     let commands = 0;
     for (; replies.length < 150; commands++) {
       const part = node.run('BF.MADD', 'k', ...others(150).slice(replies.length)) as ReplyValue[];
-      if (typeof part.at(-1) !== 'number') expect(part.pop()).toEqual(TOO_MUCH);
+      if (typeof part.at(-1) !== 'number')
+        expect(part.pop()).toEqual({ error: `${TOO_MUCH.error} (cut after a write: the writes so far stay)` });
       for (const reply of part) replies.push(reply);
     }
     expect(commands).toBeGreaterThan(2);
@@ -102,7 +103,11 @@ describe('a transaction', () => {
 
   test('shares one budget among its writes, and the standby gets only the items that were added', async () => {
     const { regions, a, b } = await start();
-    const replies = after(a, CALLS_MAX - 10, WRITE, ['BF.MADD', 'k', ...others(1000)]) as unknown[];
+    const replies = after(a, AFTER_WRITE_FACTOR * CALLS_MAX - 10, WRITE, [
+      'BF.MADD',
+      'k',
+      ...others(1000),
+    ]) as unknown[];
     expect(replies).toContain(1);
     expect(String(replies.at(-1))).toContain(TOO_MUCH.error);
     await regions.caughtUp(b, a);

@@ -4,6 +4,7 @@ import {
   ReplicatedSettings,
   REPLICATED_SETTING_NAMES,
   REPLY_FORMS,
+  SCRIPT_CEILING,
   isReplicatedSettingValue,
   replicatedSettingOf,
 } from '../../../src/base/replicated-settings.ts';
@@ -103,7 +104,7 @@ describe('declarations', () => {
     expect(DIRECTIVE_NAMES.filter((name) => directive(name).replicated).sort()).toEqual(
       [...REPLICATED_SETTING_NAMES].sort(),
     );
-    expect(Object.keys(new ReplicatedSettings()).sort()).toEqual([...REPLICATED_SETTING_NAMES].sort());
+    expect(Object.keys(new ReplicatedSettings()).sort()).toEqual([...REPLICATED_SETTING_NAMES, SCRIPT_CEILING].sort());
     expect(node().config.seed()).toEqual(new ReplicatedSettings());
     expect(replicatedSettingOf('HASH-MAX-ziplist-value')).toBe('hash-max-listpack-value');
     expect(replicatedSettingOf('constructor')).toBeUndefined();
@@ -346,7 +347,7 @@ describe('CONFIG REWRITE', () => {
       }
       expect(config.rewrite()).toBeUndefined();
       const again = loadConfig(files, PATH, []).values;
-      expect(again, `seed ${seed} round ${round}`).toEqual({
+      expect({ ...again, [SCRIPT_CEILING]: 0 }, `seed ${seed} round ${round}`).toEqual({
         ...config.values,
         ...settings,
         maxmemory: config.maxmemory,
