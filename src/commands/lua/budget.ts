@@ -30,7 +30,7 @@ export class Budget {
   #stepsMax: number;
   #uncounted = UNCOUNTED_STEPS_MAX;
   /** Number of strings by length that `..` has joined without copying. V8 copies when one is first read. */
-  readonly #unread = new Map<number, number>();
+  #unread: Map<number, number> | undefined = undefined;
 
   constructor(steps = STEPS_DEFAULT, bytes = ALLOCATED_BYTES_DEFAULT, isExact = true) {
     this.steps = this.#stepsMax = steps;
@@ -63,7 +63,7 @@ export class Budget {
   /** Begins a run with these bytes. Earlier runs must hold no values any more. */
   renew(bytes: number): void {
     this.bytes = bytes;
-    if (this.#unread.size > 0) this.#unread.clear();
+    this.#unread = undefined;
   }
 
   spend(steps: number): void {
@@ -97,12 +97,13 @@ export class Budget {
   join(length: number): void {
     if (length <= SHORT_STRING) return this.allocate(length);
     this.allocate(UNREAD_BYTES);
+    this.#unread ??= new Map();
     this.#unread.set(length, (this.#unread.get(length) ?? 0) + 1);
   }
 
   /** Charges the copy that V8 may need to make before a function reads the bytes. */
   open(text: string): void {
-    if (text.length <= SHORT_STRING || !this.isExact) return;
+    if (text.length <= SHORT_STRING || !this.isExact || this.#unread === undefined) return;
     const unread = this.#unread.get(text.length);
     if (unread === undefined) return;
     if (unread === 1) this.#unread.delete(text.length);
