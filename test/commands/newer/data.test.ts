@@ -114,7 +114,7 @@ describe('a script pays for what a command reads', () => {
     const harness = new Harness();
     harness.settings['script-steps-max'] = 100_000;
     harness.run('SETRANGE', 'long', 2_000_000, 'x');
-    for (let i = 0; i < 500; i++) harness.run('GEOADD', 'places', 50, 50, i);
+    for (let i = 0; i < 500; i++) harness.run('GEOADD', 'places', 0.5, 1, i);
     const run = (command: Command): string => harness.wire('EVAL', 'redis.call(unpack(ARGV))', 0, ...command);
     expect(run(dear)).toContain('budget of steps');
     expect(run(cheap)).toBe('$-1\r\n');

@@ -182,6 +182,12 @@ describe('work', () => {
     expect(cutsOf(node)).toBe(1);
   });
 
+  test.each([OLDER, MACHINE_VERSION])('the last of repeated names counts at version %i', (machineVersion) => {
+    const node = narrow(machineVersion);
+    node.run('JSON.SET', 'j', '$', '{"a":{"b":1,"bb":2},"c":[],"a":{"b":3,"c":4,"b":5}}');
+    expect(node.run('JSON.GET', 'j')).toBe('{"a":{"b":5,"c":4},"c":[]}');
+  });
+
   test('a command that has changed nothing gets the plain error', () => {
     expect(narrow().wire('JSON.SET', 'j', '$', document(MiB))).toMatch(/transaction or script\r\n$/);
   });

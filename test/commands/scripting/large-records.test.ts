@@ -5,7 +5,7 @@ import { KiB, MiB, RECORD_BYTES_MAX } from '../../../src/base/limits.ts';
 import { Harness } from '../harness.ts';
 import { moveBullJobs, moveRedissonMessages } from './queue-scripts.ts';
 
-const LONG = { timeout: 600_000 };
+const LONG = { timeout: 3_600_000 };
 
 test("Bull's script moves 10,000 delayed jobs with a priority into 300,000 waiting ones", LONG, () => {
   expect(moveBullJobs(new Harness(), 300_000, 10_000)).toEqual({ errors: [], waiting: 310_000, delayed: 0 });

@@ -10,7 +10,7 @@ import { type Documents, documentsOf, JSON_SINCE, JSON_TYPE } from './documents.
 import { Draft } from './draft.ts';
 import { JsonError, JsonErrors } from './errors.ts';
 import { Matches } from './matches.ts';
-import { BYTE_TICKS, Meter, OLDER_BYTE_TICKS, Ticks } from './meter.ts';
+import { Meter, OLDER_PRICES, PRICES, Ticks } from './meter.ts';
 import { Kind, kindAt } from './packed.ts';
 import { checkPathLength, LEGACY_ROOT, parsePath, type Path } from './path.ts';
 import { Printer } from './print.ts';
@@ -71,7 +71,7 @@ export class Call {
         context.steps += Math.ceil(ticks / TICKS_PER_STEP);
         return work.spend(Math.ceil(ticks / TICKS_PER_UNIT));
       },
-      context.hasWideBudgets ? BYTE_TICKS : OLDER_BYTE_TICKS,
+      context.hasWideBudgets ? PRICES : OLDER_PRICES,
     );
   }
 

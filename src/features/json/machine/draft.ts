@@ -20,7 +20,7 @@ export class Draft {
   /** Returns the copy, on which the matches for `splice` must be found. */
   open({ bytes, at }: Value, meter: Meter): Value {
     const end = endOf(bytes, at);
-    meter.spend((end - at) * meter.byteTicks.copied);
+    meter.spend((end - at) * meter.prices.copied);
     this.clear();
     this.#buffer.put(bytes, at, end);
     this.#gapStart = this.#gapEnd = end - at;
@@ -58,7 +58,7 @@ export class Draft {
     const growth = bytes.length - (end - start);
     const length = buffer.length - (this.#gapEnd - this.#gapStart);
     if (length + growth > DOCUMENT_BYTES_MAX) throw new JsonError(JsonErrors.tooLarge);
-    this.#meter.spend(4 * Ticks.value + bytes.length * this.#meter.byteTicks.copied);
+    this.#meter.spend(4 * Ticks.value + bytes.length * this.#meter.prices.copied);
     this.#moveGap(end);
     if (growth > this.#gapEnd - end) this.#widenGap(growth + (length >>> 3));
     buffer.bytes.set(bytes, start);
@@ -76,7 +76,7 @@ export class Draft {
     const { bytes } = this.#buffer;
     const distance = to - this.#gapStart;
     if (this.#gapEnd > this.#gapStart) {
-      this.#meter.spend(Math.abs(distance) * this.#meter.byteTicks.copied);
+      this.#meter.spend(Math.abs(distance) * this.#meter.prices.copied);
       if (distance > 0) bytes.copyWithin(this.#gapStart, this.#gapEnd, this.#gapEnd + distance);
       else bytes.copyWithin(this.#gapEnd + distance, to, this.#gapStart);
     }

@@ -17,7 +17,7 @@ export function store({ context, documents }: Call, i: number, key: Handle, pack
 
 /** Pays for `store`, which digests the old document and the new one. */
 export function payForStore({ context, meter }: Call, key: Handle, packed: Uint8Array): void {
-  meter.spend(((key === 0 ? 0 : context.keyspace.packedLength(key)!) + packed.length) * meter.byteTicks.digested);
+  meter.spend(((key === 0 ? 0 : context.keyspace.packedLength(key)!) + packed.length) * meter.prices.digested);
 }
 
 /** Stores the draft under the first key, if it has changed. */

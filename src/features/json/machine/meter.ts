@@ -5,28 +5,31 @@ import { JsonError, JsonErrors } from './errors.ts';
 /** Ticks for a byte that is compared, for one that is printed or hashed, and for a value that is visited. */
 export const Ticks = { compared: 1, text: 4, value: 16 } as const;
 
-/** Ticks for a byte that is copied, for one that is digested too, and for one that is parsed. */
-export interface ByteTicks {
+/** Prices that depend on the machine version. */
+export interface Prices {
+  /** Ticks for a byte that is copied, for one that is digested too, and for one that is parsed. */
   readonly copied: number;
   readonly digested: number;
   readonly parsed: number;
+  /** Most members of an object whose names the parser compares in pairs, which is cheaper than a table. */
+  readonly pairedNamesMax: number;
 }
 
-export const BYTE_TICKS: ByteTicks = { copied: 1 / 32, digested: 0.5, parsed: 1 };
+export const PRICES: Prices = { copied: 1 / 32, digested: 0.5, parsed: 1, pairedNamesMax: 8 };
 /** Prices in logs before machine version 11. */
-export const OLDER_BYTE_TICKS: ByteTicks = { copied: 1, digested: 1, parsed: 4 };
+export const OLDER_PRICES: Prices = { copied: 1, digested: 1, parsed: 4, pairedNamesMax: 0 };
 
 /** Ticks that are paid together. */
 const BATCH_TICKS = 4096;
 
 export class Meter {
-  readonly byteTicks: ByteTicks;
+  readonly prices: Prices;
   readonly #pay: (ticks: number) => boolean;
   #ticks = 0;
 
   /** `pay` returns false once the budget is overdrawn. */
-  constructor(pay: (ticks: number) => boolean, byteTicks = OLDER_BYTE_TICKS) {
-    this.byteTicks = byteTicks;
+  constructor(pay: (ticks: number) => boolean, prices = OLDER_PRICES) {
+    this.prices = prices;
     this.#pay = pay;
   }
 

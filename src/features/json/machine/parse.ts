@@ -6,6 +6,7 @@ import { JsonError, JsonErrors } from './errors.ts';
 import { Members } from './members.ts';
 import { type Meter, Ticks } from './meter.ts';
 import {
+  compareTexts,
   CONTAINER_HEAD_BYTES,
   DEPTH_MAX,
   DOCUMENT_BYTES_MAX,
@@ -26,6 +27,17 @@ const ESCAPED = new Map([...Buffer.from('"\\/bfnrt')].map((letter, i) => [letter
 const FINITE_DIGITS_MAX = 308;
 
 const isDigit = (c: number): boolean => c >= 0x30 && c <= 0x39;
+
+function hasRepeatedName(bytes: Uint8Array, object: number, meter: Meter): boolean {
+  const [first, end] = [object + CONTAINER_HEAD_BYTES, endOf(bytes, object)];
+  for (let name = first; name < end; name = endOf(bytes, endOf(bytes, name))) {
+    for (let earlier = first; earlier < name; earlier = endOf(bytes, endOf(bytes, earlier))) {
+      meter.spend(Ticks.text + (endOf(bytes, name) - name) * Ticks.compared);
+      if (compareTexts(bytes, earlier, bytes, name) === 0) return true;
+    }
+  }
+  return false;
+}
 
 export class Parser {
   /** Levels of containers in the last value. */
@@ -49,7 +61,7 @@ export class Parser {
 
   /** Appends the value of text[start, end) to `out`. Throws a JsonError. */
   parse(text: Uint8Array, start: number, end: number, out: ByteWriter, meter: Meter): void {
-    meter.spend((end - start) * meter.byteTicks.parsed);
+    meter.spend((end - start) * meter.prices.parsed);
     this.#text = text;
     this.#start = this.#at = start;
     this.#end = end;
@@ -105,6 +117,7 @@ export class Parser {
     if (!this.#takes(isArray ? CLOSE_ARRAY : CLOSE_OBJECT)) throw this.#error(isArray ? "',' or ']'" : "',' or '}'");
     setContainerHead(out.bytes, at, out.length, count);
     if (isArray || count < 2) return;
+    if (count <= meter.prices.pairedNamesMax && !hasRepeatedName(out.bytes, at, meter)) return;
     const members = new Members(out.bytes, at, this.#hasher, meter);
     if (members.size < count) this.#dropRepeated(out, at, members, meter);
   }

@@ -123,7 +123,7 @@ function remove(call: Call): void {
   if (key === 0) return context.reply.integer(0);
   const isWhole = path.steps.every(({ kind }) => kind === 'descend');
   if (isWhole) {
-    call.meter.spend(context.keyspace.packedLength(key)! * call.meter.byteTicks.digested);
+    call.meter.spend(context.keyspace.packedLength(key)! * call.meter.prices.digested);
     context.db.remove(key);
     context.dirty++;
     return context.reply.integer(1);
