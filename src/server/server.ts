@@ -48,8 +48,10 @@ import { makePubSub, makeTracking } from './pubsub/client-feeds.ts';
 import { Gaps } from './pubsub/gaps.ts';
 import type { PubSub } from './pubsub/pubsub.ts';
 import type { Tracking } from './pubsub/tracking.ts';
+import { RecordCuts } from './record-cuts.ts';
 import { Replicas } from './replicas/replicas.ts';
 import { Roles } from './roles.ts';
+import { ScriptCeiling } from './script-ceiling.ts';
 import { ActiveList, type ApplyObserver, type CommandCheck, type OtherProtocol, type Service } from './service.ts';
 import { Accounts } from './sessions/accounts.ts';
 import { BlockedClients } from './sessions/blocked-clients.ts';
@@ -108,6 +110,8 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   readonly group: ClusterStatus;
   readonly profiles: MemberProfiles;
   readonly ceiling: MemoryCeiling = new MemoryCeiling(this);
+  readonly scriptCeiling: ScriptCeiling = new ScriptCeiling(this);
+  readonly #cuts: RecordCuts = new RecordCuts(this);
   readonly topology: Topology = new Topology(this);
   readonly apis = new Registry<object>();
   /** Set by `attach`. */
@@ -184,6 +188,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.#engine = engine;
     this.services = this.options.services.map((start) => start(this));
     engine.machine.scripting.stats = this.stats;
+    engine.machine.onCut = this.#cuts.report;
     engine.isShortOfReplicas = () => !this.group.hasReplicasToWrite;
     engine.isPublishing = () => this.pubsub.isAwaiting;
     const { clock, config, entropy } = this.options;
@@ -593,6 +598,8 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.group.cron(now);
     this.ceiling.cron(now);
     this.profiles.cron(now);
+    this.scriptCeiling.cron();
+    this.#cuts.cron();
     this.topology.cron(now);
     this.roles.cron();
     this.accounts.cron();

@@ -1,6 +1,7 @@
 // Commands on single keys of any type: existence, deletion, names, copies.
 import type { Database } from '../../store/keyspace/database.ts';
 import { int32 } from '../arguments.ts';
+import { Steps, visitWhole } from '../common/visits.ts';
 import type { CommandContext } from '../context.ts';
 import { Audience, type Propagation } from '../effects/effects.ts';
 import { copyEvents, delEvent, moveEvents, renameEvents } from '../effects/events.ts';
@@ -119,8 +120,10 @@ function handleCopy(context: CommandContext): void {
   const old = context.lookupWrite(2, target);
   if (old !== 0) {
     if (!replace) return reply.integer(0);
+    context.visit((context.keyspace.packedLength(old) ?? 0) * Steps.digestedByte);
     target.remove(old);
   }
+  visitWhole(context, key);
   db.copyTo(key, target, args.bytes, args.start(2), args.end(2));
   context.dirty++;
   reply.integer(1);

@@ -3,9 +3,10 @@
 //
 // Exact budgets (from machine version 4 on) count all work: a step is about 20 ns, at worst a few times that; a byte is
 // one of V8's (test/commands/scripting/prices.test.ts). Older logs count only spend() and allocate().
+import { SCRIPT_STEPS_DEFAULT } from '../../base/limits.ts';
 
 /** Default steps: one per loop turn and call, more for long ones. */
-export const STEPS_DEFAULT = 500_000_000;
+export const STEPS_DEFAULT = SCRIPT_STEPS_DEFAULT;
 /** Default bytes. Freed memory isn't given back. */
 export const ALLOCATED_BYTES_DEFAULT = 1024 * 1024 * 1024;
 /** Limit for steps that older logs don't count, more than an hour of them: no build has ever finished such a script. */
@@ -24,10 +25,12 @@ export class Budget {
   steps: number;
   bytes: number;
   readonly isExact: boolean;
-  readonly #stepsMax: number;
+  /** True between `raise` and `lower`. */
+  isRaised = false;
+  #stepsMax: number;
   #uncounted = UNCOUNTED_STEPS_MAX;
   /** Number of strings by length that `..` has joined without copying. V8 copies when one is first read. */
-  readonly #unread = new Map<number, number>();
+  #unread: Map<number, number> | undefined = undefined;
 
   constructor(steps = STEPS_DEFAULT, bytes = ALLOCATED_BYTES_DEFAULT, isExact = true) {
     this.steps = this.#stepsMax = steps;
@@ -39,12 +42,36 @@ export class Budget {
     return this.#stepsMax - this.steps;
   }
 
+  /** Adds to both limits. */
+  raise(steps: number, bytes: number): void {
+    this.isRaised = true;
+    this.#add(steps, bytes);
+  }
+
+  /** Takes back what `raise` has added. The budget may be overdrawn then, which the next charge finds. */
+  lower(steps: number, bytes: number): void {
+    this.isRaised = false;
+    this.#add(-steps, -bytes);
+  }
+
+  #add(steps: number, bytes: number): void {
+    this.steps += steps;
+    this.#stepsMax += steps;
+    this.bytes += bytes;
+  }
+
+  /** Begins a run with these bytes. Earlier runs must hold no values any more. */
+  renew(bytes: number): void {
+    this.bytes = bytes;
+    this.#unread = undefined;
+  }
+
   spend(steps: number): void {
     if ((this.steps -= steps) < 0) this.refuseSteps();
   }
 
   allocate(bytes: number): void {
-    if ((this.bytes -= bytes) < 0) throw new BudgetError('Script used up its budget of memory');
+    if ((this.bytes -= bytes) < 0) this.refuseBytes();
   }
 
   /** Spends steps that only exact budgets count. */
@@ -62,16 +89,21 @@ export class Budget {
     throw new BudgetError('Script used up its budget of steps');
   }
 
+  refuseBytes(): never {
+    throw new BudgetError('Script used up its budget of memory');
+  }
+
   /** Charges a join, for which V8 keeps both strings. */
   join(length: number): void {
     if (length <= SHORT_STRING) return this.allocate(length);
     this.allocate(UNREAD_BYTES);
+    this.#unread ??= new Map();
     this.#unread.set(length, (this.#unread.get(length) ?? 0) + 1);
   }
 
   /** Charges the copy that V8 may need to make before a function reads the bytes. */
   open(text: string): void {
-    if (text.length <= SHORT_STRING || !this.isExact) return;
+    if (text.length <= SHORT_STRING || !this.isExact || this.#unread === undefined) return;
     const unread = this.#unread.get(text.length);
     if (unread === undefined) return;
     if (unread === 1) this.#unread.delete(text.length);

@@ -1,7 +1,9 @@
 // Commands on ranges: ZRANGE and the commands that it replaced, counts, removals, ZRANGESTORE. Each range is first
 // converted to ranks; LIMIT and reversal are arithmetic on them.
 import type { Args } from '../../resp/args.ts';
+import { FREED_AT_ONCE_MAX } from '../../store/keyspace/value-kinds.ts';
 import { integerClamped } from '../arguments.ts';
+import { changeSteps, Steps } from '../common/visits.ts';
 import type { CommandContext } from '../context.ts';
 import { storeEvents, eventThenDel } from '../effects/events.ts';
 import { asSent, byHandler, wholeKeys } from '../effects/propagation.ts';
@@ -138,6 +140,7 @@ function storeRange(
   for (let n = 0; n < count; n++) {
     const { score } = view;
     view.load();
+    context.visit(Steps.change + changeSteps(view.memberEnd - view.memberStart));
     editor.set(score, view.memberBytes, view.memberStart, view.memberEnd);
     if (reverse) view.previous();
     else view.next();
@@ -178,6 +181,20 @@ function removalRanks(view: ZsetView, args: Args, kind: RangeKind): RankRange {
   return ranksByIndex(view.size, integerClamped(args, 2), integerClamped(args, 3));
 }
 
+/** Counts the members that a removal from a tree visits: those that go, or the others if most go, which are copied. */
+function visitRemoval(context: CommandContext, view: ZsetView, { from, to }: RankRange): void {
+  const visit = (first: number, end: number): void => {
+    if (first < end) view.seek(first);
+    for (let rank = first; rank < end; rank++, view.next()) {
+      view.load();
+      context.visit(2 * Steps.change + (view.memberEnd - view.memberStart) * Steps.digestedByte);
+    }
+  };
+  if (to - from <= Math.max(FREED_AT_ONCE_MAX, view.size / 2)) return visit(from, to);
+  visit(0, from);
+  visit(to, view.size);
+}
+
 function handleRemoval(context: CommandContext, kind: RangeKind): void {
   const { args, reply, keyspace } = context;
   const error = removalError(args, kind);
@@ -188,6 +205,7 @@ function handleRemoval(context: CommandContext, kind: RangeKind): void {
   const { view } = zsetsOf(keyspace);
   view.open(key);
   const { from, to } = removalRanks(view, args, kind);
+  if (context.paysForVisits && view.isTree) visitRemoval(context, view, { from, to });
   const editor = editZset(context, 1, key);
   editor.removeRanks(from, to - from);
   editor.close();

@@ -17,7 +17,7 @@ import { MACHINE_VERSION, QUEUES_MACHINE_VERSION } from '../../base/machine-vers
 import { Prng } from '../../base/prng.ts';
 import { SERVING } from '../../base/record-envelope.ts';
 import { Key, Registry } from '../../base/registry.ts';
-import { isSettingAt, ReplicatedSettings, settingNamesAt } from '../../base/replicated-settings.ts';
+import { isScriptCeilingAt, isSettingAt, ReplicatedSettings, stateNamesAt } from '../../base/replicated-settings.ts';
 import { DATABASE_RULES_SINCE } from '../../commands/acl/databases.ts';
 import { denialIn, scopeOf } from '../../commands/acl/denials.ts';
 import { Users } from '../../commands/acl/users.ts';
@@ -149,6 +149,8 @@ export class Machine implements MachineHost {
   marker: { begins(index: number, record: number): void } | undefined;
   /** CommandContext.debugFault */
   debugFault: CommandContext['debugFault'];
+  /** CommandContext.onCut */
+  onCut: CommandContext['onCut'];
   /** Listener that serves this node's clients. */
   listener: ApplyListener | undefined;
   /** Number of changes since the start, as Redis's server.dirty. */
@@ -311,7 +313,7 @@ export class Machine implements MachineHost {
       checkpoint: this.checkpoint,
       databases: this.keyspace.databases,
       hashKey: this.hashKey,
-      settings: settingNamesAt(this.version).map((name) => [name, this.settings[name]] as const),
+      settings: stateNamesAt(this.version).map((name) => [name, this.settings[name]] as const),
       configuration: this.configuration,
     };
   }
@@ -368,7 +370,9 @@ export class Machine implements MachineHost {
     keyspace.hidden.silently(() => keyspace.forgetKeys());
   }
 
-  /** Frees the data of a machine that is no longer needed. Garbage collection may come only after the next is loaded. */
+  /**
+   * Frees the data of a machine that is no longer needed. Garbage collection may come only after the next is loaded.
+   */
   abandon(): void {
     this.#keyspace?.abandon();
   }
@@ -386,7 +390,8 @@ export class Machine implements MachineHost {
   }
 
   #begin(databases: number, hashKey: Uint8Array, settings: MachineState['settings'], filled?: Keyspace): void {
-    for (const [name, value] of settings) if (isSettingAt(this.version, name)) this.settings[name] = value;
+    for (const [name, value] of settings)
+      if (isSettingAt(this.version, name) || isScriptCeilingAt(this.version, name)) this.settings[name] = value;
     this.hashKey = hashKey;
     const keyspace =
       filled ??
@@ -421,6 +426,7 @@ export class Machine implements MachineHost {
     context.entryIndex = index;
     context.listener = this.listener;
     context.debugFault = this.debugFault;
+    context.onCut = this.onCut;
     this.listener?.watch(context.keyspace);
     context.machineVersion = this.version;
     const { ids, role, slots } = this;
@@ -438,6 +444,7 @@ export class Machine implements MachineHost {
       context.sessionId = writer === undefined ? 0 : record.session;
       context.keyspace.beginRecord(index, number);
       context.isImported = false;
+      context.dirtyBeforeRecord = context.dirty;
       context.isOwnRecord = record.session === 0;
       context.isShortOfMemory = record.isShortOfMemory;
       context.areSegmentsFull = record.areSegmentsFull;
@@ -488,7 +495,9 @@ export class Machine implements MachineHost {
     return true;
   }
 
-  /** Drops the hidden data of a transfer from another cluster. Whatever record ends one, no handler has to think of it. */
+  /**
+   * Drops the hidden data of a transfer from another cluster. Whatever record ends one, no handler has to think of it.
+   */
   endTransfer(): void {
     dropTransfer(this.keyspace);
     this.ids.dropStaged();
@@ -507,7 +516,8 @@ export class Machine implements MachineHost {
           parseRequestInto(this.#args, record.bytes, record.payload, record.end),
           () => `a command in entry ${index} cannot be parsed`,
         );
-        // A value that takes over the entry's buffer may move in it, and spoil the arguments before they are propagated.
+        // A value that takes over the entry's buffer may move in it, and spoil the arguments before they are
+        // propagated.
         if (this.ownsEntry && record.end === record.bytes.length && !context.effects?.audience)
           context.keyspace.offer(record.bytes);
         context.mayWait = record.session !== 0;

@@ -65,6 +65,8 @@ export class EventCounts {
   gapCloses = 0;
   /** Times that PUBLISH stopped waiting for a member. */
   publishTimeouts = 0;
+  /** Records that a budget has cut after a write, whichever node their client is on. */
+  cutRecords = 0;
   readonly slow = new SlowCalls();
   /** Refusals by their reason in ACL LOG. */
   readonly denied = { auth: 0, command: 0, key: 0, channel: 0, database: 0 };

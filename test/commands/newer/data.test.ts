@@ -77,8 +77,8 @@ test('SET with GET and a digest of the wrong length gets one reply, and changes 
   expect(harness.run('GET', 'k')).toBe('old');
 });
 
-test('a script gets the members of a large sorted set in order from ZSCAN with NOSCORES', () => {
-  const harness = new Harness();
+test('a script of an older log gets all members of a large sorted set in order from ZSCAN with NOSCORES', () => {
+  const harness = new Harness({ dialect: { machineVersion: 10, forms: 'redis-7' } });
   const members = Array.from({ length: 201 }, (_, i) => `m${i}`);
   members.forEach((member, i) => harness.run('ZADD', 'z', -i, member));
   expect(harness.run('EVAL', "return redis.call('ZSCAN', 'z', 0, 'NOSCORES')", 0)).toEqual(['0', members.toSorted()]);
@@ -114,7 +114,7 @@ describe('a script pays for what a command reads', () => {
     const harness = new Harness();
     harness.settings['script-steps-max'] = 100_000;
     harness.run('SETRANGE', 'long', 2_000_000, 'x');
-    for (let i = 0; i < 500; i++) harness.run('GEOADD', 'places', 50, 50, i);
+    for (let i = 0; i < 500; i++) harness.run('GEOADD', 'places', 0.5, 1, i);
     const run = (command: Command): string => harness.wire('EVAL', 'redis.call(unpack(ARGV))', 0, ...command);
     expect(run(dear)).toContain('budget of steps');
     expect(run(cheap)).toBe('$-1\r\n');
