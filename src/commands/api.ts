@@ -132,7 +132,7 @@ export interface SessionApi {
   discardMulti(): void;
   /** Runs the queue. The reply comes once it is applied or, if it only reads, may be read. */
   exec(): void;
-  /** Notes the versions of the running command's keys, from argument `first` on, and replies. */
+  /** Watches the running command's keys, from argument `first` on, and replies. */
   watch(first: number): void;
   unwatch(): void;
   /** Resets monitor, tracking, reply mode, database, name, protocol and login. */

@@ -42,6 +42,9 @@ export const Errors = {
   stopping: 'CLUSTERDOWN this node is stopping: the command was not applied',
   behind: 'CLUSTERDOWN this node is behind its leader; the command was not applied',
   clusterDown: 'CLUSTERDOWN no leader with a majority is known to this node; the command was not applied',
+  watchLost:
+    'TRYAGAIN this node has loaded newer data since the WATCH, and cannot tell whether the keys changed; the transaction has not run',
+  watchBusy: 'TRYAGAIN other writes kept the watched keys from being checked; the transaction has not run',
   skipped:
     'CLUSTERDOWN this node has skipped to a snapshot that may hold later writes of this connection; the command was not applied',
 } as const;

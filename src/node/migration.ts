@@ -125,8 +125,9 @@ class Mover {
       return [];
     }
     for (const key of taken) this.#sent.add(latin1(key));
-    const [, , deleted] = await this.#ask([['MULTI'], ['DEL', ...taken], ['EXEC']]);
-    return deleted?.kind === 'null' ? taken : [];
+    // After TRYAGAIN, as after nil, nothing is deleted and the keys may have changed.
+    const [, , deleted] = await this.#ask([['MULTI'], ['DEL', ...taken], ['EXEC']], 'TRYAGAIN ');
+    return deleted?.kind === 'array' ? [] : taken;
   }
 
   /** Returns the command that gives the target this key's present state, if it needs one. */
@@ -151,14 +152,14 @@ class Mover {
     return (await this.#ask([words]))[0]!;
   }
 
-  /** Asks this node. An error ends the migration. */
-  async #ask(commands: readonly (readonly Word[])[]): Promise<RespValue[]> {
+  /** Asks this node. An error ends the migration, unless it begins with `tolerated`. */
+  async #ask(commands: readonly (readonly Word[])[], tolerated?: string): Promise<RespValue[]> {
     const replies = commands.map((words) => this.#source.send(words));
     this.#source.flush();
     const answers = await Promise.all(replies);
     for (const answer of answers) {
       const error = errorOf(answer);
-      if (error !== undefined) throw new Ended(error);
+      if (error !== undefined && !(tolerated !== undefined && error.startsWith(tolerated))) throw new Ended(error);
     }
     return answers;
   }

@@ -104,6 +104,7 @@ export interface LocalRunner {
   /** Shows a waiting read the present state. Returns the result of `tryRead`. */
   retryRead(session: SessionView, reply: Reply, db: number, tryRead: (context: CommandContext) => boolean): boolean;
   runReadOnlyExec(session: SessionView, queued: QueuedCommands, reply: Reply, timeMs: number, db: number): boolean;
+  meetsExpired(names: ReadonlyArray<{ readonly db: number; readonly key: Uint8Array }>, timeMs: number): boolean;
   deleteExpired(done: (error: string | undefined) => void): void;
 }
 

@@ -318,6 +318,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.sessions.delete(session.id);
     this.blocked.closed(session.id);
     this.#silence(session);
+    session.releaseWatches();
     this.accounts.loggedOut(session);
     this.#admission.left(session);
     this.clientMemory.left(session);

@@ -1920,16 +1920,6 @@ async function repliesOf(oracle: Oracle, commands: readonly string[][]): Promise
   return replies;
 }
 
-/** Repeats a WATCH that has met a checkpoint. The node logs one every minute, and each aborts every WATCH. */
-async function ownRepliesTo(node: OneNode, commands: readonly string[][]): Promise<string[]> {
-  const { machine } = node.server.engine;
-  for (;;) {
-    const before = machine.lastCheckpointIndex;
-    const replies = await node.connect().wire(commands);
-    if (machine.lastCheckpointIndex === before || !commands.some(([name]) => name === 'watch')) return replies;
-  }
-}
-
 /** Runs the scripts on both and returns those whose replies differ, or do not where they are meant to. */
 async function compare(
   oracle: Oracle,
@@ -1942,7 +1932,7 @@ async function compare(
   for (const script of scripts) {
     const commands = parse(script);
     const theirs = (await repliesOf(oracle, [['reset'], ...before, ...commands])).slice(1 + before.length);
-    const ours = (await ownRepliesTo(node, [...before, ...commands])).slice(before.length);
+    const ours = (await node.connect().wire([...before, ...commands])).slice(before.length);
     const same = ours.every((reply, i) => normal(reply) === normal(theirs[i]!));
     if (same === (meant[script] === undefined)) continue;
     differences.push(

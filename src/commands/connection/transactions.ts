@@ -1,5 +1,5 @@
 // Start and end of transactions. The session queues the commands in between. It also replies to EXEC, once the record
-// is applied, and to WATCH, once the versions are read.
+// is applied, and to WATCH, once the keys are watched.
 import type { CommandContext } from '../context.ts';
 import { ALL_KEYS, family, type CommandFlag, type CommandSpec } from '../spec.ts';
 

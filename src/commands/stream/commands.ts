@@ -260,7 +260,7 @@ function handleSetId(context: CommandContext): void {
   copyId(id, 0, words, root + LAST_ID);
   if (added !== undefined) setBigint(words, root + ADDED, added);
   if (!isZeroId(deletedId, 0)) copyId(deletedId, 0, words, root + DELETED_ID);
-  streams.end(db, key);
+  streams.endUnwatched(db, key);
   context.dirty++;
   reply.ok();
 }

@@ -91,7 +91,8 @@ function deleteEntries(
   reply.array(ids.length);
   for (const id of ids) reply.integer(outcomeOf(id));
   if (deleted + acknowledged + references.removed === 0) return endUnchanged(context, key);
-  streams.end(db, key);
+  if (deleted > 0) streams.end(db, key);
+  else streams.endUnwatched(db, key);
   context.dirty += group === undefined ? deleted : acknowledged;
   if (deleted > 0) effects?.notify(context, key, 't', 'xdel');
 }

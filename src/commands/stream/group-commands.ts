@@ -111,7 +111,8 @@ function handleCreate(context: CommandContext): void {
   else streams.begin(db, key);
   streams.form.groups.addGroup(streams.words(h), streams.root(h), args.bytes, args.start(3), args.end(3));
   setGroup(context, findGroup(context, h, 3)!, id, options.read);
-  streams.end(db, h);
+  if (key === 0) streams.end(db, h);
+  else streams.endUnwatched(db, h);
   context.dirty++;
   reply.ok();
 }

@@ -50,7 +50,7 @@ export class OpenGroup {
   end(context: CommandContext): void {
     if (!this.#isChanging) return;
     this.#isChanging = false;
-    this.streams.end(context.db, this.key);
+    this.streams.endUnwatched(context.db, this.key);
     this.#propagateSeen(context);
   }
 
@@ -114,7 +114,7 @@ export class OpenGroup {
     this.seenConsumer(context, places.consumer, false);
     if (isKnown) this.streams.endQuietly(context.db, this.key);
     else {
-      this.streams.end(context.db, this.key);
+      this.streams.endUnwatched(context.db, this.key);
       propagateConsumer(context, places);
     }
     this.#propagateSeen(context);

@@ -160,6 +160,11 @@ export class Streams implements TypeValues {
     for (const group of this.#cuts.splice(0)) this.#discard(db, group);
   }
 
+  /** Ends a change that left the entries as they were. As in Redis, it aborts no WATCH. */
+  endUnwatched(db: Database, h: Handle): void {
+    db.unwatched(() => this.end(db, h));
+  }
+
   /** Ends a change that left entries and groups as they were, apart from when a consumer was seen. */
   endQuietly(db: Database, h: Handle): void {
     this.form.digestRoot(this.#words, this.#root, 1);

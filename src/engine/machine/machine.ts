@@ -21,14 +21,12 @@ import { isSettingAt, ReplicatedSettings, settingNamesAt } from '../../base/repl
 import { DATABASE_RULES_SINCE } from '../../commands/acl/databases.ts';
 import { denialIn, scopeOf } from '../../commands/acl/denials.ts';
 import { Users } from '../../commands/acl/users.ts';
-import { keySlot } from '../../commands/cluster/slots.ts';
 import { type ApplyListener, CommandContext } from '../../commands/context.ts';
 import { DEFINITIONS, Definitions } from '../../commands/definitions.ts';
 import { Errors } from '../../commands/errors.ts';
 import { Publishing } from '../../commands/holdfast/publishing.ts';
 import type { MachinePart, SavedParts } from '../../commands/machine-part.ts';
 import { dropIdleParts, dropTransfer } from '../../commands/parts/hidden.ts';
-import type { SlotRules } from '../../commands/rules.ts';
 import { Scripting } from '../../commands/scripting/state.ts';
 import { Stamps } from '../../commands/stamps.ts';
 import type { CommandTable } from '../../commands/table.ts';
@@ -38,15 +36,15 @@ import { FirstError, NullReply } from '../../resp/null-reply.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { Keyspace, type KeyspaceOptions } from '../../store/keyspace/keyspace.ts';
 import type { Digest } from '../../store/keyspace/types.ts';
-import { settledVersion } from '../../store/keyspace/versions.ts';
 import type { ApplySink } from './apply-sink.ts';
 import { bootstrapFrom } from './bootstrap.ts';
 import { type ApplyRules, type MachineDefinition, type MachineHost, NO_RULES } from './definition.ts';
 import { applyEvict, applyExpire, applySettings } from './own-records.ts';
 import { adoptParts, loadParts, saveParts, stateDigest, VersionPart } from './parts.ts';
 import { isWholeWrite, refuseWhole, roleRefusal } from './read-only.ts';
-import { commandsAt, type Origin, PayloadReader, RecordKind, RecordView, NO_WATCH } from './record-codec.ts';
+import { commandsAt, type Origin, PayloadReader, RecordKind, RecordView } from './record-codec.ts';
 import { Waiters } from './waiters.ts';
+import { Watches } from './watches.ts';
 
 /** No limit: the gateway checked the count before the command was logged. */
 const MULTIBULK_ARGUMENTS_MAX = 0x7fff_ffff;
@@ -93,6 +91,7 @@ export class Machine implements MachineHost {
   readonly publishing = new Publishing();
   /** Blocking commands that found nothing and wait. */
   readonly waiters = new Waiters();
+  readonly watches: Watches = new Watches(this);
   readonly stamps = new Stamps();
   readonly scripting: Scripting;
   readonly users = new Users();
@@ -177,6 +176,7 @@ export class Machine implements MachineHost {
     }))
       this.parts.add(new Key<MachinePart>(name), part);
     this.parts.add(DEFINITIONS, this.definitions);
+    this.parts.add(new Key<MachinePart>('watches'), this.watches);
     for (const { install } of definition.features) {
       const rules = install?.(this) ?? {};
       for (const name of Object.keys(rules) as Array<keyof ApplyRules>)
@@ -389,6 +389,7 @@ export class Machine implements MachineHost {
       filled ??
       new Keyspace({ databases, hashKey, types: this.definition.types, clockMs: this.#accessClockMs, ...this.#memory });
     this.#keyspace = keyspace;
+    this.watches.follow(keyspace);
     this.#context = new CommandContext(keyspace, this.settings, this.#args, this.#nullReply, this.#random);
     this.#context.mode = 'apply';
     this.#context.stamps = this.stamps;
@@ -460,8 +461,14 @@ export class Machine implements MachineHost {
         context.reply.error(Errors.tooManyWait);
         waits = undefined;
       }
-      if (slots.changes !== changes) slots.changed(sink);
-      if (role.writeRefusal !== writeRefusal) role.changed(sink);
+      if (slots.changes !== changes) {
+        this.watches.slotsChanged();
+        slots.changed(sink);
+      }
+      if (role.writeRefusal !== writeRefusal) {
+        this.watches.outdateVersions();
+        role.changed(sink);
+      }
       if (transfer !== '' && transfer !== (slots.transfer || role.transfer)) this.endTransfer();
       // Serve waiting clients before this reply is sent: its client's next read must see them served.
       if (this.waiters.hasReady) {
@@ -484,6 +491,8 @@ export class Machine implements MachineHost {
   endTransfer(): void {
     dropTransfer(this.keyspace);
     this.ids.dropStaged();
+    // A standby has begun or ended a copy, which skips changes.
+    if (this.role.transfer !== '') this.watches.table.loseTrack();
   }
 
   /** Applies a record with an id as if its client were on another node, so that nothing local shows in the reply. */
@@ -592,8 +601,7 @@ export class Machine implements MachineHost {
     const watchedAt = reader.uint53();
     const watched = reader.uint32();
     const commands = reader.uint32();
-    const changed = haveWatchedChanged(this, record, reader, watchedAt, watched, index);
-    if (changed) {
+    if (!this.watches.admits(record, reader, watchedAt, watched)) {
       context.reply.nullArray();
       return;
     }
@@ -717,42 +725,4 @@ function stepFailed(context: CommandContext, error: string): void {
 
 export function digestText(digest: Digest): string {
   return digest.high.toString(16).padStart(8, '0') + digest.low.toString(16).padStart(8, '0');
-}
-
-interface WatchJudge {
-  readonly keyspace: Keyspace;
-  readonly slots: SlotRules;
-  readonly timeMs: number;
-  readonly lastCheckpointIndex: number;
-}
-
-/**
- * Reads `count` watched keys from `reader`; returns true if one has changed since `watchedAt`. `index` is that of the
- * EXEC's entry.
- */
-function haveWatchedChanged(
-  judge: WatchJudge,
-  record: RecordView,
-  reader: PayloadReader,
-  watchedAt: number,
-  count: number,
-  index: number,
-): boolean {
-  const { keyspace, slots, timeMs, lastCheckpointIndex } = judge;
-  // Snapshots are cut at checkpoints and hold no versions: a watch from before a checkpoint can't be judged on every
-  // node.
-  let changed = watchedAt !== NO_WATCH && watchedAt < lastCheckpointIndex;
-  for (let i = 0; i < count; i++) {
-    const db = reader.uint16();
-    const version = reader.uint53();
-    const length = reader.uint32();
-    const start = reader.skip(length);
-    // Another cluster may have changed a key whose slot is not open here.
-    if (slots.isPartial && !slots.isOpen(keySlot(record.bytes, start, start + length))) changed = true;
-    const own = keyspace.version(db, record.bytes, start, start + length, timeMs);
-    // A node that began from a snapshot does not know which entry before the last checkpoint changed a key.
-    if (settledVersion(own, index, lastCheckpointIndex) !== settledVersion(version, index, lastCheckpointIndex))
-      changed = true;
-  }
-  return changed;
 }

@@ -20,7 +20,7 @@
 //   …     …   payload
 // Payloads:
 //  command  one command as a RESP multibulk
-//  exec     u53 applied index when the first WATCH was taken (2^53 − 1 without WATCH) | u32 watched keys | u32 commands
+//  exec     u53 applied index when the versions were read, or NO_WATCH or HELD_WATCH | u32 watched keys | u32 commands
 //           | watched: (u16 db, u53 version, u32 length, key)… | commands: RESP multibulks one after another
 //  expire   u53 log time at which the keys were seen expired | u32 count | (u53 deadline ms, u32 length, key)…
 //  evict    u32 count | (u32 length, key)…
@@ -43,6 +43,8 @@ import {
 import { readUint32, readUint53, writeUint32, writeUint53 } from '../../base/uint.ts';
 
 export const NO_WATCH = Number.MAX_SAFE_INTEGER;
+/** From machine version 11 on: the EXEC is judged by the watch that its last try has left (watches.ts). */
+export const HELD_WATCH = NO_WATCH - 1;
 
 export const RecordKind = {
   command: 1,

@@ -5,7 +5,7 @@ import { Prng } from '../../base/prng.ts';
 import { denialIn } from '../../commands/acl/denials.ts';
 import { coreTypes } from '../../commands/all.ts';
 import type { ServerApi } from '../../commands/api.ts';
-import { CROSS_SLOT, keySlot, NO_SLOT, SEVERAL_SLOTS, slotOfKeys } from '../../commands/cluster/slots.ts';
+import { CROSS_SLOT, NO_SLOT, SEVERAL_SLOTS, slotOfKeys } from '../../commands/cluster/slots.ts';
 import { CommandContext, type LocalWait } from '../../commands/context.ts';
 import type { CommandSpec } from '../../commands/spec.ts';
 import { Args } from '../../resp/args.ts';
@@ -19,6 +19,7 @@ import { expiredKey, type ExpiredKey } from '../expiry.ts';
 import type { ServerHost } from '../host.ts';
 import type { SessionView } from './session-view.ts';
 import type { QueuedCommands } from './transaction.ts';
+import { replyStopped } from './watched-exec.ts';
 
 type Host = ServerApi &
   Pick<
@@ -88,15 +89,13 @@ export class LocalCommands {
     const { slots } = context;
     if (slots.isPartial && this.#isElsewhere(context, session, this.#slotOfQueue(queued))) return false;
     const mark = markOf(reply);
-    const changed = queued.watched.some(
-      ({ db: number, key, version }) =>
-        (slots.isPartial && !slots.isOpen(keySlot(key, 0, key.length))) ||
-        this.#server.keyspace.version(number, key, 0, key.length, context.nowMs) !== version,
-    );
-    if (changed || (queued.watched.length > 0 && queued.watchedAt < this.#server.engine.machine.lastCheckpointIndex)) {
-      reply.nullArray();
+    const { watch } = queued;
+    const state = watch?.state ?? 'unchanged';
+    if (state !== 'unchanged') {
+      replyStopped(reply, state);
       return false;
     }
+    if (watch !== undefined && this.meetsExpired(watch.names, timeMs)) return true;
     reply.array(queued.count);
     const args = this.#readArgs;
     const monitorMark = this.#server.watching.monitors.mark;
@@ -258,6 +257,20 @@ export class LocalCommands {
       truncate(context.reply, mark);
       context.reply.error(`ERR internal error in '${spec.name}'; it has been logged`);
     }
+  }
+
+  /** Returns true if some of these keys have expired by `timeMs`, but not by the log. `deleteExpired` deletes them. */
+  meetsExpired(names: ReadonlyArray<{ readonly db: number; readonly key: Uint8Array }>, timeMs: number): boolean {
+    const { keyspace, timeMs: logTimeMs } = this.#server.engine.machine;
+    const before = this.#expired.length;
+    for (const { db, key } of names) {
+      const database = keyspace.database(db);
+      const h = database.find(key, 0, key.length);
+      if (h !== 0 && database.isExpired(h, timeMs) && !database.isExpired(h, logTimeMs))
+        this.#expired.push(expiredKey(keyspace, db, h));
+    }
+    this.#expiredAtMs = Math.max(timeMs, logTimeMs);
+    return this.#expired.length > before;
   }
 
   /** Deletes the expired keys that `runRead` met, through the log. */

@@ -455,10 +455,12 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
   beginReply(sequence: number, protocol: 2 | 3): Reply | undefined {
     const reply = this.order.begin(sequence, protocol);
     if (reply !== undefined) this.lastIndex = this.#server.engine.machine.appliedIndex + 1;
+    this.#runner.watchedExec?.replyBegins(this.writer);
     return reply;
   }
 
   endReply(sequence: number): void {
+    this.#runner.watchedExec?.replyEnds(this.writer, sequence);
     if (!this.order.end(sequence)) return;
     this.inExec = false;
     this.progressed();
@@ -571,6 +573,10 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
 
   unwatch(): void {
     this.transaction.unwatch();
+  }
+
+  releaseWatches(): void {
+    this.#runner.closed();
   }
 
   watch(first: number): void {

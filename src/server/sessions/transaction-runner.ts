@@ -1,19 +1,27 @@
-// Runs WATCH and EXEC of one connection: reads the versions of watched keys, and sends the queued commands to the log
-// or, if all are reads, to the state. Transaction owns the queue.
+// Runs WATCH and EXEC of one connection: begins to watch keys, and sends the queued commands to the log or, if all are
+// reads, to the state. Transaction owns the queue; watched-exec.ts says why a watched EXEC that writes is exact.
 //
-// What must hold: all earlier WATCHes count for an EXEC. After an EXEC with session commands, no command is looked at
-// before those have run.
+// What must hold:
+// - All earlier WATCHes count for an EXEC, each from its linearizable point on. One that only reads looks at its watch
+//   at its own linearizable point.
+// - Watched keys expire by log time alone. If one has expired only by the clock, WATCH and an EXEC that only reads wait
+//   for its deletion, as any read does.
+// - After an EXEC with session commands or a watch, no command is looked at before it is answered.
+// - Every watch is released: by the transaction, when its EXEC is answered, or when the connection closes.
+import type { ReadConsistency } from '../../commands/api.ts';
 import { Errors } from '../../commands/errors.ts';
 import type { CommandSpec } from '../../commands/spec.ts';
-import { RecordKind } from '../../engine/machine/record-codec.ts';
+import { NO_WATCH } from '../../engine/machine/record-codec.ts';
+import type { Watch } from '../../engine/machine/watch-table.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { ServerHost } from '../host.ts';
 import type { ReplyOrder } from './reply-order.ts';
 import type { SessionView } from './session-view.ts';
-import { recordError } from './transaction.ts';
+import { type QueuedCommands, recordError } from './transaction.ts';
 import { LINEARIZABLE, type WaitingReads } from './waiting-reads.ts';
+import { type ExecHost, logExec, replyStopped, WatchedExec } from './watched-exec.ts';
 
-type Host = Pick<ServerHost, 'accounts' | 'engine' | 'keyspace' | 'local' | 'stats'>;
+type Host = ExecHost & Pick<ServerHost, 'local' | 'stats'>;
 
 /** Commands that end or use WATCHes. */
 const AFTER_WATCH: readonly string[] = ['exec', 'discard', 'unwatch'];
@@ -23,9 +31,13 @@ export class TransactionRunner {
   readonly #server: Host;
   readonly #order: ReplyOrder;
   readonly #reads: WaitingReads;
-  /** WATCHes whose versions are not read yet. */
+  /** WATCHes that have not reached their linearizable point yet. */
   #watching = 0;
   #waitsForAll = false;
+  /** Watch of the EXEC that is not answered yet. */
+  #execWatch: Watch | undefined;
+  /** That EXEC, if it writes. */
+  watchedExec: WatchedExec | undefined;
 
   constructor(session: SessionView, server: Host, order: ReplyOrder, reads: WaitingReads) {
     this.#session = session;
@@ -53,35 +65,20 @@ export class TransactionRunner {
 
   /** Watches the keys from argument `first` on. `reply` is valid only if this command is next. */
   watch(first: number, reply: Reply, silent: boolean): void {
-    const {
-      engine,
-      local: { runningArgs: args },
-    } = this.#server;
+    const { engine, local } = this.#server;
     const { transaction, db } = this.#session;
-    const keys: Uint8Array[] = [];
-    for (let i = first; i < args.count; i++) keys.push(args.copy(i));
-    const take = (timeMs: number): void => {
-      for (const key of keys)
-        transaction.watch(
-          db,
-          key,
-          this.#server.keyspace.version(db, key, 0, key.length, timeMs),
-          engine.machine.appliedIndex,
-        );
-    };
-    if (this.#order.idle && engine.reads.admit(LINEARIZABLE)) {
-      take(engine.reads.timeMs);
-      reply.ok();
-      return;
-    }
+    const args = local.runningArgs;
+    const names: { db: number; key: Uint8Array }[] = [];
+    for (let i = first; i < args.count; i++) names.push({ db, key: args.copy(i) });
     this.#watching++;
-    const attempt = (later: Reply, timeMs: number): boolean => {
+    const attempt = (to: Reply, timeMs: number): boolean => {
+      if (local.meetsExpired(names, timeMs)) return true;
       this.#watching--;
-      take(Math.max(timeMs, engine.machine.timeMs));
-      later.ok();
+      for (const { key } of names) transaction.watch(db, key, engine.machine.watches.table);
+      to.ok();
       return false;
     };
-    this.#reads.run(this.#reads.take(LINEARIZABLE), silent, attempt, () => {
+    this.#read(LINEARIZABLE, reply, silent, attempt, () => {
       this.#watching--;
       // A MULTI that was read meanwhile relies on this WATCH.
       if (transaction.active) transaction.abort();
@@ -90,50 +87,85 @@ export class TransactionRunner {
 
   exec(reply: Reply, silent: boolean): void {
     const session = this.#session;
-    const { engine, stats } = this.#server;
     if (session.transaction.aborted) {
       session.transaction.discard();
       reply.error(Errors.execAbort);
       return;
     }
     const queued = session.transaction.take();
+    const { watch } = queued;
     const error = queued.hasWrite ? recordError(queued.payloadBytes) : undefined;
     if (error !== undefined) {
+      watch?.release();
       reply.error(`EXECABORT Transaction discarded because of: ${error.slice(4)}`);
       return;
     }
-    if (queued.hasSession) this.waitForAll();
-    if (queued.hasWrite) {
-      // EXEC itself is counted as a session command.
-      for (const spec of queued.specs) stats.ofCommand(spec).count(-1, false);
-      const sequence = this.#order.next(undefined, silent);
-      this.#server.accounts.writes(session, sequence);
-      const runsScripts = queued.specs.some(({ class: kind, group }) => kind === 'write' && group === 'scripting');
-      queued.fill(
-        engine.beginRecord(
-          RecordKind.exec,
-          session.protocol,
-          session.db,
-          session.id,
-          sequence,
-          session.account.number,
-          runsScripts,
-        ),
-      );
-      engine.endRecord();
+    const state = watch?.state ?? 'unchanged';
+    // An id of ONCE may have a reply already, which only apply knows.
+    if (state !== 'unchanged' && !queued.hasId) {
+      replyStopped(reply, state);
+      session.sawState();
       return;
     }
-    // Reads need no log. After a WATCH they must be linearizable.
+    this.#execWatch = watch;
+    if (queued.hasSession || watch !== undefined) this.waitForAll();
+    if (queued.hasWrite) this.#execWrites(queued, silent);
+    else this.#execReads(queued, reply, silent);
+  }
+
+  /** Releases the watches of a connection that has closed. */
+  closed(): void {
+    this.#session.transaction.unwatch();
+    this.#execEnded();
+  }
+
+  #execEnded(): void {
+    this.#execWatch?.release();
+    this.#execWatch = this.watchedExec = undefined;
+  }
+
+  #execWrites(queued: QueuedCommands, silent: boolean): void {
+    const server = this.#server;
+    // EXEC itself is counted as a session command.
+    for (const spec of queued.specs) server.stats.ofCommand(spec).count(-1, false);
+    if (queued.watch === undefined) {
+      logExec(server, this.#session, this.#order.next(undefined, silent), queued, NO_WATCH, []);
+      return;
+    }
+    this.watchedExec = new WatchedExec(server, this.#session, queued, queued.watch, silent, () => this.#execEnded());
+    this.watchedExec.start();
+  }
+
+  /** Reads need no log. After a WATCH they must be linearizable. */
+  #execReads(queued: QueuedCommands, reply: Reply, silent: boolean): void {
+    const session = this.#session;
     const { db } = session;
-    const level = queued.watched.length > 0 ? LINEARIZABLE : session.readConsistency;
-    const attempt = (to: Reply, timeMs: number): boolean =>
+    const run = (to: Reply, timeMs: number): boolean =>
       this.#server.local.runReadOnlyExec(session, queued, to, timeMs, db);
-    if (!this.#order.idle || !engine.reads.admit(level)) {
-      this.#reads.run(this.#reads.take(level), silent, attempt);
+    if (queued.watch === undefined) return this.#read(session.readConsistency, reply, silent, run);
+    const attempt = (to: Reply, timeMs: number): boolean => {
+      const metExpired = run(to, timeMs);
+      if (!metExpired) this.#execEnded();
+      return metExpired;
+    };
+    this.#read(LINEARIZABLE, reply, silent, attempt, () => this.#execEnded());
+  }
+
+  /** Runs `attempt` now if the level and the order of replies allow it, and otherwise as `WaitingReads.run` does. */
+  #read(
+    level: ReadConsistency,
+    reply: Reply,
+    silent: boolean,
+    attempt: (reply: Reply, timeMs: number) => boolean,
+    failed?: () => void,
+  ): void {
+    const { reads } = this.#server.engine;
+    if (!this.#order.idle || !reads.admit(level)) {
+      this.#reads.run(this.#reads.take(level), silent, attempt, failed);
       return;
     }
-    const { timeMs } = engine.reads;
-    if (attempt(reply, timeMs)) this.#reads.run(timeMs, silent, attempt);
-    else session.sawState();
+    const { timeMs } = reads;
+    if (attempt(reply, timeMs)) this.#reads.run(timeMs, silent, attempt, failed);
+    else this.#session.sawState();
   }
 }

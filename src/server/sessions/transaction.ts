@@ -1,5 +1,5 @@
-// Holds what stands between MULTI and EXEC: the queued commands as RESP bytes, and the watched keys with their
-// versions. The session and the machine carry out EXEC.
+// Holds what stands between MULTI and EXEC: the queued commands as RESP bytes, and the watch on the client's keys.
+// The session and the machine carry out EXEC.
 import { assert } from '../../base/assert.ts';
 import { RECORD_BYTES_MAX } from '../../base/limits.ts';
 import { RECORD_HEADER_BYTES } from '../../base/record-envelope.ts';
@@ -7,7 +7,8 @@ import type { Users } from '../../commands/acl/users.ts';
 import type { ServerApi, SessionApi } from '../../commands/api.ts';
 import { NO_SLOT } from '../../commands/cluster/slots.ts';
 import type { CommandSpec } from '../../commands/spec.ts';
-import { NO_WATCH, type RecordBuilder, type WatchedKey } from '../../engine/machine/record-codec.ts';
+import type { RecordBuilder, WatchedKey } from '../../engine/machine/record-codec.ts';
+import type { Watch, WatchTable } from '../../engine/machine/watch-table.ts';
 import { Args } from '../../resp/args.ts';
 import { commandFrame } from '../../resp/frame.ts';
 import { parseMultibulk, parseRequestInto } from '../../resp/multibulk.ts';
@@ -22,10 +23,11 @@ export interface QueuedCommands {
   readonly payloadBytes: number;
   /** Consecutive RESP multibulks. */
   readonly bytes: Uint8Array;
-  readonly watched: readonly WatchedKey[];
-  /** Applied index when the first key was watched. */
-  readonly watchedAt: number;
-  fill(builder: RecordBuilder): void;
+  /** The transaction has an id of HOLDFAST ONCE. */
+  readonly hasId: boolean;
+  /** Watch on the client's keys, which the taker must release. */
+  readonly watch: Watch | undefined;
+  fill(builder: RecordBuilder, watchedAt: number, watched: readonly WatchedKey[]): void;
 }
 
 /** Returns the error for a command or transaction that is too large for a log record. */
@@ -58,7 +60,7 @@ export function loggedForm(
 const EXEC_HEAD_BYTES = 16;
 const WATCHED_HEAD_BYTES = 14;
 /** Memory of a watched key without its name, which is stored twice. */
-const WATCHED_KEY_BYTES = 250;
+const WATCHED_KEY_BYTES = 350;
 const EMPTY = new Uint8Array(0);
 
 export class Transaction {
@@ -78,10 +80,9 @@ export class Transaction {
   #hasSession = false;
   /** Queued commands in the first `bytes` bytes. An object for each would take ten times the memory. */
   #queued: Uint8Array = EMPTY;
-  #watched: WatchedKey[] = [];
+  #watch: Watch | undefined;
   /** Watched keys as "number:key", to recognize a repeated WATCH. */
   readonly #watchedNames = new Set<string>();
-  #watchedAt = NO_WATCH;
   watchedBytes = 0;
 
   /** Returns whether a queued command may need more memory: EXEC is then refused if memory is short. */
@@ -99,7 +100,7 @@ export class Transaction {
   }
 
   get watchedCount(): number {
-    return this.#watched.length;
+    return this.#watchedNames.size;
   }
 
   /** Aborts or discards the transaction after a refusal. Returns the error for the client. */
@@ -158,21 +159,20 @@ export class Transaction {
     });
   }
 
-  watch(db: number, key: Uint8Array, version: number, appliedIndex: number): void {
+  watch(db: number, key: Uint8Array, table: WatchTable): void {
     const name = `${db}:${Buffer.from(key.buffer, key.byteOffset, key.length).toString('latin1')}`;
     if (this.#watchedNames.has(name)) return;
     this.#watchedNames.add(name);
     this.watchedBytes += WATCHED_KEY_BYTES + 2 * key.length;
-    this.#watched.push({ db, key, version });
-    if (this.#watchedAt === NO_WATCH) this.#watchedAt = appliedIndex;
+    (this.#watch ??= table.open()).add(db, key);
   }
 
   unwatch(): void {
     this.slot = NO_SLOT;
-    this.#watched = [];
+    this.#watch?.release();
+    this.#watch = undefined;
     this.#watchedNames.clear();
     this.watchedBytes = 0;
-    this.#watchedAt = NO_WATCH;
   }
 
   discard(): void {
@@ -191,14 +191,14 @@ export class Transaction {
 
   /** Returns the queue and starts a new one. */
   take(): QueuedCommands {
-    const watched = this.#watched;
-    const watchedAt = this.#watchedAt;
+    const watch = this.#watch;
+    this.#watch = undefined;
     const bytes = this.#queued.subarray(0, this.bytes);
     const { count, hasWrite, id } = this;
     const specs = this.#specs;
     const hasSession = this.#hasSession;
     let payloadBytes = EXEC_HEAD_BYTES + bytes.length + (id === undefined ? 0 : 1 + id.length);
-    for (const { key } of watched) payloadBytes += WATCHED_HEAD_BYTES + key.length;
+    for (const { key } of watch?.names ?? []) payloadBytes += WATCHED_HEAD_BYTES + key.length;
     this.discard();
     return {
       hasWrite,
@@ -207,9 +207,9 @@ export class Transaction {
       payloadBytes,
       count,
       bytes,
-      watched,
-      watchedAt,
-      fill(builder) {
+      hasId: id !== undefined,
+      watch,
+      fill(builder, watchedAt, watched) {
         if (id !== undefined) builder.putId(id, 0, id.length);
         builder.uint53(watchedAt);
         builder.uint32(watched.length);

@@ -269,6 +269,16 @@ export class KeyTable {
     this.internals.changes?.changedQuietly?.(this.#number, h);
   }
 
+  /** Runs a change that listeners learn of, but that aborts no WATCH: it would not in Redis. */
+  unwatched<Result>(change: () => Result): Result {
+    this.internals.isUnwatchedChange = true;
+    try {
+      return change();
+    } finally {
+      this.internals.isUnwatchedChange = false;
+    }
+  }
+
   #account(h: Handle): void {
     const { memory, records, usedBefore } = this.internals;
     if (records.kind(h) !== undefined) records.addRootBytes(h, memory.usedBytes - usedBefore[0]!);

@@ -91,6 +91,8 @@ export class KeyspaceContext {
   /** Databases of the keyspace; only asked whether they are empty. */
   readonly #databases: ReadonlyArray<{ readonly size: number }>;
   changes: KeyChanges | undefined;
+  /** True inside `KeyTable.unwatched`. */
+  isUnwatchedChange = false;
   /** memory.usedBytes when the current change began. An array, since changing a double in a field allocates. */
   readonly usedBefore = new Float64Array(1);
   /** Records in a database's order that are not in its table yet, oldest first; only while a database is loaded. */

@@ -43,6 +43,8 @@ export class Keyspace {
   /** Part of `expiredFields` that the leader's records deleted, and no client's write. */
   expiredFieldsByLeader = 0;
   evictedKeys = 0;
+  /** Called after SWAPDB, also while nobody listens for changes. */
+  onSwap: (() => void) | undefined;
   readonly types: readonly ValueTypeDefinition[];
   readonly hashKey: Uint8Array;
   /** Values in this keyspace, by ValueType. */
@@ -192,7 +194,13 @@ export class Keyspace {
     this.#all[b] = first;
     second.renumber(a);
     first.renumber(b);
+    this.onSwap?.();
     this.#internals.changes?.swapped(a, b);
+  }
+
+  /** True while listeners are told of a change that aborts no WATCH. */
+  get isUnwatchedChange(): boolean {
+    return this.#internals.isUnwatchedChange;
   }
 
   /** Adds or removes a listener for changes of keys. */
@@ -315,6 +323,15 @@ export class Keyspace {
   keyText(h: Handle): string {
     const { bytes, start, end } = this.keySpan(h);
     return Buffer.from(bytes.buffer, bytes.byteOffset + start, end - start).toString('latin1');
+  }
+
+  /** Returns the hash of the key's name, as `hashOfName` does, without reading the name. */
+  hashOfKey(h: Handle): number {
+    return this.#internals.records.hash(h);
+  }
+
+  hashOfName(name: Uint8Array): number {
+    return this.#internals.hasher.hash(name, 0, name.length);
   }
 
   position(h: Handle): number {

@@ -4,8 +4,8 @@
 // one of its keys is created, when a key that has, had or gets a deadline is changed, and when a key without a deadline
 // is removed. A watched absent key that was created and removed thus has another version. Deleting a key that was
 // already past its deadline when it was watched changes nothing, as in Redis. Keys of one bucket share its version,
-// which can only abort a transaction needlessly, and does so on every node alike. FLUSHDB and SWAPDB leave the buckets
-// alone.
+// which can only abort a record needlessly, and does so on every node alike (src/engine/machine/watches.ts). FLUSHDB
+// and SWAPDB leave the versions alone.
 import { assert } from '../../base/assert.ts';
 import { BATCH_RECORDS_MAX } from '../../base/limits.ts';
 
@@ -25,6 +25,8 @@ export function settledVersion(version: number, nowIndex: number, settledIndex: 
   const age = (nowIndex - Math.floor(version / (RECORDS * 2))) >>> 0;
   return age < nowIndex - settledIndex ? version : version % 2;
 }
+
+export const isAbsentVersion = (version: number): boolean => version % 2 === ABSENT;
 
 export class Versions {
   /** Index of the log entry being applied, modulo 2^32, and the record's number in it. */

@@ -33,6 +33,18 @@ function fail(shards: ManualShards): void {
   shards.runToEnd();
 }
 
+test('a slot that closed and opened again aborts the WATCH of a missing key, and no WATCH of another slot', () => {
+  const shards = new ManualShards({ from: '0-16383', to: '' });
+  const clients = ['{b}missing', '{c}missing'].map((key) => send(shards, `WATCH ${key}`));
+  shards.ask('from', 'SET b old');
+  shards.ask('from', `HOLDFAST MOVESLOTS to ${SLOT}`);
+  shards.runToStep('OPEN');
+  fail(shards);
+  for (const client of clients) client.send('MULTI', 'SET b new', 'EXEC');
+  shards.pass(10);
+  expect(clients.map((client) => replies(client).at(-1))).toEqual([null, ['OK']]);
+});
+
 /** Sends commands, separated by "|", on a new connection to the source. */
 function send(shards: ManualShards, commands: string): ManualSocket {
   const client = shards.node('from').connect();

@@ -71,6 +71,14 @@ async function afterOutage(maxmemory = 0): Promise<Outage> {
   return { regions, a, b, old, early, late, sha };
 }
 
+test('a WATCH on a standby that installs a new copy ends in TRYAGAIN', async () => {
+  const { regions, a, b } = await afterOutage();
+  b.ask('WATCH gone missing');
+  await regions.caughtUp(b, a);
+  b.ask('MULTI');
+  expect(b.ask('EXEC')).toMatch(/^TRYAGAIN this node has loaded newer data/);
+});
+
 /** Lets the copy run until a part of the stream has arrived. */
 async function intoCopy({ regions, b }: Outage): Promise<void> {
   // A step is committed only in every other tick, so that none is missed.

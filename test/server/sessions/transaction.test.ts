@@ -6,15 +6,14 @@ import { DEFINITION } from '../../../src/features/all.ts';
 import { Args } from '../../../src/resp/args.ts';
 import { parseRequestInto } from '../../../src/resp/multibulk.ts';
 import { Transaction } from '../../../src/server/sessions/transaction.ts';
-import { resp } from '../manual-node.ts';
+import { ManualNode, resp } from '../manual-node.ts';
 
 test('payloadBytes is what fill writes, and a key that is watched twice is there once', () => {
   const table = DEFINITION.table;
   const transaction = new Transaction();
   const key = Buffer.from('key');
-  transaction.watch(0, key, 5, 10);
-  transaction.watch(0, key, 7, 11);
-  transaction.watch(1, key, 9, 12);
+  const { watches } = ManualNode.leader().machine;
+  for (const db of [0, 0, 1]) transaction.watch(db, key, watches.table);
   transaction.begin();
   const commands = Array.from({ length: 300 }, (_, n) => resp(['SET', `k${n}`, 'v'.repeat(n)]));
   for (const command of commands) {
@@ -26,7 +25,8 @@ test('payloadBytes is what fill writes, and a key that is watched twice is there
   expect(transaction.bytes).toBe(0);
   const builder = new RecordBuilder(0, 64);
   builder.begin(RecordKind.exec, 2, 0, { node: 1, boot: 1 }, 1, 1);
-  queued.fill(builder);
+  const watched = queued.watch!.names.map((name) => ({ ...name, version: 5 }));
+  queued.fill(builder, 10, watched);
   builder.end();
   expect(builder.length - RECORD_HEADER_BYTES).toBe(queued.payloadBytes);
   const reader = new PayloadReader(builder.bytes, RECORD_HEADER_BYTES, builder.length);

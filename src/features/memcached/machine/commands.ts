@@ -150,7 +150,8 @@ function fetch(context: CommandContext, options: Options): void {
   replyItem(context, h, { flags, cas, marks: marks | (wins ? WINS : 0) }, seconds, idle, options.wantsValue);
   const after = marks | (wins ? ItemMark.won : 0) | (options.isPeek ? 0 : ItemMark.fetched);
   // An ordinary string stays one unless it needs the mark of a winner.
-  if (after !== marks && (wins || isItem(keyspace, h))) h = setTrailer(keyspace, db, h, { flags, cas, marks: after });
+  if (after !== marks && (wins || isItem(keyspace, h)))
+    h = db.unwatched(() => setTrailer(keyspace, db, h, { flags, cas, marks: after }));
   expireAt(context, h, deadlineMs);
 }
 
