@@ -19,6 +19,8 @@ const RETRY_MS = 50;
 const MOVE_CHANCE = 0.02;
 /** Errors which promise that the command never takes effect. */
 const REFUSALS = /^(EXECABORT|CLUSTERDOWN|MISCONF|LOADING|READONLY|MOVED|OOM|BUSY|UNBLOCKED) /;
+/** Errors of an EXEC whose node could not judge its WATCH. They promise the same. */
+const WATCH_UNJUDGED = /^TRYAGAIN .* the transaction has not run/;
 /** Errors of a node that can't serve now. */
 const AWAY = /^(CLUSTERDOWN|LOADING|MISCONF|READONLY) /;
 const MOVED = /^MOVED \d+ .*:(\d+)$/;
@@ -143,7 +145,8 @@ export class ChaosClient implements Caller {
       if (AWAY.test(error)) this.#drop(connection);
       const named = Number(MOVED.exec(error)?.[1]);
       this.#shard = this.#members.find(({ port }) => port === named)?.shard ?? this.#shard;
-      return ended(REFUSALS.test(error) ? 'refused' : UNKNOWN.test(error) ? 'unknown' : 'wrong', undefined, error);
+      const isRefused = REFUSALS.test(error) || WATCH_UNJUDGED.test(error);
+      return ended(isRefused ? 'refused' : UNKNOWN.test(error) ? 'unknown' : 'wrong', undefined, error);
     } catch (thrown) {
       return ended('unknown', undefined, errorText(thrown));
     }

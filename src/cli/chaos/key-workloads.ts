@@ -6,7 +6,7 @@ import { hashModel, setModel, sortedSetModel, transactionModel } from './collect
 import { judge, type Model, type Verdict } from './linearizability.ts';
 import { growingList, isRead, prefixOf, stringModel, type KeyCall } from './models.ts';
 import { shorten } from './shorten.ts';
-import { transact } from './transactions.ts';
+import { GroupWrites, transact } from './transactions.ts';
 import { ask, type Done, type Notes, type Workload } from './workload.ts';
 
 const KEYS_AT_A_TIME = 5;
@@ -164,5 +164,12 @@ export const leaderboard = ofCommands(
       ['ZRANGE', key, '0', '-1', 'WITHSCORES'],
     ]),
 );
-export const transactions = (notes: Notes): Workload =>
-  new KeyWorkload({ name: 'transactions', model: () => transactionModel, act: transact }, notes);
+
+export function transactions(notes: Notes): Workload {
+  const writes = new Map<string, GroupWrites>();
+  const act: Kind<unknown>['act'] = (_notes, client, group, random) => {
+    if (!writes.has(group)) writes.set(group, new GroupWrites());
+    return transact(notes, client, group, random, writes.get(group)!);
+  };
+  return new KeyWorkload({ name: 'transactions', model: () => transactionModel, act }, notes);
+}

@@ -265,6 +265,10 @@ export class ChaosRun implements Notes {
 
   // --- Notes
 
+  get movesSlots(): boolean {
+    return this.#nodes instanceof ChaosShards;
+  }
+
   command(
     workload: string,
     { id }: { readonly id: number },

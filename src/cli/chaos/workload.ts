@@ -26,6 +26,8 @@ export interface Done {
 }
 
 export interface Notes {
+  /** True if slots move between shards during the run. */
+  readonly movesSlots?: boolean;
   command(workload: string, client: Pick<Caller, 'id'>, words: readonly string[], outcome: Outcome): void;
   violated(finding: Finding): void;
   /** Notes a verdict that took too long. */

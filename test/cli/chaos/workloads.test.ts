@@ -83,6 +83,17 @@ describe('a write in a hundred is acknowledged and lost:', () => {
   });
 });
 
+test('transactions sees a nil that no write has caused', async () => {
+  const store = new Store();
+  const call = store.caller.call.bind(store.caller);
+  store.caller.call = async (...words) => {
+    const outcome = await call(...words); // at most 8: a script with two keys
+    return outcome && words[0] === 'EXEC' ? { ...outcome, reply: null } : outcome;
+  };
+  const [first] = await findingsOn('transactions', store);
+  expect(first?.text).toMatch(/^EXEC got nil, but nobody has written /);
+});
+
 test('queue sees a job that is lost, and one that is given twice', async () => {
   class Careless extends Store {
     #moves = 0;
