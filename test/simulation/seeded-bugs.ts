@@ -14,6 +14,7 @@ import { SHARD_BUGS } from './shards/seeded-bugs.ts';
 import type { RunOptions, SeededBugs } from './simulator.ts';
 import { SNAPSHOT_DAMAGE_BUGS } from './snapshot-damage-bugs.ts';
 import { STANDBY_BUGS } from './standby/seeded-bugs.ts';
+import { WATCH_BUGS } from './watch-bugs.ts';
 
 export interface SeededBug {
   readonly name: string;
@@ -556,6 +557,7 @@ export const SEEDED_BUGS: readonly SeededBug[] = [
   ...STANDBY_BUGS,
   ...SEARCH_BUGS,
   ...SNAPSHOT_DAMAGE_BUGS,
+  ...WATCH_BUGS,
   // --- members
   ...MEMBERSHIP_BUGS.map(({ name, breaks }): SeededBug => ({
     name,

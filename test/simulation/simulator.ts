@@ -302,6 +302,7 @@ export class Simulator {
       {
         ...workloadProfile(prng, density),
         valueBytes: this.settings.replicated.some(([name]) => name === 'maxmemory') ? 100 : 0,
+        watchPauseMs: bugs === undefined && new Prng(seed, 84).chance(0.4) ? 1500 : 0,
         ...options.workload,
       },
       new Prng(seed, 4),
@@ -560,7 +561,7 @@ function networkProfile(prng: Prng): NetworkProfile {
   };
 }
 
-function workloadProfile(prng: Prng, density: number): Omit<WorkloadProfile, 'valueBytes'> {
+function workloadProfile(prng: Prng, density: number): Omit<WorkloadProfile, 'valueBytes' | 'watchPauseMs'> {
   return {
     clients: 3 + prng.below(6),
     registers: 2 + prng.below(5),

@@ -2,6 +2,7 @@
 // The history checker sees every command and reply. Some clients also subscribe to a channel on which others publish.
 import type { ClientSocket } from '../../src/base/interfaces/client-listener.ts';
 import type { Prng } from '../../src/base/prng.ts';
+import { Errors } from '../../src/commands/errors.ts';
 import { plain, ReplyParser } from '../../src/resp/reply-parser.ts';
 import type { Operation, SessionHistory } from './checkers/history.ts';
 import type { Plain } from './checkers/model.ts';
@@ -33,6 +34,8 @@ export interface WorkloadProfile {
   readonly sessionOperationsMax: number;
   /** If true, a pipeline mixes reads with its writes; otherwise the reads come last. */
   readonly interleave: boolean;
+  /** Longest pause between a WATCH and its EXEC. One in ten pauses, so that watches meet faults and snapshots. */
+  readonly watchPauseMs: number;
 }
 
 const PATIENCE_MS = 6000;
@@ -113,6 +116,8 @@ interface Watching {
   readonly key: string;
   readonly watch: Operation;
   readonly get: Operation;
+  /** False if only a twin of the key is watched. */
+  readonly isKeyWatched: boolean;
 }
 
 export class Client {
@@ -128,6 +133,8 @@ export class Client {
   #waiting: Operation[] = [];
   /** Replies of MULTI and QUEUED to be skipped stand here as 'other' operations. */
   #watching: Watching | undefined;
+  /** Snapshots that the node had installed when the last WATCH was sent. */
+  #takeoversAtWatch = 0;
   #sent = 0;
   /** Arrival of the last bytes: a connection keeps its order. */
   #lastPartMs = 0;
@@ -298,19 +305,23 @@ export class Client {
 
   #beginTransaction(): Operation[] {
     const key = this.#commands.key();
-    const watch = this.#invoke('other', [['WATCH', key]]);
+    // A twin never changes, but writes of another key abort the records that watch it.
+    const twin = this.workload.sim.history.twinOf(this.#commands.key());
+    const keys = this.#prng.pick([[key], [key, twin], [twin]]);
+    const watch = this.#invoke('other', [['WATCH', ...keys]]);
     const get = this.#invoke('read', [['GET', key]]);
-    this.#watching = { key, watch, get };
+    this.#watching = { key, watch, get, isKeyWatched: keys.includes(key) };
+    this.#takeoversAtWatch = this.#life!.engine.takeovers;
     return [watch, get];
   }
 
-  #finishTransaction({ key, watch, get }: Watching): Operation[] {
+  #finishTransaction({ key, watch, get, isKeyWatched }: Watching): Operation[] {
     const { reply } = get;
     const failed = [watch.reply, reply].some((each) => typeof each === 'string' && each.startsWith('-'));
     if (failed) return [this.#invoke('other', [['UNWATCH']])];
     return this.#transaction(
       this.#prng.chance(0.2),
-      get.session.level === 'linearizable' ? new Map([[key, reply as string | null]]) : new Map(),
+      isKeyWatched && get.session.level === 'linearizable' ? new Map([[key, reply as string | null]]) : new Map(),
       key,
     );
   }
@@ -376,14 +387,22 @@ export class Client {
       if (operation === undefined)
         throw new Violation('protocol', `client ${this.#id} got ${JSON.stringify(reply)}, which it did not ask for`);
       sim.trace(`c${this.#id} ← #${operation.id} ${JSON.stringify(reply)?.slice(0, 80)}`);
+      if (reply === `-${Errors.watchLost}`) this.#checkWatchLost();
       sim.history.complete(operation, reply, sim.scheduler.nowMs);
     }
     if (this.#parser.error !== undefined) throw new Violation('protocol', `client ${this.#id}: ${this.#parser.error}`);
     if (this.#waiting.length > 0 || stopped || this.calm) return;
     this.#timer++;
-    sim.scheduler.after(this.#prng.unit() * 2 * profile.thinkMs, () => {
+    const pauses = this.#watching !== undefined && profile.watchPauseMs > 0 && this.#prng.chance(0.1);
+    sim.scheduler.after(this.#prng.unit() * (pauses ? profile.watchPauseMs : 2 * profile.thinkMs), () => {
       if (this.#socket === socket && this.#waiting.length === 0) this.#turn();
     });
+  }
+
+  #checkWatchLost(): void {
+    const { engine, machine } = this.#life!;
+    if (engine.takeovers === this.#takeoversAtWatch && !machine.isDropped)
+      throw new Violation('WATCH', `client ${this.#id} has lost its watch, although its node loaded no snapshot`);
   }
 
   /** Sends one operation now, for the liveness checks. */

@@ -9,12 +9,14 @@
 // - An acknowledged write is in the log exactly once, with that reply. A definitely refused write is not in the log.
 // - UNCERTAIN and a missing reply allow both.
 // - A session's replies never go back in the log.
-// - An EXEC that ran saw what its WATCH saw.
+// - An EXEC that ran saw what its WATCH saw, and nil needs a change (watch.ts). Only an aborted record may be repeated.
 // - No client stays blocked on a list that has an element.
 // - A client's messages arrive once and in order, and a receiver then reads what was written before them.
 import { must } from '../../../src/base/assert.ts';
 import { EntryKind, entryKind, entryRecordCount } from '../../../src/base/entry.ts';
 import { isBefore, type LogPlace } from '../../../src/base/log-place.ts';
+import { QUEUES_MACHINE_VERSION } from '../../../src/base/machine-version.ts';
+import { Errors } from '../../../src/commands/errors.ts';
 import type { ApplySink } from '../../../src/engine/machine/apply-sink.ts';
 import { digestText, Machine } from '../../../src/engine/machine/machine.ts';
 import { PayloadReader, RecordKind, type RecordView } from '../../../src/engine/machine/record-codec.ts';
@@ -24,10 +26,12 @@ import { Args } from '../../../src/resp/args.ts';
 import { parseMultibulk } from '../../../src/resp/multibulk.ts';
 import { parseReplies, plain } from '../../../src/resp/reply-parser.ts';
 import { ReplyWriter } from '../../../src/resp/reply-writer.ts';
+import { VERSION_BUCKETS } from '../../../src/store/keyspace/versions.ts';
 import { CHANNEL } from '../commands.ts';
 import { Violation } from '../trace.ts';
 import { Model, type Plain } from './model.ts';
 import { ONCE_KEY, OnceChecker } from './once.ts';
+import { checkNil, checkRun, type WatchBounds } from './watch.ts';
 
 export interface SessionHistory {
   /** `node:boot:session`, as records name it. */
@@ -40,6 +44,8 @@ export interface SessionHistory {
   /** Publisher → number of the last message of it that was heard. */
   readonly received: Map<string, number>;
   published: number;
+  /** WATCH that has been answered, and that no EXEC or UNWATCH has been sent for. */
+  watch: WatchBounds | undefined;
   readonly operations: Operation[];
 }
 
@@ -59,6 +65,8 @@ export interface Operation {
   readonly received: number;
   /** EXEC: the values of the watched keys, as read after WATCH. */
   readonly watched: ReadonlyMap<string, string | null>;
+  /** EXEC: its WATCH. */
+  readonly watch: WatchBounds | undefined;
   completedMs: number;
   reply: Plain | undefined;
   failed: boolean;
@@ -79,6 +87,7 @@ const DEFINITE_FAILURES = [
   '-EXECABORT',
   '-OOM',
   '-NOREPLICAS',
+  '-TRYAGAIN',
 ];
 
 /** Part of the error for a command that needs a higher machine version than the log has yet. */
@@ -102,6 +111,9 @@ export class History implements ApplySink {
   judges = true;
   /** False in one of several clusters, whose clients have a checker of their own. */
   followsLog = true;
+  /** EXECs that have an aborted record in the log. */
+  readonly #aborted = new Set<Operation>();
+  readonly #twins = new Map<string, string>();
   #nextId = 1;
   #shown: LogPlace = { index: 0, record: 0 };
   #entryTimeMs = 0;
@@ -112,6 +124,9 @@ export class History implements ApplySink {
     reads: 0,
     execs: 0,
     execsAborted: 0,
+    execsRunAfterAbort: 0,
+    execsNil: 0,
+    execsTryAgain: 0,
     acknowledged: 0,
     refused: 0,
     uncertain: 0,
@@ -153,7 +168,18 @@ export class History implements ApplySink {
   }
 
   newSession(origin: string, level: 'linearizable' | 'eventual'): SessionHistory {
-    return { origin, level, lastPosition: 0, receivedPosition: 0, received: new Map(), published: 0, operations: [] };
+    const positions = { lastPosition: 0, receivedPosition: 0 };
+    return { origin, level, ...positions, received: new Map(), published: 0, watch: undefined, operations: [] };
+  }
+
+  /** Returns a key that nobody writes, and that shares its version with `key` while both are missing. */
+  twinOf(key: string): string {
+    if (!this.#machine.bootstrapped) return 'twin';
+    const bucketOf = (name: string): number =>
+      this.#machine.keyspace.hashOfName(Buffer.from(name)) & (VERSION_BUCKETS - 1);
+    const bucket = bucketOf(key);
+    for (let i = 0; !this.#twins.has(key); i++) if (bucketOf(`twin${i}`) === bucket) this.#twins.set(key, `twin${i}`);
+    return this.#twins.get(key)!;
   }
 
   invoke(
@@ -174,12 +200,14 @@ export class History implements ApplySink {
       after: this.#reportedPosition,
       received: session.receivedPosition,
       watched,
+      watch: session.watch,
       completedMs: Infinity,
       reply: undefined,
       failed: false,
       position: -1,
       expected: undefined,
     };
+    if (kind === 'exec' || kind === 'read-exec' || commands[0]?.[0] === 'UNWATCH') session.watch = undefined;
     session.operations.push(operation);
     this.operations.push(operation);
     if (kind === 'write' || kind === 'exec') {
@@ -319,11 +347,15 @@ export class History implements ApplySink {
       reader.uint53();
       reader.skip(reader.uint32());
     }
-    const operation = this.#found(record, latin1(record.bytes, reader.position, record.end), reply);
+    const payload = latin1(record.bytes, reader.position, record.end);
     if (reply === null) {
+      this.#aborted.add(this.#unapplied(record, payload));
       this.counts.execsAborted++;
       return;
     }
+    const operation = this.#found(record, payload, reply);
+    if (this.#aborted.has(operation)) this.counts.execsRunAfterAbort++;
+    if (this.judges) checkRun(this.model, describe(operation), operation.watch, this.model.position);
     for (const [key, value] of this.judges ? operation.watched : []) {
       const now = this.model.valueNow(key);
       if (now !== value)
@@ -379,8 +411,8 @@ export class History implements ApplySink {
     );
   }
 
-  /** Returns the operation that this record belongs to. */
-  #found(record: RecordView, payload: string, reply: Plain | undefined): Operation {
+  /** Returns the operation that this record belongs to, which no earlier record may have applied. */
+  #unapplied(record: RecordView, payload: string): Operation {
     const origin = originOf(record);
     const operation = this.#open.get(`${origin}:${nameInLog(payload)}`);
     if (operation === undefined) throw new Violation('records', `nobody sent ${payload.slice(0, 100)} as ${origin}`);
@@ -390,6 +422,13 @@ export class History implements ApplySink {
         'exactly once',
         `${describe(operation)} is in the log at ${operation.position} and ${position}`,
       );
+    return operation;
+  }
+
+  /** Returns the operation that this record applies. */
+  #found(record: RecordView, payload: string, reply: Plain | undefined): Operation {
+    const operation = this.#unapplied(record, payload);
+    const { position } = this.model;
     if (operation.failed)
       throw new Violation(
         'false failure',
@@ -412,8 +451,12 @@ export class History implements ApplySink {
     operation.completedMs = nowMs;
     operation.reply = reply;
     const isError = typeof reply === 'string' && reply.startsWith('-');
+    const isExec = operation.kind === 'exec' || operation.kind === 'read-exec';
+    if (isExec && reply === null) return this.#stopped(operation);
+    if (isExec && isError && reply.startsWith('-TRYAGAIN')) this.#gaveUp(operation, reply);
     switch (operation.kind) {
       case 'other':
+        if (operation.commands[0]?.[0] === 'WATCH' && !isError) this.#watches(operation);
         return;
       case 'write':
       case 'exec':
@@ -428,15 +471,39 @@ export class History implements ApplySink {
         return;
       case 'read':
       case 'read-exec':
-        // An EXEC of reads that answers nil was stopped by its WATCH.
-        if (!isError && !(operation.kind === 'read-exec' && reply === null) && this.judges)
-          this.#read(operation, reply);
+        if (!isError && this.judges) this.#read(operation, reply);
         return;
     }
   }
 
+  #watches({ after, commands, session }: Operation): void {
+    session.watch = {
+      keys: commands[0]!.slice(1),
+      low: Math.max(after, session.lastPosition),
+      high: this.model.position,
+      isExact: this.#machine.version >= QUEUES_MACHINE_VERSION,
+    };
+  }
+
+  /** Checks an EXEC that was answered nil. */
+  #stopped(operation: Operation): void {
+    this.counts.execsNil++;
+    this.#notApplied(operation);
+    if (this.judges) checkNil(this.model, describe(operation), operation.watch);
+  }
+
+  #gaveUp(operation: Operation, reply: string): void {
+    this.counts.execsTryAgain++;
+    if (operation.watch === undefined || (operation.watch.isExact && reply === `-${Errors.watchBusy}`))
+      throw new Violation('WATCH', `${describe(operation)} was answered ${reply}`);
+  }
+
   #refused(operation: Operation): void {
     this.counts.refused++;
+    this.#notApplied(operation);
+  }
+
+  #notApplied(operation: Operation): void {
     operation.failed = true;
     if (operation.position >= 0) {
       throw new Violation(
@@ -474,7 +541,9 @@ export class History implements ApplySink {
   }
 
   #read(operation: Operation, reply: Plain): void {
-    const { session } = operation;
+    const { session, watch } = operation;
+    // An EXEC that only reads has no record: a change that was answered before it was sent must have stopped it.
+    if (operation.kind === 'read-exec') checkRun(this.model, describe(operation), watch, operation.after);
     const low = Math.max(
       session.lastPosition,
       operation.received,

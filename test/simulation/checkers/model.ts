@@ -52,6 +52,15 @@ export class Model {
     return this.#liveNow(key)?.value ?? null;
   }
 
+  /** Returns whether the key was written after `from` and up to `to`, or was there at `from` and is gone at `to`. */
+  hasChanged(key: string, from: number, to: number): boolean {
+    if (to <= from) return false;
+    const versions = this.#keys.get(key) ?? [];
+    for (let i = versions.length - 1; i >= 0 && versions[i]!.position > from; i--)
+      if (versions[i]!.position <= to && versions[i]!.value !== null) return true;
+    return this.value(key, from, this.timeMs(from)) !== null && this.value(key, to, this.timeMs(to)) === null;
+  }
+
   #liveNow(key: string): Version | undefined {
     return this.#live(key, this.position, this.#timeMs[this.position]!);
   }

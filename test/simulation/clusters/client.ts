@@ -2,7 +2,7 @@
 import type { Word } from '../../../src/server/links/connection.ts';
 import type { Plain } from '../checkers/model.ts';
 import { Violation } from '../trace.ts';
-import { Caller, type Outcome, type Steps, type World } from './caller.ts';
+import { Caller, type Commands, type Outcome, type Steps, type World } from './caller.ts';
 import type { Ledger } from './ledger.ts';
 
 const ADD_SCRIPT = "return {redis.call('INCR', KEYS[1]), redis.call('INCR', ARGV[1])}";
@@ -11,6 +11,11 @@ export abstract class Client<W extends World> extends Caller<W> {
   /** Hash tags to use now. */
   protected abstract get tags(): readonly string[];
   protected abstract ledgerOf(tag: string): Ledger;
+
+  /** Returns whether more than the clients' writes may have aborted a WATCH in this cluster since that time. */
+  protected mayHaveAborted(_cluster: string, _key: string, _sinceMs: number): boolean {
+    return true;
+  }
 
   /** `more`: operations of the subclass. */
   *work(thinkMs: number, more: ReadonlyArray<(tag: string) => Steps> = []): Steps {
@@ -41,7 +46,7 @@ export abstract class Client<W extends World> extends Caller<W> {
       ['GET', x],
       ['INCRBY', x, '1'],
     ];
-    switch (this.prng.below(6)) {
+    switch (this.prng.below(7)) {
       case 0:
         return note(read, yield* this.ask(tag, [['MGET', x, y]]));
       case 1:
@@ -52,6 +57,8 @@ export abstract class Client<W extends World> extends Caller<W> {
         return note(add, yield* this.ask(tag, [script]));
       case 4:
         return yield* this.addOnce(tag, script, (outcome) => note(add, outcome));
+      case 5:
+        return note(add, yield* this.#addWatchingMissing(tag, x, y));
       default:
         return note(add, yield* this.#addWatching(tag, x, y));
     }
@@ -78,15 +85,35 @@ export abstract class Client<W extends World> extends Caller<W> {
 
   /** Sets both counters to one more than it has read. A change that WATCH misses shows as two equal increments. */
   *#addWatching(tag: string, x: string, y: string): Steps<Outcome> {
+    let next = 0;
+    const { fate } = yield* this.#watching(tag, x, (value) => {
+      next = Number(value) + 1;
+      return [['MSET', x, next, y, next]];
+    });
+    return { fate, reply: [next, next] };
+  }
+
+  /** Adds to both counters while it watches a key that nobody writes, so that no write can explain a nil. */
+  #addWatchingMissing(tag: string, x: string, y: string): Steps<Outcome> {
+    return this.#watching(tag, `${tag}m`, () => [
+      ['INCR', x],
+      ['INCR', y],
+    ]);
+  }
+
+  /** Watches and reads a key, and runs the commands that follow from its value. A nil counts as a refusal. */
+  *#watching(tag: string, key: string, commandsFor: (value: Plain) => Commands): Steps<Outcome> {
+    const [cluster, sinceMs] = [this.clusterOf(tag), this.nowMs];
     const seen = yield* this.ask(tag, [
-      ['WATCH', x],
-      ['GET', x],
+      ['WATCH', key],
+      ['GET', key],
     ]);
     if (seen.fate !== 'done') return { fate: 'refused', reply: null };
     yield* this.sleep(this.prng.unit() * (this.prng.chance(0.2) ? 300 : 5));
-    const next = Number(seen.reply) + 1;
-    const { fate, reply } = yield* this.ask(tag, [['MULTI'], ['MSET', x, next, y, next], ['EXEC']], true);
-    return { fate: fate === 'done' && reply === null ? 'refused' : fate, reply: [next, next] };
+    const outcome = yield* this.ask(tag, [['MULTI'], ...commandsFor(seen.reply), ['EXEC']], true);
+    if (outcome.fate !== 'done' || outcome.reply !== null) return outcome;
+    if (!this.mayHaveAborted(cluster, key, sinceMs)) this.ledgerOf(tag).aborted(key, sinceMs, this.nowMs);
+    return { fate: 'refused', reply: null };
   }
 
   *#useQueue(tag: string): Steps {

@@ -1,6 +1,7 @@
 // Checks what the clients of several clusters were told, from their view alone. Each hash tag has:
 //   {tag}r          a register: its operations must be linearizable
 //   {tag}x, {tag}y  two counters that only change together: by EXEC, WATCH, a script, or ONCE. Linearizable, and equal
+//   {tag}m          a key that nobody writes. An EXEC that watches it, or {tag}x, gets nil only beside a write of that key
 //   {tag}q          a queue: an acknowledged element is popped once or is still there; a refused one never shows
 //   {tag}kN         keys that are written once, some with a deadline: they stay, or once gone stay gone
 import { judge } from '../../../src/cli/chaos/linearizability.ts';
@@ -29,6 +30,7 @@ interface Written {
 export class Ledger {
   readonly #calls = new Map<string, KeyCall[]>();
   readonly #queues = new Map<string, Queue>();
+  readonly #aborts: { readonly key: string; readonly fromMs: number; readonly toMs: number }[] = [];
   readonly written = new Map<string, Written>();
   readonly counts = { done: 0, refused: 0, unknown: 0, popped: 0, 'seen expired': 0, linearizable: 0, undecided: 0 };
 
@@ -40,6 +42,11 @@ export class Ledger {
     const isDone = fate === 'done';
     calls.push({ words, calledMs, reply: isDone ? reply : undefined, returnedMs: isDone ? nowMs : Infinity });
     this.#calls.set(words[1]!, calls);
+  }
+
+  /** Notes an EXEC that got nil, with the time from its WATCH to its reply. */
+  aborted(key: string, fromMs: number, toMs: number): void {
+    this.#aborts.push({ key, fromMs, toMs });
   }
 
   /** Returns the value of both counters in a reply. */
@@ -92,6 +99,12 @@ export class Ledger {
       const missing = [...pushed].flatMap(([element, fate]) => (fate === 'done' && !seen.has(element) ? element : []));
       if (isAllRead && missing.length > unknownPops)
         throw new Violation('once', `${key} has lost ${missing.join()}, with ${unknownPops} unanswered pops`);
+    }
+    for (const { key, fromMs, toMs } of this.#aborts) {
+      const isBeside = ({ words, calledMs, returnedMs }: KeyCall): boolean =>
+        words[0] !== 'GET' && calledMs <= toMs && returnedMs >= fromMs;
+      if (this.#calls.get(key)?.some(isBeside) !== true)
+        throw new Violation('WATCH', `an EXEC got nil at ${toMs}, but nobody has written ${key} since ${fromMs}`);
     }
     for (const [key, calls] of this.#calls) {
       const verdict = judge(stringModel, calls, JUDGE_STEPS_MAX);

@@ -17,6 +17,8 @@ export interface ShardWorld extends World {
   readonly ledger: Ledger;
   /** Returns the name of the shard that has this address; undefined for a node's own loopback address. */
   shardAt(address: string): string | undefined;
+  /** Returns whether the slot was not open in that shard at some time since `sinceMs`. */
+  wasClosed(shard: string, slot: number, sinceMs: number): boolean;
 }
 
 export class ShardClient extends Client<ShardWorld> {
@@ -35,6 +37,10 @@ export class ShardClient extends Client<ShardWorld> {
 
   protected ledgerOf(): Ledger {
     return this.world.ledger;
+  }
+
+  protected override mayHaveAborted(shard: string, key: string, sinceMs: number): boolean {
+    return this.world.wasClosed(shard, slotOfName(key), sinceMs);
   }
 
   protected clusterOf(tag: string): string {

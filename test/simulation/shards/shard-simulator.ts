@@ -77,6 +77,8 @@ export class ShardSimulator extends Clusters {
   readonly #administrator: Administrator;
   /** Every slot has had a shard. */
   #hasBegun = false;
+  /** Slots that a commit has opened in a shard, with the time of that commit. */
+  readonly #openings: { readonly name: string; readonly slots: SlotSet; readonly atMs: number }[] = [];
   readonly #counts = { 'slots closed': 0, 'slots opened': 0, 'slots reopened': 0 };
 
   constructor(options: RunOptions) {
@@ -173,6 +175,7 @@ export class ShardSimulator extends Clusters {
     const { changes, open, owned } = now;
     shard.log.apply(entry.slice(), entryIndex(entry), entryTerm(entry), entryTimeMs(entry), NO_CLIENTS);
     if (now.changes === changes) return;
+    this.#openings.push({ name: shard.name, slots: now.open.without(open), atMs: this.scheduler.nowMs });
     this.trace(
       `--- the log of ${shard.id} has ${now.owned.text}, open ${now.open.text}, ${JSON.stringify(now.roster.record)}`,
     );
@@ -272,7 +275,10 @@ export class ShardSimulator extends Clusters {
     const { ledger, scheduler, tags } = this;
     const shardAt = (address: string): string | undefined => this.all.get(clusterAt(address))?.name;
     const trace = (text: string): void => this.trace(text);
-    const world = { clusters: this.#served, ledger, scheduler, shardAt, tags, trace };
+    const wasClosed = (shard: string, slot: number, sinceMs: number): boolean =>
+      this.#openings.some(({ name, slots, atMs }) => name === shard && atMs >= sinceMs && slots.has(slot)) ||
+      [...this.all.values()].some(({ name, log }) => name === shard && !ownershipOf(log).open.has(slot));
+    const world = { clusters: this.#served, ledger, scheduler, shardAt, tags, trace, wasClosed };
     return Object.defineProperty(world, 'isCalm', { get: () => this.isCalm }) as typeof world & { isCalm: boolean };
   }
 

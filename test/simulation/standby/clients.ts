@@ -68,6 +68,11 @@ export class StandbyClient extends Client<StandbyWorld> {
     return this.#eraOf(tag).ledger;
   }
 
+  /** Writes of the other region may arrive late, but no write names the missing key. */
+  protected override mayHaveAborted(_region: string, key: string): boolean {
+    return !key.endsWith('m');
+  }
+
   get #region(): RegionLog {
     return this.world.logs[this.#side]!;
   }
