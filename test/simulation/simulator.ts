@@ -302,7 +302,7 @@ export class Simulator {
       {
         ...workloadProfile(prng, density),
         valueBytes: this.settings.replicated.some(([name]) => name === 'maxmemory') ? 100 : 0,
-        watchPauseMs: bugs === undefined && new Prng(seed, 84).chance(0.4) ? 1500 : 0,
+        ...watchProfile(bugs === undefined ? new Prng(seed, 84) : undefined),
         ...options.workload,
       },
       new Prng(seed, 4),
@@ -549,6 +549,11 @@ function anySettings(prng: Prng): Settings {
   return { replicas, replicated };
 }
 
+/** Draws how clients use WATCH. Runs with seeded bugs draw nothing, and use it little. */
+function watchProfile(prng: Prng | undefined): Pick<WorkloadProfile, 'watchShare' | 'watchPauseMs'> {
+  return { watchShare: prng?.chance(0.3) === true ? 0.5 : 0.08, watchPauseMs: prng?.chance(0.4) === true ? 1500 : 0 };
+}
+
 function networkProfile(prng: Prng): NetworkProfile {
   const lossy = prng.chance(0.5);
   return {
@@ -561,7 +566,10 @@ function networkProfile(prng: Prng): NetworkProfile {
   };
 }
 
-function workloadProfile(prng: Prng, density: number): Omit<WorkloadProfile, 'valueBytes' | 'watchPauseMs'> {
+function workloadProfile(
+  prng: Prng,
+  density: number,
+): Omit<WorkloadProfile, 'valueBytes' | 'watchShare' | 'watchPauseMs'> {
   return {
     clients: 3 + prng.below(6),
     registers: 2 + prng.below(5),

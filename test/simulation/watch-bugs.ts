@@ -7,18 +7,36 @@ const EXEC = 'src/server/sessions/watched-exec.ts';
 const UNMARKED = { file: TABLE, from: 'if (!this.#keyspace.isUnwatchedChange) this.#touch(db, h, false);', to: '' };
 const NEEDLESS_NIL = { file: EXEC, from: "if (state === 'changed') return;", to: "if (state !== 'unknown') return;" };
 
-const BUSY: SeededBug['options'] = { faults: [], workload: { clients: 8, registers: 4, thinkMs: 2, expiryShare: 0.2 } };
+const CLIENTS = { clients: 8, pipelineMax: 1, readShare: 0, eventualShare: 0, variety: 0 };
+/** Most writes set a deadline, and so change the version of their key's twin. */
+const BUSY: SeededBug['options'] = {
+  nodes: 3,
+  faults: [],
+  chaosMs: 3000,
+  workload: { ...CLIENTS, registers: 8, thinkMs: 2, expiryShare: 0.8, watchShare: 0.5 },
+};
 /** Clients keep their watches while their nodes are cut off, and then need a snapshot. */
 const BEHIND: SeededBug['options'] = {
   nodes: 3,
   snapshots: true,
   snapshotProfile: { gapMs: 120, slowMs: 30, keepBytes: 0, keepBytesMax: 0, tidy: false },
-  faults: ['isolate-leader', 'partition'],
+  faults: ['isolate-leader'],
   faultGapMs: 400,
+  chaosMs: 12_000,
   timing: { electionTicks: 6 },
-  workload: { clients: 12, thinkMs: 5, pipelineMax: 1, watchPauseMs: 4000 },
+  workload: { ...CLIENTS, clients: 30, thinkMs: 20, watchShare: 0.9, watchPauseMs: 5000 },
 };
-const SHARDS: SeededBug['options'] = { shards: true, secondDay: false, faultGapMs: 60_000, workload: { clients: 12 } };
+/** Frequent checkpoints abort records needlessly. */
+const SHARDS: SeededBug['options'] = {
+  shards: true,
+  secondDay: false,
+  nodes: 1,
+  faultGapMs: 60_000,
+  chaosMs: 4000,
+  snapshots: true,
+  snapshotProfile: { gapMs: 40 },
+  workload: { clients: 16 },
+};
 
 export const WATCH_BUGS: readonly SeededBug[] = [
   { name: 'WATCH: a write marks no watcher', edits: [UNMARKED], options: BUSY, rules: ['WATCH'], isQuick: true },

@@ -34,6 +34,8 @@ export interface WorkloadProfile {
   readonly sessionOperationsMax: number;
   /** If true, a pipeline mixes reads with its writes; otherwise the reads come last. */
   readonly interleave: boolean;
+  /** Share of batches that begin a transaction with WATCH. */
+  readonly watchShare: number;
   /** Longest pause between a WATCH and its EXEC. One in ten pauses, so that watches meet faults and snapshots. */
   readonly watchPauseMs: number;
 }
@@ -269,7 +271,7 @@ export class Client {
       this.#send([this.#invoke('write', [fatal])]);
       return;
     }
-    if (this.#prng.chance(0.08)) {
+    if (this.#prng.chance(profile.watchShare)) {
       this.#send(this.#beginTransaction());
       return;
     }
