@@ -1,8 +1,8 @@
 // Checks WATCH both ways against the model: no EXEC runs after a change of a watched key, and no nil comes without one.
 //
 // A WATCH takes effect at a position that the checker knows only within bounds: no earlier than anything answered
-// before it was sent, and no later than the newest commit when its reply arrives. So an EXEC must not run after a change
-// beyond the upper bound, and a nil needs a change beyond the lower one.
+// before it was sent, and no later than the newest commit when its reply arrives. So an EXEC must not run after a
+// change beyond the upper bound, and a nil needs a change beyond the lower one.
 import { Violation } from '../trace.ts';
 import type { Model } from './model.ts';
 

@@ -1,7 +1,7 @@
 // Checks what the clients of several clusters were told, from their view alone. Each hash tag has:
 //   {tag}r          a register: its operations must be linearizable
 //   {tag}x, {tag}y  two counters that only change together: by EXEC, WATCH, a script, or ONCE. Linearizable, and equal
-//   {tag}m          a key that nobody writes. An EXEC that watches it, or {tag}x, gets nil only beside a write of that key
+//   {tag}m          a key that nobody writes. An EXEC that watches it or {tag}x gets nil only beside a write of it
 //   {tag}q          a queue: an acknowledged element is popped once or is still there; a refused one never shows
 //   {tag}kN         keys that are written once, some with a deadline: they stay, or once gone stay gone
 import { judge } from '../../../src/cli/chaos/linearizability.ts';
