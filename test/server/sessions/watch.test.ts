@@ -46,7 +46,7 @@ class Watcher {
 
   /** Applies commands of another client, with `;` between them. */
   write(commands: string): this {
-    this.#overtake(() => this.#other.send('SELECT 0', ...commands.split('; ')));
+    this.#overtake(() => this.#other.send('SELECT 0', ...commands.split('; '))); // at most 8: these tests
     return this;
   }
 
@@ -92,7 +92,7 @@ class Watcher {
   exec(queued = 'INCR n', end = 'EXEC', ...behind: string[]): this {
     this.client.send('MULTI', queued);
     this.client.take();
-    this.client.send(end, ...behind);
+    this.client.send(end, ...behind); // at most 2: these tests
     return this;
   }
 
@@ -365,7 +365,7 @@ test.each([
   const watcher = new Watcher().watch();
   const { client, node } = watcher;
   expect(node.machine.watches.table.size).toBe(1);
-  client.sendBytes(...commands.split('; ').map((command) => resp(command.split(' '))));
+  client.sendBytes(...commands.split('; ').map((command) => resp(command.split(' ')))); // at most 5: the rows above
   watcher.finish();
   if (client.closing) node.server.closed(client);
   expect(node.machine.watches.table.size).toBe(0);
