@@ -15,6 +15,7 @@ import type { RunOptions, SeededBugs } from './simulator.ts';
 import { SNAPSHOT_DAMAGE_BUGS } from './snapshot-damage-bugs.ts';
 import { STANDBY_BUGS } from './standby/seeded-bugs.ts';
 import { SUBSCRIBER_BUGS } from './subscriber-bugs.ts';
+import { WATCH_BUGS } from './watch-bugs.ts';
 
 export interface SeededBug {
   readonly name: string;
@@ -558,6 +559,7 @@ export const SEEDED_BUGS: readonly SeededBug[] = [
   ...SEARCH_BUGS,
   ...SNAPSHOT_DAMAGE_BUGS,
   ...SUBSCRIBER_BUGS,
+  ...WATCH_BUGS,
   // --- members
   ...MEMBERSHIP_BUGS.map(({ name, breaks }): SeededBug => ({
     name,
