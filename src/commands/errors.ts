@@ -31,8 +31,6 @@ export const Errors = {
   unblocked: 'UNBLOCKED client unblocked via CLIENT UNBLOCK',
   tooManyWait: `ERR blocking commands wait for more than ${WAITING_KEYS_MAX} keys in all, or hold more than ${WAITING_BYTES_MAX / MiB} MiB: ask again later`,
   waitRefused: 'REFUSED this command waited, and ended the nodes that were to answer it: nothing was taken',
-  waitLost:
-    'UNBLOCKED this wait has ended, since its node stops or was out of reach of the leader: nothing was taken, ask again',
   waitForbidden: 'NOPERM this user has lost the right to the command while it was blocked: nothing was taken',
   waitDemoted: 'UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)',
   logFull:

@@ -14,6 +14,8 @@ export class ConsensusRequests {
   /** Callbacks of transfers, changes of members and refusals. */
   readonly #ends = new Map<number, (error: string | undefined) => void>();
   #next = 1;
+  /** True from `transfer` until that fails, or until the engine learns of a change of leader and clears it. */
+  isTransferring = false;
 
   constructor(link: EngineLink, host: Pick<EngineHost, 'membersChanged'>) {
     this.#link = link;
@@ -46,7 +48,11 @@ export class ConsensusRequests {
 
   transfer(target: number, done: (error: string | undefined) => void): void {
     const id = this.#next++;
-    this.#ends.set(id, done);
+    this.isTransferring = true;
+    this.#ends.set(id, (error) => {
+      if (error !== undefined) this.isTransferring = false;
+      done(error);
+    });
     this.#link.send({ type: 'transfer', id, target });
   }
 

@@ -162,9 +162,10 @@ export class Engine implements ApplyHost {
     this.#scheduleCron();
   }
 
-  /** Stops the timers, and tells waiting clients what is known of their writes. The caller closes the link. */
+  /** Stops the timers, and fails the writes under way, which disconnects their clients. The caller closes the link. */
   stop(): void {
     this.#stopped = true;
+    this.gracefulStop.refusesWrites = true;
     this.#failLate(Infinity);
     if (this.#batch.count > 0) this.#refuseBatch(Errors.stopping);
   }
@@ -204,6 +205,11 @@ export class Engine implements ApplyHost {
   /** True while forwards of an earlier term may have to be sent again: nothing may overtake them. */
   get isSettling(): boolean {
     return this.#forwards.areOpenBefore(this.term);
+  }
+
+  /** A leader that hands over keeps its batch for the successor: consensus would refuse it when the term ends. */
+  get #holdsBatch(): boolean {
+    return this.isSettling || this.requests.isTransferring;
   }
 
   /** True when too much is on its way to the log: sockets should not be read until `uncongested`. */
@@ -322,7 +328,7 @@ export class Engine implements ApplyHost {
     if (batch.count === 0 || this.#stopped) return;
     if (this.logFailure !== undefined && this.leader === 0) {
       this.#refuseBatch(Errors.clusterDown);
-    } else if (this.isSettling) {
+    } else if (this.#holdsBatch) {
       return;
     } else if (this.role === 'leader') {
       const full = batch.recordBytes >= BATCH_TARGET_BYTES || batch.count >= BATCH_RECORDS_MAX;
@@ -501,8 +507,10 @@ export class Engine implements ApplyHost {
       case 'installed':
         this.#installed(message.accepted);
         return;
-      case 'status':
       case 'transferred':
+        this.requests.onMessage(message);
+        return this.flush();
+      case 'status':
       case 'members-changed':
       case 'members':
         this.requests.onMessage(message);
@@ -521,6 +529,7 @@ export class Engine implements ApplyHost {
     if (led && (role !== 'leader' || term !== this.term)) keepOwn(this.#batch, this.#options.origin, BATCH_KEEP_BYTES);
     this.#groupCommit.stop();
     this.logQuota.leaderChanged();
+    this.requests.isTransferring = false;
     this.role = role;
     this.leader = leader;
     this.term = term;
@@ -568,7 +577,7 @@ export class Engine implements ApplyHost {
 
   /** Proposes the open batch as leader, whatever is in flight. Returns true if the batch is empty afterwards. */
   flushNow(): boolean {
-    if (this.#batch.count > 0 && this.role === 'leader' && this.machine.bootstrapped && !this.isSettling)
+    if (this.#batch.count > 0 && this.role === 'leader' && this.machine.bootstrapped && !this.#holdsBatch)
       this.#propose();
     return this.#batch.count === 0;
   }

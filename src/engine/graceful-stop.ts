@@ -26,7 +26,7 @@ export class GracefulStop {
   readonly #engine: Leader;
   readonly #isSettled: () => boolean;
   #begun = false;
-  /** True when clients' writes are refused. */
+  /** True once no more writes are taken. A client that sends one is disconnected. */
   refusesWrites = false;
 
   /** Creates the stop. `isSettled` returns true when no client waits for a write. */

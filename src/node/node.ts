@@ -470,10 +470,7 @@ export class Node {
     }
   }
 
-  /**
-   * Serves on while load balancers notice /ready. A leader keeps its role meanwhile: a handover would refuse the writes
-   * that its own clients send at that moment.
-   */
+  /** Serves on while load balancers notice /ready. A leader keeps its role meanwhile. */
   #delayStop(server: Server): void {
     const seconds = server.options.config.values['shutdown-delay'];
     if (seconds === 0 || (this.#phase !== 'serving' && this.#phase !== 'leaving')) return this.#stop('SIGTERM');
@@ -507,10 +504,11 @@ export class Node {
   }
 }
 
-/** Ends blocking commands, and moves the clients that can move. With `closesRest`, closes the other connections. */
+/** Disconnects blocked clients, and moves those that can move. With `closesRest`, closes the other connections. */
 function sendClientsAway(server: Server, closesRest: boolean, done: () => void): void {
   const timeoutMs = server.options.config.values['shutdown-timeout'] * 1000;
   server.blocked.leave();
+  server.flush();
   server.moves.leave(timeoutMs * MOVE_SHARE, closesRest ? () => drain(server, timeoutMs * DRAIN_SHARE, done) : done);
 }
 

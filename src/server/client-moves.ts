@@ -249,7 +249,7 @@ export class ClientMoves {
       );
     }
     if (!resends(session)) return false;
-    // A refused write would reach the application. A command that was never read is sent again, and counts once.
+    // A command that was never read is sent again, and counts once.
     if (session.isQuiet) session.closeAfterReply();
     return !session.closingWhenAnswered;
   }

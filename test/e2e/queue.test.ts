@@ -32,7 +32,7 @@ class Roaming {
       }
       const reply = await this.#client.send(...words);
       if (!(reply instanceof ErrorReply)) return reply as string | number | null;
-      expect(reply.text).toMatch(/^(UNCERTAIN|UNBLOCKED|CLUSTERDOWN|MISCONF|LOADING)/);
+      expect(reply.text).toMatch(/^(CLUSTERDOWN|UNCERTAIN|MISCONF|LOADING)/);
     } catch (thrown) {
       // Its node was killed.
       if (!(thrown instanceof Error) || thrown.name === 'AssertionError') throw thrown;
@@ -107,15 +107,14 @@ test(`${WORKERS} workers in BLMOVE on three nodes, kill -9 of the leader ${KILLS
   );
 });
 
-test('a clean stop of a node tells those who wait there, and leaves nobody in the queue behind it; started again it lets clients wait', async () => {
+test('a clean stop of a node disconnects those who wait there, and leaves nobody in the queue behind it; started again it lets clients wait', async () => {
   const cluster = await startCluster();
   const [node, other] = await cluster.followers();
   const client = await node!.connect();
-  const reply = client.send('BLPOP', 'jobs', 0);
+  const reply = client.send('BLPOP', 'jobs', 0).catch(() => 'closed');
   await until('it to wait', async () => String(await node!.ask('INFO', 'clients')).includes('blocked_clients:1'));
   expect(await node!.stop()).toEqual({ code: 0, signal: null });
-  const answer = await reply;
-  expect(answer instanceof ErrorReply && answer.text).toMatch(/^UNBLOCKED .*nothing was taken/);
+  expect(await reply).toBe('closed');
   await other!.ask('RPUSH', 'jobs', 'kept');
   expect(await other!.ask('LLEN', 'jobs')).toBe(1);
 

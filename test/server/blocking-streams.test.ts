@@ -297,11 +297,6 @@ describe('XREAD', () => {
     closed!.destroy();
     node.clock.endTurn();
     expect(node.server.blocked.size).toBe(0);
-    const [left] = waiting(node, 'XREAD BLOCK 0 STREAMS x $');
-    node.server.blocked.leave();
-    node.clock.pass(50);
-    expect(left!.take()).toBe(`-${Errors.waitLost}\r\n`);
-    expect(send(node, other, 'XREAD BLOCK 0 STREAMS x $')).toBe(`-${Errors.waitLost}\r\n`);
   });
 
   test('is not idle, as `timeout` takes it, and goes on waiting without a leader', () => {

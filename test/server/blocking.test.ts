@@ -144,12 +144,12 @@ describe('a client that waits', () => {
     expect(send(node, node.connect(), `BLPOP a ${seconds}`)).toBe('-ERR timeout is out of range\r\n');
   });
 
-  test('is told of where its timeout cannot be logged, and what it had waited for goes to nobody', () => {
+  test('is disconnected if its timeout cannot be logged, and what it had waited for goes to nobody', () => {
     const node = ManualNode.leader();
     const [client] = waiting(node, 'BLPOP a 1');
     node.state('follower', 0, 2);
     node.clock.pass(5000);
-    expect(client!.take()).toBe(`-${Errors.uncertain}\r\n`);
+    expect([client!.take(), client!.closing]).toEqual(['', true]);
     node.state('leader', 1, 3);
     node.noop();
     commitAll(node);
@@ -224,17 +224,6 @@ describe('a client that waits', () => {
     expect(node.machine.waiters.size).toBe(0);
   });
 
-  test('hears of it when its node stops, before and after it began to wait', () => {
-    const node = ManualNode.leader();
-    const [client] = waiting(node, 'BLPOP a 0');
-    node.server.blocked.leave();
-    node.clock.pass(50);
-    commitAll(node);
-    expect(client!.take()).toBe(`-${Errors.waitLost}\r\n`);
-    expect(send(node, node.connect(), 'BLPOP a 0')).toBe(`-${Errors.waitLost}\r\n`);
-    expect(node.machine.waiters.size).toBe(0);
-  });
-
   test('takes nothing after CLIENT KILL in the same breath', () => {
     const node = ManualNode.leader();
     waiting(node, 'BLPOP a 0');
@@ -249,13 +238,14 @@ describe('a client that waits', () => {
     expect(client.take()).toBe('+PONG\r\n');
   });
 
-  test('does not wait when its command is applied after an answer that nothing is known of it', () => {
+  test('does not wait when its command is applied after the node has given up on it', () => {
     const node = ManualNode.leader();
     const client = node.connect();
     client.send('BLPOP a 0');
     node.server.fail(1, 1, Errors.uncertain);
+    node.server.flush();
     commitAll(node);
-    expect(client.take()).toBe(`-${Errors.uncertain}\r\n`);
+    expect([client.take(), client.closing]).toEqual(['', true]);
     node.clock.pass(50);
     commitAll(node);
     expect(node.machine.waiters.size).toBe(0);
@@ -349,18 +339,18 @@ describe('waits that have lost their client end', () => {
   test('the wait of a client that has sent another command', () => {
     const node = ManualNode.leader();
     const [client] = waiting(node, 'BLPOP a 0');
-    // Its node takes it for answered, as after an UNCERTAIN.
+    // Its node answers it without the log, as older releases do when they lose the majority.
     node.server.blocked.answered(1);
-    node.server.fail(1, 1, Errors.uncertain);
-    expect(send(node, client!, 'SET b 1')).toBe(`-${Errors.uncertain}\r\n${OK}`);
+    node.server.fail(1, 1, 'ERR given up');
+    expect(send(node, client!, 'SET b 1')).toBe(`-ERR given up\r\n${OK}`);
     expect(node.machine.waiters.size).toBe(0);
   });
 });
 
-test('a client whose wait is over in the machine that has taken over hears that it may have been served', () => {
+test('a client whose wait is over in the machine that has taken over is disconnected', () => {
   const node = ManualNode.leader();
   const [client] = waiting(node, 'BLPOP a 0');
   node.machine.waiters.clear();
   node.server.stateChanged();
-  expect(client!.take()).toBe(`-${Errors.uncertain}\r\n`);
+  expect([client!.take(), client!.closing]).toEqual(['', true]);
 });

@@ -206,10 +206,13 @@ export class Waiters implements KeyChanges, Iterable<Waiter>, MachinePart {
         continue;
       }
       this.remove(waiter);
+      const error = UNBLOCK_ERRORS.get(reason);
+      // A lost client gets no reply. Its node closes the connection, if there still is one.
+      if (error === undefined && reason !== UnblockReason.timeout) continue;
       const reply = sink.beginWaiting(waiter);
       if (reply === undefined) continue;
-      if (reason === UnblockReason.timeout) reply.nullArray();
-      else reply.error(UNBLOCK_ERRORS.get(reason) ?? Errors.waitLost);
+      if (error === undefined) reply.nullArray();
+      else reply.error(error);
       sink.endWaiting(waiter);
     }
   }

@@ -1,10 +1,9 @@
 // Tracks this node's clients in blocking commands, which the machine knows as waiters. Owns their timeouts, and ends
 // waits through the log: after a timeout, or when a client is gone or unblocked.
 //
-// What must hold: a client whose wait is unknown to the machine is answered, and a wait without a client ends, whatever
-// messages were lost. So both sides are compared regularly, and after each change of leader or machine.
+// What must hold: a client whose wait is unknown to the machine is disconnected, and a wait without a client ends,
+// whatever messages were lost. So both sides are compared regularly, and after each change of leader or machine.
 import type { Timer } from '../../base/interfaces/clock.ts';
-import { Errors } from '../../commands/errors.ts';
 import { RecordKind, UnblockReason } from '../../engine/machine/record-codec.ts';
 import type { WaitingSession } from '../../engine/machine/waiters.ts';
 import type { ServerHost } from '../host.ts';
@@ -14,7 +13,6 @@ import type { Blocked, SessionView } from './session-view.ts';
 type Host = Pick<
   ServerHost,
   | 'engine'
-  | 'fail'
   | 'failed'
   | 'flush'
   | 'group'
@@ -72,8 +70,8 @@ export class BlockedClients {
     const slot: Slot = { sequence, timer: undefined, isEnding: false };
     this.#slots.set(session, slot);
     const client = this.#server.sessions.get(session);
-    // The client may be gone, or may have the answer UNCERTAIN.
-    if (client?.order.owes(sequence) !== true) return this.closed(session);
+    // The client may be gone, or this node may have given up on its command.
+    if (client === undefined || client.closing || !client.order.owes(sequence)) return this.closed(session);
     if (client.inputHasEnded) return client.close();
     if (this.#isLeaving) return this.#end(session, slot, UnblockReason.lost);
     if (timeoutMs > 0) this.#time(session, slot, timeoutMs);
@@ -81,7 +79,7 @@ export class BlockedClients {
     this.#server.resumeSoon(client);
   }
 
-  /** Ends all waits before this node stops. The clients learn that nothing was taken. */
+  /** Ends all waits before this node stops. Each client is disconnected once it can be served no more. */
   leave(): void {
     this.#isLeaving = true;
     this.reads.leave();
@@ -178,16 +176,16 @@ export class BlockedClients {
   #end(session: number, slot: Slot, reason: UnblockReason): void {
     if (slot.isEnding) return;
     slot.isEnding = true;
-    this.#submit([{ ...this.#server.engine.origin, session, sequence: slot.sequence }], reason, (error) => {
-      if (error === undefined || this.#slots.get(session) !== slot) return;
-      // The command may still be served. `compare` ends the machine's wait once there is a leader again.
-      this.#fail(session, slot.sequence);
+    this.#submit([{ ...this.#server.engine.origin, session, sequence: slot.sequence }], reason, () => {
+      // The wait has ended without a reply, or its end could not be logged. In that case `compare` ends it once there
+      // is a leader again.
+      if (this.#slots.get(session) === slot) this.#hangUp(session);
     });
   }
 
-  #fail(session: number, sequence: number): void {
+  #hangUp(session: number): void {
     this.answered(session);
-    this.#server.fail(session, sequence, Errors.uncertain);
+    this.#server.sessions.get(session)?.hangUp();
   }
 
   #submit(clients: readonly WaitingSession[], reason: UnblockReason, done: (error: string | undefined) => void): void {
@@ -227,10 +225,7 @@ export class BlockedClients {
       if (isHere && waiters.isDue(waiter, logNowMs)) due.push(waiter);
     }
     this.#wake(due);
-    for (const [session, { sequence }] of this.#slots) {
-      if (known.has(session)) continue;
-      this.#fail(session, sequence);
-    }
+    for (const session of this.#slots.keys()) if (!known.has(session)) this.#hangUp(session);
     if (lost.length === 0 || this.#isEndingLost || engine.leader === 0) return;
     this.#isEndingLost = true;
     if (lost.every(({ node }) => node === ownNode)) return this.#endLost(lost);

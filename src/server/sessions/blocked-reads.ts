@@ -2,7 +2,7 @@
 // applies, so the log has nothing about them. Owns the waiting reads and their timeouts.
 //
 // What must hold: a waiting read has the only unanswered place in its client's replies. It gets one answer: the data,
-// or the reason why the wait ended.
+// or the reason why the wait ended. Only a stop closes its connection instead.
 import { LocalFault } from '../../base/assert.ts';
 import type { Timer } from '../../base/interfaces/clock.ts';
 import { slotOfName } from '../../commands/cluster/slots.ts';
@@ -75,8 +75,7 @@ export class BlockedReads implements KeyChanges {
       const waiting = this.#byKey.get(name) ?? new Map<BlockedRead, number>();
       if (!waiting.has(read)) this.#byKey.set(name, waiting.set(read, i));
     });
-    if (this.#isLeaving) this.#end(read, Errors.waitLost);
-    else if (wait.timeoutMs > 0) this.#time(read, wait.timeoutMs);
+    if (wait.timeoutMs > 0) this.#time(read, wait.timeoutMs);
     if (wait.keys.length > 0) this.#onChange();
     const run = (): boolean => {
       if (!this.#answer(read, writer)) return false;
@@ -84,6 +83,7 @@ export class BlockedReads implements KeyChanges {
       return true;
     };
     session.order.wait({ after: session.order.sent, run, giveUp: (error) => writer().error(error) });
+    if (this.#isLeaving) return this.#hangUp(read);
     // Keep reading, to notice the end of the client's input.
     this.#server.resumeSoon(session);
   }
@@ -154,10 +154,15 @@ export class BlockedReads implements KeyChanges {
     if (read !== undefined) this.#forget(read);
   }
 
-  /** Ends all waits before this node stops. */
+  /** Disconnects the waiting clients before this node stops. */
   leave(): void {
     this.#isLeaving = true;
-    for (const read of this.#all.values()) this.#end(read, Errors.waitLost);
+    for (const read of this.#all.values()) this.#hangUp(read);
+  }
+
+  #hangUp(read: BlockedRead): void {
+    this.#forget(read);
+    read.session.hangUp();
   }
 
   stay(): void {

@@ -28,7 +28,7 @@ export class CommandGate {
     this.#admission = admission;
   }
 
-  /** Returns the error of a command that must not run. */
+  /** Returns the error of a command that must not run. For `Errors.stopping` the session closes instead. */
   refusal(session: SessionView, spec: CommandSpec | undefined, args: Args): string | undefined {
     const { checks, table } = this.#server;
     if ((session.modes & SessionMode.guest) !== 0 || spec?.group === 'holdfast') {

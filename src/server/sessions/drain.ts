@@ -1,5 +1,5 @@
 // Ends the connections that are still open after shutdown-delay, so that their clients reconnect through the load
-// balancer. Otherwise their next writes would be refused, and libraries pass a refusal on to the application.
+// balancer. Otherwise their next writes would go unanswered, and many libraries pass that on to the application.
 //
 // A command that crosses the close on the wire is lost, so a connection is closed when its client is least likely to
 // send one: in a pause just after a reply. Those that never pause, or never speak, are closed after PATIENCE_MS.

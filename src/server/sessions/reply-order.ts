@@ -6,7 +6,8 @@
 //
 // Invariants:
 // - A reply is written after all replies before it, in the protocol in force when its command was read.
-// - Each write is answered once: by apply or by one error.
+// - Each write is answered once: by apply or by one error. The host may have the connection closed instead of an error,
+//   but never while a later write may still be applied: a library that sends unanswered commands again would repeat it.
 // - A push leaves after all replies known before it, and never inside one.
 import { Errors } from '../../commands/errors.ts';
 import { fullSequence } from '../../engine/machine/record-codec.ts';
@@ -51,6 +52,10 @@ export interface ReplyOrderHost {
   monotonicMs(): number;
   /** Called after a reply: there may be output, and stalled commands may continue. */
   progressed(): void;
+  /** Returns whether the connection is closed instead of answering the write with this error. */
+  hangsUpFor(error: string, sequence: number): boolean;
+  /** Sends the replies written so far, and closes. */
+  hangUp(): void;
 }
 
 const nullReply = new NullReply();
@@ -235,11 +240,21 @@ export class ReplyOrder {
         }
         const error = this.#failures?.get(this.#answered + 1);
         if (error === undefined) break;
+        if (this.#host.hangsUpFor(error, this.#answered + 1)) {
+          if (this.#haveAllFailed) this.#host.hangUp();
+          break;
+        }
         this.#answerFailed(error);
       }
     } finally {
       this.#advancing = false;
     }
+  }
+
+  get #haveAllFailed(): boolean {
+    for (let sequence = this.#sent; sequence > this.#answered; sequence--)
+      if (this.#failures?.has(sequence) !== true) return false;
+    return true;
   }
 
   /** Answers everything before the write whose reply is about to be written. */

@@ -30,6 +30,8 @@ export interface SessionView extends SessionApi, HasModes {
   readonly closing: boolean;
   readonly closingWhenAnswered: boolean;
   drain(): void;
+  /** Sends the replies written so far, and closes. The commands that are still unanswered get no reply. */
+  hangUp(): void;
   readonly inputHasEnded: boolean;
   /** Bytes of replies not yet handed to the socket. */
   readonly unsentBytes: number;

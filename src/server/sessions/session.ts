@@ -7,6 +7,8 @@
 // - A command that cannot run yet (#stalled) stops everything behind it. Its bytes are kept, and it has had no effect.
 // - What a command changes for later ones (database, protocol, MULTI) holds from when it is read, even if earlier
 //   replies are missing.
+// - A stop, and a blocking command whose outcome is unknown, close the connection without an error. Libraries reconnect
+//   after a close, as they do when Redis restarts, and their workers exit on an error that they do not know.
 import { assert } from '../../base/assert.ts';
 import { copyBytes } from '../../base/bytes.ts';
 import type { ClientSocket } from '../../base/interfaces/client-listener.ts';
@@ -21,6 +23,7 @@ import type {
   ReplyMode,
   SessionApi,
 } from '../../commands/api.ts';
+import { Errors } from '../../commands/errors.ts';
 import type { CommandSpec, Wrapper } from '../../commands/spec.ts';
 import type { Engine } from '../../engine/engine.ts';
 import { type RecordBuilder, RecordKind } from '../../engine/machine/record-codec.ts';
@@ -108,7 +111,12 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
   #inputFailed = false;
   #processing = false;
   #closeWhenAnswered = false;
+  /** The node ends the connection, and gives the client time to read the last replies. */
   #isDraining = false;
+  /** The connection ends although commands are unanswered. */
+  #isHangingUp = false;
+  /** Number of the last write that could block. */
+  #blockingSequence = 0;
   #inputPaused = false;
   inputHasEnded = false;
   /** The turn ended before the input did. */
@@ -397,6 +405,11 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
 
   /** Stalls the command instead while its refusal may rest on outdated users. */
   #refuse(spec: CommandSpec | undefined, text: string): boolean {
+    if (text === Errors.stopping) {
+      this.#isDraining = true;
+      this.closeAfterReply();
+      return true;
+    }
     return this.usersRefresh?.isOver !== false && this.#reject(spec, text);
   }
 
@@ -430,7 +443,10 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
 
   #sendWrite(spec: CommandSpec, args: Args, start: number, end: number): void {
     const sequence = this.order.next(this.#server.stats.ofCommand(spec), this.#takeSilence());
-    if (spec.flags.includes('blocking') && spec.waitsWhen?.(args) !== false) this.#runner.waitForAll();
+    if (spec.flags.includes('blocking') && spec.waitsWhen?.(args) !== false) {
+      this.#blockingSequence = sequence;
+      this.#runner.waitForAll();
+    }
     const engine = this.#server.engine;
     const isGiven = end - start >= LARGE_COMMAND_BYTES && engine.flushNow() && this.decoder.giveAway(args.bytes);
     const record = this.#beginRecord(spec, sequence);
@@ -467,6 +483,13 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
   /** Answers the write with this error and nothing else. */
   fail(sequence: number, error: string): void {
     this.order.fail(sequence, error);
+  }
+
+  /** `sequence` is undefined for a read. */
+  hangsUpFor(error: string, sequence?: number): boolean {
+    const { refusesWrites } = this.#server.engine.gracefulStop;
+    if (error.startsWith('UNCERTAIN ')) return refusesWrites || sequence === this.#blockingSequence;
+    return refusesWrites && error.startsWith('CLUSTERDOWN ');
   }
 
   /** Called when a reply was written or may be now. */
@@ -610,6 +633,12 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     this.#server.markDirty(this);
   }
 
+  hangUp(): void {
+    this.#isHangingUp = true;
+    this.#isDraining = true;
+    this.closeAfterReply();
+  }
+
   /** Runs no further command, except to finish a transaction, and closes once all that ran are answered. */
   drain(): void {
     this.#isDraining = true;
@@ -644,7 +673,8 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
       this.#balanceInput();
     }
     const ended = this.inputHasEnded && !this.#stallsInput && !this.#isOutputStalled;
-    if ((this.#closeWhenAnswered || ended || (this.#isDrained && !this.#deferred)) && this.order.idle) {
+    const isOver = this.#closeWhenAnswered || ended || (this.#isDrained && !this.#deferred);
+    if (isOver && (this.order.idle || this.#isHangingUp)) {
       this.closing = true;
       this.socket.end(this.#isDraining);
     }

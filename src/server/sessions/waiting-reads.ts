@@ -28,6 +28,9 @@ export interface WaitingReadsHost {
   sawState(): void;
   /** Called when a reply was written or may be now. */
   progressed(): void;
+  /** Returns whether the connection is closed instead of answering a read with this error. */
+  hangsUpFor(error: string): boolean;
+  hangUp(): void;
 }
 
 export class WaitingReads {
@@ -124,6 +127,10 @@ export class WaitingReads {
       const error = isOvertaken
         ? Errors.skipped
         : (failure ?? (isDropped ? Errors.loading : judged ? undefined : waiting.error));
+      if (error !== undefined && order.sent === after && host.hangsUpFor(error)) {
+        host.hangUp();
+        return false;
+      }
       if (error !== undefined) {
         giveUp(error);
         return true;
