@@ -96,7 +96,10 @@ export interface MaintenanceWish {
 }
 
 export interface SessionApi {
+  /** Number of the session on this node and in records. Clients never see it. */
   readonly id: number;
+  /** Answer to CLIENT ID, unique in the cluster. */
+  readonly clientId: number;
   readonly info: ClientInfo;
   authenticated: boolean;
   /** The client is a node of another cluster, and has proved the cluster-secret. */
@@ -285,7 +288,8 @@ export interface SnapshotApi {
 
 export interface ClientsApi {
   all(): Iterable<ClientInfo>;
-  byId(id: number): SessionApi | undefined;
+  /** Returns undefined for a client of another node, or of an earlier boot. */
+  byId(clientId: number): SessionApi | undefined;
   /** Returns the number of sessions closed. */
   kill(filter: ClientFilter): number;
 }

@@ -52,6 +52,7 @@ import { Roles } from './roles.ts';
 import { ActiveList, type ApplyObserver, type CommandCheck, type OtherProtocol, type Service } from './service.ts';
 import { Accounts } from './sessions/accounts.ts';
 import { BlockedClients } from './sessions/blocked-clients.ts';
+import { nextSession } from './sessions/client-ids.ts';
 import { ClientList } from './sessions/client-list.ts';
 import { ClientMemory, OUTPUT_ALLOWANCE_BYTES } from './sessions/client-memory.ts';
 import { ClientPause } from './sessions/client-pause.ts';
@@ -120,7 +121,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   readonly watching: CommandWatch;
   readonly effects: EffectStream;
   readonly replicas: Replicas;
-  #nextSession = 1;
+  #lastSession: number | undefined;
   /** Writer for the reply of the record being applied, and its client. */
   readonly #reply = new GuardedReply((thrown) => this.failed(this.#answered!, thrown));
   #answered: Session | undefined;
@@ -247,7 +248,8 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
 
   connected(socket: ClientSocket): void {
     if (!this.#admission.admits(socket)) return;
-    const session = new Session(this, this.#nextSession++, socket);
+    this.#lastSession = nextSession(this.engine.origin, this.#lastSession, this.sessions);
+    const session = new Session(this, this.#lastSession, socket);
     this.#admission.entering(session);
     this.sessions.set(session.id, session);
     this.#bySocket.set(socket, session);
@@ -280,7 +282,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   failed(session: SessionView, thrown: unknown): void {
     if (session.closing) return;
     this.#silence(session);
-    const client = { client: session.socket.remoteAddr, id: session.id };
+    const client = { client: session.socket.remoteAddr, id: session.clientId };
     if (thrown instanceof ReplyTooLong)
       this.log.warn({ ...client, reason: thrown.message }, 'closing a client whose reply is too long');
     else

@@ -65,6 +65,7 @@ export const sessionCommands: readonly CommandSpec[] = [
 
 export class FakeSession implements SessionApi {
   readonly id: number;
+  readonly clientId: number;
   authenticated = true;
   readonly isLink = false;
   name = '';
@@ -92,6 +93,7 @@ export class FakeSession implements SessionApi {
 
   constructor(id: number) {
     this.id = id;
+    this.clientId = id;
   }
 
   get info(): ClientInfo {

@@ -4,7 +4,7 @@ import { Errors } from '../../src/commands/errors.ts';
 import { AS_REDIS_7 } from '../commands/dialects.ts';
 import { leaderAtVersion } from '../commands/newer/both-roles.ts';
 import { restored, snapshotOf } from '../snapshots/twins.ts';
-import { ManualNode, type ManualSocket } from './manual-node.ts';
+import { clientId, ManualNode, type ManualSocket } from './manual-node.ts';
 
 const OK = '+OK\r\n';
 const TIMEOUT = '*-1\r\n';
@@ -123,7 +123,7 @@ describe('XREADGROUP', () => {
     node.clock.pass(200);
     commitAll(node);
     expect(late!.take()).toBe(TIMEOUT);
-    expect(send(node, node.connect(), 'CLIENT UNBLOCK 3 ERROR')).toBe(':1\r\n');
+    expect(send(node, node.connect(), `CLIENT UNBLOCK ${clientId(3)} ERROR`)).toBe(':1\r\n');
     expect(asked!.take()).toBe(`-${Errors.unblocked}\r\n`);
     expect(send(node, late!, 'MULTI', group('a'), 'EXEC')).toBe(`${OK}+QUEUED\r\n*1\r\n${TIMEOUT}`);
   });
@@ -172,7 +172,7 @@ describe('XREADGROUP with CLAIM', () => {
     send(node, other, 'XACK x g 1-1');
     const [, leaving, late] = waiting(node, group('p'), group('a', 'CLAIM 500'), group('b', 'CLAIM 500'));
     send(node, other, 'XADD x 2-1 f v');
-    expect(send(node, other, `CLIENT UNBLOCK ${leaving!.id}`)).toBe(':1\r\n');
+    expect(send(node, other, `CLIENT UNBLOCK ${clientId(leaving!.id)}`)).toBe(':1\r\n');
     pass(node, 700);
     expect(late!.take()).toMatch(claimed('2-1'));
   });
@@ -289,7 +289,7 @@ describe('XREAD', () => {
     node.clock.pass(100);
     expect(late!.take()).toBe(TIMEOUT);
     const other = node.connect();
-    expect(send(node, other, 'CLIENT UNBLOCK 2 ERROR', 'CLIENT UNBLOCK 3', 'CLIENT UNBLOCK 3')).toBe(
+    expect(send(node, other, `CLIENT UNBLOCK ${clientId(2)} ERROR`, `CLIENT UNBLOCK ${clientId(3)}`, `CLIENT UNBLOCK ${clientId(3)}`)).toBe(
       ':1\r\n:1\r\n:0\r\n',
     );
     expect([asked!.take(), timed!.take()]).toEqual([`-${Errors.unblocked}\r\n`, TIMEOUT]);

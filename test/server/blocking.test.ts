@@ -3,7 +3,7 @@
 import { describe, expect, test } from 'vitest';
 import { Errors } from '../../src/commands/errors.ts';
 import { RecordBuilder, RecordKind } from '../../src/engine/machine/record-codec.ts';
-import { BOOT, ManualNode, resp, type ManualSocket } from './manual-node.ts';
+import { BOOT, clientId, ManualNode, resp, type ManualSocket } from './manual-node.ts';
 
 const OK = '+OK\r\n';
 const bulk = (text: string): string => `$${text.length}\r\n${text}\r\n`;
@@ -161,7 +161,7 @@ describe('a client that waits', () => {
     const [a, b] = waiting(node, 'BLPOP a 0', 'BLPOP a 0');
     const other = node.connect();
     expect(
-      send(node, other, 'CLIENT UNBLOCK 1', 'CLIENT UNBLOCK 2 ERROR', 'CLIENT UNBLOCK 2', 'CLIENT UNBLOCK 99'),
+      send(node, other, `CLIENT UNBLOCK ${clientId(1)}`, `CLIENT UNBLOCK ${clientId(2)} ERROR`, `CLIENT UNBLOCK ${clientId(2)}`, 'CLIENT UNBLOCK 99'),
     ).toBe(':1\r\n:1\r\n:0\r\n:0\r\n');
     expect(a!.take()).toBe(TIMEOUT);
     expect(b!.take()).toBe(`-${Errors.unblocked}\r\n`);
@@ -178,7 +178,7 @@ describe('a client that waits', () => {
     if (role === 'follower') node.state('follower', 2, 2);
     const [client, other] = [node.connect(), node.connect()];
     client.send(command);
-    other.send('CLIENT UNBLOCK 2', 'PING');
+    other.send(`CLIENT UNBLOCK ${clientId(2)}`, 'PING');
     if (command.startsWith('BLPOP')) expect(other.take()).toBe('');
     const commit = (): void => {
       commitAll(node);
@@ -227,7 +227,7 @@ describe('a client that waits', () => {
   test('takes nothing after CLIENT KILL in the same breath', () => {
     const node = ManualNode.leader();
     waiting(node, 'BLPOP a 0');
-    expect(send(node, node.connect(), 'CLIENT KILL ID 1', 'RPUSH a job', 'LLEN a')).toBe(':1\r\n:1\r\n:1\r\n');
+    expect(send(node, node.connect(), `CLIENT KILL ID ${clientId(1)}`, 'RPUSH a job', 'LLEN a')).toBe(':1\r\n:1\r\n:1\r\n');
   });
 
   test('with its replies off hears nothing of what it was given', () => {

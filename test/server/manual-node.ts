@@ -30,10 +30,14 @@ import { loadConfig } from '../../src/node/load-config.ts';
 import { Config } from '../../src/server/config/config.ts';
 import type { ServerOptions } from '../../src/server/host.ts';
 import { Server } from '../../src/server/server.ts';
+import { clientIdOf } from '../../src/server/sessions/client-ids.ts';
 import { servicesWith } from '../lib/features.ts';
 import { MemoryFiles } from './memory-files.ts';
 
 export const BOOT = 7;
+
+/** Returns the CLIENT ID of a manual node's connection number `n`, counted from 1. */
+export const clientId = (n: number): number => clientIdOf({ node: 1, boot: BOOT }, n);
 
 export class ManualClock implements Clock {
   nowMs = 1000;

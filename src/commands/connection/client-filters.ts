@@ -92,7 +92,7 @@ const negated =
 
 const skipMe: FilterParser = ({ args, session }, i) => {
   if (args.is(i, 'NO')) return () => true;
-  return args.is(i, 'YES') ? ({ id }) => id !== session.id : Errors.syntax;
+  return args.is(i, 'YES') ? ({ id }) => id !== session.clientId : Errors.syntax;
 };
 
 const PARSERS = new Map<string, FilterParser>([
@@ -112,7 +112,7 @@ export const isFilterName = (word: string): boolean => /^(?:not-)?id$/i.test(wor
 export function parseClientFilters(context: CommandContext, command: 'list' | 'kill'): ClientFilter | string {
   const { args, session } = context;
   const filters = new Map<string, ClientFilter>();
-  if (command === 'kill') filters.set('SKIPME', ({ id }) => id !== session.id);
+  if (command === 'kill') filters.set('SKIPME', ({ id }) => id !== session.clientId);
   const idLists = { ID: new Set<number>(), 'NOT-ID': new Set<number>() };
   for (let i = 2; i < args.count;) {
     const option = args.latin1(i++).toUpperCase();

@@ -139,7 +139,7 @@ function kill(context: CommandContext): void {
   if (typeof matches === 'string') return reply.error(matches);
   // The client's own connection closes only after the reply, so killClients leaves it out.
   const self = matches(session.info);
-  const killed = server.clients.kill((client) => client.id !== session.id && matches(client)) + (self ? 1 : 0);
+  const killed = server.clients.kill((client) => client.id !== session.clientId && matches(client)) + (self ? 1 : 0);
   if (address === undefined) reply.integer(killed);
   else if (killed === 0) reply.error('ERR No such client');
   else reply.ok();
@@ -214,11 +214,13 @@ function unblock(context: CommandContext): void {
   }
   const id = integerOrReply(context, 2);
   if (id === undefined) return;
+  const target = server.clients.byId(Number(id));
+  if (target === undefined) return reply.integer(0);
   const withError = args.count === 4 && args.is(3, 'ERROR');
-  const unblockNow = (to: Reply): void => to.integer(server.blocked.unblock(Number(id), withError) ? 1 : 0);
+  const unblockNow = (to: Reply): void => to.integer(server.blocked.unblock(target.id, withError) ? 1 : 0);
   if (session.inExec) return unblockNow(reply);
   session.defer((finish) => {
-    server.blocked.whenSettled(Number(id), () => {
+    server.blocked.whenSettled(target.id, () => {
       unblockNow(session.deferredReply);
       finish();
     });
@@ -316,7 +318,7 @@ export const clientCommands: readonly CommandSpec[] = [
         since: '5.0.0',
         summary: "The connection's number",
         ahead: true,
-        handler: ({ reply, session }) => reply.integer(session.id),
+        handler: ({ reply, session }) => reply.integer(session.clientId),
       }),
       command('info', {
         arity: 2,

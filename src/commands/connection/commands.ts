@@ -149,7 +149,7 @@ function hello(context: CommandContext): void {
   reply.bulkText('proto');
   reply.integer(session.protocol);
   reply.bulkText('id');
-  reply.integer(session.id);
+  reply.integer(session.clientId);
   reply.bulkText('mode');
   reply.bulkText(server.roles.modeOf(session));
   reply.bulkText('role');

@@ -38,10 +38,7 @@ export class Auditor {
 
   record(session: SessionApi, user: string, event: AuditedEvent): void {
     if (this.#audit === undefined) return;
-    const {
-      id,
-      info: { addr },
-    } = session;
+    const { id, addr } = session.info;
     this.#audit({ ...event, user: shownText(user), address: addr, client: id });
   }
 

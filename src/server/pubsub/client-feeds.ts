@@ -50,7 +50,7 @@ export function makePubSub(server: Host): PubSub<SessionView> {
     push: (session, frame) => push(server, session, frame),
     refuse: (session, reason) => {
       server.log.warn(
-        { client: session.socket.remoteAddr, id: session.id, reason },
+        { client: session.socket.remoteAddr, id: session.clientId, reason },
         'closing a subscriber whose pattern takes too long',
       );
       session.close();

@@ -10,6 +10,7 @@
 // Names of keys are latin1 and without their database, as in Redis.
 import { MiB, TRACKING_TABLE_BYTES_MAX } from '../../base/limits.ts';
 import type { Tracked, TrackingChoice, TrackingApi } from '../../commands/api.ts';
+import { sessionOf } from '../sessions/client-ids.ts';
 import { SessionMode, type HasModes } from '../sessions/session-modes.ts';
 import type { Frames } from './frames.ts';
 
@@ -242,7 +243,7 @@ export class Tracking<S extends TrackingSession> implements TrackingApi<S> {
   }
 
   #send(client: S, state: State, invalidation: Invalidation): void {
-    const target = state.redirect === 0 ? client : this.#host.client(state.redirect);
+    const target = state.redirect === 0 ? client : this.#host.client(sessionOf(state.redirect));
     if (target === undefined) {
       state.isBroken = true;
       if (client.protocol === 3)

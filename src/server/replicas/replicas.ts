@@ -167,7 +167,7 @@ export class Replicas implements ReplicaApi<SessionView> {
     this.#all.set(session, replica);
     session.modes |= SessionMode.replica;
     this.stream.add(replica, keyspace);
-    server.log.info({ client: session.socket.remoteAddr, id: session.id }, 'starting a full sync to a replica');
+    server.log.info({ client: session.socket.remoteAddr, id: session.clientId }, 'starting a full sync to a replica');
     if (mark !== undefined) push(server, session, Buffer.concat([Buffer.from('$EOF:'), mark, Buffer.from('\r\n')]));
     this.#goOn(replica, dump);
   }
@@ -183,12 +183,12 @@ export class Replicas implements ReplicaApi<SessionView> {
     const { datedHashes: hashes, moduleValues } = replica.newerValues;
     for (const [{ countField, neededServer, plural }, count] of moduleValues)
       this.#server.log.warn(
-        { client: session.socket.remoteAddr, id: session.id, [countField]: count },
+        { client: session.socket.remoteAddr, id: session.clientId, [countField]: count },
         `a replica disconnected during a full sync that has ${plural}: these need ${neededServer}`,
       );
     if (hashes > 0)
       this.#server.log.warn(
-        { client: session.socket.remoteAddr, id: session.id, hashes },
+        { client: session.socket.remoteAddr, id: session.clientId, hashes },
         'a replica disconnected during a full sync that has hashes with expiring fields: these need Redis 7.4 or ' +
           'Valkey 9',
       );
@@ -230,7 +230,7 @@ export class Replicas implements ReplicaApi<SessionView> {
       if (isPinging && dump !== undefined && mark === undefined) push(this.#server, session, NEWLINE);
       if (lastAckMs === 0 || nowMs - lastAckMs <= silentSeconds * 1000) continue;
       this.#server.log.warn(
-        { client: session.socket.remoteAddr, id: session.id },
+        { client: session.socket.remoteAddr, id: session.clientId },
         'closing a replica that was silent for repl-timeout',
       );
       session.close();

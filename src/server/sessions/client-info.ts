@@ -37,7 +37,7 @@ export function clientInfo(session: SessionView, server: Host): ClientInfo {
   const isSubscribed = pubsub.isSubscribed(session);
   const tracked = server.tracking.of(session);
   return {
-    id: session.id,
+    id: session.clientId,
     addr: socket.remoteAddr,
     laddr: socket.localAddr,
     fd: socket.fd,

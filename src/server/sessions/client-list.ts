@@ -1,6 +1,7 @@
 // Lists and closes this node's sessions, for CLIENT LIST and CLIENT KILL.
 import type { ClientFilter, ClientInfo, ClientsApi, SessionApi } from '../../commands/api.ts';
 import type { ServerHost } from '../host.ts';
+import { sessionOf } from './client-ids.ts';
 
 type Host = Pick<ServerHost, 'local' | 'sessions'>;
 
@@ -15,8 +16,9 @@ export class ClientList implements ClientsApi {
     for (const session of this.#server.sessions.values()) yield session.info;
   }
 
-  byId(id: number): SessionApi | undefined {
-    return this.#server.sessions.get(id);
+  byId(clientId: number): SessionApi | undefined {
+    const session = this.#server.sessions.get(sessionOf(clientId));
+    return session?.clientId === clientId ? session : undefined;
   }
 
   kill(filter: ClientFilter): number {

@@ -121,7 +121,7 @@ export class ClientMemory {
       total -= bytes;
       this.#server.stats.evictedClients++;
       this.#server.log.warn(
-        { client: session.socket.remoteAddr, id: session.id, bytes, bytesMax },
+        { client: session.socket.remoteAddr, id: session.clientId, bytes, bytesMax },
         'closing the client that uses most memory: all clients together exceeded maxmemory-clients',
       );
       session.close();

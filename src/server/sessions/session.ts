@@ -36,6 +36,7 @@ import type { Reply } from '../../resp/reply.ts';
 import type { ServerHost } from '../host.ts';
 import { mayCrossSlots } from '../info/cross-slot.ts';
 import type { ThreadTraffic } from '../info/stats.ts';
+import { clientIdOf } from './client-ids.ts';
 import { clientInfo } from './client-info.ts';
 import { OUTPUT_ALLOWANCE_BYTES } from './client-memory.ts';
 import { ReplyOrder, type ReplyOrderHost } from './reply-order.ts';
@@ -61,6 +62,7 @@ const wrapsExec = (spec: CommandSpec | undefined, args: Args): boolean =>
 
 export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
   readonly id: number;
+  readonly clientId: number;
   readonly socket: ClientSocket;
   readonly writer: ReplyWriter;
   readonly decoder: CommandSource;
@@ -131,6 +133,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     this.#server = server;
     this.#runner = new TransactionRunner(this, server, this.order, this.#reads);
     this.id = id;
+    this.clientId = clientIdOf(server.engine.origin, id);
     this.socket = socket;
     this.#threadTraffic = server.stats.ofThread(socket.ioThread ?? 0);
     this.writer = this.newWriter();
@@ -262,7 +265,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     if (decoder.errorKind === 'queryBufferLimit') {
       this.#server.stats.events.inputLimitCloses++;
       this.#server.log.warn(
-        { client: this.socket.remoteAddr, id: this.id },
+        { client: this.socket.remoteAddr, id: this.clientId },
         'closing a client that exceeded client-query-buffer-limit',
       );
       this.close();

@@ -1,8 +1,8 @@
 // What the audit log is told, and that no password and no value is in it.
 import { afterEach, expect, test } from 'vitest';
-import { ManualNode, resp } from '../manual-node.ts';
+import { clientId, ManualNode, resp } from '../manual-node.ts';
 
-const who = { user: 'default', address: '127.0.0.1:50000', client: 1 };
+const who = { user: 'default', address: '127.0.0.1:50000', client: clientId(1) };
 afterEach(() => (ManualNode.tokens = undefined));
 
 test('logins, failures, and changes of users, configuration and members', () => {

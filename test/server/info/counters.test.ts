@@ -1,6 +1,6 @@
 // Figures of INFO and CLIENT LIST that came after Redis 7.0, on a whole node.
 import { expect, test } from 'vitest';
-import { ManualNode, type ManualSocket, resp } from '../manual-node.ts';
+import { clientId, ManualNode, type ManualSocket, resp } from '../manual-node.ts';
 
 function run(node: ManualNode, ...commands: string[]): ManualSocket {
   const client = node.connect();
@@ -42,7 +42,7 @@ test('a line of CLIENT LIST counts traffic, and a blocked command once it ends',
   client.send('BLPOP x 0');
   node.commitAll();
   expect(info(node, 'avg_pipeline_length', 'io_thread_0')).toEqual(['1.50', 'clients=1,reads=2,writes=1']);
-  const line = (): string => run(node, 'CLIENT LIST ID 1').take();
+  const line = (): string => run(node, `CLIENT LIST ID ${clientId(1)}`).take();
   expect(line()).toContain(' watch=1 ');
   expect(line()).toContain(
     'tot-net-in=65 tot-net-out=12 tot-cmds=2 read-events=2 avg-pipeline-len-sum=3 avg-pipeline-len-cnt=2\n',

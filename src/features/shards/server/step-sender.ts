@@ -26,7 +26,7 @@ const IDLE_MS = 2000;
 
 interface Channel {
   readonly connection: Connection;
-  /** Id of the connection at the receiver, and the start of its line in CLIENT LIST: other members have that id too. */
+  /** Id of the connection at the receiver, and the start of its line in CLIENT LIST: older releases share ids. */
   readonly id: string;
   readonly head: string;
 }
