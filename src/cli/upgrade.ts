@@ -195,7 +195,9 @@ const processAt = (address: RespAddress): Promise<Process> =>
 /** A node may have entries in its log that it has not applied. */
 const hasApplied = (address: RespAddress, index: number): Promise<boolean> =>
   RespClient.during(address, ASK_MS_MAX, async (client) => {
-    const isLoading = (await infoOf(client, 'persistence')).get('loading') !== '0';
+    const info = await infoOf(client, 'persistence', 'following');
+    // A standby that lacks a whole copy loads on all members alike, for as long as its primary takes.
+    const isLoading = info.get('loading') !== '0' && (info.get('follow_data') ?? 'whole') === 'whole';
     return (
       !isLoading && Number(textOf(fieldsOf(await client.ask('HOLDFAST', 'STATUS')).get('applied-index')!)) >= index
     );

@@ -88,6 +88,8 @@ export class WaitingPorts {
         `node_version:${process.version}`,
         '',
       ],
+      // Libraries such as ioredis send their commands and subscriptions only once this is 0.
+      ...['# Persistence', 'loading:1', ''],
       ...[
         '# Raft',
         `raft_node_id:${this.#values['node-id']}`,

@@ -264,8 +264,7 @@ export function infoSource(server: ServerHost, session?: SessionApi): InfoSource
     threads: threadsOf(server),
     memory: memoryOf(server, facts),
     persistence: {
-      // A node without a majority waits, though it may have nothing to load.
-      loading: engine.loading && server.group.waitingReason === undefined,
+      loading: isLoading(server),
       logWritable: engine.logFailure === undefined,
       snapshots: server.snapshots.info(),
       log: logOf(server),
@@ -444,4 +443,13 @@ function databasesOf({ engine }: ServerHost): InfoDatabase[] {
     });
   }
   return list;
+}
+
+/**
+ * Returns whether reads are answered with LOADING. Libraries such as ioredis keep their commands back meanwhile. A node
+ * without a majority answers CLUSTERDOWN instead, and may have nothing to load.
+ */
+function isLoading({ engine, group, table }: ServerHost): boolean {
+  if (group.poison.isStopped || (engine.loading && group.waitingReason === undefined)) return true;
+  return engine.machine.role.refusalOf(table.lookupName('get')!)?.startsWith('LOADING ') === true;
 }

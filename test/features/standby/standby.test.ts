@@ -213,6 +213,7 @@ describe('a new copy', () => {
     regions.cut(a);
     for (const command of ['GET k', 'DBSIZE', 'SCAN 0', 'SYNC']) expect(b.ask(command), command).toMatch(/^LOADING /);
     expect(b.ask(['EVAL', "return redis.call('GET', 'k')", 0])).toMatch(/^LOADING /);
+    expect(b.node.server.info(undefined, ['persistence'])).toContain('\nloading:1');
     expect(b.ask('HOLDFAST PROMOTE FORCE')).toMatch(/only a part/);
     const half = restored(snapshotOf(b.node.machine));
     expect([clusterRoleOf(half).isCopying, half.digest()]).toEqual([true, b.node.machine.digest()]);
@@ -220,6 +221,7 @@ describe('a new copy', () => {
     regions.unreachable.clear();
     await regions.caughtUp(b, a);
     expect([b.digest, b.info('follow_copies')]).toEqual([a.digest, '3']);
+    expect(b.node.server.info(undefined, ['persistence'])).toContain('\nloading:0');
   });
 
   test('is loaded after a command of the primary has failed', async () => {
