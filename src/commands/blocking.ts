@@ -4,7 +4,7 @@ import type { Args } from '../resp/args.ts';
 import type { Handle } from '../store/keyspace/database.ts';
 import type { ValueType } from '../store/keyspace/types.ts';
 import { formatLongDouble, parseLongDouble } from './common/float.ts';
-import type { CommandContext } from './context.ts';
+import type { CommandContext, PutBackCommand } from './context.ts';
 import { Errors } from './errors.ts';
 
 const INT64_MAX = 2 ** 63;
@@ -74,13 +74,21 @@ export function popFirst(context: CommandContext, type: ValueType, first: number
   return false;
 }
 
+/** Lets the client's node see a pop, so that it can put the elements back if the client is gone. */
+function shown(context: CommandContext, by: PutBackCommand, pop: Pop): Pop {
+  const { listener, mayWait } = context;
+  if (!mayWait || listener?.pops === undefined) return pop;
+  return (i, key) => listener.pops!(context, key, by, () => pop(i, key));
+}
+
 /** Serves commands whose last argument is the timeout and all others are keys. */
-export function popOrWait(context: CommandContext, type: ValueType, pop: Pop): void {
+export function popOrWait(context: CommandContext, type: ValueType, by: PutBackCommand, pop: Pop): void {
   const { args, reply } = context;
   const end = args.count - 1;
   const timeoutMs = timeoutAt(args, end);
   if (typeof timeoutMs === 'string') return reply.error(timeoutMs);
-  if (!popFirst(context, type, 1, end, pop) && !waitFor(context, type, 1, end, timeoutMs)) reply.nullArray();
+  if (popFirst(context, type, 1, end, shown(context, by, pop))) return;
+  if (!waitFor(context, type, 1, end, timeoutMs)) reply.nullArray();
 }
 
 /** Parses the arguments from the number of keys on, or returns an error text. */
@@ -91,6 +99,7 @@ export function multiPopOrWait<Parsed extends { readonly keys: number }>(
   context: CommandContext,
   type: ValueType,
   parse: ParseMultiPop<Parsed>,
+  by: (parsed: Parsed) => PutBackCommand,
   pop: (context: CommandContext, i: number, key: Handle, parsed: Parsed) => void,
 ): void {
   const { args, reply } = context;
@@ -99,7 +108,8 @@ export function multiPopOrWait<Parsed extends { readonly keys: number }>(
   const parsed = parse(args, 2);
   if (typeof parsed === 'string') return reply.error(parsed);
   const end = 3 + parsed.keys;
-  if (popFirst(context, type, 3, end, (i, key) => pop(context, i, key, parsed))) return;
+  const popParsed = shown(context, by(parsed), (i, key) => pop(context, i, key, parsed));
+  if (popFirst(context, type, 3, end, popParsed)) return;
   if (!waitFor(context, type, 3, end, timeoutMs)) reply.nullArray();
 }
 

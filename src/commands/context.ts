@@ -59,6 +59,9 @@ export interface LocalWait {
   readonly tryRead: (context: CommandContext, i: number) => boolean;
 }
 
+/** Command that undoes a pop. */
+export type PutBackCommand = 'LPUSH' | 'RPUSH' | 'ZADD';
+
 /** Notifies this node's clients of applied commands. Never influences the state. */
 export interface ApplyListener {
   /** Called before each entry. */
@@ -75,6 +78,11 @@ export interface ApplyListener {
   readonly effects: Effects | undefined;
   /** Called when a key is missing, also by reads. */
   missed(context: CommandContext, bytes: Uint8Array, start: number, end: number): void;
+  /**
+   * Runs `pop` once, for a client's blocking command, perhaps with another `context.reply`. `pop` replies the name of
+   * `key`, then the elements that it takes.
+   */
+  pops?(context: CommandContext, key: Handle, by: PutBackCommand, pop: () => void): void;
 }
 
 const NO_PARTS = new Registry<MachinePart>();

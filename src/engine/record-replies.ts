@@ -20,6 +20,8 @@ export class RecordReplies implements ApplySink {
   /** Writer for the node's own records, so that `end` is called for them. */
   readonly #internalReply = new FirstError();
   #session = 0;
+  /** True if the reply that was begun last is for a client of this process, connected or not. */
+  isForOwnClient = false;
 
   constructor(
     options: Pick<EngineOptions, 'host' | 'origin'>,
@@ -40,7 +42,8 @@ export class RecordReplies implements ApplySink {
 
   begin(record: RecordView): Reply | undefined {
     this.#backlog.records++;
-    if (!this.#isOurs(record)) return undefined;
+    this.isForOwnClient = this.#isOurs(record);
+    if (!this.isForOwnClient) return undefined;
     this.#session = record.session;
     if (!this.#forwards.isEmpty)
       for (const waiters of this.#forwards.applied(record.session, record.sequence))
@@ -68,7 +71,8 @@ export class RecordReplies implements ApplySink {
   }
 
   beginWaiting(client: Waiter): Reply | undefined {
-    return this.#isOurs(client)
+    this.isForOwnClient = this.#isOurs(client);
+    return this.isForOwnClient
       ? this.#options.host.beginReply(client.session, client.sequence, client.protocol)
       : undefined;
   }

@@ -6,9 +6,10 @@
 // would a moment later.
 import { LocalFault } from '../base/assert.ts';
 import type { PublicationKind } from '../commands/api.ts';
-import type { ApplyListener, CommandContext } from '../commands/context.ts';
+import type { ApplyListener, CommandContext, PutBackCommand } from '../commands/context.ts';
 import type { Effects } from '../commands/effects/effects.ts';
 import { pushKeyPositions } from '../commands/key-positions.ts';
+import type { Handle } from '../store/keyspace/database.ts';
 import type { Keyspace } from '../store/keyspace/keyspace.ts';
 import type { ServerHost } from './host.ts';
 import { KeyEvents } from './pubsub/key-events.ts';
@@ -16,6 +17,7 @@ import type { SessionView } from './sessions/session-view.ts';
 
 type Host = Pick<
   ServerHost,
+  | 'blocked'
   | 'effects'
   | 'engine'
   | 'failed'
@@ -186,6 +188,10 @@ export class ServerListener implements ApplyListener {
     }
     const { all } = observers;
     for (let i = 0; i < all.length; i++) all[i]!.recordEnded();
+  }
+
+  pops(context: CommandContext, key: Handle, by: PutBackCommand, pop: () => void): void {
+    this.#server.blocked.unclaimed.run(context, key, by, pop);
   }
 
   missed(context: CommandContext, bytes: Uint8Array, start: number, end: number): void {

@@ -13,7 +13,7 @@ import type { Audit } from '../commands/acl/audited.ts';
 import type { Scope, User } from '../commands/acl/user.ts';
 import type { BlockedApi, GroupApi, PauseApi, ServerApi, SessionApi, WatchApi } from '../commands/api.ts';
 import type { TopologyApi } from '../commands/cluster/topology.ts';
-import type { CommandContext, LocalWait } from '../commands/context.ts';
+import type { ApplyListener, CommandContext, LocalWait } from '../commands/context.ts';
 import type { CommandDeclaration } from '../commands/declaration.ts';
 import type { Migration } from '../commands/keys/migration.ts';
 import type { ReplicaApi, StockReplica } from '../commands/server/replica-api.ts';
@@ -199,6 +199,7 @@ export interface ServerHost extends ServerApi {
     has(session: number): boolean;
     closed(session: number): void;
     endForbidden(isForbidden: (blocked: Blocked) => boolean): void;
+    readonly unclaimed: { run: NonNullable<ApplyListener['pops']> };
     readonly reads: {
       /** Waiting reads by "database:key". */
       readonly byKey: ReadonlyMap<string, unknown>;

@@ -241,6 +241,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
 
   stop(): void {
     this.#stopped = true;
+    this.blocked.unclaimed.stop();
     for (const service of this.services) service.stop?.();
   }
 
@@ -540,6 +541,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.accounts.judgeBlocked();
     this.blocked.reads.serve();
     this.blocked.settle();
+    this.blocked.unclaimed.send();
     if (this.#resuming.length > 0) this.inputScheduler.open();
     while (this.#resuming.length > 0) {
       const resuming = this.#resuming;

@@ -289,9 +289,15 @@ describe('XREAD', () => {
     node.clock.pass(100);
     expect(late!.take()).toBe(TIMEOUT);
     const other = node.connect();
-    expect(send(node, other, `CLIENT UNBLOCK ${clientId(2)} ERROR`, `CLIENT UNBLOCK ${clientId(3)}`, `CLIENT UNBLOCK ${clientId(3)}`)).toBe(
-      ':1\r\n:1\r\n:0\r\n',
-    );
+    expect(
+      send(
+        node,
+        other,
+        `CLIENT UNBLOCK ${clientId(2)} ERROR`,
+        `CLIENT UNBLOCK ${clientId(3)}`,
+        `CLIENT UNBLOCK ${clientId(3)}`,
+      ),
+    ).toBe(':1\r\n:1\r\n:0\r\n');
     expect([asked!.take(), timed!.take()]).toEqual([`-${Errors.unblocked}\r\n`, TIMEOUT]);
     node.server.ended(gone!);
     closed!.destroy();

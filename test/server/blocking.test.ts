@@ -161,7 +161,14 @@ describe('a client that waits', () => {
     const [a, b] = waiting(node, 'BLPOP a 0', 'BLPOP a 0');
     const other = node.connect();
     expect(
-      send(node, other, `CLIENT UNBLOCK ${clientId(1)}`, `CLIENT UNBLOCK ${clientId(2)} ERROR`, `CLIENT UNBLOCK ${clientId(2)}`, 'CLIENT UNBLOCK 99'),
+      send(
+        node,
+        other,
+        `CLIENT UNBLOCK ${clientId(1)}`,
+        `CLIENT UNBLOCK ${clientId(2)} ERROR`,
+        `CLIENT UNBLOCK ${clientId(2)}`,
+        'CLIENT UNBLOCK 99',
+      ),
     ).toBe(':1\r\n:1\r\n:0\r\n:0\r\n');
     expect(a!.take()).toBe(TIMEOUT);
     expect(b!.take()).toBe(`-${Errors.unblocked}\r\n`);
@@ -227,7 +234,9 @@ describe('a client that waits', () => {
   test('takes nothing after CLIENT KILL in the same breath', () => {
     const node = ManualNode.leader();
     waiting(node, 'BLPOP a 0');
-    expect(send(node, node.connect(), `CLIENT KILL ID ${clientId(1)}`, 'RPUSH a job', 'LLEN a')).toBe(':1\r\n:1\r\n:1\r\n');
+    expect(send(node, node.connect(), `CLIENT KILL ID ${clientId(1)}`, 'RPUSH a job', 'LLEN a')).toBe(
+      ':1\r\n:1\r\n:1\r\n',
+    );
   });
 
   test('with its replies off hears nothing of what it was given', () => {

@@ -242,6 +242,8 @@ export class Life {
   }[] = [];
   /** Set when a clean stop was asked for. */
   stopping = false;
+  /** Set when the node has logged that it does not know whether popped elements are back. */
+  doubtsPutBack = false;
 
   constructor(node: SimNode, number: number) {
     const { sim } = node;
@@ -356,7 +358,13 @@ export class Life {
       services: SERVICES,
       config,
       clock,
-      logger,
+      logger: {
+        ...logger,
+        warn: (fields, text) => {
+          this.doubtsPutBack ||= text.includes('popped') && String(fields['reason']).startsWith('UNCERTAIN ');
+          logger.warn(fields, text);
+        },
+      },
       table: this.machine.table,
       entropy: { uint32: () => prng.uint32() },
       nodeId: node.id,
@@ -443,8 +451,11 @@ export class Life {
   shutdown(): void {
     if (this.stopping) return;
     this.stopping = true;
-    if (this.#standIn === undefined) this.engineThread.post(0, () => this.engine.gracefulStop.begin());
-    else this.consensusThread.post(0, () => this.#standIn?.stop());
+    if (this.#standIn !== undefined) return this.consensusThread.post(0, () => this.#standIn?.stop());
+    this.engineThread.post(0, () => {
+      this.server.blocked.leave();
+      this.engine.gracefulStop.begin();
+    });
   }
 
   /** Returns a second machine, which can apply the log from its beginning. */

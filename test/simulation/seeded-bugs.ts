@@ -43,6 +43,14 @@ const LOST_DATA = [
   'liveness',
   'applied once',
 ];
+const UNCLAIMED_POPS = 'src/server/sessions/unclaimed-pops.ts';
+const WORKERS_LEAVE: Partial<RunOptions> = {
+  faults: ['transfer'],
+  snapshots: false,
+  fatalRecords: false,
+  workload: { clients: 8, thinkMs: 2, readShare: 0.1, variety: 0.9 },
+};
+
 /** Rules that a stale read violates. */
 const STALE = ['linearizability', 'session order', 'WATCH', 'monotonic reads', 'real time'];
 
@@ -537,6 +545,21 @@ export const SEEDED_BUGS: readonly SeededBug[] = [
       workload: { clients: 4, thinkMs: 20, readShare: 0.1 },
     },
     rules: LOST_DATA,
+  },
+  // --- pops for clients that have left
+  {
+    name: 'an element that was popped for a closed connection is dropped',
+    edits: [
+      E(UNCLAIMED_POPS, 'if (session === undefined || session.closing) return true;', 'if (!session) return false;'),
+    ],
+    options: WORKERS_LEAVE,
+    rules: ['liveness'],
+  },
+  {
+    name: 'every node puts an element back',
+    edits: [E(UNCLAIMED_POPS, 'if (!engine.sink.isForOwnClient) return false;', '')],
+    options: WORKERS_LEAVE,
+    rules: ['doubled'],
   },
   // --- records that end the processes that apply them
   {

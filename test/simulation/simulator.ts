@@ -365,6 +365,7 @@ export class Simulator {
       counts: {
         ...this.history.counts,
         ...this.history.once.counts,
+        ...this.history.putBacks.counts,
         ...this.faults.counts,
         leaders: this.checker.leadersElected,
         'paused entries': this.pausedEntries,
@@ -474,6 +475,7 @@ export class Simulator {
     );
     this.#await('changes of members are over, and everybody votes', HEAL_LIMIT_MS, () => this.members.settled);
     this.#everyNodeServes();
+    this.#await('elements that no client got are back', HEAL_LIMIT_MS, () => this.history.putBacks.isSettled);
     this.#await('the consumer has read all changes', HEAL_LIMIT_MS, () => this.consumer.hasCaughtUp());
     this.#await('no snapshot is wanted to free a disk', HEAL_LIMIT_MS, () => this.filling.isCalm);
     this.#await('all nodes have applied everything', HEAL_LIMIT_MS, () =>

@@ -36,6 +36,9 @@ export interface WorkloadProfile {
 }
 
 const PATIENCE_MS = 6000;
+/** Chance that a client in BLPOP leaves just after sending it, and again whenever another client sends a push. */
+const LEAVE_CHANCE = 0.15;
+const LEAVE_MS_MAX = 3;
 
 export function encodeCommand(words: readonly string[]): string {
   return `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join('')}`;
@@ -60,6 +63,8 @@ export class SimSocket implements ClientSocket {
   readonly bufferedBytes = 0;
   readonly sendingBytes = 0;
   closing = false;
+  /** Output that the socket took while it was open, as latin1; undefined: it is not kept. */
+  output: string | undefined;
   #lastArrivalMs = 0;
   readonly #client: SocketPeer;
   readonly #life: Life;
@@ -78,7 +83,9 @@ export class SimSocket implements ClientSocket {
     const client = this.#client;
     const bytes = new Uint8Array(Buffer.concat(buffers));
     this.#life.engineThread.post(0.05, done);
-    if (!this.closing) this.#toClient(() => client.received(this, bytes));
+    if (this.closing) return;
+    if (this.output !== undefined) this.output += Buffer.from(bytes).toString('latin1');
+    this.#toClient(() => client.received(this, bytes));
   }
 
   pause(): void {}
@@ -220,6 +227,20 @@ export class Client {
     this.lost(socket);
   }
 
+  /** Perhaps leaves in a moment, if this client is in BLPOP. Its node sees a reset, or the end of the input. */
+  maybeLeave(): void {
+    const [socket, life] = [this.#socket, this.#life];
+    if (this.#waiting.at(-1)?.commands[0]![0] !== 'BLPOP' || !this.#prng.chance(LEAVE_CHANCE)) return;
+    this.scheduler.after(this.#prng.unit() * LEAVE_MS_MAX, () => {
+      if (socket === undefined || life === undefined || this.#socket !== socket) return;
+      if (this.#prng.chance(0.3)) return this.close();
+      life.engineThread.postAt(Math.max(this.#lastPartMs, this.scheduler.nowMs) + this.delayMs(), () => {
+        if (!socket.closing) life.server.ended(socket);
+      });
+      this.lost(socket);
+    });
+  }
+
   // --- sending
 
   #turn(): void {
@@ -267,11 +288,8 @@ export class Client {
       return;
     }
     if (this.#prng.chance(profile.variety / 4)) {
-      this.#send([
-        this.#prng.chance(0.6)
-          ? this.#invoke('write', [this.#commands.wait()])
-          : this.#invoke('other', [this.workload.sim.history.news(this.#session!)]),
-      ]);
+      if (this.#prng.chance(0.6)) this.#pop();
+      else this.#send([this.#invoke('other', [this.workload.sim.history.news(this.#session!)])]);
       return;
     }
     const count = 1 + this.#prng.below(profile.pipelineMax);
@@ -283,6 +301,20 @@ export class Client {
       (isRead && !profile.interleave ? reads : drawn).push(make);
     }
     this.#send([...drawn, ...reads].flatMap((make) => make()));
+  }
+
+  #pop(): void {
+    const [socket, life] = [this.#socket!, this.#life!];
+    const { takeovers } = life.engine;
+    const operation = this.#invoke('write', [this.#commands.wait()]);
+    socket.output ??= '';
+    this.workload.sim.history.putBacks.sent(operation, (element) => {
+      const wasSent = socket.output!.includes(encodeCommand([operation.commands[0]![1]!, element]));
+      const hasEnded = life.node.life !== life || life.stopping;
+      return wasSent || hasEnded || life.engine.takeovers !== takeovers || life.doubtsPutBack;
+    });
+    this.#send([operation]);
+    this.maybeLeave();
   }
 
   #operation(isRead: boolean): Operation[] {
@@ -337,6 +369,8 @@ export class Client {
       .concat(unanswered);
     this.#waiting.push(...operations);
     this.#sent += operations.length;
+    if (operations.some(({ commands }) => commands[0]![0] === 'RPUSH'))
+      for (const client of this.workload.clients) client.maybeLeave();
     this.workload.sim.trace(
       `c${this.#id} → n${this.#life!.node.id} ${operations
         .map((o) => `#${o.id} ${o.commands.map((c) => c.join(' ')).join(';')}`)

@@ -10,7 +10,7 @@ import {
   timeoutError,
   waitFor,
 } from '../blocking.ts';
-import type { CommandContext } from '../context.ts';
+import type { CommandContext, PutBackCommand } from '../context.ts';
 import { eventByEnd, eventThenDel, lmoveEvents, rpoplpushEvents } from '../effects/events.ts';
 import { byHandler } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
@@ -19,9 +19,11 @@ import { moveElement, parseMultiPop, popSome } from './commands.ts';
 import { asLmove, asRpoplpush } from './propagation.ts';
 import { endAt, popElements } from './values.ts';
 
+const pushAt = (atHead: boolean): PutBackCommand => (atHead ? 'LPUSH' : 'RPUSH');
+
 function handlePop(context: CommandContext, atHead: boolean): void {
-  const { args, reply } = context;
-  popOrWait(context, ValueType.list, (i, key) => {
+  popOrWait(context, ValueType.list, pushAt(atHead), (i, key) => {
+    const { args, reply } = context;
     reply.array(2);
     reply.bulk(args.bytes, args.start(i), args.end(i));
     popElements(context, key, atHead, 1);
@@ -96,7 +98,8 @@ export const blockingListCommands: readonly CommandSpec[] = [
     validate: (args) => multiPopError(args, parseMultiPop),
     propagates: byHandler,
     events: eventThenDel('l', eventByEnd(2, 'LEFT', 'lpop', 'rpop')),
-    handler: (context) => multiPopOrWait(context, ValueType.list, parseMultiPop, popSome),
+    handler: (context) =>
+      multiPopOrWait(context, ValueType.list, parseMultiPop, ({ atHead }) => pushAt(atHead), popSome),
   }),
   command('brpoplpush', {
     usage: 'source:key destination:key timeout:double',

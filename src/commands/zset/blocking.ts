@@ -8,8 +8,8 @@ import { family, type CommandSpec } from '../spec.ts';
 import { parseMultiPop, popMembers, popSome } from './commands.ts';
 
 function handlePop(context: CommandContext, fromMax: boolean): void {
-  const { args, reply } = context;
-  popOrWait(context, ValueType.zset, (i, key) => {
+  popOrWait(context, ValueType.zset, 'ZADD', (i, key) => {
+    const { args, reply } = context;
     reply.array(3);
     reply.bulk(args.bytes, args.start(i), args.end(i));
     popMembers(context, i, key, fromMax, 1, false);
@@ -60,6 +60,6 @@ export const blockingZsetCommands: readonly CommandSpec[] = [
     validate: (args) => multiPopError(args, parseMultiPop),
     propagates: byHandler,
     events: eventThenDel('z', eventByEnd(2, 'MIN', 'zpopmin', 'zpopmax')),
-    handler: (context) => multiPopOrWait(context, ValueType.zset, parseMultiPop, popSome),
+    handler: (context) => multiPopOrWait(context, ValueType.zset, parseMultiPop, () => 'ZADD', popSome),
   }),
 ];

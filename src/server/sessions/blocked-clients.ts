@@ -9,6 +9,7 @@ import type { WaitingSession } from '../../engine/machine/waiters.ts';
 import type { ServerHost } from '../host.ts';
 import { BlockedReads } from './blocked-reads.ts';
 import type { Blocked, SessionView } from './session-view.ts';
+import { UnclaimedPops } from './unclaimed-pops.ts';
 
 type Host = Pick<
   ServerHost,
@@ -19,6 +20,7 @@ type Host = Pick<
   | 'guard'
   | 'keyspace'
   | 'local'
+  | 'log'
   | 'monotonicMs'
   | 'options'
   | 'resumeSoon'
@@ -44,6 +46,7 @@ export class BlockedClients {
   readonly #server: Host;
   /** Blocked reads, which the machine doesn't know. */
   readonly reads: BlockedReads;
+  readonly unclaimed: UnclaimedPops;
   readonly #slots = new Map<number, Slot>();
   /** Callbacks waiting to know whether a client is blocked. */
   readonly #unsettled: { readonly session: SessionView | undefined; readonly then: () => void }[] = [];
@@ -55,6 +58,7 @@ export class BlockedClients {
   constructor(server: Host) {
     this.#server = server;
     this.reads = new BlockedReads(server);
+    this.unclaimed = new UnclaimedPops(server);
   }
 
   get size(): number {
@@ -204,6 +208,7 @@ export class BlockedClients {
 
   cron(nowMs: number): void {
     if (nowMs - this.#comparedMs >= COMPARE_MS) this.compare(nowMs);
+    this.unclaimed.cron();
   }
 
   /** Ends waits that only this node or only the machine knows. */

@@ -11,6 +11,7 @@
 // - A session's replies never go back in the log.
 // - An EXEC that ran saw what its WATCH saw.
 // - No client stays blocked on a list that has an element.
+// - A popped element reaches one client at most. If its client is gone, it goes back (put-backs.ts).
 // - A client's messages arrive once and in order, and a receiver then reads what was written before them.
 import { must } from '../../../src/base/assert.ts';
 import { EntryKind, entryKind, entryRecordCount } from '../../../src/base/entry.ts';
@@ -28,6 +29,7 @@ import { CHANNEL } from '../commands.ts';
 import { Violation } from '../trace.ts';
 import { Model, type Plain } from './model.ts';
 import { ONCE_KEY, OnceChecker } from './once.ts';
+import { PutBackChecker } from './put-backs.ts';
 
 export interface SessionHistory {
   /** `node:boot:session`, as records name it. */
@@ -87,6 +89,7 @@ const VERSION_TOO_LOW = 'needs machine version';
 export class History implements ApplySink {
   readonly model = new Model();
   readonly once = new OnceChecker(this.model);
+  readonly putBacks = new PutBackChecker(this.model);
   readonly #machine: Machine;
   readonly #writer = new ReplyWriter();
   readonly #args = new Args();
@@ -244,6 +247,7 @@ export class History implements ApplySink {
       operation.expected = reply;
       if (!Array.isArray(reply)) continue;
       this.counts.served++;
+      this.putBacks.popped(operation, reply);
       this.#same(this.model.run(operation.commands[0]!), reply, operation.commands[0]!);
     }
     for (const [origin, { commands }] of this.#waiting) {
@@ -275,8 +279,8 @@ export class History implements ApplySink {
   #record(record: RecordView, reply: Plain | undefined): void {
     switch (record.kind) {
       case RecordKind.command:
-        // A record of session 0 publishes a snapshot, which changes nothing that clients see.
         if (record.session !== 0) this.#command(record, reply!);
+        else this.putBacks.ownCommand(record, this.#words(record.bytes, record.payload, record.end).words, reply!);
         return;
       case RecordKind.exec:
         this.#exec(record, reply!);
@@ -287,14 +291,25 @@ export class History implements ApplySink {
       case RecordKind.evict:
         this.#evict(record);
         return;
+      case RecordKind.unblock:
+        this.#endLost();
+        return;
       case RecordKind.setting:
       case RecordKind.checkpoint:
-      case RecordKind.unblock:
         return;
       case RecordKind.refused:
         this.counts.dropped++;
         return;
     }
+  }
+
+  /** Forgets the waits that have ended without a reply. */
+  #endLost(): void {
+    const known = new Set([
+      ...Array.from(this.#machine.waiters, originOf),
+      ...this.#reported.map(({ origin }) => origin),
+    ]);
+    for (const origin of this.#waiting.keys()) if (!known.has(origin)) this.#waiting.delete(origin);
   }
 
   #command(record: RecordView, reply: Plain): void {
@@ -306,7 +321,8 @@ export class History implements ApplySink {
     if (record.hasId)
       this.once.applied(latin1(record.bytes, record.idStart, record.payload), words, reply, retentionMs);
     else if (!isRefused) this.#same(this.model.run(words), reply, words);
-    this.#found(record, payload, reply);
+    const operation = this.#found(record, payload, reply);
+    if (words[0] === 'BLPOP' && Array.isArray(reply)) this.putBacks.popped(operation, reply);
   }
 
   #exec(record: RecordView, reply: Plain): void {
@@ -411,6 +427,7 @@ export class History implements ApplySink {
   complete(operation: Operation, reply: Plain, nowMs: number): void {
     operation.completedMs = nowMs;
     operation.reply = reply;
+    if (operation.commands[0]![0] === 'BLPOP') this.putBacks.answered(operation, reply);
     const isError = typeof reply === 'string' && reply.startsWith('-');
     switch (operation.kind) {
       case 'other':

@@ -121,6 +121,12 @@ export class Model {
     return comma < 0 ? value : value.slice(0, comma);
   }
 
+  /** Puts an element back at the head of a list. */
+  putBack(key: string, element: string): void {
+    const value = this.valueNow(key);
+    this.#put(key, value === null ? element : `${element},${value}`, -1);
+  }
+
   #script([, script, , first = '', second = '', third = '']: readonly string[]): Plain | undefined {
     if (script === SCRIPTS.add) return this.#add(first, Number(second));
     if (script !== SCRIPTS.move) return undefined;

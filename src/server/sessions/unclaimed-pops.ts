@@ -1,0 +1,166 @@
+// Puts elements back that a blocking pop has taken for a client that is gone. A wait ends only when its end is
+// committed, so a pop can be applied after its client has left.
+//
+// The elements return by a script in a record of the node's own. Every machine version can apply that, and it passes
+// the rights and the memory limit, as the elements were there a moment ago. Shards and standbys judge it as any write.
+//
+// What must hold: no element is doubled.
+// - Only the process that has the connection puts elements back, and only those that it diverts from the reply while
+//   the pop is applied. So the client never gets a byte of them.
+// - A record is sent again only after an error which says that it was not applied.
+import { MiB } from '../../base/limits.ts';
+import type { CommandContext, PutBackCommand } from '../../commands/context.ts';
+import { RecordKind } from '../../engine/machine/record-codec.ts';
+import { commandFrame } from '../../resp/frame.ts';
+import { GuardedReply } from '../../resp/guarded-reply.ts';
+import { NullReply } from '../../resp/null-reply.ts';
+import type { Handle } from '../../store/keyspace/database.ts';
+import type { ServerHost } from '../host.ts';
+import { shownText } from '../info/auditor.ts';
+
+type Host = Pick<ServerHost, 'engine' | 'log' | 'sessions'>;
+
+/**
+ * ARGV: the key's deadline before the pop, or -1; a PutBackCommand; its arguments. A key that still exists
+ * keeps its own TTL, and a member that was added again keeps its new score.
+ */
+export const PUT_BACK_SCRIPT = `#!lua flags=allow-oom
+local isNew = redis.call('EXISTS', KEYS[1]) == 0
+if ARGV[2] == 'ZADD' then redis.call('ZADD', KEYS[1], 'NX', unpack(ARGV, 3))
+else redis.call(ARGV[2], KEYS[1], unpack(ARGV, 3)) end
+if isNew and ARGV[1] ~= '-1' then redis.call('PEXPIREAT', KEYS[1], ARGV[1]) end`;
+
+/** Size at which a record takes no further element. */
+const RECORD_ELEMENTS_MAX = 1000;
+const RECORD_FULL_BYTES = 1 * MiB;
+/** Errors of a record that was not applied, and may be later. */
+const PASSING = /^(?:CLUSTERDOWN|MISCONF) /;
+
+/** Record that puts elements back. */
+interface PutBack {
+  readonly db: number;
+  readonly key: Uint8Array;
+  readonly elements: number;
+  readonly command: Uint8Array;
+}
+
+/** Reads the reply of a pop: the key, then each element, with its score if it has one. */
+class PoppedElements extends NullReply {
+  readonly #db: number;
+  readonly #head: readonly [deadlineMs: number, by: PutBackCommand];
+  readonly #records: PutBack[];
+  #key: Uint8Array | undefined;
+  /** Elements that are in no record yet, each behind its score if it has one. */
+  #elements: (Uint8Array | string)[][] = [];
+  #bytes = 0;
+
+  constructor(db: number, deadlineMs: number, by: PutBackCommand, records: PutBack[]) {
+    super();
+    this.#db = db;
+    this.#head = [deadlineMs, by];
+    this.#records = records;
+  }
+
+  override bulk(bytes: Uint8Array, start: number, end: number): void {
+    const copy = Buffer.from(bytes.subarray(start, end));
+    if (this.#key === undefined) {
+      this.#key = copy;
+      return;
+    }
+    if (this.#elements.length >= RECORD_ELEMENTS_MAX || this.#bytes >= RECORD_FULL_BYTES) this.closeRecord();
+    this.#elements.push([copy]);
+    this.#bytes += copy.length;
+  }
+
+  override double(score: number): void {
+    this.#elements.at(-1)!.unshift(String(score).replace('Infinity', 'inf'));
+  }
+
+  closeRecord(): void {
+    const key = this.#key;
+    const elements = this.#elements;
+    if (key === undefined || elements.length === 0) return;
+    this.#elements = [];
+    this.#bytes = 0;
+    const command = commandFrame(['EVAL', PUT_BACK_SCRIPT, 1, key, ...this.#head, ...elements.reverse().flat()]);
+    this.#records.push({ db: this.#db, key, elements: elements.length, command });
+  }
+}
+
+export class UnclaimedPops {
+  readonly #server: Host;
+  /** Records to send, in the order of their pops. */
+  readonly #due: PutBack[] = [];
+  /** Records that were refused, to be sent again at the next tick. */
+  readonly #refused: PutBack[] = [];
+
+  constructor(server: Host) {
+    this.#server = server;
+  }
+
+  /** Runs a blocking pop inside apply, and keeps its elements if its client is this node's and has left. */
+  run(context: CommandContext, key: Handle, by: PutBackCommand, pop: () => void): void {
+    if (!this.#isUnclaimed(context)) return pop();
+    const { db, keyspace, reply } = context;
+    const popped = new PoppedElements(db.number, keyspace.expiryMs(key), by, this.#due);
+    const failed = (thrown: unknown): void =>
+      this.#server.log.error({ error: String(thrown) }, 'popped elements cannot be kept, and are lost');
+    context.reply = new GuardedReply(failed).guard(popped);
+    try {
+      pop();
+    } finally {
+      context.reply = reply;
+    }
+    try {
+      popped.closeRecord();
+    } catch (thrown) {
+      failed(thrown);
+    }
+  }
+
+  /** The end of a client's input looks the same whether it has closed its connection or still reads: it counts as gone. */
+  #isUnclaimed({ sessionId }: CommandContext): boolean {
+    const { engine, sessions } = this.#server;
+    if (!engine.sink.isForOwnClient) return false;
+    const session = sessions.get(sessionId);
+    if (session === undefined || session.closing) return true;
+    if (!session.inputHasEnded && !session.socket.closing) return false;
+    session.hangUp();
+    return true;
+  }
+
+  /** Logs the records that are due. The last pop is undone first, which restores a list's order. Runs outside apply. */
+  send(): void {
+    for (let record = this.#due.pop(); record !== undefined; record = this.#due.pop()) this.#submit(record);
+  }
+
+  #submit(record: PutBack): void {
+    const { command, db } = record;
+    this.#server.engine.submitInternal(
+      RecordKind.command,
+      db,
+      (builder) => builder.put(command, 0, command.length),
+      (error) => {
+        if (error === undefined) return;
+        if (PASSING.test(error)) this.#refused.push(record);
+        else this.#report(record, error);
+      },
+    );
+  }
+
+  cron(): void {
+    for (const record of this.#refused.splice(0)) this.#submit(record);
+  }
+
+  stop(): void {
+    for (const records of [this.#due, this.#refused])
+      for (const record of records.splice(0)) this.#report(record, 'this node is stopping');
+  }
+
+  #report({ db, elements, key }: PutBack, reason: string): void {
+    this.#server.log.warn(
+      { db, key: shownText(Buffer.from(key).toString('latin1')), elements, reason },
+      'elements that were popped for a closed connection may be lost',
+    );
+  }
+}

@@ -1,0 +1,61 @@
+// Checks what becomes of the elements that BLPOP takes for clients who have left.
+//
+// Rules:
+// - An element goes back once at most, by the process that had the connection, and never if its client gets it.
+// - An element that was not written to an open socket goes back, unless its node could not see to that.
+import type { Origin } from '../../../src/engine/machine/record-codec.ts';
+import { PUT_BACK_SCRIPT } from '../../../src/server/sessions/unclaimed-pops.ts';
+import { Violation } from '../trace.ts';
+import type { Model, Plain } from './model.ts';
+
+/** A client's BLPOP. */
+interface Call {
+  readonly session: { readonly origin: string };
+  readonly reply: Plain | undefined;
+}
+
+export class PutBackChecker {
+  readonly #model: Model;
+  /** Elements that are out of their lists, with the call that took each. */
+  readonly #taken = new Map<string, Call>();
+  readonly #undone = new Set<Call>();
+  readonly #mayLose = new Map<Call, (element: string) => boolean>();
+  readonly counts = { 'put back': 0 };
+
+  constructor(model: Model) {
+    this.#model = model;
+  }
+
+  /** `mayLose` tells at the end of the run whether no promise covers the element. */
+  sent(call: Call, mayLose: (element: string) => boolean): void {
+    this.#mayLose.set(call, mayLose);
+  }
+
+  popped(call: Call, [, element]: readonly Plain[]): void {
+    this.#taken.set(String(element), call);
+  }
+
+  answered(call: Call, reply: Plain): void {
+    if (Array.isArray(reply) && this.#undone.has(call))
+      throw new Violation('doubled', `${call.session.origin} gets ${String(reply[1])}, which was put back`);
+  }
+
+  /** Follows a node's own command. All but the script change nothing that clients see. */
+  ownCommand({ node, boot }: Origin, words: readonly string[], reply: Plain): void {
+    const [, script, , key = '', , , element = ''] = words;
+    if (script !== PUT_BACK_SCRIPT) return;
+    if (reply !== null) throw new Violation('machine', `putting ${element} back answered ${JSON.stringify(reply)}`);
+    const call = this.#taken.get(element);
+    if (call?.session.origin.startsWith(`${node}:${boot}:`) !== true || Array.isArray(call.reply))
+      throw new Violation('doubled', `node ${node} puts ${element} back, which it does not hold`);
+    this.#taken.delete(element);
+    this.#undone.add(call);
+    this.#model.putBack(key, element);
+    this.counts['put back']++;
+  }
+
+  /** True if every element was delivered, is back, or may be lost. */
+  get isSettled(): boolean {
+    return Array.from(this.#taken).every(([element, call]) => this.#mayLose.get(call)?.(element) !== false);
+  }
+}
