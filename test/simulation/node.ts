@@ -361,7 +361,7 @@ export class Life {
       logger: {
         ...logger,
         warn: (fields, text) => {
-          this.doubtsPutBack ||= text.includes('popped') && String(fields['reason']).startsWith('UNCERTAIN ');
+          this.doubtsPutBack ||= text.includes('popped') && JSON.stringify(fields).includes('"UNCERTAIN ');
           logger.warn(fields, text);
         },
       },
@@ -451,7 +451,7 @@ export class Life {
   shutdown(): void {
     if (this.stopping) return;
     this.stopping = true;
-    if (this.#standIn !== undefined) return this.consensusThread.post(0, () => this.#standIn?.stop());
+    if (this.#standIn !== undefined) return void this.consensusThread.post(0, () => this.#standIn?.stop());
     this.engineThread.post(0, () => {
       this.server.blocked.leave();
       this.engine.gracefulStop.begin();
