@@ -18,7 +18,7 @@ export const clientIdOf = ({ node, boot }: Origin, session: number): number =>
 /** Returns the session number in a client id, which may be that of another node. */
 export const sessionOf = (clientId: number): number => clientId % SESSIONS;
 
-/** Returns the first free number after `last`, which is undefined for a boot's first connection. 0 is the node's own. */
+/** Returns the first free number after `last`, which is undefined at first. 0 is the node's own. */
 export function nextSession({ boot }: Origin, last: number | undefined, open: ReadonlyMap<number, unknown>): number {
   let session = last ?? boot >>> BOOT_BITS;
   do session = (session % (SESSIONS - 1)) + 1;

@@ -118,7 +118,7 @@ export class UnclaimedPops {
     }
   }
 
-  /** The end of a client's input looks the same whether it has closed its connection or still reads: it counts as gone. */
+  /** Counts a client whose input has ended as gone: the node cannot tell whether it still reads. */
   #isUnclaimed({ sessionId }: CommandContext): boolean {
     const { engine, sessions } = this.#server;
     if (!engine.sink.isForOwnClient) return false;
