@@ -55,6 +55,7 @@ import { ScriptCeiling } from './script-ceiling.ts';
 import { ActiveList, type ApplyObserver, type CommandCheck, type OtherProtocol, type Service } from './service.ts';
 import { Accounts } from './sessions/accounts.ts';
 import { BlockedClients } from './sessions/blocked-clients.ts';
+import { nextSession } from './sessions/client-ids.ts';
 import { ClientList } from './sessions/client-list.ts';
 import { ClientMemory, OUTPUT_ALLOWANCE_BYTES } from './sessions/client-memory.ts';
 import { ClientPause } from './sessions/client-pause.ts';
@@ -126,7 +127,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   readonly watching: CommandWatch;
   readonly effects: EffectStream;
   readonly replicas: Replicas;
-  #nextSession = 1;
+  #lastSession: number | undefined;
   /** Writer for the reply of the record being applied, and its client. */
   readonly #reply = new GuardedReply((thrown) => this.failed(this.#answered!, thrown));
   #answered: Session | undefined;
@@ -250,6 +251,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
 
   stop(): void {
     this.#stopped = true;
+    this.blocked.unclaimed.stop();
     for (const service of this.services) service.stop?.();
   }
 
@@ -257,7 +259,8 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
 
   connected(socket: ClientSocket): void {
     if (!this.#admission.admits(socket)) return;
-    const session = new Session(this, this.#nextSession++, socket);
+    this.#lastSession = nextSession(this.engine.origin, this.#lastSession, this.sessions);
+    const session = new Session(this, this.#lastSession, socket);
     this.#admission.entering(session);
     this.sessions.set(session.id, session);
     this.#bySocket.set(socket, session);
@@ -290,7 +293,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   failed(session: SessionView, thrown: unknown): void {
     if (session.closing) return;
     this.#silence(session);
-    const client = { client: session.socket.remoteAddr, id: session.id };
+    const client = { client: session.socket.remoteAddr, id: session.clientId };
     if (thrown instanceof ReplyTooLong)
       this.log.warn({ ...client, reason: thrown.message }, 'closing a client whose reply is too long');
     else
@@ -551,6 +554,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.accounts.judgeBlocked();
     this.blocked.reads.serve();
     this.blocked.settle();
+    this.blocked.unclaimed.send();
     if (this.#resuming.length > 0) this.inputScheduler.open();
     while (this.#resuming.length > 0) {
       const resuming = this.#resuming;

@@ -11,6 +11,7 @@
 // - A session's replies never go back in the log.
 // - An EXEC that ran saw what its WATCH saw, and nil needs a change (watch.ts). Only an aborted record may be repeated.
 // - No client stays blocked on a list that has an element.
+// - A popped element reaches one client at most. If its client is gone, it goes back (put-backs.ts).
 // - A client's messages arrive once and in order, and a receiver then reads what was written before them.
 import { must } from '../../../src/base/assert.ts';
 import { EntryKind, entryKind, entryRecordCount } from '../../../src/base/entry.ts';
@@ -31,6 +32,7 @@ import { CHANNEL } from '../commands.ts';
 import { Violation } from '../trace.ts';
 import { Model, type Plain } from './model.ts';
 import { ONCE_KEY, OnceChecker } from './once.ts';
+import { PutBackChecker } from './put-backs.ts';
 import { checkNil, checkRun, type WatchBounds } from './watch.ts';
 
 export interface SessionHistory {
@@ -96,6 +98,7 @@ const VERSION_TOO_LOW = 'needs machine version';
 export class History implements ApplySink {
   readonly model = new Model();
   readonly once = new OnceChecker(this.model);
+  readonly putBacks = new PutBackChecker(this.model);
   readonly #machine: Machine;
   readonly #writer = new ReplyWriter();
   readonly #args = new Args();
@@ -272,6 +275,7 @@ export class History implements ApplySink {
       operation.expected = reply;
       if (!Array.isArray(reply)) continue;
       this.counts.served++;
+      this.putBacks.popped(operation, reply);
       this.#same(this.model.run(operation.commands[0]!), reply, operation.commands[0]!);
     }
     for (const [origin, { commands }] of this.#waiting) {
@@ -303,8 +307,8 @@ export class History implements ApplySink {
   #record(record: RecordView, reply: Plain | undefined): void {
     switch (record.kind) {
       case RecordKind.command:
-        // A record of session 0 publishes a snapshot, which changes nothing that clients see.
         if (record.session !== 0) this.#command(record, reply!);
+        else this.putBacks.ownCommand(record, this.#words(record.bytes, record.payload, record.end).words, reply!);
         return;
       case RecordKind.exec:
         this.#exec(record, reply!);
@@ -315,14 +319,25 @@ export class History implements ApplySink {
       case RecordKind.evict:
         this.#evict(record);
         return;
+      case RecordKind.unblock:
+        this.#endLost();
+        return;
       case RecordKind.setting:
       case RecordKind.checkpoint:
-      case RecordKind.unblock:
         return;
       case RecordKind.refused:
         this.counts.dropped++;
         return;
     }
+  }
+
+  /** Forgets the waits that have ended without a reply. */
+  #endLost(): void {
+    const known = new Set([
+      ...Array.from(this.#machine.waiters, originOf),
+      ...this.#reported.map(({ origin }) => origin),
+    ]);
+    for (const origin of this.#waiting.keys()) if (!known.has(origin)) this.#waiting.delete(origin);
   }
 
   #command(record: RecordView, reply: Plain): void {
@@ -334,7 +349,8 @@ export class History implements ApplySink {
     if (record.hasId)
       this.once.applied(latin1(record.bytes, record.idStart, record.payload), words, reply, retentionMs);
     else if (!isRefused) this.#same(this.model.run(words), reply, words);
-    this.#found(record, payload, reply);
+    const operation = this.#found(record, payload, reply);
+    if (words[0] === 'BLPOP' && Array.isArray(reply)) this.putBacks.popped(operation, reply);
   }
 
   #exec(record: RecordView, reply: Plain): void {
@@ -450,6 +466,7 @@ export class History implements ApplySink {
   complete(operation: Operation, reply: Plain, nowMs: number): void {
     operation.completedMs = nowMs;
     operation.reply = reply;
+    if (operation.commands[0]![0] === 'BLPOP') this.putBacks.answered(operation, reply);
     const isError = typeof reply === 'string' && reply.startsWith('-');
     const isExec = operation.kind === 'exec' || operation.kind === 'read-exec';
     if (isExec && reply === null) return this.#stopped(operation);
