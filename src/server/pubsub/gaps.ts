@@ -9,6 +9,7 @@
 // - A client may subscribe on a node without a leader. It is closed at the end of the next period, if that lasts.
 import type { MemberVersion } from '../../base/interfaces/link.ts';
 import type { ServerHost } from '../host.ts';
+import { sessionOf } from '../sessions/client-ids.ts';
 import type { SessionView } from '../sessions/session-view.ts';
 
 type Host = Pick<
@@ -77,7 +78,7 @@ export class Gaps {
     this.#leaderlessMs = 0;
     const caching = Array.from(sessions.values()).flatMap((session) => {
       const redirect = tracking.of(session)?.redirect;
-      return redirect === undefined ? [] : [session, sessions.get(redirect) ?? session];
+      return redirect === undefined ? [] : [session, sessions.get(sessionOf(redirect)) ?? session];
     });
     this.#close([...this.#subscribers, ...caching], 'this node gets no entries from a leader');
   }
@@ -104,9 +105,9 @@ export class Gaps {
   #close(chosen: readonly SessionView[], reason: string): void {
     const server = this.#server;
     const { pubsub, sessions, tracking } = server;
-    const ids = new Set(chosen.map(({ id }) => id));
+    const ids = new Set(chosen.map(({ clientId }) => clientId));
     const closed = Array.from(sessions.values()).filter(
-      (session) => !session.closing && (ids.has(session.id) || ids.has(tracking.of(session)?.redirect ?? 0)),
+      (session) => !session.closing && (ids.has(session.clientId) || ids.has(tracking.of(session)?.redirect ?? 0)),
     );
     if (closed.length === 0) return;
     for (const session of closed) {
