@@ -1,4 +1,4 @@
-// Redis 8, Valkey 9, redis-py 7, helm and actionlint, which tests and benches run. Debian has none of them, so they
+// Redis 8, Valkey 9, redis-py 7, arq, helm and actionlint, which tests and benches run. Debian has none of them, so they
 // come from conda-forge where micromamba is installed. A test that misses one says that it was skipped.
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
@@ -15,6 +15,8 @@ export const VALKEY_9 = newerServer('valkey-server', '9.1.0');
 const redisPy = newerServer('redis-py', '7.4.0');
 /** Pure Python, installed without an interpreter: put `prefix` into PYTHONPATH. */
 export const REDIS_PY_7 = { ...redisPy, program: path.join(redisPy.prefix, 'redis', '__init__.py') };
+/** arq comes with a Python of its own, and does not start on Python 3.14. */
+export const ARQ = { ...newerServer('arq', '0.26.1'), beside: ['python=3.13'] };
 const helm = newerServer('kubernetes-helm', '4.2.0');
 export const HELM = { ...helm, program: path.join(helm.prefix, 'bin', 'helm') };
 export const ACTIONLINT = newerServer('actionlint', '1.7.12');
@@ -27,12 +29,13 @@ export function whyMissing({ name, version, program }) {
 export function ensureNewerServers(servers = [REDIS_8, VALKEY_9, HELM, ACTIONLINT]) {
   for (const server of servers) {
     if (whyMissing(server) === undefined) continue;
-    const { name, version, prefix } = server;
+    const { name, version, prefix, beside = [] } = server;
     console.error(`holdfast: installing ${name} ${version} from conda-forge into ${prefix}`);
     const alone = server === REDIS_PY_7 ? ['--no-deps'] : [];
+    const packages = [`${name}=${version}`, ...beside];
     const { error, stderr } = spawnSync(
       'micromamba',
-      ['create', '--yes', '--quiet', ...alone, '--prefix', prefix, '--channel', 'conda-forge', `${name}=${version}`],
+      ['create', '--yes', '--quiet', ...alone, '--prefix', prefix, '--channel', 'conda-forge', ...packages],
       { encoding: 'utf8' },
     );
     if (whyMissing(server) !== undefined)

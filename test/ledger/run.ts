@@ -1,0 +1,163 @@
+// A run of the ledger: one library on one side, with one fault or none. Its directory gets the ledger, each process's
+// output, and jobs.txt with the history of each job that was not simply done. The servers' data stay if the run fails.
+import fs from 'node:fs';
+import path from 'node:path';
+import { removeWhole } from '../../src/platform/remove-whole.ts';
+import { RespClient } from '../e2e/lib/resp.ts';
+import { pause } from '../e2e/lib/until.ts';
+import { Crew } from './crew.ts';
+import { entryLine, Ledger } from './entries.ts';
+import { FAULTS } from './faults.ts';
+import { type Job, makeJobs } from './jobs.ts';
+import type { Library } from './libraries.ts';
+import type { FaultName, SideName, Sizes } from './options.ts';
+import { dataDirOf, demandAlive, makeSide, type Side } from './sides.ts';
+import { Backlog, storedJobs } from './stored.ts';
+import { type Evidence, judge, type Verdict } from './verdict.ts';
+
+const POLL_MS = 100;
+const AUDIT_EVERY_MS = 2000;
+/** Longest wait for progress while jobs wait. Bull and BullMQ take up to 90 s to find a stalled job. */
+const QUIET_MS_MAX = 180_000;
+/** Wait before a job that is in no queue is given up: a worker may still have it in its memory. */
+const SETTLE_MS = 30_000;
+/** Share of the remaining jobs that is offered at each poll during a fault. So jobs flow however long the fault lasts. */
+const FLOW_SHARE = 1 / 1200;
+
+export interface Plan {
+  readonly library: Library;
+  readonly side: SideName;
+  readonly fault: FaultName;
+  readonly sizes: Sizes;
+}
+
+class Run {
+  readonly #plan: Plan;
+  readonly #side: Side;
+  readonly #ledger: Ledger;
+  readonly #crew: Crew;
+  readonly #jobs: readonly Job[];
+  /** Number of jobs that were handed to the producers. */
+  #offered = 0;
+
+  constructor(plan: Plan, side: Side, ledger: Ledger) {
+    this.#plan = plan;
+    this.#side = side;
+    this.#ledger = ledger;
+    const ports = side.servers.map(({ port }) => port);
+    this.#crew = new Crew(plan.library, ledger, ports);
+    this.#jobs = makeJobs(plan.sizes.jobs);
+  }
+
+  async gather(): Promise<Evidence> {
+    const { library, fault, sizes } = this.#plan;
+    const { ready, entries } = this.#ledger;
+    await this.#side.start();
+    await this.#crew.seed();
+    const backlog = await this.#withClient((client) => Backlog.fill(client, library, sizes.backlog));
+    try {
+      // The backlog's time does not count as a time without progress.
+      this.#ledger.resetQuiet();
+      this.#crew.start(sizes.producers, sizes.workers);
+      if (!(await this.#until(() => ready.size === sizes.workers)))
+        throw new Error(`only ${ready.size} of ${sizes.workers} workers have started`);
+      if (fault !== 'none') await this.#strike(fault);
+      this.#offerUpTo(sizes.jobs);
+      await this.#drain();
+    } finally {
+      await this.#crew.end();
+    }
+    const stored = await this.#withClient((client) => storedJobs(client, library));
+    const backlogMissing = await this.#withClient((client) => backlog.countMissing(client));
+    this.#ledger.read();
+    return { jobs: this.#jobs, entries, stored, backlogMissing, workers: sizes.workers, pops: library.pops };
+  }
+
+  async #withClient<T>(use: (client: RespClient) => Promise<T>): Promise<T> {
+    const client = await RespClient.connect((await this.#side.leader()).port);
+    return use(client).finally(() => client.close());
+  }
+
+  #offerUpTo(count: number): void {
+    this.#crew.offer(this.#jobs.slice(this.#offered, count));
+    this.#offered = count;
+  }
+
+  /** Follows the ledger until the condition holds. Returns false if the run makes no progress instead. */
+  async #until(condition: () => boolean | Promise<boolean>): Promise<boolean> {
+    for (;;) {
+      demandAlive(this.#side.servers);
+      this.#crew.supervise();
+      this.#ledger.read();
+      if (await condition()) return true;
+      if (this.#ledger.quietMs > QUIET_MS_MAX) return false;
+      await pause(POLL_MS);
+    }
+  }
+
+  /**
+   * Lets the workers catch up with a third of the jobs, and runs the fault while further jobs flow. The fault then meets
+   * busy workers and blocked ones, and jobs that are delayed or wait for a retry.
+   */
+  async #strike(fault: Exclude<FaultName, 'none'>): Promise<void> {
+    const ledger = this.#ledger;
+    const { length } = this.#jobs;
+    const third = Math.ceil(length / 3);
+    this.#offerUpTo(third);
+    const prompt = this.#jobs.slice(0, third).filter(({ isDelayed, failsOnce }) => !isDelayed && !failsOnce);
+    await this.#until(() => prompt.filter(({ name }) => ledger.done.has(name)).length >= 0.9 * prompt.length);
+    let left = length - third;
+    const flow = setInterval(() => {
+      left *= 1 - FLOW_SHARE;
+      this.#offerUpTo(length - Math.floor(left));
+    }, POLL_MS);
+    try {
+      await this.#until(() => ledger.acknowledged.size > third);
+      ledger.note('ledger', 'fault', fault);
+      await FAULTS[fault]({ side: this.#side, ledger, onWhole: () => this.#crew.supervise() });
+    } finally {
+      clearInterval(flow);
+    }
+  }
+
+  /** Waits until more time would not change the verdict. */
+  async #drain(): Promise<void> {
+    const { library, fault } = this.#plan;
+    const ledger = this.#ledger;
+    await this.#until(async () => {
+      if (ledger.acknowledged.size < this.#jobs.length) return false;
+      const isDone = this.#jobs.every(({ name }) => ledger.done.has(name));
+      if (isDone && fault !== 'none') return true;
+      if (!isDone && ledger.quietMs < SETTLE_MS) return false;
+      const stored = await this.#withClient((client) => storedJobs(client, library));
+      const isOver = stored.every(({ name, isParked }) => fault !== 'none' && (isParked || ledger.done.has(name)));
+      if (!isOver) await pause(AUDIT_EVERY_MS);
+      return isOver;
+    });
+  }
+}
+
+function describeJobs({ entries, stored }: Evidence, { fates }: Verdict): string {
+  const texts = new Map<string, string>();
+  for (const [fate, names] of Object.entries(fates))
+    if (fate !== 'done') for (const name of names) texts.set(name, `${texts.get(name) ?? `${name}:`} ${fate}`);
+  const append = (name: string, line: string): void => {
+    if (texts.has(name)) texts.set(name, `${texts.get(name)}\n  ${line}`);
+  };
+  for (const entry of entries) append(entry.job, entryLine(entry));
+  for (const { name, key } of stored) append(name, `at the end in ${JSON.stringify(key)}`);
+  const course = entries.filter(({ job, event }) => job === '-' && event !== 'ready').map(entryLine);
+  return [...course, ...texts.values(), ''].join('\n');
+}
+
+/** Runs a plan in `dir`, which must not exist. Throws if the run cannot reach a verdict. */
+export async function runPlan(plan: Plan, dir: string): Promise<Verdict> {
+  fs.mkdirSync(dir);
+  const ledger = new Ledger(path.join(dir, 'ledger.txt'));
+  const side = await makeSide(plan.side, dir);
+  const evidence = await new Run(plan, side, ledger).gather().finally(() => side.end());
+  const verdict = judge(evidence);
+  fs.writeFileSync(path.join(dir, 'jobs.txt'), describeJobs(evidence, verdict));
+  if (verdict.problems.length === 0) removeWhole(dataDirOf(dir));
+  return verdict;
+}
