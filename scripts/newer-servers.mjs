@@ -1,5 +1,5 @@
-// Redis 8, Valkey 9, redis-py 7, arq, helm and actionlint, which tests and benches run. Debian has none of them, so they
-// come from conda-forge where micromamba is installed. A test that misses one says that it was skipped.
+// Redis 8, Valkey 9, redis-py 7, Celery 5.6, arq, helm and actionlint, which tests and benches run. Debian has none of
+// them, so they come from conda-forge where micromamba is installed. A test that misses one says that it was skipped.
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';
@@ -15,8 +15,11 @@ export const VALKEY_9 = newerServer('valkey-server', '9.1.0');
 const redisPy = newerServer('redis-py', '7.4.0');
 /** Pure Python, installed without an interpreter: put `prefix` into PYTHONPATH. */
 export const REDIS_PY_7 = { ...redisPy, program: path.join(redisPy.prefix, 'redis', '__init__.py') };
-/** arq comes with a Python of its own, and does not start on Python 3.14. */
-export const ARQ = { ...newerServer('arq', '0.26.1'), beside: ['python=3.13'] };
+/** Packages that arq and Celery get in their own environments. arq does not start on Python 3.14. */
+const PYTHON_CLIENT = ['python=3.13', 'redis-py=5.3.0'];
+export const ARQ = { ...newerServer('arq', '0.26.1'), beside: PYTHON_CLIENT };
+/** The workers of Debian's Celery 5.2 can stop taking jobs after a restart of Redis (celery/celery#8030). */
+export const CELERY_5_6 = { ...newerServer('celery', '5.6.3'), beside: PYTHON_CLIENT };
 const helm = newerServer('kubernetes-helm', '4.2.0');
 export const HELM = { ...helm, program: path.join(helm.prefix, 'bin', 'helm') };
 export const ACTIONLINT = newerServer('actionlint', '1.7.12');

@@ -2,7 +2,7 @@
 // python3-redis, python3-swift (an S3 server), and libraries of other languages for test/programs. They come from
 // Debian, if this process may install packages. A test whose tool is missing reports that it was skipped.
 import { spawnSync } from 'node:child_process';
-import { ARQ, ensureNewerServers, REDIS_8, REDIS_PY_7 } from './newer-servers.mjs';
+import { ARQ, CELERY_5_6, ensureNewerServers, REDIS_8, REDIS_PY_7 } from './newer-servers.mjs';
 
 const TOOLS = [
   { name: 'redis-server', package: 'redis-server', check: ['redis-server', ['--version']] },
@@ -72,14 +72,14 @@ export function ensureTools() {
 export function ensureLibraries() {
   ensure(LIBRARIES);
   ensure(MEMCACHED);
-  ensureNewerServers([REDIS_PY_7, ARQ]);
+  ensureNewerServers([REDIS_PY_7, ARQ, CELERY_5_6]);
 }
 
 /** Installs the job queues of other languages that `npm run ledger` runs, and the redis-server beside them. */
 export function ensureJobQueues() {
-  const names = ['redis-server', 'celery', 'rq', 'python3-redis', 'sidekiq'];
+  const names = ['redis-server', 'rq', 'python3-redis', 'sidekiq'];
   ensure([...TOOLS, ...LIBRARIES].filter(({ name }) => names.includes(name)));
-  ensureNewerServers([REDIS_8, ARQ]);
+  ensureNewerServers([REDIS_8, ARQ, CELERY_5_6]);
 }
 
 /** Installs memcached without its clients. Returns whether it is there. */

@@ -1,6 +1,6 @@
 // The libraries of the ledger: how their programs start, where they keep jobs, and what they lose on Redis too.
 import path from 'node:path';
-import { ARQ } from '../../scripts/newer-servers.mjs';
+import { ARQ, CELERY_5_6 } from '../../scripts/newer-servers.mjs';
 import type { RespClient } from '../e2e/lib/resp.ts';
 import type { Pops } from './verdict.ts';
 
@@ -26,9 +26,9 @@ export interface Library {
   readonly pops?: Pops;
 }
 
-const PYTHON = '/usr/bin/python3';
 const QUEUES = ['high', 'default', 'low'];
 
+const pythonOf = ({ prefix }: { prefix: string }): string => path.join(prefix, 'bin/python');
 const waiting = (prefix: string, names: readonly string[]): Place[] => names.map((name) => ({ key: prefix + name }));
 const parked = (key: string): Place => ({ key, isParked: () => true });
 
@@ -73,14 +73,14 @@ const SIDEKIQ: Library = {
 
 /**
  * Celery takes a message by BRPOP, and then writes it to `unacked`, from where it returns after an hour. It drops a job
- * if that write fails, or the publication of a retry. When any of its connections breaks, it closes the others without
- * reading their replies, so a clean stop can lose a pop too. The backlog is a queue without workers, since workers
- * would load delayed jobs into their memory.
+ * if that write fails, or the publication of a retry. When any of its connections breaks it gives up all of them, with
+ * replies that it may not have read, so a clean stop can lose a pop too. The backlog is a queue without workers, since
+ * workers would load delayed jobs into their memory.
  */
 const CELERY: Library = {
   name: 'celery',
-  program: [PYTHON, 'celery_jobs.py'],
-  worker: (who) => [PYTHON, '-m', 'celery', '--app', 'celery_jobs', 'worker', '--hostname', `${who}@ledger`],
+  program: [pythonOf(CELERY_5_6), 'celery_jobs.py'],
+  worker: (who) => [CELERY_5_6.program, '--app', 'celery_jobs', 'worker', '--hostname', `${who}@ledger`],
   places: [...waiting('celery', ['', '\x06\x163', '\x06\x166']), parked('unacked')],
   backlogKeys: ['backlog'],
   pops: { perWorker: 1, lostWhen: ['killed', 'stopped'] },
@@ -97,7 +97,7 @@ const hasNoScheduler = async (client: RespClient, queue: string): Promise<boolea
  */
 const RQ: Library = {
   name: 'rq',
-  program: [PYTHON, 'rq_jobs.py'],
+  program: ['/usr/bin/python3', 'rq_jobs.py'],
   worker: () => ['/usr/bin/rq', 'worker', '--config', 'rq_jobs', '--with-scheduler'],
   places: QUEUES.flatMap((queue) => [
     { key: `rq:scheduled:${queue}`, isParked: (client: RespClient) => hasNoScheduler(client, queue) },
@@ -116,7 +116,7 @@ const RQ: Library = {
  */
 const ARQ_LIBRARY: Library = {
   name: 'arq',
-  program: [path.join(ARQ.prefix, 'bin/python'), 'arq_jobs.py'],
+  program: [pythonOf(ARQ), 'arq_jobs.py'],
   worker: () => [ARQ.program, 'arq_jobs.WorkerSettings'],
   places: [
     { key: 'arq:queue', isParked: async (client, id) => (await client.ask('EXISTS', `arq:in-progress:${id}`)) === 1 },
