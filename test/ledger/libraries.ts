@@ -110,6 +110,13 @@ const RQ: Library = {
   pops: { perWorker: 1, lostWhen: ['killed'] },
 };
 
+/** RQ's other worker runs jobs in its own process. The default one forks and connects for each job, which costs more. */
+const RQ_SIMPLE: Library = {
+  ...RQ,
+  name: 'rq-simple',
+  worker: (who) => [...RQ.worker(who), '--worker-class', 'rq.worker.SimpleWorker'],
+};
+
 /**
  * arq keeps a job in its queue until it is finished, and no other worker takes a begun one for 310 s. Its producer drops
  * a job if the connection breaks at EXEC. A worker exits at any error. The backlog is in the queue, and due in a day.
@@ -125,4 +132,4 @@ const ARQ_LIBRARY: Library = {
   backlogKeys: ['arq:queue'],
 };
 
-export const LIBRARIES: readonly Library[] = [BULLMQ, BULL, SIDEKIQ, CELERY, RQ, ARQ_LIBRARY];
+export const LIBRARIES: readonly Library[] = [BULLMQ, BULL, SIDEKIQ, CELERY, RQ, RQ_SIMPLE, ARQ_LIBRARY];

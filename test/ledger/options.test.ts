@@ -4,7 +4,7 @@ import { parseOptions } from './options.ts';
 
 test('the defaults are the full run', () => {
   const { libraries, ...rest } = parseOptions([]);
-  expect(libraries.map(({ name }) => name)).toEqual(['bullmq', 'bull', 'sidekiq', 'celery', 'rq', 'arq']);
+  expect(libraries.map(({ name }) => name)).toEqual(['bullmq', 'bull', 'sidekiq', 'celery', 'rq-simple', 'arq']);
   expect(rest).toMatchObject({
     sides: ['holdfast', 'redis'],
     faults: ['none', 'rolling-restart', 'killed-leader'],
@@ -17,7 +17,7 @@ test('a name that is given twice runs once', () => {
 });
 
 test.each([
-  ['--libraries bull,resque', "--libraries takes a list of bullmq, bull, sidekiq, celery, rq, arq, not 'resque'"],
+  ['--libraries bull,resque', "--libraries takes a list of bullmq, bull, sidekiq, celery, rq, rq-simple, arq, not 'resque'"],
   ['--sides=', "--sides takes a list of holdfast, redis, not ''"],
   ['--faults fire', "not 'fire'"],
   ['--jobs 1e3', "--jobs takes a whole number from 10 to 1000000, not '1e3'"],

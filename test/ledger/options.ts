@@ -28,7 +28,7 @@ export interface Options {
 const LIBRARY_NAMES = LIBRARIES.map(({ name }) => name);
 
 const OPTIONS = {
-  libraries: { type: 'string', default: LIBRARY_NAMES.join(',') },
+  libraries: { type: 'string', default: 'bullmq,bull,sidekiq,celery,rq-simple,arq' },
   sides: { type: 'string', default: SIDE_NAMES.join(',') },
   faults: { type: 'string', default: 'none,rolling-restart,killed-leader' },
   jobs: { type: 'string', default: '20000' },
@@ -43,7 +43,7 @@ export const USAGE = `npm run ledger -- [OPTION]...
 
 Runs job queues on three nodes of Holdfast and on redis-server, and checks that no job is lost.
 
-  --libraries LIST  default: ${OPTIONS.libraries.default}
+  --libraries LIST  default: ${OPTIONS.libraries.default}; there is also rq, which forks for each job
   --sides LIST      default: ${OPTIONS.sides.default}
   --faults LIST     default: ${OPTIONS.faults.default}; there is also no-majority, which lasts 30 s
   --jobs N          jobs to work off; default: ${OPTIONS.jobs.default}

@@ -7,6 +7,12 @@ import type { Command } from './libraries.ts';
 export const PROGRAMS = path.join(import.meta.dirname, '../programs/ledger');
 export const ENVIRONMENT = { ...process.env, PYTHONDONTWRITEBYTECODE: '1', PYTHONUNBUFFERED: '1' };
 
+/**
+ * Gives a program a process group of its own. `detached` would also give it a session, and Linux divides the cores
+ * among sessions: twenty workers would then leave the nodes a twentieth.
+ */
+const IN_OWN_GROUP = ['-e', 'setpgrp; exec { $ARGV[0] } @ARGV or die "$ARGV[0]: $!\\n"'];
+
 const running = new Set<Program>();
 process.on('exit', () => {
   for (const program of running) void program.kill();
@@ -18,10 +24,10 @@ export class Program {
   readonly ended: Promise<string>;
   end: string | undefined;
 
-  constructor([program, ...args]: Command, logFile: string, variables: Readonly<Record<string, string>> = {}) {
+  constructor(command: Command, logFile: string, variables: Readonly<Record<string, string>> = {}) {
     const log = fs.openSync(logFile, 'a');
     const env = { ...ENVIRONMENT, ...variables };
-    this.#child = spawn(program, args, { cwd: PROGRAMS, env, stdio: ['pipe', log, log], detached: true });
+    this.#child = spawn('perl', [...IN_OWN_GROUP, ...command], { cwd: PROGRAMS, env, stdio: ['pipe', log, log] });
     fs.closeSync(log);
     running.add(this);
     this.#child.stdin?.on('error', (error) => fs.appendFileSync(logFile, `writing to stdin: ${error.message}\n`));
@@ -45,7 +51,8 @@ export class Program {
   }
 
   kill(): Promise<string> {
-    if (this.end === undefined) this.#killGroup();
+    // The group does not exist in the first moment.
+    if (this.#child.kill('SIGKILL')) this.#killGroup();
     return this.ended;
   }
 
