@@ -18,7 +18,7 @@ export const REDIS_PY_7 = { ...redisPy, program: path.join(redisPy.prefix, 'redi
 /** Packages that arq and Celery get in their own environments. arq does not start on Python 3.14. */
 const PYTHON_CLIENT = ['python=3.13', 'redis-py=5.3.0'];
 export const ARQ = { ...newerServer('arq', '0.26.1'), beside: PYTHON_CLIENT };
-/** The workers of Debian's Celery 5.2 can stop taking jobs after a restart of Redis (celery/celery#8030). */
+/** The workers of Debian's Celery 5.2 can stop taking jobs after a restart of Redis. */
 export const CELERY_5_6 = { ...newerServer('celery', '5.6.3'), beside: PYTHON_CLIENT };
 const helm = newerServer('kubernetes-helm', '4.2.0');
 export const HELM = { ...helm, program: path.join(helm.prefix, 'bin', 'helm') };

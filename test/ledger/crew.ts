@@ -3,12 +3,13 @@
 //   LEDGER  the file to which they append their entries
 //   WHO     their name in those entries
 //   PORTS   a worker's port; or a list with the port of each producer, since all producers share one process
+//   PERIOD  the seconds whose delayed jobs fall due together
 //   SEED    the id of the job that the role `seed` stores for the backlog
 //
 // The role `produce` reads one job a line from stdin, as JSON. It offers a refused job again after a second.
 import { spawnSync } from 'node:child_process';
 import path from 'node:path';
-import { PATIENCE_MS, within } from '../e2e/lib/until.ts';
+import { within } from '../e2e/lib/until.ts';
 import type { Ledger } from './entries.ts';
 import type { Job } from './jobs.ts';
 import type { Command, Library } from './libraries.ts';
@@ -17,6 +18,7 @@ import { SEED_ID } from './stored.ts';
 
 /** A worker that exits at once would otherwise be started until the run gives up. */
 const STARTS_MAX = 4;
+const SEED_MS_MAX = 180_000;
 
 /** Returns the version of a library, or why it cannot run on this machine. */
 export function findLibrary({ program: [program, ...args] }: Library): { version: string } | { missing: string } {
@@ -40,19 +42,27 @@ export class Crew {
   readonly #library: Library;
   readonly #ledger: Ledger;
   readonly #ports: readonly number[];
+  readonly #periodSeconds: number;
   #workers: Worker[] = [];
   #producers: Program | undefined;
   #isEnding = false;
 
-  constructor(library: Library, ledger: Ledger, ports: readonly number[]) {
+  constructor(library: Library, ledger: Ledger, ports: readonly number[], periodSeconds: number) {
     this.#library = library;
     this.#ledger = ledger;
     this.#ports = ports;
+    this.#periodSeconds = periodSeconds;
   }
 
   #start(command: Command, who: string, ports: readonly number[]): Program {
     const { file } = this.#ledger;
-    const variables = { LEDGER: file, WHO: who, PORTS: ports.join(','), SEED: SEED_ID };
+    const variables = {
+      LEDGER: file,
+      WHO: who,
+      PORTS: ports.join(','),
+      PERIOD: `${this.#periodSeconds}`,
+      SEED: SEED_ID,
+    };
     return new Program(command, path.join(path.dirname(file), `${who}.log`), variables);
   }
 
@@ -62,7 +72,7 @@ export class Crew {
 
   async seed(): Promise<void> {
     const program = this.#start([...this.#library.program, 'seed'], 'seed', this.#spread(1));
-    const end = await within('the seed job to be stored', PATIENCE_MS, program.ended).finally(() => program.kill());
+    const end = await within('the seed job to be stored', SEED_MS_MAX, program.ended).finally(() => program.kill());
     if (end !== 'code 0') throw new Error(`the seed job was not stored (${end}): see seed.log`);
   }
 

@@ -5,8 +5,7 @@ import type { Ledger } from './entries.ts';
 import type { FaultName } from './options.ts';
 import { type Server, type Side, waitReady } from './sides.ts';
 
-/** A node that restarts applies its whole log again, with every script of the run. */
-const RESTART_MS_MAX = 900_000;
+const STOP_MS_MAX = 180_000;
 const LEADER_DOWN_MS = 5000;
 const NO_MAJORITY_MS = 30_000;
 
@@ -24,7 +23,7 @@ async function kill({ ledger }: Scene, servers: readonly Server[]): Promise<void
 
 async function restart({ side, ledger, onWhole }: Scene, servers: readonly Server[]): Promise<void> {
   for (const server of servers) server.start();
-  await waitReady(side.servers, RESTART_MS_MAX);
+  await waitReady(side.servers);
   for (const { name } of servers) ledger.note(name, 'restarted');
   onWhole();
 }
@@ -37,7 +36,7 @@ async function leaderFirst(side: Side): Promise<Server[]> {
 export const FAULTS: Readonly<Record<Exclude<FaultName, 'none'>, (scene: Scene) => Promise<void>>> = {
   async 'rolling-restart'(scene) {
     for (const server of await leaderFirst(scene.side)) {
-      await server.stop(RESTART_MS_MAX);
+      await server.stop(STOP_MS_MAX);
       scene.ledger.note(server.name, 'stopped');
       await restart(scene, [server]);
     }

@@ -20,3 +20,9 @@ export const makeJobs = (count: number): Job[] =>
     priority: 1 + (n % 3),
     failsOnce: n % 11 === 10,
   }));
+
+/**
+ * Returns the period whose delayed jobs fall due together. In the full run it is a minute, so that a library moves
+ * about a thousand jobs in one script or transaction, even if the producers are slow.
+ */
+export const periodSeconds = (jobs: number): number => Math.min(Math.max(Math.round(0.003 * jobs), 5), 60);

@@ -17,7 +17,10 @@ test('a name that is given twice runs once', () => {
 });
 
 test.each([
-  ['--libraries bull,resque', "--libraries takes a list of bullmq, bull, sidekiq, celery, rq, rq-simple, arq, not 'resque'"],
+  [
+    '--libraries bull,resque',
+    "--libraries takes a list of bullmq, bull, sidekiq, celery, rq, rq-simple, arq, not 'resque'",
+  ],
   ['--sides=', "--sides takes a list of holdfast, redis, not ''"],
   ['--faults fire', "not 'fire'"],
   ['--jobs 1e3', "--jobs takes a whole number from 10 to 1000000, not '1e3'"],

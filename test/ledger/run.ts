@@ -8,7 +8,7 @@ import { pause } from '../e2e/lib/until.ts';
 import { Crew } from './crew.ts';
 import { entryLine, Ledger } from './entries.ts';
 import { FAULTS } from './faults.ts';
-import { type Job, makeJobs } from './jobs.ts';
+import { type Job, makeJobs, periodSeconds } from './jobs.ts';
 import type { Library } from './libraries.ts';
 import type { FaultName, SideName, Sizes } from './options.ts';
 import { dataDirOf, demandAlive, makeSide, type Side } from './sides.ts';
@@ -19,8 +19,8 @@ const POLL_MS = 100;
 const AUDIT_EVERY_MS = 2000;
 /** Longest wait for progress while jobs wait. Bull and BullMQ take up to 90 s to find a stalled job. */
 const QUIET_MS_MAX = 180_000;
-/** Wait before a job that is in no queue is given up: a worker may still have it in its memory. */
-const SETTLE_MS = 30_000;
+/** Wait, beyond the longest delay, before a job that does not wait in the database is given up: a worker may have it. */
+const SETTLE_MS = 25_000;
 /** Share of the remaining jobs that is offered at each poll during a fault. So jobs flow however long the fault lasts. */
 const FLOW_SHARE = 1 / 1200;
 
@@ -45,7 +45,7 @@ class Run {
     this.#side = side;
     this.#ledger = ledger;
     const ports = side.servers.map(({ port }) => port);
-    this.#crew = new Crew(plan.library, ledger, ports);
+    this.#crew = new Crew(plan.library, ledger, ports, periodSeconds(plan.sizes.jobs));
     this.#jobs = makeJobs(plan.sizes.jobs);
   }
 
@@ -122,13 +122,14 @@ class Run {
 
   /** Waits until more time would not change the verdict. */
   async #drain(): Promise<void> {
-    const { library, fault } = this.#plan;
+    const { library, fault, sizes } = this.#plan;
+    const settleMs = SETTLE_MS + 1000 * periodSeconds(sizes.jobs);
     const ledger = this.#ledger;
     await this.#until(async () => {
       if (ledger.acknowledged.size < this.#jobs.length) return false;
       const isDone = this.#jobs.every(({ name }) => ledger.done.has(name));
       if (isDone && fault !== 'none') return true;
-      if (!isDone && ledger.quietMs < SETTLE_MS) return false;
+      if (!isDone && ledger.quietMs < settleMs) return false;
       const stored = await this.#withClient((client) => storedJobs(client, library));
       const isOver = stored.every(({ name, isParked }) => fault !== 'none' && (isParked || ledger.done.has(name)));
       if (!isOver) await pause(AUDIT_EVERY_MS);

@@ -6,12 +6,14 @@ import { REDIS_8, whyMissing } from '../../scripts/newer-servers.mjs';
 import { Cluster } from '../e2e/lib/cluster.ts';
 import { freePort } from '../e2e/lib/ports.ts';
 import { RespClient } from '../e2e/lib/resp.ts';
-import { PATIENCE_MS, until } from '../e2e/lib/until.ts';
+import { until } from '../e2e/lib/until.ts';
 import type { SideName } from './options.ts';
 import { Program } from './program.ts';
 
 /** Nodes share their cores with up to a hundred processes of a library, which must not cause an election. */
 const PATIENT = ['--election-timeout-ms', '3000'];
+/** A node that restarts applies its whole log again, with every script of the run. */
+const START_MS_MAX = 900_000;
 const REDIS = whyMissing(REDIS_8) === undefined ? REDIS_8.program : 'redis-server';
 
 export interface Server {
@@ -43,7 +45,11 @@ async function holdfastSide(dir: string): Promise<Side> {
   const cluster = await Cluster.make({ ownStores: true, directives: PATIENT, nodeDir });
   return {
     servers: cluster.nodes,
-    start: () => cluster.initAndStart(),
+    async start() {
+      await Promise.all(cluster.nodes.map((node) => node.init()));
+      for (const node of cluster.nodes) node.start();
+      await waitReady(cluster.nodes);
+    },
     leader: () => cluster.leader(),
     async end() {
       await cluster.dispose();
@@ -94,7 +100,8 @@ export function demandAlive(servers: readonly Server[]): void {
   if (dead !== undefined) throw new Error(`${dead.name} has exited: see ${dead.name}.log`);
 }
 
-export async function waitReady(servers: readonly Server[], timeoutMs: number): Promise<void> {
+export async function waitReady(servers: readonly Server[]): Promise<void> {
+  const timeoutMs = START_MS_MAX;
   const isOver = async (server: Server): Promise<boolean> => servers.some(({ alive }) => !alive) || server.isReady();
   for (const server of servers) await until(`${server.name} to be ready`, () => isOver(server), { timeoutMs });
   demandAlive(servers);
@@ -106,7 +113,7 @@ async function redisSide(dir: string): Promise<Side> {
     servers: [server],
     async start() {
       server.start();
-      await waitReady([server], PATIENCE_MS);
+      await waitReady([server]);
     },
     leader: () => Promise.resolve(server),
     end: () => server.kill9(),

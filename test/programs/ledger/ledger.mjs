@@ -6,6 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 const { LEDGER, WHO, PORTS = '', SEED } = process.env;
 const ports = PORTS.split(',').map(Number);
+const periodMs = 1000 * Number(process.env.PERIOD);
 export const host = '127.0.0.1';
 export const DAY_MS = 86_400_000;
 export const RETRY_MS = 1000;
@@ -18,8 +19,8 @@ export function note(event, job = '-', detail = '') {
 
 export const logError = (error) => console.error(new Date().toISOString(), oneLine(error));
 
-/** Returns a delay of 1 to 6 s, chosen so that the delayed jobs of 5 s fall due together. */
-export const delayMs = () => 6000 - (Date.now() % 5000);
+/** Returns the time until a second after the current period, so that its delayed jobs fall due together. */
+export const delayMs = () => 1000 + periodMs - (Date.now() % periodMs);
 
 export function perform({ name, failsOnce }, isFirstTry) {
   note('begun', name);

@@ -25,8 +25,9 @@ def note(event, job='-', detail=''):
 
 
 def delay_seconds():
-    """Returns a delay of 1 to 6 s, chosen so that the delayed jobs of 5 s fall due together."""
-    return 6 - time.time() % 5
+    """Returns the time until a second after the current period, so that its delayed jobs fall due together."""
+    period = int(os.environ['PERIOD'])
+    return 1 + period - time.time() % period
 
 
 def perform(name, fails):

@@ -14,8 +14,11 @@ def note(event, job = '-', detail = '')
   File.write(ENV['LEDGER'], line, mode: 'a')
 end
 
-# Returns a delay of 1 to 6 s, chosen so that the delayed jobs of 5 s fall due together.
-def delay_seconds = 6 - Time.now.to_f % 5
+# Returns the time until a second after the current period, so that its delayed jobs fall due together.
+def delay_seconds
+  period = Integer(ENV['PERIOD'])
+  1 + period - Time.now.to_f % period
+end
 
 class LedgerJob
   include Sidekiq::Worker
@@ -92,7 +95,8 @@ def produce
 end
 
 def seed(name)
-  connect(URLS[0]).push('class' => LedgerJob, 'jid' => name, 'args' => [name, false], 'at' => Time.now.to_f + DAY_SECONDS)
+  at = Time.now.to_f + DAY_SECONDS
+  connect(URLS[0]).push('class' => LedgerJob, 'jid' => name, 'args' => [name, false], 'at' => at)
 end
 
 unless Sidekiq.server?
