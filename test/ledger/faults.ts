@@ -1,5 +1,5 @@
-// The faults of the ledger. The single redis-server is its side's leader and its majority, so each fault does to it what
-// it does to the nodes that it hits.
+// The faults of the ledger. The single redis-server is its side's leader and its majority, so each fault does to it
+// what it does to the nodes that it hits.
 import { pause } from '../e2e/lib/until.ts';
 import type { Ledger } from './entries.ts';
 import type { FaultName } from './options.ts';

@@ -86,7 +86,7 @@ const CELERY: Library = {
   pops: { perWorker: 1, lostWhen: ['killed', 'stopped'] },
 };
 
-/** RQ's scheduler renews its lock to 61 s every second. It ends at any error, and workers replace it every 10 minutes. */
+/** RQ's scheduler renews its lock to 61 s every second. It ends at any error, and is replaced within 10 minutes. */
 const hasNoScheduler = async (client: RespClient, queue: string): Promise<boolean> =>
   Number(await client.ask('TTL', `rq:scheduler-lock:${queue}`)) < 50;
 
@@ -110,7 +110,7 @@ const RQ: Library = {
   pops: { perWorker: 1, lostWhen: ['killed'] },
 };
 
-/** RQ's other worker runs jobs in its own process. The default one forks and connects for each job, which costs more. */
+/** RQ's other worker runs jobs in its own process. The default one forks and connects for each job. */
 const RQ_SIMPLE: Library = {
   ...RQ,
   name: 'rq-simple',
@@ -118,8 +118,8 @@ const RQ_SIMPLE: Library = {
 };
 
 /**
- * arq keeps a job in its queue until it is finished, and no other worker takes a begun one for 310 s. Its producer drops
- * a job if the connection breaks at EXEC. A worker exits at any error. The backlog is in the queue, and due in a day.
+ * arq keeps a job in its queue until it is finished, and no other worker takes a begun one for 310 s. Its producer
+ * drops a job if the connection breaks at EXEC. A worker exits at any error. The backlog is in the queue, due in a day.
  */
 const ARQ_LIBRARY: Library = {
   name: 'arq',

@@ -23,8 +23,8 @@ const COUNTS: Readonly<Record<string, (verdict: Verdict) => number>> = {
   exits: ({ exits }) => exits.failed,
 };
 
-const LEGEND = `parked: stored, until a long timer of the library or an operator takes it. stuck: waiting, and not taken.
-*: excused, since the library does the same on Redis.`;
+const LEGEND = `parked: stored, until a long timer of the library or an operator takes it.
+stuck: waiting, and not taken. *: excused, since the library does the same on Redis.`;
 
 interface Row {
   readonly plan: Plan;
@@ -63,9 +63,9 @@ function tableOf(rows: readonly Row[]): string {
 
 function reportOf({ sizes }: Options, versions: readonly string[], rows: readonly Row[]): string {
   const { jobs, backlog, producers, workers } = sizes;
-  const head = `${jobs} jobs, a backlog of ${backlog}, ${producers} producers, ${workers} workers\n${versions.join('; ')}`;
+  const head = `${jobs} jobs, a backlog of ${backlog}, ${producers} producers, ${workers} workers`;
   const reasons = rows.flatMap(({ plan, reasons }) => reasons.map((reason) => `${nameOf(plan)}: ${reason}`));
-  return [head, tableOf(rows), LEGEND, reasons.join('\n')].join('\n\n').trimEnd();
+  return [`${head}\n${versions.join('; ')}`, tableOf(rows), LEGEND, reasons.join('\n')].join('\n\n').trimEnd();
 }
 
 async function runAll(options: Options, dir: string): Promise<number> {

@@ -19,9 +19,9 @@ const POLL_MS = 100;
 const AUDIT_EVERY_MS = 2000;
 /** Longest wait for progress while jobs wait. Bull and BullMQ take up to 90 s to find a stalled job. */
 const QUIET_MS_MAX = 180_000;
-/** Wait, beyond the longest delay, before a job that does not wait in the database is given up: a worker may have it. */
+/** Wait beyond the longest delay before a job that waits in no queue is given up: a worker may still have it. */
 const SETTLE_MS = 25_000;
-/** Share of the remaining jobs that is offered at each poll during a fault. So jobs flow however long the fault lasts. */
+/** Share of the remaining jobs that is offered at each poll during a fault, so that they never run out. */
 const FLOW_SHARE = 1 / 1200;
 
 export interface Plan {
@@ -96,8 +96,8 @@ class Run {
   }
 
   /**
-   * Lets the workers catch up with a third of the jobs, and runs the fault while further jobs flow. The fault then meets
-   * busy workers and blocked ones, and jobs that are delayed or wait for a retry.
+   * Lets the workers catch up with a third of the jobs, and runs the fault while further jobs flow. The fault then
+   * meets busy workers and blocked ones, and jobs that are delayed or wait for a retry.
    */
   async #strike(fault: Exclude<FaultName, 'none'>): Promise<void> {
     const ledger = this.#ledger;

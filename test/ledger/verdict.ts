@@ -16,8 +16,8 @@ import type { Job } from './jobs.ts';
 const EXAMPLES_MAX = 3;
 
 /**
- * Pops that remove the only copy of a job. If the reply of one is not read, the job is lost on Redis too, and no process
- * knows which job it was. So each such pop excuses one job that was offered before the server ended.
+ * Pops that remove the only copy of a job. If the reply of one is not read, the job is lost on Redis too, and no
+ * process knows which job it was. So each such pop excuses one job that was offered before the server ended.
  */
 export interface Pops {
   /** Most pops that one worker has in flight. */
