@@ -67,9 +67,9 @@ besideNewer(REDIS_8, 'writes that abort a WATCH', [], (oracle) => {
         const reply = ours.wire(...write);
         const text = JSON.stringify(`WATCH ${key}; ${write.join(' ').slice(0, 100)} → ${reply.slice(0, 40)}`);
         // A trim of nothing aborts in Redis, although it changes nothing.
-        const isExcused = write[0] === 'LTRIM' && watch.state === 'unchanged' && ours.wire('LLEN', key) === length;
-        if ((watch.state === 'changed') !== (theirs[4 * i + 3] === '*-1\r\n') && !isExcused)
-          differences.set(`${write[0]} ${watch.state}`, text);
+        const isExcused = write[0] === 'LTRIM' && watch.state() === 'unchanged' && ours.wire('LLEN', key) === length;
+        if ((watch.state() === 'changed') !== (theirs[4 * i + 3] === '*-1\r\n') && !isExcused)
+          differences.set(`${write[0]} ${watch.state()}`, text);
         watch.release();
       }
     }

@@ -26,8 +26,8 @@ export interface WatchedName {
 /** Keys that one transaction depends on. */
 export interface Watch {
   readonly names: readonly WatchedName[];
-  /** State at the present log time. */
-  readonly state: WatchState;
+  /** Returns the state at the present log time. */
+  state(): WatchState;
   add(db: number, key: Uint8Array, existed?: boolean): void;
   /** Stops watching. An `unchanged` watch becomes `unknown`. */
   release(): void;
@@ -90,12 +90,9 @@ export class WatchTable implements KeyChanges {
       this.#installs = this.#keyspace.hidden.installs;
       this.#keyspace.listen(this, true);
     }
-    const stateOf = (): WatchState => this.#stateOf(watch);
     return {
       names: watch.names,
-      get state() {
-        return stateOf();
-      },
+      state: () => this.#stateOf(watch),
       add: (db, key, existed = this.#exists(db, key)) => this.#add(watch, db, key, existed),
       release: () => this.#end(watch, 'unknown'),
     };

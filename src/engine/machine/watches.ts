@@ -126,7 +126,7 @@ export class Watches implements MachinePart {
   /** Ends a held watch. One that is gone has most likely seen a change, so no other is held in its place. */
   #takeHeld(id: string): Comparison {
     const watch = this.#held.get(id)?.watch;
-    const isUnchanged = watch?.state === 'unchanged';
+    const isUnchanged = watch?.state() === 'unchanged';
     watch?.release();
     return isUnchanged ? 'same' : 'changed';
   }

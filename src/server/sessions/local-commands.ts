@@ -90,7 +90,7 @@ export class LocalCommands {
     if (slots.isPartial && this.#isElsewhere(context, session, this.#slotOfQueue(queued))) return false;
     const mark = markOf(reply);
     const { watch } = queued;
-    const state = watch?.state ?? 'unchanged';
+    const state = watch?.state() ?? 'unchanged';
     if (state !== 'unchanged') {
       replyStopped(reply, state);
       return false;

@@ -36,7 +36,7 @@ export class TransactionRunner {
   #waitsForAll = false;
   /** Watch of the EXEC that is not answered yet. */
   #execWatch: Watch | undefined;
-  /** That EXEC, if it writes. */
+  /** Watched EXEC that writes, until it is answered. */
   watchedExec: WatchedExec | undefined;
 
   constructor(session: SessionView, server: Host, order: ReplyOrder, reads: WaitingReads) {
@@ -100,7 +100,7 @@ export class TransactionRunner {
       reply.error(`EXECABORT Transaction discarded because of: ${error.slice(4)}`);
       return;
     }
-    const state = watch?.state ?? 'unchanged';
+    const state = watch?.state() ?? 'unchanged';
     // An id of ONCE may have a reply already, which only apply knows.
     if (state !== 'unchanged' && !queued.hasId) {
       replyStopped(reply, state);

@@ -94,7 +94,7 @@ export class WatchedExec {
   replyEnds(writer: ReplyWriter, sequence32: number): void {
     const { watches } = this.#server.engine.machine;
     if (sequence32 !== this.#sequence >>> 0 || !watches.hasAborted) return;
-    const { state } = this.#watch;
+    const state = this.#watch.state();
     if (state === 'changed') return;
     writer.truncate(this.#replyMark);
     if (state === 'unknown') this.#session.writerFor(this.#silent).error(Errors.watchLost);
@@ -135,7 +135,7 @@ export class WatchedExec {
   /** A stopped watch gets a record that cannot run: only apply knows whether the id of ONCE has a reply already. */
   #send(isHeld: boolean): void {
     const { appliedIndex, keyspace, timeMs } = this.#server.engine.machine;
-    const mayRun = this.#watch.state === 'unchanged';
+    const mayRun = this.#watch.state() === 'unchanged';
     const watched = mayRun
       ? this.#watch.names.map(({ db, key }) => ({ db, key, version: keyspace.version(db, key, 0, key.length, timeMs) }))
       : NEVER_MATCHING;
