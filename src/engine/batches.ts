@@ -1,9 +1,9 @@
 // Functions on batches of records as bytes. Pure.
-import { ENTRY_HEADER_BYTES, EntryKind, entryKind, entryRecordCount } from '../base/entry.ts';
+import { ENTRY_HEADER_BYTES, EntryKind, entryKind, entryRecordCount, writeEntryHeader } from '../base/entry.ts';
 import { BATCH_RECORDS_MAX, BATCH_TARGET_BYTES } from '../base/limits.ts';
 import { RECORD_HEADER_BYTES } from '../base/record-envelope.ts';
 import { readUint32 } from '../base/uint.ts';
-import { RecordView, type Origin, type RecordBuilder } from './machine/record-codec.ts';
+import { type Origin, RecordBuilder, type RecordKind, RecordView } from './machine/record-codec.ts';
 import type { KeptForward } from './outbound-forwards.ts';
 
 /** Records that fit into one entry. */
@@ -117,4 +117,20 @@ export function soundBoot(records: Uint8Array, count: number, from: number): num
     // RecordView asserts on inconsistent lengths. From a peer they only mean a refusal.
     return undefined;
   }
+}
+
+/** Returns an entry with one record, for whose outcome no process waits. */
+export function entryOfNobody(
+  kind: RecordKind,
+  fill: (builder: RecordBuilder) => void,
+  machineVersion: number,
+  timeMs: number,
+): Uint8Array {
+  const builder = new RecordBuilder(ENTRY_HEADER_BYTES, 0);
+  builder.begin(kind, 2, 0, { node: 0, boot: 0 }, 0, 0);
+  fill(builder);
+  builder.end();
+  const entry = builder.take();
+  writeEntryHeader(entry, EntryKind.commands, machineVersion, 1, timeMs);
+  return entry;
 }

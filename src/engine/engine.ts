@@ -17,7 +17,16 @@ import { describeRecord } from '../base/record-envelope.ts';
 import { readUint32 } from '../base/uint.ts';
 import { Errors } from '../commands/errors.ts';
 import { ApplyLoop, type ApplyHost, type OtherMessage } from './apply-loop.ts';
-import { areWhole, keepOwn, chunksOf, putInFront, waitersOf, waitersOfEntry, type Chunk } from './batches.ts';
+import {
+  areWhole,
+  entryOfNobody,
+  keepOwn,
+  chunksOf,
+  putInFront,
+  waitersOf,
+  waitersOfEntry,
+  type Chunk,
+} from './batches.ts';
 import { ClientBacklog } from './client-backlog.ts';
 import { ConsensusRequests } from './consensus-requests.ts';
 import { patienceMs, type EngineOptions } from './engine-options.ts';
@@ -313,6 +322,12 @@ export class Engine implements ApplyHost {
   ): void {
     fill(this.beginRecord(kind, 2, db, 0, this.#internal.add(done)));
     this.endRecord();
+  }
+
+  /** Proposes a record as leader, ahead of the open batch. Nobody learns whether it is applied. */
+  proposeAlone(kind: RecordKind, fill: (builder: RecordBuilder) => void): void {
+    const entry = entryOfNobody(kind, fill, this.machine.version, this.logClock.nowMs());
+    this.#send(entry, this.#options.clock.monotonicMs());
   }
 
   #scheduleFlush(): void {

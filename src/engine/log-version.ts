@@ -7,7 +7,6 @@
 // - It does so only once everything in its log is applied here: that may include an entry that raises the version.
 // - Settings that come with the new version begin with the values of that leader's configuration, in the entry that
 //   raises it.
-import { ENTRY_HEADER_BYTES, EntryKind, writeEntryHeader } from '../base/entry.ts';
 import { least } from '../base/extremes.ts';
 import type { LogClock } from '../base/log-clock.ts';
 import type { Clock } from '../base/interfaces/clock.ts';
@@ -18,14 +17,13 @@ import {
   settingMachineVersion,
   settingValueAt,
 } from '../base/replicated-settings.ts';
+import { entryOfNobody } from './batches.ts';
 import { makeBootstrapEntry, type Bootstrap } from './machine/bootstrap.ts';
 import { MACHINE_VERSION, type Machine } from './machine/machine.ts';
-import { putSettings, RecordBuilder, RecordKind } from './machine/record-codec.ts';
+import { putSettings, RecordKind } from './machine/record-codec.ts';
 
 /** Longest wait of a new cluster for missing members; then it starts at the version that the connected ones support. */
 const MEETING_MS = 2000;
-/** Origin of records without a client. */
-const NOBODY = { node: 0, boot: 0 };
 
 export interface LogVersionOptions {
   readonly machine: Machine;
@@ -101,7 +99,8 @@ export class LogVersion {
       return makeBootstrapEntry(bootstrap(), timeMs, version);
     }
     if (version <= machine.version) return undefined;
-    return raisingEntry(version, settingsGained(bootstrap().settings, machine.version, version), timeMs);
+    const settings = settingsGained(bootstrap().settings, machine.version, version);
+    return entryOfNobody(RecordKind.setting, (builder) => putSettings(builder, settings), version, timeMs);
   }
 
   /** Newest version that every member is known to run. */
@@ -144,19 +143,4 @@ function settingsGained(settings: Bootstrap['settings'], from: number, to: numbe
     ...added.map(([name, value]) => [name, settingValueAt(from, name, value)] as const),
     ...settings.filter(([name, value]) => settingValueAt(from, name, value) !== settingValueAt(to, name, value)),
   ];
-}
-
-/** Returns the entry that raises the version. Its header holds the version, its record the new settings. */
-function raisingEntry(
-  machineVersion: number,
-  settings: ReadonlyArray<readonly [string, number]>,
-  timeMs: number,
-): Uint8Array {
-  const builder = new RecordBuilder(ENTRY_HEADER_BYTES, 0);
-  builder.begin(RecordKind.setting, 2, 0, NOBODY, 0, 0);
-  putSettings(builder, settings);
-  builder.end();
-  const entry = builder.take();
-  writeEntryHeader(entry, EntryKind.commands, machineVersion, 1, timeMs);
-  return entry;
 }

@@ -83,7 +83,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   readonly sessions = new Sessions();
   readonly #admission: ConnectionAdmission = new ConnectionAdmission(this);
   readonly clientMemory: ClientMemory;
-  readonly blocked: BlockedClients = new BlockedClients(this);
+  readonly blocked: BlockedClients;
   readonly pubsub: PubSub<SessionView>;
   readonly #gaps: Gaps = new Gaps(this);
   readonly questions: PeerQuestions;
@@ -145,6 +145,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.local = new LocalCommands(this);
     this.pubsub = makePubSub(this, this.#gaps);
     this.questions = new PeerQuestions(options.clock, (to, bytes) => this.engine.requests.toEngine(to, bytes));
+    this.blocked = new BlockedClients(this);
     this.tracking = makeTracking(this);
     this.watching = new CommandWatch(this);
     this.effects = new EffectStream(
@@ -488,6 +489,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.#gaps.peersMet(others);
     this.questions.connected(engines);
     this.profiles.connected(engines);
+    this.blocked.processes.peersMet(others);
     for (const service of this.services) service.peersMet?.();
   }
 
@@ -512,6 +514,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
 
   stateChanged(): void {
     this.#lateApply.used();
+    this.blocked.processes.stateChanged();
     this.blocked.compare(this.monotonicMs());
     this.blocked.reads.stateChanged();
     this.topology.stateChanged();

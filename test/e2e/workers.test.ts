@@ -60,3 +60,23 @@ test('ioredis keeps its commands and subscriptions back from a node that waits i
   expect(await answers).toEqual([expect.stringMatching(/^1$|CLUSTERDOWN no leader/), '1']);
   await until('a message', async () => (await client.publish('news', 'founded')) > 0 && heard.includes('founded'));
 });
+
+test.each(['leader', 'follower'] as const)('no job goes to the workers of a %s that was killed', async (role) => {
+  const cluster = await startCluster({ nodes: 3 });
+  const leader = await cluster.leader();
+  const [first, second] = cluster.nodes.filter((node) => node !== leader);
+  const [killed, survivor] = role === 'leader' ? [leader, first!] : [first!, second!];
+  const workers = Array.from({ length: 10 }, () => new Redis({ port: killed.port, retryStrategy: () => null }));
+  const popped = workers.map((worker) => worker.on('error', () => undefined).blpop('jobs', 0));
+  const ended = Promise.allSettled(popped);
+  await until('the workers to wait', async () => (await killed.info('clients')).get('blocked_clients') === '10');
+  await killed.kill9();
+  await ended;
+  await until('the loss to be noticed', async () =>
+    role === 'leader'
+      ? (await survivor.info('raft')).get('raft_leader_id') !== leader.name
+      : (await leader.info('raft')).get('raft_members_connected') === '2',
+  );
+  await until('a job to be taken', () => survivor.ask('RPUSH', 'jobs', 'job').then(() => true));
+  expect(await survivor.ask('LLEN', 'jobs')).toBeGreaterThan(0);
+});

@@ -78,6 +78,8 @@ export const UnblockReason = {
    * it does not know, and only the node that wrote the record answers.
    */
   forbidden: 4,
+  /** From machine version 11 on: names a node and a boot, and ends the waits of all other boots of that node. */
+  otherBoots: 5,
 } as const;
 export type UnblockReason = (typeof UnblockReason)[keyof typeof UnblockReason];
 
@@ -437,4 +439,15 @@ export class PayloadReader {
     this.#at = at + length;
     return at;
   }
+}
+
+export function putUnblock(
+  builder: RecordBuilder,
+  reason: UnblockReason,
+  clients: ReadonlyArray<Origin & { readonly session: number; readonly sequence: number }>,
+): void {
+  builder.uint32(reason);
+  builder.uint32(clients.length);
+  for (const { node, boot, session, sequence } of clients)
+    for (const part of [node, boot, session, sequence]) builder.uint32(part);
 }

@@ -13,7 +13,7 @@ import type { Handle } from '../../store/keyspace/database.ts';
 import type { KeyChanges } from '../../store/keyspace/keyspace-context.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { ValueType } from '../../store/keyspace/types.ts';
-import { PayloadReader, type RecordView, UnblockReason } from './record-codec.ts';
+import { type Origin, PayloadReader, type RecordView, UnblockReason } from './record-codec.ts';
 
 /** Identity of a waiting command, as in the envelope of its record. */
 export interface WaitingSession {
@@ -175,13 +175,15 @@ export class Waiters implements KeyChanges, Iterable<Waiter>, MachinePart {
    * node has none of its earlier clients.
    */
   endEarlier(record: RecordView): void {
-    const boot = this.#boots.get(record.node);
-    if (boot !== undefined && boot !== record.boot) {
-      for (const waiter of this.#all) if (waiter.node === record.node) this.remove(waiter);
-      this.#boots.delete(record.node);
-    }
+    this.#endOtherBoots(record);
     const waiter = this.#of(record);
     if (waiter !== undefined) this.remove(waiter);
+  }
+
+  #endOtherBoots({ node, boot }: Origin): void {
+    if ((this.#boots.get(node) ?? boot) === boot) return;
+    for (const waiter of this.#all) if (waiter.node === node) this.remove(waiter);
+    this.#boots.delete(node);
   }
 
   #of({ node, boot, session }: Omit<WaitingSession, 'sequence'>): Waiter | undefined {
@@ -198,6 +200,10 @@ export class Waiters implements KeyChanges, Iterable<Waiter>, MachinePart {
         session: reader.uint32(),
         sequence: reader.uint32(),
       };
+      if (reason === UnblockReason.otherBoots) {
+        this.#endOtherBoots(client);
+        continue;
+      }
       const waiter = this.#of(client);
       if (waiter?.sequence !== client.sequence) continue;
       if (reason === UnblockReason.due) {

@@ -4,10 +4,11 @@
 // What must hold: a client whose wait is unknown to the machine is disconnected, and a wait without a client ends,
 // whatever messages were lost. So both sides are compared regularly, and after each change of leader or machine.
 import type { Timer } from '../../base/interfaces/clock.ts';
-import { RecordKind, UnblockReason } from '../../engine/machine/record-codec.ts';
+import { putUnblock, RecordKind, UnblockReason } from '../../engine/machine/record-codec.ts';
 import type { WaitingSession } from '../../engine/machine/waiters.ts';
 import type { ServerHost } from '../host.ts';
 import { BlockedReads } from './blocked-reads.ts';
+import { EndedProcesses } from './ended-processes.ts';
 import type { Blocked, SessionView } from './session-view.ts';
 import { UnclaimedPops } from './unclaimed-pops.ts';
 
@@ -23,6 +24,7 @@ type Host = Pick<
   | 'log'
   | 'monotonicMs'
   | 'options'
+  | 'questions'
   | 'resumeSoon'
   | 'sessions'
 >;
@@ -47,6 +49,7 @@ export class BlockedClients {
   /** Blocked reads, which the machine doesn't know. */
   readonly reads: BlockedReads;
   readonly unclaimed: UnclaimedPops;
+  readonly processes: EndedProcesses;
   readonly #slots = new Map<number, Slot>();
   /** Callbacks waiting to know whether a client is blocked. */
   readonly #unsettled: { readonly session: SessionView | undefined; readonly then: () => void }[] = [];
@@ -59,6 +62,7 @@ export class BlockedClients {
     this.#server = server;
     this.reads = new BlockedReads(server);
     this.unclaimed = new UnclaimedPops(server);
+    this.processes = new EndedProcesses(server);
   }
 
   get size(): number {
@@ -193,17 +197,7 @@ export class BlockedClients {
   }
 
   #submit(clients: readonly WaitingSession[], reason: UnblockReason, done: (error: string | undefined) => void): void {
-    this.#server.engine.submitInternal(
-      RecordKind.unblock,
-      0,
-      (builder) => {
-        builder.uint32(reason);
-        builder.uint32(clients.length);
-        for (const { node, boot, session, sequence } of clients)
-          for (const part of [node, boot, session, sequence]) builder.uint32(part);
-      },
-      done,
-    );
+    this.#server.engine.submitInternal(RecordKind.unblock, 0, (builder) => putUnblock(builder, reason, clients), done);
   }
 
   cron(nowMs: number): void {
@@ -223,6 +217,7 @@ export class BlockedClients {
     const due: WaitingSession[] = [];
     const logNowMs = engine.logClock.nowMs();
     for (const waiter of waiters) {
+      this.processes.saw(waiter);
       const isOurs = waiter.node === ownNode;
       const isHere = this.#slotOf(waiter) !== undefined;
       if (isHere) known.add(waiter.session);
@@ -249,7 +244,8 @@ export class BlockedClients {
   }
 
   #isOfLostMember(node: number): boolean {
-    return this.#server.engine.isLeader && this.#server.group.isLost(node, LEASE_MS);
+    const { engine, group } = this.#server;
+    return engine.isLeader && (this.processes.isDisconnected(node) || group.isLost(node, LEASE_MS));
   }
 
   #endLost(lost: readonly WaitingSession[]): void {

@@ -1,0 +1,86 @@
+// Ends the waits of clients whose node has died or restarted. An element that such a client is served reaches nobody,
+// whereas a wait that is ended by mistake only costs its client the connection. So a doubt ends the wait.
+//
+// What must hold, from QUEUES_MACHINE_VERSION on:
+// - A leader that loses its connection to a member ends that member's waits before it takes another write.
+// - A new leader first ends all waits but those of the processes that it knows to be connected. It cannot name these
+//   waits, since it may not have applied them yet, so its record names the processes instead.
+import type { MemberVersion } from '../../base/interfaces/link.ts';
+import { QUEUES_MACHINE_VERSION } from '../../base/machine-version.ts';
+import { type Origin, putUnblock, RecordKind, UnblockReason } from '../../engine/machine/record-codec.ts';
+import type { ServerHost } from '../host.ts';
+
+type Host = Pick<ServerHost, 'engine' | 'questions'>;
+
+const BOOT_TOPIC = 'boot';
+/** Stands for a boot that is not known. A process that has it by chance keeps its waits until they are named. */
+const NO_BOOT = 0;
+
+export class EndedProcesses {
+  readonly #server: Host;
+  #others: readonly MemberVersion[] = [];
+  /** Boots that members have told since they last connected. */
+  readonly #boots = new Map<number, number>();
+  #isAsking = false;
+  #hasSeenWaits = false;
+  /** Last term that this node has led. */
+  #ledTerm = 0;
+
+  constructor(server: Host) {
+    this.#server = server;
+    server.questions.answerWith(BOOT_TOPIC, () => String(server.engine.origin.boot));
+  }
+
+  /** False until a client has waited, so that a cluster without blocking commands logs nothing for them. */
+  get #mayHaveWaits(): boolean {
+    return this.#hasSeenWaits || this.#server.engine.machine.waiters.size > 0;
+  }
+
+  isDisconnected(node: number): boolean {
+    return this.#others.some(({ id, machineVersion }) => id === node && machineVersion === 0);
+  }
+
+  /** Takes the process of each waiting client, regularly. Any member may lead next, so all of them learn the boots. */
+  saw({ node, boot }: Origin): void {
+    const { engine, questions } = this.#server;
+    this.#hasSeenWaits = true;
+    if (this.#isAsking || node === engine.origin.node || this.#boots.get(node) === boot) return;
+    if (this.isDisconnected(node) || engine.machine.version < QUEUES_MACHINE_VERSION) return;
+    this.#isAsking = true;
+    questions.askEach(BOOT_TOPIC, '', this.#told, () => (this.#isAsking = false));
+  }
+
+  readonly #told = (node: number, answer: string): void => {
+    if (!/^\d+$/.test(answer)) return;
+    const boot = Number(answer);
+    this.#boots.set(node, boot);
+    for (const waiter of this.#server.engine.machine.waiters)
+      if (waiter.node === node && waiter.boot !== boot) return this.#endOtherBoots([node]);
+  };
+
+  peersMet(others: readonly MemberVersion[]): void {
+    const left = others.filter(({ id, machineVersion }) => machineVersion === 0 && !this.isDisconnected(id));
+    this.#others = others;
+    for (const { id } of left) this.#boots.delete(id);
+    if (left.length === 0 || !this.#mayHaveWaits) return;
+    // The open batch may have blocking commands of those members.
+    this.#server.engine.flushNow();
+    this.#endOtherBoots(left.map(({ id }) => id));
+  }
+
+  /** Must be called before a new leader proposes the writes that have waited for one. */
+  stateChanged(): void {
+    const { isLeader, origin, term } = this.#server.engine;
+    if (!isLeader || term === this.#ledTerm) return;
+    this.#ledTerm = term;
+    this.#boots.set(origin.node, origin.boot);
+    if (this.#mayHaveWaits) this.#endOtherBoots([origin.node, ...this.#others.map(({ id }) => id)]);
+  }
+
+  #endOtherBoots(nodes: readonly number[]): void {
+    const { engine } = this.#server;
+    if (!engine.isLeader || engine.machine.version < QUEUES_MACHINE_VERSION) return;
+    const kept = nodes.map((node) => ({ node, boot: this.#boots.get(node) ?? NO_BOOT, session: 0, sequence: 0 }));
+    engine.proposeAlone(RecordKind.unblock, (builder) => putUnblock(builder, UnblockReason.otherBoots, kept));
+  }
+}
