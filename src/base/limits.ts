@@ -119,24 +119,6 @@ export const SCRIPT_ERROR_BYTES_MAX = 64 * KiB;
 
 /** Work of a record until its first write, in units of WorkBudget. */
 export const RECORD_WORK_MAX = 25_000_000;
-/** Factor by which a record's steps and work grow with its first write: a cut would leave it half done from then on. */
-export const AFTER_WRITE_FACTOR = 4;
-/** Default of `script-steps-max`. */
-export const SCRIPT_STEPS_DEFAULT = 500_000_000;
-/** Steps of a script, and units of WorkBudget, that a slow machine does in a second. */
-const STEPS_PER_SECOND = 50_000_000;
-const WORK_PER_SECOND = 5_000_000;
-/** Default of `record-seconds-max`. */
-export const RECORD_SECONDS_DEFAULT = 120;
-
-/** Returns twice the time of a record that uses up all its steps and work: `record-seconds-max` must not end it. */
-export const recordSecondsNeeded = (stepsMax: number): number =>
-  Math.ceil(2 * AFTER_WRITE_FACTOR * (stepsMax / STEPS_PER_SECOND + RECORD_WORK_MAX / WORK_PER_SECOND));
-
-assert(
-  RECORD_SECONDS_DEFAULT >= recordSecondsNeeded(SCRIPT_STEPS_DEFAULT),
-  'a budget must end a runaway long before the nodes take it for a poison record',
-);
 
 /** Longest time that commands wait for a slot that is closed, because it moves or its shard was restored. */
 export const SLOT_WAIT_MS_MAX = 5000;

@@ -8,14 +8,8 @@
 // - The class has fields only: its keys are the settings.
 // - SCRIPT_CEILING describes this cluster's members. It is no directive, and never goes to a standby or another shard,
 //   so only `stateNamesAt` lists it.
-import {
-  BULK_BYTES_DEFAULT,
-  MiB,
-  ONCE_BYTES_MAX,
-  ONCE_REPLY_BYTES_MAX,
-  RECORD_BYTES_MAX,
-  SCRIPT_STEPS_DEFAULT,
-} from './limits.ts';
+import { BULK_BYTES_DEFAULT, MiB, ONCE_BYTES_MAX, ONCE_REPLY_BYTES_MAX, RECORD_BYTES_MAX } from './limits.ts';
+import { SCRIPT_STEPS_DEFAULT } from './record-budgets.ts';
 import { QUEUES_MACHINE_VERSION, REDIS_8_MACHINE_VERSION } from './machine-version.ts';
 import { NOTIFICATION_CLASSES_MAX, olderClassesOf } from './notification-classes.ts';
 

@@ -1,6 +1,6 @@
 // Logs and counts the records that a budget has cut after a write (src/commands/common/cuts.ts), and warns if
 // `record-seconds-max` would end the node before a budget ends such a record.
-import { recordSecondsNeeded } from '../base/limits.ts';
+import { recordSecondsNeeded } from '../base/record-budgets.ts';
 import type { ServerHost } from './host.ts';
 
 type Host = Pick<ServerHost, 'engine' | 'log' | 'monotonicMs' | 'options' | 'stats'>;

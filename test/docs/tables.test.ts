@@ -206,7 +206,7 @@ test('docs/consistency.md: the lease that it computes is the one of the defaults
   const maintenance = read('src/server/maintenance.ts');
   expect(maintenance).toContain('CHECKPOINT_ENTRIES = 10_000');
   expect(maintenance).toContain('CHECKPOINT_MS = 60_000');
-  expect(page('docs/guarantees.md')).toContain('every 10,000 log entries, one every 60 s');
+  expect(consistency).toContain('every 10,000 log entries, one every 60 s');
 });
 
 test('docs/development.md: every dependency with its licence, and no other', () => {

@@ -2,7 +2,8 @@
 // longer than record-seconds-max on every node. Work is counted, never timed, in units of one access to memory that
 // misses the cache. The commands of one record share one budget: a transaction or a script gets no more than a single
 // command. The budget grows once, with the record's first write.
-import { AFTER_WRITE_FACTOR, RECORD_WORK_MAX } from '../../base/limits.ts';
+import { RECORD_WORK_MAX } from '../../base/limits.ts';
+import { AFTER_WRITE_FACTOR } from '../../base/record-budgets.ts';
 import { PerRecord, type RunningCommand } from './per-record.ts';
 
 const LIMITED_SINCE = 7;

@@ -3,7 +3,7 @@
 //
 // Exact budgets (from machine version 4 on) count all work: a step is about 20 ns, at worst a few times that; a byte is
 // one of V8's (test/commands/scripting/prices.test.ts). Older logs count only spend() and allocate().
-import { SCRIPT_STEPS_DEFAULT } from '../../base/limits.ts';
+import { SCRIPT_STEPS_DEFAULT } from '../../base/record-budgets.ts';
 
 /** Default steps: one per loop turn and call, more for long ones. */
 export const STEPS_DEFAULT = SCRIPT_STEPS_DEFAULT;

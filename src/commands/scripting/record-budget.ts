@@ -4,7 +4,8 @@
 //             until the record's first write                       after it
 //   steps     script-steps-max                                     AFTER_WRITE_FACTOR times as many
 //   bytes     script-bytes-max, and at most script-bytes-ceiling   script-bytes-max
-import { AFTER_WRITE_FACTOR, MiB } from '../../base/limits.ts';
+import { MiB } from '../../base/limits.ts';
+import { AFTER_WRITE_FACTOR } from '../../base/record-budgets.ts';
 import type { ReplicatedSettings } from '../../base/replicated-settings.ts';
 import { cutError } from '../common/cuts.ts';
 import type { CommandContext } from '../context.ts';

@@ -1,5 +1,6 @@
 // Directives that belong to no feature. Names and values are Redis's wherever Redis has the directive.
-import { DATABASES_MAX, GiB, MiB, RECORD_SECONDS_DEFAULT, SCRIPT_STEPS_DEFAULT } from '../../base/limits.ts';
+import { DATABASES_MAX, GiB, MiB } from '../../base/limits.ts';
+import { RECORD_SECONDS_DEFAULT, SCRIPT_STEPS_DEFAULT } from '../../base/record-budgets.ts';
 import { REPLY_FORMS } from '../../base/replicated-settings.ts';
 import { accessDirectives, auditDirectives } from './access-directives.ts';
 import { announceDirectives } from './announce-directives.ts';

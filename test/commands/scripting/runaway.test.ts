@@ -1,7 +1,7 @@
 // Scripts that never end, each in another way: what counts towards the budget must go with the time that it takes, or
 // one of them holds up every node for far longer than another. SCRIPT_COSTS=1 prints what a step takes in each.
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { AFTER_WRITE_FACTOR } from '../../../src/base/limits.ts';
+import { AFTER_WRITE_FACTOR } from '../../../src/base/record-budgets.ts';
 import { OneNode } from '../one-node.ts';
 
 const STEPS = 1_000_000;

@@ -1,6 +1,7 @@
 // The limit to the work of Bloom commands. Most tests lower it; test/e2e/cost.test.ts measures the real one.
 import { describe, expect, test } from 'vitest';
-import { AFTER_WRITE_FACTOR, RECORD_WORK_MAX } from '../../../src/base/limits.ts';
+import { RECORD_WORK_MAX } from '../../../src/base/limits.ts';
+import { AFTER_WRITE_FACTOR } from '../../../src/base/record-budgets.ts';
 import { bloomCommands } from '../../../src/features/bloom/machine/commands.ts';
 import { Harness } from '../../commands/harness.ts';
 import type { ReplyValue } from '../../commands/recorded-reply.ts';
