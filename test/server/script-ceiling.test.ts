@@ -116,3 +116,14 @@ test('a standby has the ceiling of its own members', async () => {
   expect(b.node.machine.settings['script-steps-max']).toBe(100_000);
   expect([a, b].map(({ node }) => node.machine.settings[SCRIPT_CEILING] / MiB)).toEqual([64, 128]);
 });
+
+test('the arguments of one call count against the ceiling, although they are refunded', () => {
+  const node = leaderWith(4 * GiB);
+  tell(node, 2, 16 * MiB);
+  expect(ceilingOf(node)).toBe(16);
+  const script = `local s, t = string.rep('k', 2^20), {}
+    for i = 1, ARGV[1] do t[i] = s end
+    return redis.call('EXISTS', unpack(t))`;
+  expect(ask(node, 'EVAL', script, 0, 8)).toBe(':0\r\n');
+  expect(ask(node, 'EVAL', script, 0, 40)).toMatch(/^-ERR Script used up its budget of memory/);
+});

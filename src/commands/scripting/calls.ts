@@ -18,7 +18,7 @@ import type { CommandSpec } from '../spec.ts';
 import type { CommandTable } from '../table.ts';
 import { callSteps } from './call-prices.ts';
 import { type Callable, CallableCommands } from './callable.ts';
-import { lowerAgain, raiseForWrite } from './record-budget.ts';
+import { bytesMaxOf, lowerAgain, raiseForWrite } from './record-budget.ts';
 import type { ScriptRun } from './run.ts';
 import type { CallStats } from './state.ts';
 import { countedErrorTable, errorTable, isCountedError, ValueReply } from './value-reply.ts';
@@ -207,7 +207,7 @@ export class ScriptCalls {
       // The script keeps the copy that V8 makes of a joined string, but not the bytes of the arguments.
       if (hasWideBudgets) run.budget.open(text);
       if (end > bytes.length) {
-        if (hasWideBudgets && end > settings['script-bytes-max']) run.budget.refuseBytes();
+        if (hasWideBudgets && end > bytesMaxOf(run.budget, settings)) run.budget.refuseBytes();
         const larger = Buffer.allocUnsafeSlow(Math.max(end, bytes.length * 2));
         larger.set(bytes.subarray(0, at));
         args.bytes = bytes = larger;

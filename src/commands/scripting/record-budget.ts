@@ -24,6 +24,11 @@ function moreBytes({ 'script-bytes-max': bytes, 'script-bytes-ceiling': ceiling 
   return ceiling === 0 ? 0 : Math.max(0, bytes - ceiling);
 }
 
+/** Returns the most bytes that a script may have now. */
+export function bytesMaxOf({ isRaised }: Budget, settings: ReplicatedSettings): number {
+  return settings['script-bytes-max'] - (isRaised ? 0 : moreBytes(settings));
+}
+
 export function raiseForWrite(budget: Budget, settings: ReplicatedSettings): void {
   budget.raise(moreSteps(settings), moreBytes(settings));
 }
@@ -37,7 +42,7 @@ export function lowerAgain(budget: Budget, settings: ReplicatedSettings): void {
 export function renewForScript(budget: Budget, context: CommandContext): void {
   const { settings } = context;
   if (!budget.isRaised && context.hasRecordWritten) raiseForWrite(budget, settings);
-  const bytes = settings['script-bytes-max'] - (budget.isRaised ? 0 : moreBytes(settings));
+  const bytes = bytesMaxOf(budget, settings);
   // The time for collecting garbage is bounded by bytes, so fresh ones must cost steps.
   const usedBytes = Math.max(0, bytes - Math.max(0, budget.bytes));
   budget.steps -= Math.floor(usedBytes / COLLECTED_BYTES_PER_STEP);

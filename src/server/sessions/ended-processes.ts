@@ -63,9 +63,11 @@ export class EndedProcesses {
     this.#others = others;
     for (const { id } of left) this.#boots.delete(id);
     if (left.length === 0 || !this.#mayHaveWaits) return;
-    // The open batch may have blocking commands of those members.
+    const ids = left.map(({ id }) => id);
+    // The open batch may have both writes that would serve those members' clients, and more of their waits.
+    this.#endOtherBoots(ids);
     this.#server.engine.flushNow();
-    this.#endOtherBoots(left.map(({ id }) => id));
+    this.#endOtherBoots(ids);
   }
 
   /** Must be called before a new leader proposes the writes that have waited for one. */

@@ -33,6 +33,8 @@ export interface SessionView extends SessionApi, HasModes {
   /** Sends the replies written so far, and closes. The commands that are still unanswered get no reply. */
   hangUp(): void;
   readonly inputHasEnded: boolean;
+  /** True if commands have arrived that have not run yet. */
+  readonly hasUnrunInput: boolean;
   /** Bytes of replies not yet handed to the socket. */
   readonly unsentBytes: number;
   /** True while the client waits for no reply and is not within a command or a transaction. */

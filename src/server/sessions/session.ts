@@ -231,6 +231,10 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     this.#server.markDirty(this);
   }
 
+  get hasUnrunInput(): boolean {
+    return this.#stalled !== undefined || this.decoder.bufferedBytes > 0;
+  }
+
   /** Commands may wait for something other than bytes. */
   get #stallsInput(): boolean {
     return this.#stalled !== undefined || this.#deferred || this.#heldOver;

@@ -118,13 +118,17 @@ export class UnclaimedPops {
     }
   }
 
-  /** Counts a client whose input has ended as gone: the node cannot tell whether it still reads. */
+  /**
+   * Counts a client whose input has ended as gone, since the node cannot tell whether it still reads. One that has sent
+   * further commands stays, or these would never run.
+   */
   #isUnclaimed({ sessionId }: CommandContext): boolean {
     const { engine, sessions } = this.#server;
     if (!engine.sink.isForOwnClient) return false;
     const session = sessions.get(sessionId);
     if (session === undefined || session.closing) return true;
-    if (!session.inputHasEnded && !session.socket.closing) return false;
+    const hasLeft = session.inputHasEnded && !session.hasUnrunInput;
+    if (!hasLeft && !session.socket.closing) return false;
     session.hangUp();
     return true;
   }

@@ -65,6 +65,12 @@ test('a leader ends the waits of a member as soon as it loses the connection', (
   expect(keepsJob(node)).toBe(true);
 });
 
+test('a job that has arrived but is not proposed yet stays too', () => {
+  const node = withWorker();
+  node.connect().send('SET in flight');
+  expect(keepsJob(node, () => disconnect(node))).toBe(true);
+});
+
 test('a leader ends the waits of a member that says it has restarted', () => {
   const node = withWorker();
   tellBoot(node, WORKERS_BOOT + 1);

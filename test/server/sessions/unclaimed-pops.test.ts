@@ -62,7 +62,7 @@ describe('elements go back', () => {
       ...['BLPOP none q 0', 'BRPOP q 0', 'BLMPOP 0 1 q LEFT COUNT 3', 'BLMPOP 0 1 q RIGHT COUNT 9'],
       ...['BZPOPMIN z 0', 'BZPOPMAX z 0', 'BZMPOP 0 1 z MIN COUNT 3', 'BZMPOP 0 1 z MAX COUNT 9'],
     ]) {
-      const client = sendAndLeave(node, 'SELECT 3', pop, 'DEL q');
+      const client = sendAndLeave(node, 'SELECT 3', pop);
       commitAll(node);
       expect([client.take(), client.closing, read()], pop).toEqual(['+OK\r\n', true, before]);
     }
@@ -154,4 +154,11 @@ describe('elements do not go back', () => {
     }
     expect(ask(node, 'LRANGE q 0 -1', 'LRANGE mine 0 -1')).toBe(array('e') + array('a'));
   });
+});
+
+test('a client that has ended its input behind further commands gets all its replies', () => {
+  const node = ManualNode.leader();
+  const client = sendAndLeave(node, 'RPUSH q a', 'BLPOP q 0', 'SET k v');
+  commitAll(node);
+  expect(client.take()).toBe(`:1\r\n${array('q', 'a')}+OK\r\n`);
 });
