@@ -43,8 +43,8 @@ export class LogQuota {
   #leaderFullUntilMs = 0;
   /** Set while a snapshot should free the members' disks. Only a leader knows. */
   wish: SnapshotWish | undefined;
-  /** Monotonic time at which a write was last refused. */
-  refusedMs = -Infinity;
+  /** Monotonic time at which each command was last refused. */
+  readonly refusedMs = new Map<CommandSpec, number>();
 
   constructor(clock: Clock, host: LogQuotaHost) {
     this.#clock = clock;
@@ -68,21 +68,23 @@ export class LogQuota {
   /** Returns the same for records that are encoded already. Those that a full log takes have no shortage. */
   shortageOf(records: Uint8Array, count: number): Shortage | undefined {
     if (this.shortage(records.length) === undefined) return undefined;
-    const areAll = (test: (spec: CommandSpec) => boolean): boolean => hasOnly(records, count, this.#host.table(), test);
-    if (areAll(({ essential }) => essential === true)) return undefined;
-    return this.#refuse(records.length, areAll(onlyDeletes));
+    const specs = commandsIn(records, count, this.#host.table());
+    if (specs.every((spec) => spec?.essential === true)) return undefined;
+    return this.#refuse(specs, records.length);
   }
 
   /** Returns the error for a write of so many bytes, if it is refused. */
   refusal(spec: CommandSpec, bytes: number): string | undefined {
     if (this.shortage(bytes) === undefined) return undefined;
-    const reason = this.#refuse(bytes, onlyDeletes(spec));
+    const reason = this.#refuse([spec], bytes);
     return reason && shortageError(reason);
   }
 
-  #refuse(bytes: number, isDeletion: boolean): Shortage | undefined {
-    const reason = this.shortage(bytes, isDeletion);
-    if (reason !== undefined) this.refusedMs = this.#clock.monotonicMs();
+  #refuse(specs: ReadonlyArray<CommandSpec | undefined>, bytes: number): Shortage | undefined {
+    const reason = this.shortage(bytes, specs.every(onlyDeletes));
+    if (reason === undefined) return undefined;
+    const nowMs = this.#clock.monotonicMs();
+    for (const spec of specs) if (spec !== undefined) this.refusedMs.set(spec, nowMs);
     return reason;
   }
 
@@ -115,24 +117,21 @@ const view = new RecordView();
 const args = new Args();
 
 /** Returns true for the writes that Redis takes without memory, such as DEL, FLUSHALL and LPOP. */
-const onlyDeletes = ({ flags }: CommandSpec): boolean => flags.includes('write') && !flags.includes('denyoom');
+const onlyDeletes = (spec: CommandSpec | undefined): boolean =>
+  spec !== undefined && spec.flags.includes('write') && !spec.flags.includes('denyoom');
 
-/** Returns true if each record is the cluster's own (so that reads go on), a setting, or a command that passes the test. */
-function hasOnly(
-  records: Uint8Array,
-  count: number,
-  table: CommandTable,
-  test: (spec: CommandSpec) => boolean,
-): boolean {
+/**
+ * Returns the commands of these records; undefined for a transaction or an unknown one. Settings and the cluster's own
+ * records are left out: they always pass, so that reads go on.
+ */
+function commandsIn(records: Uint8Array, count: number, table: CommandTable): Array<CommandSpec | undefined> {
+  const specs: Array<CommandSpec | undefined> = [];
   for (let at = 0, i = 0; i < count; i++) {
     view.read(records, at, records.length);
-    if (view.kind === RecordKind.exec) return false;
-    if (view.kind === RecordKind.command) {
-      if (!parseRequestInto(args, records, view.payload, view.end)) return false;
-      const spec = table.lookup(args);
-      if (spec === undefined || !test(spec)) return false;
-    }
+    if (view.kind === RecordKind.exec) specs.push(undefined);
+    if (view.kind === RecordKind.command)
+      specs.push(parseRequestInto(args, records, view.payload, view.end) ? table.lookup(args) : undefined);
     at = view.end;
   }
-  return true;
+  return specs;
 }

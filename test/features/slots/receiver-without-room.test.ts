@@ -61,9 +61,19 @@ test('changes that were made during the wait are sent before the slots close', (
 
 test("a receiver that refuses its own clients' writes still gives up a silent source", () => {
   const { shards, receiver } = begin();
-  for (let seconds = 0; seconds < 320; seconds += 5) {
+  for (let seconds = 0; seconds < 20; seconds += 5) {
     expect(shards.ask('to', 'SET a 1')).toMatch(/^-MISCONF/);
     shards.pass(5000);
   }
   expect(ownershipOf(receiver.machine).taking).toBeUndefined();
+});
+
+test('a source asks slowly for its turn at a receiver that was short of room', () => {
+  const { shards, source } = begin();
+  shards.sent.shift()!.done(`-${Errors.disksFull}`);
+  shards.runToStep('RECEIVE');
+  shards.sent.shift()!.done('-TRYAGAIN shard to is taking slots from shard other');
+  const refusedMs = source.clock.nowMs;
+  shards.runToStep('RECEIVE');
+  expect(source.clock.nowMs - refusedMs).toBeGreaterThanOrEqual(500);
 });

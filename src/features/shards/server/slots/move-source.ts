@@ -64,6 +64,8 @@ export class MoveSource {
   #sendsWhole = false;
   /** Number of steps so far that have waited for room in a receiver's log. */
   #roomWaits = 0;
+  /** Time at which a receiver last had no room. */
+  #lastNoRoomMs = -Infinity;
   stepSize = STEP_SIZE;
 
   constructor(server: MoveSourceHost, network: ShardNetwork, gate: SlotGate) {
@@ -192,12 +194,14 @@ export class MoveSource {
         this.#server.log.warn({ to }, 'a move of slots waits for room in the log of its receiver');
         this.#roomWaits++;
       }
-      if (waitsForRoom) failedMs = undefined;
+      if (waitsForRoom) [failedMs, this.#lastNoRoomMs] = [undefined, nowMs];
       const untilMs = waitsForRoom ? (noRoomMs ??= nowMs) + ROOM_PATIENCE_MS : (failedMs ??= nowMs) + PATIENCE_MS;
       const isFinal = FINAL.test(reply);
       if (isFinal || !PASSING.test(reply) || nowMs >= untilMs)
         return { text: `shard ${to}: ${reply.slice(1)}`, isFinal };
-      if (reply !== `-${TIME_BEHIND}`) yield* sleep(this.#server, waitsForRoom ? ROOM_RETRY_MS : RETRY_MS);
+      // Each try is logged there. A source that waits for its turn must not use up the room that another one needs.
+      const isSparing = !giving.isClosed && nowMs - this.#lastNoRoomMs < ROOM_PATIENCE_MS;
+      if (reply !== `-${TIME_BEHIND}`) yield* sleep(this.#server, isSparing ? ROOM_RETRY_MS : RETRY_MS);
     }
   }
 

@@ -124,7 +124,9 @@ export class SlotKeeper {
       this.#taking = { attempt, steps, seenMs: nowMs };
     // A step that is refused for lack of room leaves no trace in the log, but its source goes on sending it.
     const { seenMs } = this.#taking;
-    const refusedMs = Math.min(this.#server.engine.logQuota.refusedMs, seenMs + ROOM_PATIENCE_MS);
+    const { logQuota, machine } = this.#server.engine;
+    const stepRefusedMs = logQuota.refusedMs.get(machine.table.lookupName('holdfast|receive')!) ?? -Infinity;
+    const refusedMs = Math.min(stepRefusedMs, seenMs + ROOM_PATIENCE_MS);
     const isPatient = nowMs - Math.max(seenMs, refusedMs) < TAKING_IDLE_MS + announcedSilenceMs;
     return isPatient || this.#isStepArriving(nowMs)
       ? undefined
