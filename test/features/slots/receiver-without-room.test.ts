@@ -77,3 +77,13 @@ test('a source asks slowly for its turn at a receiver that was short of room', (
   shards.runToStep('RECEIVE');
   expect(source.clock.nowMs - refusedMs).toBeGreaterThanOrEqual(500);
 });
+
+test('a step that fails for another reason whenever there is room is given up', () => {
+  const { shards } = begin();
+  for (let tries = 0; shards.sent[0]!.words[1] === 'RECEIVE'; tries++) {
+    expect(tries).toBeLessThan(20);
+    shards.sent.shift()!.done(`-${tries % 2 === 0 ? Errors.disksFull : Errors.clusterDown}`);
+    shards.runUntil(() => shards.sent.length > 0);
+  }
+  expect(shards.sent[0]!.words.slice(1, 3)).toEqual(['HANDOVER', 'REFUSE']);
+});

@@ -181,7 +181,9 @@ export class MoveSource {
 
   /** Sends a step until the receiver has acknowledged it. Steps are numbered, so one may arrive twice. */
   *#insist({ attempt, to }: Giving<SlotSet>, copy: SlotCopy, words: () => readonly Word[]): Job<Failure | undefined> {
-    for (let failedMs: number | undefined, noRoomMs: number | undefined; ;) {
+    // Each kind of failure has its own patience, so that neither renews that of the other.
+    const failingMs = { room: 0, other: 0 };
+    for (let lastMs: number | undefined, hasWaited = false; ;) {
       const { giving, move } = this.#ownership;
       if (giving?.attempt !== attempt || (move === undefined && !giving.isClosed)) return NOT_CLOSED;
       if (copy.failure !== undefined) return copy.failure;
@@ -190,15 +192,17 @@ export class MoveSource {
       const nowMs = this.#server.monotonicMs();
       // Clients wait while the slots are closed, so that time stays short.
       const waitsForRoom = !giving.isClosed && NO_ROOM.includes(reply);
-      if (waitsForRoom && noRoomMs === undefined) {
+      if (waitsForRoom && !hasWaited) {
         this.#server.log.warn({ to }, 'a move of slots waits for room in the log of its receiver');
         this.#roomWaits++;
+        hasWaited = true;
       }
-      if (waitsForRoom) [failedMs, this.#lastNoRoomMs] = [undefined, nowMs];
-      const untilMs = waitsForRoom ? (noRoomMs ??= nowMs) + ROOM_PATIENCE_MS : (failedMs ??= nowMs) + PATIENCE_MS;
+      if (waitsForRoom) this.#lastNoRoomMs = nowMs;
+      failingMs[waitsForRoom ? 'room' : 'other'] += nowMs - (lastMs ?? nowMs);
+      lastMs = nowMs;
+      const isOver = failingMs.room >= ROOM_PATIENCE_MS || failingMs.other >= PATIENCE_MS;
       const isFinal = FINAL.test(reply);
-      if (isFinal || !PASSING.test(reply) || nowMs >= untilMs)
-        return { text: `shard ${to}: ${reply.slice(1)}`, isFinal };
+      if (isFinal || !PASSING.test(reply) || isOver) return { text: `shard ${to}: ${reply.slice(1)}`, isFinal };
       // Each try is logged there. A source that waits for its turn must not use up the room that another one needs.
       const isSparing = !giving.isClosed && nowMs - this.#lastNoRoomMs < ROOM_PATIENCE_MS;
       if (reply !== `-${TIME_BEHIND}`) yield* sleep(this.#server, isSparing ? ROOM_RETRY_MS : RETRY_MS);
