@@ -2,6 +2,7 @@
 // - If a member has applied it, the record stays, for a client may have been answered. Nodes whose process it ended
 //   apply it again, without a time limit; if that ends the process once more, they start from a later snapshot.
 // - If no member has applied it, and it ended two members (or a single node twice), it is refused (poison-refusals.ts).
+//   A leader counts as a single node while all others are stuck at earlier records that stay.
 // - Otherwise an operator may decide, with HOLDFAST REFUSE. A kill looks like a record that fills the memory, and is no
 //   proof against the record. So a node that gets no decision tries again by itself, with growing pauses.
 // Consensus does this without the state machine, which can't get past the record.
@@ -480,7 +481,7 @@ export class PoisonRecords {
     const ended = stand.filter(
       ({ standing }) => standing === Standing.ended || (isOverruled && standing === Standing.endedLater),
     );
-    const endedMin = isOverruled ? 1 : Math.min(2, others.length + 1);
+    const endedMin = isOverruled || this.#hasEndedTwiceAlone(question, others) ? 1 : Math.min(2, others.length + 1);
     const unconfirmed = some(Standing.endedLater)
       ? 'a client may have been told that it was applied'
       : this.#cannotAsk(index, others);
@@ -516,6 +517,22 @@ export class PoisonRecords {
       isBefore(answer, question) &&
       this.#staying.some((staying) => isSamePlace(staying, answer))
     );
+  }
+
+  /**
+   * Returns true when the record has crashed this leader twice, and all other members are stuck at earlier records that
+   * stay. None of them can try the record: they wait for a snapshot, which this node can't make before the decision.
+   */
+  #hasEndedTwiceAlone(question: Question, others: readonly number[]): boolean {
+    const ended = this.#ended;
+    if (ended === undefined || ended.deaths < 2 || !isSamePlace(ended, question)) return false;
+    return others.every((member) => {
+      const stop = this.#stoppedAt.get(member);
+      if (stop === undefined) return false;
+      // A member that has rebooted since its crash is stuck all the same. Its doubt counts in its answer.
+      const standing = stop.standing === Standing.endedLater ? Standing.ended : stop.standing;
+      return this.#isStuckBefore({ ...stop, standing }, question);
+    });
   }
 
   /** Returns why some member that may have applied this entry can't be asked, or ''. */

@@ -195,6 +195,51 @@ describe('a member that waits for a snapshot at an earlier record of the entry',
   });
 });
 
+describe.each([
+  { index: FATAL.index, record: 4 },
+  { index: FATAL.index + 5, record: 0 },
+])('a leader that alone has come to entry $index, record $record', (later) => {
+  /** Only the leader has applied the fatal record. These members wait for a snapshot of it; any other one is slow. */
+  function aheadOf(stuck: readonly number[]): Group {
+    const group = new Group(3);
+    group.member(1).applies(later.index, later.record);
+    for (let crashes = 0; crashes < 2; crashes++) {
+      for (const id of stuck) group.member(id).endsAt(FATAL);
+      group.talk();
+    }
+    return group;
+  }
+
+  function crashLeader(group: Group): void {
+    group.member(1).endsAt(later);
+    group.talk(3000);
+  }
+
+  test('refuses it after two crashes if all others wait for a snapshot', () => {
+    const group = aheadOf([2, 3]);
+    crashLeader(group);
+    expect(group.refused).toEqual([]);
+    crashLeader(group);
+    expect(group.refused).toEqual([`${later.index} ${later.record}`]);
+  });
+
+  test('leaves it to a member that can still try it', () => {
+    const group = aheadOf([2]);
+    crashLeader(group);
+    crashLeader(group);
+    expect(group.refused).toEqual([]);
+  });
+
+  test('leaves it to the operator if a waiting member has rebooted', () => {
+    const group = aheadOf([2, 3]);
+    group.member(3).reboots();
+    crashLeader(group);
+    crashLeader(group);
+    expect(group.refused).toEqual([]);
+    expect(group.member(1).poison.state.reason).toMatch(/may have been told/);
+  });
+});
+
 test('a step of a move of slots is refused neither by the members nor by an operator', () => {
   const group = ended();
   group.isHandover = true;
