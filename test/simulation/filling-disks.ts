@@ -4,8 +4,9 @@
 // Invariants, so that a fault found is the product's:
 // - The other files leave room for some writes, and on all disks but one also the reserve.
 // - A member that has filled its disk counts as failed. An operator frees space only if the loss or removal of others
-//   has left no quorum without that member.
+//   has left no quorum without that member, or if a decision on a poison record needs that member to try the record.
 import { LEFT_BY_WRITES, reserveOn } from '../../src/base/disk-reserve.ts';
+import { isSamePlace } from '../../src/base/log-place.ts';
 import type { Prng } from '../../src/base/prng.ts';
 import { quorumOf } from '../../src/log/raft/membership.ts';
 import { quorumHas } from '../../src/log/raft/quorum.ts';
@@ -15,12 +16,16 @@ import type { Simulator } from './simulator.ts';
 
 const RESERVE_BYTES = reserveOn(SMALL_DISK.totalBytes, LEFT_BY_WRITES);
 const WATCH_MS = 100;
+/** Time for which a decision on a poison record waits for a full disk before the operator frees that. */
+const UNDECIDED_MS = 6000;
 
 export class FillingDisks {
   readonly #sim: Simulator;
   readonly #prng: Prng;
   readonly #entryBytesMax: number;
   #tight: SimNode | undefined;
+  /** Times at which decisions on poison records first waited for the tight disk, by the record's entry. */
+  readonly #awaitedMs = new Map<number, number>();
   readonly enabled: boolean;
   /** True if the nodes keep room for snapshots, as if those were on their own disks. */
   readonly keepsSnapshots: boolean;
@@ -76,10 +81,11 @@ export class FillingDisks {
     if (leader?.engine.logQuota.isFull === true) this.counts['ms without room'] += WATCH_MS;
     // A single node with a full disk cannot lead, so it is asked itself.
     const judge = nodes.length === 1 ? nodes[0]!.life : leader;
-    if (this.#tight !== undefined && judge !== undefined && this.#isNeeded(this.#tight, judge)) {
-      this.#sim.note(`the operator frees the disk of node ${this.#tight.id}`);
+    const tight = this.#tight;
+    if (tight !== undefined && judge !== undefined && (this.#isNeeded(tight, judge) || this.#isAwaited(tight, judge))) {
+      this.#sim.note(`the operator frees the disk of node ${tight.id}`);
       this.counts['disks freed']++;
-      this.#tight.disk.capacityBytes = Infinity;
+      tight.disk.capacityBytes = Infinity;
       this.#tight = undefined;
     }
     scheduler.after(WATCH_MS, () => this.#watch());
@@ -89,5 +95,22 @@ export class FillingDisks {
   #isNeeded({ id, disk }: SimNode, { consensus: { raft } }: Life): boolean {
     if (!this.#sim.workload.stopped || disk.capacityBytes - disk.durable.bytes >= RESERVE_BYTES / 2) return false;
     return !quorumHas(quorumOf(raft.configuration), (voter) => voter !== id && !raft.isMuted(voter));
+  }
+
+  /**
+   * Returns true if, with the faults over, the leader has long waited for this node to try a poison record for which
+   * its disk has no space. Only two cases need that try: the node has rebooted and may have answered the record, or the
+   * record has not crashed two members yet. In any other case the node's promise must do.
+   */
+  #isAwaited({ life, hasData }: SimNode, leader: Life): boolean {
+    const { nodes, scheduler, workload } = this.#sim;
+    const { at, reason } = leader.consensus.poison?.state ?? {};
+    if (!workload.stopped || at === undefined || reason !== 'the other members have not come there') return false;
+    if (!hasData || life?.engine.logFailure === undefined || life.consensus.raft.commit >= at.index) return false;
+    const crashes = nodes.flatMap((node) => node.life?.marks.ended ?? []).filter((ended) => isSamePlace(ended, at));
+    if (crashes.length >= 2 && !life.marks.mayBeKnown(at)) return false;
+    const sinceMs = this.#awaitedMs.get(at.index) ?? scheduler.nowMs;
+    this.#awaitedMs.set(at.index, sinceMs);
+    return scheduler.nowMs - sinceMs >= UNDECIDED_MS;
   }
 }
