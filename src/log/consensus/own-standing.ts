@@ -88,13 +88,23 @@ export class OwnStanding {
   /**
    * Records that a peer refuses this directory for an entry that replaces it. Returns true once a majority does. A single
    * peer is not trusted, since it is not connected: it may have the directory of an earlier cluster with the same id.
+   * One peer is enough for a new member, which cannot tell who votes, and has nothing that its cluster needs.
    */
   isConfirmedBy(from: number, naming: Naming): boolean {
     const { raft, incarnations } = this.#host;
     this.#cited.set(from, naming);
     const ownIndex = incarnations.pinnedAt(this.#options.id);
     const cites = (node: number): boolean => (this.#cited.get(node)?.index ?? 0) > ownIndex;
-    return cites(from) && quorumHas(quorumOf(raft.configuration), cites);
+    return cites(from) && (this.#isNewMember || quorumHas(quorumOf(raft.configuration), cites));
+  }
+
+  /**
+   * True while the log lacks the entry that added this node. That entry and all before it were committed without this
+   * directory.
+   */
+  get #isNewMember(): boolean {
+    const { voters, lastId } = this.#host.raft.configuration;
+    return voters.length === 0 || this.#options.id > lastId;
   }
 
   admittedBy(peer: number): void {

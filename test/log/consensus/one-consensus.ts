@@ -142,12 +142,12 @@ export class Follower {
       discard: silent,
       rejoining: false,
       onRejoined: silent,
-      ...options,
-      id: 1,
-      incarnation: '01'.repeat(16),
       configuration: initialConfiguration(
         names.map((name, i) => ({ id: i + 1, name, host: 'h', peerPort: i + 1, clientPort: i + 1 })),
       ),
+      ...options,
+      id: 1,
+      incarnation: '01'.repeat(16),
       store: this.store,
       transport: {
         start: (events) => (this.#events = events),

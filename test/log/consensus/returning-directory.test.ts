@@ -5,6 +5,7 @@ import { entryOf } from '../../../src/log/consensus/cached-log.ts';
 import type { ConsensusOptions } from '../../../src/log/consensus/consensus-options.ts';
 import { encodeIncarnationChange, type Naming } from '../../../src/log/consensus/incarnations.ts';
 import { encodeMember, encodeSelfReport } from '../../../src/log/consensus/peer-message.ts';
+import { initialConfiguration, seedConfiguration } from '../../../src/log/raft/membership.ts';
 import { MessageType, type Entry } from '../../../src/log/raft/types.ts';
 import { entry, Follower, olderSelfReport } from './one-consensus.ts';
 
@@ -223,6 +224,19 @@ describe('a node whose own directory is replaced', () => {
     const [started, served] = [following([], { onReplaced: () => marks++ }), following([])];
     [started, served].forEach(inform);
     expect([marks, hasStopped(started), hasStopped(served), stands(served)]).toEqual([1, true, false, false]);
+  });
+
+  const members = [1, 2, 3].map((id) => ({ id, name: `n${id}`, host: 'h', peerPort: id, clientPort: id }));
+
+  test.each([
+    ['names no voters yet', seedConfiguration(members)],
+    // The node under test has id 1, so no id has been given yet in a log that lacks it.
+    ['ends before the entry that added it', { ...initialConfiguration(members.slice(1)), lastId: 0 }],
+  ])('learns of the commit from one refusal if its log %s', (_, configuration) => {
+    let marks = 0;
+    const node = new Follower(undefined, undefined, { configuration, onReplaced: () => marks++ });
+    node.refusedBy(3, refusalOfOwn(9));
+    expect([marks, hasStopped(node)]).toEqual([1, true]);
   });
 
   test('is not misled by the refusal of a peer that has missed its readmission', () => {
