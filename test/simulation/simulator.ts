@@ -409,7 +409,10 @@ export class Simulator {
     this.damage.start();
     this.members.start();
     this.filling.start();
-    this.scheduler.after(500, () => faults.start());
+    this.scheduler.after(500, () => {
+      // A shard may be added just before the faults end.
+      if (!this.workload.stopped) faults.start();
+    });
   }
 
   #chaos(): void {
