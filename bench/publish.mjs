@@ -72,7 +72,7 @@ export async function benchPublish(options, peers) {
   /** @type {Peer[]} */
   const running = [];
   try {
-    for (const name of peersOf(options, NAMES)) running.push(await peers.start(name));
+    for (const name of /** @type {string[]} */ (peersOf(options, NAMES))) running.push(await peers.start(name));
     /** @type {(peer: Peer, load: (typeof LOADS)[number]) => Promise<Sample>} */
     const measure = (peer, load) => sample(peer, load, options.scale);
     // One round does not count: JavaScript is compiled while it runs.
@@ -91,7 +91,7 @@ export async function benchPublish(options, peers) {
       ['load', 'server', 'a second', 'p50 ms', 'p99 ms', 'CPU µs each'],
       rows.map(({ load, name, rps, p50, p99, cpuUs }) => [
         load,
-        titleOf(name),
+        String(titleOf(name)),
         fixed(rps, 0),
         fixed(p50, 3),
         fixed(p99, 3),

@@ -69,11 +69,11 @@ describe('in logged records', () => {
     ['scripts', [SCRIPT]],
     ['transactions', transaction(WRITE, ['TIME'])],
     ['read-only scripts in transactions', transaction(WRITE, READING_SCRIPT)],
-  ])('it rises from one to the next: %s', (_, commands) => {
+  ])('TIME rises from one to the next: %s', (_, commands) => {
     expectRising(timesIn(ask(ManualNode.leader(), repeated(20, commands))), 20);
   });
 
-  test('it rises over more than 1,000 records of one millisecond, and returns to log time afterwards', () => {
+  test('TIME rises over more than 1,000 records of one millisecond, and returns to log time afterwards', () => {
     const node = ManualNode.leader();
     const times = timesIn(ask(node, repeated(2500, [SCRIPT])));
     expectRising(times, 2500);
@@ -179,11 +179,11 @@ describe('outside the log', () => {
     ['alone', [['TIME']]],
     ['in a transaction that only reads', transaction(['GET', 'k'], ['TIME'])],
     ['in a read-only script', [READING_SCRIPT]],
-  ])('it rises while the clock stands still: %s', (_, commands) => {
+  ])('TIME rises while the clock stands still: %s', (_, commands) => {
     expectRising(timesIn(ask(ManualNode.leader(), repeated(1200, commands))), 1200);
   });
 
-  test('it has the microseconds that have passed', () => {
+  test('TIME has the microseconds that have passed', () => {
     const node = ManualNode.leader();
     const client = node.connect();
     for (let i = 0; i < 6; i++) {
@@ -194,18 +194,18 @@ describe('outside the log', () => {
     expect(times.map((time) => time - times[0]!)).toEqual([0, 250, 500, 750, 1000, 1250]);
   });
 
-  test('it stands still within a script', () => {
+  test('TIME stands still within a script', () => {
     const twice = ['EVAL_RO', "return {redis.call('TIME'), redis.call('TIME')}", '0'];
     const [first, second] = timesIn(ask(ManualNode.leader(), [twice]));
     expect(second).toBe(first);
   });
 
-  test('it is later than the records that the node has applied', () => {
+  test('TIME is later than the records that the node has applied', () => {
     const { node, lastUs } = afterBurst();
     expectRising([lastUs, ...timesIn(ask(node, [['TIME'], READING_SCRIPT]))], 3);
   });
 
-  test('it slows down after the wall clock was set back, until that has caught up', () => {
+  test('TIME slows down after the wall clock was set back, until that has caught up', () => {
     const node = ManualNode.leader();
     const client = node.connect();
     const timeAfter = (ms: number): number => {

@@ -93,7 +93,7 @@ test('the setting comes with its machine version, and leaves the memory ceiling 
   expect(node.server.ceiling.ownBytes).toBe(1643 * MiB);
 });
 
-test('it is in snapshots and the digest, and no item that shards have in common', () => {
+test('the setting is in snapshots and the digest, and no item that shards have in common', () => {
   const node = leaderWith(GiB);
   const before = node.machine.digest();
   expect(ceilingOf(node)).toBe(512);

@@ -65,7 +65,9 @@ besideNewer(VALKEY_9, 'databases in ACL rules', ['--databases', '4'], (oracle) =
       const isSourceChecked = command[0] === 'MOVE' || command[0] === 'COPY';
       if (!isSourceChecked) same(...(await administer('ACL', 'DRYRUN', 'u', ...command)));
       else if (ours.one('DBSIZE') === REFUSED) continue;
-      const way = random.pick(WAYS);
+      const picked = random.pick(WAYS);
+      // In a script or transaction PUBLISH answers 1 here, whoever listens.
+      const way = command[0] === 'PUBLISH' ? 'alone' : picked;
       // With selectors, one must allow source and target here.
       if (isSourceChecked && node.machine.users.find('u')!.state.selectors.length > 1) continue;
       sent.push([way, ...command]);

@@ -118,7 +118,7 @@ test('a new leader also ends waits that it has not applied yet', () => {
   disconnect(node);
   const elect = (): void => {
     node.state('leader', 1, 3);
-    const earlier = { type: 'forward', to: 1, ...blockingPop() } as const;
+    const earlier = { type: 'forward', leader: 1, ...blockingPop() } as const;
     node.outbox.push(earlier);
     node.commitForward(earlier);
     expect(node.machine.waiters.size).toBe(1);
