@@ -5,6 +5,8 @@
 // - The other files leave room for some writes, and on all disks but one also the reserve.
 // - A member that has filled its disk counts as failed. An operator frees space only if the loss or removal of others
 //   has left no quorum without that member, or if a decision on a poison record needs that member to try the record.
+//   A member whose own append has found no space is cut off, so no snapshot reaches it. Its disk is freed once the
+//   others have long gone on without it.
 import { LEFT_BY_WRITES, reserveOn } from '../../src/base/disk-reserve.ts';
 import { isSamePlace } from '../../src/base/log-place.ts';
 import type { Prng } from '../../src/base/prng.ts';
@@ -18,6 +20,8 @@ const RESERVE_BYTES = reserveOn(SMALL_DISK.totalBytes, LEFT_BY_WRITES);
 const WATCH_MS = 100;
 /** Time for which a decision on a poison record waits for a full disk before the operator frees that. */
 const UNDECIDED_MS = 6000;
+/** Time for which the others must lead without a member whose append waits for space. */
+const CUT_OFF_MS = 15_000;
 
 export class FillingDisks {
   readonly #sim: Simulator;
@@ -26,6 +30,7 @@ export class FillingDisks {
   #tight: SimNode | undefined;
   /** Times at which decisions on poison records first waited for the tight disk, by the record's entry. */
   readonly #awaitedMs = new Map<number, number>();
+  #cutOffMs = 0;
   readonly enabled: boolean;
   /** True if the nodes keep room for snapshots, as if those were on their own disks. */
   readonly keepsSnapshots: boolean;
@@ -82,7 +87,14 @@ export class FillingDisks {
     // A single node with a full disk cannot lead, so it is asked itself.
     const judge = nodes.length === 1 ? nodes[0]!.life : leader;
     const tight = this.#tight;
-    if (tight !== undefined && judge !== undefined && (this.#isNeeded(tight, judge) || this.#isAwaited(tight, judge))) {
+    const isCutOff =
+      this.#sim.workload.stopped && leader !== undefined && tight?.disk.store?.waitsForRoom !== undefined;
+    this.#cutOffMs = isCutOff ? this.#cutOffMs + WATCH_MS : 0;
+    if (
+      tight !== undefined &&
+      judge !== undefined &&
+      (this.#cutOffMs >= CUT_OFF_MS || this.#isNeeded(tight, judge) || this.#isAwaited(tight, judge))
+    ) {
       this.#sim.note(`the operator frees the disk of node ${tight.id}`);
       this.counts['disks freed']++;
       tight.disk.capacityBytes = Infinity;
