@@ -10,8 +10,6 @@ import { until } from '../e2e/lib/until.ts';
 import type { SideName } from './options.ts';
 import { Program } from './program.ts';
 
-/** Nodes share their cores with up to a hundred processes of a library, which must not cause an election. */
-const PATIENT = ['--election-timeout-ms', '3000'];
 /** A node that restarts applies its whole log again, with every script of the run. */
 const START_MS_MAX = 900_000;
 const REDIS = whyMissing(REDIS_8) === undefined ? REDIS_8.program : 'redis-server';
@@ -42,7 +40,7 @@ export const redisVersion = (): string | undefined =>
 
 async function holdfastSide(dir: string): Promise<Side> {
   const nodeDir = (place: number): string => path.join(dataDirOf(dir), `n${place + 1}`);
-  const cluster = await Cluster.make({ ownStores: true, directives: PATIENT, nodeDir });
+  const cluster = await Cluster.make({ ownStores: true, nodeDir });
   return {
     servers: cluster.nodes,
     async start() {
