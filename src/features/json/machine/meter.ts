@@ -28,7 +28,7 @@ export class Meter {
   #ticks = 0;
 
   /** `pay` returns false once the budget is overdrawn. */
-  constructor(pay: (ticks: number) => boolean, prices = OLDER_PRICES) {
+  constructor(pay: (ticks: number) => boolean, prices = PRICES) {
     this.prices = prices;
     this.#pay = pay;
   }
