@@ -135,6 +135,8 @@ export interface SessionApi {
   discardMulti(): void;
   /** Runs the queue. The reply comes once it is applied or, if it only reads, may be read. */
   exec(): void;
+  /** Returns what the other nodes have answered, just before the running EXEC, to one of its PUBSUB commands. */
+  countedByOthers(wanted: SubscriptionQuery): SubscriptionCounts | undefined;
   /** Watches the running command's keys, from argument `first` on, and replies. */
   watch(first: number): void;
   unwatch(): void;
@@ -213,10 +215,12 @@ export interface PubSubApi {
     message: Uint8Array,
   ): void;
   /** Returns this node's number of subscribers for each name. */
-  count(wanted: SubscriptionQuery): ReadonlyMap<string, number>;
-  /** Asks all nodes that can be reached. */
-  countAll(wanted: SubscriptionQuery, done: (counts: ReadonlyMap<string, number>) => void): void;
+  count(wanted: SubscriptionQuery): SubscriptionCounts;
+  /** Asks all other nodes that can be reached. */
+  countOthers(wanted: SubscriptionQuery, done: (counts: SubscriptionCounts) => void): void;
 }
+
+export type SubscriptionCounts = ReadonlyMap<string, number>;
 
 export type PublicationKind = 'channel' | 'shard';
 

@@ -8,7 +8,7 @@ import type { Args } from '../resp/args.ts';
 import type { Users } from './acl/users.ts';
 import type { CommandContext } from './context.ts';
 import { NO_KEYS, type CommandClass, type CommandDeclaration, type CommandFlag, type Complete } from './declaration.ts';
-import type { ServerApi, SessionApi } from './api.ts';
+import type { ServerApi, SessionApi, SubscriptionQuery } from './api.ts';
 
 export { ALL_KEYS, NO_KEYS, ONE_KEY } from './declaration.ts';
 export type { CommandClass, CommandFlag, InsideExec, KeyRange } from './declaration.ts';
@@ -31,8 +31,10 @@ interface Behaviour {
   /** Command that replaces this one for some arguments, for example one of another class. */
   readonly instead?: { readonly when: (args: Args) => boolean; readonly spec: CommandSpec };
   readonly wraps?: Wrapper;
-  /** Session command that waits for earlier replies without stalling the connection. */
+  /** Publishes without the log. It waits for earlier replies without stalling the connection. */
   readonly inTurn?: boolean;
+  /** Returns what the command asks every node about its subscribers. */
+  readonly asksNodes?: (args: Args) => SubscriptionQuery;
   /** Returns the words (latin1) for the log in place of the client's, which may hold a password; or an error text. */
   readonly forLog?: (args: Args, server: ServerApi, users: Users, session: SessionApi) => readonly string[] | string;
 }
@@ -110,6 +112,7 @@ function specOf(
     instead: fields.instead,
     wraps: fields.wraps,
     inTurn: fields.inTurn,
+    asksNodes: fields.asksNodes,
     forLog: fields.forLog,
     alone: fields.alone,
     subcommands: fields.subcommands,

@@ -101,7 +101,7 @@ export interface LocalRunner {
   resetHits(): void;
   runRead(session: SessionView, spec: CommandSpec, args: Args, reply: Reply, timeMs: number, db: number): boolean;
   runSession(session: SessionView, spec: CommandSpec, args: Args, reply: Reply): void;
-  /** Runs a session command after the replies before it. The commands behind it go on meanwhile. */
+  /** Runs a plain PUBLISH after the replies before it. The commands behind it go on meanwhile. */
   runInTurn(session: SessionView, spec: CommandSpec, bytes: Uint8Array, silent: boolean): void;
   /** Shows a waiting read the present state. Returns the result of `tryRead`. */
   retryRead(session: SessionView, reply: Reply, db: number, tryRead: (context: CommandContext) => boolean): boolean;

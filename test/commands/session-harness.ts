@@ -147,6 +147,9 @@ export class FakeSession implements SessionApi {
   exec(): void {
     this.calls.push('exec');
   }
+  countedByOthers(): undefined {
+    return undefined;
+  }
   watch(first: number): void {
     this.calls.push(`watch ${first}`);
   }

@@ -3,8 +3,9 @@
 // PUBLISH outside a transaction bypasses the log, but follows the earlier writes of its connection. In a transaction it
 // is a write: each node notifies its own subscribers when it applies it.
 import { QUEUES_MACHINE_VERSION } from '../../base/machine-version.ts';
+import type { Args } from '../../resp/args.ts';
 import type { Reply } from '../../resp/reply.ts';
-import type { PublicationKind, SubscriptionKind, SubscriptionQuery } from '../api.ts';
+import type { PublicationKind, SubscriptionCounts, SubscriptionKind, SubscriptionQuery } from '../api.ts';
 import { replyLatin1 } from '../common/reply-forms.ts';
 import type { CommandContext } from '../context.ts';
 import { noEvents } from '../effects/events.ts';
@@ -63,50 +64,64 @@ const unsubscribeFrom =
     }
   };
 
-/** Asks all nodes. Inside EXEC, which must reply at once, only this one. */
-function ask(
+/** Replies with the sum of all nodes' counts. */
+function replyCounts(
   { server, session, reply }: CommandContext,
   wanted: SubscriptionQuery,
-  write: (reply: Reply, counts: ReadonlyMap<string, number>) => void,
+  write: (reply: Reply, counts: SubscriptionCounts) => void,
 ): void {
-  if (session.inExec) return write(reply, server.pubsub.count(wanted));
+  const withOwn = (others: SubscriptionCounts | undefined): SubscriptionCounts => {
+    const counts = new Map(server.pubsub.count(wanted));
+    for (const [name, count] of others ?? []) counts.set(name, (counts.get(name) ?? 0) + count);
+    return counts;
+  };
+  if (session.inExec) return write(reply, withOwn(session.countedByOthers(wanted)));
   session.defer((finish) => {
-    server.pubsub.countAll(wanted, (counts) => {
-      write(session.deferredReply, counts);
+    server.pubsub.countOthers(wanted, (others) => {
+      write(session.deferredReply, withOwn(others));
       finish();
     });
   });
 }
 
-const activeChannels =
-  (kind: SubscriptionKind) =>
-  (context: CommandContext): void => {
-    const { args } = context;
-    if (args.count > 3) return replyWrongForm(context);
-    ask(context, { kind, glob: args.count === 3 ? args.latin1(2) : '*' }, (reply, counts) => {
+type Counting = Pick<CommandSpec, 'asksNodes' | 'handler'>;
+
+function activeChannels(kind: SubscriptionKind): Counting {
+  const asksNodes = (args: Args): SubscriptionQuery => ({ kind, glob: args.count === 3 ? args.latin1(2) : '*' });
+  const handler = (context: CommandContext): void => {
+    if (context.args.count > 3) return replyWrongForm(context);
+    replyCounts(context, asksNodes(context.args), (reply, counts) => {
       reply.array(counts.size);
       for (const name of counts.keys()) replyLatin1(reply, name);
     });
   };
+  return { asksNodes, handler };
+}
 
-const subscriberCounts =
-  (kind: SubscriptionKind) =>
-  (context: CommandContext): void => {
-    const { args } = context;
-    const names: string[] = [];
-    for (let i = 2; i < args.count; i++) names.push(args.latin1(i));
-    ask(context, { kind, names }, (reply, counts) => {
-      reply.array(2 * names.length);
-      for (const name of names) {
+function subscriberCounts(kind: SubscriptionKind): Counting {
+  const asksNodes = (args: Args): SubscriptionQuery & { names: string[] } => ({
+    kind,
+    names: Array.from({ length: args.count - 2 }, (_, i) => args.latin1(2 + i)),
+  });
+  const handler = (context: CommandContext): void => {
+    const wanted = asksNodes(context.args);
+    replyCounts(context, wanted, (reply, counts) => {
+      reply.array(2 * wanted.names.length);
+      for (const name of wanted.names) {
         replyLatin1(reply, name);
         reply.integer(counts.get(name) ?? 0);
       }
     });
   };
-
-function patternCount(context: CommandContext): void {
-  ask(context, { kind: 'pattern' }, (reply, counts) => reply.integer(counts.size));
+  return { asksNodes, handler };
 }
+
+const ALL_PATTERNS: SubscriptionQuery = { kind: 'pattern' };
+
+const patternCount: Counting = {
+  asksNodes: () => ALL_PATTERNS,
+  handler: (context) => replyCounts(context, ALL_PATTERNS, (reply, counts) => reply.integer(counts.size)),
+};
 
 const publishNow =
   (kind: PublicationKind) =>
@@ -263,14 +278,14 @@ export const pubsubCommands: readonly CommandSpec[] = [
         summary: 'Lists the channels that somebody listens to',
         complexity:
           'O(N) where N is the number of active channels, and assuming constant time pattern matching (relatively short channels and patterns)',
-        handler: activeChannels('channel'),
+        ...activeChannels('channel'),
       }),
       command('numpat', {
         arity: 2,
         flags: ['pubsub', 'loading', 'stale'],
         since: '2.8.0',
         summary: 'Counts the patterns that clients listen to',
-        handler: patternCount,
+        ...patternCount,
       }),
       command('numsub', {
         usage: '[channel...]',
@@ -279,7 +294,7 @@ export const pubsubCommands: readonly CommandSpec[] = [
         since: '2.8.0',
         summary: 'Counts the clients that listen to channels',
         complexity: 'O(N) for the NUMSUB subcommand, where N is the number of requested channels',
-        handler: subscriberCounts('channel'),
+        ...subscriberCounts('channel'),
       }),
       command('shardchannels', {
         usage: '[pattern]',
@@ -289,7 +304,7 @@ export const pubsubCommands: readonly CommandSpec[] = [
         summary: 'Lists the shard channels that somebody listens to',
         complexity:
           'O(N) where N is the number of active shard channels, and assuming constant time pattern matching (relatively short shard channels).',
-        handler: activeChannels('shard'),
+        ...activeChannels('shard'),
       }),
       command('shardnumsub', {
         usage: '[shardchannel...]',
@@ -298,7 +313,7 @@ export const pubsubCommands: readonly CommandSpec[] = [
         since: '7.0.0',
         summary: 'Counts the clients that listen to shard channels',
         complexity: 'O(N) for the SHARDNUMSUB subcommand, where N is the number of requested shard channels',
-        handler: subscriberCounts('shard'),
+        ...subscriberCounts('shard'),
       }),
       command('help', {
         arity: 2,

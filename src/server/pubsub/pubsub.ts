@@ -2,6 +2,7 @@
 //
 // What must hold:
 // - No node delivers a client's publication before it has applied what that client had written before.
+// - A connection's messages arrive in order, also those from the log (sessions/logged-messages.ts).
 // - PUBLISH is answered once this node and all connected nodes that report have delivered (awaited-deliveries.ts).
 // - `onGap` is called as soon as this node knows that its subscribers will never get a publication.
 import type { Clock } from '../../base/interfaces/clock.ts';
@@ -11,6 +12,7 @@ import type {
   PublicationKind,
   PubSubApi,
   SessionApi,
+  SubscriptionCounts,
   SubscriptionKind,
   SubscriptionQuery,
 } from '../../commands/api.ts';
@@ -62,7 +64,7 @@ export interface PubSubOptions<S> extends Delivery<S> {
 interface Question {
   readonly missing: Set<number>;
   readonly counts: Map<string, number>;
-  readonly done: (counts: ReadonlyMap<string, number>) => void;
+  readonly done: (counts: SubscriptionCounts) => void;
 }
 
 export class PubSub<S extends SessionApi & Subscriber> implements PubSubApi {
@@ -193,12 +195,12 @@ export class PubSub<S extends SessionApi & Subscriber> implements PubSubApi {
     return this.publishLocally(kind, channel, message);
   }
 
-  count(wanted: SubscriptionQuery): ReadonlyMap<string, number> {
+  count(wanted: SubscriptionQuery): SubscriptionCounts {
     return this.local.count(wanted);
   }
 
-  countAll(wanted: SubscriptionQuery, done: (counts: ReadonlyMap<string, number>) => void): void {
-    const counts = this.local.count(wanted);
+  countOthers(wanted: SubscriptionQuery, done: (counts: SubscriptionCounts) => void): void {
+    const counts = new Map<string, number>();
     if (this.#connected.length === 0) return done(counts);
     const id = this.#nextQuestion++;
     this.#questions.set(id, { missing: new Set(this.#connected), counts, done });
@@ -267,7 +269,7 @@ export class PubSub<S extends SessionApi & Subscriber> implements PubSubApi {
     if (!isWhole) this.#out.probe(from);
   }
 
-  #counted(from: number, id: number, counts: ReadonlyMap<string, number>): void {
+  #counted(from: number, id: number, counts: SubscriptionCounts): void {
     const question = this.#questions.get(id);
     if (question?.missing.delete(from) !== true) return;
     for (const [name, count] of counts) question.counts.set(name, (question.counts.get(name) ?? 0) + count);

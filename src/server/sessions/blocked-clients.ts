@@ -42,6 +42,8 @@ interface Slot {
   timer: Timer | undefined;
   /** The end of the wait is on its way through the log. */
   isEnding: boolean;
+  /** `Engine.takeovers` when the wait began. A later snapshot may have skipped the entry that served it. */
+  readonly takeovers: number;
 }
 
 export class BlockedClients {
@@ -75,7 +77,7 @@ export class BlockedClients {
 
   /** Blocks the session, whose command `sequence` has found nothing. */
   waits(session: number, sequence: number, timeoutMs: number): void {
-    const slot: Slot = { sequence, timer: undefined, isEnding: false };
+    const slot: Slot = { sequence, timer: undefined, isEnding: false, takeovers: this.#server.engine.takeovers };
     this.#slots.set(session, slot);
     const client = this.#server.sessions.get(session);
     // The client may be gone, or this node may have given up on its command.
@@ -184,16 +186,17 @@ export class BlockedClients {
   #end(session: number, slot: Slot, reason: UnblockReason): void {
     if (slot.isEnding) return;
     slot.isEnding = true;
-    this.#submit([{ ...this.#server.engine.origin, session, sequence: slot.sequence }], reason, () => {
+    this.#submit([{ ...this.#server.engine.origin, session, sequence: slot.sequence }], reason, (error) => {
       // The wait has ended without a reply, or its end could not be logged. In that case `compare` ends it once there
       // is a leader again.
-      if (this.#slots.get(session) === slot) this.#hangUp(session);
+      if (this.#slots.get(session) === slot) this.#hangUp(session, slot, error !== undefined);
     });
   }
 
-  #hangUp(session: number): void {
+  #hangUp(session: number, slot: Slot, mayWaitOn: boolean): void {
+    const { engine, sessions } = this.#server;
     this.answered(session);
-    this.#server.sessions.get(session)?.hangUp();
+    sessions.get(session)?.hangUp(mayWaitOn || slot.takeovers !== engine.takeovers);
   }
 
   #submit(clients: readonly WaitingSession[], reason: UnblockReason, done: (error: string | undefined) => void): void {
@@ -225,7 +228,7 @@ export class BlockedClients {
       if (isHere && waiters.isDue(waiter, logNowMs)) due.push(waiter);
     }
     this.#wake(due);
-    for (const session of this.#slots.keys()) if (!known.has(session)) this.#hangUp(session);
+    for (const [session, slot] of this.#slots) if (!known.has(session)) this.#hangUp(session, slot, false);
     if (lost.length === 0 || this.#isEndingLost || engine.leader === 0) return;
     this.#isEndingLost = true;
     if (lost.every(({ node }) => node === ownNode)) return this.#endLost(lost);

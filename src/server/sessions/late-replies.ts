@@ -33,9 +33,13 @@ export class LateReplies {
     this.#writer = writer;
   }
 
+  get hasOpenHole(): boolean {
+    return this.#openBytes > 0;
+  }
+
   /** True while no command may be added. A filled hole may end that. */
   get isFull(): boolean {
-    return this.#openBytes > 0 && this.#openBytes + this.bytes > BYTES_MAX;
+    return this.hasOpenHole && this.#openBytes + this.bytes > BYTES_MAX;
   }
 
   /** Leaves a hole behind what the writer has. Returns the function that fills it, to be called once. */

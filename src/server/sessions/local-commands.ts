@@ -155,15 +155,17 @@ export class LocalCommands {
     if (spec.group !== 'connection' && !session.transaction.active) this.#server.tracking.choose(session, false);
   }
 
-  /** Runs a session command after the replies before it. The connection goes on meanwhile. */
+  /** Runs a plain PUBLISH after the replies before it. The connection goes on meanwhile. */
   runInTurn(session: SessionView, spec: CommandSpec, bytes: Uint8Array, silent: boolean): void {
     const { order, protocol } = session;
     const run = (): boolean => {
+      order.queuedPublications--;
       const args = new Args();
       assert(parseRequestInto(args, bytes, 0, bytes.length), 'a queued command must parse again');
       this.runSession(session, spec, args, session.writerFor(silent, protocol));
       return true;
     };
+    order.queuedPublications++;
     order.wait({ after: order.sent, run, giveUp: run });
   }
 

@@ -56,7 +56,7 @@ export interface ReplyOrderHost {
   /** Returns whether the connection is closed instead of answering the write with this error. */
   hangsUpFor(error: string, sequence: number): boolean;
   /** Sends the replies written so far, and closes. */
-  hangUp(): void;
+  hangUp(isUncertain: boolean): void;
 }
 
 const nullReply = new NullReply();
@@ -86,6 +86,8 @@ export class ReplyOrder {
   #advancing = false;
   /** Replies that have had their turn, and are not known yet. They do not count for `idle`. */
   late: LateReplies | undefined;
+  /** Plain PUBLISH commands that wait for their turn. */
+  queuedPublications = 0;
 
   constructor(host: ReplyOrderHost) {
     this.#host = host;
@@ -94,6 +96,11 @@ export class ReplyOrder {
   /** Nothing is under way: the next command may be answered at once. */
   get idle(): boolean {
     return this.#answered === this.#sent && this.#pending.length === 0;
+  }
+
+  /** True while a plain PUBLISH of this connection has not been delivered on all nodes. */
+  get isPublishing(): boolean {
+    return this.queuedPublications > 0 || this.late?.hasOpenHole === true;
   }
 
   get sent(): number {
@@ -254,7 +261,7 @@ export class ReplyOrder {
         const error = this.#failures?.get(this.#answered + 1);
         if (error === undefined) break;
         if (this.#host.hangsUpFor(error, this.#answered + 1)) {
-          if (this.#haveAllFailed) this.#host.hangUp();
+          if (this.#haveAllFailed) this.#host.hangUp(error.startsWith('UNCERTAIN '));
           break;
         }
         this.#answerFailed(error);

@@ -30,8 +30,11 @@ export interface SessionView extends SessionApi, HasModes {
   readonly closing: boolean;
   readonly closingWhenAnswered: boolean;
   drain(): void;
-  /** Sends the replies written so far, and closes. The commands that are still unanswered get no reply. */
-  hangUp(): void;
+  /**
+   * Sends the replies written so far, and closes. The commands that are still unanswered get no reply. `isUncertain`:
+   * this node does not know whether they take effect.
+   */
+  hangUp(isUncertain?: boolean): void;
   readonly inputHasEnded: boolean;
   /** True if commands have arrived that have not run yet. */
   readonly hasUnrunInput: boolean;

@@ -22,6 +22,8 @@ import type {
   ReadConsistency,
   ReplyMode,
   SessionApi,
+  SubscriptionCounts,
+  SubscriptionQuery,
 } from '../../commands/api.ts';
 import { Errors } from '../../commands/errors.ts';
 import type { CommandSpec, Wrapper } from '../../commands/spec.ts';
@@ -39,6 +41,7 @@ import type { ThreadTraffic } from '../info/stats.ts';
 import { clientIdOf } from './client-ids.ts';
 import { clientInfo } from './client-info.ts';
 import { OUTPUT_ALLOWANCE_BYTES } from './client-memory.ts';
+import { mayPublishFromLog } from './logged-messages.ts';
 import { ReplyOrder, type ReplyOrderHost } from './reply-order.ts';
 import { SessionMode } from './session-modes.ts';
 import type { UsersRefresh } from './session-view.ts';
@@ -381,8 +384,11 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
 
   /** Returns whether an accepted command must wait. Whoever says so resumes the session later. */
   #mustStall(spec: CommandSpec, args: Args): boolean {
-    const { accounts, checks, memory, pause } = this.#server;
+    const { accounts, checks, engine, memory, pause } = this.#server;
     if (pause.stalls(this, spec, args)) return true;
+    if (this.order.isPublishing && mayPublishFromLog(spec, args, this.transaction, engine.machine.scripting))
+      return true;
+    if (spec.name === 'exec' && this.#runner.awaitsCounts()) return true;
     const { all } = checks;
     for (let i = 0; i < all.length; i++) if (all[i]!.stalls(this, spec, args)) return true;
     return (
@@ -619,6 +625,10 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     this.#runner.exec(this.#reply, this.#silentCommand);
   }
 
+  countedByOthers(wanted: SubscriptionQuery): SubscriptionCounts | undefined {
+    return this.transaction.counts?.of(wanted);
+  }
+
   reset(): void {
     const server = this.#server;
     server.pubsub.local.removeAll(this);
@@ -648,7 +658,13 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     this.#server.markDirty(this);
   }
 
-  hangUp(): void {
+  hangUp(isUncertain = false): void {
+    // The client sees only a closed connection, so the log is the one place that can say this.
+    if (isUncertain && !this.#isHangingUp && !this.closing)
+      this.#server.log.warn(
+        { client: this.socket.remoteAddr, id: this.clientId, command: this.lastSpec?.name },
+        'closing a client without a reply: its command may take effect, and an element that it pops may be lost',
+      );
     this.#isHangingUp = true;
     this.#isDraining = true;
     this.closeAfterReply();

@@ -15,13 +15,14 @@ import { NO_WATCH } from '../../engine/machine/record-codec.ts';
 import type { Watch } from '../../engine/machine/watch-table.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { ServerHost } from '../host.ts';
+import { QueuedCounts } from './queued-counts.ts';
 import type { ReplyOrder } from './reply-order.ts';
 import type { SessionView } from './session-view.ts';
 import { type QueuedCommands, recordError } from './transaction.ts';
 import { LINEARIZABLE, type WaitingReads } from './waiting-reads.ts';
 import { type ExecHost, logExec, replyStopped, WatchedExec } from './watched-exec.ts';
 
-type Host = ExecHost & Pick<ServerHost, 'local' | 'stats'>;
+type Host = ExecHost & Pick<ServerHost, 'local' | 'pubsub' | 'stats'>;
 
 /** Commands that end or use WATCHes. */
 const AFTER_WATCH: readonly string[] = ['exec', 'discard', 'unwatch'];
@@ -56,6 +57,16 @@ export class TransactionRunner {
       this.#waitsForAll = false;
     }
     return this.#watching > 0 && spec !== undefined && AFTER_WATCH.includes(spec.name);
+  }
+
+  /** Returns whether EXEC must wait for other nodes' answers to its PUBSUB commands, and asks them once. */
+  awaitsCounts(): boolean {
+    const session = this.#session;
+    const { transaction } = session;
+    if (!transaction.asksNodes) return false;
+    if (!this.#order.idle) return true;
+    transaction.counts ??= new QueuedCounts(this.#server, transaction.queries(), () => session.progressed());
+    return !transaction.counts.isComplete;
   }
 
   /** Stalls all later commands until everything so far is answered. */

@@ -4,7 +4,7 @@ import { assert } from '../../base/assert.ts';
 import { RECORD_BYTES_MAX } from '../../base/limits.ts';
 import { RECORD_HEADER_BYTES } from '../../base/record-envelope.ts';
 import type { Users } from '../../commands/acl/users.ts';
-import type { ServerApi, SessionApi } from '../../commands/api.ts';
+import type { ServerApi, SessionApi, SubscriptionQuery } from '../../commands/api.ts';
 import { NO_SLOT } from '../../commands/cluster/slots.ts';
 import type { CommandSpec } from '../../commands/spec.ts';
 import type { RecordBuilder, WatchedKey } from '../../engine/machine/record-codec.ts';
@@ -12,6 +12,7 @@ import type { Watch, WatchTable } from '../../engine/machine/watch-table.ts';
 import { Args } from '../../resp/args.ts';
 import { commandFrame } from '../../resp/frame.ts';
 import { parseMultibulk, parseRequestInto } from '../../resp/multibulk.ts';
+import type { QueuedCounts } from './queued-counts.ts';
 
 /** Queued commands that EXEC has taken. */
 export interface QueuedCommands {
@@ -78,6 +79,8 @@ export class Transaction {
   /** Slot of the watched keys and queued commands, for statistics only. */
   slot = NO_SLOT;
   #hasSession = false;
+  /** Set when EXEC first comes up, and kept while it runs. */
+  counts: QueuedCounts | undefined = undefined;
   /** Queued commands in the first `bytes` bytes. An object for each would take ten times the memory. */
   #queued: Uint8Array = EMPTY;
   #watch: Watch | undefined;
@@ -93,6 +96,11 @@ export class Transaction {
   /** Returns whether the first command is HOLDFAST IMPORTED. Only apply judges the slots of such a transaction. */
   get isImport(): boolean {
     return this.#specs[0]?.name === 'imported';
+  }
+
+  /** Returns whether a queued command asks the other nodes. */
+  get asksNodes(): boolean {
+    return this.#hasSession && this.#specs.some((spec) => spec.asksNodes !== undefined);
   }
 
   get watchedNames(): ReadonlySet<string> {
@@ -119,6 +127,7 @@ export class Transaction {
   begin(): void {
     assert(!this.active, 'MULTI must not be nested');
     this.active = true;
+    this.counts = undefined;
   }
 
   abort(): void {
@@ -157,6 +166,16 @@ export class Transaction {
       at = parseMultibulk(args, this.#queued, at, this.bytes, 0x7fff_ffff, 0x7fff_ffff);
       return test(spec, args);
     });
+  }
+
+  /** Returns what the queued commands ask the other nodes. */
+  queries(): SubscriptionQuery[] {
+    const queries: SubscriptionQuery[] = [];
+    this.some((spec, args) => {
+      if (spec.asksNodes !== undefined) queries.push(spec.asksNodes(args));
+      return false;
+    });
+    return queries;
   }
 
   watch(db: number, key: Uint8Array, table: WatchTable): void {

@@ -1,6 +1,6 @@
 // When a node closes a connection instead of answering with an error: at a stop, and for a blocking command whose
 // outcome it will not learn.
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { Errors } from '../../../src/commands/errors.ts';
 import { ManualNode, type ManualSocket } from '../manual-node.ts';
 
@@ -122,6 +122,55 @@ describe('without a majority', () => {
     const client = sending(node, 'BLPOP a 0');
     node.clock.pass(2500);
     expect(seenBy(client)).toEqual([`-${Errors.clusterDown}\r\n`, false]);
+  });
+});
+
+describe('the log says that an element may be lost', () => {
+  /** Returns how often a follower warns about a worker that waits, and whose connection `fault` closes. */
+  function warningsAt(fault: (node: ManualNode) => void): number {
+    const node = ManualNode.follower();
+    const worker = sending(node, 'BLPOP a 0');
+    node.commitForward(node.forwards[0]!);
+    const warn = vi.spyOn(node.server.log, 'warn');
+    fault(node);
+    node.server.flush();
+    const warnings = warn.mock.calls.filter(([, text]) => text?.includes('may be lost'));
+    warn.mockRestore();
+    expect(seenBy(worker)).toEqual(['', true]);
+    for (const [fields] of warnings) expect(fields).toMatchObject({ command: 'blpop' });
+    return warnings.length;
+  }
+
+  test('if a node stops before the end of the wait is committed', () => {
+    const cutOff = (node: ManualNode): void => {
+      node.server.blocked.leave();
+      node.state('follower', 0, 2);
+      stop(node);
+      node.clock.pass(3000);
+    };
+    expect(warningsAt(cutOff)).toBe(1);
+  });
+
+  test('if a snapshot no longer has the wait', () => {
+    const install = (node: ManualNode): void => {
+      const ahead = ManualNode.follower();
+      for (let i = 0; i < 5; i++) ahead.noop();
+      const { appliedIndex: index, appliedTerm: term } = ahead.machine;
+      node.deliver({ type: 'restore', snapshot: { index, term, reference: new Uint8Array(0) } });
+      node.restores[0]!.done(ahead.machine);
+      node.install(index);
+      node.clock.pass(200);
+    };
+    expect(warningsAt(install)).toBe(1);
+  });
+
+  test('but not if the wait has ended in the log', () => {
+    const leave = (node: ManualNode): void => {
+      node.server.blocked.leave();
+      node.clock.endTurn();
+      node.commitForward(node.forwards[0]!);
+    };
+    expect(warningsAt(leave)).toBe(0);
   });
 });
 

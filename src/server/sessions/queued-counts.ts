@@ -1,0 +1,30 @@
+// Other nodes' answers to the PUBSUB commands of one transaction. EXEC cannot wait for other nodes while it runs, so
+// they are asked just before. This node's own subscribers are counted when the command runs.
+import type { SubscriptionCounts, SubscriptionQuery } from '../../commands/api.ts';
+import type { ServerHost } from '../host.ts';
+
+const keyOf = ({ kind, names, glob }: SubscriptionQuery): string => JSON.stringify([kind, names, glob]);
+
+export class QueuedCounts {
+  readonly #answers = new Map<string, SubscriptionCounts>();
+  readonly #asked: number;
+
+  /** Calls `onAnswer` for each answer, possibly at once. */
+  constructor({ pubsub }: Pick<ServerHost, 'pubsub'>, queries: readonly SubscriptionQuery[], onAnswer: () => void) {
+    const distinct = new Map(queries.map((query) => [keyOf(query), query]));
+    this.#asked = distinct.size;
+    for (const [key, query] of distinct)
+      pubsub.countOthers(query, (counts) => {
+        this.#answers.set(key, counts);
+        onAnswer();
+      });
+  }
+
+  get isComplete(): boolean {
+    return this.#answers.size === this.#asked;
+  }
+
+  of(query: SubscriptionQuery): SubscriptionCounts | undefined {
+    return this.#answers.get(keyOf(query));
+  }
+}
