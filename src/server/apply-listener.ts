@@ -147,6 +147,8 @@ export class ServerListener implements ApplyListener {
     const server = this.#server;
     const { pubsub, replicas } = server;
     const { ofChanges } = this.#faults;
+    // Plain messages that waited for an earlier entry of this run of apply come first.
+    guarded(() => pubsub.applied(), ofChanges);
     if (replicas.stream.size > 0) guarded(() => replicas.stream.publish(kind, channel, message), replicas.failed);
     let receivers = 0;
     const { loading, machine, origin } = server.engine;

@@ -24,8 +24,8 @@ export const sizeOf = (args: Args): number => args.ends[args.count - 1]! - args.
 /**
  * Returns the size of the write that this command, or the transaction that it runs, would send; 0: it needs no memory.
  */
-function growingBytes({ mayGrow, bytes }: Transaction, spec: CommandSpec, args: Args): number {
-  if (spec.name === 'exec') return mayGrow ? bytes : 0;
+function growingBytes(transaction: Transaction, spec: CommandSpec, args: Args): number {
+  if (spec.name === 'exec') return transaction.mayGrow() ? transaction.bytes : 0;
   return spec.flags.includes('denyoom') ? sizeOf(args) : 0;
 }
 

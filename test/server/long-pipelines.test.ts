@@ -4,6 +4,7 @@ import { afterEach, expect, test, vi } from 'vitest';
 import { entryRecordCount } from '../../src/base/entry.ts';
 import { CommandStat } from '../../src/server/info/stats.ts';
 import { PendingStats } from '../../src/server/sessions/pending-stats.ts';
+import { Transaction } from '../../src/server/sessions/transaction.ts';
 import { ManualNode, resp, type ManualSocket } from './manual-node.ts';
 
 const OK = '+OK\r\n';
@@ -86,4 +87,19 @@ test('a command of more than 1,048,576 arguments is served as any other', () => 
   expect(client.take()).toBe(OK);
   client.send('GET k599999');
   expect(client.take()).toBe('$1\r\nv\r\n');
+});
+
+test('the queue of a transaction is searched for its EXEC, and not for each command', () => {
+  const searchesFor = (commands: number): number => {
+    const searches = [vi.spyOn(Transaction.prototype, 'mayGrow'), vi.spyOn(Transaction.prototype, 'some')];
+    const node = ManualNode.leader();
+    const client = node.connect();
+    client.send('MULTI', ...Array.from({ length: commands }, () => 'DEL k'), 'EXEC');
+    node.commitAll();
+    expect(client.take()).toContain(`*${commands}\r\n:0\r\n`);
+    const count = searches.reduce((sum, { mock }) => sum + mock.calls.length, 0);
+    vi.restoreAllMocks();
+    return count;
+  };
+  expect(searchesFor(100)).toBe(searchesFor(1));
 });

@@ -2,7 +2,7 @@
 //
 // What must hold:
 // - No node delivers a client's publication before it has applied what that client had written before.
-// - A connection's messages arrive in order, also those from the log (sessions/logged-messages.ts).
+// - A message from the log does not overtake a plain one that this node has received (sessions/logged-messages.ts).
 // - PUBLISH is answered once this node and all connected nodes that report have delivered (awaited-deliveries.ts).
 // - `onGap` is called as soon as this node knows that its subscribers will never get a publication.
 import type { Clock } from '../../base/interfaces/clock.ts';

@@ -42,8 +42,8 @@ interface Slot {
   timer: Timer | undefined;
   /** The end of the wait is on its way through the log. */
   isEnding: boolean;
-  /** `Engine.takeovers` when the wait began. A later snapshot may have skipped the entry that served it. */
-  readonly takeovers: number;
+  /** `Engine.takeovers` when the machine last had the wait. A later snapshot may skip the entry that serves it. */
+  takeovers: number;
 }
 
 export class BlockedClients {
@@ -222,10 +222,12 @@ export class BlockedClients {
     for (const waiter of waiters) {
       this.processes.saw(waiter);
       const isOurs = waiter.node === ownNode;
-      const isHere = this.#slotOf(waiter) !== undefined;
-      if (isHere) known.add(waiter.session);
-      else if (isOurs || this.#isOfLostMember(waiter.node)) lost.push(waiter);
-      if (isHere && waiters.isDue(waiter, logNowMs)) due.push(waiter);
+      const slot = this.#slotOf(waiter);
+      if (slot !== undefined) {
+        known.add(waiter.session);
+        slot.takeovers = engine.takeovers;
+        if (waiters.isDue(waiter, logNowMs)) due.push(waiter);
+      } else if (isOurs || this.#isOfLostMember(waiter.node)) lost.push(waiter);
     }
     this.#wake(due);
     for (const [session, slot] of this.#slots) if (!known.has(session)) this.#hangUp(session, slot, false);

@@ -9,14 +9,14 @@ export class QueuedCounts {
   readonly #answers = new Map<string, SubscriptionCounts>();
   readonly #asked: number;
 
-  /** Calls `onAnswer` for each answer, possibly at once. */
-  constructor({ pubsub }: Pick<ServerHost, 'pubsub'>, queries: readonly SubscriptionQuery[], onAnswer: () => void) {
+  /** Calls `done` when all answers are there, possibly at once. */
+  constructor({ pubsub }: Pick<ServerHost, 'pubsub'>, queries: readonly SubscriptionQuery[], done: () => void) {
     const distinct = new Map(queries.map((query) => [keyOf(query), query]));
     this.#asked = distinct.size;
     for (const [key, query] of distinct)
       pubsub.countOthers(query, (counts) => {
         this.#answers.set(key, counts);
-        onAnswer();
+        if (this.isComplete) done();
       });
   }
 

@@ -98,7 +98,7 @@ export class ReplyOrder {
     return this.#answered === this.#sent && this.#pending.length === 0;
   }
 
-  /** True while a plain PUBLISH of this connection has not been delivered on all nodes. */
+  /** True while a plain PUBLISH of this connection waits for its turn, or for other nodes. */
   get isPublishing(): boolean {
     return this.queuedPublications > 0 || this.late?.hasOpenHole === true;
   }

@@ -63,7 +63,7 @@ export class TransactionRunner {
   awaitsCounts(): boolean {
     const session = this.#session;
     const { transaction } = session;
-    if (!transaction.asksNodes) return false;
+    if (!transaction.asksNodes()) return false;
     if (!this.#order.idle) return true;
     transaction.counts ??= new QueuedCounts(this.#server, transaction.queries(), () => session.progressed());
     return !transaction.counts.isComplete;

@@ -89,7 +89,7 @@ export class Transaction {
   watchedBytes = 0;
 
   /** Returns whether a queued command may need more memory: EXEC is then refused if memory is short. */
-  get mayGrow(): boolean {
+  mayGrow(): boolean {
     return this.#specs.some((spec) => spec.flags.includes('denyoom'));
   }
 
@@ -99,7 +99,7 @@ export class Transaction {
   }
 
   /** Returns whether a queued command asks the other nodes. */
-  get asksNodes(): boolean {
+  asksNodes(): boolean {
     return this.#hasSession && this.#specs.some((spec) => spec.asksNodes !== undefined);
   }
 

@@ -1,8 +1,8 @@
 // PUBLISH and PUBSUB in transactions and scripts, which cannot wait for other nodes while they run.
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { sha1Hex } from '../../../src/base/sha.ts';
 import { resp } from '../manual-node.ts';
-import { subscriber, Trio } from './trio.ts';
+import { heard, subscriber, Trio } from './trio.ts';
 
 const PUBLISHES = "return redis.call('Publish', 'c', 'b')";
 const COUNTS = "return redis.call('INCR', 'n')";
@@ -55,6 +55,23 @@ describe('a plain PUBLISH that is on its way', () => {
       ...[['MULTI'], ['INCR', 'n'], ['EXEC']],
     ];
     expect(recordsBehindPublish(others)).toEqual([4, 0]);
+  });
+
+  test('comes first on a node that lags, and then applies many entries in one run', () => {
+    const trio = new Trio();
+    const [one, , three] = trio.nodes;
+    const listener = subscriber(three);
+    one.noop();
+    trio.publish(1, 'a');
+    const deliver = vi.spyOn(three, 'deliver').mockImplementation(() => undefined);
+    three.noop();
+    three.connect().send('MULTI', 'PUBLISH c b', 'EXEC');
+    three.commitAll();
+    const entries = deliver.mock.calls.flatMap(([message]) => (message.type === 'committed' ? message.entries : []));
+    deliver.mockRestore();
+    expect([entries.length, heard(listener)]).toEqual([2, []]);
+    three.deliver({ type: 'committed', entries });
+    expect(heard(listener)).toEqual(['a', 'b']);
   });
 });
 
