@@ -12,6 +12,9 @@ REDIS_URL = f'redis://{ledger.HOST}:{ledger.PORTS[0]}'
 # RQ's priorities are queues, which a worker asks in this order.
 QUEUES = ['high', 'default', 'low']
 RETRIES = 2
+# RQ 1.13 schedules a retry before it saves the job, and rounds the time down to a second. With an interval of one
+# second its scheduler can read the job in between, and write the old count of retries back.
+RETRY_SECONDS = 5
 
 # The job that BLPOP has returned to this process, until the process has stored or handed on the job.
 held = None
@@ -60,7 +63,7 @@ def connect(port):
         call = ('rq_jobs.run_job', job['name'], job['failsOnce'])
         options = {
             'job_id': f"{job['name']}_{uuid.uuid4().hex}",
-            'retry': rq.Retry(RETRIES, ledger.RETRY_SECONDS) if job['failsOnce'] else None,
+            'retry': rq.Retry(RETRIES, RETRY_SECONDS) if job['failsOnce'] else None,
         }
         if job['isDelayed']:
             queue.enqueue_in(datetime.timedelta(seconds=ledger.delay_seconds()), *call, **options)
