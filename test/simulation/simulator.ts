@@ -476,6 +476,7 @@ export class Simulator {
   }
 
   #liveness(): void {
+    const { subscribers } = this;
     this.heal();
     this.#await('every node is up and knows one leader', HEAL_LIMIT_MS, () => {
       const leaders = new Set(this.#present.map((node) => node.life?.cell.current.leaderId ?? 0));
@@ -488,7 +489,13 @@ export class Simulator {
     this.#everyNodeServes();
     this.#await('elements that no client got are back', HEAL_LIMIT_MS, () => this.history.putBacks.isSettled);
     this.#await('the consumer has read all changes', HEAL_LIMIT_MS, () => this.consumer.hasCaughtUp());
-    this.#await('each subscriber has all messages, or is closed', HEAL_LIMIT_MS, () => this.subscribers.areServed);
+    // A network that goes on reordering lets only a few batches through for each repetition, so the limit holds for
+    // each message, and not for the whole backlog.
+    while (!subscribers.areServed) {
+      const late = subscribers.counts['heard late'];
+      const goesOn = (): boolean => subscribers.areServed || subscribers.counts['heard late'] > late;
+      this.#await('each subscriber has all messages, or is closed', HEAL_LIMIT_MS, goesOn);
+    }
     this.#await('no snapshot is wanted to free a disk', HEAL_LIMIT_MS, () => this.filling.isCalm);
     this.#await('all nodes have applied everything', HEAL_LIMIT_MS, () =>
       this.#present.every((node) => this.#isCurrent(node)),
