@@ -7,6 +7,8 @@ import { MAXMEMORY_POLICIES, type ReplicatedSettingName } from '../../src/base/r
 import { judge } from '../../src/cli/chaos/linearizability.ts';
 import { prefixOf, stringModel } from '../../src/cli/chaos/models.ts';
 import { digestText, type Machine } from '../../src/engine/machine/machine.ts';
+import { quorumOf } from '../../src/log/raft/membership.ts';
+import { quorumHas } from '../../src/log/raft/quorum.ts';
 import type { ServerOptions } from '../../src/server/host.ts';
 import { ConsensusChecker } from './checkers/consensus-checker.ts';
 import { History } from './checkers/history.ts';
@@ -152,6 +154,8 @@ export interface RunResult {
 }
 
 const HEAL_LIMIT_MS = 30_000;
+/** Time after the faults at which an operator looks at a node that is still refused. */
+const OPERATOR_MS = 15_000;
 /** Time limit for a run that is bounded by `until`. */
 const CHAOS_LIMIT_MS = 120_000;
 const JUDGED_CALLS_MAX = 1500;
@@ -475,9 +479,26 @@ export class Simulator {
     this.workload.stop();
   }
 
+  /**
+   * Does what the manual asks for a directory that has returned after its replacement, if too few of the voters that its
+   * log names are left to convince it of that.
+   */
+  #emptyOutdatedDirectories(): void {
+    const isServed = this.#present.some(({ life }) => life?.consensus.raft.role === 'leader');
+    for (const node of this.#present) {
+      const raft = node.life?.consensus.raft;
+      if (!isServed || !node.hasOldDirectory || raft?.leader !== 0) continue;
+      const { configuration } = raft;
+      const hasLostVoters = configuration.voters.some((id) => !this.members.isMember(id));
+      const mayRefuse = (id: number): boolean => id !== node.id && this.members.isMember(id);
+      if (hasLostVoters && !quorumHas(quorumOf(configuration), mayRefuse)) node.replace();
+    }
+  }
+
   #liveness(): void {
     const { subscribers } = this;
     this.heal();
+    this.scheduler.after(OPERATOR_MS, () => this.#emptyOutdatedDirectories());
     this.#await('every node is up and knows one leader', HEAL_LIMIT_MS, () => {
       const leaders = new Set(this.#present.map((node) => node.life?.cell.current.leaderId ?? 0));
       return this.#present.every((node) => node.life?.stopping === false) && leaders.size === 1 && !leaders.has(0);

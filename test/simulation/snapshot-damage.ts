@@ -145,9 +145,15 @@ export class SnapshotDamage {
 
   // Recovery of a node.
 
-  /** Returns true if no sound snapshot stands behind this offer. */
+  /**
+   * Returns true if no sound snapshot stands behind this offer. One that retention has deleted counts only while no
+   * newer one can come, so that other runs still try the plain failure of an install.
+   */
   affects({ reference }: SnapshotReference): boolean {
-    return isUnstored(reference) || this.unsound.has(decodeReference(reference)?.key ?? '');
+    const key = decodeReference(reference)?.key ?? '';
+    const { stored, profile } = this.#sim.snapshots;
+    const isDeleted = this.stopsSnapshotter && profile.tidy && !stored.has(key);
+    return isUnstored(reference) || this.unsound.has(key) || isDeleted;
   }
 
   forStart(life: Life, base: LogBase, done: (result: Machine | string) => void): void {
