@@ -1,7 +1,6 @@
 // Other nodes' answers to the PUBSUB commands of one transaction. EXEC cannot wait for other nodes while it runs, so
 // they are asked just before. This node's own subscribers are counted when the command runs.
-import type { SubscriptionCounts, SubscriptionQuery } from '../../commands/api.ts';
-import type { ServerHost } from '../host.ts';
+import type { PubSubApi, SubscriptionCounts, SubscriptionQuery } from '../../commands/api.ts';
 
 const keyOf = ({ kind, names, glob }: SubscriptionQuery): string => JSON.stringify([kind, names, glob]);
 
@@ -10,7 +9,7 @@ export class QueuedCounts {
   readonly #asked: number;
 
   /** Calls `done` when all answers are there, possibly at once. */
-  constructor({ pubsub }: Pick<ServerHost, 'pubsub'>, queries: readonly SubscriptionQuery[], done: () => void) {
+  constructor(pubsub: PubSubApi, queries: readonly SubscriptionQuery[], done: () => void) {
     const distinct = new Map(queries.map((query) => [keyOf(query), query]));
     this.#asked = distinct.size;
     for (const [key, query] of distinct)

@@ -65,7 +65,7 @@ export class TransactionRunner {
     const { transaction } = session;
     if (!transaction.asksNodes()) return false;
     if (!this.#order.idle) return true;
-    transaction.counts ??= new QueuedCounts(this.#server, transaction.queries(), () => session.progressed());
+    transaction.counts ??= new QueuedCounts(this.#server.pubsub, transaction.queries(), () => session.progressed());
     return !transaction.counts.isComplete;
   }
 
