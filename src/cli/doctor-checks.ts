@@ -196,6 +196,14 @@ function dataDirectory({ values, directory }: Facts): Finding[] {
           'remove them when they are no longer needed',
       ),
     );
+  if (directory.removed.length > 0)
+    found.push(
+      note(
+        check,
+        `${dir} has the files of a removed or replaced member: ${directory.removed.join(', ')}; they take disk ` +
+          'space from the log, so delete them once this node is a full member',
+      ),
+    );
   return orOk(
     found,
     check,

@@ -32,6 +32,8 @@ export interface DirectoryFacts {
   readonly otherUser: number | undefined;
   /** Logs set aside as damaged. */
   readonly setAside: readonly string[];
+  /** Folders with the files of a member that was removed or replaced. */
+  readonly removed: readonly string[];
   readonly logBytes: number;
   readonly fileSystem: number;
   readonly freeBytes: number;
@@ -95,6 +97,7 @@ export function directoryFacts(given: string): DirectoryFacts {
     hasLog: names.includes('log'),
     ...ownershipOf(own, place === dir ? fs.statSync(dir).uid : own, files),
     setAside: names.filter((name) => name.startsWith('damaged-')),
+    removed: names.filter((name) => name.startsWith('removed-')),
     logBytes: namesIn(path.join(dir, 'log')).reduce(
       (sum, name) => sum + (fs.statSync(path.join(dir, 'log', name), { throwIfNoEntry: false })?.size ?? 0),
       0,

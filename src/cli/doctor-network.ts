@@ -12,6 +12,7 @@ import { ObserverConnection, type ConnectionFailure, type FeedMember } from '../
 import type { PeerTls } from '../log/peers/peer-dial.ts';
 import { RespClient, textOf, type RespAddress } from '../node/resp-client.ts';
 import { ownClientAddress, SnapshotterMembers } from '../node/snapshotter-members.ts';
+import { isKnownStore } from '../node/known-store.ts';
 import type { NodeStore } from '../node/store-options.ts';
 import { peerTlsFrom } from '../node/tls-identity.ts';
 import { bindAddress, isMissingAddress } from '../platform/bind-address.ts';
@@ -228,7 +229,7 @@ function listenError(host: string, port: number): Promise<NodeJS.ErrnoException 
 
 /** Writes a small object and removes it. Doesn't make a missing directory. */
 export async function storeFacts(
-  { url, keyFile, isOwn }: NodeStore,
+  { url, keyFile, isOwn, dir }: NodeStore,
   clusterId: string | undefined,
 ): Promise<StoreFacts> {
   let location = url;
@@ -238,6 +239,8 @@ export async function storeFacts(
     if (parsed.kind === 'directory') {
       location = parsed.path;
       if (!fs.existsSync(location)) {
+        if (dir !== undefined && isKnownStore(dir, location))
+          throw new Error(`${location} is gone; mount its volume, or create the folder if that is lost for good`);
         let above = path.dirname(location);
         while (!fs.existsSync(above)) above = path.dirname(above);
         const error = isWritable(above)

@@ -64,7 +64,7 @@ import { type ChooseSource, SnapshotterChild } from './snapshotter-child.ts';
 import { SnapshotterDuty } from './snapshotter-duty.ts';
 import { isOfLogin, ownClientAddress } from './snapshotter-members.ts';
 import { snapshotterName } from './snapshotter-process.ts';
-import { nodeStoreOf, openNodeStore } from './store-options.ts';
+import { adoptStore, nodeStoreOf, openNodeStore } from './store-options.ts';
 import { VERSION } from './version.ts';
 import { logWaiting } from './waiting-log.ts';
 import { startThread } from './workers.ts';
@@ -138,6 +138,7 @@ export class Node {
     const config = new Config(asFounded(this.#loaded, ready), nodeConfigFiles, machine);
     this.#limitClients(config);
     logIgnored(this.#loaded, this.#logger);
+    adoptStore(nodeStoreOf(this.#loaded), this.#logger);
     const snapshotter = snapshotterBeside(this.#hasSnapshotter, config.values['snapshot-source']);
     this.#memory = new NodeMemory(machine, config.values, snapshotter);
     if (snapshotter === 'node') this.#memory.watch();

@@ -2,8 +2,10 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { LEFT_TO_LOG } from '../base/disk-reserve.ts';
-import { OperationalError } from '../base/errors.ts';
+import { errorText, OperationalError } from '../base/errors.ts';
 import type { ObjectStore } from '../base/interfaces/object-store.ts';
+import type { Logger } from '../base/interfaces/logger.ts';
+import { makeDirectory } from '../log/disk/data-dir.ts';
 import type { DataDirMember } from '../log/disk/identity-file.ts';
 import { readEncryptionKeys } from '../platform/encryption-keys.ts';
 import { takeOption } from '../platform/options.ts';
@@ -16,6 +18,7 @@ import { openObjectStore, parseObjectStoreUrl } from '../snapshots/stores/object
 import { firstMembers, identityIn, knownMembers } from './cluster-layout.ts';
 import { nodeConfigFiles } from './config-files.ts';
 import { environmentConfig } from './environment-config.ts';
+import { isKnownStore, noteStore } from './known-store.ts';
 import { loadConfig } from './load-config.ts';
 
 export interface NodeStore {
@@ -26,23 +29,47 @@ export interface NodeStore {
    * disk with the log.
    */
   readonly isOwn: boolean;
+  /** Data directory of the node that uses the store, if there is one. */
+  readonly dir?: string;
 }
 
 /** Returns undefined if `object-store` is set to nothing. */
 export function nodeStoreOf(loaded: Pick<LoadedConfig, 'values' | 'sources'>): NodeStore | undefined {
   const { 'object-store': url, 'object-store-key-file': keyFile, dir } = loaded.values;
-  if (url !== '') return { url, keyFile, isOwn: false };
+  if (url !== '') return { url, keyFile, isOwn: false, dir: path.resolve(dir) };
   return hasOwnStore(loaded) ? { url: path.resolve(dir, 'objects'), keyFile, isOwn: true } : undefined;
 }
 
-export async function openNodeStore({ url, keyFile, isOwn }: NodeStore): Promise<ObjectStore> {
-  return openStore(url, keyFile, isOwn);
+/** Creates a missing folder only if this node has not had it before (known-store.ts). */
+export async function openNodeStore({ url, keyFile, isOwn, dir }: NodeStore): Promise<ObjectStore> {
+  const where = parseObjectStoreUrl(url);
+  const isKnown = where.kind === 'directory' && dir !== undefined && isKnownStore(dir, where.path);
+  return openStore(url, keyFile, { isOwn, mayCreate: !isKnown });
 }
 
-async function openStore(url: string, keyFile: string, isOwn = false): Promise<ObjectStore> {
+/** Creates and notes the folder of a starting node's store, if that is new to the node. */
+export function adoptStore(store: NodeStore | undefined, logger: Logger): void {
+  if (store?.dir === undefined) return;
+  const where = parseObjectStoreUrl(store.url);
+  if (where.kind !== 'directory' || isKnownStore(store.dir, where.path)) return;
+  try {
+    makeDirectory(where.path);
+    noteStore(store.dir, where.path);
+  } catch (thrown) {
+    logger.warn({ reason: errorText(thrown) }, 'the folder of the object store cannot be prepared');
+  }
+}
+
+/** Commands that only read a store create no folder: the nodes would take it for their store. */
+async function openStore(
+  url: string,
+  keyFile: string,
+  { isOwn = false, mayCreate = false } = {},
+): Promise<ObjectStore> {
   return openObjectStore(parseObjectStoreUrl(url), {
     ...(keyFile === '' ? {} : { keyFile }),
-    ...(isOwn ? { isOwn, directory: { leave: LEFT_TO_LOG } } : {}),
+    isOwn,
+    directory: { mustExist: !mayCreate, ...(isOwn ? { leave: LEFT_TO_LOG } : {}) },
   });
 }
 
@@ -116,7 +143,7 @@ export async function storeBeside(
     return chooseStore([...words, ...(words.includes('--cluster') ? [] : ['--cluster', clusterId])]);
   const keyFile = givenKeyFile ?? ofEnvironment?.['object-store-key-file'] ?? '';
   const own = path.join(nodeDir, 'objects');
-  return { store: fs.existsSync(own) ? await openStore(own, keyFile, true) : undefined, keyFile };
+  return { store: fs.existsSync(own) ? await openStore(own, keyFile, { isOwn: true }) : undefined, keyFile };
 }
 
 async function onlyCluster(store: ObjectStore): Promise<string> {

@@ -76,6 +76,7 @@ const well: Facts = {
     foreign: [],
     otherUser: undefined,
     setAside: [],
+    removed: [],
     logBytes: GiB,
     fileSystem: 0xef53,
     freeBytes: 50 * GiB,
@@ -188,6 +189,13 @@ const CASES: ReadonlyArray<readonly [string, Facts, Finding['level'], string, Re
     'note',
     'data directory',
     /damaged-1; check the disk/,
+  ],
+  [
+    'the files of a replaced member',
+    { ...well, directory: { ...directory, removed: ['removed-1'] } },
+    'note',
+    'data directory',
+    /removed-1; they take disk space from the log/,
   ],
   [
     'a log whose key is missing',

@@ -31,6 +31,7 @@ import { encodeRestoreMeta, RestoreFile } from '../../snapshots/restore-files.ts
 import { labelOf, type Member, membersOf, storedMembers } from '../cluster-layout.ts';
 import { logIgnored } from '../config-files.ts';
 import { loggerOptionsOf } from '../consensus-start.ts';
+import { noteStore } from '../known-store.ts';
 import { restoredMembers, restoredMeta } from '../new-directory.ts';
 import type { NodeTls } from '../node-tls.ts';
 import { StoreBackups } from './store-backups.ts';
@@ -63,7 +64,8 @@ export async function prepareDirectory(loaded: LoadedConfig, tls: NodeTls | unde
   if (hasNode(dir) && wasReplaced(dir))
     logger.warn(
       { files: setRemovedAside(dir) },
-      'the cluster has replaced this data directory: its files are set aside, and this node starts empty',
+      'the cluster has replaced this data directory: its files are set aside, and this node starts empty; ' +
+        'delete them once it is a full member, since they take disk space from the log',
     );
   if (hasNode(dir) && (await wasRemoved(around)))
     logger.warn(
@@ -75,8 +77,18 @@ export async function prepareDirectory(loaded: LoadedConfig, tls: NodeTls | unde
     logIgnored({ ...loaded, passedOver: [] }, logger);
     await becomeMember(around);
   }
+  if (readIdentity(dir).rejoining !== null) await expectStore(around);
   finishDirectory(dir);
   for (const signal of STOP_SIGNALS) process.off(signal, stop);
+}
+
+/** A machine that has booted without its volume may lack that of the store too. */
+async function expectStore({ values, dir }: Surroundings): Promise<void> {
+  if (values['object-store'] === '') return;
+  const where = (await import('../../snapshots/stores/object-store-url.ts')).parseObjectStoreUrl(
+    values['object-store'],
+  );
+  if (where.kind === 'directory') noteStore(dir, where.path);
 }
 
 function ask(

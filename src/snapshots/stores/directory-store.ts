@@ -6,7 +6,8 @@
 // What must hold:
 // - Names that begin with a dot are no keys (src/base/interfaces/object-store.ts), so unfinished puts are never listed,
 //   and no key leads out of the root.
-// - The root is created only when the store is opened: an unmounted volume gets no objects.
+// - The root is created only when the store is opened, and only if the caller wants that: an unmounted volume gets no
+//   objects.
 // - Processes may share a root. Unfinished puts of a living process stay.
 // - A store that must leave room for others on its disk stops at that limit.
 import { randomBytes } from 'node:crypto';
@@ -49,6 +50,8 @@ const HOST = hostname();
 export interface DirectoryStoreOptions {
   /** Space to leave free for a log on the same disk. */
   readonly leave?: Reserve;
+  /** True if a missing root is an outage: it is not created, and requests fail until it is back. */
+  readonly mustExist?: boolean;
   /** Called before each step of a put in tests, and may throw. */
   readonly before?: (step: PutStep, key: string) => void;
 }
@@ -57,15 +60,16 @@ export type PutStep = 'write' | 'sync' | 'rename' | 'sync-directory';
 /** Opens the store: creates a missing root, and removes leftovers of dead processes on this machine. */
 export async function openDirectoryStore(path: string, options: DirectoryStoreOptions = {}): Promise<DirectoryStore> {
   const root = resolve(path);
+  const store = new DirectoryStore(root, options);
+  if (options.mustExist === true && !(await isThere(root))) return store;
   try {
-    const made = await fs.mkdir(root, { recursive: true, mode: 0o700 });
+    const made = options.mustExist === true ? undefined : await fs.mkdir(root, { recursive: true, mode: 0o700 });
     if (made !== undefined) await syncUpwards(root, dirname(made));
     await fs.access(root, fs.constants.R_OK | fs.constants.W_OK | fs.constants.X_OK);
     if (!(await fs.stat(root)).isDirectory()) throw Object.assign(new Error('not a directory'), { code: 'ENOTDIR' });
   } catch (thrown) {
     throw storeError(thrown, `object store ${root} cannot be opened`);
   }
-  const store = new DirectoryStore(root, options);
   await store.removeLeftovers(FOREIGN_LEFTOVER_MS);
   return store;
 }
