@@ -477,6 +477,7 @@ export class Simulator {
     this.snapshots.outageUntilMs = 0;
     this.members.active = false;
     this.workload.stop();
+    this.scheduler.after(OPERATOR_MS, () => this.#emptyOutdatedDirectories());
   }
 
   /**
@@ -498,7 +499,6 @@ export class Simulator {
   #liveness(): void {
     const { subscribers } = this;
     this.heal();
-    this.scheduler.after(OPERATOR_MS, () => this.#emptyOutdatedDirectories());
     this.#await('every node is up and knows one leader', HEAL_LIMIT_MS, () => {
       const leaders = new Set(this.#present.map((node) => node.life?.cell.current.leaderId ?? 0));
       return this.#present.every((node) => node.life?.stopping === false) && leaders.size === 1 && !leaders.has(0);

@@ -35,6 +35,7 @@ import { SecondDay } from './second-day.ts';
 
 /** Largest error of a shard's clocks. Shards whose times differ by much more refuse to move slots. */
 const SKEW_MS_MAX = 500;
+const STEP_BYTES_MAX = 4096;
 /** Share of lives with a subscriber. Followers without one apply in bulk, which must be run too. */
 const SUBSCRIBED_SHARE = 0.3;
 
@@ -106,6 +107,7 @@ export class ShardSimulator extends Clusters {
       nodes: prng.chance(this.#secondDay === undefined ? 0.8 : 0.35) ? 3 : 1,
       faults: FAULT_KINDS.filter((kind) => prng.chance(kind === 'crash' ? 0.8 : 0.4) && kind !== 'wall-jump'),
       faultGapMs: 300 + prng.unit() * 1500,
+      entryBytesMax: STEP_BYTES_MAX,
     };
     const cluster = this.add(id, drawn, this.#part(id, beginning));
     const shard = { name, id, cluster, log: logMachine() };
@@ -149,7 +151,11 @@ export class ShardSimulator extends Clusters {
   ): Omit<ClusterPart, 'scheduler' | 'trace'> {
     const prng = this.#prng;
     // Small steps make a move of a few keys as long as a real one.
-    const stepSize = { bytes: prng.pick([64, 4096]), keys: prng.pick([2, 8, 100]), keysExamined: prng.pick([8, 1000]) };
+    const stepSize = {
+      bytes: prng.pick([64, STEP_BYTES_MAX]),
+      keys: prng.pick([2, 8, 100]),
+      keysExamined: prng.pick([8, 1000]),
+    };
     const searchesExpired = prng.chance(0.3);
     const seedIds = seeds.map((seed) => seed.id);
     const configs = new Configs(name, id, firstSlots, seedIds);
