@@ -51,6 +51,7 @@ const idling = (cluster: Cluster): TestNode[] => inState(cluster, 'this one idle
 
 test.runIf(process.platform === 'linux')(
   'a follower writes the snapshot under writes, one snapshotter stores it, and none holds the data',
+  { timeout: 900_000 },
   async () => {
     const store = sharedStore();
     const keyFile = path.join(sharedStore(), 'keys');

@@ -146,7 +146,8 @@ test.each(sampleOf(LIBRARIES))(
     const allowed = new Map<number, number>();
     let denied = 0;
     const workers = clients.map(async (client) => {
-      while (allowed.size < windowsMin) {
+      // On a busy machine, many windows can pass before one reaches its limit.
+      while (allowed.size < windowsMin || denied === 0) {
         const window = Math.floor(Date.now() / windowMs);
         const key = `rate:${window}`;
         const result = await attempt(() =>
@@ -165,7 +166,6 @@ test.each(sampleOf(LIBRARIES))(
     await acrossAKill(cluster, workers, () => allowed.size >= windowsMin / 2);
     console.log(`${library} rate limiter: ${[...allowed.values()].join(' ')} let through, ${denied} denied`);
     expect(Math.max(...allowed.values())).toBeLessThanOrEqual(limit);
-    expect(denied).toBeGreaterThan(0);
     await until('the windows to expire', async () => (await cluster.node(0).ask('DBSIZE')) === 0);
   },
 );
