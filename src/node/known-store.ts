@@ -3,7 +3,6 @@
 // volume would hide them when it returns.
 import fs from 'node:fs';
 import path from 'node:path';
-import { errorText, OperationalError } from '../base/errors.ts';
 import { replaceSynced } from '../platform/fsync.ts';
 
 const fileIn = (dir: string): string => path.join(dir, 'store-path');
@@ -11,7 +10,7 @@ const fileIn = (dir: string): string => path.join(dir, 'store-path');
 const isNoted = (dir: string, folder: string): boolean =>
   fs.existsSync(fileIn(dir)) && fs.readFileSync(fileIn(dir), 'utf8') === path.resolve(folder);
 
-/** A folder inside the data directory is on the node's own volume, so it cannot be away while the node is there. */
+/** A folder inside the data directory counts as the node's own, and may be set aside with its other files. */
 const isInside = (dir: string, folder: string): boolean =>
   path.resolve(folder).startsWith(path.resolve(dir) + path.sep);
 
@@ -20,10 +19,5 @@ export const isKnownStore = (dir: string, folder: string): boolean => !isInside(
 
 export function noteStore(dir: string, folder: string): void {
   if (isInside(dir, folder) || isNoted(dir, folder)) return;
-  const file = fileIn(dir);
-  try {
-    replaceSynced(file, `${file}.new`, path.resolve(folder));
-  } catch (thrown) {
-    throw new OperationalError('DATA_DIR', `${file} cannot be written: ${errorText(thrown)}`, { cause: thrown });
-  }
+  replaceSynced(fileIn(dir), `${fileIn(dir)}.new`, path.resolve(folder));
 }

@@ -50,9 +50,9 @@ export async function openNodeStore({ url, keyFile, isOwn, dir }: NodeStore): Pr
 /** Creates and notes the folder of a starting node's store, if that is new to the node. */
 export function adoptStore(store: NodeStore | undefined, logger: Logger): void {
   if (store?.dir === undefined) return;
-  const where = parseObjectStoreUrl(store.url);
-  if (where.kind !== 'directory' || isKnownStore(store.dir, where.path)) return;
   try {
+    const where = parseObjectStoreUrl(store.url);
+    if (where.kind !== 'directory' || isKnownStore(store.dir, where.path)) return;
     makeDirectory(where.path);
     noteStore(store.dir, where.path);
   } catch (thrown) {

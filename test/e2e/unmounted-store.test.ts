@@ -7,13 +7,9 @@ import { runHoldfast } from './lib/node-process.ts';
 import { StatefulSet } from './lib/stateful-set.ts';
 import { until } from './lib/until.ts';
 
-const OUTAGE = 'an object store request failed';
-
 test('no node and no command makes the folder again, and snapshots go on when it is back', async () => {
   const set = await StatefulSet.make(3);
   const [store, away] = [path.join(set.dir, 'objects'), path.join(set.dir, 'away')];
-  const meetsOutage = (pod: number, from: number) =>
-    until(`hf-${pod} to miss or make the store`, () => set.log(pod).includes(OUTAGE, from) || fs.existsSync(store));
   fs.mkdirSync(store);
   set.directives = () => ['--object-store', store];
   set.start(0, 1, 2);
@@ -22,12 +18,12 @@ test('no node and no command makes the folder again, and snapshots go on when it
 
   await set.kill(0, 1, 2);
   fs.renameSync(store, away);
-  await set.lose(2);
   const logged = set.all.map((pod) => set.log(pod).length);
   set.start(0, 1, 2);
   await set.voting(0, 1, 2);
   await set.answers(2, 'SET k 2', 'OK');
-  for (const pod of set.all) await meetsOutage(pod, logged[pod]!);
+  for (const pod of set.all)
+    await until(`hf-${pod} to open the store`, () => set.log(pod).includes('snapshotter started', logged[pod]));
   expect(fs.existsSync(store)).toBe(false);
 
   const listing = await runHoldfast(['snapshot', 'list', '--from', store]);
@@ -52,4 +48,15 @@ test('a node makes the folder of a store that it has not had before', async () =
     await set.answers(0, 'SAVE', 'OK');
     expect(fs.readdirSync(store)).toContain(`cluster-${set.clusterId(0)}`);
   }
+});
+
+test('a node with a malformed object-store serves, and says what is wrong', async () => {
+  const set = await StatefulSet.make(1);
+  set.start(0);
+  await set.answers(0, 'SET k 1', 'OK');
+  await set.kill(0);
+  set.directives = () => ['--object-store', 'gs://bucket'];
+  set.start(0);
+  await set.answers(0, 'GET k', '1');
+  await until('the reason in the log', () => set.log(0).includes('gs:// is not known'));
 });

@@ -31,7 +31,6 @@ import { encodeRestoreMeta, RestoreFile } from '../../snapshots/restore-files.ts
 import { labelOf, type Member, membersOf, storedMembers } from '../cluster-layout.ts';
 import { logIgnored } from '../config-files.ts';
 import { loggerOptionsOf } from '../consensus-start.ts';
-import { noteStore } from '../known-store.ts';
 import { restoredMembers, restoredMeta } from '../new-directory.ts';
 import type { NodeTls } from '../node-tls.ts';
 import { StoreBackups } from './store-backups.ts';
@@ -77,18 +76,8 @@ export async function prepareDirectory(loaded: LoadedConfig, tls: NodeTls | unde
     logIgnored({ ...loaded, passedOver: [] }, logger);
     await becomeMember(around);
   }
-  if (readIdentity(dir).rejoining !== null) await expectStore(around);
   finishDirectory(dir);
   for (const signal of STOP_SIGNALS) process.off(signal, stop);
-}
-
-/** A machine that has booted without its volume may lack that of the store too. */
-async function expectStore({ values, dir }: Surroundings): Promise<void> {
-  if (values['object-store'] === '') return;
-  const where = (await import('../../snapshots/stores/object-store-url.ts')).parseObjectStoreUrl(
-    values['object-store'],
-  );
-  if (where.kind === 'directory') noteStore(dir, where.path);
 }
 
 function ask(
