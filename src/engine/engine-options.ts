@@ -6,6 +6,7 @@ import type { LeaseCellReader } from '../base/interfaces/lease-cell.ts';
 import type { EngineLink, MemberVersion } from '../base/interfaces/link.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
 import type { LogBase } from '../base/log-base.ts';
+import type { LogPlace } from '../base/log-place.ts';
 import type { ServerApi, SessionApi } from '../commands/api.ts';
 import type { Reply } from '../resp/reply.ts';
 import type { ApplyPace } from './apply-loop.ts';
@@ -54,6 +55,13 @@ const PATIENCE = 5;
 
 export const patienceMs = ({ uncertainAfterMs }: EngineOptions): number => PATIENCE * uncertainAfterMs();
 
+/** Process that ran on this node's directory before this one. */
+export interface PreviousProcess {
+  readonly boot: number;
+  /** Place from which on it has answered no record. */
+  readonly unanswered: LogPlace;
+}
+
 export interface EngineOptions {
   readonly machine: Machine;
   readonly link: EngineLink;
@@ -64,6 +72,7 @@ export interface EngineOptions {
   readonly logger: Logger;
   readonly host: EngineHost;
   readonly origin: Origin;
+  readonly previous?: PreviousProcess | undefined;
   /** Returns the content of the bootstrap entry, in case this node leads a cluster that was never bootstrapped. */
   readonly bootstrap: () => Bootstrap;
   readonly readConsistency: 'lease' | 'quorum';

@@ -1,5 +1,6 @@
 // Destination of the replies that apply writes: the host, for this node's clients. Replies to records of other nodes
 // are dropped.
+import { isBefore } from '../base/log-place.ts';
 import { Errors } from '../commands/errors.ts';
 import type { ServerApi, SessionApi } from '../commands/api.ts';
 import { FirstError } from '../resp/null-reply.ts';
@@ -12,8 +13,11 @@ import type { RecordView } from './machine/record-codec.ts';
 import type { Waiter, WaitingSession } from './machine/waiters.ts';
 import type { OutboundForwards } from './outbound-forwards.ts';
 
+type Options = Pick<EngineOptions, 'host' | 'machine' | 'origin' | 'previous'>;
+type Client = Pick<WaitingSession, 'node' | 'boot'>;
+
 export class RecordReplies implements ApplySink {
-  readonly #options: Pick<EngineOptions, 'host' | 'origin'>;
+  readonly #options: Options;
   readonly #backlog: ClientBacklog;
   readonly #forwards: OutboundForwards;
   readonly #internal: InternalRecords;
@@ -22,27 +26,33 @@ export class RecordReplies implements ApplySink {
   #session = 0;
   /** True if the reply that was begun last is for a client of this process, connected or not. */
   isForOwnClient = false;
+  /** True if it is for a client of this node's previous process, which has ended before it could send it. */
+  isOrphaned = false;
 
-  constructor(
-    options: Pick<EngineOptions, 'host' | 'origin'>,
-    backlog: ClientBacklog,
-    forwards: OutboundForwards,
-    internal: InternalRecords,
-  ) {
+  constructor(options: Options, backlog: ClientBacklog, forwards: OutboundForwards, internal: InternalRecords) {
     this.#options = options;
     this.#backlog = backlog;
     this.#forwards = forwards;
     this.#internal = internal;
   }
 
-  #isOurs({ node, boot }: Pick<WaitingSession, 'node' | 'boot'>): boolean {
+  #isOurs({ node, boot }: Client): boolean {
     const { origin } = this.#options;
     return node === origin.node && boot === origin.boot;
   }
 
+  #noteClient(client: Client): void {
+    const { machine, origin, previous } = this.#options;
+    this.isForOwnClient = this.#isOurs(client);
+    this.isOrphaned =
+      client.boot === previous?.boot &&
+      client.node === origin.node &&
+      !isBefore({ index: machine.appliedIndex + 1, record: machine.recordsBegun - 1 }, previous.unanswered);
+  }
+
   begin(record: RecordView): Reply | undefined {
     this.#backlog.records++;
-    this.isForOwnClient = this.#isOurs(record);
+    this.#noteClient(record);
     if (!this.isForOwnClient) return undefined;
     this.#session = record.session;
     if (!this.#forwards.isEmpty)
@@ -71,7 +81,7 @@ export class RecordReplies implements ApplySink {
   }
 
   beginWaiting(client: Waiter): Reply | undefined {
-    this.isForOwnClient = this.#isOurs(client);
+    this.#noteClient(client);
     return this.isForOwnClient
       ? this.#options.host.beginReply(client.session, client.sequence, client.protocol)
       : undefined;

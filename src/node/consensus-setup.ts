@@ -98,6 +98,7 @@ export interface ConsensusParts extends Pick<ConsensusOptions, 'cell' | 'link' |
 /** State of consensus before its start. */
 export interface ConsensusFacts {
   readonly nodeId: number;
+  readonly incarnation: string;
   readonly members: readonly MemberAddress[];
   readonly clusterId: string;
   readonly lastIndex: number;
@@ -342,6 +343,7 @@ export async function setUpConsensus(
   });
   const facts: ConsensusFacts = {
     nodeId,
+    incarnation,
     members: consensus.raft.configuration.members.map(localAddress(data, dataDir.identity.members)),
     observerPort: alone ? listening?.port : undefined,
     servesLog: listening !== undefined,

@@ -6,17 +6,19 @@ import path from 'node:path';
 import { getHeapStatistics } from 'node:v8';
 import { LocalFault } from '../base/assert.ts';
 import { LEFT_TO_LOG } from '../base/disk-reserve.ts';
-import { OperationalError } from '../base/errors.ts';
+import { errorText, OperationalError } from '../base/errors.ts';
 import type { ClientListener } from '../base/interfaces/client-listener.ts';
 import type { Timer } from '../base/interfaces/clock.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
 import { snapshotterBeside } from '../base/memory-needs.ts';
 import { REPLICATED_SETTING_NAMES, SCRIPT_CEILING } from '../base/replicated-settings.ts';
+import type { PreviousProcess } from '../engine/engine-options.ts';
 import { Engine } from '../engine/engine.ts';
 import { Machine, type MachineReport } from '../engine/machine/machine.ts';
 import { DEFINITION, FEATURES } from '../features/all.ts';
 import { loadServices } from '../features/feature.ts';
 import { EngineMarks, nameCurrent } from '../log/disk/apply-marks.ts';
+import { exchangeBoot } from '../log/disk/boot-file.ts';
 import { DataFiles } from '../log/disk/data-files.ts';
 import { LogKeys } from '../log/disk/log-keys.ts';
 import { PeerChunks } from '../log/peers/peer-chunks.ts';
@@ -355,6 +357,7 @@ export class Node {
     ready: ConsensusReady,
   ): Engine {
     const { values } = this.#loaded;
+    const boot = this.#entropy.uint32();
     return new Engine({
       machine,
       link,
@@ -363,7 +366,8 @@ export class Node {
       clock: this.#clock,
       logger: this.#logger,
       host: server,
-      origin: { node: ready.nodeId, boot: this.#entropy.uint32() },
+      origin: { node: ready.nodeId, boot },
+      previous: this.#previousProcess(ready, boot),
       // A single node has committed its whole log.
       replayTo: ready.members.length === 1 ? ready.lastIndex : ready.commit,
       startsBehind: ready.base,
@@ -395,6 +399,17 @@ export class Node {
       leaderWaitMs: LEADER_WAIT_ELECTIONS * values['election-timeout-ms'],
       discard,
     });
+  }
+
+  #previousProcess({ incarnation, marks }: ConsensusReady, ownBoot: number): PreviousProcess | undefined {
+    try {
+      const boot = exchangeBoot(path.resolve(this.#loaded.values.dir), incarnation, ownBoot);
+      return boot === undefined ? undefined : { boot, unanswered: marks.unanswered };
+    } catch (thrown) {
+      // A node must start on a full disk.
+      this.#logger.warn({ error: errorText(thrown) }, 'elements that were popped for a dying process cannot go back');
+      return undefined;
+    }
   }
 
   #makeInstaller(

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { ASSERTS_DURATIONS } from '../lib/tiers.ts';
 import { startCluster } from './lib/cluster.ts';
 import { Load } from './lib/load.ts';
-import { spread, spreadText } from './lib/until.ts';
+import { spread, spreadText, until } from './lib/until.ts';
 
 const KILLS = process.env['E2E_LONG'] === '1' ? 20 : 3;
 const FLOW_MS_MAX = 2000;
@@ -43,3 +43,32 @@ test(
     if (ASSERTS_DURATIONS) expect(spread(lasts).min).toBeLessThan(FLOW_MS_MAX);
   },
 );
+
+test('a job that was popped for a node that died goes back at its restart, and one that it delivered does not', async () => {
+  const cluster = await startCluster();
+  const [leader, [follower]] = [await cluster.leader(), await cluster.followers()];
+  await leader.ask('RPUSH', 'q', 'delivered');
+  expect(await follower!.ask('BRPOP', 'q', 0)).toEqual(['q', 'delivered']);
+  // The leader ends the waits of a silent node after some seconds, so a very slow machine needs another try.
+  await until('a pop for a node that has died', async () => {
+    await leader.ask('DEL', 'q');
+    await follower!.waitReady();
+    const worker = await follower!.connect();
+    const answer = worker.ask('BRPOP', 'q', 0).catch(() => 'closed');
+    await until('the worker to wait', async () => (await follower!.info('clients')).get('blocked_clients') === '1');
+    follower!.running.kill('SIGSTOP');
+    await leader.ask('RPUSH', 'q', 'job');
+    const isPopped = (await leader.ask('LLEN', 'q')) === 0;
+    await follower!.kill9();
+    expect(await answer).toBe('closed');
+    follower!.start();
+    return isPopped;
+  });
+  await until('the job to be back', async () => (await leader.ask('LLEN', 'q')) !== 0);
+  await follower!.waitReady();
+  await follower!.kill9();
+  follower!.start();
+  await follower!.waitReady();
+  await follower!.ask('RPUSH', 'q', 'later');
+  expect(await leader.ask('LRANGE', 'q', 0, -1)).toEqual(['job', 'later']);
+});

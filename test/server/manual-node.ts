@@ -19,6 +19,7 @@ import { Prng } from '../../src/base/prng.ts';
 import { REPLICATED_SETTING_NAMES } from '../../src/base/replicated-settings.ts';
 import type { CommandSpec } from '../../src/commands/spec.ts';
 import type { ApplyPace } from '../../src/engine/apply-loop.ts';
+import type { PreviousProcess } from '../../src/engine/engine-options.ts';
 import { Engine } from '../../src/engine/engine.ts';
 import type { LiveSnapshotHost, LiveSnapshotWriter } from '../../src/engine/live-snapshot.ts';
 import { defineMachine } from '../../src/engine/machine/definition.ts';
@@ -337,6 +338,7 @@ export class ManualNode {
       logger: silent,
       host: this.server,
       origin: { node: 1, boot: ManualNode.boot },
+      previous: ManualNode.previous,
       bootstrap: () => ({
         databases: loaded.values.databases,
         hashKey,
@@ -390,6 +392,8 @@ export class ManualNode {
   static othersVersion = MACHINE_VERSION;
   /** Boot of the nodes that are made next. */
   static boot = BOOT;
+  /** Process that the next node follows on its directory. */
+  static previous: PreviousProcess | undefined;
   /** Hash key of the clusters that are made next. */
   static hashKey = new Uint8Array(16);
   /** Of nodes that are made next. */

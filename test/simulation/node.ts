@@ -9,6 +9,7 @@ import type { ConsensusLink } from '../../src/base/interfaces/link.ts';
 import type { Logger } from '../../src/base/interfaces/logger.ts';
 import { Prng } from '../../src/base/prng.ts';
 import type { ApplyPace } from '../../src/engine/apply-loop.ts';
+import type { PreviousProcess } from '../../src/engine/engine-options.ts';
 import { Engine } from '../../src/engine/engine.ts';
 import { digestText, Machine, MACHINE_VERSION, type MachineReport } from '../../src/engine/machine/machine.ts';
 import { DEFINITION } from '../../src/features/all.ts';
@@ -149,6 +150,9 @@ export class SimNode {
     this.start();
   }
 
+  /** Content of the file `boot`. */
+  lastBoot: number | undefined;
+
   /** Id of the kernel's boot. */
   get boot(): Uint8Array {
     return new Uint8Array(16).fill(1 + (this.#boots % 255));
@@ -178,6 +182,7 @@ export class SimNode {
     this.hasOldDirectory = false;
     this.disk.wipe();
     this.marks = new Uint8Array(0);
+    this.lastBoot = undefined;
     this.sim.checker.diskLost = true;
     this.incarnation = this.newIncarnation();
     this.rejoining = true;
@@ -398,6 +403,7 @@ export class Life {
       logger,
       host: this.server,
       origin: { node: node.id, boot: this.boot },
+      previous: this.#previousProcess(),
       bootstrap: () => ({
         databases: 1,
         hashKey: Uint8Array.from({ length: HASH_KEY_BYTES }, () => prng.below(256)),
@@ -480,6 +486,12 @@ export class Life {
     };
     this.#watch(machine);
     return machine;
+  }
+
+  #previousProcess(): PreviousProcess | undefined {
+    const boot = this.node.lastBoot;
+    this.node.lastBoot = this.boot;
+    return boot === undefined ? undefined : { boot, unanswered: this.marks.forEngine(0).unanswered };
   }
 
   /** Marks the current record as the one that crashes this process. */

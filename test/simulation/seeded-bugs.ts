@@ -563,6 +563,12 @@ export const SEEDED_BUGS: readonly SeededBug[] = [
     options: WORKERS_LEAVE,
     rules: ['doubled'],
   },
+  {
+    name: 'a restarted node puts back what it had delivered',
+    edits: [E('src/engine/record-replies.ts', ', previous.unanswered);', ', { index: 0, record: 0 });')],
+    options: { ...WORKERS_LEAVE, faults: ['crash'] },
+    rules: ['doubled'],
+  },
   // --- records that end the processes that apply them
   {
     name: 'a record is refused though not everybody was asked',

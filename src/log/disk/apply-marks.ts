@@ -84,6 +84,8 @@ export interface SharedMarks {
   /** Place from which each record is noted before it is applied; undefined: none is. */
   readonly carefulFrom: LogPlace | undefined;
   readonly furthest: LogPlace;
+  /** Place from which on no earlier process has answered a record. */
+  readonly unanswered: LogPlace;
 }
 
 const storeOf = (fd: number): MarksStore => ({
@@ -237,7 +239,10 @@ export class ApplyMarks implements ApplyHistory {
   }
 
   forEngine(fd: number): SharedMarks {
-    return { fd, shared: this.#shared.buffer, carefulFrom: this.#carefulFrom, furthest: this.#furthest };
+    const furthest = this.#furthest;
+    const sure = { index: this.#words[UNSURE_WORD]!, record: 0 };
+    const unanswered = isBefore(furthest, sure) ? sure : furthest;
+    return { fd, shared: this.#shared.buffer, carefulFrom: this.#carefulFrom, furthest, unanswered };
   }
 
   get #shown(): LogPlace {

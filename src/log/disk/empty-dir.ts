@@ -14,6 +14,7 @@ import { errorText, OperationalError } from '../../base/errors.ts';
 import { isWitness } from '../../base/incarnation.ts';
 import { isIncarnation } from '../../base/inquiry.ts';
 import { replaceSynced, syncPath } from '../../platform/fsync.ts';
+import { BOOT_FILE } from './boot-file.ts';
 import { type DataDirInit, initDataDir, LOG, makeDirectory, makeIncarnation } from './data-dir.ts';
 import { lockDirectory } from './directory-lock.ts';
 import { IDENTITY_FILES, readIdentity, refuse } from './identity-file.ts';
@@ -25,7 +26,7 @@ const RESTORE = 'restore';
 const REMOVED = 'removed-';
 const REPLACED = 'replaced';
 /** Files of a node besides its identity. The directory may hold others, such as the configuration. */
-const PARTS = [LOG, 'applying', 'objects', 'fetched', RESTORE, 'shards.json', 'profiles.json', REPLACED];
+const PARTS = [LOG, 'applying', BOOT_FILE, 'objects', 'fetched', RESTORE, 'shards.json', 'profiles.json', REPLACED];
 
 export const hasNode = (dir: string): boolean => IDENTITY_FILES.some((name) => fs.existsSync(join(dir, name)));
 

@@ -1,12 +1,13 @@
 // Puts elements back that a blocking pop has taken for a client that is gone. A wait ends only when its end is
-// committed, so a pop can be applied after its client has left.
+// committed, so a pop can be applied after its client has left. And a process that dies leaves a commit round of pops
+// unanswered: the next one on its directory knows from the marks of apply which these are.
 //
 // The elements return by a script in a record of the node's own. Every machine version can apply that, and it passes
 // the rights and the memory limit, as the elements were there a moment ago. Shards and standbys judge it as any write.
 //
 // What must hold: no element is doubled.
-// - Only the process that has the connection puts elements back, and only those that it diverts from the reply while
-//   the pop is applied. So the client never gets a byte of them.
+// - Only the node that has the connection puts elements back, and only when it applies the pop for the first time. It
+//   diverts them from the reply, so the client never gets a byte of them.
 // - A record is sent again only after an error which says that it was not applied.
 import { MiB } from '../../base/limits.ts';
 import type { CommandContext, PutBackCommand } from '../../commands/context.ts';
@@ -33,6 +34,8 @@ if isNew and ARGV[1] ~= '-1' then redis.call('PEXPIREAT', KEYS[1], ARGV[1]) end`
 /** Size at which a record takes no further element. */
 const RECORD_ELEMENTS_MAX = 1000;
 const RECORD_FULL_BYTES = 1 * MiB;
+/** Age from which a pop of the previous process stays lost, since its application may have made up for it by then. */
+const ORPHAN_AGE_MS_MAX = 600_000;
 /** Errors of a record that was not applied, and may be later. */
 const PASSING = /^(?:CLUSTERDOWN|MISCONF) /;
 
@@ -91,6 +94,8 @@ export class UnclaimedPops {
   readonly #server: Host;
   /** Records to send, in the order of their pops. */
   readonly #due: PutBack[] = [];
+  /** Records that are only reported. */
+  readonly #late: PutBack[] = [];
   /** Records that were refused, to be sent again at the next tick. */
   readonly #refused: PutBack[] = [];
 
@@ -102,7 +107,9 @@ export class UnclaimedPops {
   run(context: CommandContext, key: Handle, by: PutBackCommand, pop: () => void): void {
     if (!this.#isUnclaimed(context)) return pop();
     const { db, keyspace, reply } = context;
-    const popped = new PoppedElements(db.number, keyspace.expiryMs(key), by, this.#due);
+    const { engine } = this.#server;
+    const isLate = engine.sink.isOrphaned && engine.logClock.nowMs() - context.logTimeMs > ORPHAN_AGE_MS_MAX;
+    const popped = new PoppedElements(db.number, keyspace.expiryMs(key), by, isLate ? this.#late : this.#due);
     const failed = (thrown: unknown): void =>
       this.#server.log.error({ error: String(thrown) }, 'popped elements cannot be kept, and are lost');
     context.reply = new GuardedReply(failed).guard(popped);
@@ -124,6 +131,7 @@ export class UnclaimedPops {
    */
   #isUnclaimed({ sessionId }: CommandContext): boolean {
     const { engine, sessions } = this.#server;
+    if (engine.sink.isOrphaned) return true;
     if (!engine.sink.isForOwnClient) return false;
     const session = sessions.get(sessionId);
     if (session === undefined || session.closing) return true;
@@ -153,11 +161,12 @@ export class UnclaimedPops {
   }
 
   cron(): void {
+    for (const record of this.#late.splice(0)) this.#report(record, 'this node was down for more than ten minutes');
     for (const record of this.#refused.splice(0)) this.#submit(record);
   }
 
   stop(): void {
-    for (const records of [this.#due, this.#refused])
+    for (const records of [this.#due, this.#late, this.#refused])
       for (const record of records.splice(0)) this.#report(record, 'this node is stopping');
   }
 

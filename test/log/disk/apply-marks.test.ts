@@ -35,6 +35,17 @@ beforeEach(() => {
 const at = (index: number, record = 0): { index: number; record: number } => ({ index, record });
 
 describe('the marks that a process leaves behind', () => {
+  test('records count as unanswered behind the furthest mark, and after a reboot only behind a read index', () => {
+    const unanswered = (): unknown => computer.start().history.forEngine(0).unanswered;
+    computer.start().engine.shown(7, 2);
+    computer.start().engine.shown(3, 0);
+    expect(unanswered()).toEqual(at(7, 2));
+    computer.boot++;
+    expect(unanswered()).toEqual(at(Infinity));
+    computer.start().history.noteReadIndex(20);
+    expect(unanswered()).toEqual(at(21));
+  });
+
   test('a node is certain of what earlier processes have shown, and nothing else', () => {
     const { engine, history } = computer.start();
     engine.begins(7, 0);

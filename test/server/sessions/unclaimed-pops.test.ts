@@ -7,7 +7,11 @@ const bulk = (text: string): string => `$${text.length}\r\n${text}\r\n`;
 const array = (...words: string[]): string => `*${words.length}\r\n${words.map(bulk).join('')}`;
 const LOST = 'elements that were popped for a closed connection may be lost';
 
-afterEach(() => void (ManualNode.othersVersion = MACHINE_VERSION));
+const BOOT = ManualNode.boot;
+
+afterEach(() => {
+  Object.assign(ManualNode, { othersVersion: MACHINE_VERSION, boot: BOOT, previous: undefined });
+});
 
 function commitAll(node: ManualNode): void {
   while (node.commitAll().length > 0);
@@ -115,6 +119,57 @@ describe('elements go back', () => {
     node.clock.pass(500);
     for (const forward of node.forwards) node.commitForward(forward);
     expect(listOn(node)).toBe(array('job'));
+  });
+});
+
+describe('after a restart', () => {
+  /**
+   * Returns a node that applies what an earlier process has forwarded: a push of a and b, a pop of each, a third pop
+   * that waits, and a push of c. Its previous process has answered the first `answered` of these entries.
+   */
+  function restarted(answered: number, { boot = BOOT, downMs = 0 } = {}): ManualNode {
+    const dead = ManualNode.follower();
+    const first = dead.machine.appliedIndex + 1;
+    const forwards = ['RPUSH q a b', 'BLPOP q 0', 'BLPOP q 0', 'BLPOP q 0', 'RPUSH q c'].map((command) => {
+      dead.connect().send(command);
+      const forward = dead.forwards[0]!;
+      const copy = { ...forward, records: forward.records.slice() };
+      dead.commitForward(forward);
+      return copy;
+    });
+    ManualNode.boot = BOOT + 1;
+    ManualNode.previous = { boot, unanswered: { index: first + answered, record: 0 } };
+    const node = ManualNode.follower();
+    const late = vi.spyOn(node.engine.logClock, 'nowMs').mockReturnValue(node.clock.wallMs() + downMs);
+    for (const forward of forwards) {
+      node.outbox.push(forward);
+      node.commitForward(forward);
+    }
+    late.mockRestore();
+    while (node.forwards.length > 0) node.commitForward(node.forwards[0]!);
+    return node;
+  }
+
+  test.each([
+    [1, ['c', 'b', 'a']],
+    [2, ['c', 'b']],
+    [4, ['c']],
+    [5, []],
+  ])('those go back that the previous process has not answered: after %i entries', (answered, back) => {
+    expect(listOn(restarted(answered))).toBe(array(...back));
+  });
+
+  test('those of any other process do not', () => {
+    expect(listOn(restarted(0, { boot: BOOT + 2 }))).toBe(array());
+  });
+
+  test('none does after ten minutes, which the log says', () => {
+    const node = restarted(4, { downMs: 600_001 });
+    const warn = vi.spyOn(node.server.log, 'warn');
+    node.clock.pass(1000);
+    expect(warn).toHaveBeenCalledWith(expect.objectContaining({ key: 'q', elements: 1 }), LOST);
+    warn.mockRestore();
+    expect(listOn(node)).toBe(array());
   });
 });
 

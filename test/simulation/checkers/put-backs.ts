@@ -1,7 +1,7 @@
 // Checks what becomes of the elements that BLPOP takes for clients who have left.
 //
 // Rules:
-// - An element goes back once at most, by the process that had the connection, and never if its client gets it.
+// - An element goes back once at most, by the node that had the connection, and never if its client gets it.
 // - An element that was not written to an open socket goes back, unless its node could not see to that.
 import type { Origin } from '../../../src/engine/machine/record-codec.ts';
 import { PUT_BACK_SCRIPT } from '../../../src/server/sessions/unclaimed-pops.ts';
@@ -20,7 +20,7 @@ export class PutBackChecker {
   readonly #taken = new Map<string, Call>();
   readonly #undone = new Set<Call>();
   readonly #mayLose = new Map<Call, (element: string) => boolean>();
-  readonly counts = { 'put back': 0 };
+  readonly counts = { 'put back': 0, 'put back after a crash': 0 };
 
   constructor(model: Model) {
     this.#model = model;
@@ -46,12 +46,12 @@ export class PutBackChecker {
     if (script !== PUT_BACK_SCRIPT) return;
     if (reply !== null) throw new Violation('machine', `putting ${element} back answered ${JSON.stringify(reply)}`);
     const call = this.#taken.get(element);
-    if (call?.session.origin.startsWith(`${node}:${boot}:`) !== true || Array.isArray(call.reply))
+    if (call?.session.origin.startsWith(`${node}:`) !== true || Array.isArray(call.reply))
       throw new Violation('doubled', `node ${node} puts ${element} back, which it does not hold`);
     this.#taken.delete(element);
     this.#undone.add(call);
     this.#model.putBack(key, element);
-    this.counts['put back']++;
+    this.counts[call.session.origin.startsWith(`${node}:${boot}:`) ? 'put back' : 'put back after a crash']++;
   }
 
   /** True if every element was delivered, is back, or may be lost. */
