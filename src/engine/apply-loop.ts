@@ -53,8 +53,6 @@ export interface ApplyHost {
   beginEntries(entries: readonly CommittedEntry[]): void;
   /** Returns the entry's bytes. */
   beginEntry(committed: CommittedEntry): Uint8Array;
-  /** Does a step of work that must precede the open entry's records. Returns true while there is more. */
-  preparesEntry(): boolean;
   endEntry(committed: CommittedEntry): void;
   endEntries(): void;
   /** Called when the rest waits for the next turn: replies written so far may leave. */
@@ -184,7 +182,6 @@ export class ApplyLoop {
       const committed = entries[this.#done]!;
       if (!machine.isOpen)
         machine.begin(this.#host.beginEntry(committed), committed.index, committed.term, committed.timeMs);
-      while (this.#host.preparesEntry()) if (this.#isOver) return false;
       while (!machine.proceed(this.#host.sink, this.#stepBytes)) if (this.#isOver) return false;
       this.#done++;
       if (committed.proposal !== 0) this.#host.backlog.committed(committed.committedMs - committed.takenMs);

@@ -619,12 +619,7 @@ export class Engine implements ApplyHost {
     // Entries from consensus may share a buffer; those of this node have their own.
     this.machine.ownsEntry =
       this.#options.discard !== undefined && (bytes !== committed.bytes || bytes.buffer.byteLength === bytes.length);
-    this.#snapshotWriter?.beginEntry(bytes);
     return bytes;
-  }
-
-  preparesEntry(): boolean {
-    return this.#snapshotWriter?.copiesAhead() === true;
   }
 
   endEntry(committed: CommittedEntry): void {

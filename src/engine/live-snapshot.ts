@@ -4,10 +4,6 @@ import type { ChunkAnswer, ChunkRequest } from '../base/interfaces/snapshot-chun
 export interface LiveSnapshotWriter {
   /** Calls `done` with the answer, now or later. Returns false, and does nothing, for a stored snapshot. */
   answers(request: ChunkRequest, done: (answer: ChunkAnswer) => void): boolean;
-  /** Called before an entry's records are applied. */
-  beginEntry(entry: Uint8Array): void;
-  /** Copies a slice of a large value that the open entry may change. Returns true while the entry must wait. */
-  copiesAhead(): boolean;
   /** Called once an entry is applied. */
   endEntry(): void;
   /** Gives up the snapshot that is being written, if any. */
@@ -16,7 +12,7 @@ export interface LiveSnapshotWriter {
 
 /** State of the node that decides whether it writes a snapshot. */
 export interface LiveSnapshotHost {
-  /** True as soon as consensus leads. The message that says so may be queued behind an entry that waits for a spill. */
+  /** True as soon as consensus leads. The message that says so may be queued behind entries that take long to apply. */
   readonly isElected: boolean;
   /** True while the node loads data or catches up. */
   readonly isBehind: boolean;

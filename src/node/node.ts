@@ -341,6 +341,7 @@ export class Node {
       dial: dialWith(this.#tls),
       lookUp: addressesOf,
       spareBytes,
+      openSpill: this.#openSpill,
       openReplayer: ready.servesLog ? replayerWith(this.#childArgs(ready)) : undefined,
       onShutdown: () => this.#stop('SHUTDOWN'),
       onSurplus: (isSurplus) => this.#surplusChanged(isSurplus),
@@ -378,12 +379,7 @@ export class Node {
           host,
           clock: this.#clock,
           logger: this.#logger,
-          openSpill: () =>
-            new DiskSpill({
-              dir: path.resolve(values.dir),
-              isEncrypted: values['disk-encryption'],
-              leave: LEFT_TO_LOG,
-            }),
+          openSpill: this.#openSpill,
           isShortOfMemory: this.#memory.isShort,
         }),
       bootstrap: () => ({
@@ -400,6 +396,11 @@ export class Node {
       discard,
     });
   }
+
+  readonly #openSpill = (): DiskSpill => {
+    const { values } = this.#loaded;
+    return new DiskSpill({ dir: path.resolve(values.dir), isEncrypted: values['disk-encryption'], leave: LEFT_TO_LOG });
+  };
 
   #previousProcess({ incarnation, marks }: ConsensusReady, ownBoot: number): PreviousProcess | undefined {
     try {

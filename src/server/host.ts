@@ -6,6 +6,7 @@ import type { Clock } from '../base/interfaces/clock.ts';
 import type { Entropy } from '../base/interfaces/entropy.ts';
 import type { PoisonState, LogState } from '../base/interfaces/link.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
+import type { OpenSpill } from '../base/interfaces/spill-file.ts';
 import type { NodeStalls } from '../base/interfaces/stall-meter.ts';
 import type { TokenVerifier } from '../base/interfaces/tokens.ts';
 import type { AccountApi, Denied, Where } from '../commands/acl/api.ts';
@@ -83,6 +84,8 @@ export interface ServerOptions {
   readonly dial?: Dial | undefined;
   /** Returns the memory that this machine has free. Without it there is no limit. */
   readonly spareBytes?: () => number;
+  /** Opens a file for the old blocks of a large value that is being copied. Without it they wait in memory. */
+  readonly openSpill?: OpenSpill;
   /** Undefined if this node cannot replay the log. */
   readonly openReplayer?: OpenReplayer | undefined;
   /** A client asks for a clean stop. */

@@ -75,6 +75,7 @@ export class LiveSnapshots {
       after: (ms, callback) => clock.after(ms + prng.unit() * restMs, callback),
       endOfTurn: (callback) => void clock.after(prng.unit() * restMs, callback),
     };
+    const [chunkBytes, pinnedBytes] = [prng.pick([16, 64, 256]), prng.pick([0, 100, 10_000])];
     const writer = new LiveWriter({
       machine: life.machine,
       host,
@@ -85,9 +86,12 @@ export class LiveSnapshots {
           void (this.counts['with spilled keys'] += Number((spilledBytes ?? 0) > 0)),
         warn: () => void this.counts['abandoned snapshots']++,
       },
-      openSpill: () => Object.assign(new MemorySpill(), { lengthMax: prng.chance(0.1) ? 0 : Infinity }),
+      openSpill: () => {
+        life.machine.keyspace.pins.bytesMin = pinnedBytes;
+        return Object.assign(new MemorySpill(), { lengthMax: prng.chance(0.1) ? 0 : Infinity });
+      },
       isShortOfMemory: () => prng.chance(0.1),
-      sizes: { chunkBytes: prng.pick([16, 64, 256]), largeBytes: prng.pick([0, 100, 10_000]) },
+      chunkBytes,
     });
     this.#writers.set(life, writer);
     return writer;

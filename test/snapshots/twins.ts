@@ -92,6 +92,8 @@ export interface TwinOptions {
   readonly steps: number;
   /** Commands that come more often than others. */
   readonly sought?: readonly string[];
+  /** Settings at the start, besides the usual ones. */
+  readonly settings?: Readonly<Record<string, number>>;
   /** What is broken in a machine that came of a snapshot: a test of the test. */
   readonly damage?: (machine: Machine) => void;
   readonly afterStep?: (machines: readonly Machine[]) => void;
@@ -115,6 +117,7 @@ export class Twins {
     this.#options = options;
     this.#random = new Prng(options.seed);
     this.#sought = options.sought ?? [];
+    Object.assign(this.#original.settings, options.settings);
   }
 
   /** The first difference, or undefined. */

@@ -1,4 +1,4 @@
-// Temporary file for the old values of keys that change while a node writes a snapshot. Real:
+// Temporary file for the old bytes of values that change while a snapshot or a copy reads them. Real:
 // src/platform/spill-file.ts. Synchronous, since apply writes to it.
 
 export interface SpillFile {
@@ -9,3 +9,6 @@ export interface SpillFile {
   /** Gives the disk space back. Never throws. */
   close(): void;
 }
+
+/** Throws if the file cannot be made. */
+export type OpenSpill = () => SpillFile;

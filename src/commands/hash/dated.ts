@@ -42,10 +42,11 @@ const LAYOUTS: ReadonlyMap<number, Layout> = new Map([
 
 const VALKEY_NO_DEADLINE = new Uint8Array(8).fill(0xff);
 
-/** Writes a hash for Valkey 9, in a file whose header says VALKEY. */
-export function putForValkey(hashes: Hashes, h: Handle, output: ValueOutput): void {
-  output.length(hashes.count(h));
-  for (hashes.walk(h); hashes.next();) {
+/** Does what `TypeValues.write` does, for Valkey 9, in a file whose header says VALKEY. */
+export function writeForValkey(hashes: Hashes, h: Handle, at: number, output: ValueOutput): number {
+  if (at === 0) output.length(hashes.count(h));
+  let position = at;
+  for (hashes.walk(h, at); hashes.next();) {
     const deadlineMs = hashes.deadline();
     const field = hashes.field();
     output.string(field.bytes, field.start, field.end);
@@ -53,7 +54,10 @@ export function putForValkey(hashes: Hashes, h: Handle, output: ValueOutput): vo
     output.string(value.bytes, value.start, value.end);
     if (deadlineMs === 0) output.bytes(VALKEY_NO_DEADLINE, 0, VALKEY_NO_DEADLINE.length);
     else output.uint64(deadlineMs);
+    position++;
+    if (output.isFull) return position;
   }
+  return 0;
 }
 
 export const DATED_TYPES: readonly number[] = [...LAYOUTS.keys()];

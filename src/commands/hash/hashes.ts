@@ -49,8 +49,8 @@ export class Hashes implements TypeValues {
     return encodingName(this.#internals.records.encoding(h));
   }
 
-  *elements(h: Handle): Generator<ByteSpan, void, void> {
-    for (this.walk(h); this.next();) {
+  *elements(h: Handle, from = 0): Generator<ByteSpan, void, void> {
+    for (this.walk(h, from); this.next();) {
       yield this.field();
       yield this.value();
     }

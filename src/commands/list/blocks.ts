@@ -12,6 +12,7 @@ import { assert } from '../../base/assert.ts';
 import { Lanes } from '../../store/keyspace/digest.ts';
 import type { Handle } from '../../store/keyspace/types.ts';
 import {
+  DIGEST_ELEMENT_BYTES,
   EVACUATE_FROM_START,
   ROOT_COUNT,
   ROOT_DIGEST_HIGH,
@@ -128,6 +129,8 @@ export class ListBlocks implements ValueKind {
       if (block === last) break;
     }
     this.#tie(words, root, this.before(first), this.behind(last));
+    memory.keep(first);
+    memory.keep(last);
     memory.words[first >>> SEGMENT_SHIFT]![((first & UNIT_MASK) << 1) + BEFORE] = 0;
     memory.words[last >>> SEGMENT_SHIFT]![((last & UNIT_MASK) << 1) + BEHIND] = 0;
     return bytes;
@@ -142,6 +145,8 @@ export class ListBlocks implements ValueKind {
 
   #tie(words: Uint32Array, root: number, a: Handle, b: Handle): void {
     const memory = this.#memory;
+    memory.keep(a);
+    memory.keep(b);
     if (a === 0) words[root + FIRST] = b;
     else memory.words[a >>> SEGMENT_SHIFT]![((a & UNIT_MASK) << 1) + BEHIND] = b;
     if (b === 0) words[root + LAST] = a;
@@ -181,6 +186,8 @@ export class ListBlocks implements ValueKind {
       if (next === 0) return;
       return this.digestFirst(words, root, next, sign);
     }
+    // An element leaves the digest before it changes or goes.
+    this.#memory.keep(block);
     const list = this.#list;
     this.open(block, list);
     let before = list.previous(p);
@@ -238,13 +245,15 @@ export class ListBlocks implements ValueKind {
 
   // Methods of ValueKind.
 
-  digestElements(words: Uint32Array, root: number, sum: Lanes): void {
+  *digestElements(words: Uint32Array, root: number, sum: Lanes): Generator<number> {
     const list = this.#list;
     let count = 0;
     let blocks = 0;
     this.#digestEntry(0);
     let { low, high } = this.#own;
-    for (let block = words[root + FIRST]!; block !== 0; block = this.behind(block)) {
+    for (let link = words[root + FIRST]!; link !== 0;) {
+      const block = this.#memory.old(link);
+      link = this.behind(block);
       this.open(block, list);
       assert(list.count > 0, 'no block of a list is empty');
       for (let p = list.first(); p !== 0; p = list.next(p)) {
@@ -255,6 +264,7 @@ export class ListBlocks implements ValueKind {
         count++;
       }
       blocks++;
+      yield list.totalBytes + list.count * DIGEST_ELEMENT_BYTES;
     }
     assert(
       count === words[root + ROOT_COUNT] && blocks === words[root + BLOCKS],

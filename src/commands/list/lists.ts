@@ -3,6 +3,7 @@
 //
 // Every list is a chain of listpacks (blocks.ts), sized by list-max-listpack-size as in Redis.
 import { unreachable } from '../../base/assert.ts';
+import { copyBytes } from '../../base/bytes.ts';
 import { KiB } from '../../base/limits.ts';
 import type { ReplicatedSettings } from '../../base/replicated-settings.ts';
 import type { Database } from '../../store/keyspace/database.ts';
@@ -245,7 +246,7 @@ export class Lists implements TypeValues {
     records.rootWords(h)[records.rootAt(h) + ROOT_COUNT] = blocks;
     records.rootWords(h)[records.rootAt(h) + FIRST] = first;
     records.addRootBytes(h, bytes);
-    db.release(h);
+    db.releaseCut(h);
   }
 
   #enter(h: Handle, fill: number): void {
@@ -441,8 +442,9 @@ export class Lists implements TypeValues {
     if (behind !== 0) form.digestFirst(words, root, behind, 1);
   }
 
-  /** Makes room for `more` bytes; the block may move. Returns the new `at`. */
+  /** Prepares the block for a write of `more` bytes; it may move. Returns the new `at`. */
   #reserve(at: number, more: number): number {
+    this.#internals.memory.keep(this.#block);
     const list = this.#list;
     const total = list.totalBytes + more;
     if (total <= list.room) return at;
@@ -473,6 +475,23 @@ export class Lists implements TypeValues {
     }
   }
 
+  /** Yields copies of the elements. Unlike `elements`, it can pause between two steps of a pinned value. */
+  *copies(h: Handle): Generator<Uint8Array, void, void> {
+    const { memory, records } = this.#internals;
+    const list = new Listpack();
+    for (let link = records.rootWords(h)[records.rootAt(h) + FIRST]!; link !== 0;) {
+      const block = memory.old(link);
+      const copies: Uint8Array[] = [];
+      link = this.#form.behind(block);
+      this.#form.open(block, list);
+      for (let p = list.first(); p !== 0; p = list.next(p)) {
+        list.read(p);
+        copies.push(copyBytes(list.valueBytes, list.valueStart, list.valueEnd));
+      }
+      yield* copies;
+    }
+  }
+
   digest(h: Handle, digest: ValueDigest): void {
     for (const { bytes, start, end } of this.elements(h)) digest.mix(bytes, start, end);
   }
@@ -486,7 +505,7 @@ export class Lists implements TypeValues {
     const { records } = this.#internals;
     const [words, root] = [records.rootWords(h), records.rootAt(h)];
     if (at === 0) output.length(this.#form.blocks(words, root));
-    const block = at === 0 ? words[root + FIRST]! : at;
+    const block = this.#internals.memory.old(at === 0 ? words[root + FIRST]! : at);
     const list = this.#list;
     this.#form.open(block, list);
     output.length(PACKED);

@@ -17,6 +17,9 @@ export const ELEMENT_BYTES = 32;
  */
 export type ValuePart = readonly Word[];
 
+/** Part without words, by which a cutter ends a step in which it has found nothing to send. */
+export const PAUSE: ValuePart = [];
+
 export const copyOf = ({ bytes, start, end }: ByteSpan): Uint8Array => bytes.slice(start, end);
 
 /** Packs the elements into parts of about `partBytes`, each beginning with `head`. An element is never split. */
@@ -30,9 +33,9 @@ export function* partsFrom(head: ValuePart, elements: Iterable<ValuePart>, partB
       bytes += typeof word === 'number' ? 8 : word.length;
     }
     if (bytes < partBytes) continue;
-    yield words;
+    yield words.length > head.length ? words : PAUSE;
     words = [...head];
     bytes = 0;
   }
-  if (bytes > 0) yield words;
+  if (bytes > 0) yield words.length > head.length ? words : PAUSE;
 }

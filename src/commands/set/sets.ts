@@ -93,8 +93,8 @@ export class Sets implements TypeValues {
     return encodingName(this.encoding(h) === Encoding.intset ? Encoding.intset : Encoding.hashtable);
   }
 
-  *elements(h: Handle): Generator<ByteSpan, void, void> {
-    for (let position = 0; position < this.count(h); position++) {
+  *elements(h: Handle, from = 0): Generator<ByteSpan, void, void> {
+    for (let position = from; position < this.count(h); position++) {
       // Start anew: the caller may walk another set in between.
       this.walk(h, position);
       this.next();

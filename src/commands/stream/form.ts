@@ -7,6 +7,7 @@
 import { Lanes } from '../../store/keyspace/digest.ts';
 import type { Handle } from '../../store/keyspace/types.ts';
 import {
+  DIGEST_ELEMENT_BYTES,
   EVACUATE_FROM_START,
   ROOT_DIGEST_HIGH,
   ROOT_DIGEST_LOW,
@@ -32,7 +33,7 @@ import {
   STREAM_WORDS,
 } from './layout.ts';
 import { ProducerForm } from './producer-form.ts';
-import { IdTree } from './trees.ts';
+import { IdTree, treeAt } from './trees.ts';
 
 /** Fewest entries of a tree node: steps of this size reach every node. */
 const NODE_STEP = 14;
@@ -162,6 +163,8 @@ export class StreamForm implements ValueKind {
 
   /** Adds or subtracts bytes of a block's listpack: an entry, or the shared fields. */
   digestBytes(words: Uint32Array, root: number, block: Handle, start: number, end: number, sign: 1 | -1): void {
+    // An entry leaves the digest before it changes or goes.
+    if (sign < 0) this.memory.keep(block);
     this.#digestBytes(block, start, end);
     const { low, high } = this.#lanes;
     const own = this.memory.words[block >>> SEGMENT_SHIFT]!;
@@ -203,19 +206,22 @@ export class StreamForm implements ValueKind {
     }
   }
 
-  digestElements(words: Uint32Array, root: number, sum: Lanes): void {
+  *digestElements(words: Uint32Array, root: number, sum: Lanes): Generator<number> {
     const lanes = this.#lanes;
     this.#digestRoot(words, root);
     sum.seed(sum.low + lanes.low, sum.high + lanes.high);
-    const cursor = new BTreeCursor();
-    for (this.blocks.seekRank(words, root + BLOCKS, 0, cursor); cursor.valid; cursor.next()) {
-      this.#forEachPart(cursor.handle, (start, end) => {
-        this.#digestBytes(cursor.handle, start, end);
+    for (const findBlock of this.blocks.each(treeAt(words, root + BLOCKS))) {
+      const block = findBlock();
+      let bytes = 0;
+      this.#forEachPart(block, (start, end) => {
+        this.#digestBytes(block, start, end);
         sum.seed(sum.low + lanes.low, sum.high + lanes.high);
+        bytes += DIGEST_ELEMENT_BYTES + end - start;
       });
+      yield bytes;
     }
-    this.groups.digestAll(words, root, sum);
-    this.producers.digestAll(words, root, sum);
+    yield* this.groups.digestAll(words, root, sum);
+    yield* this.producers.digestAll(words, root, sum);
   }
 
   // Methods of ValueKind.

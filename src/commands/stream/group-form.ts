@@ -7,7 +7,12 @@
 import type { Reply } from '../../resp/reply.ts';
 import { Lanes } from '../../store/keyspace/digest.ts';
 import type { Handle } from '../../store/keyspace/types.ts';
-import { ROOT_COUNT, ROOT_DIGEST_HIGH, ROOT_DIGEST_LOW } from '../../store/keyspace/value-kinds.ts';
+import {
+  DIGEST_ELEMENT_BYTES,
+  ROOT_COUNT,
+  ROOT_DIGEST_HIGH,
+  ROOT_DIGEST_LOW,
+} from '../../store/keyspace/value-kinds.ts';
 import type { Memory } from '../../store/memory/allocator.ts';
 import { BTreeCursor } from '../../store/memory/btree-cursor.ts';
 import { copyWords } from '../../store/memory/bytes.ts';
@@ -37,12 +42,14 @@ import {
   setNumber,
 } from './layout.ts';
 import { RecordForm } from './record-form.ts';
-import { IdTree, NameTree, TimeTree } from './trees.ts';
+import { type FindRecord, IdTree, NameTree, TimeTree, treeAt } from './trees.ts';
 
 const TWO_16 = 0x1_0000;
 const TWO_32 = 0x1_0000_0000;
 const TWO_48 = TWO_16 * TWO_32;
 const PENDING_BYTES = PENDING_WORDS * 4;
+/** Weight of a record for `digestElements`: each is found by up to three descents. */
+const RECORD_WEIGHT = 4 * DIGEST_ELEMENT_BYTES;
 /** Consumer of a pending entry that RDB has listed, and has not yet said whose it is. */
 const LOOSE = 0xffff_ffff;
 
@@ -441,7 +448,7 @@ export class GroupForm extends RecordForm {
   #digestOwned(entry: Handle): void {
     const own = this.words(entry);
     const at = this.at(entry);
-    const consumer = own[at + PENDING_CONSUMER]!;
+    const consumer = this.memory.old(own[at + PENDING_CONSUMER]!);
     const seeds = this.words(consumer);
     const seed = this.at(consumer) + CONSUMER_SEED;
     const lanes = this.#lanes;
@@ -476,33 +483,27 @@ export class GroupForm extends RecordForm {
     words[root + ROOT_DIGEST_HIGH] = words[root + ROOT_DIGEST_HIGH]! + sign * high;
   }
 
-  /** Adds all groups to `sum`, computed anew. */
-  digestAll(words: Uint32Array, root: number, sum: Lanes): void {
-    const [groups, consumers, entries] = [new BTreeCursor(), new BTreeCursor(), new BTreeCursor()];
-    const add = (): void => sum.seed(sum.low + this.#lanes.low, sum.high + this.#lanes.high);
-    for (this.names.seekRank(words, root + GROUPS, 0, groups); groups.valid; groups.next()) {
-      const group = groups.handle;
-      this.#digestWords(group, GROUP_SEED, GROUP_LAST_ID, GROUP_PENDING);
-      add();
-      for (let rank = 0; rank < this.releasedCount(group); rank++) {
-        this.#digestReleased(group, this.#releasedAt(group, rank), this.#releasedAt(group, rank - 1));
-        add();
+  /** Does for all groups what `ValueKind.digestElements` does. */
+  *digestAll(words: Uint32Array, root: number, sum: Lanes): Generator<number> {
+    const added = (): number => {
+      sum.seed(sum.low + this.#lanes.low, sum.high + this.#lanes.high);
+      return RECORD_WEIGHT;
+    };
+    for (const group of this.names.each(treeAt(words, root + GROUPS))) {
+      this.#digestWords(group(), GROUP_SEED, GROUP_LAST_ID, GROUP_PENDING);
+      yield added();
+      let previous: FindRecord = () => 0;
+      for (const entry of this.queues.each(this.treeIn(group, GROUP_RELEASED))) {
+        this.#digestReleased(group(), entry(), previous());
+        previous = entry;
+        yield added();
       }
-      for (
-        this.consumers.seekRank(this.words(group), this.at(group) + GROUP_CONSUMERS, 0, consumers);
-        consumers.valid;
-        consumers.next()
-      ) {
-        const consumer = consumers.handle;
-        this.#digestTimes(consumer);
-        add();
-        for (
-          this.pending.seekRank(this.words(consumer), this.at(consumer) + CONSUMER_PENDING, 0, entries);
-          entries.valid;
-          entries.next()
-        ) {
-          this.#digestOwned(entries.handle);
-          add();
+      for (const consumer of this.consumers.each(this.treeIn(group, GROUP_CONSUMERS))) {
+        this.#digestTimes(consumer());
+        yield added();
+        for (const entry of this.pending.each(this.treeIn(consumer, CONSUMER_PENDING))) {
+          this.#digestOwned(entry());
+          yield added();
         }
       }
     }

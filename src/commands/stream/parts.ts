@@ -12,7 +12,6 @@
 import { REPLICATED_SETTING_RANGES } from '../../base/replicated-settings.ts';
 import type { Args } from '../../resp/args.ts';
 import { type Handle, ValueType } from '../../store/keyspace/types.ts';
-import { BTreeCursor } from '../../store/memory/btree-cursor.ts';
 import { isListpack, Listpack } from '../../store/memory/listpack.ts';
 import { spanAt } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
@@ -40,6 +39,7 @@ import {
 import type { ProducerForm } from './producer-form.ts';
 import { areConsumerTimes, isTime, liveEntries } from './reader.ts';
 import type { Streams } from './streams.ts';
+import { type FindRecord, treeAt } from './trees.ts';
 import { streamsOf } from './values.ts';
 
 const HEAD_WORDS = BLOCKS - ADDED;
@@ -49,17 +49,8 @@ const GROUP_NUMBER_WORDS = GROUP_PENDING - GROUP_LAST_ID;
 const bytesOf = (words: Uint32Array, at: number, count: number): Uint8Array =>
   new Uint8Array(words.slice(at, at + count).buffer);
 
-interface Tree {
-  seekRank(words: Uint32Array, at: number, rank: number, cursor: BTreeCursor): void;
-}
-
-function* handlesIn(tree: Tree, words: Uint32Array, at: number): Generator<Handle> {
-  const cursor = new BTreeCursor();
-  for (tree.seekRank(words, at, 0, cursor); cursor.valid; cursor.next()) yield cursor.handle;
-}
-
-function* each(handles: Iterable<Handle>, elementOf: (handle: Handle) => ValuePart): Generator<ValuePart> {
-  for (const handle of handles) yield elementOf(handle);
+function* each(records: Iterable<FindRecord>, elementOf: (handle: Handle) => ValuePart): Generator<ValuePart> {
+  for (const find of records) yield elementOf(find());
 }
 
 export function* streamParts(streams: Streams, h: Handle, partBytes: number): Generator<ValuePart> {
@@ -74,18 +65,17 @@ export function* streamParts(streams: Streams, h: Handle, partBytes: number): Ge
     const id = bytesOf(groups.words(block), groups.at(block), ID_WORDS);
     return [id, list.bytes.slice(list.start, list.start + list.totalBytes)];
   };
-  yield* partsFrom(['XBLOCKS'], each(handlesIn(form.blocks, words, root + BLOCKS), blockOf), partBytes);
-  for (const group of handlesIn(groups.names, words, root + GROUPS)) yield* groupParts(groups, group, partBytes);
-  for (const producer of handlesIn(producers.producers, words, root + PRODUCERS)) {
-    const head = ['XRECEIPTS', copyOf(producers.nameOf(producer, PRODUCER_WORDS))];
-    yield* partsFrom(head, receiptsOf(producers, producer), partBytes);
+  yield* partsFrom(['XBLOCKS'], each(form.blocks.each(treeAt(words, root + BLOCKS)), blockOf), partBytes);
+  for (const group of groups.names.each(treeAt(words, root + GROUPS))) yield* groupParts(groups, group, partBytes);
+  for (const producer of producers.producers.each(treeAt(words, root + PRODUCERS))) {
+    const head = ['XRECEIPTS', copyOf(producers.nameOf(producer(), PRODUCER_WORDS))];
+    yield* partsFrom(head, Array.from(receiptsOf(producers, producer())), partBytes);
   }
 }
 
-function* groupParts(form: GroupForm, group: Handle, partBytes: number): Generator<ValuePart> {
-  const [words, at] = [form.words(group), form.at(group)];
-  const name = copyOf(form.nameOf(group, GROUP_WORDS));
-  const consumers = (): Iterable<Handle> => handlesIn(form.consumers, words, at + GROUP_CONSUMERS);
+function* groupParts(form: GroupForm, group: FindRecord, partBytes: number): Generator<ValuePart> {
+  const name = copyOf(form.nameOf(group(), GROUP_WORDS));
+  const consumers = (): Iterable<FindRecord> => form.consumers.each(form.treeIn(group, GROUP_CONSUMERS));
   const nameOf = (consumer: Handle): Uint8Array => copyOf(form.nameOf(consumer, CONSUMER_WORDS));
   const consumerOf = (consumer: Handle): ValuePart => [
     nameOf(consumer),
@@ -97,13 +87,13 @@ function* groupParts(form: GroupForm, group: Handle, partBytes: number): Generat
     form.timeOf(entry),
     String(form.countOf(entry)),
   ];
-  yield ['XGROUP', name, bytesOf(words, at + GROUP_LAST_ID, GROUP_NUMBER_WORDS)];
+  yield ['XGROUP', name, bytesOf(form.words(group()), form.at(group()) + GROUP_LAST_ID, GROUP_NUMBER_WORDS)];
   yield* partsFrom(['XCONSUMER', name], each(consumers(), consumerOf), partBytes);
   for (const consumer of consumers()) {
-    const entries = handlesIn(form.pending, form.words(consumer), form.at(consumer) + CONSUMER_PENDING);
-    yield* partsFrom(['XPENDING', name, nameOf(consumer)], each(entries, entryOf), partBytes);
+    const entries = form.pending.each(form.treeIn(consumer, CONSUMER_PENDING));
+    yield* partsFrom(['XPENDING', name, nameOf(consumer())], each(entries, entryOf), partBytes);
   }
-  yield* partsFrom(['XRELEASED', name], each(handlesIn(form.queues, words, at + GROUP_RELEASED), entryOf), partBytes);
+  yield* partsFrom(['XRELEASED', name], each(form.queues.each(form.treeIn(group, GROUP_RELEASED)), entryOf), partBytes);
 }
 
 function* receiptsOf(form: ProducerForm, producer: Handle): Generator<ValuePart> {

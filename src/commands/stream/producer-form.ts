@@ -7,7 +7,12 @@
 import { IDMP_DEFAULT } from '../../base/replicated-settings.ts';
 import { Lanes } from '../../store/keyspace/digest.ts';
 import type { ByteSpan, Handle } from '../../store/keyspace/types.ts';
-import { ROOT_COUNT, ROOT_DIGEST_HIGH, ROOT_DIGEST_LOW } from '../../store/keyspace/value-kinds.ts';
+import {
+  DIGEST_ELEMENT_BYTES,
+  ROOT_COUNT,
+  ROOT_DIGEST_HIGH,
+  ROOT_DIGEST_LOW,
+} from '../../store/keyspace/value-kinds.ts';
 import type { Memory } from '../../store/memory/allocator.ts';
 import { BTreeCursor } from '../../store/memory/btree-cursor.ts';
 import { copyWords } from '../../store/memory/bytes.ts';
@@ -29,7 +34,7 @@ import {
   RECEIPTS,
 } from './layout.ts';
 import { RecordForm } from './record-form.ts';
-import { NameTree } from './trees.ts';
+import { NameTree, treeAt } from './trees.ts';
 
 /** `words` and `root` in all methods: the stream's root. */
 export class ProducerForm extends RecordForm {
@@ -84,12 +89,12 @@ export class ProducerForm extends RecordForm {
   }
 
   firstOf(producer: Handle): Handle {
-    return this.words(producer)[this.at(producer) + PRODUCER_FIRST]!;
+    return this.memory.old(this.words(producer)[this.at(producer) + PRODUCER_FIRST]!);
   }
 
   /** Returns 0 after the producer's last receipt. */
   nextOf(receipt: Handle): Handle {
-    return this.words(receipt)[this.at(receipt) + RECEIPT_NEXT]!;
+    return this.memory.old(this.words(receipt)[this.at(receipt) + RECEIPT_NEXT]!);
   }
 
   /** Adds a new receipt, and drops the producer's oldest if it has too many. */
@@ -211,12 +216,16 @@ export class ProducerForm extends RecordForm {
         visit(cursor.handle, receipt);
   }
 
-  /** Adds all receipts to `sum`, computed anew. */
-  digestAll(words: Uint32Array, root: number, sum: Lanes): void {
-    this.#forEach(words, root, (producer, receipt) => {
-      this.#hash(producer, receipt);
-      sum.seed(sum.low + this.#lanes.low, sum.high + this.#lanes.high);
-    });
+  /** Does for all receipts what `ValueKind.digestElements` does. */
+  *digestAll(words: Uint32Array, root: number, sum: Lanes): Generator<number> {
+    for (const findProducer of this.producers.each(treeAt(words, root + PRODUCERS))) {
+      const producer = findProducer();
+      for (let receipt = this.firstOf(producer); receipt !== 0; receipt = this.nextOf(receipt)) {
+        this.#hash(producer, receipt);
+        sum.seed(sum.low + this.#lanes.low, sum.high + this.#lanes.high);
+      }
+      yield this.countOf(producer) * DIGEST_ELEMENT_BYTES;
+    }
   }
 
   // Parts of ValueKind.

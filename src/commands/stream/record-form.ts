@@ -4,6 +4,7 @@ import type { Memory } from '../../store/memory/allocator.ts';
 import { copyIn } from '../../store/memory/bytes.ts';
 import { SEGMENT_SHIFT, UNIT_MASK } from '../../store/memory/segments.ts';
 import { NAME_LENGTH } from './layout.ts';
+import type { FindRecord, FindTree } from './trees.ts';
 
 export class RecordForm {
   readonly memory: Memory;
@@ -15,7 +16,9 @@ export class RecordForm {
 
   // Place of any record: the view that holds it, and the index of its first word.
 
+  /** Keeps the record for pins, since every write to it needs this view. So call it after the change has begun. */
   words(handle: Handle): Uint32Array {
+    this.memory.keep(handle);
     return this.memory.words[handle >>> SEGMENT_SHIFT]!;
   }
 
@@ -25,6 +28,14 @@ export class RecordForm {
 
   bytes(handle: Handle): Uint8Array {
     return this.memory.bytes[handle >>> SEGMENT_SHIFT]!;
+  }
+
+  /** Returns the tree at this word of a record. */
+  treeIn(findOwner: FindRecord, word: number): FindTree {
+    return () => {
+      const owner = findOwner();
+      return { words: this.words(owner), at: this.at(owner) + word };
+    };
   }
 
   /** Returns the name that follows a record's `headWords` words. */

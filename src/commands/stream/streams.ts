@@ -188,7 +188,7 @@ export class Streams implements TypeValues {
       h,
       this.form.groups.bytesOf(group) + this.form.groups.takeIn(this.words(h), this.root(h), group),
     );
-    db.release(h);
+    db.releaseCut(h);
   }
 
   /** Appends an entry. Its fields and values begin at argument `from`. */
@@ -269,8 +269,9 @@ export class Streams implements TypeValues {
     }
   }
 
-  /** Makes room for `more` bytes in the open block, which may move. */
+  /** Prepares the open block for a write of `more` bytes; it may move. */
   #makeRoom(block: Handle, more: number): Handle {
+    this.#internals.memory.keep(block);
     const list = this.#list;
     const total = list.totalBytes;
     if (total + more <= list.room) return block;

@@ -1,7 +1,7 @@
 // Ordered trees of a stream: by id, by time, or by name like memcmp. They are B+trees (store/memory/btree.ts), each in
 // TREE_WORDS words of its owner; one object works on all in turn.
 import type { Memory } from '../../store/memory/allocator.ts';
-import type { BTreeCursor } from '../../store/memory/btree-cursor.ts';
+import { BTreeCursor } from '../../store/memory/btree-cursor.ts';
 import type { MemberOrder } from '../../store/memory/btree-nodes.ts';
 import { BTree } from '../../store/memory/btree.ts';
 import type { Handle } from '../../store/memory/segments.ts';
@@ -14,9 +14,14 @@ const NODES = 3;
 const NO_BYTES = new Uint8Array(0);
 const TWO_32 = 0x1_0000_0000;
 
+/** Finds a record, or the place of a tree, anew at each call. A reader of a pinned stream keeps these between steps. */
+export type FindRecord = () => Handle;
+export type FindTree = () => { readonly words: Uint32Array; readonly at: number };
+
 /** Part that doesn't depend on the order. `words` and `at`: place of the tree. */
 class Tree {
   protected readonly tree: BTree;
+  readonly #cursor = new BTreeCursor();
 
   constructor(memory: Memory, order: MemberOrder) {
     this.tree = new BTree(memory, order);
@@ -42,6 +47,17 @@ class Tree {
     this.tree.seek(cursor, rank);
   }
 
+  /** Yields the records in their order. */
+  *each(findTree: FindTree): Generator<FindRecord> {
+    const first = findTree();
+    for (let rank = 0, size = this.size(first.words, first.at); rank < size; rank++)
+      yield () => {
+        const { words, at } = findTree();
+        this.seekRank(words, at, rank, this.#cursor);
+        return this.#cursor.handle;
+      };
+  }
+
   /**
    * Frees nodes and, with `free`, their records. The tree is unusable afterwards. Returns the rest of the budget; 0:
    * not finished.
@@ -61,6 +77,10 @@ class Tree {
     this.tree.save(words, at);
   }
 }
+
+export const treeAt =
+  (words: Uint32Array, at: number): FindTree =>
+  () => ({ words, at });
 
 /** Compares the id that a record begins with to `wanted`. */
 const idOrder = (memory: Memory, wanted: Id): MemberOrder => ({

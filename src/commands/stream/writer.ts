@@ -249,7 +249,7 @@ class GroupWriter {
       if (output.isFull) return part;
     }
     if (part === this.#pending + 1) {
-      const lacksNameless = this.#nameless > 0 && form.findConsumer(this.#group, NO_NAME, 0, 0) === 0;
+      const lacksNameless = this.#nameless > 0 && !this.#hasNameless();
       output.length(this.#consumers + (lacksNameless ? 1 : 0));
       if (lacksNameless) {
         output.string(NO_NAME, 0, 0);
@@ -262,6 +262,16 @@ class GroupWriter {
     if (part < this.parts - 1) return part;
     if (this.#type === RdbStream.version5) this.#writeReleased(0);
     return this.parts;
+  }
+
+  /** The empty name comes first. A search by name would not work in a pinned stream. */
+  #hasNameless(): boolean {
+    const form = this.#form;
+    const first = new BTreeCursor();
+    form.consumers.seekRank(form.words(this.#group), form.at(this.#group) + GROUP_CONSUMERS, 0, first);
+    if (!first.valid) return false;
+    const { start, end } = form.nameOf(first.handle, CONSUMER_WORDS);
+    return start === end;
   }
 
   /** Writes the number of released entries plus `more`, and their ids. */

@@ -8,7 +8,7 @@ import { EMBSTR_BYTES_MAX } from '../../store/keyspace/string-encoding.ts';
 import { type ByteSpan, Encoding, encodingName, type Handle } from '../../store/keyspace/types.ts';
 import type { TypeValues, ValueDigest, ValueOutput } from '../../store/keyspace/value-type.ts';
 import { Int64 } from '../../store/memory/integer.ts';
-import { RdbType } from '../../store/rdb/format.ts';
+import { COPY_BYTES, RdbType } from '../../store/rdb/format.ts';
 
 /** Longest text of an int; also the end of `#text`. */
 const INT_TEXT_BYTES = 24;
@@ -53,6 +53,15 @@ export class Strings implements TypeValues {
     span.bytes = records.valueBytes;
     span.start = records.valueAt;
     span.end = records.valueAt + records.length(h) - trailerBytes(encoding);
+    return span;
+  }
+
+  /** Returns bytes [from, to) as `span` does, also of a long string that is pinned. */
+  range(h: Handle, from: number, to: number): ByteSpan {
+    if (!this.isInteger(h)) return this.#internals.records.range(h, from, to, this.#span);
+    const span = this.span(h);
+    span.end = span.start + to;
+    span.start += from;
     return span;
   }
 
@@ -117,8 +126,12 @@ export class Strings implements TypeValues {
         return 0;
       }
     }
-    const { bytes, start, end } = this.span(h);
-    return output.stringFrom(at, bytes, start, end);
+    const length = this.length(h);
+    const to = Math.min(length, at + COPY_BYTES);
+    const { bytes, start, end } = this.range(h, at, to);
+    if (at === 0) output.length(length);
+    output.bytes(bytes, start, end);
+    return to === length ? 0 : to;
   }
 
   /** APPEND makes even short strings raw; a reader doesn't. */

@@ -194,7 +194,7 @@ export class ZsetEditor {
     const h = db.draft(NO_KEY, 0, 0, ValueType.zset, Encoding.skiplist);
     this.#form.hang(left.root, records.rootWords(h), records.rootAt(h));
     records.addRootBytes(h, left.bytes);
-    db.release(h);
+    db.releaseCut(h);
   }
 
   /** Returns whether a further member leaves the set packed. */

@@ -12,6 +12,9 @@ import type { ByteRanges } from '../../base/byte-ranges.ts';
 import { Lanes } from '../../store/keyspace/digest.ts';
 import type { Handle } from '../../store/keyspace/types.ts';
 import {
+  DIGEST_BATCH_BYTES,
+  DIGEST_ELEMENT_BYTES,
+  digestAtOnce,
   ROOT_COUNT,
   ROOT_DIGEST_HIGH,
   ROOT_DIGEST_LOW,
@@ -62,7 +65,7 @@ export class ZsetMembers implements MemberOrder {
     words[word + DESCRIPTOR] = header | (Math.min(length, KEY_LENGTH_LONG) << KEY_LENGTH_SHIFT);
     if (header > PLAIN_WORDS) words[word + PLAIN_WORDS] = length;
     copyIn(bytes, start, end, memory.bytes[handle >>> SEGMENT_SHIFT]!, words, (word + header) << 2);
-    this.setScore(handle, score);
+    memory.doubles[handle >>> SEGMENT_SHIFT]![(handle & UNIT_MASK) + SCORE] = score;
     return handle;
   }
 
@@ -83,6 +86,7 @@ export class ZsetMembers implements MemberOrder {
   }
 
   setScore(handle: Handle, score: number): void {
+    this.#memory.keep(handle);
     this.#memory.doubles[handle >>> SEGMENT_SHIFT]![(handle & UNIT_MASK) + SCORE] = score;
   }
 
@@ -236,12 +240,20 @@ export class ZsetTree implements ValueKind {
     this.remove(words, root, this.#cursor.handle);
   }
 
-  digestElements(words: Uint32Array, root: number, sum: Lanes): void {
-    this.open(words, root);
+  *digestElements(words: Uint32Array, root: number, sum: Lanes): Generator<number> {
+    const { members, tree } = this;
     const cursor = this.#cursor;
-    for (this.tree.seek(cursor, 0); cursor.valid; cursor.next()) {
-      const lanes = this.members.digest(cursor.handle);
-      sum.seed(sum.low + lanes.low, sum.high + lanes.high);
+    for (let rank = 0; ;) {
+      let bytes = 0;
+      this.open(words, root);
+      for (tree.seek(cursor, rank); cursor.valid && bytes < DIGEST_BATCH_BYTES; cursor.next(), rank++) {
+        const { handle } = cursor;
+        const lanes = members.digest(handle);
+        sum.seed(sum.low + lanes.low, sum.high + lanes.high);
+        bytes += DIGEST_ELEMENT_BYTES + members.end(handle) - members.start(handle);
+      }
+      if (bytes === 0) return;
+      yield bytes;
     }
   }
 
@@ -263,7 +275,7 @@ export class ZsetTree implements ValueKind {
     this.#take(old, TREE - TABLE, rank + count, Infinity, words, root);
     this.save(words, root);
     const digest = new Lanes();
-    this.digestElements(words, root, digest);
+    digestAtOnce(this, words, root, digest);
     words[root + ROOT_DIGEST_LOW] = digest.low;
     words[root + ROOT_DIGEST_HIGH] = digest.high;
     return old;

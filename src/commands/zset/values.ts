@@ -21,7 +21,7 @@ export function zsetsOf(keyspace: Keyspace): Zsets {
 
 /** Returns whether the value, of any type, is a sorted set with a score of −0. */
 export const hasMinusZero = (keyspace: Keyspace, h: Handle): boolean =>
-  keyspace.type(h) === ValueType.zset && zsetsOf(keyspace).minusZeros(h).next().done !== true;
+  keyspace.type(h) === ValueType.zset && zsetsOf(keyspace).hasMinusZero(h);
 
 /** Replies WRONGTYPE if the key holds another type. */
 export function isZset(context: CommandContext, key: Handle): boolean {

@@ -1,5 +1,5 @@
 // Sorted sets of a keyspace, with the objects that read and change them.
-import { unreachable } from '../../base/assert.ts';
+import { assert, unreachable } from '../../base/assert.ts';
 import { ByteRanges, SLICES_MAX } from '../../base/byte-ranges.ts';
 import { REDIS_8_MACHINE_VERSION } from '../../base/machine-version.ts';
 import { ReplicatedSettings } from '../../base/replicated-settings.ts';
@@ -57,10 +57,10 @@ export class Zsets implements TypeValues {
     return this.view.size;
   }
 
-  *elements(h: Handle): Generator<ByteSpan, void, void> {
+  *elements(h: Handle, from = 0): Generator<ByteSpan, void, void> {
     const view = this.newView();
     view.open(h);
-    for (view.seek(0); view.valid; view.next()) {
+    for (view.seek(from); view.valid; view.next()) {
       const score = Buffer.from(exactText(view.score), 'latin1');
       yield { bytes: score, start: 0, end: score.length };
       view.load();
@@ -91,11 +91,13 @@ export class Zsets implements TypeValues {
     const { view } = this;
     view.open(h);
     if (at === 0) output.length(view.size);
-    let rank = at;
     const members = this.#members;
-    for (view.seek(at); view.valid;) {
+    for (let rank = at; rank < view.size;) {
+      // A pinned value may give fewer members than the view has passed.
+      view.seek(rank);
       // Members lie scattered in memory. Finding many at once lets their cache misses overlap.
       view.gather(members, this.#scores, SLICES_MAX, false);
+      assert(members.count > 0, 'a tree has as many members as its root says');
       for (let i = 0; i < members.count; i++) {
         output.string(members.bytes[members.where[i]!]!, members.starts[i]!, members.ends[i]!);
         output.double(this.#scores[i]!);
@@ -106,16 +108,14 @@ export class Zsets implements TypeValues {
     return 0;
   }
 
-  /** Yields the members with the score −0. A listpack makes it 0, and ZADD begins a value as one. */
-  *minusZeros(h: Handle): Generator<ByteSpan, void, void> {
-    if (this.#internals.records.encoding(h) === Encoding.listpack) return;
+  /** True if a member has the score −0. A listpack makes it 0, and ZADD begins a value as one. */
+  hasMinusZero(h: Handle): boolean {
     const view = this.newView();
     view.open(h);
-    for (view.seek(view.countBelowScore(0, false)); view.valid && view.score === 0; view.next()) {
-      if (!Object.is(view.score, -0)) continue;
-      view.load();
-      yield { bytes: view.memberBytes, start: view.memberStart, end: view.memberEnd };
-    }
+    if (!view.isTree) return false;
+    for (view.seek(view.countBelowScore(0, false)); view.valid && view.score === 0; view.next())
+      if (Object.is(view.score, -0)) return true;
+    return false;
   }
 
   isEnlarged(): boolean {

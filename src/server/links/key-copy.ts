@@ -3,14 +3,17 @@
 //
 // What must hold: a receiver that applies all pages in order has the keys as they are here whenever `isWhole`.
 // Before that a page may end inside a value or a transaction, so the receiver must not serve its keys.
+import type { OpenSpill } from '../../base/interfaces/spill-file.ts';
 import { MiB } from '../../base/limits.ts';
+import { PAUSE } from '../../commands/parts/part.ts';
 import type { Machine } from '../../engine/machine/machine.ts';
 import { commandFrame } from '../../resp/frame.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
+import { KeyInParts } from '../replicas/key-in-parts.ts';
 import { KeyWalk } from '../replicas/key-walk.ts';
 import type { StreamReader, ReplicaStream, Propagated } from '../replicas/stream.ts';
-import { keyAt, wholeKeyCommands } from '../replicas/whole-keys.ts';
+import { goesInParts, keyAt, wholeKeyCommands } from '../replicas/whole-keys.ts';
 import { PAGE_BYTES, PAGE_WORK_MS } from './steps.ts';
 import { unitBytes } from './units.ts';
 
@@ -22,6 +25,7 @@ const WAITING_BYTES_MAX = 256 * MiB;
 interface Host {
   readonly engine: { readonly machine: Pick<Machine, 'scripting' | 'version'> };
   readonly keyspace: Keyspace;
+  readonly options: { readonly openSpill?: OpenSpill };
   readonly replicas: { readonly stream: ReplicaStream; watch(keyspace: Keyspace): void };
 }
 
@@ -31,13 +35,19 @@ interface Page {
   readonly changeBytes: number;
 }
 
+/** Pages of a large key that are yet to be cut. */
+interface LargeKey {
+  readonly db: number;
+  readonly parts: KeyInParts;
+}
+
 export class KeyCopy implements StreamReader {
   readonly #keyspace: Keyspace;
   readonly #host: Host;
   readonly #walk: KeyWalk;
   dump: KeyWalk | undefined;
   /** Full pages, oldest first, and the commands of the next one. */
-  readonly #pages: Page[] = [];
+  readonly #pages: (Page | LargeKey)[] = [];
   #open: Propagated[] = [];
   #openBytes = 0;
   #openChangeBytes = 0;
@@ -69,14 +79,27 @@ export class KeyCopy implements StreamReader {
   take(): Uint8Array {
     if (this.#pages.length === 0) this.#visit();
     if (this.#pages.length === 0) this.#endPage();
-    const { bytes, changeBytes } = this.#pages.shift()!;
-    this.#changeBytes -= changeBytes;
-    return bytes;
+    const page = this.#pages[0]!;
+    if ('parts' in page) return this.#cut(page);
+    this.#pages.shift();
+    this.#changeBytes -= page.changeBytes;
+    return page.bytes;
+  }
+
+  #cut({ db, parts }: LargeKey): Uint8Array {
+    try {
+      const words = parts.next();
+      if (words === undefined) this.#pages.shift();
+      return unitBytes(words === undefined || words === PAUSE ? [] : [{ db, frame: commandFrame(words) }]);
+    } catch (thrown) {
+      this.close();
+      throw thrown;
+    }
   }
 
   close(): void {
     this.#host.replicas.stream.remove(this);
-    this.#pages.length = 0;
+    for (const page of this.#pages.splice(0)) if ('parts' in page) page.parts.close();
     this.#open = [];
   }
 
@@ -95,7 +118,7 @@ export class KeyCopy implements StreamReader {
     return this.#changeBytes + bytes <= WAITING_BYTES_MAX;
   }
 
-  /** Fills a page with keys. A value is written whole, since it may change before the next call. */
+  /** Fills a page with keys. A large key ends it, and the changes that follow wait behind its parts. */
   #visit(): void {
     let db = this.#walk.nextDatabase();
     for (let keys = 0; db >= 0 && keys < PAGE_KEYS_MAX && this.#pages.length === 0; keys++) {
@@ -108,8 +131,11 @@ export class KeyCopy implements StreamReader {
 
   #putKey(db: number, h: Handle): void {
     const to = { kind: 'holdfast', machineVersion: this.#host.engine.machine.version, id: 'copy' } as const;
-    for (const words of wholeKeyCommands(this.#keyspace, keyAt(this.#keyspace, h), to))
-      this.#put({ db, frame: commandFrame(words) });
+    const key = keyAt(this.#keyspace, h);
+    if (goesInParts(this.#keyspace, h, to)) {
+      if (this.#open.length > 0) this.#endPage();
+      this.#pages.push({ db, parts: new KeyInParts(this.#keyspace, key, to, this.#host.options.openSpill) });
+    } else for (const words of wholeKeyCommands(this.#keyspace, key, to)) this.#put({ db, frame: commandFrame(words) });
   }
 
   #put(propagated: Propagated): void {

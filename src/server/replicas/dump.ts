@@ -1,13 +1,15 @@
-// Writes all data as an RDB file, in slices between which commands go on. Each key is written as it is at that moment;
-// its later changes are sent after the file.
-import { putForValkey, VALKEY_DATED } from '../../commands/hash/dated.ts';
+// Writes all data as an RDB file, in slices between which commands go on. Each key is written as it is when its turn
+// comes, a large one from a pin; its later changes are sent after the file.
+import type { OpenSpill } from '../../base/interfaces/spill-file.ts';
+import { VALKEY_DATED, writeForValkey } from '../../commands/hash/dated.ts';
 import { hashesOf, isDatedHash } from '../../commands/hash/values.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
+import type { Handle } from '../../store/keyspace/types.ts';
 import type { RedisModule } from '../../store/keyspace/value-type.ts';
 import { CHUNK_BYTES, Opcode, VALKEY_WRITTEN } from '../../store/rdb/format.ts';
 import { RdbOutput } from '../../store/rdb/output.ts';
-import { ValueWriter } from '../../store/rdb/value-writer.ts';
-import { putDatabase, putHead, putKey, putKeyHead, type RdbWriteOptions } from '../../store/rdb/writer.ts';
+import { PinnedKey } from '../../store/rdb/pinned-key.ts';
+import { putDatabase, putHead, putKeyHead, type RdbWriteOptions } from '../../store/rdb/writer.ts';
 import { KeyWalk } from './key-walk.ts';
 
 interface DumpOptions extends Pick<RdbWriteOptions, 'aux' | 'functions'> {
@@ -16,13 +18,18 @@ interface DumpOptions extends Pick<RdbWriteOptions, 'aux' | 'functions'> {
   readonly isForValkey?: boolean;
   /** Keeps all state of streams, for a backup. A replica may be as old as Redis 7.0, so it gets their plain form. */
   readonly isComplete?: boolean;
+  readonly openSpill?: OpenSpill | undefined;
 }
+
+/** Does what `TypeValues.write` does. */
+type WriteValue = (h: Handle, at: number) => number;
 
 export class Dump extends KeyWalk {
   readonly #keyspace: Keyspace;
   readonly #output = new RdbOutput(CHUNK_BYTES);
-  readonly #values: ValueWriter;
-  readonly #isForValkey: boolean;
+  readonly #options: DumpOptions;
+  /** Large key that is half written. */
+  #large: { readonly key: PinnedKey; readonly steps: Iterator<void> } | undefined;
   /** Number in the file of the database whose keys were written last. */
   #selected = -1;
   #isEnded = false;
@@ -33,10 +40,9 @@ export class Dump extends KeyWalk {
 
   constructor(keyspace: Keyspace, options: DumpOptions) {
     super(keyspace, options.hasKeys);
-    this.#isForValkey = options.isForValkey === true;
+    this.#options = options;
     this.#keyspace = keyspace;
-    this.#values = new ValueWriter(keyspace, this.#output, options.isComplete !== true);
-    putHead(this.#output, options, this.#isForValkey ? VALKEY_WRITTEN : undefined);
+    putHead(this.#output, options, options.isForValkey === true ? VALKEY_WRITTEN : undefined);
   }
 
   /** Returns a full chunk, if there is one. All must be taken before `writeSome`. */
@@ -48,11 +54,13 @@ export class Dump extends KeyWalk {
     return this.#isEnded;
   }
 
-  /**
-   * Writes up to `keys` keys, fewer if a chunk becomes full, or ends the file. Values are written whole, since they may
-   * change before the next call.
-   */
+  /** Writes up to `keys` keys, fewer if a chunk becomes full; or a step of a large key; or ends the file. */
   writeSome(keys: number): void {
+    if (this.#large !== undefined) {
+      const { key, steps } = this.#large;
+      if (key.read(() => steps.next().done) === true) this.close();
+      return;
+    }
     const number = this.nextDatabase();
     if (number < 0) {
       this.#output.byte(Opcode.end);
@@ -69,17 +77,42 @@ export class Dump extends KeyWalk {
     for (let n = 0; n < keys && !this.#output.isFull; n++) {
       const h = this.nextKey(number);
       if (h === 0) return;
-      const isDated = isDatedHash(this.#keyspace, h);
-      if (isDated && this.#isForValkey) {
-        putKeyHead(this.#keyspace, this.#output, VALKEY_DATED, h);
-        putForValkey(hashesOf(this.#keyspace), h, this.#output);
-        continue;
-      }
-      if (isDated) this.datedHashes++;
-      const { module } = this.#keyspace.definition(h);
-      if (module !== undefined) this.moduleValues.set(module, (this.moduleValues.get(module) ?? 0) + 1);
-      putKey(this.#keyspace, this.#output, this.#values, h);
-      while (!this.#values.isDone) this.#values.more();
+      const write = this.#beginKey(h);
+      if (this.#keyspace.pins.isLarge(h)) return this.#pin(h, write);
+      for (let at = write(h, 0); at !== 0;) at = write(h, at);
     }
+  }
+
+  /** Releases the key that is half written. Must be called if the dump is given up. */
+  close(): void {
+    this.#large?.key.close();
+    this.#large = undefined;
+  }
+
+  /** Writes all that comes before the key's value. */
+  #beginKey(h: Handle): WriteValue {
+    const [keyspace, output] = [this.#keyspace, this.#output];
+    const isDated = isDatedHash(keyspace, h);
+    if (isDated && this.#options.isForValkey === true) {
+      putKeyHead(keyspace, output, VALKEY_DATED, h);
+      return (value, at) => writeForValkey(hashesOf(keyspace), value, at, output);
+    }
+    if (isDated) this.datedHashes++;
+    const { module, type } = keyspace.definition(h);
+    if (module !== undefined) this.moduleValues.set(module, (this.moduleValues.get(module) ?? 0) + 1);
+    const [values, isPlain] = [keyspace.values(type), this.#options.isComplete !== true];
+    putKeyHead(keyspace, output, values.rdbType(h, isPlain), h);
+    return (value, at) => values.write(value, at, output, isPlain);
+  }
+
+  #pin(h: Handle, write: WriteValue): void {
+    const key = new PinnedKey(this.#keyspace, h, this.#options.openSpill);
+    function* stepsOf(pinned: Handle): Generator<void> {
+      for (let at = write(pinned, 0); at !== 0; at = write(pinned, at)) yield;
+      yield* key.check(pinned);
+    }
+    this.#large = { key, steps: key.read(stepsOf) };
+    // The first step of a stream reads all its blocks, which is quick only while none has changed.
+    this.writeSome(1);
   }
 }

@@ -63,8 +63,8 @@ interface Replica extends StreamReader {
   heldBytes: number;
   /** Stream offset after the last command, sent or held back. */
   propagatedOffset: number;
-  /** Values in its dump that not every server reads. */
-  readonly newerValues: Pick<Dump, 'datedHashes' | 'moduleValues'>;
+  /** Its dump, also once that has ended. */
+  readonly source: Pick<Dump, 'close' | 'datedHashes' | 'moduleValues'>;
   /** Offset that the replica has acknowledged. */
   acknowledgedOffset: number;
   /** Time of the last acknowledgement; 0: none. */
@@ -147,6 +147,7 @@ export class Replicas implements ReplicaApi<SessionView> {
       hasKeys: traits.isFunctionsOnly !== true,
       isForValkey: traits.isValkey === true,
       isComplete: traits.isFileOnly === true,
+      openSpill: server.options.openSpill,
     });
     this.#offset = offset;
     const replica: Replica = {
@@ -159,7 +160,7 @@ export class Replicas implements ReplicaApi<SessionView> {
       heldBytes: 0,
       propagatedOffset: offset,
       acknowledgedOffset: offset,
-      newerValues: dump,
+      source: dump,
       lastAckMs: 0,
       onFrame: (frame) => this.#onFrame(replica, frame),
       takes: (bytes) => !server.clientMemory.closesForOutput(session, bytes),
@@ -178,9 +179,10 @@ export class Replicas implements ReplicaApi<SessionView> {
     this.#all.delete(session);
     session.modes &= ~SessionMode.replica;
     if (this.#all.size === 0) this.#beyondIndex = this.#offset - this.#server.group.status().lastIndex;
+    replica.source.close();
     this.stream.remove(replica);
     if (replica.lastAckMs !== 0 || replica.traits.isFileOnly === true) return;
-    const { datedHashes: hashes, moduleValues } = replica.newerValues;
+    const { datedHashes: hashes, moduleValues } = replica.source;
     for (const [{ countField, neededServer, plural }, count] of moduleValues)
       this.#server.log.warn(
         { client: session.socket.remoteAddr, id: session.clientId, [countField]: count },
@@ -252,7 +254,7 @@ export class Replicas implements ReplicaApi<SessionView> {
       const chunk = dump.take();
       if (chunk !== undefined) this.#put(replica, chunk);
       else if (dump.isEnded) return this.#end(replica);
-      else dump.writeSome(KEYS_AT_ONCE);
+      else if (!this.#writesSome(replica, dump)) return;
     }
     if (session.closing) return this.left(session);
     server.options.clock.after(isFull ? WAIT_MS : SLICE_MS, () => {
@@ -261,6 +263,19 @@ export class Replicas implements ReplicaApi<SessionView> {
       this.#goOn(replica, dump);
       server.flush();
     });
+  }
+
+  /** Returns false if the dump has failed, and its replica is disconnected. */
+  #writesSome({ session }: Replica, dump: Dump): boolean {
+    try {
+      dump.writeSome(KEYS_AT_ONCE);
+      return true;
+    } catch (thrown) {
+      if (thrown instanceof LocalFault) throw thrown;
+      this.left(session);
+      this.#server.failed(session, thrown);
+      return false;
+    }
   }
 
   #put(replica: Replica, chunk: Uint8Array): void {

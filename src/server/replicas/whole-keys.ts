@@ -4,7 +4,7 @@ import { payloadOf } from '../../commands/dump/payload.ts';
 import { EFFECTS_SINCE, type Word } from '../../commands/effects/effects.ts';
 import { hashesOf, isDatedHash } from '../../commands/hash/values.ts';
 import { hasParts, partsOf } from '../../commands/parts/cut.ts';
-import { copyOf, PART_BYTES, PARTS_SINCE } from '../../commands/parts/part.ts';
+import { copyOf, PART_BYTES, PARTS_SINCE, PAUSE } from '../../commands/parts/part.ts';
 import { isItem, trailerOf } from '../../commands/string/items.ts';
 import { trailerCommand } from '../../commands/string/propagation.ts';
 import { hasMinusZero } from '../../commands/zset/values.ts';
@@ -12,6 +12,7 @@ import type { Handle } from '../../store/keyspace/database.ts';
 import { ItemMark } from '../../store/keyspace/item.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { NO_EXPIRY } from '../../store/keyspace/record.ts';
+import { ValueType } from '../../store/keyspace/types.ts';
 import type { TypeValues } from '../../store/keyspace/value-type.ts';
 
 /** Most elements in one of Redis's commands; larger values take several. */
@@ -26,14 +27,21 @@ export interface NamedKey {
   readonly handle: Handle;
 }
 
+/** Holdfast, with all that a client can observe. From machine version 7 on, a large value goes in parts. */
+export interface HoldfastReceiver {
+  readonly kind: 'holdfast';
+  readonly machineVersion: number;
+  readonly id: PartsId;
+  readonly partBytes?: number;
+}
+
 /** Receiver of a key. Each understands, or may run, other commands. */
 export type KeyReceiver =
   /** Redis or Valkey, if it has the key's features. A value goes whole, whatever its size. */
   | { readonly kind: 'redis' }
   /** Consumer of the change stream: gets what Redis gets, but a string as SET. */
   | { readonly kind: 'consumer' }
-  /** Holdfast, with all that a client can observe. From machine version 7 on, a large value goes in parts. */
-  | { readonly kind: 'holdfast'; readonly machineVersion: number; readonly id: PartsId; readonly partBytes?: number }
+  | HoldfastReceiver
   /** Holdfast through a user's login, so RESTORE is the last resort. Without `id` nothing goes in parts. */
   | { readonly kind: 'import'; readonly id: PartsId | undefined };
 
@@ -50,7 +58,7 @@ export const keyAt = (keyspace: Keyspace, handle: Handle): NamedKey => ({
 
 /**
  * Yields the commands that give the key its present state at the receiver, in place of any key of that name. The
- * keyspace must not change until the last one is taken.
+ * keyspace must not change until the last one is taken; key-in-parts.ts has no such limit.
  *
  * A value in parts is many HOLDFAST PART (`isPart`), and then HOLDFAST INSTALL. Parts change nothing that a client can
  * see, and depend on no key and no selected database. So the commands of one record may be cut into several steps:
@@ -68,10 +76,10 @@ export function wholeKeyCommands(keyspace: Keyspace, key: NamedKey, to: KeyRecei
       return isSetWhole(keyspace, h) ? byTypeCommands(keyspace, key) : forRedis(keyspace, key);
     case 'holdfast':
       if (to.machineVersion < PARTS_SINCE) return forOlderHoldfast(keyspace, key);
-      return forHoldfast(keyspace, key, to.id, to.partBytes ?? PART_BYTES);
+      return forHoldfast(keyspace, key, to);
     case 'import':
       if (to.id === undefined || !isLarge(keyspace, h)) return byTypeCommands(keyspace, key);
-      return inParts(keyspace, key, to.id, PART_BYTES);
+      return inParts(keyspace, key, to.id);
   }
 }
 
@@ -111,17 +119,20 @@ function datedHash(keyspace: Keyspace, name: Word, h: Handle): readonly Words[] 
 }
 
 /** A value that does not go in parts is one command. A memcached item gets one more. */
-function* forHoldfast(keyspace: Keyspace, key: NamedKey, id: PartsId, partBytes: number): Generator<Words> {
+function* forHoldfast(keyspace: Keyspace, key: NamedKey, to: HoldfastReceiver): Generator<Words> {
   const h = key.handle;
-  if (isLarge(keyspace, h, partBytes) && !needsPayload(keyspace, h)) yield* inParts(keyspace, key, id, partBytes);
+  if (goesInParts(keyspace, h, to)) yield* inParts(keyspace, key, to.id, to.partBytes);
   else if (isSetWhole(keyspace, h)) yield* byTypeCommands(keyspace, key);
   else {
     // RESTORE reads the deadline 0 as none.
     const deadlineMs = keyspace.expiryMs(h) === NO_EXPIRY ? 0 : Math.max(1, keyspace.expiryMs(h));
     yield ['RESTORE', key.name, deadlineMs, payloadOf(keyspace, h), 'REPLACE', 'ABSTTL'];
   }
-  if (isItem(keyspace, h)) yield trailerCommand(keyspace, h, EFFECTS_SINCE);
+  yield* trailerCommands(keyspace, h);
 }
+
+export const trailerCommands = (keyspace: Keyspace, h: Handle): readonly Words[] =>
+  isItem(keyspace, h) ? [trailerCommand(keyspace, h, EFFECTS_SINCE)] : [];
 
 /** A memcached item keeps only its flags and its stale mark. */
 function* forOlderHoldfast(keyspace: Keyspace, key: NamedKey): Generator<Words> {
@@ -132,7 +143,7 @@ function* forOlderHoldfast(keyspace: Keyspace, key: NamedKey): Generator<Words> 
   if (flags !== 0 || (marks & ItemMark.stale) !== 0) yield trailerCommand(keyspace, h, EFFECTS_SINCE - 1);
 }
 
-/** Lowest speed at which values are cut into parts, on a busy machine. The node is silent meanwhile. */
+/** Lowest speed at which values are cut on a busy machine. An older build cuts each at once, and is silent meanwhile. */
 const CUT_BYTES_PER_MS = (4 * MiB) / 1000;
 
 /** Returns the longest time that cutting values of this memory may take. */
@@ -144,25 +155,37 @@ export const isPart = (words: Words): boolean => words[0] === 'HOLDFAST' && word
 export const isLarge = (keyspace: Keyspace, h: Handle, partBytes = PART_BYTES): boolean =>
   keyspace.memoryUsage(h) > partBytes + 2 * keyspace.keyLength(h) && hasParts(keyspace, h);
 
+export const goesInParts = (keyspace: Keyspace, h: Handle, to: HoldfastReceiver): boolean =>
+  to.machineVersion >= PARTS_SINCE && isLarge(keyspace, h, to.partBytes) && !needsPayload(keyspace, h);
+
 /** A tree of few members would stay a listpack if it came in parts, and lose a score of −0. RESTORE keeps its form. */
 function needsPayload(keyspace: Keyspace, h: Handle): boolean {
-  if (!hasMinusZero(keyspace, h)) return false;
+  if (keyspace.type(h) !== ValueType.zset) return false;
   let bytes = 0;
-  for (const { start, end } of keyspace.values(keyspace.type(h)).elements(h))
+  for (const { start, end } of keyspace.values(ValueType.zset).elements(h))
     if ((bytes += end - start) > PART_BYTES) return false;
-  return true;
+  return hasMinusZero(keyspace, h);
 }
 
-function* inParts(
+/** Yields a command or PAUSE for each part. Returns the command that installs them. */
+export function* partCommands(
   keyspace: Keyspace,
   { name: key, handle: h }: NamedKey,
   id: PartsId,
-  partBytes: number,
-): Generator<Words> {
+  partBytes = PART_BYTES,
+): Generator<Words, Words> {
   let count = 0;
   for (const part of partsOf(keyspace, h, partBytes + keyspace.keyLength(h)))
-    yield ['HOLDFAST', 'PART', key, id, count++, ...part];
-  yield ['HOLDFAST', 'INSTALL', key, id, count, keyspace.expiryMs(h)];
+    yield part === PAUSE ? PAUSE : ['HOLDFAST', 'PART', key, id, count++, ...part];
+  return ['HOLDFAST', 'INSTALL', key, id, count, keyspace.expiryMs(h)];
+}
+
+function* inParts(keyspace: Keyspace, key: NamedKey, id: PartsId, partBytes?: number): Generator<Words> {
+  for (const commands = partCommands(keyspace, key, id, partBytes); ;) {
+    const { done, value } = commands.next();
+    if (value !== PAUSE) yield value;
+    if (done === true) return;
+  }
 }
 
 /**

@@ -1,5 +1,5 @@
 // Writes a snapshot from a serving node's machine, for the snapshotter that pulls it (messages.ts). It begins at a
-// checkpoint, and is written in slices while apply goes on; keys that change meanwhile are copied first
+// checkpoint, and is written in slices while apply goes on; keys that change meanwhile are copied or pinned first
 // (src/store/rdb/frozen-keys.ts). A copy for a member (src/snapshots/recovery.ts) begins after any entry.
 //
 // What must hold:
@@ -15,14 +15,12 @@ import {
   type ChunkRequest,
   SNAPSHOT_CHUNK_BYTES_MAX,
 } from '../../base/interfaces/snapshot-chunks.ts';
-import type { SpillFile } from '../../base/interfaces/spill-file.ts';
+import type { OpenSpill, SpillFile } from '../../base/interfaces/spill-file.ts';
 import { KiB } from '../../base/limits.ts';
 import type { LiveSnapshotHost, LiveSnapshotWriter } from '../../engine/live-snapshot.ts';
 import type { Machine } from '../../engine/machine/machine.ts';
-import type { Database, Handle } from '../../store/keyspace/database.ts';
 import { SnapshotWriter } from '../machine-snapshot.ts';
 import { headOf } from '../stored-snapshot.ts';
-import { largeKeysOf } from './entry-keys.ts';
 import { decodeLiveKey, encodeLiveStatus, type LiveKey, type LiveStatus } from './messages.ts';
 
 const SLICE_MS = 1;
@@ -30,37 +28,23 @@ const SLICE_MS = 1;
 const REST_MS = 1;
 /** Bytes that are written ahead of the next request. */
 const AHEAD_BYTES = SNAPSHOT_CHUNK_BYTES_MAX;
-/**
- * While large values are spilled nothing is written, and an answer must have a byte. So some bytes are held back, and
- * given one at a time before the snapshotter takes this node for dead.
- */
-const HELD_BYTES = KiB;
-const KEEP_ALIVE_MS = 5000;
-const SIZES: Sizes = { chunkBytes: 64 * KiB, largeBytes: 256 * KiB };
-/** Records whose keys are looked up between two readings of the clock. */
-const RECORDS_IN_A_STEP = 64;
+/** Bytes that are written between two readings of the clock. */
+const CHUNK_BYTES = 64 * KiB;
 const CHECK_MS = 100;
 /** Silence after which a snapshotter's attempt is given up; after the shorter one, another may take over. */
 export const PULLER_SILENT_MS = 60_000;
 export const PULLER_REPLACED_MS = 10_000;
-
-interface Sizes {
-  /** Bytes that are written between two readings of the clock. */
-  readonly chunkBytes: number;
-  /** Size from which a value is copied in slices before its entry, and not at once by the command that changes it. */
-  readonly largeBytes: number;
-}
 
 export interface LiveWriterOptions {
   readonly machine: Machine;
   readonly host: LiveSnapshotHost;
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly openSpill: () => SpillFile;
-  /** Returns true if the node has no room to keep flushed keys until the snapshot has them. */
+  readonly openSpill: OpenSpill;
+  /** Returns true if the node has no room to keep deleted data until the snapshot has them. */
   readonly isShortOfMemory: () => boolean;
   /** For the simulation, which has few data. */
-  readonly sizes?: Sizes;
+  readonly chunkBytes?: number;
 }
 
 interface Attempt {
@@ -94,9 +78,6 @@ export class LiveWriter implements LiveSnapshotWriter {
   #timer: Timer | undefined;
   #isSliceScheduled = false;
   #slicedAtIndex = 0;
-  /** Large keys of the open entry's remaining records, and of the record whose keys are being copied. */
-  #entryKeys: ReturnType<typeof largeKeysOf> | undefined;
-  #recordKeys: Array<readonly [Database, Handle]> = [];
 
   constructor(options: LiveWriterOptions) {
     this.#options = options;
@@ -172,11 +153,8 @@ export class LiveWriter implements LiveSnapshotWriter {
     else if (!attempt.mayLead && host.isElected) this.abandon('it has become the leader');
     else if (clock.monotonicMs() - attempt.askedMs > PULLER_SILENT_MS) this.abandon('its snapshotter is silent');
     else if (attempt.writer !== undefined && machine.keyspace.heldBytes > 0 && isShortOfMemory())
-      this.abandon('it needs the memory of flushed keys');
-    else {
-      this.#timer = clock.after(CHECK_MS, () => this.#check(attempt));
-      if (attempt.aheadBytes > 1 && clock.monotonicMs() - attempt.askedMs > KEEP_ALIVE_MS) this.#answer(attempt, 1);
-    }
+      this.abandon('it needs the memory of deleted keys');
+    else this.#timer = clock.after(CHECK_MS, () => this.#check(attempt));
   }
 
   abandon(reason: string): void {
@@ -192,62 +170,21 @@ export class LiveWriter implements LiveSnapshotWriter {
   #end(attempt: Attempt): void {
     this.#attempt = undefined;
     this.#timer?.cancel();
-    this.#entryKeys = undefined;
-    this.#recordKeys = [];
     attempt.writer?.frozen?.close();
   }
 
   // Apply.
 
-  beginEntry(entry: Uint8Array): void {
-    const attempt = this.#attempt;
-    if (attempt?.writer === undefined || attempt.isWritten || attempt.part !== 'data') return;
-    const { machine, sizes = SIZES } = this.#options;
-    this.#entryKeys = largeKeysOf(machine, entry, sizes.largeBytes);
-  }
-
-  copiesAhead(): boolean {
-    const keys = this.#entryKeys;
-    const frozen = this.#attempt?.writer?.frozen;
-    if (keys === undefined || frozen === undefined) return false;
-    try {
-      for (let records = 0; records < RECORDS_IN_A_STEP;) {
-        if (frozen.isSpilling) {
-          frozen.spillSome();
-          return true;
-        }
-        const key = this.#recordKeys.pop();
-        if (key !== undefined) {
-          frozen.spillAhead(key[0], key[1]);
-          continue;
-        }
-        const next = keys.next();
-        if (next.done === true) {
-          this.#entryKeys = undefined;
-          return false;
-        }
-        if (next.value.length > 0) this.#recordKeys = [...next.value];
-        records++;
-      }
-      return true;
-    } catch (thrown) {
-      this.abandon(errorText(thrown));
-      return false;
-    }
-  }
-
   endEntry(): void {
     const attempt = this.#attempt;
     if (attempt === undefined || attempt.writer !== undefined) return;
-    const { clock, logger, machine, openSpill, sizes = SIZES } = this.#options;
+    const { clock, logger, machine, openSpill, chunkBytes = CHUNK_BYTES } = this.#options;
     if (machine.appliedIndex <= attempt.afterIndex || !(attempt.isCopy || machine.isAtCheckpoint)) return;
     let spill: SpillFile | undefined;
     try {
       spill = openSpill();
-      attempt.writer = new SnapshotWriter(machine, clock.wallMs(), { spill, chunkBytes: sizes.chunkBytes });
+      attempt.writer = new SnapshotWriter(machine, clock.wallMs(), { spill, chunkBytes });
       attempt.chunks = attempt.writer.chunks();
-      // The next entry may begin a long spill.
-      writeAhead(attempt);
     } catch (thrown) {
       if (attempt.writer === undefined) spill?.close();
       return this.abandon(`it cannot begin: ${errorText(thrown)}`);
@@ -279,8 +216,7 @@ export class LiveWriter implements LiveSnapshotWriter {
     if (this.#isSliceScheduled || attempt?.writer === undefined || !wantsMore(attempt)) return;
     this.#isSliceScheduled = true;
     const { clock, machine } = this.#options;
-    if (machine.appliedIndex === this.#slicedAtIndex && attempt.writer.frozen?.isSpilling !== true)
-      clock.endOfTurn(this.#slice);
+    if (machine.appliedIndex === this.#slicedAtIndex) clock.endOfTurn(this.#slice);
     else clock.after(REST_MS, this.#slice);
     this.#slicedAtIndex = machine.appliedIndex;
   }
@@ -288,14 +224,11 @@ export class LiveWriter implements LiveSnapshotWriter {
   readonly #slice = (): void => {
     this.#isSliceScheduled = false;
     const attempt = this.#attempt;
-    const writer = attempt?.writer;
-    if (attempt === undefined || writer === undefined) return;
+    if (attempt?.writer === undefined) return;
     const { clock } = this.#options;
     const untilMs = clock.monotonicMs() + SLICE_MS;
     try {
-      // Writing on would copy the rest of a value at once that an entry is waiting for.
-      while (wantsMore(attempt) && writer.frozen?.isSpilling !== true && clock.monotonicMs() < untilMs)
-        writeAhead(attempt);
+      while (wantsMore(attempt) && clock.monotonicMs() < untilMs) writeAhead(attempt);
     } catch (thrown) {
       return this.abandon(errorText(thrown));
     }
@@ -305,14 +238,10 @@ export class LiveWriter implements LiveSnapshotWriter {
 
   /** Answers the waiting request, if enough is written. */
   #give(attempt: Attempt): void {
-    if (!wantsMore(attempt)) this.#answer(attempt, attempt.aheadBytes - (attempt.isWritten ? 0 : HELD_BYTES));
-  }
-
-  #answer(attempt: Attempt, bytesMax: number): void {
     const { waiting, writer } = attempt;
-    if (waiting === undefined || writer === undefined) return;
+    if (waiting === undefined || writer === undefined || wantsMore(attempt)) return;
     attempt.waiting = undefined;
-    const bytes = takeAhead(attempt, Math.min(bytesMax, waiting.bytesMax));
+    const bytes = takeAhead(attempt, Math.min(attempt.aheadBytes, waiting.bytesMax));
     attempt.given += bytes.length;
     const isLast = attempt.isWritten && attempt.aheadBytes === 0;
     const totalBytes = attempt.given + (isLast ? 0 : 1);
@@ -329,13 +258,13 @@ export class LiveWriter implements LiveSnapshotWriter {
       { index: state.index, keys, bytes, spilledBytes: frozen.spilledBytes },
       'this node has written a snapshot',
     );
-    const chunks = writer.sidecarChunks((this.#options.sizes ?? SIZES).chunkBytes);
+    const chunks = writer.sidecarChunks(this.#options.chunkBytes ?? CHUNK_BYTES);
     Object.assign(attempt, { part: 'state', chunks, given: 0, isWritten: false });
   }
 }
 
 /** Asks for more than a full answer, so that the last answer is known to be the last. */
-const wantsMore = ({ isWritten, aheadBytes }: Attempt): boolean => !isWritten && aheadBytes < AHEAD_BYTES + HELD_BYTES;
+const wantsMore = ({ isWritten, aheadBytes }: Attempt): boolean => !isWritten && aheadBytes <= AHEAD_BYTES;
 
 function writeAhead(attempt: Attempt): void {
   const chunk = attempt.chunks?.next().value;

@@ -356,12 +356,12 @@ export class Database extends KeyTable {
 
   /**
    * Returns a block for an external value of `length` that replaces the value of `h`; keeps the old block if the size
-   * is right.
+   * is right, unless a pin needs it.
    */
   #exchangeExternal(h: Handle, length: number): number {
     const { memory, records } = this.internals;
     const isBig = length > BIG_BYTES;
-    if (records.isExternal(h) && !isBig && records.length(h) <= BIG_BYTES) {
+    if (records.isExternal(h) && !isBig && records.length(h) <= BIG_BYTES && memory.keeper === undefined) {
       const block = records.external(h);
       if (memory.usableBytes(block) === memory.roundUp(length)) return block;
     }

@@ -26,6 +26,7 @@ import {
 } from './field-record.ts';
 import type { ByteSpan, Handle } from './types.ts';
 import {
+  DIGEST_ELEMENT_BYTES,
   EVACUATE_FROM_START,
   ROOT_COUNT,
   ROOT_DIGEST_HIGH,
@@ -204,13 +205,14 @@ export class FieldTable implements ValueKind {
     words[root + ROOT_COUNT]!--;
   }
 
-  digestElements(words: Uint32Array, root: number, sum: Lanes): void {
+  *digestElements(words: Uint32Array, root: number, sum: Lanes): Generator<number> {
     const lanes = this.#lanes;
     const count = this.#table.size(words, root + TABLE);
     assert(count === words[root + ROOT_COUNT], () => `a root counts ${words[root + ROOT_COUNT]} of ${count} fields`);
     for (let position = 0; position < count; position++) {
-      this.#digestRecord(this.at(words, root, position));
+      const bytes = this.#digestRecord(this.at(words, root, position));
       sum.seed(sum.low + lanes.low, sum.high + lanes.high);
+      yield DIGEST_ELEMENT_BYTES + bytes;
     }
   }
 
@@ -292,13 +294,16 @@ export class FieldTable implements ValueKind {
 
   /** Adds the record's digest to the root's, or subtracts it. */
   #digest(words: Uint32Array, root: number, record: Handle, sign: 1 | -1): void {
+    // A record leaves the digest before it changes.
+    if (sign < 0) this.#memory.keep(record);
     const lanes = this.#lanes;
     this.#digestRecord(record);
     words[root + ROOT_DIGEST_LOW] = words[root + ROOT_DIGEST_LOW]! + sign * lanes.low;
     words[root + ROOT_DIGEST_HIGH] = words[root + ROOT_DIGEST_HIGH]! + sign * lanes.high;
   }
 
-  #digestRecord(record: Handle): void {
+  /** Returns the bytes of field and value. */
+  #digestRecord(record: Handle): number {
     const words = this.#memory.words[record >>> SEGMENT_SHIFT]!;
     const word = (record & UNIT_MASK) << 1;
     const length = fieldLength(words, word);
@@ -313,5 +318,6 @@ export class FieldTable implements ValueKind {
       lanes.word(Math.floor(deadlineMs / 0x1_0000_0000));
     }
     lanes.close(total);
+    return total;
   }
 }

@@ -54,7 +54,7 @@ export class FrozenTable implements TableSizes {
     this.#detach();
     this.#heldBytes = bytes;
     this.#internals.heldTables++;
-    this.#internals.heldBytes += bytes;
+    this.#internals.heldTableBytes += bytes;
   }
 
   /** Ends the copying. May free memory, so it must not run during a change. */
@@ -65,7 +65,7 @@ export class FrozenTable implements TableSizes {
     internals.frozenTables--;
     if (this.#heldBytes < 0) return this.#detach();
     internals.heldTables--;
-    internals.heldBytes -= this.#heldBytes;
+    internals.heldTableBytes -= this.#heldBytes;
     internals.discard(this.#keys, this.#heldBytes);
   }
 }

@@ -5,7 +5,8 @@
 // What must hold:
 // - Orders, versions and digest depend only on the sequence of changes and beginRecord calls.
 // - A key with a deadline is in the volatile order, at the position that its record says.
-// - A key leaves the digest before it changes, in `subtractPart` or `Database.#overwrite`. Snapshots rely on that.
+// - A key leaves the digest before it changes, in `#leaveDigest` or `Database.#overwrite`. Snapshots and pins rely on
+//   that.
 // - A change allocates all that it needs before it modifies anything, except that it may first free the old value.
 import { assert } from '../../base/assert.ts';
 import { BIG_BYTES } from '../memory/allocator.ts';
@@ -13,7 +14,7 @@ import { copyWords } from '../memory/bytes.ts';
 import { DICTIONARY_WORDS } from '../memory/dictionary.ts';
 import { HANDLE_ARRAY_WORDS } from '../memory/handle-array.ts';
 import { SEGMENT_SHIFT } from '../memory/segments.ts';
-import { digestChunks, Lanes } from './digest.ts';
+import { DIGEST_CHUNK_BYTES, digestChunks, Lanes } from './digest.ts';
 import { FrozenTable, type KeepKey } from './frozen-table.ts';
 import { KeySizes } from './key-sizes.ts';
 import type { KeyspaceContext } from './keyspace-context.ts';
@@ -96,10 +97,6 @@ export class KeyTable {
     return (this.frozen = new FrozenTable(this, this.keys, this.internals, keep, () => (this.frozen = undefined)));
   }
 
-  get isFrozen(): boolean {
-    return this.frozen !== undefined;
-  }
-
   find(bytes: Uint8Array, start: number, end: number): Handle {
     const { dictionary, hasher } = this.internals;
     return dictionary.find(this.keys, 0, hasher.hash(bytes, start, end), bytes, start, end);
@@ -139,7 +136,7 @@ export class KeyTable {
         this.removeVolatile(records.volatilePosition(h));
         versions.stampAbsent(records.hash(next), this.#number);
       }
-      memory.free(h);
+      this.#handOver(h, next);
     }
     this.addPart(next, 0, 0);
     this.stamp(next);
@@ -158,7 +155,7 @@ export class KeyTable {
   detach(h: Handle): void {
     const { dictionary, records, versions } = this.internals;
     this.internals.changes?.removed(this.#number, h);
-    this.subtract(h);
+    this.#leaveDigest(h, 0, digestChunks(records.length(h)));
     // The last key moves into the gap.
     this.frozen?.beforeChange(this.at(this.size - 1));
     if (records.isVolatile(h)) this.removeVolatile(records.volatilePosition(h));
@@ -170,6 +167,11 @@ export class KeyTable {
   release(h: Handle): void {
     this.internals.discardRecord(h);
     this.internals.freeSomeDiscarded();
+  }
+
+  /** Frees a `draft` from which hang blocks that the last change has cut out of its value. */
+  releaseCut(h: Handle): void {
+    if (!this.internals.pins.holdsCut(h)) this.release(h);
   }
 
   /** Returns a record with an empty root for a future key, in no table yet. `adopt` or `release` must follow. */
@@ -252,8 +254,9 @@ export class KeyTable {
 
   /** Begins a change of the value: takes the key out of the digest. See value-kinds.ts. */
   beginChange(h: Handle): void {
-    const { memory, usedBefore } = this.internals;
+    const { memory, records, usedBefore } = this.internals;
     this.subtract(h);
+    if (memory.keeper !== undefined && records.isExternal(h)) memory.keep(records.external(h));
     usedBefore[0] = memory.usedBytes;
   }
 
@@ -339,11 +342,11 @@ export class KeyTable {
 
   /** Moves value and deadline to a new key, which must be absent and becomes the last in order. */
   rename(h: Handle, newKey: Uint8Array, start: number, end: number): Handle {
-    const { records, memory, hasher } = this.internals;
+    const { records, hasher } = this.internals;
     assertKey(start, end);
     const next = records.derive(h, hasher.hash(newKey, start, end), newKey, start, end, records.expiryMs(h), true);
     this.detach(h);
-    memory.free(h);
+    this.#handOver(h, next);
     this.#bringIn(next);
     return next;
   }
@@ -360,11 +363,11 @@ export class KeyTable {
 
   /** Gives a record that another database has detached a key here, which must be absent, and a deadline. */
   takeIn(h: Handle, key: Uint8Array, start: number, end: number, expiryMs: number): void {
-    const { records, memory, hasher, access, fields } = this.internals;
+    const { records, hasher, access, fields } = this.internals;
     assertKey(start, end);
     assertExpiry(expiryMs);
     const next = records.derive(h, hasher.hash(key, start, end), key, start, end, expiryMs, true);
-    memory.free(h);
+    this.#handOver(h, next);
     records.setClock(next, access.initial());
     // The search for expiring elements may have cleared this while the value was hidden.
     if (records.hasRunOut(next, Infinity)) fields.mayHaveDeadlines = true;
@@ -510,6 +513,12 @@ export class KeyTable {
     if (records.isVolatile(next)) handles.set(this.volatile, 0, records.volatilePosition(next), next);
   }
 
+  /** Frees a record whose value `next` has taken over. */
+  #handOver(h: Handle, next: Handle): void {
+    this.internals.pins.moved(h, next);
+    this.internals.memory.free(h);
+  }
+
   /** Adds a complete record as the last key of the order. */
   #bringIn(h: Handle): void {
     const { dictionary, records, versions } = this.internals;
@@ -547,8 +556,11 @@ export class KeyTable {
     this.addPart(h, 0, digestChunks(this.internals.records.length(h)));
   }
 
+  /** Begins a change that `addBytes` ends. The caller keeps the bytes that it overwrites (`Memory.keep`). */
   protected subtract(h: Handle): void {
-    this.subtractPart(h, 0, digestChunks(this.internals.records.length(h)));
+    const { pins, records } = this.internals;
+    this.#leaveDigest(h, 0, digestChunks(records.length(h)));
+    if (pins.count > 0) pins.beginChange(h);
   }
 
   /** Adds the key, with chunks [from, to) of its value, to digest and accounting. */
@@ -560,7 +572,17 @@ export class KeyTable {
     this.addBytes(h);
   }
 
+  /** Begins a change that overwrites only chunks [from, to) of a string. */
   protected subtractPart(h: Handle, from: number, to: number): void {
+    const { memory, pins, records } = this.internals;
+    this.#leaveDigest(h, from, to);
+    if (pins.count === 0) return;
+    pins.beginChange(h);
+    if (from < to && records.isExternal(h))
+      memory.keep(records.external(h), from * DIGEST_CHUNK_BYTES, to * DIGEST_CHUNK_BYTES);
+  }
+
+  #leaveDigest(h: Handle, from: number, to: number): void {
     this.frozen?.beforeChange(h);
     const { records } = this.internals;
     records.digests.part(h, from, this.longDigests.take(h, from, to) ? from : to);
@@ -571,6 +593,7 @@ export class KeyTable {
 
   /** Adds the key's memory and size to the accounting, once a change has left the key complete. */
   protected addBytes(h: Handle): void {
+    this.internals.memory.keeper = undefined;
     this.#countBytes(h, 1);
   }
 

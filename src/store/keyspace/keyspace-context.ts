@@ -10,6 +10,7 @@ import { INSERT_BATCH_MAX } from '../memory/linear-hash-table.ts';
 import type { Handle } from '../memory/segments.ts';
 import type { AccessClock } from './access.ts';
 import { FieldTable } from './field-table.ts';
+import { Pins, type PinsOwner } from './pins.ts';
 import { Records } from './record.ts';
 import { FREED_AT_ONCE_MAX } from './value-kinds.ts';
 import { Versions } from './versions.ts';
@@ -76,9 +77,10 @@ export class AllChanges implements KeyChanges {
   }
 }
 
-export class KeyspaceContext {
+export class KeyspaceContext implements PinsOwner {
   readonly memory: Memory;
   readonly records: Records;
+  readonly pins: Pins;
   readonly hasher: KeyedHash;
   /** Large form of hashes, and of sets, whose fields have no values. */
   readonly fields: FieldTable;
@@ -103,7 +105,7 @@ export class KeyspaceContext {
   /** Tables that a snapshot still reads; how many of them were flushed since, and their bytes (frozen-table.ts). */
   frozenTables = 0;
   heldTables = 0;
-  heldBytes = 0;
+  heldTableBytes = 0;
   /** Dictionaries (their words) of flushed databases. */
   readonly #discarded: Uint32Array[] = [];
   /** Removed keys whose values are too large to be freed at once: the words of a HandleArray. */
@@ -123,6 +125,7 @@ export class KeyspaceContext {
     this.#databases = databases;
     this.memory = memory;
     this.records = new Records(memory);
+    this.pins = new Pins(this.records, this);
     this.hasher = new KeyedHash(hashKey);
     this.access = access;
     this.dictionary = new Dictionary(memory);
@@ -133,14 +136,19 @@ export class KeyspaceContext {
   /** Number of keys that were not freed at once when removed, also those that still wait. Local to the node. */
   freedLater = 0;
 
+  willDiscard(): void {
+    if (!this.hasDiscarded) this.#pending[1] = this.memory.blockBytes;
+  }
+
   /** Frees the record and value of a removed key; a large value bit by bit. */
   discardRecord(h: Handle): void {
-    const { records, memory } = this;
+    const { records } = this;
+    if (this.pins.holdsRemoved(h)) return;
     if (records.kind(h) === undefined || records.rootCount(h) <= FREED_AT_ONCE_MAX) {
       records.free(h);
       return;
     }
-    if (!this.hasDiscarded) this.#pending[1] = memory.blockBytes;
+    this.willDiscard();
     this.#pending[0]! += records.memoryUsage(h);
     this.freedLater++;
     this.handles.push(this.#large, 0, h);
@@ -151,27 +159,29 @@ export class KeyspaceContext {
    * left.
    */
   discard(keys: Uint32Array, bytes: number): void {
-    if (!this.hasDiscarded) this.#pending[1] = this.memory.blockBytes;
+    this.willDiscard();
     this.#pending[0]! += bytes + this.dictionary.size(keys, 0) * TABLE_BYTES_PER_KEY;
     this.freedLater += this.dictionary.size(keys, 0);
     this.#discarded.push(keys);
-    if (this.heldTables > 0) return;
+    if (this.heldTables > 0 || this.pins.count > 0) return;
     for (const database of this.#databases) if (database.size > 0) return;
     this.#discarded.length = 0;
     this.#large.fill(0);
     this.#pending.fill(0);
+    this.pins.reset();
     this.memory.reset();
   }
 
   /** Frees up to `budget` removed records, elements of values and pages of tables. */
   freeDiscarded(budget: number): void {
     if (!this.hasDiscarded) return;
-    const { memory } = this;
-    const before = memory.usedBytes;
-    this.#freeSome(budget);
+    const { memory, pins } = this;
+    const before = memory.usedBytes - pins.heldBytes;
+    this.#freeSome(pins.freeReleased(budget));
+    const freed = before - (memory.usedBytes - pins.heldBytes);
     this.#pending[1] = memory.blockBytes;
     // The size of a flushed database's tables is only an estimate.
-    this.#pending[0] = this.hasDiscarded ? Math.max(0, this.#pending[0]! - (before - memory.usedBytes)) : 0;
+    this.#pending[0] = this.hasDiscarded ? Math.max(0, this.#pending[0]! - freed) : 0;
   }
 
   #freeSome(budget: number): void {
@@ -189,7 +199,8 @@ export class KeyspaceContext {
       if (keys === undefined) return;
       const size = dictionary.size(keys, 0);
       if (size > 0) {
-        left = this.records.freeSome(dictionary.at(keys, 0, size - 1), left);
+        const h = dictionary.at(keys, 0, size - 1);
+        left = this.pins.holdsRemoved(h) ? left - 1 : this.records.freeSome(h, left);
         if (left < 0) return;
         dictionary.takeLast(keys, 0);
         continue;
@@ -200,7 +211,7 @@ export class KeyspaceContext {
   }
 
   get hasDiscarded(): boolean {
-    return this.#discarded.length > 0 || this.handles.length(this.#large, 0) > 0;
+    return this.#discarded.length > 0 || this.handles.length(this.#large, 0) > 0 || this.pins.hasReleased;
   }
 
   get pendingFreeKeys(): number {
@@ -212,6 +223,11 @@ export class KeyspaceContext {
 
   get pendingFreeBytes(): number {
     return this.#pending[0]! + this.heldBytes;
+  }
+
+  /** Bytes of deleted data that a snapshot or a pin still needs. */
+  get heldBytes(): number {
+    return this.heldTableBytes + this.pins.heldBytes + this.memory.heldBytes;
   }
 
   /**

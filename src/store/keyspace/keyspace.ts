@@ -11,9 +11,10 @@ import { Database } from './database.ts';
 import { Lanes } from './digest.ts';
 import { HiddenDatabases } from './hidden.ts';
 import { AllChanges, KeyspaceContext, type KeyChanges } from './keyspace-context.ts';
+import type { Pins } from './pins.ts';
 import { NO_EXPIRY } from './record.ts';
 import type { ByteSpan, Digest, Encoding, Handle, ValueType } from './types.ts';
-import { EVACUATE_FROM_START } from './value-kinds.ts';
+import { EVACUATE_FROM_START, ROOT_DIGEST_HIGH, ROOT_DIGEST_LOW } from './value-kinds.ts';
 import type { ExpiryListener, TypeValues, ValueTypeDefinition } from './value-type.ts';
 
 export interface KeyspaceOptions {
@@ -97,7 +98,8 @@ export class Keyspace {
 
   /** Bytes of all blocks, rounded up to size classes, and of the tables; 0 once no key is left. */
   get usedBytes(): number {
-    return this.#internals.memory.usedBytes;
+    const { memory } = this.#internals;
+    return memory.usedBytes + memory.heldBytes;
   }
 
   /** Part of usedBytes that is in segments: all but values above 16 MiB. */
@@ -123,7 +125,7 @@ export class Keyspace {
     return this.#all.reduce((most, { largeValues }) => Math.max(most, largeValues.largestBytes), 0);
   }
 
-  /** Part of pendingFreeBytes that was flushed, but is freed only after the snapshot that is being written. */
+  /** Part of pendingFreeBytes that was deleted, but is freed only once a snapshot or a copy has read it. */
   get heldBytes(): number {
     return this.#internals.heldBytes;
   }
@@ -140,6 +142,7 @@ export class Keyspace {
 
   /** Gives the memory of all keys and values back now. The keyspace must not be used afterwards. */
   abandon(): void {
+    this.#internals.pins.abandon();
     this.#internals.memory.abandon();
   }
 
@@ -159,6 +162,23 @@ export class Keyspace {
    */
   secondReader(): Keyspace {
     return new Keyspace({ databases: 1, types: this.types, hashKey: this.hashKey, memory: this.#internals.memory });
+  }
+
+  get pins(): Pins {
+    return this.#internals.pins;
+  }
+
+  /**
+   * Computes the digest of a rooted value's elements anew, as `ValueKind.digestElements` does. Returns whether the root
+   * has that digest.
+   */
+  *hasOwnDigest(h: Handle): Generator<number, boolean, void> {
+    const { records } = this.#internals;
+    const [words, root, sum] = [records.rootWords(h), records.rootAt(h), new Lanes()];
+    const kind = records.kind(h);
+    if (kind === undefined) return true;
+    yield* kind.digestElements(words, root, sum);
+    return sum.low === (words[root + ROOT_DIGEST_LOW]! | 0) && sum.high === (words[root + ROOT_DIGEST_HIGH]! | 0);
   }
 
   get reservedBytes(): number {
@@ -410,8 +430,8 @@ export class Keyspace {
   defragStep(budgetBytes: number): boolean {
     const { memory } = this.#internals;
     const databases = this.#all;
-    // A snapshot keeps handles from one slice to the next.
-    if (this.#internals.frozenTables > 0) return false;
+    // Snapshots and pins keep handles from one slice to the next.
+    if (this.#internals.frozenTables > 0 || this.pins.count > 0) return false;
     if (!this.#defragging) {
       if (!memory.beginEvacuation()) return false;
       this.#defragging = true;

@@ -4,7 +4,7 @@ import type { Memory } from '../memory/allocator.ts';
 import { SEGMENT_SHIFT } from '../memory/segments.ts';
 import { DIGEST_CHUNK_BYTES, digestChunks, digestHead, Lanes, seedForChunk, seedForKey } from './digest.ts';
 import type { Handle } from './types.ts';
-import { ROOT_BYTES_LOW, ROOT_DIGEST_HIGH, ROOT_DIGEST_LOW, type ValueKind } from './value-kinds.ts';
+import { digestAtOnce, ROOT_BYTES_LOW, ROOT_DIGEST_HIGH, ROOT_DIGEST_LOW, type ValueKind } from './value-kinds.ts';
 
 /** Part of Records (record.ts) that is read here. */
 interface ReadableRecords {
@@ -50,7 +50,7 @@ export class RecordDigests {
     elements.seed(0, 0);
     const words = records.rootWords(h);
     const root = records.rootAt(h);
-    kind.digestElements(words, root, elements);
+    digestAtOnce(kind, words, root, elements);
     const low = words[root + ROOT_DIGEST_LOW]!;
     const high = words[root + ROOT_DIGEST_HIGH]!;
     words[root + ROOT_DIGEST_LOW] = elements.low;

@@ -30,7 +30,16 @@ import { KEY_LENGTH_LONG, KEY_LENGTH_SHIFT, KEY_WORD_MASK } from '../memory/line
 import { SEGMENT_SHIFT, UNIT_MASK } from '../memory/segments.ts';
 import { digestChunks } from './digest.ts';
 import { RecordDigests } from './record-digest.ts';
-import { Encoding, ENCODING_SHIFT, EXTENDED, type Handle, TYPE_MASK, typeAndEncodingOf, ValueType } from './types.ts';
+import {
+  type ByteSpan,
+  Encoding,
+  ENCODING_SHIFT,
+  EXTENDED,
+  type Handle,
+  TYPE_MASK,
+  typeAndEncodingOf,
+  ValueType,
+} from './types.ts';
 import { ROOT_BYTES_HIGH, ROOT_BYTES_LOW, ROOT_COUNT, type ValueKind, ValueKinds } from './value-kinds.ts';
 
 const HASH = 0;
@@ -233,7 +242,7 @@ export class Records {
   capacity(h: Handle): number {
     if (!this.isExternal(h)) return this.memory.usableBytes(h) - (this.payloadAt(h) - ((h & UNIT_MASK) << 3));
     if (this.length(h) > BIG_BYTES) return this.memory.bigBytes[this.external(h)]!.length;
-    return Math.min(this.memory.usableBytes(this.external(h)), BIG_BYTES);
+    return Math.min(this.memory.usableBytes(this.memory.old(this.external(h))), BIG_BYTES);
   }
 
   /** Returns where an external value is: the block's handle, or the number of the big value's buffer. */
@@ -247,8 +256,21 @@ export class Records {
 
   /** Sets valueBytes, valueWords and valueAt to the value. Valid until the next allocation or `locate`. */
   locate(h: Handle): void {
-    if (this.isExternal(h)) this.locateExternal(this.external(h), this.length(h) > BIG_BYTES);
-    else this.locateInline(h);
+    if (!this.isExternal(h)) this.locateInline(h);
+    else if (this.length(h) <= BIG_BYTES) this.locateExternal(this.memory.old(this.external(h)), false);
+    else {
+      assert(this.memory.past === undefined, 'a big value that is pinned is read by `range`');
+      this.locateExternal(this.external(h), true);
+    }
+  }
+
+  /** Finds bytes [from, to) of the value. Unlike `locate`, it loads no more than these of a pinned value. */
+  range(h: Handle, from: number, to: number, span: ByteSpan): ByteSpan {
+    if (this.isExternal(h)) return this.memory.oldRange(this.external(h), from, to, span);
+    span.bytes = this.memory.bytes[h >>> SEGMENT_SHIFT]!;
+    span.start = this.payloadAt(h) + from;
+    span.end = span.start + to - from;
+    return span;
   }
 
   locateInline(h: Handle): void {

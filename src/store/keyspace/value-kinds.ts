@@ -30,8 +30,13 @@
 // created, changed or removed. Views of segments stay valid while blocks are allocated, but a root moves with its
 // record: create, reservePacked, trimPacked and convert return the new handle.
 //
+// Pins (pins.ts): a kind calls `memory.keep` before it writes to one of the value's blocks, and `memory.old` on each
+// handle that `write`, `digestElements` or a cutter takes out of a block. Trees and arrays of handles do so themselves.
+// Blocks that are cut out to be freed later go to `db.releaseCut`.
+//
 // Freeing: db.remove removes the key at once. A rooted value of more than FREED_AT_ONCE_MAX elements is freed a few
 // elements at a time (`freeSome`), by later changes, each at least as much as it takes, and in idle time.
+import { KiB } from '../../base/limits.ts';
 import { BIG_BYTES } from '../memory/allocator.ts';
 import type { Lanes } from './digest.ts';
 import { assertEncoding, type Encoding, typeAndEncodingOf, type ValueType } from './types.ts';
@@ -48,6 +53,9 @@ export const ROOT_HEADER_WORDS = 5;
 export const PACKED_BYTES_MAX = BIG_BYTES;
 /** Most elements of a removed value that are freed at once. */
 export const FREED_AT_ONCE_MAX = 64;
+/** Size of a batch of `digestElements`, and the weight of an element beyond its bytes. */
+export const DIGEST_BATCH_BYTES = 16 * KiB;
+export const DIGEST_ELEMENT_BYTES = 64;
 /** Cursor that starts an evacuation. */
 export const EVACUATE_FROM_START = -1;
 
@@ -58,8 +66,9 @@ export interface ValueKind {
   readonly digestedBytes?: number;
   /**
    * Computes every element's digest from scratch and adds it to `sum`, which must then equal the root's digest words.
+   * Works in batches, and yields the bytes of each. It reads pinned values too, so it holds no handle across a yield.
    */
-  digestElements(words: Uint32Array, root: number, sum: Lanes): void;
+  digestElements(words: Uint32Array, root: number, sum: Lanes): Iterable<number>;
   /**
    * Copies the value at `source` to `root`: its blocks, and the kind's own words, which are zeros before. The caller
    * copies the header.
@@ -82,6 +91,12 @@ export interface ValueKind {
    */
   hasRunOut?(words: Uint32Array, root: number, nowMs: number): boolean;
   isOver?(words: Uint32Array, root: number, nowMs: number): boolean;
+}
+
+/** Runs `digestElements` to its end. */
+export function digestAtOnce(kind: ValueKind, words: Uint32Array, root: number, sum: Lanes): void {
+  const batches = kind.digestElements(words, root, sum)[Symbol.iterator]();
+  while (batches.next().done !== true);
 }
 
 const KINDS = 128;

@@ -63,7 +63,8 @@ export interface TypeValues {
   readonly bytesPerStep?: number;
   /**
    * Cuts a large value of a type with `partCommand`: yields that command's arguments behind the key, copied, with about
-   * `partBytes` each time. The value must be a valid one after each part. A feature's type without this travels whole.
+   * `partBytes` each time. The value must be a valid one after each part. It may be pinned, so no handle but `h` outlasts
+   * a yield. A feature's type without this travels whole.
    */
   parts?(h: Handle, partBytes: number): Iterable<ReadonlyArray<string | number | Uint8Array>>;
   /**
@@ -84,8 +85,8 @@ export interface TypeValues {
    */
   rdbType(h: Handle, isPlain?: boolean): number;
   /**
-   * Writes the value in RDB format from `at` on (0 at first), until it ends or `output` is full; a step may overfill it
-   * by a few MiB. Returns where to go on, or 0 at the end.
+   * Writes some of the value in RDB format, from `at` on (0 at first). A step ends at the latest when `output` is full,
+   * but may overfill it by a few MiB. Returns where to go on, or 0 at the end.
    */
   write(h: Handle, at: number, output: ValueOutput, isPlain?: boolean): number;
   /**

@@ -7,11 +7,13 @@
 // blocks handed out at least once; `freeHead` number of the first freed block (0xffff: none), and each freed block
 // holds the next one's number in its first word; `next` and `previous` link the slabs of a class that have room.
 //
-// What must hold: usedBytes is the sum of the usable bytes of all blocks in use; with every block freed it is 0.
+// What must hold: usedBytes is the sum of the usable bytes of all blocks in use; with every block freed it is 0. A
+// block that was freed, but is held for a pin, counts in heldBytes instead.
 // A new block's contents are undefined. Metadata are typed arrays, outside the heap. Hot: indexes them directly.
 import { assertLocal as assert } from '../../base/assert.ts';
 import { KiB, MiB } from '../../base/limits.ts';
 import { CLASS_MASK, PageKind, PageRuns, runLength } from './page-runs.ts';
+import { type BlockBytes, type BlockId, type BlockKeeper, isBigId, type PastBlocks } from './pin-hooks.ts';
 import type { Handle, PageTable } from './segments.ts';
 import {
   NO_PAGE,
@@ -34,12 +36,14 @@ export const BLOCK_BYTES_MAX = SEGMENT_BYTES / 2;
 export const BIG_BYTES = 16 * MiB;
 /** Smallest share of an offered buffer that a value must fill to take it over. */
 const OFFERED_SHARE_MIN = 0.95;
-const SLAB_BLOCK_BYTES_MAX = 32 * KiB;
+export const SLAB_BLOCK_BYTES_MAX = 32 * KiB;
 const SLAB_PAGES_MIN = 4;
 const SLAB_PAGES_MAX = 32;
 const SLAB_WASTE_TARGET = 0.01;
 /** Size below which classes are closer together, so that the many blocks of packed values waste little. */
 const FINE_BYTES_MAX = 1 * KiB;
+/** More than any block has, and a small integer. */
+const BYTES_ALL = 0x7fff_ffff;
 const NO_BLOCK = 0xffff;
 const OFFSET_SHIFT = 9;
 const OFFSET_MASK = 0x3f;
@@ -112,9 +116,10 @@ export class Memory {
   readonly #slabs = new Int32Array(CLASSES);
   readonly #blocks = new Int32Array(CLASSES);
   /**
-   * [0] bytes in use in segments, [1] in buffers of their own. An array, since changing a double in a field allocates.
+   * [0] bytes in use in segments, [1] in buffers of their own, [2] those of both that are only held. An array, since
+   * changing a double in a field allocates.
    */
-  readonly #counts = new Float64Array(2);
+  readonly #counts = new Float64Array(3);
   readonly #bigTouched: number[] = [0];
   readonly #bigFree: number[] = [];
   /**
@@ -125,6 +130,10 @@ export class Memory {
   hasTaken = false;
   /** Gives the memory of a freed big value back at once, not at some later garbage collection. */
   discard: (bytes: Uint8Array) => void = () => undefined;
+  /** Set while a pinned value changes. */
+  keeper: BlockKeeper | undefined = undefined;
+  /** Set while a pinned value is read as it was. */
+  past: PastBlocks | undefined = undefined;
   /** Bytes in use, by segment. */
   readonly #live = new Int32Array(SEGMENTS_MAX);
 
@@ -140,10 +149,14 @@ export class Memory {
 
   /** Usable bytes of all blocks in use, big values included. */
   get usedBytes(): number {
-    return this.#counts[0]! + this.#counts[1]!;
+    return this.#counts[0]! + this.#counts[1]! - this.#counts[2]!;
   }
 
-  /** Usable bytes of all blocks in use, without big values. */
+  get heldBytes(): number {
+    return this.#counts[2]!;
+  }
+
+  /** Usable bytes of all blocks in use or held, without big values. */
   get blockBytes(): number {
     return this.#counts[0]!;
   }
@@ -160,7 +173,12 @@ export class Memory {
 
   /** Returns a block of at least `bytes`, 1 ≤ bytes ≤ BLOCK_BYTES_MAX. */
   allocate(bytes: number): Handle {
-    if (bytes > SLAB_BLOCK_BYTES_MAX) return this.#allocateRun(bytes);
+    const handle = bytes > SLAB_BLOCK_BYTES_MAX ? this.#allocateRun(bytes) : this.#allocateInSlab(bytes);
+    if (this.keeper !== undefined) this.keeper.born(handle);
+    return handle;
+  }
+
+  #allocateInSlab(bytes: number): Handle {
     const c = CLASS_BY_UNITS[(bytes + 7) >>> 3]!;
     let page = this.#partial[c]!;
     if (page === NO_PAGE) page = this.#addSlab(c);
@@ -185,6 +203,7 @@ export class Memory {
   }
 
   free(handle: Handle): void {
+    if (this.keeper !== undefined && this.#holds(this.keeper, handle)) return;
     const segment = handle >>> SEGMENT_SHIFT;
     const unit = handle & UNIT_MASK;
     const table = this.#pages[segment]!;
@@ -223,8 +242,57 @@ export class Memory {
   usableBytes(handle: Handle): number {
     const tag = this.#pages[handle >>> SEGMENT_SHIFT]!.tag[(handle & UNIT_MASK) >>> PAGE_UNITS_SHIFT]!;
     if ((tag & 3) === PageKind.slab) return CLASS_UNITS[(tag >>> 2) & CLASS_MASK]! << 3;
+    // A copy of a block has its length in front (copy-segment.ts).
+    if (this.past !== undefined && handle >>> SEGMENT_SHIFT === 0) return this.words[0]![(handle << 1) - 1]!;
     assert((tag & 3) === PageKind.run, () => `handle ${handle} is of a block in use`);
     return (tag >>> 2) * PAGE_BYTES;
+  }
+
+  /** Returns the size of a block, or of a buffer of its own. */
+  bytesOf(id: BlockId): number {
+    return isBigId(id) ? this.bigBytes[id]!.length : this.usableBytes(id);
+  }
+
+  // Hooks of pinned values (src/store/keyspace/pins.ts).
+
+  /** Must be called before a block of a value is written, or bytes [from, to) of a long one. */
+  keep(id: BlockId, from = 0, to = BYTES_ALL): void {
+    if (this.keeper !== undefined && id !== 0) this.keeper.keep(id, from, to);
+  }
+
+  /** Must be called on each handle that a reader of pinned values takes out of a block. */
+  old(handle: Handle): Handle {
+    return this.past === undefined ? handle : this.past.old(handle);
+  }
+
+  /** Finds bytes [from, to) of a block, which may be too long for `old`. */
+  oldRange(id: BlockId, from: number, to: number, span: BlockBytes): BlockBytes {
+    return this.past?.oldRange(id, from, to, span) === true ? span : this.presentRange(id, from, to, span);
+  }
+
+  presentRange(id: BlockId, from: number, to: number, span: BlockBytes): BlockBytes {
+    const at = isBigId(id) ? 0 : (id & UNIT_MASK) << 3;
+    span.bytes = isBigId(id) ? this.bigBytes[id]! : this.bytes[id >>> SEGMENT_SHIFT]!;
+    span.start = at + from;
+    span.end = at + to;
+    return span;
+  }
+
+  #holds(keeper: BlockKeeper, id: BlockId): boolean {
+    if (!keeper.holds(id)) return false;
+    this.#counts[2]! += this.#countedBytes(id);
+    return true;
+  }
+
+  /** Frees a block that a keeper has held. Must not run during a change. */
+  freeHeld(id: BlockId): void {
+    this.#counts[2]! -= this.#countedBytes(id);
+    if (isBigId(id)) this.freeBig(id);
+    else this.free(id);
+  }
+
+  #countedBytes(id: BlockId): number {
+    return isBigId(id) ? this.bigUsedBytes(id) : this.usableBytes(id);
   }
 
   /** Returns the size that a block allocated for `bytes` would have. */
@@ -240,6 +308,7 @@ export class Memory {
     this.bigBytes[number] = new Uint8Array(buffer);
     this.bigWords[number] = new Uint32Array(buffer);
     this.#bigTouched[number] = 0;
+    this.keeper?.born(number);
     return number;
   }
 
@@ -281,6 +350,7 @@ export class Memory {
   }
 
   freeBig(number: number): void {
+    if (this.keeper !== undefined && this.#holds(this.keeper, number)) return;
     this.#counts[1]! -= this.#bigTouched[number]!;
     this.#bigTouched[number] = 0;
     this.discard(new Uint8Array(this.bigBytes[number]!.buffer));

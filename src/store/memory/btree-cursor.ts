@@ -47,7 +47,7 @@ export class BTreeCursor {
   }
 
   get handle(): Handle {
-    return this.#words[((this.#leaf & UNIT_MASK) << 1) + LEAF_HANDLES + this.#at]!;
+    return this.#memory!.old(this.#words[((this.#leaf & UNIT_MASK) << 1) + LEAF_HANDLES + this.#at]!);
   }
 
   next(): void {
@@ -65,7 +65,7 @@ export class BTreeCursor {
 
   /**
    * Copies up to `count` entries from the cursor on, forwards or backwards, and moves past them. Returns how many were
-   * copied.
+   * copied. A reader of a pinned value may get fewer than the cursor has passed.
    */
   take(handles: Uint32Array, scores: Float64Array, count: number, backwards: boolean): number {
     let n = 0;
@@ -93,10 +93,15 @@ export class BTreeCursor {
       if (backwards) this.previous();
       else this.next();
     }
-    return n;
+    const past = this.#memory?.past;
+    if (past === undefined) return n;
+    let loaded = 0;
+    for (; loaded < n && (loaded === 0 || !past.isFull); loaded++) handles[loaded] = past.old(handles[loaded]!);
+    return loaded;
   }
 
-  #enter(leaf: Handle): void {
+  #enter(link: Handle): void {
+    const leaf = this.#memory!.old(link);
     this.#leaf = leaf;
     this.#words = this.#memory!.words[leaf >>> SEGMENT_SHIFT]!;
     this.#doubles = this.#memory!.doubles[leaf >>> SEGMENT_SHIFT]!;

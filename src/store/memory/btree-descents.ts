@@ -99,7 +99,7 @@ export function countBelowMember(
 
 /** Puts the cursor on the entry at `rank`, which must be below the size. */
 export function seekRank(memory: Memory, root: Handle, depth: number, cursor: BTreeCursor, rank: number): void {
-  let node = root;
+  let node = memory.old(root);
   let rest = rank;
   for (let level = 0; level < depth; level++) {
     const words = memory.words[node >>> SEGMENT_SHIFT]!;
@@ -111,7 +111,7 @@ export function seekRank(memory: Memory, root: Handle, depth: number, cursor: BT
       rest -= below;
       i++;
     }
-    node = words[word + CHILDREN + i]!;
+    node = memory.old(words[word + CHILDREN + i]!);
   }
   cursor.place(memory, node, rest);
 }

@@ -98,6 +98,8 @@ export class BTreeNodes {
         parent = node;
         node = words[word + CHILDREN + count - 1]!;
       }
+      memory.keep(node);
+      memory.keep(parent);
       if (level === depth && free !== undefined) {
         const words = memory.words[node >>> SEGMENT_SHIFT]!;
         const word = (node & UNIT_MASK) << 1;
@@ -116,6 +118,7 @@ export class BTreeNodes {
   }
 
   link(leaf: Handle, which: number, other: Handle): void {
+    this.#memory.keep(leaf);
     this.#memory.words[leaf >>> SEGMENT_SHIFT]![((leaf & UNIT_MASK) << 1) + which] = other;
   }
 
@@ -265,6 +268,8 @@ export class BTreeNodes {
   }
 
   move(isLeaf: boolean, node: Handle, from: number, target: Handle, to: number, count: number): void {
+    this.#memory.keep(node);
+    this.#memory.keep(target);
     if (isLeaf) this.moveEntries(node, from, target, to, count);
     else this.moveChildren(node, from, target, to, count);
   }

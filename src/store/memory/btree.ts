@@ -101,7 +101,7 @@ export class BTree {
       this.#root = this.#nodes.newLeaf(0, 0);
       this.#depth = 0;
     }
-    const at = this.#find(score, bytes, start, end);
+    const at = this.#findToChange(score, bytes, start, end);
     this.#addToCounts(1);
     this.#size++;
     const leaf = this.#leaf;
@@ -116,7 +116,7 @@ export class BTree {
 
   /** Removes an entry, which must be in the tree, and returns its handle. */
   remove(score: number, bytes: Uint8Array, start: number, end: number): Handle {
-    const at = this.#find(score, bytes, start, end);
+    const at = this.#findToChange(score, bytes, start, end);
     const handle = this.#expectAt(at, bytes, start, end);
     this.#removeFound(at);
     return handle;
@@ -124,7 +124,7 @@ export class BTree {
 
   /** Changes the score of a member, which must have `oldScore`. */
   changeScore(oldScore: number, score: number, bytes: Uint8Array, start: number, end: number): void {
-    const at = this.#find(oldScore, bytes, start, end);
+    const at = this.#findToChange(oldScore, bytes, start, end);
     const handle = this.#expectAt(at, bytes, start, end);
     if (this.#staysAt(at, score, bytes, start, end)) {
       this.#memory.doubles[this.#leaf >>> SEGMENT_SHIFT]![(this.#leaf & UNIT_MASK) + LEAF_SCORES + at] = score;
@@ -137,7 +137,7 @@ export class BTree {
 
   /** Updates the entry of a member whose record has moved from `handle` to `next`. Only `next` must be readable. */
   replaceHandle(score: number, handle: Handle, next: Handle, bytes: Uint8Array, start: number, end: number): void {
-    const at = this.#find(score, bytes, start, end);
+    const at = this.#findToChange(score, bytes, start, end);
     const leaf = this.#leaf;
     const words = this.#memory.words[leaf >>> SEGMENT_SHIFT]!;
     const word = ((leaf & UNIT_MASK) << 1) + LEAF_HANDLES + at;
@@ -237,6 +237,16 @@ export class BTree {
       checker.leaves === this.#nodes.leaves,
       () => `${checker.leaves} leaves in a tree that says ${this.#nodes.leaves}`,
     );
+  }
+
+  /** Does what `#find` does, and keeps the nodes of the path for pins. */
+  #findToChange(score: number, bytes: Uint8Array, start: number, end: number): number {
+    const at = this.#find(score, bytes, start, end);
+    const memory = this.#memory;
+    if (memory.keeper === undefined) return at;
+    for (let level = 0; level < this.#depth; level++) memory.keep(pathNodes[level]!);
+    memory.keep(this.#leaf);
+    return at;
   }
 
   /** Fills the path to the key's leaf. Returns the position in `#leaf` of the first entry not before the key. */

@@ -41,9 +41,10 @@ export class HandleArray {
   }
 
   get(words: Uint32Array, at: number, position: number): Handle {
-    let chunk = words[at + BLOCK]!;
-    if (words[at + PLACES]! > CHUNK_PLACES) chunk = this.#word(chunk, position >>> CHUNK_SHIFT);
-    return this.#word(chunk, position & CHUNK_MASK);
+    const memory = this.#memory;
+    let chunk = memory.old(words[at + BLOCK]!);
+    if (words[at + PLACES]! > CHUNK_PLACES) chunk = memory.old(this.#word(chunk, position >>> CHUNK_SHIFT));
+    return memory.old(this.#word(chunk, position & CHUNK_MASK));
   }
 
   set(words: Uint32Array, at: number, position: number, handle: Handle): void {
@@ -95,6 +96,7 @@ export class HandleArray {
   }
 
   #setWord(handle: Handle, word: number, value: number): void {
+    this.#memory.keep(handle);
     this.#memory.words[handle >>> SEGMENT_SHIFT]![((handle & UNIT_MASK) << 1) + word] = value;
   }
 

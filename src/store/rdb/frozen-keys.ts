@@ -1,30 +1,29 @@
 // Keys of a keyspace as they were at one moment, for an RDB file that is written while commands go on. The file has
-// them in their dense order, so a key that changes before its turn waits in a spill file.
+// them in their dense order, so a key may change before its turn. A small one then waits in a spill file, and a large
+// one is pinned (src/store/keyspace/pins.ts), as it also is while the file is in the middle of it.
 //
-// A spilled key is its bytes as in the RDB file, zeros up to a multiple of ALIGN_BYTES, and a trailer of doubles: the
-// length of those bytes, then the key's facts.
+// A spilled key is its bytes as in the RDB file, and then a trailer of doubles: the length of those bytes, and the key's
+// facts.
 //
 // What must hold:
 // - Keeping a key never throws, and touches nothing that the running command uses: values are read through a second
 //   keyspace over the same memory, with cursors of its own.
 // - After a failure no more bytes are written.
-import { assert, must } from '../../base/assert.ts';
-import { errorText, OperationalError } from '../../base/errors.ts';
+import { assert } from '../../base/assert.ts';
+import type { OperationalError } from '../../base/errors.ts';
 import type { SpillFile } from '../../base/interfaces/spill-file.ts';
 import type { Database, Handle } from '../keyspace/database.ts';
 import type { FrozenTable } from '../keyspace/frozen-table.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
+import type { Pin, Pins } from '../keyspace/pins.ts';
+import { type KeptBlocks, PLACE_BYTES } from '../memory/kept-blocks.ts';
 import { COPY_BYTES } from './format.ts';
-import { RdbOutput } from './output.ts';
+import type { RdbOutput } from './output.ts';
+import { aligned, Spill } from './spill.ts';
 import { type KeySource, putKeyHead } from './writer.ts';
 
-/** Trailers begin at multiples of this, so that 32 bits for each key reach 64 GiB. */
-const ALIGN_BYTES = 16;
-const PADDING = new Uint8Array(ALIGN_BYTES);
 const PAGE_SHIFT = 12;
 const PAGE_MASK = (1 << PAGE_SHIFT) - 1;
-
-const aligned = (bytes: number): number => Math.ceil(bytes / ALIGN_BYTES) * ALIGN_BYTES;
 
 /** Numbers about each key that the RDB file has no place for. */
 export interface KeyFacts {
@@ -34,11 +33,17 @@ export interface KeyFacts {
   note(database: number, position: number, facts: Float64Array): void;
 }
 
+interface PinnedKey {
+  readonly pin: Pin;
+  readonly facts: Float64Array;
+}
+
 class Table {
   readonly frozen: FrozenTable;
   /** First position that the file has not begun. */
   next = 0;
-  /** Places of the spilled keys' trailers by position, in units of ALIGN_BYTES; 0: not spilled. */
+  readonly pinned = new Map<number, PinnedKey>();
+  /** Places of the spilled keys' trailers by position, in units of PLACE_BYTES; 0: not spilled. */
   readonly #pages: (Uint32Array | undefined)[];
 
   constructor(database: Database, keep: (table: Table, position: number, h: Handle) => void) {
@@ -46,18 +51,22 @@ class Table {
     this.#pages = new Array<Uint32Array | undefined>((database.size >>> PAGE_SHIFT) + 1).fill(undefined);
   }
 
-  trailerAt(position: number): number {
-    return (this.#pages[position >>> PAGE_SHIFT]?.[position & PAGE_MASK] ?? 0) * ALIGN_BYTES;
+  /** True if the file needs the key that is at this position now. */
+  needs(position: number): boolean {
+    return position >= this.next && this.trailerAt(position) === 0 && !this.pinned.has(position);
   }
 
-  setTrailerAt(position: number, offset: number): void {
-    if (offset / ALIGN_BYTES > 0xffff_ffff) throw new RangeError('more than 64 GiB of data have changed');
-    (this.#pages[position >>> PAGE_SHIFT] ??= new Uint32Array(PAGE_MASK + 1))[position & PAGE_MASK] =
-      offset / ALIGN_BYTES;
+  trailerAt(position: number): number {
+    return (this.#pages[position >>> PAGE_SHIFT]?.[position & PAGE_MASK] ?? 0) * PLACE_BYTES;
+  }
+
+  setTrailerAt(position: number, place: number): void {
+    (this.#pages[position >>> PAGE_SHIFT] ??= new Uint32Array(PAGE_MASK + 1))[position & PAGE_MASK] = place;
   }
 
   /** Moves on to the next position. */
   pass(): void {
+    this.pinned.delete(this.next);
     if ((++this.next & PAGE_MASK) === 0) this.#pages[(this.next >>> PAGE_SHIFT) - 1] = undefined;
   }
 }
@@ -66,37 +75,33 @@ export class FrozenKeys {
   readonly visible: KeySource;
   readonly hidden: KeySource;
   readonly #reader: Keyspace;
-  readonly #file: SpillFile;
+  readonly #pins: Pins;
+  readonly #spill: Spill;
+  readonly #kept: KeptBlocks;
   readonly #keyFacts: KeyFacts;
-  readonly #tables = new Map<Database, Table>();
-  readonly #spill = new RdbOutput(COPY_BYTES, false);
+  readonly #tables: Table[] = [];
   readonly #trailer: Float64Array;
   readonly #trailerBytes: Uint8Array;
   readonly #facts: Float64Array;
   readonly #copy = new Uint8Array(COPY_BYTES);
   /** Table that the file has reached. */
   #table: Table | undefined;
-  /** Value that is half in the file, or 0, and where it goes on in memory. */
-  #half: Handle = 0;
-  #halfAt = 0;
+  /** Pin of the key that is half in the file, and where its value goes on. */
+  #pin: Pin | undefined;
+  #at = 0;
   /** Spilled bytes that come next in the file. */
   #from = 0;
   #to = 0;
-  /** Value that is half in the spill file, or 0; where it goes on, where it began there, and whose it is. */
-  #spilling: Handle = 0;
-  #spillingAt = 0;
-  #spillingFrom = 0;
-  #spillingTable: Table | undefined;
-  #spillingPosition = 0;
-  #failure: OperationalError | undefined;
   #isClosed = false;
 
   /** Owns `file` from now on. */
   constructor(keyspace: Keyspace, file: SpillFile, keyFacts: KeyFacts) {
     this.#reader = keyspace.secondReader();
-    this.#file = file;
+    this.#pins = keyspace.pins;
+    this.#spill = new Spill(file);
+    this.#kept = keyspace.pins.keptIn(this.#spill);
     this.#keyFacts = keyFacts;
-    this.#trailer = new Float64Array(aligned(8 * (1 + keyFacts.count)) / 8);
+    this.#trailer = new Float64Array(1 + keyFacts.count);
     this.#trailerBytes = new Uint8Array(this.#trailer.buffer);
     this.#facts = this.#trailer.subarray(1);
     this.visible = this.#freeze(keyspace.visibleDatabases);
@@ -104,9 +109,8 @@ export class FrozenKeys {
   }
 
   #freeze(databases: readonly Database[]): KeySource {
-    const filled = databases.filter(({ size }) => size > 0);
-    for (const database of filled) this.#tables.set(database, new Table(database, this.#keep));
-    const tables = filled.map((database) => this.#tables.get(database)!);
+    const tables = databases.filter(({ size }) => size > 0).map((database) => new Table(database, this.#keep));
+    for (const table of tables) this.#tables.push(table);
     return {
       databases: tables.map(({ frozen }) => frozen),
       begin: (database, position, output) => this.#begin(tables[database]!, position, output),
@@ -115,101 +119,36 @@ export class FrozenKeys {
   }
 
   get failure(): OperationalError | undefined {
-    return this.#failure;
+    return this.#spill.failure;
   }
 
   get spilledBytes(): number {
-    return this.#spill.position;
+    return this.#spill.bytes;
   }
 
   /** Must not run during a change. */
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    this.#spilling = 0;
-    for (const { frozen } of this.#tables.values()) frozen.release();
-    this.#file.close();
+    this.#pin?.release();
+    for (const { pinned } of this.#tables) for (const { pin } of pinned.values()) pin.release();
+    for (const { frozen } of this.#tables) frozen.release();
+    this.#spill.close();
   }
 
   // Keeping keys.
 
   readonly #keep = (table: Table, position: number, h: Handle): void => {
-    this.#finishSpilling();
-    this.#beginSpilling(table, position, h);
-    this.#finishSpilling();
-  };
-
-  /**
-   * Begins to spill a key ahead of its change, if the file still needs it. Nothing should change until `spillSome`
-   * returns false: a change finishes the spilling at once.
-   */
-  spillAhead(database: Database, h: Handle): void {
-    const table = this.#tables.get(database);
-    if (table === undefined || this.#isClosed || !database.isFrozen) return;
-    const position = this.#reader.position(h);
-    this.#finishSpilling();
-    if (position < table.frozen.size) this.#beginSpilling(table, position, h);
-  }
-
-  get isSpilling(): boolean {
-    return this.#spilling !== 0;
-  }
-
-  #beginSpilling(table: Table, position: number, h: Handle): void {
-    const isHalf = h === this.#half;
-    if (this.#failure !== undefined || (!isHalf && (position < table.next || table.trailerAt(position) !== 0))) return;
-    this.#spilling = h;
-    this.#spillingAt = isHalf ? this.#halfAt : 0;
-    this.#spillingFrom = this.#spill.position;
-    this.#spillingTable = table;
-    this.#spillingPosition = position;
-  }
-
-  #finishSpilling(): void {
-    while (this.spillSome());
-  }
-
-  /** Spills about one chunk. Returns true while there is more. */
-  spillSome(): boolean {
-    const h = this.#spilling;
-    if (h === 0) return false;
-    try {
-      this.#spillingAt = this.#write(h, this.#spillingAt, this.#spill);
-      if (this.#spillingAt === 0) this.#endSpilling(h);
-      if (this.#spill.isFull) this.#drain();
-    } catch (thrown) {
-      this.#fail(thrown);
-    }
-    return this.#spilling !== 0;
-  }
-
-  #endSpilling(h: Handle): void {
-    const spill = this.#spill;
-    const length = spill.position - this.#spillingFrom;
-    spill.bytes(PADDING, 0, aligned(length) - length);
-    this.#spilling = 0;
-    if (h === this.#half) {
-      this.#half = 0;
-      this.#from = this.#spillingFrom;
-      this.#to = this.#from + length;
+    if (this.failure !== undefined || !table.needs(position)) return;
+    this.#keyFacts.describe(this.#reader, h, this.#facts);
+    if (this.#pins.isLarge(h)) {
+      table.pinned.set(position, { pin: this.#pins.pin(h, this.#kept), facts: this.#facts.slice() });
       return;
     }
-    must(this.#spillingTable).setTrailerAt(this.#spillingPosition, spill.position);
-    this.#trailer[0] = length;
-    this.#keyFacts.describe(this.#reader, h, this.#facts);
-    spill.bytes(this.#trailerBytes, 0, this.#trailerBytes.length);
-  }
-
-  #drain(): void {
-    for (const chunk of this.#spill.ready.splice(0)) this.#file.append(chunk);
-  }
-
-  #fail(thrown: unknown): void {
-    this.#spilling = 0;
-    this.#failure ??= new OperationalError('SNAPSHOT', `its spill file has failed: ${errorText(thrown)}`, {
-      cause: thrown,
-    });
-  }
+    let at = 0;
+    this.#trailer[0] = this.#spill.append((output) => (at = this.#write(h, at, output)) !== 0);
+    table.setTrailerAt(position, this.#spill.put(this.#trailerBytes, 0, this.#trailerBytes.length));
+  };
 
   // Writing the file.
 
@@ -218,39 +157,51 @@ export class FrozenKeys {
     assert(position === table.next, 'keys are written in their order');
     if (table !== this.#table) this.#table?.frozen.release();
     this.#table = table;
+    const pinned = table.pinned.size === 0 ? undefined : table.pinned.get(position);
     const trailerAt = table.trailerAt(position);
     table.pass();
-    if (trailerAt === 0) {
-      this.#half = table.frozen.at(position);
-      this.#halfAt = 0;
-      this.#keyFacts.describe(this.#reader, this.#half, this.#facts);
-    } else {
-      this.#read(this.#trailerBytes, trailerAt);
-      this.#from = trailerAt - aligned(this.#trailer[0]!);
-      this.#to = this.#from + this.#trailer[0]!;
+    const h = pinned === undefined && trailerAt === 0 ? table.frozen.at(position) : 0;
+    if (h !== 0) this.#keyFacts.describe(this.#reader, h, this.#facts);
+    else if (pinned === undefined) this.#findSpilled(trailerAt);
+    this.#keyFacts.note(table.frozen.number, position, pinned?.facts ?? this.#facts);
+    if (h !== 0 && !this.#pins.isLarge(h)) {
+      for (let at = this.#write(h, 0, output); at !== 0;) at = this.#write(h, at, output);
+      return false;
     }
-    this.#keyFacts.note(table.frozen.number, position, this.#facts);
+    this.#pin = h === 0 ? pinned?.pin : this.#pins.pin(h, this.#kept);
     return this.#more(output);
+  }
+
+  #findSpilled(trailerAt: number): void {
+    this.#spill.read(this.#trailerBytes, trailerAt);
+    this.#from = trailerAt - aligned(this.#trailer[0]!);
+    this.#to = this.#from + this.#trailer[0]!;
   }
 
   #more(output: RdbOutput): boolean {
     this.#check();
-    if (this.#half !== 0) {
-      this.#halfAt = this.#write(this.#half, this.#halfAt, output);
-      if (this.#halfAt === 0) this.#half = 0;
-      return this.#half !== 0;
-    }
+    return this.#pin === undefined ? this.#copySpilled(output) : this.#writePinned(this.#pin, output);
+  }
+
+  #copySpilled(output: RdbOutput): boolean {
     const length = Math.min(COPY_BYTES, this.#to - this.#from);
-    this.#read(this.#copy.subarray(0, length), this.#from);
+    this.#spill.read(this.#copy.subarray(0, length), this.#from);
     output.bytes(this.#copy, 0, length);
     this.#from += length;
     return this.#from < this.#to;
   }
 
+  #writePinned(pin: Pin, output: RdbOutput): boolean {
+    this.#at = pin.read((h) => this.#write(h, this.#at, output));
+    if (this.#at !== 0) return true;
+    pin.release();
+    this.#pin = undefined;
+    return false;
+  }
+
   #check(): void {
     assert(!this.#isClosed, 'keys are written before they are released');
-    this.#finishSpilling();
-    if (this.#failure !== undefined) throw this.#failure;
+    this.#spill.check();
   }
 
   /** Writes the key from `at` on, as TypeValues.write does its value. */
@@ -259,18 +210,5 @@ export class FrozenKeys {
     const values = reader.values(reader.type(h));
     if (at === 0) putKeyHead(reader, output, values.rdbType(h), h);
     return values.write(h, at, output);
-  }
-
-  #read(target: Uint8Array, from: number): void {
-    try {
-      if (from + target.length > this.#spill.written) {
-        this.#spill.endChunk();
-        this.#drain();
-      }
-      this.#file.read(target, from);
-    } catch (thrown) {
-      this.#fail(thrown);
-      this.#check();
-    }
   }
 }

@@ -67,6 +67,7 @@ test('under every write of the command table', () => {
       // The first machine never writes one, so its replies are the reference.
       afterStep: ([, second]) => {
         if (second === undefined) return;
+        second.keyspace.pins.bytesMin = random.pick([0, 200, 65_536]);
         running ??= new Comparison(second, random.pick([200, 1000, 65_536]));
         if (!random.chance(0.5) || !running.step(`seed ${seed}`)) return;
         running = undefined;
@@ -135,16 +136,10 @@ test('with large values of every type that change, move and go while they are ha
     const log = filled(random);
     const comparison = new Comparison(log.machine);
     const { keyspace } = log.machine;
-    const frozen = comparison.writer.frozen!;
     for (let i = 0; !comparison.step(`seed ${seed}`); i++) {
       const [key, { change }] = random.pick(Object.entries(LARGE));
       const db = random.below(2);
       const small = key + random.below(300);
-      const h = keyspace.database(db).find(Buffer.from(key), 0, key.length);
-      if (h !== 0 && random.chance(0.1)) {
-        frozen.spillAhead(keyspace.database(db), h);
-        for (let steps = random.below(8); steps > 0; steps--) frozen.spillSome();
-      }
       if (random.chance(0.3)) log.run(db, change(key, i));
       log.run(
         db,
@@ -166,19 +161,22 @@ test('with large values of every type that change, move and go while they are ha
   }
 });
 
-test.each(Object.entries(LARGE))('a half-written %s is finished from the spill file', (key, { make, change }) => {
-  const log = new LogModel(new Prng(1));
-  for (const words of make(key)) log.run(0, words);
-  const comparison = new Comparison(log.machine);
-  comparison.step();
-  comparison.step();
-  log.run(0, change(key, 1));
-  log.run(0, ['DEL', key]);
-  const { spilledBytes } = comparison.writer.frozen!;
-  comparison.finish();
-  expect(spilledBytes).toBeGreaterThan(0);
-  expect(spilledBytes).toBeLessThan(comparison.writer.bytes - 50_000);
-});
+test.each(Object.entries(LARGE))(
+  'a half-written %s is finished as it was, with a copy of its changed blocks only',
+  (key, { make, change }) => {
+    const log = new LogModel(new Prng(1));
+    for (const words of make(key)) log.run(0, words);
+    const comparison = new Comparison(log.machine);
+    comparison.step();
+    comparison.step();
+    log.run(0, change(key, 1));
+    log.run(0, ['DEL', key]);
+    const { spilledBytes } = comparison.writer.frozen!;
+    comparison.finish();
+    expect(spilledBytes).toBeGreaterThan(0);
+    expect(spilledBytes).toBeLessThan(50_000);
+  },
+);
 
 describe('flushed keys', () => {
   test('are not copied, count as freed for maxmemory, and are freed after the snapshot', () => {
@@ -210,8 +208,9 @@ describe('flushed keys', () => {
 test('a spill file that fails ends the snapshot, and no command notices', () => {
   const [log, twin] = [filled(new Prng(1)), filled(new Prng(1))];
   const comparison = new Comparison(log.machine);
-  comparison.spill.lengthMax = 100_000;
-  for (const one of [log, twin]) for (const [key, { change }] of Object.entries(LARGE)) one.run(0, change(key, 1));
+  comparison.spill.lengthMax = 0;
+  for (const one of [log, twin])
+    for (let i = 0; i < 10; i++) for (const [key, { change }] of Object.entries(LARGE)) one.run(0, change(key, i));
   expect(log.digests).toEqual(twin.digests);
   expect(() => comparison.finish()).toThrow('its spill file has failed: no space left on device');
 });

@@ -20,8 +20,6 @@ export class ModelNode {
   isDown = false;
   isShortOfMemory = false;
   spillBytesMax = Infinity;
-  /** Steps in which entries have waited for large values. */
-  stepsAhead = 0;
   /** Called before each request is answered. */
   onRequest: (request: ChunkRequest) => void = () => undefined;
 
@@ -42,8 +40,6 @@ export class ModelNode {
   }
 
   #apply(entry: Uint8Array): void {
-    this.writer.beginEntry(entry);
-    while (this.writer.copiesAhead()) this.stepsAhead++;
     this.machine.apply(entry, entryIndex(entry), entryTerm(entry), entryTimeMs(entry), NO_CLIENTS);
     this.writer.endEntry();
   }

@@ -6,7 +6,6 @@ import { MiB } from '../../../src/base/limits.ts';
 import { SAVE_ERROR_AFTER_MS } from '../../../src/server/snapshots.ts';
 import { LATE_MS } from '../../../src/snapshots/checkpoints.ts';
 import { PULLER_SILENT_MS } from '../../../src/snapshots/live/writer.ts';
-import { FrozenKeys } from '../../../src/store/rdb/frozen-keys.ts';
 import { freshSeed } from '../../lib/seeds.ts';
 import { type Started, withPut, World } from '../snapshotter-world.ts';
 import { type ModelNode, nodesOf } from './model-nodes.ts';
@@ -116,36 +115,18 @@ test('the archive goes on while the snapshot of the start is read; a damaged one
   await world.stop(started);
 });
 
-test('keys that change meanwhile are in it as they were, and a large one is copied before its entry', async () => {
+test('keys that change meanwhile are in it as they were, and of a large one only what has changed is copied', async () => {
   const { world, n2 } = cluster();
   world.log.run(0, ['ZADD', 'board', ...Array.from({ length: 30_000 }, (_, i) => [i, `member ${i}`]).flat()]);
+  let spilledBytes = 0;
   midway(n2, () => {
     overwrite(world);
-    expect(n2.stepsAhead).toBe(0);
+    spilledBytes = n2.spills[0]!.length;
     world.log.run(0, ['ZINCRBY', 'board', 5, 'member 7']);
   });
   const started = world.start();
   await save(world, started);
-  expect(n2.stepsAhead).toBeGreaterThan(5);
-  expect(n2.spills.map(({ isClosed, length }) => [isClosed, length > MiB])).toEqual([[true, true]]);
-  await world.stop(started);
-});
-
-test('a node goes on answering while it spills for half a minute', async () => {
-  const { world, n2 } = cluster();
-  const askedMs: number[] = [];
-  n2.onRequest = ({ part }) => void (part === 'data' && askedMs.push(world.clock.monotonicMs()));
-  const isSpilling = vi
-    .spyOn(FrozenKeys.prototype, 'isSpilling', 'get')
-    .mockImplementation(() => world.clock.monotonicMs() < (askedMs[0] ?? Infinity) + 30_000);
-  onTestFinished(() => isSpilling.mockRestore());
-  // The model applies an entry in one go, and would wait for that spill for ever.
-  vi.spyOn(n2.writer, 'copiesAhead').mockReturnValue(false);
-  const started = world.start();
-  await save(world, started);
-  expect(askedMs.at(-1)! - askedMs[0]!).toBeGreaterThanOrEqual(30_000);
-  expect(Math.max(...askedMs.slice(1).map((ms, i) => ms - askedMs[i]!))).toBeLessThan(10_000);
-  expect(attempts(world)).toEqual([0, 1, 0]);
+  expect(n2.spills.map(({ isClosed, length }) => [isClosed, length - spilledBytes < 100_000])).toEqual([[true, true]]);
   await world.stop(started);
 });
 

@@ -53,9 +53,10 @@ function digestOf(value: Uint8Array): Lanes {
 
 const blockKind = (memory: Memory): ValueKind => ({
   rootBytes: (LENGTH + 1) * 4,
-  digestElements(words, root, sum) {
+  *digestElements(words, root, sum) {
     const { low, high } = digestOf(blockOf(memory, words, root));
     sum.seed(sum.low + low, sum.high + high);
+    yield words[root + LENGTH]!;
   },
   copy: (sourceWords, source, words, root) => attach(memory, words, root, blockOf(memory, sourceWords, source)),
   freeSome(words, root, budget) {

@@ -38,6 +38,7 @@ const BLOCK = 7;
 const ROW_FIELDS = 8;
 const ROW_BYTES = ROW_FIELDS * 8;
 
+const NO_BYTES = new Uint8Array(0);
 const SEED_LOW = 0x5bd1e995;
 const SEED_HIGH = 0xc6a4a793;
 const TWO_16 = 0x1_0000;
@@ -62,6 +63,7 @@ export class Chain {
   readonly #step = new Murmur64();
   #words: Uint32Array;
   #root = 0;
+  #tableBlock = 0;
   #table: Float64Array;
   #tableAt = 0;
   /** Bits of the sub-filter that was located last, and the index of their first word. */
@@ -79,7 +81,7 @@ export class Chain {
     this.#words = words;
     this.#root = root;
     this.probes = 0;
-    this.#setTable(words[root + ROOT_TABLE]!);
+    this.#locateTable(this.#memory.old(words[root + ROOT_TABLE]!));
     return this;
   }
 
@@ -125,12 +127,9 @@ export class Chain {
     };
   }
 
-  bitsOf(i: number): ByteSpan {
-    const block = this.#field(i, BLOCK);
-    const length = this.#field(i, BYTES);
-    if (length > BIG_BYTES) return { bytes: this.#memory.bigBytes[block]!, start: 0, end: length };
-    const start = (block & UNIT_MASK) << 3;
-    return { bytes: this.#memory.bytes[block >>> SEGMENT_SHIFT]!, start, end: start + length };
+  /** Returns bytes [from, to) of a sub-filter's bits. Of a pinned filter, ask for few at a time. */
+  bitsOf(i: number, from = 0, to = this.#field(i, BYTES)): ByteSpan {
+    return this.#memory.oldRange(this.#field(i, BLOCK), from, to, { bytes: NO_BYTES, start: 0, end: 0 });
   }
 
   /** Finds a byte in the bits of all sub-filters, taken as one sequence. Returns undefined outside it. */
@@ -179,6 +178,7 @@ export class Chain {
   addLast(): void {
     const i = this.length - 1;
     this.#probe(i, true);
+    this.#memory.keep(this.#tableBlock);
     this.#digestRow(i, -1);
     this.#table[this.#tableAt + i * ROW_FIELDS + ITEMS]!++;
     this.#digestRow(i, 1);
@@ -188,6 +188,7 @@ export class Chain {
   overwrite(i: number, offset: number, { bytes, start, end }: ByteSpan): void {
     const [from, to] = [offset >>> 2, (offset + end - start + 3) >>> 2];
     const target = this.bitsOf(i);
+    this.#memory.keep(this.#field(i, BLOCK), 4 * from, 4 * to);
     this.#digestWords(i, from, to, -1);
     target.bytes.set(bytes.subarray(start, end), target.start + offset);
     this.#digestWords(i, from, to, 1);
@@ -228,15 +229,16 @@ export class Chain {
     return bytes;
   }
 
-  /** Computes the digest from scratch and adds it to `sum`. The root's own stays as it is. */
-  digestAnew(sum: Lanes): void {
+  /**
+   * Computes the digest of bytes [from, to) of a sub-filter's bits from scratch, from 0 on with its row, and adds it to
+   * `sum`. `from` is the beginning of a word. The root's own digest stays as it is.
+   */
+  digestAnew(i: number, from: number, to: number, sum: Lanes): void {
     const digest = this.#words.subarray(this.#root + ROOT_DIGEST_LOW, this.#root + ROOT_DIGEST_HIGH + 1);
     const kept = digest.slice();
     digest.fill(0);
-    for (let i = 0; i < this.length; i++) {
-      this.#digestRow(i, 1);
-      this.#digestWords(i, 0, this.#wordsOf(i).length, 1);
-    }
+    if (from === 0) this.#digestRow(i, 1);
+    this.#digestWords(i, from >>> 2, (to + 3) >>> 2, 1);
     sum.seed(sum.low + digest[0]!, sum.high + digest[1]!);
     digest.set(kept);
   }
@@ -258,6 +260,7 @@ export class Chain {
       if (changed !== word) {
         wereSet = false;
         if (sets) {
+          this.#memory.keep(this.#field(i, BLOCK), 4 * position, 4 * position + 4);
           words[this.#bitsAt + position] = changed;
           this.#digestWord(i, position, word, -1);
           this.#digestWord(i, position, changed, 1);
@@ -274,8 +277,8 @@ export class Chain {
     return this.#table[this.#tableAt + i * ROW_FIELDS + field]!;
   }
 
-  #setTable(block: number): void {
-    this.#words[this.#root + ROOT_TABLE] = block;
+  #locateTable(block: number): void {
+    this.#tableBlock = block;
     this.#table = this.#memory.doubles[block >>> SEGMENT_SHIFT]!;
     this.#tableAt = block & UNIT_MASK;
   }
@@ -284,7 +287,7 @@ export class Chain {
   #moveTable(rows: number): void {
     const before = this.#words[this.#root + ROOT_TABLE]!;
     const kept = this.#table.subarray(this.#tableAt, this.#tableAt + this.length * ROW_FIELDS);
-    this.#setTable(this.#memory.allocate(rows * ROW_BYTES));
+    this.#locateTable((this.#words[this.#root + ROOT_TABLE] = this.#memory.allocate(rows * ROW_BYTES)));
     this.#table.set(kept, this.#tableAt);
     if (before !== 0) this.#memory.free(before);
   }
@@ -303,7 +306,7 @@ export class Chain {
 
   #digestRow(i: number, sign: 1 | -1): void {
     const lanes = this.#lanes;
-    const table = this.#memory.words[this.#words[this.#root + ROOT_TABLE]! >>> SEGMENT_SHIFT]!;
+    const table = this.#memory.words[this.#tableBlock >>> SEGMENT_SHIFT]!;
     lanes.seed(this.options, this.expansion);
     lanes.bytes(table, (this.#tableAt + i * ROW_FIELDS) * 2, BLOCK * 8);
     lanes.close(i);
@@ -311,8 +314,9 @@ export class Chain {
   }
 
   #digestWords(i: number, from: number, to: number, sign: 1 | -1): void {
-    const words = this.#wordsOf(i);
-    for (let position = from; position < to; position++) this.#digestWord(i, position, words[position]! | 0, sign);
+    const { bytes, start } = this.bitsOf(i, 4 * from, 4 * to);
+    const words = new Uint32Array(bytes.buffer, bytes.byteOffset + start, to - from);
+    for (let at = 0; at < words.length; at++) this.#digestWord(i, from + at, words[at]! | 0, sign);
   }
 
   #digestWord(i: number, position: number, word: number, sign: 1 | -1): void {

@@ -4,7 +4,7 @@ import type { Database } from '../../../store/keyspace/database.ts';
 import type { KeyspaceContext } from '../../../store/keyspace/keyspace-context.ts';
 import type { Records } from '../../../store/keyspace/record.ts';
 import { type ByteSpan, Encoding, encodingName, type Handle, ValueType } from '../../../store/keyspace/types.ts';
-import { EVACUATE_FROM_START, type ValueKind } from '../../../store/keyspace/value-kinds.ts';
+import { DIGEST_BATCH_BYTES, EVACUATE_FROM_START, type ValueKind } from '../../../store/keyspace/value-kinds.ts';
 import type { TypeValues, ValueDigest, ValueOutput } from '../../../store/keyspace/value-type.ts';
 import type { Memory } from '../../../store/memory/allocator.ts';
 import { RdbType } from '../../../store/rdb/format.ts';
@@ -20,7 +20,13 @@ function chainKind(memory: Memory): ValueKind {
   const [chain, source] = [new Chain(memory), new Chain(memory)];
   return {
     rootBytes: ROOT_BYTES,
-    digestElements: (words, root, sum) => chain.open(words, root).digestAnew(sum),
+    *digestElements(words, root, sum) {
+      for (let i = 0; i < chain.open(words, root).length; i++)
+        for (let from = 0, { bytes } = chain.subFilter(i); from < bytes; from += DIGEST_BATCH_BYTES) {
+          chain.open(words, root).digestAnew(i, from, Math.min(bytes, from + DIGEST_BATCH_BYTES), sum);
+          yield DIGEST_BATCH_BYTES;
+        }
+    },
     copy: (sourceWords, sourceRoot, words, root) =>
       chain.open(words, root).copyFrom(source.open(sourceWords, sourceRoot)),
     freeSome(words, root, budget) {
@@ -80,10 +86,10 @@ export class BloomFilters implements TypeValues {
   *parts(h: Handle, partBytes: number): Iterable<readonly [cursor: number, chunk: Uint8Array]> {
     let cursor = 1;
     yield [cursor, headerOf(this.open(h).shape)];
-    for (const { bytes, start, end } of this.elements(h))
-      for (let at = start; at < end; at += partBytes) {
-        const chunk = bytes.slice(at, Math.min(end, at + partBytes));
-        yield [(cursor += chunk.length), chunk];
+    for (let i = 0; i < this.count(h); i++)
+      for (let at = 0, { bytes: length } = this.open(h).subFilter(i); at < length; at += partBytes) {
+        const { bytes, start, end } = this.open(h).bitsOf(i, at, Math.min(length, at + partBytes));
+        yield [(cursor += end - start), bytes.slice(start, end)];
       }
   }
 

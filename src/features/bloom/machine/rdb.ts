@@ -13,7 +13,7 @@ import { StringSpan } from '../../../base/string-span.ts';
 import type { Database } from '../../../store/keyspace/database.ts';
 import type { ByteSpan, Handle } from '../../../store/keyspace/types.ts';
 import { ValueError, type ValueInput, type ValueOutput, type ValueReader } from '../../../store/keyspace/value-type.ts';
-import { ModuleItem } from '../../../store/rdb/format.ts';
+import { COPY_BYTES, ModuleItem } from '../../../store/rdb/format.ts';
 import type { Chain } from './chain.ts';
 import { isValidHead, isValidSubFilter, sizeOf, type SubFilter, sumOf } from './shape.ts';
 
@@ -48,9 +48,10 @@ export function writeFilter(chain: Chain, at: number, output: ValueOutput): numb
     if (before > at && output.isFull) return before;
     const subFilter = chain.subFilter(i);
     if (offset === 0) putSubFilterHead(output, subFilter);
-    const { bytes, start, end } = chain.bitsOf(i);
-    const reached = output.stringFrom(offset, bytes, start, end);
-    if (reached !== 0) return before + reached;
+    const reached = Math.min(subFilter.bytes, offset + COPY_BYTES);
+    const { bytes, start, end } = chain.bitsOf(i, offset, reached);
+    output.bytes(bytes, start, end);
+    if (reached < subFilter.bytes) return before + reached;
     putUnsigned(output, subFilter.items);
     before += subFilter.bytes;
   }
@@ -66,6 +67,7 @@ function putSubFilterHead(output: ValueOutput, subFilter: SubFilter): void {
   putUnsigned(output, subFilter.bytes * 8);
   putUnsigned(output, subFilter.bitsLog2);
   output.length(ModuleItem.string);
+  output.length(subFilter.bytes);
 }
 
 function expectItem(input: ValueInput, kind: number): void {

@@ -2,15 +2,17 @@
 // both to a staged database, and installs the keys when the slots are closed.
 //
 // What must hold:
-// - After all commands so far, the receiver's staged database has exactly the keys in `#staged`, as they are here.
+// - After all commands so far, also those that are yet to be cut, the receiver's staged database has exactly the keys in `#staged`, as they are here.
 // - A value is cut at most twice while its slot is open, so a key that is replaced all the time cannot hold up a move.
+import type { OpenSpill } from '../../../../base/interfaces/spill-file.ts';
 import { MiB } from '../../../../base/limits.ts';
 import type { ChangedKey } from '../../../../commands/effects/changed-keys.ts';
 import { Audience, type Effects } from '../../../../commands/effects/effects.ts';
-import { PARTS_SINCE } from '../../../../commands/parts/part.ts';
+import { PARTS_SINCE, PAUSE } from '../../../../commands/parts/part.ts';
 import { commandFrame } from '../../../../resp/frame.ts';
 import type { EffectListener } from '../../../../server/effects/effect-stream.ts';
-import { cutMs, wholeKeyCommands } from '../../../../server/replicas/whole-keys.ts';
+import { KeyInParts } from '../../../../server/replicas/key-in-parts.ts';
+import { cutMs, goesInParts, wholeKeyCommands } from '../../../../server/replicas/whole-keys.ts';
 import type { Keyspace } from '../../../../store/keyspace/keyspace.ts';
 
 /** Most bytes of effects that wait for the receiver. A key whose effect has no room is cut again. */
@@ -26,6 +28,7 @@ export interface LargeKeysOwner {
   /** Takes a key that the receiver no longer has. */
   dropped(name: string): void;
   failed(thrown: unknown): void;
+  readonly openSpill: OpenSpill | undefined;
 }
 
 export class LargeKeys implements EffectListener {
@@ -41,10 +44,12 @@ export class LargeKeys implements EffectListener {
   readonly #chosen = new Set<string>();
   #chosenBytes = 0;
   /** Commands for the receiver, from `#next` on. */
-  #waiting: Array<Waiting | undefined> = [];
+  #waiting: Array<Waiting | KeyInParts | undefined> = [];
   #next = 0;
   #effectBytes = 0;
   #partBytes = 0;
+  /** Keys in `#waiting` that are yet to be cut. */
+  readonly #pinned = new Set<KeyInParts>();
   /** Fewest bytes that have waited since the last cut. */
   #leastBytes = Infinity;
   /** True while parts are to be sent, or if the last `take` has left fewer effects waiting than ever since. */
@@ -69,9 +74,9 @@ export class LargeKeys implements EffectListener {
     return this.#next === this.#waiting.length && this.#chosen.size === 0;
   }
 
-  /** False while enough is cut or chosen: parts take as much memory as their value. */
+  /** False while enough is cut or chosen: effects wait until their key is sent. */
   get hasRoom(): boolean {
-    return this.#partBytes + this.#chosenBytes <= this.#stepBytes;
+    return this.#pinned.size === 0 && this.#partBytes + this.#chosenBytes <= this.#stepBytes;
   }
 
   /** Longest time that the next `take` may need. */
@@ -96,19 +101,39 @@ export class LargeKeys implements EffectListener {
     this.#chosen.clear();
     this.#chosenBytes = 0;
     const frames: Uint8Array[] = [];
-    for (let bytes = 0; bytes < this.#stepBytes && this.#next < this.#waiting.length; this.#next++) {
-      const { frame, isEffect } = this.#waiting[this.#next]!;
-      this.#waiting[this.#next] = undefined;
+    const hasWork = this.#next < this.#waiting.length;
+    for (let bytes = 0; bytes < this.#stepBytes && this.#next < this.#waiting.length;) {
+      const frame = this.#nextFrame();
+      if (frame === undefined) break;
       frames.push(frame);
       bytes += frame.length;
-      if (isEffect) this.#effectBytes -= frame.length;
-      else this.#partBytes -= frame.length;
     }
     if (2 * this.#next >= this.#waiting.length) [this.#waiting, this.#next] = [this.#waiting.slice(this.#next), 0];
     const leftBytes = this.#effectBytes + this.#partBytes;
-    this.isGaining = frames.length > 0 && (this.#partBytes > 0 || leftBytes < this.#leastBytes);
-    this.#leastBytes = this.#partBytes > 0 ? Infinity : Math.min(this.#leastBytes, leftBytes);
+    const hasParts = this.#partBytes > 0 || this.#pinned.size > 0;
+    this.isGaining = hasWork && (hasParts || leftBytes < this.#leastBytes);
+    this.#leastBytes = hasParts ? Infinity : Math.min(this.#leastBytes, leftBytes);
     return Buffer.concat(frames);
+  }
+
+  /** Returns undefined if the step has done enough work without a frame, and an empty one at the end of a key. */
+  #nextFrame(): Uint8Array | undefined {
+    const waiting = this.#waiting[this.#next]!;
+    const words = waiting instanceof KeyInParts ? waiting.next() : undefined;
+    if (words !== undefined) return words === PAUSE ? undefined : commandFrame(words);
+    this.#waiting[this.#next++] = undefined;
+    if (waiting instanceof KeyInParts) {
+      this.#pinned.delete(waiting);
+      return new Uint8Array(0);
+    }
+    if (waiting.isEffect) this.#effectBytes -= waiting.frame.length;
+    else this.#partBytes -= waiting.frame.length;
+    return waiting.frame;
+  }
+
+  /** Releases the keys that are not sent yet. */
+  close(): void {
+    for (const parts of this.#pinned) parts.close();
   }
 
   #cut(name: string): void {
@@ -117,11 +142,16 @@ export class LargeKeys implements EffectListener {
     if (h === 0) return this.#owner.dropped(name);
     const partBytes = Math.ceil(this.#stepBytes / 2);
     const to = { kind: 'holdfast', machineVersion: PARTS_SINCE, id: 'move', partBytes } as const;
-    for (const words of wholeKeyCommands(this.#keyspace, { name: key, handle: h }, to)) {
-      const frame = commandFrame(words);
-      this.#waiting.push({ frame, isEffect: false });
-      this.#partBytes += frame.length;
-    }
+    if (goesInParts(this.#keyspace, h, to)) {
+      const parts = new KeyInParts(this.#keyspace, { name: key, handle: h }, to, this.#owner.openSpill);
+      this.#pinned.add(parts);
+      this.#waiting.push(parts);
+    } else
+      for (const words of wholeKeyCommands(this.#keyspace, { name: key, handle: h }, to)) {
+        const frame = commandFrame(words);
+        this.#waiting.push({ frame, isEffect: false });
+        this.#partBytes += frame.length;
+      }
     this.#staged.add(name);
     this.#cuts.set(name, (this.#cuts.get(name) ?? 0) + 1);
   }

@@ -88,7 +88,8 @@ export class MoveSource {
     const { giving } = this.#ownership;
     if (giving?.attempt !== attempt || giving.driver !== driver) return;
     const mayCut = engine.machine.version >= PARTS_SINCE && !this.#sendsWhole;
-    const copy = new SlotCopy(engine.machine, giving.slots, this.stepSize, mayCut ? this.#server.effects : undefined);
+    const effects = mayCut ? this.#server.effects : undefined;
+    const copy = new SlotCopy(engine.machine, giving.slots, this.stepSize, effects, this.#server.options.openSpill);
     let failure: Failure | undefined;
     try {
       failure = yield* this.#handOver(giving, copy);

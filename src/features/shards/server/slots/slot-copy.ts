@@ -5,6 +5,7 @@
 // What must hold: the steps up to one with `isLast` give the receiver the keys as they were when that step was cut.
 // The pass goes from the end of the order of keys to its start: a removal moves the last key into the hole, so a key
 // that exists all the time is met, and every other key is noted as changed.
+import type { OpenSpill } from '../../../../base/interfaces/spill-file.ts';
 import { BULK_BYTES_DEFAULT, KiB, MiB } from '../../../../base/limits.ts';
 import type { SlotSet } from '../../../../base/slot-set.ts';
 import { keySlot } from '../../../../commands/cluster/slots.ts';
@@ -68,7 +69,13 @@ export class SlotCopy implements KeyChanges {
   #failure: Failure | undefined;
 
   /** Without `effects` all values go whole, as a shard below machine version 7 needs them. */
-  constructor(machine: Machine, slots: SlotSet, size: StepSize, effects: EffectStream | undefined) {
+  constructor(
+    machine: Machine,
+    slots: SlotSet,
+    size: StepSize,
+    effects: EffectStream | undefined,
+    openSpill?: OpenSpill,
+  ) {
     this.#machine = machine;
     this.#keyspace = machine.keyspace;
     this.#slots = slots;
@@ -77,11 +84,12 @@ export class SlotCopy implements KeyChanges {
     const failed = (thrown: unknown): void => this.#fail(`a change was not noted: ${String(thrown)}`);
     this.#changeListener = new GuardedChanges(this, failed);
     this.#effects = effects;
-    this.#large = new LargeKeys(this.#keyspace, size.bytes, { dropped: (name) => this.#note(name), failed });
+    this.#large = new LargeKeys(this.#keyspace, size.bytes, { dropped: (name) => this.#note(name), failed, openSpill });
     this.#keyspace.listen(this.#changeListener, true);
   }
 
   end(): void {
+    this.#large.close();
     this.#keyspace.listen(this.#changeListener, false);
     if (this.#effects?.has(this.#large) === true) this.#effects.remove(this.#large);
   }

@@ -1,4 +1,4 @@
-// A real engine whose apply waits for the spill of a large value must go on answering, and must not lead that way.
+// A real engine that writes a snapshot and is slow to apply an entry must go on answering, and must not lead that way.
 import { expect, onTestFinished, test, vi } from 'vitest';
 import type { ChunkAnswer, ChunkPart } from '../../../src/base/interfaces/snapshot-chunks.ts';
 import { MiB } from '../../../src/base/limits.ts';
@@ -34,7 +34,7 @@ function pair(): { leader: ManualNode; node: ManualNode } {
     node.cell.commit = leader.cell.commit;
     node.deliver({ ...message, entries: message.entries.map((entry) => ({ ...entry, proposal: 0 })) });
   });
-  // A follower that wakes catches up for 100 ms. Time stands still here, so that would end any spill.
+  // A follower that wakes catches up for 100 ms. Time stands still here, so that would end any entry.
   vi.spyOn(node.engine, 'wakesForEntries').mockReturnValue();
   node.state('follower', 2, 1);
   leader.state('leader', 1, 1);
@@ -45,8 +45,8 @@ function pair(): { leader: ManualNode; node: ManualNode } {
   return { leader, node };
 }
 
-/** Returns a follower that has begun a snapshot, and whose open entry waits for a spill until more turns end. */
-function spilling(): ManualNode {
+/** Returns a follower that has begun a snapshot, and whose entry stays open until more turns end. */
+function applying(): ManualNode {
   ManualNode.pace = { stepBytes: 1, isOver: () => true };
   ManualNode.makeSnapshotWriter = ({ machine, clock }, host) =>
     new LiveWriter({
@@ -59,6 +59,8 @@ function spilling(): ManualNode {
     });
   onTestFinished(() => void (ManualNode.pace = ManualNode.makeSnapshotWriter = undefined));
   const { leader, node } = pair();
+  // Both nodes have the same origin here, so the first session gets the replies for the leader's client.
+  node.connect();
   const client = leader.connect();
   client.send(`SETRANGE large ${8 * MiB} x`);
   leader.commitAll();
@@ -67,31 +69,21 @@ function spilling(): ManualNode {
   const checkpointBehind = node.machine.appliedIndex;
   leader.server.snapshots.report(JSON.stringify({ name: 's', state: 'following', fault: '', checkpointBehind }));
   while (!node.machine.isAtCheckpoint) leader.commitAll();
-  client.send('APPEND large y');
+  client.send(...Array.from({ length: 50 }, () => 'APPEND large y'));
   node.clock.holdsTurns = true;
   leader.commitAll();
   expect(node.machine.isOpen).toBe(true);
   return node;
 }
 
-test('a node tells its status while an entry waits for a spill', () => {
-  const node = spilling();
+test('a node tells its status while an entry is open', () => {
+  const node = applying();
   ask(node, 'manifest', 0);
   expect(decodeLiveStatus(answered(node) ?? new Uint8Array(0))).toMatchObject({ state: 'writing' });
 });
 
-test('each request for data gets a byte in time while an entry waits for a minute', () => {
-  const node = spilling();
-  for (let from = 0; from < 10; from++) {
-    ask(node, 'data', from);
-    node.clock.pass(6000);
-    expect(answered(node)).toHaveLength(1);
-  }
-  expect(node.machine.isOpen).toBe(true);
-});
-
 test('a read on a node that has fallen behind is not told that there is no leader', () => {
-  const node = spilling();
+  const node = applying();
   const reader = node.connect();
   node.clock.pass(6000);
   reader.send('GET a');
@@ -112,9 +104,7 @@ test('a read that waits for entries which the node lacks is not told that there 
 });
 
 test('a read on a node that has fallen behind and is elected is not told of another leader', () => {
-  const node = spilling();
-  // Both nodes have the same origin here, so the first session gets the replies for the leader's client.
-  node.connect();
+  const node = applying();
   const reader = node.connect();
   node.clock.pass(6000);
   reader.send('GET a');
@@ -126,12 +116,11 @@ test('a read on a node that has fallen behind and is elected is not told of anot
   expect(reader.take()).toBe(`-${Errors.clusterDown}\r\n`);
 });
 
-test('a node that is elected gives up its snapshot without waiting for the spill', () => {
-  const node = spilling();
+test('a node that is elected gives up its snapshot before the entry ends', () => {
+  const node = applying();
   node.state('leader', 1, 2);
   node.clock.pass(200);
   ask(node, 'manifest', 0);
   expect(() => answered(node)).toThrow('it has become the leader');
-  node.clock.oneTurn();
-  expect(node.machine.isOpen).toBe(false);
+  expect(node.machine.isOpen).toBe(true);
 });

@@ -1,0 +1,41 @@
+// Cuts a large key into the commands that create it in another cluster, one part at a time, while clients change it.
+//
+// What must hold: the commands create the key as it was when this was made. So its later changes must follow the last.
+import type { OpenSpill } from '../../base/interfaces/spill-file.ts';
+import type { Word } from '../../commands/effects/effects.ts';
+import { PAUSE } from '../../commands/parts/part.ts';
+import type { Keyspace } from '../../store/keyspace/keyspace.ts';
+import { PinnedKey } from '../../store/rdb/pinned-key.ts';
+import { type HoldfastReceiver, type NamedKey, partCommands, trailerCommands } from './whole-keys.ts';
+
+type Words = readonly Word[];
+
+export class KeyInParts {
+  readonly #pinned: PinnedKey;
+  readonly #commands: Iterator<Words, void>;
+
+  /** The key must be one that `goesInParts`. */
+  constructor(keyspace: Keyspace, { name, handle }: NamedKey, to: HoldfastReceiver, openSpill: OpenSpill | undefined) {
+    this.#pinned = new PinnedKey(keyspace, handle, openSpill);
+    this.#commands = this.#cut(keyspace, { name, handle: this.#pinned.read((h) => h) }, to);
+  }
+
+  *#cut(keyspace: Keyspace, key: NamedKey, to: HoldfastReceiver): Generator<Words, void> {
+    const install = yield* partCommands(keyspace, key, to.id, to.partBytes);
+    for (const steps = this.#pinned.check(key.handle); steps.next().done !== true;) yield PAUSE;
+    yield install;
+    yield* trailerCommands(keyspace, key.handle);
+  }
+
+  /** Works for a few milliseconds. Returns the next command, or PAUSE if there is none yet; undefined at the end. */
+  next(): Words | undefined {
+    const step = this.#pinned.read(() => this.#commands.next());
+    if (step.done !== true) return step.value;
+    this.close();
+    return undefined;
+  }
+
+  close(): void {
+    this.#pinned.close();
+  }
+}

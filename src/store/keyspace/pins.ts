@@ -1,0 +1,219 @@
+// Pins of large values. A pinned value can be read, step by step, as it was at the pin, while commands change, rename
+// or delete it. The pin has a copy of the key's record, and KeptBlocks has the blocks that have changed since.
+//
+// What must hold:
+// - While a pinned value changes, it is the memory's `keeper`. Its type calls `keep` before it writes to a block that
+//   readers use, and `old` on each handle that a reader takes out of a block.
+// - A record that is deleted, and blocks that are freed without a copy, are held until the value's last pin ends.
+// - Pins are local to the node: they change no outcome, and no `memoryUsage`.
+import { assert } from '../../base/assert.ts';
+import { KiB } from '../../base/limits.ts';
+import type { Memory } from '../memory/allocator.ts';
+import { type BlockFile, KeptBlocks } from '../memory/kept-blocks.ts';
+import type { BlockId, BlockKeeper } from '../memory/pin-hooks.ts';
+import { SEGMENT_SHIFT, UNIT_MASK } from '../memory/segments.ts';
+import type { Records } from './record.ts';
+import type { Handle } from './types.ts';
+
+/** Memory from which a value is pinned. A smaller one is copied whole, in about a quarter of a millisecond. */
+const PINNED_BYTES_MIN = 64 * KiB;
+/** Bytes of freed blocks that one change copies, as a multiple of that. It holds further ones, which takes no time. */
+const COPIED_FACTOR = 16;
+const BATCH_BLOCKS = 1024;
+
+export interface Pin {
+  /** Runs one step of the reader, between two commands. See `KeptBlocks.read`. */
+  read<Result>(step: (h: Handle) => Result): Result;
+  /** May free memory, so it must not run during a change or a step. */
+  release(): void;
+}
+
+/** Blocks that wait to be freed. */
+interface Batch {
+  readonly blocks: Uint32Array;
+  count: number;
+}
+
+class PinnedValue implements BlockKeeper {
+  readonly readers: KeptBlocks[] = [];
+  readonly heldRecords: Handle[] = [];
+  readonly heldBlocks: Batch[] = [];
+  /** Bytes of freed blocks that the present change may still copy. */
+  budget = 0;
+  /** Present record of the key. */
+  record: Handle;
+  readonly #byRecord: Map<Handle, PinnedValue>;
+
+  constructor(record: Handle, byRecord: Map<Handle, PinnedValue>) {
+    this.record = record;
+    this.#byRecord = byRecord.set(record, this);
+  }
+
+  /** Follows the key to another record; 0: the key no longer has this value. */
+  moveTo(record: Handle): void {
+    this.#byRecord.delete(this.record);
+    this.record = record;
+    if (record !== 0) this.#byRecord.set(record, this);
+  }
+
+  born(id: BlockId): void {
+    for (const reader of this.readers) reader.born(id);
+  }
+
+  keep(id: BlockId, from: number, to: number): void {
+    for (const reader of this.readers) reader.keep(id, from, to);
+  }
+
+  holds(id: BlockId): boolean {
+    // Each pin has a copy of the record.
+    if (id === this.record) {
+      this.moveTo(0);
+      return false;
+    }
+    let bytes = 0;
+    for (const reader of this.readers) bytes += reader.missingBytes(id);
+    if (bytes === 0) return false;
+    if (bytes <= this.budget) {
+      this.budget -= bytes;
+      this.keep(id, 0, Infinity);
+      return false;
+    }
+    let batch = this.heldBlocks.at(-1);
+    if (batch === undefined || batch.count === BATCH_BLOCKS)
+      this.heldBlocks.push((batch = { blocks: new Uint32Array(BATCH_BLOCKS), count: 0 }));
+    batch.blocks[batch.count++] = id;
+    return true;
+  }
+}
+
+export interface PinsOwner {
+  /** Frees a record and its value, perhaps bit by bit. */
+  discardRecord(h: Handle): void;
+  /** Is called before blocks are added to those that `freeReleased` frees. */
+  willDiscard(): void;
+}
+
+export class Pins {
+  /** Memory from which readers pin a value. Lower in the simulation, which has few data. */
+  bytesMin = PINNED_BYTES_MIN;
+  /** Number of pinned values, with deleted ones. */
+  count = 0;
+  /** Memory of the records that are held, with their values. */
+  heldBytes = 0;
+  readonly #memory: Memory;
+  readonly #records: Records;
+  readonly #owner: PinsOwner;
+  readonly #byRecord = new Map<Handle, PinnedValue>();
+  /** Value whose change began last, if it is pinned. */
+  #changed: PinnedValue | undefined;
+  /** Blocks that were held for pins which have ended. */
+  #released: Batch[] = [];
+  #isAbandoned = false;
+
+  constructor(records: Records, owner: PinsOwner) {
+    this.#memory = records.memory;
+    this.#records = records;
+    this.#owner = owner;
+  }
+
+  isLarge(h: Handle): boolean {
+    return this.#records.memoryUsage(h) >= this.bytesMin;
+  }
+
+  /** Returns room for old blocks. Values may share it if none of them has changed between the first pin and its own. */
+  keptIn(file: BlockFile): KeptBlocks {
+    return new KeptBlocks(this.#memory, file);
+  }
+
+  /** Pins a key as it is now. It may be about to change, but must not be in the middle of a change. */
+  pin(h: Handle, kept: KeptBlocks): Pin {
+    const memory = this.#memory;
+    const value = this.#byRecord.get(h) ?? new PinnedValue(h, this.#byRecord);
+    if (value.readers.push(kept) === 1) this.count++;
+    const [bytes, start] = [memory.bytes[h >>> SEGMENT_SHIFT]!, (h & UNIT_MASK) << 3];
+    const record = bytes.slice(start, start + memory.usableBytes(h));
+    let isReleased = false;
+    return {
+      read: (step) => {
+        assert(!isReleased && !this.#isAbandoned, 'a value is read while it is pinned');
+        return kept.read(record, step);
+      },
+      release: () => {
+        if (isReleased) return;
+        isReleased = true;
+        value.readers.splice(value.readers.indexOf(kept), 1);
+        if (value.readers.length === 0 && !this.#isAbandoned) this.#end(value);
+      },
+    };
+  }
+
+  #end(value: PinnedValue): void {
+    value.moveTo(0);
+    this.count--;
+    if (this.#changed === value) this.#changed = this.#memory.keeper = undefined;
+    for (const h of value.heldRecords) {
+      this.heldBytes -= this.#records.memoryUsage(h);
+      this.#owner.discardRecord(h);
+    }
+    this.#owner.willDiscard();
+    for (const batch of value.heldBlocks) this.#released.push(batch);
+  }
+
+  /** Ends all pins without freeing anything, since the whole memory is given back. */
+  abandon(): void {
+    this.#isAbandoned = true;
+    this.reset();
+  }
+
+  /** Forgets the blocks that wait to be freed, since the memory is reset. */
+  reset(): void {
+    this.#released = [];
+  }
+
+  // Calls of the key table.
+
+  /** Makes the value the memory's keeper, if it is pinned. The end of the change removes the keeper. */
+  beginChange(h: Handle): void {
+    const value = (this.#changed = this.#memory.keeper = this.#byRecord.get(h));
+    if (value !== undefined) value.budget = COPIED_FACTOR * this.bytesMin;
+  }
+
+  /** Reports that a value has moved to another record. */
+  moved(h: Handle, next: Handle): void {
+    if (this.count > 0) this.#byRecord.get(h)?.moveTo(next);
+  }
+
+  /** Reports a record without a key, from which hang blocks that the last change has cut out of its value. */
+  holdsCut(h: Handle): boolean {
+    return this.#hold(this.#changed, h);
+  }
+
+  /** Reports a removed key that is about to be freed. Like `holdsCut`, returns true if it must not be. */
+  holdsRemoved(h: Handle): boolean {
+    const value = this.count === 0 ? undefined : this.#byRecord.get(h);
+    value?.moveTo(0);
+    return this.#hold(value, h);
+  }
+
+  #hold(value: PinnedValue | undefined, h: Handle): boolean {
+    if (value === undefined) return false;
+    value.heldRecords.push(h);
+    this.heldBytes += this.#records.memoryUsage(h);
+    return true;
+  }
+
+  get hasReleased(): boolean {
+    return this.#released.length > 0;
+  }
+
+  /** Frees up to `budget` blocks that are no longer held. Returns the budget left. */
+  freeReleased(budget: number): number {
+    let left = budget;
+    for (; left > 0 && this.hasReleased; left--) {
+      const batch = this.#released.at(-1)!;
+      this.#memory.freeHeld(batch.blocks[--batch.count]!);
+      if (batch.count === 0) this.#released.pop();
+    }
+    return left;
+  }
+}

@@ -1,0 +1,178 @@
+// Blocks of pinned values as they were at one moment: copy before write. The copies lie in a file. A block of a slab
+// is copied whole, and a longer one page by page.
+//
+// What must hold: those bytes of a pinned value that are not kept here are in memory, as they were at that moment.
+import { KiB, MiB } from '../../base/limits.ts';
+import { type Memory, SLAB_BLOCK_BYTES_MAX } from './allocator.ts';
+import { BlockPlaces } from './block-places.ts';
+import { CopySegment } from './copy-segment.ts';
+import { type BlockBytes, type BlockId, isBigId, type PastBlocks } from './pin-hooks.ts';
+import { type Handle, PAGE_BYTES, UNIT_BYTES } from './segments.ts';
+
+/** Unit of the places in a BlockFile, so that 32 bits reach 64 GiB. */
+export const PLACE_BYTES = 16;
+
+export interface BlockFile {
+  /** Appends bytes, and returns their place. Never throws: a failure shows in `read`. */
+  put(bytes: Uint8Array, start: number, end: number): number;
+  read(target: Uint8Array, from: number): void;
+}
+
+/** Places in the table: a block that was allocated after the moment, one that is kept by page, and the file's first. */
+const BORN = 1;
+const PAGED = 2;
+const IN_FILE = 3;
+export const PLACES_MAX = 0xffff_ffff - IN_FILE;
+
+const STEP_BYTES_MAX = 2 * MiB;
+/** Most bytes that are read from the file at once, for pages that lie behind each other in it. */
+const READ_BYTES_MAX = 256 * KiB;
+
+interface Paged {
+  readonly bytes: number;
+  /** Place of each page; 0: it is unchanged. */
+  readonly places: Uint32Array;
+  unchanged: number;
+}
+
+export class KeptBlocks implements PastBlocks {
+  readonly #memory: Memory;
+  readonly #file: BlockFile;
+  readonly #places = new BlockPlaces();
+  readonly #paged = new Map<BlockId, Paged>();
+  readonly #copies: CopySegment;
+  /** Copies of the present step, by the handles of their blocks. */
+  readonly #loaded = new Map<Handle, Handle>();
+  readonly #span: BlockBytes = { bytes: new Uint8Array(0), start: 0, end: 0 };
+
+  constructor(memory: Memory, file: BlockFile) {
+    this.#memory = memory;
+    this.#file = file;
+    this.#copies = new CopySegment(memory.segments);
+  }
+
+  // Changes.
+
+  born(id: BlockId): void {
+    if (this.#places.find(id) === 0) this.#places.add(id, BORN, 0);
+  }
+
+  /** Copies at least bytes [from, to) of the block, unless it has them. */
+  keep(id: BlockId, from: number, to: number): void {
+    const place = this.#places.find(id);
+    if (place === PAGED) return this.#keepPages(id, this.#paged.get(id)!, from, to);
+    if (place !== 0) return;
+    const bytes = this.#memory.bytesOf(id);
+    if (bytes <= SLAB_BLOCK_BYTES_MAX) return this.#places.add(id, this.#put(id, 0, bytes), bytes);
+    const pages = Math.ceil(bytes / PAGE_BYTES);
+    const paged = { bytes, places: new Uint32Array(pages), unchanged: pages };
+    this.#places.add(id, PAGED, 0);
+    this.#paged.set(id, paged);
+    this.#keepPages(id, paged, from, to);
+  }
+
+  /** Returns how many bytes a `keep` of the whole block would copy. */
+  missingBytes(id: BlockId): number {
+    const place = this.#places.find(id);
+    if (place === PAGED) return this.#paged.get(id)!.unchanged * PAGE_BYTES;
+    return place === 0 ? this.#memory.bytesOf(id) : 0;
+  }
+
+  #keepPages(id: BlockId, paged: Paged, from: number, to: number): void {
+    const end = Math.min(to, paged.bytes);
+    for (let page = Math.floor(from / PAGE_BYTES); paged.unchanged > 0 && page * PAGE_BYTES < end; page++) {
+      if (paged.places[page] !== 0) continue;
+      paged.places[page] = this.#put(id, page * PAGE_BYTES, Math.min(paged.bytes, (page + 1) * PAGE_BYTES));
+      paged.unchanged--;
+    }
+  }
+
+  #put(id: BlockId, from: number, to: number): number {
+    const { bytes, start, end } = this.#memory.presentRange(id, from, to, this.#span);
+    return this.#file.put(bytes, start, end) + IN_FILE;
+  }
+
+  // Reading.
+
+  /**
+   * Runs one step of a reader, in which `Memory.old` gives the blocks as they were. `record` is the step's first copy,
+   * so it has the same handle in every step. No other handle of a step is valid in the next.
+   */
+  read<Result>(record: Uint8Array, step: (h: Handle) => Result): Result {
+    const copies = this.#copies;
+    return copies.use(() => {
+      const h = copies.allocate(record.length);
+      copies.bytes.set(record, h * UNIT_BYTES);
+      this.#memory.past = this;
+      try {
+        return step(h);
+      } finally {
+        this.#memory.past = undefined;
+        this.#loaded.clear();
+      }
+    });
+  }
+
+  get isFull(): boolean {
+    return this.#copies.usedBytes > STEP_BYTES_MAX;
+  }
+
+  old(h: Handle): Handle {
+    // Handles of segment 0 are copies already, or none.
+    if (isBigId(h)) return h;
+    const place = this.#find(h);
+    if (place === 0) return h;
+    let copy = this.#loaded.get(h);
+    if (copy === undefined) {
+      const paged = this.#paged.get(h);
+      copy = paged === undefined ? this.#load(place, this.#places.length) : this.#loadPages(h, paged, 0, paged.bytes);
+      this.#loaded.set(h, copy);
+    }
+    return copy;
+  }
+
+  oldRange(id: BlockId, from: number, to: number, span: BlockBytes): boolean {
+    const place = this.#find(id);
+    if (place === 0) return false;
+    const first = place === PAGED ? from - (from % PAGE_BYTES) : 0;
+    const copy = place === PAGED ? this.#loadPages(id, this.#paged.get(id)!, first, to) : this.old(id);
+    span.bytes = this.#copies.bytes;
+    span.start = copy * UNIT_BYTES + from - first;
+    span.end = span.start + to - from;
+    return true;
+  }
+
+  #find(id: BlockId): number {
+    const place = this.#places.find(id);
+    if (place === BORN) throw new RangeError('a pinned value has changed a block without keeping it');
+    return place;
+  }
+
+  #load(place: number, length: number): Handle {
+    const copy = this.#copies.allocate(length);
+    this.#readFile(place, copy * UNIT_BYTES, length);
+    return copy;
+  }
+
+  /** Returns a copy of bytes [from, to) of a long block. `from` is the beginning of a page. */
+  #loadPages(id: BlockId, { places }: Paged, from: number, to: number): Handle {
+    const copy = this.#copies.allocate(Math.ceil((to - from) / UNIT_BYTES) * UNIT_BYTES);
+    for (let at = from, end; at < to; at = end) {
+      const place = places[at / PAGE_BYTES]!;
+      const placeOf = (offset: number): number => (place === 0 ? 0 : place + (offset - at) / PLACE_BYTES);
+      end = at + PAGE_BYTES;
+      while (end < to && end - at < READ_BYTES_MAX && places[end / PAGE_BYTES] === placeOf(end)) end += PAGE_BYTES;
+      const [target, length] = [copy * UNIT_BYTES + at - from, Math.min(end, to) - at];
+      if (place !== 0) this.#readFile(place, target, length);
+      else {
+        const { bytes, start } = this.#memory.presentRange(id, at, at + length, this.#span);
+        this.#copies.bytes.set(bytes.subarray(start, start + length), target);
+      }
+    }
+    return copy;
+  }
+
+  #readFile(place: number, target: number, length: number): void {
+    this.#file.read(this.#copies.bytes.subarray(target, target + length), (place - IN_FILE) * PLACE_BYTES);
+  }
+}
