@@ -1,7 +1,24 @@
 // CRC-64 of Redis's RDB files: Jones's polynomial 0xad93d23594c935a9, reflected both ways, initial value 0, no final
-// xor; computed by slicing by 8 with 32-bit halves. Check value of "123456789": 0xe9c6d914c4b8d9ca. Hot: runs over
-// every byte of a snapshot. Indexes typed arrays directly; needs a little-endian host (store/memory/bytes.ts asserts
-// it).
+// xor. Check value of "123456789": 0xe9c6d914c4b8d9ca. All but short inputs are summed by slicing by 8 in WebAssembly,
+// which has 64-bit numbers. Hot: runs over every byte of a snapshot. Indexes typed arrays directly; needs a
+// little-endian host (store/memory/bytes.ts asserts it).
+import {
+  BR_IF,
+  END,
+  I32_ADD,
+  I32_CONST,
+  I32_SUB,
+  I64,
+  type Kernel,
+  kernelOf,
+  leb128,
+  LOCAL_GET,
+  LOCAL_SET,
+  LOCAL_TEE,
+  LOOP,
+  NO_RESULT,
+  WASM_PAGE_BYTES,
+} from './wasm.ts';
 
 /** Polynomial with its bits reversed, as two halves. */
 const POLYNOMIAL_LOW = 0xac4bc9b5 | 0;
@@ -38,56 +55,95 @@ function makeTable(): Int32Array {
   return table;
 }
 
+/** Most bytes for which a loop here is faster than a copy and a call into WebAssembly. */
+const SHORT_BYTES = 64;
+// The kernel's memory has the table, the CRC so far, and the next bytes.
+const CRC_AT = TABLE.byteLength;
+const INPUT_AT = CRC_AT + 64;
+/** Most bytes for one call: with the table they fit the processor's first cache. */
+const INPUT_BYTES = WASM_PAGE_BYTES / 8;
+
+const [I64_CONST, I32_AND, I64_XOR, I64_SHR_U, I32_WRAP_I64, I32_SHL] = [0x42, 0x71, 0x85, 0x88, 0xa7, 0x74];
+const i64Load = (offset: number): number[] => [0x29, 3, ...leb128(offset)];
+const i64Store = (offset: number): number[] => [0x37, 3, ...leb128(offset)];
+
+/** Returns the function that adds `count` bytes from `at` on to the CRC; `count` is a multiple of 8, and not 0. */
+function sumBody(): number[] {
+  const [at, count, crc] = [0, 1, 2];
+  const lookUp = (byte: number): number[] =>
+    [
+      [LOCAL_GET, crc, I64_CONST, 8 * byte, I64_SHR_U, I32_WRAP_I64, I32_CONST, leb128(0xff), I32_AND],
+      [I32_CONST, 3, I32_SHL, i64Load((SLICES - 1 - byte) * 256 * 8)],
+    ].flat(2);
+  // Pairs first, so that the processor need not wait for one xor after the other.
+  const xorOf = (first: number, bytes: number): number[] =>
+    bytes === 1 ? lookUp(first) : [...xorOf(first, bytes / 2), ...xorOf(first + bytes / 2, bytes / 2), I64_XOR];
+  return [
+    [1, 1, I64],
+    [I32_CONST, 0, i64Load(CRC_AT), LOCAL_SET, crc],
+    [LOOP, NO_RESULT],
+    [LOCAL_GET, crc, LOCAL_GET, at, i64Load(0), I64_XOR, LOCAL_SET, crc],
+    [xorOf(0, SLICES), LOCAL_SET, crc],
+    [LOCAL_GET, at, I32_CONST, SLICES, I32_ADD, LOCAL_SET, at],
+    [LOCAL_GET, count, I32_CONST, SLICES, I32_SUB, LOCAL_TEE, count, BR_IF, 0, END],
+    [I32_CONST, 0, LOCAL_GET, crc, i64Store(CRC_AT), LOCAL_GET, at, END],
+  ].flat(2);
+}
+
+interface Summer {
+  readonly run: Kernel['run'];
+  readonly memory: Uint8Array;
+  readonly crc: Int32Array;
+}
+
+/** Kernel of this thread, made at its first use; null if the process has no addresses for it, as under `ulimit -v`. */
+let summer: Summer | null | undefined;
+
+function makeSummer(): Summer | null {
+  try {
+    const { run, memory } = kernelOf(sumBody());
+    new Int32Array(memory.buffer).set(TABLE);
+    return { run, memory: new Uint8Array(memory.buffer), crc: new Int32Array(memory.buffer, CRC_AT, 2) };
+  } catch (thrown) {
+    // Apply sums payloads too, and must have the same outcome on every node.
+    if (thrown instanceof RangeError) return null;
+    throw thrown;
+  }
+}
+
 export class Crc64 {
   /** CRC of all bytes so far, as two signed halves. */
   low = 0;
   high = 0;
 
   update(bytes: Uint8Array, start = 0, end = bytes.length): void {
-    const table = TABLE;
-    let low = this.low;
-    let high = this.high;
-    let i = start;
-    const aligned = Math.min(end, start + ((4 - ((bytes.byteOffset + start) & 3)) & 3));
-    for (; i < aligned; i++) {
-      const t = ((low ^ bytes[i]!) & 0xff) << 1;
-      low = ((low >>> 8) | (high << 24)) ^ table[t]!;
-      high = (high >>> 8) ^ table[t | 1]!;
-    }
-    const pairs = (end - i) >>> 3;
-    if (pairs > 0) {
-      const words = new Int32Array(bytes.buffer, bytes.byteOffset + i, pairs * 2);
-      for (let w = 0; w < words.length; w += 2) {
-        const a = low ^ words[w]!;
-        const b = high ^ words[w + 1]!;
-        const t0 = 3584 + ((a & 0xff) << 1);
-        const t1 = 3072 + ((a >>> 7) & 0x1fe);
-        const t2 = 2560 + ((a >>> 15) & 0x1fe);
-        const t3 = 2048 + ((a >>> 23) & 0x1fe);
-        const t4 = 1536 + ((b & 0xff) << 1);
-        const t5 = 1024 + ((b >>> 7) & 0x1fe);
-        const t6 = 512 + ((b >>> 15) & 0x1fe);
-        const t7 = (b >>> 23) & 0x1fe;
-        low = table[t0]! ^ table[t1]! ^ table[t2]! ^ table[t3]! ^ table[t4]! ^ table[t5]! ^ table[t6]! ^ table[t7]!;
-        high =
-          table[t0 + 1]! ^
-          table[t1 + 1]! ^
-          table[t2 + 1]! ^
-          table[t3 + 1]! ^
-          table[t4 + 1]! ^
-          table[t5 + 1]! ^
-          table[t6 + 1]! ^
-          table[t7 + 1]!;
-      }
-      i += pairs * 8;
-    }
+    let i = end - start > SHORT_BYTES ? this.#addWords(bytes, start, end) : start;
+    let { low, high } = this;
     for (; i < end; i++) {
       const t = ((low ^ bytes[i]!) & 0xff) << 1;
-      low = ((low >>> 8) | (high << 24)) ^ table[t]!;
-      high = (high >>> 8) ^ table[t | 1]!;
+      low = ((low >>> 8) | (high << 24)) ^ TABLE[t]!;
+      high = (high >>> 8) ^ TABLE[t | 1]!;
     }
     this.low = low;
     this.high = high;
+  }
+
+  /** Adds whole words of 8 bytes, and returns the position of the first byte that is left. */
+  #addWords(bytes: Uint8Array, start: number, end: number): number {
+    if (summer === undefined) summer = makeSummer();
+    if (summer === null) return start;
+    const { run, memory, crc } = summer;
+    const wordsEnd = end - ((end - start) % SLICES);
+    crc[0] = this.low;
+    crc[1] = this.high;
+    for (let at = start; at < wordsEnd; at += INPUT_BYTES) {
+      const count = Math.min(INPUT_BYTES, wordsEnd - at);
+      memory.set(new Uint8Array(bytes.buffer, bytes.byteOffset + at, count), INPUT_AT);
+      run(INPUT_AT, count);
+    }
+    this.low = crc[0];
+    this.high = crc[1];
+    return wordsEnd;
   }
 
   /** Writes the CRC as the last 8 bytes of an RDB file. */

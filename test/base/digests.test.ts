@@ -1,7 +1,9 @@
+import { execFileSync } from 'node:child_process';
 import { describe, expect, test } from 'vitest';
 import { Crc64 } from '../../src/base/crc64.ts';
 import { Prng } from '../../src/base/prng.ts';
 import { sha1Hex, sha256Hex } from '../../src/base/sha.ts';
+import { importInWorker } from '../lib/native-sources.ts';
 import { freshSeed } from '../lib/seeds.ts';
 
 /** Bit by bit, on one number: the definition. */
@@ -44,6 +46,38 @@ describe('CRC-64', () => {
       written[1 + random.below(8)]! ^= 1 << random.below(8);
       expect(crc.matches(written, 1)).toBe(false);
     }
+  });
+
+  test('is the slow one for long inputs too, also when two are summed in turn', () => {
+    const seed = freshSeed();
+    const random = new Prng(seed);
+    const files = [0, 1].map((offset) => ({
+      bytes: randomBytes(random, 40_000).subarray(offset),
+      crc: new Crc64(),
+      at: 0,
+    }));
+    while (files.some(({ bytes, at }) => at < bytes.length))
+      for (const file of files) {
+        const end = Math.min(file.bytes.length, file.at + random.below(random.below(4) === 0 ? 20_000 : 200));
+        file.crc.update(file.bytes, file.at, end);
+        file.at = end;
+      }
+    for (const { bytes, crc } of files) {
+      const whole = new Crc64();
+      whole.update(bytes);
+      const expected = slowCrc64(bytes);
+      expect([crc.text(), whole.text()], `seed ${seed}`).toEqual([expected, expected]);
+    }
+  });
+
+  test.runIf(process.platform === 'linux')('is the same in a process without addresses for WebAssembly', () => {
+    const code = `${importInWorker('src/base/crc64.ts')}.then(({ Crc64 }) => {
+      const crc = new Crc64();
+      crc.update(Buffer.alloc(1000, 'abc'));
+      console.log(crc.text());
+    })`;
+    const limited = ['-c', 'ulimit -v 4000000 && exec "$@"', 'sh', process.execPath, '-e', code];
+    expect(execFileSync('sh', limited, { encoding: 'utf8' }).trim()).toBe(slowCrc64(Buffer.alloc(1000, 'abc')));
   });
 });
 
