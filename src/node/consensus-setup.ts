@@ -75,6 +75,7 @@ export interface ConsensusSettings extends Launch {
   readonly readConsistency: 'lease' | 'quorum';
   readonly logKeepBytes: number;
   readonly logKeepBytesMax: number;
+  readonly snapshotBytesPerSecond: number;
   readonly logDiskBytesMax: number;
   readonly leaveMs: number;
   /** '' if none. */
@@ -328,6 +329,7 @@ export async function setUpConsensus(
     readConsistency: data.readConsistency,
     logKeepBytes: data.logKeepBytes,
     logKeepBytesMax: data.logKeepBytesMax,
+    snapshotBytesPerSecond: data.snapshotBytesPerSecond,
     logDiskBytesMax: data.logDiskBytesMax,
     leaveMs: data.leaveMs,
     // The node is no longer alone: if its log is damaged one day, the others have it.

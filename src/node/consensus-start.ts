@@ -131,6 +131,7 @@ export function consensusSettingsOf(
     leaveMs: leaveMsOf(values),
     logKeepBytes: values['log-keep-bytes'],
     logKeepBytesMax: values['log-keep-bytes-max'],
+    snapshotBytesPerSecond: values['snapshot-bytes-per-second'],
     logDiskBytesMax: values['log-disk-bytes-max'],
     keyFile: values['object-store-key-file'],
     encryptsDisk: values['disk-encryption'],

@@ -193,6 +193,7 @@ function rulesOf({ values, sources }: LoadedConfig): SnapshotterRules {
     growsLog: !sources.has('snapshot-log-bytes'),
     intervalMs: values['snapshot-interval'] * 1000,
     archiveIntervalMs: values['archive-interval-seconds'] * 1000,
+    bytesPerSecond: values['snapshot-bytes-per-second'],
     retention: {
       windowMs: retention === 0 ? Infinity : retention * 1000,
       snapshotsMin: SNAPSHOTS_MIN,

@@ -32,12 +32,14 @@ export async function syncPathAside(path: string): Promise<void> {
  */
 export class SlicedFile {
   readonly #handle: Pick<fs.promises.FileHandle, 'write' | 'datasync'>;
+  readonly #sliceBytes: number;
   #at: number;
   #unsyncedBytes = 0;
 
   /** Continues the file at `at`. */
-  constructor(handle: Pick<fs.promises.FileHandle, 'write' | 'datasync'>, at = 0) {
+  constructor(handle: Pick<fs.promises.FileHandle, 'write' | 'datasync'>, at = 0, sliceBytes = SLICE_BYTES) {
     this.#handle = handle;
+    this.#sliceBytes = sliceBytes;
     this.#at = at;
   }
 
@@ -46,13 +48,13 @@ export class SlicedFile {
       const { bytesWritten } = await this.#handle.write(
         bytes,
         from,
-        Math.min(bytes.length - from, SLICE_BYTES - this.#unsyncedBytes),
+        Math.min(bytes.length - from, this.#sliceBytes - this.#unsyncedBytes),
         this.#at,
       );
       from += bytesWritten;
       this.#at += bytesWritten;
       this.#unsyncedBytes += bytesWritten;
-      if (this.#unsyncedBytes < SLICE_BYTES) continue;
+      if (this.#unsyncedBytes < this.#sliceBytes) continue;
       await this.#handle.datasync();
       this.#unsyncedBytes = 0;
     }

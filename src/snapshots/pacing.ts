@@ -1,37 +1,29 @@
-// Paces the bytes of a snapshot: unpaced they would take the store's disk or network for seconds, and delay each sync
-// of the log and clients.
+// Limits the rate at which a snapshot is stored: at full speed it would take the store's disk or network for seconds,
+// and delay the syncs of the log.
 //
-// What must hold: chunks come whole and in order. After each there is a pause of REST_SHARE times the time that the
-// store took, a few milliseconds at most.
+// What must hold: chunks come whole and in order. Time that passes elsewhere counts as pause, so a slow store or node
+// is not slowed further, but no more than CREDIT_MS of it is made up for.
 import type { ByteSource } from '../base/interfaces/object-store.ts';
 import type { ChangeSignal } from './change-signal.ts';
 
-/** Ratio of pause to the store's time. Measured in bench/README.md. */
-const REST_SHARE = 3;
-/** Shortest pause: timers are no finer, so shorter ones are added up. */
-const REST_MS_MIN = 2;
-/**
- * Longest pause per chunk. A busy store is slow enough by itself, and the log must not grow faster than it can be cut.
- */
-const REST_MS_MAX = 5;
+/** Longest delay that is made up for, such as a sync or a late timer. */
+export const CREDIT_MS = 50;
 
 export async function* paced(
   chunks: ByteSource,
+  bytesPerSecond: number,
   signal: ChangeSignal,
   onBytes: (bytes: number) => void,
 ): AsyncGenerator<Uint8Array> {
   const { clock } = signal;
-  let owedMs = 0;
+  let dueMs = clock.monotonicMs();
   let bytes = 0;
   for await (const chunk of chunks) {
     onBytes((bytes += chunk.length));
-    const givenMs = clock.monotonicMs();
     yield chunk;
-    const takenMs = clock.monotonicMs();
-    owedMs += Math.min(REST_MS_MAX, REST_SHARE * (takenMs - givenMs));
-    if (owedMs < REST_MS_MIN) continue;
-    await signal.sleep(owedMs);
-    // Count a late timer as part of the pause.
-    owedMs -= clock.monotonicMs() - takenMs;
+    const nowMs = clock.monotonicMs();
+    dueMs = Math.max(dueMs + (1000 * chunk.length) / bytesPerSecond, nowMs - CREDIT_MS);
+    // The archive needs its turns also if neither the source nor the store ever waits.
+    await (dueMs > nowMs ? signal.sleep(dueMs - nowMs) : signal.turn());
   }
 }

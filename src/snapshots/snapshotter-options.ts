@@ -13,6 +13,8 @@ import type { SnapshotFacts, SnapshotSource } from './stored-snapshot.ts';
 
 export interface SnapshotterRules extends ScheduleRules {
   readonly archiveIntervalMs: number;
+  /** Most bytes of a snapshot that are stored in a second. */
+  readonly bytesPerSecond: number;
   /** Retention rules. With a window of Infinity, only leftovers are deleted. */
   readonly retention: RetentionRules;
 }

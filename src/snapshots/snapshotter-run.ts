@@ -480,7 +480,7 @@ export class SnapshotterRun {
 
   /** Writes a snapshot. undefined: the store or the node failed, and the snapshot is tried again later. */
   async #write(archiver: Archiver): Promise<WrittenSnapshot | undefined> {
-    const { store, clusterId, release, encryptionKeyId, clock } = this.#options;
+    const { store, clusterId, release, encryptionKeyId, clock, rules } = this.#options;
     const attempt = this.#attempt;
     let folder: string | undefined;
     this.#state = 'writing';
@@ -492,7 +492,9 @@ export class SnapshotterRun {
       folder = snapshotFolder(clusterId, content.head.index, attempt);
       const total = this.#last.bytes;
       const rdb = (): ByteSource =>
-        paced(content.rdb(), this.#signal, (bytes) => this.#counting(bytes, bytes < total ? total : 0));
+        paced(content.rdb(), rules.bytesPerSecond, this.#signal, (bytes) =>
+          this.#counting(bytes, bytes < total ? total : 0),
+        );
       const written = await writeSnapshot(store, { ...content, rdb }, origin);
       this.#signal.check();
       return written;

@@ -44,6 +44,7 @@ export async function archived<Store extends ObjectStore>(
       logBytes: 1e9,
       intervalMs: 1e9,
       archiveIntervalMs: 2000,
+      bytesPerSecond: 1e8,
       retention: { windowMs: Infinity, snapshotsMin: 1, unpublishedMs: 1e9 },
     },
   });

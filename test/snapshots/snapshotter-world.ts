@@ -23,6 +23,7 @@ const RULES: SnapshotterRules = {
   logBytes: 1e9,
   intervalMs: HOUR,
   archiveIntervalMs: 2000,
+  bytesPerSecond: 1e8,
   retention: { windowMs: Infinity, snapshotsMin: 2, unpublishedMs: HOUR },
 };
 

@@ -6,9 +6,11 @@
 //   is the newest; or it pulls a snapshot that the node writes for it (src/snapshots/live/messages.ts).
 // - A chunk has the bytes that the peer sent. The reader must check them against the SHA-256 in the reference and in
 //   the manifest.
-import { KiB } from '../limits.ts';
+import { KiB, MiB } from '../limits.ts';
 
 export const SNAPSHOT_CHUNK_BYTES_MAX = 512 * KiB;
+/** Default of snapshot-bytes-per-second. */
+export const SNAPSHOT_BYTES_PER_SECOND = 128 * MiB;
 
 /** Parts of a snapshot; a part's index in this list is its number in messages. */
 export const CHUNK_PARTS = ['manifest', 'state', 'data'] as const;

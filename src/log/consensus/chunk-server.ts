@@ -1,20 +1,22 @@
 // Chunks of snapshots for observers, which the engine reads. Owns the pace.
 //
-// What must hold: all observers together get CHUNK_BYTES_PER_SECOND_MAX, and each has one request under way, so that
+// What must hold: all observers together get `snapshotBytesPerSecond`, and each has one request under way, so that
 // they overload neither disk, network nor threads. Raft does not wait for them: they have connections of their own.
 import type { Clock } from '../../base/interfaces/clock.ts';
 import type { ConsensusLink } from '../../base/interfaces/link.ts';
 import type { ObserverTransport } from '../../base/interfaces/observers.ts';
-import type { ChunkAnswer, ChunkRequest } from '../../base/interfaces/snapshot-chunks.ts';
-import { MiB } from '../../base/limits.ts';
-
-export const CHUNK_BYTES_PER_SECOND_MAX = 64 * MiB;
+import {
+  type ChunkAnswer,
+  type ChunkRequest,
+  SNAPSHOT_BYTES_PER_SECOND,
+} from '../../base/interfaces/snapshot-chunks.ts';
 
 export interface ChunkServerOptions {
   readonly observers: ObserverTransport;
   readonly link: ConsensusLink;
   readonly clock: Clock;
   readonly isHalted: () => boolean;
+  readonly snapshotBytesPerSecond?: number | undefined;
 }
 
 export class ChunkServer {
@@ -29,12 +31,12 @@ export class ChunkServer {
   }
 
   ask(observer: number, request: ChunkRequest): void {
-    const { clock, link, isHalted } = this.#options;
+    const { clock, link, isHalted, snapshotBytesPerSecond = SNAPSHOT_BYTES_PER_SECOND } = this.#options;
     this.#asking.add(observer);
     const now = clock.monotonicMs();
     const startMs = Math.max(now, this.#paidMs);
     // Reserves time for the largest possible answer, so that simultaneous requests are served one after another.
-    this.#paidMs = startMs + (1000 * request.bytesMax) / CHUNK_BYTES_PER_SECOND_MAX;
+    this.#paidMs = startMs + (1000 * request.bytesMax) / snapshotBytesPerSecond;
     clock.after(startMs - now, () => {
       if (this.#asking.has(observer) && !isHalted()) link.send({ type: 'chunk-asked', id: observer, request });
     });

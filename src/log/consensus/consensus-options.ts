@@ -54,6 +54,8 @@ export interface ConsensusOptions {
   /** Bytes of log kept for followers (log-compactor.ts). */
   readonly logKeepBytes?: number;
   readonly logKeepBytesMax?: number;
+  /** Limit on the chunks of snapshots for all observers together (chunk-server.ts). */
+  readonly snapshotBytesPerSecond?: number;
   /** Bytes of log on disk at which this node, as leader, refuses writes; 0 or undefined: no limit. */
   readonly logDiskBytesMax?: number;
   /** Time that a member beyond the cluster's size gets to send its clients away before this node removes it. */

@@ -151,6 +151,7 @@ export class Consensus {
             log: this.#log,
             observers,
             link,
+            snapshotBytesPerSecond: options.snapshotBytesPerSecond,
             clock,
             logger,
             commit: () => this.#committedForOthers,

@@ -38,6 +38,7 @@ export interface LogFeedOptions {
   readonly observers: ObserverTransport;
   /** Link to the engine, which reads the chunks of snapshots for observers. */
   readonly link: ConsensusLink;
+  readonly snapshotBytesPerSecond?: number | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly commit: () => number;

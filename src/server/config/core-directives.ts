@@ -1,4 +1,5 @@
 // Directives that belong to no feature. Names and values are Redis's wherever Redis has the directive.
+import { SNAPSHOT_BYTES_PER_SECOND } from '../../base/interfaces/snapshot-chunks.ts';
 import { DATABASES_MAX, GiB, MiB } from '../../base/limits.ts';
 import { RECORD_SECONDS_DEFAULT, SCRIPT_STEPS_DEFAULT } from '../../base/record-budgets.ts';
 import { REPLY_FORMS } from '../../base/replicated-settings.ts';
@@ -217,6 +218,12 @@ const snapshots = {
       'Seconds of history that can be restored; older snapshots and archived log are deleted. At least ' +
       'snapshot-interval; 0: nothing is deleted. If neither this nor object-store is set, only what log ' +
       'compaction needs is kept.',
+  }),
+  'snapshot-bytes-per-second': memory(SNAPSHOT_BYTES_PER_SECOND, MiB, SAFE_MAX, {
+    group: 'snapshots',
+    docs:
+      "Most bytes of snapshots a second that this node's snapshotter stores, and that this node sends to " +
+      'snapshotters and peers. Lower it if snapshots delay the log on a shared disk or network.',
   }),
   'archive-interval-seconds': int(10, 1, 3600, {
     group: 'snapshots',

@@ -18,7 +18,7 @@ import { dirname, join, resolve } from 'node:path';
 import type { Reserve } from '../../base/disk-reserve.ts';
 import { OperationalError, errorText } from '../../base/errors.ts';
 import type { OperationalCode } from '../../base/errors.ts';
-import { KiB } from '../../base/limits.ts';
+import { KiB, MiB } from '../../base/limits.ts';
 import type {
   ByteRange,
   ByteSource,
@@ -37,6 +37,8 @@ import { SlicedFile, syncPathAside } from '../../platform/fsync.ts';
 import { ContentCheck, DAMAGED_ADVICE, SOURCE_ADVICE, assertGet, assertKey } from './object-check.ts';
 
 const READ_BYTES = 256 * KiB;
+/** Bytes of a put between two syncs. Each sync makes those of a log on the same disk wait, so there are few. */
+export const SYNC_BYTES = 4 * MiB;
 /** Most objects on a page. Each page reads its directories again, so pages are large. */
 const PAGE_OBJECTS_MAX = 20_000;
 /** Age at which another machine's unfinished puts are removed. */
@@ -97,7 +99,7 @@ export class DirectoryStore implements ObjectStore {
     });
     try {
       const check = new ContentCheck(options);
-      const sliced = new SlicedFile(file);
+      const sliced = new SlicedFile(file, 0, SYNC_BYTES);
       const space = this.#leave && new FreeSpace(this.#root, this.#leave);
       // Translate only errors of the file, not of the source.
       for await (const chunk of source) {

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import type { ConsensusMessage } from '../../../src/base/interfaces/link.ts';
 import type { ChunkAnswer, ChunkRequest } from '../../../src/base/interfaces/snapshot-chunks.ts';
 import { SNAPSHOT_CHUNK_BYTES_MAX } from '../../../src/base/interfaces/snapshot-chunks.ts';
-import { CHUNK_BYTES_PER_SECOND_MAX, ChunkServer } from '../../../src/log/consensus/chunk-server.ts';
+import { ChunkServer } from '../../../src/log/consensus/chunk-server.ts';
 import { StepClock } from '../../engine/step-clock.ts';
 
 const request: ChunkRequest = {
@@ -13,6 +13,8 @@ const request: ChunkRequest = {
   from: 0,
   bytesMax: SNAPSHOT_CHUNK_BYTES_MAX,
 };
+
+const BYTES_PER_SECOND = 40_000_000;
 
 function make() {
   const clock = new StepClock();
@@ -35,6 +37,7 @@ function make() {
       answerChunk: (id, answer) => void answered.push([id, answer]),
     },
     isHalted: () => state.halted,
+    snapshotBytesPerSecond: BYTES_PER_SECOND,
   });
   return { clock, asked, answered, server, state };
 }
@@ -51,8 +54,8 @@ test('all who ask together get no more than the pace allows, in turn', () => {
       server.ask(observer, request);
     }
   }
-  expect(given / CHUNK_BYTES_PER_SECOND_MAX).toBeGreaterThan(0.9);
-  expect(given / CHUNK_BYTES_PER_SECOND_MAX).toBeLessThan(1.1);
+  expect(given / BYTES_PER_SECOND).toBeGreaterThan(0.9);
+  expect(given / BYTES_PER_SECOND).toBeLessThan(1.1);
 });
 
 test('an idle server answers at once; an observer that is gone is not answered, nor one of a node that stops asked for', () => {

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { describe, expect, test, vi } from 'vitest';
 import { Prng } from '../../../src/base/prng.ts';
 import { SLICE_BYTES, SlicedFile } from '../../../src/platform/fsync.ts';
-import { openDirectoryStore } from '../../../src/snapshots/stores/directory-store.ts';
+import { openDirectoryStore, SYNC_BYTES } from '../../../src/snapshots/stores/directory-store.ts';
 import { freshSeed } from '../../lib/seeds.ts';
 import { tempDir } from '../../lib/temp-dir.ts';
 
@@ -41,15 +41,15 @@ describe('a file that is written in slices', () => {
     expect(fs.readFileSync(path).equals(Buffer.concat(all)), `seed ${seed}`).toBe(true);
   });
 
-  test('a put into a directory is written so', async () => {
+  test('a put into a directory is written so, in larger slices', async () => {
     const dir = tempDir();
     const store = await openDirectoryStore(dir);
     const probe = await fs.promises.open(join(dir, 'probe'), 'w');
     const datasync = vi.spyOn(Object.getPrototypeOf(probe) as fs.promises.FileHandle, 'datasync');
     await probe.close();
     try {
-      await store.put('k', [new Uint8Array(2.5 * SLICE_BYTES), new Uint8Array(2.5 * SLICE_BYTES)]);
-      expect(datasync).toHaveBeenCalledTimes(5);
+      await store.put('k', [new Uint8Array(1.5 * SYNC_BYTES), new Uint8Array(1.75 * SYNC_BYTES)]);
+      expect(datasync).toHaveBeenCalledTimes(3);
     } finally {
       datasync.mockRestore();
     }
