@@ -33,6 +33,7 @@ import type { RdbReport } from '../store/rdb/report.ts';
 import { type KeySource, presentKeys, RdbWriter } from '../store/rdb/writer.ts';
 import { hiddenFields, HiddenReader } from './hidden-data.ts';
 import { decodeSidecar, encodeSidecar, KeyList, KeyListReader, type Sidecar, sidecarChunks } from './sidecar.ts';
+import { canBeStreamed, type StreamedFile } from './stream-check.ts';
 import { VarintReader, VarintWriter } from './varints.ts';
 
 /** Versions per log entry (store/keyspace/versions.ts). */
@@ -297,7 +298,6 @@ export class SnapshotRestore {
 
   /** Does the same as `end`, in steps of about a millisecond. */
   *endInSteps(sums?: FileSums): Generator<void, Machine> {
-    const machine = this.#machine;
     const report = this.#reader.end();
     this.#hidden.end();
     this.#loading.ms = undefined;
@@ -309,6 +309,28 @@ export class SnapshotRestore {
     }
     this.#expectPair(report);
     yield* this.#restoreListed();
+    return this.#matching();
+  }
+
+  /** Does the same as `end` for a file that StreamCheck has read in place of `feed`. The machine must apply nothing. */
+  endStreamed({ report, databases }: StreamedFile): Machine {
+    assert(canBeStreamed(this.#sidecar), 'the digest of a streamed file must not depend on its sidecar');
+    this.#expectPair(report);
+    const { allDatabases } = this.#machine.keyspace;
+    if (allDatabases.length !== databases.length) throw sidecarError('it has another number of databases than the log');
+    for (const [number, { keys, low, high }] of databases.entries()) {
+      allDatabases[number]!.forgottenKeys = keys;
+      allDatabases[number]!.addDigest(low, high);
+    }
+    const { keyVersions } = this.#lists;
+    while (!keyVersions.isEnded && keyVersions.position < (databases[keyVersions.database]?.keys ?? 0))
+      keyVersions.next();
+    return this.#matching();
+  }
+
+  /** Returns the machine, once it has all keys. Throws if its state is not the written one. */
+  #matching(): Machine {
+    const machine = this.#machine;
     if (!Object.values(this.#lists).every(({ isEnded }) => isEnded))
       throw sidecarError('it names a key that does not exist');
     this.#restoreAbsentVersions();
@@ -333,7 +355,7 @@ export class SnapshotRestore {
   }
 
   #expectPair(report: RdbReport): void {
-    const { state, digest, rdbBytes } = this.#sidecar;
+    const { state, digest, rdbBytes, rdbChecksum } = this.#sidecar;
     const pairs = [
       [AuxField.index, String(state.index)],
       [AuxField.term, String(state.term)],
@@ -345,6 +367,10 @@ export class SnapshotRestore {
     }
     if (report.bytes !== rdbBytes)
       throw sidecarError(`it belongs to an RDB file of ${rdbBytes} bytes, not ${report.bytes}`);
+    // A reader takes zeros for a file without a checksum, and then compares nothing.
+    const { checksum = '0'.repeat(2 * CHECKSUM_BYTES) } = report;
+    if (checksum !== rdbChecksum)
+      throw sidecarError(`it belongs to an RDB file with the checksum ${rdbChecksum}, not ${checksum}`);
   }
 
   #dropBatch(): void {

@@ -33,8 +33,9 @@ export interface SnapshotMaker {
   prepare(attempt: string, afterIndex: number): Promise<number>;
   /** True if `open` must come before the next entry is taken. */
   readonly isReady: boolean;
+  /** Returns the snapshot. Reading its RDB file may throw what `verify` throws, if it is checked as it passes. */
   open(createdMs: number): Promise<SnapshotContent>;
-  /** Loads the stored snapshot again, and returns its number of keys. Throws if it is not the written one. */
+  /** Returns the stored snapshot's number of keys. Throws unless its bytes load to the written state. */
   verify(source: SnapshotSource, facts: SnapshotFacts, onBytes: OnBytes): Promise<number>;
   /** Returns undefined until a later checkpoint was taken. */
   verdict(facts: SnapshotFacts): Verdict | undefined;

@@ -63,7 +63,7 @@ export interface RunMemory {
   readonly nodeFailures: Map<string, number>;
 }
 
-/** Snapshot written and loaded again, but not yet confirmed by a later checkpoint record. */
+/** Snapshot that is written and verified, but not yet confirmed by a later checkpoint record. */
 interface Unconfirmed extends WrittenSnapshot {
   readonly key: string;
   readonly keys: number;
@@ -499,6 +499,7 @@ export class SnapshotterRun {
       this.#signal.check();
       return written;
     } catch (thrown) {
+      if (folder !== undefined && isFailedCheck(thrown)) throw await this.#rejected(folder, thrown);
       if (!isStoreTrouble(thrown) && !(thrown instanceof NodeFailed)) throw thrown;
       this.#postpone(errorText(thrown), thrown instanceof NodeFailed ? this.#quickRetries : 0);
       if (folder !== undefined) await this.#discard(folder);
@@ -539,18 +540,22 @@ export class SnapshotterRun {
     const { store, clusterId } = this.#options;
     this.#state = 'verifying';
     try {
-      const keys = await this.#retries.run('loading the new snapshot again', () =>
-        this.#maker.verify(sourceOf(store, manifest), manifest, this.#counting),
+      // The put has hashed the file.
+      const keys = await this.#retries.run('reading the new snapshot again', () =>
+        this.#maker.verify(sourceOf(store, manifest, true), manifest, this.#counting),
       );
       const key = manifestKey(clusterId, manifest.index, this.#attempt);
       return { manifest, folder, keys, key, data: this.#maker.data(), logBytes: this.#schedule.logBytes };
     } catch (thrown) {
-      if (!isSnapshotError(thrown) && !(thrown instanceof OperationalError && thrown.code === 'LIMIT')) throw thrown;
-      await this.#discard(folder);
-      throw new VerificationFailed(folder, thrown);
+      throw isFailedCheck(thrown) ? await this.#rejected(folder, thrown) : thrown;
     } finally {
       this.#counting(0, 0);
     }
+  }
+
+  async #rejected(folder: string, cause: unknown): Promise<VerificationFailed> {
+    await this.#discard(folder);
+    return new VerificationFailed(folder, cause);
   }
 
   /** Stores the manifest if the log has confirmed the digest; otherwise discards the snapshot. */
@@ -655,6 +660,11 @@ export class SnapshotterRun {
         await this.#signal.wait(leftMs);
     }
   }
+}
+
+/** Returns true if a new snapshot is damaged, or there is no memory to check it. */
+function isFailedCheck(thrown: unknown): boolean {
+  return isSnapshotError(thrown) || (thrown instanceof OperationalError && thrown.code === 'LIMIT');
 }
 
 function bytesOf({ parts }: SnapshotManifest): number {

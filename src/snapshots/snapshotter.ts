@@ -4,13 +4,14 @@
 //   feed ──► archiver ──► object store: segments
 //                │ the newest segment from memory, older ones from the store
 //                ▼
-//              maker ──► object store: snapshot ──► loaded again
+//              maker ──► object store: snapshot ──► verified
 //             at a checkpoint of the log                └──► next checkpoint has its digest ──► manifest ──► published
 //
 // What must hold:
 // - The maker takes only archived entries, so nothing is published, and no log is cut, beyond the archive.
-// - A manifest is stored, and its snapshot published, only after its objects were loaded again with the written digest,
-//   and a later checkpoint record confirmed it as the leader's. So a snapshot is always of the state at a checkpoint.
+// - A manifest is stored, and its snapshot published, only after the bytes that its objects hold were loaded with the
+//   written digest, and a later checkpoint record confirmed it as the leader's. So a snapshot is always of the state at
+//   a checkpoint.
 // - After a checkpoint that does not match, the waiting snapshot is removed, and not published.
 // - After a crash at any moment, the next run continues from the store: it publishes confirmed snapshots, archives
 //   missing segments, and leaves incomplete snapshots to retention.

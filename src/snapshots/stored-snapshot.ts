@@ -1,13 +1,20 @@
 // Stores the objects of a snapshot, and loads them again, with the same code for verifying and starting.
 //
-// What must hold: objects are used only if their length, SHA-256, CRCs and digest are those of the manifest.
+// What must hold: objects are used only if their length, SHA-256, CRCs and digest are those of the manifest. An RDB
+// file that was hashed before need not be hashed again: the sidecar, which always is, names its length and CRC-64.
+import { Crc64 } from '../base/crc64.ts';
 import { OperationalError } from '../base/errors.ts';
 import { type ByteSource, type ObjectStore, readObject } from '../base/interfaces/object-store.ts';
 import type { MachineDefinition } from '../engine/machine/definition.ts';
 import { digestText, type Machine, MACHINE_VERSION, type MachineReport } from '../engine/machine/machine.ts';
+import { CHECKSUM_BYTES } from '../store/rdb/format.ts';
 import { type Catalog, SCHEDULED_MARK, snapshotFolder, type StoredSnapshot } from './catalog.ts';
+import { keysOf } from './machine-facts.ts';
 import { type RestoreMemory, SnapshotRestore, SnapshotWriter } from './machine-snapshot.ts';
 import type { SnapshotManifest, SnapshotPart } from './manifest.ts';
+import { readAhead } from './read-ahead.ts';
+import type { SidecarHead } from './sidecar.ts';
+import type { StreamedFile } from './stream-check.ts';
 
 export const PartName = { data: 'data', state: 'state' } as const;
 const OBJECT_OF = { data: 'data.rdb', state: 'state' } as const;
@@ -53,7 +60,7 @@ export function contentOf(machine: Machine, createdMs: number): SnapshotContent 
   return { head: headOf(writer), rdb: () => writer.chunks(), sidecar: () => [writer.sidecar()] };
 }
 
-/** Stores the two parts. The caller stores the manifest once it has loaded them again. */
+/** Stores the two parts. The caller stores the manifest once it has checked them. */
 export async function writeSnapshot(
   store: ObjectStore,
   content: SnapshotContent,
@@ -130,7 +137,8 @@ export interface SnapshotSource {
 /** Longest valid sidecar: it has a few bytes per recently changed key. */
 const SIDECAR_BYTES_MAX = 1024 ** 3;
 
-export function sourceOf(store: ObjectStore, manifest: SnapshotManifest): SnapshotSource {
+/** `wasHashed`: this node has found the RDB file to have its SHA-256, so only its length is checked here. */
+export function sourceOf(store: ObjectStore, manifest: SnapshotManifest, wasHashed = false): SnapshotSource {
   const [data, state] = [partOf(manifest, 'data'), partOf(manifest, 'state')];
   if (state.bytes > SIDECAR_BYTES_MAX)
     throw new OperationalError(
@@ -139,8 +147,33 @@ export function sourceOf(store: ObjectStore, manifest: SnapshotManifest): Snapsh
     );
   return {
     sidecar: () => readObject(store, state.key, { bytes: state.bytes, sha256: state.sha256 }),
-    rdb: () => store.get(data.key, { bytes: data.bytes, sha256: data.sha256 }),
+    rdb: () => store.get(data.key, { bytes: data.bytes, ...(!wasHashed && { sha256: data.sha256 }) }),
   };
+}
+
+/** Reads an RDB file through, and throws unless it has the length and CRC-64 that its sidecar names. */
+export async function assertSameFile(
+  source: SnapshotSource,
+  { state, rdbBytes, rdbChecksum }: SidecarHead,
+  onBytes: (bytes: number, total: number) => void,
+): Promise<void> {
+  const crc = new Crc64();
+  const trailer = new Uint8Array(CHECKSUM_BYTES);
+  const trailerAt = rdbBytes - CHECKSUM_BYTES;
+  let bytes = 0;
+  for await (const chunk of readAhead(await source.rdb())) {
+    const summed = Math.max(0, Math.min(chunk.length, trailerAt - bytes));
+    crc.update(chunk, 0, summed);
+    if (summed < chunk.length && bytes + chunk.length <= rdbBytes)
+      trailer.set(chunk.subarray(summed), bytes + summed - trailerAt);
+    onBytes((bytes += chunk.length), rdbBytes);
+  }
+  if (bytes === rdbBytes && crc.text() === rdbChecksum && crc.matches(trailer, 0)) return;
+  throw new OperationalError(
+    'OBJECT_DAMAGED',
+    `the RDB file of the snapshot at index ${state.index} does not have the length and checksum that it was written ` +
+      'with: it was changed or truncated in the store or in transit',
+  );
 }
 
 /** Facts that the loaded machine must match. */
@@ -170,6 +203,21 @@ export async function loadMachine(
   } catch (thrown) {
     restore.abandon();
     throw thrown;
+  }
+}
+
+/** Throws unless a file that was checked as it passed, and this sidecar, have these facts. Returns the number of keys. */
+export function checkStreamed(
+  sidecar: Uint8Array,
+  file: StreamedFile,
+  facts: SnapshotFacts,
+  { definition, report }: MachineMaking,
+): number {
+  const restore = new SnapshotRestore(definition, report, () => 0, sidecar);
+  try {
+    return keysOf(matching(restore.endStreamed(file), facts));
+  } finally {
+    restore.abandon();
   }
 }
 

@@ -3,7 +3,7 @@ import { readAhead } from '../../src/snapshots/read-ahead.ts';
 
 const chunk = (i: number): Uint8Array => Uint8Array.of(i);
 
-test('gives the same chunks, one asked for ahead and never two', async () => {
+test.each([1, 3])('gives the same chunks, %i asked for ahead and never more', async (count) => {
   const asked: number[] = [];
   async function* source(): AsyncGenerator<Uint8Array> {
     for (let i = 0; i < 5; i++) {
@@ -12,10 +12,10 @@ test('gives the same chunks, one asked for ahead and never two', async () => {
     }
   }
   const seen: number[] = [];
-  for await (const [i] of readAhead(source())) {
+  for await (const [i] of readAhead(source(), count)) {
     await new Promise((resolve) => setImmediate(resolve));
     seen.push(i!);
-    expect(asked.length).toBe(Math.min(5, i! + 2));
+    expect(asked.length).toBe(Math.min(5, i! + 1 + count));
   }
   expect(seen).toEqual([0, 1, 2, 3, 4]);
 });

@@ -58,6 +58,8 @@ export interface PutOptions {
   readonly bytes?: number;
   /** SHA-256 in hex that the source must have. */
   readonly sha256?: string;
+  /** False if the caller has no use for the result's `sha256`, which may then be empty. */
+  readonly wantsHash?: boolean;
 }
 
 export interface PutResult {

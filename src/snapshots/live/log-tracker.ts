@@ -1,10 +1,12 @@
 // Reads the log without a machine: its members, whether anything was written, and the digests of its checkpoints.
 import { type ConfigurationAt, decodeConfiguration } from '../../base/configuration.ts';
 import { ENTRY_HEADER_BYTES, entryIndex, EntryKind, entryKind, entryTerm, entryTimeMs } from '../../base/entry.ts';
+import { bootstrapFrom } from '../../engine/machine/bootstrap.ts';
 import { digestText } from '../../engine/machine/machine.ts';
 import { PayloadReader, RecordKind, RecordView } from '../../engine/machine/record-codec.ts';
 import { assertFollows } from '../replay.ts';
 import type { LogPlace } from '../same-log.ts';
+import type { KeyspaceShape } from '../stream-check.ts';
 
 /** Beginning of the record that publishes a snapshot, which changes no data. */
 const PUBLISH = Buffer.from('*7\r\n$8\r\nHOLDFAST\r\n$7\r\nPUBLISH\r\n', 'latin1');
@@ -19,7 +21,8 @@ export interface Checkpoint {
 export class LogTracker {
   place: LogPlace = { index: 0, term: 0, timeMs: 0 };
   configuration: ConfigurationAt | undefined;
-  isBootstrapped = false;
+  /** Undefined before the bootstrap entry. */
+  shape: KeyspaceShape | undefined;
   /** Last entry that may have changed data or settings; 0: none since the start. */
   changedIndex = 0;
   checkpoint: Checkpoint | undefined;
@@ -35,8 +38,8 @@ export class LogTracker {
     else if (kind === EntryKind.membership) {
       const configuration = decodeConfiguration(kind, entry);
       if (configuration !== undefined) this.configuration = { index, configuration };
-    } else if (kind === EntryKind.bootstrap && !this.isBootstrapped) {
-      this.isBootstrapped = true;
+    } else if (kind === EntryKind.bootstrap && this.shape === undefined) {
+      this.shape = bootstrapFrom(entry);
       this.changedIndex = index;
     }
   }

@@ -1,20 +1,31 @@
 // Makes snapshots by pulling them from a serving node, so that the snapshotter needs no copy of the data.
 //
 // What must hold: a snapshot is confirmed only by an archived checkpoint record with its digest, and verified only by
-// loading the stored bytes, in batches that are dropped again.
+// loading its bytes, in batches that are dropped again. They are loaded on their way into the store, and the stored file
+// must then have their CRC-64. If the digest depends on the sidecar, which comes last, the stored file is loaded.
 import { must } from '../../base/assert.ts';
 import type { ConfigurationAt } from '../../base/configuration.ts';
 import { OperationalError } from '../../base/errors.ts';
+import type { ByteSource } from '../../base/interfaces/object-store.ts';
 import { MiB } from '../../base/limits.ts';
 import type { ChangeSignal } from '../change-signal.ts';
 import { keysOf } from '../machine-facts.ts';
 import type { RestoreMemory } from '../machine-snapshot.ts';
+import { readAhead } from '../read-ahead.ts';
 import { ReplayReport } from '../replay.ts';
 import type { LogPlace } from '../same-log.ts';
 import { decodeSidecar } from '../sidecar.ts';
 import { notCovered, type OnBytes, type SnapshotMaker, type Verdict } from '../snapshot-maker.ts';
 import type { SnapshotterOptions } from '../snapshotter-options.ts';
-import { loadMachine, type SnapshotContent, type SnapshotFacts, type SnapshotSource } from '../stored-snapshot.ts';
+import {
+  assertSameFile,
+  checkStreamed,
+  loadMachine,
+  type SnapshotContent,
+  type SnapshotFacts,
+  type SnapshotSource,
+} from '../stored-snapshot.ts';
+import { canBeStreamed, StreamCheck, type StreamedFile } from '../stream-check.ts';
 import { LogTracker } from './log-tracker.ts';
 import { Puller, type SnapshotNodes } from './puller.ts';
 
@@ -26,6 +37,8 @@ export const CHECK_BATCH_BYTES = 8 * MiB;
 const LAST_BYTES = 2 * CHECK_BATCH_BYTES;
 /** Largest value that is loaded without a look at the free memory. */
 const UNCHECKED_BYTES_MAX = 16 * MiB;
+/** Chunks that are pulled and checked while the store syncs. */
+const CHUNKS_AHEAD = 8;
 
 export class NodeMaker implements SnapshotMaker {
   readonly #options: SnapshotterOptions;
@@ -36,6 +49,10 @@ export class NodeMaker implements SnapshotMaker {
   #puller: Puller | undefined;
   /** Index of the snapshot that `data` compares with. */
   #snapshotIndex = 0;
+  /** False if the last snapshot could not be checked as it passed: the next one is not likely to differ. */
+  #mayStream = true;
+  /** Result of the check of the last file that has passed whole. */
+  #streamed: StreamedFile | undefined;
   readonly publishedIndex = 0;
   readonly isReady = true;
   readonly startsWithData = false;
@@ -57,7 +74,7 @@ export class NodeMaker implements SnapshotMaker {
   }
 
   get isBootstrapped(): boolean {
-    return this.#log.isBootstrapped;
+    return this.#log.shape !== undefined;
   }
 
   data(): string {
@@ -65,8 +82,10 @@ export class NodeMaker implements SnapshotMaker {
   }
 
   async start(source: SnapshotSource): Promise<void> {
-    const { index, term, timeMs, configuration } = decodeSidecar(await source.sidecar()).state;
-    Object.assign(this.#log, { place: { index, term, timeMs }, configuration, isBootstrapped: true });
+    const sidecar = decodeSidecar(await source.sidecar());
+    const { index, term, timeMs, configuration, databases, hashKey } = sidecar.state;
+    Object.assign(this.#log, { place: { index, term, timeMs }, configuration, shape: { databases, hashKey } });
+    this.#mayStream = canBeStreamed(sidecar);
     this.#snapshotIndex = index;
   }
 
@@ -84,31 +103,69 @@ export class NodeMaker implements SnapshotMaker {
     return this.#puller.begin(afterIndex);
   }
 
-  open(): Promise<SnapshotContent> {
-    return must(this.#puller).open();
+  async open(): Promise<SnapshotContent> {
+    const content = await must(this.#puller).open();
+    this.#streamed = undefined;
+    const passing = (): ByteSource => (this.#mayStream ? this.#checked(content.rdb()) : content.rdb());
+    return { ...content, rdb: () => readAhead(passing(), CHUNKS_AHEAD) };
+  }
+
+  async *#checked(chunks: ByteSource): AsyncGenerator<Uint8Array> {
+    const puller = must(this.#puller);
+    const check = new StreamCheck(this.#options.definition, must(this.#log.shape), CHECK_BATCH_BYTES);
+    const checkRoom = this.#roomCheck();
+    try {
+      for await (const chunk of chunks) {
+        check.feed(chunk);
+        checkRoom(check);
+        yield chunk;
+      }
+      const streamed = check.end();
+      // The last chunks of an attempt that has failed may come after the next one has begun.
+      if (puller === this.#puller) this.#streamed = streamed;
+    } catch (thrown) {
+      throw blamed(puller, thrown);
+    } finally {
+      check.close();
+    }
   }
 
   async verify(source: SnapshotSource, facts: SnapshotFacts, onBytes: OnBytes): Promise<number> {
-    const { definition, logger } = this.#options;
     const puller = must(this.#puller);
     puller.close();
-    const making = { definition, report: new ReplayReport(logger), batchBytes: CHECK_BATCH_BYTES };
-    const checkRoom = this.#roomCheck();
     try {
-      const machine = await loadMachine(source, facts, making, (bytes, total, memory) => {
+      const keys = await this.#verify(source, facts, (bytes, total) => {
         this.#signal.check();
         onBytes(bytes, total);
-        checkRoom(memory);
       });
-      const keys = keysOf(machine);
-      machine.abandon();
       puller.succeeded();
       this.#snapshotIndex = facts.index;
       return keys;
     } catch (thrown) {
-      if (thrown instanceof OperationalError && thrown.code === 'SNAPSHOT') puller.failed();
-      throw thrown;
+      throw blamed(puller, thrown);
     }
+  }
+
+  async #verify(source: SnapshotSource, facts: SnapshotFacts, onBytes: OnBytes): Promise<number> {
+    const { definition, logger } = this.#options;
+    const making = { definition, report: new ReplayReport(logger), batchBytes: CHECK_BATCH_BYTES };
+    const sidecarBytes = await source.sidecar();
+    const sidecar = decodeSidecar(sidecarBytes);
+    this.#mayStream = canBeStreamed(sidecar);
+    if (this.#mayStream && this.#streamed !== undefined) {
+      const keys = checkStreamed(sidecarBytes, this.#streamed, facts, making);
+      await assertSameFile(source, sidecar, onBytes);
+      return keys;
+    }
+    const checkRoom = this.#roomCheck();
+    const stored = { ...source, sidecar: () => Promise.resolve(sidecarBytes) };
+    const machine = await loadMachine(stored, facts, making, (bytes, total, memory) => {
+      onBytes(bytes, total);
+      checkRoom(memory);
+    });
+    const keys = keysOf(machine);
+    machine.abandon();
+    return keys;
   }
 
   /** Returns a function for each chunk, which throws before a large value takes the machine's last memory. */
@@ -143,4 +200,10 @@ export class NodeMaker implements SnapshotMaker {
   close(): void {
     this.#puller?.close();
   }
+}
+
+/** Counts a snapshot that cannot be loaded against the node that wrote it. Returns the error. */
+function blamed(puller: Puller, thrown: unknown): unknown {
+  if (thrown instanceof OperationalError && thrown.code === 'SNAPSHOT') puller.failed();
+  return thrown;
 }

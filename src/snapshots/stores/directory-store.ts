@@ -98,7 +98,7 @@ export class DirectoryStore implements ObjectStore {
       throw storeError(thrown, what);
     });
     try {
-      const check = new ContentCheck(options);
+      const check = new ContentCheck(options, options.wantsHash);
       const sliced = new SlicedFile(file, 0, SYNC_BYTES);
       const space = this.#leave && new FreeSpace(this.#root, this.#leave);
       // Translate only errors of the file, not of the source.
@@ -323,7 +323,7 @@ async function* readFile(
 ): AsyncGenerator<Uint8Array> {
   const range: ByteRange = options.range ?? { from: 0, to: fileBytes };
   const to = Math.min(range.to, fileBytes);
-  const check = options.sha256 === undefined && options.bytes === undefined ? undefined : new ContentCheck(options);
+  const check = new ContentCheck(options, false);
   try {
     for (let at = range.from; at < to;) {
       const chunk = new Uint8Array(Math.min(READ_BYTES, to - at));
@@ -334,11 +334,11 @@ async function* readFile(
           `${path} was truncated at ${at} of ${fileBytes} bytes while it was read; ${DAMAGED_ADVICE}`,
         );
       const filled = chunk.subarray(0, bytesRead);
-      check?.update(filled);
+      check.update(filled);
       at += bytesRead;
       yield filled;
     }
-    check?.finish(path, DAMAGED_ADVICE);
+    check.finish(path, DAMAGED_ADVICE);
   } finally {
     await file.close();
   }

@@ -60,7 +60,7 @@ export class EncryptedStore implements ObjectStore {
   }
 
   async put(key: string, source: ByteSource, options: PutOptions = {}): Promise<PutResult> {
-    const check = new ContentCheck(options);
+    const check = new ContentCheck(options, options.wantsHash);
     let sha256 = '';
     const seal = Sealer.make(key, this.#keys);
     async function* sealed(): AsyncGenerator<Uint8Array> {
@@ -86,7 +86,7 @@ export class EncryptedStore implements ObjectStore {
       yield seal.chunk(pending.subarray(0, filled), true);
     }
     const bytes = options.bytes === undefined ? {} : { bytes: storedBytesOf(options.bytes) };
-    const { etag } = await this.#inner.put(key, sealed(), bytes);
+    const { etag } = await this.#inner.put(key, sealed(), { ...bytes, wantsHash: false });
     return { bytes: check.bytes, sha256, etag };
   }
 

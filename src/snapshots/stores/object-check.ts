@@ -1,5 +1,5 @@
 // Checks for all object stores: of content against a known length and SHA-256, and of arguments.
-import { createHash } from 'node:crypto';
+import { createHash, type Hash } from 'node:crypto';
 import { assert } from '../../base/assert.ts';
 import { OperationalError } from '../../base/errors.ts';
 import { objectKeyError } from '../../base/interfaces/object-store.ts';
@@ -11,22 +11,27 @@ export interface KnownContent {
 }
 
 export class ContentCheck {
-  readonly #hash = createHash('sha256');
+  readonly #hash: Hash | undefined;
   readonly #known: KnownContent;
   bytes = 0;
 
-  constructor(known: KnownContent = {}) {
+  /** Hashes the content only if its SHA-256 is known or `wantsHash`: that costs more than all else in a store. */
+  constructor(known: KnownContent = {}, wantsHash = true) {
     this.#known = known;
+    this.#hash = wantsHash || known.sha256 !== undefined ? createHash('sha256') : undefined;
   }
 
   update(chunk: Uint8Array): void {
-    this.#hash.update(chunk);
+    this.#hash?.update(chunk);
     this.bytes += chunk.length;
   }
 
-  /** Returns the SHA-256 in hex. Throws OBJECT_DAMAGED if the content is not the known one. `what` begins the text. */
+  /**
+   * Returns the SHA-256 in hex, if it was computed. Throws OBJECT_DAMAGED if the content is not the known one. `what`
+   * begins the text.
+   */
   finish(what: string, advice: string): string {
-    const sha256 = this.#hash.digest('hex');
+    const sha256 = this.#hash?.digest('hex') ?? '';
     const { bytes, sha256: expected } = this.#known;
     if (bytes !== undefined && bytes !== this.bytes) {
       throw new OperationalError('OBJECT_DAMAGED', `${what} has ${this.bytes} bytes, not ${bytes}; ${advice}`);
@@ -48,7 +53,7 @@ export async function* checked(
   known: KnownContent,
   what: string,
 ): AsyncGenerator<Uint8Array> {
-  const check = new ContentCheck(known);
+  const check = new ContentCheck(known, false);
   for await (const chunk of chunks) {
     check.update(chunk);
     yield chunk;

@@ -198,7 +198,7 @@ export class S3Store implements ObjectStore {
 
   async put(key: string, source: ByteSource, options: PutOptions = {}): Promise<PutResult> {
     assertKey(key);
-    const check = new ContentCheck(options);
+    const check = new ContentCheck(options, options.wantsHash);
     const what = `the data for ${this.#name(key)}`;
     // Content of unknown length has room for PARTS_MAX usual parts.
     const partBytes = Math.max(this.#options.partBytes, Math.ceil((options.bytes ?? 0) / PARTS_MAX / MiB) * MiB);

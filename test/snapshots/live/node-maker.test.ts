@@ -162,6 +162,9 @@ describe('another node writes it, no SAVE fails and nothing is left', () => {
     ['if it loads a snapshot', (node) => node.writer.abandon('it is loading a snapshot itself')],
   ])('%s', async (_, act) => {
     const { world, n2 } = cluster();
+    // The snapshot must last until the node next checks its role, although some MiB are pulled ahead.
+    for (let i = 0; i < 400; i++) world.log.run(0, ['SET', `more${i}`, VALUE]);
+    Object.assign(world.rules, { bytesPerSecond: 4 * MiB });
     midway(n2, () => act(n2, world));
     const faults = new Set<string>();
     const started = world.start(world.store, {
