@@ -448,7 +448,7 @@ export class Node {
       discard,
       clock: this.#clock,
       logger: this.#logger,
-      sums: () => new ThreadSums((data) => startThread('snapshot-sums-thread', data)),
+      sums: (wantsHash) => new ThreadSums((data) => startThread('snapshot-sums-thread', data), wantsHash),
     });
     installer.assertCanStart(base, members.length > 1);
     return installer;

@@ -7,8 +7,5 @@ import { answerSums, type SumsThreadData } from '../snapshots/install/sums-threa
 import { RdbStrings } from '../store/rdb/strings.ts';
 
 routeLookups();
-answerSums(
-  must(parentPort, 'this thread must run as a worker'),
-  workerData as SumsThreadData,
-  new LocalSums(new RdbStrings()),
-);
+const data = workerData as SumsThreadData;
+answerSums(must(parentPort, 'this thread must run as a worker'), data, new LocalSums(new RdbStrings(), data.wantsHash));

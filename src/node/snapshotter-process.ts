@@ -24,6 +24,7 @@ import type { ConfigValues } from '../server/config/directives.ts';
 import { logRoomOf } from '../server/config/relations.ts';
 import { nameCluster } from '../snapshots/cluster-records.ts';
 import { seedsIn, usableMeta } from '../snapshots/install/snapshot-files.ts';
+import { VerifiedSnapshot } from '../snapshots/install/verified-snapshot.ts';
 import type { SnapshotNodes } from '../snapshots/live/puller.ts';
 import { RestoreFile } from '../snapshots/restore-files.ts';
 import type { SnapshotterRules } from '../snapshots/snapshotter-options.ts';
@@ -114,6 +115,7 @@ export async function snapshotter(file: string | undefined, directives: readonly
     nodes: values['snapshot-source'] === 'node' ? nodes : undefined,
     // Whoever starts a snapshotter apart from the nodes wants that one to work.
     identity: store.isOwn ? undefined : { name, rank: isChild ? 2 : 1 },
+    verified: isChild ? new VerifiedSnapshot(values.dir, logger) : undefined,
     spareBytes,
     membersChanged: (known) => {
       const before = members.names;

@@ -9,7 +9,7 @@ import type { MachineDefinition } from '../engine/machine/definition.ts';
 import type { RetentionRules } from './catalog.ts';
 import type { SnapshotNodes } from './live/puller.ts';
 import type { ScheduleRules } from './snapshot-schedule.ts';
-import type { SnapshotFacts, SnapshotSource } from './stored-snapshot.ts';
+import type { SnapshotFacts, SnapshotSource, VerifiedNote } from './stored-snapshot.ts';
 
 export interface SnapshotterRules extends ScheduleRules {
   readonly archiveIntervalMs: number;
@@ -49,6 +49,8 @@ export interface SnapshotterOptions {
   readonly nodes?: SnapshotNodes | undefined;
   /** Without it the snapshotter never leaves the work to another. */
   readonly identity?: SnapshotterIdentity | undefined;
+  /** Absent for a snapshotter that has no node beside it. */
+  readonly verified?: VerifiedNote | undefined;
   /** Returns the memory that this machine has free. Without it there is no limit. */
   readonly spareBytes?: () => number;
   /** Called with the members according to the log. */

@@ -26,10 +26,12 @@ import { paced } from './pacing.ts';
 import { ReplayMaker } from './replay-maker.ts';
 import { Retention } from './retention.ts';
 import { isCut, lastPlace, SameLog } from './same-log.ts';
+import { decodeSidecar } from './sidecar.ts';
 import type { SnapshotMaker, Verdict } from './snapshot-maker.ts';
 import { SnapshotSchedule } from './snapshot-schedule.ts';
 import type { SnapshotterOptions } from './snapshotter-options.ts';
 import {
+  assertSameFile,
   isSnapshotError,
   partKeys,
   soundSnapshots,
@@ -252,7 +254,7 @@ export class SnapshotterRun {
   }
 
   async #restore(catalog: Catalog): Promise<void> {
-    const { store, logger } = this.#options;
+    const { store, logger, verified } = this.#options;
     // The store may end before the log begins, if a snapshotter with another store has cut the log meanwhile.
     if (reachOf(catalog) <= this.#memory.cutAt && (await this.#loadSeed())) return;
     for (const { folder, fault: error, objects } of catalog.snapshots) {
@@ -262,7 +264,7 @@ export class SnapshotterRun {
     for (const { manifest, folder } of soundSnapshots(catalog)) {
       try {
         await this.#retries.run(`loading ${folder}`, () =>
-          this.#maker.start(sourceOf(store, manifest), manifest, this.#counting),
+          this.#maker.start(sourceOf(store, manifest, verified?.names(manifest)), manifest, this.#counting),
         );
         this.#noteSnapshot(manifest, this.#maker.data(), 0);
         this.#first = { manifest, folder };
@@ -331,6 +333,7 @@ export class SnapshotterRun {
       const { manifest, folder } = this.#first;
       const isSound = this.#maker.startsWithData || (await this.#isSound(this.#first));
       const hash = this.#options.sha256(encodeManifest(manifest));
+      if (isSound) this.#options.verified?.set(manifest);
       if (isSound) this.#unpublished ??= publishedForm(manifest, `${folder}manifest.json`, hash);
       else if (this.#last.index === manifest.index) this.#schedule.begin(0, 0, '', this.#schedule.logBytes);
       this.#signal.fire();
@@ -338,12 +341,16 @@ export class SnapshotterRun {
     for (;;) await this.#signal.wait();
   }
 
-  /** Checks only the file's SHA-256: it was loaded before it got its manifest. */
+  /** Checks the file's SHA-256, or its CRC if this node has hashed it. It was loaded before it got its manifest. */
   async #isSound({ manifest, folder }: WrittenSnapshot): Promise<boolean> {
-    const { store, logger } = this.#options;
+    const { store, logger, verified } = this.#options;
+    const wasHashed = verified?.names(manifest) === true;
+    const check = (): void => this.#signal.check();
     try {
       await this.#retries.run(`checking ${folder}`, async () => {
-        for await (const _chunk of await sourceOf(store, manifest).rdb()) this.#signal.check();
+        const source = sourceOf(store, manifest, wasHashed);
+        if (wasHashed) await assertSameFile(source, decodeSidecar(await source.sidecar()), check);
+        else for await (const _chunk of await source.rdb()) check();
       });
       return true;
     } catch (thrown) {
@@ -573,6 +580,7 @@ export class SnapshotterRun {
       await this.#retries.run('storing the manifest', () =>
         store.put(key, [bytes], { bytes: bytes.length, sha256: hash }),
       );
+      this.#options.verified?.set(manifest);
       this.#noteSnapshot(manifest, data, this.#schedule.logBytes - logBytes);
       this.#unpublished = publishedForm(manifest, key, hash);
       this.#memory.failures = 0;

@@ -134,6 +134,12 @@ export interface SnapshotSource {
   readonly sha256?: string;
 }
 
+/** Note of the last snapshot whose RDB file this node has hashed. Real: src/snapshots/install/verified-snapshot.ts. */
+export interface VerifiedNote {
+  names(manifest: SnapshotManifest): boolean;
+  set(manifest: SnapshotManifest): void;
+}
+
 /** Longest valid sidecar: it has a few bytes per recently changed key. */
 const SIDECAR_BYTES_MAX = 1024 ** 3;
 

@@ -10,8 +10,8 @@ export interface StringsSum {
 
 export interface Sums {
   readonly bytes: number;
-  /** SHA-256 of all bytes, in hex. */
-  readonly sha256: string;
+  /** SHA-256 of all bytes, in hex; undefined if it was not asked for. */
+  readonly sha256: string | undefined;
   /** CRC-64 of all but the last eight bytes, which hold this number in an RDB file: 16 hex digits. */
   readonly crc64: string;
   /** Sums by database, or a text that says why there are none. */

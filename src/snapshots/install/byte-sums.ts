@@ -1,5 +1,5 @@
 // Computes ByteSums on the caller's own thread.
-import { createHash } from 'node:crypto';
+import { createHash, type Hash } from 'node:crypto';
 import { Crc64 } from '../../base/crc64.ts';
 import type { ByteSums, FileStrings, Sums } from '../../base/interfaces/byte-sums.ts';
 
@@ -7,14 +7,15 @@ import type { ByteSums, FileStrings, Sums } from '../../base/interfaces/byte-sum
 const TRAILER_BYTES = 8;
 
 export class LocalSums implements ByteSums {
-  readonly #hash = createHash('sha256');
+  readonly #hash: Hash | undefined;
   readonly #crc = new Crc64();
   #bytes = 0;
   /** Last bytes received: they may be the file's CRC, so they are not summed yet. */
   #rest = new Uint8Array(0);
   readonly #strings: FileStrings;
 
-  constructor(strings: FileStrings) {
+  constructor(strings: FileStrings, wantsHash = true) {
+    this.#hash = wantsHash ? createHash('sha256') : undefined;
     this.#strings = strings;
   }
 
@@ -25,7 +26,7 @@ export class LocalSums implements ByteSums {
 
   addNow(chunk: Uint8Array): void {
     const rest = this.#rest;
-    this.#hash.update(chunk);
+    this.#hash?.update(chunk);
     this.#strings.feed(chunk);
     this.#bytes += chunk.length;
     const summed = Math.max(0, rest.length + chunk.length - TRAILER_BYTES);
@@ -45,7 +46,7 @@ export class LocalSums implements ByteSums {
   finishNow(): Sums {
     return {
       bytes: this.#bytes,
-      sha256: this.#hash.digest('hex'),
+      sha256: this.#hash?.digest('hex'),
       crc64: this.#crc.text(),
       strings: this.#strings.sums(),
     };

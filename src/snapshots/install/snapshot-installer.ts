@@ -3,7 +3,8 @@
 // that the present one goes on serving. Continues interrupted downloads. If no sound snapshot is found, it gets the data
 // another way (src/snapshots/recovery.ts).
 //
-// What must hold: a snapshot counts only if its length, SHA-256, CRCs and digest are those of the manifest.
+// What must hold: a snapshot counts only if its length, SHA-256, CRCs and digest are those of the manifest. The
+// SHA-256 of its RDB file may have been compared before a restart (verified-snapshot.ts).
 import { createHash } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
@@ -51,6 +52,7 @@ import { GivenSnapshots, type GivenPlace } from './given-snapshots.ts';
 import { awaited, finished } from './promised-jobs.ts';
 import { restoredOffer } from './restored-offer.ts';
 import { filesOf, removeSnapshotFolder, usableMeta } from './snapshot-files.ts';
+import { VerifiedSnapshot } from './verified-snapshot.ts';
 
 /** Time for loading in one turn of the event loop. */
 const SLICE_MS = 4;
@@ -92,7 +94,7 @@ export interface InstallerOptions {
   /** Returns true while the node applies its old log, which may name snapshots that retention has deleted since. */
   readonly isReplaying?: () => boolean;
   /** Computes the checksums of an RDB file; undefined: this thread does. */
-  readonly sums?: () => ByteSums;
+  readonly sums?: (wantsHash: boolean) => ByteSums;
 }
 
 interface Candidate {
@@ -116,6 +118,7 @@ interface Install {
 export class StoredSnapshots implements SnapshotInstaller {
   readonly #options: InstallerOptions;
   readonly #fetched: FetchedSnapshots;
+  readonly #verified: VerifiedSnapshot;
   readonly #given = new GivenSnapshots();
   #store: ObjectStore | undefined;
   /** Facts of `restore/` once this process has loaded it: it is sound and may be offered to peers. */
@@ -130,6 +133,7 @@ export class StoredSnapshots implements SnapshotInstaller {
   constructor(options: InstallerOptions) {
     this.#options = options;
     this.#fetched = new FetchedSnapshots({ ...options, chunks: options.chunks });
+    this.#verified = new VerifiedSnapshot(options.dir, options.logger);
   }
 
   loaded(): SnapshotReference | undefined {
@@ -490,6 +494,9 @@ export class StoredSnapshots implements SnapshotInstaller {
       from: key.slice(0, key.lastIndexOf('/') + 1),
       source: this.#objects(store, manifest, attempts),
       forPeers: async () => [await readObject(store, key), { store }],
+      tried: (isLoaded) => {
+        if (isLoaded) this.#verified.set(manifest);
+      },
     };
   }
 
@@ -547,7 +554,8 @@ export class StoredSnapshots implements SnapshotInstaller {
   }
 
   async #load(candidate: Candidate, report: MachineReport = this.#options.report): Promise<Machine> {
-    const sums = this.#options.sums?.() ?? new LocalSums(new RdbStrings());
+    const wantsHash = candidate.source.sha256 !== undefined;
+    const sums = this.#options.sums?.(wantsHash) ?? new LocalSums(new RdbStrings(), wantsHash);
     let isLoaded = false;
     try {
       const machine = await this.#loadSumming(candidate, sums, report);
@@ -703,7 +711,7 @@ export class StoredSnapshots implements SnapshotInstaller {
     return {
       sidecar: () => readObject(store, state.key, { bytes: state.bytes, sha256: state.sha256 }),
       rdb: () => this.#download(store, data, attempts),
-      sha256: data.sha256,
+      ...(!this.#verified.names(manifest) && { sha256: data.sha256 }),
     };
   }
 

@@ -14,6 +14,7 @@ const SLOTS = 16;
 
 export interface SumsThreadData {
   readonly ring: SharedArrayBuffer;
+  readonly wantsHash: boolean;
 }
 /** Bytes [from, to) of the ring come next; undefined: that was all. */
 export type SumsRequest = { readonly from: number; readonly to: number } | undefined;
@@ -48,8 +49,8 @@ export class ThreadSums implements ByteSums {
   #wake: () => void = () => {};
 
   /** `start`: starts a thread that calls `answerSums`. */
-  constructor(start: (data: SumsThreadData) => Worker) {
-    this.#worker = start({ ring: this.#shared });
+  constructor(start: (data: SumsThreadData) => Worker, wantsHash = true) {
+    this.#worker = start({ ring: this.#shared, wantsHash });
     this.#worker.on('message', (answer: SumsAnswer) => {
       if (answer.type === 'free') this.#freed++;
       else this.#sums = answer.sums;

@@ -17,8 +17,8 @@ afterEach(() => {
   for (const sums of started.splice(0)) sums.close();
 });
 
-function onThread(code: string): ThreadSums {
-  const sums = new ThreadSums((data: SumsThreadData) => new Worker(code, { eval: true, workerData: data }));
+function onThread(code: string, wantsHash = true): ThreadSums {
+  const sums = new ThreadSums((data: SumsThreadData) => new Worker(code, { eval: true, workerData: data }), wantsHash);
   started.push(sums);
   return sums;
 }
@@ -76,6 +76,11 @@ describe('sums', () => {
     );
     expect(await sumOf(onThread(REAL), bytes, () => bytes.length)).toEqual(expected(bytes));
     expect(await sumOf(onThread(REAL), new Uint8Array(0), () => 1)).toEqual(expected(new Uint8Array(0)));
+  });
+
+  test('have no SHA-256 if none is wanted', async () => {
+    const bytes = randomBytes(new Prng(3), 1000);
+    expect(await sumOf(onThread(REAL, false), bytes, () => 99)).toEqual({ ...expected(bytes), sha256: undefined });
   });
 
   test('stay apart when two are computed at a time', async () => {

@@ -332,7 +332,7 @@ describe('a node starts', () => {
     const newSums = (): LocalSums => new LocalSums(new RdbStrings());
     const whole = newSums();
     whole.addNow(fs.readFileSync(path.join(world.dir, RestoreFile.rdb)));
-    const { crc64, sha256 } = whole.finishNow();
+    const { crc64 } = whole.finishNow();
     let closed = 0;
     class WrongSums extends LocalSums {
       readonly wrong: Partial<Awaited<ReturnType<ByteSums['finish']>>>;
@@ -370,10 +370,7 @@ describe('a node starts', () => {
         () => new WrongSums({ strings: 'a fault' }),
         /the digest of the strings in the RDB file cannot be computed: a fault/,
       ],
-      [
-        () => new WrongSums({ sha256: sha256.replace(/.$/, (digit) => (digit === '0' ? '1' : '0')) }),
-        /does not match the SHA-256 in its manifest/,
-      ],
+      [() => new WrongSums({ sha256: '0'.repeat(64) }), /does not match the SHA-256 in its manifest/],
     ];
     for (const [wrong, reason] of cases) {
       world.lines.length = 0;
@@ -381,6 +378,7 @@ describe('a node starts', () => {
       // The file in restore/, whose SHA-256 nobody knows, then the object; what is left is read again once neither will
       // do.
       if (reason.source.includes('SHA')) fs.rmSync(path.join(world.dir, RestoreFile.folder), { recursive: true });
+      fs.rmSync(path.join(world.dir, 'verified-snapshot'), { force: true });
       let made = 0;
       const installer = world.make(() => Promise.resolve(world.store), {
         sums: () => (made++ < 2 ? wrong() : newSums()),
@@ -399,6 +397,52 @@ describe('a node starts', () => {
       await new Promise((resolve) => setImmediate(resolve));
     const { index } = await world.snapshot();
     expect((await starting).appliedIndex).toBe(index);
+  });
+});
+
+describe('a restart', () => {
+  /** Starts a new installer. Resolves to the index that it has loaded, and whether each of its loads was hashed. */
+  async function restarted(world: World, index: number): Promise<[number, boolean[]]> {
+    const hashed: boolean[] = [];
+    const installer = world.make(() => Promise.resolve(world.store), {
+      sums: (wantsHash) => (hashed.push(wantsHash), new LocalSums(new RdbStrings(), wantsHash)),
+    });
+    return [(await world.started(at(index), installer)).appliedIndex, hashed];
+  }
+
+  test('hashes only a snapshot that this node has not hashed yet', async () => {
+    const world = new World();
+    for (let round = 0; round < 2; round++) {
+      world.log.write(40);
+      const { index } = await world.snapshot();
+      expect(await restarted(world, index)).toEqual([index, [true]]);
+      expect(await restarted(world, index)).toEqual([index, [false]]);
+    }
+  });
+
+  test('hashes again, and says so, if its note can be neither read nor written', async () => {
+    const world = new World();
+    fs.mkdirSync(path.join(world.dir, 'verified-snapshot'));
+    const { index } = await world.snapshot();
+    for (let round = 0; round < 2; round++) expect(await restarted(world, index)).toEqual([index, [true]]);
+    expect(world.lines.join()).toMatch(/the note of the verified snapshot cannot be used/);
+  });
+
+  test.each([
+    ['', false],
+    [', and whose CRC is zeroed', true],
+  ])('passes over a hashed snapshot that is damaged later%s', async (_, isZeroed) => {
+    const world = new World();
+    const first = await world.snapshot();
+    world.log.write(40);
+    const { index } = await world.snapshot();
+    await restarted(world, index);
+    const key = [...world.store.objects.keys()].findLast((one) => one.endsWith('data.rdb'))!;
+    const file = Buffer.from(await readObject(world.store, key));
+    // No digest covers this field.
+    file[file.indexOf('redis-bits')]! ^= 1;
+    await world.store.put(key, [isZeroed ? file.fill(0, file.length - 8) : file]);
+    expect(await restarted(world, first.index)).toEqual([first.index, [false, true]]);
   });
 });
 

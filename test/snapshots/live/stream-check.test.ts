@@ -3,9 +3,11 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { Crc64 } from '../../../src/base/crc64.ts';
 import type { ChunkReader } from '../../../src/base/interfaces/snapshot-chunks.ts';
 import { type GetOptions, type ObjectStore, readObject } from '../../../src/base/interfaces/object-store.ts';
+import { VerifiedSnapshot } from '../../../src/snapshots/install/verified-snapshot.ts';
 import { SnapshotRestore } from '../../../src/snapshots/machine-snapshot.ts';
 import { StreamCheck } from '../../../src/snapshots/stream-check.ts';
 import { freshSeed } from '../../lib/seeds.ts';
+import { tempDir } from '../../lib/temp-dir.ts';
 import { silentLogger } from '../log-model.ts';
 import { Crash } from '../memory-store.ts';
 import { type Started, withPut, World } from '../snapshotter-world.ts';
@@ -154,6 +156,20 @@ test('a node that writes other data than its digest says gets nothing published'
   expect(reasons).toEqual([expect.stringMatching(/^the snapshot has digest \w+ once loaded, and was written with/)]);
   await world.stop(started);
   await world.check();
+});
+
+test('a snapshotter does not hash its own snapshot again at its start, but replaces it if it is damaged', async () => {
+  const world = cluster();
+  const verified = new VerifiedSnapshot(tempDir(), silentLogger);
+  const first = world.start(world.store, world.log.publisher, { verified });
+  await save(world, first);
+  await world.stop(first);
+  const file = [...world.store.objects.keys()].find((key) => key.endsWith('data.rdb'))!;
+  world.store.damage(file, 500);
+  const { started, reasons } = startNoting(world, world.store, { verified });
+  await world.until('replaced', started, () => world.log.published.length > 1);
+  expect(reasons).toEqual([expect.stringContaining('does not have the length and checksum that it was written with')]);
+  await world.stop(started);
 });
 
 test('a file that was checked and stored is not published after a crash before it was read back', async () => {
