@@ -647,7 +647,7 @@ function objectStore({ values, configuredStore, store }: Facts): Finding[] {
     isMissing
       ? note(
           check,
-          `${location} does not exist yet, and is created with the first snapshot; if it belongs on a share or ` +
+          `${location} does not exist yet, and is created when the node starts; if it belongs on a share or ` +
             'another disk, mount that first',
         )
       : ok(check, `${location} can be read and written`),

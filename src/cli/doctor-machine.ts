@@ -7,6 +7,7 @@ import path from 'node:path';
 import { errorText } from '../base/errors.ts';
 import { KiB } from '../base/limits.ts';
 import { DATA_FILE_HEADER_BYTES, dataFileKeyId } from '../log/disk/data-files.ts';
+import { REMOVED } from '../log/disk/empty-dir.ts';
 import { type DataDirIdentity, identityPath, readIdentity } from '../log/disk/identity-file.ts';
 import { isKeyError, type LogKeys } from '../log/disk/log-keys.ts';
 import { openSegment, segmentPlaces } from '../log/disk/wal-segment.ts';
@@ -97,7 +98,7 @@ export function directoryFacts(given: string): DirectoryFacts {
     hasLog: names.includes('log'),
     ...ownershipOf(own, place === dir ? fs.statSync(dir).uid : own, files),
     setAside: names.filter((name) => name.startsWith('damaged-')),
-    removed: names.filter((name) => name.startsWith('removed-')),
+    removed: names.filter((name) => name.startsWith(REMOVED)),
     logBytes: namesIn(path.join(dir, 'log')).reduce(
       (sum, name) => sum + (fs.statSync(path.join(dir, 'log', name), { throwIfNoEntry: false })?.size ?? 0),
       0,

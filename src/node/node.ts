@@ -136,11 +136,11 @@ export class Node {
     this.#consensus.onDeath((reason) => {
       if (!this.#stopping) die(this.#logger, reason);
     });
+    await adoptStore(nodeStoreOf(this.#loaded), this.#logger);
     const machine = this.#makeMachine();
     const config = new Config(asFounded(this.#loaded, ready), nodeConfigFiles, machine);
     this.#limitClients(config);
     logIgnored(this.#loaded, this.#logger);
-    adoptStore(nodeStoreOf(this.#loaded), this.#logger);
     const snapshotter = snapshotterBeside(this.#hasSnapshotter, config.values['snapshot-source']);
     this.#memory = new NodeMemory(machine, config.values, snapshotter);
     if (snapshotter === 'node') this.#memory.watch();

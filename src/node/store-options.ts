@@ -5,7 +5,6 @@ import { LEFT_TO_LOG } from '../base/disk-reserve.ts';
 import { errorText, OperationalError } from '../base/errors.ts';
 import type { ObjectStore } from '../base/interfaces/object-store.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
-import { makeDirectory } from '../log/disk/data-dir.ts';
 import type { DataDirMember } from '../log/disk/identity-file.ts';
 import { readEncryptionKeys } from '../platform/encryption-keys.ts';
 import { takeOption } from '../platform/options.ts';
@@ -14,6 +13,7 @@ import type { ConfigValues } from '../server/config/directives.ts';
 import { listClusters } from '../snapshots/catalog.ts';
 import { hasBackup } from '../snapshots/cluster-records.ts';
 import type { RestoredMember } from '../snapshots/restore-files.ts';
+import { createRoot } from '../snapshots/stores/directory-store.ts';
 import { openObjectStore, parseObjectStoreUrl } from '../snapshots/stores/object-store-url.ts';
 import { firstMembers, identityIn, knownMembers } from './cluster-layout.ts';
 import { nodeConfigFiles } from './config-files.ts';
@@ -48,12 +48,12 @@ export async function openNodeStore({ url, keyFile, isOwn, dir }: NodeStore): Pr
 }
 
 /** Creates and notes the folder of a starting node's store, if that is new to the node. */
-export function adoptStore(store: NodeStore | undefined, logger: Logger): void {
+export async function adoptStore(store: NodeStore | undefined, logger: Logger): Promise<void> {
   if (store?.dir === undefined) return;
   try {
     const where = parseObjectStoreUrl(store.url);
     if (where.kind !== 'directory' || isKnownStore(store.dir, where.path)) return;
-    makeDirectory(where.path);
+    await createRoot(path.resolve(where.path));
     noteStore(store.dir, where.path);
   } catch (thrown) {
     logger.warn({ reason: errorText(thrown) }, 'the folder of the object store cannot be prepared');

@@ -23,7 +23,7 @@ const INCARNATION = 'incarnation';
 export const RESTORING = 'restoring';
 const CREATING = 'creating';
 const RESTORE = 'restore';
-const REMOVED = 'removed-';
+export const REMOVED = 'removed-';
 const REPLACED = 'replaced';
 /** Files of a node besides its identity. The directory may hold others, such as the configuration. */
 const PARTS = [LOG, 'applying', BOOT_FILE, 'objects', 'fetched', RESTORE, 'shards.json', 'profiles.json', REPLACED];

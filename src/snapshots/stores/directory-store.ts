@@ -6,7 +6,7 @@
 // What must hold:
 // - Names that begin with a dot are no keys (src/base/interfaces/object-store.ts), so unfinished puts are never listed,
 //   and no key leads out of the root.
-// - The root is created only when the store is opened, and only if the caller wants that: an unmounted volume gets no
+// - The root is created only before the store is used, and only if the caller wants that: an unmounted volume gets no
 //   objects.
 // - Processes may share a root. Unfinished puts of a living process stay.
 // - A store that must leave room for others on its disk stops at that limit.
@@ -59,14 +59,19 @@ export interface DirectoryStoreOptions {
 }
 export type PutStep = 'write' | 'sync' | 'rename' | 'sync-directory';
 
+/** Creates the root of a store, if that is missing. `root` is absolute. */
+export async function createRoot(root: string): Promise<void> {
+  const made = await fs.mkdir(root, { recursive: true, mode: 0o700 });
+  if (made !== undefined) await syncUpwards(root, dirname(made));
+}
+
 /** Opens the store: creates a missing root, and removes leftovers of dead processes on this machine. */
 export async function openDirectoryStore(path: string, options: DirectoryStoreOptions = {}): Promise<DirectoryStore> {
   const root = resolve(path);
   const store = new DirectoryStore(root, options);
   if (options.mustExist === true && !(await isThere(root))) return store;
   try {
-    const made = options.mustExist === true ? undefined : await fs.mkdir(root, { recursive: true, mode: 0o700 });
-    if (made !== undefined) await syncUpwards(root, dirname(made));
+    if (options.mustExist !== true) await createRoot(root);
     await fs.access(root, fs.constants.R_OK | fs.constants.W_OK | fs.constants.X_OK);
     if (!(await fs.stat(root)).isDirectory()) throw Object.assign(new Error('not a directory'), { code: 'ENOTDIR' });
   } catch (thrown) {
