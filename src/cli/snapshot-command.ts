@@ -10,7 +10,7 @@ import { errorOf, RespClient } from '../node/resp-client.ts';
 import { chooseStore } from '../node/store-options.ts';
 import { takeFlag, takeOption } from '../platform/options.ts';
 import { bar, print, ProgressLine, rateText, sizeText, tableText, timeText } from '../platform/terminal.ts';
-import { openSegment } from '../snapshots/archiver.ts';
+import { openSegment } from '../snapshots/stored-segment.ts';
 import {
   type Catalog,
   hasManifest,

@@ -8,7 +8,11 @@ import type { ConfigValues } from '../server/config/directives.ts';
 import { MAIN } from './parent.ts';
 import type { SourceInUse } from './snapshot-source.ts';
 import { isOfLogin } from './snapshotter-members.ts';
-import { CHILD_VARIABLE } from './snapshotter-process.ts';
+
+/** Marks a snapshotter started by a node: its standard input ends with the node. */
+export const CHILD_VARIABLE = 'HOLDFAST_SNAPSHOTTER_CHILD';
+
+export const snapshotterName = (nodeName: string): string => `snapshotter of ${nodeName}`;
 
 const PAUSE_MS_MIN = 1000;
 const PAUSE_MS_MAX = 300_000;

@@ -1,7 +1,6 @@
 // Runs `holdfast snapshotter`: tails a cluster's log, archives it and makes snapshots (src/snapshots/snapshotter.ts).
 // Ends with the node that started it.
 import { createHash } from 'node:crypto';
-import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { createInterface } from 'node:readline';
@@ -17,6 +16,7 @@ import { PeerLogFeed } from '../log/peers/peer-log-feed.ts';
 import { PinoLogger } from '../platform/logger.ts';
 import { NodeClock } from '../platform/node-clock.ts';
 import { NodeEntropy } from '../platform/node-entropy.ts';
+import { lowerPriority } from '../platform/priority.ts';
 import { dieFirstWithoutMemory, spareBytes } from '../platform/spare-memory.ts';
 import { bar, ProgressLine, sizeText } from '../platform/terminal.ts';
 import type { LoadedConfig } from '../server/config/config-file.ts';
@@ -33,13 +33,11 @@ import { labelOf } from './cluster-layout.ts';
 import { nodeConfigFiles } from './config-files.ts';
 import { loadConfig } from './load-config.ts';
 import { RespPublisher } from './resp-publisher.ts';
+import { CHILD_VARIABLE, snapshotterName } from './snapshotter-child.ts';
 import { SnapshotterMembers } from './snapshotter-members.ts';
 import { clusterIdOf, encryptionKeyId, nodeStoreOf, openNodeStore } from './store-options.ts';
 import { peerTlsFrom } from './tls-identity.ts';
 import { VERSION } from './version.ts';
-
-/** Marks a snapshotter started by a node: its standard input ends with the node. */
-export const CHILD_VARIABLE = 'HOLDFAST_SNAPSHOTTER_CHILD';
 
 const POLL_MS = 1000;
 /** Interval between log lines about trouble and long work. */
@@ -50,13 +48,6 @@ const RECORD_RETRY_MS = 60_000;
 const LATE_INTERVALS = 4;
 const SNAPSHOTS_MIN = 2;
 const UNPUBLISHED_MS = 3_600_000;
-/**
- * Lower priority than the nodes', since clients wait for them. If nodes use all CPUs, the snapshotter still gets a
- * quarter of one: the log is cut only behind a snapshot.
- */
-const NICE = 5;
-
-export const snapshotterName = (nodeName: string): string => `snapshotter of ${nodeName}`;
 
 export async function snapshotter(file: string | undefined, directives: readonly string[]): Promise<void> {
   const loaded = loadConfig(nodeConfigFiles, file, directives);
@@ -172,19 +163,6 @@ async function recordCluster(
     if (!(thrown instanceof OperationalError)) throw thrown;
     logger.warn({ reason: thrown.message }, "the cluster's name is not in the object store yet: trying again");
     setTimeout(() => void recordCluster(store, clusterId, values, logger), RECORD_RETRY_MS);
-  }
-}
-
-export function lowerPriority(): void {
-  const nice = Math.max(NICE, os.getPriority());
-  // On Linux, each thread has its own priority, and new ones inherit it.
-  const threads = process.platform === 'linux' ? fs.readdirSync('/proc/self/task').map(Number) : [process.pid];
-  for (const thread of threads) {
-    try {
-      os.setPriority(thread, nice);
-    } catch {
-      // The thread has ended meanwhile.
-    }
   }
 }
 

@@ -13,7 +13,7 @@ import { isKeyError, LogKeys } from '../log/disk/log-keys.ts';
 import { SurvivingLogFile } from '../log/disk/surviving-log.ts';
 import { timeText } from '../platform/terminal.ts';
 import { seedsIn } from '../snapshots/install/snapshot-files.ts';
-import type { Seed } from '../snapshots/snapshotter-options.ts';
+import type { Seed } from '../snapshots/stored-snapshot.ts';
 import { storeBeside } from './store-options.ts';
 
 export interface SurvivingNode {

@@ -9,28 +9,14 @@
 // - Storing a segment again is harmless: the same entries get the same name.
 import { assert } from '../base/assert.ts';
 import { entryIndex, entryTimeMs } from '../base/entry.ts';
-import { OperationalError } from '../base/errors.ts';
 import { SEGMENT_TARGET_BYTES } from '../base/limits.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
 import type { ObjectStore } from '../base/interfaces/object-store.ts';
 import { segmentKey } from './catalog.ts';
-import { backoffMs, isStoreTrouble, type ChangeSignal, type Retries } from './change-signal.ts';
-import { encodeSegment, readSegment, segmentBytes } from './archive-segments.ts';
-
-/** Damaged or missing segment: its entries must be archived again from the log. */
-export class DamagedSegment extends OperationalError {
-  readonly key: string;
-  constructor(key: string, cause: OperationalError) {
-    super(cause.code, cause.message, { cause });
-    this.key = key;
-  }
-}
-
-export interface ArchivedSegment {
-  readonly key: string;
-  readonly firstIndex: number;
-  readonly lastIndex: number;
-}
+import { isStoreTrouble, type ChangeSignal, type Retries } from './change-signal.ts';
+import { backoffMs } from './backoff.ts';
+import { encodeSegment, segmentBytes } from './archive-segments.ts';
+import { type ArchivedSegment, damageOf, openSegment } from './stored-segment.ts';
 
 export interface ArchiverOptions {
   readonly clusterId: string;
@@ -209,30 +195,4 @@ export class Archiver {
       throw damageOf(segment.key, thrown);
     }
   }
-}
-
-/** Opens a segment, and checks it against its name. */
-export async function openSegment(
-  store: ObjectStore,
-  clusterId: string,
-  segment: ArchivedSegment,
-): Promise<AsyncIterator<Uint8Array>> {
-  const { key, firstIndex, lastIndex } = segment;
-  const { header, entries, stop } = await readSegment(await store.get(key), key);
-  if (header.clusterId !== clusterId || header.firstIndex !== firstIndex || header.lastIndex !== lastIndex) {
-    await stop();
-    throw new OperationalError(
-      'OBJECT_DAMAGED',
-      `${key} holds entries ${header.firstIndex} to ${header.lastIndex} of cluster ${header.clusterId}, which ` +
-        'does not match its name',
-    );
-  }
-  return entries[Symbol.asyncIterator]();
-}
-
-/** Wraps errors that mean a damaged or missing segment in DamagedSegment; returns others unchanged. */
-export function damageOf(key: string, thrown: unknown): unknown {
-  const isDamage =
-    thrown instanceof OperationalError && (thrown.code === 'OBJECT_DAMAGED' || thrown.code === 'OBJECT_NOT_FOUND');
-  return isDamage ? new DamagedSegment(key, thrown) : thrown;
 }

@@ -6,6 +6,7 @@
 import { OperationalError, errorText } from '../base/errors.ts';
 import type { Clock } from '../base/interfaces/clock.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
+import { backoffMs } from './backoff.ts';
 
 /** Signals that a run was stopped, which is no fault. */
 export class Stopped extends Error {
@@ -78,13 +79,6 @@ const RETRYABLE: ReadonlySet<string> = new Set([
 /** Returns true if the store may work later: its network, access rights or room may come back. */
 export function isStoreTrouble(thrown: unknown): boolean {
   return thrown instanceof OperationalError && RETRYABLE.has(thrown.code);
-}
-
-const BACKOFF_MS_MIN = 500;
-const BACKOFF_MS_MAX = 30_000;
-
-export function backoffMs(failures: number): number {
-  return Math.min(BACKOFF_MS_MAX, BACKOFF_MS_MIN * 2 ** Math.min(failures - 1, 10));
 }
 
 /** Repeats operations while the store fails. Logs the first failure and the recovery. */

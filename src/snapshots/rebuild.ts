@@ -11,7 +11,7 @@ import type { Logger } from '../base/interfaces/logger.ts';
 import type { Job } from '../base/job.ts';
 import type { LogBase } from '../base/log-base.ts';
 import { digestText, type Machine, type MachineReport } from '../engine/machine/machine.ts';
-import { DamagedSegment, damageOf } from './archiver.ts';
+import { DamagedSegment, damageOf } from './stored-segment.ts';
 import { type Catalog, segmentChain, type StoredSegment } from './catalog.ts';
 import type { SnapshotManifest } from './manifest.ts';
 import { applyEntry, ReplayReport, upkeep } from './replay.ts';

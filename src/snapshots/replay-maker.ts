@@ -6,8 +6,7 @@ import { must } from '../base/assert.ts';
 import type { ConfigurationAt } from '../base/configuration.ts';
 import { Machine } from '../engine/machine/machine.ts';
 import { dataOf, keysOf } from './machine-facts.ts';
-import { applyEntry, ReplayReport, upkeep } from './replay.ts';
-import type { LogPlace } from './same-log.ts';
+import { applyEntry, type LogPlace, ReplayReport, upkeep } from './replay.ts';
 import { notCovered, type OnBytes, type SnapshotMaker, type Verdict } from './snapshot-maker.ts';
 import type { SnapshotterOptions } from './snapshotter-options.ts';
 import {

@@ -8,10 +8,15 @@ import { OperationalError } from '../base/errors.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
 import { type ApplySink, NO_CLIENTS } from '../engine/machine/apply-sink.ts';
 import { type Machine, MACHINE_VERSION, type MachineReport } from '../engine/machine/machine.ts';
-import type { LogPlace } from './same-log.ts';
 
 /** Number of deleted or replaced elements freed at once: a fraction of a millisecond. */
 const UPKEEP_ENTRIES = 5000;
+
+export interface LogPlace {
+  readonly index: number;
+  readonly term: number;
+  readonly timeMs: number;
+}
 
 /** Collects the reports of all machines that one process creates, one after another. */
 export class ReplayReport implements MachineReport {

@@ -17,7 +17,7 @@ import { dropParts } from '../commands/parts/hidden.ts';
 import type { ApplySink } from '../engine/machine/apply-sink.ts';
 import { digestText, Machine, type MachineReport, type MachineState } from '../engine/machine/machine.ts';
 import { readSegmentHeader, ARCHIVE_HEADER_BYTES, type SegmentHeader } from './archive-segments.ts';
-import { DamagedSegment, damageOf, openSegment } from './archiver.ts';
+import { DamagedSegment, damageOf, openSegment } from './stored-segment.ts';
 import { type Catalog, hasManifest, readCatalog, segmentChain, type StoredSegment } from './catalog.ts';
 import type { SnapshotManifest } from './manifest.ts';
 import { applyEntry, ReplayReport, upkeep } from './replay.ts';

@@ -9,17 +9,12 @@ import { entryIndex, entryTerm, entryTimeMs } from '../base/entry.ts';
 import { OperationalError } from '../base/errors.ts';
 import type { FeedStatus, LogFeed } from '../base/interfaces/log-feed.ts';
 import type { ObjectStore } from '../base/interfaces/object-store.ts';
-import { type ArchivedSegment, damageOf } from './archiver.ts';
+import { type ArchivedSegment, damageOf } from './stored-segment.ts';
 import { readSegmentHeader, ARCHIVE_HEADER_BYTES } from './archive-segments.ts';
+import type { LogPlace } from './replay.ts';
 
 /** Time for which a log may end before the archive: a member that is merely behind has caught up by then. */
 const SHORT_LOG_MS = 30_000;
-
-export interface LogPlace {
-  readonly index: number;
-  readonly term: number;
-  readonly timeMs: number;
-}
 
 /** Returns the place of the last archived entry, or the snapshot's if no segment follows. */
 export async function lastPlace(

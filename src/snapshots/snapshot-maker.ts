@@ -1,7 +1,7 @@
 // The snapshotter's two ways to a snapshot. ReplayMaker applies the archive to a machine of its own, and writes that.
 // NodeMaker pulls the snapshot from a serving node, and only reads along in the archive.
 import type { ConfigurationAt } from '../base/configuration.ts';
-import type { LogPlace } from './same-log.ts';
+import type { LogPlace } from './replay.ts';
 import type { SnapshotContent, SnapshotFacts, SnapshotSource } from './stored-snapshot.ts';
 
 export type OnBytes = (bytes: number, total: number) => void;

@@ -9,7 +9,7 @@ import type { MachineDefinition } from '../engine/machine/definition.ts';
 import type { RetentionRules } from './catalog.ts';
 import type { SnapshotNodes } from './live/puller.ts';
 import type { ScheduleRules } from './snapshot-schedule.ts';
-import type { SnapshotFacts, SnapshotSource, VerifiedNote } from './stored-snapshot.ts';
+import type { Seed, VerifiedNote } from './stored-snapshot.ts';
 
 export interface SnapshotterRules extends ScheduleRules {
   readonly archiveIntervalMs: number;
@@ -17,11 +17,6 @@ export interface SnapshotterRules extends ScheduleRules {
   readonly bytesPerSecond: number;
   /** Retention rules. With a window of Infinity, only leftovers are deleted. */
   readonly retention: RetentionRules;
-}
-
-/** Snapshot on the node's disk: the cluster began from it (restore-files.ts), or a peer sent it. */
-export interface Seed extends SnapshotFacts {
-  readonly source: SnapshotSource;
 }
 
 export interface SnapshotterIdentity {

@@ -16,7 +16,8 @@ import {
   segmentChain,
   snapshotFolder,
 } from './catalog.ts';
-import { backoffMs, isStoreTrouble, ChangeSignal, Retries, Stopped } from './change-signal.ts';
+import { isStoreTrouble, ChangeSignal, Retries, Stopped } from './change-signal.ts';
+import { backoffMs } from './backoff.ts';
 import { AwaitedCheckpoint, LATE_MS } from './checkpoints.ts';
 import { NodeMaker } from './live/node-maker.ts';
 import { FAILURES_MAX, NodeFailed } from './live/puller.ts';

@@ -19,8 +19,9 @@
 // - A failing store or unreachable cluster is tried again for ever, with bounded memory.
 import { OperationalError, errorText } from '../base/errors.ts';
 import type { SnapshotterProgress } from '../base/interfaces/publisher.ts';
-import { DamagedSegment } from './archiver.ts';
-import { backoffMs, ChangeSignal } from './change-signal.ts';
+import { DamagedSegment } from './stored-segment.ts';
+import { ChangeSignal } from './change-signal.ts';
+import { backoffMs } from './backoff.ts';
 import type { SnapshotterOptions } from './snapshotter-options.ts';
 import { Relieved, type RunMemory, SnapshotterRun, VerificationFailed } from './snapshotter-run.ts';
 import { TurnTaking } from './turn-taking.ts';

@@ -189,6 +189,11 @@ export interface SnapshotFacts {
   readonly digest: string;
 }
 
+/** Snapshot on the node's disk: the cluster began from it (restore-files.ts), or a peer sent it. */
+export interface Seed extends SnapshotFacts {
+  readonly source: SnapshotSource;
+}
+
 export async function loadMachine(
   source: SnapshotSource,
   facts: SnapshotFacts,

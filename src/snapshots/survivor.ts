@@ -27,8 +27,7 @@ import {
   startOf,
 } from './restore.ts';
 import { decodeSidecar } from './sidecar.ts';
-import type { Seed } from './snapshotter-options.ts';
-import { loadMachine, type MachineMaking } from './stored-snapshot.ts';
+import { loadMachine, type MachineMaking, type Seed } from './stored-snapshot.ts';
 
 /** Log of a node that is no longer running. */
 export interface SurvivingLog {

@@ -12,7 +12,7 @@ import { init } from '../../src/cli/init.ts';
 import { digestText } from '../../src/engine/machine/machine.ts';
 import { DEFINITION } from '../../src/features/all.ts';
 import { removeWhole } from '../../src/platform/remove-whole.ts';
-import { openSegment } from '../../src/snapshots/archiver.ts';
+import { openSegment } from '../../src/snapshots/stored-segment.ts';
 import { readCatalog, segmentChain } from '../../src/snapshots/catalog.ts';
 import { decodeRestoreMeta, RestoreFile } from '../../src/snapshots/restore-files.ts';
 import { loadMachine, loadSnapshot, soundSnapshots } from '../../src/snapshots/stored-snapshot.ts';

@@ -5,10 +5,8 @@ import path from 'node:path';
 import { errorText, OperationalError } from '../../base/errors.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
 import type { DataFiles } from '../../log/disk/data-files.ts';
-import { decodeRestoreMeta, type RestoreMeta } from '../restore-files.ts';
-import { RestoreFile } from '../restore-files.ts';
-import type { Seed } from '../snapshotter-options.ts';
-import type { SnapshotSource } from '../stored-snapshot.ts';
+import { decodeRestoreMeta, RestoreFile, type RestoreMeta } from '../restore-files.ts';
+import type { Seed, SnapshotSource } from '../stored-snapshot.ts';
 
 const META = 'restore.json';
 

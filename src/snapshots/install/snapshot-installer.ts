@@ -29,9 +29,9 @@ import type { MakeRoom, SnapshotInstaller } from '../../engine/snapshot-install.
 import { isUnstored, namedManifest, unstoredReference } from '../../engine/snapshot-reference.ts';
 import type { DataFiles } from '../../log/disk/data-files.ts';
 import { RdbStrings } from '../../store/rdb/strings.ts';
-import { openSegment } from '../archiver.ts';
+import { openSegment } from '../stored-segment.ts';
 import { manifestKeyOf, readCatalog, type StoredSegment } from '../catalog.ts';
-import { backoffMs } from '../change-signal.ts';
+import { backoffMs } from '../backoff.ts';
 import { SnapshotRestore } from '../machine-snapshot.ts';
 import { decodeManifest, MANIFEST_BYTES_MAX, type SnapshotManifest, type SnapshotPart } from '../manifest.ts';
 import { readAhead } from '../read-ahead.ts';

@@ -4,8 +4,7 @@ import { ENTRY_HEADER_BYTES, entryIndex, EntryKind, entryKind, entryTerm, entryT
 import { bootstrapFrom } from '../../engine/machine/bootstrap.ts';
 import { digestText } from '../../engine/machine/machine.ts';
 import { PayloadReader, RecordKind, RecordView } from '../../engine/machine/record-codec.ts';
-import { assertFollows } from '../replay.ts';
-import type { LogPlace } from '../same-log.ts';
+import { assertFollows, type LogPlace } from '../replay.ts';
 import type { KeyspaceShape } from '../stream-check.ts';
 
 /** Beginning of the record that publishes a snapshot, which changes no data. */

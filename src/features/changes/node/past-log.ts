@@ -14,16 +14,16 @@ import { MiB } from '../../../base/limits.ts';
 import type { MachineDefinition } from '../../../engine/machine/definition.ts';
 import { Machine } from '../../../engine/machine/machine.ts';
 import { sizeText } from '../../../platform/terminal.ts';
-import { openSegment } from '../../../snapshots/archiver.ts';
+import { openSegment } from '../../../snapshots/stored-segment.ts';
 import { readCatalog, segmentChain, type StoredSegment } from '../../../snapshots/catalog.ts';
 import { applyEntry, ReplayReport, upkeep } from '../../../snapshots/replay.ts';
 import { decodeSidecar } from '../../../snapshots/sidecar.ts';
-import type { Seed } from '../../../snapshots/snapshotter-options.ts';
 import {
   isSnapshotError,
   loadMachine,
   loadSnapshot,
   type MachineMaking,
+  type Seed,
   soundSnapshots,
 } from '../../../snapshots/stored-snapshot.ts';
 import type { OlderAnswer, OlderRequest } from '../server/older-changes.ts';
