@@ -1,5 +1,5 @@
 // Record of a cluster in the object store, and what a founder needs to know of the objects beside it
-// (src/snapshots/cluster-records.ts).
+// (src/snapshots/archive/cluster-records.ts).
 import type { ClusterLabel } from './inquiry.ts';
 
 export interface ClusterRecord extends ClusterLabel {

@@ -6,7 +6,7 @@ import type { DataDirMember } from '../log/disk/identity-file.ts';
 import { timeText } from '../platform/terminal.ts';
 import { shownText } from '../server/info/auditor.ts';
 import { type KeyChange, KeyChangeListener } from '../server/replicas/key-changes.ts';
-import type { ReplayObserver, RestoreTarget } from '../snapshots/restore.ts';
+import type { ReplayObserver, RestoreTarget } from '../snapshots/restore/restore.ts';
 import type { AuditedWriters } from './audited-writers.ts';
 import { type ChangeRow, rowOf } from './change-rows.ts';
 

@@ -4,8 +4,8 @@
 // client.
 import { errorText, OperationalError } from '../base/errors.ts';
 import { greatest } from '../base/extremes.ts';
+import { RespClient, textOf, type RespAddress } from '../client/resp-client.ts';
 import { DEFINITION } from '../features/all.ts';
-import { RespClient, textOf, type RespAddress } from '../node/resp-client.ts';
 import { takeFlag, takeOption } from '../platform/options.ts';
 import { print, type ProgressLine, sizeText, tableText } from '../platform/terminal.ts';
 import { leftOutText } from '../store/rdb/left-out.ts';

@@ -2,7 +2,7 @@
 // of their clusters, or another Holdfast, until told to cut over. Then writes wait at the source, and the command ends
 // once all of them are here.
 import { OperationalError } from '../base/errors.ts';
-import { RespClient } from '../node/resp-client.ts';
+import { RespClient } from '../client/resp-client.ts';
 import { takeFlag } from '../platform/options.ts';
 import { leftOutText } from '../store/rdb/left-out.ts';
 import { unsupported } from './import.ts';

@@ -2,7 +2,7 @@
 // into a cluster, as ordinary writes to a node's client port. The whole file is read and checked first, which takes as
 // much memory as the data.
 import { errorText, OperationalError } from '../base/errors.ts';
-import { errorOf, RespClient, type Word } from '../node/resp-client.ts';
+import { errorOf, RespClient, type Word } from '../client/resp-client.ts';
 import { takeFlag } from '../platform/options.ts';
 import { bar, ProgressLine, rateText, sizeText, tableText } from '../platform/terminal.ts';
 import type { Database, Handle } from '../store/keyspace/database.ts';

@@ -2,14 +2,14 @@
 // starts a new cluster by mistake because its disk was not mounted.
 import path from 'node:path';
 import { OperationalError } from '../base/errors.ts';
+import { parseAddress } from '../client/resp-client.ts';
 import { initDataDir } from '../log/disk/data-dir.ts';
 import type { DataDirIdentity } from '../log/disk/identity-file.ts';
 import { storedMembers } from '../node/cluster-layout.ts';
 import { nodeConfigFiles } from '../node/config-files.ts';
 import { loadConfig } from '../node/load-config.ts';
 import { newDirectoryOf } from '../node/new-directory.ts';
-import { parseAddress } from '../node/resp-client.ts';
-import { nodeLogin, tlsOf } from '../node/snapshotter-members.ts';
+import { nodeLogin, tlsOf } from '../node/snapshotter/members.ts';
 import { peerPortOf, type ConfigValues } from '../server/config/directives.ts';
 import { askCluster, type KnownMember } from './members-command.ts';
 

@@ -1,8 +1,8 @@
 // Runs `holdfast key show` and `holdfast key restore`: prints keys as they were at a past moment, or writes them back
 // into the live database.
 import { errorText, OperationalError } from '../base/errors.ts';
+import { errorOf, type RespAddress, RespClient, textOf } from '../client/resp-client.ts';
 import type { Machine } from '../engine/machine/machine.ts';
-import { errorOf, type RespAddress, RespClient, textOf } from '../node/resp-client.ts';
 import { chooseStore } from '../node/store-options.ts';
 import { bar, print, ProgressLine, timeText, warningsTo } from '../platform/terminal.ts';
 import { wordText } from './change-rows.ts';

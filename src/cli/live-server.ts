@@ -1,6 +1,6 @@
 // Reads the URL of a live redis-server or Valkey: redis://[[user]:password@]host[:port], or rediss:// for TLS.
 import { OperationalError } from '../base/errors.ts';
-import { textOf, type RespAddress, type RespClient } from '../node/resp-client.ts';
+import { textOf, type RespAddress, type RespClient } from '../client/resp-client.ts';
 import { takeSecret } from './password.ts';
 import { takeTlsFiles } from './target.ts';
 

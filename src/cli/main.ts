@@ -68,7 +68,7 @@ async function run(argv: readonly string[]): Promise<void> {
       return;
     case 'snapshotter': {
       const { file, directives } = split(args);
-      await (await import('../node/snapshotter-process.ts')).snapshotter(file, directives);
+      await (await import('./snapshotter.ts')).snapshotter(file, directives);
       return;
     }
     case 'snapshot':

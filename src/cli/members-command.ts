@@ -1,7 +1,7 @@
 // Runs `holdfast addnode | movenode | removenode | members`, and asks who the members are for `holdfast init --join`.
 import type { MemberAddress } from '../base/configuration.ts';
 import { OperationalError } from '../base/errors.ts';
-import { parseAddress, RespClient, textOf, type RespAddress } from '../node/resp-client.ts';
+import { parseAddress, RespClient, textOf, type RespAddress } from '../client/resp-client.ts';
 import { takeFlag } from '../platform/options.ts';
 import { print, tableText } from '../platform/terminal.ts';
 import type { RespValue } from '../resp/reply-parser.ts';

@@ -2,7 +2,7 @@
 // while leaders change, so it tries again until its time is up.
 import { setTimeout as pause } from 'node:timers/promises';
 import { OperationalError } from '../base/errors.ts';
-import type { RespAddress } from '../node/resp-client.ts';
+import type { RespAddress } from '../client/resp-client.ts';
 import { takeWaitMs } from '../platform/options.ts';
 import { print } from '../platform/terminal.ts';
 import { leaderAt, membersAt } from './members-command.ts';

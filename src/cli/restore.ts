@@ -18,9 +18,14 @@ import { openSurvivingNode } from '../node/surviving-node.ts';
 import { replaceSynced, syncPath, writeSynced } from '../platform/fsync.ts';
 import { momentOf, takeFlag, takeOption } from '../platform/options.ts';
 import { type ProgressLine, restoreLines, sizeText, timeText, warningsTo } from '../platform/terminal.ts';
-import { keysOf } from '../snapshots/machine-facts.ts';
-import { SnapshotWriter } from '../snapshots/machine-snapshot.ts';
-import { encodeRestoreMeta, RestoreFile, type RestoredMember, type RestoreMeta } from '../snapshots/restore-files.ts';
+import { keysOf } from '../snapshots/format/machine-facts.ts';
+import { SnapshotWriter } from '../snapshots/format/machine-snapshot.ts';
+import {
+  encodeRestoreMeta,
+  RestoreFile,
+  type RestoredMember,
+  type RestoreMeta,
+} from '../snapshots/format/restore-files.ts';
 import {
   beginNewCluster,
   END,
@@ -29,8 +34,8 @@ import {
   type RestoreEvents,
   type RestorePlan,
   type RestoreTarget,
-} from '../snapshots/restore.ts';
-import { type Survived, Survivor } from '../snapshots/survivor.ts';
+} from '../snapshots/restore/restore.ts';
+import { type Survived, Survivor } from '../snapshots/restore/survivor.ts';
 
 const NODES_MAX = 7;
 const NODES_DEFAULT = 3;

@@ -4,13 +4,12 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { errorText, OperationalError } from '../base/errors.ts';
 import type { ObjectStore } from '../base/interfaces/object-store.ts';
+import { errorOf, RespClient } from '../client/resp-client.ts';
 import { Machine } from '../engine/machine/machine.ts';
 import { DEFINITION } from '../features/all.ts';
-import { errorOf, RespClient } from '../node/resp-client.ts';
 import { chooseStore } from '../node/store-options.ts';
 import { takeFlag, takeOption } from '../platform/options.ts';
 import { bar, print, ProgressLine, rateText, sizeText, tableText, timeText } from '../platform/terminal.ts';
-import { openSegment } from '../snapshots/stored-segment.ts';
 import {
   type Catalog,
   hasManifest,
@@ -19,16 +18,17 @@ import {
   segmentChain,
   type StoredSegment,
   type StoredSnapshot,
-} from '../snapshots/catalog.ts';
-import { ReplayReport } from '../snapshots/replay.ts';
-import { replaySegment } from '../snapshots/restore.ts';
+} from '../snapshots/archive/catalog.ts';
+import { openSegment } from '../snapshots/archive/stored-segment.ts';
 import {
   isSnapshotError,
   loadSnapshot,
   partOf,
   soundSnapshots,
   type SoundSnapshot,
-} from '../snapshots/stored-snapshot.ts';
+} from '../snapshots/archive/stored-snapshot.ts';
+import { ReplayReport } from '../snapshots/restore/replay.ts';
+import { replaySegment } from '../snapshots/restore/restore.ts';
 import { takeTarget } from './target.ts';
 
 const POLL_MS = 200;

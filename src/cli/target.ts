@@ -3,11 +3,11 @@
 import { readFileSync } from 'node:fs';
 import type { SecureContextOptions } from 'node:tls';
 import { errorText, OperationalError } from '../base/errors.ts';
+import { parseAddress, type RespAddress } from '../client/resp-client.ts';
 import { nodeConfigFiles } from '../node/config-files.ts';
 import { environmentConfig } from '../node/environment-config.ts';
 import { loadConfig } from '../node/load-config.ts';
-import { parseAddress, type RespAddress } from '../node/resp-client.ts';
-import { ownClientAddress } from '../node/snapshotter-members.ts';
+import { ownClientAddress } from '../node/snapshotter/members.ts';
 import { takeFlag, takeOption } from '../platform/options.ts';
 import { savedText } from '../platform/text-file.ts';
 import { takeSecret } from './password.ts';

@@ -3,7 +3,7 @@
 // back.
 import { spawn } from 'node:child_process';
 import { errorText, OperationalError } from '../base/errors.ts';
-import { RespClient, textOf, type RespAddress } from '../node/resp-client.ts';
+import { RespClient, textOf, type RespAddress } from '../client/resp-client.ts';
 import { takeOption } from '../platform/options.ts';
 import { print, ProgressLine, tableText } from '../platform/terminal.ts';
 import { infoOf } from './live-server.ts';

@@ -5,7 +5,7 @@ import { OperationalError } from '../base/errors.ts';
 import type { ClusterLabel } from '../base/inquiry.ts';
 import { type DataDirIdentity, type DataDirMember, readIdentity } from '../log/disk/identity-file.ts';
 import { clientPortOf, peerPortOf, type ConfigValues } from '../server/config/directives.ts';
-import type { RestoredMember } from '../snapshots/restore-files.ts';
+import type { RestoredMember } from '../snapshots/format/restore-files.ts';
 
 export interface Member {
   readonly id: number;

@@ -1,9 +1,9 @@
 // Connects a node to the nodes of other clusters (src/server/links/connection.ts).
 import { errorText, OperationalError } from '../base/errors.ts';
+import { RespClient } from '../client/resp-client.ts';
 import type { RespValue } from '../resp/reply-parser.ts';
 import type { Connection, Dial, Word } from '../server/links/connection.ts';
 import type { NodeTls } from './node-tls.ts';
-import { RespClient } from './resp-client.ts';
 
 export function dialWith(tls: Pick<NodeTls, 'identity'> | undefined): Dial {
   return (address, { isTls, login, connectMsMax, silenceMsMax }) => {

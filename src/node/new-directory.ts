@@ -8,8 +8,8 @@ import path from 'node:path';
 import { OperationalError } from '../base/errors.ts';
 import type { DataDirInit } from '../log/disk/data-dir.ts';
 import { type ConfigValues, peerPortOf } from '../server/config/directives.ts';
+import { RestoreFile, type RestoredMember, type RestoreMeta } from '../snapshots/format/restore-files.ts';
 import { readMeta } from '../snapshots/install/snapshot-files.ts';
-import { RestoreFile, type RestoredMember, type RestoreMeta } from '../snapshots/restore-files.ts';
 import { derivedClusterId, type Member, membersOf, numbered, storedMembers } from './cluster-layout.ts';
 
 export function newDirectoryOf(values: Readonly<ConfigValues>): DataDirInit {

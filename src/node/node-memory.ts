@@ -5,7 +5,7 @@ import type { Machine } from '../engine/machine/machine.ts';
 import { machineBytes } from '../platform/machine-bytes.ts';
 import { spareBytes } from '../platform/spare-memory.ts';
 import type { ConfigValues } from '../server/config/directives.ts';
-import { DataPeak, type SourceInUse, sourceFor } from './snapshot-source.ts';
+import { DataPeak, type SourceInUse, sourceFor } from './snapshotter/source.ts';
 
 /** Data below which dropping them for a snapshot gains too little to stop serving. */
 const DROPPED_BYTES_MIN = 16 * MiB;

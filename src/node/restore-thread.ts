@@ -12,9 +12,9 @@ import { syncPath, writeSynced } from '../platform/fsync.ts';
 import { type LoggerOptions, PinoLogger } from '../platform/logger.ts';
 import { routeLookups } from '../platform/names/lookups.ts';
 import { timeText } from '../platform/terminal.ts';
-import { SnapshotWriter } from '../snapshots/machine-snapshot.ts';
-import { RestoreFile } from '../snapshots/restore-files.ts';
-import { beginNewCluster, END, Restore } from '../snapshots/restore.ts';
+import { SnapshotWriter } from '../snapshots/format/machine-snapshot.ts';
+import { RestoreFile } from '../snapshots/format/restore-files.ts';
+import { beginNewCluster, END, Restore } from '../snapshots/restore/restore.ts';
 import { type NodeStore, openNodeStore } from './store-options.ts';
 
 export interface RestoreOrder {

@@ -12,8 +12,8 @@ import { type DataDirIdentity, readIdentity } from '../log/disk/identity-file.ts
 import { isKeyError, LogKeys } from '../log/disk/log-keys.ts';
 import { SurvivingLogFile } from '../log/disk/surviving-log.ts';
 import { timeText } from '../platform/terminal.ts';
+import type { Seed } from '../snapshots/archive/stored-snapshot.ts';
 import { seedsIn } from '../snapshots/install/snapshot-files.ts';
-import type { Seed } from '../snapshots/stored-snapshot.ts';
 import { storeBeside } from './store-options.ts';
 
 export interface SurvivingNode {

@@ -5,7 +5,7 @@ import net from 'node:net';
 import path from 'node:path';
 import { expect, test } from 'vitest';
 import { init, join } from '../../src/cli/init.ts';
-import { encodeRestoreMeta, RestoreFile } from '../../src/snapshots/restore-files.ts';
+import { encodeRestoreMeta, RestoreFile } from '../../src/snapshots/format/restore-files.ts';
 import { tempDir } from '../lib/temp-dir.ts';
 
 const make = (dir: string) => init(undefined, ['--dir', dir, '--node-id', 'n1'], false);

@@ -8,7 +8,7 @@ import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { serverOf } from '../../src/cli/live-server.ts';
 import { askSecret } from '../../src/cli/password.ts';
 import { takeTarget } from '../../src/cli/target.ts';
-import { RespClient } from '../../src/node/resp-client.ts';
+import { RespClient } from '../../src/client/resp-client.ts';
 
 function file(text: string): string {
   const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'holdfast-target-'));

@@ -2,7 +2,7 @@
 import { afterEach, describe, expect, test } from 'vitest';
 import { digestText, type Machine } from '../../src/engine/machine/machine.ts';
 import { DEFINITION } from '../../src/features/all.ts';
-import { SnapshotRestore, SnapshotWriter } from '../../src/snapshots/machine-snapshot.ts';
+import { SnapshotRestore, SnapshotWriter } from '../../src/snapshots/format/machine-snapshot.ts';
 import { ManualNode } from '../server/manual-node.ts';
 
 const report = {

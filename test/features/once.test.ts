@@ -10,7 +10,7 @@ import { withoutGrowth } from '../../src/engine/out-of-memory-filter.ts';
 import { DEFINITION } from '../../src/features/all.ts';
 import { OnceIds } from '../../src/features/once/machine/ids.ts';
 import { onceOf } from '../../src/features/once/machine/records.ts';
-import { SnapshotRestore, SnapshotWriter } from '../../src/snapshots/machine-snapshot.ts';
+import { SnapshotRestore, SnapshotWriter } from '../../src/snapshots/format/machine-snapshot.ts';
 import { freshSeed } from '../lib/seeds.ts';
 import { ManualNode, type ManualSocket, resp } from '../server/manual-node.ts';
 import { READS, WRITES } from '../snapshots/any-command.ts';

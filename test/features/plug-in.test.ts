@@ -12,7 +12,7 @@ import type { ServerHost } from '../../src/server/host.ts';
 import { metricsSource } from '../../src/server/info/metrics-source.ts';
 import { metricsText } from '../../src/server/info/metrics.ts';
 import type { Service } from '../../src/server/service.ts';
-import { SnapshotRestore } from '../../src/snapshots/machine-snapshot.ts';
+import { SnapshotRestore } from '../../src/snapshots/format/machine-snapshot.ts';
 import { ManualNode } from '../server/manual-node.ts';
 import { silentReport } from '../snapshots/log-model.ts';
 import { restored, snapshotOf } from '../snapshots/twins.ts';

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { GiB, MiB } from '../../src/base/limits.ts';
 import { neededBytes } from '../../src/base/memory-needs.ts';
-import { DataPeak, type SourceInUse, type SourceFacts, sourceFor } from '../../src/node/snapshot-source.ts';
+import { DataPeak, type SourceInUse, type SourceFacts, sourceFor } from '../../src/node/snapshotter/source.ts';
 
 const SINGLE: SourceFacts = {
   isSingle: true,

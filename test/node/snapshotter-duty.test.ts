@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest';
 import type { SnapshotterProgress } from '../../src/base/interfaces/publisher.ts';
 import type { Machine } from '../../src/engine/machine/machine.ts';
-import { SnapshotterDuty } from '../../src/node/snapshotter-duty.ts';
+import { SnapshotterDuty } from '../../src/node/snapshotter/duty.ts';
 import { Snapshots } from '../../src/server/snapshots.ts';
 import { StepClock } from '../engine/step-clock.ts';
 import { silentLogger } from '../snapshots/log-model.ts';

@@ -1,7 +1,7 @@
 // Where the snapshotter looks for the members: by its configuration, then by the log.
 import { expect, test } from 'vitest';
 import { loadConfig } from '../../src/node/load-config.ts';
-import { SnapshotterMembers } from '../../src/node/snapshotter-members.ts';
+import { SnapshotterMembers } from '../../src/node/snapshotter/members.ts';
 import { MemoryFiles } from '../server/memory-files.ts';
 
 const membersWith = (...directives: string[]): SnapshotterMembers =>

@@ -4,8 +4,8 @@ import { MACHINE_VERSION, QUEUES_MACHINE_VERSION } from '../../src/base/machine-
 import { EntryKind, makeEntry } from '../../src/base/entry.ts';
 import type { Machine } from '../../src/engine/machine/machine.ts';
 import { commandFrame } from '../../src/resp/frame.ts';
-import { decodeSidecar, encodeSidecar } from '../../src/snapshots/sidecar.ts';
-import { beginNewCluster } from '../../src/snapshots/restore.ts';
+import { decodeSidecar, encodeSidecar } from '../../src/snapshots/format/sidecar.ts';
+import { beginNewCluster } from '../../src/snapshots/restore/restore.ts';
 import { pair } from '../features/standby/regions.ts';
 import { restored, sinkInto, snapshotOf } from '../snapshots/twins.ts';
 import { ManualNode } from './manual-node.ts';

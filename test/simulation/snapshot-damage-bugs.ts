@@ -26,7 +26,7 @@ const bug = (name: string, file: string, from: string, to: string, isQuick = fal
 export const SNAPSHOT_DAMAGE_BUGS: readonly SeededBug[] = [
   bug(
     'a follower waits for a new snapshot if the offered one is damaged',
-    'src/snapshots/recovery.ts',
+    'src/snapshots/restore/recovery.ts',
     'if (digest === undefined) return yield* this.#copied(index);',
     'return undefined;',
     true,

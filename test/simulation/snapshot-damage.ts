@@ -1,5 +1,5 @@
 // Damages and loses snapshots and archived segments, and lets nodes get their data by the product's own recovery
-// (src/snapshots/recovery.ts): from the archive, or from a peer's memory.
+// (src/snapshots/restore/recovery.ts): from the archive, or from a peer's memory.
 //
 // Healing all faults would hide a deadlock, since the healed members can make a new snapshot. So a run ends with a
 // trial in which a minority stays down, and the majority needs a member that is behind every log.
@@ -15,9 +15,9 @@ import type { MakeRoom } from '../../src/engine/snapshot-install.ts';
 import { decodeReference, isUnstored } from '../../src/engine/snapshot-reference.ts';
 import { DEFINITION } from '../../src/features/all.ts';
 import { fatalIndex } from '../../src/log/consensus/poison-records.ts';
-import type { Catalog, StoredSegment, StoredSnapshot } from '../../src/snapshots/catalog.ts';
-import type { Archive } from '../../src/snapshots/rebuild.ts';
-import { type Recovered, Recovery, type Room } from '../../src/snapshots/recovery.ts';
+import type { Catalog, StoredSegment, StoredSnapshot } from '../../src/snapshots/archive/catalog.ts';
+import type { Archive } from '../../src/snapshots/restore/rebuild.ts';
+import { type Recovered, Recovery, type Room } from '../../src/snapshots/restore/recovery.ts';
 import type { Pulled } from './live-snapshots.ts';
 import type { Life, SimNode } from './node.ts';
 import type { RunOptions, Simulator } from './simulator.ts';

@@ -14,7 +14,7 @@ import { RecordKind } from '../../src/engine/machine/record-codec.ts';
 import type { SnapshotInstaller } from '../../src/engine/snapshot-install.ts';
 import { decodeReference, encodeReference } from '../../src/engine/snapshot-reference.ts';
 import { DEFINITION } from '../../src/features/all.ts';
-import { SnapshotRestore, SnapshotWriter } from '../../src/snapshots/machine-snapshot.ts';
+import { SnapshotRestore, SnapshotWriter } from '../../src/snapshots/format/machine-snapshot.ts';
 import { LiveSnapshots } from './live-snapshots.ts';
 import type { Life } from './node.ts';
 import type { SeededBugs, Simulator } from './simulator.ts';

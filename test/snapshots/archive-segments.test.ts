@@ -8,7 +8,7 @@ import {
   readSegment,
   readSegmentHeader,
   segmentBytes,
-} from '../../src/snapshots/archive-segments.ts';
+} from '../../src/snapshots/format/archive-segments.ts';
 import { freshSeed } from '../lib/seeds.ts';
 
 function entry(index: number, term: number, timeMs: number, bytes: number): Uint8Array {

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import type { ObjectStore } from '../../src/base/interfaces/object-store.ts';
 import { Prng } from '../../src/base/prng.ts';
 import { DEFINITION } from '../../src/features/all.ts';
-import { Snapshotter } from '../../src/snapshots/snapshotter.ts';
+import { Snapshotter } from '../../src/snapshots/snapshotter/snapshotter.ts';
 import { FastClock } from './fast-clock.ts';
 import { LogModel, silentLogger } from './log-model.ts';
 import { MemoryStore } from './memory-store.ts';

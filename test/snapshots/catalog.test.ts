@@ -13,10 +13,10 @@ import {
   segmentKey,
   snapshotFolder,
   verifyParts,
-} from '../../src/snapshots/catalog.ts';
-import type { Catalog, RetentionRules, StoredSegment, StoredSnapshot } from '../../src/snapshots/catalog.ts';
-import { encodeManifest } from '../../src/snapshots/manifest.ts';
-import type { SnapshotManifest } from '../../src/snapshots/manifest.ts';
+} from '../../src/snapshots/archive/catalog.ts';
+import type { Catalog, RetentionRules, StoredSegment, StoredSnapshot } from '../../src/snapshots/archive/catalog.ts';
+import { encodeManifest } from '../../src/snapshots/format/manifest.ts';
+import type { SnapshotManifest } from '../../src/snapshots/format/manifest.ts';
 import { openDirectoryStore } from '../../src/snapshots/stores/directory-store.ts';
 import { EncryptedStore } from '../../src/snapshots/stores/encrypted-store.ts';
 import { freshSeed } from '../lib/seeds.ts';

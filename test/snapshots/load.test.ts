@@ -3,8 +3,8 @@
 import { describe, expect, test } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
 import { DEFINITION } from '../../src/features/all.ts';
+import { SnapshotRestore } from '../../src/snapshots/format/machine-snapshot.ts';
 import { LocalSums } from '../../src/snapshots/install/byte-sums.ts';
-import { SnapshotRestore } from '../../src/snapshots/machine-snapshot.ts';
 import { RdbReader } from '../../src/store/rdb/reader.ts';
 import { RdbStrings } from '../../src/store/rdb/strings.ts';
 import { freshSeed } from '../lib/seeds.ts';

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { OperationalError } from '../../src/base/errors.ts';
 import { Prng } from '../../src/base/prng.ts';
 import { MACHINE_VERSION } from '../../src/engine/machine/machine.ts';
-import { decodeSidecar, encodeSidecar } from '../../src/snapshots/sidecar.ts';
+import { decodeSidecar, encodeSidecar } from '../../src/snapshots/format/sidecar.ts';
 import { LogModel } from './log-model.ts';
 import { restored, snapshotOf } from './twins.ts';
 

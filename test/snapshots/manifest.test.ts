@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { OperationalError } from '../../src/base/errors.ts';
-import { decodeManifest, encodeManifest } from '../../src/snapshots/manifest.ts';
-import type { SnapshotManifest } from '../../src/snapshots/manifest.ts';
+import { decodeManifest, encodeManifest } from '../../src/snapshots/format/manifest.ts';
+import type { SnapshotManifest } from '../../src/snapshots/format/manifest.ts';
 
 const manifest: SnapshotManifest = {
   clusterId: 'c1',

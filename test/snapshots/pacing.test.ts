@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { ChangeSignal } from '../../src/snapshots/change-signal.ts';
-import { CREDIT_MS, paced } from '../../src/snapshots/pacing.ts';
+import { ChangeSignal } from '../../src/snapshots/snapshotter/change-signal.ts';
+import { CREDIT_MS, paced } from '../../src/snapshots/snapshotter/pacing.ts';
 import { FastClock } from './fast-clock.ts';
 
 /** Returns the times at which chunks are given that take 10 ms each at the limit. */

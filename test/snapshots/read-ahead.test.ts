@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { readAhead } from '../../src/snapshots/read-ahead.ts';
+import { readAhead } from '../../src/snapshots/archive/read-ahead.ts';
 
 const chunk = (i: number): Uint8Array => Uint8Array.of(i);
 

@@ -2,9 +2,9 @@
 import { describe, expect, test } from 'vitest';
 import { OperationalError } from '../../src/base/errors.ts';
 import { DEFINITION } from '../../src/features/all.ts';
-import { deleteAll, readCatalog, type StoredSegment } from '../../src/snapshots/catalog.ts';
-import { decodeRestoreMeta, encodeRestoreMeta } from '../../src/snapshots/restore-files.ts';
-import { Restore, type Restored, type RestoreTarget } from '../../src/snapshots/restore.ts';
+import { deleteAll, readCatalog, type StoredSegment } from '../../src/snapshots/archive/catalog.ts';
+import { decodeRestoreMeta, encodeRestoreMeta } from '../../src/snapshots/format/restore-files.ts';
+import { Restore, type Restored, type RestoreTarget } from '../../src/snapshots/restore/restore.ts';
 import { freshSeed } from '../lib/seeds.ts';
 import { archived, type Archived } from './archived.ts';
 import { silentLogger } from './log-model.ts';

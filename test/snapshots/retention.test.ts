@@ -2,9 +2,9 @@
 import { expect, onTestFailed, test, vi } from 'vitest';
 import { OperationalError } from '../../src/base/errors.ts';
 import { NodeClock } from '../../src/platform/node-clock.ts';
-import { readCatalog } from '../../src/snapshots/catalog.ts';
-import { ChangeSignal } from '../../src/snapshots/change-signal.ts';
-import { Retention } from '../../src/snapshots/retention.ts';
+import { readCatalog } from '../../src/snapshots/archive/catalog.ts';
+import { ChangeSignal } from '../../src/snapshots/snapshotter/change-signal.ts';
+import { Retention } from '../../src/snapshots/snapshotter/retention.ts';
 import { freshSeed } from '../lib/seeds.ts';
 import { archived } from './archived.ts';
 import { silentLogger } from './log-model.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { SnapshotSchedule } from '../../src/snapshots/snapshot-schedule.ts';
+import { SnapshotSchedule } from '../../src/snapshots/snapshotter/snapshot-schedule.ts';
 
 const HOUR = 3_600_000;
 

@@ -6,7 +6,7 @@ import type { Publisher, SnapshotterOrders } from '../../src/base/interfaces/pub
 import { SNAPSHOT_CHUNK_BYTES_MAX } from '../../src/base/interfaces/snapshot-chunks.ts';
 import type { Machine } from '../../src/engine/machine/machine.ts';
 import { Snapshots } from '../../src/server/snapshots.ts';
-import type { SnapshotterOptions } from '../../src/snapshots/snapshotter-options.ts';
+import type { SnapshotterOptions } from '../../src/snapshots/snapshotter/snapshotter-options.ts';
 import { withPut, World } from './snapshotter-world.ts';
 
 class Cluster {

@@ -10,8 +10,8 @@ import {
   segmentKey,
   snapshotFolder,
   type StoredSnapshot,
-} from '../../src/snapshots/catalog.ts';
-import type { SnapshotManifest } from '../../src/snapshots/manifest.ts';
+} from '../../src/snapshots/archive/catalog.ts';
+import type { SnapshotManifest } from '../../src/snapshots/format/manifest.ts';
 import { freshSeed } from '../lib/seeds.ts';
 
 const HOUR = 3_600_000;

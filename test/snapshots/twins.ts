@@ -11,7 +11,7 @@ import { digestText, Machine, MACHINE_VERSION } from '../../src/engine/machine/m
 import { NO_WATCH, RecordBuilder, RecordKind } from '../../src/engine/machine/record-codec.ts';
 import { DEFINITION } from '../../src/features/all.ts';
 import { Args } from '../../src/resp/args.ts';
-import { SnapshotRestore, SnapshotWriter } from '../../src/snapshots/machine-snapshot.ts';
+import { SnapshotRestore, SnapshotWriter } from '../../src/snapshots/format/machine-snapshot.ts';
 import { RecordedReply } from '../commands/recorded-reply.ts';
 import { RARE, READS, UNORDERED_READS, WRITES, type Situation, type Word } from './any-command.ts';
 import { contents } from './files.ts';

@@ -22,9 +22,7 @@ test.each(['cli/main.ts', 'server/config/config-file.ts'])('%s loads no code of 
 });
 
 test('a snapshotter loads no service of a feature', () => {
-  expect(heavyFilesOf('node/snapshotter-process.ts').filter((file) => /^features\/\w+\/server\//.test(file))).toEqual(
-    [],
-  );
+  expect(heavyFilesOf('cli/snapshotter.ts').filter((file) => /^features\/\w+\/server\//.test(file))).toEqual([]);
 });
 
 test('the check finds the engine in a node', () => {

@@ -1,5 +1,5 @@
 // Connection of the snapshotter to its cluster: publishes snapshots, reports progress, and receives orders. Real:
-// src/node/resp-publisher.ts, over a client connection (HOLDFAST PUBLISH and HOLDFAST SNAPSHOTTER).
+// src/client/resp-publisher.ts, over a client connection (HOLDFAST PUBLISH and HOLDFAST SNAPSHOTTER).
 
 export interface PublishedSnapshot {
   /** Index of the last log entry in the snapshot. */

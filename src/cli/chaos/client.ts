@@ -4,8 +4,8 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { errorText } from '../../base/errors.ts';
 import type { Prng } from '../../base/prng.ts';
+import { errorOf, RespClient, textOf } from '../../client/resp-client.ts';
 import type { StandbyReport } from '../../features/standby/machine/state.ts';
-import { errorOf, RespClient, textOf } from '../../node/resp-client.ts';
 import type { RespValue } from '../../resp/reply-parser.ts';
 import { commandClassOf } from './command-class.ts';
 import type { Answer } from './models.ts';

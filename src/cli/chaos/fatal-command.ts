@@ -2,7 +2,7 @@
 // service manager does, until they agree to refuse it.
 import { setTimeout as pause } from 'node:timers/promises';
 import { greatest } from '../../base/extremes.ts';
-import { errorOf, RespClient } from '../../node/resp-client.ts';
+import { errorOf, RespClient } from '../../client/resp-client.ts';
 import type { Member } from './client.ts';
 import { NotDone, until } from './member-faults.ts';
 import type { ChaosNodes } from './nodes.ts';

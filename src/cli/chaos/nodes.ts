@@ -2,7 +2,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { must } from '../../base/assert.ts';
-import { RespClient } from '../../node/resp-client.ts';
+import { RespClient } from '../../client/resp-client.ts';
 import { PEER_PORT_OFFSET } from '../embedded/free-ports.ts';
 import { planNodes, startNode, type ClusterPlan, type NodePlan, type RunningNode } from '../embedded/nodes.ts';
 import type { Member } from './client.ts';

@@ -2,7 +2,7 @@
 // node.
 import { spawn } from 'node:child_process';
 import { OperationalError } from '../../base/errors.ts';
-import { parseAddress, RespClient, textOf } from '../../node/resp-client.ts';
+import { parseAddress, RespClient, textOf } from '../../client/resp-client.ts';
 import type { Member } from './client.ts';
 import type { Cluster } from './nodes.ts';
 

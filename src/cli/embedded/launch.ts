@@ -10,7 +10,7 @@ import { OperationalError } from '../../base/errors.ts';
 import { removeWhole } from '../../platform/remove-whole.ts';
 import { quoteWord } from '../../server/config/config-file.ts';
 import { directiveNamed, type DirectiveName } from '../../server/config/directives.ts';
-import { RestoreFile } from '../../snapshots/restore-files.ts';
+import { RestoreFile } from '../../snapshots/format/restore-files.ts';
 import { freePorts } from './free-ports.ts';
 import { nodeIn, nodeNames, planNodes, startNode, type RunningNode } from './nodes.ts';
 

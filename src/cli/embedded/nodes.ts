@@ -11,8 +11,8 @@ import { loadConfig } from '../../node/load-config.ts';
 import { newDirectoryOf } from '../../node/new-directory.ts';
 import { MAIN, PARENT_VARIABLE, READY, type Upbringing } from '../../node/parent.ts';
 import { withoutDirectives } from '../../server/config/environment.ts';
+import { RestoreFile } from '../../snapshots/format/restore-files.ts';
 import { readMeta } from '../../snapshots/install/snapshot-files.ts';
-import { RestoreFile } from '../../snapshots/restore-files.ts';
 import { PEER_PORT_OFFSET } from './free-ports.ts';
 
 /**

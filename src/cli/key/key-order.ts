@@ -1,10 +1,10 @@
 // Reads the command line of `holdfast key`.
 import { OperationalError } from '../../base/errors.ts';
-import type { RespAddress } from '../../node/resp-client.ts';
+import type { RespAddress } from '../../client/resp-client.ts';
 import { momentOf, takeFlag, takeOption } from '../../platform/options.ts';
 import { parseBytes } from '../../server/config/config-kinds.ts';
-import type { RestoreTarget } from '../../snapshots/restore.ts';
 import { environmentConfig } from '../../node/environment-config.ts';
+import type { RestoreTarget } from '../../snapshots/restore/restore.ts';
 import { takeTarget } from '../target.ts';
 import { ARCHIVE_WAIT_MS } from './past-state.ts';
 

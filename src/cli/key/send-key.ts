@@ -3,8 +3,8 @@
 // What must hold: the key appears whole or not at all, and replaces an existing one only if that is asked for.
 import { randomBytes } from 'node:crypto';
 import { MiB } from '../../base/limits.ts';
+import { errorOf, type RespClient, textOf, type Word } from '../../client/resp-client.ts';
 import { payloadOf } from '../../commands/dump/payload.ts';
-import { errorOf, type RespClient, textOf, type Word } from '../../node/resp-client.ts';
 import type { RespValue } from '../../resp/reply-parser.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { parts } from '../../server/replicas/whole-keys.ts';

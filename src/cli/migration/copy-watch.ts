@@ -3,7 +3,7 @@
 // What must hold: a cut-over succeeds only if writes have been paused on every part of the source since its last offset
 // was read, and both sides have confirmed their slots and masters after that.
 import { errorText, OperationalError } from '../../base/errors.ts';
-import { RespClient, type RespAddress } from '../../node/resp-client.ts';
+import { RespClient, type RespAddress } from '../../client/resp-client.ts';
 import { bar, print, ProgressLine, rateText, sizeText } from '../../platform/terminal.ts';
 import { CutOverOrder } from '../cut-over.ts';
 import { infoOf, keysIn, keysOf } from '../live-server.ts';

@@ -1,6 +1,6 @@
 // What a live copy needs from the side that it writes to: Holdfast for an import, Redis or Valkey for an export. `part`
 // is always the place of a part of the source.
-import type { Word } from '../../node/resp-client.ts';
+import type { Word } from '../../client/resp-client.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import type { AppliedPlace } from './import-position.ts';
 import type { RoutedUnit } from './routing.ts';

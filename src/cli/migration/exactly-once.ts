@@ -5,9 +5,9 @@
 // What must hold: if the outcome of a step is unknown, the cluster's position decides. A step still on its way can't be
 // applied after its replacement, which has changed the watched key.
 import { errorText, OperationalError } from '../../base/errors.ts';
+import { errorOf, RespClient, textOf, type RespAddress, type Word } from '../../client/resp-client.ts';
 import { IMPORT_KEY } from '../../commands/keys/import-key.ts';
 import { IMPORT_MS_MAX } from '../../commands/keys/importing.ts';
-import { errorOf, RespClient, textOf, type RespAddress, type Word } from '../../node/resp-client.ts';
 import { Args } from '../../resp/args.ts';
 import { commandFrame } from '../../resp/frame.ts';
 import { parseRequestInto } from '../../resp/multibulk.ts';

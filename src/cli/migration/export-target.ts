@@ -8,9 +8,9 @@
 // No command is ever sent twice: a lost connection ends the export, since the server may have lost data too.
 import { randomBytes } from 'node:crypto';
 import { errorText, OperationalError } from '../../base/errors.ts';
+import { errorOf, RespClient, textOf, type Word } from '../../client/resp-client.ts';
 import { slotOfName } from '../../commands/cluster/slots.ts';
 import { isDatedHash } from '../../commands/hash/values.ts';
-import { errorOf, RespClient, textOf, type Word } from '../../node/resp-client.ts';
 import { tableText } from '../../platform/terminal.ts';
 import { commandFrame } from '../../resp/frame.ts';
 import { wholeKeyCommands } from '../../server/replicas/whole-keys.ts';

@@ -2,7 +2,7 @@
 //
 // Format: `phase history offset db step run`. An import from or into several servers adds `layout`, and then
 // `history offset db` for each further part of its source.
-import { textOf } from '../../node/resp-client.ts';
+import { textOf } from '../../client/resp-client.ts';
 import type { RespValue } from '../../resp/reply-parser.ts';
 import type { StreamPlace } from './source-link.ts';
 

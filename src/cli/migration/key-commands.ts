@@ -1,9 +1,9 @@
 // Asks the target of an import whether it takes a large value in parts, which stay hidden until the last command. A
 // target that is too old, or a user without the right, gets the commands of the value's type instead.
 import { randomBytes } from 'node:crypto';
+import { errorOf, type Word } from '../../client/resp-client.ts';
 import { PARTS_MISSING } from '../../commands/parts/commands.ts';
 import { copyOf } from '../../commands/parts/part.ts';
-import { errorOf, type Word } from '../../node/resp-client.ts';
 import type { RespValue } from '../../resp/reply-parser.ts';
 import { isLarge, keyAt, wholeKeyCommands } from '../../server/replicas/whole-keys.ts';
 import type { Handle } from '../../store/keyspace/database.ts';

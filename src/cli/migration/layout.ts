@@ -5,10 +5,10 @@
 import { errorText, OperationalError } from '../../base/errors.ts';
 import { SLOTS } from '../../base/slot-ranges.ts';
 import { SlotSet } from '../../base/slot-set.ts';
+import { RespClient, type RespAddress } from '../../client/resp-client.ts';
 import { addressOfMember, askShards } from '../../features/shards/cli/reach.ts';
 import { type OwnershipRecord, parseOwnership } from '../../features/shards/machine/record.ts';
 import { leaderOf } from '../../features/shards/server/report.ts';
-import { RespClient, type RespAddress } from '../../node/resp-client.ts';
 import { infoOf } from '../live-server.ts';
 import { type ClusterNode, mastersOf, parseNodes } from './cluster-nodes.ts';
 

@@ -1,6 +1,6 @@
 // Copies function libraries where source or target has several parts. Clients send FUNCTION LOAD to every master, so the
 // streams would bring each change several times and in no order: the libraries are compared at the cut-over instead.
-import { type RespClient, textOf, type Word } from '../../node/resp-client.ts';
+import { type RespClient, textOf, type Word } from '../../client/resp-client.ts';
 import type { RespValue } from '../../resp/reply-parser.ts';
 
 /** Code by name. */

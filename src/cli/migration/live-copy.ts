@@ -5,8 +5,8 @@
 // ends at the first key that lies outside the slots of its part.
 import { errorText, OperationalError } from '../../base/errors.ts';
 import { KiB } from '../../base/limits.ts';
+import type { RespAddress } from '../../client/resp-client.ts';
 import { keySlot } from '../../commands/cluster/slots.ts';
-import type { RespAddress } from '../../node/resp-client.ts';
 import { RdbReader } from '../../store/rdb/reader.ts';
 import type { RdbReport } from '../../store/rdb/report.ts';
 import type { Destination, PartCopy } from './destination.ts';

@@ -3,8 +3,8 @@
 // has expired there may still exist here.
 //
 // What must hold: a command without a translation stays as it is, and its error ends the import.
+import type { Word } from '../../client/resp-client.ts';
 import { comparisonAt } from '../../commands/arguments.ts';
-import type { Word } from '../../node/resp-client.ts';
 import type { Args } from '../../resp/args.ts';
 import { commandFrame } from '../../resp/frame.ts';
 import { restoreInstead } from './newer-payloads.ts';

@@ -6,7 +6,7 @@
 import { copyBytes } from '../../base/bytes.ts';
 import { Crc64 } from '../../base/crc64.ts';
 import { StringSpan } from '../../base/string-span.ts';
-import type { Word } from '../../node/resp-client.ts';
+import type { Word } from '../../client/resp-client.ts';
 import type { Args } from '../../resp/args.ts';
 import { isListpack, Listpack } from '../../store/memory/listpack.ts';
 import { RdbError } from '../../store/rdb/error.ts';

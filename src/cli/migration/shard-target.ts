@@ -1,9 +1,9 @@
 // Refuses, before anything is sent, the import of a file that a shard could take only in part.
 import { OperationalError } from '../../base/errors.ts';
 import { SlotSet } from '../../base/slot-set.ts';
+import type { RespClient } from '../../client/resp-client.ts';
 import { keySlot } from '../../commands/cluster/slots.ts';
 import type { OwnershipRecord } from '../../features/shards/machine/record.ts';
-import type { RespClient } from '../../node/resp-client.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { infoOf } from '../live-server.ts';
 

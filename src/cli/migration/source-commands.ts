@@ -1,6 +1,6 @@
 // Finds commands of a source that Holdfast could not replicate.
+import { type RespClient, errorOf, textOf } from '../../client/resp-client.ts';
 import { DEFINITION } from '../../features/all.ts';
-import { type RespClient, errorOf, textOf } from '../../node/resp-client.ts';
 import { Args } from '../../resp/args.ts';
 import { parseRequestInto } from '../../resp/multibulk.ts';
 import type { RespValue } from '../../resp/reply-parser.ts';

@@ -6,7 +6,7 @@
 import type net from 'node:net';
 import { errorText, OperationalError } from '../../base/errors.ts';
 import { MiB } from '../../base/limits.ts';
-import { RespClient, type RespAddress } from '../../node/resp-client.ts';
+import { RespClient, type RespAddress } from '../../client/resp-client.ts';
 import { commandFrame } from '../../resp/frame.ts';
 
 /**

@@ -1,5 +1,5 @@
-// MIGRATE: sends keys to another server by RESTORE and deletes them here. Not logged itself: src/node/migration.ts does
-// the work as a client of this node.
+// MIGRATE: sends keys to another server by RESTORE and deletes them here. Not logged itself: src/client/migration.ts
+// does the work as a client of this node.
 import type { Args } from '../../resp/args.ts';
 import { integerOrReply } from '../connection/commands.ts';
 import type { CommandContext } from '../context.ts';

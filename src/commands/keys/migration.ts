@@ -1,4 +1,4 @@
-// Order that MIGRATE gives to the node, which carries it out (src/node/migration.ts).
+// Order that MIGRATE gives to the node, which carries it out (src/client/migration.ts).
 
 export interface Migration {
   readonly host: string;

@@ -4,7 +4,8 @@
 //  LOCK            directory-lock.ts
 //  log/            the log, in segments (wal-log.ts)
 //  applying        apply-marks.ts
-//  restore/        the snapshot that the node starts from, if holdfast restore made it (src/snapshots/restore-files.ts)
+//  restore/        the snapshot that the node starts from, if holdfast restore made it
+//                  (src/snapshots/format/restore-files.ts)
 //  damaged-TIME/   logs that were set aside, kept until an operator removes them
 // empty-dir.ts has the files of a directory without a node.
 //

@@ -27,7 +27,7 @@ import { NodeEntropy } from '../../platform/node-entropy.ts';
 import { timeText } from '../../platform/terminal.ts';
 import type { LoadedConfig } from '../../server/config/config-file.ts';
 import { type ConfigValues, peerPortOf } from '../../server/config/directives.ts';
-import { encodeRestoreMeta, RestoreFile } from '../../snapshots/restore-files.ts';
+import { encodeRestoreMeta, RestoreFile } from '../../snapshots/format/restore-files.ts';
 import { labelOf, type Member, membersOf, storedMembers } from '../cluster-layout.ts';
 import { logIgnored } from '../config-files.ts';
 import { loggerOptionsOf } from '../consensus-start.ts';

@@ -39,7 +39,7 @@ export class StoreBackups implements Backups {
     return awaited(
       'no cluster is founded until the object store shows that it has no backup of it',
       this.#with(async (store) =>
-        (await import('../../snapshots/cluster-records.ts')).storedClusters(store, labelOf(this.#values)),
+        (await import('../../snapshots/archive/cluster-records.ts')).storedClusters(store, labelOf(this.#values)),
       ),
     );
   }
@@ -48,7 +48,7 @@ export class StoreBackups implements Backups {
     return awaited(
       'no cluster is founded until its name is in the object store',
       this.#with(async (store) =>
-        (await import('../../snapshots/cluster-records.ts')).writeClusterRecord(store, record),
+        (await import('../../snapshots/archive/cluster-records.ts')).writeClusterRecord(store, record),
       ),
     );
   }

@@ -7,7 +7,7 @@
 //   fetched/INDEX-SHA/state, data    parts of the snapshot; shorter while they are fetched (format:
 //                                    src/log/disk/data-files.ts)
 //   fetched/INDEX-SHA/restore.json   written last: without it the fetch is incomplete (format:
-//                                    src/snapshots/restore-files.ts)
+//                                    src/snapshots/format/restore-files.ts)
 //
 // Invariants:
 // - restore.json exists only if every file is on disk with the length and SHA-256 that follow from the reference.
@@ -33,9 +33,9 @@ import { MiB } from '../../base/limits.ts';
 import { decodeNewest, namedManifest, type ManifestReference } from '../../engine/snapshot-reference.ts';
 import type { DataFiles } from '../../log/disk/data-files.ts';
 import { syncPathAside } from '../../platform/fsync.ts';
-import { decodeManifest, encodeManifest, MANIFEST_BYTES_MAX, type SnapshotManifest } from '../manifest.ts';
-import { encodeRestoreMeta, type RestoreMeta } from '../restore-files.ts';
-import { assertNamed, partOf, type SnapshotSource } from '../stored-snapshot.ts';
+import { assertNamed, partOf, type SnapshotSource } from '../archive/stored-snapshot.ts';
+import { decodeManifest, encodeManifest, MANIFEST_BYTES_MAX, type SnapshotManifest } from '../format/manifest.ts';
+import { encodeRestoreMeta, type RestoreMeta } from '../format/restore-files.ts';
 import { PeerCopy } from './peer-copy.ts';
 import { filesOf, metaFile, removeSnapshotFolder, usableMeta } from './snapshot-files.ts';
 

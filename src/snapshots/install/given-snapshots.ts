@@ -10,9 +10,9 @@ import type { ObjectStore } from '../../base/interfaces/object-store.ts';
 import { NEWEST_SNAPSHOT, type ChunkAnswer, type ChunkRequest } from '../../base/interfaces/snapshot-chunks.ts';
 import { decodeReference, encodeNewest, encodeReference } from '../../engine/snapshot-reference.ts';
 import type { DataFiles } from '../../log/disk/data-files.ts';
-import { manifestKeyOf } from '../catalog.ts';
-import { decodeManifest, type SnapshotManifest } from '../manifest.ts';
-import { partOf } from '../stored-snapshot.ts';
+import { manifestKeyOf } from '../archive/catalog.ts';
+import { partOf } from '../archive/stored-snapshot.ts';
+import { decodeManifest, type SnapshotManifest } from '../format/manifest.ts';
 
 /** Snapshots kept. Nobody fetches older ones, since the newest is offered. */
 const KEPT = 4;

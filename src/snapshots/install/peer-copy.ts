@@ -17,10 +17,10 @@ import { KiB } from '../../base/limits.ts';
 import { MACHINE_VERSION } from '../../engine/machine/machine.ts';
 import type { DataFiles } from '../../log/disk/data-files.ts';
 import { FreeSpace } from '../../platform/free-space.ts';
-import { snapshotFolder } from '../catalog.ts';
+import { snapshotFolder } from '../archive/catalog.ts';
+import type { SnapshotHead } from '../archive/stored-snapshot.ts';
+import type { SnapshotManifest, SnapshotPart } from '../format/manifest.ts';
 import { decodeLiveStatus, encodeLiveKey, type LiveKey } from '../live/messages.ts';
-import type { SnapshotManifest, SnapshotPart } from '../manifest.ts';
-import type { SnapshotHead } from '../stored-snapshot.ts';
 
 const STATUS_BYTES = KiB;
 /** A peer waits only for the end of the entry that it is applying. */

@@ -1,4 +1,4 @@
-// Offers the snapshot in `restore/` (src/snapshots/restore-files.ts) to peers. A cluster just made by `holdfast
+// Offers the snapshot in `restore/` (src/snapshots/format/restore-files.ts) to peers. A cluster just made by `holdfast
 // restore` has published none yet, so a member whose copy is damaged has no other source.
 import { createHash } from 'node:crypto';
 import path from 'node:path';
@@ -6,10 +6,10 @@ import type { SnapshotReference } from '../../base/interfaces/link.ts';
 import type { PublishedRecord } from '../../commands/holdfast/publishing.ts';
 import { encodeReference } from '../../engine/snapshot-reference.ts';
 import type { DataFiles } from '../../log/disk/data-files.ts';
-import { manifestKey, snapshotFolder } from '../catalog.ts';
-import { encodeManifest, type SnapshotManifest, type SnapshotPart } from '../manifest.ts';
-import { RestoreFile, type RestoreMeta } from '../restore-files.ts';
-import { decodeSidecar } from '../sidecar.ts';
+import { manifestKey, snapshotFolder } from '../archive/catalog.ts';
+import { encodeManifest, type SnapshotManifest, type SnapshotPart } from '../format/manifest.ts';
+import { RestoreFile, type RestoreMeta } from '../format/restore-files.ts';
+import { decodeSidecar } from '../format/sidecar.ts';
 import type { GivenPlace } from './given-snapshots.ts';
 
 /** Stands for the random number in a snapshotter's keys. */

@@ -1,12 +1,12 @@
 // Reads snapshots on this disk, in `restore/` or `fetched/`: folders with two files and restore.json, which is written
-// last (format: src/snapshots/restore-files.ts).
+// last (format: src/snapshots/format/restore-files.ts).
 import fs from 'node:fs';
 import path from 'node:path';
 import { errorText, OperationalError } from '../../base/errors.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
 import type { DataFiles } from '../../log/disk/data-files.ts';
-import { decodeRestoreMeta, RestoreFile, type RestoreMeta } from '../restore-files.ts';
-import type { Seed, SnapshotSource } from '../stored-snapshot.ts';
+import type { Seed, SnapshotSource } from '../archive/stored-snapshot.ts';
+import { decodeRestoreMeta, RestoreFile, type RestoreMeta } from '../format/restore-files.ts';
 
 const META = 'restore.json';
 

@@ -1,7 +1,7 @@
 // Finds and loads snapshots for a serving node: from `restore/` and `fetched/` in its data directory
-// (src/snapshots/restore-files.ts, fetched-snapshots.ts), the object store, or peers. Builds the machine in slices, so
-// that the present one goes on serving. Continues interrupted downloads. If no sound snapshot is found, it gets the data
-// another way (src/snapshots/recovery.ts).
+// (src/snapshots/format/restore-files.ts, fetched-snapshots.ts), the object store, or peers. Builds the machine in
+// slices, so that the present one goes on serving. Continues interrupted downloads. If no sound snapshot is found, it
+// gets the data another way (src/snapshots/restore/recovery.ts).
 //
 // What must hold: a snapshot counts only if its length, SHA-256, CRCs and digest are those of the manifest. The
 // SHA-256 of its RDB file may have been compared before a restart (verified-snapshot.ts).
@@ -29,15 +29,10 @@ import type { MakeRoom, SnapshotInstaller } from '../../engine/snapshot-install.
 import { isUnstored, namedManifest, unstoredReference } from '../../engine/snapshot-reference.ts';
 import type { DataFiles } from '../../log/disk/data-files.ts';
 import { RdbStrings } from '../../store/rdb/strings.ts';
-import { openSegment } from '../stored-segment.ts';
-import { manifestKeyOf, readCatalog, type StoredSegment } from '../catalog.ts';
-import { backoffMs } from '../backoff.ts';
-import { SnapshotRestore } from '../machine-snapshot.ts';
-import { decodeManifest, MANIFEST_BYTES_MAX, type SnapshotManifest, type SnapshotPart } from '../manifest.ts';
-import { readAhead } from '../read-ahead.ts';
-import type { Archive } from '../rebuild.ts';
-import { type Recovered, Recovery, type Room } from '../recovery.ts';
-import { RestoreFile, type RestoreMeta } from '../restore-files.ts';
+import { backoffMs } from '../archive/backoff.ts';
+import { manifestKeyOf, readCatalog, type StoredSegment } from '../archive/catalog.ts';
+import { readAhead } from '../archive/read-ahead.ts';
+import { openSegment } from '../archive/stored-segment.ts';
 import {
   assertNamed,
   isSnapshotError,
@@ -45,11 +40,16 @@ import {
   soundSnapshots,
   type SnapshotFacts,
   type SnapshotSource,
-} from '../stored-snapshot.ts';
+} from '../archive/stored-snapshot.ts';
+import { SnapshotRestore } from '../format/machine-snapshot.ts';
+import { decodeManifest, MANIFEST_BYTES_MAX, type SnapshotManifest, type SnapshotPart } from '../format/manifest.ts';
+import { RestoreFile, type RestoreMeta } from '../format/restore-files.ts';
+import { awaited, finished } from '../restore/promised-jobs.ts';
+import type { Archive } from '../restore/rebuild.ts';
+import { type Recovered, Recovery, type Room } from '../restore/recovery.ts';
 import { LocalSums } from './byte-sums.ts';
 import { FetchedSnapshots, type FetchedNow, type FetchedSnapshot } from './fetched-snapshots.ts';
 import { GivenSnapshots, type GivenPlace } from './given-snapshots.ts';
-import { awaited, finished } from './promised-jobs.ts';
 import { restoredOffer } from './restored-offer.ts';
 import { filesOf, removeSnapshotFolder, usableMeta } from './snapshot-files.ts';
 import { VerifiedSnapshot } from './verified-snapshot.ts';

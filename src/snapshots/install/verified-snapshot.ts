@@ -8,8 +8,8 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { errorText } from '../../base/errors.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
-import { encodeManifest, type SnapshotManifest } from '../manifest.ts';
-import type { VerifiedNote } from '../stored-snapshot.ts';
+import type { VerifiedNote } from '../archive/stored-snapshot.ts';
+import { encodeManifest, type SnapshotManifest } from '../format/manifest.ts';
 
 const nameOf = (manifest: SnapshotManifest): string =>
   createHash('sha256').update(encodeManifest(manifest)).digest('hex');

@@ -12,7 +12,7 @@
 // In place of a manifest's SHA-256, requests have that of the snapshotter's name. A part's length is not known ahead:
 // `totalBytes` is the chunk's end in the last answer, and more in the others.
 import { isCount, isRecord } from '../../base/checks.ts';
-import type { SnapshotHead } from '../stored-snapshot.ts';
+import type { SnapshotHead } from '../archive/stored-snapshot.ts';
 
 export type LiveStatus =
   /** The node writes a snapshot for another snapshotter. */

@@ -1,6 +1,6 @@
 // Writes a snapshot from a serving node's machine, for the snapshotter that pulls it (messages.ts). It begins at a
 // checkpoint, and is written in slices while apply goes on; keys that change meanwhile are copied first
-// (src/store/rdb/frozen-keys.ts). A copy for a member (src/snapshots/recovery.ts) begins after any entry.
+// (src/store/rdb/frozen-keys.ts). A copy for a member (src/snapshots/restore/recovery.ts) begins after any entry.
 //
 // What must hold:
 // - The snapshot has the same bytes as one written by a machine that stopped at that checkpoint.
@@ -20,8 +20,8 @@ import { KiB } from '../../base/limits.ts';
 import type { LiveSnapshotHost, LiveSnapshotWriter } from '../../engine/live-snapshot.ts';
 import type { Machine } from '../../engine/machine/machine.ts';
 import type { Database, Handle } from '../../store/keyspace/database.ts';
-import { SnapshotWriter } from '../machine-snapshot.ts';
-import { headOf } from '../stored-snapshot.ts';
+import { headOf } from '../archive/stored-snapshot.ts';
+import { SnapshotWriter } from '../format/machine-snapshot.ts';
 import { largeKeysOf } from './entry-keys.ts';
 import { decodeLiveKey, encodeLiveStatus, type LiveKey, type LiveStatus } from './messages.ts';
 

@@ -2,7 +2,7 @@
 import net from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
 import { unknownWrites, unportableKey } from '../../../src/cli/migration/source-commands.ts';
-import { RespClient } from '../../../src/node/resp-client.ts';
+import { RespClient } from '../../../src/client/resp-client.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
 
 const bulk = (text: string): string => `$${text.length}\r\n${text}\r\n`;

@@ -7,7 +7,7 @@ import { makeBootstrapEntry } from '../../../src/engine/machine/bootstrap.ts';
 import { digestText, Machine, MACHINE_VERSION } from '../../../src/engine/machine/machine.ts';
 import { RecordBuilder, RecordKind } from '../../../src/engine/machine/record-codec.ts';
 import { DEFINITION } from '../../../src/features/all.ts';
-import { SnapshotRestore, SnapshotWriter } from '../../../src/snapshots/machine-snapshot.ts';
+import { SnapshotRestore, SnapshotWriter } from '../../../src/snapshots/format/machine-snapshot.ts';
 
 const HEADROOM = 40;
 const report = { handlerThrew: (command: string) => expect.fail(command), diverged: () => expect.fail('diverged') };

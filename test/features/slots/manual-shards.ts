@@ -10,7 +10,7 @@ import type { ShardNetwork } from '../../../src/features/shards/server/slots/sha
 import { commandFrame } from '../../../src/resp/frame.ts';
 import { parseReplies, plain } from '../../../src/resp/reply-parser.ts';
 import type { Word } from '../../../src/server/links/connection.ts';
-import { SnapshotRestore, SnapshotWriter } from '../../../src/snapshots/machine-snapshot.ts';
+import { SnapshotRestore, SnapshotWriter } from '../../../src/snapshots/format/machine-snapshot.ts';
 import { ManualNode, type ManualSocket } from '../../server/manual-node.ts';
 
 export interface Sent {

@@ -8,7 +8,7 @@ import { digestText } from '../../../src/engine/machine/machine.ts';
 import { onceOf } from '../../../src/features/once/machine/records.ts';
 import { ownershipOf } from '../../../src/features/shards/machine/part.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
-import { beginNewCluster } from '../../../src/snapshots/restore.ts';
+import { beginNewCluster } from '../../../src/snapshots/restore/restore.ts';
 import { Segments } from '../../../src/store/memory/segments.ts';
 import { keeperOf } from '../../lib/features.ts';
 import { freshSeed } from '../../lib/seeds.ts';

@@ -3,7 +3,7 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import type { Machine } from '../../../src/engine/machine/machine.ts';
 import { onceOf } from '../../../src/features/once/machine/records.ts';
-import { beginNewCluster } from '../../../src/snapshots/restore.ts';
+import { beginNewCluster } from '../../../src/snapshots/restore/restore.ts';
 import { ManualNode } from '../../server/manual-node.ts';
 import { restored, snapshotOf } from '../../snapshots/twins.ts';
 import { pair, type Region, Regions } from './regions.ts';

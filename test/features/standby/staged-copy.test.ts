@@ -5,7 +5,7 @@ import { Prng } from '../../../src/base/prng.ts';
 import { DatasetDigest } from '../../../src/commands/server/debug-digest.ts';
 import type { Machine } from '../../../src/engine/machine/machine.ts';
 import { onceOf } from '../../../src/features/once/machine/records.ts';
-import { beginNewCluster } from '../../../src/snapshots/restore.ts';
+import { beginNewCluster } from '../../../src/snapshots/restore/restore.ts';
 import { WRITES } from '../../snapshots/any-command.ts';
 import { contents, load } from '../../snapshots/files.ts';
 import { restored, snapshotOf } from '../../snapshots/twins.ts';

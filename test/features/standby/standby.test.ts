@@ -6,7 +6,7 @@ import { DEFINITION } from '../../../src/features/all.ts';
 import { clusterRoleOf } from '../../../src/features/standby/machine/part.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
 import { logStep } from '../../../src/server/links/steps.ts';
-import { beginNewCluster } from '../../../src/snapshots/restore.ts';
+import { beginNewCluster } from '../../../src/snapshots/restore/restore.ts';
 import { RARE, WRITES } from '../../snapshots/any-command.ts';
 import { restored, snapshotOf } from '../../snapshots/twins.ts';
 import { pair, type Region, Regions } from './regions.ts';

@@ -6,8 +6,8 @@ import { expect, onTestFinished, test } from 'vitest';
 import { EmptyDir, finishDirectory, hasNode, setRemovedAside } from '../../../src/log/disk/empty-dir.ts';
 import { readIdentity } from '../../../src/log/disk/identity-file.ts';
 import { openNodeStore } from '../../../src/node/store-options.ts';
-import { segmentKey } from '../../../src/snapshots/catalog.ts';
-import { hasBackup, nameCluster, storedClusters } from '../../../src/snapshots/cluster-records.ts';
+import { segmentKey } from '../../../src/snapshots/archive/catalog.ts';
+import { hasBackup, nameCluster, storedClusters } from '../../../src/snapshots/archive/cluster-records.ts';
 
 function folder(): string {
   const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'holdfast-start-'));

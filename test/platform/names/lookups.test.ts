@@ -30,8 +30,8 @@ Object.assign(dns, {
 });
 const { addressesOf, lookupThreadData, routeLookups } = await import('../../../src/platform/names/lookups.ts');
 const { dialPeer } = await import('../../../src/log/peers/peer-dial.ts');
-const { migrate } = await import('../../../src/node/migration.ts');
-const { RespClient } = await import('../../../src/node/resp-client.ts');
+const { migrate } = await import('../../../src/client/migration.ts');
+const { RespClient } = await import('../../../src/client/resp-client.ts');
 const { openS3Store, PART_BYTES_MIN } = await import('../../../src/snapshots/stores/s3-store.ts');
 routeLookups();
 

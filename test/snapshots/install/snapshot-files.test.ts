@@ -2,8 +2,8 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { expect, test } from 'vitest';
+import { encodeRestoreMeta } from '../../../src/snapshots/format/restore-files.ts';
 import { metaFile, readMeta, usableMeta } from '../../../src/snapshots/install/snapshot-files.ts';
-import { encodeRestoreMeta } from '../../../src/snapshots/restore-files.ts';
 import { tempDir } from '../../lib/temp-dir.ts';
 
 const META = { clusterId: 'c', index: 7, term: 2, timeMs: 5, digest: '0123456789abcdef' };

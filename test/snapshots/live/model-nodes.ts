@@ -6,8 +6,8 @@ import type { ChunkAnswer, ChunkReader, ChunkRequest } from '../../../src/base/i
 import { NO_CLIENTS } from '../../../src/engine/machine/apply-sink.ts';
 import { Machine } from '../../../src/engine/machine/machine.ts';
 import { DEFINITION } from '../../../src/features/all.ts';
-import type { SnapshotNodes } from '../../../src/snapshots/live/puller.ts';
 import { LiveWriter } from '../../../src/snapshots/live/writer.ts';
+import type { SnapshotNodes } from '../../../src/snapshots/snapshotter/puller.ts';
 import { type LogModel, silentLogger, silentReport } from '../log-model.ts';
 import { MemorySpill } from './memory-spill.ts';
 

@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import { setTimeout as pause } from 'node:timers/promises';
 import { OperationalError } from '../../../base/errors.ts';
 import { takeTarget } from '../../../cli/target.ts';
-import { errorOf, parseAddress, type RespAddress, RespClient, textOf } from '../../../node/resp-client.ts';
+import { errorOf, parseAddress, type RespAddress, RespClient, textOf } from '../../../client/resp-client.ts';
 import { momentOf, takeFlag, takeOption } from '../../../platform/options.ts';
 import type { RespValue } from '../../../resp/reply-parser.ts';
 

@@ -14,10 +14,8 @@ import { MiB } from '../../../base/limits.ts';
 import type { MachineDefinition } from '../../../engine/machine/definition.ts';
 import { Machine } from '../../../engine/machine/machine.ts';
 import { sizeText } from '../../../platform/terminal.ts';
-import { openSegment } from '../../../snapshots/stored-segment.ts';
-import { readCatalog, segmentChain, type StoredSegment } from '../../../snapshots/catalog.ts';
-import { applyEntry, ReplayReport, upkeep } from '../../../snapshots/replay.ts';
-import { decodeSidecar } from '../../../snapshots/sidecar.ts';
+import { readCatalog, segmentChain, type StoredSegment } from '../../../snapshots/archive/catalog.ts';
+import { openSegment } from '../../../snapshots/archive/stored-segment.ts';
 import {
   isSnapshotError,
   loadMachine,
@@ -25,7 +23,9 @@ import {
   type MachineMaking,
   type Seed,
   soundSnapshots,
-} from '../../../snapshots/stored-snapshot.ts';
+} from '../../../snapshots/archive/stored-snapshot.ts';
+import { decodeSidecar } from '../../../snapshots/format/sidecar.ts';
+import { applyEntry, ReplayReport, upkeep } from '../../../snapshots/restore/replay.ts';
 import type { OlderAnswer, OlderRequest } from '../server/older-changes.ts';
 import { ChangeReplay, precedes } from '../server/replay.ts';
 

@@ -6,7 +6,7 @@ import { nodeConfigFiles } from '../../../node/config-files.ts';
 import { loggerOptionsOf } from '../../../node/consensus-start.ts';
 import { loadConfig } from '../../../node/load-config.ts';
 import { answerNode } from '../../../node/replay-process.ts';
-import { SnapshotterMembers } from '../../../node/snapshotter-members.ts';
+import { SnapshotterMembers } from '../../../node/snapshotter/members.ts';
 import { lowerPriority } from '../../../platform/priority.ts';
 import { nodeStoreOf, openNodeStore } from '../../../node/store-options.ts';
 import { peerTlsFrom } from '../../../node/tls-identity.ts';

@@ -6,7 +6,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { errorText, OperationalError } from '../../../base/errors.ts';
 import { fieldsOf } from '../../../cli/members-command.ts';
 import { restore } from '../../../cli/restore.ts';
-import { RespClient, type RespAddress, textOf } from '../../../node/resp-client.ts';
+import { RespClient, type RespAddress, textOf } from '../../../client/resp-client.ts';
 import { replaceSynced } from '../../../platform/fsync.ts';
 import { takeOption } from '../../../platform/options.ts';
 import { print } from '../../../platform/terminal.ts';

@@ -5,10 +5,10 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { OperationalError } from '../../../base/errors.ts';
 import { shareOfSlots, slotRangesText } from '../../../base/slot-ranges.ts';
 import { type ClusterPlan, holdsNodes, type NodePlan, planNodes, SECRET_FILE } from '../../../cli/embedded/nodes.ts';
+import { RespClient } from '../../../client/resp-client.ts';
 import { filesWithoutEnvironment } from '../../../node/config-files.ts';
 import { loadConfig } from '../../../node/load-config.ts';
-import { RespClient } from '../../../node/resp-client.ts';
-import { ownClientAddress } from '../../../node/snapshotter-members.ts';
+import { ownClientAddress } from '../../../node/snapshotter/members.ts';
 
 export const LOCAL_SHARDS_MAX = 16;
 

@@ -1,7 +1,7 @@
 // Runs `holdfast shards move`.
 import { OperationalError } from '../../../base/errors.ts';
 import { SlotSet } from '../../../base/slot-set.ts';
-import type { RespAddress } from '../../../node/resp-client.ts';
+import type { RespAddress } from '../../../client/resp-client.ts';
 import { takeFlag, takeOption } from '../../../platform/options.ts';
 import { print } from '../../../platform/terminal.ts';
 import type { ShardReport } from '../server/report.ts';

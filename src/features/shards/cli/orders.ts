@@ -6,7 +6,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { errorText, OperationalError } from '../../../base/errors.ts';
 import { SlotSet } from '../../../base/slot-set.ts';
-import { errorOf, type RespAddress, RespClient, textOf } from '../../../node/resp-client.ts';
+import { errorOf, type RespAddress, RespClient, textOf } from '../../../client/resp-client.ts';
 import { type Move, type OwnershipRecord, parseOwnership } from '../machine/record.ts';
 import type { ShardReport } from '../server/report.ts';
 import { addressOfMember, askShards } from './reach.ts';

@@ -1,7 +1,7 @@
 // Finds the shards from any one node, and connects to them with the operator's login and TLS settings.
 import { OperationalError } from '../../../base/errors.ts';
 import { takeTarget } from '../../../cli/target.ts';
-import { RespClient, type RespAddress } from '../../../node/resp-client.ts';
+import { RespClient, type RespAddress } from '../../../client/resp-client.ts';
 import { endpointOf } from '../../../server/announced.ts';
 import { type ReportedMember, seenAt } from '../../../server/cluster-report.ts';
 import { leaderOf, parseReports, type ShardReport } from '../server/report.ts';

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { OperationalError } from '../../../base/errors.ts';
 import { SlotSet } from '../../../base/slot-set.ts';
 import { fieldsOf } from '../../../cli/members-command.ts';
-import { type RespAddress, RespClient, textOf } from '../../../node/resp-client.ts';
+import { type RespAddress, RespClient, textOf } from '../../../client/resp-client.ts';
 import { takeFlag, takeOption } from '../../../platform/options.ts';
 import { print, sizeText, tableText } from '../../../platform/terminal.ts';
 import type { ShardReport } from '../server/report.ts';

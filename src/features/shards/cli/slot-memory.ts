@@ -3,7 +3,7 @@ import { errorText, OperationalError } from '../../../base/errors.ts';
 import { SLOTS } from '../../../base/slot-ranges.ts';
 import type { SlotSet } from '../../../base/slot-set.ts';
 import { fieldsOf } from '../../../cli/members-command.ts';
-import { errorOf, type RespAddress, RespClient, textOf } from '../../../node/resp-client.ts';
+import { errorOf, type RespAddress, RespClient, textOf } from '../../../client/resp-client.ts';
 import type { RespValue } from '../../../resp/reply-parser.ts';
 import type { ShardReport } from '../server/report.ts';
 import { addressOfMember } from './reach.ts';

@@ -7,7 +7,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { endpointText } from '../../../base/endpoint.ts';
 import { errorText, OperationalError } from '../../../base/errors.ts';
 import { membersAt } from '../../../cli/members-command.ts';
-import type { RespAddress, RespClient } from '../../../node/resp-client.ts';
+import type { RespAddress, RespClient } from '../../../client/resp-client.ts';
 import { takeFlag, takeOption } from '../../../platform/options.ts';
 import { print, tableText } from '../../../platform/terminal.ts';
 import { endpointOf } from '../../../server/announced.ts';

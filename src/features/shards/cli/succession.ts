@@ -3,7 +3,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { OperationalError } from '../../../base/errors.ts';
 import { SlotSet } from '../../../base/slot-set.ts';
-import type { RespAddress } from '../../../node/resp-client.ts';
+import type { RespAddress } from '../../../client/resp-client.ts';
 import { takeFlag, takeOption, takeWaitMs } from '../../../platform/options.ts';
 import { print } from '../../../platform/terminal.ts';
 import { areRelated, holderOf, NOBODY } from '../machine/lines.ts';

@@ -8,7 +8,7 @@ import type { Member } from '../../../cli/chaos/client.ts';
 import { NotDone, until } from '../../../cli/chaos/member-faults.ts';
 import { ChaosNodes, type Cluster } from '../../../cli/chaos/nodes.ts';
 import { type ClusterPlan, SECRET_FILE } from '../../../cli/embedded/nodes.ts';
-import { RespClient } from '../../../node/resp-client.ts';
+import { RespClient } from '../../../client/resp-client.ts';
 import type { StandbyReport } from '../machine/state.ts';
 
 const NAMES = ['east', 'west'] as const;

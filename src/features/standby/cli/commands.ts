@@ -4,7 +4,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { errorText, OperationalError } from '../../../base/errors.ts';
 import { clientAddresses } from '../../../cli/members-command.ts';
 import { takeTarget } from '../../../cli/target.ts';
-import { errorOf, RespClient, type RespAddress, type Word } from '../../../node/resp-client.ts';
+import { errorOf, RespClient, type RespAddress, type Word } from '../../../client/resp-client.ts';
 import { takeFlag, takeOption } from '../../../platform/options.ts';
 import { print } from '../../../platform/terminal.ts';
 import type { RespValue } from '../../../resp/reply-parser.ts';

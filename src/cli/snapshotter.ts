@@ -1,0 +1,248 @@
+// Runs `holdfast snapshotter`: tails a cluster's log, archives it and makes snapshots (src/snapshots/snapshotter).
+// Ends with the node that started it.
+import { createHash } from 'node:crypto';
+import os from 'node:os';
+import path from 'node:path';
+import { createInterface } from 'node:readline';
+import { errorText, OperationalError } from '../base/errors.ts';
+import type { Logger } from '../base/interfaces/logger.ts';
+import type { ObjectStore } from '../base/interfaces/object-store.ts';
+import type { SnapshotterProgress } from '../base/interfaces/publisher.ts';
+import { RespPublisher } from '../client/resp-publisher.ts';
+import { DEFINITION } from '../features/all.ts';
+import { DataFiles } from '../log/disk/data-files.ts';
+import { LogKeys } from '../log/disk/log-keys.ts';
+import { PeerChunks } from '../log/peers/peer-chunks.ts';
+import { PeerLogFeed } from '../log/peers/peer-log-feed.ts';
+import { labelOf } from '../node/cluster-layout.ts';
+import { nodeConfigFiles } from '../node/config-files.ts';
+import { loadConfig } from '../node/load-config.ts';
+import { CHILD_VARIABLE, snapshotterName } from '../node/snapshotter/child.ts';
+import { SnapshotterMembers } from '../node/snapshotter/members.ts';
+import { clusterIdOf, encryptionKeyId, nodeStoreOf, openNodeStore } from '../node/store-options.ts';
+import { peerTlsFrom } from '../node/tls-identity.ts';
+import { VERSION } from '../node/version.ts';
+import { PinoLogger } from '../platform/logger.ts';
+import { NodeClock } from '../platform/node-clock.ts';
+import { NodeEntropy } from '../platform/node-entropy.ts';
+import { lowerPriority } from '../platform/priority.ts';
+import { dieFirstWithoutMemory, spareBytes } from '../platform/spare-memory.ts';
+import { bar, ProgressLine, sizeText } from '../platform/terminal.ts';
+import type { LoadedConfig } from '../server/config/config-file.ts';
+import type { ConfigValues } from '../server/config/directives.ts';
+import { logRoomOf } from '../server/config/relations.ts';
+import { nameCluster } from '../snapshots/archive/cluster-records.ts';
+import { RestoreFile } from '../snapshots/format/restore-files.ts';
+import { seedsIn, usableMeta } from '../snapshots/install/snapshot-files.ts';
+import { VerifiedSnapshot } from '../snapshots/install/verified-snapshot.ts';
+import type { SnapshotNodes } from '../snapshots/snapshotter/puller.ts';
+import type { SnapshotterRules } from '../snapshots/snapshotter/snapshotter-options.ts';
+import { Snapshotter } from '../snapshots/snapshotter/snapshotter.ts';
+
+const POLL_MS = 1000;
+/** Interval between log lines about trouble and long work. */
+const LOG_INTERVAL_MS = 60_000;
+/** Pause before the cluster's name is written to the object store again. */
+const RECORD_RETRY_MS = 60_000;
+/** Archive intervals of delay that are logged. */
+const LATE_INTERVALS = 4;
+const SNAPSHOTS_MIN = 2;
+const UNPUBLISHED_MS = 3_600_000;
+
+export async function snapshotter(file: string | undefined, directives: readonly string[]): Promise<void> {
+  const loaded = loadConfig(nodeConfigFiles, file, directives);
+  const { values } = loaded;
+  const store = nodeStoreOf(loaded);
+  // No node could read a folder that has no node beside it.
+  if (store === undefined || (store.isOwn && process.env[CHILD_VARIABLE] === undefined)) {
+    throw new OperationalError(
+      'CONFIG',
+      'object-store: the snapshotter needs one; set it to a directory or s3://bucket/prefix',
+    );
+  }
+  const clusterId = clusterIdOf(values);
+  if (clusterId === undefined) {
+    throw new OperationalError(
+      'CONFIG',
+      `cluster-id: the cluster is unknown, as ${path.resolve(values.dir)} has no identity.json; set cluster-id`,
+    );
+  }
+  lowerPriority();
+  dieFirstWithoutMemory();
+  const logger = new PinoLogger({
+    level: values.loglevel,
+    format: values['log-format'],
+    logfile: values.logfile,
+    node: values['node-id'],
+    thread: 'snapshotter',
+  });
+  const clock = new NodeClock();
+  const entropy = new NodeEntropy();
+  const members = new SnapshotterMembers(values);
+  const isChild = process.env[CHILD_VARIABLE] !== undefined;
+  const name = isChild ? snapshotterName(values['node-id']) : `snapshotter ${process.pid} on ${os.hostname()}`;
+  const sha256 = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');
+  const tls = peerTlsFrom(values);
+  const publisher = new RespPublisher(members.clients, logger, name);
+  const observer = { clusterSecret: values['cluster-secret'], clusterId, name, tls, logger };
+  const nodes: SnapshotNodes = {
+    names: () => members.feed.map((member) => member.name),
+    open: (wanted) => new PeerChunks({ ...observer, members: () => members.feed.filter((one) => one.name === wanted) }),
+    token: sha256(Buffer.from(name)),
+  };
+  const making = new Snapshotter({
+    clusterId,
+    store: await openNodeStore(store),
+    openFeed: () => new PeerLogFeed({ ...observer, members: () => members.feed, entropy }),
+    publisher,
+    clock,
+    entropy,
+    logger,
+    definition: DEFINITION,
+    release: VERSION,
+    encryptionKeyId: encryptionKeyId(values),
+    sha256,
+    rules: store.isOwn ? ownRulesOf(loaded) : rulesOf(loaded),
+    nodes: values['snapshot-source'] === 'node' ? nodes : undefined,
+    // Whoever starts a snapshotter apart from the nodes wants that one to work.
+    identity: store.isOwn ? undefined : { name, rank: isChild ? 2 : 1 },
+    verified: isChild ? new VerifiedSnapshot(values.dir, logger) : undefined,
+    spareBytes,
+    membersChanged: (known) => {
+      const before = members.names;
+      members.learn(known);
+      publisher.setAddresses(members.clients);
+      if (members.names !== before) logger.info({ members: members.names }, 'read the members from the log');
+    },
+    seeds: () =>
+      Promise.resolve().then(() =>
+        seedsIn(values.dir, clusterId, new DataFiles(LogKeys.of(values['object-store-key-file'])), logger),
+      ),
+  });
+  const end = (code: number): never => process.exit(code);
+  for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => end(0));
+  if (isChild) {
+    // A kill can't damage anything under way.
+    process.stdin.on('end', () => end(0)).on('error', () => end(0));
+    createInterface(process.stdin).on('line', (line) => {
+      Object.assign(values, JSON.parse(line));
+      publisher.setAddresses(members.clients);
+    });
+  }
+  const watch = new Watch(making, logger, values);
+  const timer = setInterval(() => watch.tick(), POLL_MS);
+  logger.info({ cluster: clusterId, pid: process.pid }, 'snapshotter started');
+  try {
+    if (!store.isOwn) await recordCluster(await openNodeStore({ ...store, keyFile: '' }), clusterId, values, logger);
+    await making.run();
+  } catch (thrown) {
+    const reason =
+      thrown instanceof OperationalError
+        ? thrown.message
+        : thrown instanceof Error
+          ? (thrown.stack ?? thrown.message)
+          : errorText(thrown);
+    logger.error({ reason }, 'the snapshotter is exiting');
+    end(1);
+  } finally {
+    clearInterval(timer);
+  }
+}
+
+/** Tries until the store works: a backup without its name would keep other clusters from being founded. */
+async function recordCluster(
+  store: ObjectStore,
+  clusterId: string,
+  values: ConfigValues,
+  logger: Logger,
+): Promise<void> {
+  const predecessor = usableMeta(path.resolve(values.dir, RestoreFile.folder), clusterId, logger)?.predecessor;
+  try {
+    await nameCluster(store, { ...labelOf(values), clusterId, predecessor });
+  } catch (thrown) {
+    if (!(thrown instanceof OperationalError)) throw thrown;
+    logger.warn({ reason: thrown.message }, "the cluster's name is not in the object store yet: trying again");
+    setTimeout(() => void recordCluster(store, clusterId, values, logger), RECORD_RETRY_MS);
+  }
+}
+
+function rulesOf({ values, sources }: LoadedConfig): SnapshotterRules {
+  const retention = values['snapshot-retention'];
+  return {
+    logBytes: values['snapshot-log-bytes'],
+    growsLog: !sources.has('snapshot-log-bytes'),
+    intervalMs: values['snapshot-interval'] * 1000,
+    archiveIntervalMs: values['archive-interval-seconds'] * 1000,
+    bytesPerSecond: values['snapshot-bytes-per-second'],
+    retention: {
+      windowMs: retention === 0 ? Infinity : retention * 1000,
+      snapshotsMin: SNAPSHOTS_MIN,
+      unpublishedMs: UNPUBLISHED_MS,
+    },
+  };
+}
+
+/**
+ * Returns the rules for the node's own folder, which shares the disk with the log and only lets logs be cut. It keeps
+ * no more of the past than that takes, unless snapshot-retention is set, and gets snapshots early enough for a log with
+ * a small limit.
+ */
+function ownRulesOf(loaded: LoadedConfig): SnapshotterRules {
+  const { values, sources } = loaded;
+  const rules = rulesOf(loaded);
+  return {
+    ...rules,
+    logBytes: Math.min(rules.logBytes, logRoomOf(values)),
+    retention: sources.has('snapshot-retention') ? rules.retention : { ...rules.retention, windowMs: 0 },
+  };
+}
+
+class Watch {
+  readonly #snapshotter: Snapshotter;
+  readonly #logger: PinoLogger;
+  readonly #lateMs: number;
+  readonly #line = process.env[CHILD_VARIABLE] === undefined ? new ProgressLine() : undefined;
+  #loggedMs = -Infinity;
+
+  constructor(snapshotter_: Snapshotter, logger: PinoLogger, values: Readonly<ConfigValues>) {
+    this.#snapshotter = snapshotter_;
+    this.#logger = logger;
+    this.#lateMs = LATE_INTERVALS * values['archive-interval-seconds'] * 1000;
+  }
+
+  tick(): void {
+    const progress = this.#snapshotter.progress();
+    if (progress === undefined) return;
+    this.#line?.show(() => lineOf(progress));
+    const nowMs = performance.now();
+    if (nowMs - this.#loggedMs < LOG_INTERVAL_MS) return;
+    const { state, archiveLagMs, archivedIndex, commitIndex, bytesDone, bytesTotal, fault: error } = progress;
+    if (archiveLagMs > this.#lateMs) {
+      this.#loggedMs = nowMs;
+      this.#logger.warn(
+        { seconds: Math.round(archiveLagMs / 1000), archivedIndex, commitIndex, fault: error },
+        'the archive is behind: the log on the nodes grows until it has caught up',
+      );
+    } else if (state === 'writing' || state === 'verifying') {
+      this.#loggedMs = nowMs;
+      this.#logger.info({ state, bytesDone, bytesTotal }, 'snapshot in progress');
+    }
+  }
+}
+
+function lineOf(progress: SnapshotterProgress): string {
+  const {
+    state,
+    bytesDone,
+    bytesTotal,
+    appliedIndex,
+    archivedIndex,
+    commitIndex,
+    logBytes,
+    snapshotIndex,
+    fault: error,
+  } = progress;
+  const done = `${state} ${sizeText(bytesDone)}`;
+  if (bytesDone > 0) return bytesTotal > 0 ? bar(bytesDone, bytesTotal, done) : done;
+  return `${state}: committed ${commitIndex}, archived ${archivedIndex}, applied ${appliedIndex}; last snapshot ${snapshotIndex}, ${sizeText(logBytes)} of log since${error === '' ? '' : `; ${error}`}`;
+}

@@ -1,0 +1,350 @@
+// Lists the objects of a cluster in the object store, and plans which of them to delete.
+//
+//   cluster-ID/cluster.json                             its name and predecessor (cluster-records.ts)
+//   cluster-ID/snapshots/INDEX-ATTEMPT/manifest.json    makes the folder a snapshot (src/snapshots/format/manifest.ts)
+//   cluster-ID/snapshots/INDEX-ATTEMPT/…                the snapshot's parts
+//   cluster-ID/snapshots/INDEX-ATTEMPT/scheduled        empty: nobody asked for the snapshot, so it may be thinned out
+//   cluster-ID/log/FIRST-LAST.segment                   entries FIRST to LAST (../format/archive-segments.ts)
+//
+// INDEX, FIRST and LAST have 16 digits, so that names sort in the order of the log. ATTEMPT is random: two
+// snapshotters, or one before and after a crash, never write to the same name, and nothing is ever overwritten.
+//
+// What must hold for a retention plan:
+// - The newest published snapshot stays, and so does every segment with entries behind the oldest snapshot that stays.
+// - Every moment in the window can be restored: there is a snapshot at or before it, and all segments from there on.
+// - Deletions may stop anywhere: manifests go before their parts, snapshots before segments, old ones first.
+// - Unpublished snapshots stay until they are old: their snapshotter may be about to publish them.
+import { assert } from '../../base/assert.ts';
+import { errorText } from '../../base/errors.ts';
+import { greatest } from '../../base/extremes.ts';
+import { listAll, readObject } from '../../base/interfaces/object-store.ts';
+import type { ListedObject, ObjectStore } from '../../base/interfaces/object-store.ts';
+import { MANIFEST_BYTES_MAX, decodeManifest } from '../format/manifest.ts';
+import type { SnapshotManifest, SnapshotPart } from '../format/manifest.ts';
+
+const MANIFEST = 'manifest.json';
+export const SCHEDULED_MARK = 'scheduled';
+const DIGITS = 16;
+/** Longest time between two snapshots that thinning leaves. */
+const THINNED_GAP_MS = 24 * 3_600_000;
+
+const padded = (index: number): string => String(index).padStart(DIGITS, '0');
+export const clusterFolder = (clusterId: string): string => `cluster-${clusterId}/`;
+
+/** Returns the folder of a snapshot, with a slash at the end. `attempt`: random, hexadecimal. */
+export function snapshotFolder(clusterId: string, index: number, attempt: string): string {
+  assert(/^[0-9a-f]{8,32}$/.test(attempt), () => `attempt ${attempt}`);
+  return `${clusterFolder(clusterId)}snapshots/${padded(index)}-${attempt}/`;
+}
+
+export function manifestKey(clusterId: string, index: number, attempt: string): string {
+  return snapshotFolder(clusterId, index, attempt) + MANIFEST;
+}
+
+/** Returns the key of a manifest, which lies beside its parts. */
+export function manifestKeyOf({ parts }: SnapshotManifest): string {
+  const key = parts[0]?.key ?? '';
+  return key.slice(0, key.lastIndexOf('/') + 1) + MANIFEST;
+}
+
+export function segmentKey(clusterId: string, firstIndex: number, lastIndex: number): string {
+  return `${clusterFolder(clusterId)}log/${padded(firstIndex)}-${padded(lastIndex)}.segment`;
+}
+
+export interface StoredSnapshot {
+  /** Path of the folder, with a slash at the end. */
+  readonly folder: string;
+  readonly index: number;
+  readonly objects: readonly ListedObject[];
+  /** Time of the newest object, by the store's clock. */
+  readonly modifiedMs: number;
+  readonly manifest: SnapshotManifest | undefined;
+  /** Reason why there is no valid manifest. */
+  readonly fault: string | undefined;
+  /** The manifest is encrypted with a key that was not given. */
+  readonly lacksKey?: boolean;
+}
+
+export interface StoredSegment extends ListedObject {
+  readonly firstIndex: number;
+  readonly lastIndex: number;
+}
+
+export interface Catalog {
+  /** Sorted by index. */
+  readonly snapshots: readonly StoredSnapshot[];
+  /** Sorted by first index, then by last. They may overlap. */
+  readonly segments: readonly StoredSegment[];
+}
+
+export async function listClusters(store: ObjectStore): Promise<string[]> {
+  const found = new Set<string>();
+  let after = '';
+  for (;;) {
+    const page = await store.list('cluster-', { after, limit: 1 });
+    const key = page.objects[0]?.key;
+    if (key !== undefined) {
+      const folder = key.split('/')[0] ?? '';
+      found.add(folder.slice('cluster-'.length));
+      after = `${folder}/~`; // sorts after all keys of this cluster: no key has a ~
+    } else if (page.next === undefined) return [...found];
+    // The page had only a foreign name, such as a console's marker for a folder. Keys of that folder may follow.
+    else after = page.next;
+  }
+}
+
+export async function readCatalog(store: ObjectStore, clusterId: string): Promise<Catalog> {
+  const folders = new Map<string, ListedObject[]>();
+  for await (const object of listAll(store, `${clusterFolder(clusterId)}snapshots/`)) {
+    const folder = /^.*\/snapshots\/\d{16}-[0-9a-f]+\//.exec(object.key)?.[0];
+    if (folder === undefined) continue;
+    const objects = folders.get(folder);
+    if (objects === undefined) folders.set(folder, [object]);
+    else objects.push(object);
+  }
+  const snapshots: StoredSnapshot[] = [];
+  for (const [folder, objects] of folders) snapshots.push(await readSnapshot(store, clusterId, folder, objects));
+  const segments: StoredSegment[] = [];
+  for await (const object of listAll(store, `${clusterFolder(clusterId)}log/`)) {
+    const [, first, last] = /\/log\/(\d{16})-(\d{16})\.segment$/.exec(object.key) ?? [];
+    if (first !== undefined && last !== undefined)
+      segments.push({ ...object, firstIndex: Number(first), lastIndex: Number(last) });
+  }
+  return { snapshots, segments };
+}
+
+async function readSnapshot(
+  store: ObjectStore,
+  clusterId: string,
+  folder: string,
+  objects: readonly ListedObject[],
+): Promise<StoredSnapshot> {
+  const index = Number(/\/(\d{16})-[0-9a-f]+\/$/.exec(folder)?.[1]);
+  const base = { folder, index, objects, modifiedMs: greatest(objects.map(({ modifiedMs }) => modifiedMs)) };
+  const entry = objects.find(({ key }) => key === folder + MANIFEST);
+  if (entry === undefined)
+    return { ...base, manifest: undefined, fault: 'it has no manifest: it is being written, or its writer crashed' };
+  try {
+    if (entry.storedBytes > 2 * MANIFEST_BYTES_MAX)
+      return { ...base, manifest: undefined, fault: `${entry.key} has ${entry.storedBytes} bytes` };
+    const manifest = decodeManifest(await readObject(store, entry.key), entry.key);
+    const error = snapshotError(manifest, clusterId, index, objects);
+    return { ...base, manifest: error === undefined ? manifest : undefined, fault: error };
+  } catch (thrown) {
+    const { code } = thrown as { code?: string };
+    // Other errors mean that the store failed, and say nothing about the snapshot.
+    if (code !== 'OBJECT_DAMAGED' && code !== 'OBJECT_NOT_FOUND' && code !== 'ENCRYPTION_KEY') throw thrown;
+    return { ...base, manifest: undefined, fault: errorText(thrown), lacksKey: code === 'ENCRYPTION_KEY' };
+  }
+}
+
+function snapshotError(
+  manifest: SnapshotManifest,
+  clusterId: string,
+  index: number,
+  objects: readonly ListedObject[],
+): string | undefined {
+  if (manifest.clusterId !== clusterId) return `its manifest is for cluster ${manifest.clusterId}`;
+  if (manifest.index !== index) return `its manifest is for index ${manifest.index}`;
+  const there = new Set(objects.map(({ key }) => key));
+  const missing = manifest.parts.find(({ key }) => !there.has(key));
+  return missing === undefined ? undefined : `${missing.key} is missing`;
+}
+
+/** Checks the length and SHA-256 of every part. */
+export async function verifyParts(
+  store: ObjectStore,
+  manifest: SnapshotManifest,
+  onBytes: (bytes: number, part: SnapshotPart) => void = () => {},
+): Promise<void> {
+  for (const part of manifest.parts) {
+    for await (const chunk of await store.get(part.key, { bytes: part.bytes, sha256: part.sha256 }))
+      onBytes(chunk.length, part);
+  }
+}
+
+/** Segments that continue the log from `afterIndex`, up to the first gap. */
+export interface SegmentChain {
+  readonly segments: readonly StoredSegment[];
+  /** Index of their last entry; `afterIndex` if there are none. */
+  readonly lastIndex: number;
+  readonly hasGap: boolean;
+}
+
+export function segmentChain(segments: readonly StoredSegment[], afterIndex: number): SegmentChain {
+  const chain: StoredSegment[] = [];
+  let lastIndex = afterIndex;
+  let highest = afterIndex;
+  let best: StoredSegment | undefined;
+  for (const segment of segments) {
+    highest = Math.max(highest, segment.lastIndex);
+    if (segment.firstIndex > lastIndex + 1 && best !== undefined) {
+      chain.push(best);
+      lastIndex = best.lastIndex;
+      best = undefined;
+    }
+    if (segment.firstIndex > lastIndex + 1) continue; // behind a gap
+    if (segment.lastIndex > (best?.lastIndex ?? lastIndex)) best = segment;
+  }
+  if (best !== undefined) {
+    chain.push(best);
+    lastIndex = best.lastIndex;
+  }
+  return { segments: chain, lastIndex, hasGap: highest > lastIndex };
+}
+
+export interface RetentionRules {
+  /** Time before the newest snapshot, or before now if that is earlier, in which every moment can be restored. */
+  readonly windowMs: number;
+  /** Number of newest verified snapshots that always stay; at least 1. */
+  readonly snapshotsMin: number;
+  /** Age up to which unpublished snapshots are left alone. */
+  readonly unpublishedMs: number;
+}
+
+export interface RetentionPlan {
+  /** Keys in the order of deletion. */
+  readonly deletions: readonly string[];
+  readonly kept: readonly StoredSnapshot[];
+  /** Log time from which on every moment can be restored; undefined: nothing is published. */
+  readonly reachesBackToMs: number | undefined;
+  readonly warnings: readonly string[];
+}
+
+/**
+ * Plans what to delete. `publishedIndex`: index of the newest snapshot that the log has published (0: none). Up to
+ * there any attempt with a valid manifest counts; later ones may still be published.
+ */
+export function planRetention(
+  catalog: Catalog,
+  publishedIndex: number,
+  rules: RetentionRules,
+  nowMs: number,
+): RetentionPlan {
+  assert(
+    rules.snapshotsMin >= 1 && rules.windowMs >= 0 && rules.unpublishedMs >= 0,
+    'retention must keep at least one snapshot',
+  );
+  const bases = catalog.snapshots.filter(({ manifest, index }) => manifest !== undefined && index <= publishedIndex);
+  const newest = bases.at(-1);
+  if (newest === undefined || newest.index !== publishedIndex) {
+    const warnings =
+      publishedIndex === 0
+        ? []
+        : [`the published snapshot at index ${publishedIndex} is missing or damaged: nothing is deleted`];
+    return { deletions: [], kept: [...catalog.snapshots], reachesBackToMs: undefined, warnings };
+  }
+  // Count back from the newest snapshot if the clock is later: a clock that jumps ahead must not empty the store.
+  const windowStartMs = Math.min(nowMs, timeOf(newest)) - rules.windowMs;
+  // A restore to the window's start begins at the newest snapshot that is not younger than it.
+  const startAt = bases.findLastIndex((snapshot) => timeOf(snapshot) <= windowStartMs);
+  // Attempts at one index count once; the log may name any attempt at the newest index.
+  const indexes = [...new Set(bases.map(({ index }) => index))];
+  const indexMin = indexes.at(-Math.min(rules.snapshotsMin, indexes.length)) ?? 0;
+  const firstKept = Math.max(
+    0,
+    Math.min(
+      startAt,
+      bases.findIndex(({ index }) => index >= indexMin),
+    ),
+  );
+  const needed = bases.slice(firstKept);
+  const keptBases = rules.windowMs === Infinity ? needed : thinned(needed, indexMin, catalog.segments);
+  const oldest = keptBases[0] ?? newest;
+  const oldMs = (snapshot: StoredSnapshot): number =>
+    hasManifest(snapshot) ? rules.windowMs + rules.unpublishedMs : rules.unpublishedMs;
+  const isOld = (snapshot: StoredSnapshot): boolean =>
+    snapshot.index < publishedIndex && nowMs - snapshot.modifiedMs > oldMs(snapshot);
+  const goneSnapshots = catalog.snapshots.filter((snapshot) =>
+    bases.includes(snapshot) ? !keptBases.includes(snapshot) : isOld(snapshot),
+  );
+  // A snapshot with an unreadable manifest (its key may be missing from the key file) may be needed again, with the log
+  // behind it.
+  const unconfirmed = catalog.snapshots.find(
+    (snapshot) => !goneSnapshots.includes(snapshot) && hasManifest(snapshot) && snapshot.manifest === undefined,
+  );
+  // If no snapshot is as old as the window, the whole log from its first entry replaces one.
+  const logBegins = startAt < 0 && segmentChain(catalog.segments, 0).lastIndex >= oldest.index;
+  // While snapshots are too few, a node rebuilds a damaged one from the log's beginning, or from its `restore/`.
+  const neededBehind =
+    logBegins || indexes.length < rules.snapshotsMin ? 0 : Math.min(oldest.index, unconfirmed?.index ?? Infinity);
+  const goneSegments = catalog.segments.filter(({ lastIndex }) => lastIndex <= neededBehind);
+  const deletions = [
+    ...goneSnapshots.flatMap(({ folder, objects }) => {
+      const keys = objects.map(({ key }) => key);
+      return [...keys.filter((key) => key === folder + MANIFEST), ...keys.filter((key) => key !== folder + MANIFEST)];
+    }),
+    ...goneSegments.map(({ key }) => key),
+  ];
+  const warnings = warningsOf(catalog, oldest);
+  assert(
+    !bases.some(({ folder, index }) => index === publishedIndex && deletions.some((key) => key.startsWith(folder))),
+    'the newest published snapshot must be kept',
+  );
+  return {
+    deletions,
+    kept: catalog.snapshots.filter((snapshot) => !goneSnapshots.includes(snapshot)),
+    reachesBackToMs: timeOf(oldest),
+    warnings,
+  };
+}
+
+/**
+ * Returns the snapshots that stay: the oldest, those from `indexMin` on, those that somebody asked for, and enough
+ * others that a restore replays at most about a day of log, or a snapshot's size of it.
+ */
+function thinned(
+  snapshots: readonly StoredSnapshot[],
+  indexMin: number,
+  segments: readonly StoredSegment[],
+): StoredSnapshot[] {
+  const kept: StoredSnapshot[] = [];
+  let chain: readonly StoredSegment[] = [];
+  const isCovered = (snapshot: StoredSnapshot, last: StoredSnapshot): boolean => {
+    const { folder, index, objects } = snapshot;
+    const between = chain.filter(({ firstIndex }) => firstIndex <= index);
+    return (
+      index < indexMin &&
+      objects.some(({ key }) => key === folder + SCHEDULED_MARK) &&
+      (between.at(-1)?.lastIndex ?? last.index) >= index &&
+      timeOf(snapshot) - timeOf(last) < THINNED_GAP_MS &&
+      storedBytesOf(between) <= storedBytesOf(objects)
+    );
+  };
+  for (const snapshot of snapshots) {
+    const last = kept.at(-1);
+    if (last !== undefined && isCovered(snapshot, last)) continue;
+    kept.push(snapshot);
+    chain = segmentChain(segments, snapshot.index).segments;
+  }
+  return kept;
+}
+
+const timeOf = (snapshot: StoredSnapshot): number => snapshot.manifest?.timeMs ?? 0;
+
+const storedBytesOf = (objects: readonly ListedObject[]): number =>
+  objects.reduce((sum, { storedBytes }) => sum + storedBytes, 0);
+
+/** Returns true if the snapshot was complete once, even if its manifest is unreadable now. */
+export const hasManifest = ({ folder, objects }: Pick<StoredSnapshot, 'folder' | 'objects'>): boolean =>
+  objects.some(({ key }) => key === folder + MANIFEST);
+
+function warningsOf(catalog: Catalog, oldest: StoredSnapshot): string[] {
+  const chain = segmentChain(catalog.segments, oldest.index);
+  const warnings = chain.hasGap
+    ? [
+        `the archive has a gap after index ${chain.lastIndex}: later points in time cannot be restored until ` +
+          'the next snapshot',
+      ]
+    : [];
+  for (const snapshot of catalog.snapshots) {
+    if (snapshot.fault !== undefined && hasManifest(snapshot))
+      warnings.push(`snapshot ${snapshot.folder} is unusable: ${snapshot.fault}`);
+  }
+  return warnings;
+}
+
+/** Deletes the objects in order. May stop anywhere: a new plan continues. */
+export async function deleteAll(store: ObjectStore, keys: readonly string[]): Promise<void> {
+  for (const key of keys) await store.delete(key);
+}

@@ -1,0 +1,108 @@
+// Records that tell the clusters in an object store apart, since a restored cluster has a new id.
+//
+//   cluster-ID/cluster.json   format 1: {"format": 1, "clusterId": …, "name": …, "shard": …, "predecessor"?: …,
+//                             "founders"?: […]}
+//
+// Valid: the format is known, the id is the folder's, and every field has its type. `holdfast start` writes the record
+// before the cluster exists; the snapshotter writes it for other clusters, and again when their names change. It is
+// never encrypted: clusters with other keys must read it, and it outlives every key.
+import { isRecord } from '../../base/checks.ts';
+import type { ClusterRecord, StoredCluster } from '../../base/cluster-record.ts';
+import { OperationalError } from '../../base/errors.ts';
+import { greatest } from '../../base/extremes.ts';
+import { type ClusterLabel, isIncarnation, isLabel, mayBeSame } from '../../base/inquiry.ts';
+import { listAll, type ObjectStore, readObject } from '../../base/interfaces/object-store.ts';
+import { KiB } from '../../base/limits.ts';
+import { clusterFolder, hasManifest, listClusters, readCatalog } from './catalog.ts';
+
+const FORMAT = 1;
+const RECORD_BYTES_MAX = 64 * KiB;
+
+const keyOf = (clusterId: string): string => `${clusterFolder(clusterId)}cluster.json`;
+
+export async function writeClusterRecord(store: ObjectStore, record: ClusterRecord): Promise<void> {
+  await store.put(keyOf(record.clusterId), [Buffer.from(`${JSON.stringify({ format: FORMAT, ...record })}\n`)]);
+}
+
+function recordFrom(bytes: Uint8Array, clusterId: string): ClusterRecord | undefined {
+  let file: unknown;
+  try {
+    file = JSON.parse(new TextDecoder().decode(bytes));
+  } catch (thrown) {
+    if (!(thrown instanceof SyntaxError)) throw thrown;
+  }
+  if (!isRecord(file) || file['format'] !== FORMAT || file['clusterId'] !== clusterId) return undefined;
+  const { predecessor, founders } = file;
+  if (!isLabel(file) || (predecessor !== undefined && typeof predecessor !== 'string')) return undefined;
+  if (founders !== undefined && !(Array.isArray(founders) && founders.every(isIncarnation))) return undefined;
+  return { clusterId, name: file.name, shard: file.shard, predecessor, founders };
+}
+
+async function readRecord(
+  store: ObjectStore,
+  clusterId: string,
+): Promise<Pick<StoredCluster, 'record' | 'recordedMs'>> {
+  const key = keyOf(clusterId);
+  const info = await store.head(key);
+  if (info === undefined) return { record: undefined, recordedMs: 0 };
+  const record = info.bytes > RECORD_BYTES_MAX ? undefined : recordFrom(await readObject(store, key), clusterId);
+  if (record !== undefined) return { record, recordedMs: info.modifiedMs };
+  throw new OperationalError(
+    'OBJECT_DAMAGED',
+    `${key} in ${store.location} is damaged, or of a later release; without that object its cluster counts as unnamed`,
+  );
+}
+
+/** Returns false for a cluster that has only its record, as after an interrupted founding. */
+export async function hasBackup(store: ObjectStore, clusterId: string): Promise<boolean> {
+  for await (const { key } of listAll(store, clusterFolder(clusterId), { limit: 2 }))
+    if (key !== keyOf(clusterId)) return true;
+  return false;
+}
+
+/** Lists the clusters that may have this label. Those without a record may be anybody's. */
+export async function storedClusters(store: ObjectStore, label: ClusterLabel): Promise<StoredCluster[]> {
+  const clusters: StoredCluster[] = [];
+  const foreign: Pick<StoredCluster, 'record' | 'recordedMs'>[] = [];
+  for (const id of await listClusters(store)) {
+    const { record, recordedMs } = await readRecord(store, id);
+    if (record !== undefined && !mayBeSame(record, label)) {
+      foreign.push({ record, recordedMs });
+      continue;
+    }
+    const catalog = await readCatalog(store, id);
+    const { segments } = catalog;
+    const snapshots = catalog.snapshots.filter(hasManifest);
+    const hasData = snapshots.length + segments.length > 0;
+    if (record === undefined && !hasData) continue;
+    clusters.push({
+      id,
+      record,
+      recordedMs,
+      hasData,
+      isRestorable: snapshots.length > 0 || segments[0]?.firstIndex === 1,
+      lastIndex: greatest([...snapshots.map(({ index }) => index), ...segments.map(({ lastIndex }) => lastIndex)], 0),
+      modifiedMs: greatest(
+        [...snapshots, ...segments].map(({ modifiedMs }) => modifiedMs),
+        0,
+      ),
+    });
+  }
+  // A cluster without this very label belongs to whoever has replaced it. The loop also visits what it appends.
+  for (const { record, recordedMs } of foreign) {
+    const at = clusters.findIndex(({ id, modifiedMs }) => id === record?.predecessor && modifiedMs <= recordedMs);
+    const own = clusters[at]?.record;
+    if (at >= 0 && (own?.name !== label.name || own.shard !== label.shard)) foreign.push(clusters.splice(at, 1)[0]!);
+  }
+  return clusters;
+}
+
+/** Gives a running cluster its record, or its present label. A cluster with nothing to say needs no record. */
+export async function nameCluster(store: ObjectStore, wanted: ClusterRecord): Promise<void> {
+  const { clusterId, name, shard, predecessor } = wanted;
+  if (name === '' && shard === '' && predecessor === undefined) return;
+  const { record } = await readRecord(store, clusterId);
+  // A snapshotter whose configuration lacks a name must not take it away.
+  const next = { ...wanted, ...record, name: name || (record?.name ?? ''), shard: shard || (record?.shard ?? '') };
+  if (record?.name !== next.name || record.shard !== next.shard) await writeClusterRecord(store, next);
+}

@@ -1,0 +1,22 @@
+// Joins the installer's promises with the jobs of src/snapshots/restore/recovery.ts.
+import { errorText, OperationalError } from '../../base/errors.ts';
+import { begun, type Job } from '../../base/job.ts';
+
+/** Returns the job that waits for a promise. A failure of this node's disk becomes an OperationalError. */
+export function awaited<Result>(promise: Promise<Result>): Job<Result> {
+  return begun((done) => {
+    promise.then(done, (thrown: NodeJS.ErrnoException) =>
+      done(
+        thrown.syscall === undefined ? thrown : new OperationalError('DATA_DIR', errorText(thrown), { cause: thrown }),
+      ),
+    );
+  });
+}
+
+export async function finished<Result>(job: Job<Result>): Promise<Result> {
+  for (;;) {
+    const step = job.next();
+    if (step.done === true) return step.value;
+    await new Promise<void>(step.value);
+  }
+}

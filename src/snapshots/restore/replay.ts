@@ -1,0 +1,84 @@
+// Tails the log with a machine that has no clients: applies entries in slices, and compares the digests of checkpoint
+// records.
+//
+// What must hold: after a checkpoint that does not match, nothing more is applied, and the machine is not used.
+import { assert } from '../../base/assert.ts';
+import { entryIndex, entryMachineVersion, entryTerm, entryTimeMs } from '../../base/entry.ts';
+import { OperationalError } from '../../base/errors.ts';
+import type { Logger } from '../../base/interfaces/logger.ts';
+import { type ApplySink, NO_CLIENTS } from '../../engine/machine/apply-sink.ts';
+import { type Machine, MACHINE_VERSION, type MachineReport } from '../../engine/machine/machine.ts';
+
+/** Number of deleted or replaced elements freed at once: a fraction of a millisecond. */
+const UPKEEP_ENTRIES = 5000;
+
+export interface LogPlace {
+  readonly index: number;
+  readonly term: number;
+  readonly timeMs: number;
+}
+
+/** Collects the reports of all machines that one process creates, one after another. */
+export class ReplayReport implements MachineReport {
+  readonly #logger: Logger;
+  #divergence: string | undefined;
+
+  constructor(logger: Logger) {
+    this.#logger = logger;
+  }
+
+  handlerThrew(command: string, index: number, error: unknown): void {
+    this.#logger.error(
+      { command, index, error },
+      'internal error in a write command, the same on every node: please report this',
+    );
+  }
+
+  diverged(index: number, own: string, leader: string): void {
+    this.#divergence ??= `the log's checkpoint at index ${index} has digest ${leader}, but replaying the log gives ${own}`;
+  }
+
+  /** Throws if a checkpoint did not match. */
+  check(): void {
+    if (this.#divergence === undefined) return;
+    throw new OperationalError(
+      'SNAPSHOT',
+      `${this.#divergence}: the result is not the cluster's data, so it is not published or restored. Try ` +
+        "again, in case of a memory fault on this machine. If it fails again, keep the object store and a node's " +
+        'directory for a bug report',
+    );
+  }
+}
+
+/** Throws if the entry cannot follow the one at this place. `where` begins the text. */
+export function assertFollows({ index: before, term, timeMs }: LogPlace, entry: Uint8Array, where: string): void {
+  const index = entryIndex(entry);
+  assert(index === before + 1, () => `entry ${index} is applied after ${before}`);
+  if (entryTerm(entry) >= term && entryTimeMs(entry) >= timeMs) return;
+  throw new OperationalError(
+    'OBJECT_DAMAGED',
+    `${where}: entry ${index} has term ${entryTerm(entry)} and time ${entryTimeMs(entry)} after an entry of ` +
+      `term ${term} and time ${timeMs}; it belongs to another log`,
+  );
+}
+
+/** Applies the next entry. Throws if it is from another log, or needs a later release. `where` begins the text. */
+export function applyEntry(machine: Machine, entry: Uint8Array, where: string, sink: ApplySink = NO_CLIENTS): void {
+  const index = entryIndex(entry);
+  assertFollows({ index: machine.appliedIndex, term: machine.appliedTerm, timeMs: machine.timeMs }, entry, where);
+  if (entryMachineVersion(entry) > MACHINE_VERSION) {
+    throw new OperationalError(
+      'SNAPSHOT',
+      `${where}: entry ${index} needs machine version ${entryMachineVersion(entry)}, and this release runs ${MACHINE_VERSION}: use the release that the nodes run`,
+    );
+  }
+  machine.apply(entry, index, entryTerm(entry), entryTimeMs(entry), sink);
+}
+
+/**
+ * Does work that the keyspace postponed: call it after each slice of entries, and repeatedly when idle. Returns true
+ * while there is more.
+ */
+export function upkeep(machine: Machine): boolean {
+  return machine.bootstrapped && machine.keyspace.rehashStep(UPKEEP_ENTRIES);
+}
