@@ -7,22 +7,15 @@ import path from 'node:path';
 import { LEFT_TO_LOG } from '../../base/disk-reserve.ts';
 import { OperationalError } from '../../base/errors.ts';
 import type { Clock } from '../../base/interfaces/clock.ts';
-import {
-  type Chunk,
-  type ChunkPart,
-  type ChunkReader,
-  SNAPSHOT_CHUNK_BYTES_MAX,
-} from '../../base/interfaces/snapshot-chunks.ts';
-import { KiB } from '../../base/limits.ts';
+import type { Chunk, ChunkPart, ChunkReader } from '../../base/interfaces/snapshot-chunks.ts';
 import { MACHINE_VERSION } from '../../engine/machine/machine.ts';
 import type { DataFiles } from '../../log/disk/data-files.ts';
 import { FreeSpace } from '../../platform/free-space.ts';
 import { snapshotFolder } from '../archive/catalog.ts';
 import type { SnapshotHead } from '../archive/stored-snapshot.ts';
 import type { SnapshotManifest, SnapshotPart } from '../format/manifest.ts';
-import { decodeLiveStatus, encodeLiveKey, type LiveKey } from '../live/messages.ts';
+import { decodeLiveStatus, encodeLiveKey, type LiveKey, pulledPart, STATUS_BYTES } from '../live/messages.ts';
 
-const STATUS_BYTES = KiB;
 /** A peer waits only for the end of the entry that it is applying. */
 const POLL_MS = 20;
 const POLLS_MAX = 1500;
@@ -71,13 +64,11 @@ export class PeerCopy {
     const space = new FreeSpace(folder, LEFT_TO_LOG);
     const file = await files.grow(path.join(folder, name), Infinity);
     try {
-      for (let totalBytes = 1; file.have < totalBytes;) {
-        const chunk = await this.#read(name, file.have, SNAPSHOT_CHUNK_BYTES_MAX);
-        const shortage = space.take(chunk.bytes.length);
+      for await (const bytes of pulledPart((from, bytesMax) => this.#read(name, from, bytesMax))) {
+        const shortage = space.take(bytes.length);
         if (shortage !== undefined) throw new OperationalError('LIMIT', `${folder} ${shortage}; free some space`);
-        hash.update(chunk.bytes);
-        await file.append(chunk.bytes);
-        ({ totalBytes } = chunk);
+        hash.update(bytes);
+        await file.append(bytes);
       }
       await file.finish();
     } finally {

@@ -12,6 +12,8 @@
 // In place of a manifest's SHA-256, requests have that of the snapshotter's name. A part's length is not known ahead:
 // `totalBytes` is the chunk's end in the last answer, and more in the others.
 import { isCount, isRecord } from '../../base/checks.ts';
+import { type Chunk, SNAPSHOT_CHUNK_BYTES_MAX } from '../../base/interfaces/snapshot-chunks.ts';
+import { KiB } from '../../base/limits.ts';
 import type { SnapshotHead } from '../archive/stored-snapshot.ts';
 
 export type LiveStatus =
@@ -41,6 +43,21 @@ export function decodeLiveKey(key: string): LiveKey | undefined {
   if (index === undefined) return { attempt };
   const begin = { afterIndex: Number(index), mayLead: role !== 'follower', ...(role === 'copy' && { isCopy: true }) };
   return { attempt, begin };
+}
+
+/** Longest LiveStatus. */
+export const STATUS_BYTES = KiB;
+
+/** Yields the bytes of a part, for a snapshotter or a member that pulls it. */
+export async function* pulledPart(
+  read: (from: number, bytesMax: number) => Promise<Chunk>,
+): AsyncGenerator<Uint8Array> {
+  for (let from = 0, isEnded = false; !isEnded;) {
+    const { bytes, totalBytes } = await read(from, SNAPSHOT_CHUNK_BYTES_MAX);
+    from += bytes.length;
+    isEnded = from >= totalBytes;
+    yield bytes;
+  }
 }
 
 export const encodeLiveStatus = (status: LiveStatus): Uint8Array => new TextEncoder().encode(JSON.stringify(status));

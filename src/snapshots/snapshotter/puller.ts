@@ -1,20 +1,20 @@
 // Pulls one snapshot from a serving node (../live/messages.ts), and chooses that node: a follower if one can, since a
 // client of the node waits whenever a large value has to be copied.
 import { errorText, OperationalError } from '../../base/errors.ts';
-import {
-  type Chunk,
-  type ChunkPart,
-  type ChunkReader,
-  SNAPSHOT_CHUNK_BYTES_MAX,
-} from '../../base/interfaces/snapshot-chunks.ts';
-import { KiB } from '../../base/limits.ts';
+import type { Chunk, ChunkPart, ChunkReader } from '../../base/interfaces/snapshot-chunks.ts';
 import { readAhead } from '../archive/read-ahead.ts';
 import type { SnapshotContent } from '../archive/stored-snapshot.ts';
-import { decodeLiveStatus, encodeLiveKey, type LiveKey, type LiveStatus } from '../live/messages.ts';
+import {
+  decodeLiveStatus,
+  encodeLiveKey,
+  type LiveKey,
+  type LiveStatus,
+  pulledPart,
+  STATUS_BYTES,
+} from '../live/messages.ts';
 import type { ChangeSignal } from './change-signal.ts';
 import { LATE_MS, lateError } from './checkpoints.ts';
 
-const STATUS_BYTES = KiB;
 const POLL_MS = 20;
 const BUSY_POLL_MS = 500;
 /** Failures in a row after which a member is asked only if no other one can write, the leader included. */
@@ -109,13 +109,8 @@ export class Puller {
     this.#reader = undefined;
   }
 
-  async *#pull(part: ChunkPart): AsyncGenerator<Uint8Array> {
-    for (let from = 0, isEnded = false; !isEnded;) {
-      const { bytes, totalBytes } = await this.#counted(this.#read(part, from, SNAPSHOT_CHUNK_BYTES_MAX));
-      from += bytes.length;
-      isEnded = from === totalBytes;
-      yield bytes;
-    }
+  #pull(part: ChunkPart): AsyncGenerator<Uint8Array> {
+    return pulledPart((from, bytesMax) => this.#counted(this.#read(part, from, bytesMax)));
   }
 
   /** Counts a failure against the node. */
