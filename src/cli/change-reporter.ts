@@ -6,7 +6,8 @@ import type { DataDirMember } from '../log/disk/identity-file.ts';
 import { timeText } from '../platform/terminal.ts';
 import { shownText } from '../server/info/auditor.ts';
 import { type KeyChange, KeyChangeListener } from '../server/replicas/key-changes.ts';
-import type { ReplayObserver, RestoreTarget } from '../snapshots/restore/restore.ts';
+import type { ReplayObserver } from '../snapshots/restore/restore.ts';
+import type { RestoreTarget } from '../snapshots/restore/replayer.ts';
 import type { AuditedWriters } from './audited-writers.ts';
 import { type ChangeRow, rowOf } from './change-rows.ts';
 

@@ -11,7 +11,7 @@ import { stringsOf } from '../commands/string/values.ts';
 import { openSqlite, type SqlDatabase, type SqlValue } from '../platform/sqlite.ts';
 import { timeText } from '../platform/terminal.ts';
 import type { KeyChange } from '../server/replicas/key-changes.ts';
-import type { RestoreTarget } from '../snapshots/restore/restore.ts';
+import type { RestoreTarget } from '../snapshots/restore/replayer.ts';
 import type { Keyspace } from '../store/keyspace/keyspace.ts';
 import { ValueType } from '../store/keyspace/types.ts';
 

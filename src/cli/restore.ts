@@ -33,8 +33,8 @@ import {
   type Restored,
   type RestoreEvents,
   type RestorePlan,
-  type RestoreTarget,
 } from '../snapshots/restore/restore.ts';
+import type { RestoreTarget } from '../snapshots/restore/replayer.ts';
 import { type Survived, Survivor } from '../snapshots/restore/survivor.ts';
 
 const NODES_MAX = 7;

@@ -5,7 +5,7 @@ import path from 'node:path';
 import { errorText, OperationalError } from '../base/errors.ts';
 import type { ObjectStore } from '../base/interfaces/object-store.ts';
 import { errorOf, RespClient } from '../client/resp-client.ts';
-import { Machine } from '../engine/machine/machine.ts';
+import type { Machine } from '../engine/machine/machine.ts';
 import { DEFINITION } from '../features/all.ts';
 import { chooseStore } from '../node/store-options.ts';
 import { takeFlag, takeOption } from '../platform/options.ts';
@@ -16,19 +16,12 @@ import {
   manifestKeyOf,
   readCatalog,
   segmentChain,
-  type StoredSegment,
   type StoredSnapshot,
 } from '../snapshots/archive/catalog.ts';
-import { openSegment } from '../snapshots/archive/stored-segment.ts';
-import {
-  isSnapshotError,
-  loadSnapshot,
-  partOf,
-  soundSnapshots,
-  type SoundSnapshot,
-} from '../snapshots/archive/stored-snapshot.ts';
-import { ReplayReport } from '../snapshots/restore/replay.ts';
-import { replaySegment } from '../snapshots/restore/restore.ts';
+import { isSnapshotError, partOf, soundSnapshots, type SoundSnapshot } from '../snapshots/archive/stored-snapshot.ts';
+import { finished } from '../snapshots/restore/promised-jobs.ts';
+import { Replayer } from '../snapshots/restore/replayer.ts';
+import { emptyStart, type ReadSegment, segmentReader, storedStart } from '../snapshots/restore/sources.ts';
 import { takeTarget } from './target.ts';
 
 const POLL_MS = 200;
@@ -136,13 +129,13 @@ async function verify(words: string[]): Promise<void> {
 
 interface Replay {
   readonly machine: Machine;
-  readonly report: ReplayReport;
+  readonly replayer: Replayer;
 }
 
 /** Restores from each snapshot with the code of `holdfast restore`, but continues after faults. */
 class Verification {
   readonly #store: ObjectStore;
-  readonly #clusterId: string;
+  readonly #readSegment: ReadSegment;
   readonly #catalog: Catalog;
   readonly #line: ProgressLine;
   /** Keys of segments already read. */
@@ -158,7 +151,7 @@ class Verification {
 
   constructor(store: ObjectStore, clusterId: string, catalog: Catalog, line: ProgressLine) {
     this.#store = store;
-    this.#clusterId = clusterId;
+    this.#readSegment = segmentReader(store, clusterId);
     this.#catalog = catalog;
     this.#line = line;
   }
@@ -193,14 +186,9 @@ class Verification {
           bar(Math.min(done + bytes, total), total, `segment ${segment.firstIndex} to ${segment.lastIndex}`),
         );
       try {
-        if (this.#replay === undefined) await readThrough(this.#store, this.#clusterId, segment);
-        else
-          await replaySegment(
-            this.#replay.machine,
-            segment,
-            { kind: 'index', index: to },
-            { store: this.#store, clusterId: this.#clusterId, report: this.#replay.report, onBytes },
-          );
+        const replaying = { target: { kind: 'index', index: to } as const, read: this.#readSegment, onBytes };
+        if (this.#replay === undefined) await finished(this.#readSegment(segment, () => true));
+        else await finished(this.#replay.replayer.replay(this.#replay.machine, [segment], replaying));
       } catch (thrown) {
         if (!isSnapshotError(thrown)) throw thrown;
         // Later entries can't be applied: only read the rest.
@@ -246,25 +234,26 @@ class Verification {
   }
 
   /** Returns undefined if the snapshot is damaged. */
-  async #begin(start: SoundSnapshot | undefined): Promise<Replay | undefined> {
-    const report = new ReplayReport({ debug: () => {}, info: () => {}, warn: () => {}, error: () => {} });
-    if (start === undefined) return { machine: new Machine(DEFINITION, report, () => 0), report };
-    const { manifest, folder } = start;
+  async #begin(snapshot: SoundSnapshot | undefined): Promise<Replay | undefined> {
+    // Faults are printed, not logged.
+    const replayer = new Replayer({ debug: () => {}, info: () => {}, warn: () => {}, error: () => {} });
     const startedMs = performance.now();
     const rateOf = (bytes: number): string => rateText(bytes, performance.now() - startedMs);
-    try {
-      const machine = await loadSnapshot(this.#store, manifest, { definition: DEFINITION, report }, (done, total) =>
-        this.#line.show(() => bar(done, total, `snapshot ${manifest.index}`, rateOf(done))),
-      );
-      this.#line.clear();
+    const start =
+      snapshot === undefined
+        ? emptyStart(DEFINITION)
+        : storedStart(this.#store, snapshot, DEFINITION, (done, total) =>
+            this.#line.show(() => bar(done, total, `snapshot ${snapshot.index}`, rateOf(done))),
+          );
+    const machine = await finished(replayer.load([start]));
+    for (const [folder, reason] of replayer.damage) this.fault(`${folder}: verification failed: ${reason}`);
+    if (machine !== undefined && snapshot !== undefined) {
+      const { manifest, folder } = snapshot;
       const { bytes } = partOf(manifest, 'data');
+      this.#line.clear();
       print(`${folder}: loaded, ${sizeText(bytes)}, digest ${manifest.digest} as written (${rateOf(bytes)})`);
-      return { machine, report };
-    } catch (thrown) {
-      if (!isSnapshotError(thrown)) throw thrown;
-      this.fault(`${folder}: verification failed: ${thrown.message}`);
-      return undefined;
     }
+    return machine && { machine, replayer };
   }
 
   /** Reports how much was checked, unless there were faults. */
@@ -275,11 +264,6 @@ class Verification {
           'are intact',
       );
   }
-}
-
-async function readThrough(store: ObjectStore, clusterId: string, segment: StoredSegment): Promise<void> {
-  const entries = await openSegment(store, clusterId, segment);
-  for (let step = await entries.next(); step.done !== true; step = await entries.next());
 }
 
 async function exportRdb(words: string[]): Promise<void> {

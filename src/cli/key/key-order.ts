@@ -4,7 +4,7 @@ import type { RespAddress } from '../../client/resp-client.ts';
 import { momentOf, takeFlag, takeOption } from '../../platform/options.ts';
 import { parseBytes } from '../../server/config/config-kinds.ts';
 import { environmentConfig } from '../../node/environment-config.ts';
-import type { RestoreTarget } from '../../snapshots/restore/restore.ts';
+import type { RestoreTarget } from '../../snapshots/restore/replayer.ts';
 import { takeTarget } from '../target.ts';
 import { ARCHIVE_WAIT_MS } from './past-state.ts';
 

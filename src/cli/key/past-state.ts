@@ -12,7 +12,8 @@ import { DEFINITION } from '../../features/all.ts';
 import type { StoreChoice } from '../../node/store-options.ts';
 import { dieFirstWithoutMemory, spareBytes } from '../../platform/spare-memory.ts';
 import { sizeText, timeText } from '../../platform/terminal.ts';
-import { type ReplayObserver, Restore, type RestorePlan, type RestoreTarget } from '../../snapshots/restore/restore.ts';
+import { type ReplayObserver, Restore, type RestorePlan } from '../../snapshots/restore/restore.ts';
+import type { RestoreTarget } from '../../snapshots/restore/replayer.ts';
 
 /** Memory that is left to the other processes of the machine. */
 const LEFT_BYTES = 128 * MiB;

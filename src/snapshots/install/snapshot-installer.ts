@@ -30,9 +30,8 @@ import { isUnstored, namedManifest, unstoredReference } from '../../engine/snaps
 import type { DataFiles } from '../../log/disk/data-files.ts';
 import { RdbStrings } from '../../store/rdb/strings.ts';
 import { backoffMs } from '../archive/backoff.ts';
-import { manifestKeyOf, readCatalog, type StoredSegment } from '../archive/catalog.ts';
+import { manifestKeyOf, readCatalog } from '../archive/catalog.ts';
 import { readAhead } from '../archive/read-ahead.ts';
-import { openSegment } from '../archive/stored-segment.ts';
 import {
   assertNamed,
   isSnapshotError,
@@ -47,6 +46,7 @@ import { RestoreFile, type RestoreMeta } from '../format/restore-files.ts';
 import { awaited, finished } from '../restore/promised-jobs.ts';
 import type { Archive } from '../restore/rebuild.ts';
 import { type Recovered, Recovery, type Room } from '../restore/recovery.ts';
+import { segmentReader } from '../restore/sources.ts';
 import { LocalSums } from './byte-sums.ts';
 import { FetchedSnapshots, type FetchedNow, type FetchedSnapshot } from './fetched-snapshots.ts';
 import { GivenSnapshots, type GivenPlace } from './given-snapshots.ts';
@@ -385,20 +385,19 @@ export class StoredSnapshots implements SnapshotInstaller {
       originIndex: restored?.facts.index ?? 0,
       catalog: () => awaited(readCatalog(store, this.#options.clusterId)),
       load: (manifest, report) => awaited(load(manifest, report)),
-      read: (segment, take) => awaited(this.#readSegment(store, segment, take)),
+      read: segmentReader(store, this.#options.clusterId, this.#breather()),
     };
   }
 
-  async #readSegment(store: ObjectStore, segment: StoredSegment, take: (entry: Uint8Array) => boolean): Promise<void> {
-    const { clock, clusterId } = this.#options;
-    const entries = await openSegment(store, clusterId, segment);
+  /** Returns a function that lets the event loop have its turn, once a slice of time has passed since the last. */
+  #breather(): () => Promise<void> {
+    const { clock } = this.#options;
     let sliceMs = clock.monotonicMs();
-    for await (const entry of { [Symbol.asyncIterator]: () => entries }) {
-      if (!take(entry)) return;
-      if (clock.monotonicMs() - sliceMs < SLICE_MS) continue;
+    return async () => {
+      if (clock.monotonicMs() - sliceMs < SLICE_MS) return;
       await new Promise<void>((resolve) => clock.endOfTurn(resolve));
       sliceMs = clock.monotonicMs();
-    }
+    };
   }
 
   async #copy(index: number, install: Install | undefined): Promise<Recovered> {
@@ -598,12 +597,7 @@ export class StoredSnapshots implements SnapshotInstaller {
   async #fill(restore: SnapshotRestore, { facts, from, source }: Candidate, sums: ByteSums): Promise<Machine> {
     const { clock, logger } = this.#options;
     const startedMs = clock.monotonicMs();
-    let sliceMs = startedMs;
-    const breathe = async (): Promise<void> => {
-      if (clock.monotonicMs() - sliceMs < SLICE_MS) return;
-      await new Promise<void>((resolve) => clock.endOfTurn(resolve));
-      sliceMs = clock.monotonicMs();
-    };
+    const breathe = this.#breather();
     logger.info({ from, index: facts.index, megabytes: Math.round(restore.bytes / MiB) }, 'loading a snapshot');
     let bytes = 0;
     let reportedMs = startedMs;
@@ -614,8 +608,8 @@ export class StoredSnapshots implements SnapshotInstaller {
         await breathe();
       }
       bytes += chunk.length;
-      if (sliceMs - reportedMs < REPORT_MS) continue;
-      reportedMs = sliceMs;
+      if (clock.monotonicMs() - reportedMs < REPORT_MS) continue;
+      reportedMs = clock.monotonicMs();
       logger.info(
         { percent: Math.floor((100 * bytes) / Math.max(1, restore.bytes)), megabytes: Math.round(bytes / MiB) },
         'loading a snapshot',

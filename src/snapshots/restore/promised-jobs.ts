@@ -1,4 +1,4 @@
-// Joins the installer's promises with the jobs of src/snapshots/restore/recovery.ts.
+// Joins promises with the jobs of replayer.ts and recovery.ts.
 import { errorText, OperationalError } from '../../base/errors.ts';
 import { begun, type Job } from '../../base/job.ts';
 

@@ -8,41 +8,27 @@
 // - Damaged snapshots and segments are passed over if others lead to the same state.
 import { assert } from '../../base/assert.ts';
 import { type ConfigurationAt, decodeConfiguration } from '../../base/configuration.ts';
-import { entryIndex, entryKind, entryTimeMs } from '../../base/entry.ts';
+import { entryIndex, entryKind } from '../../base/entry.ts';
 import { OperationalError } from '../../base/errors.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
 import type { ObjectStore } from '../../base/interfaces/object-store.ts';
+import type { Job } from '../../base/job.ts';
 import type { JointBackup } from '../../commands/machine-part.ts';
 import { dropParts } from '../../commands/parts/hidden.ts';
 import type { ApplySink } from '../../engine/machine/apply-sink.ts';
-import { digestText, Machine, type MachineReport, type MachineState } from '../../engine/machine/machine.ts';
-import { type Catalog, hasManifest, readCatalog, segmentChain, type StoredSegment } from '../archive/catalog.ts';
-import { DamagedSegment, damageOf, openSegment } from '../archive/stored-segment.ts';
-import {
-  isSnapshotError,
-  loadSnapshot,
-  type MachineMaking,
-  soundSnapshots,
-  type SoundSnapshot,
-  sourceOf,
-} from '../archive/stored-snapshot.ts';
+import type { MachineDefinition } from '../../engine/machine/definition.ts';
+import { digestText, type Machine, type MachineState } from '../../engine/machine/machine.ts';
+import { type Catalog, hasManifest, readCatalog, type StoredSegment } from '../archive/catalog.ts';
+import { DamagedSegment, damageOf } from '../archive/stored-segment.ts';
+import { soundSnapshots, type SoundSnapshot, sourceOf } from '../archive/stored-snapshot.ts';
 import { readSegmentHeader, ARCHIVE_HEADER_BYTES, type SegmentHeader } from '../format/archive-segments.ts';
-import type { SnapshotManifest } from '../format/manifest.ts';
 import { decodeSidecar } from '../format/sidecar.ts';
-import { applyEntry, ReplayReport, upkeep } from './replay.ts';
-
-/** Number of entries between upkeep and reports of progress. */
-const SLICE_ENTRIES = 200;
-
-export type RestoreTarget =
-  { readonly kind: 'index'; readonly index: number } | { readonly kind: 'time'; readonly timeMs: number };
+import { awaited, finished } from './promised-jobs.ts';
+import { type NextEntry, Replayer, type RestoreTarget } from './replayer.ts';
+import { emptyStart, originStart, type ReadSegment, segmentReader, type Start, storedStart } from './sources.ts';
 
 /** Target behind everything in the archive. */
 export const END: RestoreTarget = { kind: 'time', timeMs: Number.MAX_SAFE_INTEGER };
-
-export function isBehindTarget(entry: Uint8Array, target: RestoreTarget): boolean {
-  return target.kind === 'index' ? entryIndex(entry) > target.index : entryTimeMs(entry) > target.timeMs;
-}
 
 /** Observer of the entries that a restore applies. */
 export interface ReplayObserver {
@@ -70,18 +56,11 @@ export interface RestoreEvents {
   progress(phase: 'loading' | 'replaying', done: number, total: number): void;
 }
 
-/** Chooses and loads the state that a replay begins with: a stored snapshot, or else the origin, without manifest. */
-export interface RestoreStarts extends StartRules {
-  readonly load: (manifest: SnapshotManifest | undefined, report: MachineReport) => Promise<Machine>;
+/** State from outside the store that a replay must begin with, such as a node's `restore/`. */
+export interface Origin {
+  readonly index: number;
+  readonly load: Start['load'];
 }
-
-interface StartRules {
-  /** Index of a state from outside the store, such as a node's `restore/`; 0: the empty state. */
-  readonly originIndex: number;
-  readonly isAllowed: (index: number) => boolean;
-}
-
-const ANY_START: StartRules = { originIndex: 0, isAllowed: () => true };
 
 /** Says that the store's sound objects do not lead to the target. */
 export class OutOfReach extends OperationalError {
@@ -103,7 +82,7 @@ export interface Restored {
   readonly digest: string;
   readonly entriesReplayed: number;
   /** First entry behind the target, if the archive has one. */
-  readonly next: { readonly index: number; readonly timeMs: number } | undefined;
+  readonly next: NextEntry | undefined;
   /** True if the target time is behind the last archived entry. */
   readonly endsEarly: boolean;
 }
@@ -111,18 +90,17 @@ export interface Restored {
 export class Restore {
   readonly #store: ObjectStore;
   readonly #clusterId: string;
-  readonly #making: MachineMaking & { readonly report: ReplayReport };
-  readonly #logger: Logger;
+  readonly #definition: MachineDefinition;
+  readonly #replayer: Replayer;
+  readonly #read: ReadSegment;
   readonly #observer: ReplayObserver | undefined;
   readonly #timeText: (ms: number) => string;
-  /** Keys of damaged segments and folders of damaged snapshots. */
-  readonly #damaged = new Set<string>();
 
   /** `timeText`: formats a log time for people. */
   constructor(
     store: ObjectStore,
     clusterId: string,
-    definition: MachineMaking['definition'],
+    definition: MachineDefinition,
     logger: Logger,
     timeText: (ms: number) => string,
     observer?: ReplayObserver,
@@ -131,12 +109,14 @@ export class Restore {
     this.#observer = observer;
     this.#store = store;
     this.#clusterId = clusterId;
-    this.#making = { definition, report: new ReplayReport(logger) };
-    this.#logger = logger;
+    this.#definition = definition;
+    this.#replayer = new Replayer(logger);
+    this.#read = segmentReader(store, clusterId);
   }
 
-  async plan(target: RestoreTarget, starts = ANY_START): Promise<RestorePlan> {
-    return this.#plan(await readCatalog(this.#store, this.#clusterId), target, starts);
+  async plan(target: RestoreTarget, origin?: Origin): Promise<RestorePlan> {
+    const catalog = await readCatalog(this.#store, this.#clusterId);
+    return finished(this.#replayer.despiteDamage(() => awaited(this.#plan(catalog, target, origin))));
   }
 
   /** Returns true once the store has everything up to the target, or up to the entry `lastIndex`. */
@@ -156,14 +136,33 @@ export class Restore {
     }
   }
 
-  async run(target: RestoreTarget, events: RestoreEvents, starts = this.#storedStarts(events)): Promise<Restored> {
+  async run(target: RestoreTarget, events: RestoreEvents, origin?: Origin): Promise<Restored> {
     const catalog = await readCatalog(this.#store, this.#clusterId);
-    for (;;) {
-      const plan = await this.#plan(catalog, target, starts);
-      const machine = await this.#load(plan, starts);
-      const restored = machine === undefined ? undefined : await this.#replay(machine, plan, events);
-      if (restored !== undefined) return restored;
-    }
+    const observer = this.#observer;
+    const planned = async (): Promise<RestorePlan & { readonly start: Start }> => {
+      const plan = await this.#plan(catalog, target, origin);
+      return { ...plan, start: this.#startOf(plan, origin, events) };
+    };
+    const { machine, route, entries, next } = await finished(
+      this.#replayer.follow(() => awaited(planned()), {
+        target,
+        read: this.#read,
+        observe: observer && ((each) => observer.begin(each)),
+        onBytes: (done, total) => events.progress('replaying', done, total),
+      }),
+    );
+    if (!machine.bootstrapped)
+      throw new OutOfReach("that point is before the start of the cluster's log", 'choose a later one');
+    const endsEarly = target.kind === 'time' && next === undefined;
+    return { machine, plan: route, digest: digestText(machine.digest()), entriesReplayed: entries, next, endsEarly };
+  }
+
+  #startOf({ snapshot }: RestorePlan, origin: Origin | undefined, events: RestoreEvents): Start {
+    if (snapshot === undefined) return origin === undefined ? emptyStart(this.#definition) : originStart(origin.load);
+    if (origin !== undefined) return { kind: 'stored', name: snapshot.folder, load: origin.load };
+    return storedStart(this.#store, snapshot, this.#definition, (done, total) =>
+      events.progress('loading', done, total),
+    );
   }
 
   /**
@@ -176,14 +175,8 @@ export class Restore {
       index: restored.appliedIndex,
       configuration: restored.configuration,
     };
-    for (;;) {
-      try {
-        return (await this.#lastConfiguration(catalog, newest.index)) ?? newest.configuration;
-      } catch (thrown) {
-        if (!(thrown instanceof DamagedSegment)) throw thrown;
-        this.#leaveOut(thrown);
-      }
-    }
+    const last = await finished(this.#replayer.despiteDamage(() => this.#lastConfiguration(catalog, newest.index)));
+    return last ?? newest.configuration;
   }
 
   /** Returns the state in the sidecar of the newest readable snapshot behind this entry. */
@@ -191,30 +184,27 @@ export class Restore {
     catalog: Catalog,
     afterIndex: number,
   ): Promise<Pick<MachineState, 'index' | 'configuration'> | undefined> {
-    for (const { manifest, folder } of soundSnapshots(catalog)) {
-      if (manifest.index <= afterIndex || this.#damaged.has(folder)) continue;
+    for (const { manifest, folder } of this.#replayer.snapshots(catalog)) {
+      if (manifest.index <= afterIndex) continue;
       try {
         return decodeSidecar(await sourceOf(this.#store, manifest).sidecar()).state;
       } catch (thrown) {
-        this.#passOver(folder, thrown);
+        this.#replayer.passOver({ kind: 'stored', name: folder }, thrown);
       }
     }
     return undefined;
   }
 
-  async #lastConfiguration(catalog: Catalog, afterIndex: number): Promise<ConfigurationAt | undefined> {
+  *#lastConfiguration(catalog: Catalog, afterIndex: number): Job<ConfigurationAt | undefined> {
     let last: ConfigurationAt | undefined;
-    for (const segment of segmentChain(
-      catalog.segments.filter(({ key }) => !this.#damaged.has(key)),
-      afterIndex,
-    ).segments) {
+    for (const segment of this.#replayer.chain(catalog, afterIndex).segments) {
       try {
-        const entries = await openSegment(this.#store, this.#clusterId, segment);
-        for (let step = await entries.next(); step.done !== true; step = await entries.next()) {
-          const configuration = decodeConfiguration(entryKind(step.value), step.value);
-          if (configuration !== undefined && entryIndex(step.value) > afterIndex)
-            last = { index: entryIndex(step.value), configuration };
-        }
+        yield* this.#read(segment, (entry) => {
+          const configuration = decodeConfiguration(entryKind(entry), entry);
+          if (configuration !== undefined && entryIndex(entry) > afterIndex)
+            last = { index: entryIndex(entry), configuration };
+          return true;
+        });
       } catch (thrown) {
         throw damageOf(segment.key, thrown);
       }
@@ -222,30 +212,17 @@ export class Restore {
     return last;
   }
 
-  /** Plans without segments whose headers are damaged. */
-  async #plan(catalog: Catalog, target: RestoreTarget, starts: StartRules): Promise<RestorePlan> {
-    for (;;) {
-      try {
-        return await this.#planOnce(catalog, target, starts);
-      } catch (thrown) {
-        if (!(thrown instanceof DamagedSegment)) throw thrown;
-        this.#leaveOut(thrown);
-      }
-    }
-  }
-
-  async #planOnce(catalog: Catalog, target: RestoreTarget, starts: StartRules): Promise<RestorePlan> {
-    const segments = catalog.segments.filter(({ key }) => !this.#damaged.has(key));
-    const sound = soundSnapshots(catalog).filter(
-      ({ folder, index }) => starts.isAllowed(index) && !this.#damaged.has(folder),
-    );
+  /** Throws DamagedSegment if it needs a header that is damaged. */
+  async #plan(catalog: Catalog, target: RestoreTarget, origin: Origin | undefined): Promise<RestorePlan> {
     const start = startOf(target, this.#observer);
-    const earlier = sound.filter(({ manifest }) => isAtOrBefore(manifest, start ?? target));
-    const snapshot = start === undefined ? oldestStart(segments, earlier) : earlier[0];
-    const chain = segmentChain(segments, snapshot?.index ?? starts.originIndex);
-    const { lastIndex } = chain;
-    if (snapshot === undefined && (lastIndex === 0 || !starts.isAllowed(starts.originIndex)))
-      throw this.#outOfReach(catalog, start ?? target, sound.at(-1));
+    const fitsOrigin = ({ index }: SoundSnapshot): boolean => origin === undefined || index === origin.index;
+    const { snapshot, lastIndex, ...chain } = this.#replayer.choose(catalog, {
+      originIndex: origin?.index ?? 0,
+      isAllowed: (one) => fitsOrigin(one) && isAtOrBefore(one.manifest, start ?? target),
+      wantsOldest: start === undefined,
+    });
+    if (snapshot === undefined && lastIndex === 0)
+      throw this.#outOfReach(catalog, start ?? target, this.#replayer.snapshots(catalog).findLast(fitsOrigin));
     // Any object of a later entry, even a damaged one, shows that the log continued.
     const isCutShort = [
       ...catalog.segments.map((one) => one.lastIndex),
@@ -327,125 +304,6 @@ export class Restore {
       throw damageOf(key, thrown);
     }
   }
-
-  #leaveOut({ key, message }: DamagedSegment): void {
-    this.#logger.warn({ segment: key, reason: message }, 'an archived segment is damaged: trying without it');
-    this.#damaged.add(key);
-  }
-
-  #storedStarts(events: RestoreEvents): RestoreStarts {
-    const { definition } = this.#making;
-    return {
-      ...ANY_START,
-      load: async (manifest, report) =>
-        manifest === undefined
-          ? new Machine(definition, report, () => 0)
-          : loadSnapshot(this.#store, manifest, { definition, report }, (done, total) =>
-              events.progress('loading', done, total),
-            ),
-    };
-  }
-
-  /** Loads the plan's snapshot. undefined: it is damaged, and the next plan leaves it out. */
-  async #load({ snapshot }: RestorePlan, { load }: RestoreStarts): Promise<Machine | undefined> {
-    if (snapshot === undefined) return load(undefined, this.#making.report);
-    try {
-      return await load(snapshot.manifest, this.#making.report);
-    } catch (thrown) {
-      this.#passOver(snapshot.folder, thrown);
-      return undefined;
-    }
-  }
-
-  /** Leaves a damaged snapshot out of later plans; throws other errors. */
-  #passOver(folder: string, thrown: unknown): void {
-    if (!isSnapshotError(thrown)) throw thrown;
-    this.#logger.warn(
-      { folder, reason: thrown.message },
-      'a snapshot in the object store cannot be loaded: trying an older one',
-    );
-    this.#damaged.add(folder);
-  }
-
-  /** Replays the plan's segments. undefined: one is damaged, and the next plan leaves it out. */
-  async #replay(machine: Machine, plan: RestorePlan, events: RestoreEvents): Promise<Restored | undefined> {
-    const { target } = plan;
-    const total = plan.segments.reduce((sum, { storedBytes }) => sum + storedBytes, 0);
-    const from = machine.appliedIndex;
-    const sink = this.#observer?.begin(machine);
-    let next: Restored['next'];
-    let bytes = 0;
-    for (const segment of plan.segments) {
-      try {
-        const before = bytes;
-        next = await replaySegment(machine, segment, target, {
-          store: this.#store,
-          clusterId: this.#clusterId,
-          report: this.#making.report,
-          sink,
-          onBytes: (read) => events.progress('replaying', (bytes = before + read), total),
-        });
-      } catch (thrown) {
-        machine.abandon();
-        const damage = damageOf(segment.key, thrown);
-        if (!(damage instanceof DamagedSegment)) throw thrown;
-        this.#leaveOut(damage);
-        return undefined;
-      }
-      if (next !== undefined) break;
-    }
-    if (!machine.bootstrapped)
-      throw new OutOfReach("that point is before the start of the cluster's log", 'choose a later one');
-    const endsEarly = target.kind === 'time' && next === undefined;
-    return {
-      machine,
-      plan,
-      digest: digestText(machine.digest()),
-      entriesReplayed: machine.appliedIndex - from,
-      next,
-      endsEarly,
-    };
-  }
-}
-
-export interface SegmentReplay {
-  readonly store: ObjectStore;
-  readonly clusterId: string;
-  readonly report: ReplayReport;
-  readonly sink?: ApplySink | undefined;
-  /** Called now and then, and at the end, with the bytes read of the segment. */
-  readonly onBytes?: (bytes: number) => void;
-}
-
-/**
- * Applies a segment up to the target, and returns the first entry behind it. Throws if the segment is damaged or does
- * not continue the machine's log.
- */
-export async function replaySegment(
-  machine: Machine,
-  segment: StoredSegment,
-  target: RestoreTarget,
-  { store, clusterId, report, sink, onBytes }: SegmentReplay,
-): Promise<Restored['next']> {
-  const entries = await openSegment(store, clusterId, segment);
-  let bytes = 0;
-  try {
-    for (let step = await entries.next(); step.done !== true; step = await entries.next()) {
-      const entry = step.value;
-      bytes += entry.length;
-      if (entryIndex(entry) <= machine.appliedIndex) continue;
-      if (isBehindTarget(entry, target)) return { index: entryIndex(entry), timeMs: entryTimeMs(entry) };
-      applyEntry(machine, entry, segment.key, sink);
-      report.check();
-      if (machine.appliedIndex % SLICE_ENTRIES !== 0) continue;
-      upkeep(machine);
-      onBytes?.(bytes);
-    }
-  } finally {
-    await entries.return?.();
-  }
-  onBytes?.(bytes);
-  return undefined;
 }
 
 /** Returns the latest state from which a machine may start; undefined: the earliest possible. */
@@ -465,11 +323,6 @@ export const isAtOrBefore = (
   { index, timeMs }: Pick<MachineState, 'index' | 'timeMs'>,
   target: RestoreTarget,
 ): boolean => (target.kind === 'index' ? index <= target.index : timeMs <= target.timeMs);
-
-/** Returns the oldest snapshot; undefined if the archive has the log's first entry. */
-function oldestStart(segments: readonly StoredSegment[], sound: readonly SoundSnapshot[]): SoundSnapshot | undefined {
-  return segments.some(({ firstIndex }) => firstIndex === 1) ? undefined : sound.at(-1);
-}
 
 /** Prepares a restored machine for a new cluster, whose members are in restore.json. */
 export function beginNewCluster(machine: Machine, backup?: JointBackup): void {

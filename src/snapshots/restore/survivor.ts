@@ -11,23 +11,24 @@ import { entryIndex, entryKind, entryTimeMs } from '../../base/entry.ts';
 import { errorText, OperationalError } from '../../base/errors.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
 import type { LogBase } from '../../base/log-base.ts';
-import { digestText, Machine, type MachineReport } from '../../engine/machine/machine.ts';
-import { loadMachine, type MachineMaking, type Seed } from '../archive/stored-snapshot.ts';
+import type { MachineDefinition } from '../../engine/machine/definition.ts';
+import { digestText, type Machine } from '../../engine/machine/machine.ts';
+import type { Seed } from '../archive/stored-snapshot.ts';
 import { decodeSidecar } from '../format/sidecar.ts';
-import { applyEntry, ReplayReport, upkeep } from './replay.ts';
+import { finished } from './promised-jobs.ts';
+import { isBehindTarget, Replayer, type RestoreTarget } from './replayer.ts';
 import {
   END,
   isAtOrBefore,
-  isBehindTarget,
+  type Origin,
   OutOfReach,
   type ReplayObserver,
   type Restore,
   type Restored,
   type RestoreEvents,
-  type RestoreStarts,
-  type RestoreTarget,
   startOf,
 } from './restore.ts';
+import { emptyStart, seedStart, type Start } from './sources.ts';
 
 /** Log of a node that is no longer running. */
 export interface SurvivingLog {
@@ -47,7 +48,7 @@ export interface SurvivorOptions {
   /** Snapshots on the node's disk, newest first. */
   readonly seeds: readonly Seed[];
   readonly archive: Restore | undefined;
-  readonly definition: MachineMaking['definition'];
+  readonly definition: MachineDefinition;
   readonly logger: Logger;
   /** Observer of the applied entries; the same as the archive's, if there is one. */
   readonly observer?: ReplayObserver;
@@ -65,10 +66,8 @@ export interface Survived {
   readonly remarks: readonly string[];
 }
 
-/** Number of entries between upkeep and reports of progress. */
-const SLICE_ENTRIES = 200;
-
-interface Start {
+/** State from which the node's log continues. */
+interface Begun {
   readonly machine: Machine;
   readonly from: string;
   readonly next?: Restored['next'];
@@ -80,7 +79,7 @@ const within = (target: RestoreTarget, reachesTo: number): RestoreTarget =>
 
 export class Survivor {
   readonly #options: SurvivorOptions;
-  readonly #making: MachineMaking & { readonly report: ReplayReport };
+  readonly #replayer: Replayer;
   readonly #remarks = new Set<string>();
   readonly #observesAll: boolean;
   #isFromArchive = false;
@@ -88,7 +87,7 @@ export class Survivor {
   constructor(options: SurvivorOptions) {
     this.#options = options;
     this.#observesAll = options.observer !== undefined && options.observer.from === undefined;
-    this.#making = { definition: options.definition, report: new ReplayReport(options.logger) };
+    this.#replayer = new Replayer(options.logger);
   }
 
   /** Restores the state at the target; undefined: at the end. */
@@ -143,7 +142,7 @@ export class Survivor {
    * Restores from the archive. undefined: there is none, it is unusable, or it ends before the log while a snapshot on
    * the disk does not.
    */
-  async #fromArchive(target: RestoreTarget, events: RestoreEvents): Promise<Start | undefined> {
+  async #fromArchive(target: RestoreTarget, events: RestoreEvents): Promise<Begun | undefined> {
     const { archive, log, seeds } = this.#options;
     if (archive === undefined) return undefined;
     try {
@@ -170,22 +169,18 @@ export class Survivor {
     archive: Restore,
     target: RestoreTarget,
     events: RestoreEvents,
-  ): Promise<Start | undefined> {
+  ): Promise<Begun | undefined> {
     const { observer } = this.#options;
     for (const seed of this.#orderedSeeds()) {
       const name = `the snapshot of entry ${seed.index} on this disk`;
-      const starts: RestoreStarts = {
-        originIndex: seed.index,
-        isAllowed: (index) => index === seed.index,
-        load: (_, report) => this.#load(seed, report, events),
-      };
+      const origin = { index: seed.index, load: this.#startOf(seed, events).load };
       try {
         const { state } = decodeSidecar(await seed.source.sidecar());
         if (!isAtOrBefore(state, startOf(target, observer) ?? target)) continue;
-        const reachesTo = await this.#reachOf(archive, starts);
+        const reachesTo = await this.#reachOf(archive, origin);
         const isUseful = this.#continuesFrom(reachesTo) || (await archive.hasArchived(target, Infinity));
         if (reachesTo === seed.index || !isUseful) return undefined;
-        const { machine, next } = await this.#replayArchive(archive, within(target, reachesTo), events, starts);
+        const { machine, next } = await this.#replayArchive(archive, within(target, reachesTo), events, origin);
         return { machine, next, from: `${name} and the archive, to entry ${machine.appliedIndex}` };
       } catch (thrown) {
         this.#remarks.add(`the archive cannot be replayed from ${name}: ${errorText(thrown)}`);
@@ -197,8 +192,8 @@ export class Survivor {
   }
 
   /** Returns the index at which the archive ends, or has its first gap. */
-  #reachOf(archive: Restore, starts?: RestoreStarts): Promise<number> {
-    return archive.plan(END, starts).then(
+  #reachOf(archive: Restore, origin?: Origin): Promise<number> {
+    return archive.plan(END, origin).then(
       ({ reachesTo }) => reachesTo,
       (thrown: unknown) => this.#noteGap(thrown),
     );
@@ -209,14 +204,14 @@ export class Survivor {
     archive: Restore,
     target: RestoreTarget,
     events: RestoreEvents,
-    starts?: RestoreStarts,
+    origin?: Origin,
   ): Promise<Restored> {
     try {
-      return await archive.run(target, events, starts);
+      return await archive.run(target, events, origin);
     } catch (thrown) {
       const index = this.#noteGap(thrown);
       if (!this.#continuesFrom(index)) throw thrown;
-      return this.#replayArchive(archive, { kind: 'index', index }, events, starts);
+      return this.#replayArchive(archive, { kind: 'index', index }, events, origin);
     }
   }
 
@@ -243,32 +238,28 @@ export class Survivor {
     return log.base.index === 0 ? [] : seeds.toReversed();
   }
 
-  #load(seed: Seed, report: MachineReport, events: RestoreEvents): Promise<Machine> {
-    return loadMachine(seed.source, seed, { ...this.#making, report }, (done, total) =>
-      events.progress('loading', done, total),
-    );
+  #startOf(seed: Seed, events: RestoreEvents): Start {
+    return seedStart(seed, this.#options.definition, (done, total) => events.progress('loading', done, total));
   }
 
-  async #fromDisk(target: RestoreTarget | undefined, events: RestoreEvents): Promise<Start> {
-    const { log, observer } = this.#options;
-    const errors: string[] = [];
-    const start = startOf(target, observer) ?? target;
-    for (const seed of this.#orderedSeeds()) {
-      if (seed.index < log.base.index || (start?.kind === 'index' && seed.index > start.index)) continue;
-      try {
-        const machine = await this.#load(seed, this.#making.report, events);
-        if (start?.kind !== 'time' || machine.timeMs <= start.timeMs)
-          return { machine, from: `the snapshot of entry ${seed.index} on this disk` };
-        machine.abandon();
-      } catch (thrown) {
-        errors.push(`the snapshot of entry ${seed.index}: ${errorText(thrown)}`);
-      }
-    }
-    if (log.base.index === 0)
+  async #fromDisk(target: RestoreTarget | undefined, events: RestoreEvents): Promise<Begun> {
+    const { log, observer, definition } = this.#options;
+    const start = startOf(target, observer) ?? target ?? END;
+    const starts = this.#orderedSeeds()
+      .filter(({ index }) => index >= log.base.index && (start.kind === 'time' || index <= start.index))
+      .map((seed) => this.#startOf(seed, events));
+    if (log.base.index === 0) starts.push(emptyStart(definition));
+    const isEarlyEnough = ({ appliedIndex: index, timeMs }: Machine): boolean =>
+      index === 0 || isAtOrBefore({ index, timeMs }, start);
+    const machine = await finished(this.#replayer.load(starts, isEarlyEnough));
+    if (machine !== undefined) {
+      const index = machine.appliedIndex;
       return {
-        machine: new Machine(this.#making.definition, this.#making.report, () => 0),
-        from: 'the first entry of the log',
+        machine,
+        from: index === 0 ? 'the first entry of the log' : `the snapshot of entry ${index} on this disk`,
       };
+    }
+    const errors = Array.from(this.#replayer.damage, ([name, reason]) => `${name}: ${reason}`);
     const why =
       errors.length === 0 ? 'there is none on this disk' : `none on this disk can be loaded (${errors.join('; ')})`;
     const archived =
@@ -312,11 +303,8 @@ export class Survivor {
       const entry = log.entry(index);
       if (target !== undefined && isBehindTarget(entry, target))
         return { index: entryIndex(entry), timeMs: entryTimeMs(entry) };
-      applyEntry(machine, entry, log.place, sink);
-      this.#making.report.check();
-      if (index % SLICE_ENTRIES !== 0) continue;
-      upkeep(machine);
-      events.progress('replaying', total - log.behind(index), total);
+      if (this.#replayer.apply(machine, entry, log.place, sink))
+        events.progress('replaying', total - log.behind(index), total);
     }
     return undefined;
   }

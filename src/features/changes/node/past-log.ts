@@ -4,6 +4,7 @@
 // What must hold:
 // - There is one machine at a time, and it is loaded only if there is memory for it.
 // - Consumers far apart take turns of TURN_MS, since each change between them loads a snapshot.
+import { must } from '../../../base/assert.ts';
 import { entryIndex, entryTimeMs } from '../../../base/entry.ts';
 import { errorText, OperationalError } from '../../../base/errors.ts';
 import type { Clock } from '../../../base/interfaces/clock.ts';
@@ -12,20 +13,14 @@ import type { Logger } from '../../../base/interfaces/logger.ts';
 import type { ObjectStore } from '../../../base/interfaces/object-store.ts';
 import { MiB } from '../../../base/limits.ts';
 import type { MachineDefinition } from '../../../engine/machine/definition.ts';
-import { Machine } from '../../../engine/machine/machine.ts';
 import { sizeText } from '../../../platform/terminal.ts';
 import { readCatalog, segmentChain, type StoredSegment } from '../../../snapshots/archive/catalog.ts';
 import { openSegment } from '../../../snapshots/archive/stored-segment.ts';
-import {
-  isSnapshotError,
-  loadMachine,
-  loadSnapshot,
-  type MachineMaking,
-  type Seed,
-  soundSnapshots,
-} from '../../../snapshots/archive/stored-snapshot.ts';
+import { type Seed, soundSnapshots } from '../../../snapshots/archive/stored-snapshot.ts';
 import { decodeSidecar } from '../../../snapshots/format/sidecar.ts';
-import { applyEntry, ReplayReport, upkeep } from '../../../snapshots/restore/replay.ts';
+import { finished } from '../../../snapshots/restore/promised-jobs.ts';
+import { Replayer } from '../../../snapshots/restore/replayer.ts';
+import { emptyStart, seedStart, type Start, storedStart } from '../../../snapshots/restore/sources.ts';
 import type { OlderAnswer, OlderRequest } from '../server/older-changes.ts';
 import { ChangeReplay, precedes } from '../server/replay.ts';
 
@@ -37,7 +32,6 @@ const POLL_MS = 20;
 const SILENCE_MS = 20_000;
 /** Memory for the buffer of changes, and for entries on their way. */
 const WORKING_BYTES = 128 * MiB;
-const UPKEEP_ENTRIES = 200;
 
 export interface PastLogOptions {
   readonly clusterId: string;
@@ -52,24 +46,16 @@ export interface PastLogOptions {
 }
 
 /** State from which a replay can begin. */
-interface Base {
+interface Base extends Start {
   readonly index: number;
   readonly timeMs: number;
   /** Size of its file, if known. */
   readonly bytes: number;
-  readonly load: (making: MachineMaking) => Promise<Machine>;
 }
-
-const EMPTY: Base = {
-  index: 0,
-  timeMs: 0,
-  bytes: 0,
-  load: ({ definition, report }) => Promise.resolve(new Machine(definition, report, () => 0)),
-};
 
 interface Running {
   readonly replay: ChangeReplay;
-  readonly report: ReplayReport;
+  readonly replayer: Replayer;
   readonly feed: LogFeed;
   readonly entries: AsyncIterator<Uint8Array>;
 }
@@ -161,16 +147,16 @@ export class PastLog {
 
   /** Returns them newest first; the last is the empty state. */
   async #bases(): Promise<Base[]> {
-    const { clusterId, seeds, store } = this.#options;
-    const bases = [EMPTY];
-    for (const { manifest } of store === undefined ? [] : soundSnapshots(await readCatalog(store, clusterId))) {
-      const { index, timeMs, parts } = manifest;
+    const { clusterId, definition, seeds, store } = this.#options;
+    const bases: Base[] = [{ index: 0, timeMs: 0, bytes: 0, ...emptyStart(definition) }];
+    for (const snapshot of store === undefined ? [] : soundSnapshots(await readCatalog(store, clusterId))) {
+      const { index, timeMs, parts } = snapshot.manifest;
       const bytes = parts.reduce((sum, part) => sum + part.bytes, 0);
-      bases.push({ index, timeMs, bytes, load: (making) => loadSnapshot(store!, manifest, making) });
+      bases.push({ index, timeMs, bytes, ...storedStart(store!, snapshot, definition) });
     }
     for (const seed of seeds()) {
       const { timeMs } = decodeSidecar(await seed.source.sidecar()).state;
-      bases.push({ index: seed.index, timeMs, bytes: 0, load: (making) => loadMachine(seed.source, seed, making) });
+      bases.push({ index: seed.index, timeMs, bytes: 0, ...seedStart(seed, definition) });
     }
     return bases.sort((a, b) => b.index - a.index);
   }
@@ -182,8 +168,18 @@ export class PastLog {
 
   /** Loads the first of the bases that is sound. */
   async #begin(bases: readonly Base[], { dataBytes }: OlderRequest): Promise<void> {
-    const { availableBytes, logger, openFeed, definition } = this.#options;
+    const { logger, openFeed } = this.#options;
     this.#drop();
+    const replayer = new Replayer(logger);
+    const machine = must(await finished(replayer.load(this.#fitting(bases, dataBytes))), 'the empty state loads');
+    const feed = openFeed();
+    const entries = this.#entries(machine.appliedIndex, feed);
+    this.#running = { replay: new ChangeReplay(machine), replayer, feed, entries };
+  }
+
+  /** Yields the bases, and throws at the first one for which there is no memory. */
+  *#fitting(bases: readonly Base[], dataBytes: number): Generator<Base> {
+    const { availableBytes } = this.#options;
     const roomBytes = Math.max((this.#roomBytes ??= availableBytes()), availableBytes());
     for (const base of bases) {
       const neededBytes = Math.max(dataBytes, base.bytes) + WORKING_BYTES;
@@ -193,29 +189,18 @@ export class PastLog {
           `a replay needs ${sizeText(neededBytes)} of memory, and this machine has ${sizeText(roomBytes)} available; ` +
             'ask another node',
         );
-      const report = new ReplayReport(logger);
-      try {
-        const replay = new ChangeReplay(await base.load({ definition, report }));
-        const feed = openFeed();
-        this.#running = { replay, report, feed, entries: this.#entries(base.index, feed) };
-        return;
-      } catch (thrown) {
-        if (!isSnapshotError(thrown)) throw thrown;
-        logger.warn({ reason: thrown.message }, 'a snapshot in the object store cannot be loaded: trying an older one');
-      }
+      yield base;
     }
   }
 
-  async #replay({ entries, replay, report }: Running, request: OlderRequest): Promise<OlderAnswer> {
+  async #replay({ entries, replay, replayer }: Running, request: OlderRequest): Promise<OlderAnswer> {
     for (;;) {
       const page = replay.page(request);
       if (page !== undefined) return { kind: 'page', page };
       const step = await entries.next();
       if (step.done === true) throw new OperationalError('PEER', 'no member sends its log');
       replay.before(entryIndex(step.value), entryTimeMs(step.value), request.start);
-      applyEntry(replay.machine, step.value, 'the log');
-      report.check();
-      if (replay.machine.appliedIndex % UPKEEP_ENTRIES === 0) upkeep(replay.machine);
+      replayer.apply(replay.machine, step.value, 'the log');
     }
   }
 
