@@ -105,8 +105,14 @@ export class NodeMaker implements SnapshotMaker {
   async open(): Promise<SnapshotContent> {
     const content = await must(this.#puller).open();
     this.#streamed = undefined;
-    const passing = (): ByteSource => (this.#mayStream ? this.#checked(content.rdb()) : content.rdb());
-    return { ...content, rdb: () => readAhead(passing(), CHUNKS_AHEAD) };
+    const rdb = this.#mayStream ? this.#checked(content.rdb()) : content.rdb();
+    const sidecar: Uint8Array[] = [];
+    async function* pulled(): AsyncGenerator<Uint8Array> {
+      yield* rdb;
+      // The node would give up while a slow store takes the chunks that are ahead.
+      for await (const chunk of content.sidecar()) sidecar.push(chunk);
+    }
+    return { head: content.head, rdb: () => readAhead(pulled(), CHUNKS_AHEAD), sidecar: () => sidecar.splice(0) };
   }
 
   async *#checked(chunks: ByteSource): AsyncGenerator<Uint8Array> {
