@@ -31,6 +31,7 @@ import { benchResident } from './resident.mjs';
 import { benchRestart } from './restart.mjs';
 import { benchSearch } from './search.mjs';
 import { benchSnapshot } from './snapshot.mjs';
+import { benchSnapshotTime } from './snapshot-time.mjs';
 import { benchSnapshotWaits } from './snapshot-waits.mjs';
 import { benchSoak } from './soak.mjs';
 import { benchThroughput } from './throughput.mjs';
@@ -63,6 +64,7 @@ const RUN = {
   long: benchLong,
   growth: benchGrowth,
   snapshot: benchSnapshot,
+  'snapshot-time': benchSnapshotTime,
   'snapshot-waits': benchSnapshotWaits,
   resident: benchResident,
   restart: benchRestart,

@@ -67,11 +67,11 @@ export class Workplace {
   }
 
   /** @returns {import('./asking.mjs').Server} */
-  holdfast(name, directives = []) {
+  holdfast(name, directives = [], dist = this.dist) {
     const dir = path.join(this.folder, name);
     return this.#add(
       new HoldfastServer(this.#nextPort, dir, {
-        dist: this.dist,
+        dist,
         probe: this.#probe,
         id: 'n1',
         objects: path.join(dir, 'objects'),

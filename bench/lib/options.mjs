@@ -26,6 +26,7 @@ export const BENCHES = [
   'long',
   'growth',
   'snapshot',
+  'snapshot-time',
   'snapshot-waits',
   'resident',
   'restart',

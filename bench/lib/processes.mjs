@@ -29,6 +29,12 @@ export function cpuSeconds(pid) {
   return (Number(stat[11]) + Number(stat[12])) / TICKS_PER_SECOND;
 }
 
+/** Seconds of CPU of the children that a process has waited for. */
+export function endedChildrenSeconds(pid) {
+  const stat = statOf(pid);
+  return (Number(stat[13]) + Number(stat[14])) / TICKS_PER_SECOND;
+}
+
 export const threadSeconds = (pid, thread) => cpuSeconds(`${pid}/task/${thread}`);
 
 /** Returns a thread's CPU time in ms, at the scheduler's resolution. */
