@@ -12,6 +12,7 @@ import type { Timer } from '../base/interfaces/clock.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
 import { snapshotterBeside } from '../base/memory-needs.ts';
 import { REPLICATED_SETTING_NAMES, SCRIPT_CEILING } from '../base/replicated-settings.ts';
+import { migrate } from '../client/migration.ts';
 import type { PreviousProcess } from '../engine/engine-options.ts';
 import { Engine } from '../engine/engine.ts';
 import { Machine, type MachineReport } from '../engine/machine/machine.ts';
@@ -55,17 +56,15 @@ import { dialWith } from './dial.ts';
 import { die } from './die.ts';
 import { openHttpPort, type Phase } from './http-pages.ts';
 import { listenerOptionsOf, tlsWayOf } from './listening.ts';
-import { migrate } from './migration.ts';
 import { NodeMemory } from './node-memory.ts';
 import type { NodeTls } from './node-tls.ts';
 import { whenServing } from './opening.ts';
 import { notifyReady } from './parent.ts';
 import { replayerWith } from './replay-process.ts';
 import { watchForRescue } from './rescue.ts';
-import { type ChooseSource, SnapshotterChild } from './snapshotter-child.ts';
-import { SnapshotterDuty } from './snapshotter-duty.ts';
-import { isOfLogin, ownClientAddress } from './snapshotter-members.ts';
-import { snapshotterName } from './snapshotter-process.ts';
+import { type ChooseSource, SnapshotterChild, snapshotterName } from './snapshotter/child.ts';
+import { SnapshotterDuty } from './snapshotter/duty.ts';
+import { isOfLogin, ownClientAddress } from './snapshotter/members.ts';
 import { adoptStore, nodeStoreOf, openNodeStore } from './store-options.ts';
 import { VERSION } from './version.ts';
 import { logWaiting } from './waiting-log.ts';
@@ -136,11 +135,11 @@ export class Node {
     this.#consensus.onDeath((reason) => {
       if (!this.#stopping) die(this.#logger, reason);
     });
+    await adoptStore(nodeStoreOf(this.#loaded), this.#logger);
     const machine = this.#makeMachine();
     const config = new Config(asFounded(this.#loaded, ready), nodeConfigFiles, machine);
     this.#limitClients(config);
     logIgnored(this.#loaded, this.#logger);
-    adoptStore(nodeStoreOf(this.#loaded), this.#logger);
     const snapshotter = snapshotterBeside(this.#hasSnapshotter, config.values['snapshot-source']);
     this.#memory = new NodeMemory(machine, config.values, snapshotter);
     if (snapshotter === 'node') this.#memory.watch();
@@ -449,7 +448,7 @@ export class Node {
       discard,
       clock: this.#clock,
       logger: this.#logger,
-      sums: () => new ThreadSums((data) => startThread('snapshot-sums-thread', data)),
+      sums: (wantsHash) => new ThreadSums((data) => startThread('snapshot-sums-thread', data), wantsHash),
     });
     installer.assertCanStart(base, members.length > 1);
     return installer;

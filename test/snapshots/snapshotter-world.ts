@@ -6,12 +6,12 @@ import type { Publisher } from '../../src/base/interfaces/publisher.ts';
 import { Prng } from '../../src/base/prng.ts';
 import { digestText } from '../../src/engine/machine/machine.ts';
 import { DEFINITION } from '../../src/features/all.ts';
-import { readSegment } from '../../src/snapshots/archive-segments.ts';
-import { readCatalog, segmentChain } from '../../src/snapshots/catalog.ts';
-import { encodeManifest } from '../../src/snapshots/manifest.ts';
-import type { SnapshotterOptions, SnapshotterRules } from '../../src/snapshots/snapshotter-options.ts';
-import { Snapshotter } from '../../src/snapshots/snapshotter.ts';
-import { loadSnapshot, soundSnapshots } from '../../src/snapshots/stored-snapshot.ts';
+import { readCatalog, segmentChain } from '../../src/snapshots/archive/catalog.ts';
+import { loadSnapshot, soundSnapshots } from '../../src/snapshots/archive/stored-snapshot.ts';
+import { readSegment } from '../../src/snapshots/format/archive-segments.ts';
+import { encodeManifest } from '../../src/snapshots/format/manifest.ts';
+import type { SnapshotterOptions, SnapshotterRules } from '../../src/snapshots/snapshotter/snapshotter-options.ts';
+import { Snapshotter } from '../../src/snapshots/snapshotter/snapshotter.ts';
 import { FastClock } from './fast-clock.ts';
 import { ModelNode, nodesOf } from './live/model-nodes.ts';
 import { LogModel, silentLogger, silentReport } from './log-model.ts';
@@ -23,6 +23,7 @@ const RULES: SnapshotterRules = {
   logBytes: 1e9,
   intervalMs: HOUR,
   archiveIntervalMs: 2000,
+  bytesPerSecond: 1e8,
   retention: { windowMs: Infinity, snapshotsMin: 2, unpublishedMs: HOUR },
 };
 

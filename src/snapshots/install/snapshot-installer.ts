@@ -1,9 +1,10 @@
 // Finds and loads snapshots for a serving node: from `restore/` and `fetched/` in its data directory
-// (src/snapshots/restore-files.ts, fetched-snapshots.ts), the object store, or peers. Builds the machine in slices, so
-// that the present one goes on serving. Continues interrupted downloads. If no sound snapshot is found, it gets the data
-// another way (src/snapshots/recovery.ts).
+// (src/snapshots/format/restore-files.ts, fetched-snapshots.ts), the object store, or peers. Builds the machine in
+// slices, so that the present one goes on serving. Continues interrupted downloads. If no sound snapshot is found, it
+// gets the data another way (src/snapshots/restore/recovery.ts).
 //
-// What must hold: a snapshot counts only if its length, SHA-256, CRCs and digest are those of the manifest.
+// What must hold: a snapshot counts only if its length, SHA-256, CRCs and digest are those of the manifest. The
+// SHA-256 of its RDB file may have been compared before a restart (verified-snapshot.ts).
 import { createHash } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
@@ -28,15 +29,9 @@ import type { MakeRoom, SnapshotInstaller } from '../../engine/snapshot-install.
 import { isUnstored, namedManifest, unstoredReference } from '../../engine/snapshot-reference.ts';
 import type { DataFiles } from '../../log/disk/data-files.ts';
 import { RdbStrings } from '../../store/rdb/strings.ts';
-import { openSegment } from '../archiver.ts';
-import { manifestKeyOf, readCatalog, type StoredSegment } from '../catalog.ts';
-import { backoffMs } from '../change-signal.ts';
-import { SnapshotRestore } from '../machine-snapshot.ts';
-import { decodeManifest, MANIFEST_BYTES_MAX, type SnapshotManifest, type SnapshotPart } from '../manifest.ts';
-import { readAhead } from '../read-ahead.ts';
-import type { Archive } from '../rebuild.ts';
-import { type Recovered, Recovery, type Room } from '../recovery.ts';
-import { RestoreFile, type RestoreMeta } from '../restore-files.ts';
+import { backoffMs } from '../archive/backoff.ts';
+import { manifestKeyOf, readCatalog } from '../archive/catalog.ts';
+import { readAhead } from '../archive/read-ahead.ts';
 import {
   assertNamed,
   isSnapshotError,
@@ -44,13 +39,20 @@ import {
   soundSnapshots,
   type SnapshotFacts,
   type SnapshotSource,
-} from '../stored-snapshot.ts';
+} from '../archive/stored-snapshot.ts';
+import { SnapshotRestore } from '../format/machine-snapshot.ts';
+import { decodeManifest, MANIFEST_BYTES_MAX, type SnapshotManifest, type SnapshotPart } from '../format/manifest.ts';
+import { RestoreFile, type RestoreMeta } from '../format/restore-files.ts';
+import { awaited, finished } from '../restore/promised-jobs.ts';
+import type { Archive } from '../restore/rebuild.ts';
+import { type Recovered, Recovery, type Room } from '../restore/recovery.ts';
+import { segmentReader } from '../restore/sources.ts';
 import { LocalSums } from './byte-sums.ts';
 import { FetchedSnapshots, type FetchedNow, type FetchedSnapshot } from './fetched-snapshots.ts';
 import { GivenSnapshots, type GivenPlace } from './given-snapshots.ts';
-import { awaited, finished } from './promised-jobs.ts';
 import { restoredOffer } from './restored-offer.ts';
 import { filesOf, removeSnapshotFolder, usableMeta } from './snapshot-files.ts';
+import { VerifiedSnapshot } from './verified-snapshot.ts';
 
 /** Time for loading in one turn of the event loop. */
 const SLICE_MS = 4;
@@ -92,7 +94,7 @@ export interface InstallerOptions {
   /** Returns true while the node applies its old log, which may name snapshots that retention has deleted since. */
   readonly isReplaying?: () => boolean;
   /** Computes the checksums of an RDB file; undefined: this thread does. */
-  readonly sums?: () => ByteSums;
+  readonly sums?: (wantsHash: boolean) => ByteSums;
 }
 
 interface Candidate {
@@ -116,6 +118,7 @@ interface Install {
 export class StoredSnapshots implements SnapshotInstaller {
   readonly #options: InstallerOptions;
   readonly #fetched: FetchedSnapshots;
+  readonly #verified: VerifiedSnapshot;
   readonly #given = new GivenSnapshots();
   #store: ObjectStore | undefined;
   /** Facts of `restore/` once this process has loaded it: it is sound and may be offered to peers. */
@@ -130,6 +133,7 @@ export class StoredSnapshots implements SnapshotInstaller {
   constructor(options: InstallerOptions) {
     this.#options = options;
     this.#fetched = new FetchedSnapshots({ ...options, chunks: options.chunks });
+    this.#verified = new VerifiedSnapshot(options.dir, options.logger);
   }
 
   loaded(): SnapshotReference | undefined {
@@ -381,20 +385,19 @@ export class StoredSnapshots implements SnapshotInstaller {
       originIndex: restored?.facts.index ?? 0,
       catalog: () => awaited(readCatalog(store, this.#options.clusterId)),
       load: (manifest, report) => awaited(load(manifest, report)),
-      read: (segment, take) => awaited(this.#readSegment(store, segment, take)),
+      read: segmentReader(store, this.#options.clusterId, this.#breather()),
     };
   }
 
-  async #readSegment(store: ObjectStore, segment: StoredSegment, take: (entry: Uint8Array) => boolean): Promise<void> {
-    const { clock, clusterId } = this.#options;
-    const entries = await openSegment(store, clusterId, segment);
+  /** Returns a function that lets the event loop have its turn, once a slice of time has passed since the last. */
+  #breather(): () => Promise<void> {
+    const { clock } = this.#options;
     let sliceMs = clock.monotonicMs();
-    for await (const entry of { [Symbol.asyncIterator]: () => entries }) {
-      if (!take(entry)) return;
-      if (clock.monotonicMs() - sliceMs < SLICE_MS) continue;
+    return async () => {
+      if (clock.monotonicMs() - sliceMs < SLICE_MS) return;
       await new Promise<void>((resolve) => clock.endOfTurn(resolve));
       sliceMs = clock.monotonicMs();
-    }
+    };
   }
 
   async #copy(index: number, install: Install | undefined): Promise<Recovered> {
@@ -490,6 +493,9 @@ export class StoredSnapshots implements SnapshotInstaller {
       from: key.slice(0, key.lastIndexOf('/') + 1),
       source: this.#objects(store, manifest, attempts),
       forPeers: async () => [await readObject(store, key), { store }],
+      tried: (isLoaded) => {
+        if (isLoaded) this.#verified.set(manifest);
+      },
     };
   }
 
@@ -547,7 +553,8 @@ export class StoredSnapshots implements SnapshotInstaller {
   }
 
   async #load(candidate: Candidate, report: MachineReport = this.#options.report): Promise<Machine> {
-    const sums = this.#options.sums?.() ?? new LocalSums(new RdbStrings());
+    const wantsHash = candidate.source.sha256 !== undefined;
+    const sums = this.#options.sums?.(wantsHash) ?? new LocalSums(new RdbStrings(), wantsHash);
     let isLoaded = false;
     try {
       const machine = await this.#loadSumming(candidate, sums, report);
@@ -590,12 +597,7 @@ export class StoredSnapshots implements SnapshotInstaller {
   async #fill(restore: SnapshotRestore, { facts, from, source }: Candidate, sums: ByteSums): Promise<Machine> {
     const { clock, logger } = this.#options;
     const startedMs = clock.monotonicMs();
-    let sliceMs = startedMs;
-    const breathe = async (): Promise<void> => {
-      if (clock.monotonicMs() - sliceMs < SLICE_MS) return;
-      await new Promise<void>((resolve) => clock.endOfTurn(resolve));
-      sliceMs = clock.monotonicMs();
-    };
+    const breathe = this.#breather();
     logger.info({ from, index: facts.index, megabytes: Math.round(restore.bytes / MiB) }, 'loading a snapshot');
     let bytes = 0;
     let reportedMs = startedMs;
@@ -606,8 +608,8 @@ export class StoredSnapshots implements SnapshotInstaller {
         await breathe();
       }
       bytes += chunk.length;
-      if (sliceMs - reportedMs < REPORT_MS) continue;
-      reportedMs = sliceMs;
+      if (clock.monotonicMs() - reportedMs < REPORT_MS) continue;
+      reportedMs = clock.monotonicMs();
       logger.info(
         { percent: Math.floor((100 * bytes) / Math.max(1, restore.bytes)), megabytes: Math.round(bytes / MiB) },
         'loading a snapshot',
@@ -703,7 +705,7 @@ export class StoredSnapshots implements SnapshotInstaller {
     return {
       sidecar: () => readObject(store, state.key, { bytes: state.bytes, sha256: state.sha256 }),
       rdb: () => this.#download(store, data, attempts),
-      sha256: data.sha256,
+      ...(!this.#verified.names(manifest) && { sha256: data.sha256 }),
     };
   }
 

@@ -6,7 +6,7 @@
 // What must hold:
 // - Names that begin with a dot are no keys (src/base/interfaces/object-store.ts), so unfinished puts are never listed,
 //   and no key leads out of the root.
-// - The root is created only when the store is opened, and only if the caller wants that: an unmounted volume gets no
+// - The root is created only before the store is used, and only if the caller wants that: an unmounted volume gets no
 //   objects.
 // - Processes may share a root. Unfinished puts of a living process stay.
 // - A store that must leave room for others on its disk stops at that limit.
@@ -18,7 +18,7 @@ import { dirname, join, resolve } from 'node:path';
 import type { Reserve } from '../../base/disk-reserve.ts';
 import { OperationalError, errorText } from '../../base/errors.ts';
 import type { OperationalCode } from '../../base/errors.ts';
-import { KiB } from '../../base/limits.ts';
+import { KiB, MiB } from '../../base/limits.ts';
 import type {
   ByteRange,
   ByteSource,
@@ -37,6 +37,8 @@ import { SlicedFile, syncPathAside } from '../../platform/fsync.ts';
 import { ContentCheck, DAMAGED_ADVICE, SOURCE_ADVICE, assertGet, assertKey } from './object-check.ts';
 
 const READ_BYTES = 256 * KiB;
+/** Bytes of a put between two syncs. Each sync makes those of a log on the same disk wait, so there are few. */
+export const SYNC_BYTES = 4 * MiB;
 /** Most objects on a page. Each page reads its directories again, so pages are large. */
 const PAGE_OBJECTS_MAX = 20_000;
 /** Age at which another machine's unfinished puts are removed. */
@@ -57,14 +59,19 @@ export interface DirectoryStoreOptions {
 }
 export type PutStep = 'write' | 'sync' | 'rename' | 'sync-directory';
 
+/** Creates the root of a store, if that is missing. `root` is absolute. */
+export async function createRoot(root: string): Promise<void> {
+  const made = await fs.mkdir(root, { recursive: true, mode: 0o700 });
+  if (made !== undefined) await syncUpwards(root, dirname(made));
+}
+
 /** Opens the store: creates a missing root, and removes leftovers of dead processes on this machine. */
 export async function openDirectoryStore(path: string, options: DirectoryStoreOptions = {}): Promise<DirectoryStore> {
   const root = resolve(path);
   const store = new DirectoryStore(root, options);
   if (options.mustExist === true && !(await isThere(root))) return store;
   try {
-    const made = options.mustExist === true ? undefined : await fs.mkdir(root, { recursive: true, mode: 0o700 });
-    if (made !== undefined) await syncUpwards(root, dirname(made));
+    if (options.mustExist !== true) await createRoot(root);
     await fs.access(root, fs.constants.R_OK | fs.constants.W_OK | fs.constants.X_OK);
     if (!(await fs.stat(root)).isDirectory()) throw Object.assign(new Error('not a directory'), { code: 'ENOTDIR' });
   } catch (thrown) {
@@ -96,8 +103,8 @@ export class DirectoryStore implements ObjectStore {
       throw storeError(thrown, what);
     });
     try {
-      const check = new ContentCheck(options);
-      const sliced = new SlicedFile(file);
+      const check = new ContentCheck(options, options.wantsHash);
+      const sliced = new SlicedFile(file, 0, SYNC_BYTES);
       const space = this.#leave && new FreeSpace(this.#root, this.#leave);
       // Translate only errors of the file, not of the source.
       for await (const chunk of source) {
@@ -321,7 +328,7 @@ async function* readFile(
 ): AsyncGenerator<Uint8Array> {
   const range: ByteRange = options.range ?? { from: 0, to: fileBytes };
   const to = Math.min(range.to, fileBytes);
-  const check = options.sha256 === undefined && options.bytes === undefined ? undefined : new ContentCheck(options);
+  const check = new ContentCheck(options, false);
   try {
     for (let at = range.from; at < to;) {
       const chunk = new Uint8Array(Math.min(READ_BYTES, to - at));
@@ -332,11 +339,11 @@ async function* readFile(
           `${path} was truncated at ${at} of ${fileBytes} bytes while it was read; ${DAMAGED_ADVICE}`,
         );
       const filled = chunk.subarray(0, bytesRead);
-      check?.update(filled);
+      check.update(filled);
       at += bytesRead;
       yield filled;
     }
-    check?.finish(path, DAMAGED_ADVICE);
+    check.finish(path, DAMAGED_ADVICE);
   } finally {
     await file.close();
   }

@@ -4,8 +4,8 @@ import { OperationalError } from '../../../src/base/errors.ts';
 import type { Publisher, SnapshotterProgress } from '../../../src/base/interfaces/publisher.ts';
 import { MiB } from '../../../src/base/limits.ts';
 import { SAVE_ERROR_AFTER_MS } from '../../../src/server/snapshots.ts';
-import { LATE_MS } from '../../../src/snapshots/checkpoints.ts';
 import { PULLER_SILENT_MS } from '../../../src/snapshots/live/writer.ts';
+import { LATE_MS } from '../../../src/snapshots/snapshotter/checkpoints.ts';
 import { freshSeed } from '../../lib/seeds.ts';
 import { type Started, withPut, World } from '../snapshotter-world.ts';
 import { type ModelNode, nodesOf } from './model-nodes.ts';
@@ -143,6 +143,9 @@ describe('another node writes it, no SAVE fails and nothing is left', () => {
     ['if it loads a snapshot', (node) => node.writer.abandon('it is loading a snapshot itself')],
   ])('%s', async (_, act) => {
     const { world, n2 } = cluster();
+    // The snapshot must last until the node next checks its role, although some MiB are pulled ahead.
+    for (let i = 0; i < 400; i++) world.log.run(0, ['SET', `more${i}`, VALUE]);
+    Object.assign(world.rules, { bytesPerSecond: 4 * MiB });
     midway(n2, () => act(n2, world));
     const faults = new Set<string>();
     const started = world.start(world.store, {

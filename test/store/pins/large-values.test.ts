@@ -3,7 +3,7 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { KiB, MiB } from '../../../src/base/limits.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { DEFINITION } from '../../../src/features/all.ts';
-import { SnapshotRestore, SnapshotWriter } from '../../../src/snapshots/machine-snapshot.ts';
+import { SnapshotRestore, SnapshotWriter } from '../../../src/snapshots/format/machine-snapshot.ts';
 import { Memory } from '../../../src/store/memory/allocator.ts';
 import { freshSeed } from '../../lib/seeds.ts';
 import { MemorySpill } from '../../snapshots/live/memory-spill.ts';
