@@ -7,7 +7,6 @@ import { MiB } from './limits.ts';
 /** Snapshotter beside a node, by its `snapshot-source`. One that replays holds a second copy of the data. */
 export type SnapshotterBeside = 'none' | 'node' | 'replay';
 
-/** With `auto` the node gives up the second copy before its memory runs out, so that copy is never needed. */
 export const snapshotterBeside = (hasSnapshotter: boolean, source: string): SnapshotterBeside =>
   !hasSnapshotter ? 'none' : source === 'replay' ? 'replay' : 'node';
 

@@ -5,7 +5,6 @@ import type { Machine } from '../engine/machine/machine.ts';
 import { machineBytes } from '../platform/machine-bytes.ts';
 import { spareBytes } from '../platform/spare-memory.ts';
 import type { ConfigValues } from '../server/config/directives.ts';
-import { DataPeak, type SourceInUse, sourceFor } from './snapshotter/source.ts';
 
 /** Data below which dropping them for a snapshot gains too little to stop serving. */
 const DROPPED_BYTES_MIN = 16 * MiB;
@@ -15,13 +14,11 @@ const LOADED_PER_FILE_BYTE = 2;
 const SEGMENTS_SHORT = 0.9;
 /** Interval at which the control group is read again, since a container may be resized while it runs. */
 const READ_MS = 10_000;
-const SAMPLE_MS = 250;
 
 export class NodeMemory {
   readonly #machine: Machine;
   readonly #values: Readonly<ConfigValues>;
   readonly #snapshotter: SnapshotterBeside;
-  readonly #peak = new DataPeak();
   #read = { bytes: 0, atMs: -Infinity };
 
   /** `values`: those in force. */
@@ -56,23 +53,4 @@ export class NodeMemory {
   /** Returns true if the present data must go before a snapshot with an RDB file of this size is loaded. */
   readonly mustDrop = (fileBytes: number): boolean =>
     this.#dataBytes >= DROPPED_BYTES_MIN && !this.#hasRoom(Math.max(this.#dataBytes, LOADED_PER_FILE_BYTE * fileBytes));
-
-  /** Takes note of a machine that was loaded from a snapshot: the next entry may delete all its data. */
-  readonly loaded = ({ keyspace, appliedIndex }: Machine): void => this.#peak.sample(keyspace.usedBytes, appliedIndex);
-
-  /** Samples the size of the data for `source` from now on, also while the log is replayed. */
-  watch(): void {
-    setInterval(() => this.#sample(), SAMPLE_MS).unref();
-  }
-
-  #sample(): void {
-    if (this.#machine.bootstrapped) this.#peak.sample(this.#dataBytes, this.#machine.appliedIndex);
-  }
-
-  source(isSingle: boolean, isLoading: boolean, present: SourceInUse | undefined): SourceInUse {
-    const dataBytes = isLoading ? undefined : this.#dataBytes;
-    this.#sample();
-    const peakBytes = this.#peak.since(this.#machine.publishing.index);
-    return sourceFor({ isSingle, dataBytes, peakBytes, memoryBytes: this.#limitBytes, spareBytes }, present);
-  }
 }

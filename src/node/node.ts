@@ -62,7 +62,7 @@ import { whenServing } from './opening.ts';
 import { notifyReady } from './parent.ts';
 import { replayerWith } from './replay-process.ts';
 import { watchForRescue } from './rescue.ts';
-import { type ChooseSource, SnapshotterChild, snapshotterName } from './snapshotter/child.ts';
+import { SnapshotterChild, snapshotterName } from './snapshotter/child.ts';
 import { SnapshotterDuty } from './snapshotter/duty.ts';
 import { isOfLogin, ownClientAddress } from './snapshotter/members.ts';
 import { adoptStore, nodeStoreOf, openNodeStore } from './store-options.ts';
@@ -74,8 +74,6 @@ import { startThread } from './workers.ts';
 const LEADER_WAIT_ELECTIONS = 4;
 /** Time for the last replies to leave after a clean stop. */
 const GOODBYE_MS = 200;
-/** Time for which a single node's snapshotter waits to learn the size of the data, so that it need not restart. */
-const SOURCE_WAIT_MS = 5000;
 /** I/O threads that suffice to keep the engine thread busy. */
 const IO_THREADS_USEFUL = 4;
 
@@ -142,7 +140,6 @@ export class Node {
     logIgnored(this.#loaded, this.#logger);
     const snapshotter = snapshotterBeside(this.#hasSnapshotter, config.values['snapshot-source']);
     this.#memory = new NodeMemory(machine, config.values, snapshotter);
-    if (snapshotter === 'node') this.#memory.watch();
     const server = this.#makeServer(config, machine, ready, services);
     const resolutionMs = this.#loaded.values['stall-resolution-ms'];
     server.stalls = {
@@ -256,19 +253,13 @@ export class Node {
     const { values } = this.#loaded;
     const store = nodeStoreOf(this.#loaded);
     if (store === undefined || !values.snapshotter) return;
-    const chooseSource: ChooseSource = (present) => {
-      if (values['snapshot-source'] !== 'auto') return values['snapshot-source'];
-      const isSingle = server.group.others.length === 0;
-      const mayWait = present === undefined && this.#clock.monotonicMs() - this.#startedMs < SOURCE_WAIT_MS;
-      return isSingle && engine.loading && mayWait ? undefined : this.#memory.source(isSingle, engine.loading, present);
-    };
     let child: SnapshotterChild | undefined;
     config.onChange((changed) => {
       if ([...changed].some(isOfLogin)) child?.send();
     });
     this.#snapshotter = new SnapshotterDuty({
       begin: () => {
-        child = new SnapshotterChild(this.#childArgs(ready), config.values, this.#logger, chooseSource);
+        child = new SnapshotterChild(this.#childArgs(ready), config.values, this.#logger);
         child.start();
         return child;
       },
@@ -439,7 +430,6 @@ export class Node {
       accessClockMs: this.#accessClockMs,
       fatalIndex,
       mustDrop: this.#memory.mustDrop,
-      onLoaded: this.#memory.loaded,
       replace: (index) => {
         server.snapshots.replace(index);
         void server.questions.ask(REPLACE_TOPIC, String(index));

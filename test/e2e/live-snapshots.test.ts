@@ -86,13 +86,9 @@ test.runIf(process.platform === 'linux')(
   },
 );
 
-test('a single node gives up the second copy when its data grow, and goes on making snapshots', async () => {
-  const node = (await startCluster({ nodes: 1, ownStores: true, directives: ['--memory-limit', '500mb'] })).node(0);
+test('a single node writes its own snapshots', async () => {
+  const node = (await startCluster({ nodes: 1, ownStores: true })).node(0);
   await fill(node, 10);
-  await node.save();
-  expect(node.output).not.toMatch(WRITTEN);
-  await fill(node, 70, 'more');
-  await node.running.says(/the snapshotter restarts with another snapshot-source.* source=node/);
   await node.save();
   expect(node.output).toMatch(WRITTEN);
   await verified(path.join(node.dir, 'objects'));

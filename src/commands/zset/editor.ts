@@ -149,6 +149,19 @@ export class ZsetEditor {
     this.#found = 0;
   }
 
+  /**
+   * Adds one of the `count` members of a new key that began as a tree. Much faster than `find` and `set` if they come in
+   * order. Returns false if this or an earlier member is there twice.
+   */
+  load(score: number, bytes: Uint8Array, start: number, end: number, count: number): boolean {
+    this.#begin();
+    const { records } = this.#internals;
+    const words = records.rootWords(this.#handle);
+    const root = records.rootAt(this.#handle);
+    const isDue = this.#form.load(words, root, score, bytes, start, end);
+    return (++this.#size < count && !isDue) || this.#form.settle(words, root, count);
+  }
+
   /** Removes the member found last. */
   remove(): void {
     assert(this.#found !== 0, 'a member is found before it is removed');

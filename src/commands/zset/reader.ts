@@ -20,6 +20,7 @@ const PACKED_FORMS: Readonly<Record<number, PackedForm>> = {
   [RdbZset.listpack]: 'listpack',
 };
 const NOT_BEGUN = -1;
+const TWICE = 'a sorted set that has a member twice';
 /** Part of a wrong score shown in the error. */
 const SHOWN_BYTES_MAX = 40;
 
@@ -47,6 +48,8 @@ export class ZsetReader implements ValueReader {
   /** Key that was taken over whole; 0 if it has no members. */
   #whole: Handle = 0;
   #isEdited = false;
+  /** Number of members, if the value is a tree from the start; otherwise 0. */
+  #treeMembers = 0;
 
   constructor(zsets: Zsets, { settings, isExact, machineVersion = Infinity }: ReadOptions) {
     this.#zsets = zsets;
@@ -93,7 +96,8 @@ export class ZsetReader implements ValueReader {
     // The editor needs the key's bytes until it closes.
     const key = copyBytes(this.#key.bytes, this.#key.start, this.#key.end);
     editor.open(this.#db!, 0, key, 0, key.length, this.#limits);
-    if (this.#isExact || count > this.#limits.entriesMax) editor.beginAsTree();
+    this.#treeMembers = this.#isExact || count > this.#limits.entriesMax ? count : 0;
+    if (this.#treeMembers > 0) editor.beginAsTree();
     if (this.#keepsMinusZeros) editor.keepMinusZeros();
     this.#isEdited = true;
   }
@@ -103,8 +107,10 @@ export class ZsetReader implements ValueReader {
     if (end - start > MEMBER_BYTES_MAX)
       throw new ValueError(`a member of ${end - start} bytes; ${MEMBER_BYTES_MAX} are the most`);
     if (Number.isNaN(score)) throw new ValueError('a score that is no number');
-    if (!Number.isNaN(editor.find(bytes, start, end))) throw new ValueError('a sorted set that has a member twice');
-    editor.set(score, bytes, start, end);
+    if (this.#treeMembers > 0) {
+      if (!editor.load(score, bytes, start, end, this.#treeMembers)) throw new ValueError(TWICE);
+    } else if (Number.isNaN(editor.find(bytes, start, end))) editor.set(score, bytes, start, end);
+    else throw new ValueError(TWICE);
   }
 
   #readPacked(form: PackedForm, { bytes, start, end }: ByteSpan): void {
@@ -114,7 +120,7 @@ export class ZsetReader implements ValueReader {
     if (pairs.count === 0) return;
     const isShort = this.#isExact || pairs.count <= this.#limits.entriesMax;
     if (isShort && end - start <= PACKED_BYTES_MAX && pairs.isCanonical && this.#isOrdered()) {
-      if (pairs.hasDuplicates) throw new ValueError('a sorted set that has a member twice');
+      if (pairs.hasDuplicates) throw new ValueError(TWICE);
       const key = this.#key;
       this.#whole = this.#db!.createPacked(
         key.bytes,

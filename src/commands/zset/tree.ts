@@ -28,6 +28,7 @@ import { BTree, TREE_WORDS } from '../../store/memory/btree.ts';
 import { copyIn } from '../../store/memory/bytes.ts';
 import type { KeyedHash } from '../../store/memory/hash.ts';
 import {
+  INSERT_BATCH_MAX,
   KEY_LENGTH_LONG,
   KEY_LENGTH_SHIFT,
   KEY_WORD_MASK,
@@ -159,6 +160,9 @@ export class ZsetTree implements ValueKind {
   readonly #table: LinearHashTable;
   readonly #hasher: KeyedHash;
   readonly #cursor = new BTreeCursor();
+  /** Members that `load` has made, and that are not in the table yet. */
+  readonly #arrivals = new Uint32Array(INSERT_BATCH_MAX);
+  #arrived = 0;
   readonly #free = (handle: Handle): void => this.members.free(handle);
 
   constructor(memory: Memory, hasher: KeyedHash) {
@@ -193,6 +197,31 @@ export class ZsetTree implements ValueKind {
     this.#table.insert(words, root + TABLE, handle);
     this.tree.insert(score, handle, bytes, start, end);
     this.#count(words, root, handle, 1);
+  }
+
+  /**
+   * Adds a member to a new value, which must be open: to the tree at once, and to the table with the next `settle`.
+   * Returns true if that is due.
+   */
+  load(words: Uint32Array, root: number, score: number, bytes: Uint8Array, start: number, end: number): boolean {
+    const handle = this.members.create(score, this.#hasher.hash(bytes, start, end), bytes, start, end);
+    if (this.tree.size === 0) this.#arrived = 0;
+    this.tree.append(score, handle, bytes, start, end);
+    this.#count(words, root, handle, 1);
+    this.#arrivals[this.#arrived++] = handle;
+    return this.#arrived === INSERT_BATCH_MAX;
+  }
+
+  /**
+   * Adds the loaded members to the table, whose cache misses then overlap. `expected`: their final number. Returns false
+   * if a member is there twice; the value is then unusable.
+   */
+  settle(words: Uint32Array, root: number, expected: number): boolean {
+    const count = this.#arrived;
+    this.#arrived = 0;
+    const isSound = this.#table.insertAll(words, root + TABLE, this.#arrivals, count, expected) === count;
+    if (this.tree.size === expected) this.#table.trim(words, root + TABLE);
+    return isSound;
   }
 
   /** Adds a member to the table only. Its record's score may change until `sort` builds the tree. */

@@ -7,7 +7,6 @@ import { MiB } from '../../base/limits.ts';
 import type { ConfigValues } from '../../server/config/directives.ts';
 import { MAIN } from '../parent.ts';
 import { isOfLogin } from './members.ts';
-import type { SourceInUse } from './source.ts';
 
 /** Marks a snapshotter started by a node: its standard input ends with the node. */
 export const CHILD_VARIABLE = 'HOLDFAST_SNAPSHOTTER_CHILD';
@@ -18,7 +17,6 @@ const PAUSE_MS_MIN = 1000;
 const PAUSE_MS_MAX = 300_000;
 /** Running time after which a restart is quick again. */
 const HEALTHY_MS = 300_000;
-const SOURCE_POLL_MS = 250;
 /** A snapshotter has nothing to clean up, and one that hangs would never run its handler of SIGTERM. */
 const END_SIGNAL = 'SIGKILL';
 /**
@@ -27,51 +25,26 @@ const END_SIGNAL = 'SIGKILL';
  */
 const MALLOC = { MALLOC_MMAP_THRESHOLD_: String(MiB) };
 
-/** Returns where snapshots should come from now; undefined: that is not known yet. */
-export type ChooseSource = (present: SourceInUse | undefined) => SourceInUse | undefined;
-
 export class SnapshotterChild {
   readonly #args: readonly string[];
   readonly #logger: Logger;
   readonly #values: Readonly<ConfigValues>;
-  readonly #chooseSource: ChooseSource;
-  #source: SourceInUse | undefined;
   #child: ChildProcess | undefined;
-  #poll: NodeJS.Timeout | undefined;
   #timer: NodeJS.Timeout | undefined;
   #stopped = false;
   #failures = 0;
 
   /** `args`: configuration file and directives; `values`: those in force. */
-  constructor(args: readonly string[], values: Readonly<ConfigValues>, logger: Logger, chooseSource: ChooseSource) {
-    this.#chooseSource = chooseSource;
+  constructor(args: readonly string[], values: Readonly<ConfigValues>, logger: Logger) {
     this.#args = args;
     this.#values = values;
     this.#logger = logger;
   }
 
   start(): void {
-    this.#poll = setInterval(() => this.#checkSource(), SOURCE_POLL_MS);
-    this.#checkSource();
-  }
-
-  /** Restarts the snapshotter for another source: that frees all its memory at once. */
-  #checkSource(): void {
-    const before = this.#source;
-    const source = this.#chooseSource(before);
-    if (source === undefined || source === before) return;
-    this.#source = source;
-    if (before === undefined) return this.#spawn();
-    this.#logger.info(
-      { source },
-      "the snapshotter restarts with another snapshot-source, for this node's members or memory",
-    );
-    this.#child?.kill(END_SIGNAL);
-  }
-
-  #spawn(): void {
-    const source = this.#source;
-    if (this.#stopped || source === undefined) return;
+    if (this.#stopped) return;
+    // On its own, a snapshotter takes `auto` for replay.
+    const source = this.#values['snapshot-source'] === 'replay' ? 'replay' : 'node';
     const startedMs = performance.now();
     const child = spawn(process.execPath, [MAIN, 'snapshotter', ...this.#args, '--snapshot-source', source], {
       stdio: ['pipe', 'inherit', 'inherit'],
@@ -86,14 +59,13 @@ export class SnapshotterChild {
       ended = true;
       this.#child = undefined;
       if (this.#stopped) return;
-      if (source !== this.#source) return this.#spawn();
       this.#failures = performance.now() - startedMs > HEALTHY_MS ? 1 : this.#failures + 1;
       const pauseMs = Math.min(PAUSE_MS_MAX, PAUSE_MS_MIN * 2 ** Math.min(this.#failures - 1, 20));
       this.#logger.warn(
         { reason, seconds: pauseMs / 1000 },
         'the snapshotter has exited; this node keeps serving, and restarts it',
       );
-      this.#timer = setTimeout(() => this.#spawn(), pauseMs);
+      this.#timer = setTimeout(() => this.start(), pauseMs);
     };
     child.on('error', (error) => onEnd(error.message));
     child.on('exit', (code, signal) => onEnd(signal ?? `code ${code}`));
@@ -108,7 +80,6 @@ export class SnapshotterChild {
   stop(): void {
     this.#stopped = true;
     clearTimeout(this.#timer);
-    clearInterval(this.#poll);
     this.#child?.kill(END_SIGNAL);
   }
 }

@@ -257,8 +257,8 @@ const snapshots = {
     group: 'snapshots',
     docs:
       "Where this node's snapshotter gets its snapshots. node: a serving node writes them, a follower if there is " +
-      'one. replay: it replays the log into a second copy of the data. auto: node, but replay on a single node ' +
-      'that has the memory, and for holdfast snapshotter.',
+      'one. replay: it replays the log into a second copy of the data. auto: node, but replay for holdfast ' +
+      'snapshotter.',
   }),
 };
 

@@ -88,7 +88,6 @@ export interface InstallerOptions {
   readonly mustDrop?: (fileBytes: number) => boolean;
   /** Last entry that crashes this node alone, and must not be replayed. */
   readonly fatalIndex?: number;
-  readonly onLoaded?: (machine: Machine) => void;
   /** Asks all members for a snapshot behind this index. The request may be lost. */
   readonly replace?: (index: number) => void;
   /** Returns true while the node applies its old log, which may name snapshots that retention has deleted since. */
@@ -559,7 +558,6 @@ export class StoredSnapshots implements SnapshotInstaller {
     try {
       const machine = await this.#loadSumming(candidate, sums, report);
       isLoaded = true;
-      this.#options.onLoaded?.(machine);
       this.#loaded = await this.#giveToPeers(candidate);
       return machine;
     } finally {

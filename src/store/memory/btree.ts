@@ -101,7 +101,33 @@ export class BTree {
       this.#root = this.#nodes.newLeaf(0, 0);
       this.#depth = 0;
     }
-    const at = this.#findToChange(score, bytes, start, end);
+    this.#insertAt(this.#findToChange(score, bytes, start, end), score, handle);
+  }
+
+  /** Does what `insert` does, without a search if the entry comes last. The tree must be new, so that none is pinned. */
+  append(score: number, handle: Handle, bytes: Uint8Array, start: number, end: number): void {
+    const { words, doubles } = this.#memory;
+    let node = this.#root;
+    if (node === 0) return this.insert(score, handle, bytes, start, end);
+    for (let level = 0; level < this.#depth; level++) {
+      const own = words[node >>> SEGMENT_SHIFT]!;
+      const word = (node & UNIT_MASK) << 1;
+      pathNodes[level] = node;
+      pathIndexes[level] = own[word + COUNT]! - 1;
+      node = own[word + CHILDREN + own[word + COUNT]! - 1]!;
+    }
+    const own = words[node >>> SEGMENT_SHIFT]!;
+    const word = (node & UNIT_MASK) << 1;
+    const last = own[word + COUNT]! - 1;
+    const s = doubles[node >>> SEGMENT_SHIFT]![(node & UNIT_MASK) + LEAF_SCORES + last]!;
+    if (s > score || (s === score && this.#order.compare(own[word + LEAF_HANDLES + last]!, bytes, start, end) >= 0))
+      return this.insert(score, handle, bytes, start, end);
+    this.#leaf = node;
+    this.#insertAt(last + 1, score, handle);
+  }
+
+  /** Adds an entry at `at` of `#leaf`. The path must lead there. */
+  #insertAt(at: number, score: number, handle: Handle): void {
     this.#addToCounts(1);
     this.#size++;
     const leaf = this.#leaf;

@@ -1,5 +1,5 @@
 // The snapshotter pulls snapshots from serving nodes: which node writes, and what happens when it can't go on.
-import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { OperationalError } from '../../../src/base/errors.ts';
 import type { Publisher, SnapshotterProgress } from '../../../src/base/interfaces/publisher.ts';
 import { MiB } from '../../../src/base/limits.ts';
