@@ -14,8 +14,9 @@ import {
 const TEXT_BYTES_MAX = 6 * SLOTS;
 
 export class SlotSet {
-  static readonly NONE = new SlotSet([]);
-  static readonly ALL = new SlotSet(ALL_SLOTS);
+  // tsc compiles the class's own name to an alias that is not yet set here.
+  static readonly NONE: SlotSet = new this([]);
+  static readonly ALL: SlotSet = new this(ALL_SLOTS);
 
   /** Ascending ranges that do not touch. */
   readonly ranges: readonly SlotRange[];

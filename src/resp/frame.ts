@@ -16,10 +16,11 @@ export function frameOf(sign: '*' | '>', words: ReadonlyArray<string | number | 
   let at = bytes.write(`${sign}${words.length}\r\n`, 'latin1');
   for (const word of words) {
     if (word instanceof Uint8Array) {
-      at += bytes.write(`$${word.length}\r\n`, at, 'latin1');
+      at = putHead(bytes, at, 0x24, word.length);
       bytes.set(word, at);
       at += word.length;
-      at += bytes.write('\r\n', at, 'latin1');
+      bytes[at++] = CR;
+      bytes[at++] = LF;
     } else {
       const text = String(word);
       at += bytes.write(`$${text.length}\r\n${text}\r\n`, at, 'latin1');

@@ -3,7 +3,6 @@
 //
 // Every list is a chain of listpacks (blocks.ts), sized by list-max-listpack-size as in Redis.
 import { unreachable } from '../../base/assert.ts';
-import { copyBytes } from '../../base/bytes.ts';
 import { KiB } from '../../base/limits.ts';
 import type { ReplicatedSettings } from '../../base/replicated-settings.ts';
 import type { Database } from '../../store/keyspace/database.ts';
@@ -12,6 +11,7 @@ import { type ByteSpan, Encoding, encodingName, type Handle, ValueType } from '.
 import { ROOT_COUNT } from '../../store/keyspace/value-kinds.ts';
 import type { TypeValues, ValueDigest, ValueOutput } from '../../store/keyspace/value-type.ts';
 import { Listpack, LISTPACK_EMPTY_BYTES, LISTPACK_ENTRY_EXTRA_BYTES_MAX } from '../../store/memory/listpack.ts';
+import { copyOf } from '../parts/part.ts';
 import { FIRST, HEAD_BYTES, LAST, ListBlocks, STEPS_MASK } from './blocks.ts';
 
 /** RDB types. */
@@ -486,7 +486,7 @@ export class Lists implements TypeValues {
       this.#form.open(block, list);
       for (let p = list.first(); p !== 0; p = list.next(p)) {
         list.read(p);
-        copies.push(copyBytes(list.valueBytes, list.valueStart, list.valueEnd));
+        copies.push(copyOf({ bytes: list.valueBytes, start: list.valueStart, end: list.valueEnd }));
       }
       yield* copies;
     }

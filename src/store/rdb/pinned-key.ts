@@ -9,7 +9,7 @@ import type { Handle } from '../keyspace/types.ts';
 import { Spill } from './spill.ts';
 
 /** Size of a step of `check`: a few milliseconds. */
-const CHECK_BYTES = 2 * MiB;
+const CHECK_BYTES = MiB;
 
 /** Spill file that is opened at its first bytes, and goes on in memory once the disk has no room. */
 class OverflowingSpill implements SpillFile {
