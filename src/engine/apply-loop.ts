@@ -7,7 +7,7 @@
 // - All messages from consensus are handled in the order in which they came, apply included. Pace decides when a record
 //   is applied, never what it does.
 // - Requests for a snapshot's chunks are the exception: they are handled ahead of the others, though never inside a
-//   record. Apply may wait for a spill for longer than the snapshotter waits for an answer.
+//   record. Apply may be behind for longer than the snapshotter waits for an answer.
 // - Between turns an entry may be open: some of its records are applied, and appliedIndex does not count it. Readers
 //   that may see the state then (reads at levels that ask for no index, INFO, maintenance) see the log up to a record;
 //   `Machine.seenIndex` says so.
@@ -38,7 +38,7 @@ const STEP_BYTES = 2 * KiB;
 /** Step time above which only one record is applied before the next reading: it is large, or its code is cold. */
 const STEP_MS_MAX = 0.25;
 
-/** Most time for `catchUp`: enough for a ring of entries, and short if apply waits for the copy of a large value. */
+/** Most time for `catchUp`: enough for a ring of entries, and short if they are slow to apply. */
 const CATCH_UP_MS_MAX = 100;
 
 const NODE_PACE: ApplyPace = { stepBytes: STEP_BYTES, isOver: (spentMs) => spentMs >= TURN_MS };

@@ -414,10 +414,12 @@ export class Database extends KeyTable {
 
   /** Makes an item a raw string, before a change in place. */
   #dropTrailer(h: Handle): void {
-    const { records } = this.internals;
+    const { memory, records } = this.internals;
     if (records.encoding(h) !== Encoding.item) return;
     this.subtract(h);
     const length = records.length(h) - ITEM_TRAILER_BYTES;
+    // The next change takes the trailer's bytes for spare room.
+    if (records.isExternal(h)) memory.keep(records.external(h), length, length + ITEM_TRAILER_BYTES);
     records.writeMeta(h, ValueType.string, Encoding.raw, records.isExternal(h), records.clock(h), length);
     this.add(h);
   }

@@ -152,6 +152,7 @@ export class Keyspace {
    */
   forgetKeys(): void {
     const big = this.#internals.memory.bigBytes.filter(({ length }) => length > 0);
+    if (this.pins.count > 0) this.pins.abandon();
     for (const database of this.#all) database.forget();
     for (const bytes of big) releaseMemory(bytes);
   }

@@ -7,18 +7,19 @@
 // - A record that is deleted, and blocks that are freed without a copy, are held until the value's last pin ends.
 // - Pins are local to the node: they change no outcome, and no `memoryUsage`.
 import { assert } from '../../base/assert.ts';
-import { KiB } from '../../base/limits.ts';
-import type { Memory } from '../memory/allocator.ts';
+import { MiB } from '../../base/limits.ts';
+import { BIG_BYTES, type Memory } from '../memory/allocator.ts';
 import { type BlockFile, KeptBlocks } from '../memory/kept-blocks.ts';
 import type { BlockId, BlockKeeper } from '../memory/pin-hooks.ts';
 import { SEGMENT_SHIFT, UNIT_MASK } from '../memory/segments.ts';
 import type { Records } from './record.ts';
 import type { Handle } from './types.ts';
 
-/** Memory from which a value is pinned. A smaller one is copied whole, in about a quarter of a millisecond. */
-const PINNED_BYTES_MIN = 64 * KiB;
-/** Bytes of freed blocks that one change copies, as a multiple of that. It holds further ones, which takes no time. */
-const COPIED_FACTOR = 16;
+/**
+ * Memory from which a value is pinned. A smaller one is copied whole, in a few milliseconds at most, and need not be held
+ * if it is deleted. A change also copies this much of the blocks that it frees, and holds further ones.
+ */
+const PINNED_BYTES_MIN = MiB;
 const BATCH_BLOCKS = 1024;
 
 export interface Pin {
@@ -162,6 +163,7 @@ export class Pins {
   /** Ends all pins without freeing anything, since the whole memory is given back. */
   abandon(): void {
     this.#isAbandoned = true;
+    this.count = this.heldBytes = 0;
     this.reset();
   }
 
@@ -175,7 +177,16 @@ export class Pins {
   /** Makes the value the memory's keeper, if it is pinned. The end of the change removes the keeper. */
   beginChange(h: Handle): void {
     const value = (this.#changed = this.#memory.keeper = this.#byRecord.get(h));
-    if (value !== undefined) value.budget = COPIED_FACTOR * this.bytesMin;
+    if (value !== undefined) value.budget = this.bytesMin + value.readers.length * this.#flatBytes(h);
+  }
+
+  /**
+   * Returns the size of a value that is one block, or 0. It is copied when it goes, since taking it out of the digest
+   * costs as much. A full cache would have no room to hold all that it evicts.
+   */
+  #flatBytes(h: Handle): number {
+    const records = this.#records;
+    return records.isExternal(h) && records.length(h) <= BIG_BYTES ? this.#memory.usableBytes(records.external(h)) : 0;
   }
 
   /** Reports that a value has moved to another record. */
@@ -191,8 +202,11 @@ export class Pins {
   /** Reports a removed key that is about to be freed. Like `holdsCut`, returns true if it must not be. */
   holdsRemoved(h: Handle): boolean {
     const value = this.count === 0 ? undefined : this.#byRecord.get(h);
-    value?.moveTo(0);
-    return this.#hold(value, h);
+    if (value === undefined) return false;
+    value.moveTo(0);
+    if (this.#flatBytes(h) === 0) return this.#hold(value, h);
+    value.keep(this.#records.external(h), 0, Infinity);
+    return false;
   }
 
   #hold(value: PinnedValue | undefined, h: Handle): boolean {

@@ -19,6 +19,7 @@ class Comparison {
   readonly #chunks: Uint8Array[] = [];
 
   constructor(machine: Machine, chunkBytes = 65_536) {
+    machine.keyspace.pins.bytesMin = 65_536;
     this.#wanted = snapshotOf(machine);
     this.writer = new SnapshotWriter(machine, CREATED_MS, { spill: this.spill, chunkBytes });
   }
@@ -170,8 +171,8 @@ test.each(Object.entries(LARGE))(
     comparison.step();
     comparison.step();
     log.run(0, change(key, 1));
-    log.run(0, ['DEL', key]);
     const { spilledBytes } = comparison.writer.frozen!;
+    log.run(0, ['DEL', key]);
     comparison.finish();
     expect(spilledBytes).toBeGreaterThan(0);
     expect(spilledBytes).toBeLessThan(50_000);

@@ -2,6 +2,7 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { KiB, MiB } from '../../../src/base/limits.ts';
 import { Prng } from '../../../src/base/prng.ts';
+import { trailerOf } from '../../../src/commands/string/items.ts';
 import { DEFINITION } from '../../../src/features/all.ts';
 import { SnapshotRestore, SnapshotWriter } from '../../../src/snapshots/format/machine-snapshot.ts';
 import { Memory } from '../../../src/store/memory/allocator.ts';
@@ -176,7 +177,7 @@ test.each(Object.entries(KINDS))('each reader finds its own %s, and nothing is l
   let witnesses: Witness[] = [];
   let finished = 0;
   for (let step = 1; step <= 450; step++) {
-    keyspace.pins.bytesMin = random.pick([0, 100, 64 * KiB]);
+    keyspace.pins.bytesMin = random.pick([0, 2000, MiB]);
     if (witnesses.length < 3 && find(log) !== 0 && random.chance(0.1))
       witnesses.push(new Witness(keyspace, find(log), `seed ${seed}:`));
     run(random.pick(kind.writes(random, step)));
@@ -215,6 +216,36 @@ describe.each([
     expect(witness.spill.length).toBeLessThan(64 * KiB);
     expect(freeAll(log)).toEqual([expect.toSatisfy((bytes: number) => bytes < 64 * KiB), 0, 0]);
   });
+});
+
+test.each([
+  ['DEL', 'k'],
+  ['SET', 'k', 'small'],
+])('a string of one block is copied, not held, after %s', (...words) => {
+  const log = made(stringOf(3 * MiB));
+  const witness = new Witness(log.machine.keyspace, find(log));
+  log.run(0, words);
+  expect(log.machine.keyspace.usedBytes).toBeLessThan(MiB);
+  witness.finish();
+});
+
+test('the trailer of an item stays, although it lies in a page of its own when APPEND drops it', () => {
+  const log = new LogModel(new Prng(1));
+  const { keyspace } = log.machine;
+  log.run(0, ['MEMCACHED', 'STORE', 'k', 'x'.repeat(512 * KiB), 'F7']);
+  const { key } = new Witness(keyspace, find(log));
+  log.run(0, ['APPEND', 'k', 'y'.repeat(20)]);
+  expect(key.read((h) => trailerOf(keyspace, h, false).flags)).toBe(7);
+});
+
+test('data that are dropped for a snapshot are freed at once, and their pins end', () => {
+  const log = made(KINDS['list']!);
+  const { keyspace } = log.machine;
+  const witness = new Witness(keyspace, find(log));
+  log.machine.drop();
+  expect(keyspace.usedBytes).toBe(0);
+  expect(() => witness.step()).toThrow('a value is read while it is pinned');
+  witness.key.close();
 });
 
 test('a trim of many blocks copies a MiB of them, and holds the others', () => {
@@ -266,6 +297,7 @@ describe.each(Object.entries(KINDS).filter(([name]) => !/string|growing/.test(na
 
     test('fails the check of a snapshot', () => {
       const log = made(kind);
+      log.machine.keyspace.pins.bytesMin = 0;
       const writer = new SnapshotWriter(log.machine, 0, { spill: new MemorySpill() });
       forget(log);
       expect(() => {

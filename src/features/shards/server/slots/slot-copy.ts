@@ -122,7 +122,8 @@ export class SlotCopy implements KeyChanges {
   nextKeys(isClosed: boolean): CopyStep {
     const keyspace = this.#keyspace;
     const large = this.#large;
-    const staged = large.take();
+    // A snapshot that has replaced the data has also ended their pins.
+    const staged = this.failure === undefined ? large.take() : new Uint8Array(0);
     const db = keyspace.database(0);
     const file = new KeyFileWriter(keyspace);
     const deleted: Uint8Array[] = [];
