@@ -63,7 +63,7 @@ interface Replica extends StreamReader {
   heldBytes: number;
   /** Stream offset after the last command, sent or held back. */
   propagatedOffset: number;
-  /** Its dump, also once that has ended. */
+  /** Dump of this replica, also once that has ended. */
   readonly source: Pick<Dump, 'close' | 'datedHashes' | 'moduleValues'>;
   /** Offset that the replica has acknowledged. */
   acknowledgedOffset: number;

@@ -155,11 +155,11 @@ describe('after a restart', () => {
     [2, ['c', 'b']],
     [4, ['c']],
     [5, []],
-  ])('those go back that the previous process has not answered: after %i entries', (answered, back) => {
+  ])('elements go back that the previous process has not answered: after %i entries', (answered, back) => {
     expect(listOn(restarted(answered))).toBe(array(...back));
   });
 
-  test('those of any other process do not', () => {
+  test('elements of any other process stay out', () => {
     expect(listOn(restarted(0, { boot: BOOT + 2 }))).toBe(array());
   });
 
