@@ -56,8 +56,8 @@ test('ioredis keeps its commands and subscriptions back from a node that waits i
 
   set.start(1);
   await set.voting(0, 1);
-  // On a busy machine the new cluster opens its ports before it has a leader.
-  expect(await answers).toEqual([expect.stringMatching(/^1$|CLUSTERDOWN no leader/), '1']);
+  // On a busy machine the new cluster opens its ports before it has a leader, and then applies its first entries.
+  expect(await answers).toEqual([expect.stringMatching(/^1$|CLUSTERDOWN no leader|LOADING Holdfast is loading/), '1']);
   await until('a message', async () => (await client.publish('news', 'founded')) > 0 && heard.includes('founded'));
 });
 
