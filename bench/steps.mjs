@@ -131,7 +131,7 @@ function costMs(step) {
   return threadMs() - beforeMs;
 }
 
-/** @type {(string | number)[][]} */
+/** @type {(string | number | undefined)[][]} */
 const rows = [];
 for (const [type, { add, change }] of Object.entries(VALUES).filter(([type]) => type.includes(options.case))) {
   const fail = () => process.abort();
