@@ -4,6 +4,7 @@ import { createHash } from 'node:crypto';
 import os from 'node:os';
 import path from 'node:path';
 import { createInterface } from 'node:readline';
+import { setFlagsFromString } from 'node:v8';
 import { errorText, OperationalError } from '../base/errors.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
 import type { ObjectStore } from '../base/interfaces/object-store.ts';
@@ -39,6 +40,11 @@ import type { SnapshotNodes } from '../snapshots/snapshotter/puller.ts';
 import type { SnapshotterRules } from '../snapshots/snapshotter/snapshotter-options.ts';
 import { Snapshotter } from '../snapshots/snapshotter/snapshotter.ts';
 
+/**
+ * V8 counts the buffers of passing chunks against the limit of a heap that is small, and would collect all garbage
+ * after every 7 MiB of a snapshot. This saves a quarter of a snapshot's processor time, for 30 MiB.
+ */
+const V8_FLAGS = ['--no-parallel-scavenge', '--heap-growing-percent=400'];
 const POLL_MS = 1000;
 /** Interval between log lines about trouble and long work. */
 const LOG_INTERVAL_MS = 60_000;
@@ -67,6 +73,7 @@ export async function snapshotter(file: string | undefined, directives: readonly
       `cluster-id: the cluster is unknown, as ${path.resolve(values.dir)} has no identity.json; set cluster-id`,
     );
   }
+  for (const flag of V8_FLAGS) setFlagsFromString(flag);
   lowerPriority();
   dieFirstWithoutMemory();
   const logger = new PinoLogger({

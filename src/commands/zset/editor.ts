@@ -16,6 +16,7 @@ import {
   LISTPACK_ENTRY_EXTRA_BYTES_MAX,
   writeEmptyListpack,
 } from '../../store/memory/listpack.ts';
+import { ZsetLoad } from './load.ts';
 import { readScore, SCORE_TEXT_BYTES_MAX, ScoreText } from './score.ts';
 import type { ZsetTree } from './tree.ts';
 import { compareBytes } from './view.ts';
@@ -40,6 +41,7 @@ const textOf = (bytes: Uint8Array, start: number, end: number): string =>
 export class ZsetEditor {
   readonly #internals: KeyspaceContext;
   readonly #form: ZsetTree;
+  #bulk: ZsetLoad | undefined;
   readonly #packed: PackedValue;
   readonly #text = new ScoreText();
   #db: Database | undefined;
@@ -156,10 +158,9 @@ export class ZsetEditor {
   load(score: number, bytes: Uint8Array, start: number, end: number, count: number): boolean {
     this.#begin();
     const { records } = this.#internals;
-    const words = records.rootWords(this.#handle);
-    const root = records.rootAt(this.#handle);
-    const isDue = this.#form.load(words, root, score, bytes, start, end);
-    return (++this.#size < count && !isDue) || this.#form.settle(words, root, count);
+    const load = (this.#bulk ??= new ZsetLoad(this.#form));
+    if (this.#size++ === 0) load.begin(count);
+    return load.add(records.rootWords(this.#handle), records.rootAt(this.#handle), score, bytes, start, end);
   }
 
   /** Removes the member found last. */

@@ -68,22 +68,28 @@ export class ZsetReader implements ValueReader {
   }
 
   read(input: ValueInput): boolean {
-    const form = PACKED_FORMS[this.#type];
+    if (this.#left === NOT_BEGUN) return this.#readHead(input);
     const span = this.#span;
-    if (form !== undefined) {
-      input.string(span);
-      this.#readPacked(form, span);
-      return true;
-    }
-    if (this.#left === NOT_BEGUN) {
-      this.#left = input.length();
-      if (this.#left > 0) this.#beginMembers(this.#left);
-    } else {
+    // One call for many members spares the way through the file's reader.
+    for (; this.#left > 0; this.#left--) {
+      input.begin();
       input.string(span);
       const score = this.#type === RdbZset.elements ? input.double() : readAsciiScore(input, this.#text);
       this.#add(span.bytes, span.start, span.end, score);
-      this.#left--;
     }
+    return true;
+  }
+
+  /** Reads a packed value, or the number of members. Returns true if the value is whole. */
+  #readHead(input: ValueInput): boolean {
+    const form = PACKED_FORMS[this.#type];
+    if (form !== undefined) {
+      input.string(this.#span);
+      this.#readPacked(form, this.#span);
+      return true;
+    }
+    this.#left = input.length();
+    if (this.#left > 0) this.#beginMembers(this.#left);
     return this.#left === 0;
   }
 

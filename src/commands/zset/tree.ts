@@ -28,14 +28,13 @@ import { BTree, TREE_WORDS } from '../../store/memory/btree.ts';
 import { copyIn } from '../../store/memory/bytes.ts';
 import type { KeyedHash } from '../../store/memory/hash.ts';
 import {
-  INSERT_BATCH_MAX,
   KEY_LENGTH_LONG,
   KEY_LENGTH_SHIFT,
   KEY_WORD_MASK,
   MEMBER_TABLE_WORDS,
   LinearHashTable,
 } from '../../store/memory/linear-hash-table.ts';
-import { SEGMENT_SHIFT, UNIT_MASK } from '../../store/memory/segments.ts';
+import { SEGMENT_SHIFT, SEGMENT_WORDS_MASK, UNIT_MASK } from '../../store/memory/segments.ts';
 
 const TABLE = ROOT_HEADER_WORDS;
 const TREE = TABLE + MEMBER_TABLE_WORDS;
@@ -45,6 +44,8 @@ const DESCRIPTOR = 1;
 /** In 8-byte units. */
 const SCORE = 1;
 const PLAIN_WORDS = 4;
+/** Word near the end of a member of the usual length, which may lie in the record's second cache line. */
+const TOUCHED_WORD = PLAIN_WORDS + 4;
 
 /** Access to member records. */
 export class ZsetMembers implements MemberOrder {
@@ -112,6 +113,14 @@ export class ZsetMembers implements MemberOrder {
     slices.bytes = this.#memory.bytes;
     slices.words = allWords;
     slices.count = count;
+    // Nothing in this loop waits for a read, so the cache misses overlap. Storing the sum keeps it from being dropped.
+    let sum = 0;
+    for (let i = 0; i < count; i++) {
+      const words = allWords[handles[i]! >>> SEGMENT_SHIFT]!;
+      const word = (handles[i]! & UNIT_MASK) << 1;
+      sum ^= words[word]! ^ words[(word + TOUCHED_WORD) & SEGMENT_WORDS_MASK]!;
+    }
+    starts[0] = sum;
     for (let i = 0; i < count; i++) {
       const handle = handles[i]!;
       const words = allWords[handle >>> SEGMENT_SHIFT]!;
@@ -160,9 +169,6 @@ export class ZsetTree implements ValueKind {
   readonly #table: LinearHashTable;
   readonly #hasher: KeyedHash;
   readonly #cursor = new BTreeCursor();
-  /** Members that `load` has made, and that are not in the table yet. */
-  readonly #arrivals = new Uint32Array(INSERT_BATCH_MAX);
-  #arrived = 0;
   readonly #free = (handle: Handle): void => this.members.free(handle);
 
   constructor(memory: Memory, hasher: KeyedHash) {
@@ -199,27 +205,16 @@ export class ZsetTree implements ValueKind {
     this.#count(words, root, handle, 1);
   }
 
-  /**
-   * Adds a member to a new value, which must be open: to the tree at once, and to the table with the next `settle`.
-   * Returns true if that is due.
-   */
-  load(words: Uint32Array, root: number, score: number, bytes: Uint8Array, start: number, end: number): boolean {
+  /** Makes the record of a member for a ZsetLoad, and adds it to the digest. */
+  createLoaded(words: Uint32Array, root: number, score: number, bytes: Uint8Array, start: number, end: number): Handle {
     const handle = this.members.create(score, this.#hasher.hash(bytes, start, end), bytes, start, end);
-    if (this.tree.size === 0) this.#arrived = 0;
-    this.tree.append(score, handle, bytes, start, end);
     this.#count(words, root, handle, 1);
-    this.#arrivals[this.#arrived++] = handle;
-    return this.#arrived === INSERT_BATCH_MAX;
+    return handle;
   }
 
-  /**
-   * Adds the loaded members to the table, whose cache misses then overlap. `expected`: their final number. Returns false
-   * if a member is there twice; the value is then unusable.
-   */
-  settle(words: Uint32Array, root: number, expected: number): boolean {
-    const count = this.#arrived;
-    this.#arrived = 0;
-    const isSound = this.#table.insertAll(words, root + TABLE, this.#arrivals, count, expected) === count;
+  /** Adds members of the tree to the table. `expected`: their final number. Returns false if one is there twice. */
+  index(words: Uint32Array, root: number, handles: Uint32Array, expected: number): boolean {
+    const isSound = this.#table.insertMany(words, root + TABLE, handles, expected);
     if (this.tree.size === expected) this.#table.trim(words, root + TABLE);
     return isSound;
   }

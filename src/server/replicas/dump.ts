@@ -1,16 +1,20 @@
 // Writes all data as an RDB file, in slices between which commands go on. Each key is written as it is when its turn
 // comes, a large one from a pin; its later changes are sent after the file.
 import type { OpenSpill } from '../../base/interfaces/spill-file.ts';
+import { KiB } from '../../base/limits.ts';
 import { VALKEY_DATED, writeForValkey } from '../../commands/hash/dated.ts';
 import { hashesOf, isDatedHash } from '../../commands/hash/values.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import type { Handle } from '../../store/keyspace/types.ts';
 import type { RedisModule } from '../../store/keyspace/value-type.ts';
-import { CHUNK_BYTES, Opcode, VALKEY_WRITTEN } from '../../store/rdb/format.ts';
+import { Opcode, VALKEY_WRITTEN } from '../../store/rdb/format.ts';
 import { RdbOutput } from '../../store/rdb/output.ts';
 import { PinnedKey } from '../../store/rdb/pinned-key.ts';
 import { putDatabase, putHead, putKeyHead, type RdbWriteOptions } from '../../store/rdb/writer.ts';
 import { KeyWalk } from './key-walk.ts';
+
+/** Size of a chunk, and of a step of a large key's check. Either takes about a millisecond, so a slice ends in time. */
+const STEP_BYTES = 64 * KiB;
 
 interface DumpOptions extends Pick<RdbWriteOptions, 'aux' | 'functions'> {
   readonly hasKeys: boolean;
@@ -26,7 +30,7 @@ type WriteValue = (h: Handle, at: number) => number;
 
 export class Dump extends KeyWalk {
   readonly #keyspace: Keyspace;
-  readonly #output = new RdbOutput(CHUNK_BYTES);
+  readonly #output = new RdbOutput(STEP_BYTES);
   readonly #options: DumpOptions;
   /** Large key that is half written. */
   #large: { readonly key: PinnedKey; readonly steps: Iterator<void> } | undefined;
@@ -109,7 +113,7 @@ export class Dump extends KeyWalk {
     const key = new PinnedKey(this.#keyspace, h, this.#options.openSpill);
     function* stepsOf(pinned: Handle): Generator<void> {
       for (let at = write(pinned, 0); at !== 0; at = write(pinned, at)) yield;
-      yield* key.check(pinned);
+      yield* key.check(pinned, STEP_BYTES);
     }
     this.#large = { key, steps: key.read(stepsOf) };
     // The first step of a stream reads all its blocks, which is quick only while none has changed.

@@ -2,11 +2,15 @@
 //
 // What must hold: the commands create the key as it was when this was made. So its later changes must follow the last.
 import type { OpenSpill } from '../../base/interfaces/spill-file.ts';
+import { MiB } from '../../base/limits.ts';
 import type { Word } from '../../commands/effects/effects.ts';
 import { PAUSE } from '../../commands/parts/part.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { PinnedKey } from '../../store/rdb/pinned-key.ts';
 import { type HoldfastReceiver, type NamedKey, partCommands, trailerCommands } from './whole-keys.ts';
+
+/** Size of a step of the check: a few milliseconds, since each step may cost a round trip. */
+const CHECK_BYTES = MiB;
 
 type Words = readonly Word[];
 
@@ -22,7 +26,7 @@ export class KeyInParts {
 
   *#cut(keyspace: Keyspace, key: NamedKey, to: HoldfastReceiver): Generator<Words, void> {
     const install = yield* partCommands(keyspace, key, to.id, to.partBytes);
-    for (const steps = this.#pinned.check(key.handle); steps.next().done !== true;) yield PAUSE;
+    for (const steps = this.#pinned.check(key.handle, CHECK_BYTES); steps.next().done !== true;) yield PAUSE;
     yield install;
     yield* trailerCommands(keyspace, key.handle);
   }

@@ -36,7 +36,6 @@ type Host = Pick<
   | 'options'
 >;
 
-/** Length of a slice, and of the rest after it: a dump takes at most half of the event loop's time. */
 const SLICE_MS = 2;
 /** Keys between two looks at the clock. */
 const KEYS_AT_ONCE = 64;
@@ -245,7 +244,8 @@ export class Replicas implements ReplicaApi<SessionView> {
   #goOn(replica: Replica, dump: Dump): void {
     const server = this.#server;
     const { session } = replica;
-    const untilMs = server.monotonicMs() + SLICE_MS;
+    const startedMs = server.monotonicMs();
+    const untilMs = startedMs + SLICE_MS;
     let isFull = false;
     while (!session.closing && server.monotonicMs() < untilMs) {
       // The chunks of a large value wait in the dump: in the connection they would exceed its output limit.
@@ -257,12 +257,21 @@ export class Replicas implements ReplicaApi<SessionView> {
       else if (!this.#writesSome(replica, dump)) return;
     }
     if (session.closing) return this.left(session);
-    server.options.clock.after(isFull ? WAIT_MS : SLICE_MS, () => {
+    server.options.clock.after(isFull ? WAIT_MS : this.#restMs(server.monotonicMs() - startedMs), () => {
       this.watch(server.keyspace);
       if (!this.#all.has(session)) return;
       this.#goOn(replica, dump);
       server.flush();
     });
+  }
+
+  /**
+   * Returns the rest after a slice, by which all dumps together take at most half of the event loop's time. A slice is
+   * longer than planned on a busy machine, which is when apply needs its share most.
+   */
+  #restMs(sliceMs: number): number {
+    const dumps = [...this.#all.values()].filter(({ dump }) => dump !== undefined).length;
+    return Math.max(SLICE_MS, sliceMs) * (2 * dumps - 1);
   }
 
   /** Returns false if the dump has failed, and its replica is disconnected. */

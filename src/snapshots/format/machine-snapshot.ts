@@ -375,7 +375,7 @@ export class SnapshotRestore {
 
   #dropBatch(): void {
     for (const steps = this.#restoreListed(); steps.next().done !== true;);
-    this.#machine.keyspace.forgetKeys();
+    this.#machine.keyspace.forgetBatch();
   }
 
   /** Gives the loaded keys what the sidecar lists for them. */

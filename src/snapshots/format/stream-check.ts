@@ -30,7 +30,7 @@ export class StreamCheck {
 
   constructor({ types }: MachineDefinition, { databases, hashKey }: KeyspaceShape, batchBytes: number) {
     const keyspace = new Keyspace({ databases, hashKey, types });
-    const batches = { bytes: batchBytes, take: () => keyspace.forgetKeys() };
+    const batches = { bytes: batchBytes, take: () => keyspace.forgetBatch() };
     this.#keyspace = keyspace;
     this.#hidden = new HiddenReader(keyspace, batches);
     this.#reader = new RdbReader(keyspace, { lastFields: this.#hidden, batches });

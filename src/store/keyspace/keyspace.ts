@@ -157,6 +157,14 @@ export class Keyspace {
     for (const bytes of big) releaseMemory(bytes);
   }
 
+  /** Does what `forgetKeys` does, but keeps a segment of memory for the next keys, until `abandon`. */
+  forgetBatch(): void {
+    const { segments } = this.#internals.memory;
+    segments.isRecycling = true;
+    this.forgetKeys();
+    segments.isRecycling = false;
+  }
+
   /**
    * Returns a keyspace without keys that can read this one's by their handles. It has its own cursors and scratch
    * objects, so it may be used in the middle of a command.

@@ -189,6 +189,8 @@ export function typeIn(isValkey: boolean, rdbType: number): number {
  * ends, or if the bytes have not arrived yet.
  */
 export interface ValueInput {
+  /** Begins another part within one `read`: what was read before stays read if the input throws. */
+  begin(): void;
   byte(): number;
   length(): number;
   /** Reads eight bytes as a signed integer; not exact beyond 2^53. */

@@ -377,6 +377,7 @@ export class Memory {
   abandon(): void {
     for (const bytes of this.bigBytes) if (bytes.length > 0) releaseMemory(bytes);
     this.reset();
+    this.segments.releasePrepared();
   }
 
   /**

@@ -104,26 +104,44 @@ export class BTree {
     this.#insertAt(this.#findToChange(score, bytes, start, end), score, handle);
   }
 
-  /** Does what `insert` does, without a search if the entry comes last. The tree must be new, so that none is pinned. */
-  append(score: number, handle: Handle, bytes: Uint8Array, start: number, end: number): void {
+  /**
+   * Adds entries that are in order and follow all others, a leaf at a time. The tree gets the shape that `insert` would
+   * give it. It must be new, so that none is pinned, and not empty.
+   */
+  appendAll(handles: Uint32Array, scores: Float64Array, count: number): void {
     const { words, doubles } = this.#memory;
+    for (let i = 0; i < count;) {
+      const leaf = this.#findLastLeaf();
+      const own = words[leaf >>> SEGMENT_SHIFT]!;
+      const word = (leaf & UNIT_MASK) << 1;
+      const used = own[word + COUNT]!;
+      const added = Math.min(LEAF_MAX - used, count - i);
+      if (added === 0) {
+        this.#insertAt(used, scores[i]!, handles[i++]!);
+        continue;
+      }
+      const ownScores = doubles[leaf >>> SEGMENT_SHIFT]!;
+      for (let at = used; at < used + added; at++, i++) {
+        ownScores[(leaf & UNIT_MASK) + LEAF_SCORES + at] = scores[i]!;
+        own[word + LEAF_HANDLES + at] = handles[i]!;
+      }
+      own[word + COUNT] = used + added;
+      this.#addToCounts(added);
+      this.#size += added;
+    }
+  }
+
+  /** Sets `#leaf` and the path. */
+  #findLastLeaf(): Handle {
     let node = this.#root;
-    if (node === 0) return this.insert(score, handle, bytes, start, end);
     for (let level = 0; level < this.#depth; level++) {
-      const own = words[node >>> SEGMENT_SHIFT]!;
+      const own = this.#memory.words[node >>> SEGMENT_SHIFT]!;
       const word = (node & UNIT_MASK) << 1;
       pathNodes[level] = node;
       pathIndexes[level] = own[word + COUNT]! - 1;
       node = own[word + CHILDREN + own[word + COUNT]! - 1]!;
     }
-    const own = words[node >>> SEGMENT_SHIFT]!;
-    const word = (node & UNIT_MASK) << 1;
-    const last = own[word + COUNT]! - 1;
-    const s = doubles[node >>> SEGMENT_SHIFT]![(node & UNIT_MASK) + LEAF_SCORES + last]!;
-    if (s > score || (s === score && this.#order.compare(own[word + LEAF_HANDLES + last]!, bytes, start, end) >= 0))
-      return this.insert(score, handle, bytes, start, end);
-    this.#leaf = node;
-    this.#insertAt(last + 1, score, handle);
+    return (this.#leaf = node);
   }
 
   /** Adds an entry at `at` of `#leaf`. The path must lead there. */

@@ -23,7 +23,7 @@ import type { Memory } from './allocator.ts';
 import { copyWords } from './bytes.ts';
 import { HANDLE_ARRAY_WORDS, HandleArray } from './handle-array.ts';
 import type { Handle } from './segments.ts';
-import { SEGMENT_SHIFT, UNIT_MASK } from './segments.ts';
+import { SEGMENT_SHIFT, SEGMENT_WORDS_MASK, UNIT_MASK } from './segments.ts';
 
 export const RECORD_HASH = 0;
 export const KEY_WORD_MASK = 0xf;
@@ -52,9 +52,10 @@ const AHEAD_ROOM_SHARE = 0.8;
 const AHEAD_ROOM_MAX = 31;
 /** Most records in one `insertAll`: enough for their cache misses to overlap, few enough to stay in the cache. */
 export const INSERT_BATCH_MAX = 256;
+/** Bits of a page's number by which `insertMany` sorts. */
+const ORDER_BITS = 11;
 /** Words of a cache line. */
 const LINE_WORDS = 16;
-const SEGMENT_WORDS_MASK = 2 * UNIT_MASK + 1;
 const COUNT_MASK = 0xffff;
 const PLACES_SHIFT = 16;
 const PLACES_MIN = 4;
@@ -119,6 +120,35 @@ export class LinearHashTable {
       this.#add(words, at, number, page, hash, handle);
     }
     return count;
+  }
+
+  /**
+   * Does what `insertAll` does for any number of records, in the order of their pages. Pages lie in memory roughly in
+   * that order, so in a large table this saves most misses of the TLB. Returns false if a key is there twice.
+   */
+  insertMany(words: Uint32Array, at: number, handles: Uint32Array, expected: number): boolean {
+    const ordered = handles.length > INSERT_BATCH_MAX ? this.#byPage(handles, words[at + PAGES]!) : handles;
+    for (let from = 0; from < ordered.length; from += INSERT_BATCH_MAX) {
+      const batch = ordered.subarray(from, from + INSERT_BATCH_MAX);
+      if (this.insertAll(words, at, batch, batch.length, expected) < batch.length) return false;
+    }
+    return true;
+  }
+
+  /** Sorts records by the upper bits of their pages' numbers: a counting sort. */
+  #byPage(handles: Uint32Array, pages: number): Uint32Array {
+    if (pages <= 1 << ORDER_BITS) return handles;
+    const shift = 32 - Math.clz32(pages) - ORDER_BITS;
+    const groups = new Uint16Array(handles.length);
+    const starts = new Uint32Array((1 << ORDER_BITS) + 1);
+    for (let i = 0; i < handles.length; i++) {
+      groups[i] = pageNumber(this.#hash(handles[i]!), pages) >>> shift;
+      starts[groups[i]! + 1]!++;
+    }
+    for (let group = 1; group < starts.length; group++) starts[group]! += starts[group - 1]!;
+    const ordered = new Uint32Array(handles.length);
+    for (let i = 0; i < handles.length; i++) ordered[starts[groups[i]!]!++] = handles[i]!;
+    return ordered;
   }
 
   /** Joins pages that were split ahead for members that did not come. */

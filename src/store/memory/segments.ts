@@ -15,6 +15,7 @@ export const UNIT_BYTES = 8;
 export const SEGMENT_BYTES = 64 * MiB;
 export const SEGMENT_SHIFT = 23;
 export const UNIT_MASK = 0x7fffff;
+export const SEGMENT_WORDS_MASK = 2 * UNIT_MASK + 1;
 export const SEGMENTS_MAX = 512;
 export const PAGE_BYTES = 4096;
 export const PAGE_UNITS_SHIFT = 9;
@@ -62,7 +63,7 @@ export class PageTable {
 export const PAGE_TABLE_BYTES = SEGMENT_PAGES * 18;
 const NO_PAGES = new PageTable(0);
 
-const newSegment = () => ({ buffer: new ArrayBuffer(SEGMENT_BYTES), pages: new PageTable(SEGMENT_PAGES) });
+const newSegment = (buffer = new ArrayBuffer(SEGMENT_BYTES)) => ({ buffer, pages: new PageTable(SEGMENT_PAGES) });
 
 /** Gives the memory of a released segment or large value back. Views of it become empty. */
 export function releaseMemory(bytes: Uint8Array): void {
@@ -81,6 +82,8 @@ export class Segments {
   count = 0;
   /** Segment numbers are below this. */
   readonly max: number;
+  /** While set, a released segment serves as the next new one, whose pages then need no page faults. */
+  isRecycling = false;
   /** Buffer and page table made ahead for the next segment. */
   #prepared: { readonly buffer: ArrayBuffer; readonly pages: PageTable } | undefined;
 
@@ -102,7 +105,13 @@ export class Segments {
     this.#prepared ??= newSegment();
   }
 
-  /** Adds a segment and returns its number, the lowest free one. New pages are zero until first written. */
+  /** Gives back the memory of a segment that waits to be added. */
+  releasePrepared(): void {
+    if (this.#prepared !== undefined) releaseMemory(new Uint8Array(this.#prepared.buffer));
+    this.#prepared = undefined;
+  }
+
+  /** Adds a segment and returns its number, the lowest free one. */
   add(): number {
     let number = 1;
     while (number < this.max && this.words[number] !== NO_WORDS) number++;
@@ -126,7 +135,8 @@ export class Segments {
     this.doubles[number] = NO_DOUBLES;
     this.pages[number] = NO_PAGES;
     this.count--;
-    releaseMemory(bytes);
+    if (this.isRecycling && this.#prepared === undefined) this.#prepared = newSegment(bytes.buffer as ArrayBuffer);
+    else releaseMemory(bytes);
   }
 
   /** Highest number of an existing segment, plus 1. */

@@ -4,6 +4,7 @@
 // Keeps only the current unit, so memory is bounded by the longest key and string. Adds up the CRC of the bytes read.
 // Hot: indexes typed arrays directly.
 import { Crc64 } from '../../base/crc64.ts';
+import { viewOf } from '../../base/kept-view.ts';
 import { KiB } from '../../base/limits.ts';
 import { INTEGER_TEXT_BYTES, StringSpan } from '../../base/string-span.ts';
 import { Int64 } from '../memory/integer.ts';
@@ -163,6 +164,8 @@ export class RdbInput {
 
   double(): number {
     this.#need(8);
+    const view = viewOf(this.#bytes);
+    if (view !== undefined) return view.getFloat64(this.#take(8), true);
     for (let i = 0; i < 8; i++) this.#doubleBytes[i] = this.#bytes[this.#at++]!;
     return this.#double[0]!;
   }

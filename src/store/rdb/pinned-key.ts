@@ -2,14 +2,10 @@
 // such a copy is never loaded again for a check, so the reader checks it here.
 import { assert } from '../../base/assert.ts';
 import type { OpenSpill, SpillFile } from '../../base/interfaces/spill-file.ts';
-import { MiB } from '../../base/limits.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { Pin } from '../keyspace/pins.ts';
 import type { Handle } from '../keyspace/types.ts';
 import { Spill } from './spill.ts';
-
-/** Size of a step of `check`: a few milliseconds. */
-const CHECK_BYTES = MiB;
 
 /** Spill file that is opened at its first bytes, and goes on in memory once the disk has no room. */
 class OverflowingSpill implements SpillFile {
@@ -91,13 +87,13 @@ export class PinnedKey {
    * Digests the value again once it has been read, and throws if a change has reached it. Each step must run in `read`.
    * Strings and packed values need no check, since the call that takes them out of the digest also keeps them.
    */
-  *check(h: Handle): Generator<void, void, void> {
+  *check(h: Handle, stepBytes: number): Generator<void, void, void> {
     const batches = this.#keyspace.hasOwnDigest(h);
     for (let bytes = 0; ;) {
       const batch = batches.next();
       if (batch.done === true) return assert(batch.value, 'a pinned value has the digest that it had at the pin');
       bytes += batch.value;
-      if (bytes < CHECK_BYTES) continue;
+      if (bytes < stepBytes) continue;
       bytes = 0;
       yield;
     }

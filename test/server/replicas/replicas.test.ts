@@ -2,6 +2,7 @@
 // test/replicas has the data.
 import { randomBytes } from 'node:crypto';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { Dump } from '../../../src/server/replicas/dump.ts';
 import { ManualNode, resp, type ManualSocket } from '../manual-node.ts';
 
 const wire = (...commands: string[]): string =>
@@ -204,4 +205,20 @@ test('a replica counts from the offset that it was told, though entries are comm
   replica.socket.send('REPLCONF ACK 0');
   write(node, 'SET a 2');
   expect(replica.count()).toBe(masterOffset(node));
+});
+
+test.each([1, 3])('%i dumps leave half of the time to commands, although their slices overrun', (count) => {
+  const STEP_MS = 20;
+  const node = ManualNode.leader();
+  write(node, `SETRANGE large ${20 << 20} x`);
+  const steps = vi.spyOn(Dump.prototype, 'writeSome').mockImplementation(() => void (node.clock.nowMs += STEP_MS));
+  onTestFinished(() => steps.mockRestore());
+  for (let i = 0; i < count; i++) node.connect().send('SYNC');
+  node.clock.pass(1000);
+  steps.mockClear();
+  const sinceMs = node.clock.nowMs;
+  node.clock.pass(5000);
+  const share = (steps.mock.calls.length * STEP_MS) / (node.clock.nowMs - sinceMs);
+  expect(share).toBeGreaterThan(0.4);
+  expect(share).toBeLessThan(0.52);
 });

@@ -292,7 +292,7 @@ describe.each(Object.entries(KINDS).filter(([name]) => !/string|growing/.test(na
       const log = made(kind);
       const { key } = new Witness(log.machine.keyspace, find(log));
       forget(log);
-      expect(() => key.read((h) => [...key.check(h)])).toThrow();
+      expect(() => key.read((h) => [...key.check(h, MiB)])).toThrow();
     });
 
     test('fails the check of a snapshot', () => {

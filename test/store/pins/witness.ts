@@ -39,7 +39,7 @@ export class Witness {
     const key = (this.key = new PinnedKey(keyspace, h, () => this.spill));
     this.#steps = key.read(function* (pinned) {
       yield* bytesOf(keyspace, pinned);
-      yield* key.check(pinned);
+      yield* key.check(pinned, 1 << 20);
     });
   }
 
