@@ -4,6 +4,8 @@ import type { Args } from './args.ts';
 const CR = 0x0d;
 const LF = 0x0a;
 const DIGIT_0 = 0x30;
+/** Longest word that a loop copies faster than a native call. */
+const LOOP_BYTES_MAX = 32;
 
 /** Returns the most bytes that a word of this length takes with its head (`$11\r\n`) and its line end. */
 const roomFor = (length: number): number => length + (length < 100 ? 7 : 16);
@@ -17,7 +19,8 @@ export function frameOf(sign: '*' | '>', words: ReadonlyArray<string | number | 
   for (const word of words) {
     if (word instanceof Uint8Array) {
       at = putHead(bytes, at, 0x24, word.length);
-      bytes.set(word, at);
+      if (word.length > LOOP_BYTES_MAX) bytes.set(word, at);
+      else for (let i = 0; i < word.length; i++) bytes[at + i] = word[i]!;
       at += word.length;
       bytes[at++] = CR;
       bytes[at++] = LF;
@@ -54,7 +57,7 @@ function putHead(bytes: Buffer, start: number, sign: number, count: number): num
   let at = start;
   bytes[at++] = sign;
   if (count < 10) bytes[at++] = DIGIT_0 + count;
-  else for (const digit of String(count)) bytes[at++] = digit.charCodeAt(0);
+  else for (let text = String(count), i = 0; i < text.length; i++) bytes[at++] = text.charCodeAt(i);
   bytes[at++] = CR;
   bytes[at++] = LF;
   return at;

@@ -3,6 +3,7 @@
 // What must hold: a cutter holds no cursor, and no handle but the key's, across a yield. Those of a pinned value are
 // valid for one step only.
 import { assert, must } from '../../base/assert.ts';
+import { KiB } from '../../base/limits.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { type ByteSpan, Encoding, type Handle, ValueType } from '../../store/keyspace/types.ts';
 import { hashesOf } from '../hash/values.ts';
@@ -16,6 +17,8 @@ import { copyOf, partsFrom, PAUSE, type ValuePart } from './part.ts';
 
 type Cutter = (keyspace: Keyspace, h: Handle, partBytes: number) => Iterable<ValuePart>;
 
+/** Parts grow from this size on, since code that is not compiled yet is ten times as slow. */
+const FIRST_PART_BYTES = 32 * KiB;
 const MINUS_ZERO = Buffer.from('-0', 'latin1');
 
 function* stringParts(keyspace: Keyspace, h: Handle, partBytes: number): Generator<ValuePart> {
@@ -54,8 +57,8 @@ function* byPosition(
       if (position === to) return;
     }
   }
-  while (position < to) {
-    const [part] = partsFrom([verb], counted(), partBytes);
+  for (let bytes = FIRST_PART_BYTES; position < to; bytes *= 2) {
+    const [part] = partsFrom([verb], counted(), Math.min(bytes, partBytes));
     yield must(part, 'a value has as many elements as it counts');
   }
 }

@@ -30,7 +30,7 @@ type WriteValue = (h: Handle, at: number) => number;
 
 export class Dump extends KeyWalk {
   readonly #keyspace: Keyspace;
-  readonly #output = new RdbOutput(STEP_BYTES);
+  readonly #output = RdbOutput.forSteps(STEP_BYTES);
   readonly #options: DumpOptions;
   /** Large key that is half written. */
   #large: { readonly key: PinnedKey; readonly steps: Iterator<void> } | undefined;

@@ -1,10 +1,12 @@
 // Fills chunks with the bytes of an RDB file, and adds each full one to the CRC. A chunk that was taken belongs to the
 // taker. Hot: indexes typed arrays directly.
 import { Crc64 } from '../../base/crc64.ts';
+import { KiB } from '../../base/limits.ts';
 import { copyInto } from '../memory/bytes.ts';
 import { CHECKSUM_BYTES, CHUNK_BYTES, COPY_BYTES, StringForm } from './format.ts';
 
 const LENGTH_BYTES_MAX = 9;
+const FIRST_CHUNK_BYTES = 4 * KiB;
 
 export class RdbOutput {
   /** Full chunks. */
@@ -18,10 +20,18 @@ export class RdbOutput {
   #at = 0;
 
   /** Without `isSummed`, `end` and `checksum` are of no use. */
-  constructor(chunkBytes = CHUNK_BYTES, isSummed = true) {
+  constructor(chunkBytes = CHUNK_BYTES, isSummed = true, firstChunkBytes = chunkBytes) {
     this.#isSummed = isSummed;
     this.#chunkBytes = chunkBytes;
-    this.#chunk = new Uint8Array(chunkBytes);
+    this.#chunk = new Uint8Array(firstChunkBytes);
+  }
+
+  /**
+   * Returns an output for a writer that fills one chunk between two commands. Its first chunks are small, since code
+   * that is not compiled yet is ten times as slow.
+   */
+  static forSteps(chunkBytes: number): RdbOutput {
+    return new RdbOutput(chunkBytes, true, Math.min(chunkBytes, FIRST_CHUNK_BYTES));
   }
 
   get isFull(): boolean {
@@ -136,7 +146,7 @@ export class RdbOutput {
   endChunk(size = 0): void {
     if (this.#isSummed) this.#crc.update(this.#chunk, 0, this.#at);
     this.#hand();
-    this.#chunk = new Uint8Array(Math.max(size, this.#chunkBytes));
+    this.#chunk = new Uint8Array(Math.max(size, Math.min(2 * this.#chunk.length, this.#chunkBytes)));
     this.#at = 0;
   }
 

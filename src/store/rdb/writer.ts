@@ -112,7 +112,7 @@ export class RdbWriter {
   constructor(source: KeySource, options: RdbWriteOptions) {
     this.#source = source;
     this.#options = options;
-    this.#output = new RdbOutput(options.chunkBytes);
+    this.#output = options.chunkBytes === undefined ? new RdbOutput() : RdbOutput.forSteps(options.chunkBytes);
   }
 
   /** Returns the next chunk, which the caller may keep; undefined after the last. */
