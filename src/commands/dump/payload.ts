@@ -43,7 +43,7 @@ export class PayloadReader {
     bytes: Uint8Array,
     start: number,
     end: number,
-    { keyspace: { types }, settings, machineVersion }: PayloadSurroundings,
+    { keyspace: { hashKey, types }, settings, machineVersion }: PayloadSurroundings,
     take: (keyspace: Keyspace, h: Handle) => void,
   ): string | undefined {
     const version = payloadVersion(bytes, end);
@@ -56,7 +56,8 @@ export class PayloadReader {
     if (missing !== undefined) return `${badData}: it holds ${missing.one}, which Holdfast does not have yet`;
     if (machineVersion < 3 && types.some(({ rdbTypesOfVersion3 }) => rdbTypesOfVersion3?.includes(type)))
       return badData;
-    const keyspace = this.#keyspace ?? new Keyspace({ databases: 1, hashKey: new Uint8Array(16), types });
+    // With a known hash key, a payload could have members that all collide.
+    const keyspace = this.#keyspace ?? new Keyspace({ databases: 1, hashKey, types });
     this.#keyspace = undefined;
     // Wrap the payload as an RDB file with one key, whose name is empty.
     const magic =

@@ -1,0 +1,17 @@
+import { expect, test } from 'vitest';
+import { ReplicatedSettings } from '../../src/base/replicated-settings.ts';
+import { payloadOf, PayloadReader } from '../../src/commands/dump/payload.ts';
+import { MACHINE_VERSION } from '../../src/engine/machine/machine.ts';
+import { DEFINITION } from '../../src/features/all.ts';
+import { Keyspace } from '../../src/store/keyspace/keyspace.ts';
+import { FileBuilder, load } from '../snapshots/files.ts';
+
+test("a payload is read under the cluster's secret hash key, so that nobody can make its members collide", () => {
+  const source = load(new FileBuilder().raw(0).string('k').string('v').end(), {}).keyspace;
+  const payload = payloadOf(source, source.database(0).at(0));
+  const keyspace = new Keyspace({ databases: 1, hashKey: new Uint8Array(16).fill(7), types: DEFINITION.types });
+  const surroundings = { keyspace, settings: new ReplicatedSettings(), machineVersion: MACHINE_VERSION };
+  const used: Uint8Array[] = [];
+  new PayloadReader().read(payload, 0, payload.length, surroundings, ({ hashKey }) => used.push(hashKey));
+  expect(used).toEqual([keyspace.hashKey]);
+});
