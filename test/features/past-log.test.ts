@@ -3,13 +3,17 @@ import { expect, test } from 'vitest';
 import { OperationalError } from '../../src/base/errors.ts';
 import type { LogFeed } from '../../src/base/interfaces/log-feed.ts';
 import { GiB } from '../../src/base/limits.ts';
+import { Prng } from '../../src/base/prng.ts';
 import { DEFINITION } from '../../src/features/all.ts';
 import { PastLog, type PastLogOptions } from '../../src/features/changes/node/past-log.ts';
 import type { OlderAnswer } from '../../src/features/changes/server/older-changes.ts';
 import { NodeClock } from '../../src/platform/node-clock.ts';
+import type { Seed } from '../../src/snapshots/archive/stored-snapshot.ts';
+import { SnapshotWriter } from '../../src/snapshots/format/machine-snapshot.ts';
 import { watchMachines } from '../lib/machine-copies.ts';
 import { freshSeed } from '../lib/seeds.ts';
 import { archived } from '../snapshots/archived.ts';
+import { LogModel } from '../snapshots/log-model.ts';
 import { MemoryStore } from '../snapshots/memory-store.ts';
 
 const nothing = (): undefined => undefined;
@@ -23,11 +27,11 @@ const cutFeed: LogFeed = {
   close: nothing,
 };
 
-const pastLog = (store?: PastLogOptions['store']): PastLog =>
+const pastLog = (store?: PastLogOptions['store'], seeds: Seed[] = []): PastLog =>
   new PastLog({
     clusterId: 'c',
     store,
-    seeds: () => [],
+    seeds: () => seeds,
     openFeed: () => cutFeed,
     availableBytes: () => GiB,
     definition: DEFINITION,
@@ -55,4 +59,18 @@ test('a replay from an earlier snapshot frees the copy of the data that it repla
 
 test('without a snapshot, a log that is cut leaves nothing older', async () => {
   expect(await ask(0)).toEqual({ kind: 'gone', oldest: undefined });
+});
+
+test.each([
+  ['rdb', 'EMFILE', 'failed'],
+  ['sidecar', 'EIO', 'failed'],
+  ['rdb', 'ENOENT', 'gone'],
+  ['sidecar', 'ENOENT', 'gone'],
+])('if the %s of the only snapshot, on this disk, fails with %s, the answer is: %s', async (file, code, kind) => {
+  const writer = new SnapshotWriter(new LogModel(new Prng(1)).machine, 0);
+  expect([...writer.chunks()]).not.toEqual([]);
+  const fail = () => Promise.reject(Object.assign(new Error(code), { code, syscall: 'open' }));
+  const source = { sidecar: file === 'sidecar' ? fail : () => Promise.resolve(writer.sidecar()), rdb: fail };
+  const seed = { index: writer.state.index, term: 1, digest: '', source };
+  expect((await ask(0, pastLog(undefined, [seed]))).kind).toBe(kind);
 });

@@ -1,6 +1,6 @@
 // Chooses the state that a replay begins with, falls back to another if that is damaged, and applies the log to it.
-// Restores, rebuilds, `snapshot verify` and the replay of older changes all do so here. Written as jobs, so that the
-// simulation runs it.
+// Restores, rebuilds and `snapshot verify` all do so here; the replay of older changes brings its own list of states.
+// Written as jobs, so that the simulation runs it.
 //
 // What must hold:
 // - A snapshot or segment that was found damaged is never chosen again, so every fallback ends.
@@ -27,6 +27,11 @@ export type RestoreTarget =
 export function isBehindTarget(entry: Uint8Array, target: RestoreTarget): boolean {
   return target.kind === 'index' ? entryIndex(entry) > target.index : entryTimeMs(entry) > target.timeMs;
 }
+
+/** Returns whether a snapshot's file is damaged or missing. The disk's error may be the cause of another. */
+const isLostFile = (thrown: unknown): boolean =>
+  isSnapshotError(thrown) ||
+  (thrown instanceof Error && ((thrown as NodeJS.ErrnoException).code === 'ENOENT' || isLostFile(thrown.cause)));
 
 /** First entry behind a target. */
 export interface NextEntry {
@@ -71,8 +76,11 @@ export class Replayer {
   readonly damage = new Map<string, string>();
   readonly report: ReplayReport;
   readonly #logger: Logger;
+  readonly #waitsForDisk: boolean;
 
-  constructor(logger: Logger) {
+  /** `waitsForDisk`: the caller can try again, so a snapshot on this disk is passed over only if it is lost for good. */
+  constructor(logger: Logger, { waitsForDisk = false } = {}) {
+    this.#waitsForDisk = waitsForDisk;
     this.#logger = logger;
     this.report = new ReplayReport(logger);
   }
@@ -156,7 +164,8 @@ export class Replayer {
 
   /** Notes that a start is damaged. Throws the error if it has another cause, such as a store that is away. */
   passOver({ kind, name }: Pick<Start, 'kind' | 'name'>, thrown: unknown): void {
-    if (kind === 'origin' || (kind === 'stored' && !isSnapshotError(thrown))) throw thrown;
+    const isTransient = kind === 'stored' ? !isSnapshotError(thrown) : this.#waitsForDisk && !isLostFile(thrown);
+    if (kind === 'origin' || isTransient) throw thrown;
     const reason = errorText(thrown);
     this.damage.set(name, reason);
     if (kind === 'stored')

@@ -155,8 +155,13 @@ export class PastLog {
       bases.push({ index, timeMs, bytes, ...storedStart(store!, snapshot, definition) });
     }
     for (const seed of seeds()) {
-      const { timeMs } = decodeSidecar(await seed.source.sidecar()).state;
-      bases.push({ index: seed.index, timeMs, bytes: 0, ...seedStart(seed, definition) });
+      const start = seedStart(seed, definition);
+      try {
+        const { timeMs } = decodeSidecar(await seed.source.sidecar()).state;
+        bases.push({ index: seed.index, timeMs, bytes: 0, ...start });
+      } catch (thrown) {
+        this.#replayer().passOver(start, thrown);
+      }
     }
     return bases.sort((a, b) => b.index - a.index);
   }
@@ -166,11 +171,16 @@ export class PastLog {
     return store === undefined ? [] : (await readCatalog(store, clusterId)).segments;
   }
 
+  /** A consumer that is told GONE skips changes, so a passing error of the disk must make it try again. */
+  #replayer(): Replayer {
+    return new Replayer(this.#options.logger, { waitsForDisk: true });
+  }
+
   /** Loads the first of the bases that is sound. */
   async #begin(bases: readonly Base[], { dataBytes }: OlderRequest): Promise<void> {
-    const { logger, openFeed } = this.#options;
+    const { openFeed } = this.#options;
     this.#drop();
-    const replayer = new Replayer(logger);
+    const replayer = this.#replayer();
     const machine = must(await finished(replayer.load(this.#fitting(bases, dataBytes))), 'the empty state loads');
     const feed = openFeed();
     const entries = this.#entries(machine.appliedIndex, feed);
