@@ -131,6 +131,21 @@ async function measureHoldfast(options, hasWitness, data) {
 }
 
 /**
+ * @param {Options} options
+ * @param {Data} data
+ */
+async function measureAlone(options, data) {
+  const place = new Workplace(options, DISK_BYTES * options.scale);
+  try {
+    const node = place.holdfast('holdfast');
+    await node.start({ snapshotter: true });
+    return await measure(node, [node.pid], false, data);
+  } finally {
+    await place.close();
+  }
+}
+
+/**
  * @param {import('./lib/peers.mjs').Peers} peers
  * @param {Data} data
  */
@@ -157,6 +172,7 @@ export async function benchResident(options, peers) {
     const data = { keys: Math.round(keys * options.scale), valueBytes };
     /** @type {[string, () => ReturnType<typeof measure>][]} */
     const servers = [
+      ['Holdfast, one node', () => measureAlone(options, data)],
       ['Holdfast, three nodes', () => measureHoldfast(options, false, data)],
       ['Holdfast, two and a witness', () => measureHoldfast(options, true, data)],
     ];

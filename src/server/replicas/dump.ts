@@ -1,20 +1,19 @@
 // Writes all data as an RDB file, in slices between which commands go on. Each key is written as it is when its turn
 // comes, a large one from a pin; its later changes are sent after the file.
 import type { OpenSpill } from '../../base/interfaces/spill-file.ts';
-import { KiB } from '../../base/limits.ts';
 import { VALKEY_DATED, writeForValkey } from '../../commands/hash/dated.ts';
 import { hashesOf, isDatedHash } from '../../commands/hash/values.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import type { Handle } from '../../store/keyspace/types.ts';
 import type { RedisModule } from '../../store/keyspace/value-type.ts';
-import { Opcode, VALKEY_WRITTEN } from '../../store/rdb/format.ts';
+import { COPY_BYTES, Opcode, VALKEY_WRITTEN } from '../../store/rdb/format.ts';
 import { RdbOutput } from '../../store/rdb/output.ts';
 import { PinnedKey } from '../../store/rdb/pinned-key.ts';
 import { putDatabase, putHead, putKeyHead, type RdbWriteOptions } from '../../store/rdb/writer.ts';
 import { KeyWalk } from './key-walk.ts';
 
-/** Size of a chunk, and of a step of a large key's check. Either takes about a millisecond, so a slice ends in time. */
-const STEP_BYTES = 64 * KiB;
+/** Size of a chunk, and of a step of a large key's check. Either takes about as long as a slice. */
+const STEP_BYTES = 2 * COPY_BYTES;
 
 interface DumpOptions extends Pick<RdbWriteOptions, 'aux' | 'functions'> {
   readonly hasKeys: boolean;

@@ -37,6 +37,8 @@ type Host = Pick<
 >;
 
 const SLICE_MS = 2;
+/** A longer slice had a pause of the machine in it, and earns no longer rest. */
+const COUNTED_SLICE_MS_MAX = 50;
 /** Keys between two looks at the clock. */
 const KEYS_AT_ONCE = 64;
 /** Unread bytes above which a dump waits. */
@@ -69,6 +71,10 @@ interface Replica extends StreamReader {
   /** Time of the last acknowledgement; 0: none. */
   lastAckMs: number;
 }
+
+/** Returns whether a dump must wait for its reader: more chunks could exceed the connection's output limit. */
+const isAhead = ({ mark, session }: Replica): boolean =>
+  mark !== undefined && session.unsentBytes + session.socket.bufferedBytes > AHEAD_BYTES_MAX;
 
 export class Replicas implements ReplicaApi<SessionView> {
   readonly #server: Host;
@@ -248,8 +254,7 @@ export class Replicas implements ReplicaApi<SessionView> {
     const untilMs = startedMs + SLICE_MS;
     let isFull = false;
     while (!session.closing && server.monotonicMs() < untilMs) {
-      // The chunks of a large value wait in the dump: in the connection they would exceed its output limit.
-      isFull = replica.mark !== undefined && session.unsentBytes + session.socket.bufferedBytes > AHEAD_BYTES_MAX;
+      isFull = isAhead(replica);
       if (isFull) break;
       const chunk = dump.take();
       if (chunk !== undefined) this.#put(replica, chunk);
@@ -270,8 +275,8 @@ export class Replicas implements ReplicaApi<SessionView> {
    * longer than planned on a busy machine, which is when apply needs its share most.
    */
   #restMs(sliceMs: number): number {
-    const dumps = [...this.#all.values()].filter(({ dump }) => dump !== undefined).length;
-    return Math.max(SLICE_MS, sliceMs) * (2 * dumps - 1);
+    const dumps = [...this.#all.values()].filter((one) => one.dump !== undefined && !isAhead(one)).length;
+    return Math.min(Math.max(SLICE_MS, sliceMs), COUNTED_SLICE_MS_MAX) * Math.max(1, 2 * dumps - 1);
   }
 
   /** Returns false if the dump has failed, and its replica is disconnected. */

@@ -24,12 +24,14 @@ import { SnapshotWriter } from '../format/machine-snapshot.ts';
 import { decodeLiveKey, encodeLiveStatus, type LiveKey, type LiveStatus } from './messages.ts';
 
 const SLICE_MS = 1;
-/** Rest between two slices while the node applies writes. */
-const REST_MS = 1;
+/** Rest after a slice while the node applies writes, as a multiple of the time that the slice has really taken. */
+const REST_FACTOR = 2;
+const REST_MS_MIN = 1;
+const REST_MS_MAX = 20;
 /** Bytes that are written ahead of the next request. */
 const AHEAD_BYTES = SNAPSHOT_CHUNK_BYTES_MAX;
 /** Bytes that are written between two readings of the clock. */
-const CHUNK_BYTES = 64 * KiB;
+const CHUNK_BYTES = 32 * KiB;
 const CHECK_MS = 100;
 /** Silence after which a snapshotter's attempt is given up; after the shorter one, another may take over. */
 export const PULLER_SILENT_MS = 60_000;
@@ -78,6 +80,7 @@ export class LiveWriter implements LiveSnapshotWriter {
   #timer: Timer | undefined;
   #isSliceScheduled = false;
   #slicedAtIndex = 0;
+  #restMs = REST_MS_MIN;
 
   constructor(options: LiveWriterOptions) {
     this.#options = options;
@@ -217,7 +220,7 @@ export class LiveWriter implements LiveSnapshotWriter {
     this.#isSliceScheduled = true;
     const { clock, machine } = this.#options;
     if (machine.appliedIndex === this.#slicedAtIndex) clock.endOfTurn(this.#slice);
-    else clock.after(REST_MS, this.#slice);
+    else clock.after(this.#restMs, this.#slice);
     this.#slicedAtIndex = machine.appliedIndex;
   }
 
@@ -226,12 +229,13 @@ export class LiveWriter implements LiveSnapshotWriter {
     const attempt = this.#attempt;
     if (attempt?.writer === undefined) return;
     const { clock } = this.#options;
-    const untilMs = clock.monotonicMs() + SLICE_MS;
+    const startedMs = clock.monotonicMs();
     try {
-      while (wantsMore(attempt) && clock.monotonicMs() < untilMs) writeAhead(attempt);
+      while (wantsMore(attempt) && clock.monotonicMs() < startedMs + SLICE_MS) writeAhead(attempt);
     } catch (thrown) {
       return this.abandon(errorText(thrown));
     }
+    this.#restMs = Math.max(REST_MS_MIN, Math.min(REST_MS_MAX, REST_FACTOR * (clock.monotonicMs() - startedMs)));
     this.#give(attempt);
     this.#scheduleSlice();
   };

@@ -4,7 +4,6 @@
 // Keeps only the current unit, so memory is bounded by the longest key and string. Adds up the CRC of the bytes read.
 // Hot: indexes typed arrays directly.
 import { Crc64 } from '../../base/crc64.ts';
-import { viewOf } from '../../base/kept-view.ts';
 import { KiB } from '../../base/limits.ts';
 import { INTEGER_TEXT_BYTES, StringSpan } from '../../base/string-span.ts';
 import { Int64 } from '../memory/integer.ts';
@@ -38,8 +37,8 @@ export class RdbInput {
   /** Undefined if the caller adds up the CRC. */
   readonly #crc: Crc64 | undefined;
   readonly #int = new Int64();
-  readonly #double = new Float64Array(1);
-  readonly #doubleBytes = new Uint8Array(this.#double.buffer);
+  /** View of `#bytes`, which lasts from its first use until `rest`. */
+  #view: DataView | undefined;
   readonly #more = new EndOfInput('the unit goes on in the next chunk');
 
   constructor(isSummedHere: boolean) {
@@ -80,6 +79,7 @@ export class RdbInput {
 
   /** Copies what there is of the current unit, so that the chunk is free again. */
   rest(): void {
+    this.#view = undefined;
     this.#sum(this.#unit);
     this.#base += this.#unit;
     const size = this.#end - this.#unit;
@@ -164,10 +164,9 @@ export class RdbInput {
 
   double(): number {
     this.#need(8);
-    const view = viewOf(this.#bytes);
-    if (view !== undefined) return view.getFloat64(this.#take(8), true);
-    for (let i = 0; i < 8; i++) this.#doubleBytes[i] = this.#bytes[this.#at++]!;
-    return this.#double[0]!;
+    const bytes = this.#bytes;
+    this.#view ??= new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+    return this.#view.getFloat64(this.#take(8), true);
   }
 
   string(span: StringSpan): void {

@@ -11,6 +11,8 @@ import { namesOf, snapshotOf, Twins } from '../twins.ts';
 import { MemorySpill } from './memory-spill.ts';
 
 const CREATED_MS = 1_700_000_000_000;
+/** Fewest snapshots that must have had a pin while commands ran. */
+const PINNED_SNAPSHOTS = Number(process.env['PINNED_SNAPSHOTS'] ?? 10);
 
 class Comparison {
   readonly spill = new MemorySpill();
@@ -54,13 +56,14 @@ function checked({ rdb, sidecar }: ReturnType<typeof snapshotOf>, batchBytes: nu
   return restore.end();
 }
 
-test('under every write of the command table', () => {
+test('under every write of the command table', { timeout: 120_000 + 1000 * PINNED_SNAPSHOTS }, () => {
   const called = new Set<string>();
-  let compared = 0;
-  for (let round = 0; round < 4 || called.size < namesOf('write').length; round++) {
+  let [compared, pinned] = [0, 0];
+  for (let round = 0; round < 4 || called.size < namesOf('write').length || pinned < PINNED_SNAPSHOTS; round++) {
     const seed = freshSeed();
     const random = new Prng(seed, 1);
     let running: Comparison | undefined;
+    let hadPins = false;
     const twins = new Twins({
       seed,
       steps: 500,
@@ -69,10 +72,13 @@ test('under every write of the command table', () => {
       afterStep: ([, second]) => {
         if (second === undefined) return;
         second.keyspace.pins.bytesMin = random.pick([0, 200, 65_536]);
+        hadPins ||= second.keyspace.pins.count > 0;
         running ??= new Comparison(second, random.pick([200, 1000, 65_536]));
         if (!random.chance(0.5) || !running.step(`seed ${seed}`)) return;
         running = undefined;
         compared++;
+        if (hadPins) pinned++;
+        hadPins = false;
         if (compared % 8 !== 0) return;
         const machine = checked(snapshotOf(second), 20_000);
         expect([digestText(machine.digest()), keysOf(machine)]).toEqual([digestText(second.digest()), keysOf(second)]);
