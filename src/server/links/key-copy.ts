@@ -5,6 +5,7 @@
 // Before that a page may end inside a value or a transaction, so the receiver must not serve its keys.
 import type { OpenSpill } from '../../base/interfaces/spill-file.ts';
 import { MiB } from '../../base/limits.ts';
+import type { ChangedKey } from '../../commands/effects/changed-keys.ts';
 import { PAUSE } from '../../commands/parts/part.ts';
 import type { Machine } from '../../engine/machine/machine.ts';
 import { commandFrame } from '../../resp/frame.ts';
@@ -39,6 +40,10 @@ interface Page {
 interface LargeKey {
   readonly db: number;
   readonly parts: KeyInParts;
+  /** True if a command has put the value there, and not the walk. */
+  readonly isChange: boolean;
+  /** Memory of the value, if it counts among the changes that wait. */
+  readonly changeBytes: number;
 }
 
 export class KeyCopy implements StreamReader {
@@ -81,15 +86,18 @@ export class KeyCopy implements StreamReader {
     if (this.#pages.length === 0) this.#endPage();
     const page = this.#pages[0]!;
     if ('parts' in page) return this.#cut(page);
-    this.#pages.shift();
-    this.#changeBytes -= page.changeBytes;
+    this.#pass();
     return page.bytes;
+  }
+
+  #pass(): void {
+    this.#changeBytes -= this.#pages.shift()!.changeBytes;
   }
 
   #cut({ db, parts }: LargeKey): Uint8Array {
     try {
       const words = parts.next();
-      if (words === undefined) this.#pages.shift();
+      if (words === undefined) this.#pass();
       return unitBytes(words === undefined || words === PAUSE ? [] : [{ db, frame: commandFrame(words) }]);
     } catch (thrown) {
       this.close();
@@ -104,13 +112,14 @@ export class KeyCopy implements StreamReader {
   }
 
   onUnit(unit: readonly Propagated[], workMs: number): void {
-    for (const propagated of unit) {
-      this.#changeBytes += propagated.frame.length;
-      this.#openChangeBytes += propagated.frame.length;
-      this.#put(propagated);
-    }
+    for (const propagated of unit) this.#put(propagated, true);
     this.#openWorkMs += workMs;
     if (this.#openWorkMs >= PAGE_WORK_MS) this.#endPage();
+    if (!this.takes(0)) this.close();
+  }
+
+  onLargeKey({ db, handle }: ChangedKey): void {
+    this.#putKey(db, handle, true);
     if (!this.takes(0)) this.close();
   }
 
@@ -124,21 +133,33 @@ export class KeyCopy implements StreamReader {
     for (let keys = 0; db >= 0 && keys < PAGE_KEYS_MAX && this.#pages.length === 0; keys++) {
       const h = this.#walk.nextKey(db);
       if (h === 0) db = this.#walk.nextDatabase();
-      else this.#putKey(db, h);
+      else this.#putKey(db, h, false);
     }
     if (db < 0) this.#host.replicas.stream.dumped(this);
   }
 
-  #putKey(db: number, h: Handle): void {
+  #putKey(db: number, h: Handle, isChange: boolean): void {
+    const keyspace = this.#keyspace;
     const to = { kind: 'holdfast', machineVersion: this.#host.engine.machine.version, id: 'copy' } as const;
-    const key = keyAt(this.#keyspace, h);
-    if (goesInParts(this.#keyspace, h, to)) {
-      if (this.#open.length > 0) this.#endPage();
-      this.#pages.push({ db, parts: new KeyInParts(this.#keyspace, key, to, this.#host.options.openSpill) });
-    } else for (const words of wholeKeyCommands(this.#keyspace, key, to)) this.#put({ db, frame: commandFrame(words) });
+    const key = keyAt(keyspace, h);
+    if (!goesInParts(keyspace, h, to)) {
+      for (const words of wholeKeyCommands(keyspace, key, to)) this.#put({ db, frame: commandFrame(words) }, isChange);
+      return;
+    }
+    if (this.#open.length > 0) this.#endPage();
+    // One value of any size may wait. Further ones count, or a key that is replaced all the time would fill the memory.
+    const isCounted = isChange && this.#pages.some((page) => 'parts' in page && page.isChange);
+    const changeBytes = isCounted ? keyspace.memoryUsage(h) : 0;
+    const parts = new KeyInParts(keyspace, key, to, this.#host.options.openSpill);
+    this.#pages.push({ db, parts, isChange, changeBytes });
+    this.#changeBytes += changeBytes;
   }
 
-  #put(propagated: Propagated): void {
+  #put(propagated: Propagated, isChange = false): void {
+    if (isChange) {
+      this.#changeBytes += propagated.frame.length;
+      this.#openChangeBytes += propagated.frame.length;
+    }
     this.#open.push(propagated);
     this.#openBytes += propagated.frame.length;
     if (this.#openBytes >= PAGE_BYTES) this.#endPage();

@@ -28,6 +28,8 @@ export interface StreamReader {
   onFrame?(frame: Uint8Array): void;
   /** Takes commands that belong together, and the time that their record took here. For another Holdfast. */
   onUnit?(unit: readonly Propagated[], workMs: number): void;
+  /** Takes a large key that is to be created as it is now, between two units. The reader cuts it later. */
+  onLargeKey?(key: ChangedKey): void;
   /** Returns whether there is room for more bytes. If not, the reader gets nothing more and must begin anew. */
   takes(bytes: number): boolean;
 }
@@ -155,6 +157,10 @@ export class ReplicaStream implements EffectListener {
     };
     const whole = (key: ChangedKey): void => {
       if (!this.has(reader)) return;
+      if (reader.onLargeKey !== undefined && key.handle !== 0 && keyspace.pins.isLarge(key.handle)) {
+        this.#endUnit(subscription);
+        return this.has(reader) ? reader.onLargeKey(key) : undefined;
+      }
       if (audience === Audience.redis && key.handle !== 0 && keyspace.memoryUsage(key.handle) > WHOLE_BYTES_MAX)
         throw new Error('a changed value is too large to be sent to a replica');
       const to: KeyReceiver =

@@ -1,10 +1,11 @@
 // Pages of a copy, applied as steps by another node while the first takes random writes.
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { Prng } from '../../../src/base/prng.ts';
 import { DatasetDigest } from '../../../src/commands/server/debug-digest.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
 import { KeyCopy } from '../../../src/server/links/key-copy.ts';
 import { logStep } from '../../../src/server/links/steps.ts';
+import { KeyInParts } from '../../../src/server/replicas/key-in-parts.ts';
 import { WRITES } from '../../snapshots/any-command.ts';
 import { ManualNode, type ManualSocket } from '../manual-node.ts';
 
@@ -48,6 +49,44 @@ test('a copy ends with the same data, whatever is written meanwhile', () => {
   const { keyspace } = source.machine;
   expect(target.machine.keyspace.database(0).size).toBeGreaterThan(10);
   expect(new DatasetDigest(target.machine.keyspace).all()).toBe(new DatasetDigest(keyspace).all());
+});
+
+/** Returns a source in the middle of a copy, which has just begun the large list `a`. */
+function copyingList() {
+  const source = ManualNode.leader();
+  const client = source.connect();
+  const write = (line: string): string => run(source, client, line.split(' '));
+  write('SET last 1');
+  for (let i = 0; i < 20; i++) write(`RPUSH a ${'x'.repeat(100_000)} ${i}`);
+  const copy = new KeyCopy(source.server);
+  return { source, write, copy, first: copy.take() };
+}
+
+test.each([
+  ['RENAME a b', 'LSET b 1 changed', 'RENAME b a', 'RPOP a'],
+  ['COPY a b', 'LPOP b', 'LMOVE a b LEFT RIGHT', 'DEL a'],
+  ['MULTI', 'RPUSH a before', 'RENAME a b', 'LPOP b', 'RPUSH a new', 'EXEC'],
+  ['COPY a b', 'DEL b', 'RPUSH b small'],
+])('a large key that a command creates during a copy is cut later, a part at a time: %s, %s', (...lines) => {
+  const { source, write, copy, first } = copyingList();
+  const target = ManualNode.leader();
+  expect(step(target, IMPORTED, first)).toBeUndefined();
+  const cuts = vi.spyOn(KeyInParts.prototype, 'next');
+  onTestFinished(() => cuts.mockRestore());
+  lines.forEach(write);
+  expect([cuts.mock.calls.length, source.machine.keyspace.pins.count > 0]).toEqual([0, true]);
+  while (!copy.isWhole) expect(step(target, IMPORTED, copy.take())).toBeUndefined();
+  // The list has eight parts, and travels at least twice.
+  expect(cuts.mock.calls.length).toBeGreaterThan(14);
+  const { keyspace } = source.machine;
+  expect(new DatasetDigest(target.machine.keyspace).all()).toBe(new DatasetDigest(keyspace).all());
+  expect([copy.isLost, keyspace.pins.count]).toEqual([false, 0]);
+});
+
+test('a copy is given up, and its pins end, if a large key is renamed faster than it can be sent', () => {
+  const { source, write, copy } = copyingList();
+  for (let i = 0; i < 100; i++) ['RENAME a b', 'RENAME b a'].forEach(write);
+  expect([copy.isLost, source.machine.keyspace.pins.count]).toEqual([true, 0]);
 });
 
 test("a copy has the flags and stale marks of memcached's items", () => {
