@@ -1,6 +1,6 @@
 // Measures what clients of a cluster wait over a snapshot, while a large sorted set changes all the time: on the
-// leader, and on the follower that writes the snapshot and has to copy that set first. A window with a burner on that
-// follower's CPU is the control: it shows how much waits differ for reasons other than the snapshot.
+// leader, and on the follower that writes the snapshot. A window with a burner on that follower's CPU is the control:
+// it shows how much waits differ for reasons other than the snapshot.
 import { execFileSync } from 'node:child_process';
 import os from 'node:os';
 import { loadBoard } from './lib/datasets.mjs';

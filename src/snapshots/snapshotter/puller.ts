@@ -1,5 +1,5 @@
-// Pulls one snapshot from a serving node (../live/messages.ts), and chooses that node: a follower if one can, since a
-// client of the node waits whenever a large value has to be copied.
+// Pulls one snapshot from a serving node (../live/messages.ts), and chooses that node: a follower if one can, since
+// writing takes time from the thread that runs the node's commands.
 import { errorText, OperationalError } from '../../base/errors.ts';
 import type { Chunk, ChunkPart, ChunkReader } from '../../base/interfaces/snapshot-chunks.ts';
 import { readAhead } from '../archive/read-ahead.ts';

@@ -2,7 +2,8 @@
 // both to a staged database, and installs the keys when the slots are closed.
 //
 // What must hold:
-// - After all commands so far, also those that are yet to be cut, the receiver's staged database has exactly the keys in `#staged`, as they are here.
+// - After all commands so far, also those that are yet to be cut, the receiver's staged database has exactly the keys
+//   in `#staged`, as they are here.
 // - A value is cut at most twice while its slot is open, so a key that is replaced all the time cannot hold up a move.
 import type { OpenSpill } from '../../../../base/interfaces/spill-file.ts';
 import { MiB } from '../../../../base/limits.ts';
