@@ -190,7 +190,8 @@ ${STORE}`,
   --to-index N          up to this entry of the log
   --from-node DIR       from the data directory of a surviving node, combined with STORE if given
   --dir NEW             a directory that does not exist yet
-  --nodes N             how many nodes the new cluster has, 1 to 7, or their names: n1,n3,n4 (the old members)
+  --nodes N             how many nodes the new cluster has, 1 to 7, or their names: n1,n3,n4 (the old members,
+                        or 3 if the backup does not name them)
   --dry-run             only print what would be done
 
 ${STORE}`,
