@@ -82,6 +82,43 @@ describe.skipIf(oracleMissing !== undefined)('an import from a managed service',
     await expectSameContents([source], [node()]);
   });
 
+  test('does not resume from another source, which would delete the keys of the first', async () => {
+    const [first, second] = [await startSource(), await startSource()];
+    await Promise.all([first.client.ask('SET', 'first', 1), second.client.ask('SET', 'second', 1)]);
+    const run = startScan(first, node());
+    await run.says(READY);
+    run.kill('SIGKILL');
+    await run.exited;
+    expect(await ended(startScan(second, node(), '--cut-over'), 1)).toMatch(/came from another source.*--flush/);
+    expect(await node().ask('MGET', 'first', 'second')).toEqual(['1', null]);
+    await ended(startScan(second, node(), '--cut-over', '--flush'), 0);
+    await expectSameContents([second], [node()]);
+  });
+
+  test('follows a planned failover behind one name, and resumes after it', async () => {
+    const notifying = ['--notify-keyspace-events', 'EA', '--repl-diskless-sync-delay', '0'];
+    const old = await startSource('redis-server', ...notifying);
+    const next = await startSource('redis-server', ...notifying);
+    await old.client.ask('SET', 'before', 1);
+    await next.client.ask('REPLICAOF', '127.0.0.1', old.port);
+    await until('the replica to have the key', async () => (await next.client.ask('EXISTS', 'before')) === 1);
+    const behindName = [old];
+    const name = await startProxy(behindName);
+    const run = startScan(name, node());
+    await run.says(READY);
+    await next.client.ask('REPLICAOF', 'NO', 'ONE');
+    behindName[0] = next;
+    // The old master keeps its connections, and gets no more writes.
+    await old.client.ask('REPLICAOF', '127.0.0.1', await freePort());
+    await run.says(/were lost \(another master has its keys\)[^]*all keys were compared/);
+    await next.client.ask('SET', 'after', 1);
+    await until('the new key to be copied', async () => (await node().ask('GET', 'after')) === '1');
+    run.kill('SIGKILL');
+    await run.exited;
+    expect(await ended(startScan(name, node(), '--cut-over'), 0)).toContain('resuming the import');
+    await expectSameContents([next], [node()]);
+  });
+
   test('lets nothing expire here before the cut-over, which an expiry at the source does not abort', async () => {
     const source = await startSource();
     const { client } = source;

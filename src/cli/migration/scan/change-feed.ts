@@ -2,7 +2,7 @@
 // there are none, or when some are lost.
 import { keySlot } from '../../../commands/cluster/slots.ts';
 import { ChangedKeys } from './changed-keys.ts';
-import { changeBetween, type Info } from './source-changes.ts';
+import { changeBetween, type Info, processOf } from './source-changes.ts';
 import type { SourceServer } from './source-server.ts';
 import { Subscription } from './subscription.ts';
 
@@ -15,6 +15,8 @@ export class ChangeFeed {
   readonly changed = new ChangedKeys();
   readonly #says: (text: string) => void;
   #subscription: Subscription | undefined;
+  /** Master's process when the subscription began. */
+  #process = '';
   #isWanted = true;
   /** Server's counters just after the subscription began. */
   #first: Info | undefined;
@@ -29,14 +31,17 @@ export class ChangeFeed {
   async look(info: Info): Promise<void> {
     const old = this.#subscription;
     if (!this.#isWanted) return;
-    if (old?.loss === undefined && old?.address === this.server.address) return this.#noteSilence(old, info);
-    old?.close('another master has its slots');
+    // After a planned failover the same name leads to another server, while the old connection lasts.
+    const isAtMaster = old?.address === this.server.address && this.#process === processOf(info);
+    if (isAtMaster && old.loss === undefined) return this.#noteSilence(old, info);
+    old?.close('another master has its keys');
     const { address, slots } = this.server.part;
     const subscription = await Subscription.open(address, (db, key) => {
       // Any client may publish on these channels.
       if (slots.has(keySlot(key, 0, key.length))) this.changed.add(db, key);
     });
     this.#subscription = subscription;
+    this.#process = processOf(info);
     this.#first = undefined;
     if (old !== undefined) {
       this.changed.hasGap = true;

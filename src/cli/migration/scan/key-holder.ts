@@ -1,4 +1,5 @@
 // What an import by SCAN reads from both of its sides, and the walk over all keys of one server.
+import { createHash } from 'node:crypto';
 import type { Word } from '../../../client/resp-client.ts';
 import type { RespValue } from '../../../resp/reply-parser.ts';
 import type { KeyPage } from '../key-page.ts';
@@ -16,11 +17,16 @@ export interface Dumped {
 export interface KeyHolder {
   /** Returns the keys of each database that has any. */
   keyCounts(): Promise<ReadonlyMap<number, number>>;
-  /** `process` has 16 hexadecimal digits, and changes whenever earlier cursors become void. */
+  /** `process` is a `markOf`, and changes whenever earlier cursors become void. */
   scan(db: number, cursor: string, count: number): Promise<KeyPage & { readonly process: string }>;
 }
 
-export const NO_PROCESS = '0'.repeat(16);
+const MARK_DIGITS = 8;
+
+/** Returns a digest that is short enough for a position. */
+export const markOf = (text: string): string => createHash('sha256').update(text).digest('hex').slice(0, MARK_DIGITS);
+
+export const NO_PROCESS = '0'.repeat(MARK_DIGITS);
 
 export interface WalkPlace {
   /** Process that gave the cursor. */

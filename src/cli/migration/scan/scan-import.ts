@@ -20,6 +20,7 @@ import { Pace, PAGE_KEYS_MAX, type PaceClock, type Rates } from './pace.ts';
 import { cutOver, type CutOverPlan, estimateText } from './scan-cut-over.ts';
 import { keyCountOf, ScanSource } from './scan-source.ts';
 import { ScanTarget } from './scan-target.ts';
+import { processOf } from './source-changes.ts';
 import type { SourceServer } from './source-server.ts';
 
 /** Interval of questions for the source's counters, and of new subscriptions. */
@@ -99,7 +100,7 @@ class ScanImport {
     }
     const libraries = await source.libraries(infos);
     if (typeof libraries === 'string') throw new OperationalError('CONFIG', `${libraries}; nothing was copied`);
-    const resumes = await target.begin(libraries);
+    const resumes = await target.begin(libraries, infos.map(processOf));
     await target.setLibraries(libraries);
     this.#copies = source.servers.map((server, part) => new KeyWalk(server, target.places[part]));
     const from = `${keyCountOf(infos)} keys of ${partsText(source.layout)}`;

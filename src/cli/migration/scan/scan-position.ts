@@ -1,16 +1,16 @@
 // Stores the places of an import by SCAN in an ImportPosition (import-position.ts), which every release recognizes.
 //
 // Format: the phase is `loading`, so no import by replication continues from it. For each part of the source, `history`
-// is MARK, 1 or 0 for whether the walk is done, the process, and the cursor in 16 hexadecimal digits. `offset` is the
-// number of keys so far.
+// is MARK, 1 or 0 for whether the walk is done, the marks of the source's name and of the part's process, and the cursor
+// in 16 hexadecimal digits. `offset` is the number of keys so far.
 import type { AppliedPlace, ImportPosition } from '../import-position.ts';
-import type { WalkPlace } from './key-holder.ts';
+import { markOf, type WalkPlace } from './key-holder.ts';
 
 const MARK = '5ca11ed';
-const HISTORY = new RegExp(`^${MARK}([01])([0-9a-f]{16})([0-9a-f]{16})$`);
+const HISTORY = new RegExp(`^${MARK}([01])([0-9a-f]{8})([0-9a-f]{8})([0-9a-f]{16})$`);
 
-export const appliedPlaceOf = ({ process, db, cursor, keys, isDone }: WalkPlace): AppliedPlace => ({
-  history: `${MARK}${isDone ? 1 : 0}${process}${BigInt(cursor).toString(16).padStart(16, '0')}`,
+export const appliedPlaceOf = (sourceName: string, { process, db, cursor, keys, isDone }: WalkPlace): AppliedPlace => ({
+  history: `${MARK}${isDone ? 1 : 0}${markOf(sourceName)}${process}${BigInt(cursor).toString(16).padStart(16, '0')}`,
   offset: keys,
   db,
 });
@@ -19,9 +19,19 @@ export const appliedPlaceOf = ({ process, db, cursor, keys, isDone }: WalkPlace)
 export function walkPlacesOf({ places }: ImportPosition): WalkPlace[] | undefined {
   const found: WalkPlace[] = [];
   for (const { history, offset, db } of places) {
-    const [, done, process, cursor] = HISTORY.exec(history) ?? [];
+    const [, done, , process, cursor] = HISTORY.exec(history) ?? [];
     if (process === undefined) return undefined;
     found.push({ process, db, cursor: String(BigInt(`0x${cursor}`)), keys: offset, isDone: done === '1' });
   }
   return found;
 }
+
+/**
+ * Tells whether the position was reached with this source. Its name outlasts a restart and a failover, and its
+ * processes outlast a change of name, as by another tunnel.
+ */
+export const isOfSource = ({ places }: ImportPosition, sourceName: string, processes: readonly string[]): boolean =>
+  places.some(({ history }) => {
+    const [, , name, process = ''] = HISTORY.exec(history) ?? [];
+    return name === markOf(sourceName) || processes.includes(process);
+  });

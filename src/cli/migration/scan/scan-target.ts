@@ -28,7 +28,7 @@ import {
   type WalkPlace,
 } from './key-holder.ts';
 import type { LoadedKeys } from './payloads.ts';
-import { appliedPlaceOf, walkPlacesOf } from './scan-position.ts';
+import { appliedPlaceOf, isOfSource, walkPlacesOf } from './scan-position.ts';
 
 const RENEW_MS = IMPORT_MS_MAX / 60;
 
@@ -82,21 +82,24 @@ export class ScanTarget {
   // --- Position
 
   /** Returns why an earlier import can't be resumed. */
-  #obstacle(positions: ReadonlyArray<ImportPosition | undefined>): string | undefined {
-    if (positions.some((each) => each !== undefined && walkPlacesOf(each) === undefined))
-      return 'it was an import by replication';
-    if (positions.some((each) => each !== undefined && each.layout !== this.#layout))
+  #obstacle(positions: ReadonlyArray<ImportPosition | undefined>, processes: readonly string[]): string | undefined {
+    const { name } = this.#options.source;
+    const found = positions.filter((each) => each !== undefined);
+    if (found.some((each) => walkPlacesOf(each) === undefined)) return 'it was an import by replication';
+    // The comparison would delete all keys of the first source.
+    if (found.some((each) => !isOfSource(each, name, processes))) return `it came from another source than ${name}`;
+    if (found.some(({ layout }) => layout !== this.#layout))
       return 'slots of the source or the target have moved since it began';
-    if (positions.some((each) => each?.phase === 'broken')) return 'one of its commands has failed';
+    if (found.some(({ phase }) => phase === 'broken')) return 'one of its commands has failed';
     return positions.includes(undefined) ? 'some shards have no position of it' : undefined;
   }
 
-  /** Resumes an earlier import, or begins one. Returns whether it resumes. `libraries` are the source's. */
-  async begin(libraries: Libraries): Promise<boolean> {
+  /** Resumes an earlier import, or begins one. Returns whether it resumes. The arguments are the source's. */
+  async begin(libraries: Libraries, processes: readonly string[]): Promise<boolean> {
     const { flushes, target } = this.#options;
     const positions = this.#lanes.map(({ cluster }) => cluster.position);
     const [latest] = positions.filter((each) => each !== undefined).sort((a, b) => b.step - a.step);
-    const obstacle = this.#obstacle(positions);
+    const obstacle = this.#obstacle(positions, processes);
     if (obstacle === undefined) {
       this.places = walkPlacesOf(latest!)!;
       this.#step = latest!.step;
@@ -115,7 +118,7 @@ export class ScanTarget {
   }
 
   #apply({ cluster }: Lane, commands: readonly Uint8Array[]): Promise<void> {
-    const places = this.places.map(appliedPlaceOf);
+    const places = this.places.map((place) => appliedPlaceOf(this.#options.source.name, place));
     return cluster.apply(commands, {
       phase: 'loading',
       places,

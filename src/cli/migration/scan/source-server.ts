@@ -3,7 +3,6 @@
 //
 // What must hold: every reply comes from a master, and from the database that was asked for. Calls must not overlap,
 // since they share the connection's selected database.
-import { createHash } from 'node:crypto';
 import { errorText, OperationalError } from '../../../base/errors.ts';
 import { KiB } from '../../../base/limits.ts';
 import { errorOf, RespClient, textOf, type Word } from '../../../client/resp-client.ts';
@@ -15,7 +14,7 @@ import { printed } from '../exactly-once.ts';
 import { type KeyPage, pageOf } from '../key-page.ts';
 import { addressText, type SlotOwner } from '../layout.ts';
 import { type Dumped, dumpCommands, dumpedOf, integerOf, type KeyHolder, NO_KEY, NO_PROCESS } from './key-holder.ts';
-import type { Info } from './source-changes.ts';
+import { type Info, processOf } from './source-changes.ts';
 
 /** Longest wait for a reply. DUMP of a value of gigabytes takes many seconds. */
 const SILENCE_MS_MAX = 120_000;
@@ -165,8 +164,7 @@ export class SourceServer implements KeyHolder {
       throw new SourceAway(errorText(thrown), thrown);
     });
     try {
-      const runId = (await this.#masterInfo(client)).get('run_id') ?? '';
-      this.#process = createHash('sha256').update(runId).digest('hex').slice(0, NO_PROCESS.length);
+      this.#process = processOf(await this.#masterInfo(client));
       // Without a key the command fails in any case, and the error says whether the server has it.
       const [probe] = await this.#send(client, [['PEXPIRETIME']]);
       this.#hasExpireTime = !UNKNOWN_COMMAND.test(errorOf(probe!) ?? '');

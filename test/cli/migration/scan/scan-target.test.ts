@@ -50,18 +50,18 @@ function open(shards: readonly Shard[], signature = 'same', flushes = false): Sc
 
 const NONE = new Map<string, Buffer>();
 const PLACES = [
-  { process: 'a'.repeat(16), db: 3, cursor: '18446744073709551615', keys: 12, isDone: false },
-  { process: 'b'.repeat(16), db: 0, cursor: '0', keys: 5, isDone: true },
+  { process: 'a'.repeat(8), db: 3, cursor: '18446744073709551615', keys: 12, isDone: false },
+  { process: 'b'.repeat(8), db: 0, cursor: '0', keys: 5, isDone: true },
 ];
 
 test('cursors of 64 bits are resumed, from a position that the machine recognizes', async () => {
   const shards = [new Shard(), new Shard()];
   const first = open(shards);
-  expect(await first.begin(NONE)).toBe(false);
+  expect(await first.begin(NONE, [])).toBe(false);
   first.places = PLACES;
   await first.storePlaces();
   const second = open(shards);
-  expect([await second.begin(NONE), second.places]).toEqual([true, PLACES]);
+  expect([await second.begin(NONE, []), second.places]).toEqual([true, PLACES]);
   const harness = new Harness();
   harness.run('SET', IMPORT_KEY, shortText(shards[0]!.position!), 'PX', IMPORT_MS_MAX);
   expect(isImporting(harness.keyspace, harness.nowMs)).toBe(true);
@@ -69,13 +69,13 @@ test('cursors of 64 bits are resumed, from a position that the machine recognize
 
 test('other slots, or a position of an import by replication, need --flush', async () => {
   const shards = [new Shard(), new Shard()];
-  await open(shards).begin(NONE);
-  await expect(open(shards, 'other').begin(NONE)).rejects.toThrow(
+  await open(shards).begin(NONE, []);
+  await expect(open(shards, 'other').begin(NONE, [])).rejects.toThrow(
     /slots of the source or the target have moved.*--flush/,
   );
   shards[1]!.position = { ...shards[1]!.position!, places: [{ history: 'c'.repeat(40), offset: 1, db: 0 }] };
-  await expect(open(shards).begin(NONE)).rejects.toThrow(/an import by replication.*--flush/);
-  expect(await open(shards, 'same', true).begin(NONE)).toBe(false);
+  await expect(open(shards).begin(NONE, [])).rejects.toThrow(/an import by replication.*--flush/);
+  expect(await open(shards, 'same', true).begin(NONE, [])).toBe(false);
 });
 
 test('an idle import renews the position on every shard, until it ends', async () => {
@@ -83,7 +83,7 @@ test('an idle import renews the position on every shard, until it ends', async (
   onTestFinished(() => void vi.useRealTimers());
   const shards = [new Shard(), new Shard()];
   const target = open(shards);
-  await target.begin(NONE);
+  await target.begin(NONE, []);
   await Promise.race([target.keepAlive(), vi.advanceTimersByTimeAsync(3 * IMPORT_MS_MAX)]);
   for (const { writtenMs } of shards) expect(Date.now() - writtenMs).toBeLessThan(IMPORT_MS_MAX / 10);
   await target.end();
