@@ -1,4 +1,5 @@
 // Watches a replay of the log, and reports each change of a key, with who made it.
+import type { Moment } from '../base/moment.ts';
 import { type ApplySink, NO_CLIENTS } from '../engine/machine/apply-sink.ts';
 import type { Machine } from '../engine/machine/machine.ts';
 import type { WaitingSession } from '../engine/machine/waiters.ts';
@@ -7,7 +8,6 @@ import { timeText } from '../platform/terminal.ts';
 import { shownText } from '../server/info/auditor.ts';
 import { type KeyChange, KeyChangeListener } from '../server/replicas/key-changes.ts';
 import type { ReplayObserver } from '../snapshots/restore/restore.ts';
-import type { RestoreTarget } from '../snapshots/restore/replayer.ts';
 import type { Keyspace } from '../store/keyspace/keyspace.ts';
 import type { AuditedWriters } from './audited-writers.ts';
 import { type ChangeRow, rowOf } from './change-rows.ts';
@@ -43,7 +43,7 @@ const connectionOf = ({ node, boot, session }: WaitingSession): string => `${nod
 
 /** Reports each change once, even if a machine begins again. */
 export class ChangeReporter implements ReplayObserver {
-  readonly from: RestoreTarget | undefined;
+  readonly from: Moment | undefined;
   /** Members from outside the log, which names none until they first change. */
   knownMembers: readonly DataDirMember[] = [];
   readonly #name: string | undefined;
@@ -60,7 +60,7 @@ export class ChangeReporter implements ReplayObserver {
   #firstIndex = 0;
 
   /** `name`: the only key to report, as latin1. */
-  constructor(from: RestoreTarget | undefined, name: string | undefined, writers: AuditedWriters, taker: ChangeTaker) {
+  constructor(from: Moment | undefined, name: string | undefined, writers: AuditedWriters, taker: ChangeTaker) {
     this.from = from;
     this.#name = name;
     this.#writers = writers;

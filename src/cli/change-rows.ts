@@ -4,6 +4,7 @@ import { isUtf8 } from 'node:buffer';
 import fs from 'node:fs';
 import { OperationalError } from '../base/errors.ts';
 import { KiB } from '../base/limits.ts';
+import type { Moment } from '../base/moment.ts';
 import { escapedBytes } from '../base/quoted.ts';
 import { DEFAULT_USER } from '../commands/acl/user.ts';
 import type { Word } from '../commands/effects/effects.ts';
@@ -11,7 +12,6 @@ import { stringsOf } from '../commands/string/values.ts';
 import { openSqlite, type SqlDatabase, type SqlValue } from '../platform/sqlite.ts';
 import { timeText } from '../platform/terminal.ts';
 import type { KeyChange } from '../server/replicas/key-changes.ts';
-import type { RestoreTarget } from '../snapshots/restore/replayer.ts';
 import type { Keyspace } from '../store/keyspace/keyspace.ts';
 import { ValueType } from '../store/keyspace/types.ts';
 
@@ -187,8 +187,8 @@ export class ChangeFile {
 export function* readChanges(
   file: string,
   key: string,
-  from: RestoreTarget | undefined,
-  to: RestoreTarget | undefined,
+  from: Moment | undefined,
+  to: Moment | undefined,
 ): Generator<ChangeRow> {
   if (!fs.existsSync(file))
     throw new OperationalError('CONFIG', `command line: --in: ${file} does not exist; create it with --out FILE`);
@@ -208,7 +208,7 @@ export function* readChanges(
 
 function boundOf(
   sign: '>=' | '<=',
-  target: RestoreTarget | undefined,
+  target: Moment | undefined,
 ): Array<{ readonly sql: string; readonly value: SqlValue }> {
   if (target === undefined) return [];
   return [

@@ -6,6 +6,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { errorText } from '../base/errors.ts';
 import { KiB } from '../base/limits.ts';
+import { DAMAGED } from '../log/disk/data-dir.ts';
 import { DATA_FILE_HEADER_BYTES, dataFileKeyId } from '../log/disk/data-files.ts';
 import { REMOVED } from '../log/disk/empty-dir.ts';
 import { type DataDirIdentity, identityPath, readIdentity } from '../log/disk/identity-file.ts';
@@ -97,7 +98,7 @@ export function directoryFacts(given: string): DirectoryFacts {
     identity: identityIn(dir),
     hasLog: names.includes('log'),
     ...ownershipOf(own, place === dir ? fs.statSync(dir).uid : own, files),
-    setAside: names.filter((name) => name.startsWith('damaged-')),
+    setAside: names.filter((name) => name.startsWith(DAMAGED)),
     removed: names.filter((name) => name.startsWith(REMOVED)),
     logBytes: namesIn(path.join(dir, 'log')).reduce(
       (sum, name) => sum + (fs.statSync(path.join(dir, 'log', name), { throwIfNoEntry: false })?.size ?? 0),
@@ -172,7 +173,7 @@ export function keyFacts(dir: string, keys: LogKeys): KeyFacts {
   const currentId = attempt(() => keys.currentId);
   const logs = [
     ...namesIn(dir)
-      .filter((name) => name.startsWith('damaged-'))
+      .filter((name) => name.startsWith(DAMAGED))
       .map((name) => path.join(dir, name, 'log')),
     path.join(dir, 'log'),
   ];

@@ -7,7 +7,7 @@ import { RespClient, type RespAddress } from '../client/resp-client.ts';
 import { addressOfLeader, askShards } from '../features/shards/cli/reach.ts';
 import { print } from '../platform/terminal.ts';
 import { infoOf } from './live-server.ts';
-import { leaderAt } from './members-command.ts';
+import { atLeader } from './members-command.ts';
 import { takeTarget } from './target.ts';
 
 const ASK_MS_MAX = 10_000;
@@ -37,15 +37,6 @@ async function groupsAt(target: RespAddress): Promise<Map<string, RespAddress>> 
   if ((info.get('shard_name') ?? '') === '') return new Map([['the cluster', target]]);
   const shards = await askShards(target);
   return new Map(shards.map((shard) => [`shard ${shard.name}`, addressOfLeader(target, shard)]));
-}
-
-async function atLeader<T>(member: RespAddress, ask: (client: RespClient) => Promise<T>): Promise<T> {
-  const client = await leaderAt(member);
-  try {
-    return await ask(client);
-  } finally {
-    client.close();
-  }
 }
 
 export async function finishUpgrade(words: string[]): Promise<void> {

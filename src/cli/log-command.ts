@@ -2,12 +2,12 @@
 // a part of the log again, from the snapshot before it, to a machine in this process.
 import path from 'node:path';
 import { OperationalError } from '../base/errors.ts';
+import type { Moment } from '../base/moment.ts';
 import { chooseStore } from '../node/store-options.ts';
 import { openSurvivingNode } from '../node/surviving-node.ts';
 import { optionName, takeOption } from '../platform/options.ts';
 import { restoreLines, warningsTo } from '../platform/terminal.ts';
 import { END } from '../snapshots/restore/restore.ts';
-import type { RestoreTarget } from '../snapshots/restore/replayer.ts';
 import { AuditedWriters } from './audited-writers.ts';
 import { ChangeReporter, type SeenChange } from './change-reporter.ts';
 import { ChangeFile, readChanges, rowText } from './change-rows.ts';
@@ -41,7 +41,7 @@ export async function logCommand(args: readonly string[]): Promise<void> {
   await query(words, { from, to, name, file: file === undefined ? undefined : path.resolve(file) });
 }
 
-function takeMoment(words: string[], option: string): RestoreTarget | undefined {
+function takeMoment(words: string[], option: string): Moment | undefined {
   const text = takeOption(words, option);
   if (text === undefined) return undefined;
   // The log begins at entry 1, but a range may begin before it.
@@ -49,7 +49,7 @@ function takeMoment(words: string[], option: string): RestoreTarget | undefined 
   return parseMoment(option, text, Date.now(), option === 'from' ? 'use --store to name an object store' : '');
 }
 
-function answerFrom(file: string, name: string, from: RestoreTarget | undefined, to: RestoreTarget | undefined): void {
+function answerFrom(file: string, name: string, from: Moment | undefined, to: Moment | undefined): void {
   let rows = 0;
   for (const row of readChanges(file, name, from, to)) {
     rows++;
@@ -61,8 +61,8 @@ function answerFrom(file: string, name: string, from: RestoreTarget | undefined,
 const countText = (rows: number): string => `${rows} change${rows === 1 ? '' : 's'}`;
 
 interface Order {
-  readonly from: RestoreTarget | undefined;
-  readonly to: RestoreTarget | undefined;
+  readonly from: Moment | undefined;
+  readonly to: Moment | undefined;
   readonly name: string | undefined;
   readonly file: string | undefined;
 }
@@ -92,11 +92,7 @@ async function query(words: string[], { from, to, name, file }: Order): Promise<
   out(`${countText(rows)}${file === undefined ? '' : ` in ${file}`}; ${reporter.account}`);
 }
 
-async function deletions(
-  words: string[],
-  from: RestoreTarget | undefined,
-  to: RestoreTarget | undefined,
-): Promise<void> {
+async function deletions(words: string[], from: Moment | undefined, to: Moment | undefined): Promise<void> {
   const keysMin = takeOption(words, 'min-keys') ?? String(KEYS_MIN_DEFAULT);
   if (!/^[1-9]\d{0,9}$/.test(keysMin)) throw wrong(`--min-keys must be a whole number above 0, not '${keysMin}'`);
   const { out, events } = restoreLines();
@@ -125,7 +121,7 @@ async function takeWriters(words: string[]): Promise<AuditedWriters> {
 /** Reads the log of an object store or of a stopped node. */
 async function tail(
   words: string[],
-  to: RestoreTarget | undefined,
+  to: Moment | undefined,
   observer: ChangeReporter,
   writers: AuditedWriters,
   progress: Progress,

@@ -98,7 +98,7 @@ async function connectLeader(words: string[], verb: string): Promise<RespClient>
 }
 
 /** Connects to the leader that the member at `target` knows. */
-export async function leaderAt(target: RespAddress): Promise<RespClient> {
+async function leaderAt(target: RespAddress): Promise<RespClient> {
   const client = await RespClient.connect(target);
   let leads = false;
   try {
@@ -112,6 +112,15 @@ export async function leaderAt(target: RespAddress): Promise<RespClient> {
     return await RespClient.connect(await addressOf({ host, clientPort: port }, target, client));
   } finally {
     if (!leads) client.close();
+  }
+}
+
+export async function atLeader<T>(member: RespAddress, ask: (client: RespClient) => Promise<T>): Promise<T> {
+  const client = await leaderAt(member);
+  try {
+    return await ask(client);
+  } finally {
+    client.close();
   }
 }
 

@@ -5,7 +5,7 @@ import { OperationalError } from '../base/errors.ts';
 import type { RespAddress } from '../client/resp-client.ts';
 import { takeWaitMs } from '../platform/options.ts';
 import { print } from '../platform/terminal.ts';
-import { leaderAt, membersAt } from './members-command.ts';
+import { atLeader, membersAt } from './members-command.ts';
 import { takeTarget } from './target.ts';
 
 const WAIT_SECONDS_DEFAULT = 120;
@@ -16,9 +16,8 @@ const FINAL = /\b(NOAUTH|WRONGPASS|NOPERM|DENIED|unknown subcommand|the size mus
 const wrong = (text: string): OperationalError => new OperationalError('CONFIG', `command line: ${text}`);
 
 /** Returns the names of the members once they fit the size. */
-async function resized(target: RespAddress, size: number): Promise<string[]> {
-  const client = await leaderAt(target);
-  try {
+const resized = (target: RespAddress, size: number): Promise<string[]> =>
+  atLeader(target, async (client) => {
     await client.ask('HOLDFAST', 'RESIZE', String(size));
     const members = await membersAt(client);
     if (members.length <= size) return members.map(({ name }) => name);
@@ -27,10 +26,7 @@ async function resized(target: RespAddress, size: number): Promise<string[]> {
       'PEER',
       `the size is set, but there are still ${members.length} members${missing.length === 0 ? '' : `, and a removal may wait for ${missing.join(', ')}`}`,
     );
-  } finally {
-    client.close();
-  }
-}
+  });
 
 export async function resize(args: readonly string[]): Promise<void> {
   const [sizeText = '', ...words] = args;

@@ -9,6 +9,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import type { ConfigurationAt } from '../base/configuration.ts';
 import { errorText, OperationalError } from '../base/errors.ts';
+import type { Moment } from '../base/moment.ts';
 import { digestText, type Machine } from '../engine/machine/machine.ts';
 import { ownershipOf } from '../features/shards/machine/part.ts';
 import { membersIn } from '../node/cluster-layout.ts';
@@ -26,7 +27,6 @@ import {
   type RestoreMeta,
 } from '../snapshots/format/restore-files.ts';
 import { beginNewCluster, END, type Restored, type RestorePlan } from '../snapshots/restore/restore.ts';
-import type { RestoreTarget } from '../snapshots/restore/replayer.ts';
 import type { Survived } from '../snapshots/restore/survivor.ts';
 import { parseMoment } from './moment.ts';
 import { type Progress, SecondCopy, surveyOf, takeMemory } from './second-copy.ts';
@@ -38,7 +38,7 @@ const wrong = (text: string): OperationalError => new OperationalError('CONFIG',
 
 interface Order {
   /** Undefined: everything that a surviving node has. */
-  readonly target: RestoreTarget | undefined;
+  readonly target: Moment | undefined;
   readonly dir: string;
   /** Number or names; undefined: the old cluster's members. */
   readonly nodes: number | readonly string[] | undefined;
@@ -190,7 +190,7 @@ function nodesOf(text: string | undefined): Order['nodes'] {
 }
 
 /** Takes --at, or one of its former names, which each accept only one kind of moment. */
-function takeTarget(words: string[]): RestoreTarget | undefined {
+function takeTarget(words: string[]): Moment | undefined {
   const given = ['at', 'to-time', 'to-index'].map((name) => takeOption(words, name));
   if (given.filter((text) => text !== undefined).length > 1)
     throw wrong('--to-time and --to-index are former names of --at; give only one');

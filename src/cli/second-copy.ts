@@ -10,6 +10,7 @@ import { OperationalError } from '../base/errors.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
 import { MiB } from '../base/limits.ts';
 import { SPARE_BYTES_MIN } from '../base/memory-needs.ts';
+import type { Moment } from '../base/moment.ts';
 import type { Machine } from '../engine/machine/machine.ts';
 import { DEFINITION } from '../features/all.ts';
 import type { StoreChoice } from '../node/store-options.ts';
@@ -22,7 +23,7 @@ import { parseBytes } from '../server/config/config-kinds.ts';
 import type { StoredSegment } from '../snapshots/archive/catalog.ts';
 import type { SoundSnapshot } from '../snapshots/archive/stored-snapshot.ts';
 import { finished } from '../snapshots/restore/promised-jobs.ts';
-import { Replayer, type RestoreTarget } from '../snapshots/restore/replayer.ts';
+import { Replayer } from '../snapshots/restore/replayer.ts';
 import { type ReplayObserver, Restore, type Restored } from '../snapshots/restore/restore.ts';
 import { emptyStart, segmentReader, storedStart } from '../snapshots/restore/sources.ts';
 import { type Survived, Survivor } from '../snapshots/restore/survivor.ts';
@@ -87,7 +88,7 @@ export class SecondCopy {
     dieFirstWithoutMemory();
   }
 
-  fromStore(backup: Backup, target: RestoreTarget): Promise<Restored & WithMembers> {
+  fromStore(backup: Backup, target: Moment): Promise<Restored & WithMembers> {
     return this.#unlessRefused(async () => {
       const restoring = this.#restoreOf(backup);
       this.#admit(storedBytesOf((await restoring.plan(target)).snapshot));
@@ -99,7 +100,7 @@ export class SecondCopy {
   /** `target`: undefined for all that the node has. */
   fromNode(
     { identity: { clusterId }, log, seeds, store }: SurvivingNode,
-    target: RestoreTarget | undefined,
+    target: Moment | undefined,
   ): Promise<Survived & WithMembers> {
     return this.#unlessRefused(async () => {
       const { observer } = this.#order;

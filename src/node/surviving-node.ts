@@ -6,6 +6,7 @@ import { entryTimeMs } from '../base/entry.ts';
 import { OperationalError } from '../base/errors.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
 import type { ObjectStore } from '../base/interfaces/object-store.ts';
+import { DAMAGED } from '../log/disk/data-dir.ts';
 import { DataFiles } from '../log/disk/data-files.ts';
 import { lockDirectory } from '../log/disk/directory-lock.ts';
 import { type DataDirIdentity, readIdentity } from '../log/disk/identity-file.ts';
@@ -69,7 +70,7 @@ export function chooseLog(
 ): { log: SurvivingLogFile; account: string[] } {
   const aside = fs
     .readdirSync(dir)
-    .filter((name) => name.startsWith('damaged-'))
+    .filter((name) => name.startsWith(DAMAGED))
     .sort();
   const account: string[] = [];
   const found: SurvivingLogFile[] = [];

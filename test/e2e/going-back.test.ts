@@ -2,7 +2,7 @@
 // Tier: all
 import fs from 'node:fs';
 import path from 'node:path';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { MACHINE_VERSION } from '../../src/base/machine-version.ts';
 import { Prng } from '../../src/base/prng.ts';
 import { removeWhole } from '../../src/platform/remove-whole.ts';
@@ -12,6 +12,7 @@ import { startCluster } from './lib/cluster.ts';
 import { Load } from './lib/load.ts';
 import { runHoldfast, type TestNode } from './lib/node-process.ts';
 import { olderBuild, VERSION_10_COMMIT } from './lib/older-build.ts';
+import { keyOfShard, Shards } from './lib/shards.ts';
 import { until } from './lib/until.ts';
 
 const HOLD = { ...process.env, HOLDFAST_MACHINE_VERSION_HOLD: 'yes' };
@@ -116,4 +117,43 @@ test('under load, a held upgrade goes back and forward without losing a write, u
   expect(dump.get('0/proof')).toBe('-1 written by the new release');
   // An old process that cannot read a file would say so, and might recover from its peers.
   expect(cluster.nodes.flatMap(({ output }) => output.match(/.*(damaged|malformed|differ from).*/g) ?? [])).toEqual([]);
+});
+
+test('a held upgrade of shards is finished in all of them, or in none', async (context) => {
+  const older = olderBuild(VERSION_10_COMMIT);
+  if (older === undefined) context.skip(`the git history has no ${VERSION_10_COMMIT}`);
+  const shards = new Shards();
+  onTestFinished(() => shards.dispose());
+  for (const slots of ['0-8191', '8192-16383'])
+    await shards.add({ nodes: 1, cold: true, directives: ['--shard-slots', slots] });
+  const nodes = shards.clusters.map((cluster) => cluster.node(0));
+  for (const node of nodes) [node.main, node.env] = [older, HOLD];
+  await Promise.all(shards.clusters.map((cluster) => cluster.initAndStart()));
+  await shards.whole();
+  for (const [place, node] of nodes.entries()) {
+    await until('machine version 10', async () => (await versionsOf(node))[0] === '10');
+    await node.ask('SET', keyOfShard(place, 2), 'kept');
+  }
+  const finish = (): ReturnType<typeof runHoldfast> =>
+    runHoldfast(['upgrade', '--finish', '--to', `127.0.0.1:${nodes[0]!.port}`]);
+  const upgrade = async (node: TestNode): Promise<void> => {
+    await node.stop();
+    node.main = undefined;
+    node.start();
+    await node.waitReady();
+    await shards.whole();
+    await until('its hold', async () => (await versionsOf(node)).join(' ') === '10 n1');
+  };
+
+  await upgrade(nodes[0]!);
+  expect((await finish()).output).toMatch(/cannot be finished, and nothing was changed: .*s2/);
+  expect(await versionsOf(nodes[0]!)).toEqual(['10', 'n1']);
+  await upgrade(nodes[1]!);
+  expect((await finish()).output.trim().split('\n')).toEqual(
+    ['s1', 's2'].map((name) => `shard ${name} has risen to machine version ${MACHINE_VERSION}`),
+  );
+  for (const [place, node] of nodes.entries()) {
+    expect(await versionsOf(node)).toEqual([String(MACHINE_VERSION), '']);
+    expect(await node.ask('GET', keyOfShard(place, 2))).toBe('kept');
+  }
 });

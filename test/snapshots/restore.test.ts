@@ -1,11 +1,11 @@
 // Going back to a moment: whatever the moment, the result is exactly the log's prefix.
 import { describe, expect, test } from 'vitest';
 import { OperationalError } from '../../src/base/errors.ts';
+import type { Moment } from '../../src/base/moment.ts';
 import { DEFINITION } from '../../src/features/all.ts';
 import { deleteAll, readCatalog, type StoredSegment } from '../../src/snapshots/archive/catalog.ts';
 import { decodeRestoreMeta, encodeRestoreMeta } from '../../src/snapshots/format/restore-files.ts';
 import { Restore, type Restored } from '../../src/snapshots/restore/restore.ts';
-import type { RestoreTarget } from '../../src/snapshots/restore/replayer.ts';
 import { freshSeed } from '../lib/seeds.ts';
 import { archived, type Archived } from './archived.ts';
 import { silentLogger } from './log-model.ts';
@@ -14,9 +14,9 @@ import { MemoryStore } from './memory-store.ts';
 const timeText = (ms: number): string => new Date(ms).toISOString();
 const events = { progress: () => {} };
 
-const restoreTo = ({ store }: Archived, target: RestoreTarget): Promise<Restored> =>
+const restoreTo = ({ store }: Archived, target: Moment): Promise<Restored> =>
   new Restore(store, 'c', DEFINITION, silentLogger, timeText).run(target, events);
-const refusal = async (world: Archived, target: RestoreTarget): Promise<string> => {
+const refusal = async (world: Archived, target: Moment): Promise<string> => {
   const thrown: unknown = await restoreTo(world, target).then(
     () => undefined,
     (error: unknown) => error,

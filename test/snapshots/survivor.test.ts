@@ -1,12 +1,12 @@
 // A surviving node's own snapshot stands in for the store's damaged ones. e2e/last-disk.test.ts has the command.
 import { expect, onTestFailed, test } from 'vitest';
 import { entryTerm } from '../../src/base/entry.ts';
+import type { Moment } from '../../src/base/moment.ts';
 import { NO_CLIENTS } from '../../src/engine/machine/apply-sink.ts';
 import { DEFINITION } from '../../src/features/all.ts';
 import { readCatalog } from '../../src/snapshots/archive/catalog.ts';
 import { sourceOf } from '../../src/snapshots/archive/stored-snapshot.ts';
 import { type ReplayObserver, Restore } from '../../src/snapshots/restore/restore.ts';
-import type { RestoreTarget } from '../../src/snapshots/restore/replayer.ts';
 import { Survivor } from '../../src/snapshots/restore/survivor.ts';
 import { freshSeed } from '../lib/seeds.ts';
 import { archived } from './archived.ts';
@@ -29,7 +29,7 @@ async function world(basePlace = 2) {
   const entry = (index: number) => log.entries[index - 1]!;
   const term = (index: number) => (index < base.index ? undefined : entryTerm(entry(index)));
   const onDisk = [origin];
-  const restore = (target?: RestoreTarget, lastIndex = log.lastIndex, observer?: ReplayObserver) =>
+  const restore = (target?: Moment, lastIndex = log.lastIndex, observer?: ReplayObserver) =>
     new Survivor({
       log: { place: 'log', base, lastIndex, commit: lastIndex, term, entry, behind: () => 0 },
       seeds: onDisk.map((one) => ({ ...one, source: sourceOf(disk, one) })),

@@ -1,9 +1,9 @@
 // Reads the command line of `holdfast key`.
 import { OperationalError } from '../../base/errors.ts';
+import type { Moment } from '../../base/moment.ts';
 import type { RespAddress } from '../../client/resp-client.ts';
 import { takeFlag, takeOption } from '../../platform/options.ts';
 import { environmentConfig } from '../../node/environment-config.ts';
-import type { RestoreTarget } from '../../snapshots/restore/replayer.ts';
 import { parseMoment } from '../moment.ts';
 import { takeMemory } from '../second-copy.ts';
 import { takeTarget } from '../target.ts';
@@ -22,7 +22,7 @@ export interface KeyOrder {
   readonly key: Buffer;
   readonly isPattern: boolean;
   readonly db: number;
-  readonly at: RestoreTarget;
+  readonly at: Moment;
   readonly waitMs: number;
   readonly bytesMax: number | undefined;
   readonly linesMax: number;
@@ -89,7 +89,7 @@ async function takePlaces(words: string[], verb: string): Promise<Pick<KeyOrder,
   return { node, store };
 }
 
-function targetOf(text: string | undefined, nowMs: number): RestoreTarget {
+function targetOf(text: string | undefined, nowMs: number): Moment {
   const target = parseMoment('at', text, nowMs);
   if (target.kind === 'time' && target.timeMs > nowMs)
     throw wrong(`--at ${text ?? ''} is in the future; check its zone`);

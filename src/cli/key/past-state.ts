@@ -1,9 +1,9 @@
 // Makes a second copy of the data, as it was at a past moment, once the archive has reached that moment.
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { Moment } from '../../base/moment.ts';
 import type { Machine } from '../../engine/machine/machine.ts';
 import type { StoreChoice } from '../../node/store-options.ts';
 import { timeText } from '../../platform/terminal.ts';
-import type { RestoreTarget } from '../../snapshots/restore/replayer.ts';
 import { type CopyOrder, SecondCopy, surveyOf } from '../second-copy.ts';
 
 const ARCHIVE_EVERY_MS = 500;
@@ -11,7 +11,7 @@ const ARCHIVE_EVERY_MS = 500;
 export const ARCHIVE_WAIT_MS = 30_000;
 
 export interface PastOrder extends CopyOrder {
-  readonly target: RestoreTarget;
+  readonly target: Moment;
   /** Last entry that the cluster has committed; undefined: unknown. */
   readonly liveIndex: number | undefined;
   /** Longest wait for the archive to reach the target or `liveIndex`. */

@@ -38,7 +38,8 @@ export interface Lane {
 }
 
 export const newRun = (): string => randomBytes(8).toString('hex');
-export const isPlain = ({ source, target }: LaneOptions): boolean => source.kind === 'one' && target.kind === 'one';
+export const isPlain = ({ source, target }: Pick<LaneOptions, 'source' | 'target'>): boolean =>
+  source.kind === 'one' && target.kind === 'one';
 
 /** Returns ImportPosition.layout. */
 export function layoutDigest(options: LaneOptions): string {

@@ -154,6 +154,15 @@ export function wasReplaced(dir: string): boolean {
   return fs.existsSync(file) && fs.readFileSync(file, 'latin1') === readIdentity(dir).incarnation;
 }
 
+export function locked<Result>(dir: string, change: () => Result): Result {
+  const unlock = lockDirectory(dir);
+  try {
+    return changing(dir, change);
+  } finally {
+    unlock();
+  }
+}
+
 /** Returns the path of a new folder for the files of a node that is set aside. */
 export const removedFolder = (dir: string): string =>
   join(dir, `${REMOVED}${new Date().toISOString().replaceAll(':', '')}`);
@@ -168,14 +177,9 @@ export function moveAll(names: readonly string[], from: string, to: string): voi
 /** Moves the files of a removed or replaced member away, and returns where. The identity goes last, so a crash leaves a node. */
 export function setRemovedAside(dir: string): string {
   const target = removedFolder(dir);
-  const unlock = lockDirectory(dir);
-  try {
-    changing(dir, () => {
-      makeDirectory(target);
-      for (const names of [PARTS, IDENTITY_FILES]) moveAll(names, dir, target);
-    });
-  } finally {
-    unlock();
-  }
+  locked(dir, () => {
+    makeDirectory(target);
+    for (const names of [PARTS, IDENTITY_FILES]) moveAll(names, dir, target);
+  });
   return target;
 }

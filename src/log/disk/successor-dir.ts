@@ -12,8 +12,7 @@ import fs from 'node:fs';
 import { join } from 'node:path';
 import { syncPath } from '../../platform/fsync.ts';
 import { DAMAGED, makeDirectory } from './data-dir.ts';
-import { lockDirectory } from './directory-lock.ts';
-import { changing, finishDirectory, hasNode, moveAll, PARTS, removedFolder } from './empty-dir.ts';
+import { finishDirectory, hasNode, locked, moveAll, PARTS, removedFolder } from './empty-dir.ts';
 import { IDENTITY_FILES } from './identity-file.ts';
 
 const SUCCESSOR = 'successor';
@@ -24,15 +23,6 @@ export const successorIn = (dir: string): string => join(dir, SUCCESSOR);
 
 /** Returns true if the exchange of the nodes has begun, and `installSuccessor` must finish it. */
 export const isExchanging = (dir: string): boolean => hasNode(successorIn(dir)) || fs.existsSync(join(dir, ARRIVING));
-
-function locked<Result>(dir: string, change: () => Result): Result {
-  const unlock = lockDirectory(dir);
-  try {
-    return changing(dir, change);
-  } finally {
-    unlock();
-  }
-}
 
 function remove(dir: string, name: string): void {
   fs.rmSync(join(dir, name), { recursive: true });

@@ -22,9 +22,7 @@ import type { ReadSegment, Start } from './sources.ts';
 /** Number of entries between two rounds of upkeep, and reports of progress. */
 const SLICE_ENTRIES = 200;
 
-export type RestoreTarget = Moment;
-
-export function isBehindTarget(entry: Uint8Array, target: RestoreTarget): boolean {
+export function isBehindTarget(entry: Uint8Array, target: Moment): boolean {
   return target.kind === 'index' ? entryIndex(entry) > target.index : entryTimeMs(entry) > target.timeMs;
 }
 
@@ -54,7 +52,7 @@ export interface Route {
 }
 
 export interface Replaying {
-  readonly target: RestoreTarget;
+  readonly target: Moment;
   readonly read: ReadSegment;
   /** True if no entry behind a target's index is read, so that damage there does not count. */
   readonly endsAtTarget?: boolean;

@@ -13,6 +13,7 @@ import { OperationalError } from '../../base/errors.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
 import type { ObjectStore } from '../../base/interfaces/object-store.ts';
 import type { Job } from '../../base/job.ts';
+import type { Moment } from '../../base/moment.ts';
 import type { JointBackup } from '../../commands/machine-part.ts';
 import { dropParts } from '../../commands/parts/hidden.ts';
 import type { ApplySink } from '../../engine/machine/apply-sink.ts';
@@ -24,16 +25,16 @@ import { soundSnapshots, type SoundSnapshot, sourceOf } from '../archive/stored-
 import { readSegmentHeader, ARCHIVE_HEADER_BYTES, type SegmentHeader } from '../format/archive-segments.ts';
 import { decodeSidecar } from '../format/sidecar.ts';
 import { awaited, finished } from './promised-jobs.ts';
-import { type NextEntry, Replayer, type RestoreTarget } from './replayer.ts';
+import { type NextEntry, Replayer } from './replayer.ts';
 import { emptyStart, originStart, type ReadSegment, segmentReader, type Start, storedStart } from './sources.ts';
 
 /** Target behind everything in the archive. */
-export const END: RestoreTarget = { kind: 'time', timeMs: Number.MAX_SAFE_INTEGER };
+export const END: Moment = { kind: 'time', timeMs: Number.MAX_SAFE_INTEGER };
 
 /** Observer of the entries that a restore applies. */
 export interface ReplayObserver {
   /** First moment or entry to observe; undefined: everything within reach. */
-  readonly from: RestoreTarget | undefined;
+  readonly from: Moment | undefined;
   /**
    * Returns the sink for a machine that is still before `from`. Called again with another machine if an object was
    * damaged.
@@ -42,7 +43,7 @@ export interface ReplayObserver {
 }
 
 export interface RestorePlan {
-  readonly target: RestoreTarget;
+  readonly target: Moment;
   /** Snapshot to load; undefined: replay from the first entry. */
   readonly snapshot: SoundSnapshot | undefined;
   /** Segments from the snapshot to the target. */
@@ -114,13 +115,13 @@ export class Restore {
     this.#read = segmentReader(store, clusterId);
   }
 
-  async plan(target: RestoreTarget, origin?: Origin): Promise<RestorePlan> {
+  async plan(target: Moment, origin?: Origin): Promise<RestorePlan> {
     const catalog = await readCatalog(this.#store, this.#clusterId);
     return finished(this.#replayer.despiteDamage(() => awaited(this.#plan(catalog, target, origin))));
   }
 
   /** Returns true once the store has everything up to the target, or up to the entry `lastIndex`. */
-  async hasArchived(target: RestoreTarget, lastIndex: number): Promise<boolean> {
+  async hasArchived(target: Moment, lastIndex: number): Promise<boolean> {
     const catalog = await readCatalog(this.#store, this.#clusterId);
     const [snapshot] = soundSnapshots(catalog);
     const end = catalog.segments.reduce((last, one) => Math.max(last, one.lastIndex), snapshot?.index ?? 0);
@@ -136,7 +137,7 @@ export class Restore {
     }
   }
 
-  async run(target: RestoreTarget, events: RestoreEvents, origin?: Origin): Promise<Restored> {
+  async run(target: Moment, events: RestoreEvents, origin?: Origin): Promise<Restored> {
     const catalog = await readCatalog(this.#store, this.#clusterId);
     const observer = this.#observer;
     const planned = async (): Promise<RestorePlan & { readonly start: Start }> => {
@@ -213,7 +214,7 @@ export class Restore {
   }
 
   /** Throws DamagedSegment if it needs a header that is damaged. */
-  async #plan(catalog: Catalog, target: RestoreTarget, origin: Origin | undefined): Promise<RestorePlan> {
+  async #plan(catalog: Catalog, target: Moment, origin: Origin | undefined): Promise<RestorePlan> {
     const start = startOf(target, this.#observer);
     const fitsOrigin = ({ index }: SoundSnapshot): boolean => origin === undefined || index === origin.index;
     const { snapshot, lastIndex, ...chain } = this.#replayer.choose(catalog, {
@@ -256,7 +257,7 @@ export class Restore {
     return `the backup in ${this.#store.location} of cluster ${this.#clusterId}`;
   }
 
-  #outOfReach({ snapshots }: Catalog, target: RestoreTarget, oldest: SoundSnapshot | undefined): OutOfReach {
+  #outOfReach({ snapshots }: Catalog, target: Moment, oldest: SoundSnapshot | undefined): OutOfReach {
     const unreadable = snapshots.filter((one) => hasManifest(one) && one.manifest === undefined);
     const newest = unreadable.at(-1);
     const why =
@@ -307,10 +308,7 @@ export class Restore {
 }
 
 /** Returns the latest state from which a machine may start; undefined: the earliest possible. */
-export function startOf(
-  target: RestoreTarget | undefined,
-  observer: ReplayObserver | undefined,
-): RestoreTarget | undefined {
+export function startOf(target: Moment | undefined, observer: ReplayObserver | undefined): Moment | undefined {
   if (observer === undefined) return target;
   const { from } = observer;
   // Entries of that very moment must still be ahead of the machine.
@@ -319,10 +317,8 @@ export function startOf(
     : from && { kind: 'time', timeMs: from.timeMs - 1 };
 }
 
-export const isAtOrBefore = (
-  { index, timeMs }: Pick<MachineState, 'index' | 'timeMs'>,
-  target: RestoreTarget,
-): boolean => (target.kind === 'index' ? index <= target.index : timeMs <= target.timeMs);
+export const isAtOrBefore = ({ index, timeMs }: Pick<MachineState, 'index' | 'timeMs'>, target: Moment): boolean =>
+  target.kind === 'index' ? index <= target.index : timeMs <= target.timeMs;
 
 /** Prepares a restored machine for a new cluster, whose members are in restore.json. */
 export function beginNewCluster(machine: Machine, backup?: JointBackup): void {

@@ -11,12 +11,13 @@ import { entryIndex, entryKind, entryTimeMs } from '../../base/entry.ts';
 import { errorText, OperationalError } from '../../base/errors.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
 import type { LogBase } from '../../base/log-base.ts';
+import type { Moment } from '../../base/moment.ts';
 import type { MachineDefinition } from '../../engine/machine/definition.ts';
 import { digestText, type Machine } from '../../engine/machine/machine.ts';
 import type { Seed } from '../archive/stored-snapshot.ts';
 import { decodeSidecar } from '../format/sidecar.ts';
 import { finished } from './promised-jobs.ts';
-import { isBehindTarget, Replayer, type RestoreTarget } from './replayer.ts';
+import { isBehindTarget, Replayer } from './replayer.ts';
 import {
   END,
   isAtOrBefore,
@@ -74,7 +75,7 @@ interface Begun {
 }
 
 /** Cuts a target to the archive's end; the rest comes from the node's log. */
-const within = (target: RestoreTarget, reachesTo: number): RestoreTarget =>
+const within = (target: Moment, reachesTo: number): Moment =>
   target.kind === 'index' && target.index > reachesTo ? END : target;
 
 export class Survivor {
@@ -91,7 +92,7 @@ export class Survivor {
   }
 
   /** Restores the state at the target; undefined: at the end. */
-  async run(target: RestoreTarget | undefined, events: RestoreEvents): Promise<Survived> {
+  async run(target: Moment | undefined, events: RestoreEvents): Promise<Survived> {
     const archived = await this.#fromArchive(target ?? END, events);
     this.#isFromArchive = archived !== undefined;
     const start = archived ?? (await this.#fromDisk(target, events));
@@ -142,7 +143,7 @@ export class Survivor {
    * Restores from the archive. undefined: there is none, it is unusable, or it ends before the log while a snapshot on
    * the disk does not.
    */
-  async #fromArchive(target: RestoreTarget, events: RestoreEvents): Promise<Begun | undefined> {
+  async #fromArchive(target: Moment, events: RestoreEvents): Promise<Begun | undefined> {
     const { archive, log, seeds } = this.#options;
     if (archive === undefined) return undefined;
     try {
@@ -165,11 +166,7 @@ export class Survivor {
    * Replays the archive on a snapshot of this disk, such as `restore/` in place of a damaged first snapshot. undefined:
    * the archive leads from there neither to the target nor to the node's log.
    */
-  async #fromSeedAndArchive(
-    archive: Restore,
-    target: RestoreTarget,
-    events: RestoreEvents,
-  ): Promise<Begun | undefined> {
+  async #fromSeedAndArchive(archive: Restore, target: Moment, events: RestoreEvents): Promise<Begun | undefined> {
     const { observer } = this.#options;
     for (const seed of this.#orderedSeeds()) {
       const name = `the snapshot of entry ${seed.index} on this disk`;
@@ -200,12 +197,7 @@ export class Survivor {
   }
 
   /** Replays up to the target, or up to a gap from which the node's log continues. */
-  async #replayArchive(
-    archive: Restore,
-    target: RestoreTarget,
-    events: RestoreEvents,
-    origin?: Origin,
-  ): Promise<Restored> {
+  async #replayArchive(archive: Restore, target: Moment, events: RestoreEvents, origin?: Origin): Promise<Restored> {
     try {
       return await archive.run(target, events, origin);
     } catch (thrown) {
@@ -242,7 +234,7 @@ export class Survivor {
     return seedStart(seed, this.#options.definition, (done, total) => events.progress('loading', done, total));
   }
 
-  async #fromDisk(target: RestoreTarget | undefined, events: RestoreEvents): Promise<Begun> {
+  async #fromDisk(target: Moment | undefined, events: RestoreEvents): Promise<Begun> {
     const { log, observer, definition } = this.#options;
     const start = startOf(target, observer) ?? target ?? END;
     const starts = this.#orderedSeeds()
@@ -274,7 +266,7 @@ export class Survivor {
   }
 
   /** Applies the node's log up to the target, and returns the first entry behind it. */
-  #replay(machine: Machine, target: RestoreTarget | undefined, events: RestoreEvents): Restored['next'] {
+  #replay(machine: Machine, target: Moment | undefined, events: RestoreEvents): Restored['next'] {
     const { log } = this.#options;
     const from = machine.appliedIndex;
     if (from >= log.lastIndex) {

@@ -54,8 +54,9 @@ export class ShardLogins {
     return `${this.#shard} ${proofOf(secret, 'server', challenge, nonce, this.#shard)}`;
   }
 
-  isByPreviousSecret(session: object): boolean {
-    return this.#byPreviousSecret.has(session);
+  /** Returns those of the sessions that have logged in with the previous secret. */
+  byPreviousSecret<Session extends object>(sessions: Iterable<Session>): Session[] {
+    return this.#secrets[1] === undefined ? [] : [...sessions].filter((one) => this.#byPreviousSecret.has(one));
   }
 
   /** Logs in as a client. Returns the name of the server's shard. */

@@ -18,9 +18,7 @@ export function start(server: ServerHost, given?: ShardOptions): Service {
     tick: (nowMs) => node.tick(nowMs),
     stop: () => keeper?.stop(),
     previousSecretUsers: () => {
-      const logins = links?.others.logins;
-      if (logins === undefined) return [];
-      const sessions = [...server.sessions.values()].filter((session) => logins.isByPreviousSecret(session));
+      const sessions = links?.others.logins.byPreviousSecret(server.sessions.values()) ?? [];
       return sessions.map(({ socket }) => `shard@${socket.remoteAddr.slice(0, socket.remoteAddr.lastIndexOf(':'))}`);
     },
     info: [
