@@ -4,6 +4,7 @@ import { OperationalError } from '../base/errors.ts';
 import { greatest } from '../base/extremes.ts';
 import { MACHINE_VERSION, releasesRunning } from '../base/machine-version.ts';
 import { RespClient, type RespAddress } from '../client/resp-client.ts';
+import { slotProblems } from '../features/shards/cli/list.ts';
 import { addressOfLeader, askShards } from '../features/shards/cli/reach.ts';
 import { print } from '../platform/terminal.ts';
 import { infoOf } from './live-server.ts';
@@ -11,6 +12,9 @@ import { atLeader } from './members-command.ts';
 import { takeTarget } from './target.ts';
 
 const ASK_MS_MAX = 10_000;
+
+const notFinished = (why: string): OperationalError =>
+  new OperationalError('CONFIG', `the upgrade cannot be finished, and nothing was changed: ${why}`);
 
 export interface Versions {
   /** Machine versions of the log and of the node's release. */
@@ -36,6 +40,10 @@ async function groupsAt(target: RespAddress): Promise<Map<string, RespAddress>> 
   const info = await RespClient.during(target, ASK_MS_MAX, (client) => infoOf(client, 'shards'));
   if ((info.get('shard_name') ?? '') === '') return new Map([['the cluster', target]]);
   const shards = await askShards(target);
+  // A shard that the others have never met would stay behind unnoticed.
+  const [problem] = slotProblems(shards.flatMap(({ slots }) => slots));
+  if (problem !== undefined)
+    throw notFinished(`${problem}, so a shard may be unknown. If none is, send HOLDFAST FINISHUPGRADE to each leader`);
   return new Map(shards.map((shard) => [`shard ${shard.name}`, addressOfLeader(target, shard)]));
 }
 
@@ -59,11 +67,7 @@ export async function finishUpgrade(words: string[]): Promise<void> {
     if (versionMax < wanted) return `the leader of ${name} does not run ${releasesRunning(wanted)}`;
     return waitsFor === '' ? [] : `${name} waits for ${waitsFor} to be upgraded or started`;
   });
-  if (obstacles.length > 0)
-    throw new OperationalError(
-      'CONFIG',
-      `the upgrade cannot be finished, and nothing was changed: ${obstacles.join('; ')}`,
-    );
+  if (obstacles.length > 0) throw notFinished(obstacles.join('; '));
   for (const { name, member, version } of groups) {
     if (version < wanted) await atLeader(member, (client) => client.ask('HOLDFAST', 'FINISHUPGRADE'));
     print(`${name} ${version < wanted ? 'has risen to' : 'was already at'} machine version ${wanted}`);

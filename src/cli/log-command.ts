@@ -7,7 +7,7 @@ import { chooseStore } from '../node/store-options.ts';
 import { openSurvivingNode } from '../node/surviving-node.ts';
 import { optionName, takeOption } from '../platform/options.ts';
 import { restoreLines, warningsTo } from '../platform/terminal.ts';
-import { END } from '../snapshots/restore/restore.ts';
+import { END, OutOfReach } from '../snapshots/restore/restore.ts';
 import { AuditedWriters } from './audited-writers.ts';
 import { ChangeReporter, type SeenChange } from './change-reporter.ts';
 import { ChangeFile, readChanges, rowText } from './change-rows.ts';
@@ -136,6 +136,12 @@ async function tail(
     try {
       await writers.readIfPossible(auditFile, out);
       await copy.fromStore({ store, clusterId }, to ?? END);
+    } catch (thrown) {
+      if (thrown instanceof OutOfReach && observer.from !== undefined)
+        out(
+          'Without --from the log is read from its beginning. A restore begins a new log: --cluster ID reads the old.',
+        );
+      throw thrown;
     } finally {
       store.close();
     }

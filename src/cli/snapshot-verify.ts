@@ -14,11 +14,14 @@ import {
   type StoredSnapshot,
 } from '../snapshots/archive/catalog.ts';
 import { isSnapshotError, partOf, soundSnapshots, type SoundSnapshot } from '../snapshots/archive/stored-snapshot.ts';
-import { verificationKey, writeVerification } from '../snapshots/archive/verification-record.ts';
+import { readVerification, verificationKey, writeVerification } from '../snapshots/archive/verification-record.ts';
 import { finished } from '../snapshots/restore/promised-jobs.ts';
 import { type ReadSegment, segmentReader } from '../snapshots/restore/sources.ts';
 import { ENCRYPTED_HEADER_BYTES, objectKeyId } from '../snapshots/stores/encrypted-store.ts';
 import { SecondCopy, type SteppedCopy, takeMemory } from './second-copy.ts';
+
+/** Head of a fault that a run without --all may be unable to see. */
+const BY_ALL = 'with --all: ';
 
 /** Returns the snapshot that --index names, or else the newest complete one. */
 export function chooseSnapshot(catalog: Catalog, text: string | undefined): SoundSnapshot {
@@ -52,7 +55,7 @@ export async function verify(words: string[]): Promise<void> {
     const unrecorded =
       index !== undefined && !isAll
         ? 'with --index it does not stand for the whole backup'
-        : await record(choice, catalog, failure === undefined ? '' : (verifier.firstFault ?? failure.message));
+        : await record(choice, catalog, isAll, failure === undefined ? '' : (verifier.firstFault ?? failure.message));
     print(
       unrecorded === undefined
         ? `the result is recorded in ${verificationKey(choice.clusterId)}`
@@ -68,13 +71,17 @@ export async function verify(words: string[]): Promise<void> {
 async function record(
   { store, clusterId, keyFile }: StoreChoice,
   catalog: Catalog,
+  isAll: boolean,
   fault: string,
 ): Promise<string | undefined> {
   if (catalog.snapshots.length + catalog.segments.length === 0) return `there is no backup of cluster ${clusterId}`;
   try {
     // The nodes would refuse an unencrypted record, and lose the last result.
     if (keyFile === '' && (await isEncrypted(store, catalog))) return 'the backup is encrypted, and no key was given';
-    await writeVerification(store, clusterId, { timeMs: Date.now(), fault });
+    const last = await readVerification(store, clusterId);
+    if (fault !== '' && last?.timeMs === 0) return 'the last result cannot be read either; are these the right keys?';
+    if (!isAll && last?.fault.startsWith(BY_ALL) === true) return `a failure stands until --all passes (${last.fault})`;
+    await writeVerification(store, clusterId, { timeMs: Date.now(), fault: isAll && fault ? BY_ALL + fault : fault });
     return undefined;
   } catch (thrown) {
     if (!(thrown instanceof OperationalError)) throw thrown;
@@ -222,7 +229,7 @@ class Verifier {
       if (start !== undefined && !(await this.#isStored(start)))
         return 'snapshots were deleted meanwhile, perhaps by retention; run this again';
     }
-    return `check ${this.#choice.store.location}, and create a new snapshot (holdfast snapshot create)`;
+    return `check ${this.#choice.store.location}, and create a new snapshot (holdfast snapshot create). That makes later moments safe, and repairs no earlier one`;
   }
 
   /** Returns undefined if the snapshot is damaged. */

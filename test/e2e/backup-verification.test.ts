@@ -71,6 +71,34 @@ test('a node shows a good and a failed verification, and a span that a restore a
   );
 });
 
+test('neither a plain run nor one with other keys replaces a failure of --all', async () => {
+  const { node, dir, job } = await nodeWithBackup();
+  const store = job[1]!;
+  const [first] = await until('a segment', () => {
+    const segments = [...filesBelow(store)].filter((file) => file.endsWith('.segment')).sort();
+    return segments.length > 0 && segments;
+  });
+  await node.ask('SET', 'b', 2);
+  await node.save();
+  const file = path.resolve(store, first!);
+  const sound = fs.readFileSync(file);
+  fs.writeFileSync(file, Buffer.from(sound).fill(0, sound.length - 4));
+  const verified = async (...words: readonly string[]): Promise<string> =>
+    (await runHoldfast(['snapshot', 'verify', ...words])).output;
+  expect(await verified('--all', ...job)).toMatch(/verification failed[^]*the result is recorded/);
+  expect(await succeeds(['snapshot', 'verify', ...job])).toMatch(/not recorded.*a failure stands until --all passes/);
+  fs.writeFileSync(file, sound);
+  expect(await succeeds(['snapshot', 'verify', '--all', ...job])).toContain('the result is recorded');
+
+  const other = path.join(dir, 'other-keys');
+  fs.writeFileSync(other, `k1 ${randomBytes(32).toString('hex')}\n`, { mode: 0o600 });
+  const cluster = (await node.info()).get('raft_cluster_id')!;
+  expect(await verified('--store', store, '--key-file', other, '--cluster', cluster)).toMatch(
+    /not recorded.*right keys/,
+  );
+  expect(await succeeds(['snapshot', 'list', ...job])).toContain('last verification: good');
+});
+
 test(
   'the release before runs on a store with a result, lists it and restores from it',
   { tags: ['long'] },

@@ -157,3 +157,14 @@ test('a held upgrade of shards is finished in all of them, or in none', async (c
     expect(await node.ask('GET', keyOfShard(place, 2))).toBe('kept');
   }
 });
+
+test('an upgrade is not finished while some slots are with a shard that nobody knows', async () => {
+  const shards = new Shards();
+  onTestFinished(() => shards.dispose());
+  const cluster = await shards.add({ nodes: 1, directives: ['--shard-slots', '0-8191'] });
+  await cluster.initAndStart();
+  const finish = ['upgrade', '--finish', '--to', `127.0.0.1:${cluster.node(0).port}`];
+  await until('the refusal', async () =>
+    (await runHoldfast(finish)).output.includes('nothing was changed: no shard has the slots 8192-16383'),
+  );
+});

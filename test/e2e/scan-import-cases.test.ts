@@ -97,6 +97,7 @@ describe.skipIf(oracleMissing !== undefined)('an import from a managed service',
 
   test('follows a planned failover behind one name, and resumes after it', async () => {
     const notifying = ['--notify-keyspace-events', 'EA', '--repl-diskless-sync-delay', '0'];
+    notifying.push('--repl-diskless-load', 'swapdb');
     const old = await startSource('redis-server', ...notifying);
     const next = await startSource('redis-server', ...notifying);
     await old.client.ask('SET', 'before', 1);

@@ -38,7 +38,7 @@ describe('the reason', () => {
 
   test('sends the operator to a restore if the intact members can never be a majority', () => {
     expect(whyNoMajority(membersOf(rejoining, rejoining, away, { hasData: false }))).toMatch(
-      /must come from holdfast restore --from-node with the directory of n3, or from a backup$/,
+      /must come from restore-from-survivor or holdfast restore --from-node with the directory of n3, or from a backup$/,
     );
   });
 

@@ -74,6 +74,18 @@ test('the reports follow the archive, the retention and each verification', asyn
   await world.stop(started);
 });
 
+test('a verification corrects the span after the loss of a segment', async () => {
+  const world = new World(1);
+  const { log, store } = world;
+  const started = world.start();
+  log.write(10);
+  await world.until('the span', started, () => log.progress?.backup?.span !== undefined);
+  for (const { key } of (await readCatalog(store, 'c')).segments) await store.delete(key);
+  await writeVerification(store, 'c', { timeMs: 5, fault: 'entries are missing' });
+  await world.until('no span', started, () => log.progress?.backup?.span === undefined);
+  await world.stop(started);
+});
+
 test('a store that fails to give the result leaves the last one, and delays no snapshot', async () => {
   const world = new World(1);
   const { log, store } = world;

@@ -521,4 +521,4 @@ const unwantedText = ({ location }: Backups, last: StoredCluster, source: Stored
     ? `all members are empty, but ${location} shows that cluster ${last.id} has run, and may have taken writes that were never archived. ` +
       'Bring its directories back, or accept the loss with restore-if-empty yes'
     : `all members are empty, and ${location} has a backup of cluster ${source.id}${last.record?.name ? '' : ', which has no name and so may be this one'}. Bring its directories back, or ` +
-      `restore it with restore-if-empty yes or holdfast restore. To begin empty, ${ELSEWHERE}`;
+      `restore it with restore-if-empty yes or holdfast restore, or choose a moment with restore-to-moment. To begin empty, ${ELSEWHERE}`;

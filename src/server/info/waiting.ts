@@ -17,12 +17,12 @@ function adviceOf(voters: readonly MemberState[], needed: number): string {
   if (intact.length >= needed)
     return (
       'Start the missing members, or repair the names, network or settings by which this node reaches them; if they ' +
-      'are lost for good, use holdfast restore --from-node'
+      'are lost for good, use restore-from-survivor or holdfast restore --from-node'
     );
   const sources = intact.filter(({ hasData }) => hasData).map(({ name }) => name);
   return (
-    'Too many members have lost their logs to be taken in again: the data must come from holdfast restore ' +
-    `--from-node${sources.length === 0 ? '' : ` with the directory of ${sources.join(' or ')}`}, or from a backup`
+    'Too many members have lost their logs to be taken in again: the data must come from restore-from-survivor or ' +
+    `holdfast restore --from-node${sources.length === 0 ? '' : ` with the directory of ${sources.join(' or ')}`}, or from a backup`
   );
 }
 

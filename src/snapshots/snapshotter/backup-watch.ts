@@ -55,11 +55,13 @@ export class BackupWatch {
   }
 
   /**
-   * Text that changes whenever the span may have a new beginning: after the retention, which follows each snapshot, and
-   * with each segment while there is no span. A listing is too costly for every round.
+   * Text that changes whenever the span may have a new beginning: after the retention, which follows each snapshot;
+   * after a verification, which may have found objects missing; and with each segment while there is no span. A listing
+   * is too costly for every round.
    */
   get #epoch(): string {
-    return `${this.#retention.passes} ${this.#span === undefined ? this.#archiver.lastIndex : ''}`;
+    const lastIndex = this.#span === undefined ? this.#archiver.lastIndex : '';
+    return `${this.#retention.passes} ${this.#verification?.timeMs} ${lastIndex}`;
   }
 
   async #read(): Promise<void> {
