@@ -29,5 +29,11 @@ async function remove(path) {
   console.log(`${path} is deleted, and its claims stay.`);
 }
 
-if (ORDER === OLD_ORDER) console.log('The pods have this order already.');
-else for (const path of STATEFUL_SETS.split(' ')) await remove(path);
+try {
+  if (ORDER === OLD_ORDER) console.log('The pods have this order already.');
+  else for (const path of STATEFUL_SETS.split(' ')) await remove(path);
+} catch (error) {
+  // Helm shows this on one line, where the whole error would bury its message.
+  console.error(`The StatefulSets could not be deleted: ${error.message}. Repair that, and repeat the upgrade.`);
+  process.exitCode = 1;
+}
