@@ -26,6 +26,7 @@ import type { MachinePart } from './machine-part.ts';
 import { type CommandClock, RecordClock } from './record-clock.ts';
 import { ALWAYS_WRITABLE, EVERY_SLOT, type Redirect, type RoleRules, type SlotRules } from './rules.ts';
 import type { Scripting } from './scripting/state.ts';
+import type { ScriptTry } from './scripting/tries.ts';
 import { Stamps } from './stamps.ts';
 
 /**
@@ -91,7 +92,7 @@ const NO_PARTS = new Registry<MachinePart>();
 export class CommandContext {
   readonly keyspace: Keyspace;
   readonly settings: ReplicatedSettings;
-  /** apply: runs a log entry, on every node. read: runs on this node only, and changes nothing. */
+  /** apply: runs a log entry, on every node. read: runs on this node only, and changes nothing; also a try. */
   mode: 'apply' | 'read' = 'read';
   db: Database;
   args: Args;
@@ -148,6 +149,8 @@ export class CommandContext {
    */
   expiredSeen = false;
   isInScript = false;
+  /** read: set while a script is tried. */
+  scriptTry: ScriptTry | undefined = undefined;
   /** apply: the command is a read in a transaction, which runs only on its client's node. */
   isLocalRead = false;
   /** apply: set by a script that has called a write. A record with an id clears it before its command. */

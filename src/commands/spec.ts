@@ -9,6 +9,8 @@ import type { Users } from './acl/users.ts';
 import type { CommandContext } from './context.ts';
 import { NO_KEYS, type CommandClass, type CommandDeclaration, type CommandFlag, type Complete } from './declaration.ts';
 import type { ServerApi, SessionApi, SubscriptionQuery } from './api.ts';
+import type { NoChangeTest } from './no-change.ts';
+import type { Scripting } from './scripting/state.ts';
 
 export { ALL_KEYS, NO_KEYS, ONE_KEY } from './declaration.ts';
 export type { CommandClass, CommandFlag, InsideExec, KeyRange } from './declaration.ts';
@@ -31,6 +33,13 @@ interface Behaviour {
   /** Command that replaces this one for some arguments, for example one of another class. */
   readonly instead?: { readonly when: (args: Args) => boolean; readonly spec: CommandSpec };
   readonly wraps?: Wrapper;
+  /**
+   * Returns true only if the handler of this write would change nothing. It may then run outside the log, alone or in a
+   * script (src/server/sessions/tries.ts).
+   */
+  readonly changesNothing?: NoChangeTest;
+  /** Returns RunHistory.bits of the script that the command runs; 0 if this run must be logged. */
+  readonly historyOf?: (args: Args, scripting: Scripting) => number;
   /** Publishes without the log. It waits for earlier replies without stalling the connection. */
   readonly inTurn?: boolean;
   /** Returns what the command asks every node about its subscribers. */
@@ -111,6 +120,8 @@ function specOf(
     secretsFrom: fields.secretsFrom,
     instead: fields.instead,
     wraps: fields.wraps,
+    changesNothing: fields.changesNothing,
+    historyOf: fields.historyOf,
     inTurn: fields.inTurn,
     asksNodes: fields.asksNodes,
     forLog: fields.forLog,

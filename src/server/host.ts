@@ -103,6 +103,8 @@ export interface LocalRunner {
   readonly hits: { readonly hits: number; readonly misses: number };
   resetHits(): void;
   runRead(session: SessionView, spec: CommandSpec, args: Args, reply: Reply, timeMs: number, db: number): boolean;
+  /** Runs a write as a read. Returns false, without a reply, if it needs the log. */
+  runTry(session: SessionView, spec: CommandSpec, args: Args, reply: Reply, timeMs: number): boolean;
   runSession(session: SessionView, spec: CommandSpec, args: Args, reply: Reply): void;
   /** Runs a plain PUBLISH after the replies before it. The commands behind it go on meanwhile. */
   runInTurn(session: SessionView, spec: CommandSpec, bytes: Uint8Array, silent: boolean): void;

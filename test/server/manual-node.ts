@@ -486,13 +486,16 @@ export class ManualNode {
     // A batch that waits for more leaves after a millisecond.
     if (this.proposals.length === 0) this.clock.pass(1);
     for (;;) {
-      const at = this.outbox.findIndex((message) => message.type === 'propose');
-      const message = this.outbox[at];
-      if (message?.type !== 'propose') return counts;
-      this.outbox.splice(at, 1);
+      const message = this.outbox.find((each) => each.type === 'propose');
+      if (message === undefined) return counts;
       if (entryKind(message.entry) === EntryKind.commands) counts.push(entryRecordCount(message.entry));
-      this.#commit(message.entry, message.id);
+      this.commitOne(message);
     }
+  }
+
+  commitOne(proposal: Propose): void {
+    this.outbox.splice(this.outbox.indexOf(proposal), 1);
+    this.#commit(proposal.entry, proposal.id);
   }
 
   /** Commits what is proposed; the engine learns of it only if it polls. */

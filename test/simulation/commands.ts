@@ -12,6 +12,9 @@ export const SCRIPTS = {
   move: "redis.call('DECRBY', KEYS[1], ARGV[1]) return redis.call('INCRBY', KEYS[2], ARGV[1])",
   /** The random number must be the same on every node. */
   dice: "redis.call('SET', KEYS[1], math.random(1, 1000000) .. ARGV[1]) return redis.call('GET', KEYS[1])",
+  /** These two often need no log. The first has an argument only to be unique. */
+  peek: "return redis.call('GET', KEYS[1])",
+  claim: "return redis.call('GET', KEYS[1]) or redis.call('SET', KEYS[1], ARGV[1]) and ARGV[1]",
 } as const;
 
 export const CHANNEL = 'news';
@@ -62,10 +65,12 @@ export class Commands {
     if (bulkShare > 0 && prng.chance(bulkShare)) return ['SET', this.key(), value.padEnd(BATCH_TARGET_BYTES, '.')];
     if (prng.chance(expiryShare)) {
       return prng.chance(0.5)
-        ? ['SET', this.key(), value, 'PX', String(20 + prng.below(1500))]
+        ? ['SET', this.key(), value, 'PX', String(20 + prng.below(1500)), ...(prng.chance(0.3) ? ['NX'] : [])]
         : ['PEXPIRE', this.key(), String(20 + 7 * sent)];
     }
-    switch (prng.below(6)) {
+    switch (prng.below(7)) {
+      case 6:
+        return ['EVAL', prng.pick([SCRIPTS.peek, SCRIPTS.claim]), '1', this.key(), value];
       case 0:
         return ['INCRBY', this.#counter(), String(this.#unique.uniqueNumber())];
       case 1:

@@ -15,6 +15,7 @@ import type { RunOptions, SeededBugs } from './simulator.ts';
 import { SNAPSHOT_DAMAGE_BUGS } from './snapshot-damage-bugs.ts';
 import { STANDBY_BUGS } from './standby/seeded-bugs.ts';
 import { SUBSCRIBER_BUGS } from './subscriber-bugs.ts';
+import { TRY_BUGS } from './try-bugs.ts';
 import { WATCH_BUGS } from './watch-bugs.ts';
 
 export interface SeededBug {
@@ -589,6 +590,7 @@ export const SEEDED_BUGS: readonly SeededBug[] = [
   ...SNAPSHOT_DAMAGE_BUGS,
   ...SUBSCRIBER_BUGS,
   ...WATCH_BUGS,
+  ...TRY_BUGS,
   // --- members
   ...MEMBERSHIP_BUGS.map(({ name, breaks }): SeededBug => ({
     name,

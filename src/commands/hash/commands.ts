@@ -11,6 +11,7 @@ import { eventsNameFields } from '../effects/effects.ts';
 import { eventThenDel, fieldsAt, setFieldsEvents } from '../effects/events.ts';
 import { asSent } from '../effects/propagation.ts';
 import { Errors, longPair, wrongArity } from '../errors.ts';
+import { firstKeyIsAbsent } from '../no-change.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { asField } from './propagation.ts';
 import { dropRunOut, findField, hashesOf, isHash } from './values.ts';
@@ -225,6 +226,7 @@ export const hashWriteCommands: readonly CommandSpec[] = [
     complexity: 'O(N) where N is the number of fields given',
     propagates: asSent,
     events: eventThenDel('h', 'hdel'),
+    changesNothing: firstKeyIsAbsent,
     handler: handleHdel,
   }),
   command('hincrby', {

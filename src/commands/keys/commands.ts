@@ -7,6 +7,7 @@ import { Audience, type Propagation } from '../effects/effects.ts';
 import { copyEvents, delEvent, moveEvents, renameEvents } from '../effects/events.ts';
 import { asDeletions, jointly, wholeKeys } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
+import { allKeysAreAbsent } from '../no-change.ts';
 import { ALL_KEYS, family, ONE_KEY, type CommandSpec } from '../spec.ts';
 
 function sameArguments(context: CommandContext, i: number, j: number): boolean {
@@ -155,6 +156,7 @@ export const keyCommands: readonly CommandSpec[] = [
     complexity: 'O(N) where N is the number of keys, plus the elements of each',
     propagates: asDeletions,
     events: delEvent,
+    changesNothing: allKeysAreAbsent,
     handler: handleDel,
   }),
   command('unlink', {
@@ -168,6 +170,7 @@ export const keyCommands: readonly CommandSpec[] = [
     complexity: 'O(N) where N is the number of keys',
     propagates: asDeletions,
     events: delEvent,
+    changesNothing: allKeysAreAbsent,
     handler: handleDel,
   }),
   command('exists', {

@@ -5,6 +5,7 @@ import { deadline, deadlineError, keptDeadline, printed, SPAN_BASE_MS_MAX } from
 import type { CommandContext } from '../context.ts';
 import { eventThenDel, expireEvent } from '../effects/events.ts';
 import { asDeadline } from '../effects/propagation.ts';
+import { firstKeyIsAbsent } from '../no-change.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 
 const NX = 1;
@@ -91,6 +92,7 @@ export const expiryCommands: readonly CommandSpec[] = [
     validate: (args) => validateExpire(args, 1000, SPAN_BASE_MS_MAX, 'expire'),
     propagates: asDeadline,
     events: expireEvent,
+    changesNothing: firstKeyIsAbsent,
     handler: (context) => handleExpire(context, 1000, context.nowMs, 'expire'),
   }),
 
@@ -104,6 +106,7 @@ export const expiryCommands: readonly CommandSpec[] = [
     validate: (args) => validateExpire(args, 1000, 0, 'expireat'),
     propagates: asDeadline,
     events: expireEvent,
+    changesNothing: firstKeyIsAbsent,
     handler: (context) => handleExpire(context, 1000, 0, 'expireat'),
   }),
 
@@ -117,6 +120,7 @@ export const expiryCommands: readonly CommandSpec[] = [
     validate: (args) => validateExpire(args, 1, SPAN_BASE_MS_MAX, 'pexpire'),
     propagates: asDeadline,
     events: expireEvent,
+    changesNothing: firstKeyIsAbsent,
     handler: (context) => handleExpire(context, 1, context.nowMs, 'pexpire'),
   }),
 
@@ -130,6 +134,7 @@ export const expiryCommands: readonly CommandSpec[] = [
     validate: (args) => validateExpire(args, 1, 0, 'pexpireat'),
     propagates: asDeadline,
     events: expireEvent,
+    changesNothing: firstKeyIsAbsent,
     handler: (context) => handleExpire(context, 1, 0, 'pexpireat'),
   }),
 
@@ -142,6 +147,7 @@ export const expiryCommands: readonly CommandSpec[] = [
     summary: 'Removes the deadline of a key',
     propagates: asDeadline,
     events: eventThenDel('g', 'persist'),
+    changesNothing: firstKeyIsAbsent,
     handler: handlePersist,
   }),
 

@@ -9,6 +9,7 @@ import type { CommandContext } from '../context.ts';
 import { eventByEnd, eventThenDel, lmoveEvents, rpoplpushEvents } from '../effects/events.ts';
 import { asSent, byHandler } from '../effects/propagation.ts';
 import { Errors, wrongArity } from '../errors.ts';
+import { countedKeysAreAbsent, firstKeyIsAbsent } from '../no-change.ts';
 import { family, NO_KEYS, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { asLmove, asRpoplpush } from './propagation.ts';
 import { ELEMENT_BYTES_MAX } from './reader.ts';
@@ -182,6 +183,7 @@ export const listCommands: readonly CommandSpec[] = [
     validate: elementsError,
     propagates: asSent,
     events: eventThenDel('l', 'lpush'),
+    changesNothing: firstKeyIsAbsent,
     handler: (context) => handlePush(context, true, true),
   }),
   command('rpushx', {
@@ -196,6 +198,7 @@ export const listCommands: readonly CommandSpec[] = [
     validate: elementsError,
     propagates: asSent,
     events: eventThenDel('l', 'rpush'),
+    changesNothing: firstKeyIsAbsent,
     handler: (context) => handlePush(context, false, true),
   }),
   command('lpop', {
@@ -209,6 +212,7 @@ export const listCommands: readonly CommandSpec[] = [
     complexity: 'O(N) where N is the number of elements returned',
     propagates: asSent,
     events: eventThenDel('l', 'lpop'),
+    changesNothing: firstKeyIsAbsent,
     handler: (context) => handlePop(context, true),
   }),
   command('rpop', {
@@ -222,6 +226,7 @@ export const listCommands: readonly CommandSpec[] = [
     complexity: 'O(N) where N is the number of elements returned',
     propagates: asSent,
     events: eventThenDel('l', 'rpop'),
+    changesNothing: firstKeyIsAbsent,
     handler: (context) => handlePop(context, false),
   }),
   command('lmpop', {
@@ -241,6 +246,7 @@ export const listCommands: readonly CommandSpec[] = [
     },
     propagates: byHandler,
     events: eventThenDel('l', eventByEnd(1, 'LEFT', 'lpop', 'rpop')),
+    changesNothing: countedKeysAreAbsent,
     handler: handleLmpop,
   }),
   command('rpoplpush', {
@@ -255,6 +261,7 @@ export const listCommands: readonly CommandSpec[] = [
     summary: 'Moves the last element of a list to the head of another and returns it',
     propagates: asRpoplpush,
     events: rpoplpushEvents,
+    changesNothing: firstKeyIsAbsent,
     handler: (context) => handleMove(context, false, true),
   }),
   command('lmove', {
@@ -269,6 +276,7 @@ export const listCommands: readonly CommandSpec[] = [
     summary: 'Moves an element from an end of a list to an end of another and returns it',
     propagates: asLmove,
     events: lmoveEvents,
+    changesNothing: firstKeyIsAbsent,
     handler: handleLmove,
   }),
 ];

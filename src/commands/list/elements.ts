@@ -6,6 +6,7 @@ import type { CommandContext } from '../context.ts';
 import { eventThenDel } from '../effects/events.ts';
 import { asSent } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
+import { firstKeyIsAbsent } from '../no-change.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { ELEMENT_BYTES_MAX } from './reader.ts';
 import { blockFill, elementTooLong, isList, listsOf, replyElement } from './values.ts';
@@ -280,6 +281,7 @@ export const listElementCommands: readonly CommandSpec[] = [
     validate: rangeError,
     propagates: asSent,
     events: eventThenDel('l', 'ltrim'),
+    changesNothing: firstKeyIsAbsent,
     handler: handleLtrim,
   }),
   command('lset', {
@@ -319,6 +321,7 @@ export const listElementCommands: readonly CommandSpec[] = [
     complexity: 'O(N) where N is the length of the list',
     propagates: asSent,
     events: eventThenDel('l', 'lrem'),
+    changesNothing: firstKeyIsAbsent,
     handler: handleLrem,
   }),
 ];

@@ -348,6 +348,8 @@ export const functionCommands: readonly CommandSpec[] = [
       known?.libraries.findFunction(args.latin1(1))?.function.flags.includes('no-writes') !== true,
     propagates: changesNoKey,
     events: noEvents,
+    historyOf: (args, scripting) =>
+      functionsOf({ scripting }).historyOf(scripting.libraries.findFunction(args.latin1(1))?.function),
     handler: (context) => functionsOf(context).call(context, false),
   }),
   command('fcall_ro', {

@@ -8,13 +8,14 @@ import { EFFECTS_SINCE } from '../effects/effects.ts';
 import { Budget, BudgetError } from '../lua/budget.ts';
 import { compile, type LuaChunk, LuaSyntaxError } from '../lua/compile.ts';
 import { BASE_REDIS_VERSION, redisVersionInScripts } from '../server/redis-version.ts';
-import type { FunctionLibraries, FunctionLibrary } from './function-libraries.ts';
+import type { FunctionLibraries, FunctionLibrary, LibraryFunction } from './function-libraries.ts';
 import { environmentOf } from './globals.ts';
 import { SOURCE_BYTES_MAX, sourceTooLong } from './known-scripts.ts';
 import { NAME, type Registration, wrongName } from './registrations.ts';
 import type { ScriptRun } from './run.ts';
 import { hasExactBudgets, keyCount, messageOf, type Runnable, type ScriptRunner } from './runner.ts';
 import { type ScriptFlag, libraryHead } from './shebang.ts';
+import { RunHistory } from './tries.ts';
 
 const CHUNK_NAME = '@user_function';
 /** Budget for loading a library. */
@@ -62,6 +63,7 @@ export class Functions {
   readonly #runner: ScriptRunner;
   /** Compiled libraries, for exact budgets or for those of older logs. */
   readonly #chunks = new WeakMap<FunctionLibrary, { readonly chunk: LuaChunk; readonly isExact: boolean }>();
+  readonly #histories = new WeakMap<LibraryFunction, RunHistory>();
 
   constructor(runner: ScriptRunner) {
     this.#runner = runner;
@@ -109,6 +111,11 @@ export class Functions {
     return chunk;
   }
 
+  /** See CommandSpec.historyOf. */
+  historyOf(found: LibraryFunction | undefined): number {
+    return (found && this.#histories.get(found)?.bits) ?? 0;
+  }
+
   /** Runs FCALL or FCALL_RO. */
   call(context: CommandContext, isReadOnly: boolean): void {
     const { args, reply, scripting } = context;
@@ -120,8 +127,11 @@ export class Functions {
       library,
       function: { name, flags },
     } = found;
+    let history = this.#histories.get(found.function);
+    if (history === undefined) this.#histories.set(found.function, (history = new RunHistory()));
     const runnable: Runnable = {
       name,
+      history,
       flags: flags as readonly ScriptFlag[],
       library: 'functionLibrary',
       start: (run, keyTable, argumentTable) => {

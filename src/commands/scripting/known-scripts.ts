@@ -53,6 +53,11 @@ export class KnownScripts {
     script.usedAt = ++this.#uses;
   }
 
+  /** Returns whether so many other scripts may have run since its last logged use that the next must be logged. */
+  needsUse({ isLoaded, usedAt }: KnownScript): boolean {
+    return !isLoaded && this.#uses - usedAt >= PASSING_SCRIPTS_MAX / 2;
+  }
+
   /** Adds a script from EVAL. */
   add(sha: string, source: string): KnownScript {
     assert(!this.#bySha.has(sha), 'a script is known once');

@@ -17,6 +17,8 @@ export class ScriptRun extends LuaState {
   protocol: 2 | 3 = 2;
   /** A write command was called, whatever its result. */
   hasWritten = false;
+  /** A call was made at which a try stops. */
+  needsLog = false;
   /** The last call returned an error. */
   failed = false;
   /** Functions registered by a library's top level while it runs. */

@@ -1,5 +1,5 @@
 // Commands EVAL, EVALSHA, EVAL_RO, EVALSHA_RO and SCRIPT. A script is a log record and runs on every node; read-only
-// ones run only on the client's node, without the log.
+// ones run only on the client's node, without the log. So do those that turn out to change nothing (tries.ts).
 import { replyLatin1 } from '../common/reply-forms.ts';
 import { replyHelp, replyUnknownSubcommand } from '../connection/commands.ts';
 import type { CommandContext } from '../context.ts';
@@ -74,6 +74,7 @@ export const scriptCommands: readonly CommandSpec[] = [
     writesWhen: (args) => mayWrite(args.latin1(1)),
     propagates: changesNoKey,
     events: noEvents,
+    historyOf: (args, scripting) => scriptsOf({ scripting }).historyOfSource(args),
     handler: (context) => scriptsOf(context).eval(context, false),
   }),
   command('evalsha', {
@@ -90,6 +91,7 @@ export const scriptCommands: readonly CommandSpec[] = [
     writesWhen: (args, known) => mayWrite(known?.scripts.find(args.latin1(1).toLowerCase())?.source),
     propagates: changesNoKey,
     events: noEvents,
+    historyOf: (args, scripting) => scriptsOf({ scripting }).historyOfSha(args),
     handler: (context) => scriptsOf(context).evalSha(context, false),
   }),
   command('eval_ro', {

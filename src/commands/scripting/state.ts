@@ -1,17 +1,9 @@
 // Scripts and functions that the machine knows; src/commands/scripting runs them.
 import { type MachinePart, type PartSource, type SavedParts, sidecarError } from '../machine-part.ts';
-import type { CommandSpec } from '../spec.ts';
 import type { CommandTable } from '../table.ts';
 import { FunctionLibraries, type FunctionLibrary } from './function-libraries.ts';
 import { KnownScripts, type ScriptRecord } from './known-scripts.ts';
-
-/** Counts for INFO what scripts did for this node's clients. */
-export interface CallStats {
-  /** rejected: the command did not run. */
-  countCall(command: CommandSpec, outcome: 'done' | 'failed' | 'rejected'): void;
-  /** Counts an error that a script got from a command and did not reply. */
-  countError(text: string): void;
-}
+import type { CallStats } from './tries.ts';
 
 export class Scripting implements MachinePart {
   readonly table: CommandTable;

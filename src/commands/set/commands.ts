@@ -5,6 +5,7 @@ import { FIELD_AND_VALUE_BYTES_MAX } from '../../store/keyspace/field-table.ts';
 import type { CommandContext } from '../context.ts';
 import { eventThenDel, setMoveEvents } from '../effects/events.ts';
 import { asSent, jointly } from '../effects/propagation.ts';
+import { firstKeyIsAbsent } from '../no-change.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import type { Sets } from './sets.ts';
 import { isSet, lookupSet, replyEmptySet, replyMember, replyZero, setsOf } from './values.ts';
@@ -155,6 +156,7 @@ export const setCommands: readonly CommandSpec[] = [
     complexity: 'O(N) where N is the number of members given',
     propagates: asSent,
     events: eventThenDel('s', 'srem'),
+    changesNothing: firstKeyIsAbsent,
     handler: handleSrem,
   }),
   command('smove', {
@@ -167,6 +169,7 @@ export const setCommands: readonly CommandSpec[] = [
     summary: 'Moves a member from one set to another',
     propagates: asSetMove,
     events: setMoveEvents,
+    changesNothing: firstKeyIsAbsent,
     handler: handleSmove,
   }),
   command('sismember', {

@@ -11,6 +11,7 @@ import { eventThenDel } from '../effects/events.ts';
 import { byHandler } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
 import { invalidCursor, parseCursor, parseScanOptions, replyElements } from '../keys/scan.ts';
+import { firstKeyIsAbsent } from '../no-change.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { isSet, lookupSet, replyEmptyArray, replyMember, replyMemberAt, replyNull, setsOf } from './values.ts';
 
@@ -156,6 +157,7 @@ export const randomSetCommands: readonly CommandSpec[] = [
     complexity: 'O(N) where N is the number of members taken',
     propagates: byHandler,
     events: eventThenDel('s', 'spop'),
+    changesNothing: firstKeyIsAbsent,
     handler: handleSpop,
   }),
   command('srandmember', {

@@ -26,6 +26,7 @@ import {
 } from '../effects/events.ts';
 import { asDeadline, asDeletion, jointly } from '../effects/propagation.ts';
 import { Errors, wrongArity } from '../errors.ts';
+import { firstKeyIsAbsent, firstKeyIsLive, lockIsTaken } from '../no-change.ts';
 import { ALL_KEYS, NO_KEYS, family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { compare } from './comparisons.ts';
 import { asSet, asString } from './propagation.ts';
@@ -248,6 +249,7 @@ export const stringCommands: readonly CommandSpec[] = [
     summary: 'Returns the string at a key and deletes the key',
     propagates: asDeletion,
     events: delEvent,
+    changesNothing: firstKeyIsAbsent,
     handler: handleGetdel,
   }),
 
@@ -363,6 +365,7 @@ export const stringCommands: readonly CommandSpec[] = [
     validate: validateSet,
     propagates: asSet,
     events: setEvents,
+    changesNothing: lockIsTaken,
     handler: handleSet,
   }),
 
@@ -388,6 +391,7 @@ export const stringCommands: readonly CommandSpec[] = [
     summary: 'Sets a key, only if it does not exist',
     propagates: asString,
     events: plainSetEvents,
+    changesNothing: firstKeyIsLive,
     handler: handleSetnx,
   }),
 ];

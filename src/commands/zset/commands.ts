@@ -9,6 +9,7 @@ import type { CommandContext } from '../context.ts';
 import { eventByEnd, eventThenDel, hasWord } from '../effects/events.ts';
 import { asSent, byHandler } from '../effects/propagation.ts';
 import { Errors, wrongArity } from '../errors.ts';
+import { countedKeysAreAbsent, firstKeyIsAbsent } from '../no-change.ts';
 import { family, NO_KEYS, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { longFrom, parseScore } from './arguments.ts';
 import {
@@ -326,6 +327,7 @@ export const zsetMemberCommands: readonly CommandSpec[] = [
     complexity: 'O(M*log(N)) with N members in the set and M to be removed',
     propagates: asSent,
     events: eventThenDel('z', 'zrem'),
+    changesNothing: firstKeyIsAbsent,
     handler: handleZrem,
   }),
   command('zcard', {
@@ -389,6 +391,7 @@ export const zsetMemberCommands: readonly CommandSpec[] = [
     validate: validatePop,
     propagates: asSent,
     events: eventThenDel('z', 'zpopmin'),
+    changesNothing: firstKeyIsAbsent,
     handler: (context) => handlePop(context, false),
   }),
   command('zpopmax', {
@@ -402,6 +405,7 @@ export const zsetMemberCommands: readonly CommandSpec[] = [
     validate: validatePop,
     propagates: asSent,
     events: eventThenDel('z', 'zpopmax'),
+    changesNothing: firstKeyIsAbsent,
     handler: (context) => handlePop(context, true),
   }),
   command('zmpop', {
@@ -420,6 +424,7 @@ export const zsetMemberCommands: readonly CommandSpec[] = [
     },
     propagates: byHandler,
     events: eventThenDel('z', eventByEnd(1, 'MIN', 'zpopmin', 'zpopmax')),
+    changesNothing: countedKeysAreAbsent,
     handler: handleZmpop,
   }),
 ];

@@ -8,6 +8,7 @@ import type { CommandContext } from '../context.ts';
 import { storeEvents, eventThenDel } from '../effects/events.ts';
 import { asSent, byHandler, wholeKeys } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
+import { firstKeyIsAbsent } from '../no-change.ts';
 import { family, ONE_KEY, type CommandSpec, type Handler } from '../spec.ts';
 import {
   type LexRange,
@@ -316,6 +317,7 @@ export const zsetRangeCommands: readonly CommandSpec[] = [
     validate: (args) => removalError(args, 'lex'),
     propagates: byHandler,
     events: eventThenDel('z', 'zremrangebylex'),
+    changesNothing: firstKeyIsAbsent,
     handler: (context) => handleRemoval(context, 'lex'),
   }),
   command('zremrangebyrank', {
@@ -329,6 +331,7 @@ export const zsetRangeCommands: readonly CommandSpec[] = [
     validate: (args) => removalError(args, 'rank'),
     propagates: asSent,
     events: eventThenDel('z', 'zremrangebyrank'),
+    changesNothing: firstKeyIsAbsent,
     handler: (context) => handleRemoval(context, 'rank'),
   }),
   command('zremrangebyscore', {
@@ -342,6 +345,7 @@ export const zsetRangeCommands: readonly CommandSpec[] = [
     validate: (args) => removalError(args, 'score'),
     propagates: asSent,
     events: eventThenDel('z', 'zremrangebyscore'),
+    changesNothing: firstKeyIsAbsent,
     handler: (context) => handleRemoval(context, 'score'),
   }),
   command('zrangestore', {

@@ -45,6 +45,12 @@ export function writeHoldfastMetrics(text: MetricsText, source: MetricsSource): 
     'Scripts and transactions that a budget has cut after a write',
     stats.events.cutRecords,
   );
+  text.one(
+    'holdfast_unlogged_writes_total',
+    'counter',
+    'Writes that changed nothing, and were answered without the log',
+    stats.events.unloggedWrites,
+  );
   text.family('holdfast_stall_seconds_max', 'gauge', 'Longest stall of a thread since the start or CONFIG RESETSTAT', [
     { labels: { thread: 'engine' }, value: stats.engineStallMsMax / 1000 },
     { labels: { thread: 'consensus' }, value: stats.consensusStallMsMax / 1000 },

@@ -252,6 +252,8 @@ function statsSection({ stats, threads }: InfoSource): InfoField[] {
     ['evicted_clients', stats.evictedClients],
     ['evicted_scripts', stats.evictedScripts],
     ['cut_records', stats.events.cutRecords],
+    ['unlogged_writes', events.unloggedWrites],
+    ['stopped_tries', events.stoppedTries],
     ['keyspace_hits', stats.keyspaceHits],
     ['keyspace_misses', stats.keyspaceMisses],
     ['pubsub_channels', stats.channels],

@@ -58,6 +58,9 @@ export class SlowCalls {
 export class EventCounts {
   /** Runs of one client's commands that were dispatched together. */
   pipelines = 0;
+  /** Writes that were answered without the log, and tries that stopped and went to the log. */
+  unloggedWrites = 0;
+  stoppedTries = 0;
   /** Clients that were closed for client-query-buffer-limit, and for client-output-buffer-limit. */
   inputLimitCloses = 0;
   outputLimitCloses = 0;

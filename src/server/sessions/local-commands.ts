@@ -1,12 +1,13 @@
-// Runs commands that bypass the log: reads, and commands about connections and the node. Owns their context, which is
+// Runs commands that bypass the log: reads, tries of writes, and commands about connections and the node. Owns their context, which is
 // reused, and the expired keys that reads met.
-import { assert } from '../../base/assert.ts';
+import { assert, LocalFault } from '../../base/assert.ts';
 import { Prng } from '../../base/prng.ts';
-import { denialIn } from '../../commands/acl/denials.ts';
+import { denialIn, scopeOf } from '../../commands/acl/denials.ts';
 import { coreTypes } from '../../commands/all.ts';
 import type { ServerApi } from '../../commands/api.ts';
 import { CROSS_SLOT, NO_SLOT, SEVERAL_SLOTS, slotOfKeys } from '../../commands/cluster/slots.ts';
 import { CommandContext, type LocalWait } from '../../commands/context.ts';
+import { ScriptTry } from '../../commands/scripting/tries.ts';
 import type { CommandSpec } from '../../commands/spec.ts';
 import { Args } from '../../resp/args.ts';
 import { commandFrame } from '../../resp/frame.ts';
@@ -80,6 +81,54 @@ export class LocalCommands {
     const isSilent = reply !== session.writer;
     const command = commandFrame(Array.from({ length: args.count }, (_, i) => args.view(i)));
     this.#server.blocked.reads.begin({ session, db, command }, wait, () => session.writerFor(isSilent, protocol));
+  }
+
+  /** Runs a write as a read (tries.ts). Returns false if it needs the log: then it has left no reply and no count. */
+  runTry(session: SessionView, spec: CommandSpec, args: Args, reply: Reply, timeMs: number): boolean {
+    const { stats } = this.#server;
+    const context = this.#prepare(session, reply, timeMs, session.db);
+    if (!this.#mayTry(context, spec, args)) return false;
+    const { hits, misses } = context;
+    const expired = this.#expired.length;
+    const mark = markOf(reply);
+    const scriptTry = spec.historyOf && new ScriptTry();
+    context.listener = undefined;
+    context.scriptTry = scriptTry;
+    this.#runCounted(context, spec, args, mark);
+    context.scriptTry = undefined;
+    if (context.dirty > 0) this.#tryHasWritten(spec);
+    if (context.expiredSeen || scriptTry?.isStopped === true) {
+      truncate(reply, mark);
+      [context.hits, context.misses, this.#expired.length] = [hits, misses, expired];
+      stats.events.stoppedTries++;
+      return false;
+    }
+    if (scriptTry !== undefined) {
+      scriptTry.reportTo(stats);
+      stats.crossSlot.endedScript(spec, args, scriptTry.slot);
+    }
+    stats.events.unloggedWrites++;
+    return true;
+  }
+
+  /** Judges rights and slots again, by the state that the try sees. Apply gives the error. */
+  #mayTry(context: CommandContext, spec: CommandSpec, args: Args): boolean {
+    const { db, nowMs, slots, user } = context;
+    if (user?.denial(this.#server.table, spec, args, scopeOf(context)) !== undefined) return false;
+    if (slots.isPartial) {
+      const slot = (context.slot = slotOfKeys(spec, args));
+      if (db.number !== 0 || slot === SEVERAL_SLOTS || (slot !== NO_SLOT && !slots.isOpen(slot))) return false;
+    }
+    return spec.changesNothing?.(args, db, nowMs) ?? true;
+  }
+
+  /** Ends the connection before the reply leaves, and then the node, whose data now differ from the log. */
+  #tryHasWritten({ name }: CommandSpec): never {
+    const fault = new LocalFault(`'${name}' has changed data outside the log`);
+    this.#server.options.clock.endOfTurn(() => {
+      throw fault;
+    });
+    throw fault;
   }
 
   /** Shows a waiting read the present state. Returns the result of `tryRead`. */
@@ -193,6 +242,7 @@ export class LocalCommands {
       context.onGone = (database, key) => this.#server.expiry.meet(keyspace, database.number, key);
       context.clock = this.#clock;
       context.parts = machine.parts;
+      context.publishing = machine.publishing;
       context.scripting = machine.scripting;
       context.users = machine.users;
       context.slots = machine.slots;
@@ -230,7 +280,7 @@ export class LocalCommands {
     context.command = spec;
     this.#guarded(spec, context, mark);
     // The command will run again and is counted then.
-    if (context.expiredSeen) return;
+    if (context.expiredSeen || context.scriptTry?.isStopped === true) return;
     const elapsedMs = startMs < 0 ? -1 : this.#server.monotonicMs() - startMs;
     stat.count(elapsedMs, reply.errors > errors, !isWatched);
     const replyBytes = (reply.pendingBytes ?? 0) - bytesBefore;

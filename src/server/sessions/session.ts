@@ -47,6 +47,7 @@ import { SessionMode } from './session-modes.ts';
 import type { UsersRefresh } from './session-view.ts';
 import { TransactionRunner } from './transaction-runner.ts';
 import { loggedForm, recordError, Transaction } from './transaction.ts';
+import { mayBeTried, STALLS, TO_LOG, Tries } from './tries.ts';
 import { LINEARIZABLE, WaitingReads, type Ticket, type WaitingReadsHost } from './waiting-reads.ts';
 
 /** Bytes of waiting input above which the socket is not read. */
@@ -131,6 +132,8 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
   readonly #reads: WaitingReads = new WaitingReads(this, this.order);
   readonly transaction = new Transaction();
   readonly #runner: TransactionRunner;
+  /** Undefined for another protocol, whose commands have no place in the bytes of the input. */
+  readonly #tries: Tries | undefined;
 
   constructor(server: ServerHost, id: number, socket: ClientSocket) {
     this.#server = server;
@@ -143,6 +146,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     const translator = server.protocolOf(socket)?.connect(this);
     this.decoder = translator ?? server.newDecoder();
     this.#output = translator ?? socket;
+    this.#tries = translator === undefined ? new Tries(this, server) : undefined;
     this.createdMs = server.monotonicMs();
     this.lastActiveMs = this.createdMs;
     this.account = server.engine.machine.users.default;
@@ -327,10 +331,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     }
     switch (spec.class) {
       case 'write':
-        if (this.#stallsWrite()) return false;
-        this.#count(spec, args);
-        this.#sendWrite(spec, args, start, end);
-        return true;
+        return !this.#stallsWrite() && this.#write(spec, args, start, end);
       case 'read':
         this.#count(spec, args);
         this.#read(spec, args, start, end);
@@ -456,8 +457,20 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
 
   // --- writes
 
-  #sendWrite(spec: CommandSpec, args: Args, start: number, end: number): void {
-    const sequence = this.order.next(this.#server.stats.ofCommand(spec), this.#takeSilence());
+  /** Returns false if the command must wait for its try. */
+  #write(spec: CommandSpec, args: Args, start: number, end: number): boolean {
+    const timeMs = mayBeTried(spec) ? (this.#tries?.admit(spec, args) ?? TO_LOG) : TO_LOG;
+    if (timeMs === STALLS) return false;
+    this.#count(spec, args);
+    const silent = this.#takeSilence();
+    if (timeMs !== TO_LOG && this.#server.local.runTry(this, spec, args, this.writerFor(silent), timeMs))
+      this.sawState();
+    else this.#sendWrite(spec, args, start, end, silent);
+    return true;
+  }
+
+  #sendWrite(spec: CommandSpec, args: Args, start: number, end: number, silent: boolean): void {
+    const sequence = this.order.next(this.#server.stats.ofCommand(spec), silent);
     if (spec.flags.includes('blocking') && spec.waitsWhen?.(args) !== false) {
       this.#blockingSequence = sequence;
       this.#runner.waitForAll();

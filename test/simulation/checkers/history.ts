@@ -7,6 +7,7 @@
 //
 // Rules:
 // - An acknowledged write is in the log exactly once, with that reply. A definitely refused write is not in the log.
+// - A write that is answered without a record changes nothing, and fits a position as a linearizable read does.
 // - UNCERTAIN and a missing reply allow both.
 // - A session's replies never go back in the log.
 // - An EXEC that ran saw what its WATCH saw, and nil needs a change (watch.ts). Only an aborted record may be repeated.
@@ -30,7 +31,7 @@ import { ReplyWriter } from '../../../src/resp/reply-writer.ts';
 import { VERSION_BUCKETS } from '../../../src/store/keyspace/versions.ts';
 import { CHANNEL } from '../commands.ts';
 import { Violation } from '../trace.ts';
-import { Model, type Plain } from './model.ts';
+import { mayChangeNothing, Model, type Plain } from './model.ts';
 import { ONCE_KEY, OnceChecker } from './once.ts';
 import { PutBackChecker } from './put-backs.ts';
 import { checkNil, checkRun, type WatchBounds } from './watch.ts';
@@ -131,6 +132,7 @@ export class History implements ApplySink {
     execsNil: 0,
     execsTryAgain: 0,
     acknowledged: 0,
+    unlogged: 0,
     refused: 0,
     uncertain: 0,
     silent: 0,
@@ -532,6 +534,10 @@ export class History implements ApplySink {
 
   #acknowledged(operation: Operation, reply: Plain): void {
     this.counts.acknowledged++;
+    if (operation.position < 0 && operation.kind === 'write' && mayChangeNothing(operation.commands[0]!)) {
+      this.counts.unlogged++;
+      return this.#read(operation, reply);
+    }
     if (operation.position < 0)
       throw new Violation('durability', `${describe(operation)} was answered ${text(reply)} and is not in the log`);
     if (JSON.stringify(reply) !== JSON.stringify(operation.expected)) {
@@ -561,11 +567,14 @@ export class History implements ApplySink {
     const { session, watch } = operation;
     // An EXEC that only reads has no record: a change that was answered before it was sent must have stopped it.
     if (operation.kind === 'read-exec') checkRun(this.model, describe(operation), watch, operation.after);
-    const low = Math.max(
-      session.lastPosition,
-      operation.received,
-      session.level === 'linearizable' ? operation.after : 0,
-    );
+    const isWrite = operation.kind === 'write';
+    const isLinearizable = isWrite || session.level === 'linearizable';
+    const answer = (
+      words: readonly string[],
+      position: number,
+      timeMs = this.model.timeMs(position),
+    ): Plain | undefined => this.model[isWrite ? 'unchanging' : 'read'](words, position, timeMs);
+    const low = Math.max(session.lastPosition, operation.received, isLinearizable ? operation.after : 0);
     let high = this.model.position;
     for (const other of session.operations) {
       // A read must not see a write that follows it in the pipeline.
@@ -573,8 +582,8 @@ export class History implements ApplySink {
     }
     const wanted = JSON.stringify(reply);
     const sees = (position: number, timeMs: number): boolean => {
-      const answers = operation.commands.map((words) => this.model.read(words, position, timeMs));
-      return JSON.stringify(operation.kind === 'read' ? answers[0] : answers) === wanted;
+      const answers = operation.commands.map((words) => answer(words, position, timeMs));
+      return JSON.stringify(operation.kind === 'read-exec' ? answers : answers[0]) === wanted;
     };
     for (let position = low; position <= high; position++) {
       // Log time moves when a node begins an entry, which may be a while before it applies the first record.
@@ -584,9 +593,9 @@ export class History implements ApplySink {
       this.#answeredAt(operation, position);
       return;
     }
-    const at = (position: number): string => text(operation.commands.map((words) => this.model.read(words, position)));
+    const at = (position: number): string => text(operation.commands.map((words) => answer(words, position) ?? null));
     throw new Violation(
-      session.level === 'linearizable' ? 'linearizability' : 'monotonic reads',
+      isLinearizable ? 'linearizability' : 'monotonic reads',
       `${describe(operation)} answered ${text(reply)}; positions ${low} to ${high} allow ${at(low)} to ${at(high)}` +
         ` (session ${session.lastPosition}, told before ${operation.after})`,
     );

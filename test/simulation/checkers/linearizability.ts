@@ -67,6 +67,12 @@ function singles(
       // The keys after the first only make each DEL unique, and never exist.
       return [{ words: words.slice(0, 2), reply }];
     case 'EVAL':
+      if (words[1] === SCRIPTS.peek) return reply === undefined ? [] : [{ words: ['GET', words[3]!], reply }];
+      // A claim has written if it replies its own value, and may have if there is no reply.
+      if (words[1] === SCRIPTS.claim)
+        return reply === undefined || reply === words[4]
+          ? [{ words: ['SET', ...words.slice(3)], reply: reply && 'OK' }]
+          : [{ words: ['GET', words[3]!], reply }];
       return words[1] === SCRIPTS.add ? [{ words: ['INCRBY', ...words.slice(3)], reply }] : [];
     default:
       return [{ words, reply }];

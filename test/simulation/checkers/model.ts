@@ -19,6 +19,13 @@ export type Plain = string | number | null | Plain[];
 const fieldKey = (hash: string, field: string): string => `${hash}.${field}`;
 const isString = (key: string): boolean => !key.startsWith('q') && !key.includes('.');
 
+/** Returns whether `unchanging` knows the write. */
+export const mayChangeNothing = (words: readonly string[]): boolean =>
+  ['DEL', 'PEXPIRE'].includes(words[0]!) ||
+  words[5] === 'NX' ||
+  words[1] === SCRIPTS.peek ||
+  words[1] === SCRIPTS.claim;
+
 export class Model {
   readonly #keys = new Map<string, Version[]>();
   /** Log time at each position. */
@@ -138,6 +145,8 @@ export class Model {
 
   #script([, script, , first = '', second = '', third = '']: readonly string[]): Plain | undefined {
     if (script === SCRIPTS.add) return this.#add(first, Number(second));
+    if (script === SCRIPTS.claim && this.valueNow(first) === null) this.#put(first, second, -1);
+    if (script === SCRIPTS.claim || script === SCRIPTS.peek) return this.valueNow(first);
     if (script !== SCRIPTS.move) return undefined;
     this.#add(first, -Number(third));
     return this.#add(second, Number(third));
@@ -150,6 +159,7 @@ export class Model {
     const live = this.#liveNow(key);
     switch (name.toUpperCase()) {
       case 'SET':
+        if (words[5] === 'NX' && live !== undefined) return null;
         this.#put(key, argument, words[3] === 'PX' ? nowMs + Number(words[4]) : -1);
         return 'OK';
       case 'MSET':
@@ -206,6 +216,15 @@ export class Model {
       default:
         throw new Error(`the model does not know ${name}`);
     }
+  }
+
+  /** Returns the reply of a write that changes nothing at `position`; undefined if it would. */
+  unchanging(words: readonly string[], position: number, timeMs: number): Plain | undefined {
+    const [name, script] = words;
+    const value = this.value(words[name === 'EVAL' ? 3 : 1]!, position, timeMs);
+    if (name === 'DEL' || name === 'PEXPIRE') return value === null ? 0 : undefined;
+    if (name === 'SET') return words[5] === 'NX' && value !== null ? null : undefined;
+    return script === SCRIPTS.peek || (script === SCRIPTS.claim && value !== null) ? value : undefined;
   }
 
   /** Returns the expected reply of a read at `position`. */

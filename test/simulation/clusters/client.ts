@@ -5,6 +5,7 @@ import { Violation } from '../trace.ts';
 import { Caller, type Commands, type Outcome, type Steps, type World } from './caller.ts';
 import type { Ledger } from './ledger.ts';
 
+const READ_SCRIPT = "return redis.call('MGET', KEYS[1], ARGV[1])";
 const ADD_SCRIPT = "return {redis.call('INCR', KEYS[1]), redis.call('INCR', ARGV[1])}";
 
 export abstract class Client<W extends World> extends Caller<W> {
@@ -46,7 +47,9 @@ export abstract class Client<W extends World> extends Caller<W> {
       ['GET', x],
       ['INCRBY', x, '1'],
     ];
-    switch (this.prng.below(7)) {
+    switch (this.prng.below(8)) {
+      case 7:
+        return note(read, yield* this.ask(tag, [['EVAL', READ_SCRIPT, 1, x, y]]));
       case 0:
         return note(read, yield* this.ask(tag, [['MGET', x, y]]));
       case 1:

@@ -1,0 +1,51 @@
+// What scripts add to a try, the run of a write outside the log (src/server/sessions/tries.ts): its stop, and the
+// history that tells whether a script is worth one. Nothing here influences the state.
+import type { Args } from '../../resp/args.ts';
+import { NO_SLOT, slotOfKeys } from '../cluster/slots.ts';
+import type { CommandDeclaration } from '../declaration.ts';
+
+/** Counts for INFO what scripts did for this node's clients. */
+export interface CallStats {
+  /** rejected: the command did not run. */
+  countCall(command: CommandDeclaration, outcome: 'done' | 'failed' | 'rejected'): void;
+  /** Counts an error that a script got from a command and did not reply. */
+  countError(text: string): void;
+}
+
+/** Thrown through the script at the first call that needs the log. It is no error of Lua, so pcall lets it pass. */
+export const TRY_STOPPED = new Error('the try of a script has stopped');
+
+/** Keeps the counts of a try until it is answered: one that stops runs again in the log, and is counted there. */
+export class ScriptTry implements CallStats {
+  isStopped = false;
+  /** Slot of all keys that the script has used. */
+  slot = NO_SLOT;
+  readonly #calls: Parameters<CallStats['countCall']>[] = [];
+  readonly #errors: string[] = [];
+
+  countCall(...call: Parameters<CallStats['countCall']>): void {
+    this.#calls.push(call);
+  }
+
+  countError(text: string): void {
+    this.#errors.push(text);
+  }
+
+  noteKeys(command: CommandDeclaration, args: Args): void {
+    this.slot = slotOfKeys(command, args, this.slot);
+  }
+
+  reportTo(stats: CallStats): void {
+    for (const [command, outcome] of this.#calls) stats.countCall(command, outcome);
+    for (const text of this.#errors) stats.countError(text);
+  }
+}
+
+/** Last 32 runs of a script on this node, the newest in bit 0. A set bit is a run that did not need the log. */
+export class RunHistory {
+  bits = 0;
+
+  add(neededLog: boolean): void {
+    this.bits = (this.bits << 1) | (neededLog ? 0 : 1);
+  }
+}
