@@ -39,9 +39,12 @@ import { benchTls } from './tls.mjs';
 import { benchTypes } from './types.mjs';
 import { benchVectors } from './vectors.mjs';
 import { benchWatching } from './watching.mjs';
+import { benchModest, benchWorkloads } from './workloads.mjs';
 import { benchWrites } from './writes.mjs';
 
 const RUN = {
+  workloads: benchWorkloads,
+  modest: benchModest,
   throughput: benchThroughput,
   latency: benchLatency,
   leaderboard: benchLeaderboard,

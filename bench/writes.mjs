@@ -3,9 +3,8 @@
 import fs from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import { ensureCompiler } from '../scripts/tools.mjs';
-import { FLOOR_PEER, installedOf, WAITED_PEER, withBase } from './lib/peers.mjs';
+import { FLOOR_PEER, installedOf, stopRewrites, WAITED_PEER, withBase } from './lib/peers.mjs';
 import { childrenOf, threadMs } from './lib/processes.mjs';
-import { Client } from './lib/resp.mjs';
 import { alternate, fixed, median, printTable, record } from './lib/results.mjs';
 import { compileSetLoad } from './lib/set-load.mjs';
 
@@ -64,18 +63,6 @@ function usedBy({ pid, serverPids, isHoldfast }) {
     followersOthers: sum(followers.map(othersMs)),
     snapshotters: isHoldfast ? sum(serverPids.flatMap(childrenOf).map(allMs)) : 0,
   };
-}
-
-/**
- * Turns off the rewrites of a redis-server's AOF, and of its replicas': a fork would run on in other peers' windows.
- * @param {Peer} peer
- */
-async function stopRewrites({ port, serverPids }) {
-  for (let i = 0; i < serverPids.length; i++) {
-    const client = await Client.open(port + i);
-    await client.call('CONFIG', 'SET', 'auto-aof-rewrite-percentage', '0');
-    client.close();
-  }
 }
 
 /**

@@ -4,6 +4,8 @@ import { root } from '../../scripts/prepare.mjs';
 import { CHOOSABLE_PEERS, installedOf, PEER_NAMES, withBase } from './peers.mjs';
 
 export const BENCHES = [
+  'workloads',
+  'modest',
   'throughput',
   'latency',
   'leaderboard',
@@ -37,7 +39,7 @@ export const BENCHES = [
 ];
 /** Benches that `all` leaves out: they run only when named. */
 const ALONE = ['soak'];
-const DEFAULT_BENCHES = ['throughput', 'latency', 'leaderboard'];
+const DEFAULT_BENCHES = ['workloads', 'modest', 'throughput', 'latency', 'leaderboard'];
 
 /** Sources from which a joining member can get its snapshot. */
 const SOURCES = ['store', 'peer'];
@@ -57,6 +59,8 @@ const NUMBERS = {
   share: { fallback: 0.5, min: 0.01, whole: false },
   /** Duration of the soak. */
   minutes: { fallback: 60, min: 0.1, whole: false },
+  /** Microseconds that each sync takes longer in the bench workloads. */
+  'sync-us': { fallback: 0, min: 0, whole: true },
   /** First of 40 ports. */
   port: { fallback: 7600, min: 1024, whole: true },
   /** Seconds for which the memory bench holds its data. */
@@ -64,7 +68,7 @@ const NUMBERS = {
 };
 
 export const USAGE = `usage: npm run bench [-- [${BENCHES.join('|')}|all] ...] [--rounds 5] [--scale 1] [--members N] [--hold 10] [--case NAME]
-       [--keys N] [--repeats 3] [--share 0.5] [--from ${SOURCES.join('|')}] [--minutes 60]
+       [--keys N] [--repeats 3] [--share 0.5] [--from ${SOURCES.join('|')}] [--minutes 60] [--sync-us 0]
        [--peers NAME,...] [--port 7600] [--out bench/results.ndjson] [--dist DIR] [--base DIR]
 Peers: ${CHOOSABLE_PEERS.join(', ')}.
 Without a name: ${DEFAULT_BENCHES.join(', ')}. --dist measures that build and compiles nothing;
@@ -89,7 +93,7 @@ export function parseOptions(words) {
     dist: undefined,
     base: undefined,
     from: SOURCES[0],
-    /** Filter for the benches memory, free, long and types: only cases whose names contain this run. */
+    /** Filter for the benches workloads, memory, free, long and types: only cases whose names contain this run. */
     case: '',
     ...Object.fromEntries(Object.entries(NUMBERS).map(([name, { fallback }]) => [name, fallback])),
   };

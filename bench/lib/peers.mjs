@@ -351,9 +351,9 @@ export class Peers {
 
   /**
    * With `watchStalls` stalls are measured finely; with `attributeStalls` also whose they are, which takes some of the
-   * CPU; with `snapshotter` nodes have one beside them.
+   * CPU; with `snapshotter` nodes have one beside them. `environment` has further variables for all its processes.
    */
-  async start(name, { watchStalls = false, attributeStalls = false, snapshotter = false } = {}) {
+  async start(name, { watchStalls = false, attributeStalls = false, snapshotter = false, environment = {} } = {}) {
     const kind = KINDS[name];
     const port = this.#firstPort + kind.offset;
     if (await answers(port)) throw new Error(`something answers on port ${port} already; choose another with --port`);
@@ -370,7 +370,7 @@ export class Peers {
       cwd: dir,
       stdio: ['ignore', log, log],
       detached: true,
-      env: { ...process.env, ...probe?.environment },
+      env: { ...process.env, ...environment, ...probe?.environment },
     });
     fs.closeSync(log);
     const peer = new Peer(name, child, dir);
@@ -382,17 +382,19 @@ export class Peers {
     peer.port = ports[0];
     for (const each of ports) await adopt(peer, each);
     peer.control = await Client.open(peer.port);
-    for (let i = 1; i <= (kind.replicas ?? 0); i++) await this.#addReplica(peer, port + i);
+    for (let i = 1; i <= (kind.replicas ?? 0); i++) await this.#addReplica(peer, port + i, environment);
     return peer;
   }
 
   /** Starts a replica of a redis-server or of the floor, and waits until it has the data. */
-  async #addReplica(peer, port) {
+  async #addReplica(peer, port, environment) {
     const dir = path.join(peer.dir, `replica-${port}`);
     fs.mkdirSync(dir);
     const [command, args] = KINDS[peer.name].command(port, dir);
     const leader = ['--replicaof', '127.0.0.1', String(peer.port)];
-    peer.replicas.push(spawn(command, [...args, ...leader], { cwd: dir, stdio: 'ignore' }));
+    peer.replicas.push(
+      spawn(command, [...args, ...leader], { cwd: dir, stdio: 'ignore', env: { ...process.env, ...environment } }),
+    );
     const deadline = Date.now() + READY_MS_MAX;
     while ((await peer.control.call('WAIT', String(peer.replicas.length), '100')) < peer.replicas.length) {
       if (Date.now() > deadline) throw new Error(`the replica of ${peer.name} on port ${port} does not follow`);
@@ -430,6 +432,18 @@ export class Peers {
   async stopAll() {
     for (const peer of [...this.#running]) await this.stop(peer);
     fs.rmSync(this.scratch, { recursive: true, force: true, maxRetries: 5, retryDelay: 100 });
+  }
+}
+
+/**
+ * Turns off the rewrites of a redis-server's AOF, and of its replicas': a fork would run on in other peers' windows.
+ * @param {{ port: number, serverPids: number[] }} peer
+ */
+export async function stopRewrites({ port, serverPids }) {
+  for (let i = 0; i < serverPids.length; i++) {
+    const client = await Client.open(port + i);
+    await client.call('CONFIG', 'SET', 'auto-aof-rewrite-percentage', '0');
+    client.close();
   }
 }
 
