@@ -65,14 +65,6 @@ export class ByteWriter {
   }
 }
 
-/** Returns bytes[start, end) with one character for each byte. */
-export function latin1Of(bytes: Uint8Array, start: number, end: number): string {
-  if (end - start > 12) return Buffer.from(bytes.buffer, bytes.byteOffset + start, end - start).toString('latin1');
-  let text = '';
-  for (let i = start; i < end; i++) text += String.fromCharCode(bytes[i]!);
-  return text;
-}
-
 /** Compares bytes[start, end) with latin1, like memcmp and then by length. */
 export function compareWithText(bytes: Uint8Array, start: number, end: number, text: string): number {
   const length = Math.min(end - start, text.length);

@@ -1,4 +1,5 @@
 // Place of a string that was read from a file chunk by chunk.
+import { latin1Of } from './latin1.ts';
 
 /** Room for a string that is stored as a number. */
 export const INTEGER_TEXT_BYTES = 24;
@@ -19,6 +20,6 @@ export class StringSpan {
   /** Returns up to `bytesMax` bytes as latin1. */
   text(bytesMax: number): string {
     const end = Math.min(this.end, this.start + bytesMax);
-    return Buffer.from(this.bytes.buffer, this.bytes.byteOffset + this.start, end - this.start).toString('latin1');
+    return latin1Of(this.bytes, this.start, end);
   }
 }

@@ -2,6 +2,7 @@
 //
 // The first 768 significant digits decide a double, together with whether any later digit is not 0. Long texts are
 // therefore read digit by digit, and only the digits that count become a number.
+import { latin1Of } from './latin1.ts';
 
 const DECIMAL = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i;
 const HEXADECIMAL = /^([+-]?)0x(?:([\da-f]+)(?:\.([\da-f]*))?|\.([\da-f]+))(?:p([+-]?\d+))?$/i;
@@ -18,9 +19,6 @@ const POINT = 0x2e;
 const MINUS = 0x2d;
 const PLUS = 0x2b;
 const DIGIT_0 = 0x30;
-
-const latin1 = (bytes: Uint8Array, start: number, end: number): string =>
-  Buffer.from(bytes.buffer, bytes.byteOffset + start, end - start).toString('latin1');
 
 /** Returns the end of the text as C sees it: at its first NUL. */
 export function textEnd(bytes: Uint8Array, start: number, end: number): number {
@@ -98,7 +96,7 @@ function readLong(bytes: Uint8Array, start: number, end: number): number {
   const given = at === end ? 0 : lower(bytes[at]) === (isHex ? 'p' : 'e') ? exponentFrom(bytes, at + 1, end) : NaN;
   if (Number.isNaN(given)) return NaN;
   const places = point < 0 ? 0 : at - point - 1;
-  const digits = count === 0 ? '0' : latin1(kept, 0, Math.min(count, keptMax));
+  const digits = count === 0 ? '0' : latin1Of(kept, 0, Math.min(count, keptMax));
   const dropped = Math.max(0, count - keptMax);
   const exponent = Math.max(-EXPONENT_CLAMP, Math.min(EXPONENT_CLAMP, given)) - places + dropped;
   const value = isHex
@@ -112,7 +110,7 @@ function readLong(bytes: Uint8Array, start: number, end: number): number {
  */
 export function strtod(bytes: Uint8Array, start: number, end: number): number {
   if (end - start > SHORT_BYTES_MAX) return readLong(bytes, start, end);
-  const text = latin1(bytes, start, end);
+  const text = latin1Of(bytes, start, end);
   if (DECIMAL.test(text)) return Number(text);
   if (INFINITE.test(text)) return text.startsWith('-') ? -Infinity : Infinity;
   const hexadecimal = HEXADECIMAL.exec(text);

@@ -6,6 +6,7 @@
 // - A key that was sent but is gone when it should be sent again was deleted by a client: it is deleted on the target
 //   too.
 import { errorText } from '../base/errors.ts';
+import { latin1Of } from '../base/latin1.ts';
 import type { Migration } from '../commands/keys/migration.ts';
 import { lookupCurrent } from '../platform/names/lookups.ts';
 import type { RespValue } from '../resp/reply-parser.ts';
@@ -124,7 +125,7 @@ class Mover {
       await this.#here(['UNWATCH']);
       return [];
     }
-    for (const key of taken) this.#sent.add(latin1(key));
+    for (const key of taken) this.#sent.add(latin1Of(key));
     // After TRYAGAIN, as after nil, nothing is deleted and the keys may have changed.
     const [, , deleted] = await this.#ask([['MULTI'], ['DEL', ...taken], ['EXEC']], 'TRYAGAIN ');
     return deleted?.kind === 'array' ? [] : taken;
@@ -132,7 +133,7 @@ class Mover {
 
   /** Returns the command that gives the target this key's present state, if it needs one. */
   async #restoring(key: Uint8Array): Promise<readonly Word[] | undefined> {
-    const wasSent = this.#sent.has(latin1(key));
+    const wasSent = this.#sent.has(latin1Of(key));
     const [dump, ttl] = await this.#ask([
       ['DUMP', key],
       ['PTTL', key],
@@ -186,6 +187,3 @@ class Mover {
 }
 
 const refusalOf = (error: string): string => `ERR Target instance replied with error: ${error}`;
-
-const latin1 = (bytes: Uint8Array): string =>
-  Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1');

@@ -124,6 +124,12 @@ export class CommandTable implements Declarations {
     return this.#subcommands.get(spec)!.find(bytes, starts[1]!, ends[1]!);
   }
 
+  /** Returns whether `lookup` gives this command for its name, whatever the other arguments are. */
+  followsFromName(spec: CommandSpec): boolean {
+    const { instead, name, readsWhen, subcommands } = spec;
+    return (instead ?? readsWhen ?? subcommands) === undefined && this.lookupName(name) === spec;
+  }
+
   /** Takes "get" or "config|get", in upper or lower case. */
   lookupName(name: string): CommandSpec | undefined {
     const [command, sub, ...more] = name.split('|').map((word) => Buffer.from(word, 'latin1'));

@@ -2,6 +2,7 @@
 // fed to it and not parsed yet. Anything that Redis would not send is an error, including streamed RESP3 types (`$?`,
 // `*?`); after an error the parser is unusable.
 import { assert } from '../base/assert.ts';
+import { latin1Of } from '../base/latin1.ts';
 
 const CR = 0x0d;
 const LF = 0x0a;
@@ -206,7 +207,7 @@ function length(text: string): number {
 }
 
 function latin1(bytes: Uint8Array, start: number, end: number): string {
-  return Buffer.from(bytes.buffer, bytes.byteOffset + start, end - start).toString('latin1');
+  return latin1Of(bytes, start, end);
 }
 
 /**

@@ -8,6 +8,7 @@
 // No command is ever sent twice: a lost connection ends the export, since the server may have lost data too.
 import { randomBytes } from 'node:crypto';
 import { errorText, OperationalError } from '../../base/errors.ts';
+import { latin1Of } from '../../base/latin1.ts';
 import { errorOf, RespClient, textOf, type Word } from '../../client/resp-client.ts';
 import { slotOfName } from '../../commands/cluster/slots.ts';
 import { isDatedHash } from '../../commands/hash/values.ts';
@@ -312,6 +313,6 @@ function* namesIn(keyspace: Keyspace): Generator<string> {
   const db = keyspace.database(0);
   for (let position = 0; position < db.size; position++) {
     const { bytes, start, end } = keyspace.keySpan(db.at(position));
-    yield Buffer.from(bytes.buffer, bytes.byteOffset + start, end - start).toString('latin1');
+    yield latin1Of(bytes, start, end);
   }
 }

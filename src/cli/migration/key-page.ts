@@ -1,5 +1,6 @@
 // Reads the reply of SCAN.
 import { OperationalError } from '../../base/errors.ts';
+import { latin1Of } from '../../base/latin1.ts';
 import { textOf } from '../../client/resp-client.ts';
 import type { RespValue } from '../../resp/reply-parser.ts';
 
@@ -9,9 +10,6 @@ export interface KeyPage {
   /** Names, each only once. */
   readonly keys: readonly Uint8Array[];
 }
-
-export const latin1Of = (bytes: Uint8Array): string =>
-  Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1');
 
 /** `from` names the server in messages. */
 export function pageOf(reply: RespValue, from: string): KeyPage {

@@ -5,6 +5,7 @@
 // glibc and the FPU do.
 //
 // What must hold: a finite value's mantissa is a whole number below 2^64; its exponent is at least LSB_EXPONENT_MIN.
+import { latin1Of } from '../../base/latin1.ts';
 import { withoutEnd } from '../../base/trim-end.ts';
 
 /** Exponent of the smallest denormal's last bit. */
@@ -70,7 +71,7 @@ const INFINITY_NAME = /^([+-]?)inf(?:inity)?$/i;
 export function parseLongDouble(bytes: Uint8Array, start: number, end: number): LongDouble | undefined {
   const length = end - start;
   if (length === 0 || length > TEXT_BYTES_MAX) return undefined;
-  const text = Buffer.from(bytes.buffer, bytes.byteOffset + start, length).toString('latin1');
+  const text = latin1Of(bytes, start, start + length);
   const decimal = DECIMAL.exec(text);
   if (decimal !== null) {
     const fraction = decimal[3] ?? decimal[4] ?? '';

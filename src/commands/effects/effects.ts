@@ -9,6 +9,7 @@
 // - A command with a key names no other, so that a receiver can leave out the keys that it does not have.
 //
 // Hot: the object and its buffers are used again for every command.
+import { latin1Of } from '../../base/latin1.ts';
 import { EVENT_FIELD_OVERHEAD_BYTES, EVENT_FIELDS_BYTES_MAX } from '../../base/limits.ts';
 import { hasFieldChannels, type NotificationClass } from '../../base/notification-classes.ts';
 import type { ReplicatedSettings } from '../../base/replicated-settings.ts';
@@ -215,7 +216,7 @@ export class Effects {
       for (const { bytes, start, end } of names) {
         this.#expiredFieldBytes += end - start + EVENT_FIELD_OVERHEAD_BYTES;
         if (this.#expiredFieldBytes > EVENT_FIELDS_BYTES_MAX) return;
-        noted.push(Buffer.from(bytes.buffer, bytes.byteOffset + start, end - start).toString('latin1'));
+        noted.push(latin1Of(bytes, start, end));
       }
     } catch (thrown) {
       this.#failed(thrown);

@@ -7,6 +7,7 @@
 // - While it has such a value, no deadline deletes anything. Reads treat expired keys as missing, as always.
 // - The key has a short deadline of its own, so that an abandoned import does not keep keys for ever.
 // - Each shard has such a key of its own, whichever shard has the key's slot.
+import { latin1Of } from '../../base/latin1.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { NO_EXPIRY } from '../../store/keyspace/record.ts';
 import { type Handle, ValueType } from '../../store/keyspace/types.ts';
@@ -52,7 +53,7 @@ function isPosition(keyspace: Keyspace, key: Handle): boolean {
   if (keyspace.type(key) !== ValueType.string) return false;
   for (const { bytes, start, end } of keyspace.values(ValueType.string).elements(key)) {
     if (end - start > POSITION_BYTES_MAX) return false;
-    return POSITION.test(Buffer.from(bytes.buffer, bytes.byteOffset + start, end - start).toString('latin1'));
+    return POSITION.test(latin1Of(bytes, start, end));
   }
   return false;
 }

@@ -1,5 +1,6 @@
 // Ids of entries: 64 bits of milliseconds and 64 of sequence, in four words, the most significant first. Parsed and
 // formatted as in Redis.
+import { latin1Of } from '../../base/latin1.ts';
 import { Int64 } from '../../store/memory/integer.ts';
 
 export type Id = Uint32Array;
@@ -121,8 +122,7 @@ function parseUnsigned(bytes: Uint8Array, start: number, end: number, words: Uin
     if (digit < 0 || digit > 9) break;
     value = value * 10 + digit;
   }
-  if (i < end)
-    return parseAsC(Buffer.from(bytes.buffer, bytes.byteOffset + start, end - start).toString('latin1'), words, at);
+  if (i < end) return parseAsC(latin1Of(bytes, start, end), words, at);
   words[at] = Math.floor(value / TWO_32);
   words[at + 1] = value;
   return true;

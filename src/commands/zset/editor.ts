@@ -5,6 +5,7 @@
 // What must hold: between `open` and `close` nothing else is looked up or changed in any database. Members given must
 // not lie in the set itself.
 import { assert } from '../../base/assert.ts';
+import { latin1Of } from '../../base/latin1.ts';
 import type { ReplicatedSettings } from '../../base/replicated-settings.ts';
 import type { Database } from '../../store/keyspace/database.ts';
 import type { KeyspaceContext } from '../../store/keyspace/keyspace-context.ts';
@@ -34,9 +35,6 @@ export const limitsOf = (settings: ReplicatedSettings): ZsetLimits => ({
 });
 
 const NO_KEY = new Uint8Array(0);
-
-const textOf = (bytes: Uint8Array, start: number, end: number): string =>
-  Buffer.from(bytes.buffer, bytes.byteOffset + start, end - start).toString('latin1');
 
 export class ZsetEditor {
   readonly #internals: KeyspaceContext;
@@ -145,7 +143,7 @@ export class ZsetEditor {
       if (!isNew) this.#packed.remove(this.#found, 2);
       this.#insertPacked(score, bytes, start, end);
       if (this.#keepsMinusZeros && Object.is(score, -0))
-        (this.#minusZeros ??= new Set()).add(textOf(bytes, start, end));
+        (this.#minusZeros ??= new Set()).add(latin1Of(bytes, start, end));
     }
     if (isNew) this.#size++;
     this.#found = 0;
@@ -259,7 +257,7 @@ export class ZsetEditor {
         const score = readScore(list, scoreAt);
         list.read(p);
         const { valueBytes, valueStart, valueEnd } = list;
-        const isMinusZero = this.#minusZeros?.has(textOf(valueBytes, valueStart, valueEnd)) === true;
+        const isMinusZero = this.#minusZeros?.has(latin1Of(valueBytes, valueStart, valueEnd)) === true;
         this.#form.add(words, root, isMinusZero ? -0 : score, valueBytes, valueStart, valueEnd);
         p = list.next(scoreAt);
       }

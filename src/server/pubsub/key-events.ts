@@ -1,6 +1,7 @@
 // Keyspace notifications: each node makes them from the effects of the writes that it applies, for its own clients.
 //
 // What must hold: nothing here influences the state. While no client of this node listens, no effects are gathered for it.
+import { latin1Of } from '../../base/latin1.ts';
 import { EVENT_FIELD_OVERHEAD_BYTES, EVENT_FIELDS_BYTES_MAX } from '../../base/limits.ts';
 import { hasClass, hasFieldChannels } from '../../base/notification-classes.ts';
 import type { CommandContext } from '../../commands/context.ts';
@@ -92,7 +93,7 @@ export class KeyEvents implements EffectListener {
   /** Reports a missing key. Only this node knows of a read, unless a script runs it, which all nodes do. */
   missed({ command, db, isInScript, mode }: CommandContext, bytes: Uint8Array, start: number, end: number): void {
     if (!hasClass(this.#host.classes(), 'm') || PEEKS.has(command?.name ?? '')) return;
-    const key = Buffer.from(bytes.buffer, bytes.byteOffset + start, end - start).toString('latin1');
+    const key = latin1Of(bytes, start, end);
     this.#publish('keymiss', db.number, key, mode === 'read' || !(isInScript || command?.class === 'write'));
   }
 

@@ -16,6 +16,7 @@
 // builds of QUEUES_MACHINE_VERSION or later report, and only they get kinds 5 and 6, or the longest form of kind 1.
 import { Packr } from 'msgpackr';
 import { isCount } from '../../base/checks.ts';
+import { latin1Of } from '../../base/latin1.ts';
 import { honestMsgpack } from '../../base/msgpack-claims.ts';
 import type { PublicationKind, SubscriptionKind, SubscriptionQuery } from '../../commands/api.ts';
 
@@ -88,9 +89,6 @@ export type PubSubMessage =
 const KINDS: readonly SubscriptionKind[] = ['channel', 'pattern', 'shard'];
 const packr = new Packr({ useRecords: false, int64AsType: 'number' });
 const bytesOf = (text: string): Uint8Array => Buffer.from(text, 'latin1');
-const textOf = (bytes: Uint8Array): string =>
-  Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1');
-
 export function encodeBatch(publications: readonly Publication[]): EncodedBatch {
   const runs: Array<string | number> = [];
   for (let at = 0, end = 1; at < publications.length; at = end++) {
@@ -216,8 +214,9 @@ function decodeBatch(bytes: Uint8Array, runs: readonly unknown[]): Publication[]
 function decodeQuery(kind: unknown, names: unknown, glob: unknown): SubscriptionQuery | undefined {
   const known = isCount(kind) ? KINDS[kind] : undefined;
   if (known === undefined) return undefined;
-  if (Array.isArray(names)) return names.every(isBytes) ? { kind: known, names: names.map(textOf) } : undefined;
-  return { kind: known, ...(isBytes(glob) ? { glob: textOf(glob) } : {}) };
+  if (Array.isArray(names))
+    return names.every(isBytes) ? { kind: known, names: names.map((each) => latin1Of(each)) } : undefined;
+  return { kind: known, ...(isBytes(glob) ? { glob: latin1Of(glob) } : {}) };
 }
 
 function decodeCounts(value: unknown): Map<string, number> | undefined {
@@ -226,7 +225,7 @@ function decodeCounts(value: unknown): Map<string, number> | undefined {
   for (let i = 0; i < value.length; i += 2) {
     const [name, count] = [value[i] as unknown, value[i + 1] as unknown];
     if (!isBytes(name) || !isCount(count)) return undefined;
-    counts.set(textOf(name), count);
+    counts.set(latin1Of(name), count);
   }
   return counts;
 }

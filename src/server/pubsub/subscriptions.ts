@@ -2,6 +2,7 @@
 // hold any bytes.
 //
 // What must hold: both tables agree; neither has names without clients or clients without names.
+import { latin1Of } from '../../base/latin1.ts';
 import type { PublicationKind, SubscriptionKind, SubscriptionQuery } from '../../commands/api.ts';
 import { globMatch } from '../../commands/common/glob.ts';
 import { SessionMode, type HasModes } from '../sessions/session-modes.ts';
@@ -126,7 +127,7 @@ export class Subscriptions<S extends Subscriber> {
   #find(kind: PublicationKind, channel: Uint8Array): Listeners<S> | undefined {
     const table = this.#listeners[kind];
     if (table.size === 0) return undefined;
-    return table.get(Buffer.from(channel.buffer, channel.byteOffset, channel.length).toString('latin1'));
+    return table.get(latin1Of(channel));
   }
 
   /** Sends the message to each subscriber, those of the channel first, as in Redis. Returns the number of messages. */

@@ -1,6 +1,7 @@
 // Holds what stands between MULTI and EXEC: the queued commands as RESP bytes, and the watch on the client's keys.
 // The session and the machine carry out EXEC.
 import { assert } from '../../base/assert.ts';
+import { latin1Of } from '../../base/latin1.ts';
 import { RECORD_BYTES_MAX } from '../../base/limits.ts';
 import { RECORD_HEADER_BYTES } from '../../base/record-envelope.ts';
 import type { Users } from '../../commands/acl/users.ts';
@@ -179,7 +180,7 @@ export class Transaction {
   }
 
   watch(db: number, key: Uint8Array, table: WatchTable): void {
-    const name = `${db}:${Buffer.from(key.buffer, key.byteOffset, key.length).toString('latin1')}`;
+    const name = `${db}:${latin1Of(key)}`;
     if (this.#watchedNames.has(name)) return;
     this.#watchedNames.add(name);
     this.watchedBytes += WATCHED_KEY_BYTES + 2 * key.length;

@@ -3,6 +3,7 @@
 // replicated; access clocks, table layouts and handles are local to the node. The keyspace has no clock for deadlines:
 // callers judge them by log time.
 import { assert } from '../../base/assert.ts';
+import { latin1Of } from '../../base/latin1.ts';
 import { DATABASES_MAX } from '../../base/limits.ts';
 import { BIG_BYTES, Memory } from '../memory/allocator.ts';
 import { releaseMemory, SEGMENT_SHIFT } from '../memory/segments.ts';
@@ -359,7 +360,7 @@ export class Keyspace {
   /** Returns the key as latin1. */
   keyText(h: Handle): string {
     const { bytes, start, end } = this.keySpan(h);
-    return Buffer.from(bytes.buffer, bytes.byteOffset + start, end - start).toString('latin1');
+    return latin1Of(bytes, start, end);
   }
 
   /** Returns the hash of the key's name, as `hashOfName` does, without reading the name. */

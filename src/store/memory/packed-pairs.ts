@@ -1,6 +1,7 @@
 // Packed pairs (field and value, or member and score) as other releases wrote them: a listpack, ziplist or zipmap that
 // a value is to be made from. Lengths, pairs and duplicates are all checked before anything is made, as Redis does with
 // `sanitize-dump-payload yes`. Owns only scratch objects.
+import { latin1Of } from '../../base/latin1.ts';
 import { isListpack, Listpack } from './listpack.ts';
 import { type EntryVisitor, ZiplistReader } from './ziplist.ts';
 import { readZipmap } from './zipmap.ts';
@@ -88,9 +89,7 @@ export class PackedPairs {
     for (let p = list.first(); p !== 0; p = list.next(list.next(p))) {
       list.read(p);
       const { valueBytes, valueStart, valueEnd } = list;
-      seen.add(
-        Buffer.from(valueBytes.buffer, valueBytes.byteOffset + valueStart, valueEnd - valueStart).toString('latin1'),
-      );
+      seen.add(latin1Of(valueBytes, valueStart, valueEnd));
     }
     return seen.size !== this.count;
   }

@@ -4,6 +4,7 @@
 // Keeps only the current unit, so memory is bounded by the longest key and string. Adds up the CRC of the bytes read.
 // Hot: indexes typed arrays directly.
 import { Crc64 } from '../../base/crc64.ts';
+import { latin1Of } from '../../base/latin1.ts';
 import { KiB } from '../../base/limits.ts';
 import { INTEGER_TEXT_BYTES, StringSpan } from '../../base/string-span.ts';
 import { Int64 } from '../memory/integer.ts';
@@ -108,7 +109,7 @@ export class RdbInput {
   latin1(length: number): string {
     this.#need(length);
     const at = this.#take(length);
-    return Buffer.from(this.#bytes.buffer, this.#bytes.byteOffset + at, length).toString('latin1');
+    return latin1Of(this.#bytes, at, at + length);
   }
 
   /** Reads bytes without a length in front. */

@@ -1,7 +1,7 @@
 // Keys of one master that have changed since they were read, as its notifications tell. Each waits here once, however
 // often it changes.
+import { latin1Of } from '../../../base/latin1.ts';
 import { KiB, MiB } from '../../../base/limits.ts';
-import { latin1Of } from '../key-page.ts';
 
 /** Memory for the names. A comparison of all keys finds the changes that did not fit. */
 export const NAMES_BYTES_MAX = 32 * MiB;

@@ -3,10 +3,10 @@
 // What must hold: calls do not overlap. So a key is written in the order in which it was read, and an older value never
 // replaces a newer one.
 import { OperationalError } from '../../../base/errors.ts';
+import { latin1Of } from '../../../base/latin1.ts';
 import { MiB } from '../../../base/limits.ts';
 import { keySlot } from '../../../commands/cluster/slots.ts';
 import { type LeftOut, leftOutText } from '../../../store/rdb/left-out.ts';
-import { latin1Of } from '../key-page.ts';
 import { allOrFirstError, otherDatabase } from '../live-copy.ts';
 import { type Dumped, sumOf } from './key-holder.ts';
 import type { Pace } from './pace.ts';

@@ -4,6 +4,7 @@
 // - Every lane has a position from `begin` until `end`, so that nothing expires. `keepAlive` renews it.
 // - A position names only places before which all lanes have all keys. So any lane's position can be resumed.
 import { OperationalError } from '../../../base/errors.ts';
+import { latin1Of } from '../../../base/latin1.ts';
 import { errorOf, type Word } from '../../../client/resp-client.ts';
 import { keySlot } from '../../../commands/cluster/slots.ts';
 import { IMPORT_MS_MAX } from '../../../commands/keys/importing.ts';
@@ -11,7 +12,7 @@ import { commandFrame } from '../../../resp/frame.ts';
 import type { RespValue } from '../../../resp/reply-parser.ts';
 import type { ImportPosition } from '../import-position.ts';
 import { KeyCommands } from '../key-commands.ts';
-import { latin1Of, pageOf } from '../key-page.ts';
+import { pageOf } from '../key-page.ts';
 import { Batch, changeLibraries, FLUSH, type Lane, type LaneOptions, layoutDigest, newRun } from '../lanes.ts';
 import { ownersOf } from '../layout.ts';
 import { type Libraries, librariesOf, libraryChanges } from '../libraries.ts';

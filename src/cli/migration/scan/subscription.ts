@@ -2,10 +2,10 @@
 // subscribes to both, and leaves `__keyspace` once `__keyevent` is heard.
 import type net from 'node:net';
 import { errorText } from '../../../base/errors.ts';
+import { latin1Of } from '../../../base/latin1.ts';
 import { errorOf, type RespAddress, RespClient, textOf } from '../../../client/resp-client.ts';
 import { commandFrame } from '../../../resp/frame.ts';
 import { ReplyParser, type RespValue } from '../../../resp/reply-parser.ts';
-import { latin1Of } from '../key-page.ts';
 import { SourceAway } from './source-server.ts';
 
 const BY_EVENT = '__keyevent@*__:*';

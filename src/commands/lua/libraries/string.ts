@@ -1,4 +1,5 @@
 // String library. Positions count from 1, negative ones from the end.
+import { latin1Of } from '../../../base/latin1.ts';
 import {
   argumentError,
   SCANNED_SHIFT,
@@ -33,9 +34,6 @@ function isPlain(state: LuaState, pattern: string): boolean {
 const COPIED_A_STEP = 64;
 
 const bytesOf = (text: string): Buffer => Buffer.from(text, 'latin1');
-const latin1 = (bytes: Uint8Array): string =>
-  Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1');
-
 /** Returns a position from the start, or 0 before it. */
 function fromStart(position: number, length: number): number {
   return Math.max(position < 0 ? position + length + 1 : position, 0);
@@ -83,7 +81,7 @@ const reverse: LuaFunction = (state, ...args) => {
   const text = stringArgument(state, args, 0);
   state.budget.spend(text.length >> 3);
   state.budget.allocate(text.length * 9);
-  return latin1(bytesOf(text).reverse());
+  return latin1Of(bytesOf(text).reverse());
 };
 
 /** Makes lower() or upper(), for the letters of C's own locale. */
@@ -93,7 +91,7 @@ function changesCase(first: number): LuaFunction {
     state.budget.work(text.length >>> 1);
     const bytes = bytesOf(text);
     for (let i = 0; i < bytes.length; i++) if (bytes[i]! >= first && bytes[i]! < first + LETTERS) bytes[i]! ^= CASE_BIT;
-    return charge(state, latin1(bytes));
+    return charge(state, latin1Of(bytes));
   };
 }
 const LETTERS = 26;

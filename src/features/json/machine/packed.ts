@@ -9,7 +9,8 @@
 //
 // What must hold: the names in an object differ; a document has at most DEPTH_MAX levels of containers. Hot: indexes
 // typed arrays directly.
-import { type ByteWriter, latin1Of } from '../../../base/byte-writer.ts';
+import { type ByteWriter } from '../../../base/byte-writer.ts';
+import { latin1Of } from '../../../base/latin1.ts';
 import { MiB } from '../../../base/limits.ts';
 import { parseInteger64, parseSafeInteger } from '../../../resp/args.ts';
 

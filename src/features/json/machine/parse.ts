@@ -1,6 +1,7 @@
 // Turns JSON text (RFC 8259) into the packed form, without recursion. Of members with one name, the last value takes
 // the first one's place, as in JavaScript. Hot: indexes typed arrays directly.
-import { ByteWriter, latin1Of } from '../../../base/byte-writer.ts';
+import { ByteWriter } from '../../../base/byte-writer.ts';
+import { latin1Of } from '../../../base/latin1.ts';
 import type { KeyedHash } from '../../../store/memory/hash.ts';
 import { JsonError, JsonErrors } from './errors.ts';
 import { Members } from './members.ts';

@@ -1,6 +1,7 @@
 // Commands that change JSON documents. Each changes all that it should, or nothing.
-import { ByteWriter, latin1Of } from '../../../base/byte-writer.ts';
+import { ByteWriter } from '../../../base/byte-writer.ts';
 import { formatDouble17 } from '../../../base/double.ts';
+import { latin1Of } from '../../../base/latin1.ts';
 import { MiB } from '../../../base/limits.ts';
 import { eventThenDel } from '../../../commands/effects/events.ts';
 import { asSent, byHandler, wordsOf } from '../../../commands/effects/propagation.ts';

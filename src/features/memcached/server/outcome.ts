@@ -3,6 +3,7 @@
 // What must hold: the buffers come from a ReplyWriter, so they hold whole replies, and no line or bulk string goes on
 // in the next buffer. Indexes typed arrays directly.
 import { assert } from '../../../base/assert.ts';
+import { latin1Of } from '../../../base/latin1.ts';
 import { Status } from '../machine/outcomes.ts';
 
 const CR = 0x0d;
@@ -125,6 +126,6 @@ export class OutcomeReader implements Outcome {
     const start = this.#at + 1;
     const end = bytes.indexOf(CR, start);
     this.#at = end + 2;
-    return Buffer.from(bytes.buffer, bytes.byteOffset + start, end - start).toString('latin1');
+    return latin1Of(bytes, start, end);
   }
 }

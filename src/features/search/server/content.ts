@@ -1,5 +1,6 @@
 // Reads what a result shows of its document.
-import { ByteWriter, latin1Of } from '../../../base/byte-writer.ts';
+import { ByteWriter } from '../../../base/byte-writer.ts';
+import { latin1Of } from '../../../base/latin1.ts';
 import { hashesOf } from '../../../commands/hash/values.ts';
 import { formatGeneral, notFinite } from '../../../commands/lua/numbers.ts';
 import type { ByteSpan, Handle } from '../../../store/keyspace/types.ts';

@@ -3,7 +3,8 @@
 // A key's record, in words: hash and position as a Dictionary needs them, the descriptor, the ordinal, the key's length,
 // and its bytes. An ordinal's row: the record, the state, the deadline (two words), and the next ordinal in the queue or
 // among the free ones.
-import { compareWithText, latin1Of } from '../../../../base/byte-writer.ts';
+import { compareWithText } from '../../../../base/byte-writer.ts';
+import { latin1Of } from '../../../../base/latin1.ts';
 import type { ByteSpan } from '../../../../store/keyspace/types.ts';
 import { copyInto } from '../../../../store/memory/bytes.ts';
 import { Dictionary, DICTIONARY_WORDS, RECORD_KEY } from '../../../../store/memory/dictionary.ts';

@@ -1,5 +1,6 @@
 // Reads the values of a field from a hash or a JSON document. Both give packed JSON values; a hash's are strings.
-import { type ByteWriter, latin1Of } from '../../../../base/byte-writer.ts';
+import { type ByteWriter } from '../../../../base/byte-writer.ts';
+import { latin1Of } from '../../../../base/latin1.ts';
 import { MiB } from '../../../../base/limits.ts';
 import { hashesOf } from '../../../../commands/hash/values.ts';
 import type { Keyspace } from '../../../../store/keyspace/keyspace.ts';

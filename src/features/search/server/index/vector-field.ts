@@ -4,8 +4,8 @@
 // directly.
 //
 // A vector's row: four doubles (the scale of its bytes, the error's length, its own length, one unused), and the bytes.
-import { latin1Of } from '../../../../base/byte-writer.ts';
 import { powerOfTwo } from '../../../../base/exponential.ts';
+import { latin1Of } from '../../../../base/latin1.ts';
 import type { ByteSpan } from '../../../../store/keyspace/types.ts';
 import { CONTAINER_HEAD_BYTES, countAt, endOf, Kind, kindAt, textAt } from '../../../json/machine/packed.ts';
 import { DIMENSIONS_MAX, type FieldSchema, type VectorSchema, type VectorType } from '../../machine/schema.ts';

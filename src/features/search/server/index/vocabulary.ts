@@ -2,7 +2,8 @@
 // is freed with the term's last use. Hot: indexes typed arrays directly.
 //
 // A record, in words: a mark (two words), the number of uses, the length, the hash of the stem, and the bytes.
-import { compareWithText, latin1Of } from '../../../../base/byte-writer.ts';
+import { compareWithText } from '../../../../base/byte-writer.ts';
+import { latin1Of } from '../../../../base/latin1.ts';
 import { BTreeCursor } from '../../../../store/memory/btree-cursor.ts';
 import { BTree } from '../../../../store/memory/btree.ts';
 import { type Handle, SEGMENT_SHIFT, UNIT_MASK } from '../../../../store/memory/segments.ts';
