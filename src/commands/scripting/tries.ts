@@ -1,4 +1,4 @@
-// What scripts add to a try, the run of a write outside the log (src/server/sessions/tries.ts): its stop, and the
+// Supports the try of a script, its run outside the log (src/server/sessions/tries.ts): with its stop, and the
 // history that tells whether a script is worth one. Nothing here influences the state.
 import type { Args } from '../../resp/args.ts';
 import { NO_SLOT, slotOfKeys } from '../cluster/slots.ts';

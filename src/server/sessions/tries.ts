@@ -21,7 +21,7 @@ type Host = Pick<ServerHost, 'engine' | 'watching'>;
 export const TO_LOG = -1;
 export const STALLS = -2;
 
-/** What a try is worth waiting for. The more surely it passes, the more it may cost if it stops. */
+/** Longest wait that a try is worth. The more surely it passes, the more it may cost if it stops. */
 const Worth = { noTry: 0, noWait: 1, roundTrip: 2, ownWrites: 3 } as const;
 type Worth = (typeof Worth)[keyof typeof Worth];
 

@@ -216,7 +216,7 @@ describe('on a follower', () => {
     expect([caller.commit(), caller.socket.take()]).toEqual([1, '$1\r\na\r\n']);
   });
 
-  test('one read index serves the scripts that had arrived, and no later one', () => {
+  test('a read index serves the scripts that had arrived, and no later one', () => {
     const caller = follower().teach(script(PEEK));
     caller.send(script(PEEK), script(PEEK));
     caller.send(script(PEEK));
