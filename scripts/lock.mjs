@@ -82,7 +82,8 @@ function deferSignals() {
  * @param {() => void} work
  */
 export function exclusively(file, isNeeded, work) {
-  if (!isNeeded() && holderOf(file) === undefined) return;
+  // A holder that fails may take its work back and leave just after `isNeeded` has seen that work, so look before too.
+  if (holderOf(file) === undefined && !isNeeded() && holderOf(file) === undefined) return;
   let found;
   for (let tries = 0; (found = tryLock(file)) === 'held'; tries++) {
     if (tries === 1) console.error(`holdfast: waiting for another command in this checkout, which holds ${file}`);

@@ -3,7 +3,7 @@ import { execFile, spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import { promisify } from 'node:util';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { tempDir } from '../lib/temp-dir.ts';
 
 const ROOT = path.join(import.meta.dirname, '../..');
@@ -67,6 +67,24 @@ test('an installation that fails gives its exit code, leaves no lock, and is rep
   expect(locks()).toEqual([]);
   fs.rmSync(path.join(dir, 'refuse'));
   expect(await start(1)).toEqual(['true']);
+});
+
+test('work is done if its holder takes it back and leaves during the question whether it is needed', async () => {
+  const { exclusively } = (await import(path.join(ROOT, 'scripts/lock.mjs'))) as {
+    exclusively: (file: string, isNeeded: () => boolean, work: () => void) => void;
+  };
+  const lock = path.join(tempDir(), 'lock');
+  fs.symlinkSync(String(process.ppid), lock);
+  const wait = vi.spyOn(Atomics, 'wait').mockImplementation(() => (fs.rmSync(lock), 'ok'));
+  onTestFinished(() => wait.mockRestore());
+  const isNeeded = (): boolean => {
+    const isHalfDone = fs.readlinkSync(lock) === String(process.ppid);
+    if (isHalfDone) fs.rmSync(lock);
+    return !isHalfDone;
+  };
+  let runs = 0;
+  exclusively(lock, isNeeded, () => void runs++);
+  expect(runs).toBe(1);
 });
 
 test('after Ctrl-C the lock is held until npm has undone its work', async () => {
