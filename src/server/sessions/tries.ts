@@ -88,13 +88,8 @@ export class Tries {
       role.writeRefusal === undefined &&
       (this.#session.modes & SessionMode.tracking) === 0 &&
       watching.monitors.size === 0 &&
-      (historyOf === undefined ||
-        !(
-          watching.usage.isObserved ||
-          hasClass(settings['notify-keyspace-events'], 'm') ||
-          engine.isShortOfReplicas() ||
-          engine.isOutOfMemory()
-        ))
+      !hasClass(settings['notify-keyspace-events'], 'm') &&
+      (historyOf === undefined || !(watching.usage.isObserved || engine.isShortOfReplicas() || engine.isOutOfMemory()))
     );
   }
 
