@@ -13,11 +13,14 @@ export interface SlowCommand {
   readonly name: string;
 }
 
+/** A login that fails leaves its connection without the name. */
+const isOwnLogin = (words: readonly string[]): boolean => words[0] === 'HELLO' && words.at(-1) === CLIENT_NAME;
+
 /** Returns them newest first. */
 export function slowCommands(log: CommandLogApi): SlowCommand[] {
   return log
     .newest(log.length)
-    .filter(({ name }) => name !== CLIENT_NAME)
+    .filter(({ name, words }) => name !== CLIENT_NAME && !isOwnLogin(words))
     .slice(0, SLOW_COMMANDS_MAX)
     .map(({ addr, amount, atSeconds, name, words }) => ({
       atSeconds,

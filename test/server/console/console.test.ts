@@ -476,6 +476,7 @@ test("the samples of the other nodes come with this one's, where they are asked 
 
 test("the slow log is that of all nodes, without the console's own commands, for those who may read it", async () => {
   admin('ACL SETUSER app on >pw +@all -slowlog', 'CONFIG SET slowlog-log-slower-than 0', 'SLOWLOG RESET', 'SET a 1');
+  expect((await ask('login', { user: 'app', password: 'wrong' })).status).toBe(403);
   const cookie = await logIn();
   // More than a page shows, so that they would push the client's commands out of it.
   await run(
