@@ -4,10 +4,13 @@ import type { Args } from '../../resp/args.ts';
 import { NO_SLOT, slotOfKeys } from '../cluster/slots.ts';
 import type { CommandDeclaration } from '../declaration.ts';
 
+const OUTCOMES = ['done', 'failed', 'rejected'] as const;
+type Outcome = (typeof OUTCOMES)[number];
+
 /** Counts for INFO what scripts did for this node's clients. */
 export interface CallStats {
   /** rejected: the command did not run. */
-  countCall(command: CommandDeclaration, outcome: 'done' | 'failed' | 'rejected'): void;
+  countCall(command: CommandDeclaration, outcome: Outcome): void;
   /** Counts an error that a script got from a command and did not reply. */
   countError(text: string): void;
 }
@@ -20,11 +23,14 @@ export class ScriptTry implements CallStats {
   isStopped = false;
   /** Slot of all keys that the script has used. */
   slot = NO_SLOT;
-  readonly #calls: Parameters<CallStats['countCall']>[] = [];
+  /** Counts, not a list: a script may make millions of calls. */
+  readonly #calls = new Map<CommandDeclaration, Record<Outcome, number>>();
   readonly #errors: string[] = [];
 
-  countCall(...call: Parameters<CallStats['countCall']>): void {
-    this.#calls.push(call);
+  countCall(command: CommandDeclaration, outcome: Outcome): void {
+    let counts = this.#calls.get(command);
+    if (counts === undefined) this.#calls.set(command, (counts = { done: 0, failed: 0, rejected: 0 }));
+    counts[outcome]++;
   }
 
   countError(text: string): void {
@@ -36,7 +42,8 @@ export class ScriptTry implements CallStats {
   }
 
   reportTo(stats: CallStats): void {
-    for (const [command, outcome] of this.#calls) stats.countCall(command, outcome);
+    for (const [command, counts] of this.#calls)
+      for (const outcome of OUTCOMES) for (let i = 0; i < counts[outcome]; i++) stats.countCall(command, outcome);
     for (const text of this.#errors) stats.countError(text);
   }
 }

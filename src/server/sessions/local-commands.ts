@@ -1,5 +1,5 @@
-// Runs commands that bypass the log: reads, tries of writes, and commands about connections and the node. Owns their context, which is
-// reused, and the expired keys that reads met.
+// Runs commands that bypass the log: reads, tries of writes, and commands about connections and the node. Owns their
+// context, which is reused, and the expired keys that reads met.
 import { assert, LocalFault } from '../../base/assert.ts';
 import { Prng } from '../../base/prng.ts';
 import { denialIn, scopeOf } from '../../commands/acl/denials.ts';
@@ -88,7 +88,7 @@ export class LocalCommands {
     const { stats } = this.#server;
     const context = this.#prepare(session, reply, timeMs, session.db);
     if (!this.#mayTry(context, spec, args)) return false;
-    const { hits, misses } = context;
+    const { dirty, hits, misses } = context;
     const expired = this.#expired.length;
     const mark = markOf(reply);
     const scriptTry = spec.historyOf && new ScriptTry();
@@ -96,7 +96,7 @@ export class LocalCommands {
     context.scriptTry = scriptTry;
     this.#runCounted(context, spec, args, mark);
     context.scriptTry = undefined;
-    if (context.dirty > 0) this.#tryHasWritten(spec);
+    if (context.dirty !== dirty) this.#tryHasWritten(spec);
     if (context.expiredSeen || scriptTry?.isStopped === true) {
       truncate(reply, mark);
       [context.hits, context.misses, this.#expired.length] = [hits, misses, expired];

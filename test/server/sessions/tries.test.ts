@@ -3,6 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { Prng } from '../../../src/base/prng.ts';
 import { sha1Hex } from '../../../src/base/sha.ts';
 import { DEFINITION } from '../../../src/features/all.ts';
+import { KEY_BYTES_MAX } from '../../../src/store/keyspace/record.ts';
 import { freshSeed } from '../../lib/seeds.ts';
 import { type Make, READS, UNORDERED_READS, type Word, WRITES } from '../../snapshots/any-command.ts';
 import { anyScript } from '../../snapshots/any-script.ts';
@@ -127,6 +128,14 @@ describe('on the leader', () => {
     const caller = new Caller().teach(words);
     caller.ask('SET', 'k', 1);
     expect(caller.ask(...words)).toEqual([':1\r\n', 'logged']);
+  });
+
+  test('a key that is too long gets the same error in a try', () => {
+    const words = script(`return redis.pcall('DEL', string.rep('k', ${KEY_BYTES_MAX + 1}))`);
+    const caller = new Caller();
+    const [reply] = caller.ask(...words);
+    expect(reply).toMatch(/^-ERR .*key/);
+    expect([caller.ask(...words), caller.node.threw]).toEqual([[reply, 'tried'], []]);
   });
 
   test('a script that meets an expired key is logged, so that the key never comes back', () => {
