@@ -13,6 +13,11 @@ const PEEK = "return redis.call('GET', KEYS[1])";
 const BUY = `local left = tonumber(redis.call('GET', KEYS[1]))
 if left == 0 then return -1 end
 return redis.call('DECR', KEYS[1])`;
+/** Unlike the digest, this leaves out expired keys. A try has them deleted, as any read does, and a logged script not. */
+const CONTENTS = `local keys, all = redis.call('KEYS', '*'), {}
+table.sort(keys)
+for i, key in ipairs(keys) do all[i] = {key, redis.call('DUMP', key), redis.call('PEXPIRETIME', key)} end
+return all`;
 const NIL = '$-1\r\n';
 
 const latin1 = (word: Word): string => (word instanceof Uint8Array ? Buffer.from(word).toString('latin1') : `${word}`);
@@ -268,8 +273,9 @@ test('any command or script gets the reply of a node that logs everything, and l
   const [trying, logging] = [new Caller(), new Caller()];
   logging.node.connect().send('MONITOR');
   const declared = DEFINITION.table.specs.filter(({ changesNothing }) => changesNothing).map(({ name }) => name);
-  // Random draws differ between a try and the log.
-  const isSettled = (name: string): boolean => !/rand|spop|^object|^memory/.test(name) && !UNORDERED_READS.has(name);
+  // Random draws differ between a try and the log, and so does the moment at which an expired key is deleted.
+  const isSettled = (name: string): boolean =>
+    !/rand|spop|^object|^memory|^dbsize|^keys/.test(name) && !UNORDERED_READS.has(name);
   const makes = (all: Readonly<Record<string, Make>>, names = Object.keys(all)): Make[] =>
     names.filter(isSettled).map((name) => all[name]!);
   const fills = makes(WRITES, ['set', 'rpush', 'zadd', 'sadd', 'hset', 'pexpire', 'hpexpire', 'del', 'del']);
@@ -289,7 +295,7 @@ test('any command or script gets the reply of a node that logs everything, and l
     if (i % 4 === 0 && !/math\.random|TIME|tostring\(\{/.test(source))
       for (let run = 0; run < 2; run++) both(['EVAL', source, 0]);
     if (i % 100 === 0) both(['FLUSHALL']);
-    expect(trying.node.machine.keyspace.digest(), `seed ${seed}`).toEqual(logging.node.machine.keyspace.digest());
+    both(['EVAL_RO', CONTENTS, 0]);
   }
   expect([...declared.filter(isSettled), 'eval'].filter((name) => !passed.has(name))).toEqual([]);
   expect(trying.node.threw).toEqual([]);
