@@ -1,13 +1,13 @@
 // Log feed from the peer ports of a cluster's members: one connection at a time, as an observer (peer-handshake.ts).
-// Switches to the next member when one disappears, refuses, or has no leader.
+// Switches to the next member when one disappears, refuses, has no leader, or stays behind the reader.
 //
 // What must hold:
 // - Entries are returned only after FeedOrder has checked them: the log's next ones, whole, committed. A member that
 //   sends anything else is left for another.
 // - FeedOrder moves on only for an answer that is returned: every reason to leave a member is judged before that.
 // - At most two answers are held: one that is being fetched or waits for the reader, and one that the reader has.
-// - No single member ends the feed: an error is thrown only when every member was tried since the last answer, and one
-//   of them gave a reason that does not pass (the log is cut, another secret, another cluster, not a log).
+// - No single member ends the feed: an error is thrown only when every member was tried since the last useful answer, and
+//   one of them gave a reason that does not pass (the log is cut, another secret, another cluster, not a log).
 import { assert } from '../../base/assert.ts';
 import type { ClusterSecrets } from '../../base/cluster-secrets.ts';
 import { OperationalError } from '../../base/errors.ts';
@@ -24,8 +24,8 @@ import {
 import type { PeerTls } from './peer-dial.ts';
 
 export interface FeedTimings extends ObserverTimings {
-  /** Time after which a member without a leader is left, if there is another. */
-  readonly leaderlessMs: number;
+  /** Time after which a stuck member (`whyStuck`) is left, if there is another. */
+  readonly stuckMs: number;
   readonly backoffMinMs: number;
   readonly backoffMaxMs: number;
 }
@@ -33,7 +33,7 @@ export interface FeedTimings extends ObserverTimings {
 const TIMINGS_DEFAULT: FeedTimings = {
   handshakeTimeoutMs: 5000,
   idleTimeoutMs: 15_000,
-  leaderlessMs: 5000,
+  stuckMs: 5000,
   backoffMinMs: 50,
   backoffMaxMs: 2000,
 };
@@ -77,8 +77,8 @@ export class PeerLogFeed implements LogFeed {
   #failures = new Map<string, Failure>();
   /** Number of rounds over all members without an answer. */
   #rounds = 0;
-  /** Time when the answering member was first seen without a leader; 0: it has one. */
-  #leaderlessSinceMs = 0;
+  /** Time when the answering member was first seen stuck; 0: it is not. */
+  #stuckSinceMs = 0;
   #endPause: (() => void) | undefined;
 
   constructor(options: PeerLogFeedOptions) {
@@ -164,23 +164,23 @@ export class PeerLogFeed implements LogFeed {
         text: `entry ${order.next} is no longer in the log of ${nodeName}, which begins at ${firstIndex}`,
       };
     }
-    if (this.#isCutOff(answer)) {
-      this.#leaderlessSinceMs = 0;
-      return { kind: 'lost', text: `${nodeName} has no leader` };
-    }
+    const stuck = whyStuck(answer, order.next);
+    if (stuck === undefined) this.#stuckSinceMs = 0;
+    else if (this.#hasWaitedLong(answer)) return { kind: 'lost', text: `${nodeName} ${stuck}` };
     const error = order.take(answer);
     if (error !== undefined) return { kind: 'refused', text: `${nodeName} sent an invalid log: ${error}` };
+    // Otherwise two stuck members would take turns at erasing the news that all other logs are cut.
+    if (stuck !== undefined && answer.entries.length === 0) return undefined;
     this.#rounds = 0;
     this.#failures.clear();
     return undefined;
   }
 
-  /** Returns true if the member has long been without a leader, has nothing more to give, and another could be asked. */
-  #isCutOff({ hasLeader, entries }: NamedAnswer): boolean {
-    if (hasLeader) this.#leaderlessSinceMs = 0;
-    else this.#leaderlessSinceMs ||= performance.now();
-    if (hasLeader || entries.length > 0 || this.#members.length === 1) return false;
-    return performance.now() - this.#leaderlessSinceMs > this.#timings.leaderlessMs;
+  /** Returns true if the member has long been stuck, has nothing more to give, and another could be asked. */
+  #hasWaitedLong({ entries }: NamedAnswer): boolean {
+    this.#stuckSinceMs ||= performance.now();
+    if (entries.length > 0 || this.#members.length === 1) return false;
+    return performance.now() - this.#stuckSinceMs > this.#timings.stuckMs;
   }
 
   /** Connects to the next member; returns undefined if that fails. */
@@ -210,6 +210,7 @@ export class PeerLogFeed implements LogFeed {
     this.#connection?.end({ kind: 'lost', text });
     this.#connection = undefined;
     this.#status = undefined;
+    this.#stuckSinceMs = 0;
     this.#endPause?.();
   }
 
@@ -254,6 +255,15 @@ export class PeerLogFeed implements LogFeed {
       };
     });
   }
+}
+
+/**
+ * Returns why the member may never get entry `next`, or undefined. A follower that is empty, or behind the reader, may be
+ * waiting for the very snapshot that the reader has to make.
+ */
+function whyStuck({ hasLeader, leads, commitIndex }: NamedAnswer, next: number): string | undefined {
+  if (!hasLeader) return 'has no leader';
+  return !leads && commitIndex < Math.max(1, next - 1) ? `is behind, at entry ${commitIndex}` : undefined;
 }
 
 const keyOf = ({ name, host, port }: FeedMember): string => `${name} ${host}:${port}`;

@@ -22,7 +22,7 @@ import { MemoryFeedLog } from '../consensus/feed-log.ts';
 import { until } from './peer-node.ts';
 
 const SECRET = 'a long enough secret of the cluster';
-const TIMINGS = { handshakeTimeoutMs: 500, idleTimeoutMs: 600, leaderlessMs: 100, backoffMinMs: 5, backoffMaxMs: 20 };
+const TIMINGS = { handshakeTimeoutMs: 500, idleTimeoutMs: 600, stuckMs: 100, backoffMinMs: 5, backoffMaxMs: 20 };
 
 const closers: (() => void)[] = [];
 afterEach(() => {
@@ -272,7 +272,27 @@ describe('a log feed over the peer port', () => {
     const log = new MemoryFeedLog().grow(6, 0.75 * MiB);
     const members = [await new Member(log, 1).start(), await new Member(log, 2).start()];
     for (const member of members) member.leadership = { leads: false, hasLeader: false };
-    await new Reader(feedOf(members, { timings: { ...TIMINGS, leaderlessMs: 0 } }), 1).reaches(6);
+    await new Reader(feedOf(members, { timings: { ...TIMINGS, stuckMs: 0 } }), 1).reaches(6);
+  });
+
+  // Such a member may wait for the very snapshot that the reader is about to make.
+  test.each([
+    [0, 1],
+    [0, 7],
+    [3, 7],
+  ])('leaves a follower that stays at entry %i while entry %i is wanted', async (commit, from) => {
+    const log = new MemoryFeedLog().grow(9);
+    const members = [await new Member(log, 1).start(), await new Member(log, 2).start()];
+    members[0]!.commit = commit;
+    await new Reader(feedOf(members), from).reaches(9);
+  });
+
+  test('reports a cut log although members with empty ones answer', async () => {
+    const cut = new MemoryFeedLog().grow(20);
+    cut.firstIndex = 8;
+    const logs = [cut, new MemoryFeedLog(), cut, new MemoryFeedLog(), cut];
+    const members = await Promise.all(logs.map((log, i) => new Member(log, i + 1).start()));
+    expect((await new Reader(feedOf(members), 7).fails()).code).toBe('LOG_CUT');
   });
 
   test('waits while nobody is there, and for as long as it takes', async () => {
