@@ -169,8 +169,8 @@ export class PeerLogFeed implements LogFeed {
     else if (this.#hasWaitedLong(answer)) return { kind: 'lost', text: `${nodeName} ${stuck}` };
     const error = order.take(answer);
     if (error !== undefined) return { kind: 'refused', text: `${nodeName} sent an invalid log: ${error}` };
-    // Otherwise two stuck members would take turns at erasing the news that all other logs are cut.
-    if (stuck !== undefined && answer.entries.length === 0) return undefined;
+    // Otherwise two members that are behind would take turns at erasing the news that all other logs are cut.
+    if (stuck !== undefined && answer.hasLeader) return undefined;
     this.#rounds = 0;
     this.#failures.clear();
     return undefined;
