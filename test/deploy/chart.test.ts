@@ -207,10 +207,21 @@ test.for([
   [{ image: { digest: 'latest' } }, /\/image\/digest/],
   [{ recovery: { toMoment: 'a1 2026-01-31T12:00:00' } }, /\/recovery\/toMoment/],
   [{ recovery: { toMoment: 'a1 5' } }, /needs backup.url/],
+  [{ recovery: { toMoment: 'a1 5', fromSurvivor: 'b2 n2' } }, /clear that of an earlier recovery/],
   [{ recovery: { fromSurvivor: 'a1 n2' }, shards: 2 }, /cannot be used with shards/],
   [{ service: { loadBalancerSourceRanges: ['10.0.0.0/8'] } }, /needs service.type LoadBalancer/],
 ] as const)('%j is refused', ([values, error]) => {
   expect(() => new Release(values)).toThrow(error);
+});
+
+test.for([{ toMoment: 'a1 5' }, { fromSurvivor: 'a1 n2' }])("the manual's recoveries work after %j", (recovery) => {
+  const installed = valuesFile({ backup: { url: 's3://bucket' }, recovery });
+  const commands = read('docs/recovery.md').match(/^helm upgrade [^`]*/gm)!;
+  expect(commands).toHaveLength(2);
+  for (const command of commands) {
+    const settings = command.match(/recovery\.\w+=('.*')?/g)!.map((setting) => `--set=${setting.replaceAll("'", '')}`);
+    expect(helm(['template', 'db', CHART, '--values', installed, ...settings])).toMatch(/restore-[\w-]+: "9f3a/);
+  }
 });
 
 test('the longest name fits a StatefulSet, and a longer one is refused', () => {

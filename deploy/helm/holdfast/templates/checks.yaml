@@ -19,7 +19,7 @@
 {{- end }}
 {{- with .Values.recovery }}
 {{- if and .toMoment .fromSurvivor }}
-{{- fail "set only one of recovery.toMoment and recovery.fromSurvivor" }}
+{{- fail "set only one of recovery.toMoment and recovery.fromSurvivor: clear that of an earlier recovery, with --set recovery.toMoment= or --set recovery.fromSurvivor=" }}
 {{- end }}
 {{- if and (or .toMoment .fromSurvivor) $.Values.shards }}
 {{- fail "recovery cannot be used with shards, whose slots may have moved since: see docs/shards.md" }}
