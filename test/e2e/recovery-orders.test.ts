@@ -109,7 +109,11 @@ test('a cluster without a store goes on from its last member, and a lost volume 
   const mountOld = await keepVolume(set, 0);
   await set.lose(0, 1);
 
-  await restartAll(set, () => ['--restore-from-survivor', first, 'hf-1']);
+  await set.kill(2);
+  set.directives = () => ['--restore-from-survivor', first, 'hf-1'];
+  set.start(2);
+  await set.shows('ready', /^503 this node keeps its old data, and gets no answer from hf-0/, 2);
+  set.start(0, 1);
   await set.shows('ready', new RegExp(`^503 .*names hf-1, which has no directory of cluster ${first}`), 0, 1, 2);
   await restartAll(set, () => ['--restore-from-survivor', first, 'hf-2']);
   await set.voting(...set.all);

@@ -338,11 +338,13 @@ export class Starter {
       const answer = answers.get(name);
       return typeof answer === 'string' ? [`${name} (${answer})`] : [];
     });
-    if (silent.length > 0)
-      throw waiting(
-        `this node is empty, and gets no answer from ${silent.join(', ')}. A cluster is founded only once all of ` +
-          `${names.join(', ')} answer that they are empty: start them, or correct peers and cluster-secret`,
-      );
+    if (silent.length === 0) return;
+    const { former, order } = this.#options;
+    throw waiting(
+      `this node ${former === undefined ? 'is empty' : 'keeps its old data'}, and gets no answer from ${silent.join(', ')}. ` +
+        `A cluster is founded only once all of ${names.join(', ')} answer that they ${order === undefined ? 'are empty' : `have ${order.text}`}: ` +
+        'start them, or correct peers and cluster-secret',
+    );
   }
 
   /** Returns the founders' answers if all are empty and agree, and no other node has data. */

@@ -116,6 +116,7 @@ async function becomeMember(around: Surroundings, former?: FormerNode): Promise<
   const peers = members.map(({ id: _id, ...address }) => address);
   const empty = new EmptyDir(dir, values['member-data']);
   const ports = new WaitingPorts(values, tls, logger, clock);
+  ports.hasOldData = former !== undefined;
   const listensFromMs = clock.monotonicMs();
   let calledMs = -Infinity;
   let created = (): void => undefined;

@@ -27,7 +27,9 @@ export class WaitingPorts {
   readonly #clock: Clock;
   readonly #http: HttpPort | undefined;
   readonly #clients: ReturnType<typeof createClientListener>;
-  #reason = 'this node is empty, and is asking its peers';
+  #reason = 'this node is asking its peers';
+  /** True if a directory of the cluster that is being replaced lies beside the empty one. */
+  hasOldData = false;
   #logged: { readonly reason: string; readonly atMs: number };
   #timer: Timer | undefined;
   #opening: Promise<void> | undefined;
@@ -76,7 +78,8 @@ export class WaitingPorts {
     const atMs = this.#clock.monotonicMs();
     if (atMs - this.#logged.atMs < (reason === this.#logged.reason ? SAME_REASON_MS : NEW_REASON_MS)) return;
     this.#logged = { reason, atMs };
-    this.#logger.warn({ reason }, 'this node has no data yet, and waits');
+    if (this.hasOldData) this.#logger.warn({ reason }, 'this node keeps its old data, and waits for the new cluster');
+    else this.#logger.warn({ reason }, 'this node has no data yet, and waits');
   }
 
   #info(): string {
