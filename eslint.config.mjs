@@ -58,10 +58,16 @@ export default tseslint.config(
   {
     files: ['src/**/*.ts'],
     rules: {
+      // The build makes private fields enumerable (scripts/plain-bindings.mjs), so a spread instance would show them.
+      '@typescript-eslint/no-misused-spread': ['error', { allow: ['string'] }],
       'no-restricted-syntax': [
         'error',
         NO_DEFAULT_EXPORT,
         NO_RECURSIVE_READDIR,
+        {
+          selector: 'ExportNamedDeclaration > VariableDeclaration[kind!="const"]',
+          message: 'The build copies each import into a constant (scripts/plain-bindings.mjs): export a function.',
+        },
         {
           selector: 'ObjectExpression > Property[kind!="init"]',
           message:

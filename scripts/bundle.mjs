@@ -7,6 +7,7 @@ import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { rolldown } from 'rolldown';
 import ts from 'typescript';
+import { withConstantBindings, withPlainFields } from './plain-bindings.mjs';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 /** Entry points: the name under DIST, and the name under src. */
@@ -31,6 +32,13 @@ const joined = await rolldown({
   transform: { inject: { Buffer: ['node:buffer', 'Buffer'] } },
   // Keep packages external, and node-version.mjs, which must load on Node versions that cannot parse the rest.
   external: (id) => !/^[./]/.test(id) || id.endsWith('/node-version.mjs'),
+  checks: { bundlerTimings: false },
+  plugins: [
+    {
+      name: 'plain-bindings',
+      renderChunk: (code) => ({ code: withConstantBindings(withPlainFields(code)), map: null }),
+    },
+  ],
 });
 // Shared chunks go into a sibling folder of cli, as in src, because modules locate each other by relative paths.
 await joined.write({

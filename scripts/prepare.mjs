@@ -78,7 +78,13 @@ export const canBuild = () => fs.existsSync(compiler);
 const isFresh = (dist, marker) => {
   const sources = Math.max(
     newest(path.join(root, 'src')),
-    ...['tsconfig.json', 'tsconfig.build.json', 'package-lock.json', 'scripts/bundle.mjs'].map(modified),
+    ...[
+      'tsconfig.json',
+      'tsconfig.build.json',
+      'package-lock.json',
+      'scripts/bundle.mjs',
+      'scripts/plain-bindings.mjs',
+    ].map(modified),
   );
   return (fs.statSync(path.join(dist, marker), { throwIfNoEntry: false })?.mtimeMs ?? 0) >= sources;
 };

@@ -1,0 +1,2 @@
+export function withPlainFields(code: string): string;
+export function withConstantBindings(chunk: string): string;
