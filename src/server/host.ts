@@ -21,6 +21,7 @@ import type { ReplicaApi, StockReplica } from '../commands/server/replica-api.ts
 import type { CommandSpec, Wrapper } from '../commands/spec.ts';
 import type { CommandTable } from '../commands/table.ts';
 import type { Engine } from '../engine/engine.ts';
+import type { Watch } from '../engine/machine/watch-table.ts';
 import type { Args } from '../resp/args.ts';
 import type { RequestDecoder } from '../resp/decoder.ts';
 import type { ReplyPool } from '../resp/reply-pool.ts';
@@ -48,6 +49,13 @@ import type { Snapshots } from './snapshots.ts';
 
 /** Starts a feature's work on a node, before any entry is applied. */
 export type StartService = (server: ServerHost) => Service;
+
+export interface WatchTurnsApi {
+  /** Notes that an EXEC is answered nil because of this watch. */
+  lost(watch: Watch): void;
+  /** Notes that a watch is no longer `unchanged`. It may be called inside apply. */
+  ended(session: SessionView, watch: Watch): void;
+}
 
 export interface ServerOptions {
   readonly config: Config;
@@ -198,6 +206,7 @@ export interface ServerHost extends ServerApi {
   readonly services: readonly Service[];
   readonly checks: ActiveList<CommandCheck>;
   readonly observers: ActiveList<ApplyObserver>;
+  readonly watchTurns: WatchTurnsApi;
   readonly pause: PauseApi & {
     readonly size: number;
     has(session: number): boolean;

@@ -67,6 +67,7 @@ import { SessionMode } from './sessions/session-modes.ts';
 import type { SessionView } from './sessions/session-view.ts';
 import { Session } from './sessions/session.ts';
 import { StalledWriters } from './sessions/stalled-writers.ts';
+import { WatchTurns } from './sessions/watch-turns.ts';
 import { Shutdown } from './shutdown.ts';
 import { REPLACE_TOPIC, Snapshots } from './snapshots.ts';
 import { Topology } from './topology.ts';
@@ -107,6 +108,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   readonly clients: ClientList = new ClientList(this);
   readonly config: RunningConfig = new RunningConfig(this);
   readonly pause: ClientPause = new ClientPause(this);
+  readonly watchTurns: WatchTurns = new WatchTurns(this);
   readonly shutdown: Shutdown;
   readonly group: ClusterStatus;
   readonly profiles: MemberProfiles;

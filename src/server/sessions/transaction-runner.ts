@@ -76,7 +76,7 @@ export class TransactionRunner {
 
   /** Watches the keys from argument `first` on. `reply` is valid only if this command is next. */
   watch(first: number, reply: Reply, silent: boolean): void {
-    const { engine, local } = this.#server;
+    const { local } = this.#server;
     const { transaction, db } = this.#session;
     const args = local.runningArgs;
     const names: { db: number; key: Uint8Array }[] = [];
@@ -85,7 +85,7 @@ export class TransactionRunner {
     const attempt = (to: Reply, timeMs: number): boolean => {
       if (local.meetsExpired(names, timeMs)) return true;
       this.#watching--;
-      for (const { key } of names) transaction.watch(db, key, engine.machine.watches.table);
+      for (const { key } of names) transaction.watch(db, key, this.#openWatch);
       to.ok();
       return false;
     };
@@ -95,6 +95,12 @@ export class TransactionRunner {
       if (transaction.active) transaction.abort();
     });
   }
+
+  readonly #openWatch = (): Watch => {
+    const { engine, watchTurns } = this.#server;
+    const watch = engine.machine.watches.table.open(() => watchTurns.ended(this.#session, watch));
+    return watch;
+  };
 
   exec(reply: Reply, silent: boolean): void {
     const session = this.#session;
@@ -114,6 +120,7 @@ export class TransactionRunner {
     const state = watch?.state() ?? 'unchanged';
     // An id of ONCE may have a reply already, which only apply knows.
     if (state !== 'unchanged' && !queued.hasId) {
+      if (state === 'changed') this.#server.watchTurns.lost(watch!);
       replyStopped(reply, state);
       session.sawState();
       return;

@@ -9,7 +9,7 @@ import type { ServerApi, SessionApi, SubscriptionQuery } from '../../commands/ap
 import { NO_SLOT } from '../../commands/cluster/slots.ts';
 import type { CommandSpec } from '../../commands/spec.ts';
 import type { RecordBuilder, WatchedKey } from '../../engine/machine/record-codec.ts';
-import type { Watch, WatchTable } from '../../engine/machine/watch-table.ts';
+import type { Watch } from '../../engine/machine/watch-table.ts';
 import { Args } from '../../resp/args.ts';
 import { commandFrame } from '../../resp/frame.ts';
 import { parseMultibulk, parseRequestInto } from '../../resp/multibulk.ts';
@@ -179,12 +179,12 @@ export class Transaction {
     return queries;
   }
 
-  watch(db: number, key: Uint8Array, table: WatchTable): void {
+  watch(db: number, key: Uint8Array, open: () => Watch): void {
     const name = `${db}:${latin1Of(key)}`;
     if (this.#watchedNames.has(name)) return;
     this.#watchedNames.add(name);
     this.watchedBytes += WATCHED_KEY_BYTES + 2 * key.length;
-    (this.#watch ??= table.open()).add(db, key);
+    (this.#watch ??= open()).add(db, key);
   }
 
   unwatch(): void {

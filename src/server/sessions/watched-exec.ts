@@ -19,7 +19,10 @@ import type { ServerHost } from '../host.ts';
 import type { SessionView } from './session-view.ts';
 import type { QueuedCommands } from './transaction.ts';
 
-export type ExecHost = Pick<ServerHost, 'accounts' | 'engine' | 'fail' | 'flush' | 'guard' | 'options' | 'table'>;
+export type ExecHost = Pick<
+  ServerHost,
+  'accounts' | 'engine' | 'fail' | 'flush' | 'guard' | 'options' | 'table' | 'watchTurns'
+>;
 
 /** Most records for one EXEC. */
 export const TRIES_MAX = 10;
@@ -95,7 +98,7 @@ export class WatchedExec {
     const { watches } = this.#server.engine.machine;
     if (sequence32 !== this.#sequence >>> 0 || !watches.hasAborted) return;
     const state = this.#watch.state();
-    if (state === 'changed') return;
+    if (state === 'changed') return this.#server.watchTurns.lost(this.#watch);
     writer.truncate(this.#replyMark);
     if (state === 'unknown') this.#session.writerFor(this.#silent).error(Errors.watchLost);
     else if (this.#tries === TRIES_MAX) this.#session.writerFor(this.#silent).error(Errors.watchBusy);

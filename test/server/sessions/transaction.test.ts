@@ -13,7 +13,7 @@ test('payloadBytes is what fill writes, and a key that is watched twice is there
   const transaction = new Transaction();
   const key = Buffer.from('key');
   const { watches } = ManualNode.leader().machine;
-  for (const db of [0, 0, 1]) transaction.watch(db, key, watches.table);
+  for (const db of [0, 0, 1]) transaction.watch(db, key, () => watches.table.open());
   transaction.begin();
   const commands = Array.from({ length: 300 }, (_, n) => resp(['SET', `k${n}`, 'v'.repeat(n)]));
   for (const command of commands) {
