@@ -15,6 +15,8 @@ const timeoutTooLong = 'ERR timeout is out of range';
 
 /** Converts seconds to milliseconds (0: no timeout), or returns an error text. */
 export function timeoutAt(args: Args, i: number): number | string {
+  const whole = args.integer(i);
+  if (whole >= 0 && whole < 2 ** 31) return whole * 1000;
   const seconds = parseLongDouble(args.bytes, args.start(i), args.end(i));
   if (seconds === undefined) return timeoutNoFloat;
   if (seconds.infinite) return seconds.negative ? timeoutNegative : timeoutTooLong;

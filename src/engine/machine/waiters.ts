@@ -67,7 +67,7 @@ const nameOf = (db: number, key: string): string => `${db}:${key}`;
 export class Waiters implements KeyChanges, Iterable<Waiter>, MachinePart {
   readonly #all = new Set<Waiter>();
   /** Waiting commands by database and key, each with the key's place among its arguments. */
-  readonly #byKey = new Map<string, Map<Waiter, number>>();
+  readonly #byKey = new Map<number, Map<string, Map<Waiter, number>>>();
   readonly #bySession = new Map<number, Waiter[]>();
   /** Boot of each node's clients. */
   readonly #boots = new Map<number, number>();
@@ -106,10 +106,12 @@ export class Waiters implements KeyChanges, Iterable<Waiter>, MachinePart {
     if (isNotifiedOfEnd(waiter)) this.#groupReaders++;
     this.#bytes += waiter.command.length;
     this.#boots.set(waiter.node, waiter.boot);
+    const byKey = this.#byKey.get(waiter.db) ?? new Map<string, Map<Waiter, number>>();
+    this.#byKey.set(waiter.db, byKey);
     for (const [place, key] of waiter.keys) {
-      const name = nameOf(waiter.db, key);
-      const waiting = this.#byKey.get(name) ?? new Map<Waiter, number>();
-      if (!waiting.has(waiter)) this.#byKey.set(name, waiting.set(waiter, place));
+      const waiting = byKey.get(key);
+      if (waiting === undefined) byKey.set(key, new Map<Waiter, number>().set(waiter, place));
+      else if (!waiting.has(waiter)) waiting.set(waiter, place);
     }
     this.#bySession.set(waiter.session, [...(this.#bySession.get(waiter.session) ?? []), waiter]);
     if (this.#all.size === 1) this.#keyspace?.listen(this, true);
@@ -121,11 +123,11 @@ export class Waiters implements KeyChanges, Iterable<Waiter>, MachinePart {
     this.#keys -= waiter.keys.length;
     if (isNotifiedOfEnd(waiter)) this.#groupReaders--;
     this.#bytes -= waiter.command.length;
+    const byKey = this.#byKey.get(waiter.db)!;
     for (const [, key] of waiter.keys) {
-      const name = nameOf(waiter.db, key);
-      const waiting = this.#byKey.get(name);
-      waiting?.delete(waiter);
-      if (waiting?.size === 0) this.#byKey.delete(name);
+      const waiting = byKey.get(key);
+      if (waiting?.size === 1 && waiting.has(waiter)) byKey.delete(key);
+      else waiting?.delete(waiter);
     }
     const others = this.#bySession.get(waiter.session)!.filter((other) => other !== waiter);
     if (others.length > 0) this.#bySession.set(waiter.session, others);
@@ -239,8 +241,8 @@ export class Waiters implements KeyChanges, Iterable<Waiter>, MachinePart {
 
   changed(db: number, key: Handle): void {
     if (!isWaitedFor(this.#keyspace!.type(key))) return;
-    const name = nameOf(db, this.#keyspace!.keyText(key));
-    if (this.#byKey.has(name)) this.#ready.add(name);
+    const text = this.#keyspace!.keyText(key);
+    if (this.#byKey.get(db)?.has(text) === true) this.#ready.add(nameOf(db, text));
   }
 
   removed(db: number, key: Handle): void {
@@ -280,11 +282,14 @@ export class Waiters implements KeyChanges, Iterable<Waiter>, MachinePart {
   serve(serve: (waiter: Waiter, place: number) => Wait | undefined): void {
     for (const name of this.#ready) {
       this.#ready.delete(name);
-      const waiting = this.#byKey.get(name);
+      const colon = name.indexOf(':');
+      const number = Number(name.slice(0, colon));
+      const text = name.slice(colon + 1);
+      const waiting = this.#byKey.get(number)?.get(text);
       if (waiting === undefined) continue;
       const keyspace = this.#keyspace!;
-      const db = keyspace.database(Number(name.slice(0, name.indexOf(':'))));
-      const key = Buffer.from(name.slice(name.indexOf(':') + 1), 'latin1');
+      const db = keyspace.database(number);
+      const key = Buffer.from(text, 'latin1');
       // Readers of a group that found nothing, by group and claim: those like them would find nothing either.
       const idle = new Map<string, Wait>();
       for (const [waiter, place] of waiting) {
