@@ -6,23 +6,16 @@ import path from 'node:path';
 import { root } from '../scripts/prepare.mjs';
 import { MEMORY_CASES } from './lib/datasets.mjs';
 import { LEADERBOARD_FLOORS } from './lib/floors.mjs';
+import { markdownTable, share, when } from './lib/markdown.mjs';
 import { CHOOSABLE_PEERS, titleOf } from './lib/peers.mjs';
 import { newest, parseResults } from './lib/points.mjs';
+import { workloadDetails, workloadHeadlines } from './workloads/figures.mjs';
 
 const MiB = 2 ** 20;
 
-const markdownTable = (head, rows) =>
-  [
-    `| ${head.join(' | ')} |`.replace('|  |', '| |'),
-    `|${head.map(() => '---').join('|')}|`,
-    ...rows.map((row) => `| ${row.join(' | ')} |`),
-  ].join('\n');
 const thousands = (rps) => `${(rps / 1000).toFixed(rps < 10_000 ? 1 : 0)} k`;
-const share = (value) => (value === undefined ? '–' : value.toFixed(2));
 const withRatio = (row) => `${thousands(row.rps)} (${share(row.ofReplicated)})`;
 const withP99 = (row) => `${thousands(row.rps)}, ${row.p99.toFixed(1)} ms`;
-const when = (run) =>
-  `${run.at.slice(0, 10)}, Node.js ${parseInt(run.node.slice(1))}, commit ${run.commit}${run.changed === true ? ' with changes' : ''}`;
 const peersIn = (rows) => CHOOSABLE_PEERS.filter((name) => rows[name] !== undefined);
 
 function writes(run) {
@@ -126,32 +119,6 @@ function memory(run) {
   ];
 }
 
-/** Returns the table for docs/performance.md: the rates of three nodes, divided by those of Redis 8.8. */
-function headlines(writesRun, throughputRun) {
-  const ofPeer = (peer) => (load) => share(load[peer] && load['holdfast-3']?.rps / load[peer].rps);
-  const rows = [];
-  const notes = [];
-  if (writesRun !== undefined) {
-    const sets = ['50 clients, P1', '50 clients, P16'].map((name) => writesRun.loads[name]);
-    const ours = sets.map((load) => load['holdfast-3']);
-    rows.push(
-      // As in the full table, this is the median of the rounds' ratios. The bench `writes` has no GETs.
-      ['Two replicas; clients wait with `WAITAOF`', ...ours.map((row) => share(row.ofWaited)), '–', '–'],
-      ['Two replicas and `appendfsync always`', ...sets.map(ofPeer('redis-8-replicated')), '–', '–'],
-    );
-    const [plain, pipelined] = ours.map((row) => thousands(row.rps));
-    notes.push(`In the first two rows, Holdfast takes ${plain} SETs a second, and ${pipelined} with pipeline 16.`);
-  }
-  if (throughputRun !== undefined) {
-    const loads = ['SET P1', 'SET P16', 'GET P1', 'GET P16'].map((name) => throughputRun.loads[name]);
-    rows.push(
-      ['The same, in another run with redis-benchmark', ...loads.map(ofPeer('redis-8-replicated'))],
-      ['Alone, with nothing on disk', ...loads.map(ofPeer('redis-8'))],
-    );
-  }
-  return [markdownTable(['Redis 8.8', 'SET', 'SET, pipeline 16', 'GET', 'GET, pipeline 16'], rows), ...notes];
-}
-
 function writeBetweenMarkers(file, parts) {
   const page = fs.readFileSync(file, 'utf8');
   const marked = /<!-- figures:start -->[\s\S]*<!-- figures:end -->/;
@@ -171,8 +138,5 @@ const parts = Object.entries({ writes, throughput, cost, leaderboard, memory }).
   const run = newest(runs, bench);
   return run === undefined ? [] : write(run);
 });
-writeBetweenMarkers(option('to', 'bench/figures.md'), parts);
-writeBetweenMarkers(
-  option('headlines-to', 'docs/performance.md'),
-  headlines(newest(runs, 'writes'), newest(runs, 'throughput')),
-);
+writeBetweenMarkers(option('to', 'bench/figures.md'), [...workloadDetails(runs), ...parts]);
+writeBetweenMarkers(option('headlines-to', 'docs/performance.md'), workloadHeadlines(runs));

@@ -7,6 +7,7 @@ import os from 'node:os';
 import { build, install } from '../scripts/prepare.mjs';
 import { ensureTools } from '../scripts/tools.mjs';
 import { benchChanges } from './changes.mjs';
+import { benchCold } from './cold.mjs';
 import { benchCost } from './cost.mjs';
 import { benchDel } from './del.mjs';
 import { benchEncryption } from './encryption.mjs';
@@ -45,6 +46,7 @@ import { benchWrites } from './writes.mjs';
 const RUN = {
   workloads: benchWorkloads,
   modest: benchModest,
+  cold: benchCold,
   throughput: benchThroughput,
   latency: benchLatency,
   leaderboard: benchLeaderboard,

@@ -251,7 +251,7 @@ export const workloadsOf = (members) => [
   sidekiq,
   stream,
   { ...inventory('inventory', 1e9), title: 'inventory by script' },
-  { ...inventory('sold-out', 0), title: 'the same, sold out', changesNothing: true },
+  { ...inventory('sold-out', 0), title: 'sold-out inventory, beside a Redis that does not wait', changesNothing: true },
   watch,
   limiter,
   sessions,

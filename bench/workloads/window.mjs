@@ -50,7 +50,7 @@ export async function underLoad(server, start, use) {
   }
 }
 
-const processMs = (/** @type {number} */ pid) =>
+export const processMs = (/** @type {number} */ pid) =>
   fs.readdirSync(`/proc/${pid}/task`).reduce((sum, thread) => sum + threadMs(pid, thread), 0);
 
 /**
