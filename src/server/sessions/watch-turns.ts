@@ -5,7 +5,8 @@
 // What must hold:
 // - Turns only delay a WATCH. They decide no outcome, so other nodes need not know of them.
 // - A key has turns only after a transaction that watched nothing else has lost, and only while every turn soon ends
-//   with a change of the key. Clients that merely check a key, or that think for long, never queue up.
+//   with a change of the key.
+// - No WATCH waits for more than WAIT_TICKS_MAX ticks: a queue that is so long ends.
 import { latin1Of } from '../../base/latin1.ts';
 import type { CommandSpec } from '../../commands/spec.ts';
 import type { Watch } from '../../engine/machine/watch-table.ts';
@@ -18,10 +19,12 @@ type Host = Pick<ServerHost, 'after' | 'checks'>;
 
 /** A queue ends once no turn has begun for one to two such intervals. */
 export const TURN_MS = 25;
+export const WAIT_TICKS_MAX = 4;
 
 interface Queue {
   holder: SessionView | undefined;
-  readonly waiting: Set<SessionView>;
+  /** Clients in the order of their arrival, each with the tick of it. */
+  readonly waiting: Map<SessionView, number>;
   /** True if a turn has begun since the last tick. */
   hasMoved: boolean;
 }
@@ -32,6 +35,7 @@ export class WatchTurns implements CommandCheck, WatchTurnsApi {
   readonly #server: Host;
   readonly #queues = new Map<string, Queue>();
   #isTicking = false;
+  #ticks = 0;
 
   constructor(server: Host) {
     this.#server = server;
@@ -40,7 +44,7 @@ export class WatchTurns implements CommandCheck, WatchTurnsApi {
   lost({ names }: Watch): void {
     if (names.length !== 1) return;
     const name = nameOf(names[0]!.db, names[0]!.key);
-    if (!this.#queues.has(name)) this.#queues.set(name, { holder: undefined, waiting: new Set(), hasMoved: true });
+    if (!this.#queues.has(name)) this.#queues.set(name, { holder: undefined, waiting: new Map(), hasMoved: true });
     if (this.#isTicking) return;
     this.#isTicking = true;
     this.#server.checks.add(this);
@@ -56,7 +60,7 @@ export class WatchTurns implements CommandCheck, WatchTurnsApi {
       queue.hasMoved = true;
       return false;
     }
-    queue.waiting.add(session);
+    if (!queue.waiting.has(session)) queue.waiting.set(session, this.#ticks);
     return true;
   }
 
@@ -69,7 +73,7 @@ export class WatchTurns implements CommandCheck, WatchTurnsApi {
     if (watch.names.length > 1 || watch.state() !== 'changed') return this.#dissolve(name, queue);
     queue.holder = undefined;
     queue.hasMoved = true;
-    for (const next of queue.waiting) {
+    for (const next of queue.waiting.keys()) {
       queue.waiting.delete(next);
       if (next.closing) continue;
       queue.holder = next;
@@ -79,12 +83,14 @@ export class WatchTurns implements CommandCheck, WatchTurnsApi {
 
   #dissolve(name: string, { waiting }: Queue): void {
     this.#queues.delete(name);
-    for (const session of waiting) session.progressed();
+    for (const session of waiting.keys()) session.progressed();
   }
 
   readonly #tick = (): void => {
+    this.#ticks++;
     for (const [name, queue] of this.#queues) {
-      if (queue.hasMoved) queue.hasMoved = false;
+      const [oldest = this.#ticks] = queue.waiting.values();
+      if (queue.hasMoved && this.#ticks - oldest < WAIT_TICKS_MAX) queue.hasMoved = false;
       else this.#dissolve(name, queue);
     }
     this.#isTicking = this.#queues.size > 0;

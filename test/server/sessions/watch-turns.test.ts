@@ -1,6 +1,6 @@
 // Clients whose transactions compete for a key take turns at WATCH, and nobody waits for long.
 import { expect, test } from 'vitest';
-import { TURN_MS } from '../../../src/server/sessions/watch-turns.ts';
+import { TURN_MS, WAIT_TICKS_MAX } from '../../../src/server/sessions/watch-turns.ts';
 import { ManualNode, type ManualSocket } from '../manual-node.ts';
 
 const OK = '+OK\r\n';
@@ -61,6 +61,19 @@ test('a holder that thinks for long lets all go on', () => {
   const { node, second, third } = contended();
   node.clock.pass(2 * TURN_MS);
   expect([second.take(), third.take()]).toEqual([OK, OK]);
+});
+
+test('a queue that moves ends all the same once a client has waited for long', () => {
+  const { node } = contended();
+  const clients = Array.from({ length: 20 }, () => node.connect());
+  for (const client of clients) client.send('WATCH k');
+  for (let tick = 0; tick < WAIT_TICKS_MAX; tick++) {
+    expect(clients.at(-1)!.take()).toBe('');
+    node.connect().send('INCR k');
+    node.commitAll();
+    node.clock.pass(TURN_MS);
+  }
+  expect(clients.at(-1)!.take()).toBe(OK);
 });
 
 test('a client that hung up while it waited gets no turn', () => {
