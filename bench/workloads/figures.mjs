@@ -25,12 +25,12 @@ const rowsOf = ({ rows, means }) => [
 ];
 
 /**
- * Returns a table with a column for each run, or nothing without a run.
+ * Returns a table with a column for each run.
  * @param {readonly Run[]} runs
  * @param {(row: Row) => string} cell
  */
 function tableOf(runs, cell) {
-  if (runs[0] === undefined) return [];
+  if (runs[0] === undefined) throw new Error('the results have no whole run of the bench workloads');
   const cells = (/** @type {string} */ title) =>
     runs.map((run) => cell(rowsOf(run).find((row) => row.title === title) ?? { title }));
   const rows = rowsOf(runs[0]).map(({ title }) => [title, ...cells(title)]);
@@ -43,7 +43,6 @@ export const workloadHeadlines = (all) => tableOf(newestOf(all), (row) => share(
 /** @param {readonly Run[]} all */
 export function workloadDetails(all) {
   const runs = newestOf(all).filter((run) => run.syncUs === 0);
-  if (runs.length === 0) return [];
   return [
     `**Workloads**, in processor time an operation as a multiple of Redis's: of the leader's engine thread, and in brackets of all processes. [Performance](../docs/performance.md#figures) has their rates (${runs.map(when).join('; ')}).`,
     ...tableOf(runs, (row) => `${share(row.engineOfRedis)} (${share(row.timeOfRedis)})`),

@@ -2,6 +2,8 @@
 // randomness in replicated code and in simulations. The same seed gives the same sequence on every node and release.
 
 export class Prng {
+  /** Changes with every number that is drawn. */
+  draws = 0;
   #a = 0;
   #b = 0;
   #c = 0;
@@ -47,6 +49,7 @@ export class Prng {
   /** Returns an integer in [0, 2^32). */
   uint32(): number {
     if (!this.#isSeeded) this.#fill();
+    this.draws = (this.draws + 1) | 0;
     const b = this.#b;
     const m = Math.imul(b, 5);
     const result = Math.imul((m << 7) | (m >>> 25), 9) >>> 0;

@@ -343,7 +343,7 @@ export class CommandContext {
     return key;
   }
 
-  /** apply: returns the live key at argument `i` for a write, or 0. Deletes an expired one. */
+  /** Returns the live key at argument `i` for a write, or 0. Deletes an expired one, which a try never meets. */
   lookupWrite(i: number, db: Database = this.db): Handle {
     const { args } = this;
     const key = db.find(args.bytes, args.starts[i]!, args.ends[i]!);

@@ -127,6 +127,8 @@ describe('on the leader', () => {
     "coroutine.resume(coroutine.create(function() redis.call('SET', 'out', 1) end))",
     "pcall(coroutine.wrap(function() redis.call('SET', 'out', 1) end))",
     "redis.call('TIME')",
+    'math.random()',
+    "redis.call('RANDOMKEY')",
     "redis.call('PUBLISH', 'news', 1)",
   ])('no script gets past the stop at %s', (call) => {
     const words = script(`if redis.call('EXISTS', KEYS[1]) == 1 then ${call} end return 1`);
@@ -134,6 +136,16 @@ describe('on the leader', () => {
     caller.ask('SET', 'k', 1);
     expect(caller.ask(...words)).toEqual([':1\r\n', 'logged']);
   });
+
+  test.for(['math.random() < 0.25', "redis.call('SRANDMEMBER', 'four') == 'a'"])(
+    'a script that writes if %s does so in a quarter of its runs',
+    (condition) => {
+      const caller = new Caller();
+      caller.ask('SADD', 'four', 'a', 'b', 'c', 'd');
+      for (let run = 0; run < 400; run++) caller.ask(...script(`if ${condition} then redis.call('INCR', KEYS[1]) end`));
+      expect(Math.abs(Number(caller.ask('INCRBY', 'k', 0)[0].slice(1)) - 100)).toBeLessThan(30);
+    },
+  );
 
   test('a key that is too long gets the same error in a try', () => {
     const words = script(`return redis.pcall('DEL', string.rep('k', ${KEY_BYTES_MAX + 1}))`);
@@ -299,4 +311,14 @@ test('any command or script gets the reply of a node that logs everything, and l
   }
   expect([...declared.filter(isSettled), 'eval'].filter((name) => !passed.has(name))).toEqual([]);
   expect(trying.node.threw).toEqual([]);
+});
+
+test.for([
+  ['noeviction', 'tried'],
+  ['allkeys-lru', 'logged'],
+] as const)("under %s, a follower's attempt at a taken lock is %s", ([policy, way]) => {
+  const caller = new Caller(ManualNode.follower('--maxmemory-policy', policy));
+  caller.node.clock.pass(100);
+  caller.ask('SET', 'lock', 'a');
+  expect(caller.ask('SET', 'lock', 'b', 'NX')).toEqual([NIL, way]);
 });
