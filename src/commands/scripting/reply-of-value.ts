@@ -78,7 +78,7 @@ export class ValueReplier {
     }
     const open = this.#open;
     // An aborted reply may have left open tables.
-    open.length = 0;
+    if (open.length > 0) open.length = 0;
     this.#value(reply, value, protocol, forms);
     while (open.length > 0 && !reply.isDropped) {
       const top = open[open.length - 1]!;
