@@ -25,7 +25,7 @@ const MEMBERS = 1_000_000;
 const RAMP_MS = 250;
 const WINDOW_MS = 1000;
 const WARM_UP_MS = 10_000;
-const MODEST = { jobsPerSecond: 50, fromMs: 30_000, windowMs: 15_000 };
+const MODEST = { jobsPerSecond: 50, fromMs: 30_000, windowMs: 3000 };
 
 /** @param {Options} options */
 const namesOf = ({ base }) =>
@@ -94,6 +94,21 @@ const RATIOS = /** @type {const} */ ([
   'timeOfBase',
 ]);
 
+const HEAD = [
+  '',
+  'a second',
+  'entries each',
+  'of Redis',
+  'engine time',
+  'all time',
+  'of base',
+  'engine time',
+  'all time',
+];
+
+/** @param {ReturnType<typeof rowOf> & { name: string }} row */
+const cellsOf = (row) => [row.name, Math.round(row.rps), fixed(row.entries), ...RATIOS.map((name) => fixed(row[name]))];
+
 /** @param {ReadonlyArray<ReturnType<typeof rowOf>>} rows */
 function meansOf(rows) {
   const meanOf = (/** @type {(typeof RATIOS)[number]} */ name) => {
@@ -132,18 +147,7 @@ export async function benchWorkloads(options, peers) {
     for (const peer of running) await peers.stop(peer);
   }
   const means = meansOf(rows.filter(({ changesNothing }) => !changesNothing));
-  printTable(
-    ['', 'a second', 'entries each', 'of Redis', 'engine time', 'all time', 'of base', 'engine time', 'all time'],
-    [
-      ...rows.map((row) => [
-        row.name,
-        Math.round(row.rps),
-        fixed(row.entries),
-        ...RATIOS.map((name) => fixed(row[name])),
-      ]),
-      ['geometric mean', '', '', ...RATIOS.map((name) => fixed(means[name]))],
-    ],
-  );
+  printTable(HEAD, [...rows.map(cellsOf), ['geometric mean', '', '', ...RATIOS.map((name) => fixed(means[name]))]]);
   const bench = options['sync-us'] === 0 ? 'workloads' : 'workloads-slow-sync';
   record(options, bench, { rounds, case: options.case, syncUs: options['sync-us'], rows, means });
 }
@@ -156,27 +160,25 @@ export async function benchWorkloads(options, peers) {
  */
 export async function benchModest(options, peers) {
   const { jobsPerSecond, fromMs, windowMs } = MODEST;
-  /** @type {Record<string, Sample>} */
-  const samples = {};
-  for (const name of namesOf(options)) {
-    const due = pause(fromMs * options.scale);
-    /** @type {Peer} */
-    const peer = await peers.start(name, { snapshotter: true });
-    samples[name] = await underLoad(
-      serverOf(peer),
-      (load) => atFixedRate(load, jobsPerSecond),
-      (load) => due.then(() => sampleOf(peer, load, windowMs * options.scale)),
-    );
-    await peers.stop(peer);
+  /** @type {Workload} */
+  const workload = { name: 'modest', title: 'BullMQ', start: (load) => atFixedRate(load, jobsPerSecond) };
+  /** @type {Peer[]} */
+  const running = [];
+  try {
+    for (const name of namesOf(options)) {
+      const dueMs = performance.now() + fromMs * options.scale;
+      /** @type {Peer} */
+      const peer = await peers.start(name, { snapshotter: true });
+      running.push(peer);
+      if (peer.isHoldfast) await windowOf(peer, workload, Math.max(0, dueMs - performance.now()));
+    }
+    const measure = (/** @type {Peer} */ peer) => windowOf(peer, workload, windowMs);
+    /** @type {(load: string, peer: string) => Sample[]} */
+    const samples = await alternate({ rounds: options.rounds, loads: [workload], peers: running, measure });
+    const row = rowOf((peer) => samples(workload.name, peer));
+    printTable(HEAD, [cellsOf({ name: workload.name, ...row })]);
+    record(options, 'modest', { rounds: options.rounds, ...row });
+  } finally {
+    for (const peer of running) await peers.stop(peer);
   }
-  printTable(
-    ['', 'jobs a second', 'entries a job', 'engine µs', 'all µs', 'of base'],
-    Object.entries(samples).map(([name, { rps, entries, engine, all }]) => [
-      name,
-      ...[rps, entries].map((value) => fixed(value, 1)),
-      ...[engine, all].map(Math.round),
-      fixed(samples[BASE] && all / samples[BASE].all),
-    ]),
-  );
-  record(options, 'modest', { samples });
 }
