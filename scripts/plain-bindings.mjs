@@ -52,8 +52,8 @@ export function withPlainFields(code) {
         `${field.key.type === 'PrivateIdentifier' ? plain(field.key) : textOf(field.key)}; `,
       );
     },
-    BinaryExpression({ left }) {
-      if (left.type === 'PrivateIdentifier') throw new Error(`the build cannot rewrite '#${left.name} in'`);
+    BinaryExpression(/** @type {{ left: Span & { type: string } }} */ { left }) {
+      if (left.type === 'PrivateIdentifier') throw new Error(`the build cannot rewrite '${textOf(left)} in'`);
     },
     PrivateIdentifier: (key) => replace(key.start, key.end, plain(key)),
   }).visit(parseSync('module.js', code).program);

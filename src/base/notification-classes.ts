@@ -43,5 +43,10 @@ export function formatNotificationClasses(classes: number): string {
   const hasAll = (classes & ALL) === ALL;
   // Redis does not print these together with A.
   const rest = hasAll ? classes & ~ALL & ~maskOf('anoc') : classes;
-  return (hasAll ? 'A' : '') + [...PRINTED_ORDER].filter((letter) => (rest & maskOf(letter)) !== 0).join('');
+  return (
+    (hasAll ? 'A' : '') +
+    Array.from(PRINTED_ORDER)
+      .filter((letter) => (rest & maskOf(letter)) !== 0)
+      .join('')
+  );
 }
