@@ -5,7 +5,7 @@ const TABLE = 'src/engine/machine/watch-table.ts';
 const EXEC = 'src/server/sessions/watched-exec.ts';
 
 const UNMARKED = { file: TABLE, from: 'if (!this.#keyspace.isUnwatchedChange) this.#touch(db, h, false);', to: '' };
-const NEEDLESS_NIL = { file: EXEC, from: "if (state === 'changed') return;", to: "if (state !== 'unknown') return;" };
+const NEEDLESS_NIL = { file: EXEC, from: "if (state === 'changed') return", to: "if (state !== 'unknown') return" };
 
 const CLIENTS = { clients: 8, pipelineMax: 1, readShare: 0, eventualShare: 0, variety: 0 };
 /** Most writes set a deadline, and so change the version of their key's twin. */
