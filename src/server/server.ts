@@ -338,6 +338,8 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.accounts.loggedOut(session);
     this.#admission.left(session);
     this.clientMemory.left(session);
+    // Others may have waited for its turn at a watched key.
+    if (this.#resuming.length > 0) this.flush();
   }
 
   /** Ends subscriptions, tracking, MONITOR and replication. */

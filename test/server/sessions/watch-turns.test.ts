@@ -53,7 +53,6 @@ test('a holder that hangs up lets all go on', () => {
   const { node, holder, second, third } = contended();
   holder.destroy();
   node.clock.endTurn();
-  node.server.flush();
   expect([second.take(), third.take()]).toEqual([OK, OK]);
 });
 
