@@ -90,7 +90,7 @@ export class Tries {
     return (
       role.writeRefusal === undefined &&
       (this.#session.modes & SessionMode.tracking) === 0 &&
-      (engine.isLeader || options.config.maxmemoryPolicy === 'noeviction') &&
+      (engine.isLeader || options.config.maxmemory === 0 || options.config.maxmemoryPolicy === 'noeviction') &&
       watching.monitors.size === 0 &&
       !hasClass(settings['notify-keyspace-events'], 'm') &&
       (historyOf === undefined || !(watching.usage.isObserved || engine.isShortOfReplicas() || engine.isOutOfMemory()))

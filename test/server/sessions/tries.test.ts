@@ -314,10 +314,11 @@ test('any command or script gets the reply of a node that logs everything, and l
 });
 
 test.for([
-  ['noeviction', 'tried'],
-  ['allkeys-lru', 'logged'],
-] as const)("under %s, a follower's attempt at a taken lock is %s", ([policy, way]) => {
-  const caller = new Caller(ManualNode.follower('--maxmemory-policy', policy));
+  ['noeviction', '1gb', 'tried'],
+  ['allkeys-lru', '0', 'tried'],
+  ['allkeys-lru', '1gb', 'logged'],
+] as const)("under %s and maxmemory %s, a follower's attempt at a taken lock is %s", ([policy, limit, way]) => {
+  const caller = new Caller(ManualNode.follower('--maxmemory-policy', policy, '--maxmemory', limit));
   caller.node.clock.pass(100);
   caller.ask('SET', 'lock', 'a');
   expect(caller.ask('SET', 'lock', 'b', 'NX')).toEqual([NIL, way]);
