@@ -7,7 +7,7 @@ import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { rolldown } from 'rolldown';
 import ts from 'typescript';
-import { withConstantBindings, withPlainFields } from './plain-bindings.mjs';
+import { requireNoCycle, withConstantBindings, withPlainFields } from './plain-bindings.mjs';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 /** Entry points: the name under DIST, and the name under src. */
@@ -41,7 +41,7 @@ const joined = await rolldown({
   ],
 });
 // Shared chunks go into a sibling folder of cli, as in src, because modules locate each other by relative paths.
-await joined.write({
+const { output } = await joined.write({
   dir: dist,
   format: 'esm',
   sourcemap: true,
@@ -49,6 +49,7 @@ await joined.write({
   chunkFileNames: 'node/shared-[name].js',
 });
 await joined.close();
+requireNoCycle(new Map(output.map((file) => [file.fileName, file.type === 'chunk' ? file.imports : []])));
 
 const { outputText, diagnostics = [] } = ts.transpileDeclaration(
   fs.readFileSync(path.join(root, 'src/cli/embedded/index.ts'), 'utf8'),

@@ -90,3 +90,19 @@ export function withConstantBindings(chunk) {
     })
     .replace(/^var (?=\S+ = class\b)/gm, 'const ');
 }
+
+/**
+ * Throws if chunks import each other: one of them would read a constant before it is set, perhaps long after the start.
+ * @param {ReadonlyMap<string, readonly string[]>} importsByChunk
+ */
+export function requireNoCycle(importsByChunk) {
+  const checked = new Set();
+  /** @type {(chunk: string, path: string[]) => void} */
+  const visit = (chunk, path) => {
+    if (path.includes(chunk)) throw new Error(`chunks import each other: ${[...path, chunk].join(' > ')}`);
+    if (checked.has(chunk)) return;
+    checked.add(chunk);
+    for (const imported of importsByChunk.get(chunk) ?? []) visit(imported, [...path, chunk]);
+  };
+  for (const chunk of importsByChunk.keys()) visit(chunk, []);
+}

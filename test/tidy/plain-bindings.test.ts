@@ -4,7 +4,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { runInNewContext } from 'node:vm';
 import { expect, test } from 'vitest';
-import { withConstantBindings, withPlainFields } from '../../scripts/plain-bindings.mjs';
+import { requireNoCycle, withConstantBindings, withPlainFields } from '../../scripts/plain-bindings.mjs';
 import { tempDir } from '../lib/temp-dir.ts';
 
 const MANY_FIELDS = Array.from({ length: 20 }, (_, n) => `#f${n} = ${n};`).join('\n');
@@ -44,4 +44,10 @@ test('imports and exports keep their names as constants', () => {
   write('b.mjs', 'import { A, t as b, u } from "./a.mjs";\nconsole.log(`${new A().n}${b}${u}`);');
   expect(fs.readFileSync(path.join(dir, 'b.mjs'), 'utf8')).toContain('const A =');
   expect(spawnSync(process.execPath, [path.join(dir, 'b.mjs')], { encoding: 'utf8' }).stdout).toBe('122\n');
+});
+
+test('chunks may share an import, but not import each other', () => {
+  const chunks = new Map(Object.entries({ a: ['b', 'c'], b: ['c'], c: ['node:fs'] }));
+  requireNoCycle(chunks);
+  expect(() => requireNoCycle(chunks.set('c', ['b']))).toThrow('a > b > c > b');
 });
