@@ -2,10 +2,9 @@
 // a new leader's first writes beside that of its later ones.
 import { setTimeout as pause } from 'node:timers/promises';
 import { withBase } from './lib/peers.mjs';
-import { kill, residentBytes, threadMs } from './lib/processes.mjs';
+import { kill, processMs, residentBytes, threadMs } from './lib/processes.mjs';
 import { Client } from './lib/resp.mjs';
 import { fixed, median, printTable, record } from './lib/results.mjs';
-import { processMs } from './workloads/window.mjs';
 
 /** @typedef {import('./lib/peers.mjs').Peers} Peers */
 

@@ -1,10 +1,9 @@
 // Measures durable SETs on three nodes beside two yardsticks: the floor (floor/main.mjs), and redis-server with two
 // replicas whose clients wait until two disks have their writes. Reports the rate, and the processor time by thread.
-import fs from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import { ensureCompiler } from '../scripts/tools.mjs';
 import { FLOOR_PEER, installedOf, stopRewrites, WAITED_PEER, withBase } from './lib/peers.mjs';
-import { childrenOf, threadMs } from './lib/processes.mjs';
+import { childrenOf, processMs, threadMs } from './lib/processes.mjs';
 import { alternate, fixed, median, printTable, record } from './lib/results.mjs';
 import { compileSetLoad } from './lib/set-load.mjs';
 
@@ -43,9 +42,7 @@ const PARTS = /** @type {const} */ (['leader', 'leaderOthers', 'followers', 'fol
 
 const sum = (/** @type {number[]} */ values) => values.reduce((a, b) => a + b, 0);
 const mainMs = (/** @type {number} */ pid) => threadMs(pid, pid);
-const othersMs = (/** @type {number} */ pid) =>
-  sum(fs.readdirSync(`/proc/${pid}/task`).map((thread) => (Number(thread) === pid ? 0 : threadMs(pid, thread))));
-const allMs = (/** @type {number} */ pid) => mainMs(pid) + othersMs(pid);
+const othersMs = (/** @type {number} */ pid) => processMs(pid) - mainMs(pid);
 const partsOf = (/** @type {(part: keyof Parts) => number} */ value) =>
   /** @type {Parts} */ (Object.fromEntries(PARTS.map((part) => [part, value(part)])));
 
@@ -61,7 +58,7 @@ function usedBy({ pid, serverPids, isHoldfast }) {
     leaderOthers: othersMs(pid),
     followers: sum(followers.map(mainMs)),
     followersOthers: sum(followers.map(othersMs)),
-    snapshotters: isHoldfast ? sum(serverPids.flatMap(childrenOf).map(allMs)) : 0,
+    snapshotters: isHoldfast ? sum(serverPids.flatMap(childrenOf).map(processMs)) : 0,
   };
 }
 

@@ -1,4 +1,5 @@
 // Formats recorded runs for the pages.
+import { fixed } from './results.mjs';
 
 /** @typedef {{ bench: string, at: string, node: string, commit: string, changed?: boolean, scale: number }} Run */
 
@@ -10,7 +11,7 @@ export const markdownTable = (head, rows) =>
     ...rows.map((row) => `| ${row.join(' | ')} |`),
   ].join('\n');
 
-export const share = (/** @type {number | undefined} */ value) => (value === undefined ? '–' : value.toFixed(2));
+export const share = (/** @type {number | undefined} */ value) => fixed(value) ?? '–';
 
 export const nodeOf = (/** @type {Run} */ run) => parseInt(run.node.slice(1));
 

@@ -41,6 +41,10 @@ export const threadSeconds = (pid, thread) => cpuSeconds(`${pid}/task/${thread}`
 export const threadMs = (pid, thread) =>
   Number(fs.readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'latin1').split(' ')[0]) / 1e6;
 
+/** Returns the sum of `threadMs` over the threads that a process has now. */
+export const processMs = (/** @type {number} */ pid) =>
+  fs.readdirSync(`/proc/${pid}/task`).reduce((sum, thread) => sum + threadMs(pid, thread), 0);
+
 /** Returns the ids of the processes that satisfy `is`. */
 function processesWhere(is) {
   return fs

@@ -1,7 +1,6 @@
 // Measures a window of a running load: its rate, and the processor time and log entries of an operation.
-import fs from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
-import { childrenOf, threadMs } from '../lib/processes.mjs';
+import { childrenOf, processMs, threadMs } from '../lib/processes.mjs';
 import { WAITED_PEER } from '../lib/peers.mjs';
 import { Load } from './load.mjs';
 
@@ -49,9 +48,6 @@ export async function underLoad(server, start, use) {
     await load.stop();
   }
 }
-
-export const processMs = (/** @type {number} */ pid) =>
-  fs.readdirSync(`/proc/${pid}/task`).reduce((sum, thread) => sum + threadMs(pid, thread), 0);
 
 /**
  * @param {Peer} peer

@@ -62,6 +62,12 @@ export function slotOf(spec: CommandDeclaration, args: Args): number {
   return first === undefined ? 0 : keySlot(args.bytes, args.start(first), args.end(first));
 }
 
+/** Returns the slot of two groups of keys together. Either may be NO_SLOT or SEVERAL_SLOTS. */
+export function jointSlot(a: number, b: number): number {
+  if (a === NO_SLOT) return b;
+  return b === NO_SLOT || a === b ? a : SEVERAL_SLOTS;
+}
+
 /**
  * Returns the slot of the command's keys, NO_SLOT or SEVERAL_SLOTS. `earlier` is the result for the commands before it
  * in a transaction. Shard channels are no keys.
@@ -71,8 +77,7 @@ export function slotOfKeys(spec: CommandDeclaration, args: Args, earlier = NO_SL
   let found = earlier;
   pushKeyPositions(spec, args, (position) => {
     if (found === SEVERAL_SLOTS || position >= args.count) return;
-    const slot = keySlot(args.bytes, args.start(position), args.end(position));
-    found = found === NO_SLOT || found === slot ? slot : SEVERAL_SLOTS;
+    found = jointSlot(found, keySlot(args.bytes, args.start(position), args.end(position)));
   });
   return found;
 }

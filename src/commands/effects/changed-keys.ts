@@ -1,5 +1,6 @@
 // Notes which keys the running command changes, as the keyspace reports it. Hot: a command that changes one key costs
 // no allocation and no string.
+import { keyId } from '../../base/key-id.ts';
 import { FrameBuffer } from '../../resp/frame-buffer.ts';
 import type { KeyChanges } from '../../store/keyspace/keyspace-context.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
@@ -75,7 +76,7 @@ export class ChangedKey {
   }
 }
 
-const idOf = ({ db, name }: ChangedKey): string => `${db}:${name}`;
+const idOf = ({ db, name }: ChangedKey): string => keyId(db, name);
 
 export class ChangedKeys implements KeyChanges {
   readonly #keyspace: Keyspace;

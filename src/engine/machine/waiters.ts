@@ -3,6 +3,7 @@
 //
 // What must hold: a client waits in one command at a time; a node has waiting clients only since its last start; the
 // first to wait for a key is served first.
+import { keyId } from '../../base/key-id.ts';
 import { WAITING_BYTES_MAX, WAITING_KEYS_MAX } from '../../base/limits.ts';
 import type { Wait } from '../../commands/context.ts';
 import { Errors } from '../../commands/errors.ts';
@@ -61,8 +62,6 @@ const UNBLOCK_ERRORS: ReadonlyMap<UnblockReason, string> = new Map([
   [UnblockReason.asked, Errors.unblocked],
   [UnblockReason.forbidden, Errors.waitForbidden],
 ]);
-
-const nameOf = (db: number, key: string): string => `${db}:${key}`;
 
 export class Waiters implements KeyChanges, Iterable<Waiter>, MachinePart {
   readonly #all = new Set<Waiter>();
@@ -210,7 +209,7 @@ export class Waiters implements KeyChanges, Iterable<Waiter>, MachinePart {
       if (waiter?.sequence !== client.sequence) continue;
       if (reason === UnblockReason.due) {
         this.#dueMs.set(waiter, Infinity);
-        for (const [, key] of waiter.keys) this.#ready.add(nameOf(waiter.db, key));
+        for (const [, key] of waiter.keys) this.#ready.add(keyId(waiter.db, key));
         continue;
       }
       this.remove(waiter);
@@ -242,7 +241,7 @@ export class Waiters implements KeyChanges, Iterable<Waiter>, MachinePart {
   changed(db: number, key: Handle): void {
     if (!isWaitedFor(this.#keyspace!.type(key))) return;
     const text = this.#keyspace!.keyText(key);
-    if (this.#byKey.get(db)?.has(text) === true) this.#ready.add(nameOf(db, text));
+    if (this.#byKey.get(db)?.has(text) === true) this.#ready.add(keyId(db, text));
   }
 
   removed(db: number, key: Handle): void {
@@ -265,7 +264,7 @@ export class Waiters implements KeyChanges, Iterable<Waiter>, MachinePart {
       for (const [, key] of keys) {
         const bytes = Buffer.from(key, 'latin1');
         if (isNotifiedOfEnd(waiter) || this.#keyspace!.database(db).find(bytes, 0, bytes.length) !== 0)
-          this.#ready.add(nameOf(db, key));
+          this.#ready.add(keyId(db, key));
       }
     }
   }

@@ -1,4 +1,5 @@
 // Counts this node's clients by what they do, for INFO clients. All is found when INFO asks, so commands pay nothing.
+import { keyId } from '../../base/key-id.ts';
 import type { ServerHost } from '../host.ts';
 
 export interface InfoClients {
@@ -49,7 +50,7 @@ function blockingKeysOf({ blocked, engine }: ServerHost): Pick<InfoClients, 'blo
   all.add(byKey.size, () => byKey.keys());
   for (const { node, boot, db, keys, group } of engine.machine.waiters) {
     if (node !== engine.origin.node || boot !== engine.origin.boot) continue;
-    const names = (): string[] => keys.map(([, key]) => `${db}:${key}`);
+    const names = (): string[] => keys.map(([, key]) => keyId(db, key));
     all.add(keys.length, names);
     if (group !== undefined) ofGroups.add(keys.length, names);
   }

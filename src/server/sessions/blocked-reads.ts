@@ -3,6 +3,7 @@
 //
 // What must hold: a waiting read has the only unanswered place in its client's replies. It gets one answer: the data,
 // or the reason why the wait ended. Only a stop closes its connection instead.
+import { keyId } from '../../base/key-id.ts';
 import { LocalFault } from '../../base/assert.ts';
 import type { Timer } from '../../base/interfaces/clock.ts';
 import { slotOfName } from '../../commands/cluster/slots.ts';
@@ -32,8 +33,6 @@ interface BlockedRead extends Blocked {
   /** Error that ends the wait; '' means a timeout. */
   end: string | undefined;
 }
-
-const nameOf = (db: number, key: string): string => `${db}:${key}`;
 
 export class BlockedReads implements KeyChanges {
   readonly #server: Host;
@@ -71,7 +70,7 @@ export class BlockedReads implements KeyChanges {
     const read: BlockedRead = { session, db, command, wait, changed: new Set(), timer: undefined, end: undefined };
     this.#all.set(session.id, read);
     wait.keys.forEach((key, i) => {
-      const name = nameOf(db, key);
+      const name = keyId(db, key);
       const waiting = this.#byKey.get(name) ?? new Map<BlockedRead, number>();
       if (!waiting.has(read)) this.#byKey.set(name, waiting.set(read, i));
     });
@@ -107,7 +106,7 @@ export class BlockedReads implements KeyChanges {
     timer?.cancel();
     this.#ready.delete(read);
     for (const key of wait.keys) {
-      const name = nameOf(db, key);
+      const name = keyId(db, key);
       const waiting = this.#byKey.get(name);
       waiting?.delete(read);
       if (waiting?.size === 0) this.#byKey.delete(name);
@@ -218,7 +217,7 @@ export class BlockedReads implements KeyChanges {
   added(): void {}
 
   changed(db: number, key: Handle): void {
-    const waiting = this.#byKey.get(nameOf(db, this.#keyspace!.keyText(key)));
+    const waiting = this.#byKey.get(keyId(db, this.#keyspace!.keyText(key)));
     if (waiting !== undefined) for (const [read, i] of waiting) this.#come(read, i);
   }
 

@@ -1,5 +1,6 @@
 // Holds what stands between MULTI and EXEC: the queued commands as RESP bytes, and the watch on the client's keys.
 // The session and the machine carry out EXEC.
+import { keyId } from '../../base/key-id.ts';
 import { assert } from '../../base/assert.ts';
 import { latin1Of } from '../../base/latin1.ts';
 import { RECORD_BYTES_MAX } from '../../base/limits.ts';
@@ -180,7 +181,7 @@ export class Transaction {
   }
 
   watch(db: number, key: Uint8Array, open: () => Watch): void {
-    const name = `${db}:${latin1Of(key)}`;
+    const name = keyId(db, latin1Of(key));
     if (this.#watchedNames.has(name)) return;
     this.#watchedNames.add(name);
     this.watchedBytes += WATCHED_KEY_BYTES + 2 * key.length;

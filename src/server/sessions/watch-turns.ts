@@ -7,6 +7,7 @@
 // - A key has turns only after a transaction that watched nothing else has lost, and only while every turn soon ends
 //   with a change of the key.
 // - No WATCH waits for more than WAIT_TICKS_MAX ticks: a queue that is so long ends.
+import { keyId } from '../../base/key-id.ts';
 import { latin1Of } from '../../base/latin1.ts';
 import type { CommandSpec } from '../../commands/spec.ts';
 import type { Watch } from '../../engine/machine/watch-table.ts';
@@ -29,7 +30,7 @@ interface Queue {
   hasMoved: boolean;
 }
 
-const nameOf = (db: number, key: Uint8Array): string => `${db}:${latin1Of(key)}`;
+const nameOf = (db: number, key: Uint8Array): string => keyId(db, latin1Of(key));
 
 export class WatchTurns implements CommandCheck, WatchTurnsApi {
   readonly #server: Host;
