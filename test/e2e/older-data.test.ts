@@ -4,11 +4,12 @@ import path from 'node:path';
 import { expect, test } from 'vitest';
 import { dumpOf, startCluster, type Cluster } from './lib/cluster.ts';
 import { runHoldfast } from './lib/node-process.ts';
+import { FIRST_VERSION_COMMIT, VERSION_10_COMMIT } from './lib/older-build.ts';
 import { keptCommits, makeOlderData, unpackOlderData, type OlderData } from './lib/older-data.ts';
 
 const DIRECTIVES = ['--enable-debug-command', 'yes', '--snapshot-retention', '0'];
-/** Kept commits that CI leaves out: all but the oldest and the newest. */
-const BETWEEN = ['8119c3a8', '1eb260cd', '56f629df', '6ca61a10', '44ac36f4', '96df8127', '4f90635', '806d372'];
+/** Kept commits that CI opens: the oldest, the release that every later one must follow, and the newest. */
+const IN_CI = [FIRST_VERSION_COMMIT, VERSION_10_COMMIT, '7e9509c3'];
 
 const made = process.env['MAKE_OLDER_DATA'];
 if (made !== undefined) test(`the data of ${made} are made`, () => makeOlderData(made));
@@ -22,7 +23,7 @@ async function demandAll(cluster: Cluster, { dump, digest }: OlderData): Promise
 }
 
 for (const commit of commits) {
-  const tags = BETWEEN.includes(commit) ? ['long'] : [];
+  const tags = IN_CI.includes(commit) ? [] : ['long'];
 
   test(`a node goes on with the data directory and the object store of ${commit}`, { tags }, async () => {
     const cluster = await startCluster({ nodes: 1, cold: true, directives: DIRECTIVES });
