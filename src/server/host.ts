@@ -40,7 +40,7 @@ import type { PubSub } from './pubsub/pubsub.ts';
 import type { Tracking } from './pubsub/tracking.ts';
 import type { OpenReplayer } from './replayer.ts';
 import type { ReplicaStream } from './replicas/stream.ts';
-import type { ActiveList, ApplyObserver, CommandCheck, OtherProtocol, Service } from './service.ts';
+import type { ActiveList, ApplyObserver, CommandCheck, ExecPreparer, OtherProtocol, Service } from './service.ts';
 import type { Blocked, SessionView } from './sessions/session-view.ts';
 import type { StalledWriters } from './sessions/stalled-writers.ts';
 import type { QueuedCommands } from './sessions/transaction.ts';
@@ -101,6 +101,7 @@ export interface LocalRunner {
   readonly runningArgs: Args;
   readonly runningSession: SessionView | undefined;
   readonly hits: { readonly hits: number; readonly misses: number };
+  preparer: ExecPreparer | undefined;
   resetHits(): void;
   runRead(session: SessionView, spec: CommandSpec, args: Args, reply: Reply, timeMs: number, db: number): boolean;
   /** Runs a write as a read. Returns false, without a reply, if it needs the log. */

@@ -9,6 +9,7 @@ import type { ReplySocket } from '../resp/reply-writer.ts';
 import type { MemoryLimit } from './eviction.ts';
 import type { MetricsText } from './info/metrics-text.ts';
 import type { SessionView } from './sessions/session-view.ts';
+import type { QueuedCommands } from './sessions/transaction.ts';
 
 /** Judges commands after their rights, before they run or enter the log. */
 export interface CommandCheck {
@@ -21,6 +22,15 @@ export interface CommandCheck {
 export interface ApplyObserver {
   ran(context: CommandContext): void;
   recordEnded(): void;
+}
+
+/** Does slow work for a transaction that only reads, between the moment from which its EXEC may run and that run. */
+export interface ExecPreparer {
+  isNeededFor(queued: QueuedCommands): boolean;
+  /** Returns undefined if EXEC may run now. Otherwise the result starts the work, and `done` asks again at once. */
+  prepare(session: SessionView, queued: QueuedCommands, nowMs: number): ((done: () => void) => void) | undefined;
+  /** Called behind the last command. */
+  ended(): void;
 }
 
 export class ActiveList<T> {

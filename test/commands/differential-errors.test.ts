@@ -1965,7 +1965,9 @@ besideBoth('odd invocations', [], (redis, dialect) => {
     const theirs = new Set(await names(oracle));
     const own = (await names(node.connect())).filter((name) => !theirs.has(name));
     expect(
-      own.filter((name) => !/^(commandlog|holdfast|hotkeys|json\.debug|memcached|sentinel)\|/.test(name)).sort(),
+      own
+        .filter((name) => !/^(commandlog|ft\.cursor|holdfast|hotkeys|json\.debug|memcached|sentinel)\|/.test(name))
+        .sort(),
     ).toEqual([...NOT_IN_REDIS.keys()].filter((name) => dialect !== AS_REDIS_8 || !theirs.has(name)).sort());
   });
 

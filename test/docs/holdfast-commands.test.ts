@@ -71,6 +71,7 @@ const INTERNAL: readonly string[] = [
   'receive',
   'searchpart',
   'searchpurge',
+  'searchrows',
   'shardask',
   'shardlogin',
   'shardmark',

@@ -468,6 +468,7 @@ export const WRITES: Readonly<Record<string, Make>> = {
   ],
   'ft.alter': (at) => ['FT.ALTER', index(at), 'SCHEMA', 'ADD', field(at), 'TEXT'],
   'ft.dropindex': (at) => ['FT.DROPINDEX', index(at), ...maybe(at, 'DD')],
+  'ft.drop': (at) => ['FT.DROP', index(at), ...maybe(at, 'KEEPDOCS')],
   'ft.aliasadd': (at) => ['FT.ALIASADD', 'alias', index(at)],
   'ft.aliasupdate': (at) => ['FT.ALIASUPDATE', 'alias', index(at)],
   'ft.aliasdel': () => ['FT.ALIASDEL', 'alias'],
@@ -557,9 +558,14 @@ export const RARE: ReadonlySet<string> = new Set(['flushall', 'flushdb', 'swapdb
 /** Reads of what is each node's own: when a key was last used, what its tables take, and its indexes. */
 export const LOCAL_READS: ReadonlySet<string> = new Set([
   'ft.aggregate',
+  'ft.cursor|del',
+  'ft.cursor|read',
+  'ft.hybrid',
   'ft.info',
   'ft.search',
+  'ft.tagvals',
   'holdfast|searchpart',
+  'holdfast|searchrows',
   'holdfast|changes',
   'holdfast|following',
   'holdfast|pull',

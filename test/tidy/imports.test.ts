@@ -130,7 +130,11 @@ const OUTSIDE = new Set([
   'features/NAME/cli',
 ]);
 /** What others import of node:*: functions of their arguments alone. */
-const PURE: Readonly<Record<string, string>> = { 'base/crc32.ts': 'node:zlib', 'base/sha.ts': 'node:crypto' };
+const PURE: Readonly<Record<string, string>> = {
+  'base/crc32.ts': 'node:zlib',
+  'base/sha.ts': 'node:crypto',
+  'features/search/server/index/stems.ts': 'node:module',
+};
 /** Replicated code has no promises and no timers (style: consensus is a function of its inputs). */
 const SYNCHRONOUS = new Set([
   'base',

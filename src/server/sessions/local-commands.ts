@@ -18,6 +18,7 @@ import type { Reply } from '../../resp/reply.ts';
 import { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { expiredKey, type ExpiredKey } from '../expiry.ts';
 import type { ServerHost } from '../host.ts';
+import type { ExecPreparer } from '../service.ts';
 import { ReadClock } from './read-clock.ts';
 import type { SessionView } from './session-view.ts';
 import type { QueuedCommands } from './transaction.ts';
@@ -38,6 +39,9 @@ export class LocalCommands {
   readonly #clock: ReadClock;
   #expired: ExpiredKey[] = [];
   #expiredAtMs = 0;
+  preparer: ExecPreparer | undefined;
+  /** Work that the last EXEC must wait for, in place of a deletion. */
+  #preparation: ((done: () => void) => void) | undefined;
   /** Arguments and session of the running session command; WATCH reads them. */
   runningArgs = new Args();
   runningSession: SessionView | undefined;
@@ -148,6 +152,9 @@ export class LocalCommands {
       return false;
     }
     if (watch !== undefined && this.meetsExpired(watch.names, timeMs)) return true;
+    if (this.preparer?.isNeededFor(queued) === true)
+      this.#preparation = this.preparer.prepare(session, queued, context.nowMs);
+    if (this.#preparation !== undefined) return true;
     reply.array(queued.count);
     const args = this.#readArgs;
     const monitorMark = this.#server.watching.monitors.mark;
@@ -170,6 +177,7 @@ export class LocalCommands {
       }
     } finally {
       session.inExec = false;
+      this.preparer?.ended();
     }
     return false;
   }
@@ -329,8 +337,11 @@ export class LocalCommands {
     return this.#expired.length > before;
   }
 
-  /** Deletes the expired keys that `runRead` met, through the log. */
+  /** Deletes the expired keys that `runRead` met, through the log; or prepares the EXEC that could not run. */
   deleteExpired(done: (error: string | undefined) => void): void {
+    const preparation = this.#preparation;
+    this.#preparation = undefined;
+    if (preparation !== undefined) return preparation(() => done(undefined));
     const keys = this.#expired;
     this.#expired = [];
     this.#server.stats.expiredReads += keys.length;

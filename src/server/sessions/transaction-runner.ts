@@ -6,7 +6,7 @@
 //   at its own linearizable point.
 // - Watched keys expire by log time alone. If one has expired only by the clock, WATCH and an EXEC that only reads wait
 //   for its deletion, as any read does.
-// - After an EXEC with session commands or a watch, no command is looked at before it is answered.
+// - After an EXEC with session commands, a watch or a preparer, no command is looked at before it is answered.
 // - Every watch is released: by the transaction, when its EXEC is answered, or when the connection closes.
 import type { ReadConsistency } from '../../commands/api.ts';
 import { Errors } from '../../commands/errors.ts';
@@ -151,6 +151,7 @@ export class TransactionRunner {
   #execReads(queued: QueuedCommands, reply: Reply, silent: boolean): void {
     const session = this.#session;
     const { db } = session;
+    if (this.#server.local.preparer?.isNeededFor(queued) === true) this.waitForAll();
     const run = (to: Reply, timeMs: number): boolean =>
       this.#server.local.runReadOnlyExec(session, queued, to, timeMs, db);
     if (queued.watch === undefined) return this.#read(session.readConsistency, reply, silent, run);

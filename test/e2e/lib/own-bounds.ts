@@ -191,6 +191,20 @@ export const OWN_BOUNDS: Readonly<Record<string, (() => Worst) | string>> = {
   'ft.dropindex': () => linear(INDEXED, ['FT.DROPINDEX', 'i', 'DD']),
   'ft.search': () => linear(INDEXED, ['FT.SEARCH', 'i', `@t:{${many((i) => i, COUNT / 2).join('|')}}`, 'SORTBY', 't']),
   'ft.aggregate': () => linear(INDEXED, ['FT.AGGREGATE', 'i', '*', 'GROUPBY', 1, '@t', 'REDUCE', 'COUNT', 0]),
+  'ft.drop': () => linear(INDEXED, ['FT.DROP', 'i']),
+  'ft.tagvals': () => linear(INDEXED, ['FT.TAGVALS', 'i', 't']),
+  'ft.hybrid': () =>
+    linear(
+      [
+        ...INDEXED,
+        'FT.ALTER i SCHEMA ADD v VECTOR FLAT 6 TYPE INT8 DIM 1 DISTANCE_METRIC L2'.split(' '),
+        ['FT.INFO', 'i'],
+      ],
+      ['FT.HYBRID', 'i', 'SEARCH', '*', 'VSIM', '@v', 'x', 'COMBINE', 'RRF', 2, 'WINDOW', COUNT],
+    ),
+  // The id of a cursor is random. FT.AGGREGATE writes its first page by the same code as the later ones.
+  'ft.cursor|read': () => linear(INDEXED, ['FT.AGGREGATE', 'i', '*', 'LOAD', '*', 'WITHCURSOR', 'COUNT', COUNT]),
+  'ft.cursor|del': short(['FT.CURSOR', 'DEL', 'i', 1], { fill: [WIDE_INDEX], error: 'Cursor does not exist' }),
   'ft.info': () => linear([WIDE_INDEX], ['FT.INFO', 'i']),
   'ft._list': short(['FT._LIST']),
 
@@ -269,7 +283,7 @@ export const OWN_BOUNDS: Readonly<Record<string, (() => Worst) | string>> = {
     'holdfast',
     'shardask shardmark shardtake shards slots moveslots takeslots replaceshard removeshard handover receive',
   ),
-  ...unmeasured(OF_SHARDS, 'holdfast', 'searchpart searchpurge'),
+  ...unmeasured(OF_SHARDS, 'holdfast', 'searchpart searchpurge searchrows'),
   ...unmeasured(OF_SNAPSHOTS, 'holdfast', 'publish snapshotter'),
   ...unmeasured(
     OF_SENTINEL,

@@ -46,7 +46,7 @@ describe('queries', () => {
     ["No such parameter 'x'", '@tags:{$x}'],
     ['512 levels', '('.repeat(100_000)],
     ['16384 words', 'w '.repeat(100_000)],
-    ['HIGHLIGHT is not supported', 'dog', 'HIGHLIGHT'],
+    ['EXPLAINSCORE is not supported', 'dog', 'EXPLAINSCORE'],
     ["Property 'none'", 'dog', 'SORTBY', 'none'],
   ])('a bad query gets "%s"', (error, query, ...options) => {
     expect(asker.keys('i', query, ...options)).toEqual(errorWith(error));

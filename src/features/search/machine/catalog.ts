@@ -34,7 +34,7 @@ export function indexNamed({ texts }: Definitions, name: string): IndexDefinitio
 }
 
 export const wordsIn = (text: string): string[] => JSON.parse(text) as string[];
-export const schemaIn = (text: string): Schema => parseSchema(wordsIn(text));
+export const schemaIn = (text: string, machineVersion?: number): Schema => parseSchema(wordsIn(text), machineVersion);
 
 export const typeOf = ({ isJson }: Schema): ValueType => (isJson ? JSON_TYPE : ValueType.hash);
 

@@ -1,21 +1,26 @@
 // Declares the FT commands, and those by which shards serve each other's searches.
+import { replyUnknownSubcommand } from '../../../commands/connection/commands.ts';
 import type { CommandContext } from '../../../commands/context.ts';
-import { always } from '../../../commands/declaration.ts';
+import { always, type LaterOptions } from '../../../commands/declaration.ts';
 import { DEFINITIONS_SINCE } from '../../../commands/definitions.ts';
 import { delEvent, noEvents } from '../../../commands/effects/events.ts';
 import { asDeletion, changesNoKey } from '../../../commands/effects/propagation.ts';
 import { replyLatin1 } from '../../../commands/common/reply-forms.ts';
 import { type CommandSpec, family, type Handler } from '../../../commands/spec.ts';
+import type { Args } from '../../../resp/args.ts';
 import { SEARCH_API, type SearchApi } from './api.ts';
 import { definitionsOf, indexesIn } from './catalog.ts';
-import { SearchError } from './words.ts';
-import { alter, create, deleteAlias, drop, purge, putAlias } from './writes.ts';
+import { parseSchema, WIDER_SEARCH_SINCE } from './schema.ts';
+import { SearchError, wordsFrom } from './words.ts';
+import { alter, create, deleteAlias, drop, dropsDocuments, hasEmptyOption, purge, putAlias } from './writes.ts';
 
 export const SEARCH_HELP = [
   'SEARCHPART <definition> <index> <query> [<option> ...]',
   "    This shard's part of another shard's search (for nodes).",
   'SEARCHPURGE <index> <definition>',
   "    Delete an index's documents for another shard's FT.DROPINDEX DD (for nodes).",
+  'SEARCHROWS <definition> <index> <command> <argument> [<argument> ...]',
+  "    This shard's part of another shard's FT.AGGREGATE, FT.HYBRID or FT.TAGVALS (for nodes).",
 ];
 
 const replyingErrors =
@@ -57,7 +62,27 @@ const write = family({
   events: noEvents,
 });
 const read = family({ ...shared, flags: ['readonly', 'noscript'], waitsWhen: always });
+const cursor = family({ ...shared, machineVersion: WIDER_SEARCH_SINCE, flags: ['readonly', 'noscript'] });
 const own = family({ group: 'holdfast', since: '0.1.0', machineVersion: DEFINITIONS_SINCE, insideExec: 'refuse' });
+
+function isSchemaOf(machineVersion: number, words: () => string[]): boolean {
+  try {
+    parseSchema(words(), machineVersion);
+    return true;
+  } catch (thrown) {
+    if (thrown instanceof SearchError) return false;
+    throw thrown;
+  }
+}
+
+/** `wordsOf` returns the definition that a command's arguments make. */
+const widerSchemas = (wordsOf: (args: Args) => string[]): LaterOptions => ({
+  machineVersion: WIDER_SEARCH_SINCE,
+  find: (args) =>
+    !isSchemaOf(WIDER_SEARCH_SINCE - 1, () => wordsOf(args)) && isSchemaOf(WIDER_SEARCH_SINCE, () => wordsOf(args))
+      ? 'with a language or SVS-VAMANA'
+      : undefined,
+});
 
 const DELETING = { reach: 'flush', propagates: asDeletion, events: delEvent } as const;
 const DROPPING = {
@@ -66,21 +91,43 @@ const DROPPING = {
   categories: ['search', 'dangerous'],
   summary: 'Deletes an index, and with DD its documents',
   complexity: 'O(1), and with DD O(N) where N is the number of keys',
-  handler: writing(drop),
+  handler: writing((context) => drop(context, 'DD')),
+} as const;
+const OLDER_DROPPING = {
+  ...DROPPING,
+  usage: 'index [KEEPDOCS]',
+  machineVersion: WIDER_SEARCH_SINCE,
+  summary: 'Deletes an index, and without KEEPDOCS its documents',
+  complexity: 'O(N) where N is the number of keys, and with KEEPDOCS O(1)',
+  handler: writing((context) => drop(context, 'KEEPDOCS')),
 } as const;
 
-export const dropWithDocuments = write('ft.dropindex', { ...DROPPING, ...DELETING, actsAs: { del: always } });
+const dropWithDocuments = write('ft.dropindex', { ...DROPPING, ...DELETING, actsAs: { del: always } });
+const olderDropWithDocuments = write('ft.drop', {
+  ...OLDER_DROPPING,
+  ...DELETING,
+  actsAs: { del: always, 'ft.dropindex': always },
+  instead: {
+    when: (args) => !dropsDocuments(args),
+    spec: write('ft.drop', { ...OLDER_DROPPING, actsAs: { 'ft.dropindex': always } }),
+  },
+});
+
+export const deletesDocuments = (spec: CommandSpec): boolean =>
+  spec === dropWithDocuments || spec === olderDropWithDocuments;
 
 const QUERY_COMPLEXITY = 'O(N) where N is the number of documents that pass the narrowest condition';
-const QUERY_OPTIONS = '[VERBATIM] [TIMEOUT milliseconds] [PARAMS count (name value)...] [DIALECT dialect:int]';
+const QUERY_OPTIONS =
+  '[VERBATIM] [LANGUAGE language] [SCORER scorer] [TIMEOUT milliseconds] [PARAMS count (name value)...] [DIALECT dialect:int]';
 
 export const searchCommands: readonly CommandSpec[] = [
   write('ft.create', {
     usage:
-      'index [ON (HASH|JSON)] [PREFIX count prefix...] [STOPWORDS count [stopword...]] SCHEMA (field [AS name] (TEXT|TAG|NUMERIC|GEO|VECTOR) [option...])...',
+      'index [ON (HASH|JSON)] [PREFIX count prefix...] [LANGUAGE language] [LANGUAGE_FIELD language-field] [STOPWORDS count [stopword...]] SCHEMA (field [AS name] (TEXT|TAG|NUMERIC|GEO|VECTOR) [option...])...',
     arity: -2,
     flags: ['write', 'denyoom', 'noscript'],
     summary: 'Creates an index, which each node then fills',
+    laterOptions: widerSchemas((args) => wordsFrom(args, 2)),
     handler: writing(create),
   }),
   write('ft.alter', {
@@ -88,12 +135,18 @@ export const searchCommands: readonly CommandSpec[] = [
     arity: -4,
     flags: ['write', 'denyoom', 'noscript'],
     summary: 'Adds fields to an index, which each node then fills anew',
+    laterOptions: widerSchemas((args) => ['SCHEMA', ...wordsFrom(args, args.is(2, 'SCHEMA') ? 4 : 5)]),
     handler: writing(alter),
   }),
   write('ft.dropindex', {
     ...DROPPING,
-    instead: { when: (args) => args.count === 3 && args.is(2, 'DD'), spec: dropWithDocuments },
+    laterOptions: {
+      machineVersion: WIDER_SEARCH_SINCE,
+      find: (args) => (hasEmptyOption(args) ? 'with an empty argument' : undefined),
+    },
+    instead: { when: dropsDocuments, spec: dropWithDocuments },
   }),
+  olderDropWithDocuments,
   write('ft.aliasadd', {
     usage: 'alias index',
     arity: 3,
@@ -108,20 +161,58 @@ export const searchCommands: readonly CommandSpec[] = [
   }),
   write('ft.aliasdel', { usage: 'alias', arity: 2, summary: 'Deletes an alias', handler: writing(deleteAlias) }),
   read('ft.search', {
-    usage: `index query [NOCONTENT] [WITHSCORES] [WITHSORTKEYS] [RETURN count field...] [SORTBY field [ASC|DESC]] [LIMIT offset:int count] ${QUERY_OPTIONS}`,
+    usage: `index query [NOCONTENT] [WITHSCORES] [WITHSORTKEYS] [RETURN count field...] [SUMMARIZE [option...]] [HIGHLIGHT [option...]] [SORTBY field [ASC|DESC]] [LIMIT offset:int count] ${QUERY_OPTIONS}`,
     arity: -3,
     summary: 'Returns the documents that match a query',
     complexity: QUERY_COMPLEXITY,
-    handler: asking('search'),
+    handler: asking('ask'),
   }),
   read('ft.aggregate', {
-    usage: `index query [LOAD count field...] ${QUERY_OPTIONS} [step...]`,
+    usage: `index query [LOAD count field...] ${QUERY_OPTIONS} [WITHCURSOR [COUNT count] [MAXIDLE milliseconds]] [step...]`,
     arity: -3,
     summary: 'Groups, computes and sorts the documents that match a query',
     complexity: QUERY_COMPLEXITY,
-    handler: asking('aggregate'),
+    handler: asking('ask'),
   }),
-  read('ft.info', { usage: 'index', arity: 2, summary: 'Describes an index', handler: asking('info') }),
+  read('ft.hybrid', {
+    usage: 'index SEARCH query [SCORER scorer] VSIM field vector [option...]',
+    arity: -7,
+    since: '8.4.0',
+    machineVersion: WIDER_SEARCH_SINCE,
+    summary: 'Fuses the results of a search by words and of one by a vector',
+    complexity: QUERY_COMPLEXITY,
+    handler: asking('ask'),
+  }),
+  read('ft.tagvals', {
+    usage: 'index field',
+    arity: 3,
+    machineVersion: WIDER_SEARCH_SINCE,
+    summary: 'Returns the different tags of a field',
+    complexity: 'O(N) where N is the number of tags',
+    handler: asking('ask'),
+  }),
+  cursor('ft.cursor', {
+    arity: -2,
+    summary: 'Reads or deletes a cursor of this node',
+    complexity: 'By subcommand',
+    handler: replyUnknownSubcommand,
+    subcommands: [
+      cursor('read', {
+        usage: 'index cursor:int [COUNT count]',
+        arity: -4,
+        summary: 'Returns the next rows of a cursor',
+        complexity: 'O(N) where N is the number of rows returned',
+        handler: asking('readCursor'),
+      }),
+      cursor('del', {
+        usage: 'index cursor:int',
+        arity: 4,
+        summary: 'Deletes a cursor',
+        handler: asking('deleteCursor'),
+      }),
+    ],
+  }),
+  read('ft.info', { usage: 'index', arity: 2, summary: 'Describes an index', handler: asking('ask') }),
   read('ft._list', {
     arity: 1,
     waitsWhen: undefined,
@@ -131,16 +222,28 @@ export const searchCommands: readonly CommandSpec[] = [
   }),
 ];
 
+const PART = {
+  class: 'read',
+  flags: ['admin', 'noscript', 'no_multi', 'skip_monitor'],
+  waitsWhen: always,
+  complexity: QUERY_COMPLEXITY,
+  handler: asking('part'),
+} as const;
+
 export const searchSubcommands: readonly CommandSpec[] = [
   own('searchpart', {
+    ...PART,
     usage: 'definition index query [option...]',
     arity: -5,
-    class: 'read',
-    flags: ['admin', 'noscript', 'no_multi', 'skip_monitor'],
-    waitsWhen: always,
     summary: "Returns this shard's part of another shard's search",
-    complexity: QUERY_COMPLEXITY,
-    handler: asking('part'),
+  }),
+  own('searchrows', {
+    ...PART,
+    usage: 'definition index command argument...',
+    arity: -6,
+    since: '0.12.0',
+    machineVersion: WIDER_SEARCH_SINCE,
+    summary: "Returns this shard's rows for another shard's FT.AGGREGATE, FT.HYBRID or FT.TAGVALS",
   }),
   own('searchpurge', {
     ...DELETING,

@@ -3,7 +3,17 @@
 import { KiB } from '../../../base/limits.ts';
 import { JsonError } from '../../json/machine/errors.ts';
 import { parsePath, type Path } from '../../json/machine/path.ts';
+import { ENGLISH, type Language, languageFrom } from './languages.ts';
 import { SearchError, shown, Words } from './words.ts';
+
+/** Machine version that brought languages, the tokeniser for Unicode, SVS-VAMANA, and further commands. */
+export const WIDER_SEARCH_SINCE = 12;
+
+/**
+ * First words of a stored definition whose texts are also split at Unicode's punctuation. They have the form of prefixes
+ * that are taken back, so that a shard or standby of an older release can still use the definition.
+ */
+export const UNICODE_TOKENISER = ['PREFIX', '1', 'tokeniser 2', 'PREFIX', '0'];
 
 export const FIELDS_MAX = 1024;
 export const DIMENSIONS_MAX = 32_768;
@@ -26,8 +36,17 @@ const FLAGS = {
 export type Flag = (typeof FLAGS)[keyof typeof FLAGS][number];
 
 /** Options that trade features or recall for memory and speed in Redis. Here every index has all, and is exact. */
-const IGNORED_FLAGS = ['MAXTEXTFIELDS', 'NOOFFSETS', 'NOHL', 'NOFIELDS', 'NOFREQS', 'SKIPINITIALSCAN'];
+const IGNORED_FLAGS = ['MAXTEXTFIELDS', 'NOFIELDS', 'NOFREQS', 'SKIPINITIALSCAN'];
 const IGNORED_OF_VECTORS = ['INITIAL_CAP', 'BLOCK_SIZE', 'M', 'EF_CONSTRUCTION', 'EF_RUNTIME', 'EPSILON'];
+const IGNORED_OF_VAMANA = [
+  'GRAPH_MAX_DEGREE',
+  'CONSTRUCTION_WINDOW_SIZE',
+  'SEARCH_WINDOW_SIZE',
+  'TRAINING_THRESHOLD',
+  'REDUCE',
+];
+const COMPRESSIONS = ['LVQ4', 'LVQ8', 'LVQ4x4', 'LVQ4x8', 'LeanVec4x8', 'LeanVec8x8'];
+const ALGORITHMS = ['FLAT', 'HNSW', 'SVS-VAMANA'] as const;
 const ABSENT_OPTIONS = ['FILTER', 'TEMPORARY', 'LANGUAGE_FIELD', 'SCORE_FIELD', 'PAYLOAD_FIELD'];
 
 /** Redis's default. */
@@ -37,10 +56,12 @@ const STOPWORDS =
   );
 
 export interface VectorSchema {
-  readonly algorithm: 'FLAT' | 'HNSW';
+  readonly algorithm: (typeof ALGORITHMS)[number];
   readonly type: VectorType;
   readonly dimensions: number;
   readonly metric: (typeof METRICS)[number];
+  /** Further options as they were given. Libraries compare those in FT.INFO with their own. */
+  readonly tuning: ReadonlyMap<string, number | string>;
 }
 
 /** Place of values in a key: a hash's field, or a path in a JSON document. */
@@ -69,6 +90,12 @@ export interface Schema {
   /** Factor of all scores. */
   readonly score: number;
   readonly stopwords: readonly string[];
+  readonly hasOwnStopwords: boolean;
+  readonly splitsAtUnicode: boolean;
+  readonly language: Language;
+  /** Place where a document may name another language. */
+  readonly languageSource: Source | undefined;
+  readonly mayHighlight: boolean;
   readonly fields: readonly FieldSchema[];
 }
 
@@ -80,36 +107,38 @@ export function sourceOf(identifier: string, isJson: boolean): Source {
   }
 }
 
-/** Reads the value of LANGUAGE. */
-export function checkLanguage(words: Words): void {
-  if (words.takes('ENGLISH')) return;
-  throw new SearchError(`ERR the language ${shown(words.next('LANGUAGE'))} is not supported: use english, or NOSTEM`);
+function compressionFrom(words: Words): string {
+  const names = COMPRESSIONS.map((name) => name.toUpperCase());
+  return COMPRESSIONS[names.indexOf(words.oneOf('COMPRESSION', names))]!;
 }
 
-function vectorFrom(words: Words): VectorSchema {
-  const algorithm = words.oneOf('the algorithm of a vector', ['FLAT', 'HNSW']);
+function vectorFrom(words: Words, isWider: boolean): VectorSchema {
+  const algorithm = words.oneOf('the algorithm of a vector', isWider ? ALGORITHMS : ALGORITHMS.slice(0, 2));
+  const isVamana = algorithm === 'SVS-VAMANA';
+  const tuning = new Map<string, number | string>();
   const own = new Words(words.list(algorithm));
   let [type, dimensions, metric]: Partial<[VectorType, number, VectorSchema['metric']]> = [];
   while (!own.isOver) {
     if (own.takes('TYPE')) type = own.oneOf('TYPE', VECTOR_TYPES);
     else if (own.takes('DIM')) dimensions = own.integer('DIM', 1, DIMENSIONS_MAX);
     else if (own.takes('DISTANCE_METRIC')) metric = own.oneOf('DISTANCE_METRIC', METRICS);
+    else if (isVamana && own.takes('COMPRESSION')) tuning.set('COMPRESSION', compressionFrom(own));
     else {
-      const ignored = own.takesOneOf(IGNORED_OF_VECTORS);
+      const ignored = own.takesOneOf(IGNORED_OF_VECTORS) ?? own.takesOneOf(isVamana ? IGNORED_OF_VAMANA : []);
       if (ignored === undefined) throw own.unknown();
-      own.number(ignored, 0);
+      tuning.set(ignored, own.number(ignored, 0));
     }
   }
   if (type === undefined || dimensions === undefined || metric === undefined)
     throw new SearchError('ERR Missing mandatory parameter: a vector needs TYPE, DIM and DISTANCE_METRIC');
-  return { algorithm, type, dimensions, metric };
+  return { algorithm, type, dimensions, metric, tuning };
 }
 
-function fieldFrom(words: Words, isJson: boolean): FieldSchema {
+function fieldFrom(words: Words, isJson: boolean, isWider: boolean): FieldSchema {
   const identifier = words.next('SCHEMA');
   const name = words.takes('AS') ? words.next('AS') : identifier;
   const type = words.oneOf(`the type of field ${shown(name)}`, FIELD_TYPES);
-  const vector = type === 'VECTOR' ? vectorFrom(words) : undefined;
+  const vector = type === 'VECTOR' ? vectorFrom(words, isWider) : undefined;
   const flags = new Set<Flag>();
   let [weight, separator] = [1, isJson ? '' : ','];
   for (;;) {
@@ -124,17 +153,22 @@ function fieldFrom(words: Words, isJson: boolean): FieldSchema {
   }
 }
 
-/** Throws a SearchError. */
-export function parseSchema(given: readonly string[]): Schema {
+/** Throws a SearchError. Apply passes the log's version, to refuse what older releases refuse. */
+export function parseSchema(given: readonly string[], machineVersion = Infinity): Schema {
+  const isWider = machineVersion >= WIDER_SEARCH_SINCE;
   const words = new Words(given);
   let [isJson, prefixes, score, stopwords] = [false, [] as string[], 1, STOPWORDS];
+  let [language, mayHighlight] = [ENGLISH, true];
+  let languageField: string | undefined;
   while (!words.takes('SCHEMA')) {
     if (words.isOver) throw new SearchError('ERR No schema found');
     if (words.takes('ON')) isJson = words.oneOf('ON', ['HASH', 'JSON']) === 'JSON';
     else if (words.takes('PREFIX')) prefixes = words.list('PREFIX');
     else if (words.takes('SCORE')) score = words.number('SCORE', 0, 1);
     else if (words.takes('STOPWORDS')) stopwords = words.list('STOPWORDS');
-    else if (words.takes('LANGUAGE')) checkLanguage(words);
+    else if (words.takes('LANGUAGE')) language = languageFrom(words, !isWider);
+    else if (isWider && words.takes('LANGUAGE_FIELD')) languageField = words.next('LANGUAGE_FIELD');
+    else if (words.takes('NOHL') || words.takes('NOOFFSETS')) mayHighlight = false;
     else if (words.takesOneOf(IGNORED_FLAGS) === undefined) throw words.unknown(ABSENT_OPTIONS);
   }
   if (prefixes.reduce((bytes, { length }) => bytes + length + 1, 0) > PREFIX_BYTES_MAX)
@@ -142,9 +176,20 @@ export function parseSchema(given: readonly string[]): Schema {
   const fields = new Map<string, FieldSchema>();
   do {
     if (fields.size === FIELDS_MAX) throw new SearchError(`ERR Schema is limited to ${FIELDS_MAX} fields`);
-    const field = fieldFrom(words, isJson);
+    const field = fieldFrom(words, isJson, isWider);
     if (fields.has(field.name)) throw new SearchError(`ERR Duplicate field in schema - ${shown(field.name)}`);
     fields.set(field.name, field);
   } while (!words.isOver);
-  return { isJson, prefixes: prefixes.length === 0 ? [''] : prefixes, score, stopwords, fields: [...fields.values()] };
+  return {
+    isJson,
+    prefixes: prefixes.length === 0 ? [''] : prefixes,
+    score,
+    stopwords,
+    hasOwnStopwords: stopwords !== STOPWORDS,
+    splitsAtUnicode: UNICODE_TOKENISER.every((word, i) => given[i] === word),
+    language,
+    languageSource: languageField === undefined ? undefined : sourceOf(languageField, isJson),
+    mayHighlight,
+    fields: [...fields.values()],
+  };
 }

@@ -33,6 +33,10 @@ export class Words {
     return this.#at === this.#words.length;
   }
 
+  get isAtCount(): boolean {
+    return /^\d{1,18}$/.test(this.#words[this.#at] ?? '');
+  }
+
   /** Skips the next word if it is this option, in any case. */
   takes(option: string): boolean {
     const word = this.#words[this.#at];

@@ -5,6 +5,7 @@ import { sha1Hex } from '../../../base/sha.ts';
 import { cutError } from '../../../commands/common/cuts.ts';
 import type { CommandContext } from '../../../commands/context.ts';
 import { Errors } from '../../../commands/errors.ts';
+import type { Args } from '../../../resp/args.ts';
 import {
   aliasEntry,
   checkRights,
@@ -17,7 +18,7 @@ import {
   wordsIn,
 } from './catalog.ts';
 import { Prefixes } from './prefixes.ts';
-import type { Schema } from './schema.ts';
+import { type Schema, UNICODE_TOKENISER, WIDER_SEARCH_SINCE } from './schema.ts';
 import { SearchError, Words, wordsFrom } from './words.ts';
 
 const NAME_BYTES_MAX = 1 * KiB;
@@ -50,7 +51,7 @@ function schemaFor(context: CommandContext, text: string): Schema {
   if (text.length > DEFINITION_BYTES_MAX)
     throw new SearchError(`ERR the definition of an index may have ${DEFINITION_BYTES_MAX / KiB} KiB`);
   spend(context, text.length * PARSED_BYTE_UNITS);
-  const schema = schemaIn(text);
+  const schema = schemaIn(text, context.machineVersion);
   // Each prefix is compared with each of the user's patterns.
   spend(context, (schema.prefixes.length * (context.user?.rulesBytes ?? 0)) / COMPARED_BYTES_PER_UNIT);
   checkRights(context, schema, 'reads');
@@ -73,7 +74,8 @@ export function create(context: CommandContext): void {
   const name = nameAt(context, 1);
   if (texts.has(indexEntry(name))) throw new SearchError('Index already exists');
   if (texts.has(aliasEntry(name))) throw new SearchError('ERR an alias has this name');
-  const text = JSON.stringify(wordsAt(context, 2));
+  const tokeniser = context.machineVersion >= WIDER_SEARCH_SINCE ? UNICODE_TOKENISER : [];
+  const text = JSON.stringify([...tokeniser, ...wordsAt(context, 2)]);
   schemaFor(context, text);
   define(context, indexEntry(name), text);
 }
@@ -123,13 +125,21 @@ function deleteDocuments(context: CommandContext, schema: Schema): void {
   if (doomed > 0) context.slots.flushed();
 }
 
-export function drop(context: CommandContext): void {
+/** redis-py before 6 sends an empty word in place of the option. */
+export const hasEmptyOption = (args: Args): boolean => args.count === 3 && args.length(2) === 0;
+
+/** Returns whether FT.DROPINDEX, or the older FT.DROP with its opposite default, deletes the documents. */
+export const dropsDocuments = (args: Args): boolean =>
+  args.is(0, 'FT.DROP') ? args.count === 2 || hasEmptyOption(args) : args.count === 3 && args.is(2, 'DD');
+
+export function drop(context: CommandContext, option: 'DD' | 'KEEPDOCS'): void {
   const { args } = context;
   const { texts } = definitionsOf(context);
   const { name, schema } = indexAt(context, 1);
-  if (args.count > 3 || (args.count === 3 && !args.is(2, 'DD'))) throw new SearchError(Errors.syntax);
+  const isBare = args.count === 2 || (hasEmptyOption(args) && context.machineVersion >= WIDER_SEARCH_SINCE);
+  if (!isBare && (args.count > 3 || !args.is(2, option))) throw new SearchError(Errors.syntax);
   spend(context, texts.size);
-  if (args.count === 3) deleteDocuments(context, schema);
+  if (dropsDocuments(args)) deleteDocuments(context, schema);
   for (const [entry, text] of texts) if (text === indexEntry(name)) define(context, entry, undefined);
   define(context, indexEntry(name), undefined);
 }

@@ -3,40 +3,44 @@ import { errorText } from '../../../base/errors.ts';
 import { begun, type Job } from '../../../base/job.ts';
 import { sha1Hex } from '../../../base/sha.ts';
 import type { CommandContext } from '../../../commands/context.ts';
-import { Errors } from '../../../commands/errors.ts';
-import type { Reply } from '../../../resp/reply.ts';
 import type { ServerHost } from '../../../server/host.ts';
 import { runJob } from '../../../server/links/jobs.ts';
-import type { SearchApi } from '../machine/api.ts';
-import { checkRights, definitionsOf, type IndexDefinition, indexNamed } from '../machine/catalog.ts';
-import type { Schema } from '../machine/schema.ts';
-import { SearchError, shown, wordsFrom } from '../machine/words.ts';
-import { aggregateRequestOf } from './aggregate/request.ts';
-import { aggregate, replyRows } from './aggregate/run.ts';
-import { find, type Page, type Site } from './find.ts';
-import type { Index } from './index/index.ts';
-import type { Held } from './indexes.ts';
+import { QUESTIONS, type QuestionName, type SearchApi } from '../machine/api.ts';
+import { definitionsOf, type IndexDefinition } from '../machine/catalog.ts';
+import { SearchError, Words, wordsFrom } from '../machine/words.ts';
+import type { IndexCursors } from './cursors.ts';
 import type { Work } from './pace.ts';
-import { replyInfo, replyPage } from './replies.ts';
-import { type SearchRequest, searchRequestOf } from './request.ts';
-import { Run, type Runs, type Task } from './runs.ts';
-import { merged, type OtherShards, type ShardPage, replyPart } from './shards.ts';
+import { type Answer, type Part, type Question, resultOf } from './question.ts';
+import type { Questions } from './questions.ts';
+import { Run, type Runs, type Scope, type Task } from './runs.ts';
+import { COUNT_ALL } from './search.ts';
+import { type OtherShards, type PackedPart, replyPart } from './shards.ts';
+import type { Transactions } from './transactions.ts';
 
-const COUNT_ALL = ['*', 'LIMIT', '0', '0'];
+type OwnPart = Part<unknown> & Pick<PackedPart, 'slots'>;
 
-type Readable = Held & { readonly schema: Schema };
+/** Returns the words by which other shards are asked. Older releases know only SEARCHPART. */
+function requestOf(name: QuestionName, index: IndexDefinition, words: readonly string[]): string[] {
+  const place = [sha1Hex(index.text), index.name];
+  if (name === 'ft.info') return ['SEARCHPART', ...place, ...COUNT_ALL];
+  return name === 'ft.search' ? ['SEARCHPART', ...place, ...words] : ['SEARCHROWS', ...place, name, ...words];
+}
 
 export class Calls implements SearchApi {
   readonly #server: ServerHost;
   readonly #runs: Runs;
   readonly #others: OtherShards;
+  readonly #questions: Questions;
+  readonly #transactions: Transactions;
   /** Functions that cancel the work for each waiting session. */
   readonly #waiting = new Map<number, () => void>();
 
-  constructor(server: ServerHost, runs: Runs, others: OtherShards) {
+  constructor(server: ServerHost, runs: Runs, others: OtherShards, questions: Questions, transactions: Transactions) {
     this.#server = server;
     this.#runs = runs;
     this.#others = others;
+    this.#questions = questions;
+    this.#transactions = transactions;
   }
 
   /** Cancels the work for clients that have left or were unblocked. */
@@ -49,134 +53,137 @@ export class Calls implements SearchApi {
     this.#waiting.delete(session);
   }
 
-  /** Redis words the error of a search differently from the other commands', and libraries look for both. */
-  #indexAt(context: CommandContext, i: number, isSearch: boolean): Readable {
-    const definitions = definitionsOf(context);
-    const name = context.args.length(i) > 4096 ? '' : context.args.latin1(i);
-    let definition: IndexDefinition;
-    try {
-      definition = indexNamed(definitions, name);
-    } catch (thrown) {
-      throw isSearch && thrown instanceof SearchError ? new SearchError(`${name}: no such index`) : thrown;
-    }
-    const held = this.#runs.indexes.get(definition.name);
-    if (held === undefined) throw new SearchError(Errors.loading);
-    const { failure, schema } = held;
-    if (schema === undefined)
-      throw new SearchError(`ERR the index ${shown(name)} has failed on this node: ${failure!.reason}`);
-    checkRights(context, schema, 'reads');
-    return { ...held, schema };
-  }
-
   #taskOf<Result>(
     { nowMs }: CommandContext,
-    definition: IndexDefinition,
-    timeoutMs: number,
+    index: IndexDefinition,
+    { timeoutMs }: Question,
     work: Task<Result>['work'],
   ): Task<Result> {
-    return { definition, nowMs, untilMs: this.#server.monotonicMs() + timeoutMs, work };
+    return { definitions: [index], nowMs, untilMs: this.#server.monotonicMs() + timeoutMs, work };
   }
 
-  search(context: CommandContext): void {
-    const index = this.#indexAt(context, 1, true);
-    this.#search(context, index, wordsFrom(context.args, 2), replyPage);
-  }
-
-  info(context: CommandContext): void {
-    const index = this.#indexAt(context, 1, false);
-    this.#search(context, index, COUNT_ALL, (reply, _request, { total }, own) =>
-      replyInfo(reply, index.name, own, total),
-    );
-  }
-
-  #search(
-    context: CommandContext,
-    index: Readable,
-    words: readonly string[],
-    write: (reply: Reply, request: SearchRequest, page: Page, own: Index) => void,
-  ): void {
-    const request = searchRequestOf(words, index.schema);
-    const { isPartial } = context.slots;
-    let own: Index | undefined;
-    const task = this.#taskOf(context, index, request.timeoutMs, (site) => {
-      own = site.index;
-      return this.#findPart(site, request, isPartial);
-    });
-    const answer = (reply: Reply, page: Page): void => write(reply, request, page, own!);
-    if (!isPartial) return this.#answer(context, task, answer);
-    if (!context.mayWait)
+  ask(context: CommandContext): void {
+    const { args, mayWait, reply, slots } = context;
+    const name = context.command!.name as QuestionName;
+    const index = this.#questions.indexAt(context, definitionsOf(context), 1);
+    if (!mayWait && slots.isPartial)
       throw new SearchError('ERR an index cannot be read in a transaction in a cluster with shards');
-    this.#wait<Page>(context, answer, (done) => {
-      const runs: Array<Run<ShardPage>> = [];
-      // The job begins in a later turn, and tries again after errors: the client may be gone by then.
-      let isCancelled = false;
-      const ownPart = (): Job<ShardPage> =>
-        begun((found) => {
-          if (isCancelled) return found(new SearchError('ERR the search was cancelled'));
-          for (const earlier of runs.splice(0, 1, new Run(task))) this.#runs.cancel(earlier);
-          this.#runs.finish(runs[0]!, found);
-        });
-      runJob(this.#server, this.#others.search(index, words, task.untilMs, ownPart), (parts) =>
-        done(parts instanceof Error ? parts : merged(parts, request)),
-      );
+    if (!mayWait) return this.#transactions.answerOf(args, index)(reply);
+    const words = wordsFrom(args, 2);
+    const question = this.#questions.of(name, index, words);
+    if (slots.isPartial) return this.#askAll(context, index, question, requestOf(name, index, words));
+    const work = function* (scope: Scope): Work<Answer> {
+      const part = yield* resultOf(question.inquire(scope.sites[0]!));
+      scope.detach();
+      return yield* question.answer([part], scope);
+    };
+    this.#answer(context, this.#taskOf(context, index, question, work));
+  }
+
+  /** A run begins anew if the open slots change, so those at its end are the ones that it has covered. */
+  *#ownPart(question: Question, { sites }: Scope): Work<OwnPart> {
+    const part = yield* resultOf(question.inquire(sites[0]!));
+    return { ...part, slots: this.#server.engine.machine.slots.open.ranges };
+  }
+
+  #askAll(context: CommandContext, index: IndexDefinition, question: Question, request: readonly string[]): void {
+    const [runs, others] = [this.#runs, this.#others];
+    const task = this.#taskOf(context, index, question, (scope) => this.#ownPart(question, scope));
+    // The job begins in a later turn, and tries again after errors: the client may be gone by then.
+    let isCancelled = false;
+    let cancelRun = (): void => undefined;
+    const finished = <Result>(each: Task<Result>): Job<Result> =>
+      begun((done) => {
+        if (isCancelled) return done(new SearchError('ERR the search was cancelled'));
+        const run = new Run(each);
+        cancelRun();
+        cancelRun = () => runs.cancel(run);
+        runs.finish(run, done);
+      });
+    function* job(): Job<Answer> {
+      const [own, ...packed] = yield* others.search(request, task.untilMs, () => finished(task));
+      function* work(scope: Scope): Work<Answer> {
+        const parts: Array<Part<unknown>> = [own];
+        for (const { texts, total } of packed)
+          parts.push({ total, items: yield* question.packing.unpack(texts, scope) });
+        return yield* question.answer(parts, scope);
+      }
+      return yield* finished({ ...task, definitions: [], work });
+    }
+    this.#wait(context, (done) => {
+      runJob(this.#server, job(), done);
       return () => {
         isCancelled = true;
-        for (const run of runs) this.#runs.cancel(run);
+        cancelRun();
       };
     });
   }
 
-  *#findPart(site: Site, request: SearchRequest, isPart: boolean): Work<ShardPage> {
-    const page = yield* find(site, request, isPart);
-    return { ...page, slots: this.#server.engine.machine.slots.open.ranges };
-  }
-
   part(context: CommandContext): void {
+    const { args } = context;
     if (!context.session.isLink) throw new SearchError('NOPERM only other shards may send this command');
-    const index = this.#indexAt(context, 3, false);
-    if (sha1Hex(index.text) !== context.args.latin1(2))
+    const index = this.#questions.indexAt(context, definitionsOf(context), 3);
+    if (sha1Hex(index.text) !== args.latin1(2))
       throw new SearchError('TRYAGAIN it has another definition of the index');
-    const request = searchRequestOf(wordsFrom(context.args, 4), index.schema);
+    const words = wordsFrom(args, 4);
+    const asked = args.is(1, 'SEARCHPART') ? 'ft.search' : words.shift();
+    const name = QUESTIONS.find((each) => each === asked);
+    if (name === undefined) throw new SearchError('ERR this release lacks the command');
+    const question = this.#questions.of(name, index, words);
     this.#answer(
       context,
-      this.#taskOf(context, index, request.timeoutMs, (site) => this.#findPart(site, request, true)),
-      replyPart,
+      this.#taskOf(context, index, question, (scope) => this.#packedPart(question, scope)),
     );
   }
 
-  aggregate(context: CommandContext): void {
-    const index = this.#indexAt(context, 1, true);
-    if (context.slots.isPartial) throw new SearchError('ERR FT.AGGREGATE is not supported in a cluster with shards');
-    const request = aggregateRequestOf(wordsFrom(context.args, 2), index.schema);
-    this.#answer(
-      context,
-      this.#taskOf(context, index, request.timeoutMs, (site, detach) => aggregate(site, request, detach)),
-      replyRows,
-    );
+  *#packedPart(question: Question, scope: Scope): Work<Answer> {
+    const { items, slots, total } = yield* this.#ownPart(question, scope);
+    scope.detach();
+    const texts = yield* question.packing.pack(items, scope);
+    return (reply) => replyPart(reply, { slots, total, texts });
   }
 
-  #answer<Result>(context: CommandContext, task: Task<Result>, write: (reply: Reply, result: Result) => void): void {
+  #cursorsOf(context: CommandContext): IndexCursors {
+    // A transaction runs again if it meets an expired key, and would then skip a page.
+    if (!context.mayWait) throw new SearchError('ERR FT.CURSOR cannot be part of a transaction');
+    return this.#questions.cursors.of(this.#questions.indexAt(context, definitionsOf(context), 2));
+  }
+
+  readCursor(context: CommandContext): void {
+    const cursors = this.#cursorsOf(context);
+    const words = new Words(wordsFrom(context.args, 3));
+    const id = words.integer('the cursor');
+    let count = 0;
+    while (!words.isOver) {
+      if (words.takes('COUNT')) count = words.integer('COUNT');
+      // redis-py may send MAXIDLE here, which Redis ignores too.
+      else if (words.takes('MAXIDLE')) words.number('MAXIDLE');
+      else throw words.unknown();
+    }
+    cursors.read(context.reply, id, count || undefined);
+  }
+
+  deleteCursor(context: CommandContext): void {
+    this.#cursorsOf(context).delete(new Words(wordsFrom(context.args, 3)).integer('the cursor'));
+    context.reply.ok();
+  }
+
+  #answer(context: CommandContext, task: Task<Answer>): void {
     const run = new Run(task);
-    const need = this.#runs.attempt(run, context.mayWait);
-    if (need === undefined) return write(context.reply, run.result!);
+    const need = this.#runs.attempt(run);
+    if (need === undefined) return run.result!(context.reply);
     if (typeof need === 'object') return context.noteExpired(context.db, need.expired);
-    if (!context.mayWait)
-      throw this.#runs.lateError(task, 'ERR this search takes too long for a transaction: send it alone');
-    this.#wait(context, write, (done) => {
+    this.#wait(context, (done) => {
       this.#runs.finish(run, done);
       return () => this.#runs.cancel(run);
     });
   }
 
   /** Makes the command wait for work that `start` begins. That returns the function which cancels it. */
-  #wait<Result>(
-    context: CommandContext,
-    write: (reply: Reply, result: Result) => void,
-    start: (done: (outcome: Result | Error) => void) => () => void,
-  ): void {
+  #wait(context: CommandContext, start: (done: (outcome: Answer | Error) => void) => () => void): void {
     const server = this.#server;
     const { sessionId } = context;
-    let ended: { readonly outcome: Result | Error } | undefined;
+    let ended: { readonly outcome: Answer | Error } | undefined;
     this.#cancel(sessionId);
     const cancel = start((outcome) => {
       if (this.#waiting.get(sessionId) !== cancel) return;
@@ -189,8 +196,13 @@ export class Calls implements SearchApi {
       if (ended === undefined) return false;
       const { outcome } = ended;
       server.sessions.get(sessionId)?.sawState();
-      if (outcome instanceof Error) reply.error(this.#errorOf(outcome));
-      else write(reply, outcome);
+      try {
+        if (outcome instanceof Error) reply.error(this.#errorOf(outcome));
+        else outcome(reply);
+      } catch (thrown) {
+        if (!(thrown instanceof SearchError)) throw thrown;
+        reply.error(thrown.message);
+      }
       return true;
     };
     context.waitsHere = { keys: [], timeoutMs: 0, tryRead };

@@ -7,23 +7,12 @@ import type { Index } from './index/index.ts';
 import { NO_BYTES, type Ordinal } from './index/store.ts';
 import { lowered, rankOfText, TERM_BYTES_MAX } from './index/text.ts';
 import { documentMeter } from './index/values.ts';
-import type { Work } from './pace.ts';
-import { Compiler, hasWords } from './query/matchers.ts';
-import { compareRanked, type Entry, ENTRY_BYTES, type HeldBytes, type Ranked, Ranking } from './query/ranking.ts';
-import { type Collector, Sweep } from './query/sweep.ts';
-import type { Query } from './query/tree.ts';
+import { ready } from './pace.ts';
+import type { Compiler } from './query/matchers.ts';
+import { compareRanked, type Entry, ENTRY_BYTES, type Ranked, type Ranking } from './query/ranking.ts';
+import { type Inquiry, instantly, type Part, type Site } from './question.ts';
 import type { Property, SearchRequest } from './request.ts';
-
-/** Documents that are kept beyond the wanted ones, in case some of those change before the search ends. */
-const SPARE_MIN = 16;
-
-/** Place of a search. */
-export interface Site {
-  readonly index: Index;
-  readonly held: HeldBytes;
-  /** Returns whether this shard serves the key; undefined: it serves all. */
-  readonly serves: ((key: ByteSpan) => boolean) | undefined;
-}
+import { type Ahead, byDistance, distanceOf, type Offer, Readings, Selecting } from './select.ts';
 
 export interface Hit extends Ranked {
   /** Distance for KNN, otherwise 0. */
@@ -35,129 +24,7 @@ export interface Hit extends Ranked {
   readonly content: Uint8Array;
 }
 
-export interface Page {
-  readonly total: number;
-  readonly hits: readonly Hit[];
-}
-
-/** Puts a matching document into a ranking. */
-export type Offer<Payload> = (ranking: Ranking<Payload>, ordinal: Ordinal, score: number, compiler: Compiler) => void;
-
-/** Reads what results show of their documents, once for each version, and counts that as held until `close`. */
-export class Readings<Payload, Read> {
-  readonly #held: HeldBytes;
-  readonly #read: (entry: Entry<Payload>, compiler: Compiler, hold: (bytes: number) => void) => Read;
-  readonly #known = new Map<Entry<Payload>, Read>();
-  #bytes = 0;
-
-  constructor(
-    held: HeldBytes,
-    read: (entry: Entry<Payload>, compiler: Compiler, hold: (bytes: number) => void) => Read,
-  ) {
-    this.#held = held;
-    this.#read = read;
-  }
-
-  of(entry: Entry<Payload>, compiler: Compiler): Read {
-    if (!this.#known.has(entry)) this.#known.set(entry, this.#read(entry, compiler, this.#hold));
-    return this.#known.get(entry) as Read;
-  }
-
-  readonly #hold = (bytes: number): void => {
-    this.#bytes += bytes;
-    this.#held.add(bytes);
-  };
-
-  /** Returns the bytes that were held. */
-  close(): number {
-    const bytes = this.#bytes;
-    this.#hold(-bytes);
-    this.#known.clear();
-    return bytes;
-  }
-}
-
-/** Documents that are read in slices beforehand, since the last step of a search can read only without a pause. */
-export interface Ahead<Payload> {
-  readonly readings: Readings<Payload, unknown>;
-  readonly entriesOf: (ranking: Ranking<Payload>, compiler: Compiler) => Iterable<Entry<Payload>>;
-}
-
-interface Selection<Payload> {
-  readonly query: Query;
-  readonly needsScores: boolean;
-  /** Number of best documents that must be known. */
-  readonly wanted: number;
-  readonly isDescending: boolean;
-  readonly offer: Offer<Payload>;
-  readonly ahead?: ReadonlyArray<Ahead<Payload>>;
-}
-
-/**
- * Ranks the documents that match, and calls `finish` at the moment for which that holds. If too many of the best have
- * changed by then, it begins again and keeps more.
- */
-export function* select<Payload, Result>(
-  { held, index, serves }: Site,
-  { ahead = [], query, needsScores, wanted, isDescending, offer }: Selection<Payload>,
-  finish: (ranking: Ranking<Payload>, total: number, compiler: Compiler) => Work<Result>,
-): Work<Result> {
-  for (let spare = SPARE_MIN; ; spare *= 8) {
-    const compiler = new Compiler(index, needsScores && hasWords(query.condition));
-    const ranking = new Ranking<Payload>(index, wanted + spare, isDescending, held);
-    try {
-      for (const nearness of query.distances.values()) compiler.measureOf(nearness);
-      const vectors = query.nearest && compiler.measureOf(query.nearest.nearness).field;
-      const { needsScores: hasScores } = compiler.judging;
-      const collector: Collector = {
-        add: (ordinal, score) => {
-          if (vectors?.fingerprintOf(ordinal) === 0 || serves?.(index.keys.spanOf(ordinal)) === false) return false;
-          if (wanted > 0) offer(ranking, ordinal, (hasScores ? score : 1) * index.schema.score, compiler);
-          return true;
-        },
-        drop: (ordinal) => ranking.drop(ordinal),
-      };
-      const sweep = new Sweep(index, compiler, yield* compiler.compile(query.condition), collector);
-      yield* sweep.run(function* () {
-        for (const { entriesOf, readings } of ahead)
-          for (const entry of entriesOf(ranking, compiler)) {
-            // The document may have changed in a pause.
-            if (ranking.has(entry)) readings.of(entry, compiler);
-            if (index.store.pace.spend(200)) yield* sweep.pause();
-          }
-      });
-      compiler.sets.close();
-      if (ranking.hasFirst(wanted)) return yield* finish(ranking, sweep.total, compiler);
-    } finally {
-      compiler.sets.close();
-      ranking.close();
-      for (const { readings } of ahead) readings.close();
-    }
-  }
-}
-
-/** Ranks by distance, and reads a vector in full only if its bound does not exclude it. */
-export function byDistance(query: Query): Offer<number> {
-  let measure: ReturnType<Compiler['measureOf']> | undefined;
-  let units = 0;
-  return (ranking, ordinal, score, compiler) => {
-    if (measure === undefined) units = (measure = compiler.measureOf(query.nearest!.nearness)).field.boundUnits;
-    const { field, vector } = measure;
-    compiler.judging.pace.spend(units);
-    if (field.bound(ordinal, vector) <= ranking.rankMax)
-      ranking.offer(ordinal, field.distance(ordinal, vector), '', score);
-  };
-}
-
-/** Returns undefined if the document has no vector. */
-export function distanceOf(
-  ordinal: Ordinal,
-  { nearness }: Property & { kind: 'distance' },
-  compiler: Compiler,
-): number | undefined {
-  const { field, vector } = compiler.measureOf(nearness);
-  return field.fingerprintOf(ordinal) === 0 ? undefined : field.distance(ordinal, vector);
-}
+export type Page = Part<Hit>;
 
 type SortValue = number | string | undefined;
 
@@ -229,15 +96,17 @@ function contentOf(
   return Buffer.from(content.view());
 }
 
-/** `isPart`: another node merges the pages of all shards, so it gets all hits that may belong on its own. */
-export function* find(site: Site, request: SearchRequest, isPart: boolean): Work<Page> {
+/** With shards, the asked node merges the pages of all, so it gets all hits that may belong on its own. */
+export function find(site: Site, request: SearchRequest): Inquiry<Page> {
   const { index } = site;
+  const isPart = site.serves !== undefined;
   const { count, isDescending, offset, query, sort } = request;
   const { nearest } = query;
-  if (count === 0 && query.condition.kind === 'all' && nearest === undefined && site.serves === undefined)
-    return { total: index.size, hits: [] };
+  if (count === 0 && query.condition.kind === 'all' && nearest === undefined && !isPart)
+    return instantly(() => ready({ total: index.size, items: [] }));
   const bySort: Offer<number> = (ranking, ordinal, score, compiler) => {
-    const value = sort === undefined ? -score : sortValueOf(index, ordinal, sort, compiler);
+    if (sort === undefined) return ranking.offer(ordinal, -score, '', score);
+    const value = sortValueOf(index, ordinal, sort, compiler);
     ranking.offer(ordinal, rankOf(value, isDescending), textIn(value), score);
   };
   const wanted = count === 0 ? 0 : (nearest?.count ?? offset + count);
@@ -275,13 +144,14 @@ export function* find(site: Site, request: SearchRequest, isPart: boolean): Work
     ? { ahead, query, needsScores, wanted, isDescending: false, offer: byDistance(query) }
     : { ahead, query, needsScores, wanted, isDescending, offer: bySort };
   // The page must be that of one moment, so it is made without a pause.
-  return yield* select(site, selection, function* (ranking, total, compiler): Work<Page> {
+  return new Selecting(site, selection, (ranking, total, compiler) => {
     const hits = pageOf(ranking, compiler).map(({ entry, key, rank, text, value }): Hit => {
       const sortKey = value === undefined ? '' : typeof value === 'number' ? `#${shortestText(value)}` : `$${value}`;
       const distance = nearest ? entry.rank : 0;
       const shown = request.hasContent ? contents.of(entry, compiler) : NO_BYTES;
       return { key, rank, text, distance, score: entry.payload, sortKey, content: shown };
     });
-    return { total: Math.min(total, nearest?.count ?? total), hits };
+    site.hold(contents.close());
+    return ready({ total: Math.min(total, nearest?.count ?? total), items: hits });
   });
 }

@@ -3,6 +3,11 @@
 /** Work that may pause. It goes on in a later slice, after other commands have run. */
 export type Work<Result = void> = Generator<void, Result, void>;
 
+/** Returns work that has its result already. */
+export function* ready<Result>(result: Result): Work<Result> {
+  return result;
+}
+
 /** Units between two readings of the clock. A unit is about 10 ns. */
 const CHECK_UNITS = 4096;
 const UNITS_PER_MS = 100_000;
@@ -12,7 +17,8 @@ export class Pace {
   isDue = false;
   readonly #monotonicMs: () => number;
   readonly #unitsPerMs: number;
-  #untilMs = 0;
+  #beganMs = 0;
+  #lengthMs = 0;
   /** Units until the next check, and behind it. They end a slice where the clock stands still, as in the simulation. */
   #beforeCheck = 0;
   #afterCheck = 0;
@@ -24,17 +30,20 @@ export class Pace {
   }
 
   begin(ms: number, nowMs = this.#monotonicMs()): void {
-    this.#begin(nowMs + ms, ms * this.#unitsPerMs);
+    this.#beganMs = nowMs;
+    this.#lengthMs = ms;
+    this.#allow(ms * this.#unitsPerMs);
   }
 
-  /** Begins a slice that only its work ends, so that a busy machine gives the same outcome. */
-  beginCounted(ms: number): void {
-    this.#begin(Infinity, ms * UNITS_PER_MS);
+  /** Lets the present slice last this long from its beginning, for work that a pause would set back. */
+  extend(ms: number): void {
+    if (ms <= this.#lengthMs) return;
+    this.#allow(Math.max(0, this.#beforeCheck + this.#afterCheck) + (ms - this.#lengthMs) * this.#unitsPerMs);
+    this.#lengthMs = ms;
   }
 
-  #begin(untilMs: number, units: number): void {
+  #allow(units: number): void {
     this.isDue = false;
-    this.#untilMs = untilMs;
     this.#beforeCheck = Math.min(Math.ceil(units), CHECK_UNITS);
     this.#afterCheck = units - this.#beforeCheck;
   }
@@ -48,7 +57,7 @@ export class Pace {
 
   #check(): void {
     const left = this.#afterCheck + this.#beforeCheck;
-    this.isDue ||= left <= 0 || this.#monotonicMs() >= this.#untilMs;
+    this.isDue ||= left <= 0 || this.#monotonicMs() >= this.#beganMs + this.#lengthMs;
     this.#beforeCheck = CHECK_UNITS;
     this.#afterCheck = left - CHECK_UNITS;
   }

@@ -9,7 +9,7 @@ import { runJob } from '../../../server/links/jobs.ts';
 import type { CommandCheck } from '../../../server/service.ts';
 import type { SessionView } from '../../../server/sessions/session-view.ts';
 import { checkRights, type IndexDefinition, indexNamed, schemaIn } from '../machine/catalog.ts';
-import { dropWithDocuments } from '../machine/commands.ts';
+import { deletesDocuments } from '../machine/commands.ts';
 import { SearchError } from '../machine/words.ts';
 import { TIMEOUT_MS_DEFAULT } from './request.ts';
 import type { OtherShards } from './shards.ts';
@@ -27,13 +27,13 @@ export class PurgeCheck implements CommandCheck {
 
   refusal(session: SessionView, spec: CommandSpec, args: Args): string | undefined {
     // The stalled command may have been refused by another check.
-    if (spec !== dropWithDocuments) return void this.#purges.delete(session);
+    if (!deletesDocuments(spec)) return void this.#purges.delete(session);
     if (session.transaction.active)
       return 'ERR FT.DROPINDEX DD cannot be part of a transaction in a cluster with shards';
     const state = this.#purges.get(session);
     try {
       if (state instanceof Error) throw state;
-      this.#definitionOf(session, args);
+      this.#definitionOf(session, spec, args);
       return undefined;
     } catch (thrown) {
       this.#purges.delete(session);
@@ -42,23 +42,27 @@ export class PurgeCheck implements CommandCheck {
   }
 
   /** Throws unless the user may delete the documents, since the other shards do not ask. */
-  #definitionOf({ account, id }: SessionView, args: Args): IndexDefinition {
+  #definitionOf({ account, id }: SessionView, command: CommandSpec, args: Args): IndexDefinition {
     const { definitions, scripting, users, version } = this.#server.engine.machine;
     const definition = indexNamed(definitions, args.latin1(1));
     const user = account.isFree ? undefined : account;
-    const asker = { args, command: dropWithDocuments, machineVersion: version, scripting, sessionId: id, user, users };
+    const asker = { args, command, machineVersion: version, scripting, sessionId: id, user, users };
     const schema = schemaIn(definition.text);
     for (const access of ['reads', 'writes'] as const) checkRights(asker, schema, access);
     return definition;
   }
 
   stalls(session: SessionView, spec: CommandSpec, args: Args): boolean {
-    if (spec !== dropWithDocuments) return false;
+    if (!deletesDocuments(spec)) return false;
     if (this.#purges.has(session)) return this.#purges.get(session) !== 'done' || !this.#purges.delete(session);
     const server = this.#server;
     const own = (): readonly SlotRange[] => server.engine.machine.slots.open.ranges;
     this.#purges.set(session, 'running');
-    const purge = this.#others.purge(this.#definitionOf(session, args), server.monotonicMs() + TIMEOUT_MS_DEFAULT, own);
+    const purge = this.#others.purge(
+      this.#definitionOf(session, spec, args),
+      server.monotonicMs() + TIMEOUT_MS_DEFAULT,
+      own,
+    );
     runJob(server, purge, (outcome) => {
       this.#purges.set(session, outcome instanceof Error ? outcome : 'done');
       server.resumeSoon(session);

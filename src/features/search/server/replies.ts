@@ -4,6 +4,7 @@ import { shortestText } from '../../../base/shortest-double.ts';
 import { readUint32 } from '../../../base/uint.ts';
 import { replyLatin1 } from '../../../commands/common/reply-forms.ts';
 import type { Reply } from '../../../resp/reply.ts';
+import { ENGLISH, LANGUAGES } from '../machine/languages.ts';
 import type { FieldSchema } from '../machine/schema.ts';
 import { numberText } from './content.ts';
 import type { Hit, Page } from './find.ts';
@@ -39,7 +40,7 @@ function replyContent(reply: Reply, content: Uint8Array): void {
 export function replyPage(
   reply: Reply,
   { hasContent, withScores, withSortKeys }: SearchRequest,
-  { hits, total }: Page,
+  { items: hits, total }: Page,
 ): void {
   const isResp3 = reply.protocol === 3;
   const width = 1 + Number(withScores) + Number(withSortKeys) + Number(hasContent);
@@ -88,6 +89,11 @@ function replyDescribed(reply: Reply, value: Described): void {
 
 const mapOf = (fields: Readonly<Record<string, Described>>): Map<string, Described> => new Map(Object.entries(fields));
 
+const tuningOf = ([name, value]: [string, number | string]): [string, Described] => [
+  name === 'M' ? name : name.toLowerCase(),
+  typeof value === 'string' || Number.isSafeInteger(value) ? value : { fraction: value },
+];
+
 function attributeOf(
   { flags, identifier, name, separator, type, vector, weight }: FieldSchema,
   isResp3: boolean,
@@ -103,13 +109,31 @@ function attributeOf(
       data_type: vector.type,
       dim: vector.dimensions,
       distance_metric: vector.metric,
+      ...Object.fromEntries(Array.from(vector.tuning, tuningOf)),
     }),
   });
   return isResp3 ? pairs.set('flags', [...flags]) : [...[...pairs].flat(1), ...flags];
 }
 
+/** Indexes leave no garbage here, so all of these are 0. */
+const GC_STATS = [
+  'bytes_collected',
+  'total_ms_run',
+  'total_cycles',
+  'average_cycle_time_ms',
+  'last_run_time_ms',
+  'gc_numeric_trees_missed',
+  'gc_blocks_denied',
+];
+
 /** The fields keep Redis's order, also those that mean nothing here: node-redis 4 finds them by their positions. */
-export function replyInfo(reply: Reply, name: string, index: Index, documents: number): void {
+export function replyInfo(
+  reply: Reply,
+  name: string,
+  index: Index,
+  documents: number,
+  cursors: Readonly<Record<string, number>>,
+): void {
   const { lastRefusal, refused, schema } = index;
   const sum = (of: (field: object) => number): number =>
     [...index.fields.values()].reduce((all, field) => all + of(field), 0);
@@ -123,6 +147,8 @@ export function replyInfo(reply: Reply, name: string, index: Index, documents: n
     index_definition: mapOf({
       key_type: schema.isJson ? 'JSON' : 'HASH',
       prefixes: schema.prefixes,
+      ...(schema.language !== ENGLISH && { default_language: LANGUAGES[schema.language]! }),
+      ...(schema.languageSource && { language_field: schema.languageSource.identifier }),
       default_score: { fraction: schema.score },
     }),
     attributes: schema.fields.map((field) => attributeOf(field, reply.protocol === 3)),
@@ -147,14 +173,23 @@ export function replyInfo(reply: Reply, name: string, index: Index, documents: n
     hash_indexing_failures: refused,
     indexing: 0,
     percent_indexed: { fraction: 1 },
-    gc_stats: mapOf({}),
-    cursor_stats: mapOf({}),
-    stopwords_list: schema.stopwords,
+    gc_stats: mapOf(Object.fromEntries(GC_STATS.map((each) => [each, none]))),
+    cursor_stats: mapOf(cursors),
+    // redisvl takes a list for a difference from its own schema.
+    ...(schema.hasOwnStopwords && { stopwords_list: schema.stopwords }),
     'Index Errors': mapOf({
       'indexing failures': refused,
       'last indexing error': lastRefusal?.reason ?? 'N/A',
       'last indexing error key': lastRefusal?.key ?? 'N/A',
     }),
+    total_index_memory_sz_mb: { fraction: index.usedBytes / MiB },
+    tag_overhead_sz_mb: none,
+    text_overhead_sz_mb: none,
+    geoshapes_sz_mb: none,
+    total_indexing_time: none,
+    number_of_uses: 0,
+    cleaning: 0,
+    tokeniser: schema.splitsAtUnicode ? 'unicode' : 'ascii',
   });
   replyDescribed(reply, described);
 }

@@ -1,17 +1,17 @@
 // Arguments of FT.SEARCH, and the options that FT.AGGREGATE shares with it.
 import { KiB } from '../../../base/limits.ts';
-import { type FieldSchema, checkLanguage, type Schema, type Source, sourceOf } from '../machine/schema.ts';
+import { type Language, languageFrom } from '../machine/languages.ts';
+import { type FieldSchema, type Schema, type Source, sourceOf } from '../machine/schema.ts';
 import { SearchError, shown, Words } from '../machine/words.ts';
 import { stopwordsOf } from './index/text.ts';
 import { areaFrom, boundOf, parseQuery, type QueryOptions } from './query/parse.ts';
-import type { Condition, Nearness, Query } from './query/tree.ts';
+import { type Condition, type Nearness, type Query, SCORERS, type Scoring } from './query/tree.ts';
 
 export const TIMEOUT_MS_DEFAULT = 30_000;
 export const RESULTS_MAX = 1_000_000;
-export const SCORERS = ['BM25', 'BM25STD'];
 const QUERY_BYTES_MAX = 512 * KiB;
 const RETURNED_MAX = 1024;
-const ABSENT_OPTIONS = ['HIGHLIGHT', 'SUMMARIZE', 'EXPLAINSCORE', 'EXPANDER', 'PAYLOAD', 'WITHPAYLOADS', 'WITHCURSOR'];
+const ABSENT_OPTIONS = ['EXPLAINSCORE', 'EXPANDER', 'PAYLOAD', 'WITHPAYLOADS', 'WITHCURSOR'];
 
 /** Value of a result: a distance of the query, or what a key has in some place. */
 export type Property =
@@ -28,6 +28,8 @@ export class CommonOptions implements QueryOptions {
   dialect = 1;
   parameters = new Map<string, string>();
   isVerbatim = false;
+  language: Language;
+  scoring: Scoring = { name: 'BM25STD', tanhFactor: 4 };
   stopwords: ReadonlySet<string>;
   inFields: readonly string[] | undefined;
   slop = Infinity;
@@ -37,6 +39,7 @@ export class CommonOptions implements QueryOptions {
 
   constructor(schema: Schema) {
     this.stopwords = stopwordsOf(schema);
+    this.language = schema.language;
   }
 
   /** Reads the next option, or throws. */
@@ -54,8 +57,10 @@ export class CommonOptions implements QueryOptions {
     else if (words.takes('SLOP')) {
       const slop = words.integer('SLOP', -1);
       this.slop = slop < 0 ? Infinity : slop;
-    } else if (words.takes('LANGUAGE')) checkLanguage(words);
-    else if (words.takes('SCORER')) words.oneOf('SCORER', SCORERS);
+    } else if (words.takes('LANGUAGE')) this.language = languageFrom(words);
+    else if (words.takes('SCORER')) this.scoring = { ...this.scoring, name: words.oneOf('SCORER', SCORERS) };
+    else if (words.takes('BM25STD_TANH_FACTOR'))
+      this.scoring = { ...this.scoring, tanhFactor: words.integer('BM25STD_TANH_FACTOR', 1, 10_000) };
     else if (words.takesOneOf(['WITHCOUNT', 'WITHOUTCOUNT']) === undefined) throw words.unknown(ABSENT_OPTIONS);
   }
 
@@ -91,6 +96,47 @@ export function namesFrom(
   return names;
 }
 
+export interface Highlight {
+  /** Undefined: all of the type TEXT. */
+  readonly fields: readonly string[] | undefined;
+  readonly open: string;
+  readonly close: string;
+}
+
+export interface Summary {
+  readonly fields: readonly string[] | undefined;
+  readonly fragments: number;
+  /** Words around the matches in a fragment. */
+  readonly words: number;
+  readonly separator: string;
+}
+
+function textFieldsFrom(words: Words, option: string, schema: Schema): string[] | undefined {
+  if (!schema.mayHighlight) throw new SearchError(`ERR Cannot use ${option} on an index with NOHL or NOOFFSETS`);
+  const names = words.takes('FIELDS') ? words.list('FIELDS') : [];
+  const known = new Set(schema.fields.map(({ name }) => name));
+  const unknown = names.find((name) => !known.has(name));
+  if (unknown !== undefined) throw new SearchError(`ERR Property ${shown(unknown)} of ${option} is not in schema`);
+  return names.length === 0 ? undefined : [...new Set(names)];
+}
+
+function highlightFrom(words: Words, schema: Schema): Highlight {
+  const fields = textFieldsFrom(words, 'HIGHLIGHT', schema);
+  return words.takes('TAGS')
+    ? { fields, open: words.next('TAGS'), close: words.next('TAGS') }
+    : { fields, open: '<b>', close: '</b>' };
+}
+
+function summaryFrom(words: Words, schema: Schema): Summary {
+  const summary = { fields: textFieldsFrom(words, 'SUMMARIZE', schema), fragments: 3, words: 20, separator: '... ' };
+  for (;;) {
+    if (words.takes('FRAGS')) summary.fragments = words.integer('FRAGS');
+    else if (words.takes('LEN')) summary.words = words.integer('LEN');
+    else if (words.takes('SEPARATOR')) summary.separator = words.next('SEPARATOR');
+    else return summary;
+  }
+}
+
 export interface SearchRequest {
   readonly query: Query;
   readonly timeoutMs: number;
@@ -107,6 +153,8 @@ export interface SearchRequest {
   readonly givesArrays: boolean;
   readonly withScores: boolean;
   readonly withSortKeys: boolean;
+  readonly highlight: Highlight | undefined;
+  readonly summary: Summary | undefined;
 }
 
 function filterFrom(words: Words, schema: Schema, type: 'NUMERIC' | 'GEO'): Condition {
@@ -132,6 +180,8 @@ export function searchRequestOf(given: readonly string[], schema: Schema): Searc
   const flags = new Set<string>();
   const filters: Condition[] = [];
   let [offset, count, isDescending] = [0, 10, false];
+  let highlight: Highlight | undefined;
+  let summary: Summary | undefined;
   let sortedBy: string | undefined;
   let returned: ReturnType<typeof namesFrom> | undefined;
   while (!words.isOver) {
@@ -144,9 +194,13 @@ export function searchRequestOf(given: readonly string[], schema: Schema): Searc
     else if (words.takes('FILTER')) filters.push(filterFrom(words, schema, 'NUMERIC'));
     else if (words.takes('GEOFILTER')) filters.push(filterFrom(words, schema, 'GEO'));
     else if (words.takes('INKEYS')) filters.push({ kind: 'keys', keys: new Set(words.list('INKEYS')) });
+    else if (words.takes('HIGHLIGHT')) highlight = highlightFrom(words, schema);
+    else if (words.takes('SUMMARIZE')) summary = summaryFrom(words, schema);
     else options.take(words);
   }
   if (offset > RESULTS_MAX || count > RESULTS_MAX) throw new SearchError(`ERR LIMIT exceeds maximum of ${RESULTS_MAX}`);
+  if ((highlight ?? summary) !== undefined && schema.isJson && (returned === undefined || options.dialect >= 3))
+    throw new SearchError('ERR HIGHLIGHT and SUMMARIZE on JSON need RETURN with the fields, and DIALECT 1 or 2');
   const parsed = options.query(text, schema);
   const query: Query =
     filters.length === 0 ? parsed : { ...parsed, condition: { kind: 'and', parts: [parsed.condition, ...filters] } };
@@ -169,5 +223,7 @@ export function searchRequestOf(given: readonly string[], schema: Schema): Searc
     givesArrays: options.dialect >= 3,
     withScores: flags.has('WITHSCORES'),
     withSortKeys: flags.has('WITHSORTKEYS'),
+    highlight,
+    summary,
   };
 }

@@ -1,36 +1,41 @@
 // Schedules the searches of this node, and the work on its indexes, in slices between other commands.
 //
-// What must hold: a run goes on only while its index is filled and settled, and has no document that has expired by the
-// time of the call. So its last slice sees the data as any read at that moment would.
+// What must hold: a run goes on only while its indexes are filled and settled, and have no document that has expired by
+// the time of the call. So its last slice sees the data as any read at that moment would.
 import { keySlot } from '../../../commands/cluster/slots.ts';
 import { expiredKey } from '../../../server/expiry.ts';
 import type { ServerHost } from '../../../server/host.ts';
 import type { Handle } from '../../../store/keyspace/types.ts';
 import type { IndexDefinition } from '../machine/catalog.ts';
 import { SearchError, shown } from '../machine/words.ts';
-import type { Site } from './find.ts';
 import type { Index } from './index/index.ts';
 import { Indexes } from './indexes.ts';
 import { Pace, type Work } from './pace.ts';
 import { HeldBytes } from './query/ranking.ts';
+import type { Site, Surroundings } from './question.ts';
 
 /** Times for a search's first try, for all searches in a turn, and for the indexes in a turn. */
 const FIRST_MS = 0.5;
 const SEARCHES_MS = 4;
 const INDEXES_MS = 4;
-/** Work that a search in a transaction may do, where it cannot pause. */
-const UNPAUSED_MS = 20;
 /** Most searches that run in slices at a time. Each must judge all changes of its index. */
 const RUNNING_MAX = 8;
 
+export interface Scope extends Surroundings {
+  /** Sites in the order of the task's definitions. */
+  readonly sites: readonly Site[];
+  /** Says that the work reads the indexes no more. It may then go on whatever becomes of them. */
+  readonly detach: () => void;
+}
+
 export interface Task<Result> {
-  readonly definition: IndexDefinition;
+  readonly definitions: readonly IndexDefinition[];
   /** Log time at the call. */
   readonly nowMs: number;
   /** Monotonic time at which it fails. */
-  readonly untilMs: number;
-  /** May be begun several times. It calls `detach` once it reads the index no more, and may then go on for any time. */
-  readonly work: (site: Site, detach: () => void) => Work<Result>;
+  untilMs: number;
+  /** May be begun several times. */
+  readonly work: (scope: Scope) => Work<Result>;
 }
 
 /** The run must wait: for the next slice, for a fill, or for the log to delete this expired key. */
@@ -38,15 +43,22 @@ type Need = 'slice' | 'fill' | { readonly expired: Handle };
 
 type Done<Result> = (outcome: Result | Error) => void;
 
+interface Begun<Result> {
+  readonly work: Work<Result>;
+  readonly indexes: readonly Index[];
+  readonly slotChanges: number;
+  /** Gives back what the work has held. */
+  readonly release: () => void;
+  isDetached: boolean;
+}
+
 export class Run<Result> {
   readonly task: Task<Result>;
   result: Result | undefined;
   done: Done<Result> = () => undefined;
   /** A deletion that the run waits for is under way. */
   isExpiring = false;
-  begun:
-    | { readonly work: Work<Result>; readonly index: Index; readonly slotChanges: number; isDetached: boolean }
-    | undefined;
+  begun: Begun<Result> | undefined;
 
   constructor(task: Task<Result>) {
     this.task = task;
@@ -55,6 +67,7 @@ export class Run<Result> {
   /** Frees what the run holds. It would begin anew. */
   reset(): void {
     this.begun?.work.return(undefined as Result);
+    this.begun?.release();
     this.begun = undefined;
   }
 }
@@ -90,12 +103,14 @@ export class Runs {
   }
 
   /** Gives a new run its first slice. Returns what it needs, or undefined once it has its result. */
-  attempt<Result>(run: Run<Result>, mayPause: boolean): Need | undefined {
-    if (mayPause) this.#pace.begin(FIRST_MS);
-    else this.#pace.beginCounted(UNPAUSED_MS);
-    const need = this.#advance(run);
-    if (need !== undefined && (!mayPause || need !== 'slice' || this.#running >= RUNNING_MAX)) run.reset();
-    return need;
+  attempt<Result>(run: Run<Result>): Need | undefined {
+    this.#pace.begin(FIRST_MS);
+    let need: Need | undefined;
+    try {
+      return (need = this.#advance(run));
+    } finally {
+      if (need !== 'slice' || this.#running >= RUNNING_MAX) run.reset();
+    }
   }
 
   /** Goes on with a run in later turns. Calls back once, unless it is cancelled. */
@@ -122,46 +137,69 @@ export class Runs {
   }
 
   #advance<Result>(run: Run<Result>): Need | undefined {
-    const { slots } = this.#server.engine.machine;
-    const { definition, nowMs, work } = run.task;
+    const { definitions, nowMs } = run.task;
     if (run.begun?.isDetached !== true) {
-      const index = this.#indexOf(definition);
-      if (run.begun !== undefined && (run.begun.index !== index || run.begun.slotChanges !== slots.changes))
-        run.reset();
-      if (index === undefined) return 'fill';
-      // Settling may have failed the index.
-      if (!this.indexes.settle(index) || this.#indexOf(definition) !== index) return 'slice';
-      const expiring = index.expiringBefore(nowMs);
-      if (expiring !== 0) return { expired: index.keyOf(expiring) };
-      const serves: Site['serves'] = slots.isPartial
-        ? ({ bytes, start, end }) => slots.isOpen(keySlot(bytes, start, end))
-        : undefined;
-      const detach = (): void => void (run.begun!.isDetached = true);
-      run.begun ??= {
-        work: work({ index, held: this.#held, serves }, detach),
-        index,
-        slotChanges: slots.changes,
-        isDetached: false,
-      };
+      const indexes = definitions.map((definition) => this.#indexOf(definition));
+      const { changes } = this.#server.engine.machine.slots;
+      if (run.begun?.slotChanges !== changes || run.begun.indexes.some((index, i) => index !== indexes[i])) run.reset();
+      if (!indexes.every((index) => index !== undefined)) return 'fill';
+      // Settling may fail any of the indexes.
+      const areThere = (): boolean => definitions.every((definition, i) => this.#indexOf(definition) === indexes[i]);
+      if (
+        !indexes.every((index, i) => this.#indexOf(definitions[i]!) === index && this.indexes.settle(index)) ||
+        !areThere()
+      )
+        return 'slice';
+      for (const index of indexes) {
+        const expiring = index.expiringBefore(nowMs);
+        if (expiring !== 0) return { expired: index.keyOf(expiring) };
+      }
+      run.begun ??= this.#begin(run.task, indexes);
     }
     const step = run.begun.work.next();
     if (step.done !== true) return 'slice';
-    run.begun = undefined;
     run.result = step.value;
     return undefined;
   }
 
+  #begin<Result>({ work }: Task<Result>, indexes: readonly Index[]): Begun<Result> {
+    const { slots } = this.#server.engine.machine;
+    const [held, pace] = [this.#held, this.#pace];
+    let heldBytes = 0;
+    const hold = (bytes: number): void => {
+      heldBytes += bytes;
+      held.add(bytes);
+    };
+    const serves: Site['serves'] = slots.isPartial
+      ? ({ bytes, start, end }) => slots.isOpen(keySlot(bytes, start, end))
+      : undefined;
+    const sites = indexes.map((index) => ({ index, held, hold, pace, serves }));
+    const begun: Begun<Result> = {
+      work: work({ sites, hold, pace, detach: () => void (begun.isDetached = true) }),
+      indexes,
+      slotChanges: slots.changes,
+      release: () => hold(-heldBytes),
+      isDetached: indexes.length === 0,
+    };
+    return begun;
+  }
+
+  #unfilled({ definitions }: Task<unknown>): IndexDefinition | undefined {
+    return definitions.find(({ name }) => this.indexes.get(name)?.isFilled !== true);
+  }
+
   /** Returns the error for a run that has not ended in time. */
-  lateError({ definition: { name } }: Task<unknown>, otherwise: string): SearchError {
+  #lateError(task: Task<unknown>): SearchError {
+    const name = this.#unfilled(task)?.name;
+    if (name === undefined) return new SearchError(TIMED_OUT);
     const held = this.indexes.get(name);
-    if (held?.isFilled === true) return new SearchError(otherwise);
     const percent = held === undefined ? 0 : Math.floor(100 * this.indexes.shareOf(held));
     return new SearchError(`TRYAGAIN this node is still filling the index ${shown(name)}: ${percent} % done`);
   }
 
   tick(nowMs: number): void {
     this.indexes.tick(nowMs);
-    for (const run of this.#waiting) if (nowMs >= run.task.untilMs) this.#end(run, this.lateError(run.task, TIMED_OUT));
+    for (const run of this.#waiting) if (nowMs >= run.task.untilMs) this.#end(run, this.#lateError(run.task));
     if (this.#waiting.size > 0) this.#wake();
   }
 
@@ -193,7 +231,7 @@ export class Runs {
       if (run.isExpiring || !this.#waiting.has(run) || (run.begun === undefined && running >= RUNNING_MAX)) continue;
       running -= Number(run.begun !== undefined);
       try {
-        if (nowMs >= run.task.untilMs) throw this.lateError(run.task, TIMED_OUT);
+        if (nowMs >= run.task.untilMs) throw this.#lateError(run.task);
         this.#waitFor(run, this.#advance(run));
       } catch (thrown) {
         this.#end(run, thrown);
@@ -204,7 +242,7 @@ export class Runs {
   }
 
   #mayBegin({ isExpiring, task }: Run<unknown>): boolean {
-    return !isExpiring && this.indexes.get(task.definition.name)?.isFilled === true;
+    return !isExpiring && this.#unfilled(task) === undefined;
   }
 
   #waitFor(run: Run<unknown>, need: Need | undefined): void {

@@ -3,15 +3,21 @@ import type { ServerHost } from '../../../server/host.ts';
 import type { Service } from '../../../server/service.ts';
 import { SEARCH_API } from '../machine/api.ts';
 import { Calls } from './calls.ts';
+import { Cursors } from './cursors.ts';
 import { PurgeCheck } from './purge-check.ts';
+import { Questions } from './questions.ts';
 import { Runs } from './runs.ts';
 import { OtherShards } from './shards.ts';
+import { Transactions } from './transactions.ts';
 
 /** Tests lower `unitsPerMs` (pace.ts). */
 export function start(server: ServerHost, unitsPerMs?: number): Service {
   const runs = new Runs(server, unitsPerMs);
   const others = new OtherShards(server);
-  const calls = new Calls(server, runs, others);
+  const cursors = new Cursors(server);
+  const questions = new Questions(runs.indexes, cursors, () => server.monotonicMs());
+  const transactions = (server.local.preparer = new Transactions(server, runs, questions));
+  const calls = new Calls(server, runs, others, questions, transactions);
   server.apis.add(SEARCH_API, calls);
   const { indexes } = runs;
   if (server.topology.others !== undefined) server.checks.add(new PurgeCheck(server, others));
@@ -22,6 +28,8 @@ export function start(server: ServerHost, unitsPerMs?: number): Service {
     betweenRecords: () => indexes.follow(),
     tick: (nowMs) => {
       calls.tick();
+      transactions.tick();
+      cursors.tick(nowMs);
       runs.tick(nowMs);
       others.tick(nowMs);
     },

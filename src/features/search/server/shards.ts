@@ -1,12 +1,11 @@
-// Searches of a cluster with shards: the asked node gets a page from each shard, and merges them. Each shard answers
+// Searches of a cluster with shards: the asked node gets a part from each shard, and merges them. Each shard answers
 // from its own moment, and says which slots were open there then.
 //
-// What must hold: pages are merged only if they cover each slot exactly once.
+// What must hold: parts are merged only if they cover each slot exactly once.
 import { errorText, OperationalError } from '../../../base/errors.ts';
 import { begun, type Job } from '../../../base/job.ts';
 import { sha1Hex } from '../../../base/sha.ts';
 import { parseSlotRanges, SLOTS, type SlotRange, slotRangesText } from '../../../base/slot-ranges.ts';
-import { replyLatin1 } from '../../../commands/common/reply-forms.ts';
 import { plain, type RespValue } from '../../../resp/reply-parser.ts';
 import type { Reply } from '../../../resp/reply.ts';
 import type { ServerHost } from '../../../server/host.ts';
@@ -14,9 +13,6 @@ import type { Connection, Word } from '../../../server/links/connection.ts';
 import { allResults, sleep, type TaskHost } from '../../../server/links/jobs.ts';
 import type { IndexDefinition } from '../machine/catalog.ts';
 import { SearchError } from '../machine/words.ts';
-import type { Hit, Page } from './find.ts';
-import { compare, compareRanked } from './query/ranking.ts';
-import type { SearchRequest } from './request.ts';
 import { TIMED_OUT } from './runs.ts';
 
 type Host = TaskHost & Pick<ServerHost, 'monotonicMs' | 'topology'>;
@@ -26,63 +22,35 @@ const PATIENCE_MS = 3000;
 const RETRY_MS = 50;
 const IDLE_CONNECTIONS_MAX = 8;
 
-/** Page of hits that one shard has found, with the slots that its search covered. */
-export interface ShardPage extends Page {
+/** Part that one shard has found, with the slots that its search covered. The question says what the texts are. */
+export interface PackedPart<Text = Uint8Array> {
   readonly slots: readonly SlotRange[];
+  readonly total: number;
+  readonly texts: readonly Text[];
 }
 
-/** Replies the slots, the total, and then for each hit a JSON array and its content. */
-export function replyPart(reply: Reply, { hits, slots, total }: ShardPage): void {
-  reply.array(2 + 2 * hits.length);
+type Covering = Pick<PackedPart, 'slots'>;
+
+export function replyPart(reply: Reply, { slots, texts, total }: PackedPart): void {
+  reply.array(2 + texts.length);
   reply.bulkText(slotRangesText(slots));
   reply.integer(total);
-  for (const { content, distance, key, rank, score, sortKey, text } of hits) {
-    // JSON has no infinite numbers.
-    replyLatin1(reply, JSON.stringify([key, text, sortKey, String(rank), String(distance), String(score)]));
-    reply.bulk(content, 0, content.length);
-  }
+  for (const text of texts) reply.bulk(text, 0, text.length);
 }
 
-function partOf(reply: RespValue): ShardPage {
+function partOf(reply: RespValue): PackedPart<Buffer> {
   const [head, total, ...rest] = reply.kind === 'array' ? reply.items : [];
   const texts = [head, ...rest].map((item) => (item?.kind === 'bulk' ? Buffer.from(item.bytes) : undefined));
   if (total?.kind !== 'integer' || !texts.every((text) => text !== undefined))
     throw new OperationalError('PEER', 'another shard has sent a malformed page');
-  const hits: Hit[] = [];
-  for (let i = 1; i + 1 < texts.length; i += 2) {
-    const [key = '', text = '', sortKey = '', rank, distance, score] = JSON.parse(
-      texts[i]!.toString('latin1'),
-    ) as string[];
-    hits.push({
-      key,
-      text,
-      sortKey,
-      rank: Number(rank),
-      distance: Number(distance),
-      score: Number(score),
-      content: texts[i + 1]!,
-    });
-  }
-  return { slots: parseSlotRanges(texts[0]!.toString()) ?? [], total: Number(total.value), hits };
+  return { slots: parseSlotRanges(texts[0]!.toString()) ?? [], total: Number(total.value), texts: texts.slice(1) };
 }
 
-function coversAll(parts: ReadonlyArray<Pick<ShardPage, 'slots'>>): boolean {
+function coversAll(parts: readonly Covering[]): boolean {
   let next = 0;
   for (const [first, last] of parts.flatMap(({ slots }) => slots).sort(([a], [b]) => a - b))
     next = first === next ? last + 1 : NaN;
   return next === SLOTS;
-}
-
-export function merged(
-  parts: readonly Page[],
-  { count, isDescending, offset, query: { nearest } }: SearchRequest,
-): Page {
-  const total = parts.reduce((sum, part) => sum + part.total, 0);
-  let hits = parts.flatMap((part) => part.hits);
-  if (nearest !== undefined)
-    hits = hits.sort((a, b) => compare(a.distance, b.distance) || compare(a.key, b.key)).slice(0, nearest.count);
-  hits.sort((a, b) => compareRanked(a, b, isDescending));
-  return { total: Math.min(total, nearest?.count ?? total), hits: hits.slice(offset, offset + count) };
 }
 
 /** Connection, and the term of its shard when it was opened. */
@@ -171,23 +139,24 @@ export class OtherShards {
     }
   }
 
-  /** `words` are FT.SEARCH's behind the index, as latin1. `own` runs this shard's part. */
-  search(
-    { name, text }: IndexDefinition,
+  /** `words` are those of HOLDFAST, as latin1. `own` runs this shard's part, which comes first in the result. */
+  search<Own extends Covering>(
     words: readonly string[],
     untilMs: number,
-    own: () => Job<ShardPage>,
-  ): Job<ShardPage[]> {
-    const question = ['HOLDFAST', 'SEARCHPART', sha1Hex(text), name, ...words].map((word) =>
-      Buffer.from(word, 'latin1'),
-    );
+    own: () => Job<Own>,
+  ): Job<[Own, ...PackedPart<Buffer>[]]> {
+    const question = ['HOLDFAST', ...words].map((word) => Buffer.from(word, 'latin1'));
     return this.#patiently(untilMs, () => this.#searchOnce(question, untilMs, own()));
   }
 
-  *#searchOnce(question: readonly Word[], untilMs: number, own: Job<ShardPage>): Job<ShardPage[]> {
-    const parts = yield* allResults(this.#server, [own, ...this.#questions(question, untilMs, partOf)]);
+  *#searchOnce<Own extends Covering>(
+    question: readonly Word[],
+    untilMs: number,
+    own: Job<Own>,
+  ): Job<[Own, ...PackedPart<Buffer>[]]> {
+    const parts = yield* allResults<Covering>(this.#server, [own, ...this.#questions(question, untilMs, partOf)]);
     if (!coversAll(parts)) throw new Passing('the answers of the shards do not cover each slot exactly once');
-    return parts;
+    return parts as [Own, ...PackedPart<Buffer>[]];
   }
 
   /** Has the other shards delete the documents of an index, in all slots but those that `own` gives in the end. */

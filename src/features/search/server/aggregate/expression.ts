@@ -1,9 +1,19 @@
 // Compiles the expressions of APPLY and FILTER into functions of a row.
 import { power } from '../../../../base/exponential.ts';
 import { KiB, MiB } from '../../../../base/limits.ts';
-import { numberOf, SearchError, shown } from '../../machine/words.ts';
+import { SearchError, shown } from '../../machine/words.ts';
 import { unescaped } from '../index/text.ts';
-import { bytesOf, compareValues, FUNCTIONS, isTrue, needNumber, toNumber, type Value } from './functions.ts';
+import {
+  bytesOf,
+  compareValues,
+  FUNCTIONS,
+  isNumeric,
+  isTrue,
+  needExact,
+  needNumber,
+  toExact,
+  type Value,
+} from './functions.ts';
 
 /** Values by their columns; undefined: the document has none. */
 export type Row = Array<Value | undefined>;
@@ -36,16 +46,15 @@ const ordering =
     const [x, y] = [a(row), b(row)];
     if (x === null || y === null) return 0;
     return Number(
-      holds(
-        typeof x === 'number' || typeof y === 'number'
-          ? compareValues(needNumber(x), needNumber(y))
-          : compareValues(x, y),
-      ),
+      holds(isNumeric(x) || isNumeric(y) ? compareValues(needExact(x), needExact(y)) : compareValues(x, y)),
     );
   };
 
-const areEqual = (x: Value, y: Value): boolean =>
-  typeof x === 'number' || typeof y === 'number' ? toNumber(x) === toNumber(y) : compareValues(x, y) === 0;
+function areEqual(x: Value, y: Value): boolean {
+  if (!isNumeric(x) && !isNumeric(y)) return compareValues(x, y) === 0;
+  const [a, b] = [toExact(x), toExact(y)];
+  return a <= b && a >= b;
+}
 
 /** Operators by precedence, the weakest first. */
 const OPERATORS: ReadonlyArray<Readonly<Record<string, Binary>>> = [
@@ -134,8 +143,13 @@ class Compiler {
   }
 
   #operandOf(token: string): Expression {
-    if (token === '-' || token === '+')
-      return arithmetic((sign, value) => sign * value)(() => (token === '-' ? -1 : 1), this.#operand());
+    if (token === '-' || token === '+') {
+      const operand = this.#operand();
+      return (row) => {
+        const value = operand(row);
+        return value === null ? null : token === '-' ? -needExact(value) : needExact(value);
+      };
+    }
     if (token === '!') {
       const operand = this.#operand();
       return (row) => Number(!isTrue(operand(row)));
@@ -158,7 +172,7 @@ class Compiler {
   #constant(token: string): Value {
     if (token.length > 1 && (token.startsWith('"') || token.startsWith("'"))) return unescaped(token.slice(1, -1));
     if (token.toUpperCase() === 'NULL') return null;
-    const value = token.startsWith('$') ? this.#names.parameters.get(token.slice(1)) : numberOf(token);
+    const value = token.startsWith('$') ? this.#names.parameters.get(token.slice(1)) : toExact(token);
     if (value === undefined || Number.isNaN(value)) throw this.#error(`a value in place of ${shown(token)}`);
     return value;
   }

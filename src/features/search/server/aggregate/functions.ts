@@ -7,15 +7,28 @@ import { numberText } from '../content.ts';
 import { decoded, lowered, trimmed } from '../index/text.ts';
 import { compare } from '../query/ranking.ts';
 
-export type Value = number | string | null | readonly Value[];
+/** A bigint is a whole number that a double would round, such as an id of 19 digits. */
+export type Value = number | bigint | string | null | readonly Value[];
 
 /** Longest text that a function takes or makes. */
 const TEXT_BYTES_MAX = 1 * MiB;
 const COMPARED_BYTES_MAX = 16 * MiB;
 const [MINUTE, HOUR, DAY] = [60, 3600, 86_400];
 
+export const isNumeric = (value: Value | undefined): value is number | bigint =>
+  typeof value === 'number' || typeof value === 'bigint';
+
 export const toNumber = (value: Value): number =>
-  typeof value === 'number' ? value : typeof value === 'string' ? numberOf(value) : NaN;
+  isNumeric(value) ? Number(value) : typeof value === 'string' ? numberOf(value) : NaN;
+
+/** Does what `toNumber` does, but keeps all digits of a whole number. */
+export function toExact(value: Value): number | bigint {
+  if (isNumeric(value)) return value;
+  const number = toNumber(value);
+  return Math.abs(number) > Number.MAX_SAFE_INTEGER && /^-?\d{16,20}$/.test(value as string)
+    ? BigInt(value as string)
+    : number;
+}
 
 /** Throws unless the value is a number, or the text of one. */
 export function needNumber(value: Value): number {
@@ -24,11 +37,16 @@ export function needNumber(value: Value): number {
   throw new SearchError(`ERR Could not convert value ${shown(String(value))} to a number`);
 }
 
+export function needExact(value: Value): number | bigint {
+  const exact = toExact(value);
+  return Number.isNaN(exact) ? needNumber(value) : exact;
+}
+
 export const toText = (value: Value): string =>
   typeof value === 'number'
     ? numberText(value)
-    : typeof value === 'string'
-      ? value
+    : typeof value !== 'object'
+      ? String(value)
       : value === null
         ? '(null)'
         : value.map(toText).join();
@@ -48,15 +66,13 @@ function needText(value: Value | undefined): string {
   return checked(value);
 }
 
-export const isTrue = (value: Value): boolean =>
-  typeof value === 'number' ? value !== 0 : value !== null && value.length > 0;
+export const isTrue = (value: Value): boolean => (isNumeric(value) ? value !== 0 : value !== null && value.length > 0);
 
 /** Orders nothing before numbers, and those before texts. */
 export function compareValues(a: Value, b: Value): number {
-  const orderOf = (value: Value): number =>
-    value === null ? 0 : typeof value !== 'number' ? 3 : Number.isNaN(value) ? 1 : 2;
+  const orderOf = (value: Value): number => (value === null ? 0 : !isNumeric(value) ? 3 : Number.isNaN(value) ? 1 : 2);
   if (orderOf(a) !== orderOf(b)) return orderOf(a) - orderOf(b);
-  return typeof a === 'number' ? compare(a, b as number) : compare(toText(a), toText(b));
+  return isNumeric(a) ? compare(a, b as number | bigint) : compare(toText(a), toText(b));
 }
 
 /** Returns the heap that a value takes. */
@@ -191,7 +207,7 @@ export const FUNCTIONS: ReadonlyMap<string, Callable> = new Map(
     substr: { arity: [3, 3], call: substring },
     format: { arity: [1, 256], call: format },
     split: { arity: [1, 3], call: split },
-    to_number: { arity: [1, 1], call: ([value]) => needNumber(value!) },
+    to_number: { arity: [1, 1], call: ([value]) => needExact(value!) },
     to_str: { arity: [1, 1], call: ([value]) => toText(value!) },
     exists: { arity: [1, 1], call: ([value]) => Number(value !== null) },
     case: { arity: [3, 3], call: ([test, then, otherwise]) => (isTrue(test!) ? then! : otherwise!) },

@@ -1,10 +1,11 @@
-// Arguments of FT.AGGREGATE: the query, the values that are loaded, and the steps.
+// Arguments of FT.AGGREGATE, most of which FT.HYBRID shares: the values that are loaded, the steps, and the cursor.
 import type { Schema } from '../../machine/schema.ts';
 import { SearchError, shown, Words } from '../../machine/words.ts';
 import type { Query } from '../query/tree.ts';
-import { CommonOptions, namesFrom, type Property, propertyOf, SCORERS } from '../request.ts';
+import { type CommonOptions, namesFrom, type Property, propertyOf } from '../request.ts';
 import { compileExpression, type Names } from './expression.ts';
-import { applying, filtering, grouping, limiting, type Reducer, reducerOf, sorting, type Step } from './steps.ts';
+import { reducerOf } from './reducers.ts';
+import type { Step } from './steps.ts';
 
 const STEPS_MAX = 256;
 const COLUMNS_MAX = 1024;
@@ -13,38 +14,52 @@ const SORTED_ROWS_DEFAULT = 10;
 
 export type Loaded = Property | { readonly kind: 'key' | 'score' };
 
-export interface AggregateRequest {
-  readonly query: Query;
-  readonly timeoutMs: number;
-  readonly givesArrays: boolean;
-  /** Values of a document's row, by their columns. */
-  readonly loaded: ReadonlyMap<number, Loaded>;
-  /** Column with the names and values of LOAD *, in turn; −1: none. */
-  readonly restColumn: number;
-  readonly steps: readonly Step[];
-  /** Names of the result's columns. The one for LOAD * has none. */
-  readonly columns: ReadonlyArray<string | undefined>;
+/** Longest time for which a cursor waits to be read, and the rows of a page, as in Redis. */
+const [IDLE_MS_MAX, PAGE_ROWS_DEFAULT] = [300_000, 1000];
+
+export interface CursorOptions {
+  readonly count: number;
+  readonly idleMs: number;
 }
 
 const bare = (name: string): string => name.replace(/^@/, '');
 
 /** Gives the properties their columns, step by step. */
-class Plan implements Names {
+export class Plan implements Names {
+  /** Values of a document's row, by their columns. */
   readonly loaded = new Map<number, Loaded>();
+  /** Columns of a document's row that steps read or write. */
+  readonly used = new Set<number>();
   readonly steps: Step[] = [];
+  readonly givesArrays: boolean;
   readonly parameters: ReadonlyMap<string, string>;
+  /** Names of the columns behind the last step. The one for LOAD * has none. */
   columns: Array<string | undefined> = [];
+  /** Column with the names and values of LOAD *, in turn; −1: none. */
   restColumn = -1;
   readonly #schema: Schema;
   readonly #query: Query;
+  /** Names besides the schema's that steps may use without LOAD. */
+  readonly #implied: readonly string[];
   /** Rows are documents until the first GROUPBY. */
   #isGrouped = false;
 
-  constructor(schema: Schema, query: Query, parameters: ReadonlyMap<string, string>) {
+  constructor(schema: Schema, query: Query, { dialect, parameters }: CommonOptions, implied: readonly string[] = []) {
+    this.givesArrays = dialect >= 3;
+    this.#implied = implied;
     this.#schema = schema;
     this.#query = query;
     this.parameters = parameters;
     for (const name of query.distances.keys()) this.load(name, name);
+  }
+
+  get needsScores(): boolean {
+    return [...this.loaded.values()].some(({ kind }) => kind === 'score');
+  }
+
+  use(column: number): number {
+    if (!this.#isGrouped) this.used.add(column);
+    return column;
   }
 
   place(name: string | undefined): number {
@@ -64,16 +79,17 @@ class Plan implements Names {
   /** Loads a field of the schema, and after LOAD * any field, that a step names. */
   readonly columnOf = (given: string): number => {
     const name = bare(given);
-    const isStored = this.restColumn >= 0 || this.#schema.fields.some((field) => field.name === name);
+    const isStored =
+      this.restColumn >= 0 || this.#implied.includes(name) || this.#schema.fields.some((field) => field.name === name);
     if (!this.columns.includes(name) && isStored && !this.#isGrouped) this.load(name, name);
     if (!this.columns.includes(name)) throw new SearchError(`ERR Property ${shown(name)} not loaded nor in pipeline`);
-    return this.columns.indexOf(name);
+    return this.use(this.columns.indexOf(name));
   };
 
   group(names: readonly string[], reductions: ReadonlyArray<readonly [string, string[], string]>): void {
     const columns = names.map(this.columnOf);
-    const reducers: Reducer[] = reductions.map(([name, given]) => reducerOf(name, given, this.columnOf));
-    this.steps.push(grouping(columns, reducers));
+    const reducers = reductions.map(([name, given]) => reducerOf(name, given, this.columnOf));
+    this.steps.push({ kind: 'group', columns, reducers });
     this.#isGrouped = true;
     this.columns = [...names.map(bare), ...reductions.map(([, , alias]) => alias)];
     if (new Set(this.columns).size < this.columns.length || this.columns.length > COLUMNS_MAX)
@@ -101,8 +117,12 @@ function sortFrom(words: Words): Planner {
   const list = new Words(words.list('SORTBY'));
   const keys: Array<readonly [name: string, isDescending: boolean]> = [];
   while (!list.isOver) keys.push([list.next('SORTBY'), list.takesOneOf(['ASC', 'DESC']) === 'DESC']);
+  if (keys.length > COLUMNS_MAX) throw new SearchError(`ERR SORTBY may name ${COLUMNS_MAX} properties`);
   return (plan) =>
-    plan.steps.push(sorting(keys.map(([name, isDescending]) => ({ column: plan.columnOf(name), isDescending }))));
+    plan.steps.push({
+      kind: 'sort',
+      keys: keys.map(([name, isDescending]) => ({ column: plan.columnOf(name), isDescending })),
+    });
 }
 
 function loadFrom(words: Words): Planner {
@@ -111,51 +131,67 @@ function loadFrom(words: Words): Planner {
   return (plan) => names.forEach(([identifier, name]) => plan.load(bare(identifier), name ?? bare(identifier)));
 }
 
-function applyFrom(words: Words): Planner {
-  const text = words.next('APPLY');
-  const name = words.takes('AS') ? words.next('AS') : text;
-  return (plan) => plan.steps.push(applying(compileExpression(text, plan), text.length, plan.place(name)));
+function rowStepFrom(words: Words, option: 'APPLY' | 'FILTER'): Planner {
+  const text = words.next(option);
+  const name = option === 'FILTER' ? undefined : words.takes('AS') ? words.next('AS') : text;
+  return (plan) => {
+    const expression = compileExpression(text, plan);
+    const column = name === undefined ? undefined : plan.use(plan.place(name));
+    plan.steps.push({ kind: 'row', expression, size: text.length, column });
+  };
 }
 
-/** `given` begins with the query. Throws a SearchError. */
-export function aggregateRequestOf(given: readonly string[], schema: Schema): AggregateRequest {
-  const words = new Words(given);
-  const text = words.next('the query');
-  const options = new CommonOptions(schema);
-  const planners: Planner[] = [];
-  const limit = (offset: number, count: number): number =>
-    planners.push((plan) => plan.steps.push(limiting(offset, count)));
+function cursorFrom(words: Words): CursorOptions {
+  const cursor = { count: PAGE_ROWS_DEFAULT, idleMs: IDLE_MS_MAX };
+  for (;;) {
+    if (words.takes('COUNT')) cursor.count = words.integer('COUNT', 1);
+    else if (words.takes('MAXIDLE')) cursor.idleMs = Math.min(IDLE_MS_MAX, words.integer('MAXIDLE', 1));
+    else return cursor;
+  }
+}
+
+/** Reads the steps, which may stand between other options. */
+export class Pipeline {
+  hasLoad = false;
+  hasLimit = false;
+  cursor: CursorOptions | undefined;
+  readonly #planners: Planner[] = [];
   /** A SORTBY has had neither MAX nor LIMIT so far. */
-  let isUnlimited = false;
-  let scorer = 'BM25';
-  while (!words.isOver) {
+  #isUnlimited = false;
+
+  /** Returns false if the next option is none of a pipeline. */
+  takes(words: Words): boolean {
+    const planners = this.#planners;
     if (planners.length > STEPS_MAX) throw new SearchError(`ERR FT.AGGREGATE may have ${STEPS_MAX} steps`);
-    if (words.takes('LOAD')) planners.push(loadFrom(words));
-    else if (words.takes('ADDSCORES')) planners.push((plan) => plan.load('__score', '__score'));
-    else if (words.takes('SCORER')) scorer = words.next('SCORER');
-    else if (words.takes('APPLY')) planners.push(applyFrom(words));
-    else if (words.takes('FILTER')) {
-      const test = words.next('FILTER');
-      planners.push((plan) => plan.steps.push(filtering(compileExpression(test, plan), test.length)));
-    } else if (words.takes('GROUPBY')) {
+    if (words.takes('LOAD')) {
+      planners.push(loadFrom(words));
+      this.hasLoad = true;
+    } else if (words.takes('ADDSCORES')) planners.push((plan) => plan.load('__score', '__score'));
+    else if (words.takes('APPLY')) planners.push(rowStepFrom(words, 'APPLY'));
+    else if (words.takes('FILTER')) planners.push(rowStepFrom(words, 'FILTER'));
+    else if (words.takes('GROUPBY')) {
       planners.push(groupFrom(words));
-      isUnlimited = false;
+      this.#isUnlimited = false;
     } else if (words.takes('SORTBY')) {
       planners.push(sortFrom(words));
-      isUnlimited = !words.takes('MAX');
-      if (!isUnlimited) limit(0, words.integer('MAX'));
-    } else if (words.takes('LIMIT')) {
-      limit(words.integer('LIMIT'), words.integer('LIMIT'));
-      isUnlimited = false;
-    } else options.take(words);
+      this.#isUnlimited = true;
+      if (words.takes('MAX')) this.limit(0, words.integer('MAX'));
+    } else if (words.takes('LIMIT')) this.limit(words.integer('LIMIT'), words.integer('LIMIT'));
+    else if (words.takes('WITHCURSOR')) this.cursor = cursorFrom(words);
+    else return false;
+    return true;
   }
-  if (isUnlimited) limit(0, SORTED_ROWS_DEFAULT);
-  const query = options.query(text, schema);
-  const plan = new Plan(schema, query, options.parameters);
-  for (const planner of planners) planner(plan);
-  const { columns, loaded, restColumn, steps } = plan;
-  // redis-py 7 adds SCORER TFIDF to every aggregation. The scorer makes no difference unless scores are loaded.
-  const hasScores = [...loaded.values()].some(({ kind }) => kind === 'score');
-  new Words([scorer]).oneOf('SCORER', hasScores ? SCORERS : [...SCORERS, 'TFIDF']);
-  return { query, timeoutMs: options.timeoutMs, givesArrays: options.dialect >= 3, loaded, restColumn, steps, columns };
+
+  limit(offset: number, count: number): void {
+    this.#planners.push((plan) => plan.steps.push({ kind: 'limit', offset, count }));
+    this.hasLimit = true;
+    this.#isUnlimited = false;
+  }
+
+  /** Throws a SearchError. */
+  addTo(plan: Plan): Plan {
+    if (this.#isUnlimited) this.limit(0, SORTED_ROWS_DEFAULT);
+    for (const planner of this.#planners) planner(plan);
+    return plan;
+  }
 }

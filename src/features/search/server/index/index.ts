@@ -9,17 +9,20 @@ import { hashesOf } from '../../../../commands/hash/values.ts';
 import { NO_EXPIRY } from '../../../../store/keyspace/record.ts';
 import type { ByteSpan, Handle, ValueType } from '../../../../store/keyspace/types.ts';
 import { KeyedHash } from '../../../../store/memory/hash.ts';
+import type { Meter } from '../../../json/machine/meter.ts';
 import { typeOf } from '../../machine/catalog.ts';
+import { type Language, languageNamed } from '../../machine/languages.ts';
 import type { FieldSchema, Schema } from '../../machine/schema.ts';
 import type { Work } from '../pace.ts';
 import type { Field } from './field.ts';
 import { Keys, State } from './keys.ts';
 import { NumberField } from './number-field.ts';
 import { type Ordinal, Postings, type Store } from './store.ts';
-import { TermField } from './term-field.ts';
+import { type Analysis, TermField } from './term-field.ts';
 import { stopwordsOf } from './text.ts';
-import { type Data, documentMeter, fieldOf, readValues, Unfit } from './values.ts';
+import { type Data, documentMeter, fieldOf, readValues, scalarFrom, scalarText, Unfit } from './values.ts';
 import { VectorField } from './vector-field.ts';
+import { Stopwords } from './vocabulary.ts';
 
 /** Running search. Both calls come inside apply, and must be quick. */
 export interface IndexWatcher {
@@ -50,7 +53,10 @@ export class Index {
   /** This index's part of the store's `usedBytes`. */
   usedBytes: number;
   lastRefusal: { readonly key: string; readonly reason: string } | undefined;
+  /** Number that rises with each change of a document. */
+  changes = 0;
   readonly #fields: readonly Field[];
+  readonly #analysis: Analysis;
   /** Ordinals by the deadlines of `Keys.deadlineOf`. */
   readonly #deadlines: Postings;
   /** Values of the document that is being indexed, and their end for each field. */
@@ -66,7 +72,10 @@ export class Index {
     this.data = data;
     this.usedBytes = heapBytesOf(schema);
     store.heapBytes += this.usedBytes;
-    this.keys = new Keys(store, new KeyedHash(data.keyspace.hashKey));
+    const hasher = new KeyedHash(data.keyspace.hashKey);
+    const { language, splitsAtUnicode } = schema;
+    this.keys = new Keys(store, hasher);
+    this.#analysis = { hasher, stopwords: new Stopwords(stopwordsOf(schema), hasher), splitsAtUnicode, language };
     this.#deadlines = new Postings(store);
     this.#fields = schema.fields.map((field) => this.#newField(field));
     this.#ends = this.#fields.map(() => 0);
@@ -75,7 +84,7 @@ export class Index {
 
   #newField(schema: FieldSchema): Field {
     if (schema.type === 'NUMERIC' || schema.type === 'GEO') return new NumberField(this.store, schema);
-    if (schema.type !== 'VECTOR') return new TermField(this.store, schema, stopwordsOf(this.schema));
+    if (schema.type !== 'VECTOR') return new TermField(this.store, schema, this.#analysis);
     return new VectorField(this.store, schema, (ordinal) => fieldOf(this.data, this.keyOf(ordinal), schema.field)!);
   }
 
@@ -96,6 +105,7 @@ export class Index {
   #enqueue(ordinal: Ordinal): void {
     const state = this.keys.stateOf(ordinal);
     if (state === State.queued) return;
+    this.changes++;
     if (state === State.refused) this.refused--;
     if (state === State.found) {
       this.size--;
@@ -141,13 +151,15 @@ export class Index {
     const fields = this.#fields;
     const key = this.keyOf(ordinal);
     const exists = key !== 0 && keyspace.type(key) === this.type && !keyspace.database(0).isExpired(key, timeMs);
-    this.store.pace.spend(100);
+    this.store.pace.spend(100 + 4 * this.watchers.size);
     this.#setDeadline(ordinal, exists ? this.#deadlineOf(key) : 0);
     let state: State = exists ? State.found : State.idle;
     let i = 0;
     try {
       // All values are copied before the first pause, since the key may change then.
-      for (const meter = documentMeter(this.store.pace); exists && i < fields.length; i++) {
+      const meter = documentMeter(this.store.pace);
+      if (exists) this.#analysis.language = this.#languageOf(key, meter);
+      for (; exists && i < fields.length; i++) {
         readValues(this.data, key, fields[i]!.schema, this.#values, meter);
         this.#ends[i] = this.#values.length;
       }
@@ -170,12 +182,24 @@ export class Index {
     }
   }
 
+  /** A document that names no known language has that of the index, as in Redis. Throws Unfit. */
+  #languageOf(key: Handle, meter: Meter): Language {
+    const { language, languageSource } = this.schema;
+    if (languageSource === undefined) return language;
+    readValues(this.data, key, languageSource, this.#values, meter);
+    const { bytes, length } = this.#values;
+    const at = scalarFrom(bytes, 0, length);
+    this.#values.clear();
+    return (at < length ? languageNamed(scalarText(bytes, at)) : undefined) ?? language;
+  }
+
   /** Leaves a field alone whose values have the same fingerprint, of 53 bits, as before. */
   *#updateField(ordinal: Ordinal, i: number): Work {
     const field = this.#fields[i]!;
     const { bytes } = this.#values;
     const [start, end] = [i === 0 ? 0 : this.#ends[i - 1]!, this.#ends[i]!];
-    const fingerprint = start === end ? 0 : this.#fingerprintOf(bytes, start, end) || 1;
+    const language = field.schema.type === 'TEXT' ? this.#analysis.language : 0;
+    const fingerprint = start === end ? 0 : this.#fingerprintOf(bytes, start, end) - language || 1;
     const old = field.fingerprintOf(ordinal);
     if (fingerprint === old) return;
     if (old !== 0) yield* field.remove(ordinal);

@@ -1,77 +1,144 @@
 // Fields of the types TEXT and TAG. A document's list has its terms in their order, with a 0 between two values, so that
-// no phrase spans them. The postings have each term once for a document.
+// no phrase spans them. A list of words ends with the highest frequency among them.
 import { ByteWriter } from '../../../../base/byte-writer.ts';
-import { endOf } from '../../../json/machine/packed.ts';
+import { readUint32, writeUint32 } from '../../../../base/uint.ts';
+import type { KeyedHash } from '../../../../store/memory/hash.ts';
+import { endOf, Kind, kindAt, textAt } from '../../../json/machine/packed.ts';
+import { ENGLISH, type Language } from '../../machine/languages.ts';
 import type { FieldSchema } from '../../machine/schema.ts';
 import type { Work } from '../pace.ts';
 import { Field, LIST_BYTES_MAX } from './field.ts';
-import { type Ordinal, Postings, type Store, TREE_UNITS } from './store.ts';
-import { termOf, trimmed, WordReader } from './text.ts';
+import type { PostingLists } from './posting-lists.ts';
+import type { Ordinal, Store } from './store.ts';
+import { termOf, trimmed } from './text.ts';
+import { Tokeniser } from './tokeniser.ts';
 import { scalarFrom, scalarText, Unfit } from './values.ts';
-import { Vocabulary } from './vocabulary.ts';
+import { type Stopwords, type Term, Vocabulary } from './vocabulary.ts';
+
+/** Prices in units of Pace: a look-up of a term, and a change of its postings. */
+const [TERM_UNITS, POSTING_UNITS] = [10, 25];
+
+/** Rules by which all fields of an index make terms. */
+export interface Analysis {
+  readonly hasher: KeyedHash;
+  readonly stopwords: Stopwords;
+  readonly splitsAtUnicode: boolean;
+  /** Language of the document that is being indexed. */
+  language: Language;
+}
 
 export class TermField extends Field {
   readonly vocabulary: Vocabulary;
-  readonly postings = new Postings(this.store);
+  readonly postings: PostingLists;
   readonly hasStems: boolean;
   /** Number of documents with a list, and the sum of their lengths, for BM25. */
   documents = 0;
   terms = 0;
-  readonly #stopwords: ReadonlySet<string>;
+  readonly #analysis: Analysis;
+  readonly #isText: boolean;
   readonly #list = new ByteWriter();
-  /** Number of the present change. A term with this mark has had its posting changed. */
-  #mark = 0;
+  /** Highest frequency in that list. */
+  #peak = 0;
 
-  constructor(store: Store, schema: FieldSchema, stopwords: ReadonlySet<string>) {
+  constructor(store: Store, schema: FieldSchema, analysis: Analysis) {
     super(store, schema);
-    this.hasStems = schema.type === 'TEXT' && !schema.flags.has('NOSTEM');
-    this.vocabulary = new Vocabulary(store, this.hasStems);
-    this.#stopwords = stopwords;
+    this.#isText = schema.type === 'TEXT';
+    this.hasStems = this.#isText && !schema.flags.has('NOSTEM');
+    this.vocabulary = new Vocabulary(store, analysis.hasher, this.hasStems);
+    this.postings = this.vocabulary.postings;
+    this.#analysis = analysis;
+  }
+
+  /** Opens a document's list. Returns the number of its terms. */
+  openTerms(ordinal: Ordinal): number {
+    const words = this.open(ordinal) >>> 2;
+    return this.#isText && words > 0 ? words - 1 : words;
+  }
+
+  /** Returns how often a text has its most frequent word. */
+  peakOf(ordinal: Ordinal): number {
+    const count = this.openTerms(ordinal);
+    return count === 0 ? 0 : this.words[2 * this.unit + count]!;
   }
 
   *add(ordinal: Ordinal, bytes: Uint8Array, start: number, end: number): Work {
-    const { pace } = this.store;
-    const { flags, separator, type } = this.schema;
     const list = this.#list;
-    this.#mark++;
+    let refusal: Unfit | undefined;
+    this.#peak = 0;
     try {
-      for (let at = scalarFrom(bytes, start, end); at < end; at = scalarFrom(bytes, endOf(bytes, at), end)) {
-        const text = scalarText(bytes, at);
-        if (type === 'TAG') {
-          for (let from = 0, to; from <= text.length; from = to + 1) {
-            to = separator === '' ? -1 : text.indexOf(separator, from);
-            if (to < 0) to = text.length;
-            const tag = termOf(trimmed(text.slice(from, to)), flags.has('CASESENSITIVE'));
-            if (tag !== '' || flags.has('INDEXEMPTY')) this.#append(ordinal, tag);
-            if (pace.spend(2 * TREE_UNITS + tag.length)) yield;
-          }
-        } else yield* this.#addWords(ordinal, text);
-      }
-    } finally {
-      this.keep(ordinal, list.bytes, list.length);
-      this.#count(list.length >>> 2, 1);
-      list.clear();
+      for (let at = scalarFrom(bytes, start, end); at < end; at = scalarFrom(bytes, endOf(bytes, at), end))
+        yield* this.#isText ? this.#listWords(bytes, at) : this.#listTags(scalarText(bytes, at));
+    } catch (thrown) {
+      if (!(thrown instanceof Unfit)) throw thrown;
+      // The terms so far still get their postings, which `remove` expects.
+      refusal = thrown;
+    }
+    for (let at = 0; (at = this.#postSome(ordinal, at)) < list.length;) yield;
+    this.#count(list.length >>> 2, 1);
+    if (this.#isText && list.length > 0) list.uint32(this.#peak);
+    this.keep(ordinal, list.bytes, list.length);
+    list.clear();
+    if (refusal !== undefined) throw refusal;
+  }
+
+  *#listTags(text: string): Work {
+    const { flags, separator } = this.schema;
+    for (let from = 0, to; from <= text.length; from = to + 1) {
+      to = separator === '' ? -1 : text.indexOf(separator, from);
+      if (to < 0) to = text.length;
+      const tag = termOf(trimmed(text.slice(from, to)), flags.has('CASESENSITIVE'));
+      if (tag !== '' || flags.has('INDEXEMPTY')) this.#append(this.vocabulary.ofText(tag, ENGLISH));
+      if (this.store.pace.spend(3 * TERM_UNITS + tag.length)) yield;
     }
   }
 
-  *#addWords(ordinal: Ordinal, text: string): Work {
-    const { pace } = this.store;
-    const words = new WordReader(text);
+  *#listWords(bytes: Uint8Array, at: number): Work {
     const list = this.#list;
-    if (list.length > 0 && list.bytes.readUInt32LE(list.length - 4) !== 0) list.uint32(0);
-    if (text === '' && this.schema.flags.has('INDEXEMPTY')) this.#append(ordinal, '');
-    for (let word = words.next(); word !== undefined; word = words.next()) {
-      if (!this.#stopwords.has(word)) this.#append(ordinal, word);
-      if (pace.spend(2 * TREE_UNITS + word.length)) yield;
-    }
-    if (pace.spend(10)) yield;
+    const { splitsAtUnicode } = this.#analysis;
+    const isBoolean = kindAt(bytes, at) < Kind.number;
+    const words = isBoolean
+      ? new Tokeniser(Buffer.from(scalarText(bytes, at)), splitsAtUnicode)
+      : new Tokeniser(bytes, splitsAtUnicode, textAt(bytes, at), endOf(bytes, at));
+    if (list.length > 0 && readUint32(list.bytes, list.length - 4) !== 0) list.uint32(0);
+    if (!isBoolean && words.start === endOf(bytes, at) && this.schema.flags.has('INDEXEMPTY'))
+      this.#append(this.vocabulary.ofText('', ENGLISH));
+    while (this.#listSome(words)) yield;
+    if (this.store.pace.spend(10)) yield;
   }
 
-  #append(ordinal: Ordinal, text: string): void {
-    if (this.#list.length >= LIST_BYTES_MAX) throw new Unfit('it has too many words or tags');
-    const term = this.vocabulary.use(text);
-    this.#list.uint32(term);
-    if (this.vocabulary.marks(term, this.#mark)) this.postings.add(term, ordinal);
+  /** Returns true if the slice has ended before the text. */
+  #listSome(words: Tokeniser): boolean {
+    const { language, stopwords } = this.#analysis;
+    while (words.next()) {
+      const term = this.vocabulary.ofWord(words, language, stopwords);
+      if (term !== 0) this.#append(term);
+      if (this.store.pace.spend(TERM_UNITS + words.end - words.start)) return true;
+    }
+    return false;
+  }
+
+  #append(term: Term): void {
+    const list = this.#list;
+    const at = list.skip(4);
+    writeUint32(list.bytes, at, term);
+    this.#peak = Math.max(this.#peak, this.vocabulary.tally(term, 1));
+    if (at >= LIST_BYTES_MAX) throw new Unfit('it has too many words or tags');
+  }
+
+  /** Makes the postings for the list from this byte on, until the slice ends. Returns how far it has come. */
+  #postSome(ordinal: Ordinal, from: number): number {
+    const { bytes, length } = this.#list;
+    const { vocabulary } = this;
+    for (let at = from; at < length; at += 4) {
+      const term = readUint32(bytes, at);
+      const frequency = term === 0 ? 0 : vocabulary.tally(term, 0);
+      if (frequency > 0) {
+        vocabulary.tally(term, -frequency);
+        vocabulary.post(term, ordinal, frequency);
+      }
+      if (this.store.pace.spend(frequency > 0 ? POSTING_UNITS : 1)) return at + 4;
+    }
+    return length;
   }
 
   #count(terms: number, sign: 1 | -1): void {
@@ -79,24 +146,23 @@ export class TermField extends Field {
     if (terms > 0) this.documents += sign;
   }
 
+  /** A term loses its posting at its last place in the list, since that may free it. */
   *remove(ordinal: Ordinal): Work {
-    const count = this.open(ordinal) >>> 2;
-    const { words, unit } = this;
-    this.#mark++;
-    for (let i = 0; i < count; i++) {
-      const term = words[2 * unit + i]!;
-      if (term === 0) continue;
-      if (this.vocabulary.marks(term, this.#mark)) this.postings.remove(term, ordinal);
-      this.vocabulary.release(term);
-      if (this.store.pace.spend(TREE_UNITS)) yield;
-    }
+    const count = this.openTerms(ordinal);
+    const { words, unit, vocabulary } = this;
+    for (let change = 1; change >= -1; change -= 2)
+      for (let i = 0; i < count; i++) {
+        const term = words[2 * unit + i]!;
+        const isLast = term !== 0 && vocabulary.tally(term, change) === 0;
+        if (isLast) vocabulary.unpost(term, ordinal);
+        if (this.store.pace.spend(isLast ? POSTING_UNITS : 2)) yield;
+      }
     this.#count(count, -1);
     this.keep(ordinal);
   }
 
   override *free(): Work {
     yield* super.free();
-    yield* this.postings.free();
     yield* this.vocabulary.free();
   }
 }

@@ -1,11 +1,9 @@
 // Words and tags, as documents and queries both see them. All text is UTF-8, held as latin1.
-import { stem } from 'porter2';
 import { sha1Hex } from '../../../../base/sha.ts';
 import type { Schema } from '../../machine/schema.ts';
 
 /** Length from which a term keeps only its beginning and a hash, which bounds the work on one. */
 export const TERM_BYTES_MAX = 4096;
-const STEMMED = /^[a-z]{3,64}$/;
 const ASCII = /^[\0-\x7f]*$/;
 const BACKSLASH = 0x5c;
 
@@ -38,8 +36,6 @@ export function stopwordsOf(schema: Schema): ReadonlySet<string> {
   return stopwordSets.get(schema)!;
 }
 
-export const stemOf = (word: string): string => (STEMMED.test(word) ? stem(word) : word);
-
 /** Returns the end of the word that begins at `at`. A backslash makes the next character a part of it. */
 export function wordEnd(text: string, from: number): number {
   let at = from;
@@ -52,25 +48,6 @@ export function wordEnd(text: string, from: number): number {
 }
 
 export const unescaped = (word: string): string => (word.includes('\\') ? word.replace(/\\([^])/g, '$1') : word);
-
-/** Goes through the words of a text. */
-export class WordReader {
-  readonly #text: string;
-  #at = 0;
-
-  constructor(text: string) {
-    this.#text = text;
-  }
-
-  /** Returns the next word as a term, or undefined at the end. */
-  next(): string | undefined {
-    const text = this.#text;
-    let start = this.#at;
-    while (start < text.length && SEPARATES[text.charCodeAt(start)] === 1) start++;
-    this.#at = wordEnd(text, start);
-    return start === text.length ? undefined : termOf(unescaped(text.slice(start, this.#at)), false);
-  }
-}
 
 /** `trim` would also take the byte 0xa0, in which many characters end. */
 export function trimmed(text: string): string {

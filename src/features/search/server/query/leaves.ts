@@ -1,15 +1,15 @@
 // Conditions on one field, as they judge a document by its list. A long list is gone through in chunks, between which the
 // search may pause. Hot: indexes typed arrays directly.
-import { logarithm } from '../../../../base/exponential.ts';
 import { type Area, cellsOf, distanceWithin } from '../../../../commands/geo/area.ts';
 import { locate, Place, scoreOfCell } from '../../../../commands/geo/cells.ts';
 import type { NumberField } from '../index/number-field.ts';
 import type { Ordinal, Range } from '../index/store.ts';
-import type { TermField } from '../index/term-field.ts';
 import type { QueryVector, VectorField } from '../index/vector-field.ts';
 import type { Pace, Work } from '../pace.ts';
+import type { Scorer } from './scorers.ts';
 import type { TermSet } from './term-sets.ts';
-import type { Bound, Phrase } from './tree.ts';
+import type { Bound } from './tree.ts';
+import type { Windows } from './windows.ts';
 
 /** Results of `judge` besides a score. PAUSED: call it again for the same document in the next slice. */
 export const [NO, PAUSED] = [-1, -2];
@@ -18,13 +18,21 @@ export const [NO, PAUSED] = [-1, -2];
 export interface Judging {
   readonly pace: Pace;
   readonly needsScores: boolean;
+  readonly scorer: Scorer;
+  readonly windows: Windows;
+  /**
+   * Mean number of candidates in a window, while they are judged in the order of their ordinals, and have not changed
+   * since the search began. Otherwise 0.
+   */
+  density: number;
   /** Number of the document that is being judged, counted by this search. */
   serial: number;
 }
 
-/** Ranges that have all matching documents, and perhaps others. */
+/** Ranges and terms that have all matching documents, and perhaps others. */
 export interface Candidates {
   readonly ranges: readonly Range[];
+  readonly sets: readonly TermSet[];
   readonly count: number;
 }
 
@@ -37,11 +45,9 @@ export interface Matcher {
 
 /** Work in a chunk, in units of Pace. */
 const CHUNK_UNITS = 8192;
-/** Parameters of BM25, as usual. */
-const [K1, B] = [1.2, 0.75];
 
 /** Remembers how far it has come with a document, so that judging it again after a pause costs nothing. */
-abstract class Leaf implements Matcher {
+export abstract class Leaf implements Matcher {
   protected readonly judging: Judging;
   /** Work for an item of a list. */
   readonly #itemUnits: number;
@@ -86,105 +92,31 @@ abstract class Leaf implements Matcher {
       count += postings.count(min, max);
       if (this.judging.pace.spend(60)) yield;
     }
-    return { ranges, count };
+    return { ranges, sets: [], count };
   }
 }
 
-const rangesOf = ({ field: { postings }, terms }: TermSet): Range[] =>
-  Array.from(terms, (term) => ({ postings, min: term, max: term }));
-
 export class TagLeaf extends Leaf {
-  protected readonly set: TermSet;
-  protected readonly field: TermField;
+  readonly #set: TermSet;
 
-  constructor(judging: Judging, set: TermSet, itemUnits = 1) {
-    super(judging, itemUnits);
-    this.set = set;
-    this.field = set.field;
+  constructor(judging: Judging, set: TermSet) {
+    super(judging, 1);
+    this.#set = set;
   }
 
-  plan(): Work<Candidates | undefined> {
-    return this.candidatesIn(rangesOf(this.set));
+  *plan(): Work<Candidates> {
+    if (this.judging.pace.spend(1)) yield;
+    return { ranges: [], sets: [this.#set], count: this.#set.postings };
   }
 
   protected open(ordinal: Ordinal): number {
-    return this.field.open(ordinal) >>> 2;
+    return this.#set.field.openTerms(ordinal);
   }
 
-  protected count(from: number, to: number, _length: number): number {
-    const { words, unit } = this.field;
-    const { terms } = this.set;
-    let found = 0;
-    for (let i = from; i < to; i++) if (terms.has(words[2 * unit + i]!)) found++;
-    return found;
-  }
-}
-
-/** Scores by BM25, with the field's statistics as they were when the search began. */
-export class PhraseLeaf extends TagLeaf {
-  readonly #sets: readonly TermSet[];
-  readonly #slop: number;
-  readonly #isInOrder: boolean;
-  #weight = 0;
-  #meanLength = 1;
-
-  constructor(judging: Judging, sets: readonly TermSet[], { slop, isInOrder }: Phrase) {
-    // A slop that has no end still looks only this far for the next word.
-    const reach = sets.length === 1 ? 0 : Math.min(slop, 4096);
-    super(judging, sets[0]!, (sets.length + reach) * (isInOrder ? 1 : sets.length));
-    this.#sets = sets;
-    this.#slop = reach;
-    this.#isInOrder = isInOrder;
-  }
-
-  override *plan(): Work<Candidates | undefined> {
-    const { documents, schema, terms } = this.field;
-    let fewest: Candidates | undefined;
-    for (const set of this.#sets) {
-      const candidates = yield* this.candidatesIn(rangesOf(set));
-      if (candidates.count < (fewest?.count ?? Infinity)) fewest = candidates;
-      if (!this.judging.needsScores) continue;
-      const having = Math.min(documents, candidates.count);
-      this.#weight += schema.weight * logarithm(1 + (documents - having + 0.5) / (having + 0.5));
-    }
-    this.#meanLength = documents === 0 ? 1 : terms / documents;
-    return fewest;
-  }
-
-  protected override count(from: number, to: number, length: number): number {
-    if (this.#sets.length === 1) return super.count(from, to, length);
-    const first = 2 * this.field.unit;
-    let found = 0;
-    for (let i = from; i < to; i++) {
-      const end = first + Math.min(length, i + this.#sets.length + this.#slop);
-      if (this.#isInOrder ? this.#followInOrder(first + i, end) : this.#followInAnyOrder(first + i, end)) found++;
-    }
-    return found;
-  }
-
-  #followInOrder(start: number, end: number): boolean {
-    const { words } = this.field;
-    const sets = this.#sets;
-    if (!sets[0]!.terms.has(words[start]!)) return false;
-    let next = 1;
-    for (let at = start + 1; at < end && next < sets.length && words[at] !== 0; at++)
-      if (sets[next]!.terms.has(words[at]!)) next++;
-    return next === sets.length;
-  }
-
-  #followInAnyOrder(start: number, end: number): boolean {
-    const { words } = this.field;
-    if (!this.#sets.some(({ terms }) => terms.has(words[start]!))) return false;
-    const missing = [...this.#sets];
-    for (let at = start; at < end && missing.length > 0 && words[at] !== 0; at++) {
-      const fitting = missing.findIndex(({ terms }) => terms.has(words[at]!));
-      if (fitting >= 0) missing.splice(fitting, 1);
-    }
-    return missing.length === 0;
-  }
-
-  protected override score(found: number, length: number): number {
-    return (this.#weight * found * (K1 + 1)) / (found + K1 * (1 - B + (B * length) / this.#meanLength));
+  protected count(from: number, to: number): number {
+    const { field, terms } = this.#set;
+    for (let i = from; i < to; i++) if (terms.has(field.words[2 * field.unit + i]!)) return 1;
+    return 0;
   }
 }
 

@@ -2,6 +2,7 @@
 import { SearchError } from '../../machine/words.ts';
 import type { Index } from '../index/index.ts';
 import type { NumberField } from '../index/number-field.ts';
+import { stemOf, stemUnits } from '../index/stems.ts';
 import type { Ordinal } from '../index/store.ts';
 import type { TermField } from '../index/term-field.ts';
 import { Unfit } from '../index/values.ts';
@@ -15,14 +16,17 @@ import {
   NO,
   NumberLeaf,
   PAUSED,
-  PhraseLeaf,
   radiusLeaf,
   TagLeaf,
   TestLeaf,
 } from './leaves.ts';
+import type { Pattern } from './patterns.ts';
 import { PARTS_MAX } from './scanner.ts';
-import { TermSets } from './term-sets.ts';
+import type { Scorer } from './scorers.ts';
+import { addTo, type TermSet, TermSets } from './term-sets.ts';
 import type { Condition, Nearness } from './tree.ts';
+import { Windows } from './windows.ts';
+import { PhraseLeaf, type Word, WordsLeaf } from './words.ts';
 
 /** Without parts it matches all. Only the documents of its narrowest part are judged. */
 class All implements Matcher {
@@ -56,8 +60,10 @@ class All implements Matcher {
 class Any implements Matcher {
   readonly #parts: readonly Matcher[];
   readonly #needsScores: boolean;
+  readonly #takesBest: boolean;
 
-  constructor(parts: readonly Matcher[], { needsScores }: Judging) {
+  constructor(parts: readonly Matcher[], { needsScores, scorer }: Judging) {
+    this.#takesBest = scorer.takesBest;
     this.#parts = parts;
     this.#needsScores = needsScores;
   }
@@ -68,7 +74,7 @@ class Any implements Matcher {
     for (let i = 0; i < parts.length && (sum === NO || this.#needsScores); i++) {
       const score = parts[i]!.judge(ordinal);
       if (score === PAUSED) return PAUSED;
-      if (score !== NO) sum = Math.max(0, sum) + score;
+      if (score !== NO) sum = this.#takesBest ? Math.max(sum, score) : Math.max(0, sum) + score;
     }
     return sum;
   }
@@ -77,7 +83,11 @@ class Any implements Matcher {
     const all: Array<Candidates | undefined> = [];
     for (const part of this.#parts) all.push(yield* part.plan());
     if (!all.every((each) => each !== undefined)) return undefined;
-    return { ranges: all.flatMap(({ ranges }) => ranges), count: all.reduce((sum, { count }) => sum + count, 0) };
+    return {
+      ranges: all.flatMap(({ ranges }) => ranges),
+      sets: all.flatMap(({ sets }) => sets),
+      count: all.reduce((sum, { count }) => sum + count, 0),
+    };
   }
 }
 
@@ -123,9 +133,16 @@ export class Compiler {
   #phraseWords = 0;
 
   /** `sets` must be closed in the end. */
-  constructor(index: Index, needsScores: boolean) {
+  constructor(index: Index, scorer: Scorer, needsScores: boolean) {
     this.#index = index;
-    this.judging = { pace: index.store.pace, needsScores, serial: 0 };
+    this.judging = {
+      pace: index.store.pace,
+      needsScores,
+      scorer,
+      windows: new Windows(index.keys.limit),
+      density: 0,
+      serial: 0,
+    };
     this.sets = new TermSets(index.store.pace);
   }
 
@@ -144,6 +161,41 @@ export class Compiler {
     }
   }
 
+  #setOf(field: TermField, pattern: Pattern): TermSet {
+    if (++this.#phraseWords > 4 * PARTS_MAX)
+      throw new SearchError('ERR this query has too many words for so many fields');
+    this.judging.pace.spend(50);
+    return this.sets.add(field, [pattern]);
+  }
+
+  /** Returns the patterns that each add a share for a word of the query. */
+  #sharesOf({ hasStems }: TermField, pattern: Pattern): Pattern[] {
+    const { needsScores, pace, scorer } = this.judging;
+    if (!needsScores || !scorer.favoursExact || !hasStems || pattern.kind !== 'stem') return [pattern];
+    const { language, text } = pattern;
+    pace.spend(stemUnits(language));
+    return stemOf(text, language) === text ? [pattern] : [pattern, { kind: 'exact', text }];
+  }
+
+  /** Takes an OR apart: its single words by field, since those are judged together, and its other conditions. */
+  *#gather(condition: Condition, words: Map<TermField, Word[]>, others: Matcher[]): Work {
+    const { part, weight } = condition.kind === 'weighted' ? condition : { part: condition, weight: 1 };
+    if (condition.kind === 'or') for (const each of condition.parts) yield* this.#gather(each, words, others);
+    else if (part.kind !== 'phrase' || (part !== condition && part.patterns.length > 1))
+      others.push(yield* this.compile(condition));
+    else
+      for (const { name } of part.fields) {
+        const field = this.#index.fields.get(name) as TermField;
+        if (part.patterns.length > 1) {
+          const sets = part.patterns.map((pattern) => this.#setOf(field, pattern));
+          others.push(new PhraseLeaf(this.judging, sets, part));
+        } else
+          for (const pattern of this.#sharesOf(field, part.patterns[0]!))
+            addTo(words, field, { set: this.#setOf(field, pattern), weight });
+        if (this.judging.pace.isDue) yield;
+      }
+  }
+
   *compile(condition: Condition): Work<Matcher> {
     const { judging } = this;
     const { fields, keys } = this.#index;
@@ -151,11 +203,10 @@ export class Compiler {
     switch (condition.kind) {
       case 'all':
         return new All([]);
-      case 'and':
-      case 'or': {
+      case 'and': {
         const parts: Matcher[] = [];
         for (const part of condition.parts) parts.push(yield* this.compile(part));
-        return condition.kind === 'and' ? new All(parts) : new Any(parts, judging);
+        return new All(parts);
       }
       case 'not':
         return new Mapped(yield* this.compile(condition.part), (score) => (score === NO ? 0 : NO));
@@ -165,16 +216,12 @@ export class Compiler {
         return new Mapped(yield* this.compile(condition.part), (score) =>
           score === NO ? NO : Math.min(1e300, score * condition.weight),
         );
+      case 'or':
       case 'phrase': {
-        this.#phraseWords += condition.patterns.length * condition.fields.length;
-        if (this.#phraseWords > 4 * PARTS_MAX)
-          throw new SearchError('ERR this query has too many words for so many fields');
-        const leaves = condition.fields.map(({ name }) => {
-          const sets = condition.patterns.map((pattern) => this.sets.add(fields.get(name) as TermField, [pattern]));
-          judging.pace.spend(50 * sets.length);
-          return new PhraseLeaf(judging, sets, condition);
-        });
-        return leaves.length === 1 ? leaves[0]! : new Any(leaves, judging);
+        const [words, parts] = [new Map<TermField, Word[]>(), new Array<Matcher>()];
+        yield* this.#gather(condition, words, parts);
+        for (const ofField of words.values()) parts.push(new WordsLeaf(judging, ofField));
+        return parts.length === 1 ? parts[0]! : new Any(parts, judging);
       }
       case 'tags':
         return new TagLeaf(judging, this.sets.add(fields.get(condition.field.name) as TermField, condition.patterns));

@@ -1,13 +1,24 @@
 // Parses queries in Redis's dialects. From dialect 2 on, AND binds tighter than |, and a field or - applies to one
 // operand. In dialect 1 it is the other way round, and words in a row are one operand.
 import { Area } from '../../../../commands/geo/area.ts';
+import type { Language } from '../../machine/languages.ts';
 import type { FieldSchema, Schema } from '../../machine/schema.ts';
 import { numberOf, SearchError, shown, Words } from '../../machine/words.ts';
 import { isPlace } from '../index/number-field.ts';
-import { unescaped, WordReader } from '../index/text.ts';
+import { unescaped } from '../index/text.ts';
+import { Tokeniser } from '../index/tokeniser.ts';
 import type { Pattern } from './patterns.ts';
 import { Scanner } from './scanner.ts';
-import { ALL, type Bound, type Condition, type Nearness, NOTHING, type Phrase, type Query } from './tree.ts';
+import {
+  ALL,
+  type Bound,
+  type Condition,
+  type Nearness,
+  NOTHING,
+  type Phrase,
+  type Query,
+  type Scoring,
+} from './tree.ts';
 
 /** Libraries put each further condition into another pair of parentheses. */
 export const QUERY_DEPTH_MAX = 512;
@@ -16,13 +27,25 @@ const PHRASE_WORDS_MAX = 256;
 const UNITS_M = { M: 1, KM: 1000, MI: 1609.34, FT: 0.3048 };
 const OPERATORS = ['==', '!=', '>=', '<=', '>', '<'] as const;
 /** Options of searches that are not exact, which change nothing here. */
-const IGNORED = ['EF_RUNTIME', 'EPSILON', 'HYBRID_POLICY', 'BATCH_SIZE', 'SHARD_K_RATIO', 'PHONETIC'];
+const IGNORED = [
+  'EF_RUNTIME',
+  'EPSILON',
+  'HYBRID_POLICY',
+  'BATCH_SIZE',
+  'SHARD_K_RATIO',
+  'PHONETIC',
+  'SEARCH_WINDOW_SIZE',
+  'USE_SEARCH_HISTORY',
+  'SEARCH_BUFFER_CAPACITY',
+];
 const [LOWEST, HIGHEST] = [-Infinity, Infinity].map((value) => ({ value, isExcluded: false })) as [Bound, Bound];
 
 export interface QueryOptions {
   dialect: number;
   parameters: Map<string, string>;
   isVerbatim: boolean;
+  language: Language;
+  scoring: Scoring;
   stopwords: ReadonlySet<string>;
   /** Fields for words that name none; undefined: all of the type TEXT. */
   inFields: readonly string[] | undefined;
@@ -86,6 +109,8 @@ class Parser {
   readonly #schema: Schema;
   readonly #options: QueryOptions;
   readonly #distances = new Map<string, Nearness>();
+  /** ANDs of the words between Unicode's punctuation, which SLOP counts like words between blanks. */
+  readonly #split = new Set<Parsed>();
   #fields: readonly FieldSchema[];
   #depth = 0;
 
@@ -104,7 +129,7 @@ class Parser {
     const condition = (scanner.next() === '' ? undefined : this.#expression()) ?? NOTHING;
     const nearest = scanner.takes('=>') ? this.#nearest() : undefined;
     if (scanner.next() !== '') throw scanner.error('the end');
-    return { condition, nearest, distances: this.#distances };
+    return { condition, scoring: this.#options.scoring, nearest, distances: this.#distances };
   }
 
   #expression(): Parsed {
@@ -122,7 +147,10 @@ class Parser {
   #all(part: () => Parsed, goesOn = (): boolean => !['', '|', ')', '='].includes(this.#scanner.next())): Parsed {
     const parts = [part()];
     while (goesOn()) parts.push(part());
-    const all = joined('and', parts);
+    const all = joined(
+      'and',
+      parts.flatMap<Parsed>((each) => (each?.kind === 'and' && this.#split.has(each) ? each.parts : [each])),
+    );
     return all && together(all, this.#options.slop, this.#options.isInOrder);
   }
 
@@ -163,8 +191,8 @@ class Parser {
 
   #phrase(text: string): Parsed {
     const patterns: Pattern[] = text === '' ? [{ kind: 'exact', text }] : [];
-    const words = new WordReader(text);
-    for (let word = words.next(); word !== undefined; word = words.next()) {
+    for (const words = new Tokeniser(Buffer.from(text, 'latin1'), this.#schema.splitsAtUnicode); words.next();) {
+      const word = words.term();
       this.#scanner.countPart();
       if (!this.#options.stopwords.has(word)) patterns.push({ kind: 'exact', text: word });
     }
@@ -178,22 +206,44 @@ class Parser {
     let edits = 0;
     while (edits < 3 && scanner.takes('%')) edits++;
     if (edits > 0) {
-      const text = scanner.slowText(scanner.value('a word'));
+      const texts = this.#pieces('a word').map((piece) => scanner.slowText(piece));
       scanner.expect('%'.repeat(edits));
-      return phraseOf(this.#fields, [{ kind: 'fuzzy', text, edits }]);
+      return this.#allOf(texts.map((text) => ({ kind: 'fuzzy', text, edits })));
     }
     const hasStarBefore = scanner.takes('*');
     if (hasStarBefore && !scanner.isAtWord && scanner.text[scanner.at] !== '$') return ALL;
-    const pattern = scanner.pattern(scanner.value('a word or a condition'), hasStarBefore, scanner.takesHere('*'));
-    if (pattern.kind !== 'exact') return phraseOf(this.#fields, [pattern]);
-    if (this.#options.stopwords.has(pattern.text)) return undefined;
-    return phraseOf(this.#fields, [this.#options.isVerbatim ? pattern : { ...pattern, kind: 'stem' }]);
+    const pieces = this.#pieces('a word or a condition');
+    const starred = scanner.takesHere('*') ? pieces.length - 1 : -1;
+    return this.#allOf(pieces.map((piece, i) => scanner.pattern(piece, hasStarBefore && i === 0, i === starred)));
   }
 
-  /** Returns undefined in dialect 1, where a field that is unknown or of another type matches nothing. */
+  #pieces(expected: string): string[] {
+    const pieces = this.#schema.splitsAtUnicode ? this.#scanner.pieces(expected) : [this.#scanner.value(expected)];
+    for (let i = 1; i < pieces.length; i++) this.#scanner.countPart();
+    return pieces;
+  }
+
+  #allOf(patterns: readonly Pattern[]): Parsed {
+    const all = joined(
+      'and',
+      patterns.map((pattern) => this.#wordOf(pattern)),
+    );
+    if (all?.kind === 'and') this.#split.add(all);
+    return all;
+  }
+
+  #wordOf(pattern: Pattern): Parsed {
+    const { isVerbatim, language, stopwords } = this.#options;
+    if (pattern.kind !== 'exact') return phraseOf(this.#fields, [pattern]);
+    if (stopwords.has(pattern.text)) return undefined;
+    return phraseOf(this.#fields, [isVerbatim ? pattern : { kind: 'stem', text: pattern.text, language }]);
+  }
+
+  /** Returns undefined for a field that matches nothing: with NOINDEX, or in dialect 1 unknown or of another type. */
   #fieldNamed(name: string, type?: FieldSchema['type']): FieldSchema | undefined {
     const field = this.#schema.fields.find((each) => each.name === name);
-    if (field !== undefined && field.type === (type ?? field.type) && !field.flags.has('NOINDEX')) return field;
+    if (field !== undefined && field.type === (type ?? field.type))
+      return field.flags.has('NOINDEX') ? undefined : field;
     if (this.#options.dialect === 1 && type !== 'VECTOR') return undefined;
     const where = `at offset ${this.#scanner.at} near ${shown(name)}`;
     throw new SearchError(

@@ -1,12 +1,15 @@
 // Patterns by which a query names terms.
-import { decoded, stemOf } from '../index/text.ts';
+import type { Language } from '../../machine/languages.ts';
+import { decoded } from '../index/text.ts';
 
 /** Longest pattern whose test takes its length times the term's. */
 export const SLOW_PATTERN_BYTES_MAX = 256;
 
 export type Pattern =
-  /** stem: all terms with the stem of this word. wildcard: `*` is any text, and `?` one character. */
-  | { readonly kind: 'exact' | 'stem' | 'prefix' | 'suffix' | 'infix' | 'wildcard'; readonly text: string }
+  /** wildcard: `*` is any text, and `?` one character. */
+  | { readonly kind: 'exact' | 'prefix' | 'suffix' | 'infix' | 'wildcard'; readonly text: string }
+  /** A word, its stem, and all terms that have this stem. */
+  | { readonly kind: 'stem'; readonly text: string; readonly language: Language }
   | { readonly kind: 'fuzzy'; readonly text: string; readonly edits: number };
 
 /** Returns whether at most this many insertions, deletions and replacements turn one text into the other. */
@@ -41,16 +44,13 @@ function fitsWildcard(pattern: string, text: string): boolean {
   return p === pattern.length;
 }
 
-/** Returns the test of a term's text. */
+/** Returns the test of a term's text. It leaves stems to the caller. */
 export function testOf(pattern: Pattern): (term: string) => boolean {
   const { text } = pattern;
   switch (pattern.kind) {
     case 'exact':
+    case 'stem':
       return (term) => term === text;
-    case 'stem': {
-      const stem = stemOf(text);
-      return (term) => term === stem || stemOf(term) === stem;
-    }
     case 'prefix':
       return (term) => term.startsWith(text);
     case 'suffix':

@@ -15,7 +15,8 @@ export interface Ranked {
   readonly key: string;
 }
 
-export const compare = <Value extends number | string>(a: Value, b: Value): number => (a < b ? -1 : Number(a > b));
+export const compare = <Value extends number | bigint | string>(a: Value, b: Value): number =>
+  a < b ? -1 : Number(a > b);
 
 /** `rank` is negated already for a descending order. */
 export const compareRanked = (a: Ranked, b: Ranked, isDescending: boolean): number =>
@@ -100,7 +101,8 @@ export class Ranking<Payload> {
     return this.#entries[ordinal >>> 16]?.get(ordinal);
   }
 
-  #wants(ordinal: Ordinal, rank: number, text: string): boolean {
+  /** Returns whether `offer` would keep the document. */
+  wants(ordinal: Ordinal, rank: number, text: string): boolean {
     const cutoff = this.#cutoff;
     if (cutoff === undefined || rank !== cutoff.rank) return rank <= this.rankMax;
     if (text !== cutoff.text) return text < cutoff.text !== this.#isDescending;
@@ -108,7 +110,7 @@ export class Ranking<Payload> {
   }
 
   offer(ordinal: Ordinal, rank: number, text: string, payload: Payload, payloadBytes = 0): void {
-    if (!this.#wants(ordinal, rank, text)) return;
+    if (!this.wants(ordinal, rank, text)) return;
     const key = this.#index.keys.nameOf(ordinal);
     const entry = { ordinal, rank, text, key, payload, bytes: ENTRY_BYTES + key.length + text.length + payloadBytes };
     this.#count(entry.bytes);

@@ -2,6 +2,7 @@
 import { MiB } from '../../../../base/limits.ts';
 import { SearchError, shown } from '../../machine/words.ts';
 import { separates, termOf, trimmed, unescaped, wordEnd } from '../index/text.ts';
+import { piecesOf } from '../index/tokeniser.ts';
 import { type Pattern, SLOW_PATTERN_BYTES_MAX } from './patterns.ts';
 
 /** Most words, tags and conditions in a query. */
@@ -95,6 +96,13 @@ export class Scanner {
   /** Reads a word, or a parameter in its place. */
   value(expected: string): string {
     return this.takesHere('$') ? this.parameter(this.word('the name of a parameter')) : this.word(expected);
+  }
+
+  /** Reads what `value` reads, and splits it where the tokeniser for Unicode would. */
+  pieces(expected: string): string[] {
+    const { at } = this;
+    const value = this.value(expected);
+    return this.text[at] === '$' ? piecesOf(value) : piecesOf(this.text.slice(at, this.at)).map(unescaped);
   }
 
   parameter(name: string): string {

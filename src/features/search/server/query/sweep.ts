@@ -1,14 +1,17 @@
 // Goes through the candidates of a query in slices, while the index changes between them.
 //
-// What must hold: when `run` returns, the collector has been given exactly the documents that match now, in their present
+// What must hold: when `run` or `catchUp` returns, the collector has been given exactly the documents that match now, in their present
 // versions, apart from those that it was told to drop. A changed document is judged again before any other, so a search
 // keeps up with the writes.
 import type { Index, IndexWatcher } from '../index/index.ts';
 import { State } from '../index/keys.ts';
+import { FREQUENCY_BITS, WINDOW_SHIFT } from '../index/posting-lists.ts';
 import { type Ordinal, RangeReader } from '../index/store.ts';
 import type { Work } from '../pace.ts';
 import { type Candidates, type Matcher, NO, PAUSED } from './leaves.ts';
 import type { Compiler } from './matchers.ts';
+import type { TermSet } from './term-sets.ts';
+import { Marks } from './windows.ts';
 
 export interface Collector {
   /** Takes a document that matches. Returns false if it does not count. */
@@ -18,44 +21,7 @@ export interface Collector {
 }
 
 /** Bits of an ordinal. seen: judged, or waiting for that. */
-const [SEEN, COUNTED, WAITING] = [1, 2, 4];
-/** Arrays of marks for the next searches: a new one for each would keep the garbage collector busy. */
-const spareMarks: Uint32Array[] = [];
-const SPARE_MARKS_MAX = 2;
-
-/** Four bits for each ordinal. */
-class Marks {
-  #words: Uint32Array;
-  /** Words that are not 0, while they are few. */
-  #used: number[] | undefined = [];
-
-  constructor(limit: number) {
-    const spare = spareMarks.pop();
-    this.#words = spare !== undefined && spare.length > limit >>> 3 ? spare : new Uint32Array((limit >>> 2) + 1);
-  }
-
-  get(ordinal: Ordinal): number {
-    return ((this.#words[ordinal >>> 3] ?? 0) >>> ((ordinal & 7) << 2)) & 15;
-  }
-
-  set(ordinal: Ordinal, bits: number): void {
-    const at = ordinal >>> 3;
-    if (at >= this.#words.length) {
-      const larger = new Uint32Array(2 * at);
-      larger.set(this.#words);
-      this.#words = larger;
-    }
-    const shift = (ordinal & 7) << 2;
-    this.#words[at] = (this.#words[at]! & ~(15 << shift)) | (bits << shift);
-    if (this.#used !== undefined && this.#used.push(at) > 1024) this.#used = undefined;
-  }
-
-  release(): void {
-    if (this.#used === undefined) this.#words.fill(0);
-    else for (const at of this.#used) this.#words[at] = 0;
-    if (spareMarks.length < SPARE_MARKS_MAX) spareMarks.push(this.#words);
-  }
-}
+const [SEEN, COUNTED, WAITING, CANDIDATE] = [1, 2, 4, 8];
 
 export class Sweep implements IndexWatcher {
   /** Number of documents that count. */
@@ -64,7 +30,7 @@ export class Sweep implements IndexWatcher {
   readonly #compiler: Compiler;
   readonly #matcher: Matcher;
   readonly #collector: Collector;
-  readonly #marks: Marks;
+  readonly #marks = new Marks();
   /** Documents that have come since the start, and are not judged yet. */
   readonly #waiting: Ordinal[] = [];
   /** Document whose judging has paused; 0: none. */
@@ -75,7 +41,6 @@ export class Sweep implements IndexWatcher {
     this.#compiler = compiler;
     this.#matcher = matcher;
     this.#collector = collector;
-    this.#marks = new Marks(index.keys.limit);
   }
 
   left(ordinal: Ordinal): void {
@@ -92,43 +57,78 @@ export class Sweep implements IndexWatcher {
     this.#marks.set(ordinal, SEEN | WAITING);
   }
 
-  /** The index must be settled whenever this goes on. `then` runs after the last candidate, and may call `pause`. */
-  *run(then: () => Work): Work {
-    const { keys, size, store, watchers } = this.#index;
-    watchers.add(this);
-    try {
-      yield* this.#compiler.sets.resolve();
-      const planned = yield* this.#matcher.plan();
-      yield* this.#catchUp();
-      // Going through the ordinals reads memory in order, and needs no tree.
-      if (planned !== undefined && planned.count < size) yield* this.#judgeAll(planned);
-      else
-        for (let ordinal = 1, { limit } = keys; ordinal < limit; ordinal++) {
-          this.#offer(ordinal);
-          if (store.pace.spend(3)) yield* this.pause();
-        }
-      yield* this.#catchUp();
-      yield* then();
-    } finally {
-      watchers.delete(this);
-      this.#marks.release();
-    }
+  get isCurrent(): boolean {
+    return this.#paused === 0 && this.#waiting.length === 0;
   }
 
-  *#judgeAll({ ranges }: Candidates): Work {
+  get bytes(): number {
+    return this.#marks.bytes;
+  }
+
+  /** The index must be settled whenever this or `catchUp` goes on. Changes are noted until `close`. */
+  *run(): Work {
+    const { keys, size, watchers } = this.#index;
+    const { judging, sets } = this.#compiler;
+    const { limit } = keys;
+    watchers.add(this);
+    yield* sets.resolve();
+    const planned = yield* this.#matcher.plan();
+    yield* this.catchUp();
+    const isNarrow = planned !== undefined && planned.count < size;
+    if (isNarrow) yield* this.#markAll(planned);
+    // Going through the ordinals reads memory in order, and lets conditions on words merge their postings.
+    for (let ordinal = 1; ordinal < limit;) {
+      judging.density = (isNarrow ? planned.count : size) / judging.windows.count;
+      ordinal = this.#judgeSome(ordinal, limit, isNarrow);
+      judging.density = 0;
+      if (ordinal < limit) yield* this.pause();
+    }
+    judging.windows.release();
+    yield* this.catchUp();
+  }
+
+  close(): void {
+    this.#index.watchers.delete(this);
+    this.#marks.release();
+  }
+
+  *#markAll({ ranges, sets }: Candidates): Work {
     const { pace } = this.#index.store;
+    for (const set of sets) yield* this.#markPostings(set);
     for (const range of ranges) {
-      for (const reader = new RangeReader(range); reader.next();)
-        for (const ordinal of reader.ids) {
-          this.#offer(ordinal);
-          if (pace.spend(10)) yield* this.pause();
-        }
+      for (const reader = new RangeReader(range); reader.next();) {
+        for (const ordinal of reader.ids) this.#mark(ordinal);
+        if (pace.spend(3 * reader.ids.length)) yield* this.pause();
+      }
       if (pace.spend(60)) yield* this.pause();
     }
   }
 
-  #offer(ordinal: Ordinal): void {
-    if (this.#marks.get(ordinal) === 0) this.#begin(ordinal);
+  *#markPostings({ field: { postings }, terms }: TermSet): Work {
+    for (const term of terms)
+      // The term may go in a pause.
+      for (let window = 0; terms.has(term) && (window = postings.seek(term, window)) >= 0; window++) {
+        const { from, to, words } = postings;
+        for (let at = from; at < to; at++) this.#mark((window << WINDOW_SHIFT) + (words[at]! >>> FREQUENCY_BITS));
+        if (this.#index.store.pace.spend(10 + to - from)) yield* this.pause();
+      }
+  }
+
+  #mark(ordinal: Ordinal): void {
+    if (this.#marks.get(ordinal) === 0) this.#marks.set(ordinal, CANDIDATE);
+  }
+
+  /** Judges the documents from this one on, until the slice ends. Returns how far it has come. */
+  #judgeSome(from: Ordinal, limit: Ordinal, takesOnlyMarked: boolean): Ordinal {
+    const marks = this.#marks;
+    const { pace } = this.#index.store;
+    for (let ordinal = from; ;) {
+      if (takesOnlyMarked) ordinal = marks.next(ordinal, limit);
+      if (ordinal >= limit) return limit;
+      if ((marks.get(ordinal) & SEEN) === 0) this.#begin(ordinal);
+      ordinal++;
+      if (pace.spend(4)) return ordinal;
+    }
   }
 
   #begin(ordinal: Ordinal): void {
@@ -147,16 +147,16 @@ export class Sweep implements IndexWatcher {
 
   *pause(): Work {
     yield;
-    yield* this.#catchUp();
+    yield* this.catchUp();
   }
 
   /** Returns once all changes are judged, without a pause behind the last. */
-  *#catchUp(): Work {
+  *catchUp(): Work {
     const { sets } = this.#compiler;
     const { pace } = this.#index.store;
     for (;;) {
       if (!sets.isCurrent) yield* sets.update();
-      else if (this.#paused === 0 && this.#waiting.length === 0) return;
+      else if (this.isCurrent) return;
       else if (pace.isDue) yield;
       else if (this.#paused !== 0) this.#judge(this.#paused);
       else {

@@ -42,8 +42,26 @@ export type Condition =
 export const ALL: Condition = { kind: 'all' };
 export const NOTHING: Condition = { kind: 'or', parts: [] };
 
+export const SCORERS = [
+  'BM25STD',
+  'BM25STD.NORM',
+  'BM25STD.TANH',
+  'BM25',
+  'TFIDF',
+  'TFIDF.DOCNORM',
+  'DISMAX',
+  'DOCSCORE',
+  'HAMMING',
+] as const;
+
+export interface Scoring {
+  readonly name: (typeof SCORERS)[number];
+  readonly tanhFactor: number;
+}
+
 export interface Query {
   readonly condition: Condition;
+  readonly scoring: Scoring;
   /** Keeps only the `count` documents that are nearest. */
   readonly nearest: { readonly count: number; readonly nearness: Nearness } | undefined;
   /** Distances that results have as fields, by name. */

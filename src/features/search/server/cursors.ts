@@ -1,0 +1,120 @@
+// Cursors of FT.AGGREGATE and FT.HYBRID: finished tables that this node keeps, and gives out page by page. So all pages
+// show the same moment.
+import { MiB } from '../../../base/limits.ts';
+import type { Reply } from '../../../resp/reply.ts';
+import type { ServerHost } from '../../../server/host.ts';
+import type { IndexDefinition } from '../machine/catalog.ts';
+import { SearchError } from '../machine/words.ts';
+import { replyRows } from './aggregate/replies.ts';
+import type { CursorOptions } from './aggregate/request.ts';
+import { rowBytesOf, type Table } from './aggregate/steps.ts';
+import type { Pace, Work } from './pace.ts';
+
+const CURSORS_MAX = 4096;
+/** Heap of all cursors. It is counted apart from the running searches, so that forgotten cursors can't stop those. */
+const CURSORS_BYTES_MAX = 256 * MiB;
+
+interface Cursor {
+  /** The rights to this definition's keys are the rights to the rows. */
+  readonly definition: IndexDefinition;
+  readonly table: Table;
+  readonly bytes: number;
+  readonly idleMs: number;
+  /** Rows of a page, and the first row of the next. */
+  count: number;
+  at: number;
+  untilMs: number;
+}
+
+/** Cursors of one index. Its functions throw a SearchError. */
+export interface IndexCursors {
+  /** Measures a table. Returns the function that opens its cursor, and gives the id. */
+  prepare(table: Table, options: CursorOptions, pace: Pace): Work<() => number>;
+  read(reply: Reply, id: number, count?: number): void;
+  delete(id: number): void;
+  /** Returns the fields of FT.INFO's cursor_stats. */
+  counts(): Readonly<Record<string, number>>;
+}
+
+export class Cursors {
+  readonly #server: Pick<ServerHost, 'monotonicMs' | 'options'>;
+  readonly #all = new Map<number, Cursor>();
+  #bytes = 0;
+
+  constructor(server: Pick<ServerHost, 'monotonicMs' | 'options'>) {
+    this.#server = server;
+  }
+
+  tick(nowMs: number): void {
+    for (const [id, { untilMs }] of this.#all) if (nowMs > untilMs) this.#delete(id);
+  }
+
+  of({ name, text }: IndexDefinition): IndexCursors {
+    const definition = { name, text };
+    return {
+      prepare: (table, options, pace) => this.#prepare(definition, table, options, pace),
+      read: (reply, id, count) => {
+        if (!this.#has(definition, id)) throw new SearchError(`Cursor not found, id: ${id}`);
+        this.#read(reply, id, count);
+      },
+      delete: (id) => {
+        if (!this.#has(definition, id)) throw new SearchError('Cursor does not exist');
+        this.#delete(id);
+      },
+      counts: () => ({
+        global_idle: this.#all.size,
+        global_total: this.#all.size,
+        index_capacity: CURSORS_MAX,
+        index_total: [...this.#all.keys()].filter((id) => this.#has(definition, id)).length,
+      }),
+    };
+  }
+
+  #has({ name, text }: IndexDefinition, id: number): boolean {
+    const definition = this.#all.get(id)?.definition;
+    return definition?.name === name && definition.text === text;
+  }
+
+  *#prepare(definition: IndexDefinition, table: Table, options: CursorOptions, pace: Pace): Work<() => number> {
+    let bytes = table.columns.reduce((sum, name) => sum + (name?.length ?? 0), 0);
+    for (const row of table.rows) {
+      bytes += rowBytesOf(row);
+      if (pace.spend(4 + row.length)) yield;
+    }
+    return () =>
+      this.#open({ ...options, definition, table, bytes, at: 0, untilMs: this.#server.monotonicMs() + options.idleMs });
+  }
+
+  #open(cursor: Cursor): number {
+    if (this.#all.size === CURSORS_MAX || this.#bytes + cursor.bytes > CURSORS_BYTES_MAX)
+      throw new SearchError(
+        `ERR Too many cursors: a node keeps ${CURSORS_MAX}, with ${CURSORS_BYTES_MAX / MiB} MiB; read them to their end, or use FT.CURSOR DEL`,
+      );
+    // A random id names no cursor of another node, or of an earlier process.
+    const { entropy } = this.#server.options;
+    let id = 1 + (entropy.uint32() >>> 12) * 2 ** 32 + entropy.uint32();
+    while (this.#all.has(id)) id++;
+    this.#all.set(id, cursor);
+    this.#bytes += cursor.bytes;
+    return id;
+  }
+
+  /** A cursor ends with its first page that is not full, as in Redis. */
+  #read(reply: Reply, id: number, count: number | undefined): void {
+    const cursor = this.#all.get(id)!;
+    const { at, table } = cursor;
+    const wanted = count ?? cursor.count;
+    const rows = table.rows.slice(at, at + wanted);
+    reply.array(2);
+    replyRows(reply, { ...table, rows, total: at > 0 && rows.length === 0 ? 0 : table.total });
+    reply.integer(rows.length < wanted ? 0 : id);
+    // The cursor moves last, since a reply that is too long throws.
+    if (rows.length < wanted) this.#delete(id);
+    else Object.assign(cursor, { at: at + wanted, count: wanted, untilMs: this.#server.monotonicMs() + cursor.idleMs });
+  }
+
+  #delete(id: number): void {
+    this.#bytes -= this.#all.get(id)!.bytes;
+    this.#all.delete(id);
+  }
+}

@@ -1,0 +1,160 @@
+// Arguments of FT.HYBRID: a search by words, a search by a vector, the way to fuse their results, and a pipeline.
+import type { Schema } from '../../machine/schema.ts';
+import { SearchError, shown, Words } from '../../machine/words.ts';
+import { type CursorOptions, Pipeline, Plan } from '../aggregate/request.ts';
+import { NEAREST_MAX } from '../query/parse.ts';
+import { type Condition, type Query, SCORERS } from '../query/tree.ts';
+import { CommonOptions } from '../request.ts';
+
+/** Defaults of Redis. */
+const [NEAREST_DEFAULT, ROWS_DEFAULT] = [10, 10];
+const FUSION_DEFAULT = { method: 'RRF', window: 20, constant: 60, alpha: 0.3, beta: 0.7, alias: undefined } as const;
+/** Options of searches that are not exact, which change nothing here. */
+const IGNORED = ['EF_RUNTIME', 'EPSILON', 'SHARD_K_RATIO', 'SEARCH_WINDOW_SIZE', 'POLICY', 'BATCH_SIZE'];
+const ALIAS = 'YIELD_SCORE_AS';
+
+export interface Fusion {
+  /** RRF adds 1 / (constant + place) of both searches; LINEAR adds their scores times alpha and beta. */
+  method: 'RRF' | 'LINEAR';
+  /** Most documents that each search contributes. */
+  window: number;
+  constant: number;
+  alpha: number;
+  beta: number;
+  alias: string | undefined;
+}
+
+export interface Side {
+  readonly query: Query;
+  readonly wanted: number;
+  /** Column for its own score, if that was asked for. */
+  readonly column: number | undefined;
+}
+
+export interface HybridRequest {
+  readonly sides: readonly [words: Side, vector: Side];
+  readonly fusion: Readonly<Fusion>;
+  readonly plan: Plan;
+  readonly cursor: CursorOptions | undefined;
+  readonly timeoutMs: number;
+}
+
+interface VectorClause {
+  readonly field: string;
+  readonly vector: string;
+  count: number;
+  radius?: number;
+  filter: string;
+  alias?: string;
+}
+
+function methodFrom(words: Words, method: 'KNN' | 'RANGE', clause: VectorClause): void {
+  const needed = method === 'KNN' ? 'K' : 'RADIUS';
+  let hasNeeded = false;
+  for (const own = new Words(words.list(method)); !own.isOver;) {
+    const option = own.oneOf(method, [needed, ALIAS, ...IGNORED]);
+    hasNeeded ||= option === needed;
+    if (option === 'K') clause.count = own.integer(option, 1);
+    else if (option === 'RADIUS') [clause.radius, clause.count] = [own.number(option, 0), Infinity];
+    else if (option === ALIAS) clause.alias = own.next(option);
+    else own.next(option);
+  }
+  if (!hasNeeded) throw new SearchError(`ERR Missing required argument ${needed} of ${method}`);
+}
+
+/** Reads a query, or a count and that many words: a query and its options. */
+function filterFrom(words: Words): string {
+  const first = words.next('FILTER');
+  if (!/^[1-9]$/.test(first)) return first;
+  const own = new Words(Array.from({ length: Number(first) }, () => words.next('FILTER')));
+  const filter = own.next('FILTER');
+  while (!own.isOver) own.next(own.oneOf('FILTER', IGNORED));
+  return filter;
+}
+
+function vectorClauseFrom(words: Words): VectorClause {
+  const clause: VectorClause = {
+    field: words.next('VSIM').replace(/^@/, ''),
+    vector: words.next('VSIM'),
+    count: NEAREST_DEFAULT,
+    filter: '*',
+  };
+  const method = words.takesOneOf(['KNN', 'RANGE']);
+  if (method !== undefined) methodFrom(words, method, clause);
+  if (words.takes('FILTER')) clause.filter = filterFrom(words);
+  if (words.takes(ALIAS)) clause.alias = words.next(ALIAS);
+  return clause;
+}
+
+function fusionFrom(words: Words): Fusion {
+  const method = words.oneOf('COMBINE', ['RRF', 'LINEAR']);
+  const fusion: Fusion = { ...FUSION_DEFAULT, method };
+  // redis-py sends no count for a method without options.
+  for (const own = new Words(words.isAtCount ? words.list(method) : []); !own.isOver;) {
+    const option = own.oneOf(method, ['WINDOW', ALIAS, ...(method === 'RRF' ? ['CONSTANT'] : ['ALPHA', 'BETA'])]);
+    if (option === 'WINDOW') fusion.window = own.integer(option, 1, NEAREST_MAX);
+    else if (option === ALIAS) fusion.alias = own.next(option);
+    else if (option === 'CONSTANT') fusion.constant = own.number(option, 0, 1e9);
+    else fusion[option === 'ALPHA' ? 'alpha' : 'beta'] = own.number(option, -1e6, 1e6);
+  }
+  if (words.takes(ALIAS)) fusion.alias = words.next(ALIAS);
+  return fusion;
+}
+
+function plainQuery(text: string, place: string, schema: Schema, options: CommonOptions): Query {
+  const query = options.query(text, schema);
+  if (query.distances.size > 0)
+    throw new SearchError(`ERR Vector expressions are not allowed in ${place} of FT.HYBRID`);
+  return query;
+}
+
+function vectorQuery(clause: VectorClause, count: number, schema: Schema, options: CommonOptions): Query {
+  const { radius, vector } = clause;
+  const field = schema.fields.find(({ name, type }) => name === clause.field && type === 'VECTOR');
+  if (field === undefined) throw new SearchError(`ERR Expected a VECTOR field in VSIM, not ${shown(clause.field)}`);
+  // Some libraries send the vector itself, whose first byte may be that of $.
+  const parameter = vector.startsWith('$') ? options.parameters.get(vector.slice(1)) : undefined;
+  if (parameter === undefined && /^\$\w+$/.test(vector))
+    throw new SearchError(`ERR No such parameter ${shown(vector.slice(1))}`);
+  const nearness = { field, blob: Buffer.from(parameter ?? vector, 'latin1') };
+  const filter = plainQuery(clause.filter, 'FILTER', schema, options);
+  const condition: Condition =
+    radius === undefined
+      ? filter.condition
+      : { kind: 'and', parts: [filter.condition, { kind: 'radius', nearness, radius }] };
+  return { ...filter, condition, nearest: { count, nearness } };
+}
+
+/** `given` begins with SEARCH. Throws a SearchError. */
+export function hybridRequestOf(given: readonly string[], schema: Schema): HybridRequest {
+  const words = new Words(given);
+  const [options, pipeline] = [new CommonOptions(schema), new Pipeline()];
+  options.dialect = 2;
+  const text = words.next(words.oneOf('FT.HYBRID', ['SEARCH']));
+  let alias: string | undefined;
+  for (let option; (option = words.oneOf('SEARCH', ['SCORER', ALIAS, 'VSIM'])) !== 'VSIM';) {
+    if (option === ALIAS) alias = words.next(ALIAS);
+    else options.scoring = { ...options.scoring, name: words.oneOf(option, SCORERS) };
+  }
+  const clause = vectorClauseFrom(words);
+  let fusion: Fusion = FUSION_DEFAULT;
+  while (!words.isOver) {
+    if (words.takes('COMBINE')) fusion = fusionFrom(words);
+    else if (!words.takes('NOSORT') && !pipeline.takes(words)) options.take(words);
+  }
+  const query = plainQuery(text, 'SEARCH', schema, options);
+  const plan = new Plan(schema, query, options, ['__key', '__score']);
+  const aliases = [alias, clause.alias, fusion.alias].filter((each) => each !== undefined);
+  const taken = aliases.find((each, i) => aliases.indexOf(each) < i || schema.fields.some(({ name }) => name === each));
+  if (taken !== undefined) throw new SearchError(`ERR Property ${shown(taken)} already exists in schema or ${ALIAS}`);
+  if (!pipeline.hasLoad) plan.load('__key', '__key');
+  if (!pipeline.hasLoad || fusion.alias !== undefined) plan.load('__score', fusion.alias ?? '__score');
+  const [first, second] = [alias, clause.alias].map((name) => (name === undefined ? undefined : plan.place(name)));
+  if (!pipeline.hasLimit) pipeline.limit(0, ROWS_DEFAULT);
+  const wanted = Math.min(clause.count, fusion.window);
+  const sides = [
+    { query, wanted: fusion.window, column: first },
+    { query: vectorQuery(clause, wanted, schema, options), wanted, column: second },
+  ] as const;
+  return { sides, fusion, plan: pipeline.addTo(plan), cursor: pipeline.cursor, timeoutMs: options.timeoutMs };
+}
