@@ -69,3 +69,21 @@ test.skipIf(oracleMissing !== undefined)('an export leaves out the documents if 
   expect(run.output).toMatch(/indexes are not exported[^]*has all data but 2 keys of skipped types/);
   expect(await target.wire([['DBSIZE'], ['EXISTS', 'kept', 'c']])).toEqual([':2\r\n', ':2\r\n']);
 });
+
+test('a change of an index is answered once the reachable shards have it', async () => {
+  const shards = await startShards({ nodes: [1, 1, 1] });
+  const nodes = [0, 1, 2].map((place) => shards.shard(place).node(0));
+  const lists = (): Promise<unknown[]> => Promise.all(nodes.map((node) => node.ask('FT._LIST')));
+  for (const node of nodes) {
+    await node.ask(...CREATE);
+    expect(await lists()).toEqual([['i'], ['i'], ['i']]);
+    const replies = await node.withClient((client) =>
+      client.pipeline([['MULTI'], ['FT.DROPINDEX', 'i'], ['EXEC'], ['PING']]),
+    );
+    expect(replies).toEqual(['OK', 'QUEUED', ['OK'], 'PONG']);
+    expect(await lists()).toEqual([[], [], []]);
+  }
+  await nodes.pop()!.kill9();
+  expect(await nodes[0]!.ask(...CREATE)).toBe('OK');
+  expect(await lists()).toEqual([['i'], ['i']]);
+});

@@ -42,10 +42,11 @@ export class LateReplies {
     return this.hasOpenHole && this.#openBytes + this.bytes > BYTES_MAX;
   }
 
-  /** Leaves a hole behind what the writer has. Returns the function that fills it, to be called once. */
-  add(isSilent: boolean, commandBytes: number): (value: number) => void {
-    const hole: Hole = { offset: this.#writer.pendingBytes, isSilent, value: undefined };
-    this.#new.push(hole);
+  /** Leaves a hole behind what the writer has, or before it. Returns the function that fills it, to be called once. */
+  add(isSilent: boolean, commandBytes: number, isBefore = false): (value: number) => void {
+    const hole: Hole = { offset: isBefore ? 0 : this.#writer.pendingBytes, isSilent, value: undefined };
+    if (isBefore) this.#new.unshift(hole);
+    else this.#new.push(hole);
     this.#openBytes += commandBytes + 1;
     this.bytes += HOLE_BYTES;
     return (value) => {

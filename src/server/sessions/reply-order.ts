@@ -177,6 +177,15 @@ export class ReplyOrder {
     };
   }
 
+  /** Holds back the replies that have not been sent, and all later ones. Returns the function that releases them. */
+  holdUnsent(): () => void {
+    const fill = (this.late ??= new LateReplies(this.#host.writer)).add(true, 0, true);
+    return () => {
+      fill(0);
+      this.#host.progressed();
+    };
+  }
+
   /** HELLO answers in the protocol that it asks for. */
   setProtocol(protocol: 2 | 3): void {
     this.#host.writer.protocol = protocol;

@@ -127,6 +127,18 @@ export class CommonItems {
     return this.#current.digest;
   }
 
+  /** Present versions of the definitions, with the deleted ones. */
+  get definitions(): readonly Version[] {
+    return this.#current.lines.filter(isVersion).filter(([kind]) => kind === 'definition');
+  }
+
+  /** Asks another shard whether it has yet to take any of these versions. */
+  *lacks(shard: string, versions: readonly Version[]): Job<boolean> {
+    const lines = (yield* this.#ask(shard, 'items')) as readonly Line[];
+    const theirs = new Map(withHidden(lines).map((version) => [keyOf(version), version]));
+    return versions.some((version) => !isSeed(version) && isLater(version, theirs.get(keyOf(version))));
+  }
+
   get #hasOrigins(): boolean {
     return this.#server.engine.machine.version >= ORIGINS_SINCE;
   }

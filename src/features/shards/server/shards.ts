@@ -12,6 +12,7 @@ import { OtherShards } from './other-shards.ts';
 import { ownReport, ownRosterId, ownSlots } from './own-report.ts';
 import { ShardPublications } from './publications.ts';
 import { endForeignSubscriptions } from './shard-channels.ts';
+import { SharedDefinitions } from './shared-definitions.ts';
 import { redirectOf, shardOptionsOf } from './slot-wiring.ts';
 import type { ShardOptions } from './slots/shard-options.ts';
 import { SlotGate } from './slots/slot-gate.ts';
@@ -20,6 +21,7 @@ import { SlotKeeper } from './slots/slot-keeper.ts';
 interface Links {
   readonly others: OtherShards;
   readonly items: CommonItems;
+  readonly definitions: SharedDefinitions;
   readonly publications: ShardPublications;
   readonly mark: BackupMark;
 }
@@ -71,11 +73,20 @@ export class Shards implements ShardsApi {
     });
     server.questions.answerWith('shards', () => others.knownReports());
     const items: CommonItems = new CommonItems(server, others);
-    return { others, items, publications: new ShardPublications(server, others), mark: new BackupMark(server) };
+    const definitions = new SharedDefinitions(server, others, items);
+    server.observers.add(definitions);
+    return {
+      others,
+      items,
+      definitions,
+      publications: new ShardPublications(server, others),
+      mark: new BackupMark(server),
+    };
   }
 
   applied(): void {
     this.gate.applied();
+    this.links?.definitions.advance();
     this.keeper?.reconcile();
   }
 
@@ -84,6 +95,7 @@ export class Shards implements ShardsApi {
     this.keeper?.reconcile();
     this.links?.others.cron(nowMs);
     this.links?.items.cron(nowMs);
+    this.links?.definitions.advance();
   }
 }
 
