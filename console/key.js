@@ -10,6 +10,16 @@ import { linkOf } from './links.js';
 import { showRows } from './rows.js';
 import { showText } from './text.js';
 import { KINDS } from './values.js';
+import { showSuggestions, SUGGESTIONS } from './suggestions.js';
+
+/**
+ * Types whose elements are counted, but not shown as rows.
+ * @type {Record<string, { length: string, unit: string }>}
+ */
+const UNLISTED = {
+  [BLOOM_FILTER]: { length: 'BF.CARD', unit: 'items' },
+  [SUGGESTIONS]: { length: 'FT.SUGLEN', unit: 'suggestions' },
+};
 
 /** @typedef {import('./format.js').Bytes} Bytes */
 /** @typedef {{ key: Bytes, db: number }} Place */
@@ -48,10 +58,10 @@ export async function showKey(app, place, at, changed, isEditing = false) {
     return;
   }
   const kind = KINDS[type];
-  const isFilter = type === BLOOM_FILTER;
-  const measure = type === DOCUMENT ? ['JSON.DEBUG', 'MEMORY'] : [kind?.length ?? (isFilter ? 'BF.CARD' : 'STRLEN')];
+  const counted = kind ?? UNLISTED[type];
+  const measure = type === DOCUMENT ? ['JSON.DEBUG', 'MEMORY'] : [counted?.length ?? 'STRLEN'];
   const length = await run([...measure, key], { db });
-  const unit = isFilter ? 'items' : kind?.unit;
+  const unit = counted?.unit;
   /** @type {Write} */
   const write = (commands, said, seen) =>
     app.attempt(async () => {
@@ -96,7 +106,8 @@ export async function showKey(app, place, at, changed, isEditing = false) {
       Math.max(1, Math.min(STRETCH_MAX, Math.floor(STRETCH_BYTES / size))),
       isEditing ? write : undefined,
     );
-  else if (isFilter) await showFilter(app, content, at, isEditing ? write : undefined);
+  else if (type === SUGGESTIONS) await showSuggestions(app, content, at, isEditing ? write : undefined);
+  else if (type === BLOOM_FILTER) await showFilter(app, content, at, isEditing ? write : undefined);
   else if (type === DOCUMENT) await showDocument(app, content, at, length, isEditing ? write : undefined);
   else await showText(app, content, at, length, isEditing ? write : undefined);
   if (type === 'stream') await showGroups(groups, at);

@@ -11,6 +11,7 @@ import { searchOf } from './search.js';
 import { ownerOf } from './shard-facts.js';
 import { BLOOM_FILTER } from './filter.js';
 import { KINDS } from './values.js';
+import { SUGGESTIONS } from './suggestions.js';
 
 /** @typedef {import('./format.js').Bytes} Bytes */
 /** @typedef {{ key: Bytes, db: number, type: string, ttlMs: number }} Described */
@@ -68,7 +69,9 @@ export function keys(app) {
     'select',
     { 'aria-label': 'Type', onchange: () => void app.attempt(() => search(true)) },
     h('option', { value: '' }, 'all types'),
-    ['string', ...Object.keys(KINDS), DOCUMENT, BLOOM_FILTER].map((one) => h('option', { value: one }, one)),
+    ['string', ...Object.keys(KINDS), DOCUMENT, BLOOM_FILTER, SUGGESTIONS].map((one) =>
+      h('option', { value: one }, one),
+    ),
   );
 
   const loadDatabases = async () => {

@@ -189,7 +189,7 @@ exits with 1 and restarts no others.`,
     text: `  list                  show the snapshots, the span of time that can be restored, and the last verification
   verify                load the newest snapshot as a node would, and replay the archive after it; --all: every snapshot.
                         The result is recorded in the store, for the nodes to show, unless --index is given
-  export                write a snapshot as an RDB file for redis-server, which needs modules for JSON and Bloom filters
+  export                write a snapshot as an RDB file for redis-server, which needs modules for some types
   create                make a snapshot now, and wait until it is published
 
   --index N             use the snapshot with this index instead of the newest
@@ -319,7 +319,7 @@ then paused on all members. The command exits with 0 once the target has the las
 
 ${TARGET.replace('--to HOST:PORT  ', '--from HOST:PORT')}
   --flush               delete the target's data
-  --skip-type TYPE      leave out JSON documents (ReJSON-RL) or Bloom filters (MBbloom--), for a target without the module
+  --skip-type TYPE      for a target without the module, leave out ReJSON-RL (JSON), MBbloom-- or trietype0 (suggestions)
   --target-askpass      prompt for the server's password; or use --target-password-file FILE
   --target-cacert FILE  the CA to trust for rediss://; --target-cert FILE --target-key FILE for a client certificate`,
   },

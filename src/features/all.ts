@@ -9,8 +9,19 @@ import { once } from './once/feature.ts';
 import { search } from './search/feature.ts';
 import { shards } from './shards/feature.ts';
 import { standby } from './standby/feature.ts';
+import { suggestions } from './suggestions/feature.ts';
 
 /** Snapshots and digests have the features' state in this order, so a new feature goes last. */
-export const FEATURES: readonly Feature[] = [once, shards, standby, changes, memcached, bloom, json, search];
+export const FEATURES: readonly Feature[] = [
+  once,
+  shards,
+  standby,
+  changes,
+  memcached,
+  bloom,
+  json,
+  search,
+  suggestions,
+];
 
 export const DEFINITION: MachineDefinition = defineMachine(FEATURES);

@@ -240,3 +240,15 @@ test("with shards a query finds the keys of all, and links each to its shard's c
   await browser.sees('Keys of shard s2', 'h1');
   await browser.sees('n 2', '.tree');
 });
+
+test('a dictionary shows its best suggestions, and completes a prefix', async () => {
+  const node = await startNode();
+  await node.ask('FT.SUGADD', 'words', 'hello', 2);
+  await node.ask('FT.SUGADD', 'words', EVIL, 1);
+  await logIn(node, '#keys');
+  await browser.click('.keys button', 'words');
+  expect(await browser.sees(EVIL, '#key')).toContain('2 suggestions');
+  await browser.type('#prefix', 'hello');
+  await browser.click('#complete');
+  expect(await browser.sees('2147483648', '#content')).not.toContain(EVIL);
+});

@@ -96,6 +96,13 @@ describe('files made for Redis', () => {
     expect(found[5]).toContain('commands cannot be renamed');
   });
 
+  test('modules that are built in may be loaded', () => {
+    const files = ['/usr/lib/redis/modules/rejson.so', './redisearch.so TIMEOUT 100', 'redisbloom.so', '/x/libjson.so'];
+    expect(mistakes([...files, '/x/redistimeseries.so'].map((file) => `loadmodule ${file}`).join('\n'))).toEqual([
+      expect.stringMatching(/:5: loadmodule: .* no other can be loaded/),
+    ]);
+  });
+
   test('a misspelt directive is still named', () => {
     expect(mistakes('rdbcompresion yes\ncluster-secert x')).toEqual([
       expect.stringContaining('rdbcompresion: unknown directive'),

@@ -1,7 +1,7 @@
 // Payload of DUMP and RESTORE: RDB type, value, two bytes of RDB version, CRC-64 of everything before it.
 import type { Handle } from '../../store/keyspace/database.ts';
 import { Keyspace } from '../../store/keyspace/keyspace.ts';
-import { typeIn } from '../../store/keyspace/value-type.ts';
+import { moduleIdsOf, typeIn } from '../../store/keyspace/value-type.ts';
 import { RdbError } from '../../store/rdb/error.ts';
 import { Opcode, COPY_BYTES, RdbType, VALKEY_VERSION_KNOWN } from '../../store/rdb/format.ts';
 import { RdbOutput } from '../../store/rdb/output.ts';
@@ -51,7 +51,9 @@ export class PayloadReader {
     const known = types.filter((each) => (each.machineVersion ?? 0) <= machineVersion);
     const isKnownModule =
       type === RdbType.module &&
-      known.some(({ module }) => module?.id.every((byte, i) => bytes[start + 1 + i] === byte));
+      known
+        .flatMap((each) => moduleIdsOf(each, machineVersion))
+        .some((id) => id.every((byte, i) => bytes[start + 1 + i] === byte));
     const missing = isKnownModule ? undefined : MISSING_TYPES[type];
     if (missing !== undefined) return `${badData}: it holds ${missing.one}, which Holdfast does not have yet`;
     if (machineVersion < 3 && types.some(({ rdbTypesOfVersion3 }) => rdbTypesOfVersion3?.includes(type)))

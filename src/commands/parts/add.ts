@@ -4,6 +4,8 @@ import { REPLICATED_SETTING_RANGES } from '../../base/replicated-settings.ts';
 import { FirstError } from '../../resp/null-reply.ts';
 import { NO_EXPIRY } from '../../store/keyspace/record.ts';
 import { ValueType } from '../../store/keyspace/types.ts';
+import type { ValueTypeDefinition } from '../../store/keyspace/value-type.ts';
+import { spanAt } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
 import { hashesOf } from '../hash/values.ts';
@@ -68,6 +70,17 @@ function setDeadlines(context: CommandContext): string | undefined {
 
 const toStream: Adder = (context) => (addStreamPart(context) ? undefined : BAD_PART);
 
+/** Adds to a value of a feature's type. */
+function toDeclared(context: CommandContext, { machineVersion = 0, type }: ValueTypeDefinition): string | undefined {
+  const { args, db, keyspace } = context;
+  const values = keyspace.values(type);
+  if (machineVersion > context.machineVersion) return BAD_PART;
+  if (values.addPart === undefined) return runWrite(context);
+  const h = context.lookupWrite(1);
+  if (h !== 0 && keyspace.type(h) !== type) return BAD_PART;
+  return values.addPart(db, spanAt(args, 1), h, args.count - 2, (i) => spanAt(args, 2 + i)) ? undefined : BAD_PART;
+}
+
 const ADDERS: ReadonlyMap<string, Adder> = new Map([
   ['APPEND', append],
   ['DEADLINES', setDeadlines],
@@ -79,6 +92,8 @@ export const addPart: Adder = (context) => {
   const { args, keyspace } = context;
   if (args.length(0) > VERB_BYTES_MAX) return BAD_PART;
   const verb = args.latin1(0);
-  const adder = keyspace.types.some(({ partCommand }) => partCommand === verb) ? runWrite : ADDERS.get(verb);
+  const declaring = keyspace.types.find(({ partCommand }) => partCommand === verb);
+  if (declaring !== undefined) return toDeclared(context, declaring);
+  const adder = ADDERS.get(verb);
   return adder === undefined ? BAD_PART : adder(context);
 };

@@ -60,8 +60,8 @@ function rootedBytes(context: CommandContext, key: Handle, samples: number): num
   const count = context.keyspace.values(type).count(key);
   const rootBytes = type === ValueType.stream ? STREAM_ROOT_BYTES : ROOT_BYTES;
   if (count === 0) return rootBytes;
-  const elementBytes = ELEMENT_BYTES.get(type);
-  // A sample says little about a feature's type: each of a Bloom filter's few elements is larger than the last.
+  const elementBytes = ELEMENT_BYTES.get(type) ?? context.keyspace.values(type).elementBytes;
+  // A sample says little about other types: each of a Bloom filter's few elements is larger than the last.
   if (elementBytes === undefined) return rootBytes + textBytes(context, key, count);
   const sampled = samples === 0 ? count : Math.min(samples, count);
   return rootBytes + Math.round(count * (elementBytes + textBytes(context, key, sampled) / sampled));

@@ -45,10 +45,16 @@ interface Refusal {
 }
 
 const NEVER = /$^/;
+/** Files of the modules of Redis and Valkey whose commands are built in. The module's arguments may follow. */
+const BUILT_IN_MODULE =
+  /(^|\/)((lib)?(rejson|redisjson|redisearch|redisbloom)|libjson|libsearch|libvalkey_bloom)\.(so|dylib)( |$)/;
 const REFUSED: Readonly<Record<string, Refusal>> = {
   'client-default-resp': { unless: /^2$/, why: 'a connection starts in RESP2, and HELLO selects the protocol' },
   'import-mode': { unless: /^no$/, why: 'keys always expire' },
-  loadmodule: { unless: NEVER, why: 'there are no modules' },
+  loadmodule: {
+    unless: BUILT_IN_MODULE,
+    why: 'only the modules for JSON, search and Bloom filters are built in, and no other can be loaded',
+  },
   'rdma-port': { unless: /^0$/, why: 'clients connect over TCP or a Unix socket' },
   'rename-command': { unless: NEVER, why: 'commands cannot be renamed; restrict them with ACL SETUSER' },
   'tls-auth-clients-user': {

@@ -21,6 +21,7 @@ export interface InfoServer {
   /** True if the node leads, or names itself a master all the same. */
   readonly isMaster: boolean;
   readonly clusterEnabled: boolean;
+  readonly modules: ReadonlyArray<{ readonly name: string; readonly version: number }>;
   readonly holdfastVersion: string;
   /** Such as "Linux 6.1.0 x86_64". */
   readonly os: string;
@@ -249,6 +250,7 @@ export function infoSource(server: ServerHost, session?: SessionApi): InfoSource
     server: {
       mode: server.roles.modeOf(session),
       isMaster: server.roles.isMaster,
+      modules: server.modules,
       clusterEnabled: server.topology.clusterEnabled,
       ioThreads: values['io-threads'],
       listeners: { bind: values.bind, port: values.port, tlsPort: values['tls-port'], unixPath: values.unixsocket },

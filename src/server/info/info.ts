@@ -491,7 +491,16 @@ const SECTIONS: readonly Section[] = [
     byDefault: true,
     fields: ({ stats }) => [['hotkeys-tracking-active', flag(stats.tracksHotKeys)]],
   },
-  { name: 'modules', title: 'Modules', byDefault: true, fields: () => [] },
+  {
+    name: 'modules',
+    title: 'Modules',
+    byDefault: true,
+    fields: ({ server }) =>
+      server.modules.map(({ name, version }) => [
+        'module',
+        `name=${name},ver=${version},api=1,filters=0,usedby=[],using=[],options=[]`,
+      ]),
+  },
   { name: 'commandstats', title: 'Commandstats', byDefault: false, fields: commandStatsSection },
   { name: 'errorstats', title: 'Errorstats', byDefault: true, fields: errorStatsSection },
   { name: 'latencystats', title: 'Latencystats', byDefault: false, fields: latencyStatsSection },
@@ -529,7 +538,7 @@ function sectionsOf({ features }: InfoSource): Section[] {
 }
 
 /**
- * Returns the text of these sections, in upper or lower case. 'everything' means 'all', since there are no modules; no
+ * Returns the text of these sections, in upper or lower case. 'everything' means 'all', since modules are built in; no
  * name means 'default'. Unknown names add nothing.
  */
 export function buildInfo(source: InfoSource, sections: readonly string[]): string {

@@ -32,6 +32,8 @@ export interface ValueTypeDefinition<Values extends TypeValues = TypeValues> {
 export interface RedisModule {
   /** Id with which the module's values begin in RDB. Readers start behind it. */
   readonly id: Uint8Array;
+  /** Ids of versions that are read but never written, each with the machine version from which RESTORE accepts it. */
+  readonly otherIds?: ReadonlyArray<{ readonly id: Uint8Array; readonly machineVersion: number }>;
   /** False if Redis refuses COPY of such a value. Replicas then get the copy whole. */
   readonly hasCopy: boolean;
   /** False if Redis's DEBUG DIGEST covers only the type of such a value. */
@@ -41,6 +43,13 @@ export interface RedisModule {
   readonly neededServer: string;
   /** Field of that line with the number of values. */
   readonly countField: string;
+}
+
+/** Returns the ids by which a reader at this machine version knows a type's values. */
+export function moduleIdsOf({ module }: ValueTypeDefinition, machineVersion = Infinity): Uint8Array[] {
+  if (module === undefined) return [];
+  const others = (module.otherIds ?? []).filter((other) => other.machineVersion <= machineVersion);
+  return [module, ...others].map(({ id }) => id);
 }
 
 /** Values of one type in one keyspace. */
@@ -59,6 +68,8 @@ export interface TypeValues {
   text?(h: Handle): Uint8Array;
   /** Parts of each element; 0 if the number varies. */
   readonly partsOfElement: number;
+  /** Set if elements are many and alike: the memory of one beyond its parts, for MEMORY USAGE in scripts. */
+  readonly elementBytes?: number;
   /** Set if elements are few and long: the bytes for which a script pays a step when it goes through a value. */
   readonly bytesPerStep?: number;
   /**
@@ -67,6 +78,11 @@ export interface TypeValues {
    * a yield. A feature's type without this travels whole.
    */
   parts?(h: Handle, partBytes: number): Iterable<ReadonlyArray<string | number | Uint8Array>>;
+  /**
+   * Adds the `count` words of a part, if `partCommand` itself can't take them. `h` is the value so far, or 0. Returns
+   * false if they are no part.
+   */
+  addPart?(db: Database, key: ByteSpan, h: Handle, count: number, wordAt: (i: number) => ByteSpan): boolean;
   /**
    * Command that adds elements at the end: its arguments are the key and the elements' parts. undefined: there is none,
    * and values are sent whole, by RESTORE.
@@ -204,8 +220,11 @@ export interface ValueInput {
 }
 
 export interface ValueReader {
-  /** Begins the value of a key that is absent. The object `key` is valid until the first part has been read. */
-  begin(db: Database, key: ByteSpan, rdbType: number): void;
+  /**
+   * Begins the value of a key that is absent. The object `key` is valid until the first part has been read. `moduleId`
+   * is one of the objects in the type's RedisModule.
+   */
+  begin(db: Database, key: ByteSpan, rdbType: number, moduleId?: Uint8Array): void;
   /**
    * Reads the next part. If `input` throws, nothing was read, and the call can be repeated. Returns true once the value
    * is complete.

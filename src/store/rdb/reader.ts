@@ -13,7 +13,7 @@ import type { ByteSpan, Database, Handle } from '../keyspace/database.ts';
 import { ARRIVALS_MAX } from '../keyspace/keyspace-context.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { KEY_BYTES_MAX } from '../keyspace/record.ts';
-import { typeIn, ValueError, type ValueLoader, type ValueReader } from '../keyspace/value-type.ts';
+import { moduleIdsOf, typeIn, ValueError, type ValueLoader, type ValueReader } from '../keyspace/value-type.ts';
 import { nameOf, RdbError } from './error.ts';
 import {
   ModuleItem,
@@ -30,7 +30,7 @@ import {
 } from './format.ts';
 import { EndOfInput, RdbInput } from './input.ts';
 import { LeftOutBook } from './left-out.ts';
-import type { RdbReadOptions, RdbReport } from './report.ts';
+import type { ModuleDatum, RdbReadOptions, RdbReport } from './report.ts';
 import { MISSING_TYPES, type MissingType, moduleName, ValueWalk } from './walk.ts';
 
 const NO_EXPIRY = -1;
@@ -80,6 +80,9 @@ export class RdbReader {
   /** See ReadOptions. */
   readonly #templates = new Map<number, readonly ByteSpan[]>();
   #moduleItems = 0;
+  readonly #moduleData: RdbReadOptions['moduleData'];
+  /** Data that are being read for that taker. */
+  #taken: { readonly version: number; readonly items: ModuleDatum[] } | undefined;
   #checksum: string | undefined;
   readonly #isSummedElsewhere: boolean;
   readonly #leavesOut: boolean;
@@ -94,6 +97,7 @@ export class RdbReader {
     this.#keyspace = keyspace;
     this.#databases = options.databases ?? keyspace.visibleDatabases;
     this.#lastFields = options.lastFields;
+    this.#moduleData = options.moduleData;
     this.#batches = options.batches;
     this.#nowMs = options.nowMs;
     this.#isSummedElsewhere = options.isSummedElsewhere === true;
@@ -111,7 +115,7 @@ export class RdbReader {
           templates: this.#templates,
         }));
       for (const rdbType of definition.rdbTypes) this.#readers.set(rdbType, reader);
-      if (definition.module !== undefined) this.#moduleReaders.push([definition.module.id, reader]);
+      for (const id of moduleIdsOf(definition, options.machineVersion)) this.#moduleReaders.push([id, reader]);
     }
     this.#leavesOut = options.leavesOut === true;
     this.#mayBeFollowed = options.mayBeFollowed === true;
@@ -328,18 +332,28 @@ export class RdbReader {
 
   #readModuleHead(): void {
     const input = this.#input;
-    input.length();
+    const id = new Uint32Array(2);
+    input.wideLength(id, 0);
     if (input.length() !== ModuleItem.unsigned)
       throw new RdbError('data of a module that is damaged', input.unitOffset);
     input.length();
+    const bytes = Uint8Array.from({ length: 8 }, (_, i) => id[i >>> 2]! >>> (24 - 8 * (i & 3)));
+    if (moduleName({ bytes, start: 0 }) === this.#moduleData?.name)
+      this.#taken = { version: id[1]! & 0x3ff, items: [] };
     this.#walk.begin(['module']);
     this.#state = State.module;
   }
 
   #readModulePart(): void {
-    this.#walk.step(this.#input);
-    if (!this.#walk.isOver) return;
-    this.#moduleItems++;
+    const [walk, taken] = [this.#walk, this.#taken];
+    walk.step(this.#input);
+    if (!walk.isOver) {
+      taken?.items.push(walk.moduleItem === ModuleItem.string ? walk.string.text(Infinity) : walk.number);
+      return;
+    }
+    if (taken === undefined) this.#moduleItems++;
+    else this.#moduleData!.take(taken.version, taken.items);
+    this.#taken = undefined;
     this.#state = State.opcode;
   }
 
@@ -362,7 +376,9 @@ export class RdbReader {
     let reader = this.#readers.get(type)?.();
     if (reader === undefined && MISSING_TYPES[type] === undefined) throw this.#unknown(opcode);
     input.string(key);
-    if (type === RdbType.module) reader = this.#moduleReader();
+    // The id of a module's value is read only if Holdfast has that type.
+    const module = type === RdbType.module ? this.#moduleReaders.find(([id]) => input.skipIf(id)) : undefined;
+    reader ??= module?.[1]();
     const missing = reader === undefined ? MISSING_TYPES[type] : undefined;
     if (missing !== undefined && (!this.#leavesOut || missing.parts.length === 0)) {
       throw new RdbError(
@@ -374,12 +390,7 @@ export class RdbReader {
     if (key.length > KEY_BYTES_MAX)
       throw new RdbError(`a key of ${key.length} bytes; ${KEY_BYTES_MAX} are the most`, input.unitOffset);
     if ('load' in reader) this.#loadValue(reader);
-    else this.#beginValue(reader, type);
-  }
-
-  /** Reads the id of a module's value if Holdfast has that type; otherwise reads nothing and returns undefined. */
-  #moduleReader(): ValueReader | ValueLoader | undefined {
-    return this.#moduleReaders.find(([id]) => this.#input.skipIf(id))?.[1]();
+    else this.#beginValue(reader, type, module?.[0]);
   }
 
   #unknown(type: number): RdbError {
@@ -432,11 +443,11 @@ export class RdbReader {
       throw this.#twice(this.#keyspace.keySpan(db.at(db.size - count + settled)), this.#offsets[settled]!);
   }
 
-  #beginValue(reader: ValueReader, type: number): void {
+  #beginValue(reader: ValueReader, type: number, moduleId: Uint8Array | undefined): void {
     this.#expectNew();
     this.#keyName = nameOf(this.#key);
     this.#reader = reader;
-    reader.begin(this.#db, this.#key, type);
+    reader.begin(this.#db, this.#key, type, moduleId);
     this.#keyOffset = this.#input.unitOffset;
     this.#state = State.value;
   }

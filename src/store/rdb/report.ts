@@ -2,6 +2,15 @@ import type { ReplicatedSettings } from '../../base/replicated-settings.ts';
 import type { Database } from '../keyspace/database.ts';
 import type { LeftOut } from './left-out.ts';
 
+/** Item that a module has saved; text is latin1. */
+export type ModuleDatum = number | string;
+
+/** Taker of the data of one module type that belong to no key. */
+export interface ModuleDataTaker {
+  readonly name: string;
+  take(version: number, items: readonly ModuleDatum[]): void;
+}
+
 export interface RdbReadOptions {
   /**
    * Thresholds by which values choose their forms, as when Redis loads a file. Without them values keep the forms of
@@ -27,6 +36,7 @@ export interface RdbReadOptions {
   readonly batches?: { readonly bytes: number; take(): void } | undefined;
   /** Takes the values of the AUX fields with its name, and may load other databases meanwhile. */
   readonly lastFields?: { readonly name: string; take(value: Uint8Array): void };
+  readonly moduleData?: ModuleDataTaker | undefined;
 }
 
 export interface RdbReport {
@@ -41,7 +51,7 @@ export interface RdbReport {
   readonly leftOut: readonly LeftOut[];
   /** Sources of function libraries, as latin1; '' for those in the form of Redis 7.0's release candidates. */
   readonly functionLibraries: readonly string[];
-  /** Module data that belong to no key. Left out. */
+  /** Module data that belong to no key, and had no taker. Left out. */
   readonly moduleItems: number;
   readonly aux: ReadonlyMap<string, string>;
   /** CRC at the end of the file in hexadecimal; undefined if the writer left it out. */

@@ -63,7 +63,7 @@ export const SNAPSHOT_PARTS: Readonly<Record<number, readonly RdbPart[]>> = {
 };
 
 /** Decodes nine letters of 6 bits each, before 10 bits of version. */
-export function moduleName({ bytes, start }: StringSpan): string {
+export function moduleName({ bytes, start }: Pick<StringSpan, 'bytes' | 'start'>): string {
   const letters = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_';
   let id = 0n;
   for (let i = 0; i < 8; i++) id = (id << 8n) | BigInt(bytes[start + i]!);
@@ -80,6 +80,8 @@ interface Frame {
 export class ValueWalk {
   readonly string = new StringSpan();
   number = 0;
+  /** Kind of the last item of a module. */
+  moduleItem: number = ModuleItem.end;
   readonly #wide = new Uint32Array(2);
   /** Elements left of the current array; -1 before its head. */
   #arrayLeft = -1;
@@ -150,7 +152,7 @@ export class ValueWalk {
 
   /** Returns true for the item that ends the module's data. */
   #moduleItem(input: RdbInput): boolean {
-    switch (input.length()) {
+    switch ((this.moduleItem = input.length())) {
       case ModuleItem.end:
         return true;
       case ModuleItem.signed:
@@ -161,7 +163,7 @@ export class ValueWalk {
         input.skip(4);
         return false;
       case ModuleItem.double:
-        input.skip(8);
+        this.number = input.double();
         return false;
       case ModuleItem.string:
         this.#takeString(input);

@@ -76,13 +76,25 @@ const STREAM = [
 ];
 const WORDS = Array.from({ length: 150 }, (_, i) => `word${i}`).join(' ');
 /** Commands that make a value of each type, and reads that show all of it. */
-const SAMPLES: Readonly<Record<keyof typeof ValueType, readonly [string, readonly string[], readonly string[]]>> = {
+const SAMPLES: Readonly<
+  Record<keyof typeof ValueType | 'suggestions', readonly [string, readonly string[], readonly string[]]>
+> = {
   string: ['s', [`MEMCACHED STORE s ${'ab'.repeat(200)} F7 T100`], ['GET s']],
   list: ['l', [`RPUSH l ${WORDS}`], ['LRANGE l 0 -1']],
   set: ['e', [`SADD e ${WORDS}`], ['SMEMBERS e']],
   zset: ['z', ['ZADD z 0.1 a -inf b 1e300 c 3 d 0.30000000000000004 e'], ['ZRANGE z 0 -1 WITHSCORES']],
   hash: ['h', [`HSET h ${WORDS}`, 'HEXPIRE h 90 FIELDS 2 word0 word8', 'HEXPIRE h 70 FIELDS 1 word4'], ['HGETALL h']],
   stream: ['x', ['CONFIG SET stream-node-max-entries 3', ...STREAM], ['XINFO STREAM x FULL']],
+  suggestions: [
+    'd',
+    [
+      ...WORDS.split(' ').map((word, i) => `FT.SUGADD d ${word} ${i}.1 PAYLOAD p${i}`),
+      'FT.SUGADD d Zero 1',
+      'FT.SUGADD d Zero -1 INCR',
+      'FT.SUGADD d top inf',
+    ],
+    ['DUMP d'],
+  ],
   bloom: ['b', ['BF.RESERVE b 0.01 20', `BF.MADD b ${WORDS}`], ['BF.INFO b', 'BF.EXISTS b word7']],
 };
 

@@ -20,6 +20,7 @@ const ADD = {
   zset: '"ZADD", k, i / 7, e',
   stream: '"XADD", k, "*", "field", e',
   bloom: '"BF.ADD", k, e',
+  suggestions: '"FT.SUGADD", k, e, 1',
 } as const;
 type Kind = keyof typeof ADD;
 const KINDS = Object.keys(ADD) as Kind[];
@@ -52,18 +53,20 @@ function applyScript(machine: Machine, script: string, key = ''): string | undef
 
 test('a machine that loaded a snapshot has other exact counts, but the same estimates', () => {
   const machine = newMachine();
-  for (const kind of KINDS) applyScript(machine, fill(kind, 600, 'i * 7 % 90'));
+  // What SPOP takes depends on the number of entries before it, so later kinds are filled behind it.
+  for (const kind of KINDS.slice(0, 9)) applyScript(machine, fill(kind, 600, 'i * 7 % 90'));
   const shrink = `
     redis.call("SPOP", "set", 550) redis.call("SPOP", "integers", 550) redis.call("LTRIM", "list", 100, 200)
     redis.call("HDEL", "hash", unpack(redis.call("HKEYS", "hash"), 3, 550)) redis.call("ZPOPMIN", "zset", 550)
     return redis.call("XTRIM", "stream", "MAXLEN", 30)`;
   expect(applyScript(machine, shrink)).toBe(':570\r\n');
+  for (const kind of KINDS.slice(9)) applyScript(machine, fill(kind, 600, 'i * 7 % 90'));
   const loaded = restored(snapshotOf(machine));
   const exact = ({ keyspace }: Machine): number[] =>
     KINDS.map((_, i) => keyspace.memoryUsage(keyspace.database(0).at(i)));
   expect(exact(loaded)).not.toEqual(exact(machine));
   // Logs depend on these figures: only a new machine version may change them.
-  const estimates = [29078, 7877, 3719, 1704, 7380, 66104, 5850, 2312, 1253].map((bytes) => `:${bytes}\r\n`);
+  const estimates = [29078, 7877, 3719, 1704, 7380, 66104, 5850, 2312, 1253, 31907].map((bytes) => `:${bytes}\r\n`);
   for (const each of [machine, loaded]) expect(KINDS.map((kind) => applyScript(each, USAGE, kind))).toEqual(estimates);
 });
 

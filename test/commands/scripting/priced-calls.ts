@@ -20,7 +20,7 @@ export const SHAPES: readonly Shape[] = [
 ];
 
 /** First letters of the keys in any-command.ts, and of those with places and with numbers. */
-export const PREFIXES = ['s', 'h', 'z', 'set', 'l', 'x', 'hll', 'bf', 'j', 'geo', 'numbers'];
+export const PREFIXES = ['s', 'h', 'z', 'set', 'l', 'x', 'hll', 'bf', 'j', 'sug', 'geo', 'numbers'];
 
 const times = (count: number, make: (i: number) => Word[]): Word[] =>
   Array.from({ length: count }, (_, i) => make(i)).flat();
@@ -44,6 +44,7 @@ export function valuesOf({ elements, padding }: Shape): Word[][] {
     ['XREADGROUP', 'GROUP', 'g1', 'alice', 'STREAMS', 'x', '>'],
     ['PFADD', 'hll', ...times(elements, element)],
     ['BF.RESERVE', 'bf', '0.01', 10 * elements],
+    ...Array.from({ length: elements }, (_, i) => ['FT.SUGADD', 'sug', name('m', i), 1 + (i % 50)]),
     ['JSON.SET', 'j', '$', `{"n":1,"s":"x","t":true,"list":[1,2,3],"o":{},"rest":${rest}}`],
     ['GEOADD', 'geo', ...times(elements, (i) => [13 + i / elements, 37 + ((i * 7) % 100) / 100, name('m', i)])],
   ];
@@ -51,6 +52,8 @@ export function valuesOf({ elements, padding }: Shape): Word[][] {
 
 /** Calls that visit far more, or far less, than their reply or their value's size shows. Random ones rarely do. */
 const EXTREMES = [
+  ...['FT.SUGGET sug0 m', 'FT.SUGGET sug0 m12 FUZZY', 'FT.SUGGET sug0 none', 'FT.SUGLEN sug0'],
+  `JSON.SET j0 $ [${'0.123456789,'.repeat(200)}1] FPHA FP16`,
   ...[
     'LREM l0 1 0',
     'LREM l0 0 none',

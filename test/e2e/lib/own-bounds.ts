@@ -101,6 +101,8 @@ const INDEXED: readonly Words[] = [
   ['EVAL', `for i = 1, ${COUNT} do redis.call('HSET', 'h' .. i, 't', i) end`, 0],
 ];
 
+const SUGGESTED: readonly Words[] = [['EVAL', `for i = 1, ${COUNT} do redis.call('FT.SUGADD', 'd', i, i) end`, 0]];
+
 /** Calls a command of memcached's clients on an item of the largest size. */
 const onItem = (name: string, ...rest: Words): (() => Worst) =>
   short(['MEMCACHED', name, 'm', ...rest], { fill: [['MEMCACHED', 'STORE', 'm', ITEM]] });
@@ -183,6 +185,16 @@ export const OWN_BOUNDS: Readonly<Record<string, (() => Worst) | string>> = {
   'json.debug|memory': oftenOnDocument('JSON.DEBUG', 'MEMORY', 'j', '$..none'),
   'json.debug|help': short(['JSON.DEBUG', 'HELP']),
 
+  'ft.sugadd': () => ({
+    msMax: BUDGET_MS,
+    fill: [['FT.SUGADD', 'd', 'a', 1, 'PAYLOAD', LONG]],
+    calls: inTransaction(many(() => ['FT.SUGADD', 'd', 'a', 1, 'INCR'])),
+    error: 'too much work on suggestions',
+    isSlow: true,
+  }),
+  'ft.sugdel': () => ({ msMax: LINEAR_MS, fill: SUGGESTED, calls: inTransaction(many((i) => ['FT.SUGDEL', 'd', i])) }),
+  'ft.sugget': () => linear(SUGGESTED, ['FT.SUGGET', 'd', 'x', 'FUZZY', 'MAX', COUNT]),
+  'ft.suglen': short(['FT.SUGLEN', 'd'], { fill: SUGGESTED }),
   'ft.create': () => linear([], ['FT.CREATE', 'i', 'PREFIX', 500, ...many((i) => i, 500), ...WIDE_INDEX.slice(2)]),
   'ft.alter': oftenOnIndex(['FT.ALTER', 'i', 'SCHEMA', 'ADD', 'new', 'TAG'], ['FT.DROPINDEX', 'i'], WIDE_INDEX),
   'ft.aliasadd': oftenOnIndex(['FT.ALIASADD', 'a', 'i'], ['FT.ALIASDEL', 'a']),

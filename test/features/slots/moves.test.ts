@@ -36,6 +36,7 @@ const VALUES = [
   'XREADGROUP GROUP group reader STREAMS {b}stream >',
   'XGROUP CREATE {b}empty group $ MKSTREAM',
   'BF.ADD {b}filter x',
+  'FT.SUGADD {b}words x 1',
 ];
 const NAMES = ['string', 'long', 'hash', 'list', 'set', 'zset', 'stream', 'empty', 'filter'].map(
   (name) => `{b}${name}`,

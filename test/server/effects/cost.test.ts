@@ -118,8 +118,8 @@ test('a write that changes as much of a value 100 times as large costs no more',
       compared.add(name);
       if (!NEW_KEY_IN_CHANGES.includes(name) && !isPrepend(words) && isPortable(words)) pairs.push([a, b]);
       for (const audience of ['redis', 'holdfast', 'feed'] as const) {
-        const isBloomCopy = name === 'copy' && String(words[1]).startsWith('bf');
-        if (audience === 'feed' ? NEW_KEY_IN_CHANGES.includes(name) : audience === 'redis' && isBloomCopy) continue;
+        const isRefusedCopy = name === 'copy' && /^(bf|sug)/.test(String(words[1]));
+        if (audience === 'feed' ? NEW_KEY_IN_CHANGES.includes(name) : audience === 'redis' && isRefusedCopy) continue;
         if (audience !== 'holdfast' && isPrepend(words)) continue;
         if (audience === 'redis' && !isPortable(words)) continue;
         if (b.bytes[audience] > SLACK_SHARE * a.bytes[audience] + SLACK_BYTES)

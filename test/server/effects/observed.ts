@@ -25,6 +25,7 @@ const READERS: Readonly<Record<string, (read: Read, key: string) => unknown>> = 
     ]),
   stream: (read, key) => read('XINFO', 'STREAM', key, 'FULL', 'COUNT', '0'),
   'MBbloom--': (read, key) => [read('BF.INFO', key), read('DUMP', key)],
+  trietype0: (read, key) => read('DUMP', key),
   'ReJSON-RL': (read, key) => read('JSON.GET', key),
 };
 

@@ -49,6 +49,10 @@ export function valueOf(key: string, size: number, nowMs: number): Word[][] {
         ];
       case 'bf':
         return [['BF.RESERVE', key, '0.01', 10 * size]];
+      case 'sug':
+        return [
+          ['EVAL', "for i = 1, ARGV[1] + 0 do redis.call('FT.SUGADD', KEYS[1], 'm' .. i - 1, i) end", 1, key, size],
+        ];
       case 'j':
         return [
           ['JSON.SET', key, '$', `{"n":1,"s":"x","t":true,"list":[1,2,3],"o":{},"rest":"${'v'.repeat(10 * size)}"}`],
@@ -60,4 +64,4 @@ export function valueOf(key: string, size: number, nowMs: number): Word[][] {
   return [['DEL', key], ...fill];
 }
 
-export const KEY_PREFIXES = ['s', 'h', 'z', 'set', 'l', 'x', 'bf', 'j'];
+export const KEY_PREFIXES = ['s', 'h', 'z', 'set', 'l', 'x', 'bf', 'j', 'sug'];

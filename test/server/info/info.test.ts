@@ -35,6 +35,7 @@ const source: InfoSource = {
     ioThreads: 1,
     listeners: { bind: ['*', '-::*'], port: 6379, tlsPort: 6380, unixPath: '' },
     hasRedis8Forms: false,
+    modules: [{ name: 'search', version: 21_000 }],
     holdfastVersion: '0.1.0',
     os: 'Linux 6.1 x86_64',
     archBits: 64,
@@ -375,6 +376,7 @@ describe('fields', () => {
   test('versions, memory, statistics', () => {
     const text = buildInfo(source, ['all']);
     expect(field(text, 'redis_version')).toBe('8.8.0');
+    expect(field(text, 'module')).toMatch(/^name=search,ver=21000,api=1,/);
     expect(field(text, 'holdfast_version')).toBe('0.1.0');
     expect(field(text, 'uptime_in_days')).toBe('1');
     expect(field(text, 'server_time_usec')).toBe('1700000000123000');
@@ -408,8 +410,7 @@ besideBoth('INFO', [], (redis, dialect) => {
   /** Not measured here. docs/compatibility.md names them. */
   const MISSING =
     /^(atomicvar_api|gcc_version|active_defrag_\w+|(total|current)_active_defrag_time|rdb_saves|rdb_last_load_\w+|\w+_repl_(in|out)put_bytes|instantaneous_\w+_repl_kbps|expired_stale_perc|expired_time_cap_reached_count|expire_cycle_cpu_milliseconds|(total|current)_eviction_exceeded_time|used_cpu_\w+_main_thread)$/;
-  const MISSING_NEWER =
-    /eventloop_|^(?:mem_cluster_slot_migration_|rdb_saves_|total_client_processing_events$|module$)/;
+  const MISSING_NEWER = /eventloop_|^(?:mem_cluster_slot_migration_|rdb_saves_|total_client_processing_events$)/;
   const isMissing = (name: string): boolean => MISSING.test(name) || MISSING_NEWER.test(name);
 
   test('the same sections and fields in the same order, ours behind and between', async () => {
@@ -421,6 +422,6 @@ besideBoth('INFO', [], (redis, dialect) => {
     const names = (text: string): string[] =>
       [...text.matchAll(/^([a-z0-9_]+):/gm)].map((match) => match[1]!).filter((name) => !name.startsWith('cmdstat_'));
     expect(common(names(ours), names(theirs))).toEqual(names(theirs).filter((name) => !isMissing(name)));
-    expect(names(theirs).filter(isMissing)).toHaveLength(dialect === AS_REDIS_8 ? 35 : 23);
+    expect(names(theirs).filter(isMissing)).toHaveLength(dialect === AS_REDIS_8 ? 34 : 23);
   });
 });

@@ -51,6 +51,14 @@ const KINDS: Record<string, Kind> = {
   string: stringOf(300_000),
   'growing Bloom filter': filterOf(50),
   'Bloom filter': filterOf(100_000),
+  suggestions: {
+    make: Array.from({ length: SIZE }, (_, i) => ['FT.SUGADD', 'k', i, 1 + (i % 40), 'PAYLOAD', PAD]),
+    writes: (random) => [
+      ['FT.SUGADD', 'k', random.below(SIZE + 500), 20, 'INCR'],
+      ['FT.SUGADD', 'k', random.below(SIZE + 500), 1, 'PAYLOAD', text(random)],
+      ['FT.SUGDEL', 'k', random.below(SIZE)],
+    ],
+  },
   hash: {
     make: [['HSET', 'k', ...many(SIZE, (i) => [i, PAD])]],
     writes: (random) => [

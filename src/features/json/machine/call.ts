@@ -48,7 +48,7 @@ export const isWanted = ({ kinds }: Wanted, bytes: Uint8Array, at: number): bool
 // Commands never overlap, so all share these buffers.
 const matches = new Matches();
 const draft = new Draft();
-const [given, made, text] = [new ByteWriter(), new ByteWriter(), new ByteWriter()];
+const [given, rounded, made, text] = [new ByteWriter(), new ByteWriter(), new ByteWriter(), new ByteWriter()];
 
 export class Call {
   readonly context: CommandContext;
@@ -59,6 +59,8 @@ export class Call {
   /** Buffers for a packed value that the command makes, and for the text of its reply. */
   readonly made = made;
   readonly text = text;
+  /** Buffer for the given value after FPHA. */
+  readonly rounded = rounded;
   /** Most levels of containers in the last values of `valuesAt`. */
   depth = 0;
 
@@ -140,6 +142,6 @@ export const handlerOf =
       context.steps += ERROR_TICKS / TICKS_PER_STEP;
     } finally {
       call.meter.settle();
-      for (const scratch of [matches, draft, given, made, text]) scratch.clear();
+      for (const scratch of [matches, draft, given, rounded, made, text]) scratch.clear();
     }
   };

@@ -1,10 +1,12 @@
 // The type of JSON documents. A document is one packed value (packed.ts).
 //
 // In RDB it is a value of the module type ReJSON-RL in version 3, as RedisJSON 2 and Valkey's module write it: after the
-// module's id, one string with the JSON text, and the item that ends a module's value.
+// module's id, one string with the JSON text, and the item that ends a module's value. Version 4, of Redis 8.8, has
+// CBOR in that string (cbor.ts). It is only read, since all servers read version 3.
 import { ByteWriter } from '../../../base/byte-writer.ts';
 import { copyBytes } from '../../../base/bytes.ts';
 import { MiB } from '../../../base/limits.ts';
+import { WIDER_SEARCH_MACHINE_VERSION } from '../../../base/machine-version.ts';
 import { StringSpan } from '../../../base/string-span.ts';
 import type { Database } from '../../../store/keyspace/database.ts';
 import type { KeyspaceContext } from '../../../store/keyspace/keyspace-context.ts';
@@ -22,6 +24,7 @@ import {
 } from '../../../store/keyspace/value-type.ts';
 import type { KeyedHash } from '../../../store/memory/hash.ts';
 import { ModuleItem, RdbType } from '../../../store/rdb/format.ts';
+import { printCbor } from './cbor.ts';
 import { JsonError, JsonErrors } from './errors.ts';
 import { UNMETERED } from './meter.ts';
 import type { Value } from './packed.ts';
@@ -35,6 +38,7 @@ export const JSON_TYPE = extendedType(0);
 
 /** A 64-bit length: the type's name in nine letters of 6 bits, and its version in 10 bits. */
 const MODULE_ID = Uint8Array.of(0x81, 0x45, 0xe2, 0x52, 0x38, 0xdf, 0x91, 0x2c, 0x03);
+const CBOR_MODULE_ID = MODULE_ID.with(-1, 4);
 /** Packed bytes that one step writes. Not fewer, since each step skips the elements before its part again. */
 const PART_BYTES = MiB;
 
@@ -143,6 +147,8 @@ class DocumentReader implements ValueReader {
   readonly #parser: Parser;
   readonly #text = new StringSpan();
   readonly #packed = new ByteWriter();
+  readonly #printed = new ByteWriter();
+  #isCbor = false;
   #db: Database | undefined;
   #key: Uint8Array = new Uint8Array(0);
   /** 0 until the text is read. */
@@ -153,7 +159,8 @@ class DocumentReader implements ValueReader {
     this.#parser = new Parser(documents.hasher, true);
   }
 
-  begin(db: Database, key: ByteSpan): void {
+  begin(db: Database, key: ByteSpan, _rdbType: number, moduleId?: Uint8Array): void {
+    this.#isCbor = moduleId === CBOR_MODULE_ID;
     this.#db = db;
     this.#key = copyBytes(key.bytes, key.start, key.end);
     this.#handle = 0;
@@ -164,8 +171,8 @@ class DocumentReader implements ValueReader {
       throw new ValueError('a JSON document that is damaged');
     if (this.#handle !== 0) return true;
     input.string(this.#text);
-    const { bytes, start, end } = this.#text;
     try {
+      const { bytes, start, end } = this.#isCbor ? this.#print() : this.#text;
       if (end - start > TEXT_BYTES_MAX) throw new JsonError(JsonErrors.tooLarge);
       this.#parser.parse(bytes, start, end, this.#packed.clear(), UNMETERED);
     } catch (thrown) {
@@ -176,6 +183,12 @@ class DocumentReader implements ValueReader {
     const key = { bytes: this.#key, start: 0, end: this.#key.length };
     this.#handle = this.#documents.create(this.#db!, key, this.#packed.view());
     return false;
+  }
+
+  #print(): ByteSpan {
+    const printed = this.#printed.clear();
+    printCbor(this.#text, printed);
+    return { bytes: printed.bytes, start: 0, end: printed.length };
   }
 
   end(): Handle {
@@ -190,6 +203,7 @@ export const jsonType: ValueTypeDefinition<Documents> = {
   rdbBytesPerByte: TEXT_BYTES_PER_BYTE,
   module: {
     id: MODULE_ID,
+    otherIds: [{ id: CBOR_MODULE_ID, machineVersion: WIDER_SEARCH_MACHINE_VERSION }],
     hasCopy: true,
     hasDigest: true,
     plural: 'JSON documents',

@@ -89,6 +89,11 @@ export function putText(out: ByteWriter, kind: Kind, bytes: Uint8Array, start = 
   out.put(bytes, start, end);
 }
 
+export function putNumber(out: ByteWriter, text: string): void {
+  putTextHead(out, Kind.number, text.length);
+  out.latin1(text);
+}
+
 export function numberAt(bytes: Uint8Array, at: number): number {
   const [start, end] = [textAt(bytes, at), endOf(bytes, at)];
   const whole = parseSafeInteger(bytes, start, end);

@@ -20,6 +20,8 @@ function isPortablePath(text: string): boolean {
 /** `args` is a write of JSON documents. */
 export function isPortable(args: Args): boolean {
   if (args.is(0, 'JSON.CLEAR') || args.is(0, 'JSON.MERGE')) return false;
+  // Only Redis 8.8 has FPHA.
+  if (args.is(0, 'JSON.SET') && args.count > 5) return false;
   if (args.is(0, 'JSON.ARRTRIM') && !(args.count === 5 && args.integer(3) >= 0 && args.integer(4) >= 0)) return false;
   if (args.is(0, 'JSON.STRAPPEND') && args.count === 3) return true;
   const end = args.is(0, 'JSON.MSET') ? args.count : Math.min(args.count, 3);

@@ -3,7 +3,8 @@ import { ByteWriter } from '../../../base/byte-writer.ts';
 import { formatDouble17 } from '../../../base/double.ts';
 import { latin1Of } from '../../../base/latin1.ts';
 import { MiB } from '../../../base/limits.ts';
-import { eventThenDel } from '../../../commands/effects/events.ts';
+import { WIDER_SEARCH_MACHINE_VERSION } from '../../../base/machine-version.ts';
+import { eventThenDel, hasWord } from '../../../commands/effects/events.ts';
 import { asSent, byHandler, wordsOf } from '../../../commands/effects/propagation.ts';
 import { Errors, wrongArity } from '../../../commands/errors.ts';
 import { type CommandSpec, family } from '../../../commands/spec.ts';
@@ -12,8 +13,10 @@ import type { Handle } from '../../../store/keyspace/types.ts';
 import { ARRAY, BOOLEAN, type Call, handlerOf, isWanted, JSON_FAMILY, NUMBER, STRING, type Wanted } from './call.ts';
 import { checkDepth, editEach, outermost, payForStore, put, type Replacement, save, store } from './edits.ts';
 import { JsonError, JsonErrors } from './errors.ts';
+import { FLOAT_TYPES, type FloatType } from './floats.ts';
 import { merge } from './merge.ts';
 import { Ticks } from './meter.ts';
+import { narrowArrays } from './narrow.ts';
 import {
   CONTAINER_HEAD_BYTES,
   countAt,
@@ -26,6 +29,7 @@ import {
   kindAt,
   numberAt,
   putContainer,
+  putNumber,
   putTextHead,
   textAt,
 } from './packed.ts';
@@ -58,10 +62,22 @@ function putAtPath(call: Call, replacement: Replacement): boolean {
 }
 
 function set(call: Call): void {
-  const { args, reply } = call.context;
-  const [nx, xx] = [args.count === 5 && args.is(4, 'NX'), args.count === 5 && args.is(4, 'XX')];
-  if (args.count === 5 && !nx && !xx) throw new JsonError(Errors.syntax);
-  const value = call.valuesAt(3);
+  const { args, machineVersion, reply } = call.context;
+  let [nx, xx] = [false, false];
+  let type: FloatType | undefined;
+  for (let i = 4; i < args.count; i++) {
+    if (args.is(i, 'NX') && !nx && !xx) nx = true;
+    else if (args.is(i, 'XX') && !nx && !xx) xx = true;
+    else if (args.is(i, 'FPHA') && ++i < args.count && machineVersion >= WIDER_SEARCH_MACHINE_VERSION) {
+      type = FLOAT_TYPES.find((each) => args.is(i, each));
+      if (type === undefined) throw new JsonError('ERR invalid FPHA type');
+    } else throw new JsonError(Errors.syntax);
+  }
+  let value = call.valuesAt(3);
+  if (type !== undefined) {
+    narrowArrays(value, type, call.rounded, call.meter);
+    value = call.rounded.view();
+  }
   if (putAtPath(call, (old) => ((old === undefined ? xx : nx) ? undefined : value))) reply.ok();
   else reply.null();
 }
@@ -193,11 +209,6 @@ function keepText(call: Call, bytes: Uint8Array, at: number): number {
 
 const keptText = ({ text: { bytes } }: Call, place: number): Buffer =>
   bytes.subarray(place + 4, place + 4 + bytes.readUInt32LE(place));
-
-function putNumber(out: ByteWriter, text: string): void {
-  putTextHead(out, Kind.number, text.length);
-  out.latin1(text);
-}
 
 /** Returns the shortest text that reads back as the value, unless that would look like an exact integer and be none. */
 const doubleText = (value: number): string =>
@@ -341,7 +352,7 @@ interface Write extends Pick<CommandSpec, 'usage' | 'arity' | 'summary' | 'handl
   /** The command never needs more memory. */
   readonly shrinks?: true;
   readonly event?: string;
-  readonly more?: Partial<Pick<CommandSpec, 'actsAs' | 'complexity' | 'keys' | 'propagates'>>;
+  readonly more?: Partial<Pick<CommandSpec, 'actsAs' | 'complexity' | 'keys' | 'laterOptions' | 'propagates'>>;
 }
 
 const write = (name: string, { shrinks, event = name, more, ...own }: Write): CommandSpec =>
@@ -364,10 +375,16 @@ const deletion = (name: string): CommandSpec =>
 
 export const jsonWrites: readonly CommandSpec[] = [
   write('json.set', {
-    usage: 'key path value [NX|XX]',
+    usage: 'key path value [NX|XX] [FPHA (FP16|BF16|FP32|FP64)]',
     arity: -4,
+    more: {
+      laterOptions: {
+        machineVersion: WIDER_SEARCH_MACHINE_VERSION,
+        find: (args) => (hasWord(args, 4, 'FPHA') ? 'FPHA' : undefined),
+      },
+    },
     summary: 'Sets the values at a path, or the whole document',
-    handler: handlerOf(set, 5),
+    handler: handlerOf(set, 7),
   }),
   write('json.mset', {
     usage: '(key path value)...',

@@ -56,6 +56,7 @@ test.each([
   [JOBS, `${JOBS}; XACK k g 1-1`],
   [JOBS, `${JOBS}; XCLAIM k g d 0 1-1`],
   ['JSON.SET k $ {"a":1}', 'JSON.SET k $ {"a":2}'],
+  ['FT.SUGADD k a 1', 'FT.SUGADD k a 2'],
   ['BF.ADD k a', 'BF.ADD k b'],
 ])('%s differs from %s', (one, other) => {
   expect(areSame(dumpAfter(one), dumpAfter(one))).toBe(true);

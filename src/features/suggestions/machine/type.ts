@@ -1,0 +1,23 @@
+import { WIDER_SEARCH_MACHINE_VERSION } from '../../../base/machine-version.ts';
+import type { ValueTypeDefinition } from '../../../store/keyspace/value-type.ts';
+import { Dictionaries, SUGGESTIONS_TYPE } from './dictionaries.ts';
+import { DictionaryReader, MODULE_ID, VERSION_2_MODULE_ID } from './rdb.ts';
+
+export const suggestionsType: ValueTypeDefinition<Dictionaries> = {
+  type: SUGGESTIONS_TYPE,
+  name: 'trietype0',
+  rdbTypes: [],
+  module: {
+    id: MODULE_ID,
+    otherIds: [{ id: VERSION_2_MODULE_ID, machineVersion: WIDER_SEARCH_MACHINE_VERSION }],
+    hasCopy: false,
+    hasDigest: false,
+    plural: 'dictionaries of suggestions',
+    neededServer: 'Redis 8 with RediSearch',
+    countField: 'dictionaries',
+  },
+  machineVersion: WIDER_SEARCH_MACHINE_VERSION,
+  partCommand: 'FT.SUGADD',
+  open: (internals) => new Dictionaries(internals),
+  reader: (dictionaries) => new DictionaryReader(dictionaries),
+};
