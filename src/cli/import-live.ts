@@ -10,6 +10,7 @@ import { unsupported } from './import.ts';
 import { infoOf, serverOf } from './live-server.ts';
 import { copyAndCutOver, Operator } from './migration/copy-watch.ts';
 import { openImportTarget } from './migration/import-target.ts';
+import { IndexCopier } from './migration/indexes/index-copier.ts';
 import { partsText, readLayout } from './migration/layout.ts';
 import { isRepeated } from './migration/newer-commands.ts';
 import { commandNames, unknownWrites } from './migration/source-commands.ts';
@@ -56,7 +57,7 @@ interface LiveOptions {
 async function replicate(from: RespAddress, to: RespAddress, options: LiveOptions): Promise<void> {
   const { cutsOver, flushes, operator, skips } = options;
   const { says, waits } = operator;
-  const { isValkey } = await RespClient.during(from, ANSWER_MS_MAX, demandSource);
+  const { isHoldfast, isValkey } = await RespClient.during(from, ANSWER_MS_MAX, demandSource);
   const [source, target] = await Promise.all([readLayout(from), readLayout(to)]);
   const known = await RespClient.during(to, ANSWER_MS_MAX, commandNames);
   for (const { address } of source.parts)
@@ -71,11 +72,13 @@ async function replicate(from: RespAddress, to: RespAddress, options: LiveOption
       ),
     () => true,
   );
+  const destination = await openImportTarget({ source, target, flushes, skips, waits, crossesSlots });
   await copyAndCutOver({
     what: 'import',
     source,
     target,
-    destination: await openImportTarget({ source, target, flushes, skips, waits, crossesSlots }),
+    destination,
+    indexes: { copier: new IndexCopier((words) => destination.ask(words), says), areListed: isHoldfast || isValkey },
     operator,
     cutsOver,
     isValkey,
@@ -119,7 +122,9 @@ async function demandKnown(control: RespClient, known: ReadonlySet<string>): Pro
 /** Servers whose replication stream is known. */
 const REPLICABLE = /^(redis-server [78]|Valkey [789])\./;
 
-async function demandSource(control: RespClient): Promise<{ readonly isValkey: boolean }> {
+async function demandSource(
+  control: RespClient,
+): Promise<{ readonly isHoldfast: boolean; readonly isValkey: boolean }> {
   const server = await infoOf(control, 'server');
   const valkey = server.get('valkey_version');
   const program =
@@ -132,10 +137,10 @@ async function demandSource(control: RespClient): Promise<{ readonly isValkey: b
         '--scan copies a live server by SCAN and DUMP',
     );
   }
-  const source = { isValkey: valkey !== undefined };
+  const source = { isHoldfast: server.has('holdfast_version'), isValkey: valkey !== undefined };
   const info = await infoOf(control, 'replication');
   // Every Holdfast node sends all changes and accepts writes. Any node of a Redis Cluster names the masters.
-  if (info.get('role') === 'master' || server.has('holdfast_version')) return source;
+  if (info.get('role') === 'master' || source.isHoldfast) return source;
   if ((await infoOf(control, 'cluster')).get('cluster_enabled') === '1') return source;
   throw new OperationalError(
     'CONFIG',

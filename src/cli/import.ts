@@ -12,6 +12,8 @@ import { leftOutText } from '../store/rdb/left-out.ts';
 import { databasesOf, keysOf } from './live-server.ts';
 import { FileSender } from './migration/file-sender.ts';
 import { FileSurvey, ownersFor } from './migration/file-targets.ts';
+import { IndexCopier } from './migration/indexes/index-copier.ts';
+import type { SourceIndexes } from './migration/indexes/source-indexes.ts';
 import { ownersOf } from './migration/layout.ts';
 import { type LoadedFile, loadFile } from './migration/load-file.ts';
 import { takeTarget } from './target.ts';
@@ -76,6 +78,7 @@ class FileImport {
   readonly #survey = new FileSurvey();
   /** Data that were left out, as lines of the report. */
   readonly #left: string[] = [];
+  readonly #indexes: SourceIndexes[] = [];
   #totalKeys = 0;
 
   constructor(files: readonly string[], force: boolean, skips: boolean) {
@@ -93,6 +96,7 @@ class FileImport {
     for (const file of files) {
       const loaded = await this.#load(file, databases);
       this.#survey.add(file, loaded);
+      this.#indexes.push(loaded.indexes);
       this.#totalKeys += loaded.keys;
       if (files.length === 1) only = loaded;
       else loaded.keyspace.abandon();
@@ -113,7 +117,19 @@ class FileImport {
     for (const [place, sender] of senders.entries())
       await sender.sendFunctions(this.#survey.libraries, this.#force || place > 0);
     const what = only?.what ?? `${files.length} files, which have keys in ${this.#survey.slots.size} of ${SLOTS} slots`;
-    return this.#report(receivers, what);
+    return [await this.#report(receivers, what), ...(await this.#copyIndexes(named.sender.client))].join('\n');
+  }
+
+  /** Returns lines for the report. */
+  async #copyIndexes(client: RespClient): Promise<string[]> {
+    const lines: string[] = [];
+    const copier = new IndexCopier(
+      (words) => client.sendNow(words),
+      (line) => lines.push(line),
+    );
+    if (this.#indexes.some(({ definitions }) => definitions.size > 0)) await client.ask('SELECT', 0);
+    for (const indexes of this.#indexes) await copier.copy(indexes);
+    return lines;
   }
 
   async #open(address: RespAddress): Promise<Receiver> {

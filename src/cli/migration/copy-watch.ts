@@ -47,7 +47,7 @@ export class Operator {
   };
 }
 
-export interface CopyPlan extends Pick<LiveCopyOptions, 'source' | 'check' | 'leavesOut' | 'isValkey'> {
+export interface CopyPlan extends Pick<LiveCopyOptions, 'source' | 'check' | 'leavesOut' | 'isValkey' | 'indexes'> {
   readonly what: 'import' | 'export';
   readonly target: Layout;
   readonly destination: Destination;
@@ -325,6 +325,8 @@ class CutOver {
         'PEER',
         `the cut-over was called off, and writes resume: ${unconfirmed}. Run this command again${this.#plan.what === 'export' ? ' with --flush' : ''}`,
       );
+    const { indexes, source } = this.#plan;
+    if (indexes?.areListed === true) await indexes.copier.copyFrom(source.parts[0]!.address);
     return this.#plan.destination.finish(this.#keysAtEnd);
   }
 

@@ -29,7 +29,7 @@ import { Replay } from './replay.ts';
 import { keyNames, type RoutedCommand } from './routing.ts';
 
 export const NEEDS =
-  'Hashes with expiring fields need Redis 7.4 or Valkey 9. Bloom filters and JSON documents need their modules, ' +
+  'Hashes with expiring fields need Redis 7.4 or Valkey 9. Bloom filters, suggestions and JSON documents need their modules, ' +
   'unless --skip-type leaves them out';
 const AGAIN = 'Nothing was cut over; run this command again with --flush';
 /** Longest wait for a reply. */

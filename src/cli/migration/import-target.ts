@@ -11,6 +11,7 @@ import { keySlot } from '../../commands/cluster/slots.ts';
 import { DEFINITION } from '../../features/all.ts';
 import { tableText } from '../../platform/terminal.ts';
 import { commandFrame } from '../../resp/frame.ts';
+import type { RespValue } from '../../resp/reply-parser.ts';
 import { Keyspace } from '../../store/keyspace/keyspace.ts';
 import type { Destination, PartCopy } from './destination.ts';
 import { printed } from './exactly-once.ts';
@@ -121,6 +122,11 @@ export class ImportTarget implements Destination {
 
   async #onAll(work: (lane: OpenLane) => Promise<void>): Promise<void> {
     await allOrFirstError(this.#lanes.map(work));
+  }
+
+  /** Sends a command that may be repeated, and that any shard passes on. */
+  ask(words: readonly Word[]): Promise<RespValue> {
+    return this.#lanes[0]!.cluster.ask(words);
   }
 
   // --- Full sync

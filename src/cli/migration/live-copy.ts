@@ -11,6 +11,9 @@ import { RdbReader } from '../../store/rdb/reader.ts';
 import type { RdbReport } from '../../store/rdb/report.ts';
 import type { Destination, PartCopy } from './destination.ts';
 import type { AppliedPlace } from './import-position.ts';
+import { dumpedIndexes } from './indexes/dumped.ts';
+import type { IndexCopier } from './indexes/index-copier.ts';
+import { changeIn, dropsAll, SourceIndexes, verbOf } from './indexes/source-indexes.ts';
 import { addressText, type Layout, SlotsMoved } from './layout.ts';
 import { isOfSlots, routed, type RoutedUnit } from './routing.ts';
 import { OTHER_IN_VALKEY, unportableKey } from './source-commands.ts';
@@ -40,6 +43,8 @@ export interface LiveCopyOptions {
   /** Takes names in lower case. */
   readonly leavesOut: (name: string) => boolean;
   readonly isValkey?: boolean;
+  /** Set for an import. `areListed`: the source's file lacks the indexes, so the source is asked for them. */
+  readonly indexes?: { readonly copier: IndexCopier; readonly areListed: boolean };
 }
 
 /** Stream of one part, for as long as one connection lasts. */
@@ -61,6 +66,11 @@ function feedOf(address: RespAddress, link: SourceLink, { offset, db }: AppliedP
   link.acknowledge(offset);
   const units = new StreamUnits(offset, db, link.address);
   return { address, link, units, offset, takenOffset: offset, isAsked: false, endAt: Infinity };
+}
+
+interface ReceivedPart extends PartCopy {
+  readonly keys: number;
+  readonly indexes: SourceIndexes;
 }
 
 /** Error for a command at which every later try would stop too. */
@@ -90,8 +100,11 @@ export class LiveCopy {
 
   async run(): Promise<void> {
     try {
-      if (await this.#resumeAll()) this.#options.replicates(undefined);
-      else await this.#fullSync(true);
+      if (await this.#resumeAll()) {
+        // The earlier run may have ended between the keys and the indexes.
+        await this.#copyIndexes(undefined);
+        this.#options.replicates(undefined);
+      } else await this.#fullSync(true);
       while (!this.feeds.every(({ offset, endAt }) => offset >= endAt)) {
         await this.#step();
         await this.#recover();
@@ -203,7 +216,7 @@ export class LiveCopy {
       return allOrFirstError(opened);
     };
     for (let opened = await (isFirst ? openAll() : this.#insist(openAll)); ; opened = await this.#insist(openAll)) {
-      let copies: (PartCopy & { keys: number })[];
+      let copies: ReceivedPart[];
       try {
         const received = opened.map(() => ({ bytes: 0, total: 0 }));
         copies = await Promise.all(opened.map(({ link }, part) => this.#receive(part, link, received)));
@@ -218,20 +231,18 @@ export class LiveCopy {
         this.#throwIfStopped();
         writes(++keys, total);
       });
+      await this.#copyIndexes(copies[0]!.indexes);
       this.feeds = opened.map(({ address, link }, part) => feedOf(address, link, copies[part]!.place));
       return replicates(total);
     }
   }
 
-  async #receive(
-    part: number,
-    link: SourceLink,
-    received: { bytes: number; total: number }[],
-  ): Promise<PartCopy & { keys: number }> {
+  async #receive(part: number, link: SourceLink, received: { bytes: number; total: number }[]): Promise<ReceivedPart> {
     const { check, receives, source } = this.#options;
     const keyspace = this.#destination.newKeyspace(part);
+    const indexes = new SourceIndexes();
     // Expired keys are loaded too, since the stream may extend their deadlines.
-    const reader = new RdbReader(keyspace, { leavesOut: true });
+    const reader = new RdbReader(keyspace, { leavesOut: true, moduleData: dumpedIndexes(indexes) });
     await link.file((chunk, bytes, total) => {
       this.#throwIfStopped();
       reader.feed(chunk);
@@ -248,12 +259,27 @@ export class LiveCopy {
           this.#demandOwn(part, link, keySlot(bytes, start, end));
         }
     const { keys, functionLibraries } = report;
-    return { keyspace, keys, functionLibraries, place: { ...link.place, db: 0 } };
+    return { keyspace, keys, functionLibraries, indexes, place: { ...link.place, db: 0 } };
   }
 
   #demandOwn(part: number, link: SourceLink, slot: number): void {
     if (!this.#options.source.parts[part]!.slots.has(slot))
       throw new SlotsMoved(`${link.address} has got a key of slot ${slot}, which was not its own`);
+  }
+
+  // --- Indexes. Every master of a cluster has them all, so only the first part's count.
+
+  async #copyIndexes(dumped: SourceIndexes | undefined): Promise<void> {
+    const { indexes, source } = this.#options;
+    if (dumped === undefined || indexes?.areListed === true) await indexes?.copier.copyFrom(source.parts[0]!.address);
+    else await indexes?.copier.copy(dumped);
+  }
+
+  /** Applies what the destination has taken, and then the changes of indexes that no flush in the unit undoes. */
+  async #changeIndexes({ commands }: StreamUnit): Promise<void> {
+    await this.#destination.commit();
+    for (const change of commands.slice(commands.findLastIndex(dropsAll) + 1).map(changeIn))
+      if (change !== undefined) await this.#options.indexes?.copier.follow(change);
   }
 
   // --- Streams
@@ -291,9 +317,13 @@ export class LiveCopy {
       }
       const after = { history: link.place.history, offset: unit.endOffset, db: unit.dbAfter };
       const { flushed, commands } = this.#route(part, link, unit);
+      const changesIndexes = part === 0 && unit.commands.some(({ name }) => verbOf(name) !== undefined);
+      // Indexes change before the position passes the unit, and again if the unit's own flush has dropped them.
+      if (changesIndexes) await this.#changeIndexes(unit);
       if (flushed.length > 0) await destination.commit();
       for (const db of flushed) await destination.flush(part, db, after);
       destination.add(part, commands, after);
+      if (changesIndexes && unit.commands.some(dropsAll)) await this.#changeIndexes(unit);
       bytes += unit.endOffset - feed.takenOffset;
       count += commands.length;
       feed.takenOffset = unit.endOffset;
@@ -305,7 +335,7 @@ export class LiveCopy {
     const { isPlain, isValkey, leavesOut } = this.#options;
     const { databases } = this.#destination;
     if (!isPlain && unit.commands.some(isOfSlots)) throw new SlotsMoved(`slots of ${link.address} are moving`);
-    const kept = unit.commands.filter(({ name }) => !leavesOut(name));
+    const kept = unit.commands.filter(({ name }) => verbOf(name) === undefined && !leavesOut(name));
     for (const command of isValkey === true ? kept : []) {
       const key = unportableKey(command);
       if (key === undefined) continue;

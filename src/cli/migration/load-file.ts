@@ -12,6 +12,8 @@ import { RdbReader } from '../../store/rdb/reader.ts';
 import type { RdbReport } from '../../store/rdb/report.ts';
 import { type FileParts, headOf, isDump, partsOf } from './append-only.ts';
 import { checkTail, findCommand } from './file-tail.ts';
+import { dumpedIndexes } from './indexes/dumped.ts';
+import type { SourceIndexes } from './indexes/source-indexes.ts';
 import { Replay } from './replay.ts';
 import { OTHER_IN_VALKEY, unportableKey } from './source-commands.ts';
 import { StreamUnits } from './stream-units.ts';
@@ -27,6 +29,7 @@ export interface LoadedFile {
   readonly what: string;
   /** Sources as latin1. */
   readonly functionLibraries: readonly string[];
+  readonly indexes: SourceIndexes;
   /** Data that Holdfast does not support, and commands that failed. */
   readonly leftOut: readonly LeftOut[];
   /** Other data left out, without need for consent. */
@@ -61,7 +64,7 @@ async function loadParts(
     const progress = (bytes: number): void => reads(before + bytes, total);
     let from = 0;
     if (!hasCommands || (place === 0 && isDump(headOf(file)))) {
-      report = await readDump(file, replay.keyspace, hasCommands ? undefined : nowMs, progress);
+      report = await readDump(file, replay, hasCommands ? undefined : nowMs, progress);
       from = report.bytes;
       // A dump that was copied over an append-only file lacks the mark of a base. Its expired keys must be read too.
       if (!hasCommands && (await findCommand(file, from)) !== undefined)
@@ -102,6 +105,7 @@ async function loadParts(
     functionLibraries: hasCommands
       ? replay.functionLibraries
       : report!.functionLibraries.filter((source) => source !== ''),
+    indexes: replay.indexes,
     leftOut: [...(report?.leftOut ?? []), ...replay.refused.all],
     remarks: [
       ...remarks,
@@ -122,7 +126,7 @@ function remarksOf({ emptyKeys, functionLibraries, moduleItems }: RdbReport): st
 /** Reads up to the dump's end, which may be before the file's. Without `nowMs` expired keys are loaded too. */
 async function readDump(
   file: string,
-  keyspace: Keyspace,
+  { indexes, keyspace }: Replay,
   nowMs: number | undefined,
   progress: (bytes: number) => void,
 ): Promise<RdbReport> {
@@ -130,6 +134,7 @@ async function readDump(
     ...(nowMs === undefined ? {} : { nowMs }),
     leavesOut: true,
     mayBeFollowed: true,
+    moduleData: dumpedIndexes(indexes),
   });
   let bytes = 0;
   try {
@@ -169,6 +174,7 @@ async function readCommands(
             `${file}: a command after byte ${end} is for database ${db}, but there are only ${databases} ` +
               '(directive databases)',
           );
+        if (replay.indexes.follow(command)) continue;
         const key = mayBeValkey ? unportableKey(command) : undefined;
         if (key === undefined) replay.add(db, command.bytes);
         else replay.refused.add(`commands ${name.toUpperCase()} (${OTHER_IN_VALKEY})`, key, db);

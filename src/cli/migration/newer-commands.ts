@@ -7,6 +7,7 @@ import type { Word } from '../../client/resp-client.ts';
 import { comparisonAt } from '../../commands/arguments.ts';
 import type { Args } from '../../resp/args.ts';
 import { commandFrame } from '../../resp/frame.ts';
+import { verbOf } from './indexes/source-indexes.ts';
 import { restoreInstead } from './newer-payloads.ts';
 
 type Words = Word[];
@@ -20,8 +21,9 @@ export function commandsInstead(args: Args): readonly Uint8Array[] | undefined {
   return MAKERS.find(([name]) => args.is(0, name))?.[1](args)?.map((words) => commandFrame(words));
 }
 
-/** Returns whether the source or this file replaces a command with others, so that Holdfast need not have it. */
-export const isRepeated = (name: string): boolean => name === 'himport' || name === 'restore-asking';
+/** Returns whether the source or the import replaces a command with others, so that Holdfast need not have it. */
+export const isRepeated = (name: string): boolean =>
+  name === 'himport' || name === 'restore-asking' || verbOf(name) !== undefined;
 
 const MAKERS: ReadonlyArray<readonly [string, (args: Args) => Words[] | undefined]> = [
   ['SET', set],

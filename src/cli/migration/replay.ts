@@ -15,6 +15,7 @@ import { parseRequestInto } from '../../resp/multibulk.ts';
 import { FirstError } from '../../resp/null-reply.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { LeftOutBook } from '../../store/rdb/left-out.ts';
+import { SourceIndexes } from './indexes/source-indexes.ts';
 
 const ENTRY_BYTES = 1 * MiB;
 /** Deleted elements that are freed after each entry. */
@@ -30,6 +31,8 @@ export class Replay {
   #commands: { readonly db: number; readonly command: Uint8Array }[] = [];
   /** Failed commands, by name and error. */
   readonly refused = new LeftOutBook();
+  /** Kept apart from the machine, which would refuse the definitions that the import has to name. */
+  readonly indexes = new SourceIndexes();
 
   constructor(databases: number, hashKey: Uint8Array, nowMs: number) {
     this.#nowMs = nowMs;

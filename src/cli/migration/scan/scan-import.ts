@@ -9,6 +9,7 @@ import { bar } from '../../../platform/terminal.ts';
 import { leftOutText } from '../../../store/rdb/left-out.ts';
 import { keysIn } from '../../live-server.ts';
 import { causeOf, type Operator, watchSlots } from '../copy-watch.ts';
+import { IndexCopier } from '../indexes/index-copier.ts';
 import { type LaneOptions, openLanes } from '../lanes.ts';
 import { partsText } from '../layout.ts';
 import { allOrFirstError, otherDatabase, sleep } from '../live-copy.ts';
@@ -38,9 +39,10 @@ export interface ScanOptions extends Omit<LaneOptions, 'waits'> {
 }
 
 export async function importByScan(options: ScanOptions): Promise<void> {
-  const { line, waits } = options.operator;
+  const { line, says, waits } = options.operator;
   const { lanes, databases } = await openLanes({ ...options, waits });
-  const run = new ScanImport(options, new ScanTarget(lanes, databases, { ...options, waits }));
+  const indexes = new IndexCopier((words) => lanes[0]!.cluster.ask(words), says);
+  const run = new ScanImport(options, new ScanTarget(lanes, databases, { ...options, waits }), indexes);
   try {
     await run.begin();
     // Only the first ends by succeeding.
@@ -58,6 +60,7 @@ class ScanImport {
   readonly #plan: CutOverPlan;
   readonly #feeds: readonly ChangeFeed[];
   readonly #copier: KeyCopier;
+  readonly #copyIndexes: () => Promise<void>;
   readonly #pace: Pace;
   /** Kinds of unsupported data that the operator was told of. */
   readonly #skipped = new Set<string>();
@@ -71,10 +74,11 @@ class ScanImport {
   #lookedMs = -Infinity;
   isOver = false;
 
-  constructor(options: ScanOptions, target: ScanTarget) {
+  constructor(options: ScanOptions, target: ScanTarget, indexes: IndexCopier) {
     const { operator, rates, skips } = options;
     const source = new ScanSource(options.source, operator.waits);
     this.#options = options;
+    this.#copyIndexes = () => indexes.copyFrom(options.source.parts[0]!.address);
     this.#feeds = source.servers.map((server) => new ChangeFeed(server, operator.says));
     this.#pace = new Pace(rates, CLOCK);
     const changedOf = new Map(this.#feeds.map(({ server, changed }) => [server.part, changed]));
@@ -102,6 +106,7 @@ class ScanImport {
     if (typeof libraries === 'string') throw new OperationalError('CONFIG', `${libraries}; nothing was copied`);
     const resumes = await target.begin(libraries, infos.map(processOf));
     await target.setLibraries(libraries);
+    await this.#copyIndexes();
     this.#copies = source.servers.map((server, part) => new KeyWalk(server, target.places[part]));
     const from = `${keyCountOf(infos)} keys of ${partsText(source.layout)}`;
     this.#options.operator.says(
@@ -127,6 +132,7 @@ class ScanImport {
 
   async #cutOver(speed: Speed): Promise<void> {
     const { cutsOver, operator } = this.#options;
+    await this.#copyIndexes();
     const reason = await cutOver(this.#plan, speed);
     this.isOver = reason === undefined;
     if (reason === undefined) return;

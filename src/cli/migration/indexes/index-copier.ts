@@ -1,0 +1,80 @@
+// Recreates the source's indexes at the target of an import, and tells the operator of each. Shards pass them on.
+//
+// What must hold: an index that the target refuses never ends the import, since it can be made from the keys at any
+// time. Every step may be repeated, since none is part of the import's position.
+import { errorOf, type RespAddress, type Word } from '../../../client/resp-client.ts';
+import type { RespValue } from '../../../resp/reply-parser.ts';
+import { listedIndexes } from './listed.ts';
+import { type IndexChange, nameText, type SourceIndexes } from './source-indexes.ts';
+
+const EXISTS = 'Index already exists';
+/** Errors of a change that has been made before, or whose index was refused. */
+const DONE_BEFORE = /Duplicate field|Unknown index name|no such index|Alias does not exist/i;
+
+export class IndexCopier {
+  readonly #ask: (words: readonly Word[]) => Promise<RespValue>;
+  readonly #says: (line: string) => void;
+  /** Source's definitions of the indexes that this import has created, as JSON. */
+  readonly #created = new Map<string, string>();
+  readonly #said = new Set<string>();
+
+  constructor(ask: (words: readonly Word[]) => Promise<RespValue>, says: (line: string) => void) {
+    this.#ask = ask;
+    this.#says = says;
+  }
+
+  /** An index that the target had before the import stays, so that an operator can adapt a definition. */
+  async copy({ aliases, definitions, losses }: SourceIndexes): Promise<void> {
+    for (const [name, words] of definitions) {
+      const before = this.#created.get(name);
+      await this.#create(name, words, before !== undefined && before !== JSON.stringify(words));
+    }
+    for (const [alias, index] of aliases) await this.follow(['aliasupdate', alias, index]);
+    for (const loss of losses) this.#say(`warning: ${loss}`);
+  }
+
+  /** Copies what the server lists now, and drops the indexes that it has dropped since they were copied. */
+  async copyFrom(server: RespAddress): Promise<void> {
+    const listed = await listedIndexes(server);
+    if (listed.losses.length === 0)
+      for (const name of this.#created.keys())
+        if (!listed.definitions.has(name)) await this.follow(['dropindex', name]);
+    const hadAny = this.#created.size > 0;
+    await this.copy(listed);
+    if (!hadAny && this.#created.size > 0)
+      this.#say('aliases of indexes are not copied from this source: add them by FT.ALIASADD');
+  }
+
+  /** Makes a change that has succeeded at the source. */
+  async follow(change: IndexChange): Promise<void> {
+    const [verb, name, ...words] = change;
+    if (verb === 'create') return this.#create(name, words, true);
+    if (verb === 'dropindex') this.#created.delete(name);
+    const error = await this.#send(change);
+    if (error !== undefined && (verb === 'aliasupdate' || !DONE_BEFORE.test(error)))
+      this.#say(`warning: FT.${verb.toUpperCase()} ${nameText(name)} was left out: ${error}`);
+  }
+
+  async #create(name: string, words: readonly string[], replaces: boolean): Promise<void> {
+    if (replaces) await this.follow(['dropindex', name]);
+    const error = await this.#send(['create', name, ...words]);
+    const index = `the index ${nameText(name)}`;
+    if (error === undefined) {
+      this.#created.set(name, JSON.stringify(words));
+      this.#say(`recreated ${index}`);
+    } else if (!error.includes(EXISTS)) {
+      const shown = [name, ...words].map((word) => (/^[\w$.:-]+$/.test(word) ? word : nameText(word)));
+      this.#say(`warning: ${index} was not recreated: ${error}\n  FT.CREATE ${shown.join(' ')}`);
+    } else if (!this.#created.has(name)) this.#say(`kept ${index}, which the target has already`);
+  }
+
+  /** Returns the error, if any. */
+  async #send([verb, ...words]: IndexChange): Promise<string | undefined> {
+    return errorOf(await this.#ask([`FT.${verb.toUpperCase()}`, ...words.map((word) => Buffer.from(word, 'latin1'))]));
+  }
+
+  #say(line: string): void {
+    if (!this.#said.has(line)) this.#says(line);
+    this.#said.add(line);
+  }
+}
