@@ -54,8 +54,8 @@ describe('the cluster in simulation', () => {
   });
 
   test.each([
-    ['one cluster', {}, ['searches across a change']],
-    ['shards', { shards: true }, ['slots with documents moved', 'searches merged']],
+    ['one cluster', {}, ['searches across a change', 'facets', 'transactions of searches']],
+    ['shards', { shards: true }, ['slots with documents moved', 'searches merged', 'facets']],
     ['a primary and its standby', { standby: true }, ['switchovers']],
   ])('searches of %s equal a scan at one moment within the call', (_, layout, names) => {
     const { counts } = mustHold({ seed: DOCUMENTS_SEED, documents: true, chaosMs: 800, ...layout });

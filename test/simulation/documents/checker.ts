@@ -2,6 +2,7 @@
 //   search       an answer equals a scan of its cluster's documents at one moment within the call, under the index's
 //                definition at that moment. With shards each has a moment of its own: all have the same definition then,
 //                and each slot is open in exactly one. "No such index" is true at one such moment of the asked cluster.
+//                All answers of a transaction show the same moment.
 //   moved whole  a slot opens with the documents that it had when it was last open, in whichever shard
 import {
   type Fields,
@@ -11,11 +12,10 @@ import {
   matchesOf,
   type Page,
   type Query,
-  scan,
-  wordsOf,
 } from '../../../src/features/search/cli/scan.ts';
 import { Violation } from '../trace.ts';
 import { documentsAt, type Moment, Moments, PREFIXES, tagOf, TAGS } from './moments.ts';
+import { FACETS, type View } from './views.ts';
 
 const SCANS_SHOWN = 20;
 
@@ -24,6 +24,8 @@ export interface Search {
   /** Names the index too. */
   readonly format: Format;
   readonly query: Query;
+  /** Several are sent in one transaction. */
+  readonly views: readonly View[];
   readonly calledMs: number;
 }
 
@@ -45,7 +47,7 @@ function shareAt(moment: Moment, { format, query }: Search): Share | undefined {
   const { tags } = moment;
   const isIndexed = ([key]: readonly [string, Fields]): boolean =>
     prefixes.some((prefix) => key.startsWith(prefix)) && tags.includes(tagOf(key));
-  const matches = matchesOf(query, documentsAt(moment, format).filter(isIndexed));
+  const matches = matchesOf({ ...query, order: 'any' }, documentsAt(moment, format).filter(isIndexed));
   return { definition, tags, documents: matches.map(({ key, fields }) => [key, fields]) };
 }
 
@@ -71,6 +73,8 @@ export class SearchChecker {
     searches: 0,
     'searches across a change': 0,
     'searches merged': 0,
+    facets: 0,
+    'transactions of searches': 0,
     'without an index': 0,
     'slots with documents moved': 0,
   };
@@ -113,18 +117,20 @@ export class SearchChecker {
   }
 
   /** `clusters` have the documents: all shards, or the asked cluster alone. */
-  answered(search: Search, clusters: readonly string[], found: Page): void {
+  answered(search: Search, clusters: readonly string[], found: readonly Page[]): void {
     const scans = new Set<string>();
     for (const shares of unions(clusters.map((cluster) => this.#sharesOf(cluster, search)))) {
       const documents = shares.flatMap((share) => share.documents);
-      const page = scan(search.query, documents);
-      if (isSamePage(page, found)) {
+      const pages = search.views.map(({ scan }) => scan(search.query, documents));
+      if (pages.every((page, i) => isSamePage(page, found[i]!))) {
         this.counts.searches++;
+        if (search.views.includes(FACETS)) this.counts.facets++;
+        if (pages.length > 1) this.counts['transactions of searches']++;
         if (scans.size > 0) this.counts['searches across a change']++;
         if (shares.filter((share) => share.documents.length > 0).length > 1) this.counts['searches merged']++;
         return;
       }
-      if (scans.size < SCANS_SHOWN) scans.add(JSON.stringify(page));
+      if (scans.size < SCANS_SHOWN) scans.add(JSON.stringify(pages));
     }
     throw new Violation(
       'search',
@@ -140,5 +146,5 @@ export class SearchChecker {
   }
 }
 
-const textOf = ({ calledMs, cluster, format, query }: Search): string =>
-  `${cluster} answered ${JSON.stringify([format, ...wordsOf(query)])}, sent at ${calledMs.toFixed(1)},`;
+const textOf = ({ calledMs, cluster, format, query, views }: Search): string =>
+  `${cluster} answered ${JSON.stringify(views.map((view) => view.commandOf(format, query)))}, sent at ${calledMs.toFixed(1)},`;

@@ -1,5 +1,6 @@
 // Simulated clients that write documents and search them. Only searches are judged (checker.ts), so a write may fail in
 // any expected way. Each format has one index, which is named after it.
+import type { Answer } from '../../../src/cli/chaos/models.ts';
 import {
   anyFields,
   anyFilter,
@@ -10,18 +11,18 @@ import {
   type Format,
   FORMATS,
   jsonOf,
-  pageOf,
   type Query,
   removalOf,
   updateOf,
-  wordsOf,
 } from '../../../src/features/search/cli/scan.ts';
 import { Caller, type Commands, RETRY_MS, type Steps, type World } from '../clusters/caller.ts';
 import { Connection } from '../clusters/connection.ts';
 import type { SimNode } from '../node.ts';
 import type { Simulator } from '../simulator.ts';
+import { Violation } from '../trace.ts';
 import { definitionAt, type SearchChecker } from './checker.ts';
 import { PREFIXES, TAGS } from './moments.ts';
+import { FACETS, HITS, type View } from './views.ts';
 
 export interface DocumentWorld extends World {
   readonly checker: SearchChecker;
@@ -145,7 +146,8 @@ export class Searcher extends Caller<DocumentWorld> {
     const { prng, world } = this;
     while (!world.isCalm) {
       const query = anyQuery(prng, prng.chance(0.2) ? EVERYTHING : anyFilter(prng), true);
-      yield* this.#search(prng.pick([...world.clusters.keys()]), prng.pick(FORMATS), query);
+      const views = prng.pick([[HITS], [HITS], [FACETS], world.hasShards ? [HITS] : [HITS, FACETS, HITS]]);
+      yield* this.#search(prng.pick([...world.clusters.keys()]), prng.pick(FORMATS), query, views);
       yield* this.sleep(prng.unit() * 2 * thinkMs);
     }
     this.hangUp();
@@ -164,13 +166,23 @@ export class Searcher extends Caller<DocumentWorld> {
   }
 
   /** Returns whether it got a page. */
-  *#search(cluster: string, format: Format, query: Query): Steps<boolean> {
+  *#search(cluster: string, format: Format, query: Query, views: readonly View[] = [HITS]): Steps<boolean> {
     const { checker, clusters, hasShards } = this.world;
-    const search = { cluster, format, query, calledMs: this.nowMs };
-    const { fate, reply, error = '' } = yield* this.ask(cluster, [['FT.SEARCH', format, ...wordsOf(query)]]);
-    if (NO_INDEX.test(error)) checker.foundNoIndex(search);
-    if (fate !== 'done') return false;
-    checker.answered(search, hasShards ? [...clusters.keys()] : [cluster], pageOf(query, reply));
+    const search = { cluster, format, query, views, calledMs: this.nowMs };
+    const commands = views.map((view) => view.commandOf(format, query));
+    const isAlone = views.length === 1;
+    const outcome = yield* this.ask(cluster, isAlone ? commands : [['MULTI'], ...commands, ['EXEC']]);
+    const replies = (outcome.fate !== 'done' ? [] : isAlone ? [outcome.reply] : outcome.reply) as readonly Answer[];
+    const error = replies.find((reply) => typeof reply === 'string');
+    if (error !== undefined && !this.isRefusal(error))
+      throw new Violation('reply', `${commands.join('; ')} was answered ${error}`);
+    if (NO_INDEX.test(outcome.error ?? error ?? '')) checker.foundNoIndex(search);
+    if (outcome.fate !== 'done' || error !== undefined) return false;
+    checker.answered(
+      search,
+      hasShards ? [...clusters.keys()] : [cluster],
+      views.map((view, i) => view.read(query, replies[i]!)),
+    );
     return true;
   }
 }

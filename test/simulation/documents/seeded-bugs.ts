@@ -27,7 +27,25 @@ export const SEARCH_BUGS: readonly SeededBug[] = [
   bug(
     'a search does not wait for changes to be indexed',
     'search/server/runs.ts',
-    '!this.indexes.settle(index) || ',
+    ' && this.indexes.settle(index)',
+    '',
+  ),
+  bug(
+    'a document that changes stays in its group',
+    'search/server/aggregate/tally.ts',
+    'page.fill(undefined, at, at + this.#width);',
+    '',
+  ),
+  bug(
+    'the searches of a transaction end at different moments',
+    'search/server/transactions.ts',
+    'yield* catchUp(inquiries, pace);',
+    '',
+  ),
+  bug(
+    'a changed document is judged by postings that were merged before',
+    'search/server/query/sweep.ts',
+    'judging.density = 0;',
     '',
   ),
   bug(
@@ -38,16 +56,16 @@ export const SEARCH_BUGS: readonly SeededBug[] = [
   ),
   bug(
     'a shard shows documents of slots that are not open',
-    'search/server/find.ts',
-    ' || serves?.(index.keys.spanOf(ordinal)) === false',
+    'search/server/select.ts',
+    'serves?.(index.keys.spanOf(ordinal)) !== false &&',
     '',
     { shards: true },
   ),
   bug(
     'a search goes on although slots have opened or closed',
     'search/server/runs.ts',
-    ' || run.begun.slotChanges !== slots.changes',
-    '',
+    'run.begun?.slotChanges !== changes',
+    'run.begun === undefined',
     // Without faults, more moves end.
     { shards: true, nodes: 1, faultGapMs: 60_000 },
   ),
@@ -60,7 +78,7 @@ export const SEARCH_BUGS: readonly SeededBug[] = [
   ),
   bug(
     'the merge ignores the offset',
-    'search/server/shards.ts',
+    'search/server/search.ts',
     'hits.slice(offset, offset + count)',
     'hits.slice(0, count)',
     { shards: true, nodes: 1, faultGapMs: 60_000 },

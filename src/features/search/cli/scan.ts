@@ -115,11 +115,17 @@ export const both = (a: Filter, b: Filter): Filter => ({
 function anyCondition(random: Prng): Filter {
   const [low, word] = [random.below(NUMBERS), random.pick(WORDS)];
   const [high, prefix] = [low + random.below(NUMBERS), word.slice(0, 2)];
+  const [next, rare] = [random.pick(WORDS), `${random.pick(WORDS)}${low}`];
   const wordsOf = ({ text = '' }: Fields): string[] => text.split(' ');
   return random.pick<Filter>([
     tagged('tag', [random.pick(TAGS), random.pick(TAGS)]),
     { text: `@n:[${low} ${high}]`, matches: ({ n }) => Number(n) >= low && Number(n) <= high },
     { text: `@text:${word}`, matches: (fields) => wordsOf(fields).includes(word) },
+    {
+      text: `@text:(${word}|${next}|${rare})`,
+      matches: (fields) => wordsOf(fields).some((each) => [word, next, rare].includes(each)),
+    },
+    { text: `@text:"${word} ${next}"`, matches: ({ text }) => ` ${text} `.includes(` ${word} ${next} `) },
     { text: `@text:${prefix}*`, matches: (fields) => wordsOf(fields).some((each) => each.startsWith(prefix)) },
   ]);
 }
