@@ -34,6 +34,7 @@ import { benchSnapshot } from './snapshot.mjs';
 import { benchSnapshotTime } from './snapshot-time.mjs';
 import { benchSnapshotWaits } from './snapshot-waits.mjs';
 import { benchSoak } from './soak.mjs';
+import { benchText } from './text.mjs';
 import { benchThroughput } from './throughput.mjs';
 import { benchTls } from './tls.mjs';
 import { benchTypes } from './types.mjs';
@@ -60,6 +61,7 @@ const RUN = {
   watching: benchWatching,
   changes: benchChanges,
   search: benchSearch,
+  text: benchText,
   vectors: benchVectors,
   memory: benchMemory,
   del: benchDel,

@@ -21,6 +21,7 @@ export const BENCHES = [
   'watching',
   'changes',
   'search',
+  'text',
   'vectors',
   'memory',
   'del',
