@@ -10,7 +10,7 @@
 //   so only `stateNamesAt` lists it.
 import { BULK_BYTES_DEFAULT, MiB, ONCE_BYTES_MAX, ONCE_REPLY_BYTES_MAX, RECORD_BYTES_MAX } from './limits.ts';
 import { SCRIPT_STEPS_DEFAULT } from './record-budgets.ts';
-import { QUEUES_MACHINE_VERSION, REDIS_8_MACHINE_VERSION } from './machine-version.ts';
+import { QUEUES_MACHINE_VERSION, REDIS_8_MACHINE_VERSION, WIDER_SEARCH_MACHINE_VERSION } from './machine-version.ts';
 import { NOTIFICATION_CLASSES_MAX, olderClassesOf } from './notification-classes.ts';
 
 /** Default of both stream-idmp settings. Streams store it as 0, so it must never change. */
@@ -59,6 +59,8 @@ export class ReplicatedSettings {
   'reply-forms' = 0;
   'set-max-listpack-entries' = 128;
   'set-max-listpack-value' = 64;
+  /** Index in NO_OR_YES. Apply does not read it, but all nodes must keep the same promise. */
+  'search-approximate' = 0;
   /** Bytes that a script may allocate until its record's first write; 0: no limit of its own. The leader sets it. */
   'script-bytes-ceiling' = 0;
 }
@@ -85,12 +87,15 @@ const REDIS_8_FORMS = REPLY_FORMS.indexOf('redis-8');
 export const hasRedis8Forms = (settings: Pick<ReplicatedSettings, 'reply-forms'>): boolean =>
   settings['reply-forms'] === REDIS_8_FORMS;
 
+export const NO_OR_YES = ['no', 'yes'] as const;
+
 export type ReplicatedSettingName = Exclude<keyof ReplicatedSettings, typeof SCRIPT_CEILING>;
 
 /** Words of the settings whose value is an index. */
 export const REPLICATED_SETTING_WORDS: Readonly<Partial<Record<ReplicatedSettingName, readonly string[]>>> = {
   'maxmemory-policy': MAXMEMORY_POLICIES,
   'reply-forms': REPLY_FORMS,
+  'search-approximate': NO_OR_YES,
 };
 
 export const REPLICATED_SETTING_NAMES: readonly ReplicatedSettingName[] = [
@@ -119,6 +124,7 @@ export const REPLICATED_SETTING_NAMES: readonly ReplicatedSettingName[] = [
   'reply-forms',
   'set-max-listpack-entries',
   'set-max-listpack-value',
+  'search-approximate',
 ];
 
 export interface ReplicatedSettingRange {
@@ -156,6 +162,7 @@ export const REPLICATED_SETTING_RANGES: Readonly<Record<ReplicatedSettingName, R
   'reply-forms': { min: 0, max: REPLY_FORMS.length - 1 },
   'set-max-listpack-entries': ANY_COUNT,
   'set-max-listpack-value': ANY_COUNT,
+  'search-approximate': { min: 0, max: 1 },
 };
 
 /** Older names that Redis accepts. */
@@ -183,6 +190,7 @@ const SETTING_MACHINE_VERSIONS: Readonly<Partial<Record<ReplicatedSettingName, n
   'reply-forms': REDIS_8_MACHINE_VERSION,
   'set-max-listpack-entries': REDIS_8_MACHINE_VERSION,
   'set-max-listpack-value': REDIS_8_MACHINE_VERSION,
+  'search-approximate': WIDER_SEARCH_MACHINE_VERSION,
 };
 
 export const settingMachineVersion = (name: ReplicatedSettingName): number => SETTING_MACHINE_VERSIONS[name] ?? 1;

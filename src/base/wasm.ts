@@ -1,10 +1,10 @@
 // Assembles small WebAssembly modules from their instructions, so that the build needs no compiler for them. A module
-// has one memory, and one function of two 32-bit numbers. Format: WebAssembly Core Specification 2.0, section 5.
+// has one memory. Format: WebAssembly Core Specification 2.0, section 5.
 
 /** Part of the WebAssembly API that is used here. TypeScript declares it only for browsers. */
 declare const WebAssembly: {
   Module: new (bytes: Uint8Array) => object;
-  Instance: new (module: object) => { readonly exports: Kernel };
+  Instance: new (module: object) => { readonly exports: unknown };
 };
 
 export interface Kernel {
@@ -26,18 +26,33 @@ export const leb128 = (value: number): number[] => [0x80 | (value & 0x7f), 0x80 
 const sized = (bytes: number[]): number[] => [...leb128(bytes.length), ...bytes];
 const named = (name: string): number[] => sized([...Buffer.from(name)]);
 
+const listed = (items: number[][]): number[] => sized([items.length, ...items.flat()]);
+
+export interface WasmFunction {
+  readonly parameters: number[];
+  readonly results: number[];
+  /** Locals, then instructions. */
+  readonly body: number[];
+}
+
 /**
- * Returns a new instance of the function with this body: its locals, then its instructions. Each instance reserves
- * gigabytes of addresses, and a RangeError is thrown if the process may not have them.
+ * Returns a new instance that exports its memory and these functions, fewer than 127. Each instance reserves gigabytes
+ * of addresses, and a RangeError is thrown if the process may not have them.
  */
-export function kernelOf(body: number[]): Kernel {
+export function instanceOf<Exports>(functions: Record<keyof Exports, WasmFunction>): Exports & Pick<Kernel, 'memory'> {
+  const all = Object.values<WasmFunction>(functions);
+  const exported = Object.keys(functions).map((name, i) => [...named(name), 0, i]);
   const sections = {
-    types: [1, sized([1, 0x60, 2, I32, I32, 1, I32])],
-    functions: [3, sized([1, 0])],
-    memories: [5, sized([1, 0, 1])],
-    exports: [7, sized([2, named('memory'), 2, 0, named('run'), 0, 0].flat())],
-    code: [10, sized([1, ...sized(body)])],
+    types: [1, listed(all.map(({ parameters, results }) => [0x60, ...sized(parameters), ...sized(results)]))],
+    functions: [3, listed(all.map((_, i) => [i]))],
+    memories: [5, listed([[0, 1]])],
+    exports: [7, listed([[...named('memory'), 2, 0], ...exported])],
+    code: [10, listed(all.map(({ body }) => sized(body)))],
   };
   const bytes = Uint8Array.from([0, 0x61, 0x73, 0x6d, 1, 0, 0, 0, ...Object.values(sections).flat(2)]);
-  return new WebAssembly.Instance(new WebAssembly.Module(bytes)).exports;
+  return new WebAssembly.Instance(new WebAssembly.Module(bytes)).exports as Exports & Pick<Kernel, 'memory'>;
 }
+
+/** Returns an instance with one function of two 32-bit numbers. */
+export const kernelOf = (body: number[]): Kernel =>
+  instanceOf<Pick<Kernel, 'run'>>({ run: { parameters: [I32, I32], results: [I32], body } });

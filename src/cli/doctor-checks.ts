@@ -85,6 +85,7 @@ export function findingsOf(facts: Facts): Finding[] {
     clients,
     memory,
     indexes,
+    vectors,
     loading,
     snapshots,
     kernel,
@@ -388,6 +389,16 @@ function indexes({ running }: Facts): Finding[] {
     problem(
       'indexes',
       `${running.failedIndexes} failed on this node, most likely for lack of memory; the log says why. Add memory, or drop an index`,
+    ),
+  ];
+}
+
+function vectors({ running }: Facts): Finding[] {
+  if (typeof running === 'string' || running.slowVectorFields === 0) return [];
+  return [
+    note(
+      'vectors',
+      `large HNSW fields are searched exactly (${running.slowVectorFields}); CONFIG SET search-approximate yes makes KNN many times faster, and may miss a few neighbours`,
     ),
   ];
 }

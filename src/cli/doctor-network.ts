@@ -46,6 +46,8 @@ export interface NodeAnswer {
   /** Lowest memory ceiling of the members; 0: none. */
   readonly ceilingBytes: number;
   readonly failedIndexes: number;
+  /** Vector fields that search-approximate would speed up. */
+  readonly slowVectorFields: number;
   readonly isLoading: boolean;
   readonly areSnapshotsFailing: boolean;
   /** Lead of the node's clock over ours, and its largest error. */
@@ -114,6 +116,7 @@ async function answerOf(client: RespClient): Promise<NodeAnswer> {
     maxMemoryBytes: number('maxmemory'),
     ceilingBytes: number('memory_ceiling_lowest'),
     failedIndexes: number('search_indexes_failed'),
+    slowVectorFields: number('search_approximate_suggested'),
     isLoading: info.get('loading') === '1',
     areSnapshotsFailing: info.get('rdb_last_bgsave_status') === 'err',
     aheadMs: timeUs / 1000 - (beforeMs + afterMs) / 2,

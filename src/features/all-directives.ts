@@ -5,6 +5,7 @@ import type { CoreValues } from '../server/config/core-directives.ts';
 import { changesDirectives } from './changes/directives.ts';
 import { memcachedDirectives, memcachedRules } from './memcached/directives.ts';
 import { onceDirectives } from './once/directives.ts';
+import { searchDirectives } from './search/directives.ts';
 import { shardDirectives, shardRules } from './shards/directives.ts';
 import { standbyDirectives } from './standby/directives.ts';
 
@@ -15,6 +16,7 @@ export const featureDirectives = {
   ...changesDirectives,
   ...memcachedDirectives,
   ...onceDirectives,
+  ...searchDirectives,
 };
 
 export const featureRules: ReadonlyArray<DirectiveRules<CoreValues & ValuesOf<typeof featureDirectives>>> = [

@@ -249,8 +249,8 @@ export class Config {
         passedOver.set(name, text);
         continue;
       }
-      // The forms have no effect on one node alone, so an older log refuses them.
-      if (name === 'reply-forms' || this.#isShared(name))
+      // These two have no effect on one node alone, so an older log refuses them.
+      if (name === 'reply-forms' || name === 'search-approximate' || this.#isShared(name))
         replicated.push([name, settingOf(name, parsed.value as SettingValue)]);
       else (local as Record<string, unknown>)[name] = parsed.value;
     }

@@ -47,10 +47,10 @@ export class Asker {
 }
 
 /** Returns a leader whose slices end after little work, so that a few documents take many of them. */
-export function slicingLeader(unitsPerMs: number): ManualNode {
+export function slicingLeader(unitsPerMs: number, exactVectorsMax?: number): ManualNode {
   const before = ManualNode.serverOptions;
   const services = SERVICES.map((each) =>
-    each === start ? (server) => start(server, unitsPerMs) : each,
+    each === start ? (server) => start(server, unitsPerMs, exactVectorsMax) : each,
   ) as typeof SERVICES;
   ManualNode.serverOptions = { ...before, services };
   try {

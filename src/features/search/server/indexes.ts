@@ -15,8 +15,9 @@ import { type IndexDefinition, indexesIn, schemaIn } from '../machine/catalog.ts
 import { Prefixes } from '../machine/prefixes.ts';
 import type { Schema } from '../machine/schema.ts';
 import { SearchError } from '../machine/words.ts';
+import { EXACT_VECTORS_MAX } from './cells/trainer.ts';
 import { heapBytesOf, Index } from './index/index.ts';
-import { Store } from './index/store.ts';
+import { type CellPolicy, Store } from './index/store.ts';
 import type { Pace, Work } from './pace.ts';
 
 type Host = Pick<ServerHost, 'ceiling' | 'engine' | 'log' | 'monotonicMs' | 'observers' | 'options'>;
@@ -45,6 +46,7 @@ export class Indexes implements ApplyObserver, KeyChanges {
   isRebuilding = false;
   readonly #server: Host;
   readonly #pace: Pace;
+  readonly #cellPolicy: CellPolicy;
   /** Called when `work` has something to do. */
   readonly #wake: () => void;
   readonly #listener = new GuardedChanges(this, (thrown) => this.failAll(thrown));
@@ -58,6 +60,8 @@ export class Indexes implements ApplyObserver, KeyChanges {
   readonly #unsettled = new Set<Index>();
   #fill: { readonly work: Work; readonly held: readonly Held[]; share: number } | undefined;
   #freeing: Work[] = [];
+  /** Indexes whose cells needed work at a tick. */
+  readonly #training = new Set<Index>();
   /** End of the time for upkeep in this turn; 0: none was used. */
   #upkeepUntilMs = 0;
   /** Size of the store at the last reading of the machine's free memory. */
@@ -65,7 +69,8 @@ export class Indexes implements ApplyObserver, KeyChanges {
   /** Value of `#spareBytes` below which an index fails. */
   #spareBytesMin = 0;
 
-  constructor(server: Host, pace: Pace, wake: () => void) {
+  constructor(server: Host, pace: Pace, wake: () => void, exactVectorsMax = EXACT_VECTORS_MAX) {
+    this.#cellPolicy = { exactVectorsMax, isOn: () => server.engine.machine.settings['search-approximate'] === 1 };
     this.#server = server;
     this.#pace = pace;
     this.#wake = wake;
@@ -126,7 +131,7 @@ export class Indexes implements ApplyObserver, KeyChanges {
       const { failure, index, schema } = held;
       if (schema === undefined || failure !== undefined || index !== undefined) continue;
       if (ceiling.ownRoomBytes < heapBytesOf(schema)) this.#fail(held, NO_MEMORY, heapBytesOf(schema));
-      else held.index = new Index(schema, (this.#store ??= new Store(this.#pace)), engine.machine);
+      else held.index = new Index(schema, (this.#store ??= new Store(this.#pace, this.#cellPolicy)), engine.machine);
       engine.derivedBytes = this.usedBytes;
     }
     const indexes = all.flatMap(({ index }) => index ?? []);
@@ -145,6 +150,7 @@ export class Indexes implements ApplyObserver, KeyChanges {
     this.#freeing = [];
     this.#prefixes = prefixesOf([]);
     this.#unsettled.clear();
+    this.#training.clear();
     this.#spareReadAtBytes = this.#spareBytesMin = this.#server.engine.derivedBytes = 0;
     for (const held of this.#held.values()) Object.assign(held, { index: undefined, isFilled: false });
   }
@@ -152,6 +158,7 @@ export class Indexes implements ApplyObserver, KeyChanges {
   #discard(held: Held): void {
     if (held.index === undefined) return;
     this.#unsettled.delete(held.index);
+    this.#training.delete(held.index);
     this.#freeing.push(held.index.free());
     Object.assign(held, { index: undefined, isFilled: false });
   }
@@ -175,6 +182,8 @@ export class Indexes implements ApplyObserver, KeyChanges {
   get #spareBytes(): number {
     return (this.#server.options.spareBytes?.() ?? Infinity) - SPARE_BYTES_MIN;
   }
+
+  readonly #roomBytes = (): number => Math.min(this.#server.ceiling.ownRoomBytes, this.#spareBytes);
 
   /** Counts the memory after an index has done some work, and fails one index if there is no more. */
   #account(): void {
@@ -220,14 +229,17 @@ export class Indexes implements ApplyObserver, KeyChanges {
     }
   }
 
-  /** Tries failed indexes again, once there is room. */
+  /** Looks for cells that need work, and tries failed indexes again once there is room. */
   tick(nowMs: number): void {
     this.follow();
     for (const held of this.#held.values()) {
-      const { failure } = held;
+      const { failure, index, isFilled } = held;
+      if (isFilled && index!.trainers.some((trainer) => trainer.hasWork(this.#roomBytes))) {
+        this.#training.add(index!);
+        this.#wake();
+      }
       if (failure === undefined || nowMs < failure.retryMs || this.#freeing.length > 0) continue;
-      const hasRoom =
-        Math.min(this.#server.ceiling.ownRoomBytes, this.#spareBytes) > failure.neededBytes * RETRY_ROOM_FACTOR;
+      const hasRoom = this.#roomBytes() > failure.neededBytes * RETRY_ROOM_FACTOR;
       held.failure = hasRoom ? undefined : { ...failure, retryMs: nowMs + RETRY_MS };
       if (hasRoom) this.#arrange();
     }
@@ -238,7 +250,7 @@ export class Indexes implements ApplyObserver, KeyChanges {
     this.follow();
     try {
       // Freeing comes first, since no index fails for lack of memory until it has ended.
-      return this.#freeSome() || this.#settleAll() || this.#fillSome();
+      return this.#freeSome() || this.#settleAll() || this.#fillSome() || this.#trainSome();
     } catch (thrown) {
       this.failAll(thrown);
       return false;
@@ -260,6 +272,16 @@ export class Indexes implements ApplyObserver, KeyChanges {
     while (this.#freeing[0]?.next().done === true) this.#freeing.shift();
     this.#server.engine.derivedBytes = this.usedBytes;
     return this.#freeing.length > 0;
+  }
+
+  #trainSome(): boolean {
+    const [index] = this.#training;
+    if (index === undefined) return false;
+    // Settling may fail the index.
+    if (!this.settle(index) || !this.#training.has(index)) return true;
+    if (!index.train(this.#roomBytes)) this.#training.delete(index);
+    this.#account();
+    return true;
   }
 
   #fillSome(): boolean {

@@ -7,6 +7,7 @@ import type { Reply } from '../../../resp/reply.ts';
 import { ENGLISH, LANGUAGES } from '../machine/languages.ts';
 import type { FieldSchema } from '../machine/schema.ts';
 import { numberText } from './content.ts';
+import type { VectorSearch } from './cells/trainer.ts';
 import type { Hit, Page } from './find.ts';
 import type { Index } from './index/index.ts';
 import { NumberField } from './index/number-field.ts';
@@ -115,6 +116,20 @@ function attributeOf(
   return isResp3 ? pairs.set('flags', [...flags]) : [...[...pairs].flat(1), ...flags];
 }
 
+const VECTOR_SEARCHES: Readonly<Record<VectorSearch, string>> = {
+  exact: 'exact',
+  suggested: 'exact; CONFIG SET search-approximate yes would make it faster',
+  training: 'exact until its cells are trained',
+  approximate: 'approximate',
+};
+
+const vectorSearchOf = ({ fields }: Index): Described =>
+  new Map(
+    [...fields].flatMap(([name, field]) =>
+      field instanceof VectorField ? [[name, VECTOR_SEARCHES[field.trainer.state]] as const] : [],
+    ),
+  );
+
 /** Indexes leave no garbage here, so all of these are 0. */
 const GC_STATS = [
   'bytes_collected',
@@ -190,6 +205,7 @@ export function replyInfo(
     number_of_uses: 0,
     cleaning: 0,
     tokeniser: schema.splitsAtUnicode ? 'unicode' : 'ascii',
+    ...(index.trainers.length > 0 && { vector_search: vectorSearchOf(index) }),
   });
   replyDescribed(reply, described);
 }

@@ -82,10 +82,10 @@ export class Runs {
   #isScheduled = false;
   #isStopped = false;
 
-  constructor(server: ServerHost, unitsPerMs?: number) {
+  constructor(server: ServerHost, unitsPerMs?: number, exactVectorsMax?: number) {
     this.#server = server;
     this.#pace = new Pace(() => server.monotonicMs(), unitsPerMs);
-    this.indexes = new Indexes(server, this.#pace, this.#wake);
+    this.indexes = new Indexes(server, this.#pace, this.#wake, exactVectorsMax);
   }
 
   get size(): number {

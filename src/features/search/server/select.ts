@@ -1,22 +1,28 @@
 // Inquiries that go through the documents which match a query: all of them, or to keep the best.
+import { Probe } from './cells/probe.ts';
 import type { Ordinal } from './index/store.ts';
+import type { VectorField } from './index/vector-field.ts';
 import { ready, type Work } from './pace.ts';
 import { Compiler, hasWords } from './query/matchers.ts';
 import { type Entry, type HeldBytes, Ranking } from './query/ranking.ts';
 import { Scorer } from './query/scorers.ts';
-import { type Collector, Sweep } from './query/sweep.ts';
+import { type Collector, type Shortcut, Sweep } from './query/sweep.ts';
 import type { Query } from './query/tree.ts';
 import { type Inquiry, resultOf, type Site } from './question.ts';
 import type { Property } from './request.ts';
 
 /** Documents that are kept beyond the wanted ones, in case some of those change before the search ends. */
 const SPARE_MIN = 16;
+/** The same for a search in cells, which is short, and probes further for each. */
+const PROBED_SPARE_MIN = 1;
 /** Heap of a compiled query, and of each of its words and their terms. */
 const [QUERY_BYTES, TERM_BYTES] = [4096, 300];
 
 /** Gives a collector the documents of this shard that match, with their scores. Its result is their number. */
 export class Matching implements Inquiry<number> {
   readonly compiler: Compiler;
+  /** May be set before the first `refresh`. The result then counts only the documents that were judged. */
+  shortcut: Shortcut | undefined;
   readonly #site: Site;
   readonly #query: Query;
   readonly #needsScores: boolean;
@@ -60,7 +66,7 @@ export class Matching implements Inquiry<number> {
         collector.add(ordinal, needsScores ? scorer.scoreOf(ordinal, hasShares ? sum : 1) : 1),
       drop: (ordinal) => collector.drop(ordinal),
     }));
-    yield* sweep.run();
+    yield* sweep.run(this.shortcut);
     // A transaction keeps any number of these.
     held.add((this.#heldBytes = QUERY_BYTES + TERM_BYTES * compiler.sets.size + sweep.bytes));
   }
@@ -152,7 +158,7 @@ export class Selecting<Payload, Result> implements Inquiry<Result> {
   readonly #site: Site;
   readonly #selection: Selection<Payload>;
   readonly #finish: Finish<Payload, Result>;
-  #spare = SPARE_MIN;
+  #spareFactor = 1;
   #attempt: { readonly matching: Matching; readonly ranking: Ranking<Payload> } | undefined;
 
   constructor(site: Site, selection: Selection<Payload>, finish: Finish<Payload, Result>) {
@@ -166,7 +172,7 @@ export class Selecting<Payload, Result> implements Inquiry<Result> {
   }
 
   *refresh(): Work {
-    for (; ; this.#spare *= 8) {
+    for (; ; this.#spareFactor *= 8) {
       yield* this.#attempt?.matching.refresh() ?? this.#begin();
       if (this.isCurrent()) return;
       this.close();
@@ -176,12 +182,20 @@ export class Selecting<Payload, Result> implements Inquiry<Result> {
   *#begin(): Work {
     const { held, index, pace } = this.#site;
     const { ahead = [], isDescending, needsScores, offer, query, wanted } = this.#selection;
-    const ranking = new Ranking<Payload>(index, wanted + this.#spare, isDescending, held);
+    const { nearest } = query;
+    const mayProbe = nearest?.effort !== undefined && wanted > 0;
+    const cells = mayProbe ? (index.fields.get(nearest.nearness.field.name) as VectorField).trainer.cells : undefined;
+    const spare = this.#spareFactor * (cells === undefined ? SPARE_MIN : PROBED_SPARE_MIN);
+    const ranking = new Ranking<Payload>(index, wanted + spare, isDescending, held);
     const matching: Matching = new Matching(this.#site, query, needsScores, {
       add: (ordinal, score) => wanted === 0 || offer(ranking, ordinal, score, matching.compiler) !== false,
       drop: (ordinal) => ranking.drop(ordinal),
     });
     this.#attempt = { matching, ranking };
+    if (mayProbe && cells !== undefined) {
+      const { field, vector } = matching.compiler.measureOf(nearest.nearness);
+      matching.shortcut = new Probe(cells, field, vector, nearest.effort, ranking, pace);
+    }
     yield* matching.refresh();
     for (const { entriesOf, readings } of ahead)
       for (const entry of entriesOf(ranking, matching.compiler)) {

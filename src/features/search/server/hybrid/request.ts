@@ -2,6 +2,7 @@
 import type { Schema } from '../../machine/schema.ts';
 import { SearchError, shown, Words } from '../../machine/words.ts';
 import { type CursorOptions, Pipeline, Plan } from '../aggregate/request.ts';
+import { effortOf } from '../query/effort.ts';
 import { NEAREST_MAX } from '../query/parse.ts';
 import { type Condition, type Query, SCORERS } from '../query/tree.ts';
 import { CommonOptions } from '../request.ts';
@@ -9,8 +10,8 @@ import { CommonOptions } from '../request.ts';
 /** Defaults of Redis. */
 const [NEAREST_DEFAULT, ROWS_DEFAULT] = [10, 10];
 const FUSION_DEFAULT = { method: 'RRF', window: 20, constant: 60, alpha: 0.3, beta: 0.7, alias: undefined } as const;
-/** Options of searches that are not exact, which change nothing here. */
-const IGNORED = ['EF_RUNTIME', 'EPSILON', 'SHARD_K_RATIO', 'SEARCH_WINDOW_SIZE', 'POLICY', 'BATCH_SIZE'];
+/** Options of searches that are not exact. Only those that effort.ts reads change anything here. */
+const TUNING = ['EF_RUNTIME', 'EPSILON', 'SHARD_K_RATIO', 'SEARCH_WINDOW_SIZE', 'POLICY', 'BATCH_SIZE'];
 const ALIAS = 'YIELD_SCORE_AS';
 
 export interface Fusion {
@@ -45,6 +46,7 @@ interface VectorClause {
   count: number;
   radius?: number;
   filter: string;
+  readonly tuning: Map<string, string>;
   alias?: string;
 }
 
@@ -52,23 +54,26 @@ function methodFrom(words: Words, method: 'KNN' | 'RANGE', clause: VectorClause)
   const needed = method === 'KNN' ? 'K' : 'RADIUS';
   let hasNeeded = false;
   for (const own = new Words(words.list(method)); !own.isOver;) {
-    const option = own.oneOf(method, [needed, ALIAS, ...IGNORED]);
+    const option = own.oneOf(method, [needed, ALIAS, ...TUNING]);
     hasNeeded ||= option === needed;
     if (option === 'K') clause.count = own.integer(option, 1);
     else if (option === 'RADIUS') [clause.radius, clause.count] = [own.number(option, 0), Infinity];
     else if (option === ALIAS) clause.alias = own.next(option);
-    else own.next(option);
+    else clause.tuning.set(option, own.next(option));
   }
   if (!hasNeeded) throw new SearchError(`ERR Missing required argument ${needed} of ${method}`);
 }
 
 /** Reads a query, or a count and that many words: a query and its options. */
-function filterFrom(words: Words): string {
+function filterFrom(words: Words, { tuning }: VectorClause): string {
   const first = words.next('FILTER');
   if (!/^[1-9]$/.test(first)) return first;
   const own = new Words(Array.from({ length: Number(first) }, () => words.next('FILTER')));
   const filter = own.next('FILTER');
-  while (!own.isOver) own.next(own.oneOf('FILTER', IGNORED));
+  while (!own.isOver) {
+    const option = own.oneOf('FILTER', TUNING);
+    tuning.set(option, own.next(option));
+  }
   return filter;
 }
 
@@ -78,10 +83,11 @@ function vectorClauseFrom(words: Words): VectorClause {
     vector: words.next('VSIM'),
     count: NEAREST_DEFAULT,
     filter: '*',
+    tuning: new Map(),
   };
   const method = words.takesOneOf(['KNN', 'RANGE']);
   if (method !== undefined) methodFrom(words, method, clause);
-  if (words.takes('FILTER')) clause.filter = filterFrom(words);
+  if (words.takes('FILTER')) clause.filter = filterFrom(words, clause);
   if (words.takes(ALIAS)) clause.alias = words.next(ALIAS);
   return clause;
 }
@@ -122,7 +128,8 @@ function vectorQuery(clause: VectorClause, count: number, schema: Schema, option
     radius === undefined
       ? filter.condition
       : { kind: 'and', parts: [filter.condition, { kind: 'radius', nearness, radius }] };
-  return { ...filter, condition, nearest: { count, nearness } };
+  const effort = radius === undefined ? effortOf(field, clause.tuning) : undefined;
+  return { ...filter, condition, nearest: { count, nearness, effort } };
 }
 
 /** `given` begins with SEARCH. Throws a SearchError. */

@@ -13,6 +13,7 @@ import type { Meter } from '../../../json/machine/meter.ts';
 import { typeOf } from '../../machine/catalog.ts';
 import { type Language, languageNamed } from '../../machine/languages.ts';
 import type { FieldSchema, Schema } from '../../machine/schema.ts';
+import type { Trainer } from '../cells/trainer.ts';
 import type { Work } from '../pace.ts';
 import type { Field } from './field.ts';
 import { Keys, State } from './keys.ts';
@@ -46,6 +47,7 @@ export class Index {
   readonly data: Data;
   readonly keys: Keys;
   readonly fields: ReadonlyMap<string, Field>;
+  readonly trainers: readonly Trainer[];
   readonly watchers = new Set<IndexWatcher>();
   /** Number of documents that searches find, and of those that are refused. */
   size = 0;
@@ -78,6 +80,7 @@ export class Index {
     this.#analysis = { hasher, stopwords: new Stopwords(stopwordsOf(schema), hasher), splitsAtUnicode, language };
     this.#deadlines = new Postings(store);
     this.#fields = schema.fields.map((field) => this.#newField(field));
+    this.trainers = this.#fields.flatMap((field) => (field instanceof VectorField ? field.trainer : []));
     this.#ends = this.#fields.map(() => 0);
     this.fields = new Map(this.#fields.map((field) => [field.schema.name, field]));
   }
@@ -127,6 +130,15 @@ export class Index {
     const isSettled = this.#updateAll();
     this.usedBytes += this.store.usedBytes - beforeBytes;
     return isSettled;
+  }
+
+  /** Works on the cells of one field that needs it. Returns false if none does. The index must be settled. */
+  train(roomBytes: () => number): boolean {
+    const beforeBytes = this.store.usedBytes;
+    const trainer = this.trainers.find((each) => each.hasWork(roomBytes));
+    trainer?.work();
+    this.usedBytes += this.store.usedBytes - beforeBytes;
+    return trainer !== undefined;
   }
 
   #updateAll(): boolean {

@@ -16,16 +16,25 @@ export const TREE_UNITS = 60;
 export const FREED_NODES = 64;
 export const NO_BYTES = new Uint8Array(0);
 
+/** Rule for which vector fields get cells. */
+export interface CellPolicy {
+  /** Returns the setting search-approximate. */
+  readonly isOn: () => boolean;
+  readonly exactVectorsMax: number;
+}
+
 export class Store {
   readonly memory = new Memory();
   readonly vectors = new VectorMemory();
   readonly pace: Pace;
+  readonly cellPolicy: CellPolicy;
   /** Nothing may be read or freed any more. */
   isAbandoned = false;
   /** Estimate of the indexes' own objects. */
   heapBytes = 0;
 
-  constructor(pace: Pace) {
+  constructor(pace: Pace, cellPolicy: CellPolicy) {
+    this.cellPolicy = cellPolicy;
     this.pace = pace;
   }
 

@@ -9,11 +9,14 @@ import { latin1Of } from '../../../../base/latin1.ts';
 import type { ByteSpan } from '../../../../store/keyspace/types.ts';
 import { CONTAINER_HEAD_BYTES, countAt, endOf, Kind, kindAt, textAt } from '../../../json/machine/packed.ts';
 import { DIMENSIONS_MAX, type FieldSchema, type VectorSchema, type VectorType } from '../../machine/schema.ts';
+import type { FullVector } from '../cells/cells.ts';
+import { Trainer } from '../cells/trainer.ts';
 import type { Work } from '../pace.ts';
 import { Field } from './field.ts';
 import type { Ordinal, Store } from './store.ts';
 import { Unfit } from './values.ts';
-import { PAGE_BYTES, STRIDE } from './vector-memory.ts';
+import { STRIDE } from './vector-kernels.ts';
+import { PAGE_BYTES, QUERY_AT } from './vector-memory.ts';
 
 const [SCALE, ERROR, LENGTH] = [0, 1, 2];
 const HEAD_BYTES = 32;
@@ -62,10 +65,22 @@ function dot(a: Float64Array, b: Float64Array): number {
   return sum;
 }
 
-function lengthOf(vector: Float64Array): number {
-  const length = Math.sqrt(dot(vector, vector));
-  if (!(length < LENGTH_MAX)) throw new Unfit('it has a number that is not finite, or too large');
-  return length;
+function measured(full: Float64Array): FullVector {
+  const fullLength = Math.sqrt(dot(full, full));
+  if (!(fullLength < LENGTH_MAX)) throw new Unfit('it has a number that is not finite, or too large');
+  return { full, fullLength };
+}
+
+/** Computes both of its sums in one pass, which takes no longer than one of them. */
+function cosineOf(a: Float64Array, { full: b, fullLength }: FullVector): number {
+  let product = 0;
+  let squares = 0;
+  for (let i = 0; i < a.length; i++) {
+    product += a[i]! * b[i]!;
+    squares += a[i]! * a[i]!;
+  }
+  const length = Math.sqrt(squares);
+  return length < LENGTH_MIN || fullLength < LENGTH_MIN ? 0 : product / (length * fullLength);
 }
 
 /** A vector as whole numbers: they times `scale` differ from it by a vector no longer than `error`. */
@@ -77,16 +92,15 @@ interface Rounded {
 
 /** Writes whole numbers up to ±`levels` into `out` from `at` on. For COSINE, those of the unit vector. */
 function round(
-  vector: Float64Array,
+  { full: vector, fullLength: length }: FullVector,
   isUnit: boolean,
   levels: number,
   out: Int8Array | Int16Array,
   at: number,
 ): Rounded {
-  const length = lengthOf(vector);
   if (length < LENGTH_MIN) return { scale: 0, error: isUnit ? 0 : LENGTH_MIN, length: 0 };
   let largest = 0;
-  for (let i = 0; i < vector.length; i++) largest = Math.max(largest, Math.abs(vector[i]!));
+  for (let i = 0; i < vector.length; i++) if (Math.abs(vector[i]!) > largest) largest = Math.abs(vector[i]!);
   const [scale, factor] = [largest / levels, levels / largest];
   let squares = 0;
   for (let i = 0; i < vector.length; i++) {
@@ -99,14 +113,13 @@ function round(
   return { scale: scale / unit, error: (Math.sqrt(squares) * scale) / unit, length: length / unit };
 }
 
-export interface QueryVector extends Rounded {
-  readonly full: Float64Array;
-  readonly fullLength: number;
+export interface QueryVector extends Rounded, FullVector {
   readonly levels: Int16Array;
 }
 
 export class VectorField extends Field {
   readonly vector: VectorSchema;
+  readonly trainer: Trainer;
   /** Returns a hash's value. */
   readonly #valueOf: (ordinal: Ordinal) => ByteSpan;
   readonly #paddedDimensions: number;
@@ -117,10 +130,13 @@ export class VectorField extends Field {
   readonly #full: Float64Array;
   /** Type of the numbers in a JSON document's list. */
   readonly #listType: 'FLOAT32' | 'FLOAT64';
+  /** The last `add` has thrown, so the `remove` that follows has no vector to take from the trainer. */
+  #wasUnfit = false;
 
   constructor(store: Store, schema: FieldSchema, valueOf: (ordinal: Ordinal) => ByteSpan) {
     super(store, schema);
     this.vector = schema.vector!;
+    this.trainer = new Trainer(store, this);
     this.#valueOf = valueOf;
     this.#paddedDimensions = Math.ceil(this.vector.dimensions / STRIDE) * STRIDE;
     this.#rowBytes = HEAD_BYTES + this.#paddedDimensions;
@@ -135,22 +151,26 @@ export class VectorField extends Field {
   }
 
   get usedBytes(): number {
-    return this.#pages.filter((page) => page !== 0).length * PAGE_BYTES;
+    return this.#pages.filter((page) => page !== 0).length * PAGE_BYTES + this.trainer.usedBytes;
   }
 
   *add(ordinal: Ordinal, bytes: Uint8Array, start: number, end: number): Work {
     const { pace, vectors } = this.store;
     const { dimensions, metric, type } = this.vector;
+    this.#wasUnfit = true;
     if (this.schema.path === undefined) decode(type, { bytes, start: textAt(bytes, start), end }, this.#full);
     else this.#keepNumbers(ordinal, bytes, start, end);
+    const vector = measured(this.#full);
+    this.#wasUnfit = false;
     const page = Math.floor(ordinal / this.#rowsOfPage);
     while (this.#pages.length <= page) this.#pages.push(0);
     this.#pages[page] ||= vectors.allocate();
     const row = this.#rowOf(ordinal);
-    const { scale, error, length } = round(this.#full, metric === 'COSINE', 127, vectors.bytes, row + HEAD_BYTES);
+    const { scale, error, length } = round(vector, metric === 'COSINE', 127, vectors.bytes, row + HEAD_BYTES);
     vectors.doubles[row / 8 + SCALE] = scale;
     vectors.doubles[row / 8 + ERROR] = error;
     vectors.doubles[row / 8 + LENGTH] = length;
+    this.trainer.add(ordinal, vector);
     if (pace.spend(this.schema.path === undefined ? dimensions : 16 * dimensions)) yield;
   }
 
@@ -172,11 +192,14 @@ export class VectorField extends Field {
 
   *remove(ordinal: Ordinal): Work {
     this.keep(ordinal);
+    if (!this.#wasUnfit) this.trainer.remove(ordinal);
+    this.#wasUnfit = false;
     if (this.store.pace.spend(10)) yield;
   }
 
   override *free(): Work {
     for (const page of this.#pages) if (page !== 0) this.store.vectors.free(page);
+    yield* this.trainer.free();
     yield* super.free();
   }
 
@@ -193,8 +216,9 @@ export class VectorField extends Field {
     // The padding is 0, so a row's may be anything. No sum of products may leave 32 bits.
     const levels = new Int16Array(this.#paddedDimensions);
     const levelsMax = Math.min(0x7fff, Math.floor(0x7fff_ffff / (128 * dimensions)));
-    const { scale, error, length } = round(full, metric === 'COSINE', levelsMax, levels, 0);
-    return { scale, error, length, full, fullLength: lengthOf(full), levels };
+    const vector = measured(full);
+    const { scale, error, length } = round(vector, metric === 'COSINE', levelsMax, levels, 0);
+    return { scale, error, length, full, fullLength: vector.fullLength, levels };
   }
 
   /** Returns a number that is at most `distance`. The document must have a vector. */
@@ -206,7 +230,8 @@ export class VectorField extends Field {
     const error = doubles[head + ERROR]!;
     const length = doubles[head + LENGTH]!;
     vectors.use(query.levels);
-    const rounded = vectors.dot(row + HEAD_BYTES, this.#paddedDimensions) * doubles[head + SCALE]! * query.scale;
+    const rounded =
+      vectors.kernels.dot(row + HEAD_BYTES, QUERY_AT, this.#paddedDimensions) * doubles[head + SCALE]! * query.scale;
     // By Cauchy and Schwarz, an error changes the product by at most its length times the other vector's.
     const productMax = rounded + query.length * error + query.error * (length + error);
     const squares = length * length + query.length * query.length;
@@ -214,8 +239,11 @@ export class VectorField extends Field {
     return this.#inPrecision(bound - MARGIN * squares - LENGTH_MIN);
   }
 
-  /** Returns the squared distance for L2, 1 − the product for IP, and 1 − the cosine for COSINE. */
-  distance(ordinal: Ordinal, query: QueryVector): number {
+  read(ordinal: Ordinal): FullVector | undefined {
+    return this.fingerprintOf(ordinal) === 0 ? undefined : measured(this.#numbersOf(ordinal));
+  }
+
+  #numbersOf(ordinal: Ordinal): Float64Array {
     const full = this.#full;
     if (this.schema.path === undefined) decode(this.vector.type, this.#valueOf(ordinal), full);
     else {
@@ -227,14 +255,17 @@ export class VectorField extends Field {
       );
     }
     this.store.pace.spend(40 + full.length / 4);
+    return full;
+  }
+
+  /** Returns the squared distance for L2, 1 − the product for IP, and 1 − the cosine for COSINE. */
+  distance(ordinal: Ordinal, query: QueryVector): number {
+    const full = this.#numbersOf(ordinal);
     switch (this.vector.metric) {
       case 'IP':
         return this.#inPrecision(1 - dot(full, query.full));
-      case 'COSINE': {
-        const length = lengthOf(full);
-        if (length < LENGTH_MIN || query.fullLength < LENGTH_MIN) return 1;
-        return this.#inPrecision(Math.max(0, 1 - dot(full, query.full) / (length * query.fullLength)));
-      }
+      case 'COSINE':
+        return this.#inPrecision(Math.max(0, 1 - cosineOf(full, query)));
       case 'L2':
         for (let i = 0; i < full.length; i++) full[i]! -= query.full[i]!;
         return this.#inPrecision(dot(full, full));

@@ -7,6 +7,7 @@ import { numberOf, SearchError, shown, Words } from '../../machine/words.ts';
 import { isPlace } from '../index/number-field.ts';
 import { unescaped } from '../index/text.ts';
 import { Tokeniser } from '../index/tokeniser.ts';
+import { effortOf } from './effort.ts';
 import type { Pattern } from './patterns.ts';
 import { Scanner } from './scanner.ts';
 import {
@@ -26,8 +27,8 @@ export const NEAREST_MAX = 100_000;
 const PHRASE_WORDS_MAX = 256;
 const UNITS_M = { M: 1, KM: 1000, MI: 1609.34, FT: 0.3048 };
 const OPERATORS = ['==', '!=', '>=', '<=', '>', '<'] as const;
-/** Options of searches that are not exact, which change nothing here. */
-const IGNORED = [
+/** Options of searches that are not exact. Only those that effort.ts reads change anything here. */
+const TUNING = [
   'EF_RUNTIME',
   'EPSILON',
   'HYBRID_POLICY',
@@ -334,14 +335,15 @@ class Parser {
     words.oneOf('a query behind =>', ['KNN']);
     const count = words.integer('KNN', 0, NEAREST_MAX);
     const nearness = this.#nearness(unescaped(words.next('KNN')).replace(/^@/, ''), words.next('KNN'));
-    let alias = `__${nearness.field.name}_score`;
+    const options = new Map<string, string>();
     while (!words.isOver) {
-      const option = words.oneOf('KNN', ['AS', ...IGNORED]);
-      const value = words.next(option);
-      if (option === 'AS') alias = value;
+      const option = words.oneOf('KNN', ['AS', ...TUNING]);
+      options.set(option, words.next(option));
     }
-    this.#nameDistance(this.#attributes(['YIELD_DISTANCE_AS'])?.get('YIELD_DISTANCE_AS') ?? alias, nearness);
-    return { count, nearness };
+    for (const [option, value] of this.#attributes(['YIELD_DISTANCE_AS']) ?? []) options.set(option, value);
+    const { field } = nearness;
+    this.#nameDistance(options.get('YIELD_DISTANCE_AS') ?? options.get('AS') ?? `__${field.name}_score`, nearness);
+    return { count, nearness, effort: effortOf(field, options) };
   }
 
   #nameDistance(name: string, nearness: Nearness): void {
@@ -359,7 +361,7 @@ class Parser {
     while (!scanner.takes('}')) {
       scanner.countPart();
       scanner.expect('$');
-      const name = new Words([scanner.word('an attribute')]).oneOf('an attribute', [...known, ...IGNORED]);
+      const name = new Words([scanner.word('an attribute')]).oneOf('an attribute', [...known, ...TUNING]);
       scanner.expect(':');
       attributes.set(name, this.#resolved(scanner.upTo(';}').trim()));
       scanner.takes(';');

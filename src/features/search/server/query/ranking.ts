@@ -97,6 +97,10 @@ export class Ranking<Payload> {
     return this.#entryOf(entry.ordinal) === entry;
   }
 
+  includes(ordinal: Ordinal): boolean {
+    return this.#entryOf(ordinal) !== undefined;
+  }
+
   #entryOf(ordinal: Ordinal): Entry<Payload> | undefined {
     return this.#entries[ordinal >>> 16]?.get(ordinal);
   }

@@ -2,7 +2,7 @@
 //
 // What must hold: when `run` or `catchUp` returns, the collector has been given exactly the documents that match now, in their present
 // versions, apart from those that it was told to drop. A changed document is judged again before any other, so a search
-// keeps up with the writes.
+// keeps up with the writes. Only a shortcut may leave documents out, and only those that have not changed since the start.
 import type { Index, IndexWatcher } from '../index/index.ts';
 import { State } from '../index/keys.ts';
 import { FREQUENCY_BITS, WINDOW_SHIFT } from '../index/posting-lists.ts';
@@ -18,6 +18,12 @@ export interface Collector {
   add(ordinal: Ordinal, score: number): boolean;
   /** Forgets a document that counted. Runs inside apply, while its key can still be read. */
   drop(ordinal: Ordinal): void;
+}
+
+/** Way to find the wanted documents without judging all candidates. */
+export interface Shortcut {
+  /** Proposes documents. Returns false if it gives up, and the sweep must judge the rest. */
+  run(sweep: Sweep, candidates: number): Work<boolean>;
 }
 
 /** Bits of an ordinal. seen: judged, or waiting for that. */
@@ -66,7 +72,7 @@ export class Sweep implements IndexWatcher {
   }
 
   /** The index must be settled whenever this or `catchUp` goes on. Changes are noted until `close`. */
-  *run(): Work {
+  *run(shortcut?: Shortcut): Work {
     const { keys, size, watchers } = this.#index;
     const { judging, sets } = this.#compiler;
     const { limit } = keys;
@@ -74,6 +80,7 @@ export class Sweep implements IndexWatcher {
     yield* sets.resolve();
     const planned = yield* this.#matcher.plan();
     yield* this.catchUp();
+    if (shortcut !== undefined && (yield* shortcut.run(this, planned?.count ?? size))) return yield* this.catchUp();
     const isNarrow = planned !== undefined && planned.count < size;
     if (isNarrow) yield* this.#markAll(planned);
     // Going through the ordinals reads memory in order, and lets conditions on words merge their postings.
@@ -125,10 +132,15 @@ export class Sweep implements IndexWatcher {
     for (let ordinal = from; ;) {
       if (takesOnlyMarked) ordinal = marks.next(ordinal, limit);
       if (ordinal >= limit) return limit;
-      if ((marks.get(ordinal) & SEEN) === 0) this.#begin(ordinal);
+      this.propose(ordinal);
       ordinal++;
       if (pace.spend(4)) return ordinal;
     }
+  }
+
+  /** Judges a document, unless that was done. If the slice is over then, `pause` must follow. */
+  propose(ordinal: Ordinal): void {
+    if ((this.#marks.get(ordinal) & SEEN) === 0) this.#begin(ordinal);
   }
 
   #begin(ordinal: Ordinal): void {

@@ -59,11 +59,18 @@ export interface Scoring {
   readonly tanhFactor: number;
 }
 
+export interface Nearest {
+  readonly count: number;
+  readonly nearness: Nearness;
+  /** EF_RUNTIME, for a search in cells; undefined: the search must be exact. */
+  readonly effort: number | undefined;
+}
+
 export interface Query {
   readonly condition: Condition;
   readonly scoring: Scoring;
   /** Keeps only the `count` documents that are nearest. */
-  readonly nearest: { readonly count: number; readonly nearness: Nearness } | undefined;
+  readonly nearest: Nearest | undefined;
   /** Distances that results have as fields, by name. */
   readonly distances: ReadonlyMap<string, Nearness>;
 }
