@@ -1,4 +1,5 @@
 // Client of a manual node that takes commands as lists of words, and gives replies as values.
+import { expect } from 'vitest';
 import { start } from '../../../src/features/search/server/service.ts';
 import { parseReply, replyEnd, type ReplyValue } from '../../commands/recorded-reply.ts';
 import { SERVICES } from '../../lib/features.ts';
@@ -62,3 +63,13 @@ export function slicingLeader(unitsPerMs: number, exactVectorsMax?: number): Man
 
 export const vectorOf = (...numbers: number[]): string =>
   Buffer.from(Float32Array.from(numbers).buffer).toString('latin1');
+
+export const utf8 = (text: string): string => Buffer.from(text).toString('latin1');
+
+/** Returns a client that has run these commands without an error. */
+export function after(commands: ReadonlyArray<string | readonly Word[]>, node?: ManualNode): Asker {
+  const asker = new Asker(node);
+  for (const command of commands)
+    expect(asker.ask(...[command].flat()) ?? {}, String(command)).not.toHaveProperty('error');
+  return asker;
+}

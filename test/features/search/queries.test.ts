@@ -4,9 +4,7 @@ import { Prng } from '../../../src/base/prng.ts';
 import type { ReplyValue } from '../../commands/recorded-reply.ts';
 import { errorWith } from '../../lib/error-with.ts';
 import { freshSeed } from '../../lib/seeds.ts';
-import { Asker, vectorOf, type Word } from './asker.ts';
-
-const utf8 = (text: string): string => Buffer.from(text).toString('latin1');
+import { Asker, utf8, vectorOf, type Word } from './asker.ts';
 
 describe('queries', () => {
   let asker: Asker;

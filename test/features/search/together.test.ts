@@ -5,15 +5,9 @@ import { errorWith } from '../../lib/error-with.ts';
 import { ManualNode } from '../../server/manual-node.ts';
 import { reloaded } from '../slots/manual-shards.ts';
 import { pair } from '../standby/regions.ts';
-import { Asker, slicingLeader, vectorOf } from './asker.ts';
+import { after, Asker, slicingLeader, vectorOf } from './asker.ts';
 
 const CREATE = 'FT.CREATE i PREFIX 1 d: SCHEMA t TAG';
-
-function after(commands: readonly string[], node?: ManualNode): Asker {
-  const asker = new Asker(node);
-  for (const command of commands) expect(asker.ask(command), command).not.toHaveProperty('error');
-  return asker;
-}
 
 const fill = (asker: Asker, count: number, tag = "'x'"): unknown =>
   asker.ask('EVAL', `for i = 1, ${count} do redis.call('HSET', 'd:' .. i, 't', ${tag}) end`, 0);
@@ -58,7 +52,7 @@ test('FLUSHALL drops the indexes, and another database has none', () => {
 });
 
 describe('no write reads an index', () => {
-  test.each(['FT.SEARCH i *', 'FT.INFO i', 'FT.AGGREGATE i *'])('%s', (command) => {
+  test.each(['FT.SEARCH i *', 'FT.INFO i', 'FT.AGGREGATE i *', 'FT.TAGVALS i t'])('%s', (command) => {
     const asker = after([CREATE, 'MULTI', command]);
     expect(asker.ask('EXEC')).toEqual([expect.any(Array)]);
     for (const each of ['MULTI', 'HSET d:1 t x', command]) asker.ask(each);
@@ -107,6 +101,11 @@ describe('rights', () => {
       'FT.SEARCH i *',
       'FT.AGGREGATE i *',
       'FT.INFO i',
+      'FT.TAGVALS i t',
+      'FT.HYBRID i SEARCH x VSIM @v x',
+      'FT.CURSOR READ i 1',
+      'FT.CURSOR DEL i 1',
+      'FT.DROP i KEEPDOCS',
       'FT.DROPINDEX i',
       'FT.CREATE j SCHEMA t TAG',
     ])
@@ -115,7 +114,7 @@ describe('rights', () => {
 
   test.each(['%R~d:* ~e:*', '~[de]:* -del', '(+@search -del ~*)'])('%s allow searches, but not DD', (rules) => {
     const asker = signedIn(rules);
-    expect(asker.ask('FT.DROPINDEX i DD')).toEqual(errorWith('NOPERM'));
+    for (const drop of ['FT.DROPINDEX i DD', 'FT.DROP i']) expect(asker.ask(drop)).toEqual(errorWith('NOPERM'));
     expect(asker.keys('i', '*')).toEqual(['d:1']);
   });
 });

@@ -142,7 +142,7 @@ export function find(site: Site, request: SearchRequest): Inquiry<Page> {
     });
   const selection = nearest
     ? { ahead, query, needsScores, wanted, isDescending: false, offer: byDistance(query) }
-    : { ahead, query, needsScores, wanted, isDescending, offer: bySort };
+    : { ahead, query, needsScores, wanted, isDescending, offer: bySort, isByScore: sort === undefined };
   // The page must be that of one moment, so it is made without a pause.
   return new Selecting(site, selection, (ranking, total, compiler) => {
     const hits = pageOf(ranking, compiler).map(({ entry, key, rank, text, value }): Hit => {

@@ -6,6 +6,7 @@ import { ready, type Work } from './pace.ts';
 import { Compiler, hasWords } from './query/matchers.ts';
 import { type Entry, type HeldBytes, Ranking } from './query/ranking.ts';
 import { Scorer } from './query/scorers.ts';
+import { spreadFor } from './query/spread.ts';
 import { type Collector, type Shortcut, Sweep } from './query/sweep.ts';
 import type { Query } from './query/tree.ts';
 import { type Inquiry, resultOf, type Site } from './question.ts';
@@ -23,6 +24,8 @@ export class Matching implements Inquiry<number> {
   readonly compiler: Compiler;
   /** May be set before the first `refresh`. The result then counts only the documents that were judged. */
   shortcut: Shortcut | undefined;
+  /** Returns the score below which the collector only counts a document. It may then get too high a score. */
+  scoreMin = (): number => 0;
   readonly #site: Site;
   readonly #query: Query;
   readonly #needsScores: boolean;
@@ -59,11 +62,18 @@ export class Matching implements Inquiry<number> {
     for (const nearness of query.distances.values()) compiler.measureOf(nearness);
     if (needsScores && query.scoring.name === 'BM25STD.NORM') scorer.best = yield* bestScore(this.#site, query);
     const vectors = query.nearest && compiler.measureOf(query.nearest.nearness).field;
-    const sweep = (this.#sweep = new Sweep(index, compiler, yield* compiler.compile(query.condition), {
+    const matcher = yield* compiler.compile(query.condition);
+    const spreadOf =
+      hasShares && scorer.favoursClose ? yield* spreadFor(query.condition, index, compiler.sets) : undefined;
+    const scoreOf = (ordinal: Ordinal, sum: number): number => {
+      const score = scorer.scoreOf(ordinal, hasShares ? sum : 1);
+      return spreadOf === undefined || score === 0 || score < this.scoreMin() ? score : score / spreadOf(ordinal);
+    };
+    const sweep = (this.#sweep = new Sweep(index, compiler, matcher, {
       add: (ordinal, sum) =>
         vectors?.fingerprintOf(ordinal) !== 0 &&
         serves?.(index.keys.spanOf(ordinal)) !== false &&
-        collector.add(ordinal, needsScores ? scorer.scoreOf(ordinal, hasShares ? sum : 1) : 1),
+        collector.add(ordinal, needsScores ? scoreOf(ordinal, sum) : 1),
       drop: (ordinal) => collector.drop(ordinal),
     }));
     yield* sweep.run(this.shortcut);
@@ -147,6 +157,8 @@ interface Selection<Payload> {
   readonly wanted: number;
   readonly isDescending: boolean;
   readonly offer: Offer<Payload>;
+  /** The rank that `offer` gives is the negated score. */
+  readonly isByScore?: boolean;
   readonly ahead?: ReadonlyArray<Ahead<Payload>>;
 }
 
@@ -192,6 +204,7 @@ export class Selecting<Payload, Result> implements Inquiry<Result> {
       drop: (ordinal) => ranking.drop(ordinal),
     });
     this.#attempt = { matching, ranking };
+    if (this.#selection.isByScore === true) matching.scoreMin = () => -ranking.rankMax;
     if (mayProbe && cells !== undefined) {
       const { field, vector } = matching.compiler.measureOf(nearest.nearness);
       matching.shortcut = new Probe(cells, field, vector, nearest.effort, ranking, pace);

@@ -95,7 +95,7 @@ export class RowReader {
 export function bestRows(
   site: Site,
   plan: Plan,
-  selection: { query: Query; needsScores: boolean; wanted: number; offer: Offer<number> },
+  selection: { query: Query; needsScores: boolean; wanted: number; offer: Offer<number>; isByScore?: boolean },
 ): Inquiry<Part<RankedRow>> {
   const { wanted } = selection;
   const reader = new RowReader(site, plan, []);

@@ -35,7 +35,7 @@ function inquire(site: Site, { plan, sides }: HybridRequest): Inquiry<Part<Found
     if (rank <= ranking.rankMax) ranking.offer(ordinal, rank, lengthOf(ordinal), score);
   };
   const both = [
-    bestRows(site, plan, { ...words, needsScores, offer: byScore }),
+    bestRows(site, plan, { ...words, needsScores, offer: byScore, isByScore: true }),
     bestRows(site, plan, { ...vector, needsScores: false, offer: byDistance(vector.query, lengthOf) }),
   ];
   function* joined(ends: ReadonlyArray<Work<Part<RankedRow>>>): Work<Part<Found>> {

@@ -35,6 +35,8 @@ export class Scorer {
   readonly takesBest: boolean;
   /** A word that differs from its stem counts once more where it stands as it was asked for, as in Redis. */
   readonly favoursExact: boolean;
+  /** Scores are divided by the spread of the query's words (spread.ts). */
+  readonly favoursClose: boolean;
   /** Score that BM25STD.NORM turns into 1; 0 while that is being sought. */
   best = 0;
   readonly #scoring: Scoring;
@@ -48,7 +50,7 @@ export class Scorer {
       .filter((field) => field instanceof TermField)
       .filter(({ schema }) => schema.type === 'TEXT');
     this.takesBest = scoring.name === 'DISMAX';
-    this.favoursExact = scoring.name === 'BM25' || scoring.name.startsWith('TFIDF');
+    this.favoursExact = this.favoursClose = scoring.name === 'BM25' || scoring.name.startsWith('TFIDF');
   }
 
   /** `counts` has the number of documents with each word of a phrase, or with the one word. */

@@ -1,0 +1,95 @@
+// Transactions of searches, which run in slices while other clients write.
+import { expect, test } from 'vitest';
+import { errorWith } from '../../lib/error-with.ts';
+import { after, type Asker, slicingLeader, vectorOf } from './asker.ts';
+
+const COUNT = 'FT.SEARCH i dog LIMIT 0 0';
+
+/** Returns two clients of a node with 300 documents. The reader has sent the commands, and its EXEC is running. */
+function running(commands: readonly string[], before: readonly string[] = []): { reader: Asker; writer: Asker } {
+  const writer = after(
+    [
+      'FT.CREATE i SCHEMA t TEXT last TAG v VECTOR FLAT 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2',
+      ['EVAL', "for i = 1, 300 do redis.call('HSET', i, 't', 'dog') end", 0],
+      'FT.INFO i',
+    ],
+    slicingLeader(1000),
+  );
+  const reader = after([...before, 'MULTI', ...commands], writer.node);
+  writer.node.clock.holdsTurns = true;
+  reader.send('EXEC');
+  writer.node.clock.oneTurn();
+  expect(reader.hasReply).toBe(false);
+  return { reader, writer };
+}
+
+const counts = (length: number): string[] => Array.from({ length }, () => COUNT);
+
+test.each([[[]], [['DBSIZE']]])('a hundred searches let a writer go on, and show one moment with %j', (others) => {
+  const { reader, writer } = running([
+    'FT.TAGVALS i last',
+    'FT.AGGREGATE i dog GROUPBY 0 REDUCE COUNT 0 AS n',
+    `FT.HYBRID i SEARCH cat VSIM @v ${vectorOf(0)} LOAD 1 @last`,
+    ...counts(100),
+    ...others,
+  ]);
+  const script = "redis.call('HSET', ARGV[1], 't', 'dog') redis.call('HSET', 1, 'last', ARGV[1], 'v', 'AAAA')";
+  for (let size = 301; !reader.hasReply && size < 3000; size++) writer.ask('EVAL', script, 0, size);
+  expect(reader.hasReply).toBe(true);
+  const [[last], ...rest] = reader.reply() as [[string], ...unknown[]];
+  expect(Number(last)).toBeGreaterThan(320);
+  expect(rest).toEqual([
+    [1, ['n', last]],
+    expect.arrayContaining([[['last', last]]]),
+    ...counts(100).map(() => [Number(last)]),
+    ...others.map(() => Number(last)),
+  ]);
+});
+
+test('a bad search fails alone, and session commands run once', () => {
+  const { reader } = running([
+    'FT.SEARCH i (',
+    'FT.SEARCH none *',
+    'CLIENT GETNAME',
+    'CLIENT SETNAME me',
+    ...counts(5),
+  ]);
+  expect(reader.reply()).toEqual([
+    errorWith('offset'),
+    errorWith('no such index'),
+    null,
+    'OK',
+    ...counts(5).map(() => [300]),
+  ]);
+});
+
+test('a write behind EXEC waits for it', () => {
+  const { reader } = running(counts(20));
+  reader.send('DEL 1');
+  expect(reader.reply()).toEqual(counts(20).map(() => [300]));
+});
+
+test.each([
+  ['FT.DROPINDEX i', 'no such index'],
+  ['FLUSHALL', 'no such index'],
+  ['FT.ALTER i SCHEMA ADD n NUMERIC', 'TRYAGAIN'],
+  ['ACL SETUSER u resetkeys ~other', 'NOPERM'],
+])('after %s meanwhile, the searches get "%s"', (command, error) => {
+  const { reader, writer } = running(counts(20), ['ACL SETUSER u on nopass +@all ~*', 'AUTH u x']);
+  writer.ask(command);
+  expect(reader.reply()).toEqual(counts(20).map(() => errorWith(error)));
+});
+
+test('a watched key that changes meanwhile aborts it', () => {
+  const { reader, writer } = running(counts(20), ['WATCH other']);
+  writer.ask('SET other 1');
+  expect(reader.reply()).toBeNull();
+});
+
+test('a client that leaves ends its searches', () => {
+  const { reader, writer } = running(counts(500));
+  reader.socket.destroy();
+  writer.node.clock.oneTurn();
+  writer.node.clock.pass(200);
+  expect(writer.ask('INFO search')).toContain('search_waiting:0');
+});
