@@ -15,6 +15,8 @@ test('ids of 19 digits stay exact', () => {
     expect(asker.ask(`FT.AGGREGATE i * ${steps}`)).toEqual([2, ['n', low], ['n', high]]);
   expect(asker.ask('FT.AGGREGATE i * GROUPBY 0 REDUCE MAX 1 @n AS n')).toEqual([1, ['n', high]]);
   expect(asker.ask(`FT.AGGREGATE i * FILTER @n==${low}`)).toEqual([1, ['n', low]]);
+  // Arithmetic uses doubles, as in Redis.
+  expect(asker.ask('FT.AGGREGATE i * APPLY @n*1 AS n LIMIT 0 1')).toEqual([2, ['n', '1234567890123456768']]);
 });
 
 test('a sum does not depend on the order of the documents', () => {

@@ -78,6 +78,15 @@ test('a search waits for the fill, and says how far that is when its time is up'
   expect(asker.reply()).toEqual([500]);
 });
 
+test('a short pause of the node does not fail a search with a tiny TIMEOUT', () => {
+  const asker = after([CREATE], slicingLeader(500));
+  fill(asker, 100);
+  asker.node.clock.holdsTurns = true;
+  asker.send('FT.SEARCH i @t:{x} LIMIT 0 0 TIMEOUT 1');
+  asker.node.clock.pass(50);
+  expect([asker.hasReply, asker.reply()]).toEqual([false, [100]]);
+});
+
 describe('rights', () => {
   const signedIn = (rules: string): Asker =>
     after([

@@ -131,6 +131,8 @@ function vectorFrom(words: Words, isWider: boolean): VectorSchema {
   }
   if (type === undefined || dimensions === undefined || metric === undefined)
     throw new SearchError('ERR Missing mandatory parameter: a vector needs TYPE, DIM and DISTANCE_METRIC');
+  if (tuning.has('TRAINING_THRESHOLD') && !tuning.has('COMPRESSION'))
+    throw new SearchError('ERR TRAINING_THRESHOLD needs COMPRESSION');
   return { algorithm, type, dimensions, metric, tuning };
 }
 

@@ -19,6 +19,7 @@ const printed = new ByteWriter();
 /** Returns a number as Redis's search writes it. */
 export function numberText(value: number): string {
   if (Number.isSafeInteger(value)) return String(value);
+  if (Number.isInteger(value) && Math.abs(value) < 2 ** 63) return String(BigInt(value));
   return Number.isNaN(value) ? 'nan' : (notFinite(value) ?? formatGeneral(value, 12, false));
 }
 
