@@ -11,6 +11,7 @@ export const VALKEY_9: NewerServer;
 export const REDIS_PY_7: Omit<NewerServer, 'cli'>;
 export const ARQ: Omit<NewerServer, 'cli'>;
 export const CELERY_5_6: Omit<NewerServer, 'cli'>;
+export const REDISVL: Omit<NewerServer, 'cli'>;
 export const HELM: Omit<NewerServer, 'cli'>;
 export const ACTIONLINT: Omit<NewerServer, 'cli'>;
 export function whyMissing(server: Omit<NewerServer, 'cli'>): string | undefined;

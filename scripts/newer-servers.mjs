@@ -20,6 +20,13 @@ const PYTHON_CLIENT = ['python=3.13', 'redis-py=5.3.0'];
 export const ARQ = { ...newerServer('arq', '0.26.1'), beside: PYTHON_CLIENT };
 /** The workers of Debian's Celery 5.2 can stop taking jobs after a restart of Redis. */
 export const CELERY_5_6 = { ...newerServer('celery', '5.6.3'), beside: PYTHON_CLIENT };
+const redisvl = newerServer('redisvl', '0.16.0');
+/** Python with all that the suites of redisvl and redis-py import. */
+export const REDISVL = {
+  ...redisvl,
+  program: path.join(redisvl.prefix, 'bin', 'python'),
+  beside: ['python=3.12', 'redis-py=7.1.0', 'pytest=9', 'pytest-asyncio', 'pytest-timeout', 'pyjwt', 'mock', 'ujson'],
+};
 const helm = newerServer('kubernetes-helm', '4.2.0');
 export const HELM = { ...helm, program: path.join(helm.prefix, 'bin', 'helm') };
 export const ACTIONLINT = newerServer('actionlint', '1.7.12');

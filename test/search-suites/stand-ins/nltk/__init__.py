@@ -1,0 +1,2 @@
+"""Replaces NLTK, which would download its lists of stopwords."""
+from .corpus import stopwords
