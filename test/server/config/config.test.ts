@@ -3,6 +3,7 @@ import { Prng } from '../../../src/base/prng.ts';
 import {
   ReplicatedSettings,
   REPLICATED_SETTING_NAMES,
+  NO_OR_YES,
   REPLY_FORMS,
   SCRIPT_CEILING,
   isReplicatedSettingValue,
@@ -352,6 +353,7 @@ describe('CONFIG REWRITE', () => {
         ...settings,
         maxmemory: config.maxmemory,
         'reply-forms': REPLY_FORMS[settings['reply-forms']],
+        'search-approximate': NO_OR_YES[settings['search-approximate']],
         'maxmemory-policy': config.maxmemoryPolicy,
         'maxmemory-samples': config.maxmemorySamples,
       });
