@@ -35,6 +35,9 @@ const NO_INDEX = /: no such index$|^-Unknown index name$/;
 /** Errors of writes that meet another format, no key, their own source, or an index that exists. */
 const UNFIT = /^-WRONGTYPE |^-NONEXISTENT |no such key|are the same|Index already exists/;
 
+/** With this effort a search in cells probes all and trusts no close estimate, so its answer must equal a scan too. */
+const WITH_CELLS = ['HNSW', '8', 'EF_RUNTIME', '1000000000'];
+
 export class Writer extends Caller<DocumentWorld> {
   /** Place of the cluster that is taken to accept each tag's writes. */
   readonly #places = new Map<string, number>();
@@ -104,6 +107,16 @@ export class Writer extends Caller<DocumentWorld> {
     this.hangUp();
   }
 
+  /** Turns cells on, and now and then off for a moment. */
+  *approximate(gapMs: number): Steps {
+    while (!this.world.isCalm) {
+      const value = this.prng.chance(0.8) ? 'yes' : 'no';
+      const { fate } = yield* this.ask(this.#anyPlace(), [['CONFIG', 'SET', 'search-approximate', value]]);
+      yield* this.sleep(this.prng.unit() * (fate === 'done' && value === 'yes' ? gapMs : 200));
+    }
+    this.hangUp();
+  }
+
   /** Any shard takes a change of a definition, and the others copy it. */
   #anyPlace(): string {
     if (this.world.hasShards) this.#places.set('', this.prng.below(this.world.clusters.size));
@@ -118,6 +131,7 @@ export class Writer extends Caller<DocumentWorld> {
     for (const format of FORMATS)
       while ((hasShards ? [...clusters.keys()] : [this.clusterOf('')]).some((name) => lacks(name, format))) {
         const creation = creationOf(format, format, PREFIXES.slice(0, this.prng.between(1, 2)));
+        creation.splice(creation.indexOf('FLAT'), 2, ...WITH_CELLS); // at most 4: WITH_CELLS
         if ((yield* this.ask(this.#anyPlace(), [creation])).fate !== 'done') yield* this.sleep(RETRY_MS);
       }
   }

@@ -12,6 +12,9 @@ import { type DocumentWorld, Searcher, Writer } from './clients.ts';
 
 type ClusterHooks = Omit<ClusterPart, 'scheduler' | 'trace'>;
 
+/** A field with more vectors gets cells. */
+const EXACT_VECTORS_MAX = 3;
+
 export class Documents implements DocumentWorld {
   readonly checker = new SearchChecker();
   readonly hasShards: boolean;
@@ -56,7 +59,7 @@ export class Documents implements DocumentWorld {
       serverOptions: (life) => {
         const options = part.serverOptions(life);
         const unitsPerMs = this.#prng.pick([10, 40, 200]);
-        const slicing: StartService = (server) => startSearch(server, unitsPerMs);
+        const slicing: StartService = (server) => startSearch(server, unitsPerMs, EXACT_VECTORS_MAX);
         const services = (options.services ?? SERVICES).map((start) => (start === startSearch ? slicing : start));
         return { ...options, services };
       },
@@ -79,6 +82,8 @@ export class Documents implements DocumentWorld {
     }
     const definer = this.#add(Writer);
     definer.start(definer.redefine(gapMs));
+    const setter = this.#add(Writer);
+    setter.start(setter.approximate(gapMs));
   }
 
   get isIdle(): boolean {

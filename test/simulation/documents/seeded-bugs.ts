@@ -83,4 +83,17 @@ export const SEARCH_BUGS: readonly SeededBug[] = [
     'hits.slice(0, count)',
     { shards: true, nodes: 1, faultGapMs: 60_000 },
   ),
+  bug('a new vector gets no code', 'search/server/cells/trainer.ts', 'this.#cells?.add(ordinal, vector);', ''),
+  bug(
+    'a vector that comes during a training gets no code',
+    'search/server/cells/trainer.ts',
+    'this.#next!.hasCentres = true;',
+    '',
+  ),
+  bug(
+    'a code that moves in its cell keeps its old place',
+    'search/server/cells/cells.ts',
+    'this.#note(idAt(space, last, lastSlot), number, place);',
+    '',
+  ),
 ];
