@@ -6,7 +6,7 @@
 import type { VectorSchema } from '../../machine/schema.ts';
 import { type Ordinal, Rows, type Store } from '../index/store.ts';
 import { BLOCK_CODES } from '../index/vector-kernels.ts';
-import { Arena } from '../index/vector-memory.ts';
+import { Arena, type FullVector } from '../index/vector-memory.ts';
 import type { Work } from '../pace.ts';
 import { Centres } from './centres.ts';
 import { blockBytesOf, copyCode, idAt, putCode } from './codes.ts';
@@ -22,11 +22,6 @@ const centreCountOf = (vectors: number): number => Math.ceil(2 * Math.sqrt(vecto
 export function cellBytesOf(vectors: number, dimensions: number): number {
   const width = widthOf(dimensions);
   return vectors * (24 + blockBytesOf(width) / BLOCK_CODES) + centreCountOf(vectors) * 8 * width;
-}
-
-export interface FullVector {
-  readonly full: Float64Array;
-  readonly fullLength: number;
 }
 
 export interface Cell {
@@ -71,18 +66,16 @@ export class Cells {
   }
 
   aim(vector: FullVector): void {
-    this.space.aim(vector.full, this.factorOf(vector));
+    this.space.aim(vector.at, this.factorOf(vector));
     this.#store.pace.spend(this.space.width);
   }
 
   /** Must end before the first `add`. `draw` returns a random vector, which is valid until the next pause. */
   *train(draw: () => Work<FullVector>): Work {
-    const { mean } = this.space;
     const samples = Math.min(MEAN_SAMPLES_MAX, 4 * this.centres.count);
     for (let n = 0; n < samples; n++) {
       const vector = yield* draw();
-      const factor = this.factorOf(vector) / samples;
-      for (let i = 0; i < mean.length; i++) mean[i]! += vector.full[i]! * factor;
+      this.space.addToMean(vector.at, this.factorOf(vector) / samples);
     }
     yield* this.centres.train(() => this.#aimAt(draw()));
   }

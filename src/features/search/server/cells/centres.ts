@@ -2,11 +2,14 @@
 import { BLOCK_CODES } from '../index/vector-kernels.ts';
 import { Arena } from '../index/vector-memory.ts';
 import type { Pace, Work } from '../pace.ts';
-import { blockBytesOf, blockUnitsOf, estimate, marginOf, putCode } from './codes.ts';
+import { blockBytesOf, blockUnitsOf, firstSlotOf, marginOf, putCode, usedSlotsOf } from './codes.ts';
 import type { Space } from './space.ts';
 
 /** Sampled vectors for each centre, in each round of training. */
-const SAMPLES = [12, 12, 32];
+const SAMPLES = [16, 16, 24, 40];
+/** A centre with less than this share of the average samples goes elsewhere. */
+const STARVED_SHARE = 1 / 4;
+const SPLIT_WEIGHT = 1 / 16;
 /** A centre is measured unless its estimate exceeds the best distance by so many standard deviations. */
 const DEVIATIONS = 1;
 
@@ -23,7 +26,6 @@ export class Centres {
   readonly #squares: Float64Array;
   /** Blocks with the codes of the centres. */
   readonly #blocks: number[] = [];
-  readonly #estimates: Float64Array;
 
   constructor(space: Space, arena: Arena, pace: Pace, count: number) {
     this.count = count;
@@ -33,7 +35,6 @@ export class Centres {
     this.#pace = pace;
     this.#scales = new Float64Array(count);
     this.#squares = new Float64Array(count);
-    this.#estimates = new Float64Array(count + BLOCK_CODES);
   }
 
   /** Returns the squared distance from the space's point. */
@@ -48,21 +49,22 @@ export class Centres {
     const { count } = this;
     const space = this.#space;
     const blocks = this.#blocks;
-    const estimates = this.#estimates;
     const { squares } = space;
     const margin = marginOf(space, squares, DEVIATIONS);
-    for (let i = 0; i < blocks.length; i++) estimate(space, blocks[i]!, margin, estimates, i * BLOCK_CODES);
     let best = 0;
-    for (let centre = 1; centre < count; centre++) if (estimates[centre]! < estimates[best]!) best = centre;
-    let least = this.distanceOf(best);
-    let measured = 1;
-    for (let centre = 0; centre < count; centre++) {
-      if (squares + estimates[centre]! >= least) continue;
-      const distance = this.distanceOf(centre);
-      measured++;
-      if (distance >= least) continue;
-      least = distance;
-      best = centre;
+    let least = Infinity;
+    let measured = 0;
+    for (let i = 0, first = 0; i < blocks.length; i++, first += BLOCK_CODES) {
+      let slots = space.scan(blocks[i]!, margin, least - squares) & usedSlotsOf(count - first);
+      for (; slots !== 0; slots &= slots - 1) {
+        const slot = firstSlotOf(slots);
+        if (squares + space.estimateAt(slot) >= least) continue;
+        const distance = this.distanceOf(first + slot);
+        measured++;
+        if (distance >= least) continue;
+        least = distance;
+        best = first + slot;
+      }
     }
     this.#pace.spend(blocks.length * blockUnitsOf(space.width) + measured * this.units);
     return best;
@@ -94,18 +96,25 @@ export class Centres {
       yield* draw();
       this.#move(centre, point, 1);
     }
+    let starved: number[] = [];
     for (const samples of SAMPLES) {
+      // The mean of few vectors keeps their noise, and so never attracts more.
+      for (const centre of starved) {
+        yield* draw();
+        this.#split(centre);
+      }
       const arena = new Arena(memory);
       try {
-        yield* this.#improve(draw, samples * this.count, arena);
+        const sizes = yield* this.#improve(draw, samples * this.count, arena);
+        starved = [...sizes.keys()].filter((centre) => sizes[centre]! < samples * STARVED_SHARE);
       } finally {
         arena.free();
       }
     }
   }
 
-  /** Moves each centre to the mean of the samples that are nearest to it. */
-  *#improve(draw: () => Work, samples: number, arena: Arena): Work {
+  /** Moves each centre to the mean of the samples that are nearest to it. Returns their numbers. */
+  *#improve(draw: () => Work, samples: number, arena: Arena): Work<Uint32Array> {
     const { kernels, point, width } = this.#space;
     const [sums, sizes] = [new Uint32Array(this.count), new Uint32Array(this.count)];
     for (let i = 0; i < samples; i++) {
@@ -119,5 +128,14 @@ export class Centres {
       if (size > 0) this.#move(centre, sums[centre]!, 1 / size);
       if (this.#pace.spend(width / 2)) yield;
     }
+    return sizes;
+  }
+
+  /** Puts a centre beside that of the space's point, so that the next round divides that cell between them. */
+  #split(centre: number): void {
+    const { kernels, point, scratch, width } = this.#space;
+    this.read(this.nearest(), scratch[1]);
+    kernels.combine(scratch[1], scratch[1], point, width, SPLIT_WEIGHT);
+    this.#move(centre, scratch[1], 1 / (1 + SPLIT_WEIGHT));
   }
 }

@@ -3,19 +3,17 @@
 //
 //   |point − vector|² ≈ |point − c|² + offset − 2 * weight * ⟨s, point⟩,   offset = |r|² + 2 * weight * ⟨s, c⟩.
 //
-// A block: BLOCK_CODES offsets and as many weights (floats), as many ids (words), and the codes (vector-kernels.ts).
-// Hot: indexes typed arrays directly.
-import { BLOCK_CODES } from '../index/vector-kernels.ts';
+// vector-kernels.ts has the layout of a block. Hot: indexes typed arrays directly.
+import { BLOCK_CODES, BLOCK_HEAD_BYTES } from '../index/vector-kernels.ts';
 import { SIZE_MIN, type Space } from './space.ts';
 
 /** Places in a block, in words. */
 const [OFFSETS, WEIGHTS, IDS] = [0, BLOCK_CODES, 2 * BLOCK_CODES];
-const HEAD_BYTES = 12 * BLOCK_CODES;
 /** Standard deviation of the estimate of ⟨r, y⟩, for a weight and a |y| of 1: the root of 1 − 2 / π. */
 const CODE_ERROR = 0.603;
 
-export const blockBytesOf = (width: number): number => HEAD_BYTES + (BLOCK_CODES * width) / 8;
-/** Returns the work of `estimate`, in units of Pace. */
+export const blockBytesOf = (width: number): number => BLOCK_HEAD_BYTES + (BLOCK_CODES * width) / 8;
+/** Returns the work of scanning a block, in units of Pace. */
 export const blockUnitsOf = (width: number): number => 8 + width / 32;
 
 export const idAt = ({ memory }: Space, block: number, slot: number): number =>
@@ -39,13 +37,13 @@ export function putCode(space: Space, block: number, slot: number, { bias, centr
   memory.floats[at + OFFSETS] = bias + squares + 2 * weight * ofCentre;
   memory.floats[at + WEIGHTS] = weight;
   memory.words[at + IDS] = id;
-  kernels.encode(block + HEAD_BYTES + slot, residual, width);
+  kernels.encode(block + BLOCK_HEAD_BYTES + slot, residual, width);
 }
 
 export function copyCode({ memory, width }: Space, from: number, fromSlot: number, to: number, toSlot: number): void {
   const { bytes, words } = memory;
   for (let at = 0; at <= IDS; at += BLOCK_CODES) words[(to >>> 2) + at + toSlot] = words[(from >>> 2) + at + fromSlot]!;
-  for (let at = HEAD_BYTES, end = blockBytesOf(width); at < end; at += BLOCK_CODES)
+  for (let at = BLOCK_HEAD_BYTES, end = blockBytesOf(width); at < end; at += BLOCK_CODES)
     bytes[to + at + toSlot] = bytes[from + at + fromSlot]!;
 }
 
@@ -53,12 +51,7 @@ export function copyCode({ memory, width }: Space, from: number, fromSlot: numbe
 export const marginOf = (space: Space, squares: number, deviations: number): number =>
   deviations * Math.sqrt(CODE_ERROR * CODE_ERROR * squares + space.sumError * space.sumError);
 
-/** Writes the estimates for all slots of a block, without |point − c|², into `out` from `from` on. */
-export function estimate(space: Space, block: number, margin: number, out: Float64Array, from: number): void {
-  const sums = space.scan(block + HEAD_BYTES);
-  const { floats, shorts } = space.memory;
-  const factor = 2 * space.sumFactor;
-  const shift = 2 * (margin - space.sumOffset);
-  for (let slot = 0, at = block >>> 2; slot < BLOCK_CODES; slot++, at++)
-    out[from + slot] = floats[at + OFFSETS]! - floats[at + WEIGHTS]! * (shorts[sums + slot]! * factor + shift);
-}
+/** Returns the lowest slot among the bits of a scan. */
+export const firstSlotOf = (slots: number): number => 31 - Math.clz32(slots & -slots);
+/** Returns the bits of the slots that a block uses, if it and the later ones hold `count` codes. */
+export const usedSlotsOf = (count: number): number => (1 << Math.min(BLOCK_CODES, count)) - 1;

@@ -6,20 +6,20 @@
 // Nothing is left out until the ranking is full. Hot: indexes typed arrays directly.
 import type { Ordinal } from '../index/store.ts';
 import type { QueryVector, VectorField } from '../index/vector-field.ts';
-import { BLOCK_CODES } from '../index/vector-kernels.ts';
+import { BLOCK_CODES, LINE_BYTES } from '../index/vector-kernels.ts';
 import type { Pace, Work } from '../pace.ts';
 import { EFFORT_DEFAULT } from '../query/effort.ts';
 import type { Ranking } from '../query/ranking.ts';
 import type { Shortcut, Sweep } from '../query/sweep.ts';
 import type { Cells } from './cells.ts';
-import { blockUnitsOf, estimate, idAt, marginOf } from './codes.ts';
+import { blockBytesOf, blockUnitsOf, firstSlotOf, idAt, marginOf, usedSlotsOf } from './codes.ts';
 import { MinHeap } from './min-heap.ts';
 import { SIZE_MIN } from './space.ts';
 
 /** Cells of average size that are scanned in any case, for each unit of effort. */
-const CELLS_PER_EFFORT = 1.5;
+const CELLS_PER_EFFORT = 2.5;
 /** Further vectors that are scanned, for each one before the last cell that has added to the result. */
-const PATIENCE = 2;
+const PATIENCE = 1.5;
 /** Standard deviations by which estimates are lowered at the default effort. Each doubling of it adds a third. */
 const DEVIATIONS = 2;
 /** A filter is narrow if it passes less than this share of the vectors. */
@@ -29,8 +29,6 @@ const SLACK = 1e-4;
 /** A vector in the queue costs about as much as this many in an exact search. */
 const QUEUED_COST = 2;
 const QUEUED_FREE = 2000;
-
-const estimates = new Float64Array(BLOCK_CODES);
 
 type Best = Pick<Ranking<unknown>, 'includes' | 'rankMax'>;
 
@@ -99,6 +97,7 @@ export class Probe implements Shortcut {
   #aim(): boolean {
     const cells = this.#cells;
     if (cells.isFreed) return false;
+    cells.space.memory.use(this.#query);
     if (cells.space.serial !== this.#serial) cells.aim(this.#query);
     this.#serial = cells.space.serial;
     return true;
@@ -125,14 +124,16 @@ export class Probe implements Shortcut {
     const margin = marginOf(space, squares + slack, this.#deviations);
     const base = squares - slack + this.#shift;
     const estimateMax = this.#best.rankMax / this.#scale - base;
+    const lines = Math.ceil(blockBytesOf(space.width) / LINE_BYTES);
     const units = blockUnitsOf(space.width);
-    if (takesAll) estimates.fill(-Infinity);
     for (let i = Math.ceil(count / BLOCK_CODES) - 1; ; i--) {
       const block = blocks[i]!;
-      if (!takesAll) estimate(space, block, margin, estimates, 0);
-      for (let slot = Math.min(BLOCK_CODES, count - i * BLOCK_CODES) - 1; slot >= 0; slot--) {
-        if (estimates[slot]! > estimateMax) continue;
-        this.#queue.push((estimates[slot]! + base) * this.#scale, this.#ordinals.length);
+      let slots = usedSlotsOf(count - i * BLOCK_CODES);
+      space.kernels.prefetch(block, lines);
+      if (!takesAll) slots &= space.scan(block, margin, estimateMax);
+      for (; slots !== 0; slots &= slots - 1) {
+        const slot = firstSlotOf(slots);
+        this.#queue.push(takesAll ? -Infinity : (space.estimateAt(slot) + base) * this.#scale, this.#ordinals.length);
         this.#ordinals.push(idAt(space, block, slot));
         this.#depths.push(this.#scanned);
       }

@@ -5,7 +5,7 @@ import { Prng } from '../../../../base/prng.ts';
 import { BLOCK_CODES, type Kernels, STRIDE } from '../index/vector-kernels.ts';
 import type { Arena, VectorMemory } from '../index/vector-memory.ts';
 
-/** Most dimensions, with which a block of codes and a table each stay well within a page. */
+/** Most dimensions, with which the mean just fits into a page. */
 export const CELL_DIMENSIONS_MAX = 8192;
 /** Limits within which the squares of 32-bit floats neither overflow nor vanish. */
 export const [SIZE_MIN, SIZE_MAX] = [1e-15, 1e15];
@@ -23,7 +23,6 @@ export class Space {
   readonly kernels: Kernels;
   /** Numbers of a vector with its padding. */
   readonly width: number;
-  readonly mean: Float64Array;
   /** Addresses of the point, and of two vectors that any step may overwrite. */
   readonly point: number;
   readonly scratch: readonly [number, number];
@@ -31,40 +30,47 @@ export class Space {
   squares = 0;
   /** Number that rises whenever the point changes. */
   serial = 0;
-  /** The point's signed sum for a code is about its result of `scan` times `sumFactor`, minus `sumOffset`. */
-  sumFactor = 0;
-  sumOffset = 0;
+  /** The point's signed sum for a code is about its sum in the table times this factor, minus this offset. */
+  #sumFactor = 0;
+  #sumOffset = 0;
   /** Standard deviation of that sum. */
   sumError = 0;
+  readonly #padded: number;
+  readonly #mean: number;
   readonly #signs: number;
   readonly #shorts: number;
   #shortStep = 0;
   readonly #table: number;
-  readonly #sums: number;
+  readonly #estimates: number;
 
   constructor(memory: VectorMemory, arena: Arena, dimensions: number) {
     const width = (this.width = widthOf(dimensions));
     this.memory = memory;
     this.kernels = memory.kernels;
-    this.mean = new Float64Array(dimensions);
+    this.#padded = Math.ceil(dimensions / STRIDE) * STRIDE;
+    this.#mean = arena.take(8 * this.#padded);
     this.point = arena.take(4 * width);
     this.scratch = [arena.take(4 * width), arena.take(4 * width)];
     this.#shorts = arena.take(2 * width);
     this.#table = arena.take(4 * width);
-    this.#sums = arena.take(2 * BLOCK_CODES);
+    this.#estimates = arena.take(4 * BLOCK_CODES);
     const signCount = width + 4 * ROTATION_PASSES;
     this.#signs = arena.take(4 * signCount);
     const random = new Prng(1);
     for (let i = 0; i < signCount; i++) memory.floats[this.#signs / 4 + i] = 2 * random.below(2) - 1;
   }
 
-  /** Makes `vector` times `factor` the point. */
-  aim(vector: Float64Array, factor: number): void {
-    const { kernels, mean, point, width } = this;
-    const { floats } = this.memory;
-    const at = point >>> 2;
-    for (let i = 0; i < mean.length; i++) floats[at + i] = vector[i]! * factor - mean[i]!;
-    floats.fill(0, at + mean.length, at + width);
+  /** Adds a vector of doubles, times `factor`, to the mean. */
+  addToMean(vector: number, factor: number): void {
+    const { doubles } = this.memory;
+    for (let i = 0; i < this.#padded; i++) doubles[(this.#mean >>> 3) + i]! += doubles[(vector >>> 3) + i]! * factor;
+  }
+
+  /** Makes a vector of doubles, times `factor`, the point. */
+  aim(vector: number, factor: number): void {
+    const { kernels, point, width } = this;
+    kernels.demoteFrom(point, vector, this.#mean, this.#padded, factor);
+    if (this.#padded < width) this.memory.floats.fill(0, point / 4 + this.#padded, point / 4 + width);
     this.#rotate();
     this.serial++;
     this.squares = kernels.product(point, point, width);
@@ -72,8 +78,8 @@ export class Space {
     this.#shortStep = this.round(this.#shorts, point, Math.min(0x7fff, Math.floor(0x7fff_ffff / (128 * width))));
     const step = this.round(this.scratch[0], point, Math.min(31, Math.floor(0xffff / width)));
     kernels.tabulate(this.#table, this.scratch[0], width);
-    this.sumFactor = 2 * step;
-    this.sumOffset = kernels.signedSum(point, point, width);
+    this.#sumFactor = 2 * step;
+    this.#sumOffset = kernels.signedSum(point, point, width);
     this.sumError = STEP_ERROR * step * Math.sqrt(width);
   }
 
@@ -100,9 +106,14 @@ export class Space {
     return this.kernels.dot(bytes, this.#shorts, this.width) * this.#shortStep;
   }
 
-  /** Compares the point with a block of codes. Returns the index of the first result in `memory.shorts`. */
-  scan(codes: number): number {
-    this.kernels.scan(this.#sums, codes, this.#table, this.width);
-    return this.#sums >>> 1;
+  /** Estimates the distances of a block's codes (codes.ts). Returns a bit for each slot whose estimate is up to `max`. */
+  scan(block: number, margin: number, max: number): number {
+    const shift = 2 * (margin - this.#sumOffset);
+    return this.kernels.scan(this.#estimates, block, this.#table, this.width, 2 * this.#sumFactor, shift, max);
+  }
+
+  /** Returns a result of the last scan. It lacks the point's squared distance from the centre. */
+  estimateAt(slot: number): number {
+    return this.memory.floats[(this.#estimates >>> 2) + slot]!;
   }
 }

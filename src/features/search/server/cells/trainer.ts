@@ -5,8 +5,9 @@
 import { Prng } from '../../../../base/prng.ts';
 import type { VectorSchema } from '../../machine/schema.ts';
 import type { Ordinal, Store } from '../index/store.ts';
+import type { FullVector } from '../index/vector-memory.ts';
 import type { Work } from '../pace.ts';
-import { cellBytesOf, Cells, type FullVector } from './cells.ts';
+import { cellBytesOf, Cells } from './cells.ts';
 import { CELL_DIMENSIONS_MAX } from './space.ts';
 
 /** Cells serve fields with more vectors than this. */

@@ -3,6 +3,7 @@
 // What must hold: after `settle` has returned true, the index has exactly the keys of the keyspace that have not expired
 // by the log's time, with their present values. Searches read it only then, and learn of each change as watchers.
 import { ByteWriter } from '../../../../base/byte-writer.ts';
+import { Crc64 } from '../../../../base/crc64.ts';
 import { Murmur64 } from '../../../../base/murmur.ts';
 import { sha1Latin1 } from '../../../../base/sha.ts';
 import { hashesOf } from '../../../../commands/hash/values.ts';
@@ -211,7 +212,7 @@ export class Index {
     const { bytes } = this.#values;
     const [start, end] = [i === 0 ? 0 : this.#ends[i - 1]!, this.#ends[i]!];
     const language = field.schema.type === 'TEXT' ? this.#analysis.language : 0;
-    const fingerprint = start === end ? 0 : this.#fingerprintOf(bytes, start, end) - language || 1;
+    const fingerprint = start === end ? 0 : this.#fingerprintOf(field, bytes, start, end) - language || 1;
     const old = field.fingerprintOf(ordinal);
     if (fingerprint === old) return;
     if (old !== 0) yield* field.remove(ordinal);
@@ -220,8 +221,14 @@ export class Index {
   }
 
   /** Does not pause, or a large key that changes often in another field would never be settled. */
-  #fingerprintOf(bytes: Uint8Array, start: number, end: number): number {
+  #fingerprintOf(field: Field, bytes: Uint8Array, start: number, end: number): number {
     this.store.pace.spend(10 + ((end - start) >>> 3));
+    if (field instanceof VectorField) {
+      // SHA-1 would take longer than indexing the vector.
+      const crc = new Crc64();
+      crc.update(bytes, start, end);
+      return (crc.high >>> 11) * 2 ** 32 + (crc.low >>> 0);
+    }
     const murmur = this.#murmur;
     if (end - start < NATIVE_HASH_BYTES) murmur.hash(bytes, start, end, 0, 0);
     else murmur.hash(Buffer.from(sha1Latin1(bytes.subarray(start, end)), 'latin1'), 0, 16, 0, 0);

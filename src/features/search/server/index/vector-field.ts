@@ -7,16 +7,25 @@
 import { powerOfTwo } from '../../../../base/exponential.ts';
 import { latin1Of } from '../../../../base/latin1.ts';
 import type { ByteSpan } from '../../../../store/keyspace/types.ts';
+import { copyInto } from '../../../../store/memory/bytes.ts';
 import { CONTAINER_HEAD_BYTES, countAt, endOf, Kind, kindAt, textAt } from '../../../json/machine/packed.ts';
 import { DIMENSIONS_MAX, type FieldSchema, type VectorSchema, type VectorType } from '../../machine/schema.ts';
-import type { FullVector } from '../cells/cells.ts';
 import { Trainer } from '../cells/trainer.ts';
 import type { Work } from '../pace.ts';
 import { Field } from './field.ts';
 import type { Ordinal, Store } from './store.ts';
 import { Unfit } from './values.ts';
 import { STRIDE } from './vector-kernels.ts';
-import { PAGE_BYTES, QUERY_AT } from './vector-memory.ts';
+import {
+  DOUBLES_AT,
+  FLOATS_AT,
+  type FullVector,
+  PAGE_BYTES,
+  QUERY_AT,
+  QUERY_DOUBLES_AT,
+  type QueryNumbers,
+  SHORTS_AT,
+} from './vector-memory.ts';
 
 const [SCALE, ERROR, LENGTH] = [0, 1, 2];
 const HEAD_BYTES = 32;
@@ -24,8 +33,10 @@ const HEAD_BYTES = 32;
 const [LENGTH_MIN, LENGTH_MAX] = [1e-150, 1e150];
 /** Share of the lengths by which a bound stays clear of the rounding errors of doubles. */
 const MARGIN = 1e-9;
+/** Most by which computing in 32-bit floats understates an error: as a share of it, and of the vector's length. */
+const [FLOAT_SUM_ERROR, FLOAT_ERROR] = [1e-3, 1e-6];
 
-/** Vector that is being read. No field uses it across a pause. */
+/** Vector that is being read from JSON. No field uses it across a pause. */
 const scratch = new Float64Array(DIMENSIONS_MAX);
 
 const ELEMENT_BYTES: Readonly<Record<VectorType, number>> = {
@@ -59,28 +70,10 @@ function decode(type: VectorType, { bytes, start, end }: ByteSpan, into: Float64
   else for (let i = 0; i < length; i++) into[i] = shortFloat(view.getUint16(2 * i, true), type === 'FLOAT16' ? 10 : 7);
 }
 
-function dot(a: Float64Array, b: Float64Array): number {
-  let sum = 0;
-  for (let i = 0; i < a.length; i++) sum += a[i]! * b[i]!;
-  return sum;
-}
-
-function measured(full: Float64Array): FullVector {
-  const fullLength = Math.sqrt(dot(full, full));
-  if (!(fullLength < LENGTH_MAX)) throw new Unfit('it has a number that is not finite, or too large');
-  return { full, fullLength };
-}
-
-/** Computes both of its sums in one pass, which takes no longer than one of them. */
-function cosineOf(a: Float64Array, { full: b, fullLength }: FullVector): number {
-  let product = 0;
-  let squares = 0;
-  for (let i = 0; i < a.length; i++) {
-    product += a[i]! * b[i]!;
-    squares += a[i]! * a[i]!;
-  }
+function lengthFrom(squares: number): number {
   const length = Math.sqrt(squares);
-  return length < LENGTH_MIN || fullLength < LENGTH_MIN ? 0 : product / (length * fullLength);
+  if (!(length < LENGTH_MAX)) throw new Unfit('it has a number that is not finite, or too large');
+  return length;
 }
 
 /** A vector as whole numbers: they times `scale` differ from it by a vector no longer than `error`. */
@@ -90,32 +83,7 @@ interface Rounded {
   readonly length: number;
 }
 
-/** Writes whole numbers up to ±`levels` into `out` from `at` on. For COSINE, those of the unit vector. */
-function round(
-  { full: vector, fullLength: length }: FullVector,
-  isUnit: boolean,
-  levels: number,
-  out: Int8Array | Int16Array,
-  at: number,
-): Rounded {
-  if (length < LENGTH_MIN) return { scale: 0, error: isUnit ? 0 : LENGTH_MIN, length: 0 };
-  let largest = 0;
-  for (let i = 0; i < vector.length; i++) if (Math.abs(vector[i]!) > largest) largest = Math.abs(vector[i]!);
-  const [scale, factor] = [largest / levels, levels / largest];
-  let squares = 0;
-  for (let i = 0; i < vector.length; i++) {
-    const level = Math.floor(vector[i]! * factor + 0.5);
-    const error = vector[i]! * factor - level;
-    out[at + i] = level;
-    squares += error * error;
-  }
-  const unit = isUnit ? length : 1;
-  return { scale: scale / unit, error: (Math.sqrt(squares) * scale) / unit, length: length / unit };
-}
-
-export interface QueryVector extends Rounded, FullVector {
-  readonly levels: Int16Array;
-}
+export type QueryVector = Rounded & FullVector & QueryNumbers;
 
 export class VectorField extends Field {
   readonly vector: VectorSchema;
@@ -156,22 +124,40 @@ export class VectorField extends Field {
 
   *add(ordinal: Ordinal, bytes: Uint8Array, start: number, end: number): Work {
     const { pace, vectors } = this.store;
-    const { dimensions, metric, type } = this.vector;
-    this.#wasUnfit = true;
-    if (this.schema.path === undefined) decode(type, { bytes, start: textAt(bytes, start), end }, this.#full);
-    else this.#keepNumbers(ordinal, bytes, start, end);
-    const vector = measured(this.#full);
-    this.#wasUnfit = false;
+    const { dimensions, type } = this.vector;
     const page = Math.floor(ordinal / this.#rowsOfPage);
     while (this.#pages.length <= page) this.#pages.push(0);
     this.#pages[page] ||= vectors.allocate();
+    this.#wasUnfit = true;
+    if (this.schema.path === undefined) this.#load(type, { bytes, start: textAt(bytes, start), end });
+    else {
+      this.#keepNumbers(ordinal, bytes, start, end);
+      this.#loadStored(ordinal);
+    }
+    const vector = this.#measured();
+    this.#wasUnfit = false;
     const row = this.#rowOf(ordinal);
-    const { scale, error, length } = round(vector, metric === 'COSINE', 127, vectors.bytes, row + HEAD_BYTES);
+    const { scale, error, length } = this.#round(vector.fullLength, 127, vectors.bytes, row + HEAD_BYTES);
     vectors.doubles[row / 8 + SCALE] = scale;
     vectors.doubles[row / 8 + ERROR] = error;
     vectors.doubles[row / 8 + LENGTH] = length;
     this.trainer.add(ordinal, vector);
     if (pace.spend(this.schema.path === undefined ? dimensions : 16 * dimensions)) yield;
+  }
+
+  /** Writes the loaded vector as whole numbers up to ±`levels` into `out` from `at` on; for COSINE, at length 1. */
+  #round(fullLength: number, levels: number, out: Uint8Array | Int16Array, at: number): Rounded {
+    const isUnit = this.vector.metric === 'COSINE';
+    const length = isUnit ? 1 : fullLength;
+    if (fullLength < LENGTH_MIN) return { scale: 0, error: isUnit ? 0 : LENGTH_MIN, length: 0 };
+    const { kernels, shorts } = this.store.vectors;
+    const count = this.#paddedDimensions;
+    kernels.demote(FLOATS_AT, DOUBLES_AT, count, 1 / fullLength);
+    const factor = Math.fround(levels / kernels.largest(FLOATS_AT, count));
+    kernels.narrow(SHORTS_AT, FLOATS_AT, count, factor);
+    out.set(shorts.subarray(SHORTS_AT / 2, SHORTS_AT / 2 + count), at);
+    const error = Math.sqrt(kernels.narrowingError(FLOATS_AT, count, factor)) / factor;
+    return { scale: length / factor, error: length * (error * (1 + FLOAT_SUM_ERROR) + FLOAT_ERROR), length };
   }
 
   /** Reads a JSON array into `#full`, and keeps it as the document's list. */
@@ -186,7 +172,6 @@ export class VectorField extends Field {
           ? Number(text.slice(textAt(bytes, at) - start, endOf(bytes, at) - start))
           : NaN;
     const kept = this.#listType === 'FLOAT64' ? full : new Float32Array(full);
-    full.set(kept);
     this.keep(ordinal, new Uint8Array(kept.buffer), kept.byteLength);
   }
 
@@ -210,15 +195,25 @@ export class VectorField extends Field {
 
   /** Throws Unfit. */
   queryOf(blob: Uint8Array): QueryVector {
-    const { dimensions, metric, type } = this.vector;
-    const full = new Float64Array(dimensions);
-    decode(type, { bytes: blob, start: 0, end: blob.length }, full);
-    // The padding is 0, so a row's may be anything. No sum of products may leave 32 bits.
-    const levels = new Int16Array(this.#paddedDimensions);
+    const { dimensions, type } = this.vector;
+    const span = { bytes: blob, start: 0, end: blob.length };
+    const count = this.#paddedDimensions;
+    const buffer = new ArrayBuffer(10 * count);
+    const [full, levels] = [new Float64Array(buffer, 0, count), new Int16Array(buffer, 8 * count)];
+    if (this.#pages.length === 0) {
+      // There may be no memory before the first vector. Levels of 0 still give valid bounds for those that come.
+      decode(type, span, full.subarray(0, dimensions));
+      const fullLength = lengthFrom(full.reduce((sum, each) => sum + each * each, 0));
+      const length = this.vector.metric === 'COSINE' ? 1 : fullLength;
+      return { scale: 0, error: length, length, at: QUERY_DOUBLES_AT, full, fullLength, levels };
+    }
+    this.#load(type, span);
+    const { fullLength } = this.#measured();
+    full.set(this.store.vectors.doubles.subarray(DOUBLES_AT / 8, DOUBLES_AT / 8 + count));
+    // No sum of products may leave 32 bits.
     const levelsMax = Math.min(0x7fff, Math.floor(0x7fff_ffff / (128 * dimensions)));
-    const vector = measured(full);
-    const { scale, error, length } = round(vector, metric === 'COSINE', levelsMax, levels, 0);
-    return { scale, error, length, full, fullLength: vector.fullLength, levels };
+    const { scale, error, length } = this.#round(fullLength, levelsMax, levels, 0);
+    return { scale, error, length, at: QUERY_DOUBLES_AT, full, fullLength, levels };
   }
 
   /** Returns a number that is at most `distance`. The document must have a vector. */
@@ -229,7 +224,7 @@ export class VectorField extends Field {
     const { doubles } = vectors;
     const error = doubles[head + ERROR]!;
     const length = doubles[head + LENGTH]!;
-    vectors.use(query.levels);
+    vectors.use(query);
     const rounded =
       vectors.kernels.dot(row + HEAD_BYTES, QUERY_AT, this.#paddedDimensions) * doubles[head + SCALE]! * query.scale;
     // By Cauchy and Schwarz, an error changes the product by at most its length times the other vector's.
@@ -240,36 +235,49 @@ export class VectorField extends Field {
   }
 
   read(ordinal: Ordinal): FullVector | undefined {
-    return this.fingerprintOf(ordinal) === 0 ? undefined : measured(this.#numbersOf(ordinal));
+    if (this.fingerprintOf(ordinal) === 0) return undefined;
+    this.#loadStored(ordinal);
+    return this.#measured();
   }
 
-  #numbersOf(ordinal: Ordinal): Float64Array {
-    const full = this.#full;
-    if (this.schema.path === undefined) decode(this.vector.type, this.#valueOf(ordinal), full);
-    else {
-      const length = this.open(ordinal);
-      decode(
-        this.#listType,
-        { bytes: new Uint8Array(this.words.buffer, 8 * this.unit, length), start: 0, end: length },
-        full,
-      );
-    }
-    this.store.pace.spend(40 + full.length / 4);
-    return full;
+  /** Puts a vector at DOUBLES_AT, where no field uses it across a pause. Throws Unfit. */
+  #load(type: VectorType, span: ByteSpan): void {
+    const { bytes, doubles, kernels } = this.store.vectors;
+    const { dimensions } = this.vector;
+    const count = this.#paddedDimensions;
+    if (type === 'FLOAT32' && span.end - span.start === 4 * dimensions) {
+      copyInto(span.bytes, span.start, span.end, bytes, FLOATS_AT);
+      kernels.promote(DOUBLES_AT, FLOATS_AT, count);
+    } else decode(type, span, doubles.subarray(DOUBLES_AT / 8, DOUBLES_AT / 8 + dimensions));
+    if (dimensions < count) doubles.fill(0, DOUBLES_AT / 8 + dimensions, DOUBLES_AT / 8 + count);
+  }
+
+  #loadStored(ordinal: Ordinal): void {
+    this.store.pace.spend(40 + this.vector.dimensions / 4);
+    if (this.schema.path === undefined) return this.#load(this.vector.type, this.#valueOf(ordinal));
+    const end = this.open(ordinal);
+    this.#load(this.#listType, { bytes: new Uint8Array(this.words.buffer, 8 * this.unit, end), start: 0, end });
+  }
+
+  /** Returns the loaded vector. Throws Unfit. */
+  #measured(): FullVector {
+    const squares = this.store.vectors.kernels.exactProduct(DOUBLES_AT, DOUBLES_AT, this.#paddedDimensions);
+    return { at: DOUBLES_AT, fullLength: lengthFrom(squares) };
   }
 
   /** Returns the squared distance for L2, 1 − the product for IP, and 1 − the cosine for COSINE. */
   distance(ordinal: Ordinal, query: QueryVector): number {
-    const full = this.#numbersOf(ordinal);
-    switch (this.vector.metric) {
-      case 'IP':
-        return this.#inPrecision(1 - dot(full, query.full));
-      case 'COSINE':
-        return this.#inPrecision(Math.max(0, 1 - cosineOf(full, query)));
-      case 'L2':
-        for (let i = 0; i < full.length; i++) full[i]! -= query.full[i]!;
-        return this.#inPrecision(dot(full, full));
-    }
+    const { vectors } = this.store;
+    const { metric } = this.vector;
+    const count = this.#paddedDimensions;
+    this.#loadStored(ordinal);
+    vectors.use(query);
+    if (metric === 'L2') return this.#inPrecision(vectors.kernels.exactDistance(DOUBLES_AT, query.at, count));
+    const product = vectors.kernels.exactProduct(DOUBLES_AT, query.at, count);
+    if (metric === 'IP') return this.#inPrecision(1 - product);
+    const { fullLength } = this.#measured();
+    if (fullLength < LENGTH_MIN || query.fullLength < LENGTH_MIN) return 1;
+    return this.#inPrecision(Math.max(0, 1 - product / (fullLength * query.fullLength)));
   }
 
   /** Rounds as Redis's results are rounded. Rounding keeps the order, so a bound stays one. */

@@ -21,13 +21,31 @@ import {
 
 /** Most numbers that a loop takes at a time. Vectors are padded to it. */
 export const STRIDE = 32;
-/** Number of codes in a block. Byte j of its code i lies at j * BLOCK_CODES + i. */
+export const LINE_BYTES = 64;
+/**
+ * Number of codes in a block. A block has their offsets and their weights (floats), their ids (words), and then the
+ * codes: byte j of code i lies at j * BLOCK_CODES + i.
+ */
 export const BLOCK_CODES = 16;
+export const BLOCK_HEAD_BYTES = 12 * BLOCK_CODES;
 
-/** Vectors have floats of 32 bits, unless their names say bytes or shorts. */
+/** Vectors have floats of 32 bits, unless their names say bytes, shorts or doubles. */
 export interface Kernels {
   /** Returns the inner product. It uses integers only, so every machine gets the same result. */
   dot(bytes: number, shorts: number, count: number): number;
+  /** Returns the inner product, added up in order. Results show its digits, so that order must stay. */
+  exactProduct(doubles: number, otherDoubles: number, count: number): number;
+  /** Returns the squared distance, added up in order. */
+  exactDistance(doubles: number, otherDoubles: number, count: number): number;
+  promote(outDoubles: number, a: number, count: number): void;
+  demote(out: number, doubles: number, count: number, factor: number): void;
+  /** Writes doubles * factor − originDoubles. */
+  demoteFrom(out: number, doubles: number, originDoubles: number, count: number, factor: number): void;
+  /**
+   * Reads a little of so many cache lines, and returns nothing of use. The processor then fetches them side by side,
+   * where a loop with more work would wait for one after the other. WebAssembly has no instruction for this.
+   */
+  prefetch(address: number, lines: number): number;
   product(a: number, b: number, count: number): number;
   /** Returns the sum of the numbers of `a`, each negated where `signs` has a negative one. */
   signedSum(a: number, signs: number, count: number): number;
@@ -37,6 +55,8 @@ export interface Kernels {
   combine(out: number, a: number, b: number, count: number, factor: number): void;
   widen(out: number, bytes: number, count: number, factor: number): void;
   narrow(outShorts: number, a: number, count: number, factor: number): void;
+  /** Returns the sum of the squares of the errors that `narrow` makes. */
+  narrowingError(a: number, count: number, factor: number): number;
   /** Multiplies by `signs` and `factor`, and does the first two stages of a Walsh-Hadamard transform. */
   mix(a: number, signs: number, count: number, factor: number): void;
   /** Does a later stage of that transform, on the pairs of numbers that lie this far apart. */
@@ -45,13 +65,18 @@ export interface Kernels {
   encode(code: number, a: number, count: number): void;
   /** Writes the table for `scan`, of 4 * count bytes. No short may exceed ±31. */
   tabulate(table: number, shorts: number, count: number): void;
-  /** Writes, for each code of a block, the sum of the sizes of the tabulated numbers whose signs the code has. */
-  scan(outShorts: number, block: number, table: number, count: number): void;
+  /**
+   * Writes offset − weight * (sum * factor + shift) for each code of a block, where the sum adds the sizes of the
+   * tabulated numbers whose signs the code has. Returns a bit for each result up to `max`.
+   */
+  scan(out: number, block: number, table: number, count: number, factor: number, shift: number, max: number): number;
 }
 
 type Code = number[];
 
 const [F32, I32_AND, I32_OR, I32_SHL, I32_STORE8, F32_ADD, F32_MAX] = [0x7d, 0x71, 0x72, 0x74, 0x3a, 0x92, 0x97];
+
+const [F64, F64_LOAD, F64_ADD, F64_SUB, F64_MUL] = [0x7c, 0x2b, 0xa0, 0xa1, 0xa2];
 
 /** Returns a function that puts a SIMD instruction behind its operands. */
 const simd =
@@ -61,7 +86,12 @@ const V = { and: simd(78), xor: simd(81) };
 const I8 = { swizzle: simd(14), add: simd(110), sub: simd(113), max: simd(120) };
 const I16 = { narrow: simd(133), shl: simd(139), shr: simd(141), add: simd(142), sub: simd(145) };
 const INT = { bitmask: simd(164), low: simd(167), high: simd(168), add: simd(174), dot: simd(186), of: simd(248) };
+const UNSIGNED_HALVES = [simd(169), simd(170)];
+const DOUBLE = { splat: simd(20), demote: simd(94), of: simd(95), sub: simd(241), mul: simd(242) };
+const I32_LOAD = 0x28;
+const LOAD_2_FLOATS = 93;
 const FLOAT = {
+  isAtMost: simd(69),
   splat: simd(19),
   nearest: simd(106),
   abs: simd(224),
@@ -90,26 +120,28 @@ const signBits = (lanes: number): Code => bytes((i) => (i % 4 === 3 && (lanes >>
 const joined = (length: number, join: Code, each: (i: number) => Code): Code =>
   times(length, (i) => (i === 0 ? each(i) : [...each(i), ...join]));
 
-/** Locals: the first three parameters, three integers, and four vectors. All but parameters begin as zeros. */
-const [A, B, C, P, Q, R, X, Y, Z, W] = [0, 1, 2, 5, 6, 7, 8, 9, 10, 11];
+/** Locals: the first three parameters, three integers, four vectors and two doubles. All but parameters begin as zeros. */
+const [A, B, C, P, Q, R, X, Y, Z, W, SUM, TERM] = [0, 1, 2, 7, 8, 9, 10, 11, 12, 13, 14, 15];
 
 interface Loop {
   /** Bytes by which each parameter before the count advances in a pass, and the numbers that a pass takes. */
   readonly advances: readonly number[];
   readonly numbers: number;
-  /** A factor follows the count. Every lane of W has it. */
-  readonly hasFactor?: true;
+  /** Types of the parameters behind the count. Every lane of W has the first. */
+  readonly factors?: readonly number[];
+  readonly start?: Code;
   readonly pass: readonly Code[];
   readonly end?: readonly Code[];
   readonly result?: number;
 }
 
-function loop({ advances, end = [], hasFactor, numbers, pass, result }: Loop): WasmFunction {
+function loop({ advances, end = [], factors = [], numbers, pass, result, start = [] }: Loop): WasmFunction {
   const count = advances.length;
-  const parameters = [...times(count + 1, () => I32), ...(hasFactor ? [F32] : [])];
+  const parameters = [...times(count + 1, () => I32), ...factors];
   const body = [
-    [2, X - parameters.length, I32, 4, V128],
-    hasFactor ? set(W, FLOAT.splat(get(count + 1))) : [],
+    [3, X - parameters.length, I32, 4, V128, 2, F64],
+    start,
+    factors.length > 0 ? set(W, (factors[0] === F64 ? DOUBLE : FLOAT).splat(get(count + 1))) : [],
     [LOOP, NO_RESULT, pass.flat()],
     advances.map((by, local) => set(local, [...get(local), ...int(by), I32_ADD])),
     [get(count), int(numbers), I32_SUB, LOCAL_TEE, count, BR_IF, 0, END],
@@ -139,29 +171,86 @@ function arithmetic() {
       end: [joined(4, [I32_ADD], (i) => simd(INT_LANE, [i])(get(X)))],
       result: I32,
     }),
+    prefetch: loop({
+      advances: [LINE_BYTES],
+      numbers: 1,
+      pass: [set(P, [get(P), get(A), I32_LOAD, 0, 0, I32_OR].flat())],
+      end: [get(P)],
+      result: I32,
+    }),
     product: reduction(2, FLOAT.add(), F32_ADD, (at) => FLOAT.mul(load(A, at), load(B, at))),
     signedSum: reduction(2, FLOAT.add(), F32_ADD, (at) => V.xor(load(A, at), V.and(load(B, at), signBits(0b1111)))),
     largest: reduction(1, FLOAT.max(), F32_MAX, (at) => FLOAT.abs(load(A, at))),
     combine: loop({
       advances: [32, 32, 32],
       numbers: 8,
-      hasFactor: true,
+      factors: [F32],
       pass: [0, 16].map((at) => store(A, FLOAT.add(load(B, at), FLOAT.mul(load(C, at), get(W))), at)),
     }),
     widen: loop({
       advances: [32, 8],
       numbers: 8,
-      hasFactor: true,
+      factors: [F32],
       pass: [INT.low, INT.high].map((half, i) =>
         store(A, FLOAT.mul(FLOAT.of(half(load(B, 0, LOAD_8_BYTES))), get(W)), 16 * i),
       ),
     }),
+    narrowingError: loop({
+      advances: [16],
+      numbers: 4,
+      factors: [F32],
+      pass: [
+        set(Y, FLOAT.mul(load(A), get(W))),
+        set(Y, FLOAT.sub(get(Y), FLOAT.nearest(get(Y)))),
+        set(X, FLOAT.add(get(X), FLOAT.mul(get(Y), get(Y)))),
+      ],
+      end: [joined(4, [F32_ADD], (i) => simd(FLOAT_LANE, [i])(get(X)))],
+      result: F32,
+    }),
     narrow: loop({
       advances: [16, 32],
       numbers: 8,
-      hasFactor: true,
+      factors: [F32],
       pass: [store(A, I16.narrow(rounded(0), rounded(16)))],
     }),
+  };
+}
+
+function doubles() {
+  const both = (i: number): Code => [A, B].flatMap((local) => [...get(local), F64_LOAD, 0, 8 * i]);
+  const inOrder = (term: Code): WasmFunction =>
+    loop({
+      advances: [32, 32],
+      numbers: 4,
+      pass: [set(SUM, [...get(SUM), ...times(4, (i) => [...both(i), ...term, F64_ADD])])],
+      end: [get(SUM)],
+      result: F64,
+    });
+  const scaled = (offset: number): Code => DOUBLE.mul(load(B, offset), get(W));
+  const demoting = (advances: number[], pair: (offset: number) => Code): WasmFunction =>
+    loop({
+      advances,
+      numbers: 4,
+      factors: [F64],
+      pass: [
+        set(X, DOUBLE.demote(pair(0))),
+        set(Y, DOUBLE.demote(pair(16))),
+        store(
+          A,
+          shuffled(X, Y, (i) => i + (i & 8)),
+        ),
+      ],
+    });
+  return {
+    exactProduct: inOrder([F64_MUL]),
+    exactDistance: inOrder([F64_SUB, LOCAL_TEE, TERM, ...get(TERM), F64_MUL]),
+    promote: loop({
+      advances: [64, 32],
+      numbers: 8,
+      pass: [times(4, (i) => store(A, DOUBLE.of(load(B, 8 * i, LOAD_2_FLOATS)), 16 * i))],
+    }),
+    demote: demoting([16, 32], scaled),
+    demoteFrom: demoting([16, 32, 32], (at) => DOUBLE.sub(scaled(at), load(C, at))),
   };
 }
 
@@ -175,7 +264,7 @@ function rotation() {
     mix: loop({
       advances: [16, 16],
       numbers: 4,
-      hasFactor: true,
+      factors: [F32],
       pass: [
         set(X, FLOAT.mul(FLOAT.mul(load(A), load(B)), get(W))),
         set(X, stage(4, 0b1010)),
@@ -216,12 +305,24 @@ function coding() {
     );
   // Y sums pairs of codes as shorts, and Z the second of each pair. The first is their difference.
   const scanByte = (i: number): Code[] => [
-    set(X, load(B, 16 * i)),
+    set(X, load(B, BLOCK_HEAD_BYTES + 16 * i)),
     set(X, I8.add(lookUp(32 * i, get(X)), lookUp(32 * i + 16, I16.shr(get(X), int(4))))),
     set(Y, I16.add(get(Y), get(X))),
     set(Z, I16.add(get(Z), I16.shr(get(X), int(8)))),
   ];
   const inTurn = (half: number): Code => shuffled(Y, Z, (i) => 8 * half + 2 * (i >>> 2) + 8 * (i & 2) + (i & 1));
+  const [shift, max] = [FLOAT.splat(get(5)), FLOAT.splat(get(6))];
+  const estimateFour = (i: number): Code => {
+    const sums = FLOAT.add(FLOAT.mul(FLOAT.of(UNSIGNED_HALVES[i & 1]!(inTurn(i >>> 1))), get(W)), shift);
+    const estimates = FLOAT.sub(load(P, 16 * i), FLOAT.mul(load(P, 4 * BLOCK_CODES + 16 * i), sums));
+    return [
+      set(X, estimates),
+      store(A, get(X), 16 * i),
+      INT.bitmask(FLOAT.isAtMost(get(X), max)),
+      int(4 * i),
+      I32_SHL,
+    ].flat();
+  };
   return {
     encode: loop({
       advances: [BLOCK_CODES, 32],
@@ -232,11 +333,14 @@ function coding() {
     scan: loop({
       advances: [0, 32, 64],
       numbers: 16,
+      factors: [F32, F32, F32],
+      start: set(P, get(B)),
       pass: [0, 1].flatMap(scanByte),
-      end: [set(Y, I16.sub(get(Y), I16.shl(get(Z), int(8)))), store(A, inTurn(0)), store(A, inTurn(1), 16)],
+      end: [set(Y, I16.sub(get(Y), I16.shl(get(Z), int(8)))), joined(4, [I32_OR], estimateFour)],
+      result: I32,
     }),
   };
 }
 
 export const newKernels = (): Kernels & Pick<Kernel, 'memory'> =>
-  instanceOf<Kernels>({ ...arithmetic(), ...rotation(), ...coding() });
+  instanceOf<Kernels>({ ...arithmetic(), ...doubles(), ...rotation(), ...coding() });

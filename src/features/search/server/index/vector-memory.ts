@@ -5,20 +5,35 @@ import { newKernels } from './vector-kernels.ts';
 export const PAGE_BYTES = WASM_PAGE_BYTES;
 /** Pages that 32-bit addresses reach. */
 const PAGES_MAX = 65_536;
-export const QUERY_AT = 0;
+/** The first pages hold the query and the vector that is being read, in each form that the kernels need. */
+export const [QUERY_AT, QUERY_DOUBLES_AT] = [0, PAGE_BYTES];
+export const [SHORTS_AT, FLOATS_AT, DOUBLES_AT] = [5 * PAGE_BYTES, 6 * PAGE_BYTES, 8 * PAGE_BYTES];
+const FIXED_PAGES = 12;
+
+/** Vector of doubles in this memory, padded with zeros. */
+export interface FullVector {
+  readonly at: number;
+  readonly fullLength: number;
+}
+
+/** Numbers of a query, padded with zeros. */
+export interface QueryNumbers {
+  readonly full: Float64Array;
+  readonly levels: Int16Array;
+}
 
 export class VectorMemory {
   /** Views of the memory, replaced whenever it grows. */
-  bytes = new Int8Array(0);
+  bytes = new Uint8Array(0);
   shorts = new Uint16Array(0);
   words = new Uint32Array(0);
   floats = new Float32Array(0);
   doubles = new Float64Array(0);
   #kernels: ReturnType<typeof newKernels> | undefined;
-  /** Pages that were ever handed out. The first holds the query. */
-  #pages = 1;
+  /** Pages that were ever handed out. */
+  #pages = FIXED_PAGES;
   readonly #free: number[] = [];
-  #query: Int16Array | undefined;
+  #query: QueryNumbers | undefined;
 
   /** Made for the first vector, since they reserve gigabytes of addresses. */
   get kernels(): ReturnType<typeof newKernels> {
@@ -26,11 +41,11 @@ export class VectorMemory {
   }
 
   get usedBytes(): number {
-    return (this.#pages - 1 - this.#free.length) * PAGE_BYTES;
+    return (this.#pages - FIXED_PAGES - this.#free.length) * PAGE_BYTES;
   }
 
   get roomBytes(): number {
-    return (PAGES_MAX - 1) * PAGE_BYTES - this.usedBytes;
+    return (PAGES_MAX - FIXED_PAGES) * PAGE_BYTES - this.usedBytes;
   }
 
   /** Returns the address of a page with any contents. Throws a RangeError once all 4 GiB are in use. */
@@ -39,10 +54,10 @@ export class VectorMemory {
     if (reused !== undefined) return reused;
     const { memory } = this.kernels;
     const present = memory.buffer.byteLength / PAGE_BYTES;
-    if (this.#pages === present) {
+    if (this.#pages >= present) {
       if (present === PAGES_MAX) throw new RangeError('the vectors of all indexes may take 4 GiB');
       memory.grow(Math.min(PAGES_MAX - present, 16 + (present >>> 3)));
-      this.bytes = new Int8Array(memory.buffer);
+      this.bytes = new Uint8Array(memory.buffer);
       this.shorts = new Uint16Array(memory.buffer);
       this.words = new Uint32Array(memory.buffer);
       this.floats = new Float32Array(memory.buffer);
@@ -55,11 +70,12 @@ export class VectorMemory {
     this.#free.push(address);
   }
 
-  /** Puts this query at QUERY_AT. */
-  use(query: Int16Array): void {
+  /** Puts this query at QUERY_AT and QUERY_DOUBLES_AT. */
+  use(query: QueryNumbers): void {
     if (query === this.#query) return;
     this.#query = query;
-    this.shorts.set(query, QUERY_AT / 2);
+    this.shorts.set(query.levels, QUERY_AT / 2);
+    this.doubles.set(query.full, QUERY_DOUBLES_AT / 8);
   }
 }
 
