@@ -35,7 +35,7 @@ const FLAGS = {
 } as const;
 export type Flag = (typeof FLAGS)[keyof typeof FLAGS][number];
 
-/** Options that trade features or recall for memory and speed in Redis. Here every index has all, and is exact. */
+/** Options that trade features or recall for memory and speed in Redis. Only server/query/effort.ts heeds any. */
 const IGNORED_FLAGS = ['MAXTEXTFIELDS', 'NOFIELDS', 'NOFREQS', 'SKIPINITIALSCAN'];
 const IGNORED_OF_VECTORS = ['INITIAL_CAP', 'BLOCK_SIZE', 'M', 'EF_CONSTRUCTION', 'EF_RUNTIME', 'EPSILON'];
 const IGNORED_OF_VAMANA = [
