@@ -85,7 +85,10 @@ async function pytest(args, setting) {
   return /** @type {Outcome[]} */ (await reportOf(REDISVL.program, all, setting));
 }
 
-/** @type {(file: string, protocol: number) => (setting: Setting) => Promise<Outcome[]>} */
+/**
+ * An empty protocol is redis-py's default, which is RESP3.
+ * @type {(file: string, protocol: string) => (setting: Setting) => Promise<Outcome[]>}
+ */
 const redisPy = (file, protocol) => (setting) => {
   const urls = ['--redis-url', '--redis-mod-url'].map((option) => `${option}=redis://127.0.0.1:${setting.port}`);
   return pytest([`tests/test_${file}.py`, '-m', 'not onlycluster', `--protocol=${protocol}`, ...urls], setting);
@@ -119,10 +122,10 @@ const nodeRedis = (folder) => async (setting) => {
 
 /** @type {Record<string, [keyof typeof COMMITS, (setting: Setting) => Promise<Outcome[]>]>} */
 const SUITES = {
-  'redis-py-search': ['redis-py', redisPy('search', 2)],
-  'redis-py-search-resp3': ['redis-py', redisPy('search', 3)],
-  'redis-py-json': ['redis-py', redisPy('json', 2)],
-  'redis-py-json-resp3': ['redis-py', redisPy('json', 3)],
+  'redis-py-search': ['redis-py', redisPy('search', '2')],
+  'redis-py-search-resp3': ['redis-py', redisPy('search', '')],
+  'redis-py-json': ['redis-py', redisPy('json', '2')],
+  'redis-py-json-resp3': ['redis-py', redisPy('json', '')],
   'node-redis-search': ['node-redis', nodeRedis('search')],
   'node-redis-json': ['node-redis', nodeRedis('json')],
   redisvl: ['redis-vl-python', redisvl],
