@@ -1,4 +1,5 @@
 // Approximate search in cells: what it still promises, when it is used, and how its cells follow the data.
+// Tier: ci
 import { describe, expect, test, vi } from 'vitest';
 import { MACHINE_VERSION, WIDER_SEARCH_MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import { Cells } from '../../../src/features/search/server/cells/cells.ts';
@@ -168,6 +169,8 @@ test('the setting is refused until all members know it', () => {
   ManualNode.othersVersion = MACHINE_VERSION;
   expect(asker.ask('CONFIG SET search-approximate yes')).toEqual(errorWith('version'));
   asker.node.othersRun(MACHINE_VERSION);
+  asker.node.clock.pass(200);
+  asker.node.commitAll();
   expect(asker.ask('CONFIG SET search-approximate yes')).toBe('OK');
 });
 
