@@ -54,6 +54,13 @@ test.each(['L2', 'IP', 'COSINE'] as const)('vectors of any length, and equal one
   expect([trial.approximate().state, answers()]).toEqual(['approximate', exact]);
 });
 
+test('a vector finds itself among so close ones that their codes cannot tell them apart', () => {
+  const trial = new VectorTrial().add(300);
+  const base = trial.clustered();
+  trial.add(100, () => trial.noise().map((each, i) => base[i]! + each / 1000)).approximate();
+  for (const [n, own] of trial.vectors) expect(trial.found(own, '*=>[KNN 1 @v $q EF_RUNTIME 1]')).toEqual([n]);
+});
+
 test('the widest vectors get cells', () => {
   const trial = new VectorTrial({ dimensions: 8192 }).add(EXACT_MAX + 1).approximate();
   const vector = trial.clustered();

@@ -89,13 +89,20 @@ export class Cells {
     return this.#rows.words[word + CELL] !== 0;
   }
 
-  add(ordinal: Ordinal, vector: FullVector): void {
+  /** Returns the centre for the space's point, and the addresses of its floats and of the point's residual. */
+  locate(): { nearest: number; centre: number; residual: number } {
     const { centres, space } = this;
     const [centre, residual] = space.scratch;
-    this.aim(vector);
     const nearest = centres.nearest();
     centres.read(nearest, centre);
     space.kernels.combine(residual, space.point, centre, space.width, -1);
+    return { nearest, centre, residual };
+  }
+
+  add(ordinal: Ordinal, vector: FullVector): void {
+    const { centres, space } = this;
+    this.aim(vector);
+    const { centre, nearest, residual } = this.locate();
     const number = this.#metric !== 'COSINE' && this.factorOf(vector) === 0 ? centres.count : nearest;
     const cell = this.all[number]!;
     const slot = cell.size % BLOCK_CODES;

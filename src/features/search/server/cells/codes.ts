@@ -28,10 +28,25 @@ export interface Coded {
   readonly bias: number;
 }
 
+const weightOf = ({ kernels, width }: Space, residual: number, squares: number): number =>
+  Math.fround(squares / Math.max(SIZE_MIN, kernels.signedSum(residual, residual, width)));
+
+/** Returns a function that finds the slots of a block whose vectors may have exactly this residual. */
+export function finderOf(space: Space, residual: number): (block: number) => number {
+  const weight = weightOf(space, residual, space.kernels.product(residual, residual, space.width));
+  return (block) => {
+    const { floats } = space.memory;
+    let slots = 0;
+    for (let slot = 0; slot < BLOCK_CODES; slot++)
+      if (floats[(block >>> 2) + WEIGHTS + slot] === weight) slots |= 1 << slot;
+    return slots;
+  };
+}
+
 export function putCode(space: Space, block: number, slot: number, { bias, centre, id, residual }: Coded): void {
   const { kernels, memory, width } = space;
   const squares = kernels.product(residual, residual, width);
-  const weight = squares / Math.max(SIZE_MIN, kernels.signedSum(residual, residual, width));
+  const weight = weightOf(space, residual, squares);
   const ofCentre = centre === undefined ? 0 : kernels.signedSum(centre, residual, width);
   const at = (block >>> 2) + slot;
   memory.floats[at + OFFSETS] = bias + squares + 2 * weight * ofCentre;

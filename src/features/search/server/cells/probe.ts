@@ -2,7 +2,7 @@
 // the later ones still add to the result. So hard data, a filter or a large K all make it probe further.
 //
 // A vector passes three sieves, the most promising first: the estimate of its code, the bound of its bytes, and the
-// sweep, which applies the filter and reads it in full. Only the first can be wrong, and the query's own cell skips it.
+// sweep, which applies the filter and reads it in full. Only the first can be wrong, and a copy of the query skips it.
 // Nothing is left out until the ranking is full. Hot: indexes typed arrays directly.
 import type { Ordinal } from '../index/store.ts';
 import type { QueryVector, VectorField } from '../index/vector-field.ts';
@@ -12,7 +12,7 @@ import { EFFORT_DEFAULT } from '../query/effort.ts';
 import type { Ranking } from '../query/ranking.ts';
 import type { Shortcut, Sweep } from '../query/sweep.ts';
 import type { Cells } from './cells.ts';
-import { blockBytesOf, blockUnitsOf, firstSlotOf, idAt, marginOf, usedSlotsOf } from './codes.ts';
+import { blockBytesOf, blockUnitsOf, finderOf, firstSlotOf, idAt, marginOf, usedSlotsOf } from './codes.ts';
 import { MinHeap } from './min-heap.ts';
 import { SIZE_MIN } from './space.ts';
 
@@ -21,7 +21,7 @@ const CELLS_PER_EFFORT = 2.5;
 /** Further vectors that are scanned, for each one before the last cell that has added to the result. */
 const PATIENCE = 1.5;
 /** Standard deviations by which estimates are lowered at the default effort. Each doubling of it adds a third. */
-const DEVIATIONS = 2;
+const DEVIATIONS = 1.8;
 /** A filter is narrow if it passes less than this share of the vectors. */
 const NARROW_SHARE = 1 / 25;
 /** Share of the squared lengths by which estimates stay clear of the rounding errors of floats and shorts. */
@@ -72,7 +72,8 @@ export class Probe implements Shortcut {
     const { all, centres } = cells;
     const { size } = this.#field.trainer;
     if (candidates < size * NARROW_SHARE || cells.factorOf(this.#query) === 0 || !this.#aim()) return false;
-    const own = centres.nearest();
+    const { nearest: own, residual } = cells.locate();
+    const findCopies = finderOf(cells.space, residual);
     const order = this.#orderAround(own);
     const least = (this.#effort * CELLS_PER_EFFORT * size) / centres.count;
     const queuedMax = QUEUED_FREE + Math.min(size, candidates) / QUEUED_COST;
@@ -83,7 +84,7 @@ export class Probe implements Shortcut {
         const cell = all[number]!;
         for (let left = cell.size; left > 0; left = Math.min(left, cell.size)) {
           if (!this.#aim() || this.#ordinals.length > queuedMax) return false;
-          left = this.#scan(number, left, number === own || number === centres.count);
+          left = this.#scan(number, left, number === own ? findCopies : undefined);
           if (this.#pace.isDue) yield* sweep.pause();
         }
         this.#scanned += cell.size;
@@ -116,8 +117,9 @@ export class Probe implements Shortcut {
   }
 
   /** Sifts the first `count` vectors of a cell, from the last, until the slice ends. Returns how many are left. */
-  #scan(number: number, count: number, takesAll: boolean): number {
+  #scan(number: number, count: number, findCopies?: (block: number) => number): number {
     const { all, centres, space } = this.#cells;
+    const takesAll = number === centres.count;
     const { bias, blocks } = all[number]!;
     const squares = takesAll ? 0 : centres.distanceOf(number);
     const slack = SLACK * (space.squares + squares - bias) + space.width * SIZE_MIN * SIZE_MIN;
@@ -130,10 +132,12 @@ export class Probe implements Shortcut {
       const block = blocks[i]!;
       let slots = usedSlotsOf(count - i * BLOCK_CODES);
       space.kernels.prefetch(block, lines);
-      if (!takesAll) slots &= space.scan(block, margin, estimateMax);
+      const certain = takesAll ? slots : (findCopies?.(block) ?? 0);
+      slots &= certain | space.scan(block, margin, estimateMax);
       for (; slots !== 0; slots &= slots - 1) {
         const slot = firstSlotOf(slots);
-        this.#queue.push(takesAll ? -Infinity : (space.estimateAt(slot) + base) * this.#scale, this.#ordinals.length);
+        const lowest = (certain >>> slot) & 1 ? -Infinity : (space.estimateAt(slot) + base) * this.#scale;
+        this.#queue.push(lowest, this.#ordinals.length);
         this.#ordinals.push(idAt(space, block, slot));
         this.#depths.push(this.#scanned);
       }
@@ -151,6 +155,7 @@ export class Probe implements Shortcut {
         sweep.propose(this.#ordinals[~place]!);
         this.#proposed.push(~place);
       } else {
+        this.#field.prefetch(this.#ordinals[place]!);
         const bound = this.#field.bound(this.#ordinals[place]!, this.#query);
         if (bound <= this.#best.rankMax) queue.push(bound, ~place);
       }

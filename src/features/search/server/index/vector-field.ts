@@ -15,7 +15,7 @@ import type { Work } from '../pace.ts';
 import { Field } from './field.ts';
 import type { Ordinal, Store } from './store.ts';
 import { Unfit } from './values.ts';
-import { STRIDE } from './vector-kernels.ts';
+import { LINE_BYTES, STRIDE } from './vector-kernels.ts';
 import {
   DOUBLES_AT,
   FLOATS_AT,
@@ -214,6 +214,11 @@ export class VectorField extends Field {
     const levelsMax = Math.min(0x7fff, Math.floor(0x7fff_ffff / (128 * dimensions)));
     const { scale, error, length } = this.#round(fullLength, levelsMax, levels, 0);
     return { scale, error, length, at: QUERY_DOUBLES_AT, full, fullLength, levels };
+  }
+
+  /** Speeds up `bound` for a document that comes out of order. */
+  prefetch(ordinal: Ordinal): void {
+    this.store.vectors.kernels.prefetch(this.#rowOf(ordinal), Math.ceil(this.#rowBytes / LINE_BYTES));
   }
 
   /** Returns a number that is at most `distance`. The document must have a vector. */
