@@ -6,6 +6,7 @@ import { defineConfig } from 'vitest/config';
 const { resolve } = createRequire(import.meta.url);
 const packages = `${process.env['SUITE_SOURCE']}/packages`;
 
+// eslint-disable-next-line no-restricted-syntax -- Vitest demands it
 export default defineConfig({
   root: packages,
   resolve: {

@@ -37,6 +37,7 @@ function testWithClientIfVersionWithinRange(
   if (rankOf(first) <= SERVER && (last === 'LATEST' || SERVER <= rankOf(last))) testWithClient(title, body, options);
 }
 
+// eslint-disable-next-line no-restricted-syntax -- the tests import it so
 export default {
   createDefault: () => ({
     testWithClient,
