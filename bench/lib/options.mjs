@@ -22,6 +22,7 @@ export const BENCHES = [
   'watching',
   'changes',
   'search',
+  'text',
   'vectors',
   'memory',
   'del',

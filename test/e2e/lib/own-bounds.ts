@@ -101,6 +101,8 @@ const INDEXED: readonly Words[] = [
   ['EVAL', `for i = 1, ${COUNT} do redis.call('HSET', 'h' .. i, 't', i) end`, 0],
 ];
 
+const SUGGESTED: readonly Words[] = [['EVAL', `for i = 1, ${COUNT} do redis.call('FT.SUGADD', 'd', i, i) end`, 0]];
+
 /** Calls a command of memcached's clients on an item of the largest size. */
 const onItem = (name: string, ...rest: Words): (() => Worst) =>
   short(['MEMCACHED', name, 'm', ...rest], { fill: [['MEMCACHED', 'STORE', 'm', ITEM]] });
@@ -183,6 +185,16 @@ export const OWN_BOUNDS: Readonly<Record<string, (() => Worst) | string>> = {
   'json.debug|memory': oftenOnDocument('JSON.DEBUG', 'MEMORY', 'j', '$..none'),
   'json.debug|help': short(['JSON.DEBUG', 'HELP']),
 
+  'ft.sugadd': () => ({
+    msMax: BUDGET_MS,
+    fill: [['FT.SUGADD', 'd', 'a', 1, 'PAYLOAD', LONG]],
+    calls: inTransaction(many(() => ['FT.SUGADD', 'd', 'a', 1, 'INCR'])),
+    error: 'too much work on suggestions',
+    isSlow: true,
+  }),
+  'ft.sugdel': () => ({ msMax: LINEAR_MS, fill: SUGGESTED, calls: inTransaction(many((i) => ['FT.SUGDEL', 'd', i])) }),
+  'ft.sugget': () => linear(SUGGESTED, ['FT.SUGGET', 'd', 'x', 'FUZZY', 'MAX', COUNT]),
+  'ft.suglen': short(['FT.SUGLEN', 'd'], { fill: SUGGESTED }),
   'ft.create': () => linear([], ['FT.CREATE', 'i', 'PREFIX', 500, ...many((i) => i, 500), ...WIDE_INDEX.slice(2)]),
   'ft.alter': oftenOnIndex(['FT.ALTER', 'i', 'SCHEMA', 'ADD', 'new', 'TAG'], ['FT.DROPINDEX', 'i'], WIDE_INDEX),
   'ft.aliasadd': oftenOnIndex(['FT.ALIASADD', 'a', 'i'], ['FT.ALIASDEL', 'a']),
@@ -191,6 +203,20 @@ export const OWN_BOUNDS: Readonly<Record<string, (() => Worst) | string>> = {
   'ft.dropindex': () => linear(INDEXED, ['FT.DROPINDEX', 'i', 'DD']),
   'ft.search': () => linear(INDEXED, ['FT.SEARCH', 'i', `@t:{${many((i) => i, COUNT / 2).join('|')}}`, 'SORTBY', 't']),
   'ft.aggregate': () => linear(INDEXED, ['FT.AGGREGATE', 'i', '*', 'GROUPBY', 1, '@t', 'REDUCE', 'COUNT', 0]),
+  'ft.drop': () => linear(INDEXED, ['FT.DROP', 'i']),
+  'ft.tagvals': () => linear(INDEXED, ['FT.TAGVALS', 'i', 't']),
+  'ft.hybrid': () =>
+    linear(
+      [
+        ...INDEXED,
+        'FT.ALTER i SCHEMA ADD v VECTOR FLAT 6 TYPE INT8 DIM 1 DISTANCE_METRIC L2'.split(' '),
+        ['FT.INFO', 'i'],
+      ],
+      ['FT.HYBRID', 'i', 'SEARCH', '*', 'VSIM', '@v', 'x', 'COMBINE', 'RRF', 2, 'WINDOW', COUNT],
+    ),
+  // The id of a cursor is random. FT.AGGREGATE writes its first page by the same code as the later ones.
+  'ft.cursor|read': () => linear(INDEXED, ['FT.AGGREGATE', 'i', '*', 'LOAD', '*', 'WITHCURSOR', 'COUNT', COUNT]),
+  'ft.cursor|del': short(['FT.CURSOR', 'DEL', 'i', 1], { fill: [WIDE_INDEX], error: 'Cursor does not exist' }),
   'ft.info': () => linear([WIDE_INDEX], ['FT.INFO', 'i']),
   'ft._list': short(['FT._LIST']),
 
@@ -269,7 +295,7 @@ export const OWN_BOUNDS: Readonly<Record<string, (() => Worst) | string>> = {
     'holdfast',
     'shardask shardmark shardtake shards slots moveslots takeslots replaceshard removeshard handover receive',
   ),
-  ...unmeasured(OF_SHARDS, 'holdfast', 'searchpart searchpurge'),
+  ...unmeasured(OF_SHARDS, 'holdfast', 'searchpart searchpurge searchrows'),
   ...unmeasured(OF_SNAPSHOTS, 'holdfast', 'publish snapshotter'),
   ...unmeasured(
     OF_SENTINEL,

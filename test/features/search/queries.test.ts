@@ -4,9 +4,7 @@ import { Prng } from '../../../src/base/prng.ts';
 import type { ReplyValue } from '../../commands/recorded-reply.ts';
 import { errorWith } from '../../lib/error-with.ts';
 import { freshSeed } from '../../lib/seeds.ts';
-import { Asker, vectorOf, type Word } from './asker.ts';
-
-const utf8 = (text: string): string => Buffer.from(text).toString('latin1');
+import { Asker, utf8, vectorOf, type Word } from './asker.ts';
 
 describe('queries', () => {
   let asker: Asker;
@@ -46,7 +44,7 @@ describe('queries', () => {
     ["No such parameter 'x'", '@tags:{$x}'],
     ['512 levels', '('.repeat(100_000)],
     ['16384 words', 'w '.repeat(100_000)],
-    ['HIGHLIGHT is not supported', 'dog', 'HIGHLIGHT'],
+    ['EXPLAINSCORE is not supported', 'dog', 'EXPLAINSCORE'],
     ["Property 'none'", 'dog', 'SORTBY', 'none'],
   ])('a bad query gets "%s"', (error, query, ...options) => {
     expect(asker.keys('i', query, ...options)).toEqual(errorWith(error));

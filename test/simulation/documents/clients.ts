@@ -1,5 +1,6 @@
 // Simulated clients that write documents and search them. Only searches are judged (checker.ts), so a write may fail in
 // any expected way. Each format has one index, which is named after it.
+import type { Answer } from '../../../src/cli/chaos/models.ts';
 import {
   anyFields,
   anyFilter,
@@ -10,18 +11,18 @@ import {
   type Format,
   FORMATS,
   jsonOf,
-  pageOf,
   type Query,
   removalOf,
   updateOf,
-  wordsOf,
 } from '../../../src/features/search/cli/scan.ts';
 import { Caller, type Commands, RETRY_MS, type Steps, type World } from '../clusters/caller.ts';
 import { Connection } from '../clusters/connection.ts';
 import type { SimNode } from '../node.ts';
 import type { Simulator } from '../simulator.ts';
+import { Violation } from '../trace.ts';
 import { definitionAt, type SearchChecker } from './checker.ts';
 import { PREFIXES, TAGS } from './moments.ts';
+import { FACETS, HITS, type View } from './views.ts';
 
 export interface DocumentWorld extends World {
   readonly checker: SearchChecker;
@@ -33,6 +34,9 @@ export interface DocumentWorld extends World {
 const NO_INDEX = /: no such index$|^-Unknown index name$/;
 /** Errors of writes that meet another format, no key, their own source, or an index that exists. */
 const UNFIT = /^-WRONGTYPE |^-NONEXISTENT |no such key|are the same|Index already exists/;
+
+/** With this effort a search in cells probes all and trusts no close estimate, so its answer must equal a scan too. */
+const WITH_CELLS = ['HNSW', '8', 'EF_RUNTIME', '1000000000'];
 
 export class Writer extends Caller<DocumentWorld> {
   /** Place of the cluster that is taken to accept each tag's writes. */
@@ -103,6 +107,16 @@ export class Writer extends Caller<DocumentWorld> {
     this.hangUp();
   }
 
+  /** Turns cells on, and now and then off for a moment. */
+  *approximate(gapMs: number): Steps {
+    while (!this.world.isCalm) {
+      const value = this.prng.chance(0.8) ? 'yes' : 'no';
+      const { fate } = yield* this.ask(this.#anyPlace(), [['CONFIG', 'SET', 'search-approximate', value]]);
+      yield* this.sleep(this.prng.unit() * (fate === 'done' && value === 'yes' ? gapMs : 200));
+    }
+    this.hangUp();
+  }
+
   /** Any shard takes a change of a definition, and the others copy it. */
   #anyPlace(): string {
     if (this.world.hasShards) this.#places.set('', this.prng.below(this.world.clusters.size));
@@ -117,6 +131,7 @@ export class Writer extends Caller<DocumentWorld> {
     for (const format of FORMATS)
       while ((hasShards ? [...clusters.keys()] : [this.clusterOf('')]).some((name) => lacks(name, format))) {
         const creation = creationOf(format, format, PREFIXES.slice(0, this.prng.between(1, 2)));
+        creation.splice(creation.indexOf('FLAT'), 2, ...WITH_CELLS); // at most 4: WITH_CELLS
         if ((yield* this.ask(this.#anyPlace(), [creation])).fate !== 'done') yield* this.sleep(RETRY_MS);
       }
   }
@@ -145,7 +160,8 @@ export class Searcher extends Caller<DocumentWorld> {
     const { prng, world } = this;
     while (!world.isCalm) {
       const query = anyQuery(prng, prng.chance(0.2) ? EVERYTHING : anyFilter(prng), true);
-      yield* this.#search(prng.pick([...world.clusters.keys()]), prng.pick(FORMATS), query);
+      const views = prng.pick([[HITS], [HITS], [FACETS], world.hasShards ? [HITS] : [HITS, FACETS, HITS]]);
+      yield* this.#search(prng.pick([...world.clusters.keys()]), prng.pick(FORMATS), query, views);
       yield* this.sleep(prng.unit() * 2 * thinkMs);
     }
     this.hangUp();
@@ -164,13 +180,23 @@ export class Searcher extends Caller<DocumentWorld> {
   }
 
   /** Returns whether it got a page. */
-  *#search(cluster: string, format: Format, query: Query): Steps<boolean> {
+  *#search(cluster: string, format: Format, query: Query, views: readonly View[] = [HITS]): Steps<boolean> {
     const { checker, clusters, hasShards } = this.world;
-    const search = { cluster, format, query, calledMs: this.nowMs };
-    const { fate, reply, error = '' } = yield* this.ask(cluster, [['FT.SEARCH', format, ...wordsOf(query)]]);
-    if (NO_INDEX.test(error)) checker.foundNoIndex(search);
-    if (fate !== 'done') return false;
-    checker.answered(search, hasShards ? [...clusters.keys()] : [cluster], pageOf(query, reply));
+    const search = { cluster, format, query, views, calledMs: this.nowMs };
+    const commands = views.map((view) => view.commandOf(format, query));
+    const isAlone = views.length === 1;
+    const outcome = yield* this.ask(cluster, isAlone ? commands : [['MULTI'], ...commands, ['EXEC']]);
+    const replies = (outcome.fate !== 'done' ? [] : isAlone ? [outcome.reply] : outcome.reply) as readonly Answer[];
+    const error = replies.find((reply) => typeof reply === 'string');
+    if (error !== undefined && !this.isRefusal(error))
+      throw new Violation('reply', `${commands.join('; ')} was answered ${error}`);
+    if (NO_INDEX.test(outcome.error ?? error ?? '')) checker.foundNoIndex(search);
+    if (outcome.fate !== 'done' || error !== undefined) return false;
+    checker.answered(
+      search,
+      hasShards ? [...clusters.keys()] : [cluster],
+      views.map((view, i) => view.read(query, replies[i]!)),
+    );
     return true;
   }
 }
