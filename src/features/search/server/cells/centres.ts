@@ -77,10 +77,10 @@ export class Centres {
 
   #move(centre: number, vector: number, factor: number): void {
     const space = this.#space;
-    const { kernels, memory, width } = space;
+    const { kernels, width } = space;
     const [shorts, floats] = space.scratch;
     this.#scales[centre] = space.round(shorts, vector, 127) * factor;
-    memory.bytes.set(memory.shorts.subarray(shorts / 2, shorts / 2 + width), this.#rows[centre]);
+    kernels.toBytes(this.#rows[centre]!, shorts, width);
     this.read(centre, floats);
     this.#squares[centre] = kernels.product(floats, floats, width);
     const block = this.#blocks[Math.floor(centre / BLOCK_CODES)]!;

@@ -137,7 +137,8 @@ export class VectorField extends Field {
     const vector = this.#measured();
     this.#wasUnfit = false;
     const row = this.#rowOf(ordinal);
-    const { scale, error, length } = this.#round(vector.fullLength, 127, vectors.bytes, row + HEAD_BYTES);
+    const { scale, error, length } = this.#round(vector.fullLength, 127);
+    vectors.kernels.toBytes(row + HEAD_BYTES, SHORTS_AT, this.#paddedDimensions);
     vectors.doubles[row / 8 + SCALE] = scale;
     vectors.doubles[row / 8 + ERROR] = error;
     vectors.doubles[row / 8 + LENGTH] = length;
@@ -145,17 +146,16 @@ export class VectorField extends Field {
     if (pace.spend(this.schema.path === undefined ? dimensions : 16 * dimensions)) yield;
   }
 
-  /** Writes the loaded vector as whole numbers up to ±`levels` into `out` from `at` on; for COSINE, at length 1. */
-  #round(fullLength: number, levels: number, out: Uint8Array | Int16Array, at: number): Rounded {
+  /** Writes the loaded vector to SHORTS_AT, up to ±`levels`; for COSINE, at length 1. At scale 0 any shorts will do. */
+  #round(fullLength: number, levels: number): Rounded {
     const isUnit = this.vector.metric === 'COSINE';
     const length = isUnit ? 1 : fullLength;
     if (fullLength < LENGTH_MIN) return { scale: 0, error: isUnit ? 0 : LENGTH_MIN, length: 0 };
-    const { kernels, shorts } = this.store.vectors;
+    const { kernels } = this.store.vectors;
     const count = this.#paddedDimensions;
     kernels.demote(FLOATS_AT, DOUBLES_AT, count, 1 / fullLength);
     const factor = Math.fround(levels / kernels.largest(FLOATS_AT, count));
     kernels.narrow(SHORTS_AT, FLOATS_AT, count, factor);
-    out.set(shorts.subarray(SHORTS_AT / 2, SHORTS_AT / 2 + count), at);
     const error = Math.sqrt(kernels.narrowingError(FLOATS_AT, count, factor)) / factor;
     return { scale: length / factor, error: length * (error * (1 + FLOAT_SUM_ERROR) + FLOAT_ERROR), length };
   }
@@ -212,7 +212,8 @@ export class VectorField extends Field {
     full.set(this.store.vectors.doubles.subarray(DOUBLES_AT / 8, DOUBLES_AT / 8 + count));
     // No sum of products may leave 32 bits.
     const levelsMax = Math.min(0x7fff, Math.floor(0x7fff_ffff / (128 * dimensions)));
-    const { scale, error, length } = this.#round(fullLength, levelsMax, levels, 0);
+    const { scale, error, length } = this.#round(fullLength, levelsMax);
+    levels.set(this.store.vectors.shorts.subarray(SHORTS_AT / 2, SHORTS_AT / 2 + count));
     return { scale, error, length, at: QUERY_DOUBLES_AT, full, fullLength, levels };
   }
 

@@ -55,6 +55,7 @@ export interface Kernels {
   combine(out: number, a: number, b: number, count: number, factor: number): void;
   widen(out: number, bytes: number, count: number, factor: number): void;
   narrow(outShorts: number, a: number, count: number, factor: number): void;
+  toBytes(outBytes: number, shorts: number, count: number): void;
   /** Returns the sum of the squares of the errors that `narrow` makes. */
   narrowingError(a: number, count: number, factor: number): number;
   /** Multiplies by `signs` and `factor`, and does the first two stages of a Walsh-Hadamard transform. */
@@ -83,7 +84,7 @@ const simd =
   (opcode: number, immediates: Code = []) =>
   (...operands: Code[]): Code => [...operands.flat(), 0xfd, ...(opcode < 128 ? [opcode] : [opcode, 1]), ...immediates];
 const V = { and: simd(78), xor: simd(81) };
-const I8 = { swizzle: simd(14), add: simd(110), sub: simd(113), max: simd(120) };
+const I8 = { swizzle: simd(14), narrow: simd(101), add: simd(110), sub: simd(113), max: simd(120) };
 const I16 = { narrow: simd(133), shl: simd(139), shr: simd(141), add: simd(142), sub: simd(145) };
 const INT = { bitmask: simd(164), low: simd(167), high: simd(168), add: simd(174), dot: simd(186), of: simd(248) };
 const UNSIGNED_HALVES = [simd(169), simd(170)];
@@ -207,6 +208,7 @@ function arithmetic() {
       end: [joined(4, [F32_ADD], (i) => simd(FLOAT_LANE, [i])(get(X)))],
       result: F32,
     }),
+    toBytes: loop({ advances: [16, 32], numbers: 16, pass: [store(A, I8.narrow(load(B), load(B, 16)))] }),
     narrow: loop({
       advances: [16, 32],
       numbers: 8,
