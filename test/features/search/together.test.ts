@@ -78,13 +78,18 @@ test('a search waits for the fill, and says how far that is when its time is up'
   expect(asker.reply()).toEqual([500]);
 });
 
-test('a short pause of the node does not fail a search with a tiny TIMEOUT', () => {
-  const asker = after([CREATE], slicingLeader(500));
+test.for([
+  ['FT.SEARCH i @t:{x} LIMIT 0 0', 50, errorWith('Timeout limit was reached')],
+  ['FT.HYBRID i SEARCH @t:{x} VSIM @v abcd', 0, expect.arrayContaining([20, []])],
+  ['FT.HYBRID i SEARCH @t:{x} VSIM @v abcd', 50, expect.arrayContaining([20, ['Timeout limit was reached (VSIM)']])],
+  ['FT.HYBRID i SEARCH @t:{x} VSIM @v abcd', 1100, errorWith('Timeout limit was reached')],
+] as Array<[string, number, unknown]>)('%s with a TIMEOUT of 40 ms, after a pause of %i', ([search, pauseMs, reply]) => {
+  const asker = after([`${CREATE} v VECTOR FLAT 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2`], slicingLeader(500));
   fill(asker, 100);
   asker.node.clock.holdsTurns = true;
-  asker.send('FT.SEARCH i @t:{x} LIMIT 0 0 TIMEOUT 1');
-  asker.node.clock.pass(50);
-  expect([asker.hasReply, asker.reply()]).toEqual([false, [100]]);
+  asker.send(`${search} TIMEOUT 40`);
+  asker.node.clock.pass(pauseMs);
+  expect(asker.reply()).toEqual(reply);
 });
 
 describe('rights', () => {

@@ -8,8 +8,6 @@ import { areaFrom, boundOf, parseQuery, type QueryOptions } from './query/parse.
 import { type Condition, type Nearness, type Query, SCORERS, type Scoring } from './query/tree.ts';
 
 export const TIMEOUT_MS_DEFAULT = 30_000;
-/** Clients give a few milliseconds, since Redis then answers in part. Here one garbage collection would fail the search. */
-const TIMEOUT_MS_MIN = 100;
 export const RESULTS_MAX = 1_000_000;
 const QUERY_BYTES_MAX = 512 * KiB;
 const RETURNED_MAX = 1024;
@@ -51,7 +49,7 @@ export class CommonOptions implements QueryOptions {
       const pairs = words.list('PARAMS');
       if (pairs.length % 2 !== 0) throw new SearchError('ERR Parameters must be specified in PARAM VALUE pairs');
       for (let i = 0; i < pairs.length; i += 2) this.parameters.set(pairs[i]!, pairs[i + 1]!);
-    } else if (words.takes('TIMEOUT')) this.timeoutMs = Math.max(TIMEOUT_MS_MIN, words.integer('TIMEOUT') || Infinity);
+    } else if (words.takes('TIMEOUT')) this.timeoutMs = words.integer('TIMEOUT') || Infinity;
     else if (words.takes('VERBATIM')) this.isVerbatim = true;
     else if (words.takes('NOSTOPWORDS')) this.stopwords = new Set();
     else if (words.takes('INFIELDS')) this.inFields = words.list('INFIELDS');

@@ -19,6 +19,12 @@ import { type Answer, catchUp, type Inquiry, itemsOf, type Part, type Question, 
 import { byDistance, type Offer } from '../select.ts';
 import { type HybridRequest, hybridRequestOf, type Side } from './request.ts';
 
+/**
+ * Time past its TIMEOUT in which a search may still end, with a warning. Clients give a few milliseconds, since Redis then
+ * warns and answers in part.
+ */
+const GRACE_MS = 1000;
+
 /** Row that the search with this position in `sides` has found. */
 type Found = readonly [side: number, row: RankedRow];
 
@@ -78,7 +84,7 @@ function* fused(lists: readonly RankedRow[][], { fusion, plan, sides }: HybridRe
   return (yield* inOrder([...byKey.values()], pace)).map((item) => item[3]);
 }
 
-function replyFused(reply: Reply, { columns, rows, total }: Table, elapsedMs: number): void {
+function replyFused(reply: Reply, { columns, rows, total }: Table, elapsedMs: number, timeoutMs: number): void {
   reply.map(4);
   reply.simple('total_results');
   reply.integer(total);
@@ -86,7 +92,9 @@ function replyFused(reply: Reply, { columns, rows, total }: Table, elapsedMs: nu
   reply.array(rows.length);
   for (const row of rows) replyFields(reply, columns, row);
   reply.simple('warnings');
-  reply.array(0);
+  const isLate = elapsedMs > timeoutMs;
+  reply.array(Number(isLate));
+  if (isLate) reply.simple('Timeout limit was reached (VSIM)');
   reply.simple('execution_time');
   reply.doubleText(numberText(elapsedMs));
 }
@@ -126,7 +134,7 @@ export function hybridQuestion(
   const request = hybridRequestOf(words, schema);
   const { columns, steps } = request.plan;
   return {
-    timeoutMs: request.timeoutMs,
+    timeoutMs: request.timeoutMs + GRACE_MS,
     packing: asJson(),
     inquire: (site) => inquire(site, request),
     *answer(parts, surroundings) {
@@ -138,7 +146,7 @@ export function hybridQuestion(
       if (request.cursor !== undefined) return yield* withCursors(lists, request, cursors, pace);
       const rows = yield* fused(lists, request, pace);
       const table = yield* tableAfter(steps, { columns, rows, total: rows.length }, surroundings);
-      return (reply) => replyFused(reply, table, monotonicMs() - beganMs);
+      return (reply) => replyFused(reply, table, monotonicMs() - beganMs, request.timeoutMs);
     },
   };
 }
