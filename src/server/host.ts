@@ -121,7 +121,7 @@ export interface LocalRunner {
   retryRead(session: SessionView, reply: Reply, db: number, tryRead: (context: CommandContext) => boolean): boolean;
   runReadOnlyExec(session: SessionView, queued: QueuedCommands, reply: Reply, timeMs: number, db: number): boolean;
   meetsExpired(names: ReadonlyArray<{ readonly db: number; readonly key: Uint8Array }>, timeMs: number): boolean;
-  deleteExpired(done: (error: string | undefined) => void): void;
+  prepareRetry(done: (error: string | undefined) => void): void;
 }
 
 /** Statistics for operators about the commands that run. */

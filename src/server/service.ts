@@ -29,7 +29,7 @@ export interface ExecPreparer {
   isNeededFor(queued: QueuedCommands): boolean;
   /** Returns undefined if EXEC may run now. Otherwise the result starts the work, and `done` asks again at once. */
   prepare(session: SessionView, queued: QueuedCommands, nowMs: number): ((done: () => void) => void) | undefined;
-  /** Called behind the last command. */
+  /** Called behind the last command, unless the EXEC must run again. */
   ended(): void;
 }
 

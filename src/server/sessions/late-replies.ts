@@ -1,4 +1,4 @@
-// Integer replies that become known long after their command has run, such as the count of PUBLISH. Each leaves a hole
+// Replies that become known long after their command has run, such as the count of PUBLISH. Each leaves a hole
 // in the connection's output. Later commands run and write their replies as usual, so a pipeline stays one; only the
 // bytes behind an open hole are held back.
 //
@@ -15,7 +15,16 @@ interface Hole {
   /** Bytes that the writer had before it. */
   readonly offset: number;
   readonly isSilent: boolean;
-  value: number | undefined;
+  /** An integer, or an encoded reply. */
+  value: number | Uint8Array | undefined;
+}
+
+/** Empties a writer. Returns a copy of what it had. */
+export function takeBytes(writer: ReplyWriter): Buffer {
+  const buffers = writer.take();
+  const bytes = Buffer.concat(buffers);
+  for (const buffer of buffers) writer.recycle(buffer);
+  return bytes;
 }
 
 export class LateReplies {
@@ -55,6 +64,21 @@ export class LateReplies {
     };
   }
 
+  /**
+   * Leaves holes at these ascending offsets in what the writer has, and makes the input wait for them. Returns the
+   * function that fills all with encoded replies, to be called once.
+   */
+  addAt(offsets: readonly number[]): (replies: readonly Uint8Array[]) => void {
+    const holes = offsets.map((offset): Hole => ({ offset, isSilent: false, value: undefined }));
+    for (const hole of holes) this.#new.push(hole);
+    this.#openBytes += BYTES_MAX;
+    this.bytes += HOLE_BYTES * holes.length;
+    return (replies) => {
+      for (const [i, hole] of holes.entries()) hole.value = replies[i];
+      this.#openBytes -= BYTES_MAX;
+    };
+  }
+
   /** Leaves in the writer exactly the output before the first open hole. */
   release(): void {
     if (this.bytes === 0) return;
@@ -66,7 +90,8 @@ export class LateReplies {
         this.bytes -= part.length;
       } else {
         if (part.value === undefined) break;
-        if (!part.isSilent) this.#writer.integer(part.value);
+        if (typeof part.value !== 'number') this.#writer.raw(part.value, 0, part.value.length);
+        else if (!part.isSilent) this.#writer.integer(part.value);
         this.bytes -= HOLE_BYTES;
       }
       released++;
@@ -75,9 +100,7 @@ export class LateReplies {
   }
 
   #holdAll(): void {
-    const buffers = this.#writer.take();
-    const bytes = Buffer.concat(buffers);
-    for (const buffer of buffers) this.#writer.recycle(buffer);
+    const bytes = takeBytes(this.#writer);
     this.bytes += bytes.length;
     let at = 0;
     for (const hole of this.#new.splice(0)) {

@@ -60,7 +60,7 @@ export class LocalCommands {
 
   /**
    * Runs a read. Returns true if it met expired keys that the log has not deleted yet. Then nothing was written; the
-   * caller waits for `deleteExpired` and tries again.
+   * caller waits for `prepareRetry` and tries again.
    */
   runRead(session: SessionView, spec: CommandSpec, args: Args, reply: Reply, timeMs: number, db: number): boolean {
     const context = this.#prepare(session, reply, timeMs, db);
@@ -177,8 +177,8 @@ export class LocalCommands {
       }
     } finally {
       session.inExec = false;
-      this.preparer?.ended();
     }
+    this.preparer?.ended();
     return false;
   }
 
@@ -323,7 +323,7 @@ export class LocalCommands {
     }
   }
 
-  /** Returns true if some of these keys have expired by `timeMs`, but not by the log. `deleteExpired` deletes them. */
+  /** Returns true if some of these keys have expired by `timeMs`, but not by the log. `prepareRetry` deletes them. */
   meetsExpired(names: ReadonlyArray<{ readonly db: number; readonly key: Uint8Array }>, timeMs: number): boolean {
     const { keyspace, timeMs: logTimeMs } = this.#server.engine.machine;
     const before = this.#expired.length;
@@ -338,7 +338,7 @@ export class LocalCommands {
   }
 
   /** Deletes the expired keys that `runRead` met, through the log; or prepares the EXEC that could not run. */
-  deleteExpired(done: (error: string | undefined) => void): void {
+  prepareRetry(done: (error: string | undefined) => void): void {
     const preparation = this.#preparation;
     this.#preparation = undefined;
     if (preparation !== undefined) return preparation(() => done(undefined));

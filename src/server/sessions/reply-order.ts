@@ -12,10 +12,11 @@
 import { Errors } from '../../commands/errors.ts';
 import { fullSequence } from '../../engine/machine/record-codec.ts';
 import { NullReply } from '../../resp/null-reply.ts';
+import { ReplyTooLong } from '../../resp/reply-pool.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { CommandStat } from '../info/stats.ts';
-import { LateReplies } from './late-replies.ts';
+import { LateReplies, takeBytes } from './late-replies.ts';
 import { PendingStats } from './pending-stats.ts';
 
 /** Limits above which the input waits for a reply. */
@@ -177,6 +178,28 @@ export class ReplyOrder {
     };
   }
 
+  /** Leaves places within the reply that has just been written. Returns the function that has `write` fill each. */
+  repliesLater(offsets: readonly number[]): (write: (reply: ReplyWriter, place: number) => void) => void {
+    const fill = (this.late ??= new LateReplies(this.#host.writer)).addAt(offsets);
+    return (write) => {
+      const aside = this.#host.newWriter();
+      const ends = offsets.map((_, place) => {
+        const mark = aside.mark();
+        try {
+          write(aside, place);
+        } catch (thrown) {
+          if (!(thrown instanceof ReplyTooLong)) throw thrown;
+          aside.truncate(mark);
+          aside.error(`ERR ${thrown.message}`);
+        }
+        return aside.pendingBytes;
+      });
+      const bytes = takeBytes(aside);
+      fill(ends.map((end, place) => bytes.subarray(ends[place - 1] ?? 0, end)));
+      this.#host.progressed();
+    };
+  }
+
   /** Holds back the replies that have not been sent, and all later ones. Returns the function that releases them. */
   holdUnsent(): () => void {
     const fill = (this.late ??= new LateReplies(this.#host.writer)).add(true, 0, true);
@@ -193,9 +216,7 @@ export class ReplyOrder {
   }
 
   #addReady(aside: ReplyWriter): void {
-    const buffers = aside.take();
-    const bytes = Buffer.concat(buffers);
-    for (const buffer of buffers) aside.recycle(buffer);
+    const bytes = takeBytes(aside);
     this.#readyBytes += bytes.length;
     const last = this.#pending.at(-1);
     if (last?.after === this.#sent && isReady(last)) {

@@ -570,8 +570,8 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     return this.#server.engine;
   }
 
-  deleteExpired(done: (error: string | undefined) => void): void {
-    this.#server.local.deleteExpired(done);
+  prepareRetry(done: (error: string | undefined) => void): void {
+    this.#server.local.prepareRetry(done);
   }
 
   // --- session commands

@@ -18,8 +18,8 @@ export interface Ticket {
 
 export interface WaitingReadsHost {
   readonly engine: Engine;
-  /** Deletes the expired keys that the last read met, through the log. */
-  deleteExpired(done: (error: string | undefined) => void): void;
+  /** Deletes the expired keys that the last read met, through the log; or does the slow work of the last EXEC. */
+  prepareRetry(done: (error: string | undefined) => void): void;
   /** Adds what this node knows about the cause of an error. */
   explain(error: string): string;
   readonly protocol: 2 | 3;
@@ -110,7 +110,7 @@ export class WaitingReads {
     const waitForDeletion = (): void => {
       deleting = true;
       this.#unresolved++;
-      host.deleteExpired((error) => {
+      host.prepareRetry((error) => {
         this.#unresolved--;
         deleting = false;
         failure = error;

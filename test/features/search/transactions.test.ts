@@ -46,6 +46,47 @@ test.each([[[]], [['DBSIZE']]])('a hundred searches let a writer go on, and show
   ]);
 });
 
+const groupings = Array.from({ length: 20 }, () => 'FT.AGGREGATE i dog GROUPBY 0 REDUCE COUNT 0 AS n');
+
+test('answers that take many slices still show the moment of the other commands', () => {
+  const { reader, writer } = running(['DBSIZE', ...groupings, 'DBSIZE']);
+  let size = 300;
+  while (!reader.hasReply && size < 3000) writer.ask('HSET', ++size, 't', 'dog');
+  const [seen, ...rest] = reader.reply() as [number, ...unknown[]];
+  expect(rest).toEqual([...groupings.map(() => [1, ['n', String(seen)]]), seen]);
+  expect(size).toBeGreaterThan(seen + 1);
+});
+
+test('an index that is dropped behind that moment fails only the searches', () => {
+  const { reader, writer } = running(['DBSIZE', ...groupings]);
+  while (reader.socket.received.length === 0) writer.node.clock.oneTurn();
+  writer.ask('FT.DROPINDEX i');
+  expect(reader.reply()).toEqual([300, ...groupings.map(() => errorWith('TRYAGAIN'))]);
+});
+
+test('an expired key behind a search makes all of it run again', () => {
+  const reader = after(['FT.CREATE i SCHEMA t TEXT', 'HSET 1 t dog', 'SET k v PX 5', 'MULTI', COUNT, 'GET k', COUNT]);
+  reader.node.clock.pass(10);
+  expect([reader.ask('EXEC'), reader.ask('PING')]).toEqual([[[1], null, [1]], 'PONG']);
+});
+
+test('searches that fall behind the writes still end', () => {
+  const { reader, writer } = running(counts(200));
+  const script = "for i = 1, 5 do redis.call('HSET', (ARGV[1] * 5 + i) % 300 + 1, 'other', ARGV[1]) end";
+  for (let i = 0; !reader.hasReply && i < 20_000; i++) writer.ask('EVAL', script, 0, i);
+  expect([reader.hasReply, reader.reply()]).toEqual([true, counts(200).map(() => [300])]);
+});
+
+test('many transactions leave room for a single search', () => {
+  const { reader, writer } = running(counts(20));
+  reader.reply();
+  const others = Array.from({ length: 10 }, () => after(['MULTI', ...counts(20)], writer.node));
+  for (const other of others) other.send('EXEC');
+  for (let turn = 0; turn < others.length; turn++) writer.node.clock.oneTurn();
+  expect([writer.ask(COUNT), others.some(({ hasReply }) => hasReply)]).toEqual([[300], false]);
+  for (const other of others) expect(other.reply()).toHaveLength(20);
+});
+
 test('a bad search fails alone, and session commands run once', () => {
   const { reader } = running([
     'FT.SEARCH i (',

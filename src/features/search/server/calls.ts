@@ -1,5 +1,4 @@
 // Answers the commands that read an index: at once if that is quick, otherwise as reads that wait.
-import { errorText } from '../../../base/errors.ts';
 import { begun, type Job } from '../../../base/job.ts';
 import { sha1Hex } from '../../../base/sha.ts';
 import type { CommandContext } from '../../../commands/context.ts';
@@ -9,6 +8,7 @@ import { QUESTIONS, type QuestionName, type SearchApi } from '../machine/api.ts'
 import { definitionsOf, type IndexDefinition } from '../machine/catalog.ts';
 import { SearchError, Words, wordsFrom } from '../machine/words.ts';
 import type { IndexCursors } from './cursors.ts';
+import { type Outcome, replyOutcome } from './outcome.ts';
 import type { Work } from './pace.ts';
 import { type Answer, type Part, type Question, resultOf } from './question.ts';
 import type { Questions } from './questions.ts';
@@ -68,7 +68,7 @@ export class Calls implements SearchApi {
     const index = this.#questions.indexAt(context, definitionsOf(context), 1);
     if (!mayWait && slots.isPartial)
       throw new SearchError('ERR an index cannot be read in a transaction in a cluster with shards');
-    if (!mayWait) return this.#transactions.answerOf(args, index)(reply);
+    if (!mayWait) return this.#transactions.reply(reply, args, index);
     const words = wordsFrom(args, 2);
     const question = this.#questions.of(name, index, words);
     if (slots.isPartial) return this.#askAll(context, index, question, requestOf(name, index, words));
@@ -180,10 +180,10 @@ export class Calls implements SearchApi {
   }
 
   /** Makes the command wait for work that `start` begins. That returns the function which cancels it. */
-  #wait(context: CommandContext, start: (done: (outcome: Answer | Error) => void) => () => void): void {
+  #wait(context: CommandContext, start: (done: (outcome: Outcome) => void) => () => void): void {
     const server = this.#server;
     const { sessionId } = context;
-    let ended: { readonly outcome: Answer | Error } | undefined;
+    let ended: { readonly outcome: Outcome } | undefined;
     this.#cancel(sessionId);
     const cancel = start((outcome) => {
       if (this.#waiting.get(sessionId) !== cancel) return;
@@ -194,26 +194,10 @@ export class Calls implements SearchApi {
     this.#waiting.set(sessionId, cancel);
     const tryRead = ({ reply }: CommandContext): boolean => {
       if (ended === undefined) return false;
-      const { outcome } = ended;
       server.sessions.get(sessionId)?.sawState();
-      try {
-        if (outcome instanceof Error) reply.error(this.#errorOf(outcome));
-        else outcome(reply);
-      } catch (thrown) {
-        if (!(thrown instanceof SearchError)) throw thrown;
-        reply.error(thrown.message);
-      }
+      replyOutcome(reply, ended.outcome, server.log);
       return true;
     };
     context.waitsHere = { keys: [], timeoutMs: 0, tryRead };
-  }
-
-  #errorOf(thrown: Error): string {
-    if (thrown instanceof SearchError) return thrown.message;
-    this.#server.log.error(
-      { command: 'ft.search', error: thrown.stack ?? errorText(thrown) },
-      'internal error in a command: please report this',
-    );
-    return "ERR internal error in 'ft.search'; it has been logged";
   }
 }

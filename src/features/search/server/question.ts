@@ -8,6 +8,10 @@ import type { HeldBytes } from './query/ranking.ts';
 
 /** Length of a slice in which several inquiries catch up: they can only end once all have done so within one. */
 const CATCH_UP_MS = 16;
+/** Longest such slice, for thousands of inquiries that fall behind the writes. */
+const CATCH_UP_MS_MAX = 1024;
+/** Rounds in a row without a new lowest number of pauses, after which the slices are doubled. */
+const FRUITLESS_ROUNDS_MAX = 2;
 
 export interface Surroundings {
   readonly pace: Pace;
@@ -85,12 +89,18 @@ export function* resultOf<Result>(inquiry: Inquiry<Result>): Work<Result> {
 
 /** Makes all inquiries current at once. Each should have been current before, since the slices are longer. */
 export function* catchUp(inquiries: ReadonlyArray<Inquiry<unknown>>, pace: Pace): Work {
+  let [sliceMs, pausesMin, fruitless] = [CATCH_UP_MS, Infinity, 0];
   while (!inquiries.every((inquiry) => inquiry.isCurrent())) {
-    pace.extend(CATCH_UP_MS);
+    let pauses = 0;
+    pace.extend(sliceMs);
     for (const inquiry of inquiries)
       for (const pause of inquiry.isCurrent() ? [] : inquiry.refresh()) {
         yield pause;
-        pace.extend(CATCH_UP_MS);
+        pauses++;
+        pace.extend(sliceMs);
       }
+    fruitless = pauses < pausesMin ? 0 : fruitless + 1;
+    pausesMin = Math.min(pausesMin, pauses);
+    if (fruitless >= FRUITLESS_ROUNDS_MAX) sliceMs = Math.min(CATCH_UP_MS_MAX, 2 * sliceMs);
   }
 }

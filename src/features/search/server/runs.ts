@@ -20,6 +20,8 @@ const SEARCHES_MS = 4;
 const INDEXES_MS = 4;
 /** Most searches that run in slices at a time. Each must judge all changes of its index. */
 const RUNNING_MAX = 8;
+/** Most transactions among them. They may run for minutes, and must leave room for single searches. */
+const TRANSACTIONS_MAX = 3;
 
 export interface Scope extends Surroundings {
   /** Sites in the order of the task's definitions. */
@@ -34,6 +36,7 @@ export interface Task<Result> {
   readonly nowMs: number;
   /** Monotonic time at which it fails. */
   untilMs: number;
+  readonly isTransaction?: true;
   /** May be begun several times. */
   readonly work: (scope: Scope) => Work<Result>;
 }
@@ -79,6 +82,8 @@ export class Runs {
   readonly #held = new HeldBytes();
   /** Runs that wait, in the order of their turns. */
   readonly #waiting = new Set<Run<unknown>>();
+  /** Those of them that have begun. */
+  readonly #running = new Set<Run<unknown>>();
   #isScheduled = false;
   #isStopped = false;
 
@@ -92,10 +97,15 @@ export class Runs {
     return this.#waiting.size;
   }
 
-  get #running(): number {
-    let running = 0;
-    for (const { begun } of this.#waiting) if (begun !== undefined) running++;
-    return running;
+  #count(run: Run<unknown>): void {
+    this.#running[run.begun === undefined ? 'delete' : 'add'](run);
+  }
+
+  #hasRoomFor({ isTransaction }: Task<unknown>): boolean {
+    if (this.#running.size >= RUNNING_MAX) return false;
+    return (
+      isTransaction !== true || [...this.#running].filter(({ task }) => task.isTransaction).length < TRANSACTIONS_MAX
+    );
   }
 
   stop(): void {
@@ -109,7 +119,7 @@ export class Runs {
     try {
       return (need = this.#advance(run));
     } finally {
-      if (need !== 'slice' || this.#running >= RUNNING_MAX) run.reset();
+      if (need !== 'slice' || !this.#hasRoomFor(run.task)) run.reset();
     }
   }
 
@@ -117,11 +127,13 @@ export class Runs {
   finish<Result>(run: Run<Result>, done: Done<Result>): void {
     run.done = done;
     this.#waiting.add(run as Run<unknown>);
+    this.#count(run as Run<unknown>);
     this.#wake();
   }
 
   cancel<Result>(run: Run<Result>): void {
     this.#waiting.delete(run as Run<unknown>);
+    this.#running.delete(run as Run<unknown>);
     run.reset();
   }
 
@@ -225,24 +237,23 @@ export class Runs {
   /** Each run that has had a turn goes last. */
   #searchSome(): void {
     const nowMs = this.#server.monotonicMs();
-    let running = this.#running;
     for (const run of [...this.#waiting]) {
       if (this.#pace.isDue) return this.#wake();
-      if (run.isExpiring || !this.#waiting.has(run) || (run.begun === undefined && running >= RUNNING_MAX)) continue;
-      running -= Number(run.begun !== undefined);
+      if (run.isExpiring || !this.#waiting.has(run) || (run.begun === undefined && !this.#hasRoomFor(run.task)))
+        continue;
       try {
         if (nowMs >= run.task.untilMs) throw this.#lateError(run.task);
         this.#waitFor(run, this.#advance(run));
       } catch (thrown) {
         this.#end(run, thrown);
       }
-      running += Number(run.begun !== undefined);
+      this.#count(run);
     }
-    if (running < RUNNING_MAX && [...this.#waiting].some((run) => this.#mayBegin(run))) this.#wake();
+    if ([...this.#waiting].some((run) => this.#mayBegin(run))) this.#wake();
   }
 
   #mayBegin({ isExpiring, task }: Run<unknown>): boolean {
-    return !isExpiring && this.#unfilled(task) === undefined;
+    return !isExpiring && this.#hasRoomFor(task) && this.#unfilled(task) === undefined;
   }
 
   #waitFor(run: Run<unknown>, need: Need | undefined): void {

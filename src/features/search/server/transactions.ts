@@ -1,10 +1,11 @@
 // Runs the searches of a transaction that only reads, in slices before its EXEC. Each search sweeps by itself, and then
-// follows the changes until all are current. They end in one step, and EXEC runs with their answers.
+// follows the changes until all are current. They end in one step, and their answers are made in further slices.
 //
-// What must hold: all replies of an EXEC show one moment. If it has other commands too, they run before any of the
-// searched indexes has changed again.
+// What must hold: all replies of an EXEC show one moment. If it has other commands too, it runs in the step in which the
+// searches end, and leaves holes for their answers.
 import { Args } from '../../../resp/args.ts';
 import { parseMultibulk } from '../../../resp/multibulk.ts';
+import type { Reply } from '../../../resp/reply.ts';
 import type { CommandSpec } from '../../../commands/spec.ts';
 import type { ServerHost } from '../../../server/host.ts';
 import type { ExecPreparer } from '../../../server/service.ts';
@@ -13,25 +14,13 @@ import type { QueuedCommands } from '../../../server/sessions/transaction.ts';
 import { QUESTIONS, type QuestionName } from '../machine/api.ts';
 import type { IndexDefinition } from '../machine/catalog.ts';
 import { SearchError, shown, wordsFrom } from '../machine/words.ts';
-import type { Index } from './index/index.ts';
+import { type Outcome, replyOutcome } from './outcome.ts';
 import { ready, type Work } from './pace.ts';
-import {
-  type Answer,
-  catchUp,
-  type Inquiry,
-  type Part,
-  type Question,
-  type Site,
-  type Surroundings,
-} from './question.ts';
+import { catchUp, type Inquiry, type Part, type Question, type Site, type Surroundings } from './question.ts';
 import type { Questions, Readable } from './questions.ts';
 import { TIMEOUT_MS_DEFAULT } from './request.ts';
 import { Run, type Runs, type Scope, type Task } from './runs.ts';
 
-/** Length of the slice in which the searches end, if other commands must see the same moment. */
-const LAST_SLICE_MS = 30;
-/** Most times that the searches run. In the last, those whose answers need a pause fail. */
-const ROUNDS_MAX = 3;
 /** Price of parsing a search and each of its bytes, in units of Pace. */
 const [SEARCH_UNITS, BYTE_UNITS] = [1000, 10];
 /** Heap of a parsed search for each of its bytes. */
@@ -39,32 +28,36 @@ const HEAP_PER_BYTE = 8;
 
 const isQuestion = ({ name }: CommandSpec): boolean => (QUESTIONS as readonly string[]).includes(name);
 
-const failing =
-  (error: Error): Answer =>
-  () => {
-    throw error;
-  };
-
 /** Search of a transaction. */
 interface Queued {
   readonly name: QuestionName;
   readonly index: Readable;
   /** Offset of the command in the transaction's bytes. */
   readonly at: number;
-  answer?: Answer;
+  answer?: Outcome;
+}
+
+/** Place in the reply of EXEC for a search that has no answer yet. */
+interface Hole {
+  readonly search: Queued;
+  readonly offset: number;
+  readonly protocol: 2 | 3;
 }
 
 interface Preparation {
+  readonly session: SessionView;
+  readonly queued: QueuedCommands;
   /** Searches by the offset of their first argument. */
   readonly searches: ReadonlyMap<number, Queued>;
-  readonly hasOthers: boolean;
-  readonly round: number;
-  /** Each index with its `changes` at the moment of the answers. */
-  moment: ReadonlyArray<readonly [name: string, index: Index, changes: number]>;
+  readonly holes: Hole[];
+  /** Runs the EXEC at once; undefined after that. */
+  exec: (() => void) | undefined;
+  /** Set once the EXEC has left holes. */
+  fill?: ReturnType<SessionView['order']['repliesLater']>;
 }
 
 /** Takes a question through its stages. Its SearchError becomes its answer, so that the other searches go on. */
-class Guarded implements Inquiry<Answer> {
+class Guarded implements Inquiry<Outcome> {
   readonly #surroundings: Surroundings;
   #state: { readonly question: Question; readonly inquiry: Inquiry<Part<unknown>> } | undefined;
   #error: SearchError | undefined;
@@ -83,10 +76,10 @@ class Guarded implements Inquiry<Answer> {
     return this.#state?.question.timeoutMs ?? 0;
   }
 
-  #fail(thrown: unknown): Answer {
+  #fail(thrown: unknown): Outcome {
     if (!(thrown instanceof SearchError)) throw thrown;
     this.close();
-    return failing((this.#error = thrown));
+    return (this.#error = thrown);
   }
 
   isCurrent(): boolean {
@@ -101,8 +94,8 @@ class Guarded implements Inquiry<Answer> {
     }
   }
 
-  end(): Work<Answer> {
-    if (this.#state === undefined) return ready(failing(this.#error!));
+  end(): Work<Outcome> {
+    if (this.#state === undefined) return ready(this.#error!);
     try {
       return this.#answer(this.#state.question, this.#state.inquiry.end());
     } catch (thrown) {
@@ -110,7 +103,7 @@ class Guarded implements Inquiry<Answer> {
     }
   }
 
-  *#answer(question: Question, ending: Work<Part<unknown>>): Work<Answer> {
+  *#answer(question: Question, ending: Work<Part<unknown>>): Work<Outcome> {
     try {
       const part = yield* ending;
       this.close();
@@ -126,20 +119,11 @@ class Guarded implements Inquiry<Answer> {
   }
 }
 
-function withoutPause(work: Work<Answer>): Answer {
-  const step = work.next();
-  if (step.done === true) return step.value;
-  return failing(
-    new SearchError('ERR this search takes too long for a transaction with other commands: send it alone'),
-  );
-}
-
 export class Transactions implements ExecPreparer {
   readonly #server: ServerHost;
   readonly #runs: Runs;
   readonly #questions: Questions;
-  readonly #prepared = new WeakMap<QueuedCommands, Preparation>();
-  readonly #waiting = new Map<SessionView, Run<void>>();
+  readonly #waiting = new Map<Run<void>, SessionView>();
   /** Preparation of the EXEC that is running. */
   #running: Preparation | undefined;
 
@@ -151,8 +135,8 @@ export class Transactions implements ExecPreparer {
 
   /** Cancels the work for clients that have left. */
   tick(): void {
-    for (const [session, run] of this.#waiting)
-      if (session.closing && this.#waiting.delete(session)) this.#runs.cancel(run);
+    for (const [run, session] of this.#waiting)
+      if (session.closing && this.#waiting.delete(run)) this.#runs.cancel(run);
   }
 
   isNeededFor({ specs }: QueuedCommands): boolean {
@@ -160,60 +144,62 @@ export class Transactions implements ExecPreparer {
   }
 
   prepare(session: SessionView, queued: QueuedCommands, nowMs: number): ((done: () => void) => void) | undefined {
-    if (this.#server.engine.machine.slots.isPartial) return undefined;
-    const before = this.#prepared.get(queued);
-    if (before !== undefined && this.#isValid(before)) return void (this.#running = before);
+    if (this.#server.engine.machine.slots.isPartial || this.#running?.queued === queued) return undefined;
     const searches = this.#searchesOf(session, queued);
-    const preparation: Preparation = {
-      searches,
-      hasOthers: !queued.specs.every(isQuestion),
-      round: 1 + (before?.round ?? 0),
-      moment: [],
-    };
-    this.#prepared.set(queued, preparation);
-    const task: Task<void> = {
-      definitions: [...new Map(Array.from(searches.values(), ({ index }) => [index.name, index])).values()],
-      nowMs,
-      untilMs: this.#server.monotonicMs() + TIMEOUT_MS_DEFAULT,
-      work: (scope) => this.#answerAll(task, preparation, queued.bytes, scope),
-    };
-    return (done) => {
+    return (exec) => {
+      const preparation: Preparation = { session, queued, searches, holes: [], exec };
+      const task: Task<void> = {
+        definitions: [...new Map(Array.from(searches.values(), ({ index }) => [index.name, index])).values()],
+        nowMs,
+        untilMs: this.#server.monotonicMs() + TIMEOUT_MS_DEFAULT,
+        isTransaction: true,
+        work: (scope) => this.#answerAll(task, preparation, scope),
+      };
       const run = new Run(task);
-      this.#waiting.set(session, run);
+      this.#waiting.set(run, session);
       this.#runs.finish(run, (outcome) => {
-        this.#waiting.delete(session);
-        if (outcome instanceof Error) {
-          preparation.moment = [];
-          for (const search of searches.values()) search.answer = failing(outcome);
-        }
-        if (!session.closing) this.#server.guard(session, done);
+        this.#waiting.delete(run);
+        if (outcome instanceof Error) for (const search of searches.values()) search.answer = outcome;
+        this.#exec(preparation);
+        this.#fill(preparation);
       });
     };
   }
 
-  ended(): void {
+  #exec(preparation: Preparation): void {
+    const { exec, session } = preparation;
+    preparation.exec = undefined;
+    if (exec === undefined || session.closing) return;
+    this.#running = preparation;
+    this.#server.guard(session, exec);
     this.#running = undefined;
   }
 
-  /** Returns the answer for a command of the running EXEC. Throws a SearchError. */
-  answerOf(args: Args, { name, text }: IndexDefinition): Answer {
+  #fill({ fill, holes, session }: Preparation): void {
+    if (fill === undefined || session.closing) return;
+    this.#server.guard(session, () =>
+      fill((reply, place) => {
+        const { protocol, search } = holes[place]!;
+        reply.protocol = protocol;
+        replyOutcome(reply, search.answer!, this.#server.log);
+      }),
+    );
+  }
+
+  ended(): void {
+    const running = this.#running;
+    if (running !== undefined && running.holes.length > 0)
+      running.fill = running.session.order.repliesLater(running.holes.map(({ offset }) => offset));
+  }
+
+  /** Answers a command of the running EXEC, now or later. Throws a SearchError. */
+  reply(reply: Reply, args: Args, { name, text }: IndexDefinition): void {
     const search = this.#running?.searches.get(args.start(0));
     if (search?.index.name !== name || search.index.text !== text)
       throw new SearchError(`TRYAGAIN the index ${shown(name)} was changed or dropped meanwhile`);
-    return search.answer!;
-  }
-
-  #isValid({ hasOthers, moment }: Preparation): boolean {
-    const { timeMs } = this.#server.engine.machine;
-    return (
-      !hasOthers ||
-      moment.every(
-        ([name, index, changes]) =>
-          this.#runs.indexes.get(name)?.index === index &&
-          index.changes === changes &&
-          index.expiringBefore(timeMs) === 0,
-      )
-    );
+    if (search.answer !== undefined) return replyOutcome(reply, search.answer, this.#server.log);
+    const { holes, session } = this.#running!;
+    if (reply === session.writer) holes.push({ search, offset: reply.pendingBytes!, protocol: reply.protocol });
   }
 
   #searchesOf({ account }: SessionView, { bytes, specs }: QueuedCommands): Map<number, Queued> {
@@ -237,7 +223,10 @@ export class Transactions implements ExecPreparer {
     return searches;
   }
 
-  *#answerAll(task: Task<void>, preparation: Preparation, bytes: Uint8Array, { hold, pace, sites }: Scope): Work {
+  *#answerAll(task: Task<void>, preparation: Preparation, { hold, pace, sites }: Scope): Work {
+    // The work has begun anew, but the moment of the other commands is gone.
+    if (preparation.exec === undefined) throw new SearchError('TRYAGAIN this node has rebuilt its indexes meanwhile');
+    const { bytes, specs } = preparation.queued;
     const siteOf = new Map(task.definitions.map(({ name }, i) => [name, sites[i]!]));
     const searches = [...preparation.searches.values()];
     const inquiries: Guarded[] = [];
@@ -254,12 +243,14 @@ export class Transactions implements ExecPreparer {
         if (pace.spend(SEARCH_UNITS + BYTE_UNITS * length)) yield;
       }
       yield* catchUp(inquiries, pace);
-      preparation.moment = Array.from(siteOf, ([name, { index }]) => [name, index, index.changes]);
       const endings = inquiries.map((inquiry) => inquiry.end());
-      if (preparation.hasOthers) pace.extend(LAST_SLICE_MS);
+      if (!specs.every(isQuestion)) {
+        this.#exec(preparation);
+        if (preparation.fill === undefined) return;
+      }
       for (const [i, ending] of endings.entries()) {
-        searches[i]!.answer = preparation.round < ROUNDS_MAX ? yield* ending : withoutPause(ending);
-        if (!preparation.hasOthers && pace.spend(SEARCH_UNITS)) yield;
+        searches[i]!.answer = yield* ending;
+        if (pace.spend(SEARCH_UNITS)) yield;
       }
     } finally {
       for (const inquiry of inquiries) inquiry.close();
