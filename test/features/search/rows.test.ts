@@ -19,6 +19,11 @@ test('ids of 19 digits stay exact', () => {
   expect(asker.ask('FT.AGGREGATE i * APPLY @n*1 AS n LIMIT 0 1')).toEqual([2, ['n', '1234567890123456768']]);
 });
 
+test('a large number is one group, however it is written', () => {
+  const asker = after([CREATE, 'HSET a n 1.2345678901234568e18', 'HSET b n 1234567890123456768']);
+  expect(asker.ask('FT.AGGREGATE i * GROUPBY 1 @n')).toEqual([1, ['n', '1234567890123456768']]);
+});
+
 test('a sum does not depend on the order of the documents', () => {
   const asker = after([CREATE, 'HSET a n 1e30', 'HSET b n 1', 'HSET c n -1e30']);
   expect(asker.ask('FT.AGGREGATE i * GROUPBY 0 REDUCE SUM 1 @n AS n')).toEqual([1, ['n', '1']]);
@@ -49,6 +54,15 @@ describe('a cursor', () => {
     expect(asker.ask(`FT.CURSOR READ i ${id}`)).toEqual([[5, ['n', '3'], ['n', '4']], id]);
     expect(asker.ask(`FT.CURSOR READ i ${id}`)).toEqual([[5, ['n', '5']], 0]);
     expect(asker.ask(`FT.CURSOR READ i ${id}`)).toEqual(errorWith('Cursor not found'));
+  });
+
+  test('ends with its index, even if an equal one follows', () => {
+    const asker = filled(5);
+    const id = opened(asker);
+    after(['FLUSHALL', CREATE], asker.node);
+    expect(asker.ask(`FT.CURSOR READ i ${id}`)).toEqual(errorWith('not found'));
+    asker.node.clock.pass(200);
+    expect(String(asker.ask('FT.INFO i'))).toContain('global_total,0');
   });
 
   test('ends when it is deleted or idle, and belongs to its index', () => {
@@ -92,6 +106,7 @@ describe('FT.HYBRID', () => {
   test.each([
     ['@t $q', 'Expected a VECTOR field'],
     ['@v $other', "No such parameter 'other'"],
+    ['@v $q COMBINE LINEAR 2 ALPHA 1', 'together'],
     ['@v short', 'vector'],
     ['@v $q KNN 0', 'argument K'],
   ])('%s gets "%s"', (options, error) => expect(hybrid(options)).toEqual(errorWith(error)));

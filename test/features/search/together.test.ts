@@ -83,14 +83,17 @@ test.for([
   ['FT.HYBRID i SEARCH @t:{x} VSIM @v abcd', 0, expect.arrayContaining([20, []])],
   ['FT.HYBRID i SEARCH @t:{x} VSIM @v abcd', 50, expect.arrayContaining([20, ['Timeout limit was reached (VSIM)']])],
   ['FT.HYBRID i SEARCH @t:{x} VSIM @v abcd', 1100, errorWith('Timeout limit was reached')],
-] as Array<[string, number, unknown]>)('%s with a TIMEOUT of 40 ms, after a pause of %i', ([search, pauseMs, reply]) => {
-  const asker = after([`${CREATE} v VECTOR FLAT 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2`], slicingLeader(500));
-  fill(asker, 100);
-  asker.node.clock.holdsTurns = true;
-  asker.send(`${search} TIMEOUT 40`);
-  asker.node.clock.pass(pauseMs);
-  expect(asker.reply()).toEqual(reply);
-});
+] as Array<[string, number, unknown]>)(
+  '%s with a TIMEOUT of 40 ms, after a pause of %i',
+  ([search, pauseMs, reply]) => {
+    const asker = after([`${CREATE} v VECTOR FLAT 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2`], slicingLeader(500));
+    fill(asker, 100);
+    asker.node.clock.holdsTurns = true;
+    asker.send(`${search} TIMEOUT 40`);
+    asker.node.clock.pass(pauseMs);
+    expect(asker.reply()).toEqual(reply);
+  },
+);
 
 describe('rights', () => {
   const signedIn = (rules: string): Asker =>

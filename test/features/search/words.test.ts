@@ -1,7 +1,7 @@
 // How texts become words, and what searches make of them: separators, languages, scorers and highlights.
 import { describe, expect, test } from 'vitest';
 import { LANGUAGES } from '../../../src/features/search/machine/languages.ts';
-import { WIDER_SEARCH_SINCE } from '../../../src/features/search/machine/schema.ts';
+import { WIDER_SEARCH_MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import { errorWith } from '../../lib/error-with.ts';
 import { ManualNode } from '../../server/manual-node.ts';
 import { after, type Asker, utf8 } from './asker.ts';
@@ -30,7 +30,7 @@ test.each([
 
 test('an index of an older machine version keeps its words, and new options wait for the upgrade', () => {
   const node = new ManualNode();
-  node.othersRun(WIDER_SEARCH_SINCE - 1);
+  node.othersRun(WIDER_SEARCH_MACHINE_VERSION - 1);
   node.state('leader', 1, 1);
   node.noop();
   node.commitAll();
@@ -39,9 +39,10 @@ test('an index of an older machine version keeps its words, and new options wait
     'FT.CREATE german LANGUAGE german SCHEMA t TEXT',
     'FT.ALTER i SCHEMA ADD v VECTOR SVS-VAMANA 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2',
     'FT.DROP german KEEPDOCS',
+    'FT.AGGREGATE i * WITHCURSOR',
   ];
   for (const command of later) expect(asker.ask(command), command).toEqual(errorWith('version'));
-  node.othersRun(WIDER_SEARCH_SINCE);
+  node.othersRun(WIDER_SEARCH_MACHINE_VERSION);
   node.commitAll();
   after([...later, 'FT.CREATE young SCHEMA t TEXT'], node);
   expect([asker.keys('i', 'dash'), asker.keys('i', utf8('word—dash')), asker.keys('young', 'dash')]).toEqual([
@@ -49,6 +50,10 @@ test('an index of an older machine version keeps its words, and new options wait
     ['k'],
     ['k'],
   ]);
+  asker.ask('HSET other t dog');
+  const scored = (index: string, scorer: string): unknown => asker.keys(index, 'dog', 'WITHSCORES', 'SCORER', scorer);
+  expect(scored('i', 'BM25')).toEqual(scored('i', 'BM25STD'));
+  expect(scored('young', 'BM25')).not.toEqual(scored('young', 'BM25STD'));
 });
 
 describe('languages', () => {

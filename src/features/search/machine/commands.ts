@@ -1,4 +1,6 @@
 // Declares the FT commands, and those by which shards serve each other's searches.
+import { WIDER_SEARCH_MACHINE_VERSION } from '../../../base/machine-version.ts';
+import { hasWord } from '../../../commands/effects/events.ts';
 import { replyUnknownSubcommand } from '../../../commands/connection/commands.ts';
 import type { CommandContext } from '../../../commands/context.ts';
 import { always, type LaterOptions } from '../../../commands/declaration.ts';
@@ -10,7 +12,7 @@ import { type CommandSpec, family, type Handler } from '../../../commands/spec.t
 import type { Args } from '../../../resp/args.ts';
 import { SEARCH_API, type SearchApi } from './api.ts';
 import { definitionsOf, indexesIn } from './catalog.ts';
-import { parseSchema, WIDER_SEARCH_SINCE } from './schema.ts';
+import { parseSchema } from './schema.ts';
 import { SearchError, wordsFrom } from './words.ts';
 import { alter, create, deleteAlias, drop, dropsDocuments, hasEmptyOption, purge, putAlias } from './writes.ts';
 
@@ -62,7 +64,7 @@ const write = family({
   events: noEvents,
 });
 const read = family({ ...shared, flags: ['readonly', 'noscript'], waitsWhen: always });
-const cursor = family({ ...shared, machineVersion: WIDER_SEARCH_SINCE, flags: ['readonly', 'noscript'] });
+const cursor = family({ ...shared, machineVersion: WIDER_SEARCH_MACHINE_VERSION, flags: ['readonly', 'noscript'] });
 const own = family({ group: 'holdfast', since: '0.1.0', machineVersion: DEFINITIONS_SINCE, insideExec: 'refuse' });
 
 function isSchemaOf(machineVersion: number, words: () => string[]): boolean {
@@ -77,9 +79,10 @@ function isSchemaOf(machineVersion: number, words: () => string[]): boolean {
 
 /** `wordsOf` returns the definition that a command's arguments make. */
 const widerSchemas = (wordsOf: (args: Args) => string[]): LaterOptions => ({
-  machineVersion: WIDER_SEARCH_SINCE,
+  machineVersion: WIDER_SEARCH_MACHINE_VERSION,
   find: (args) =>
-    !isSchemaOf(WIDER_SEARCH_SINCE - 1, () => wordsOf(args)) && isSchemaOf(WIDER_SEARCH_SINCE, () => wordsOf(args))
+    !isSchemaOf(WIDER_SEARCH_MACHINE_VERSION - 1, () => wordsOf(args)) &&
+    isSchemaOf(WIDER_SEARCH_MACHINE_VERSION, () => wordsOf(args))
       ? 'with a language or SVS-VAMANA'
       : undefined,
 });
@@ -96,7 +99,7 @@ const DROPPING = {
 const OLDER_DROPPING = {
   ...DROPPING,
   usage: 'index [KEEPDOCS]',
-  machineVersion: WIDER_SEARCH_SINCE,
+  machineVersion: WIDER_SEARCH_MACHINE_VERSION,
   summary: 'Deletes an index, and without KEEPDOCS its documents',
   complexity: 'O(N) where N is the number of keys, and with KEEPDOCS O(1)',
   handler: writing((context) => drop(context, 'KEEPDOCS')),
@@ -141,7 +144,7 @@ export const searchCommands: readonly CommandSpec[] = [
   write('ft.dropindex', {
     ...DROPPING,
     laterOptions: {
-      machineVersion: WIDER_SEARCH_SINCE,
+      machineVersion: WIDER_SEARCH_MACHINE_VERSION,
       find: (args) => (hasEmptyOption(args) ? 'with an empty argument' : undefined),
     },
     instead: { when: dropsDocuments, spec: dropWithDocuments },
@@ -170,6 +173,10 @@ export const searchCommands: readonly CommandSpec[] = [
   read('ft.aggregate', {
     usage: `index query [LOAD count field...] ${QUERY_OPTIONS} [WITHCURSOR [COUNT count] [MAXIDLE milliseconds]] [step...]`,
     arity: -3,
+    laterOptions: {
+      machineVersion: WIDER_SEARCH_MACHINE_VERSION,
+      find: (args) => (hasWord(args, 3, 'WITHCURSOR') ? 'WITHCURSOR' : undefined),
+    },
     summary: 'Groups, computes and sorts the documents that match a query',
     complexity: QUERY_COMPLEXITY,
     handler: asking('ask'),
@@ -178,7 +185,7 @@ export const searchCommands: readonly CommandSpec[] = [
     usage: 'index SEARCH query [SCORER scorer] VSIM field vector [option...]',
     arity: -7,
     since: '8.4.0',
-    machineVersion: WIDER_SEARCH_SINCE,
+    machineVersion: WIDER_SEARCH_MACHINE_VERSION,
     summary: 'Fuses the results of a search by words and of one by a vector',
     complexity: QUERY_COMPLEXITY,
     handler: asking('ask'),
@@ -186,7 +193,7 @@ export const searchCommands: readonly CommandSpec[] = [
   read('ft.tagvals', {
     usage: 'index field',
     arity: 3,
-    machineVersion: WIDER_SEARCH_SINCE,
+    machineVersion: WIDER_SEARCH_MACHINE_VERSION,
     summary: 'Returns the different tags of a field',
     complexity: 'O(N) where N is the number of tags',
     handler: asking('ask'),
@@ -242,7 +249,7 @@ export const searchSubcommands: readonly CommandSpec[] = [
     usage: 'definition index command argument...',
     arity: -6,
     since: '0.12.0',
-    machineVersion: WIDER_SEARCH_SINCE,
+    machineVersion: WIDER_SEARCH_MACHINE_VERSION,
     summary: "Returns this shard's rows for another shard's FT.AGGREGATE, FT.HYBRID or FT.TAGVALS",
   }),
   own('searchpurge', {

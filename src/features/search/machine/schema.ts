@@ -1,13 +1,11 @@
 // Definition of an index: the arguments of FT.CREATE behind its name. Definitions are stored as these words, so all that
 // is accepted here must stay accepted.
+import { WIDER_SEARCH_MACHINE_VERSION } from '../../../base/machine-version.ts';
 import { KiB } from '../../../base/limits.ts';
 import { JsonError } from '../../json/machine/errors.ts';
 import { parsePath, type Path } from '../../json/machine/path.ts';
 import { ENGLISH, type Language, languageFrom } from './languages.ts';
 import { SearchError, shown, Words } from './words.ts';
-
-/** Machine version that brought languages, the tokeniser for Unicode, SVS-VAMANA, and further commands. */
-export const WIDER_SEARCH_SINCE = 12;
 
 /**
  * First words of a stored definition whose texts are also split at Unicode's punctuation. They have the form of prefixes
@@ -157,7 +155,7 @@ function fieldFrom(words: Words, isJson: boolean, isWider: boolean): FieldSchema
 
 /** Throws a SearchError. Apply passes the log's version, to refuse what older releases refuse. */
 export function parseSchema(given: readonly string[], machineVersion = Infinity): Schema {
-  const isWider = machineVersion >= WIDER_SEARCH_SINCE;
+  const isWider = machineVersion >= WIDER_SEARCH_MACHINE_VERSION;
   const words = new Words(given);
   let [isJson, prefixes, score, stopwords] = [false, [] as string[], 1, STOPWORDS];
   let [language, mayHighlight] = [ENGLISH, true];

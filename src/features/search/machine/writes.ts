@@ -1,5 +1,6 @@
 // Handlers of the commands that change the definitions of indexes. None of them reads an index's contents, which differ
 // between nodes while they are filled.
+import { WIDER_SEARCH_MACHINE_VERSION } from '../../../base/machine-version.ts';
 import { KiB, RECORD_WORK_MAX } from '../../../base/limits.ts';
 import { sha1Hex } from '../../../base/sha.ts';
 import { cutError } from '../../../commands/common/cuts.ts';
@@ -18,7 +19,7 @@ import {
   wordsIn,
 } from './catalog.ts';
 import { Prefixes } from './prefixes.ts';
-import { type Schema, UNICODE_TOKENISER, WIDER_SEARCH_SINCE } from './schema.ts';
+import { type Schema, UNICODE_TOKENISER } from './schema.ts';
 import { SearchError, Words, wordsFrom } from './words.ts';
 
 const NAME_BYTES_MAX = 1 * KiB;
@@ -74,7 +75,7 @@ export function create(context: CommandContext): void {
   const name = nameAt(context, 1);
   if (texts.has(indexEntry(name))) throw new SearchError('Index already exists');
   if (texts.has(aliasEntry(name))) throw new SearchError('ERR an alias has this name');
-  const tokeniser = context.machineVersion >= WIDER_SEARCH_SINCE ? UNICODE_TOKENISER : [];
+  const tokeniser = context.machineVersion >= WIDER_SEARCH_MACHINE_VERSION ? UNICODE_TOKENISER : [];
   const text = JSON.stringify([...tokeniser, ...wordsAt(context, 2)]);
   schemaFor(context, text);
   define(context, indexEntry(name), text);
@@ -136,7 +137,7 @@ export function drop(context: CommandContext, option: 'DD' | 'KEEPDOCS'): void {
   const { args } = context;
   const { texts } = definitionsOf(context);
   const { name, schema } = indexAt(context, 1);
-  const isBare = args.count === 2 || (hasEmptyOption(args) && context.machineVersion >= WIDER_SEARCH_SINCE);
+  const isBare = args.count === 2 || (hasEmptyOption(args) && context.machineVersion >= WIDER_SEARCH_MACHINE_VERSION);
   if (!isBare && (args.count > 3 || !args.is(2, option))) throw new SearchError(Errors.syntax);
   spend(context, texts.size);
   if (dropsDocuments(args)) deleteDocuments(context, schema);

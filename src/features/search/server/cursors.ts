@@ -8,6 +8,7 @@ import { SearchError } from '../machine/words.ts';
 import { replyRows } from './aggregate/replies.ts';
 import type { CursorOptions } from './aggregate/request.ts';
 import { rowBytesOf, type Table } from './aggregate/steps.ts';
+import type { Held, Indexes } from './indexes.ts';
 import type { Pace, Work } from './pace.ts';
 
 const CURSORS_MAX = 4096;
@@ -15,8 +16,8 @@ const CURSORS_MAX = 4096;
 const CURSORS_BYTES_MAX = 256 * MiB;
 
 interface Cursor {
-  /** The rights to this definition's keys are the rights to the rows. */
-  readonly definition: IndexDefinition;
+  /** The rights to this index's keys are the rights to the rows. The cursor ends when the index is dropped or replaced. */
+  readonly index: Held;
   readonly table: Table;
   readonly bytes: number;
   readonly idleMs: number;
@@ -38,51 +39,53 @@ export interface IndexCursors {
 
 export class Cursors {
   readonly #server: Pick<ServerHost, 'monotonicMs' | 'options'>;
+  readonly #indexes: Indexes;
   readonly #all = new Map<number, Cursor>();
   #bytes = 0;
 
-  constructor(server: Pick<ServerHost, 'monotonicMs' | 'options'>) {
+  constructor(server: Pick<ServerHost, 'monotonicMs' | 'options'>, indexes: Indexes) {
     this.#server = server;
+    this.#indexes = indexes;
   }
 
   tick(nowMs: number): void {
-    for (const [id, { untilMs }] of this.#all) if (nowMs > untilMs) this.#delete(id);
+    for (const [id, { index, untilMs }] of this.#all)
+      if (nowMs > untilMs || this.#indexes.get(index.name) !== index) this.#delete(id);
   }
 
-  of({ name, text }: IndexDefinition): IndexCursors {
-    const definition = { name, text };
+  of({ name }: IndexDefinition): IndexCursors {
+    const index = this.#indexes.get(name)!;
     return {
-      prepare: (table, options, pace) => this.#prepare(definition, table, options, pace),
+      prepare: (table, options, pace) => this.#prepare(index, table, options, pace),
       read: (reply, id, count) => {
-        if (!this.#has(definition, id)) throw new SearchError(`Cursor not found, id: ${id}`);
+        if (!this.#has(index, id)) throw new SearchError(`Cursor not found, id: ${id}`);
         this.#read(reply, id, count);
       },
       delete: (id) => {
-        if (!this.#has(definition, id)) throw new SearchError('Cursor does not exist');
+        if (!this.#has(index, id)) throw new SearchError('Cursor does not exist');
         this.#delete(id);
       },
       counts: () => ({
         global_idle: this.#all.size,
         global_total: this.#all.size,
         index_capacity: CURSORS_MAX,
-        index_total: [...this.#all.keys()].filter((id) => this.#has(definition, id)).length,
+        index_total: [...this.#all.keys()].filter((id) => this.#has(index, id)).length,
       }),
     };
   }
 
-  #has({ name, text }: IndexDefinition, id: number): boolean {
-    const definition = this.#all.get(id)?.definition;
-    return definition?.name === name && definition.text === text;
+  #has(index: Held, id: number): boolean {
+    return this.#all.get(id)?.index === index;
   }
 
-  *#prepare(definition: IndexDefinition, table: Table, options: CursorOptions, pace: Pace): Work<() => number> {
+  *#prepare(index: Held, table: Table, options: CursorOptions, pace: Pace): Work<() => number> {
     let bytes = table.columns.reduce((sum, name) => sum + (name?.length ?? 0), 0);
     for (const row of table.rows) {
       bytes += rowBytesOf(row);
       if (pace.spend(4 + row.length)) yield;
     }
     return () =>
-      this.#open({ ...options, definition, table, bytes, at: 0, untilMs: this.#server.monotonicMs() + options.idleMs });
+      this.#open({ ...options, index, table, bytes, at: 0, untilMs: this.#server.monotonicMs() + options.idleMs });
   }
 
   #open(cursor: Cursor): number {

@@ -66,6 +66,8 @@ export class CommonOptions implements QueryOptions {
 
   query(text: string, schema: Schema): Query {
     if (text.length > QUERY_BYTES_MAX) throw new SearchError(`ERR a query may have ${QUERY_BYTES_MAX / KiB} KiB`);
+    // An index from before machine version 12 keeps its answers. Both names meant one formula then.
+    if (!schema.splitsAtUnicode && this.scoring.name === 'BM25') this.scoring = { ...this.scoring, name: 'BM25STD' };
     return parseQuery(text, schema, this);
   }
 }

@@ -15,7 +15,7 @@ import { Transactions } from './transactions.ts';
 export function start(server: ServerHost, unitsPerMs?: number, exactVectorsMax?: number): Service {
   const runs = new Runs(server, unitsPerMs, exactVectorsMax);
   const others = new OtherShards(server);
-  const cursors = new Cursors(server);
+  const cursors = new Cursors(server, runs.indexes);
   const questions = new Questions(runs.indexes, cursors, () => server.monotonicMs());
   const transactions = (server.local.preparer = new Transactions(server, runs, questions));
   const calls = new Calls(server, runs, others, questions, transactions);

@@ -28,8 +28,12 @@ export interface Reducer {
 
 type Hold = Surroundings['hold'];
 
+/** A large double would otherwise print other digits than the equal bigint. */
+const inFull = (value: number | bigint): number | bigint =>
+  Number.isInteger(value) && !Number.isSafeInteger(value) ? BigInt(value) : value;
+
 export const identityOf = (value: Value): string =>
-  isNumeric(value) ? `n${value}` : value === null ? '' : `t${toText(value)}`;
+  isNumeric(value) ? `n${inFull(value)}` : value === null ? '' : `t${toText(value)}`;
 
 class Count implements Reduction {
   #count = 0;

@@ -95,14 +95,17 @@ function vectorClauseFrom(words: Words): VectorClause {
 function fusionFrom(words: Words): Fusion {
   const method = words.oneOf('COMBINE', ['RRF', 'LINEAR']);
   const fusion: Fusion = { ...FUSION_DEFAULT, method };
+  const given = new Set<string>();
   // redis-py sends no count for a method without options.
   for (const own = new Words(words.isAtCount ? words.list(method) : []); !own.isOver;) {
     const option = own.oneOf(method, ['WINDOW', ALIAS, ...(method === 'RRF' ? ['CONSTANT'] : ['ALPHA', 'BETA'])]);
+    given.add(option);
     if (option === 'WINDOW') fusion.window = own.integer(option, 1, NEAREST_MAX);
     else if (option === ALIAS) fusion.alias = own.next(option);
     else if (option === 'CONSTANT') fusion.constant = own.number(option, 0, 1e9);
     else fusion[option === 'ALPHA' ? 'alpha' : 'beta'] = own.number(option, -1e6, 1e6);
   }
+  if (given.has('ALPHA') !== given.has('BETA')) throw new SearchError('ERR LINEAR takes ALPHA and BETA together');
   if (words.takes(ALIAS)) fusion.alias = words.next(ALIAS);
   return fusion;
 }

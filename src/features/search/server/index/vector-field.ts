@@ -4,10 +4,10 @@
 // directly.
 //
 // A vector's row: four doubles (the scale of its bytes, the error's length, its own length, one unused), and the bytes.
-import { powerOfTwo } from '../../../../base/exponential.ts';
 import { latin1Of } from '../../../../base/latin1.ts';
 import type { ByteSpan } from '../../../../store/keyspace/types.ts';
 import { copyInto } from '../../../../store/memory/bytes.ts';
+import { shortFloat } from '../../../json/machine/floats.ts';
 import { CONTAINER_HEAD_BYTES, countAt, endOf, Kind, kindAt, textAt } from '../../../json/machine/packed.ts';
 import { DIMENSIONS_MAX, type FieldSchema, type VectorSchema, type VectorType } from '../../machine/schema.ts';
 import { Trainer } from '../cells/trainer.ts';
@@ -48,16 +48,6 @@ const ELEMENT_BYTES: Readonly<Record<VectorType, number>> = {
   UINT8: 1,
 };
 
-/** Reads a number of 16 bits with this many in its fraction. */
-function shortFloat(bits: number, fractionBits: number): number {
-  const exponentMax = 0x7fff >>> fractionBits;
-  const exponent = (bits >>> fractionBits) & exponentMax;
-  const fraction = (bits & ((1 << fractionBits) - 1)) / (1 << fractionBits);
-  if (exponent === exponentMax) return NaN;
-  const size = (fraction + Math.sign(exponent)) * powerOfTwo(Math.max(1, exponent) - (exponentMax >>> 1));
-  return bits >>> 15 === 1 ? -size : size;
-}
-
 function decode(type: VectorType, { bytes, start, end }: ByteSpan, into: Float64Array): void {
   const { length } = into;
   if (end - start !== length * ELEMENT_BYTES[type])
@@ -67,7 +57,9 @@ function decode(type: VectorType, { bytes, start, end }: ByteSpan, into: Float64
   else if (type === 'FLOAT64') for (let i = 0; i < length; i++) into[i] = view.getFloat64(8 * i, true);
   else if (type === 'INT8') for (let i = 0; i < length; i++) into[i] = view.getInt8(i);
   else if (type === 'UINT8') for (let i = 0; i < length; i++) into[i] = view.getUint8(i);
-  else for (let i = 0; i < length; i++) into[i] = shortFloat(view.getUint16(2 * i, true), type === 'FLOAT16' ? 10 : 7);
+  else
+    for (let i = 0; i < length; i++)
+      into[i] = shortFloat(view.getUint16(2 * i, true), type === 'FLOAT16' ? 'FP16' : 'BF16');
 }
 
 function lengthFrom(squares: number): number {
