@@ -33,10 +33,6 @@ export class ConsensusRequests {
     this.#link.send({ type: 'limit-log', bytes });
   }
 
-  setUnused(isUnused: boolean): void {
-    this.#link.send({ type: 'unused', isUnused });
-  }
-
   /** Has consensus keep disk space for the next snapshot. */
   keepRoomFor(needs: SnapshotNeeds): void {
     const text = JSON.stringify(needs);

@@ -21,28 +21,9 @@ test('a leader never applies late', () => {
 test('a connection that was answered does not keep a follower from applying late', () => {
   const node = idleFollower();
   node.connect().send('PING');
-  expect(node).toMatchObject({ wakesForEntries: true, isUnused: false });
+  expect(node.wakesForEntries).toBe(true);
   node.clock.pass(IDLE_MS);
-  expect(node).toMatchObject({ wakesForEntries: false, isUnused: true });
-});
-
-test.each([
-  [1, true],
-  [5, false],
-])('after %i requests, a follower is unused at the next tick: %s', (requests, isUnused) => {
-  const node = idleFollower();
-  const client = node.connect();
-  for (let request = 0; request < requests; request++) client.send('PING');
-  node.clock.pass(100);
-  expect(node.isUnused).toBe(isUnused);
-});
-
-test.each(['READONLY', 'HOLDFAST READ bounded 100'])('a follower with a quiet client after %s is used', (command) => {
-  const node = idleFollower();
-  node.connect().send(command);
-  expect(node.isUnused).toBe(false);
-  node.clock.pass(IDLE_MS);
-  expect(node.isUnused).toBe(false);
+  expect(node.wakesForEntries).toBe(false);
 });
 
 test('all that is committed is applied before the first command runs', () => {
@@ -108,7 +89,6 @@ test.each([
   const node = idleFollower();
   const client = node.connect();
   client.send('HELLO 3', command);
-  expect(node).toMatchObject({ wakesForEntries: true, isUnused: false });
   node.clock.pass(IDLE_MS);
   expect(node.wakesForEntries).toBe(true);
 });

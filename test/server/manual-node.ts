@@ -238,8 +238,6 @@ export class ManualNode {
   readonly engine: Engine;
   /** False while the engine applies late. */
   wakesForEntries = true;
-  /** True while the node tells its leader that it has no clients. */
-  isUnused = false;
   /** What the engine has sent and nobody has dealt with. */
   readonly outbox: EngineMessage[] = [];
   readonly threw: string[] = [];
@@ -314,8 +312,7 @@ export class ManualNode {
       send: (message) => {
         if (message.type === 'status') this.#statusIds.push(message.id);
         if (message.type === 'to-engine' && this.othersDeliver) this.#reportDelivery(message.to, message.payload);
-        if (message.type === 'unused') this.isUnused = message.isUnused;
-        else if (
+        if (
           message.type !== 'applied' &&
           message.type !== 'status' &&
           message.type !== 'log-version' &&

@@ -56,8 +56,6 @@ export type EngineMessage =
   | { readonly type: 'applied'; readonly index: number; readonly bytes: number }
   /** Says whether this node could serve clients as soon as it led. Sent when it first could, then at each change. */
   | { readonly type: 'readiness'; readonly isReady: boolean }
-  /** Says whether this follower has no client that would notice if it learnt of commits a few milliseconds later. */
-  | { readonly type: 'unused'; readonly isUnused: boolean }
   | { readonly type: 'transfer'; readonly id: number; readonly target: number }
   /**
    * Reports that a record publishing this snapshot was applied: the log may be cut up to there. `isInStore`: this node

@@ -1,5 +1,5 @@
 // Commit news for followers, before entries carry the commit: at once for peers whose clients wait on it, for others
-// after a moment. Owns the times of forwarded writes, which followers have clients, and the timer.
+// after a moment. Owns the times of forwarded writes, and the timer.
 import type { Clock } from '../../base/interfaces/clock.ts';
 import type { RaftNode } from '../raft/raft.ts';
 
@@ -8,9 +8,8 @@ const COMMIT_NEWS_MS = 1;
 /**
  * Time that they wait after an entry of BUSY_RECORDS or more. So many clients write again at once, but need longer to
  * fill the next entry, and a message between two entries would cost every node a fifth more processor time.
- * They also wait this long while none of them has clients, which halves the messages of a single client's writes.
  */
-const LATE_COMMIT_NEWS_MS = 8;
+const BUSY_COMMIT_NEWS_MS = 8;
 const BUSY_RECORDS = 8;
 /** Time after a forwarded write in which a peer is notified of commits at once: it answers clients by its own apply. */
 const FORWARDING_MS = 100;
@@ -22,8 +21,6 @@ export class CommitNotifier {
   readonly #guard: (input: () => void) => void;
   /** Time at which each peer last forwarded writes to this node. */
   readonly #forwardedAtMs = new Map<number, number>();
-  /** Followers whose last acknowledgement did not say that they are unused. */
-  readonly #used = new Set<number>();
   /** Newest commit index that was held back, and the time at which followers must be notified of it. */
   #commit = 0;
   #dueMs = 0;
@@ -38,15 +35,6 @@ export class CommitNotifier {
 
   forwarded(peer: number): void {
     this.#forwardedAtMs.set(peer, this.#clock.monotonicMs());
-  }
-
-  acknowledged(peer: number, isUnused: boolean): void {
-    if (isUnused) this.#used.delete(peer);
-    else this.#used.add(peer);
-  }
-
-  disconnected(peer: number): void {
-    this.#used.delete(peer);
   }
 
   /** Notes the newest committed entry's number of records. */
@@ -65,7 +53,7 @@ export class CommitNotifier {
     }
     if (this.#raft.commit !== this.#commit) {
       this.#commit = this.#raft.commit;
-      this.#dueMs = nowMs + (this.#isBusy || this.#used.size === 0 ? LATE_COMMIT_NEWS_MS : COMMIT_NEWS_MS);
+      this.#dueMs = nowMs + (this.#isBusy ? BUSY_COMMIT_NEWS_MS : COMMIT_NEWS_MS);
     }
     if (!this.#timerRuns) this.#wake(nowMs);
     return notifiedAny;

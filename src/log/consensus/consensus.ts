@@ -84,7 +84,6 @@ export class Consensus {
   #meta = new Map<string, Uint8Array>();
   #failed: string | undefined;
   readonly #absence: Absence;
-  #isUnused: boolean;
   #stopping = false;
   #stopped = false;
   #draining = false;
@@ -93,7 +92,6 @@ export class Consensus {
   constructor(options: ConsensusOptions) {
     this.#options = options;
     const hasData = !isWitness(options.incarnation);
-    this.#isUnused = !hasData;
     this.#unappliedBytesMax = hasData ? APPLY_WINDOW_BYTES : COMMITTED_MESSAGE_BYTES_MAX;
     this.#log = new CachedLog(options.store, () => this.#raft, options.discard, !hasData);
     this.#delivered = options.store.base.index;
@@ -230,10 +228,7 @@ export class Consensus {
     transport.start({
       admit: (peer) => this.#admit(peer),
       connected: (peer) => this.#connections(() => this.#peers.connected(peer)),
-      disconnected: (nodeId) => {
-        this.#commitNotifier.disconnected(nodeId);
-        this.#connections(() => this.#peers.disconnected(nodeId));
-      },
+      disconnected: (nodeId) => this.#connections(() => this.#peers.disconnected(nodeId)),
       message: (from, head, body) => this.#guard(() => this.#fromPeer(from, head, body)),
       refused: (nodeId, reason) => this.#guard(() => this.#peers.refused(nodeId, reason)),
     });
@@ -368,9 +363,6 @@ export class Consensus {
       case 'readiness':
         this.#peers.fromEngine(message);
         return;
-      case 'unused':
-        this.#isUnused = message.isUnused;
-        return;
       case 'restored':
         this.#restored(message.base, message.configuration);
         if (message.snapshot !== undefined) this.#maintenance.loaded(message.snapshot);
@@ -428,8 +420,6 @@ export class Consensus {
       case 'raft':
         if (!this.#absence.admits(decoded.message)) return;
         if (decoded.message.type === MessageType.heartbeatResponse) this.#maintenance.answered(from, decoded.room);
-        if (decoded.message.type === MessageType.appendResponse)
-          this.#commitNotifier.acknowledged(from, decoded.isUnused);
         this.#raft.step(decoded.message, this.#now());
         if (decoded.message.type === MessageType.preVote) this.#peers.sendMembers(from);
         return;
@@ -638,7 +628,7 @@ export class Consensus {
     if (message.type === MessageType.readIndexResponse) this.#raft.sendCommit(message.to);
     const filled = this.#filled(message);
     const room = message.type === MessageType.heartbeatResponse ? this.#maintenance.roomReport : undefined;
-    this.#options.transport.send(message.to, encodeRaftHead(filled, room, this.#isUnused), raftBody(filled));
+    this.#options.transport.send(message.to, encodeRaftHead(filled, room), raftBody(filled));
   }
 
   /** Adds to a message what the Raft core does not know. */

@@ -5,8 +5,7 @@
 //  [1, type, term, index, logTerm, commit, reject, hint, context, transfer, timeMs]   Raft message; body: its entries,
 //                                or one part, the reference of a snapshot. A follower that is short of disk space adds
 //                                the five fields of RoomReport (own-disk.ts) to its answers to heartbeats;
-//                                releases before 0.10.2 ignore them. A follower without clients adds `true` to its
-//                                answers to appends (commit-notifier.ts), which older releases ignore too
+//                                releases before 0.10.2 ignore them
 //  [2, id, term, count]          records forwarded to the leader of `term`; body: one part, the records
 //  [3, id, term, reason]         the leader of `term` refuses the forwarded records `id`
 //  [4, node, incarnation, index] the committed entry `index` names this data directory for member `node`
@@ -41,12 +40,7 @@ import { isStanding, type PoisonMessage } from './poison-records.ts';
 import type { HeldSnapshot } from './snapshot-holders.ts';
 
 export type PeerMessage =
-  | {
-      readonly kind: 'raft';
-      readonly message: Message;
-      readonly room: RoomReport | undefined;
-      readonly isUnused: boolean;
-    }
+  | { readonly kind: 'raft'; readonly message: Message; readonly room: RoomReport | undefined }
   | {
       readonly kind: 'forward';
       readonly id: number;
@@ -81,11 +75,10 @@ const packr = new Packr({ useRecords: false, int64AsType: 'number' });
 const NO_BODY: readonly Uint8Array[] = [];
 const MESSAGE_TYPE_MAX = greatest(Object.values(MessageType));
 
-export function encodeRaftHead(m: Message, room?: RoomReport, isUnused = false): Uint8Array {
+export function encodeRaftHead(m: Message, room?: RoomReport): Uint8Array {
   const list = [1, m.type, m.term, m.index, m.logTerm, m.commit, m.reject, m.hint, m.context, m.transfer, m.timeMs];
   if (room !== undefined)
     list.push(room.roomBytes, room.lastIndex, room.needsSnapshot, room.hasSnapshotter, room.lacksReserve);
-  else if (isUnused && m.type === MessageType.appendResponse) list.push(true);
   return packPlain(list) ?? packr.pack(list);
 }
 
@@ -261,7 +254,6 @@ function decodeRaft(from: NodeId, to: NodeId, list: unknown[], body: readonly Ui
   }
   return {
     kind: 'raft',
-    isUnused: list[11] === true,
     room:
       isCount(roomBytes) && isCount(lastIndex)
         ? {
