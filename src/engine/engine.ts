@@ -104,6 +104,8 @@ export class Engine implements ApplyHost {
   areSegmentsFull = (): boolean => false;
   /** Memory of what this node derives from the data, such as indexes. It counts before the log, and never in apply. */
   derivedBytes = 0;
+  /** Part of that which deleted keys have left. No eviction could free it, so it counts only towards the ceiling. */
+  vacantBytes = 0;
   /** Returns the error for a forwarded write that is refused for that reason. Set by the server. */
   outOfMemoryError = (): string => Errors.oom;
   /** Returns true when fewer members are connected than min-replicas-to-write asks for. Set by the server. */

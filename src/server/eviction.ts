@@ -28,6 +28,8 @@ export interface MemoryLimit {
   readonly maxmemorySamples: number;
   /** Database that the limit is for; undefined: all. */
   readonly database?: number;
+  /** The limit also counts `Engine.vacantBytes`. */
+  readonly countsVacant?: true;
 }
 
 interface Candidate {
@@ -90,10 +92,11 @@ export class Eviction {
 
   /** Memory after the evictions under way. */
   get #heldBytes(): number {
-    const { keyspace } = this.#engine.machine;
-    const { database } = this.#limit;
-    if (database === undefined)
-      return keyspace.usedBytes - keyspace.pendingFreeBytes + this.#engine.derivedBytes - this.#leavingBytes;
+    const { derivedBytes, machine, vacantBytes } = this.#engine;
+    const { keyspace } = machine;
+    const { countsVacant, database } = this.#limit;
+    const indexBytes = countsVacant ? derivedBytes : derivedBytes - vacantBytes;
+    if (database === undefined) return keyspace.usedBytes - keyspace.pendingFreeBytes + indexBytes - this.#leavingBytes;
     return (database < keyspace.databases ? keyspace.database(database).keyBytes : 0) - this.#leavingBytes;
   }
 

@@ -34,6 +34,7 @@ const copySlackBytes = (ceilingBytes: number): number => Math.max(4 * MiB, ceili
 class RefusingLimit implements MemoryLimit {
   readonly maxmemoryPolicy = 'noeviction';
   readonly maxmemorySamples = 0;
+  readonly countsVacant = true;
   readonly #bytes: () => number;
 
   constructor(bytes: () => number) {

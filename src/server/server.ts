@@ -599,7 +599,8 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.#maintenance!.cron(now);
     this.config.cron();
     this.pause.cron(now);
-    const usedBytes = this.engine.machine.bootstrapped ? this.keyspace.usedBytes + this.engine.derivedBytes : 0;
+    const { derivedBytes, vacantBytes } = this.engine;
+    const usedBytes = this.engine.machine.bootstrapped ? this.keyspace.usedBytes + derivedBytes - vacantBytes : 0;
     if (usedBytes > this.memoryPeak) {
       this.memoryPeak = usedBytes;
       this.memoryPeakAtMs = this.wallMs();

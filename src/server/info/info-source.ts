@@ -312,7 +312,7 @@ export function memoryOf(server: ServerHost, facts: ProcessFacts): InfoMemory {
   const { options, engine, sessions } = server;
   const { scripts, libraries } = engine.machine.scripting;
   const keyspace = engine.machine.bootstrapped ? engine.machine.keyspace : undefined;
-  const usedBytes = (keyspace?.usedBytes ?? 0) + engine.derivedBytes;
+  const usedBytes = (keyspace?.usedBytes ?? 0) + engine.derivedBytes - engine.vacantBytes;
   let clientBytes = 0;
   for (const session of sessions.values()) clientBytes += session.info.totalBytes;
   return {
@@ -322,7 +322,7 @@ export function memoryOf(server: ServerHost, facts: ProcessFacts): InfoMemory {
     residentBytes: facts.rssBytes,
     reservedBytes: (keyspace?.reservedBytes ?? 0) + engine.derivedBytes,
     startupBytes: 0,
-    overheadBytes: engine.derivedBytes,
+    overheadBytes: engine.derivedBytes - engine.vacantBytes,
     lazyFreeing: keyspace?.lazyFreeing ?? { pending: 0, done: 0 },
     systemBytes: facts.systemBytes,
     maxMemoryBytes: options.config.maxmemory,

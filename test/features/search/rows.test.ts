@@ -43,6 +43,13 @@ test.each([
   expect(most).toBeLessThan(16 * 6000);
 });
 
+test("a document's vector is rounded to its field's type", () => {
+  const create = 'FT.CREATE i ON JSON SCHEMA $.v AS v VECTOR FLAT 6 TYPE FLOAT16 DIM 1 DISTANCE_METRIC L2';
+  const asker = after([create, 'JSON.SET k $ {"v":[2048.5]}']);
+  const half2048 = '\x00\x68';
+  expect(asker.keys('i', '@v:[VECTOR_RANGE 0 $q]', 'PARAMS', 2, 'q', half2048)).toEqual(['k']);
+});
+
 describe('a cursor', () => {
   const opened = (asker: Asker): number =>
     (asker.ask('FT.AGGREGATE i * LOAD 1 @n WITHCURSOR COUNT 2 MAXIDLE 500') as number[])[1]!;

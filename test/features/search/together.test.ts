@@ -169,6 +169,21 @@ describe('memory', () => {
     expect(infoOf(asker, 'used_memory')).toBeLessThan(330 * KiB);
   });
 
+  test('the rows that deleted documents leave neither evict keys nor refuse writes', () => {
+    const asker = after([
+      `${CREATE} v VECTOR FLAT 6 TYPE FLOAT32 DIM 512 DISTANCE_METRIC L2`,
+      ['EVAL', "for i = 1, 2000 do redis.call('HSET', 'd:' .. i, 'v', ARGV[1]) end", 0, 'a'.repeat(2048)],
+      'FT.INFO i',
+      ['EVAL', "for i = 101, 2000 do redis.call('DEL', 'd:' .. i) end", 0],
+      'FT.INFO i',
+      'CONFIG SET maxmemory 800kb maxmemory-policy allkeys-random',
+      'SET k v',
+    ]);
+    expect(asker.ask('DBSIZE')).toBe(101);
+    expect(infoOf(asker, 'used_memory')).toBeLessThan(800 * KiB);
+    expect(infoOf(asker, 'search_used_memory')).toBeGreaterThan(MiB);
+  });
+
   test('an index without room fails on its node, which goes on, and fills it once there is room', () => {
     const asker = new Asker(ManualNode.leader('--memory-limit', '16mb'));
     fill(asker, 3000, 'i');

@@ -132,7 +132,7 @@ export class Indexes implements ApplyObserver, KeyChanges {
       if (schema === undefined || failure !== undefined || index !== undefined) continue;
       if (ceiling.ownRoomBytes < heapBytesOf(schema)) this.#fail(held, NO_MEMORY, heapBytesOf(schema));
       else held.index = new Index(schema, (this.#store ??= new Store(this.#pace, this.#cellPolicy)), engine.machine);
-      engine.derivedBytes = this.usedBytes;
+      this.#report();
     }
     const indexes = all.flatMap(({ index }) => index ?? []);
     const isListening = indexes.length > 0;
@@ -151,7 +151,8 @@ export class Indexes implements ApplyObserver, KeyChanges {
     this.#prefixes = prefixesOf([]);
     this.#unsettled.clear();
     this.#training.clear();
-    this.#spareReadAtBytes = this.#spareBytesMin = this.#server.engine.derivedBytes = 0;
+    this.#spareReadAtBytes = this.#spareBytesMin = 0;
+    this.#report();
     for (const held of this.#held.values()) Object.assign(held, { index: undefined, isFilled: false });
   }
 
@@ -185,12 +186,18 @@ export class Indexes implements ApplyObserver, KeyChanges {
 
   readonly #roomBytes = (): number => Math.min(this.#server.ceiling.ownRoomBytes, this.#spareBytes);
 
+  #report(): void {
+    const { engine } = this.#server;
+    engine.derivedBytes = this.usedBytes;
+    engine.vacantBytes = this.#store?.vacantBytes ?? 0;
+  }
+
   /** Counts the memory after an index has done some work, and fails one index if there is no more. */
   #account(): void {
     const { ceiling, engine } = this.#server;
     const { usedBytes } = this;
     const hasGrown = usedBytes > engine.derivedBytes;
-    engine.derivedBytes = usedBytes;
+    this.#report();
     // Memory that is being freed may be all that is missing.
     if (!hasGrown || this.#freeing.length > 0) return;
     if (!this.#isMachineShort(usedBytes) && ceiling.ownRoomBytes >= 0) return;
@@ -270,7 +277,7 @@ export class Indexes implements ApplyObserver, KeyChanges {
   #freeSome(): boolean {
     if (this.#freeing.length === 0) return false;
     while (this.#freeing[0]?.next().done === true) this.#freeing.shift();
-    this.#server.engine.derivedBytes = this.usedBytes;
+    this.#report();
     return this.#freeing.length > 0;
   }
 

@@ -39,6 +39,11 @@ export abstract class Field {
   abstract add(ordinal: Ordinal, bytes: Uint8Array, start: number, end: number): Work;
   abstract remove(ordinal: Ordinal): Work;
 
+  /** Memory that stays when documents go. */
+  get tableBytes(): number {
+    return this.#rows.bytes;
+  }
+
   *free(): Work {
     yield* this.#rows.free(BLOCK);
   }

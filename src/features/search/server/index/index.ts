@@ -56,8 +56,6 @@ export class Index {
   /** This index's part of the store's `usedBytes`. */
   usedBytes: number;
   lastRefusal: { readonly key: string; readonly reason: string } | undefined;
-  /** Number that rises with each change of a document. */
-  changes = 0;
   readonly #fields: readonly Field[];
   readonly #analysis: Analysis;
   /** Ordinals by the deadlines of `Keys.deadlineOf`. */
@@ -66,6 +64,8 @@ export class Index {
   readonly #values = new ByteWriter();
   readonly #ends: number[];
   readonly #murmur = new Murmur64();
+  /** Estimate of the rows that deleted documents have left, and that new ones will use. */
+  #vacantBytes = 0;
   #updating: Work | undefined;
 
   constructor(schema: Schema, store: Store, data: Data) {
@@ -109,7 +109,6 @@ export class Index {
   #enqueue(ordinal: Ordinal): void {
     const state = this.keys.stateOf(ordinal);
     if (state === State.queued) return;
-    this.changes++;
     if (state === State.refused) this.refused--;
     if (state === State.found) {
       this.size--;
@@ -130,7 +129,16 @@ export class Index {
     const beforeBytes = this.store.usedBytes;
     const isSettled = this.#updateAll();
     this.usedBytes += this.store.usedBytes - beforeBytes;
+    const { tableBytes, vacantShare } = this.keys;
+    this.#setVacant(
+      vacantShare && vacantShare * this.#fields.reduce((sum, field) => sum + field.tableBytes, tableBytes),
+    );
     return isSettled;
+  }
+
+  #setVacant(bytes: number): void {
+    this.store.vacantBytes += Math.floor(bytes) - this.#vacantBytes;
+    this.#vacantBytes = Math.floor(bytes);
   }
 
   /** Works on the cells of one field that needs it. Returns false if none does. The index must be settled. */
@@ -263,6 +271,7 @@ export class Index {
   /** Frees all memory. The index must have no further use. */
   *free(): Work {
     this.#updating?.return();
+    this.#setVacant(0);
     for (const field of this.#fields) yield* field.free();
     yield* this.#deadlines.free();
     yield* this.keys.free();

@@ -45,6 +45,16 @@ export class Keys {
     this.#rows = new Rows(store);
   }
 
+  /** Memory that stays when keys go. */
+  get tableBytes(): number {
+    return this.#rows.bytes;
+  }
+
+  /** Share of the ordinals that are free again. */
+  get vacantShare(): number {
+    return (this.limit - 1 - this.#dictionary.size(this.#table, 0)) / this.limit;
+  }
+
   /** Returns 0 for a key that is absent, unless `adds`. */
   ordinalOf({ bytes, start, end }: ByteSpan, adds: boolean): Ordinal {
     const { memory } = this.#store;

@@ -32,6 +32,8 @@ export class Store {
   isAbandoned = false;
   /** Estimate of the indexes' own objects. */
   heapBytes = 0;
+  /** Sum of the indexes' `vacantBytes`. */
+  vacantBytes = 0;
 
   constructor(pace: Pace, cellPolicy: CellPolicy) {
     this.cellPolicy = cellPolicy;
@@ -66,6 +68,7 @@ export class Rows {
   words: Uint32Array = ZERO_WORDS;
   doubles: Float64Array = ZEROS;
   unit = 0;
+  bytes = 0;
   readonly #store: Store;
   readonly #pages: Handle[] = [];
 
@@ -90,6 +93,7 @@ export class Rows {
     if (pages[ordinal >>> PAGE_SHIFT] === 0) {
       const { memory } = this.#store;
       const page = (pages[ordinal >>> PAGE_SHIFT] = memory.allocate((8 * ROW_UNITS) << PAGE_SHIFT));
+      this.bytes += (8 * ROW_UNITS) << PAGE_SHIFT;
       memory.doubles[page >>> SEGMENT_SHIFT]!.fill(0, page & UNIT_MASK, (page & UNIT_MASK) + (ROW_UNITS << PAGE_SHIFT));
     }
     return this.open(ordinal);

@@ -7,7 +7,7 @@
 import { latin1Of } from '../../../../base/latin1.ts';
 import type { ByteSpan } from '../../../../store/keyspace/types.ts';
 import { copyInto } from '../../../../store/memory/bytes.ts';
-import { shortFloat } from '../../../json/machine/floats.ts';
+import { narrowed, shortFloat } from '../../../json/machine/floats.ts';
 import { CONTAINER_HEAD_BYTES, countAt, endOf, Kind, kindAt, textAt } from '../../../json/machine/packed.ts';
 import { DIMENSIONS_MAX, type FieldSchema, type VectorSchema, type VectorType } from '../../machine/schema.ts';
 import { Trainer } from '../cells/trainer.ts';
@@ -48,6 +48,8 @@ const ELEMENT_BYTES: Readonly<Record<VectorType, number>> = {
   UINT8: 1,
 };
 
+const SHORT_TYPES = { FLOAT16: 'FP16', BFLOAT16: 'BF16' } as const;
+
 function decode(type: VectorType, { bytes, start, end }: ByteSpan, into: Float64Array): void {
   const { length } = into;
   if (end - start !== length * ELEMENT_BYTES[type])
@@ -57,9 +59,7 @@ function decode(type: VectorType, { bytes, start, end }: ByteSpan, into: Float64
   else if (type === 'FLOAT64') for (let i = 0; i < length; i++) into[i] = view.getFloat64(8 * i, true);
   else if (type === 'INT8') for (let i = 0; i < length; i++) into[i] = view.getInt8(i);
   else if (type === 'UINT8') for (let i = 0; i < length; i++) into[i] = view.getUint8(i);
-  else
-    for (let i = 0; i < length; i++)
-      into[i] = shortFloat(view.getUint16(2 * i, true), type === 'FLOAT16' ? 'FP16' : 'BF16');
+  else for (let i = 0; i < length; i++) into[i] = shortFloat(view.getUint16(2 * i, true), SHORT_TYPES[type]);
 }
 
 function lengthFrom(squares: number): number {
@@ -87,6 +87,7 @@ export class VectorField extends Field {
   readonly #rowsOfPage: number;
   /** Addresses of the pages; 0: none yet. */
   readonly #pages: number[] = [];
+  #pageBytes = 0;
   readonly #full: Float64Array;
   /** Type of the numbers in a JSON document's list. */
   readonly #listType: 'FLOAT32' | 'FLOAT64';
@@ -111,7 +112,11 @@ export class VectorField extends Field {
   }
 
   get usedBytes(): number {
-    return this.#pages.filter((page) => page !== 0).length * PAGE_BYTES + this.trainer.usedBytes;
+    return this.#pageBytes + this.trainer.usedBytes;
+  }
+
+  override get tableBytes(): number {
+    return super.tableBytes + this.#pageBytes;
   }
 
   *add(ordinal: Ordinal, bytes: Uint8Array, start: number, end: number): Work {
@@ -119,6 +124,7 @@ export class VectorField extends Field {
     const { dimensions, type } = this.vector;
     const page = Math.floor(ordinal / this.#rowsOfPage);
     while (this.#pages.length <= page) this.#pages.push(0);
+    if (this.#pages[page] === 0) this.#pageBytes += PAGE_BYTES;
     this.#pages[page] ||= vectors.allocate();
     this.#wasUnfit = true;
     if (this.schema.path === undefined) this.#load(type, { bytes, start: textAt(bytes, start), end });
@@ -163,6 +169,9 @@ export class VectorField extends Field {
         kindAt(bytes, at) === Kind.number
           ? Number(text.slice(textAt(bytes, at) - start, endOf(bytes, at) - start))
           : NaN;
+    const { type } = this.vector;
+    if (type === 'FLOAT16' || type === 'BFLOAT16')
+      for (let i = 0; i < full.length; i++) full[i] = narrowed(full[i]!, SHORT_TYPES[type]);
     const kept = this.#listType === 'FLOAT64' ? full : new Float32Array(full);
     this.keep(ordinal, new Uint8Array(kept.buffer), kept.byteLength);
   }
