@@ -28,6 +28,11 @@ test.each([
   expect(after([CREATE, ['HSET', 'k', 't', TEXT]]).keys('i', utf8(query))).toEqual(keys);
 });
 
+test.each(['ΚΟΣ*', '*ΚΟΣ*'])('%s finds both forms of the sigma', (query) => {
+  const asker = after([CREATE, utf8('HSET a t ΚΟΣ'), utf8('HSET b t ΚΟΣΜΑ'), utf8('HSET c t ΚΟΤΑ')]);
+  expect(asker.keys('i', utf8(query))).toEqual(['a', 'b']);
+});
+
 test('an index of an older machine version keeps its words, and new options wait for the upgrade', () => {
   const node = new ManualNode();
   node.othersRun(WIDER_SEARCH_MACHINE_VERSION - 1);

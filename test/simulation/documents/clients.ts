@@ -185,7 +185,9 @@ export class Searcher extends Caller<DocumentWorld> {
     const search = { cluster, format, query, views, calledMs: this.nowMs };
     const commands = views.map((view) => view.commandOf(format, query));
     const isAlone = views.length === 1;
-    const outcome = yield* this.ask(cluster, isAlone ? commands : [['MULTI'], ...commands, ['EXEC']]);
+    // With another command, EXEC runs before its searches have their answers.
+    const others = !isAlone && this.prng.chance(0.5) ? [['DBSIZE']] : [];
+    const outcome = yield* this.ask(cluster, isAlone ? commands : [['MULTI'], ...commands, ...others, ['EXEC']]);
     const replies = (outcome.fate !== 'done' ? [] : isAlone ? [outcome.reply] : outcome.reply) as readonly Answer[];
     const error = replies.find((reply) => typeof reply === 'string');
     if (error !== undefined && !this.isRefusal(error))

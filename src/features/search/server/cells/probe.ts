@@ -75,7 +75,9 @@ export class Probe implements Shortcut {
     const { nearest: own, residual } = cells.locate();
     const findCopies = finderOf(cells.space, residual);
     const order = this.#orderAround(own);
-    const least = (this.#effort * CELLS_PER_EFFORT * size) / centres.count;
+    // The neighbours that pass a filter lie further out.
+    const widening = Math.sqrt(Math.max(1, size / candidates));
+    const least = (widening * this.#effort * CELLS_PER_EFFORT * size) / centres.count;
     const queuedMax = QUEUED_FREE + Math.min(size, candidates) / QUEUED_COST;
     for (let goal = 1; this.#scanned < goal && order.size > 0; goal = least + PATIENCE * this.#depth()) {
       const batchEnd = Math.min(goal, 4 * this.#scanned + 1);

@@ -5,6 +5,8 @@ import { decoded } from '../index/text.ts';
 /** Longest pattern whose test takes its length times the term's. */
 export const SLOW_PATTERN_BYTES_MAX = 256;
 
+const [FINAL_SIGMA, SIGMA] = ['\xcf\x82', '\xcf\x83'];
+
 export type Pattern =
   /** wildcard: `*` is any text, and `?` one character. */
   | { readonly kind: 'exact' | 'prefix' | 'suffix' | 'infix' | 'wildcard'; readonly text: string }
@@ -47,16 +49,18 @@ function fitsWildcard(pattern: string, text: string): boolean {
 /** Returns the test of a term's text. It leaves stems to the caller. */
 export function testOf(pattern: Pattern): (term: string) => boolean {
   const { text } = pattern;
+  // Lower case gives a last sigma its final form, although the word may go on. The two forms sort side by side.
+  const inner = text.endsWith(FINAL_SIGMA) ? text.slice(0, -2) + SIGMA : undefined;
   switch (pattern.kind) {
     case 'exact':
     case 'stem':
       return (term) => term === text;
     case 'prefix':
-      return (term) => term.startsWith(text);
+      return (term) => term.startsWith(text) || (inner !== undefined && term.startsWith(inner));
     case 'suffix':
       return (term) => term.endsWith(text);
     case 'infix':
-      return (term) => term.includes(text);
+      return (term) => term.includes(text) || (inner !== undefined && term.includes(inner));
     case 'wildcard':
       return (term) => fitsWildcard(decoded(text), decoded(term));
     case 'fuzzy':
