@@ -112,7 +112,7 @@ describe('in an index with cells', () => {
     [true, 'FT.AGGREGATE|i|*=>[KNN 10 @v $q]|DIALECT|2'],
     [true, 'FT.HYBRID|i|SEARCH|@n:[1 1]|VSIM|@v|$q|KNN|4|K|5|EF_RUNTIME|20'],
     [false, 'FT.HYBRID|i|SEARCH|@n:[1 1]|VSIM|@v|$q|RANGE|2|RADIUS|100'],
-  ])('it is %s that %s uses them', (usesCells, command) => {
+  ])('cells are used: %s, for %s', (usesCells, command) => {
     const ask = (): unknown => trial.ask(...command.split('|'), 'PARAMS', 2, 'q', blobOf(vector));
     expect([ask(), compared(ask) < COUNT]).toEqual([expect.any(Array), usesCells]);
   });

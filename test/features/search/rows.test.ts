@@ -69,7 +69,7 @@ describe('a cursor', () => {
     after(['FLUSHALL', CREATE], asker.node);
     expect(asker.ask(`FT.CURSOR READ i ${id}`)).toEqual(errorWith('not found'));
     asker.node.clock.pass(200);
-    expect(String(asker.ask('FT.INFO i'))).toContain('global_total,0');
+    expect(JSON.stringify(asker.ask('FT.INFO i'))).toContain('"global_total",0');
   });
 
   test('ends when it is deleted or idle, and belongs to its index', () => {

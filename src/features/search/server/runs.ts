@@ -82,7 +82,7 @@ export class Runs {
   readonly #held = new HeldBytes();
   /** Runs that wait, in the order of their turns. */
   readonly #waiting = new Set<Run<unknown>>();
-  /** Those of them that have begun. */
+  /** Waiting runs that have begun. */
   readonly #running = new Set<Run<unknown>>();
   #isScheduled = false;
   #isStopped = false;
