@@ -78,6 +78,7 @@ test('a dump brings its indexes, names those that are refused, and another Holdf
   const [node, next] = await Promise.all([startNode(), startNode()]);
   const output = await imported(node, fileFor(node, 'dump.rdb', dumpOf()));
   expect(output).toContain('recreated the index "products"');
+  expect(output).toContain('may split and score words differently');
   expect(output).toMatch(
     /"adults" was not recreated: .*FILTER.*\n {2}FT.CREATE adults ON HASH PREFIX 1 "" FILTER "@age>17" SCHEMA age NUMERIC/,
   );
@@ -86,9 +87,12 @@ test('a dump brings its indexes, names those that are refused, and another Holdf
   const expected = await definitionOf(node, 'expected');
   expect(await definitionOf(node, 'products')).toEqual(expected);
 
+  const tuned = 'VECTOR SVS-VAMANA 8 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2 SEARCH_WINDOW_SIZE 50';
+  await node.withClient((client) => client.pipeline([`FT.CREATE tuned SCHEMA v ${tuned}`.split(' ')]));
   await next.ask('FT.CREATE', 'expected', 'SCHEMA', 'own', 'TAG');
   expect(await imported(next, `redis://127.0.0.1:${node.port}`, '--cut-over')).toContain('kept the index "expected"');
   expect(await definitionOf(next, 'products')).toEqual(expected);
+  expect(await definitionOf(next, 'tuned')).toEqual(await definitionOf(node, 'tuned'));
 });
 
 test('an append-only file brings the indexes of its end, and a later format is named', async () => {

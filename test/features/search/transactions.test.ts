@@ -121,6 +121,13 @@ test.each([
   expect(reader.reply()).toEqual(counts(20).map(() => errorWith(error)));
 });
 
+test('an alias that moves meanwhile fails no search', () => {
+  const searches = counts(20).map((search) => search.replace(' i ', ' alias '));
+  const { reader, writer } = running(searches, ['FT.ALIASADD alias i', 'FT.CREATE new SCHEMA t TEXT']);
+  expect([writer.ask('FT.ALIASUPDATE alias new'), reader.hasReply]).toEqual(['OK', false]);
+  expect(reader.reply()).toEqual(searches.map(() => [300]));
+});
+
 test('a watched key that changes meanwhile aborts it', () => {
   const { reader, writer } = running(counts(20), ['WATCH other']);
   writer.ask('SET other 1');

@@ -62,6 +62,8 @@ export class IndexCopier {
     if (error === undefined) {
       this.#created.set(name, JSON.stringify(words));
       this.#say(`recreated ${index}`);
+      if (words.some((word) => word.toUpperCase() === 'TEXT'))
+        this.#say('a recreated index may split and score words differently than its source: see docs/text-search.md');
     } else if (!error.includes(EXISTS)) {
       const shown = [name, ...words].map((word) => (/^[\w$.:-]+$/.test(word) ? word : nameText(word)));
       this.#say(`warning: ${index} was not recreated: ${error}\n  FT.CREATE ${shown.join(' ')}`);

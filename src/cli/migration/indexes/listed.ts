@@ -8,7 +8,13 @@ import { nameText, SourceIndexes } from './source-indexes.ts';
 
 const ANSWER_MS_MAX = 10_000;
 /** Options of a vector by their names in FT.INFO. */
-const VECTOR_OPTIONS = { data_type: 'TYPE', dim: 'DIM', distance_metric: 'DISTANCE_METRIC', ef_runtime: 'EF_RUNTIME' };
+const VECTOR_OPTIONS = {
+  data_type: 'TYPE',
+  dim: 'DIM',
+  distance_metric: 'DISTANCE_METRIC',
+  ef_runtime: 'EF_RUNTIME',
+  search_window_size: 'SEARCH_WINDOW_SIZE',
+};
 
 const listOf = (reply: unknown): unknown[] => (Array.isArray(reply) ? reply : []);
 const wordsOf = (reply: unknown): string[] => listOf(reply).map(String);

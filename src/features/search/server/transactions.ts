@@ -192,10 +192,13 @@ export class Transactions implements ExecPreparer {
       running.fill = running.session.order.repliesLater(running.holes.map(({ offset }) => offset));
   }
 
-  /** Answers a command of the running EXEC, now or later. Throws a SearchError. */
-  reply(reply: Reply, args: Args, { name, text }: IndexDefinition): void {
+  /**
+   * Answers a command of the running EXEC, now or later. An alias stands for the index that it named when the searches
+   * began, as in a single search. Throws a SearchError.
+   */
+  reply(reply: Reply, args: Args, { name }: IndexDefinition): void {
     const search = this.#running?.searches.get(args.start(0));
-    if (search?.index.name !== name || search.index.text !== text)
+    if (search === undefined)
       throw new SearchError(`TRYAGAIN the index ${shown(name)} was changed or dropped meanwhile`);
     if (search.answer !== undefined) return replyOutcome(reply, search.answer, this.#server.log);
     const { holes, session } = this.#running!;
