@@ -141,12 +141,10 @@ function judge(suite, outcomes, expected) {
   const passed = outcomes.filter(({ status }) => status === 'passed').length;
   const failed = outcomes.filter(({ status }) => status === 'failed');
   const misses = Object.values(expected?.misses ?? {}).flat();
-  // These pass if the search ends in time.
-  const certain = misses.filter((miss) => expected?.misses['partial answers']?.includes(miss) !== true);
   const ran = passed + failed.length;
   const surprises = [
     ...failed.flatMap(({ message, name }) => (misses.includes(name) ? [] : `FAILED ${name}\n${message}`)),
-    ...certain.flatMap((miss) => (failed.some(({ name }) => name === miss) ? [] : `no longer fails: ${miss}`)),
+    ...misses.flatMap((miss) => (failed.some(({ name }) => name === miss) ? [] : `no longer fails: ${miss}`)),
     ...(expected === undefined || expected.tests === ran ? [] : [`${expected.tests} should run`]),
   ];
   console.log([`${suite}: ${passed} of ${ran} pass, ${outcomes.length - ran} skipped`, ...surprises].join('\n'));

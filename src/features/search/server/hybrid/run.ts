@@ -15,7 +15,16 @@ import type { Ordinal } from '../index/store.ts';
 import type { Pace, Work } from '../pace.ts';
 import { asJson } from '../packing.ts';
 import { hasWords } from '../query/matchers.ts';
-import { type Answer, catchUp, type Inquiry, itemsOf, type Part, type Question, type Site } from '../question.ts';
+import {
+  type Answer,
+  catchUp,
+  type Inquiry,
+  itemsOf,
+  type Part,
+  type Question,
+  type Site,
+  totalOf,
+} from '../question.ts';
 import { byDistance, type Offer } from '../select.ts';
 import { type HybridRequest, hybridRequestOf, type Side } from './request.ts';
 
@@ -24,10 +33,13 @@ import { type HybridRequest, hybridRequestOf, type Side } from './request.ts';
  * warns and answers in part.
  */
 const GRACE_MS = 1000;
+/** A smaller index gives no such warning: only a pause of the node can make its search late. */
+const WARNING_DOCUMENTS_MIN = 100;
 
 /** Row that the search with this position in `sides` has found. */
 type Found = readonly [side: number, row: RankedRow];
 
+/** The part's total counts all documents of the index. */
 function inquire(site: Site, { plan, sides }: HybridRequest): Inquiry<Part<Found>> {
   const lengthOf = (ordinal: Ordinal): string => {
     const { start, end } = site.index.keys.spanOf(ordinal);
@@ -47,7 +59,7 @@ function inquire(site: Site, { plan, sides }: HybridRequest): Inquiry<Part<Found
   function* joined(ends: ReadonlyArray<Work<Part<RankedRow>>>): Work<Part<Found>> {
     const items: Found[] = [];
     for (const [side, end] of ends.entries()) for (const row of (yield* end).items) items.push([side, row]);
-    return { total: 0, items };
+    return { total: site.index.size, items };
   }
   return {
     isCurrent: () => both.every((each) => each.isCurrent()),
@@ -146,7 +158,8 @@ export function hybridQuestion(
       if (request.cursor !== undefined) return yield* withCursors(lists, request, cursors, pace);
       const rows = yield* fused(lists, request, pace);
       const table = yield* tableAfter(steps, { columns, rows, total: rows.length }, surroundings);
-      return (reply) => replyFused(reply, table, monotonicMs() - beganMs, request.timeoutMs);
+      const timeoutMs = totalOf(parts) < WARNING_DOCUMENTS_MIN ? Infinity : request.timeoutMs;
+      return (reply) => replyFused(reply, table, monotonicMs() - beganMs, timeoutMs);
     },
   };
 }
