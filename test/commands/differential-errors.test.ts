@@ -1865,6 +1865,7 @@ const PASSWORD_SCRIPTS: readonly string[] = [
 const MEANT: Readonly<Record<string, string>> = {
   readonly: 'read-consistency',
   readwrite: 'read-consistency',
+  'info modules': 'modules',
   'config set hash-max-listpack-entries -1': 'numbers',
   'config set slowlog-log-slower-than -2': 'numbers',
   'config set slowlog-max-len -1': 'numbers',
@@ -1874,7 +1875,6 @@ const MEANT: Readonly<Record<string, string>> = {
 
 const MEANT_BESIDE_8: typeof MEANT = {
   ...MEANT,
-  'info modules': 'modules',
   lolwut: 'help',
   'lolwut version': 'help',
   'config set maxmemory-policy nosuch': 'config-missing',
