@@ -43,6 +43,24 @@ test.each([
   expect(most).toBeLessThan(16 * 6000);
 });
 
+test.each([
+  ['LIMIT 0 3 SORTBY 2 @n DESC', [30, 29, 28]],
+  ['LIMIT 18 20 SORTBY 2 @n DESC', [12, 11, 10, 9, 8, 7, 6, 5, 4, 3, 2, 1]],
+  ['LIMIT 0 4 FILTER @n%2==1 SORTBY 2 @n DESC', [29, 27]],
+  ['GROUPBY 1 @n LIMIT 0 2 SORTBY 2 @n DESC', [30, 29]],
+  ['LIMIT 0 2 GROUPBY 1 @n SORTBY 2 @n DESC', [10, 1]],
+  ['LIMIT 0 2 APPLY @n*2 AS n SORTBY 2 @n DESC', [20, 2]],
+  ['SORTBY 2 @n ASC LIMIT 0 3 SORTBY 2 @n DESC', [3, 2, 1]],
+])('a SORTBY sorts before a LIMIT of the same step: %s', (steps, numbers) => {
+  const [, ...rows] = filled(30).ask(`FT.AGGREGATE i * ${steps}`) as unknown[];
+  expect(rows).toEqual(numbers.map((n) => ['n', String(n)]));
+});
+
+test('FT.TAGVALS lists the first 4,096 bytes of longer tags, once', () => {
+  const start = 'x'.repeat(4096);
+  expect(after([CREATE, `HSET a t ${start}a,${start}b,y`]).ask('FT.TAGVALS i t')).toEqual([start, 'y']);
+});
+
 test("a document's vector is rounded to its field's type", () => {
   const create = 'FT.CREATE i ON JSON SCHEMA $.v AS v VECTOR FLAT 6 TYPE FLOAT16 DIM 1 DISTANCE_METRIC L2';
   const asker = after([create, 'JSON.SET k $ {"v":[2048.5]}']);
@@ -104,6 +122,7 @@ describe('FT.HYBRID', () => {
     ['KNN 2 K 2 COMBINE RRF 2 CONSTANT 0', { b: 1.5, a: 1, c: 0.5 }],
     ['COMBINE RRF 4 CONSTANT 1 WINDOW 1', { a: 0.5, b: 0.5 }],
     ['COMBINE LINEAR 4 ALPHA 1 BETA 10', { b: 11, c: 5, a: 3 }],
+    ['COMBINE LINEAR 4 ALPHA 1 BETA 10 LIMIT 0 2 SORTBY 2 @__score ASC', { a: 3, c: 5 }],
     ['RANGE 2 RADIUS 2 FILTER -dog COMBINE LINEAR 4 ALPHA 1 BETA 10 LIMIT 0 2', { c: 5, a: 2 }],
   ])('%s', (options, scores) => {
     const rows = Object.entries(scores).map(([key, score]) => ['__key', key, '__score', String(score)]);

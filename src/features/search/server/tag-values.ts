@@ -4,6 +4,7 @@ import type { Schema } from '../machine/schema.ts';
 import { SearchError, shown } from '../machine/words.ts';
 import { FREQUENCY_BITS, WINDOW_SHIFT } from './index/posting-lists.ts';
 import type { TermField } from './index/term-field.ts';
+import { TERM_BYTES_MAX } from './index/text.ts';
 import type { Term } from './index/vocabulary.ts';
 import { ready, type Work } from './pace.ts';
 import { asJson } from './packing.ts';
@@ -90,9 +91,9 @@ export function tagsQuestion([name = '']: readonly string[], schema: Schema): Qu
     packing: asJson(),
     inquire: (site) => new Tags(site, site.index.fields.get(name) as TermField),
     *answer(parts, { pace }) {
-      const tags = (yield* sorted(itemsOf(parts), compare, pace)).filter(
-        (tag, i, all) => i === 0 || tag !== all[i - 1],
-      );
+      // The term of a longer tag ends in a hash. Redis lists its beginning alone.
+      const cut = itemsOf(parts).map((tag) => tag.slice(0, TERM_BYTES_MAX));
+      const tags = (yield* sorted(cut, compare, pace)).filter((tag, i, all) => i === 0 || tag !== all[i - 1]);
       return (reply) => {
         reply.set(tags.length);
         for (const tag of tags) replyLatin1(reply, tag);

@@ -4,6 +4,7 @@ import { SearchError, shown, Words } from '../../machine/words.ts';
 import type { Query } from '../query/tree.ts';
 import { type CommonOptions, namesFrom, type Property, propertyOf } from '../request.ts';
 import { compileExpression, type Names } from './expression.ts';
+import type { SortKey } from './order.ts';
 import { reducerOf } from './reducers.ts';
 import type { Step } from './steps.ts';
 
@@ -95,6 +96,19 @@ export class Plan implements Names {
     if (new Set(this.columns).size < this.columns.length || this.columns.length > COLUMNS_MAX)
       throw new SearchError('ERR GROUPBY has a property more than once, or too many');
   }
+
+  /**
+   * Adds a SORTBY. Redis makes one step of it and an earlier LIMIT that has no sort yet, and that step sorts first. The
+   * sort stays in its place only if an APPLY behind the LIMIT computes one of its keys.
+   */
+  sort(keys: readonly SortKey[]): void {
+    const { steps } = this;
+    const stage = steps.slice(steps.findLastIndex(({ kind }) => kind === 'group') + 1);
+    const first = stage.find(({ kind }) => kind !== 'row');
+    const at = first === undefined || stage.some(({ kind }) => kind === 'sort') ? steps.length : steps.indexOf(first);
+    const writesKey = (step: Step): boolean => step.kind === 'row' && keys.some(({ column }) => column === step.column);
+    steps.splice(steps.slice(at).some(writesKey) ? steps.length : at, 0, { kind: 'sort', keys });
+  }
 }
 
 /** Adds to the plan, once the query is known: its options may come last. */
@@ -118,11 +132,7 @@ function sortFrom(words: Words): Planner {
   const keys: Array<readonly [name: string, isDescending: boolean]> = [];
   while (!list.isOver) keys.push([list.next('SORTBY'), list.takesOneOf(['ASC', 'DESC']) === 'DESC']);
   if (keys.length > COLUMNS_MAX) throw new SearchError(`ERR SORTBY may name ${COLUMNS_MAX} properties`);
-  return (plan) =>
-    plan.steps.push({
-      kind: 'sort',
-      keys: keys.map(([name, isDescending]) => ({ column: plan.columnOf(name), isDescending })),
-    });
+  return (plan) => plan.sort(keys.map(([name, isDescending]) => ({ column: plan.columnOf(name), isDescending })));
 }
 
 function loadFrom(words: Words): Planner {
@@ -156,8 +166,6 @@ export class Pipeline {
   hasLimit = false;
   cursor: CursorOptions | undefined;
   readonly #planners: Planner[] = [];
-  /** A SORTBY has had neither MAX nor LIMIT so far. */
-  #isUnlimited = false;
 
   /** Returns false if the next option is none of a pipeline. */
   takes(words: Words): boolean {
@@ -169,12 +177,9 @@ export class Pipeline {
     } else if (words.takes('ADDSCORES')) planners.push((plan) => plan.load('__score', '__score'));
     else if (words.takes('APPLY')) planners.push(rowStepFrom(words, 'APPLY'));
     else if (words.takes('FILTER')) planners.push(rowStepFrom(words, 'FILTER'));
-    else if (words.takes('GROUPBY')) {
-      planners.push(groupFrom(words));
-      this.#isUnlimited = false;
-    } else if (words.takes('SORTBY')) {
+    else if (words.takes('GROUPBY')) planners.push(groupFrom(words));
+    else if (words.takes('SORTBY')) {
       planners.push(sortFrom(words));
-      this.#isUnlimited = true;
       if (words.takes('MAX')) this.limit(0, words.integer('MAX'));
     } else if (words.takes('LIMIT')) this.limit(words.integer('LIMIT'), words.integer('LIMIT'));
     else if (words.takes('WITHCURSOR')) this.cursor = cursorFrom(words);
@@ -185,13 +190,13 @@ export class Pipeline {
   limit(offset: number, count: number): void {
     this.#planners.push((plan) => plan.steps.push({ kind: 'limit', offset, count }));
     this.hasLimit = true;
-    this.#isUnlimited = false;
   }
 
   /** Throws a SearchError. */
   addTo(plan: Plan): Plan {
-    if (this.#isUnlimited) this.limit(0, SORTED_ROWS_DEFAULT);
     for (const planner of this.#planners) planner(plan);
+    if (plan.steps.findLast(({ kind }) => kind !== 'row')?.kind === 'sort')
+      plan.steps.push({ kind: 'limit', offset: 0, count: SORTED_ROWS_DEFAULT });
     return plan;
   }
 }
