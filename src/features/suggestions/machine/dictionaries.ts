@@ -114,6 +114,10 @@ export class Dictionaries implements TypeValues {
   }
 
   adopt(db: Database, key: ByteSpan, from: TypeValues, h: Handle): void {
-    this.putAll(db, key, 0, (from as Dictionaries).open(h).from(0));
+    const adopted = this.begin(db, key, 0);
+    const dictionary = this.open(adopted);
+    // The source has each text once, which spares a search of every tier for an older entry.
+    for (const suggestion of (from as Dictionaries).open(h).from(0)) dictionary.put(suggestion, 0);
+    db.endChange(adopted);
   }
 }
