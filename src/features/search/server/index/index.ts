@@ -37,6 +37,9 @@ export interface IndexWatcher {
 /** Length from which the native SHA-1 is faster than Murmur in JavaScript. */
 const NATIVE_HASH_BYTES = 1024;
 
+/** Fingerprint that equals no hash, so the next change of the document indexes the field again. */
+const NOT_HASHED = 0.5;
+
 /** Heap that an index takes for each field. */
 const FIELD_HEAP_BYTES = 4096;
 export const heapBytesOf = ({ fields }: Schema): number => fields.length * FIELD_HEAP_BYTES;
@@ -220,8 +223,8 @@ export class Index {
     const { bytes } = this.#values;
     const [start, end] = [i === 0 ? 0 : this.#ends[i - 1]!, this.#ends[i]!];
     const language = field.schema.type === 'TEXT' ? this.#analysis.language : 0;
-    const fingerprint = start === end ? 0 : this.#fingerprintOf(field, bytes, start, end) - language || 1;
     const old = field.fingerprintOf(ordinal);
+    const fingerprint = start === end ? 0 : this.#fingerprintOf(field, old, bytes, start, end) - language || 1;
     if (fingerprint === old) return;
     if (old !== 0) yield* field.remove(ordinal);
     field.setFingerprint(ordinal, fingerprint);
@@ -229,10 +232,11 @@ export class Index {
   }
 
   /** Does not pause, or a large key that changes often in another field would never be settled. */
-  #fingerprintOf(field: Field, bytes: Uint8Array, start: number, end: number): number {
+  #fingerprintOf(field: Field, old: number, bytes: Uint8Array, start: number, end: number): number {
     this.store.pace.spend(10 + ((end - start) >>> 3));
     if (field instanceof VectorField) {
-      // SHA-1 would take longer than indexing the vector.
+      // Most vectors are written once, and even a CRC would take a third of a fill. SHA-1 would take most of it.
+      if (old === 0) return NOT_HASHED;
       const crc = new Crc64();
       crc.update(bytes, start, end);
       return (crc.high >>> 11) * 2 ** 32 + (crc.low >>> 0);
