@@ -9,6 +9,9 @@
 //   `write`, also if the connection has failed or is closed; then perhaps after `closed`.
 // - No `data` comes after `end` or `destroy`.
 
+/** Address of a client that has reset its connection before the node accepted it. */
+export const UNKNOWN_ADDRESS = '?:0';
+
 export interface ClientSocket {
   /** Number for CLIENT ID, ascending and unique in this process. */
   readonly id: number;

@@ -7,7 +7,7 @@
 //
 // What must hold: clients leave file descriptors to the log, the peers and the snapshotter (DESCRIPTORS_KEPT).
 import { assert } from '../../base/assert.ts';
-import type { ClientSocket } from '../../base/interfaces/client-listener.ts';
+import { type ClientSocket, UNKNOWN_ADDRESS } from '../../base/interfaces/client-listener.ts';
 import { DESCRIPTORS_KEPT } from '../../base/limits.ts';
 import type { CommandSpec } from '../../commands/spec.ts';
 import type { Args } from '../../resp/args.ts';
@@ -60,7 +60,9 @@ export class ConnectionAdmission {
       },
     } = this.#server;
     if (values['protected-mode'] && accounts.isOpen && !socket.isLoopback && !socket.isUnix) {
-      logger.warn({ client: socket.remoteAddr }, 'a client was refused: protected mode, no password');
+      // A client without an address may well have been local, as health checks are that connect and reset.
+      if (socket.remoteAddr !== UNKNOWN_ADDRESS)
+        logger.warn({ client: socket.remoteAddr }, 'a client was refused: protected mode, no password');
       this.#refuse(socket, PROTECTED);
       return false;
     }

@@ -7,7 +7,7 @@
 // rest goes through the stream. Measured against the stream alone, at one GET per write: a quarter less user CPU.
 import { Socket } from 'node:net';
 import { DESCRIPTORS_KEPT, KiB } from '../../base/limits.ts';
-import type { ClientEvents, ClientSocket } from '../../base/interfaces/client-listener.ts';
+import { type ClientEvents, type ClientSocket, UNKNOWN_ADDRESS } from '../../base/interfaces/client-listener.ts';
 import { descriptorOf, isEncrypted, writeDirectly } from '../../platform/direct-write.ts';
 import { ReadBuffer } from './read-buffer.ts';
 
@@ -235,7 +235,7 @@ function keepAlive(socket: Socket, seconds: number): void {
 }
 
 function formatAddress(address: string | undefined, port: number | undefined): string {
-  if (address === undefined) return '?:0';
+  if (address === undefined) return UNKNOWN_ADDRESS;
   return address.includes(':') ? `[${address}]:${port}` : `${address}:${port}`;
 }
 

@@ -1,5 +1,6 @@
 // Who is let in where every place is taken.
-import { describe, expect, test, vi } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { UNKNOWN_ADDRESS } from '../../../src/base/interfaces/client-listener.ts';
 import { GUEST_MS_MAX, GUESTS_MAX } from '../../../src/server/sessions/connection-admission.ts';
 import { ManualNode } from '../manual-node.ts';
 
@@ -12,6 +13,19 @@ function fullNode(...directives: string[]): ManualNode {
   node.connect();
   return node;
 }
+
+test.each([
+  ['192.0.2.1:50000', 1],
+  [UNKNOWN_ADDRESS, 0],
+])('protected mode refuses a client from %s with %d warnings', (remoteAddr, warnings) => {
+  const { server } = ManualNode.leader();
+  const warn = vi.spyOn(server.options.logger, 'warn');
+  onTestFinished(() => warn.mockRestore());
+  const socket = { remoteAddr, localAddr: '127.0.0.1:6379', isLoopback: false, writeShort: vi.fn(), end: vi.fn() };
+  server.connected(socket as unknown as Parameters<typeof server.connected>[0]);
+  expect(socket.end).toHaveBeenCalledOnce();
+  expect(warn).toHaveBeenCalledTimes(warnings);
+});
 
 describe('with maxclients connected', () => {
   test('a client hears so in reply to its first command, and is closed', () => {
