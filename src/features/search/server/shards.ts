@@ -10,7 +10,7 @@ import { plain, type RespValue } from '../../../resp/reply-parser.ts';
 import type { Reply } from '../../../resp/reply.ts';
 import type { ServerHost } from '../../../server/host.ts';
 import type { Connection, Word } from '../../../server/links/connection.ts';
-import { allResults, sleep, type TaskHost } from '../../../server/links/jobs.ts';
+import { allResults, runJob, sleep, type TaskHost } from '../../../server/links/jobs.ts';
 import type { IndexDefinition } from '../machine/catalog.ts';
 import { SearchError } from '../machine/words.ts';
 import { TIMED_OUT } from './runs.ts';
@@ -62,12 +62,23 @@ interface Line {
   untilMs: number | undefined;
 }
 
+/** Question that waits for a connection to its shard, or for the reply. */
+interface Asked {
+  readonly shard: string;
+  readonly term: number;
+  readonly untilMs: number;
+  readonly fail: (error: Error) => void;
+  /** Last time at which the shard's leader was known to answer, but not before the question. */
+  ledMs: number;
+}
+
 /** The error may pass: a shard was not reached, or was not ready. */
 class Passing extends Error {}
 
 export class OtherShards {
   readonly #server: Host;
   readonly #lines = new Set<Line>();
+  readonly #asked = new Set<Asked>();
 
   constructor(server: Host) {
     this.#server = server;
@@ -81,11 +92,25 @@ export class OtherShards {
 
   /** Ends connections that may lead to a former leader, which could be cut off, and questions that take too long. */
   tick(nowMs: number): void {
+    if (this.#asked.size > 0) this.#giveUpOnSilent(nowMs);
     if (this.#lines.size === 0) return;
     const terms = this.#terms;
     for (const line of this.#lines)
       if (line.connection.closed || terms.get(line.shard) !== line.term || nowMs >= (line.untilMs ?? Infinity))
         this.#close(line);
+  }
+
+  /** A shard that hangs or is cut off closes no connection, so only its missing reports tell it from a slow search. */
+  #giveUpOnSilent(nowMs: number): void {
+    const others = this.#server.topology.others?.all() ?? [];
+    const led = new Set(others.filter(({ isLed }) => isLed).map(({ report }) => report.name));
+    for (const asked of this.#asked) {
+      if (led.has(asked.shard)) asked.ledMs = nowMs;
+      if (nowMs - asked.ledMs < PATIENCE_MS) continue;
+      this.#asked.delete(asked);
+      asked.fail(new SearchError(`TRYAGAIN shard ${asked.shard} does not answer`));
+      for (const line of this.#lines) if (line.shard === asked.shard) this.#close(line);
+    }
   }
 
   stop(): void {
@@ -97,12 +122,29 @@ export class OtherShards {
     line.connection.close();
   }
 
-  *#ask(shard: string, term: number, words: readonly Word[], untilMs: number): Job<RespValue> {
+  #ask(shard: string, term: number, words: readonly Word[], untilMs: number): Job<RespValue> {
+    return begun<RespValue>((done) => {
+      const asked = { shard, term, untilMs, fail: done, ledMs: this.#server.monotonicMs() };
+      this.#asked.add(asked);
+      runJob(this.#server, this.#send(asked, words), (outcome) => {
+        this.#asked.delete(asked);
+        done(outcome);
+      });
+    });
+  }
+
+  *#send(asked: Asked, words: readonly Word[]): Job<RespValue> {
+    const { shard, term, untilMs } = asked;
     const idle = (): Line[] =>
       [...this.#lines].filter((each) => each.shard === shard && each.untilMs === undefined && !each.connection.closed);
     const line = idle()[0] ?? { connection: yield* this.#server.topology.others!.connect(shard), shard, term, untilMs };
     line.untilMs = untilMs;
     this.#lines.add(line);
+    if (!this.#asked.has(asked)) {
+      // The client has its error already, and must not find documents deleted after that.
+      this.#close(line);
+      throw new Passing(`shard ${shard} was reached too late`);
+    }
     // A connection that fails is closed, and `tick` drops its line.
     const reply = yield* begun<RespValue>((done) => line.connection.ask(words, done));
     const isPassing = reply.kind === 'error' && !reply.text.startsWith('ERR ');
