@@ -10,6 +10,7 @@ import { copyBytes } from '../base/bytes.ts';
 import type { Clock } from '../base/interfaces/clock.ts';
 import type { Entropy } from '../base/interfaces/entropy.ts';
 import { BATCH_TARGET_BYTES } from '../base/limits.ts';
+import { Errors } from '../commands/errors.ts';
 import { isImporting } from '../commands/keys/importing.ts';
 import type { Engine } from '../engine/engine.ts';
 import { RecordKind, type RecordBuilder } from '../engine/machine/record-codec.ts';
@@ -199,8 +200,15 @@ export class Expiry {
     });
   }
 
+  /** `done` gets the error for a command that waits. That command has not run, even if the deletion is uncertain. */
   expire(keys: readonly ExpiredKey[], seenAtMs: number, done: (error: string | undefined) => void): void {
-    submitKeys(this.#engine, RecordKind.expire, keys, (builder, list) => fillExpire(builder, list, seenAtMs), done);
+    submitKeys(
+      this.#engine,
+      RecordKind.expire,
+      keys,
+      (builder, list) => fillExpire(builder, list, seenAtMs),
+      (error) => done(error?.startsWith('UNCERTAIN ') === true ? Errors.clusterDown : error),
+    );
   }
 }
 

@@ -104,3 +104,17 @@ test.each([
   node.commitAll();
   expect([keyspace.database(0).size, keyspace.expiredKeys]).toEqual([1, 1]);
 });
+
+test.each([['GET k'], ['FT.SEARCH i *']])('%s is refused if the deletion that it waits for is uncertain', (read) => {
+  const node = ManualNode.leader();
+  const client = node.connect();
+  run(node, 200);
+  client.send('FT.CREATE i SCHEMA t TAG', 'HSET k t a', `PEXPIRE k ${TTL_MS}`);
+  run(node, 50);
+  node.clock.pass(TTL_MS);
+  expect(client.take()).toBe('+OK\r\n:1\r\n:1\r\n');
+  client.send(read);
+  node.state('follower', 0, 2);
+  node.clock.pass(1500);
+  expect(client.take()).toMatch(/^-CLUSTERDOWN /);
+});
