@@ -43,9 +43,10 @@ import { Snapshotter } from '../snapshots/snapshotter/snapshotter.ts';
 
 /**
  * V8 counts the buffers of passing chunks against the limit of a heap that is small, and would collect all garbage
- * after every 7 MiB of a snapshot. This saves a quarter of a snapshot's processor time, for 30 MiB.
+ * after every 7 MiB of a snapshot. A higher percentage saves more processor time, but at 400 the process outgrows what
+ * the memory ceiling leaves to it (src/base/memory-needs.ts).
  */
-const V8_FLAGS = ['--no-parallel-scavenge', '--heap-growing-percent=400'];
+const V8_FLAGS = ['--no-parallel-scavenge', '--heap-growing-percent=200'];
 const POLL_MS = 1000;
 /** Interval between log lines about trouble and long work. */
 const LOG_INTERVAL_MS = 60_000;
