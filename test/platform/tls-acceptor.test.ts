@@ -199,6 +199,8 @@ test('another certificate counts from the next handshake on; connections stay', 
   let identity = identityOf(first);
   const { port } = await open({ identity: () => identity });
   const before = dial(port);
+  let heard = '';
+  before.on('data', (chunk: Buffer) => (heard += chunk.toString()));
   expect(await says(before)).toBe('in');
   const second = read(ca.sign('second'));
   identity = identityOf(second);
@@ -206,5 +208,7 @@ test('another certificate counts from the next handshake on; connections stay', 
   expect(await says(after)).toBe('in');
   expect(after.getPeerX509Certificate()!.subject).toBe('CN=second');
   before.write('still here');
-  expect(await says(before)).toBe('still here');
+  // The echo of the first byte may still be on its way.
+  while (heard.length < 'in?still here'.length) await says(before);
+  expect(heard).toBe('in?still here');
 });
