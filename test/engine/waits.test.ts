@@ -98,7 +98,7 @@ const WAITS: readonly Wait[] = [
     name: 'a read that met an expired key',
     begin: () => asks(withExpired(ManualNode.leader()), 'GET gone'),
     withinMs: PATIENCE_MS,
-    reply: Errors.uncertain,
+    reply: Errors.clusterDown,
   },
   {
     name: 'a read behind a write',

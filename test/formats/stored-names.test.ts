@@ -101,6 +101,7 @@ test('the options of kept seeds are options of the simulation', () => {
   // A run ignores an option that it does not know, and so would no longer meet the bug that the seed was kept for.
   const known = [
     'chaosMs',
+    'documents',
     'fatalRecords',
     'forces',
     'founding',
