@@ -81,6 +81,12 @@ export function alarmsOf(status, info) {
       `The log uses ${bytes(logBytes)} of ${bytes(logBytesMax)}: it waits for ${text('log_waits_for')}`,
     ],
     [memory > 0.9 * memoryMax, 'warn', `The data use ${bytes(memory)} of ${bytes(memoryMax)}`],
+    [text('tier_full') === '1', 'warn', 'The disk of the tier takes no more values: they stay in memory'],
+    [
+      number('tier_resident_bytes') > 1.1 * number('tier_memory_bytes') && text('tier_full') !== '1',
+      'warn',
+      `Data that cannot go cold take ${bytes(number('tier_resident_bytes'))}, more than tier-memory`,
+    ],
     [text('rdb_last_bgsave_status') === 'err', 'warn', 'The last snapshot failed: see the Snapshots page'],
     [
       text('backup_verification_status') === 'err',

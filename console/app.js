@@ -23,7 +23,7 @@ const EVERY_MS = 2000;
 const REFUSED_EVERY_MS = 60_000;
 const OTHERS_EVERY_MS = 10_000;
 /** Sections of INFO that the alarms need. */
-const SECTIONS = ['server', 'persistence', 'replication', 'memory', 'raft', 'following'];
+const SECTIONS = ['server', 'persistence', 'replication', 'memory', 'tier', 'raft', 'following'];
 
 /**
  * `shard` is empty without shards. `role` is INFO's follow_role, and `primary` the address that takes the writes.

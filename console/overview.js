@@ -126,6 +126,7 @@ export function overview(app) {
   const nodes = h('div.nodes');
   const alarms = h('div.alarms');
   const standby = h('p.dim.note');
+  const tier = h('p.dim.note');
   const tiles = h('div.tiles');
   const note = h('p.dim.note');
   const place = h('div.charts');
@@ -199,6 +200,7 @@ export function overview(app) {
       shard === '' ? null : [database, h('h1.part', `Shard ${shard}`)],
       nodes,
       standby,
+      tier,
       h(
         'div.bar',
         choice(
@@ -226,6 +228,7 @@ export function overview(app) {
       showNodes(nodes, app);
       if (shard !== '') put(database, allShards(app));
       standby.textContent = standbyText(app.info);
+      tier.textContent = tierText(app.info);
       // A single alarm is already shown above the page.
       put(alarms, app.alarms.length < 2 ? null : app.alarms.map(({ kind, text }) => h('p', h(`i.dot.${kind}`), text)));
       // The long ranges change only once a minute.
@@ -233,6 +236,14 @@ export function overview(app) {
     },
     close: () => charts.forEach((chart) => chart.close()),
   };
+}
+
+/** Returns where this node keeps the data; empty without a tier. @param {Record<string, string>} info */
+function tierText(info) {
+  if (info['tier_memory_bytes'] === undefined) return '';
+  /** @param {string} name */
+  const size = (name) => bytes(Number(info[`tier_${name}_bytes`]));
+  return `Tier: ${size('resident')} in memory, ${size('cold')} cold. Its file takes ${size('file')} of ${size('capacity')}`;
 }
 
 /** Returns how this cluster stands towards others; empty if it has none. @param {Record<string, string>} info */

@@ -14,6 +14,7 @@ import { clientsOf } from '../server/config/config.ts';
 import type { ConfigMistake, ConfigValues } from '../server/config/directives.ts';
 import type { DirectoryFacts, KeyFacts, SyncTimes, SystemFacts } from './doctor-machine.ts';
 import type { MemberFacts, NodeAnswer, PortFacts, StoreFacts } from './doctor-network.ts';
+import { judgeTier } from './doctor-tier.ts';
 
 export interface Finding {
   readonly check: string;
@@ -31,6 +32,8 @@ export interface Facts {
   readonly release: string;
   readonly nowMs: number;
   readonly directory: DirectoryFacts;
+  /** Undefined without tier-dir. */
+  readonly tierDirectory?: DirectoryFacts | undefined;
   readonly keys: KeyFacts;
   readonly syncs: SyncTimes;
   readonly system: SystemFacts;
@@ -84,6 +87,7 @@ export function findingsOf(facts: Facts): Finding[] {
     clock,
     clients,
     memory,
+    tier,
     indexes,
     vectors,
     loading,
@@ -422,13 +426,14 @@ function memory({ values, system, running, configuredStore }: Facts): Finding[] 
   const snapshotter = snapshotterBeside(hasSnapshotter, values['snapshot-source']);
   const memoryBytes = Math.min(system.memoryBytes, values['memory-limit'] || Infinity);
   const there = `${sizeText(memoryBytes)} are available`;
+  const limitBytes = values['memory-limit'] || system.groupBytes;
   // Maxmemory belongs to the cluster, so a running node knows the value in force.
   const { usedBytes, maxMemoryBytes, ceilingBytes } =
     typeof running === 'string'
       ? {
           usedBytes: 0,
           maxMemoryBytes: values.maxmemory,
-          ceilingBytes: ceilingBytesOf(values['memory-limit'] || system.groupBytes, snapshotter),
+          ceilingBytes: values['tier-dir'] === '' ? ceilingBytesOf(limitBytes, snapshotter) : 0,
         }
       : running;
   const fitting = fittingBytes(memoryBytes, snapshotter);
@@ -441,7 +446,9 @@ function memory({ values, system, running, configuredStore }: Facts): Finding[] 
       ? add
       : `set maxmemory to at most ${most}mb${snapshotter === 'replay' ? ', set snapshot-source auto,' : ''} or ${add}`;
   const sizes: (readonly [bytes: number, text: string])[] = [[0, 'without any data']];
-  if (values['member-data'])
+  // With a tier, the data do not take the memory that they count.
+  const hasTier = values['tier-dir'] !== '';
+  if (values['member-data'] && !hasTier)
     sizes.push(
       [usedBytes, `for data of ${sizeText(usedBytes)}`],
       [maxMemoryBytes, `with data up to maxmemory (${sizeText(maxMemoryBytes)})`],
@@ -464,7 +471,7 @@ function memory({ values, system, running, configuredStore }: Facts): Finding[] 
     return [
       problem(
         check,
-        `the data (${sizeText(usedBytes)}) are at the memory ceiling of ${sizeText(ceilingBytes)}, where writes get OOM; delete data, or give the member with the lowest ceiling more memory`,
+        `the data (${sizeText(usedBytes)}) are at the memory ceiling of ${sizeText(ceilingBytes)}, where writes get OOM; delete data, or give the member with the lowest ceiling more ${hasTier ? 'memory or disk space, as the error says' : 'memory'}`,
       ),
     ];
   for (const [bytes, text] of sizes) {
@@ -473,6 +480,14 @@ function memory({ values, system, running, configuredStore }: Facts): Finding[] 
       return [note(check, `${there}, and ${text} ${whose} ${sizeText(needed)} under load; ${advice}`)];
   }
   const data = usedBytes === 0 ? '' : `; the data take ${sizeText(usedBytes)}`;
+  if (hasTier && limitBytes === 0 && neededBytes(values['tier-memory'], snapshotter) > memoryBytes)
+    return [
+      problem(
+        check,
+        `${there}, too little for tier-memory (${sizeText(values['tier-memory'])}); lower it to at most ${most}mb`,
+      ),
+    ];
+  if (hasTier) return [ok(check, `${there}${data}, hot and cold`)];
   if (maxMemoryBytes > 0) return [ok(check, `${there}, enough for maxmemory (${sizeText(maxMemoryBytes)})${data}`)];
   if (ceilingBytes > 0 && neededBytes(ceilingBytes, snapshotter, AT_REST) <= memoryBytes)
     return [ok(check, `${there}${data}; writes get OOM above the memory ceiling of ${sizeText(ceilingBytes)}`)];
@@ -483,6 +498,18 @@ function memory({ values, system, running, configuredStore }: Facts): Finding[] 
         `at most ${most}mb`,
     ),
   ];
+}
+
+function tier({ values, system, running, tierDirectory: directory }: Facts): Finding[] {
+  if (directory === undefined) return [];
+  const [level, text] = judgeTier({
+    values,
+    directory,
+    fileSystemName: UNSAFE_FILE_SYSTEMS.get(directory.fileSystem),
+    limitBytes: values['memory-limit'] || system.groupBytes,
+    running: typeof running === 'string' ? undefined : running.tier,
+  });
+  return [{ check: 'tier', level, text }];
 }
 
 function kernel({ system }: Facts): Finding[] {

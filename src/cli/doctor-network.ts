@@ -25,6 +25,7 @@ import { DirectoryStore } from '../snapshots/stores/directory-store.ts';
 import { EncryptedStore } from '../snapshots/stores/encrypted-store.ts';
 import { openObjectStore, parseObjectStoreUrl } from '../snapshots/stores/object-store-url.ts';
 import { isWritable } from './doctor-machine.ts';
+import { type TierAnswer, tierAnswerOf } from './doctor-tier.ts';
 import { infoOf } from './live-server.ts';
 import { fieldsOf, membersAt } from './members-command.ts';
 
@@ -42,6 +43,8 @@ export interface NodeAnswer {
   readonly clientsMax: number;
   /** Memory that counts towards the ceiling. */
   readonly usedBytes: number;
+  /** Undefined without a tier. */
+  readonly tier?: TierAnswer | undefined;
   readonly maxMemoryBytes: number;
   /** Lowest memory ceiling of the members; 0: none. */
   readonly ceilingBytes: number;
@@ -113,6 +116,7 @@ async function answerOf(client: RespClient): Promise<NodeAnswer> {
     pid: number('process_id'),
     clientsMax: number('maxclients'),
     usedBytes: number('used_memory') + number('once_bytes'),
+    tier: tierAnswerOf(info),
     maxMemoryBytes: number('maxmemory'),
     ceilingBytes: number('memory_ceiling_lowest'),
     failedIndexes: number('search_indexes_failed'),

@@ -90,6 +90,7 @@ async function factsOf(loaded: LoadedConfig): Promise<Facts> {
     release: VERSION,
     nowMs,
     directory,
+    tierDirectory: values['tier-dir'] === '' || !values['member-data'] ? undefined : directoryFacts(values['tier-dir']),
     running,
     members,
     ports,

@@ -6,6 +6,7 @@ import { errorText, OperationalError } from '../base/errors.ts';
 import { greatest } from '../base/extremes.ts';
 import { RespClient, textOf, type RespAddress } from '../client/resp-client.ts';
 import { DEFINITION } from '../features/all.ts';
+import { definitionWith } from '../node/tiers.ts';
 import { takeFlag, takeOption } from '../platform/options.ts';
 import { print, type ProgressLine, sizeText, tableText } from '../platform/terminal.ts';
 import { leftOutText } from '../store/rdb/left-out.ts';
@@ -53,10 +54,11 @@ export async function exportLive(args: readonly string[]): Promise<void> {
   const flushes = takeFlag(words, 'flush');
   const cutsOver = takeFlag(words, 'cut-over');
   const skippedTypes = takeSkippedTypes(words);
+  const definition = definitionWith(takeOption(words, 'tier-dir'));
   if (target === undefined || from === undefined || words.length > 0) {
     throw new OperationalError(
       'CONFIG',
-      'command line: holdfast export redis://[user:password@]host:port --from host:port [--cut-over] [--flush] [--skip-type TYPE] [--askpass] [--tls ...]',
+      'command line: holdfast export redis://[user:password@]host:port --from host:port [--cut-over] [--flush] [--skip-type TYPE] [--tier-dir DIR] [--askpass] [--tls ...]',
     );
   }
   // An order that comes early must not end the process.
@@ -64,7 +66,7 @@ export async function exportLive(args: readonly string[]): Promise<void> {
   const [ours, theirs] = await Promise.all([readLayout(from), readLayout(target)]);
   await mentionIndexes(from);
   if (ours.kind !== 'one' || theirs.kind !== 'one' || skippedTypes.size > 0)
-    return exportAsClient(ours, theirs, operator, { flushes, cutsOver, skippedTypes });
+    return exportAsClient(ours, theirs, operator, { flushes, cutsOver, skippedTypes, definition });
   const there = await RespClient.connect(target);
   const here = await RespClient.connect(from);
   const run = new Export(there, here, from, operator, cutsOver);

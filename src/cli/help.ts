@@ -19,6 +19,7 @@ or, instead of these, a node's configuration: [FILE] [--directive value ...].`;
 const AT = `  --at MOMENT           a time with its zone (2026-01-31T12:00:00Z), a time ago (-30s, -90m, -2h, -1d), or a log index`;
 
 const MEMORY = `  --memory SIZE         the memory that the copy of the data may take (what is free, less 128mb)`;
+const TIER = `  --tier-dir DIR        keep only the keys in this command's memory, and the values in DIR while it runs`;
 
 const CORE_COMMANDS = {
   local: {
@@ -181,7 +182,7 @@ exits with 1 and restarts no others.`,
   snapshot: {
     usage: [
       'list STORE',
-      'verify [--all] [--index N] [--memory SIZE] STORE',
+      'verify [--all] [--index N] [--memory SIZE] [--tier-dir DIR] STORE',
       'export --out FILE.rdb [--index N] STORE',
       'create --to HOST:PORT [--user U] [--askpass] [--tls ...]',
     ],
@@ -194,6 +195,7 @@ exits with 1 and restarts no others.`,
 
   --index N             use the snapshot with this index instead of the newest
 ${MEMORY}
+${TIER}
 ${TARGET}
 
 ${STORE}`,
@@ -211,6 +213,7 @@ ${STORE}`,
                         or 3 if the backup does not name them)
   --dry-run             only print what would be done
 ${MEMORY}
+${TIER}
 
 ${STORE}`,
   },
@@ -300,6 +303,7 @@ ${TARGET}
   --force               (file) overwrite existing keys; without it the target must be empty
   --flush               (live) if a full sync is needed, delete the target's data first
   --skip-unsupported    skip what Holdfast does not support, and report how much was skipped
+${TIER}
   --keys-per-second N   (--scan) most keys to read in a second before the cut-over; default 10000
   --mib-per-second N    (--scan) most MiB likewise; default 20
   --source-askpass      (live) prompt for the source's password; or use --source-password-file FILE
@@ -320,6 +324,7 @@ then paused on all members. The command exits with 0 once the target has the las
 ${TARGET.replace('--to HOST:PORT  ', '--from HOST:PORT')}
   --flush               delete the target's data
   --skip-type TYPE      for a target without the module, leave out ReJSON-RL (JSON), MBbloom-- or trietype0 (suggestions)
+${TIER}
   --target-askpass      prompt for the server's password; or use --target-password-file FILE
   --target-cacert FILE  the CA to trust for rediss://; --target-cert FILE --target-key FILE for a client certificate`,
   },

@@ -3,7 +3,8 @@
 // once all of them are here. With --scan, import-scan.ts does the work instead.
 import { OperationalError } from '../base/errors.ts';
 import { type RespAddress, RespClient } from '../client/resp-client.ts';
-import { takeFlag } from '../platform/options.ts';
+import { definitionWith } from '../node/tiers.ts';
+import { takeFlag, takeOption } from '../platform/options.ts';
 import { leftOutText } from '../store/rdb/left-out.ts';
 import { importScan, takeScanRates } from './import-scan.ts';
 import { unsupported } from './import.ts';
@@ -25,17 +26,18 @@ export async function importLive(words: string[]): Promise<void> {
   const flushes = takeFlag(words, 'flush');
   const skips = takeFlag(words, 'skip-unsupported');
   const cutsOver = takeFlag(words, 'cut-over');
+  const tierDir = takeOption(words, 'tier-dir');
   const rates = takeScanRates(words);
   if (to === undefined || words.length > 0) {
     throw new OperationalError(
       'CONFIG',
-      'command line: holdfast import redis://[user:password@]host:port --to host:port [--scan] [--cut-over] [--flush] [--skip-unsupported] [--askpass] [--tls ...]',
+      'command line: holdfast import redis://[user:password@]host:port --to host:port [--scan] [--cut-over] [--flush] [--skip-unsupported] [--tier-dir DIR] [--askpass] [--tls ...]',
     );
   }
   const operator = new Operator();
   if (rates !== undefined) return importScan(from, to, { operator, rates, flushes, skips, cutsOver });
   try {
-    await replicate(from, to, { operator, flushes, skips, cutsOver });
+    await replicate(from, to, { operator, flushes, skips, cutsOver, tierDir });
   } catch (thrown) {
     if (!(thrown instanceof ReplicationRefused)) throw thrown;
     throw new OperationalError(
@@ -52,11 +54,13 @@ interface LiveOptions {
   readonly flushes: boolean;
   readonly skips: boolean;
   readonly cutsOver: boolean;
+  readonly tierDir: string | undefined;
 }
 
 async function replicate(from: RespAddress, to: RespAddress, options: LiveOptions): Promise<void> {
   const { cutsOver, flushes, operator, skips } = options;
   const { says, waits } = operator;
+  const { tier } = definitionWith(options.tierDir);
   const { isHoldfast, isValkey } = await RespClient.during(from, ANSWER_MS_MAX, demandSource);
   const [source, target] = await Promise.all([readLayout(from), readLayout(to)]);
   const known = await RespClient.during(to, ANSWER_MS_MAX, commandNames);
@@ -72,7 +76,7 @@ async function replicate(from: RespAddress, to: RespAddress, options: LiveOption
       ),
     () => true,
   );
-  const destination = await openImportTarget({ source, target, flushes, skips, waits, crossesSlots });
+  const destination = await openImportTarget({ source, target, flushes, skips, waits, crossesSlots, tier });
   await copyAndCutOver({
     what: 'import',
     source,

@@ -6,7 +6,9 @@ import { errorText, OperationalError } from '../base/errors.ts';
 import { SLOTS } from '../base/slot-ranges.ts';
 import { type RespAddress, RespClient } from '../client/resp-client.ts';
 import { keySlot } from '../commands/cluster/slots.ts';
-import { takeFlag } from '../platform/options.ts';
+import type { MachineDefinition } from '../engine/machine/definition.ts';
+import { definitionWith } from '../node/tiers.ts';
+import { takeFlag, takeOption } from '../platform/options.ts';
 import { bar, ProgressLine, rateText, sizeText, tableText } from '../platform/terminal.ts';
 import { leftOutText } from '../store/rdb/left-out.ts';
 import { databasesOf, keysOf } from './live-server.ts';
@@ -23,13 +25,14 @@ export async function importDump(args: readonly string[]): Promise<void> {
   const target = await takeTarget(files);
   const force = takeFlag(files, 'force');
   const skips = takeFlag(files, 'skip-unsupported');
+  const tierDir = takeOption(files, 'tier-dir');
   if (files.length === 0 || target === undefined || files.some((word) => word.startsWith('--'))) {
     throw new OperationalError(
       'CONFIG',
-      'command line: holdfast import FILE... --to host:port [--askpass] [--tls ...] [--force] [--skip-unsupported]',
+      'command line: holdfast import FILE... --to host:port [--askpass] [--tls ...] [--force] [--skip-unsupported] [--tier-dir DIR]',
     );
   }
-  const run = new FileImport(files, force, skips);
+  const run = new FileImport(files, force, skips, definitionWith(tierDir));
   try {
     const report = await run.into(target);
     run.line.clear();
@@ -48,12 +51,17 @@ export function unsupported(file: string, { leftOut }: Pick<LoadedFile, 'leftOut
   );
 }
 
-async function load(file: string, databases: number, line: ProgressLine): Promise<LoadedFile> {
+async function load(
+  file: string,
+  databases: number,
+  line: ProgressLine,
+  definition: MachineDefinition,
+): Promise<LoadedFile> {
   const startedMs = performance.now();
+  const reads = (bytes: number, total: number): void =>
+    line.show(() => bar(bytes, total, `reading ${sizeText(bytes)}`, rateText(bytes, performance.now() - startedMs)));
   try {
-    return await loadFile(file, databases, (bytes, total) =>
-      line.show(() => bar(bytes, total, `reading ${sizeText(bytes)}`, rateText(bytes, performance.now() - startedMs))),
-    );
+    return await loadFile(file, databases, reads, definition);
   } catch (thrown) {
     if (thrown instanceof OperationalError)
       throw new OperationalError(thrown.code, `${thrown.message}; nothing was sent`, { cause: thrown });
@@ -74,6 +82,7 @@ class FileImport {
   readonly #files: readonly string[];
   readonly #force: boolean;
   readonly #skips: boolean;
+  readonly #definition: MachineDefinition;
   readonly #clients: RespClient[] = [];
   readonly #survey = new FileSurvey();
   /** Data that were left out, as lines of the report. */
@@ -81,7 +90,8 @@ class FileImport {
   readonly #indexes: SourceIndexes[] = [];
   #totalKeys = 0;
 
-  constructor(files: readonly string[], force: boolean, skips: boolean) {
+  constructor(files: readonly string[], force: boolean, skips: boolean, definition: MachineDefinition) {
+    this.#definition = definition;
     this.#files = files;
     this.#force = force;
     this.#skips = skips;
@@ -145,7 +155,7 @@ class FileImport {
   }
 
   async #load(file: string, databases: number): Promise<LoadedFile> {
-    const loaded = await load(file, databases, this.line);
+    const loaded = await load(file, databases, this.line, this.#definition);
     if (loaded.leftOut.length > 0 && !this.#skips) throw unsupported(file, loaded);
     return loaded;
   }
@@ -176,6 +186,7 @@ class FileImport {
     try {
       for (const db of keyspace.visibleDatabases)
         for (let position = 0; position < db.size; position++) {
+          keyspace.relieve();
           const h = db.at(position);
           const { bytes, start, end } = keyspace.keySpan(h);
           await senders[owners[keySlot(bytes, start, end)]!]!.sendKey(keyspace, db.number, h);

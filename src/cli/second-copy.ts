@@ -11,10 +11,12 @@ import type { Logger } from '../base/interfaces/logger.ts';
 import { MiB } from '../base/limits.ts';
 import { SPARE_BYTES_MIN } from '../base/memory-needs.ts';
 import type { Moment } from '../base/moment.ts';
+import type { MachineDefinition } from '../engine/machine/definition.ts';
 import type { Machine } from '../engine/machine/machine.ts';
 import { DEFINITION } from '../features/all.ts';
 import type { StoreChoice } from '../node/store-options.ts';
 import type { SurvivingNode } from '../node/surviving-node.ts';
+import { definitionWith } from '../node/tiers.ts';
 import { takeOption } from '../platform/options.ts';
 import { lowerPriority } from '../platform/priority.ts';
 import { dieFirstWithoutMemory, spareBytes } from '../platform/spare-memory.ts';
@@ -42,6 +44,8 @@ export type Progress = (phase: 'loading' | 'replaying', done: number, total: num
 export interface CopyOrder {
   /** Memory that the copy may take; undefined: what the machine can spare. */
   readonly bytesMax: number | undefined;
+  /** Directory for the values that do not fit in memory; null if the command has such an option and got none. */
+  readonly tierDir?: string | null;
   readonly logger: Logger;
   readonly observer?: ReplayObserver | undefined;
   readonly progress: Progress;
@@ -70,12 +74,19 @@ export function takeMemory(words: string[]): number | undefined {
   return bytes;
 }
 
+/** Takes `--memory SIZE` and `--tier-dir DIR` out of the words, for a command that keeps no key's handle. */
+export const takeMemoryAndTier = (words: string[]): Pick<CopyOrder, 'bytesMax' | 'tierDir'> => ({
+  bytesMax: takeMemory(words),
+  tierDir: takeOption(words, 'tier-dir') ?? null,
+});
+
 /** Returns the questions about a backup that load no data. */
 export const surveyOf = ({ store, clusterId }: Backup, logger: Logger): Pick<Restore, 'plan' | 'hasArchived'> =>
   new Restore(store, clusterId, DEFINITION, logger, timeText);
 
 export class SecondCopy {
   readonly #order: CopyOrder;
+  readonly #definition: MachineDefinition;
   readonly #startBytes = process.memoryUsage.rss();
   /** Size of the largest snapshot that was found to fit. */
   #admittedBytes = -1;
@@ -84,6 +95,7 @@ export class SecondCopy {
 
   constructor(order: CopyOrder) {
     this.#order = order;
+    this.#definition = definitionWith(order.tierDir ?? undefined);
     lowerPriority();
     dieFirstWithoutMemory();
   }
@@ -105,7 +117,7 @@ export class SecondCopy {
     return this.#unlessRefused(async () => {
       const { observer } = this.#order;
       const archive = store && this.#restoreOf({ store, clusterId });
-      const options = { log, seeds, archive, definition: DEFINITION, logger: this.#logger };
+      const options = { log, seeds, archive, definition: this.#definition, logger: this.#logger };
       const survivor = new Survivor({ ...options, ...(observer && { observer }) });
       // Only the survivor knows which snapshot it takes, so that is admitted at its first bytes.
       this.#admit(0);
@@ -121,8 +133,8 @@ export class SecondCopy {
       this.#admit(storedBytesOf(snapshot));
       const start =
         snapshot === undefined
-          ? emptyStart(DEFINITION)
-          : storedStart(store, snapshot, DEFINITION, (done, total) => progress('loading', done, total));
+          ? emptyStart(this.#definition)
+          : storedStart(store, snapshot, this.#definition, (done, total) => progress('loading', done, total));
       const replayer = new Replayer(this.#logger);
       const machine = await finished(replayer.load([start]));
       if (machine === undefined) return replayer.damage.get(start.name)!;
@@ -135,7 +147,7 @@ export class SecondCopy {
   }
 
   #restoreOf({ store, clusterId }: Backup): Restore {
-    return new Restore(store, clusterId, DEFINITION, this.#logger, timeText, this.#order.observer);
+    return new Restore(store, clusterId, this.#definition, this.#logger, timeText, this.#order.observer);
   }
 
   async #unlessRefused<Result>(load: () => Promise<Result>): Promise<Result> {
@@ -176,7 +188,8 @@ export class SecondCopy {
 
   #admit(storedBytes: number): void {
     if (storedBytes <= this.#admittedBytes) return;
-    const neededBytes = BASE_BYTES + Math.ceil(storedBytes * BYTES_PER_STORED);
+    const { tier } = this.#definition;
+    const neededBytes = BASE_BYTES + Math.min(Math.ceil(storedBytes * BYTES_PER_STORED), tier?.memoryBytes ?? Infinity);
     const roomBytes = Math.max(0, this.#roomBytes);
     if (neededBytes > roomBytes)
       this.#refuse(`it needs about ${sizeText(neededBytes)}, and may take ${sizeText(roomBytes)}`);
@@ -199,7 +212,9 @@ export class SecondCopy {
       (bytesMax === undefined
         ? 'run the command where more memory is free, or let it take a certain amount with --memory SIZE'
         : 'raise --memory');
-    this.#refusal = new OperationalError('LIMIT', `there is no room for a second copy of the data: ${why}; ${advice}`);
+    const orTier = this.#order.tierDir === null ? ', or keep the values on a disk with --tier-dir DIR' : '';
+    const text = `there is no room for a second copy of the data: ${why}; ${advice}${orTier}`;
+    this.#refusal = new OperationalError('LIMIT', text);
     throw this.#refusal;
   }
 }

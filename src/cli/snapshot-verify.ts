@@ -18,7 +18,7 @@ import { readVerification, verificationKey, writeVerification } from '../snapsho
 import { finished } from '../snapshots/restore/promised-jobs.ts';
 import { type ReadSegment, segmentReader } from '../snapshots/restore/sources.ts';
 import { ENCRYPTED_HEADER_BYTES, objectKeyId } from '../snapshots/stores/encrypted-store.ts';
-import { SecondCopy, type SteppedCopy, takeMemory } from './second-copy.ts';
+import { type CopyOrder, SecondCopy, type SteppedCopy, takeMemoryAndTier } from './second-copy.ts';
 
 /** Head of a fault that a run without --all may be unable to see. */
 const BY_ALL = 'with --all: ';
@@ -43,11 +43,11 @@ export function chooseSnapshot(catalog: Catalog, text: string | undefined): Soun
 export async function verify(words: string[]): Promise<void> {
   const isAll = takeFlag(words, 'all');
   const index = takeOption(words, 'index');
-  const bytesMax = takeMemory(words);
+  const memory = takeMemoryAndTier(words);
   const choice = await chooseStore(words);
   try {
     const catalog = await readCatalog(choice.store, choice.clusterId);
-    const verifier = new Verifier(choice, catalog, bytesMax);
+    const verifier = new Verifier(choice, catalog, memory);
     const failure = await verifier.run(isAll, index).catch((thrown: unknown) => {
       if (!(thrown instanceof OperationalError)) throw thrown;
       return thrown;
@@ -117,12 +117,12 @@ class Verifier {
   #faults = 0;
   firstFault: string | undefined;
 
-  constructor(choice: StoreChoice, catalog: Catalog, bytesMax: number | undefined) {
+  constructor(choice: StoreChoice, catalog: Catalog, memory: Pick<CopyOrder, 'bytesMax' | 'tierDir'>) {
     this.#choice = choice;
     this.#readSegment = segmentReader(choice.store, choice.clusterId);
     this.#catalog = catalog;
     this.#copy = new SecondCopy({
-      bytesMax,
+      ...memory,
       // Faults are printed, not logged.
       logger: { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} },
       progress: (_phase, done, total) => this.#line.show(() => this.#barOf(done, total)),

@@ -8,6 +8,7 @@
 //   is applied, never what it does.
 // - Requests for a snapshot's chunks are the exception: they are handled ahead of the others, though never inside a
 //   record. Apply may be behind for longer than the snapshotter waits for an answer.
+// - On a node with a tier, an entry waits for its cold values, and all messages wait behind it.
 // - Between turns an entry may be open: some of its records are applied, and appliedIndex does not count it. Readers
 //   that may see the state then (reads at levels that ask for no index, INFO, maintenance) see the log up to a record;
 //   `Machine.seenIndex` says so.
@@ -15,6 +16,7 @@ import { KiB } from '../base/limits.ts';
 import type { Clock } from '../base/interfaces/clock.ts';
 import type { CommittedEntry, ConsensusMessage } from '../base/interfaces/link.ts';
 import type { ClientBacklog } from './client-backlog.ts';
+import { EntryFetches } from './entry-fetches.ts';
 import type { ApplySink } from './machine/apply-sink.ts';
 import type { Machine } from './machine/machine.ts';
 
@@ -76,6 +78,10 @@ export class ApplyLoop {
   #isRunning = false;
   /** True while nothing may be applied before the next turn. */
   #isPaused = false;
+  /** Undefined without a tier. */
+  readonly #fetches: EntryFetches | undefined;
+  /** True while the open entry waits for its cold values. */
+  #isFetching = false;
   /** Time that earlier runs used of this turn. */
   #spentMs = 0;
   #sinceMs = 0;
@@ -89,6 +95,7 @@ export class ApplyLoop {
     this.#clock = clock;
     this.#host = host;
     this.#pace = pace;
+    this.#fetches = machine.definition.tier && new EntryFetches(machine);
   }
 
   get isPaused(): boolean {
@@ -111,7 +118,7 @@ export class ApplyLoop {
 
   /** Applies what waits now, beyond this turn's share. */
   catchUp(): void {
-    if (this.#isRunning || !this.#hasWork) return;
+    if (this.#isRunning || this.#isFetching || !this.#hasWork) return;
     this.#unpacedUntilMs = this.#clock.monotonicMs() + CATCH_UP_MS_MAX;
     this.#run();
     this.#unpacedUntilMs = -Infinity;
@@ -140,15 +147,24 @@ export class ApplyLoop {
     this.#host.backlog.ran(ranMs);
     if (!isDone) this.#host.paused();
     this.#isPaused = !isDone || this.#pace.isOver(this.#spentMs);
+    this.#goOnAfterTurn();
+  }
+
+  #goOnAfterTurn(): void {
     if (this.#turnEnds) return;
     this.#turnEnds = true;
     this.#clock.endOfTurn(this.#turnEnded);
   }
 
+  readonly #fetched = (): void => {
+    this.#isFetching = false;
+    this.#goOnAfterTurn();
+  };
+
   readonly #turnEnded = (): void => {
     this.#turnEnds = false;
     this.#spentMs = 0;
-    if (!this.#isPaused) return;
+    if (!this.#isPaused || this.#isFetching) return;
     if (this.#hasWork) this.#run();
     else this.#isPaused = false;
     if (!this.#isPaused) this.#host.resumed();
@@ -180,8 +196,12 @@ export class ApplyLoop {
     const machine = this.#machine;
     while (this.#done < entries.length) {
       const committed = entries[this.#done]!;
-      if (!machine.isOpen)
-        machine.begin(this.#host.beginEntry(committed), committed.index, committed.term, committed.timeMs);
+      if (!machine.isOpen) {
+        const entry = this.#host.beginEntry(committed);
+        machine.begin(entry, committed.index, committed.term, committed.timeMs);
+        this.#isFetching = this.#fetches?.fetch(entry, this.#fetched) === true;
+        if (this.#isFetching) return false;
+      }
       while (!machine.proceed(this.#host.sink, this.#stepBytes)) if (this.#isOver) return false;
       this.#done++;
       if (committed.proposal !== 0) this.#host.backlog.committed(committed.committedMs - committed.takenMs);

@@ -8,6 +8,7 @@ import { onceDirectives } from './once/directives.ts';
 import { searchDirectives } from './search/directives.ts';
 import { shardDirectives, shardRules } from './shards/directives.ts';
 import { standbyDirectives } from './standby/directives.ts';
+import { tierDirectives, tierRules } from './tier/directives.ts';
 
 /** In config/holdfast.conf each stands at the end of its group. */
 export const featureDirectives = {
@@ -17,9 +18,11 @@ export const featureDirectives = {
   ...memcachedDirectives,
   ...onceDirectives,
   ...searchDirectives,
+  ...tierDirectives,
 };
 
 export const featureRules: ReadonlyArray<DirectiveRules<CoreValues & ValuesOf<typeof featureDirectives>>> = [
   shardRules,
   memcachedRules,
+  tierRules,
 ];

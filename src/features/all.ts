@@ -10,6 +10,7 @@ import { search } from './search/feature.ts';
 import { shards } from './shards/feature.ts';
 import { standby } from './standby/feature.ts';
 import { suggestions } from './suggestions/feature.ts';
+import { tier } from './tier/feature.ts';
 
 /** Snapshots and digests have the features' state in this order, so a new feature goes last. */
 export const FEATURES: readonly Feature[] = [
@@ -22,6 +23,7 @@ export const FEATURES: readonly Feature[] = [
   json,
   search,
   suggestions,
+  tier,
 ];
 
 export const DEFINITION: MachineDefinition = defineMachine(FEATURES);

@@ -34,7 +34,7 @@ export class NodeMemory {
   }
 
   get #dataBytes(): number {
-    return this.#machine.bootstrapped ? this.#machine.keyspace.usedBytes : 0;
+    return this.#machine.bootstrapped ? this.#machine.keyspace.residentBytes : 0;
   }
 
   #hasRoom(moreBytes: number): boolean {
@@ -51,6 +51,12 @@ export class NodeMemory {
   };
 
   /** Returns true if the present data must go before a snapshot with an RDB file of this size is loaded. */
-  readonly mustDrop = (fileBytes: number): boolean =>
-    this.#dataBytes >= DROPPED_BYTES_MIN && !this.#hasRoom(Math.max(this.#dataBytes, LOADED_PER_FILE_BYTE * fileBytes));
+  readonly mustDrop = (fileBytes: number): boolean => {
+    const { tier } = this.#machine.definition;
+    const loadedBytes = LOADED_PER_FILE_BYTE * fileBytes;
+    // The ceiling of a tier's disk leaves no room for a second file.
+    if (this.#machine.bootstrapped && (this.#machine.keyspace.cold?.count ?? 0) > 0) return true;
+    const moreBytes = Math.max(this.#dataBytes, Math.min(loadedBytes, tier?.memoryBytes ?? Infinity));
+    return this.#dataBytes >= DROPPED_BYTES_MIN && !this.#hasRoom(moreBytes);
+  };
 }

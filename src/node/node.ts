@@ -19,7 +19,7 @@ import { Engine } from '../engine/engine.ts';
 import { Machine, type MachineReport } from '../engine/machine/machine.ts';
 import { DEFINITION, FEATURES } from '../features/all.ts';
 import { loadServices } from '../features/feature.ts';
-import { EngineMarks, nameCurrent } from '../log/disk/apply-marks.ts';
+import { blameNone, EngineMarks, nameCurrent } from '../log/disk/apply-marks.ts';
 import { exchangeBoot } from '../log/disk/boot-file.ts';
 import { DataFiles } from '../log/disk/data-files.ts';
 import { LogKeys } from '../log/disk/log-keys.ts';
@@ -67,6 +67,7 @@ import { SnapshotterChild, snapshotterName } from './snapshotter/child.ts';
 import { SnapshotterDuty } from './snapshotter/duty.ts';
 import { isOfLogin, ownClientAddress } from './snapshotter/members.ts';
 import { adoptStore, nodeStoreOf, openNodeStore } from './store-options.ts';
+import { nodeTierOf } from './tiers.ts';
 import { VERSION } from './version.ts';
 import { logWaiting } from './waiting-log.ts';
 import { startThread } from './workers.ts';
@@ -135,7 +136,7 @@ export class Node {
       if (!this.#stopping) die(this.#logger, reason);
     });
     await adoptStore(nodeStoreOf(this.#loaded), this.#logger);
-    const machine = this.#makeMachine();
+    const machine = this.#makeMachine(ready);
     const config = new Config(asFounded(this.#loaded, ready), nodeConfigFiles, machine);
     this.#limitClients(config);
     logIgnored(this.#loaded, this.#logger);
@@ -283,8 +284,15 @@ export class Node {
     return [...this.#args, '--cluster-id', clusterId, ...port];
   }
 
-  #makeMachine(): Machine {
-    const machine = new Machine(DEFINITION, this.#machineReport(), this.#accessClockMs, { discard });
+  #makeMachine({ marks }: ConsensusReady): Machine {
+    const tier = nodeTierOf(this.#loaded.values, (reason) => {
+      blameNone(marks);
+      return die(
+        this.#logger,
+        `${reason}. No data are lost: the next start fills the tier from a snapshot and the log`,
+      );
+    });
+    const machine = new Machine({ ...DEFINITION, tier }, this.#machineReport(), this.#accessClockMs, { discard });
     machine.debugFault = debugRecordFault(this.#loaded.values['node-id']);
     return machine;
   }

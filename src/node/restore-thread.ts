@@ -9,7 +9,6 @@ import type { BackupPoint } from '../base/inquiry.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
 import type { Moment } from '../base/moment.ts';
 import { digestText, type Machine } from '../engine/machine/machine.ts';
-import { DEFINITION } from '../features/all.ts';
 import { DataFiles } from '../log/disk/data-files.ts';
 import { readIdentity } from '../log/disk/identity-file.ts';
 import { LogKeys } from '../log/disk/log-keys.ts';
@@ -24,6 +23,7 @@ import { beginNewCluster, END, Restore, type RestoreEvents } from '../snapshots/
 import { Survivor } from '../snapshots/restore/survivor.ts';
 import { type NodeStore, openNodeStore } from './store-options.ts';
 import { chooseLog, reachOf } from './surviving-node.ts';
+import { definitionWith } from './tiers.ts';
 
 export interface RestoreOrder {
   readonly store: NodeStore;
@@ -33,13 +33,15 @@ export interface RestoreOrder {
   /** Data directory of a surviving node, which this process has locked. */
   readonly survivor?: string;
   readonly folder: string;
+  /** The node's `tier-dir`, if it has one. */
+  readonly tierDir: string | undefined;
   readonly logger: Omit<LoggerOptions, 'thread'>;
 }
 
 const SILENT: RestoreEvents = { progress: () => undefined };
 
-async function fromStore({ store, clusterId, moment }: RestoreOrder, logger: Logger): Promise<Machine> {
-  const restoring = new Restore(await openNodeStore(store), clusterId, DEFINITION, logger, timeText);
+async function fromStore({ store, clusterId, moment, tierDir }: RestoreOrder, logger: Logger): Promise<Machine> {
+  const restoring = new Restore(await openNodeStore(store), clusterId, definitionWith(tierDir), logger, timeText);
   const { machine, endsEarly } = await restoring.run(moment ?? END, SILENT);
   if (moment?.kind !== 'time' || !endsEarly || machine.timeMs >= moment.timeMs) return machine;
   const end = new Date(machine.timeMs).toISOString();
@@ -50,13 +52,15 @@ async function fromStore({ store, clusterId, moment }: RestoreOrder, logger: Log
   );
 }
 
-async function fromSurvivor(dir: string, { store, clusterId, moment }: RestoreOrder, logger: Logger): Promise<Machine> {
+async function fromSurvivor(dir: string, order: RestoreOrder, logger: Logger): Promise<Machine> {
+  const { store, clusterId, moment } = order;
+  const definition = definitionWith(order.tierDir);
   const keys = LogKeys.of(store.keyFile);
   const { log, account } = chooseLog(dir, readIdentity(dir), keys);
   const opened = store.isOwn && !fs.existsSync(store.url) ? undefined : await openNodeStore(store);
-  const archive = opened && new Restore(opened, clusterId, DEFINITION, logger, timeText);
+  const archive = opened && new Restore(opened, clusterId, definition, logger, timeText);
   const seeds = seedsIn(dir, clusterId, new DataFiles(keys), logger);
-  const survivor = new Survivor({ log, seeds, archive, definition: DEFINITION, logger });
+  const survivor = new Survivor({ log, seeds, archive, definition, logger });
   const { machine, from, remarks } = await survivor.run(moment, SILENT);
   logger.warn(
     { from, report: [...account, ...reachOf(log), ...remarks].join('; ') },

@@ -77,7 +77,8 @@ export type CommandSource = Pick<
   | 'giveAway'
   | 'memoryBytes'
   | 'next'
->;
+> &
+  Partial<Pick<RequestDecoder, 'unread'>>;
 
 /** States of the state machine. */
 const Stage = {
@@ -184,6 +185,11 @@ export class RequestDecoder {
       this.#source.set(chunk, this.#end);
       this.#end += chunk.length;
     }
+  }
+
+  /** Returns the bytes behind the command that `next` has just returned. */
+  unread(): Uint8Array {
+    return this.#source.subarray(this.#at, this.#end);
   }
 
   /** Copies the rest of the fed chunk, for a caller that stops before 'incomplete'. */

@@ -246,6 +246,7 @@ export interface ServerHost extends ServerApi {
   readonly ceiling: {
     /** 0: none. */
     readonly ownBytes: number;
+    readonly own: { readonly bytes: number; readonly limit?: string };
     readonly lowest: { readonly bytes: number; readonly member: string };
     readonly ownRoomBytes: number;
     /** Memory that this node can spare for a script; 0: all of `script-bytes-max`. */
@@ -258,6 +259,7 @@ export interface ServerHost extends ServerApi {
     of(id: number):
       | {
           readonly ceilingBytes?: number | undefined;
+          readonly ceilingLimit?: string | undefined;
           readonly scriptBytes?: number | undefined;
           readonly announced?: Announced | undefined;
         }

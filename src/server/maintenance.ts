@@ -125,7 +125,7 @@ export class Maintenance {
    * commands.
    */
   #defragment(keyspace: Keyspace): void {
-    if (keyspace.reservedBytes < keyspace.usedBytes * DEFRAG_RATIO + DEFRAG_SLACK_BYTES) return;
+    if (keyspace.reservedBytes < keyspace.residentBytes * DEFRAG_RATIO + DEFRAG_SLACK_BYTES) return;
     for (let slice = 0; slice < DEFRAG_SLICES; slice++) if (!keyspace.defragStep(DEFRAG_SLICE_BYTES)) return;
   }
 

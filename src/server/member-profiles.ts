@@ -1,7 +1,7 @@
 // Keeps each member's profile: its memory ceiling, its memory for a script, and the addresses that it announces.
 // Members exchange all profiles that they know each second, and keep them in their data directories. Message and file
 // are JSON:
-//   {cluster, from, profiles: [{id, sinceMs, ceilingBytes?, scriptBytes?, announced?}]}
+//   {cluster, from, profiles: [{id, sinceMs, ceilingBytes?, ceilingLimit?, scriptBytes?, announced?}]}
 //
 // What must hold:
 // - The profile of a member that is down stays in force, also on nodes that start meanwhile.
@@ -31,6 +31,8 @@ export interface Profile {
   /** Member's wall time when it started, or changed the profile. */
   readonly sinceMs: number;
   readonly ceilingBytes?: number | undefined;
+  /** Set by a member with a tier: a TierLimit. */
+  readonly ceilingLimit?: string | undefined;
   readonly scriptBytes?: number | undefined;
   readonly announced?: Announced | undefined;
 }
@@ -82,7 +84,8 @@ export class MemberProfiles {
     const { nodeId: id, config } = options;
     const before = this.of(id);
     const content = {
-      ceilingBytes: ceiling.ownBytes || undefined,
+      ceilingBytes: ceiling.own.bytes || undefined,
+      ceilingLimit: ceiling.own.limit,
       scriptBytes: ceiling.ownScriptBytes || undefined,
       announced: announcedOf(config.values),
     };

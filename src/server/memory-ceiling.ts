@@ -1,5 +1,6 @@
 // Works out this node's memory ceiling, the most data that fit into its memory limit, and finds the lowest ceiling of
-// all members with data. Every member holds all data, so that one limits the cluster.
+// all members with data. Every member holds all data, so that one limits the cluster. A node with a tier holds more than
+// its memory, and has the ceilings of tier-ceiling.ts.
 //
 // What must hold:
 // - A ceiling only refuses writes before they enter the log. It never evicts, and apply does not know it.
@@ -15,6 +16,7 @@ import {
 import { LARGE_UNIT_BYTES } from '../store/keyspace/large-values.ts';
 import type { MemoryLimit } from './eviction.ts';
 import type { ServerHost } from './host.ts';
+import { diskCeilingOf, residentCeilingOf, type TierLimit, tierMemoryOf } from './tier-ceiling.ts';
 
 type Host = Pick<ServerHost, 'engine' | 'group' | 'log' | 'options' | 'profiles'>;
 
@@ -52,8 +54,15 @@ export class MemoryCeiling {
   ownBytes = 0;
   /** Memory that this node can spare for a script (script-ceiling.ts); 0: all of `script-bytes-max`. */
   ownScriptBytes = 0;
-  /** Lowest ceiling, and the name of its member; 0 and '': none. */
-  lowest = { bytes: 0, member: '' };
+  /** Most data that this node can hold, which it tells the other members; 0: no limit. */
+  own: { readonly bytes: number; readonly limit?: TierLimit } = { bytes: 0 };
+  /** Lowest such figure, and the name of its member; 0 and '': none. */
+  lowest: { readonly bytes: number; readonly member: string; readonly limit?: string | undefined } = {
+    bytes: 0,
+    member: '',
+  };
+  /** Length that the tier's file could reach at the last `renew`. */
+  #tierCapacityBytes = 0;
   /** `#checkBytes` at the last `renew`. */
   #reservedBytes = 0;
   /** `script-bytes-max` at the last `renew` by `cron`. */
@@ -84,8 +93,19 @@ export class MemoryCeiling {
   }
 
   get #heldBytes(): number {
+    const { keyspace } = this.#server.engine.machine;
+    return keyspace.usedBytes - keyspace.pendingFreeBytes + this.#otherBytes;
+  }
+
+  /** Part of `#heldBytes` that is in memory. */
+  get #residentBytes(): number {
+    const { keyspace } = this.#server.engine.machine;
+    return Math.min(this.#heldBytes, keyspace.residentBytes + this.#otherBytes);
+  }
+
+  get #otherBytes(): number {
     const { derivedBytes, machine } = this.#server.engine;
-    return machine.keyspace.usedBytes - machine.keyspace.pendingFreeBytes + machine.ids.bytes + derivedBytes;
+    return machine.ids.bytes + derivedBytes;
   }
 
   /**
@@ -100,7 +120,7 @@ export class MemoryCeiling {
 
   /** Memory that this node can still take beside writes that are under way; Infinity without a ceiling. */
   get ownRoomBytes(): number {
-    return this.ownBytes === 0 ? Infinity : this.ownBytes + copySlackBytes(this.ownBytes) - this.#heldBytes;
+    return this.ownBytes === 0 ? Infinity : this.ownBytes + copySlackBytes(this.ownBytes) - this.#residentBytes;
   }
 
   get isReached(): boolean {
@@ -109,18 +129,26 @@ export class MemoryCeiling {
 
   get error(): string {
     const advice = this.#evictsAboveCeiling ? 'lower maxmemory to it so that keys are evicted' : 'delete data';
-    return `OOM command not allowed when used memory > ${this.#name}: ${advice}, or give that node more memory`;
+    return `OOM command not allowed when used memory > ${this.#name}: ${advice}, or ${this.#remedy}`;
   }
 
   get #name(): string {
-    return `the memory ceiling of node ${this.lowest.member} (${Math.floor(this.lowest.bytes / MiB)} MiB)`;
+    const { bytes, limit, member } = this.lowest;
+    const size = `${Math.floor(bytes / MiB)} MiB`;
+    if (limit === 'tier-disk') return `the ceiling of the tier's disk on node ${member} (${size})`;
+    const why = limit === 'tier-memory' ? ', with all that can go to its tier' : '';
+    return `the memory ceiling of node ${member} (${size}${why})`;
+  }
+
+  get #remedy(): string {
+    return this.lowest.limit === 'tier-disk' ? 'give that tier more disk space' : 'give that node more memory';
   }
 
   /** Returns why this cluster cannot hold this much of a primary's data; by default, more than it has. */
   copyError(dataBytes = this.#heldBytes): string | undefined {
     const { bytes } = this.lowest;
     if (bytes === 0 || dataBytes <= bytes + copySlackBytes(bytes)) return undefined;
-    return `the primary's data exceed ${this.#name}: give that node more memory`;
+    return `the primary's data exceed ${this.#name}: ${this.#remedy}`;
   }
 
   /** Works out the own ceiling from the present memory limit. */
@@ -141,15 +169,43 @@ export class MemoryCeiling {
     }
     this.ownBytes = ceilingBytes;
     this.ownScriptBytes = this.#scriptBytes(limitBytes, snapshotter);
+    this.#readTierDisk();
+    this.own = this.#ownCeiling();
     profiles.renewOwn();
     this.findLowest();
+  }
+
+  #readTierDisk(): void {
+    const { engine, options } = this.#server;
+    const { bootstrapped, definition } = engine.machine;
+    if (definition.tier === undefined) return;
+    definition.tier.diskBytesMax = options.config.values['tier-disk-max'] || Infinity;
+    const capacityBytes = definition.tier.capacityBytes(
+      bootstrapped ? engine.machine.keyspace.cold!.extents.fileBytes : 0,
+    );
+    // While a snapshot loads, the file of the next keyspace takes room that this one does not know of.
+    this.#tierCapacityBytes = engine.isBehind ? Math.max(capacityBytes, this.#tierCapacityBytes) : capacityBytes;
+  }
+
+  /** Also gives the tier the memory that the indexes leave. */
+  #ownCeiling(): MemoryCeiling['own'] {
+    const { engine, options } = this.#server;
+    const { machine } = engine;
+    const { tier } = machine.definition;
+    if (tier === undefined) return { bytes: this.ownBytes };
+    tier.memoryBytes = tierMemoryOf(options.config.values['tier-memory'], this.ownBytes, this.#otherBytes);
+    const diskBytes = diskCeilingOf(tier, this.#tierCapacityBytes);
+    if (!machine.bootstrapped) return { bytes: diskBytes, limit: 'tier-disk' };
+    const residentBytes = residentCeilingOf(tier, machine.keyspace, this.ownBytes, this.#otherBytes);
+    const isDiskShort = diskBytes <= residentBytes || machine.keyspace.cold!.extents.isFull;
+    return { bytes: Math.min(diskBytes, residentBytes), limit: isDiskShort ? 'tier-disk' : 'tier-memory' };
   }
 
   #scriptBytes(limitBytes: number, snapshotter: SnapshotterBeside): number {
     const { engine, options } = this.#server;
     if (options.heapBytes === undefined) return 0;
     const { bootstrapped, settings } = engine.machine;
-    const bytes = scriptBytesOf(options.heapBytes, limitBytes, bootstrapped ? this.#heldBytes : 0, snapshotter);
+    const bytes = scriptBytesOf(options.heapBytes, limitBytes, bootstrapped ? this.#residentBytes : 0, snapshotter);
     return bytes < (bootstrapped ? settings : options.config.values)['script-bytes-max'] ? bytes : 0;
   }
 
@@ -157,11 +213,12 @@ export class MemoryCeiling {
   findLowest(): void {
     const { group, options, profiles } = this.#server;
     const own = { id: options.nodeId, name: group.member(options.nodeId)?.name ?? options.config.values['node-id'] };
-    let lowest = { bytes: 0, member: '' };
+    let lowest: MemoryCeiling['lowest'] = { bytes: 0, member: '' };
     // Of equal ceilings, all nodes name the same.
     for (const { id, name } of [own, ...group.others].sort((a, b) => a.id - b.id)) {
-      const bytes = profiles.of(id)?.ceilingBytes;
-      if (bytes !== undefined && (lowest.bytes === 0 || bytes < lowest.bytes)) lowest = { bytes, member: name };
+      const { ceilingBytes: bytes, ceilingLimit: limit } = profiles.of(id) ?? {};
+      if (bytes !== undefined && (lowest.bytes === 0 || bytes < lowest.bytes))
+        lowest = { bytes, member: name, ...(limit !== undefined && { limit }) };
     }
     this.lowest = lowest;
   }
@@ -169,7 +226,12 @@ export class MemoryCeiling {
   cron(nowMs: number): void {
     const { engine, log } = this.#server;
     const scriptBytesMax = engine.machine.settings['script-bytes-max'];
-    const hasChanged = this.#checkBytes !== this.#reservedBytes || scriptBytesMax !== this.#scriptBytesMax;
+    const { bytes, limit } = this.#ownCeiling();
+    const hasChanged =
+      this.#checkBytes !== this.#reservedBytes ||
+      scriptBytesMax !== this.#scriptBytesMax ||
+      bytes !== this.own.bytes ||
+      limit !== this.own.limit;
     if (nowMs - this.#readMs >= READ_MS || hasChanged) {
       this.#readMs = nowMs;
       this.#scriptBytesMax = scriptBytesMax;

@@ -120,7 +120,50 @@ test('a node that has all it needs gets one ok for each check', () => {
   expect(new Set(findings.map(({ check }) => check)).size).toBe(findings.length);
 });
 
+const tierAnswer = {
+  memoryBytes: GiB,
+  residentBytes: GiB,
+  coldBytes: 9 * GiB,
+  liveBytes: 9 * GiB,
+  capacityBytes: 50 * GiB,
+  isFull: false,
+};
+const tiered = (tier: Partial<typeof tierAnswer> = {}): Facts => ({
+  ...well,
+  values: { ...values, maxmemory: 0, 'tier-dir': '/ssd', 'tier-memory': GiB },
+  tierDirectory: { ...directory, dir: '/ssd', place: '/ssd' },
+  running: {
+    ...answer,
+    usedBytes: 10 * GiB,
+    maxMemoryBytes: 0,
+    ceilingBytes: 41 * GiB,
+    tier: { ...tierAnswer, ...tier },
+  },
+});
+
+test('a node with a tier may have more data than memory', () => {
+  expect(remarks(tiered())).toEqual([]);
+  expect(findingsOf(tiered()).find(({ check }) => check === 'tier')?.text).toMatch(/9.* GiB of the data are cold/);
+});
+
 const CASES: ReadonlyArray<readonly [string, Facts, Finding['level'], string, RegExp]> = [
+  [
+    'a tier in memory',
+    { ...tiered(), tierDirectory: { ...directory, fileSystem: 0x0102_1994 } },
+    'problem',
+    'tier',
+    /is on tmpfs, which is memory too; set tier-dir/,
+  ],
+  ['a full tier', tiered({ isFull: true }), 'problem', 'tier', /takes no more values; free some space/],
+  ['a tier that is nearly full', tiered({ liveBytes: 38 * GiB }), 'note', 'tier', /OOM at 80 %; give/],
+  ['keys that leave no value hot', tiered({ residentBytes: 2 * GiB }), 'note', 'tier', /cannot go cold.*; raise/],
+  [
+    'more tier-memory than the machine has',
+    { ...tiered(), values: { ...tiered().values, 'tier-memory': 8 * GiB } },
+    'problem',
+    'memory',
+    /too little for tier-memory.*; lower it/,
+  ],
   [
     'a short secret',
     { ...well, values: { ...values, 'peer-port': 1, 'peer-bind': ['10.0.0.1'], 'cluster-secret': 'abc' } },

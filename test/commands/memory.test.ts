@@ -9,6 +9,7 @@ describe('DOCTOR', () => {
   const MB = 2 ** 20;
   const healthy: MemoryFigures = {
     usedBytes: 400 * MB,
+    allocatedBytes: 400 * MB,
     peakBytes: 410 * MB,
     residentBytes: 500 * MB,
     reservedBytes: 420 * MB,

@@ -402,6 +402,7 @@ export class FakeServer implements ServerApi {
   memoryFigures(): MemoryFigures {
     return {
       usedBytes: 1000,
+      allocatedBytes: 1000,
       peakBytes: 2000,
       residentBytes: 8000,
       reservedBytes: 4000,

@@ -14,6 +14,7 @@ const EVERYTHING = {
   replicas: 2,
   witness: { enabled: true },
   shards: 3,
+  tier: { enabled: true },
   tls: { enabled: true, authClients: true },
   backup: {
     url: 's3://bucket/prefix?endpoint=http://store:9000&region=eu-central-1',
@@ -103,6 +104,21 @@ test('a witness has no data, is ready when it votes, and has the files for its p
   const [, script, peers] = witness.spec.containers[0].lifecycle!.preStop.exec.command;
   expect(release.filesOf(witness)[script!]).toBe(read('deploy/helm/holdfast/files/witness-stop.mjs'));
   expect(release.filesOf(witness)[peers!]).toBe(release.variablesOf(witness)['HOLDFAST_PEERS']);
+});
+
+test.for([
+  ['', { emptyDir: { sizeLimit: '100Gi' } }],
+  ['ssd', { ephemeral: { volumeClaimTemplate: { spec: { storageClassName: 'ssd' } } } }],
+] as const)('members with data get a volume for their tier, of the class "%s"', ([storageClass, volume]) => {
+  const tier = { enabled: true, memory: '6gb', size: '100Gi', storageClass };
+  const release = new Release({ replicas: 2, witness: { enabled: true }, backup: { url: 's3://bucket' }, tier });
+  const [member, , witness] = release.members;
+  expect(release.configOf(member!)).toMatchObject({ 'tier-memory': 6 * 2 ** 30, 'tier-disk-max': 95 * 2 ** 30 });
+  const mountPath = release.configOf(member!)['tier-dir'];
+  expect(member!.spec.containers[0].volumeMounts).toContainEqual({ name: 'tier', mountPath });
+  expect(member!.spec.volumes.find(({ name }) => name === 'tier')).toMatchObject(volume);
+  expect(release.configOf(witness!)['tier-dir']).toBe('');
+  expect(() => new Release({ tier })).toThrow(/tier.enabled needs backup.url/);
 });
 
 test('shards divide all slots, and each has the others as seeds', () => {

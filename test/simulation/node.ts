@@ -16,7 +16,7 @@ import { DEFINITION } from '../../src/features/all.ts';
 import { Consensus } from '../../src/log/consensus/consensus.ts';
 import { engineBase } from '../../src/log/consensus/poison-records.ts';
 import { WitnessEngine } from '../../src/log/consensus/witness-engine.ts';
-import { ApplyMarks, EngineMarks, nameCurrent, type MarksStore } from '../../src/log/disk/apply-marks.ts';
+import { ApplyMarks, blameNone, EngineMarks, nameCurrent, type MarksStore } from '../../src/log/disk/apply-marks.ts';
 import { seedConfiguration } from '../../src/log/raft/membership.ts';
 import { loadConfig } from '../../src/node/load-config.ts';
 import type { ConfigFiles } from '../../src/server/config/config-file.ts';
@@ -295,7 +295,7 @@ export class Life {
       sync: () => undefined,
     };
     this.marks = new ApplyMarks(this.#marksStore, node.marks, node.boot, store.lastIndex);
-    this.engineThread.endsBy = (thrown) => sim.fatal.caught(this, thrown);
+    this.engineThread.endsBy = (thrown) => sim.tiers.hasEnded(this) || sim.fatal.caught(this, thrown);
     this.#standIn = node.hasData
       ? undefined
       : new WitnessEngine({ clock: this.consensusThread.clock, logger, onStopped: (reason) => this.#stopped(reason) });
@@ -466,9 +466,9 @@ export class Life {
   }
 
   /** Returns a second machine, which can apply the log from its beginning. */
-  emptyMachine(): Machine {
+  emptyMachine(definition = DEFINITION): Machine {
     const { sim, time } = this.node;
-    const machine = new Machine(DEFINITION, this.report, () => time.monotonicMs());
+    const machine = new Machine(definition, this.report, () => time.monotonicMs());
     sim.part?.prepare?.(machine);
     return machine;
   }
@@ -476,7 +476,7 @@ export class Life {
   #machine(): Machine {
     const { node } = this;
     const { sim } = node;
-    const machine = new Machine(DEFINITION, this.report, () => node.time.monotonicMs());
+    const machine = new Machine(sim.tiers.definitionOf(this), this.report, () => node.time.monotonicMs());
     node.bugs.machine?.(machine);
     machine.debugFault = (_kind, name) => sim.fatal.applied(this, name);
     const adopt = machine.adopt.bind(machine);
@@ -497,6 +497,10 @@ export class Life {
   /** Marks the current record as the one that crashes this process. */
   nameRecord(): void {
     nameCurrent(this.marks.forEngine(0), this.#marksStore);
+  }
+
+  blameNone(): void {
+    blameNone(this.marks.forEngine(0), this.#marksStore);
   }
 
   /** Returns a marker that reports applied entries to the checkers before anybody else sees them. */

@@ -14,6 +14,7 @@ const SHARD_SEEDS = [...(ONLY_TIER === 'ci' ? [] : [1, 2]), 3, 4, 5, 6];
 const STANDBY_SEEDS = 6;
 const FOUNDING_SEEDS = 30;
 const DOCUMENTS_SEED = 1;
+const TIER_SEEDS = 8;
 const OLD_COPY_SEEDS = 3;
 
 interface Kept {
@@ -60,6 +61,13 @@ describe('the cluster in simulation', () => {
   ])('searches of %s equal a scan at one moment within the call', (_, layout, names) => {
     const { counts } = mustHold({ seed: DOCUMENTS_SEED, documents: true, chaosMs: 800, ...layout });
     for (const each of ['searches', ...names]) expect(counts[each], each).toBeGreaterThan(0);
+  });
+
+  test('nodes whose values are cold, on disks that fill up and fail, beside nodes without a tier', () => {
+    const totals = newTotals();
+    for (let seed = 1; seed <= TIER_SEEDS; seed++) addTo(totals, mustHold({ seed, tier: true }));
+    for (const name of ['values fetched', 'values read at once', 'bytes compacted', 'ends by a tier', 'linearizable'])
+      expect(totals.counts[name], name).toBeGreaterThan(0);
   });
 
   test('recovery orders replace clusters, and are called off, while volumes are lost and return', () => {

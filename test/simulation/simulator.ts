@@ -27,6 +27,7 @@ import { Scheduler } from './scheduler.ts';
 import { SnapshotDamage } from './snapshot-damage.ts';
 import { Snapshots, type SnapshotProfile } from './snapshots.ts';
 import { Subscribers } from './subscribers.ts';
+import { Tiers } from './tiers.ts';
 import { Trace, Violation } from './trace.ts';
 import { Witnesses, type WitnessProfile } from './witnesses.ts';
 import { Workload, type WorkloadProfile } from './workload.ts';
@@ -82,6 +83,8 @@ export interface RunOptions {
   readonly orders?: boolean;
   /** If true, clients write documents and search them: on one cluster, or beside the clients of shards or a standby. */
   readonly documents?: boolean;
+  /** If true, most lives have a tier with a faulty disk. */
+  readonly tier?: boolean;
   /** Whether the operator of a standby also promotes by force; chosen by the seed if absent. */
   readonly forces?: boolean;
   readonly part?: ClusterPart;
@@ -199,6 +202,7 @@ export class Simulator {
   readonly fatal: FatalRecords;
   readonly consumer: Consumer;
   readonly subscribers: Subscribers;
+  readonly tiers: Tiers;
   readonly events = new Trace();
   readonly settings: Settings;
   /** Times that an engine stopped between two records of an entry. */
@@ -308,6 +312,7 @@ export class Simulator {
       options.consumer ?? (bugs === undefined && consumerPrng.chance(0.3)),
     );
     this.subscribers = new Subscribers(this, options);
+    this.tiers = new Tiers(this, options.tier === true);
     this.workload = new Workload(
       this,
       {
@@ -396,6 +401,7 @@ export class Simulator {
         ...(this.consumer.enabled ? this.consumer.counts : {}),
         ...(this.subscribers.enabled ? this.subscribers.counts : {}),
         ...(this.fatal.enabled ? this.fatal.counts : {}),
+        ...(this.tiers.enabled ? this.tiers.counts : {}),
       },
       faults: this.faults.struck,
       failure,

@@ -13,7 +13,6 @@ import { Prng } from '../../src/base/prng.ts';
 import { digestText, Machine } from '../../src/engine/machine/machine.ts';
 import type { MakeRoom } from '../../src/engine/snapshot-install.ts';
 import { decodeReference, isUnstored } from '../../src/engine/snapshot-reference.ts';
-import { DEFINITION } from '../../src/features/all.ts';
 import { fatalIndex } from '../../src/log/consensus/poison-records.ts';
 import type { Catalog, StoredSegment, StoredSnapshot } from '../../src/snapshots/archive/catalog.ts';
 import type { Archive } from '../../src/snapshots/restore/rebuild.ts';
@@ -216,7 +215,8 @@ export class SnapshotDamage {
         return catalog();
       },
       *load(manifest, report) {
-        if (manifest === undefined) return new Machine(DEFINITION, report, () => life.node.time.monotonicMs());
+        if (manifest === undefined)
+          return new Machine(life.machine.definition, report, () => life.node.time.monotonicMs());
         yield* request();
         const { key } = manifest.parts[0]!;
         const stored = unsound.has(key) ? undefined : snapshots.stored.get(key);

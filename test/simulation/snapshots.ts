@@ -13,11 +13,11 @@ import { digestText, type Machine, type MachineReport } from '../../src/engine/m
 import { RecordKind } from '../../src/engine/machine/record-codec.ts';
 import type { SnapshotInstaller } from '../../src/engine/snapshot-install.ts';
 import { decodeReference, encodeReference } from '../../src/engine/snapshot-reference.ts';
-import { DEFINITION } from '../../src/features/all.ts';
 import { SnapshotRestore, SnapshotWriter } from '../../src/snapshots/format/machine-snapshot.ts';
 import { LiveSnapshots } from './live-snapshots.ts';
 import type { Life } from './node.ts';
 import type { SeededBugs, Simulator } from './simulator.ts';
+import { unlessTierFails } from '../store/tier/memory-disk.ts';
 import { Violation } from './trace.ts';
 
 export interface Stored {
@@ -124,8 +124,8 @@ export class Snapshots {
     const { machine } = prng.pick(isCalm ? lives.filter((life) => life.machine.appliedIndex === newest) : lives);
     const { appliedIndex: index, appliedTerm: term } = machine;
     const writer = new SnapshotWriter(machine, 0);
-    const rdb: Uint8Array[] = [];
-    for (let chunk = writer.next(); chunk !== undefined; chunk = writer.next()) rdb.push(chunk);
+    const rdb = unlessTierFails(() => [...writer.chunks()]);
+    if (rdb === undefined) return;
     const digest = digestText(machine.digest());
     const key = `s${++this.counts.snapshots}-${index}`;
     const publish = (name: string): void =>
@@ -228,7 +228,7 @@ export class Snapshots {
             }),
           );
         }),
-      empty: () => life.emptyMachine(),
+      empty: () => life.emptyMachine(life.machine.definition),
       loaded: () => this.#loaded.get(life),
       chunk: (_request, done) => later(() => done({ absent: 'there is one object store for all' })),
       confirm: (wanted, done) => {
@@ -293,7 +293,12 @@ export class Snapshots {
   }
 
   decode(life: Life, stored: Stored, report: MachineReport): Machine {
-    const restore = new SnapshotRestore(DEFINITION, report, () => life.node.time.monotonicMs(), stored.sidecar);
+    const restore = new SnapshotRestore(
+      life.machine.definition,
+      report,
+      () => life.node.time.monotonicMs(),
+      stored.sidecar,
+    );
     for (const chunk of stored.rdb) restore.feed(chunk);
     return restore.end();
   }

@@ -7,6 +7,7 @@ import type { SessionApi } from '../../src/commands/api.ts';
 import { CommandContext } from '../../src/commands/context.ts';
 import type { CommandClass } from '../../src/commands/spec.ts';
 import { makeBootstrapEntry } from '../../src/engine/machine/bootstrap.ts';
+import type { MachineDefinition } from '../../src/engine/machine/definition.ts';
 import { digestText, Machine, MACHINE_VERSION } from '../../src/engine/machine/machine.ts';
 import { NO_WATCH, RecordBuilder, RecordKind } from '../../src/engine/machine/record-codec.ts';
 import { DEFINITION } from '../../src/features/all.ts';
@@ -32,8 +33,8 @@ export function namesOf(wanted: CommandClass): string[] {
     .sort();
 }
 
-export function newMachine(): Machine {
-  const machine = new Machine(DEFINITION, silentReport, () => 0);
+export function newMachine(definition = DEFINITION): Machine {
+  const machine = new Machine(definition, silentReport, () => 0);
   const settings = [
     ['hash-max-listpack-entries', 6],
     ['zset-max-listpack-entries', 6],
@@ -77,8 +78,12 @@ export function snapshotOf(machine: Machine): { rdb: Uint8Array; sidecar: Uint8A
   return { rdb: Buffer.concat(chunks), sidecar: writer.sidecar() };
 }
 
-export function restored({ rdb, sidecar }: { rdb: Uint8Array; sidecar: Uint8Array }, random = new Prng(1)): Machine {
-  const restore = new SnapshotRestore(DEFINITION, silentReport, () => 0, sidecar);
+export function restored(
+  { rdb, sidecar }: { rdb: Uint8Array; sidecar: Uint8Array },
+  random = new Prng(1),
+  definition = DEFINITION,
+): Machine {
+  const restore = new SnapshotRestore(definition, silentReport, () => 0, sidecar);
   for (let at = 0; at < rdb.length;) {
     const size = random.between(1, 10_000);
     restore.feed(rdb.subarray(at, at + size));
@@ -96,6 +101,8 @@ export interface TwinOptions {
   readonly settings?: Readonly<Record<string, number>>;
   /** What is broken in a machine that came of a snapshot: a test of the test. */
   readonly damage?: (machine: Machine) => void;
+  /** If given, a second machine runs from the start. It and all later ones have this definition. */
+  readonly definition?: MachineDefinition;
   readonly afterStep?: (machines: readonly Machine[]) => void;
 }
 
@@ -117,7 +124,8 @@ export class Twins {
     this.#options = options;
     this.#random = new Prng(options.seed);
     this.#sought = options.sought ?? [];
-    Object.assign(this.#original.settings, options.settings);
+    if (options.definition !== undefined) this.#machines.push(newMachine(options.definition));
+    for (const { settings } of this.#machines) Object.assign(settings, options.settings);
   }
 
   /** The first difference, or undefined. */
@@ -168,7 +176,7 @@ export class Twins {
   #restore(): string | undefined {
     const random = this.#random;
     const from = random.pick(this.#machines);
-    let next = restored(snapshotOf(from), random);
+    let next = restored(snapshotOf(from), random, this.#options.definition);
     if (random.chance(0.5)) {
       const behind = random.chance(0.5) ? new Machine(DEFINITION, silentReport, () => 0) : newMachine();
       behind.adopt(next);

@@ -81,6 +81,15 @@ persistence:
   # Annotations of the claims.
   annotations: {}
 
+# Keeps cold values on a disk of their own, which lasts as long as its pod (docs/tier.md). It needs backup.url.
+tier:
+  enabled: false
+  # The directive tier-memory. A node lowers it to what the pod's memory limit allows.
+  memory: 1gb
+  size: 50Gi
+  # A class of local SSDs. Empty: the disk of the pod's machine.
+  storageClass: ''
+
 # A pod needs 1.1 times the data and 340 MiB: 2Gi hold 1.5 GiB. The node refuses writes before it reaches the limit.
 resources:
   requests: { cpu: 500m, memory: 2Gi }

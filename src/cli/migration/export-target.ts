@@ -12,6 +12,7 @@ import { latin1Of } from '../../base/latin1.ts';
 import { errorOf, RespClient, textOf, type Word } from '../../client/resp-client.ts';
 import { slotOfName } from '../../commands/cluster/slots.ts';
 import { isDatedHash } from '../../commands/hash/values.ts';
+import type { MachineDefinition } from '../../engine/machine/definition.ts';
 import { tableText } from '../../platform/terminal.ts';
 import { commandFrame } from '../../resp/frame.ts';
 import { wholeKeyCommands } from '../../server/replicas/whole-keys.ts';
@@ -60,12 +61,14 @@ export interface ExportOptions {
   readonly flushes: boolean;
   /** Types, as TYPE names them, whose keys the target does not get. */
   readonly skippedTypes: ReadonlySet<string>;
+  /** Definition of the machines that mirror the source, perhaps with a tier. */
+  readonly definition: MachineDefinition;
 }
 
 export async function openExportTarget(
   source: Layout,
   target: Layout,
-  { flushes, skippedTypes }: ExportOptions,
+  { flushes, ...options }: ExportOptions,
 ): Promise<ExportTarget> {
   const servers = await Promise.all(target.parts.map(({ address }) => RespClient.connect(address)));
   for (const server of servers) {
@@ -79,13 +82,14 @@ export async function openExportTarget(
     if (!flushes && (await keysOf(server)).size > 0)
       throw new OperationalError('CONFIG', `${server.address} is not empty; --flush deletes its data`);
   }
-  return new ExportTarget(servers, source, target, skippedTypes);
+  return new ExportTarget(servers, source, target, options);
 }
 
 export class ExportTarget implements Destination {
   readonly databases = 1;
   readonly #servers: readonly RespClient[];
   readonly #target: Layout;
+  readonly #definition: MachineDefinition;
   readonly #skippedTypes: ReadonlySet<string>;
   readonly #targetOwners: Uint16Array;
   readonly #sourceOwners: Uint16Array;
@@ -96,9 +100,10 @@ export class ExportTarget implements Destination {
   /** First refusal of a command that must succeed. */
   #failure: OperationalError | undefined;
 
-  constructor(servers: readonly RespClient[], source: Layout, target: Layout, skippedTypes: ReadonlySet<string>) {
+  constructor(servers: readonly RespClient[], source: Layout, target: Layout, options: Omit<ExportOptions, 'flushes'>) {
+    this.#definition = options.definition;
     this.#servers = servers;
-    this.#skippedTypes = skippedTypes;
+    this.#skippedTypes = options.skippedTypes;
     this.#target = target;
     this.#targetOwners = ownersOf(target.parts);
     this.#sourceOwners = ownersOf(source.parts);
@@ -112,7 +117,8 @@ export class ExportTarget implements Destination {
   allowFullSync(): void {}
 
   newKeyspace(part: number): Keyspace {
-    this.#mirrors[part] = new Replay(this.databases, new Uint8Array(randomBytes(16)), Date.now());
+    this.#mirrors[part]?.keyspace.abandon();
+    this.#mirrors[part] = new Replay(this.databases, new Uint8Array(randomBytes(16)), Date.now(), this.#definition);
     return this.#mirrors[part].keyspace;
   }
 
@@ -247,6 +253,7 @@ export class ExportTarget implements Destination {
   async #sendWhole(key: string): Promise<void> {
     const { keyspace } = this.#mirrors[this.#sourceOwners[slotOfName(key)]!]!;
     const server = this.#serverOf(key);
+    keyspace.relieve();
     const handle = this.#isSkipped(keyspace, key) ? 0 : find(keyspace, key);
     for (const words of wholeKeyCommands(keyspace, { name: key, handle }, { kind: 'redis' }))
       this.#demand(server, commandFrame(words));

@@ -13,6 +13,7 @@ import { tableText } from '../../platform/terminal.ts';
 import { commandFrame } from '../../resp/frame.ts';
 import type { RespValue } from '../../resp/reply-parser.ts';
 import { Keyspace } from '../../store/keyspace/keyspace.ts';
+import type { Tier } from '../../store/tier/tier.ts';
 import type { Destination, PartCopy } from './destination.ts';
 import { printed } from './exactly-once.ts';
 import type { AppliedPlace, ImportPosition } from './import-position.ts';
@@ -41,6 +42,8 @@ export interface ImportTargetOptions extends LaneOptions {
   readonly skips: boolean;
   /** Called with the name of each command that the shards take from the import, but would refuse from a client. */
   readonly crossesSlots: (name: string) => void;
+  /** Disk for the values of a full sync. */
+  readonly tier?: Tier | undefined;
 }
 
 interface OpenLane extends Lane {
@@ -112,6 +115,7 @@ export class ImportTarget implements Destination {
     return new Keyspace({
       databases: this.databases,
       types: DEFINITION.types,
+      tier: this.#options.tier,
       hashKey: new Uint8Array(randomBytes(16)),
     });
   }
@@ -138,7 +142,10 @@ export class ImportTarget implements Destination {
       lane.places = copies.map(({ place }) => place);
       return lane.cluster.apply(flush, this.#position(lane, 'loading', 1));
     });
-    await this.#onAll((lane) => this.#loadLane(lane, copies, wrote));
+    // With a tier, one lane would move the keys that another is in the middle of.
+    if (this.#options.tier === undefined) await this.#onAll((lane) => this.#loadLane(lane, copies, wrote));
+    else for (const lane of this.#lanes) await this.#loadLane(lane, copies, wrote);
+    for (const { keyspace } of copies) keyspace.abandon();
   }
 
   async #loadLane(lane: OpenLane, copies: readonly PartCopy[], wrote: () => void): Promise<void> {
@@ -155,6 +162,7 @@ export class ImportTarget implements Destination {
         for (let position = 0; position < db.size; position++) {
           const { bytes, start, end } = keyspace.keySpan(db.at(position));
           if (!slots.has(keySlot(bytes, start, end))) continue;
+          keyspace.relieve();
           for (const words of await commands.of(db.at(position))) {
             batch.add(number, commandFrame(words));
             if (batch.isFull) await cluster.apply(batch.take(), this.#position(lane, 'loading', ++step));

@@ -5,6 +5,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { OperationalError } from '../../base/errors.ts';
 import { MiB } from '../../base/limits.ts';
+import type { MachineDefinition } from '../../engine/machine/definition.ts';
 import { commandFrame } from '../../resp/frame.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import type { LeftOut } from '../../store/rdb/left-out.ts';
@@ -41,20 +42,22 @@ export async function loadFile(
   name: string,
   databases: number,
   reads: (bytes: number, total: number) => void,
+  definition?: MachineDefinition,
 ): Promise<LoadedFile> {
-  return loadParts(partsOf(name), databases, reads);
+  return loadParts(partsOf(name), databases, reads, definition);
 }
 
 async function loadParts(
   parts: FileParts,
   databases: number,
   reads: (bytes: number, total: number) => void,
+  definition: MachineDefinition | undefined,
 ): Promise<LoadedFile> {
   const { files, hasCommands } = parts;
   const sizes = files.map((file) => fs.statSync(file).size);
   const total = sizes.reduce((sum, size) => sum + size, 0);
   const nowMs = Date.now();
-  const replay = new Replay(databases, new Uint8Array(randomBytes(16)), nowMs);
+  const replay = new Replay(databases, new Uint8Array(randomBytes(16)), nowMs, definition);
   const remarks = parts.remark === undefined ? [] : [parts.remark];
   let report: RdbReport | undefined;
   let before = 0;
@@ -67,8 +70,10 @@ async function loadParts(
       report = await readDump(file, replay, hasCommands ? undefined : nowMs, progress);
       from = report.bytes;
       // A dump that was copied over an append-only file lacks the mark of a base. Its expired keys must be read too.
-      if (!hasCommands && (await findCommand(file, from)) !== undefined)
-        return loadParts({ ...parts, hasCommands: true }, databases, reads);
+      if (!hasCommands && (await findCommand(file, from)) !== undefined) {
+        replay.keyspace.abandon();
+        return loadParts({ ...parts, hasCommands: true }, databases, reads, definition);
+      }
       if (!hasCommands && size - from > SYNC_MARK_BYTES) remarks.push(`${size - from} bytes after the end of the dump`);
       if (hasCommands)
         for (const source of report.functionLibraries)

@@ -34,10 +34,10 @@ export class Replay {
   /** Kept apart from the machine, which would refuse the definitions that the import has to name. */
   readonly indexes = new SourceIndexes();
 
-  constructor(databases: number, hashKey: Uint8Array, nowMs: number) {
+  constructor(databases: number, hashKey: Uint8Array, nowMs: number, definition = DEFINITION) {
     this.#nowMs = nowMs;
     // Failures inside a command become its error reply, which `refused` notes.
-    this.#machine = new Machine(DEFINITION, { handlerThrew: () => {}, diverged: () => {} }, () => 0);
+    this.#machine = new Machine(definition, { handlerThrew: () => {}, diverged: () => {} }, () => 0);
     this.#machine.apply(
       makeBootstrapEntry({ databases, hashKey, settings: [] }, nowMs, MACHINE_VERSION),
       1,

@@ -37,6 +37,7 @@ export class DatasetDigest {
       if (database.size === 0) continue;
       this.#mixWord(total, number);
       for (let position = 0; position < database.size; position++) {
+        keyspace.relieve();
         const h = database.at(position);
         const value = this.#value.fill(0);
         const { bytes, start, end } = keyspace.keySpan(h);

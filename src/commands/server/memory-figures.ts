@@ -3,6 +3,8 @@
 export interface MemoryFigures {
   /** Keys, values and tables, exactly. */
   readonly usedBytes: number;
+  /** The same, without the values that are on a tier's disk. */
+  readonly allocatedBytes: number;
   readonly peakBytes: number;
   readonly residentBytes: number;
   /** Segments and tables taken from the system for data. */

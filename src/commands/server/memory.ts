@@ -60,7 +60,7 @@ const REDIS_8_FIELDS: ReadonlySet<string> = new Set([
 
 function stats(context: CommandContext): void {
   const { reply, server, keyspace, hasRedis8Forms } = context;
-  const { usedBytes, peakBytes, residentBytes, reservedBytes, startupBytes, overheadBytes, ...others } =
+  const { usedBytes, allocatedBytes, peakBytes, residentBytes, reservedBytes, startupBytes, overheadBytes, ...others } =
     server.memoryFigures();
   const dataset = Math.max(0, usedBytes - overheadBytes);
   const net = Math.max(0, usedBytes - startupBytes);
@@ -117,19 +117,19 @@ function stats(context: CommandContext): void {
   ratio('dataset.percentage', Math.min(100, over(dataset * 100, net)));
   ratio('peak.percentage', over(usedBytes * 100, peakBytes));
   integers([
-    ['allocator.allocated', usedBytes],
+    ['allocator.allocated', allocatedBytes],
     ['allocator.active', reservedBytes],
     ['allocator.resident', reservedBytes],
     ['allocator.muzzy', 0],
   ]);
-  ratio('allocator-fragmentation.ratio', over(reservedBytes, usedBytes));
-  integers([['allocator-fragmentation.bytes', reservedBytes - usedBytes]]);
+  ratio('allocator-fragmentation.ratio', over(reservedBytes, allocatedBytes));
+  integers([['allocator-fragmentation.bytes', reservedBytes - allocatedBytes]]);
   ratio('allocator-rss.ratio', over(reservedBytes, reservedBytes));
   integers([['allocator-rss.bytes', 0]]);
   ratio('rss-overhead.ratio', over(residentBytes, reservedBytes));
   integers([['rss-overhead.bytes', residentBytes - reservedBytes]]);
-  ratio('fragmentation', over(residentBytes, usedBytes));
-  integers([['fragmentation.bytes', residentBytes - usedBytes]]);
+  ratio('fragmentation', over(residentBytes, allocatedBytes));
+  integers([['fragmentation.bytes', residentBytes - allocatedBytes]]);
 }
 
 export function diagnosis({ usedBytes, peakBytes, reservedBytes, clientBytes }: MemoryFigures): string {

@@ -2,28 +2,38 @@
 //
 // What must hold: the digest is the sum of a hash for the root's numbers and one for each entry, group, consumer,
 // pending entry and receipt. An entry's hash includes its block's id: nodes with the same digest have the same blocks,
-// on which trimming depends. Pending entries point to consumers, so neither moves; blocks do. Hot: indexes typed arrays
-// directly.
+// on which trimming depends. Pending entries point to consumers, so neither moves; blocks do. A cold block is
+// read where it is, and must be made hot (`warm`) before it changes. Hot: indexes typed arrays directly.
+import { assertLocal } from '../../base/assert.ts';
+import { MiB } from '../../base/limits.ts';
 import { Lanes } from '../../store/keyspace/digest.ts';
 import type { Handle } from '../../store/keyspace/types.ts';
 import {
+  COOL_FROM_START,
   DIGEST_ELEMENT_BYTES,
   EVACUATE_FROM_START,
+  ROOT_COUNT,
   ROOT_DIGEST_HIGH,
   ROOT_DIGEST_LOW,
   type ValueKind,
 } from '../../store/keyspace/value-kinds.ts';
 import type { Memory } from '../../store/memory/allocator.ts';
 import { BTreeCursor } from '../../store/memory/btree-cursor.ts';
-import { copyWords } from '../../store/memory/bytes.ts';
+import { copyInto, copyWords } from '../../store/memory/bytes.ts';
 import { Listpack, LISTPACK_EMPTY_BYTES, writeEmptyListpack } from '../../store/memory/listpack.ts';
 import { SEGMENT_SHIFT, UNIT_MASK } from '../../store/memory/segments.ts';
+import type { ColdValues } from '../../store/tier/cold-values.ts';
+import type { Stub } from '../../store/tier/stubs.ts';
+import { COLD_BYTES_MIN } from '../../store/tier/tier.ts';
 import { GroupForm } from './group-form.ts';
 import { copyId, ID_WORDS } from './ids.ts';
 import {
   BLOCK_HEAD_BYTES,
+  BLOCK_LISTPACK,
+  BLOCK_STUB,
   BLOCK_SUM,
   BLOCKS,
+  COLD_BLOCK_BYTES,
   GROUPS,
   IDMP_SECONDS,
   LAST_BLOCK,
@@ -41,6 +51,13 @@ const NODE_STEP = 14;
  * Time that expired receipts gather before the leader has them dropped: a busy stream then costs one record a second.
  */
 const RECEIPTS_GATHER_MS = 1000;
+/** Newest blocks of a stream in use that stay in memory, for the consumers that keep up. */
+const HOT_BLOCKS = 64;
+/** Blocks that one call of `coolParts` looks at. */
+const COOLED_BLOCKS = 16;
+/** Memory for the check of a snapshot: for the largest block, and for each pending entry, consumer or receipt. */
+const CHECK_BLOCK_BYTES = 32 * MiB;
+const CHECK_ATTACHED_BYTES = 160;
 
 export class StreamForm implements ValueKind {
   readonly rootBytes = STREAM_WORDS * 4;
@@ -52,11 +69,16 @@ export class StreamForm implements ValueKind {
   readonly #cursor = new BTreeCursor();
   readonly #list = new Listpack();
   readonly #lanes = new Lanes();
-  readonly #free = (block: Handle): void => this.memory.free(block);
+  readonly #cold: ColdValues | undefined;
+  readonly #free = (block: Handle): void => {
+    if (this.stubOf(block) !== 0) this.#cold!.drop(this.stubOf(block));
+    this.memory.free(block);
+  };
 
   /** `willExpire` is called when a stream gets receipts, which expire. */
-  constructor(memory: Memory, willExpire: () => void) {
+  constructor(memory: Memory, willExpire: () => void, cold?: ColdValues) {
     this.memory = memory;
+    this.#cold = cold;
     this.blocks = new IdTree(memory);
     this.groups = new GroupForm(memory);
     this.producers = new ProducerForm(memory, willExpire);
@@ -66,6 +88,8 @@ export class StreamForm implements ValueKind {
 
   /** Opens a block's listpack for reading, or for changes that fit. */
   open(block: Handle, list: Listpack): void {
+    if (this.#cold !== undefined && this.stubOf(block) !== 0)
+      return list.open(this.#cold.view(this.stubOf(block)), 0, 0);
     list.open(
       this.memory.bytes[block >>> SEGMENT_SHIFT]!,
       ((block & UNIT_MASK) << 3) + BLOCK_HEAD_BYTES,
@@ -93,8 +117,13 @@ export class StreamForm implements ValueKind {
     const at = (block & UNIT_MASK) << 1;
     words[root + ROOT_DIGEST_LOW] = words[root + ROOT_DIGEST_LOW]! - own[at + BLOCK_SUM]!;
     words[root + ROOT_DIGEST_HIGH] = words[root + ROOT_DIGEST_HIGH]! - own[at + BLOCK_SUM + 1]!;
-    this.blocks.remove(words, root + BLOCKS, own, at);
-    this.memory.free(block);
+    this.forget(words, root, block);
+  }
+
+  /** Removes a block, but leaves it in the digest. */
+  forget(words: Uint32Array, root: number, block: Handle): void {
+    this.blocks.remove(words, root + BLOCKS, this.memory.words[block >>> SEGMENT_SHIFT]!, (block & UNIT_MASK) << 1);
+    this.#free(block);
     if (words[root + LAST_BLOCK] === block) this.noteLast(words, root);
   }
 
@@ -112,13 +141,18 @@ export class StreamForm implements ValueKind {
 
   /** Gives back unused room. The block may move. */
   trim(words: Uint32Array, root: number, block: Handle): void {
+    if (this.stubOf(block) !== 0) return;
     this.open(block, this.#list);
     const needed = BLOCK_HEAD_BYTES + this.#list.totalBytes;
     if (this.memory.usableBytes(block) > this.memory.roundUp(needed)) this.#move(words, root, block, needed);
   }
 
   #move(words: Uint32Array, root: number, block: Handle, bytes: number): Handle {
-    const next = this.#copyBlock(this.memory, block, bytes);
+    return this.#replace(words, root, block, this.#copyBlock(this, block, bytes));
+  }
+
+  /** Puts `next` in the place of a block, and frees that. */
+  #replace(words: Uint32Array, root: number, block: Handle, next: Handle): Handle {
     this.blocks.replace(
       words,
       root + BLOCKS,
@@ -128,20 +162,72 @@ export class StreamForm implements ValueKind {
       (next & UNIT_MASK) << 1,
     );
     if (words[root + LAST_BLOCK] === block) words[root + LAST_BLOCK] = next;
-    this.memory.free(block);
+    this.#free(block);
     return next;
   }
 
-  /** Copies a block, perhaps from another keyspace's memory, to a new one of at least `bytes`. */
-  #copyBlock(source: Memory, block: Handle, bytes: number): Handle {
-    const { memory } = this;
-    const next = memory.allocate(bytes);
-    const from = source.words[block >>> SEGMENT_SHIFT]!;
-    const at = (block & UNIT_MASK) << 1;
-    this.#list.open(source.bytes[block >>> SEGMENT_SHIFT]!, (at << 2) + BLOCK_HEAD_BYTES, 0);
-    const used = BLOCK_HEAD_BYTES + this.#list.totalBytes;
-    copyWords(from, at, memory.words[next >>> SEGMENT_SHIFT]!, (next & UNIT_MASK) << 1, (used + 3) >>> 2);
+  /** Copies a block, perhaps of another keyspace, to a new hot one of at least `bytes`. */
+  #copyBlock(source: StreamForm, block: Handle, bytes: number): Handle {
+    const list = this.#list;
+    source.open(block, list);
+    const next = this.#copyHead(source.memory, block, Math.max(bytes, BLOCK_HEAD_BYTES + list.totalBytes));
+    const at = ((next & UNIT_MASK) << 3) + BLOCK_HEAD_BYTES;
+    copyInto(list.bytes, list.start, list.start + list.totalBytes, this.memory.bytes[next >>> SEGMENT_SHIFT]!, at);
     return next;
+  }
+
+  /** Returns a new block of `bytes` with the id and the sum of this one. */
+  #copyHead(source: Memory, block: Handle, bytes: number): Handle {
+    const next = this.memory.allocate(bytes);
+    const [from, to] = [source.words[block >>> SEGMENT_SHIFT]!, this.memory.words[next >>> SEGMENT_SHIFT]!];
+    copyWords(from, (block & UNIT_MASK) << 1, to, (next & UNIT_MASK) << 1, BLOCK_LISTPACK);
+    return next;
+  }
+
+  // Tier.
+
+  /** Returns 0 for a hot block. */
+  stubOf(block: Handle): Stub {
+    const [own, at] = [this.memory.words[block >>> SEGMENT_SHIFT]!, (block & UNIT_MASK) << 1];
+    return own[at + BLOCK_LISTPACK] === 0 ? own[at + BLOCK_STUB]! : 0;
+  }
+
+  /** Returns the block, which is hot from now on and may have moved. */
+  warm(words: Uint32Array, root: number, block: Handle): Handle {
+    return this.stubOf(block) === 0 ? block : this.#move(words, root, block, 0);
+  }
+
+  /** Moves a block to the tier, if it is worth it and the disk has room. */
+  cool(words: Uint32Array, root: number, block: Handle): void {
+    const { memory } = this;
+    const cold = this.#cold!;
+    const hotBytes = memory.usableBytes(block) - COLD_BLOCK_BYTES;
+    if (this.stubOf(block) !== 0 || (hotBytes < COLD_BYTES_MIN && !cold.tier.coolsAll)) return;
+    const list = this.#list;
+    this.open(block, list);
+    const stub = cold.put(list.bytes, list.start, list.start + list.totalBytes, hotBytes);
+    if (stub === 0) return;
+    const next = this.#copyHead(memory, block, COLD_BLOCK_BYTES);
+    const [own, at] = [memory.words[next >>> SEGMENT_SHIFT]!, (next & UNIT_MASK) << 1];
+    own[at + BLOCK_LISTPACK] = 0;
+    own[at + BLOCK_STUB] = stub;
+    this.#replace(words, root, block, next);
+  }
+
+  /** The cursor is a block's rank. */
+  coolParts(words: Uint32Array, root: number, cursor: number, isIdle: boolean): number {
+    const end = this.blocks.size(words, root + BLOCKS) - (isIdle ? 0 : HOT_BLOCKS);
+    const to = Math.min(end, cursor + COOLED_BLOCKS);
+    const found: Handle[] = [];
+    this.blocks.seekRank(words, root + BLOCKS, cursor, this.#cursor);
+    for (let rank = cursor; rank < to; rank++, this.#cursor.next()) found.push(this.#cursor.handle);
+    for (const block of found) this.cool(words, root, block);
+    return to < end ? to : COOL_FROM_START;
+  }
+
+  /** The check drops each block as soon as it has its digest. */
+  checkBytes(words: Uint32Array, root: number): number {
+    return CHECK_BLOCK_BYTES + CHECK_ATTACHED_BYTES * (words[root + ROOT_COUNT]! - words[root + LENGTH]!);
   }
 
   // Digest.
@@ -165,7 +251,8 @@ export class StreamForm implements ValueKind {
   digestBytes(words: Uint32Array, root: number, block: Handle, start: number, end: number, sign: 1 | -1): void {
     // An entry leaves the digest before it changes or goes.
     if (sign < 0) this.memory.keep(block);
-    this.#digestBytes(block, start, end);
+    assertLocal(this.stubOf(block) === 0, 'a block is hot before it changes');
+    this.#digestBytes(block, this.memory.bytes[block >>> SEGMENT_SHIFT]!, start, end);
     const { low, high } = this.#lanes;
     const own = this.memory.words[block >>> SEGMENT_SHIFT]!;
     const sum = ((block & UNIT_MASK) << 1) + BLOCK_SUM;
@@ -175,13 +262,13 @@ export class StreamForm implements ValueKind {
     words[root + ROOT_DIGEST_HIGH] = words[root + ROOT_DIGEST_HIGH]! + sign * high;
   }
 
-  #digestBytes(block: Handle, start: number, end: number): void {
+  #digestBytes(block: Handle, bytes: Uint8Array, start: number, end: number): void {
     const lanes = this.#lanes;
     const own = this.memory.words[block >>> SEGMENT_SHIFT]!;
     const at = (block & UNIT_MASK) << 1;
     lanes.seed(0xbe5466cf, 0x34e90c6c);
     for (let i = 0; i < ID_WORDS; i++) lanes.word(own[at + i]!);
-    lanes.text(this.memory.bytes[block >>> SEGMENT_SHIFT]!, start, end);
+    lanes.text(bytes, start, end);
   }
 
   /** Adds a whole block that was read. */
@@ -214,7 +301,7 @@ export class StreamForm implements ValueKind {
       const block = findBlock();
       let bytes = 0;
       this.#forEachPart(block, (start, end) => {
-        this.#digestBytes(block, start, end);
+        this.#digestBytes(block, this.#list.bytes, start, end);
         sum.seed(sum.low + lanes.low, sum.high + lanes.high);
         bytes += DIGEST_ELEMENT_BYTES + end - start;
       });
@@ -235,7 +322,7 @@ export class StreamForm implements ValueKind {
     copyWords(sourceWords, source + LENGTH, words, root + LENGTH, BLOCKS - LENGTH);
     const cursor = new BTreeCursor();
     for (from.blocks.seekRank(sourceWords, source + BLOCKS, 0, cursor); cursor.valid; cursor.next()) {
-      const block = this.#copyBlock(from.memory, cursor.handle, from.memory.usableBytes(cursor.handle));
+      const block = this.#copyBlock(from, cursor.handle, from.memory.usableBytes(cursor.handle));
       this.blocks.insert(
         words,
         root + BLOCKS,
@@ -243,6 +330,8 @@ export class StreamForm implements ValueKind {
         this.memory.words[block >>> SEGMENT_SHIFT]!,
         (block & UNIT_MASK) << 1,
       );
+      // The copy of a cold stream might not fit in memory.
+      if (this.#cold !== undefined && from.stubOf(cursor.handle) !== 0) this.cool(words, root, block);
     }
     this.noteLast(words, root);
     this.groups.copyAll(from.groups, sourceWords, source + GROUPS, words, root + GROUPS);
@@ -269,9 +358,20 @@ export class StreamForm implements ValueKind {
       if ((rank - from) % NODE_STEP === 0) blocks.evacuate(words, root + BLOCKS, rank);
       blocks.seekRank(words, root + BLOCKS, rank, this.#cursor);
       const block = this.#cursor.handle;
-      if (memory.isEvacuating(block)) this.#move(words, root, block, memory.usableBytes(block));
+      if (memory.isEvacuating(block)) this.#evacuate(words, root, block);
     }
     return to < size ? to : 0;
+  }
+
+  #evacuate(words: Uint32Array, root: number, block: Handle): void {
+    const { memory } = this;
+    const bytes = memory.usableBytes(block);
+    const next = memory.allocate(bytes);
+    const [own, at] = [memory.words[block >>> SEGMENT_SHIFT]!, (block & UNIT_MASK) << 1];
+    copyWords(own, at, memory.words[next >>> SEGMENT_SHIFT]!, (next & UNIT_MASK) << 1, bytes >>> 2);
+    // A stub goes with the copy.
+    own[at + BLOCK_STUB] = 0;
+    this.#replace(words, root, block, next);
   }
 }
 

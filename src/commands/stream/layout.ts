@@ -9,6 +9,7 @@
 //   master entry   live entries, deleted entries, number of fields, fields, 0
 //   each entry     flags, milliseconds and sequence minus the block's id, [number of fields], values or fields and
 //                  values, items before this
+// Cold block: id and sum; 0, with which no listpack begins; the stub of its listpack (src/store/tier)
 // Group: length of name; last delivered id; entries read, −1: unknown; trees of pending entries, of consumers, of owned
 //   entries by delivery time and of released entries; seed and sum of hashes; name
 // Consumer: length of name; last seen, ms; last given an entry, ms, −1: never; tree of pending entries; seed of hashes;
@@ -41,7 +42,10 @@ export const RECEIPTS = PRODUCERS_BY_AGE + TREE_WORDS;
 export const STREAM_WORDS = RECEIPTS + TREE_WORDS;
 
 export const BLOCK_SUM = ID_WORDS;
-export const BLOCK_HEAD_BYTES = (BLOCK_SUM + 2) * 4;
+export const BLOCK_LISTPACK = BLOCK_SUM + 2;
+export const BLOCK_HEAD_BYTES = BLOCK_LISTPACK * 4;
+export const BLOCK_STUB = BLOCK_LISTPACK + 1;
+export const COLD_BLOCK_BYTES = (BLOCK_STUB + 1) * 4;
 
 /** Largest entry, and largest listpack read from RDB, that fits in a memory block. */
 export const STREAM_ENTRY_BYTES_MAX = 31 * MiB;

@@ -61,6 +61,7 @@ export class StreamReader implements ValueReader {
   readonly #streams: Streams;
   readonly #machineVersion: number;
   readonly #isNewer: boolean;
+  readonly #isOnlyChecked: boolean;
   readonly #list = new Listpack();
   readonly #span = new StringSpan();
   readonly #packed = new StringSpan();
@@ -85,7 +86,8 @@ export class StreamReader implements ValueReader {
   /** Name of the current producer. */
   #producer: ByteSpan = new StringSpan();
 
-  constructor(streams: Streams, machineVersion = NEWER_COMMANDS_SINCE) {
+  constructor(streams: Streams, machineVersion = NEWER_COMMANDS_SINCE, isOnlyChecked = false) {
+    this.#isOnlyChecked = isOnlyChecked;
     this.#streams = streams;
     this.#machineVersion = machineVersion;
     this.#isNewer = machineVersion >= NEWER_COMMANDS_SINCE;
@@ -189,7 +191,9 @@ export class StreamReader implements ValueReader {
       throw new ValueError(`a stream with a block of ${end - start} bytes; ${STREAM_ENTRY_BYTES_MAX} are the most`);
     const entries = isListpack(bytes, start, end) ? liveEntries(this.#list, packed) : -1;
     if (entries < 0) throw new ValueError('a stream in a damaged listpack');
-    if (!this.#streams.load(this.#id, bytes, start, end, entries))
+    // The first version does not state its first id, which is then read from the blocks.
+    const isDropped = this.#isOnlyChecked && this.#type !== RdbStream.version1;
+    if (!this.#streams.load(this.#id, bytes, start, end, entries, isDropped))
       throw new ValueError('a stream that has a block twice');
   }
 

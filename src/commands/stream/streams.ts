@@ -94,7 +94,7 @@ export class Streams implements TypeValues {
 
   constructor(internals: KeyspaceContext) {
     this.#internals = internals;
-    this.form = new StreamForm(internals.memory, () => (internals.fields.mayHaveDeadlines = true));
+    this.form = new StreamForm(internals.memory, () => (internals.fields.mayHaveDeadlines = true), internals.cold);
     this.cursor = new EntryCursor(this.form);
     internals.records.kinds.register(ValueType.stream, Encoding.stream, this.form);
   }
@@ -257,6 +257,7 @@ export class Streams implements TypeValues {
     for (let block = words[root + LAST_BLOCK]!; block !== 0; block = words[root + LAST_BLOCK]!) {
       cursor.enterLast(block);
       if (!cursor.isDeleted || compareIds(cursor.id, 0, id, 0) <= 0) return;
+      if (form.warm(words, root, block) !== block) continue;
       const { at } = cursor;
       if (!cursor.stepBack()) {
         form.remove(words, root, block);
@@ -269,7 +270,7 @@ export class Streams implements TypeValues {
     }
   }
 
-  /** Prepares the open block for a write of `more` bytes; it may move. */
+  /** Prepares the open block for a write of `more` bytes; it may move. A cold block has no room, so it does. */
   #makeRoom(block: Handle, more: number): Handle {
     this.#internals.memory.keep(block);
     const list = this.#list;
@@ -285,8 +286,8 @@ export class Streams implements TypeValues {
     return next;
   }
 
-  /** Adds a valid block from RDB. Returns false if its id exists. */
-  load(id: Id, bytes: Uint8Array, start: number, end: number, entries: number): boolean {
+  /** Adds a valid block from RDB; with `isOnlyChecked`, only to the digest. Returns false if its id exists. */
+  load(id: Id, bytes: Uint8Array, start: number, end: number, entries: number, isOnlyChecked = false): boolean {
     const { form } = this;
     const [words, root] = [this.#words, this.#root];
     form.blocks.seek(words, root + BLOCKS, id, 0, false, this.#blocks);
@@ -307,6 +308,8 @@ export class Streams implements TypeValues {
     );
     form.digestBlock(words, root, block);
     this.#countOut(-entries);
+    if (isOnlyChecked) form.forget(words, root, block);
+    else if (this.#internals.isAboveTier) form.cool(words, root, block);
     return true;
   }
 
@@ -366,6 +369,7 @@ export class Streams implements TypeValues {
       form.remove(words, root, cursor.block);
       this.#countOut(1);
     } else {
+      if (form.warm(words, root, cursor.block) !== cursor.block) cursor.seek(words, root, id, false);
       this.#markDeleted();
       this.#countDeleted(cursor.block, 1);
     }
@@ -446,13 +450,15 @@ export class Streams implements TypeValues {
     for (let rank = 0; ;) {
       form.blocks.seekRank(words, root + BLOCKS, rank, this.#blocks);
       if (!this.#blocks.valid || (trim.minId === undefined && words[root + LENGTH]! <= trim.lengthMax)) break;
-      const block = this.#blocks.handle;
+      let block = this.#blocks.handle;
       form.open(block, list);
       const entries = list.integer(list.first()).low;
       if (trim.limit > 0 && deleted + entries > trim.limit) break;
       const isBeyond = this.#isBeyond(block, entries, trim);
       if (filter === undefined && !isBeyond && trim.isApproximate) break;
-      const count = filter === undefined && isBeyond ? entries : this.#markTrimmed(block, trim, filter);
+      const goesWhole = filter === undefined && isBeyond;
+      if (!goesWhole) block = form.warm(words, root, block);
+      const count = goesWhole ? entries : this.#markTrimmed(block, trim, filter);
       deleted += count;
       if (isBeyond && count === entries) {
         this.cursor.enterLast(block);

@@ -10,5 +10,5 @@ export const streamType: ValueTypeDefinition<Streams> = {
   rdbTypes: Object.values(RdbStream),
   rdbTypesOfVersion3: Object.values(RdbStream),
   open: (internals) => new Streams(internals),
-  reader: (streams, { machineVersion }) => new StreamReader(streams, machineVersion),
+  reader: (streams, { machineVersion, isOnlyChecked }) => new StreamReader(streams, machineVersion, isOnlyChecked),
 };

@@ -57,9 +57,9 @@ export function delayFlush(db: Database, atMs: number): void {
 
 /** Returns whether the key is the database's delayed flush. A client's own key of that name is not, nor is a copy. */
 export function isFlushKey(keyspace: Keyspace, db: Database, h: Handle): boolean {
-  if (!isItem(keyspace, h)) return false;
+  if (!isItem(keyspace, h) || db.find(FLUSH_KEY, 0, FLUSH_KEY.length) !== h) return false;
   const { flags, marks } = trailerOf(keyspace, h, false);
-  return (marks & ItemMark.flush) !== 0 && flags === db.number && db.find(FLUSH_KEY, 0, FLUSH_KEY.length) === h;
+  return (marks & ItemMark.flush) !== 0 && flags === db.number;
 }
 
 /** Returns the time of the database's delayed flush, or Infinity. */

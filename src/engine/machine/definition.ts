@@ -14,6 +14,7 @@ import { ALWAYS_WRITABLE, EVERY_SLOT, type RoleRules, type SlotRules } from '../
 import type { CommandSpec } from '../../commands/spec.ts';
 import { CommandTable } from '../../commands/table.ts';
 import type { ValueTypeDefinition } from '../../store/keyspace/value-type.ts';
+import type { Tier } from '../../store/tier/tier.ts';
 import type { RecordView } from './record-codec.ts';
 import type { Waiter, Waiters, WaitingSink } from './waiters.ts';
 
@@ -102,6 +103,8 @@ export interface MachineDefinition {
   readonly table: CommandTable;
   readonly types: readonly ValueTypeDefinition[];
   readonly features: readonly MachineFeature[];
+  /** Disk for cold values. It changes no outcome, and stands here so that every machine of the process gets it. */
+  readonly tier?: Tier | undefined;
 }
 
 export function defineMachine(features: readonly MachineFeature[]): MachineDefinition {

@@ -390,9 +390,9 @@ export class Machine implements MachineHost {
     for (const [name, value] of settings)
       if (isSettingAt(this.version, name) || isScriptCeilingAt(this.version, name)) this.settings[name] = value;
     this.hashKey = hashKey;
+    const { tier, types } = this.definition;
     const keyspace =
-      filled ??
-      new Keyspace({ databases, hashKey, types: this.definition.types, clockMs: this.#accessClockMs, ...this.#memory });
+      filled ?? new Keyspace({ databases, hashKey, types, tier, clockMs: this.#accessClockMs, ...this.#memory });
     this.#keyspace = keyspace;
     this.watches.follow(keyspace);
     this.#context = new CommandContext(keyspace, this.settings, this.#args, this.#nullReply, this.#random);
@@ -594,6 +594,7 @@ export class Machine implements MachineHost {
       context.random = this.#localRandom;
       context.isLocalRead = true;
     }
+    context.keyspace.relieve();
     this.listener?.starts(context);
     try {
       spec.handler(context);

@@ -113,6 +113,11 @@ export function nameCurrent(
   return place;
 }
 
+/** Notes that no record is to blame for the end of this process, although one may be in `trying`. */
+export function blameNone({ fd }: Pick<SharedMarks, 'fd'>, store: MarksStore = storeOf(fd)): void {
+  store.write(new Uint8Array(2 * 8), 8 * TRYING_WORD);
+}
+
 /** Returns the record that the engine thread is applying, if any. */
 export function currentPlace(shared: SharedArrayBuffer): LogPlace | undefined {
   const words = new Float64Array(shared);

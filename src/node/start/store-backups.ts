@@ -114,7 +114,8 @@ export class StoreBackups implements Backups {
   }
 }
 
-const placeOf = (values: ConfigValues, dir: string): Pick<RestoreOrder, 'folder' | 'logger'> => ({
+const placeOf = (values: ConfigValues, dir: string): Pick<RestoreOrder, 'folder' | 'logger' | 'tierDir'> => ({
+  tierDir: values['tier-dir'] || undefined,
   folder: path.resolve(dir, RESTORING),
   logger: loggerOptionsOf(values),
 });

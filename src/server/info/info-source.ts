@@ -317,6 +317,7 @@ export function memoryOf(server: ServerHost, facts: ProcessFacts): InfoMemory {
   for (const session of sessions.values()) clientBytes += session.info.totalBytes;
   return {
     usedBytes,
+    allocatedBytes: usedBytes - (keyspace === undefined ? 0 : keyspace.usedBytes - keyspace.residentBytes),
     peakBytes: Math.max(server.memoryPeak, usedBytes),
     peakAtMs: usedBytes > server.memoryPeak ? options.clock.wallMs() : server.memoryPeakAtMs,
     residentBytes: facts.rssBytes,
@@ -327,7 +328,7 @@ export function memoryOf(server: ServerHost, facts: ProcessFacts): InfoMemory {
     systemBytes: facts.systemBytes,
     maxMemoryBytes: options.config.maxmemory,
     policy: options.config.maxmemoryPolicy,
-    ceilingBytes: server.ceiling.ownBytes,
+    ceilingBytes: server.ceiling.own.bytes,
     lowestCeiling: server.ceiling.lowest,
     scriptCeilingBytes: engine.machine.settings['script-bytes-ceiling'],
     clientBytes,

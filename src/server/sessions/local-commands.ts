@@ -286,6 +286,7 @@ export class LocalCommands {
     const bytesBefore = reply.pendingBytes ?? 0;
     context.args = args;
     context.command = spec;
+    context.keyspace.relieve();
     this.#guarded(spec, context, mark);
     // The command will run again and is counted then.
     if (context.expiredSeen || context.scriptTry?.isStopped === true) return;

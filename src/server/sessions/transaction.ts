@@ -105,6 +105,11 @@ export class Transaction {
     return this.#hasSession && this.#specs.some((spec) => spec.asksNodes !== undefined);
   }
 
+  /** Queued commands, as consecutive RESP multibulks. */
+  get queuedBytes(): Uint8Array {
+    return this.#queued.subarray(0, this.bytes);
+  }
+
   get watchedNames(): ReadonlySet<string> {
     return this.#watchedNames;
   }
@@ -214,7 +219,7 @@ export class Transaction {
   take(): QueuedCommands {
     const watch = this.#watch;
     this.#watch = undefined;
-    const bytes = this.#queued.subarray(0, this.bytes);
+    const bytes = this.queuedBytes;
     const { count, hasWrite, id } = this;
     const specs = this.#specs;
     const hasSession = this.#hasSession;

@@ -393,6 +393,7 @@ export class SnapshotRestore {
       const db = keyspace.allDatabases[list.database];
       const position = list.position - (db?.forgottenKeys ?? 0);
       if (db === undefined || position < 0 || position >= db.size) return;
+      keyspace.relieve();
       const h = db.at(position);
       bytes += keyspace.memoryUsage(h);
       restore(db, h);

@@ -78,6 +78,7 @@ export class LiveWriter implements LiveSnapshotWriter {
   /** Last attempt that was given up, and why. */
   #abandoned = { id: '', reason: '' };
   #timer: Timer | undefined;
+  /** True while a slice waits for its time, or for cold values. */
   #isSliceScheduled = false;
   #slicedAtIndex = 0;
   #restMs = REST_MS_MIN;
@@ -231,12 +232,21 @@ export class LiveWriter implements LiveSnapshotWriter {
     const { clock } = this.#options;
     const startedMs = clock.monotonicMs();
     try {
-      while (wantsMore(attempt) && clock.monotonicMs() < startedMs + SLICE_MS) writeAhead(attempt);
+      while (wantsMore(attempt) && clock.monotonicMs() < startedMs + SLICE_MS) {
+        this.#isSliceScheduled = attempt.writer.frozen?.fetchAhead(this.#fetched) === true;
+        if (this.#isSliceScheduled) break;
+        writeAhead(attempt);
+      }
     } catch (thrown) {
       return this.abandon(errorText(thrown));
     }
     this.#restMs = Math.max(REST_MS_MIN, Math.min(REST_MS_MAX, REST_FACTOR * (clock.monotonicMs() - startedMs)));
     this.#give(attempt);
+    this.#scheduleSlice();
+  };
+
+  readonly #fetched = (): void => {
+    this.#isSliceScheduled = false;
     this.#scheduleSlice();
   };
 

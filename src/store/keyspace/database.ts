@@ -153,7 +153,7 @@ export class Database extends KeyTable {
   replaceInteger(h: Handle, value: number | bigint): Handle {
     const { records } = this.internals;
     this.#int.set(value);
-    this.subtract(h);
+    this.subtractUnread(h, digestChunks(records.length(h)));
     let next = h;
     if (records.encoding(h) !== Encoding.int) {
       if (records.isExternal(h) || records.capacity(h) < 8) {
@@ -246,7 +246,7 @@ export class Database extends KeyTable {
       else versions.stampAbsent(hash, this.number);
       this.internals.freeSomeDiscarded();
     } else {
-      this.subtract(old);
+      this.subtractUnread(old, digestChunks(records.length(old)));
       const isExternal = length > INLINE_VALUE_BYTES_MAX;
       const bytes = recordBytes(kEnd - kStart, isVolatile, isExternal ? 4 : length);
       const clock = access.touched(records.clock(old));
@@ -361,7 +361,8 @@ export class Database extends KeyTable {
   #exchangeExternal(h: Handle, length: number): number {
     const { memory, records } = this.internals;
     const isBig = length > BIG_BYTES;
-    if (records.isExternal(h) && !isBig && records.length(h) <= BIG_BYTES && memory.keeper === undefined) {
+    const hasBlock = records.isExternal(h) && !records.isCold(h) && records.length(h) <= BIG_BYTES;
+    if (hasBlock && !isBig && memory.keeper === undefined) {
       const block = records.external(h);
       if (memory.usableBytes(block) === memory.roundUp(length)) return block;
     }

@@ -2,15 +2,19 @@
 // records' bytes.
 //
 // Root, behind the header words: a Dictionary (store/memory/dictionary.ts), then the fields with deadlines
-// (field-deadlines.ts). What must hold: the root's count and digest words are those of the members. Hot: indexes typed
-// arrays directly.
-import { assert } from '../../base/assert.ts';
+// (field-deadlines.ts). A cold table has its stub and COLD in place of the Dictionary, and no deadlines.
+//
+// What must hold: the root's count and digest words are those of the members. Hot: indexes typed arrays directly.
+import { assert, assertLocal } from '../../base/assert.ts';
 import { KiB } from '../../base/limits.ts';
 import { BLOCK_BYTES_MAX, type Memory } from '../memory/allocator.ts';
 import { copyInto, copyIn, copyWords } from '../memory/bytes.ts';
 import { type Dictionary, DICTIONARY_WORDS } from '../memory/dictionary.ts';
 import type { KeyedHash } from '../memory/hash.ts';
 import { SEGMENT_SHIFT, UNIT_MASK } from '../memory/segments.ts';
+import type { ColdValues } from '../tier/cold-values.ts';
+import type { Stub } from '../tier/stubs.ts';
+import { ColdTables } from './cold-tables.ts';
 import { Lanes } from './digest.ts';
 import { FIELD_DEADLINES_WORDS, FieldDeadlines } from './field-deadlines.ts';
 import {
@@ -32,11 +36,15 @@ import {
   ROOT_DIGEST_HIGH,
   ROOT_DIGEST_LOW,
   ROOT_HEADER_WORDS,
+  ROOT_STUB,
   type ValueKind,
 } from './value-kinds.ts';
 
 const TABLE = ROOT_HEADER_WORDS;
 const DEADLINES = TABLE + DICTIONARY_WORDS;
+/** Word that has a Dictionary's number of pages, and a number that no table reaches. */
+const MARK = TABLE + 1;
+const COLD = 0x3fff_ffff;
 /** Longest field and value together: they must fit in one block. Commands refuse longer ones. */
 export const FIELD_AND_VALUE_BYTES_MAX = BLOCK_BYTES_MAX - 1 * KiB;
 
@@ -53,9 +61,13 @@ export class FieldTable implements ValueKind {
   readonly #table: Dictionary;
   readonly #deadlines: FieldDeadlines;
   readonly #lanes = new Lanes();
+  readonly #cold: ColdValues | undefined;
+  readonly #coldTables: ColdTables;
 
-  constructor(memory: Memory, hasher: KeyedHash, dictionary: Dictionary) {
+  constructor(memory: Memory, hasher: KeyedHash, dictionary: Dictionary, cold?: ColdValues) {
     this.#memory = memory;
+    this.#cold = cold;
+    this.#coldTables = new ColdTables(memory, dictionary);
     this.#hasher = hasher;
     this.#table = dictionary;
     this.#deadlines = new FieldDeadlines(memory);
@@ -63,15 +75,51 @@ export class FieldTable implements ValueKind {
 
   /** Returns the record of a field, or 0. */
   find(words: Uint32Array, root: number, bytes: Uint8Array, start: number, end: number): Handle {
-    return this.#table.find(words, root + TABLE, this.#hasher.hash(bytes, start, end), bytes, start, end);
+    const hash = this.#hasher.hash(bytes, start, end);
+    if (words[root + MARK] !== COLD) return this.#table.find(words, root + TABLE, hash, bytes, start, end);
+    const copy = this.#copyOf(words, root);
+    return this.#table.find(this.#wordsOf(copy), (copy & UNIT_MASK) << 1, hash, bytes, start, end);
   }
 
   at(words: Uint32Array, root: number, position: number): Handle {
-    return this.#table.at(words, root + TABLE, position);
+    if (words[root + MARK] !== COLD) return this.#table.at(words, root + TABLE, position);
+    const copy = this.#copyOf(words, root);
+    return this.#table.at(this.#wordsOf(copy), (copy & UNIT_MASK) << 1, position);
   }
 
   scan(words: Uint32Array, root: number, from: number, count: number, visit?: (position: number) => void): number {
-    return this.#table.scan(words, root + TABLE, from, count, visit);
+    if (words[root + MARK] !== COLD) return this.#table.scan(words, root + TABLE, from, count, visit);
+    const copy = this.#copyOf(words, root);
+    return this.#table.scan(this.#wordsOf(copy), (copy & UNIT_MASK) << 1, from, count, visit);
+  }
+
+  #copyOf(words: Uint32Array, root: number): Handle {
+    return this.#cold!.builtOf(words[root + ROOT_STUB]!);
+  }
+
+  #wordsOf(block: Handle): Uint32Array {
+    return this.#memory.words[block >>> SEGMENT_SHIFT]!;
+  }
+
+  /** Moves a table without deadlines, of `bytes`, to the tier. Returns its stub; 0 if the disk has no room. */
+  cool(words: Uint32Array, root: number, bytes: number): Stub {
+    const packed = this.#coldTables.pack(words, root + TABLE, bytes);
+    const { blockBytes } = this.#memory;
+    const stub = this.#cold!.put(packed, 0, packed.length, bytes);
+    if (stub === 0) return 0;
+    this.#coldTables.clear(words, root + TABLE);
+    this.#deadlines.clear(words, root + DEADLINES);
+    assertLocal(blockBytes - this.#memory.blockBytes === bytes, 'a root knows the size of its blocks');
+    words[root + ROOT_STUB] = stub;
+    words[root + MARK] = COLD;
+    return stub;
+  }
+
+  /** Makes a cold table hot. Returns its size, which may differ from the one that it had before. */
+  warm(words: Uint32Array, root: number): number {
+    const tables = this.#coldTables;
+    const copy = this.#cold!.take(words[root + ROOT_STUB]!, tables.bytesOf(this.#copyOf(words, root)));
+    return tables.moveTo(copy, words, root + TABLE);
   }
 
   fieldSpan(record: Handle, span: ByteSpan): void {
@@ -102,6 +150,7 @@ export class FieldTable implements ValueKind {
     vStart: number,
     vEnd: number,
   ): boolean {
+    assertLocal(words[root + MARK] !== COLD, 'a table is hot before it changes');
     const memory = this.#memory;
     const hash = this.#hasher.hash(field, fStart, fEnd);
     const old = this.#table.find(words, root + TABLE, hash, field, fStart, fEnd);
@@ -207,7 +256,7 @@ export class FieldTable implements ValueKind {
 
   *digestElements(words: Uint32Array, root: number, sum: Lanes): Generator<number> {
     const lanes = this.#lanes;
-    const count = this.#table.size(words, root + TABLE);
+    const count = words[root + MARK] === COLD ? words[root + ROOT_COUNT]! : this.#table.size(words, root + TABLE);
     assert(count === words[root + ROOT_COUNT], () => `a root counts ${words[root + ROOT_COUNT]} of ${count} fields`);
     for (let position = 0; position < count; position++) {
       const bytes = this.#digestRecord(this.at(words, root, position));
@@ -218,7 +267,7 @@ export class FieldTable implements ValueKind {
 
   copy(sourceWords: Uint32Array, source: number, words: Uint32Array, root: number): void {
     const memory = this.#memory;
-    const count = this.#table.size(sourceWords, source + TABLE);
+    const count = sourceWords[source + ROOT_COUNT]!;
     for (let position = 0; position < count; position++) {
       const record = this.at(sourceWords, source, position);
       this.#table.insert(words, root + TABLE, this.#copyRecord(record, memory.usableBytes(record)));
@@ -232,6 +281,10 @@ export class FieldTable implements ValueKind {
   }
 
   freeSome(words: Uint32Array, root: number, budget: number): number {
+    if (words[root + MARK] === COLD) {
+      this.#cold!.drop(words[root + ROOT_STUB]!);
+      return budget;
+    }
     let left = budget;
     this.#deadlines.clear(words, root + DEADLINES);
     for (; left > 0 && this.#table.size(words, root + TABLE) > 0; left--)
@@ -241,6 +294,7 @@ export class FieldTable implements ValueKind {
 
   /** Moves records and blocks as ValueKind says; the cursor is the number of positions left. */
   evacuate(words: Uint32Array, root: number, cursor: number, budget: number): number {
+    if (words[root + MARK] === COLD) return 0;
     const memory = this.#memory;
     const size = this.#table.size(words, root + TABLE);
     const from = cursor === EVACUATE_FROM_START ? size : Math.min(cursor, size);

@@ -31,9 +31,17 @@ export class KeySizes {
     const records = this.#records;
     const type = records.type(h);
     if (type >= TYPES) return;
-    const size = type === ValueType.string ? stringSize(records, h) : this.#elementsOf(h, type);
-    this.#bins[type * BINS + 32 - Math.clz32(size)]! += change;
+    this.#bins[type * BINS + this.binOf(h)]! += change;
     if (type === ValueType.hash && records.hasRunOut(h, Infinity)) this.datedHashes += change;
+  }
+
+  /** Returns the number of bits in the key's size; 0 for a type that is left out. Reads no cold value. */
+  binOf(h: Handle): number {
+    const records = this.#records;
+    const type = records.type(h);
+    if (type === ValueType.string) return 32 - Math.clz32(stringSize(records, h));
+    if (type >= TYPES) return 0;
+    return records.isCold(h) ? records.cold!.countBitsOf(records.stub(h)) : 32 - Math.clz32(this.#elementsOf(h, type));
   }
 
   #elementsOf(h: Handle, type: ValueType): number {

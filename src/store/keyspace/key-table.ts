@@ -7,13 +7,18 @@
 // - A key with a deadline is in the volatile order, at the position that its record says.
 // - A key leaves the digest before it changes, in `#leaveDigest` or `Database.#overwrite`. Snapshots and pins rely on
 //   that.
+// - A change makes a cold value hot when it takes the key out of the digest, unless it replaces the value or leaves it
+//   alone. Going cold is no change: it keeps version, digest and accounting.
 // - A change allocates all that it needs before it modifies anything, except that it may first free the old value.
 import { assert } from '../../base/assert.ts';
+import { MiB } from '../../base/limits.ts';
 import { BIG_BYTES } from '../memory/allocator.ts';
 import { copyWords } from '../memory/bytes.ts';
 import { DICTIONARY_WORDS } from '../memory/dictionary.ts';
 import { HANDLE_ARRAY_WORDS } from '../memory/handle-array.ts';
 import { SEGMENT_SHIFT } from '../memory/segments.ts';
+import type { ColdValues } from '../tier/cold-values.ts';
+import { COLD_BYTES_MIN } from '../tier/tier.ts';
 import { DIGEST_CHUNK_BYTES, digestChunks, Lanes } from './digest.ts';
 import { FrozenTable, type KeepKey } from './frozen-table.ts';
 import { KeySizes } from './key-sizes.ts';
@@ -21,11 +26,13 @@ import type { KeyspaceContext } from './keyspace-context.ts';
 import { LARGE_VALUE_BYTES, LargeValues, packedLoadBytes } from './large-values.ts';
 import { LongDigests } from './long-digests.ts';
 import { INLINE_VALUE_BYTES_MAX, KEY_BYTES_MAX, NO_EXPIRY, recordBytes } from './record.ts';
-import { assertEncoding, type Encoding, type Handle, type ValueType } from './types.ts';
-import { PACKED_BYTES_MAX } from './value-kinds.ts';
+import { assertEncoding, Encoding, type Handle, ValueType } from './types.ts';
+import { COOL_FROM_START, PACKED_BYTES_MAX } from './value-kinds.ts';
 
 /** Ratio of a packed value's room to its need above which the value is moved. */
 const SPARE_SHARE_MAX = 1.25;
+/** Largest hash or set that goes cold. A read of one field loads them all. */
+const COLD_TABLE_BYTES_MAX = MiB;
 
 export class KeyTable {
   #number: number;
@@ -123,7 +130,7 @@ export class KeyTable {
     const wasVolatile = records.isVolatile(h);
     const isVolatile = expiryMs !== NO_EXPIRY;
     if (!wasVolatile && !isVolatile) return h;
-    this.subtractPart(h, 0, 0);
+    this.subtractUnread(h, 0);
     let next = h;
     if (wasVolatile && isVolatile) records.setDeadline(h, expiryMs);
     else {
@@ -347,7 +354,7 @@ export class KeyTable {
     const next = records.derive(h, hasher.hash(newKey, start, end), newKey, start, end, records.expiryMs(h), true);
     this.detach(h);
     this.#handOver(h, next);
-    this.#bringIn(next);
+    this.#bringInRenamed(next);
     return next;
   }
 
@@ -371,7 +378,7 @@ export class KeyTable {
     records.setClock(next, access.initial());
     // The search for expiring elements may have cleared this while the value was hidden.
     if (records.hasRunOut(next, Infinity)) fields.mayHaveDeadlines = true;
-    this.#bringIn(next);
+    this.#bringInRenamed(next);
   }
 
   /** Moves a key to another database, where it must be absent. */
@@ -450,7 +457,8 @@ export class KeyTable {
     const h = dictionary.at(this.keys, 0, position);
     if (records.isVolatile(h)) handles.evacuate(this.volatile, 0, records.volatilePosition(h));
     let moved = 0;
-    if (records.isExternal(h) && records.length(h) <= BIG_BYTES && memory.isEvacuating(records.external(h))) {
+    if (records.isCold(h)) this.#dropCopy(h);
+    else if (records.isExternal(h) && records.length(h) <= BIG_BYTES && memory.isEvacuating(records.external(h))) {
       records.relocateExternal(h);
       moved += memory.usableBytes(records.external(h));
     }
@@ -459,6 +467,101 @@ export class KeyTable {
     this.supplant(h, next);
     memory.free(h);
     return moved + memory.usableBytes(next);
+  }
+
+  // Tier (cooling.ts).
+
+  /** Returns the first position in [from, to) whose key has something that could go cold, or `to`. */
+  passCold(from: number, to: number): number {
+    const { cold, dictionary, records } = this.internals;
+    for (let position = from; position < to; position++) {
+      const h = dictionary.at(this.keys, 0, position);
+      if (records.isCold(h) ? !records.isIdle(h) || cold!.hasCopy(records.stub(h)) : this.#mayGoCold(h, cold!))
+        return position;
+    }
+    return to;
+  }
+
+  #mayGoCold(h: Handle, { extents, tier }: ColdValues): boolean {
+    const { fields, records } = this.internals;
+    if (extents.isFull) return false;
+    const bytesMin = tier.coolsAll ? 1 : COLD_BYTES_MIN;
+    const kind = records.kind(h);
+    if (kind !== undefined) {
+      const bytes = records.rootBytes(h);
+      if (kind !== fields) return kind.coolParts !== undefined && bytes >= bytesMin;
+      return bytes >= bytesMin && bytes <= COLD_TABLE_BYTES_MAX && !records.hasRunOut(h, Infinity);
+    }
+    const [length, type] = [records.length(h), records.type(h)];
+    const staysHot = type === ValueType.list || type === ValueType.zset || records.encoding(h) === Encoding.int;
+    return length >= bytesMin && length <= BIG_BYTES && !staysHot;
+  }
+
+  /**
+   * Marks a key as idle, or moves its value to the tier if it has that mark. The handle may change. A stream takes
+   * several calls, with a cursor as in `ValueKind.coolParts`.
+   */
+  cool(h: Handle, cursor: number): number {
+    const { memory, pins, records } = this.internals;
+    const cold = this.internals.cold!;
+    // With `coolsAll` a copy stays until a client has used it, or no test would see what was fetched.
+    const isIdle = cold.tier.coolsAll ? !records.isCold(h) || cold.isUsed(records.stub(h)) : records.isIdle(h);
+    const kind = records.kind(h);
+    if (kind?.coolParts !== undefined) {
+      if (pins.count > 0) pins.beginChange(h);
+      const next = kind.coolParts(records.rootWords(h), records.rootAt(h), cursor, isIdle);
+      memory.keeper = undefined;
+      if (next === COOL_FROM_START) records.setIdle(h, true);
+      return next;
+    }
+    if (!isIdle) records.setIdle(h, true);
+    else if (records.isCold(h)) this.#dropCopy(h);
+    else if (this.#mayGoCold(h, cold) && !pins.has(h)) this.#moveToTier(h, cold);
+    return COOL_FROM_START;
+  }
+
+  #dropCopy(h: Handle): void {
+    const { cold, records } = this.internals;
+    if (cold!.hasOwnCopy(records.stub(h))) cold!.dropCopy(records.stub(h));
+  }
+
+  #moveToTier(h: Handle, cold: ColdValues): void {
+    const { fields, memory, records } = this.internals;
+    const bin = this.sizes.binOf(h);
+    if (records.kind(h) !== undefined) {
+      const stub = fields.cool(records.rootWords(h), records.rootAt(h), records.rootBytes(h));
+      if (stub === 0) return;
+      cold.setCountBits(stub, bin);
+      return records.setCold(h, true);
+    }
+    const isInline = !records.isExternal(h);
+    const coldBytes = isInline ? memory.roundUp(recordBytes(records.keyLength(h), records.isVolatile(h), 4)) : 0;
+    const hotBytes = isInline ? memory.usableBytes(h) - coldBytes : memory.usableBytes(records.external(h));
+    records.locate(h);
+    const stub = cold.put(records.valueBytes, records.valueAt, records.valueAt + records.length(h), hotBytes);
+    if (stub === 0) return;
+    cold.setCountBits(stub, bin);
+    records.noteSum(h, stub);
+    const next = isInline ? this.outline(h, 4, stub) : h;
+    if (isInline) {
+      records.setVersion(next, records.versionIndex(h), records.versionRecord(h));
+      this.supplant(h, next);
+      memory.free(h);
+    } else {
+      records.freeValue(h);
+      records.setExternal(h, stub);
+    }
+    records.setCold(next, true);
+    records.setIdle(next, true);
+  }
+
+  /** Makes a cold value hot, while the key is out of the accounting. The handle stays. */
+  #warm(h: Handle): void {
+    const { cold, fields, memory, records } = this.internals;
+    const stub = records.stub(h);
+    if (records.isExternal(h)) records.setExternal(h, cold!.take(stub, memory.usableBytes(cold!.copyOf(stub))));
+    else records.addRootBytes(h, fields.warm(records.rootWords(h), records.rootAt(h)) - records.rootBytes(h));
+    records.setCold(h, false);
   }
 
   /**
@@ -531,6 +634,12 @@ export class KeyTable {
     this.internals.freeSomeDiscarded();
   }
 
+  #bringInRenamed(h: Handle): void {
+    const { records } = this.internals;
+    if (records.isCold(h) && records.isExternal(h)) records.noteSum(h, records.stub(h));
+    this.#bringIn(h);
+  }
+
   protected addVolatile(h: Handle): void {
     const { handles, records } = this.internals;
     records.setVolatilePosition(h, this.volatileSize);
@@ -558,8 +667,15 @@ export class KeyTable {
 
   /** Begins a change that `addBytes` ends. The caller keeps the bytes that it overwrites (`Memory.keep`). */
   protected subtract(h: Handle): void {
-    const { pins, records } = this.internals;
-    this.#leaveDigest(h, 0, digestChunks(records.length(h)));
+    const { records } = this.internals;
+    this.subtractUnread(h, digestChunks(records.length(h)));
+    if (records.isCold(h)) this.#warm(h);
+  }
+
+  /** Begins a change that replaces the whole value, with all its `chunks`, or none of it. A cold value stays cold. */
+  protected subtractUnread(h: Handle, chunks: number): void {
+    const { pins } = this.internals;
+    this.#leaveDigest(h, 0, chunks);
     if (pins.count > 0) pins.beginChange(h);
   }
 
@@ -575,6 +691,11 @@ export class KeyTable {
   /** Begins a change that overwrites only chunks [from, to) of a string. */
   protected subtractPart(h: Handle, from: number, to: number): void {
     const { memory, pins, records } = this.internals;
+    if (records.isCold(h)) {
+      // A stub has only the sum of all chunks.
+      this.subtract(h);
+      this.add(h);
+    }
     this.#leaveDigest(h, from, to);
     if (pins.count === 0) return;
     pins.beginChange(h);
@@ -603,8 +724,12 @@ export class KeyTable {
     this.#keyBytes[0]! += sign * bytes;
     this.sizes.count(h, sign);
     if (bytes < LARGE_VALUE_BYTES) return;
-    const rdbBytesPerByte = this.internals.rdbBytesPerByte[records.type(h)];
-    this.largeValues.count(records.kind(h) === undefined ? packedLoadBytes(bytes, rdbBytesPerByte) : bytes, sign);
+    const kind = records.kind(h);
+    const loadBytes =
+      kind === undefined
+        ? packedLoadBytes(bytes, this.internals.rdbBytesPerByte[records.type(h)])
+        : Math.min(bytes, kind.checkBytes?.(records.rootWords(h), records.rootAt(h)) ?? bytes);
+    this.largeValues.count(loadBytes, sign);
   }
 
   /** Adds the result of the last digest. */

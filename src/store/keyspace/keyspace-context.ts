@@ -8,6 +8,7 @@ import { HANDLE_ARRAY_WORDS, HandleArray } from '../memory/handle-array.ts';
 import { KeyedHash } from '../memory/hash.ts';
 import { INSERT_BATCH_MAX } from '../memory/linear-hash-table.ts';
 import type { Handle } from '../memory/segments.ts';
+import type { ColdValues } from '../tier/cold-values.ts';
 import type { AccessClock } from './access.ts';
 import { FieldTable } from './field-table.ts';
 import { Pins, type PinsOwner } from './pins.ts';
@@ -79,6 +80,8 @@ export class AllChanges implements KeyChanges {
 
 export class KeyspaceContext implements PinsOwner {
   readonly memory: Memory;
+  /** Undefined without a tier. */
+  readonly cold: ColdValues | undefined;
   readonly records: Records;
   readonly pins: Pins;
   readonly hasher: KeyedHash;
@@ -121,16 +124,30 @@ export class KeyspaceContext implements PinsOwner {
     hashKey: Uint8Array,
     access: AccessClock,
     databases: ReadonlyArray<{ readonly size: number }>,
+    cold?: ColdValues,
   ) {
     this.#databases = databases;
     this.memory = memory;
-    this.records = new Records(memory);
+    this.cold = cold;
+    this.records = new Records(memory, cold);
     this.pins = new Pins(this.records, this);
     this.hasher = new KeyedHash(hashKey);
     this.access = access;
     this.dictionary = new Dictionary(memory);
     this.handles = new HandleArray(memory);
-    this.fields = new FieldTable(memory, this.hasher, this.dictionary);
+    this.fields = new FieldTable(memory, this.hasher, this.dictionary, cold);
+  }
+
+  /** Memory that keys, hot values, copies and stubs take. */
+  get residentBytes(): number {
+    const { memory } = this;
+    return memory.usedBytes + memory.heldBytes - memory.absentBytes + (this.cold?.stubBytes ?? 0);
+  }
+
+  /** True while values should go cold. */
+  get isAboveTier(): boolean {
+    const tier = this.cold?.tier;
+    return tier !== undefined && (tier.coolsAll || this.residentBytes > tier.memoryBytes);
   }
 
   /** Number of keys that were not freed at once when removed, also those that still wait. Local to the node. */
@@ -144,7 +161,7 @@ export class KeyspaceContext implements PinsOwner {
   discardRecord(h: Handle): void {
     const { records } = this;
     if (this.pins.holdsRemoved(h)) return;
-    if (records.kind(h) === undefined || records.rootCount(h) <= FREED_AT_ONCE_MAX) {
+    if (records.kind(h) === undefined || records.isCold(h) || records.rootCount(h) <= FREED_AT_ONCE_MAX) {
       records.free(h);
       return;
     }
@@ -163,13 +180,14 @@ export class KeyspaceContext implements PinsOwner {
     this.#pending[0]! += bytes + this.dictionary.size(keys, 0) * TABLE_BYTES_PER_KEY;
     this.freedLater += this.dictionary.size(keys, 0);
     this.#discarded.push(keys);
-    if (this.heldTables > 0 || this.pins.count > 0) return;
+    if (this.heldTables > 0 || this.pins.isHolding) return;
     for (const database of this.#databases) if (database.size > 0) return;
     this.#discarded.length = 0;
     this.#large.fill(0);
     this.#pending.fill(0);
     this.pins.reset();
     this.memory.reset();
+    this.cold?.reset();
   }
 
   /** Frees up to `budget` removed records, elements of values and pages of tables. */

@@ -6,8 +6,14 @@ import { assert } from '../../base/assert.ts';
 import { latin1Of } from '../../base/latin1.ts';
 import { DATABASES_MAX } from '../../base/limits.ts';
 import { BIG_BYTES, Memory } from '../memory/allocator.ts';
+import { Dictionary } from '../memory/dictionary.ts';
 import { releaseMemory, SEGMENT_SHIFT } from '../memory/segments.ts';
+import { ColdValues } from '../tier/cold-values.ts';
+import type { Stub } from '../tier/stubs.ts';
+import type { Tier } from '../tier/tier.ts';
 import { AccessClock, type AccessPolicy } from './access.ts';
+import { ColdTables } from './cold-tables.ts';
+import { Cooling } from './cooling.ts';
 import { Database } from './database.ts';
 import { Lanes } from './digest.ts';
 import { HiddenDatabases } from './hidden.ts';
@@ -29,6 +35,8 @@ export interface KeyspaceOptions {
   clockMs?: () => number;
   /** Gives the memory of large freed buffers back to the operating system at once. */
   discard?: ((bytes: Uint8Array) => void) | undefined;
+  /** Disk for the values that do not fit in memory. */
+  tier?: Tier | undefined;
 }
 
 /** Entries that can be freed in the time it takes to digest a chunk of a long string. */
@@ -53,6 +61,8 @@ export class Keyspace {
   readonly #values: (TypeValues | undefined)[] = [];
   readonly #definitions: (ValueTypeDefinition | undefined)[] = [];
   readonly #internals: KeyspaceContext;
+  /** Undefined without a tier. */
+  readonly #cooling: Cooling | undefined;
   readonly #span: ByteSpan = { bytes: new Uint8Array(0), start: 0, end: 0 };
   /** Databases by number, the visible ones first; SWAPDB exchanges two of them. */
   readonly #all: Database[] = [];
@@ -65,11 +75,15 @@ export class Keyspace {
   #defragKey: Handle = 0;
   #defragCursor = EVACUATE_FROM_START;
 
-  constructor(options: KeyspaceOptions) {
+  /** `shared`: the cold values of the keyspace that owns `options.memory`. */
+  constructor(options: KeyspaceOptions, shared?: ColdValues) {
     assert(options.databases > 0 && options.databases <= DATABASES_MAX, () => `${options.databases} databases`);
     this.databases = options.databases;
     const access = new AccessClock(options.clockMs ?? (() => 0));
-    this.#internals = new KeyspaceContext(options.memory ?? new Memory(), options.hashKey, access, this.#all);
+    const { memory = new Memory(), tier } = options;
+    const cold = tier && new ColdValues(tier, memory, new ColdTables(memory, new Dictionary(memory)));
+    this.#internals = new KeyspaceContext(memory, options.hashKey, access, this.#all, cold ?? shared);
+    this.#cooling = cold && new Cooling(this.#internals, cold, this.#all);
     if (options.discard !== undefined) this.#internals.memory.discard = options.discard;
     this.types = options.types;
     this.hashKey = options.hashKey;
@@ -97,10 +111,15 @@ export class Keyspace {
     return this.#internals.access;
   }
 
-  /** Bytes of all blocks, rounded up to size classes, and of the tables; 0 once no key is left. */
+  /** Bytes of all blocks, rounded up to size classes, and of the tables; 0 once no key is left. Cold values count. */
   get usedBytes(): number {
     const { memory } = this.#internals;
     return memory.usedBytes + memory.heldBytes;
+  }
+
+  /** Memory that the keyspace takes on this node. Without a tier it equals usedBytes. */
+  get residentBytes(): number {
+    return this.#internals.residentBytes;
   }
 
   /** Part of usedBytes that is in segments: all but values above 16 MiB. */
@@ -145,6 +164,7 @@ export class Keyspace {
   abandon(): void {
     this.#internals.pins.abandon();
     this.#internals.memory.abandon();
+    this.#internals.cold?.reset();
   }
 
   /**
@@ -153,7 +173,7 @@ export class Keyspace {
    */
   forgetKeys(): void {
     const big = this.#internals.memory.bigBytes.filter(({ length }) => length > 0);
-    if (this.pins.count > 0) this.pins.abandon();
+    if (this.pins.isHolding) this.pins.abandon();
     for (const database of this.#all) database.forget();
     for (const bytes of big) releaseMemory(bytes);
   }
@@ -171,7 +191,45 @@ export class Keyspace {
    * objects, so it may be used in the middle of a command.
    */
   secondReader(): Keyspace {
-    return new Keyspace({ databases: 1, types: this.types, hashKey: this.hashKey, memory: this.#internals.memory });
+    const { cold, memory } = this.#internals;
+    return new Keyspace({ databases: 1, types: this.types, hashKey: this.hashKey, memory }, cold);
+  }
+
+  // Tier.
+
+  /** Undefined without a tier. */
+  get cold(): ColdValues | undefined {
+    return this.#internals.cold;
+  }
+
+  isCold(h: Handle): boolean {
+    return this.#internals.records.isCold(h);
+  }
+
+  /** Returns the stub that must be fetched before the key can be read without blocking; 0: none. */
+  missingStub(h: Handle): Stub {
+    const { cold, records } = this.#internals;
+    return records.isCold(h) && !cold!.hasCopy(records.stub(h)) ? records.stub(h) : 0;
+  }
+
+  get needsRelief(): boolean {
+    return this.#cooling?.isNeeded === true;
+  }
+
+  /**
+   * Makes room for what was added or read since the last call: drops copies, and moves values to the tier. Handles
+   * change, so it runs between two commands, or between two keys of a scan. `loading`: a database whose last key is not
+   * complete yet.
+   */
+  relieve(loading?: Database): void {
+    if (this.#cooling?.isNeeded === true) this.#cooling.relieve(loading);
+  }
+
+  /** Does the same in idle time, for `looks` keys. Returns true if the keyspace still takes more than it should. */
+  coolStep(looks: number): boolean {
+    this.relieve();
+    this.#cooling?.step(looks);
+    return this.#internals.isAboveTier;
   }
 
   get pins(): Pins {
@@ -379,6 +437,9 @@ export class Keyspace {
   touch(h: Handle): void {
     const { records, access } = this.#internals;
     records.setClock(h, access.touched(records.clock(h)));
+    if (records.cold === undefined) return;
+    records.setIdle(h, false);
+    if (records.isCold(h)) records.cold.markUsed(records.stub(h));
   }
 
   accessClock(h: Handle): number {
@@ -441,9 +502,11 @@ export class Keyspace {
     const { memory } = this.#internals;
     const databases = this.#all;
     // Snapshots and pins keep handles from one slice to the next.
-    if (this.#internals.frozenTables > 0 || this.pins.count > 0) return false;
+    if (this.#internals.frozenTables > 0 || this.pins.isHolding) return false;
     if (!this.#defragging) {
       if (!memory.beginEvacuation()) return false;
+      // Copies of a stream's blocks belong to no key that the cycle visits.
+      this.cold?.shed(true, 0);
       this.#defragging = true;
       this.#defragDatabase = 0;
       this.#defragPosition = databases[0]!.size;

@@ -5,6 +5,8 @@
 // - While a pinned value changes, it is the memory's `keeper`. Its type calls `keep` before it writes to a block that
 //   readers use, and `old` on each handle that a reader takes out of a block.
 // - A record that is deleted, and blocks that are freed without a copy, are held until the value's last pin ends.
+// - A pinned value does not go cold, but a stream's blocks do. A value that is cold already needs only a copy of its
+//   record and a hold on its stub, since its bytes never change.
 // - Pins are local to the node: they change no outcome, and no `memoryUsage`.
 import { assert } from '../../base/assert.ts';
 import { MiB } from '../../base/limits.ts';
@@ -12,6 +14,7 @@ import { BIG_BYTES, type Memory } from '../memory/allocator.ts';
 import { type BlockFile, KeptBlocks } from '../memory/kept-blocks.ts';
 import type { BlockId, BlockKeeper } from '../memory/pin-hooks.ts';
 import { SEGMENT_SHIFT, UNIT_MASK } from '../memory/segments.ts';
+import type { Stub } from '../tier/stubs.ts';
 import type { Records } from './record.ts';
 import type { Handle } from './types.ts';
 
@@ -39,6 +42,7 @@ class PinnedValue implements BlockKeeper {
   readonly readers: KeptBlocks[] = [];
   readonly heldRecords: Handle[] = [];
   readonly heldBlocks: Batch[] = [];
+  readonly heldStubs: Stub[] = [];
   /** Bytes of freed blocks that the present change may still copy. */
   budget = 0;
   /** Present record of the key. */
@@ -63,6 +67,10 @@ class PinnedValue implements BlockKeeper {
 
   keep(id: BlockId, from: number, to: number): void {
     for (const reader of this.readers) reader.keep(id, from, to);
+  }
+
+  holdsStub(stub: Stub): void {
+    this.heldStubs.push(stub);
   }
 
   holds(id: BlockId): boolean {
@@ -109,12 +117,58 @@ export class Pins {
   #changed: PinnedValue | undefined;
   /** Blocks that were held for pins which have ended. */
   #released: Batch[] = [];
+  /** Number of records from `holdCold`. */
+  #coldRecords = 0;
   #isAbandoned = false;
 
   constructor(records: Records, owner: PinsOwner) {
     this.#memory = records.memory;
     this.#records = records;
     this.#owner = owner;
+  }
+
+  /** True while a reader needs memory that may belong to no key. */
+  get isHolding(): boolean {
+    return this.count > 0 || this.#coldRecords > 0;
+  }
+
+  has(h: Handle): boolean {
+    return this.count > 0 && this.#byRecord.has(h);
+  }
+
+  /** Returns a record, in no table, that has the cold key as it is now, until `releaseCold`. Reads nothing. */
+  holdCold(h: Handle): Handle {
+    const records = this.#records;
+    records.cold!.hold(records.stub(h));
+    this.#coldRecords++;
+    const held = records.relocate(h);
+    this.heldBytes += this.#memory.usableBytes(held);
+    return held;
+  }
+
+  /** Must not run during a change. */
+  releaseCold(held: Handle): void {
+    if (this.#isAbandoned) return;
+    const records = this.#records;
+    records.cold!.letGo(records.stub(held));
+    this.#coldRecords--;
+    this.heldBytes -= this.#memory.usableBytes(held);
+    this.#memory.free(held);
+  }
+
+  /** Returns a pin for a record from `holdCold`, which the pin releases. */
+  pinHeld(held: Handle): Pin {
+    let isReleased = false;
+    return {
+      read: (step) => {
+        assert(!isReleased && !this.#isAbandoned, 'a value is read while it is pinned');
+        return step(held);
+      },
+      release: () => {
+        if (!isReleased) this.releaseCold(held);
+        isReleased = true;
+      },
+    };
   }
 
   isLarge(h: Handle): boolean {
@@ -128,6 +182,7 @@ export class Pins {
 
   /** Pins a key as it is now. It may be about to change, but must not be in the middle of a change. */
   pin(h: Handle, kept: KeptBlocks): Pin {
+    if (this.#records.isCold(h)) return this.pinHeld(this.holdCold(h));
     const memory = this.#memory;
     const value = this.#byRecord.get(h) ?? new PinnedValue(h, this.#byRecord);
     if (value.readers.push(kept) === 1) this.count++;
@@ -156,6 +211,7 @@ export class Pins {
       this.heldBytes -= this.#records.memoryUsage(h);
       this.#owner.discardRecord(h);
     }
+    for (const stub of value.heldStubs) this.#records.cold!.letGo(stub);
     this.#owner.willDiscard();
     for (const batch of value.heldBlocks) this.#released.push(batch);
   }
@@ -163,7 +219,7 @@ export class Pins {
   /** Ends all pins without freeing anything, since the whole memory is given back. */
   abandon(): void {
     this.#isAbandoned = true;
-    this.count = this.heldBytes = 0;
+    this.count = this.heldBytes = this.#coldRecords = 0;
     this.reset();
   }
 

@@ -1,7 +1,10 @@
 // Digest of a key's record: a function of key, type, encoding, deadline and value, and of nothing local to a node.
 // Nodes and releases must agree on it, as on the hash function (digest.ts). Reads records, changes none.
+import { assertLocal } from '../../base/assert.ts';
 import type { Memory } from '../memory/allocator.ts';
 import { SEGMENT_SHIFT } from '../memory/segments.ts';
+import type { ColdValues } from '../tier/cold-values.ts';
+import type { Stub } from '../tier/stubs.ts';
 import { DIGEST_CHUNK_BYTES, digestChunks, digestHead, Lanes, seedForChunk, seedForKey } from './digest.ts';
 import type { Handle } from './types.ts';
 import { digestAtOnce, ROOT_BYTES_LOW, ROOT_DIGEST_HIGH, ROOT_DIGEST_LOW, type ValueKind } from './value-kinds.ts';
@@ -9,10 +12,13 @@ import { digestAtOnce, ROOT_BYTES_LOW, ROOT_DIGEST_HIGH, ROOT_DIGEST_LOW, type V
 /** Part of Records (record.ts) that is read here. */
 interface ReadableRecords {
   readonly memory: Memory;
+  readonly cold: ColdValues | undefined;
   readonly valueWords: Uint32Array;
   readonly valueAt: number;
   typeAndEncoding(h: Handle): number;
   length(h: Handle): number;
+  isCold(h: Handle): boolean;
+  stub(h: Handle): Stub;
   kind(h: Handle): ValueKind | undefined;
   rootAt(h: Handle): number;
   rootWords(h: Handle): Uint32Array;
@@ -41,11 +47,14 @@ export class RecordDigests {
     this.part(h, 0, digestChunks(this.#records.length(h)));
   }
 
-  /** Does what `of` does, but computes the digests of a rooted value's elements from scratch. */
+  /** Does what `of` does, but computes the digests of a rooted value's elements, or of a cold value, from scratch. */
   slow(h: Handle): void {
     const records = this.#records;
     const kind = records.kind(h);
-    if (kind === undefined) return this.of(h);
+    if (kind === undefined) {
+      this.part(h, 0, 0);
+      return this.#addChunks(h, records.length(h), 0, digestChunks(records.length(h)));
+    }
     const elements = this.#elements;
     elements.seed(0, 0);
     const words = records.rootWords(h);
@@ -80,17 +89,36 @@ export class RecordDigests {
     this.keyHigh = lanes.high;
   }
 
-  /** Digests the rest of the record of that key, the second half of `part`. Leaves the value located. */
+  /** Digests the rest of the record of that key, the second half of `part`. Reads no cold value. */
   underKey(h: Handle, from: number, to: number): void {
     const records = this.#records;
-    const lanes = this.#lanes;
+    const { sum } = this;
     const kind = records.kind(h);
     const length = records.length(h);
     this.#begin(h, kind?.digestedBytes ?? length);
-    let { low, high } = lanes;
-    records.locate(h);
+    sum.seed(this.#lanes.low, this.#lanes.high);
+    if (from >= to) return;
     // Only the count and the elements' sum count for a root, whatever its length.
-    const digested = kind === undefined ? length : ROOT_BYTES_LOW * 4;
+    if (kind !== undefined) return this.#addChunks(h, ROOT_BYTES_LOW * 4, from, to);
+    if (!records.isCold(h)) return this.#addChunks(h, length, from, to);
+    assertLocal(from === 0 && to === digestChunks(length), 'a cold value is digested whole');
+    const stub = records.stub(h);
+    sum.seed(sum.low + records.cold!.sumLowOf(stub), sum.high + records.cold!.sumHighOf(stub));
+  }
+
+  /** Digests the chunks of a string or a packed value, without the rest of its record. */
+  chunks(h: Handle): void {
+    const length = this.#records.length(h);
+    this.key(h);
+    this.sum.seed(0, 0);
+    this.#addChunks(h, length, 0, digestChunks(length));
+  }
+
+  #addChunks(h: Handle, digested: number, from: number, to: number): void {
+    const records = this.#records;
+    const lanes = this.#lanes;
+    let { low, high } = this.sum;
+    records.locate(h);
     for (let chunk = from; chunk < to; chunk++) {
       const at = chunk * DIGEST_CHUNK_BYTES;
       const bytes = Math.min(DIGEST_CHUNK_BYTES, digested - at);

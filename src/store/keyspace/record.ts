@@ -8,26 +8,29 @@
 //   3      version: log index modulo 2^32
 //   4      bits 0–2 type, 3–6 encoding, 7 external, 8–31 access clock. With type 7, bits 3–6 are the number of an
 //          extended type (types.ts)
-//   5      length of the value in bytes (8 for an int)
+//   5      bits 0–29 length of the value in bytes (8 for an int), 30 idle (cooling.ts), 31 cold
 //   [6–8]  only if the key has a deadline: deadline in ms, low and high; position among the keys with a deadline.
 //          The key then begins at word 9 or 10, else at 6 or 7
 //   [next] length of the key, only if word 2 has 0xfff for it
 //   key    padded to a word
 //   value  the value's bytes; or, if external, one word: the handle of a block, or above BIG_BYTES the number of a
 //          buffer of its own. An int is two words, low and high. A rooted value is its root (value-kinds.ts).
+//          A cold value is external or rooted, and has the number of its stub (src/store/tier) in place of its blocks.
 // A raw string may have spare room behind its value. Bytes beyond the value's length are undefined.
 // Access clocks (24 bits) are local to the node: lru seconds, or lfu minutes << 8 | counter. All else is replicated,
-// except words 0, 1 and 8, which follow from replicated data, and `external`, which depends on history.
+// except words 0, 1 and 8, which follow from replicated data, and `external`, `idle` and `cold`, which depend on history.
 // Hot: indexes typed arrays directly.
-import { assert } from '../../base/assert.ts';
+import { assert, assertLocal } from '../../base/assert.ts';
 import { viewOf } from '../../base/kept-view.ts';
-import { MiB } from '../../base/limits.ts';
+import { MiB, RECORD_BYTES_MAX } from '../../base/limits.ts';
 import type { Memory } from '../memory/allocator.ts';
 import { BIG_BYTES, BLOCK_BYTES_MAX } from '../memory/allocator.ts';
 import { copyIn, copyWords } from '../memory/bytes.ts';
 import { Int64 } from '../memory/integer.ts';
 import { KEY_LENGTH_LONG, KEY_LENGTH_SHIFT, KEY_WORD_MASK } from '../memory/linear-hash-table.ts';
 import { SEGMENT_SHIFT, UNIT_MASK } from '../memory/segments.ts';
+import type { ColdValues } from '../tier/cold-values.ts';
+import type { Stub } from '../tier/stubs.ts';
 import { digestChunks } from './digest.ts';
 import { RecordDigests } from './record-digest.ts';
 import {
@@ -40,7 +43,7 @@ import {
   typeAndEncodingOf,
   ValueType,
 } from './types.ts';
-import { ROOT_BYTES_HIGH, ROOT_BYTES_LOW, ROOT_COUNT, type ValueKind, ValueKinds } from './value-kinds.ts';
+import { ROOT_BYTES_HIGH, ROOT_BYTES_LOW, ROOT_COUNT, ROOT_STUB, type ValueKind, ValueKinds } from './value-kinds.ts';
 
 const HASH = 0;
 const KEY = 2;
@@ -53,6 +56,9 @@ const PLAIN_WORDS = 6;
 const VOLATILE_WORDS = 9;
 const EXTERNAL = 1 << 7;
 const CLOCK_SHIFT = 8;
+const IDLE = 1 << 30;
+const COLD = 1 << 31;
+const LENGTH_MASK = IDLE - 1;
 const TWO_32 = 0x1_0000_0000;
 
 export const NO_EXPIRY = -1;
@@ -65,6 +71,7 @@ const FREE_SLICE = 1024;
 
 assert(VOLATILE_WORDS + 1 <= KEY_WORD_MASK, 'where a key begins has four bits');
 assert(BIG_BYTES <= BLOCK_BYTES_MAX, 'what is not big fits in a block');
+assert(RECORD_BYTES_MAX <= LENGTH_MASK, 'the length of the longest string has 30 bits');
 
 /** Returns the size of a record whose value takes `valueBytes` inside it. */
 export function recordBytes(keyLength: number, isVolatile: boolean, valueBytes: number): number {
@@ -75,6 +82,8 @@ export function recordBytes(keyLength: number, isVolatile: boolean, valueBytes: 
 
 export class Records {
   readonly memory: Memory;
+  /** Undefined without a tier. */
+  readonly cold: ColdValues | undefined;
   readonly kinds = new ValueKinds();
   /** Value found by `locate`: views, and the byte offset at which the value begins, a multiple of 4. */
   valueBytes: Uint8Array;
@@ -83,8 +92,9 @@ export class Records {
   readonly digests: RecordDigests = new RecordDigests(this);
   readonly #int = new Int64();
 
-  constructor(memory: Memory) {
+  constructor(memory: Memory, cold?: ColdValues) {
     this.memory = memory;
+    this.cold = cold;
     this.valueBytes = memory.bytes[0]!;
     this.valueWords = memory.words[0]!;
   }
@@ -125,11 +135,47 @@ export class Records {
 
   /** Returns the length of the value in bytes; 8 for an int. */
   length(h: Handle): number {
-    return this.#word(h, LENGTH);
+    return this.#word(h, LENGTH) & LENGTH_MASK;
   }
 
   setLength(h: Handle, length: number): void {
+    assertLocal(!this.isCold(h), 'a value is hot before it changes');
     this.memory.words[h >>> SEGMENT_SHIFT]![((h & UNIT_MASK) << 1) + LENGTH] = length;
+  }
+
+  isCold(h: Handle): boolean {
+    return (this.#word(h, LENGTH) & COLD) !== 0;
+  }
+
+  isIdle(h: Handle): boolean {
+    return (this.#word(h, LENGTH) & IDLE) !== 0;
+  }
+
+  setIdle(h: Handle, isIdle: boolean): void {
+    this.#setFlag(h, IDLE, isIdle);
+  }
+
+  #setFlag(h: Handle, flag: number, isSet: boolean): void {
+    const words = this.memory.words[h >>> SEGMENT_SHIFT]!;
+    const word = ((h & UNIT_MASK) << 1) + LENGTH;
+    words[word] = isSet ? words[word]! | flag : words[word]! & ~flag;
+  }
+
+  /** Requires a cold value. */
+  stub(h: Handle): Stub {
+    return this.rootWords(h)[this.rootAt(h) + (this.isExternal(h) ? 0 : ROOT_STUB)]!;
+  }
+
+  /** Marks a value as cold, or as hot again. The caller exchanges its blocks and its stub. */
+  setCold(h: Handle, isCold: boolean): void {
+    this.#setFlag(h, COLD, isCold);
+  }
+
+  /** Reads a string or a packed value, and keeps the sum of its chunks' digests in a stub. The sum depends on the key. */
+  noteSum(h: Handle, stub: Stub): void {
+    const { sum } = this.digests;
+    this.digests.chunks(h);
+    this.cold!.setSum(stub, sum.low, sum.high);
   }
 
   /** Returns the kind of a rooted value; undefined for a packed one. */
@@ -241,12 +287,14 @@ export class Records {
   /** Returns how many bytes the value can take without being moved. */
   capacity(h: Handle): number {
     if (!this.isExternal(h)) return this.memory.usableBytes(h) - (this.payloadAt(h) - ((h & UNIT_MASK) << 3));
+    if (this.isCold(h)) return this.length(h);
     if (this.length(h) > BIG_BYTES) return this.memory.bigBytes[this.external(h)]!.length;
     return Math.min(this.memory.usableBytes(this.memory.old(this.external(h))), BIG_BYTES);
   }
 
   /** Returns where an external value is: the block's handle, or the number of the big value's buffer. */
   external(h: Handle): number {
+    assertLocal(!this.isCold(h), 'a cold value has no block');
     return this.memory.words[h >>> SEGMENT_SHIFT]![this.payloadAt(h) >>> 2]!;
   }
 
@@ -254,9 +302,13 @@ export class Records {
     this.memory.words[h >>> SEGMENT_SHIFT]![this.payloadAt(h) >>> 2] = block;
   }
 
-  /** Sets valueBytes, valueWords and valueAt to the value. Valid until the next allocation or `locate`. */
+  /**
+   * Sets valueBytes, valueWords and valueAt to the value, or to a copy of a cold one. Valid until the next allocation or
+   * `locate`.
+   */
   locate(h: Handle): void {
     if (!this.isExternal(h)) this.locateInline(h);
+    else if (this.isCold(h)) this.locateExternal(this.cold!.copyOf(this.stub(h)), false);
     else if (this.length(h) <= BIG_BYTES) this.locateExternal(this.memory.old(this.external(h)), false);
     else {
       assert(this.memory.past === undefined, 'a big value that is pinned is read by `range`');
@@ -266,6 +318,7 @@ export class Records {
 
   /** Finds bytes [from, to) of the value. Unlike `locate`, it loads no more than these of a pinned value. */
   range(h: Handle, from: number, to: number, span: ByteSpan): ByteSpan {
+    if (this.isCold(h)) return this.memory.presentRange(this.cold!.copyOf(this.stub(h)), from, to, span);
     if (this.isExternal(h)) return this.memory.oldRange(this.external(h), from, to, span);
     span.bytes = this.memory.bytes[h >>> SEGMENT_SHIFT]!;
     span.start = this.payloadAt(h) + from;
@@ -351,9 +404,10 @@ export class Records {
     else this.memory.free(block);
   }
 
-  /** Frees the value's block, if the value is external. The record still points to it. */
+  /** Frees the value's block or stub, if the value is external. The record still points to it. */
   freeValue(h: Handle): void {
-    if (this.isExternal(h)) this.freeExternal(this.external(h), this.length(h) > BIG_BYTES);
+    if (this.isCold(h)) this.cold!.drop(this.stub(h));
+    else if (this.isExternal(h)) this.freeExternal(this.external(h), this.length(h) > BIG_BYTES);
   }
 
   /** Frees record and value at once, however long that takes. */
@@ -379,6 +433,7 @@ export class Records {
     const own = this.memory.usableBytes(h);
     if (this.kind(h) !== undefined) return own + this.rootBytes(h);
     if (!this.isExternal(h)) return own;
+    if (this.isCold(h)) return own + this.cold!.hotBytesOf(this.stub(h));
     const block = this.external(h);
     return own + (this.length(h) > BIG_BYTES ? this.memory.bigUsedBytes(block) : this.memory.usableBytes(block));
   }
@@ -386,7 +441,7 @@ export class Records {
   /**
    * Returns a record, in no dictionary yet, with the value of `h` under another key, or under the same key with another
    * deadline. With `carry`, an external value moves over, and `h` must be freed without it; otherwise the value is
-   * copied. The caller sets the version.
+   * copied. The caller sets the version, and for a cold value under another key its sum.
    */
   derive(
     h: Handle,
@@ -402,12 +457,14 @@ export class Records {
     const length = this.length(h);
     const isBig = length > BIG_BYTES;
     const isVolatile = expiryMs !== NO_EXPIRY;
+    const isCold = carry && this.isCold(h);
     let block = 0;
-    if (isExternal) block = carry ? this.external(h) : this.#copyExternal(this.external(h), length, isBig);
+    if (isExternal) block = isCold ? this.stub(h) : carry ? this.external(h) : this.#copyExternal(h, length, isBig);
     const next = memory.allocate(recordBytes(end - start, isVolatile, isExternal ? 4 : length));
     this.writeKey(next, hash, key, start, end, isVolatile);
     this.writeMeta(next, this.type(h), this.encoding(h), isExternal, this.clock(h), length);
     if (isVolatile) this.setDeadline(next, expiryMs);
+    if (isCold) this.setCold(next, true);
     if (isExternal) this.setExternal(next, block);
     else if (!carry && this.kind(h) !== undefined) this.#copyRooted(h, next);
     else {
@@ -447,9 +504,9 @@ export class Records {
     );
   }
 
-  #copyExternal(block: number, length: number, isBig: boolean): number {
+  #copyExternal(h: Handle, length: number, isBig: boolean): number {
     const next = this.allocateExternal(length, isBig);
-    this.locateExternal(block, isBig);
+    this.locate(h);
     const source = this.valueWords;
     const from = this.valueAt >>> 2;
     this.locateExternal(next, isBig);
@@ -498,6 +555,7 @@ export class Records {
       const source = viewOf(value);
       if (source !== undefined) {
         this.setClock(h, clock);
+        if (this.cold !== undefined) this.setIdle(h, false);
         digests.exchangedUnderKey(h, source, start);
         return;
       }

@@ -34,6 +34,9 @@
 // handle that `write`, `digestElements` or a cutter takes out of a block. Trees and arrays of handles do so themselves.
 // Blocks that are cut out to be freed later go to `db.releaseCut`.
 //
+// Tier (src/store/tier): a cold value is read through a copy, by `records.locate` or by FieldTable, and `beginChange`
+// makes it hot. The copy becomes the value, so what was opened before stays valid.
+//
 // Freeing: db.remove removes the key at once. A rooted value of more than FREED_AT_ONCE_MAX elements is freed a few
 // elements at a time (`freeSome`), by later changes, each at least as much as it takes, and in idle time.
 import { KiB } from '../../base/limits.ts';
@@ -58,6 +61,10 @@ export const DIGEST_BATCH_BYTES = 16 * KiB;
 export const DIGEST_ELEMENT_BYTES = 64;
 /** Cursor that starts an evacuation. */
 export const EVACUATE_FROM_START = -1;
+/** Cursor with which `coolParts` begins and ends. */
+export const COOL_FROM_START = 0;
+/** Word of a cold value's root that has its stub. */
+export const ROOT_STUB = ROOT_HEADER_WORDS;
 
 /** Operations on rooted values. `words` is the segment's view, `root` the index of the root's first word in it. */
 export interface ValueKind {
@@ -91,6 +98,13 @@ export interface ValueKind {
    */
   hasRunOut?(words: Uint32Array, root: number, nowMs: number): boolean;
   isOver?(words: Uint32Array, root: number, nowMs: number): boolean;
+  /**
+   * For kinds that go cold in parts: looks at a few blocks from `cursor` on, and moves them to the tier. `isIdle`: no
+   * client has used the key lately. Returns the next cursor, which grows by the number of blocks.
+   */
+  coolParts?(words: Uint32Array, root: number, cursor: number, isIdle: boolean): number;
+  /** Returns the memory that the check of a snapshot needs for the value, if that is less than the value's. */
+  checkBytes?(words: Uint32Array, root: number): number;
 }
 
 /** Runs `digestElements` to its end. */

@@ -186,6 +186,8 @@ export interface ReadOptions {
   readonly nowMs: number | undefined;
   /** Machine version of the RESTORE that reads the value; undefined: the newest. */
   readonly machineVersion?: number | undefined;
+  /** Only the value's digest is needed, so a reader may drop the parts that it has added to it. */
+  readonly isOnlyChecked?: boolean;
   /** Names of fields that hashes of the file share, by the number of their template. Filled while the file is read. */
   readonly templates?: ReadonlyMap<number, readonly ByteSpan[]>;
 }

@@ -8,7 +8,8 @@
 // holds the next one's number in its first word; `next` and `previous` link the slabs of a class that have room.
 //
 // What must hold: usedBytes is the sum of the usable bytes of all blocks in use; with every block freed it is 0. A
-// block that was freed, but is held for a pin, counts in heldBytes instead.
+// block that was freed, but is held for a pin, counts in heldBytes instead. Values on a tier's disk count as they did in
+// memory, and their copies do not count.
 // A new block's contents are undefined. Metadata are typed arrays, outside the heap. Hot: indexes them directly.
 import { assertLocal as assert } from '../../base/assert.ts';
 import { KiB, MiB } from '../../base/limits.ts';
@@ -116,10 +117,10 @@ export class Memory {
   readonly #slabs = new Int32Array(CLASSES);
   readonly #blocks = new Int32Array(CLASSES);
   /**
-   * [0] bytes in use in segments, [1] in buffers of their own, [2] those of both that are only held. An array, since
-   * changing a double in a field allocates.
+   * [0] bytes in use in segments, [1] in buffers of their own, [2] those of both that are only held, [3] `absentBytes`.
+   * An array, since changing a double in a field allocates.
    */
-  readonly #counts = new Float64Array(3);
+  readonly #counts = new Float64Array(4);
   readonly #bigTouched: number[] = [0];
   readonly #bigFree: number[] = [];
   /**
@@ -149,7 +150,16 @@ export class Memory {
 
   /** Usable bytes of all blocks in use, big values included. */
   get usedBytes(): number {
-    return this.#counts[0]! + this.#counts[1]! - this.#counts[2]!;
+    return this.#counts[0]! + this.#counts[1]! - this.#counts[2]! + this.#counts[3]!;
+  }
+
+  /** Part of usedBytes that is on a tier's disk, less the copies of such values. */
+  get absentBytes(): number {
+    return this.#counts[3]!;
+  }
+
+  addAbsentBytes(bytes: number): void {
+    this.#counts[3]! += bytes;
   }
 
   get heldBytes(): number {

@@ -22,6 +22,8 @@ export interface BlockKeeper {
   keep(id: BlockId, from: number, to: number): void;
   /** Reports a block that is about to be freed. Returns true if it must stay as it is, until `Memory.freeHeld`. */
   holds(id: BlockId): boolean;
+  /** Takes over a hold on a cold block that the value no longer has (src/store/tier/cold-values.ts). */
+  holdsStub(stub: number): void;
 }
 
 /** Gives a reader the blocks as they were, during one of its steps. */

@@ -1,6 +1,7 @@
 // Keys of a keyspace as they were at one moment, for an RDB file that is written while commands go on. The file has
 // them in their dense order, so a key may change before its turn. A small one then waits in a spill file, and a large
-// one is pinned (src/store/keyspace/pins.ts), as it also is while the file is in the middle of it.
+// one is pinned (src/store/keyspace/pins.ts), as it also is while the file is in the middle of it. A cold one is
+// not read before its turn: a copy of its record keeps its place on the tier.
 //
 // A spilled key is its bytes as in the RDB file, and then a trailer of doubles: the length of those bytes, and the key's
 // facts.
@@ -12,11 +13,13 @@
 import { assert } from '../../base/assert.ts';
 import type { OperationalError } from '../../base/errors.ts';
 import type { SpillFile } from '../../base/interfaces/spill-file.ts';
+import { MiB } from '../../base/limits.ts';
 import type { Database, Handle } from '../keyspace/database.ts';
 import type { FrozenTable } from '../keyspace/frozen-table.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { Pin, Pins } from '../keyspace/pins.ts';
 import { type KeptBlocks, PLACE_BYTES } from '../memory/kept-blocks.ts';
+import type { Stub } from '../tier/stubs.ts';
 import { COPY_BYTES } from './format.ts';
 import type { RdbOutput } from './output.ts';
 import { aligned, Spill } from './spill.ts';
@@ -24,6 +27,37 @@ import { type KeySource, putKeyHead } from './writer.ts';
 
 const PAGE_SHIFT = 12;
 const PAGE_MASK = (1 << PAGE_SHIFT) - 1;
+/** Most cold bytes, and most keys, that are fetched ahead at once. */
+const AHEAD_BYTES_MAX = 2 * MiB;
+const AHEAD_KEYS_MAX = 4096;
+
+/** Numbers by position, in pages that exist only while they have any; 0: none. */
+class SparseNumbers {
+  readonly #pages: (Uint32Array | undefined)[];
+
+  constructor(size: number) {
+    this.#pages = new Array<Uint32Array | undefined>((size >>> PAGE_SHIFT) + 1).fill(undefined);
+  }
+
+  at(position: number): number {
+    return this.#pages[position >>> PAGE_SHIFT]?.[position & PAGE_MASK] ?? 0;
+  }
+
+  set(position: number, number: number): void {
+    (this.#pages[position >>> PAGE_SHIFT] ??= new Uint32Array(PAGE_MASK + 1))[position & PAGE_MASK] = number;
+  }
+
+  /** Forgets the page that ends before this position, if one does. */
+  dropBefore(position: number): void {
+    if ((position & PAGE_MASK) === 0) this.#pages[(position >>> PAGE_SHIFT) - 1] = undefined;
+  }
+
+  /** Calls `visit` with each number from this position on. */
+  forEachFrom(from: number, visit: (number: number) => void): void {
+    for (const [page, numbers] of this.#pages.entries())
+      numbers?.forEach((number, i) => number !== 0 && (page << PAGE_SHIFT) + i >= from && visit(number));
+  }
+}
 
 /** Numbers about each key that the RDB file has no place for. */
 export interface KeyFacts {
@@ -43,37 +77,37 @@ class Table {
   /** First position that the file has not begun. */
   next = 0;
   readonly pinned = new Map<number, PinnedKey>();
-  /** Places of the spilled keys' trailers by position, in units of PLACE_BYTES; 0: not spilled. */
-  readonly #pages: (Uint32Array | undefined)[];
+  /** Places of the spilled keys' trailers, in units of PLACE_BYTES. */
+  readonly trailers: SparseNumbers;
+  /** Records of the cold keys that have changed (`Pins.holdCold`). */
+  readonly held: SparseNumbers;
+  /** Position from which cold values must be fetched again. */
+  fetchAt = 0;
 
   constructor(database: Database, keep: (table: Table, position: number, h: Handle) => void) {
     this.frozen = database.freeze((position, h) => keep(this, position, h));
-    this.#pages = new Array<Uint32Array | undefined>((database.size >>> PAGE_SHIFT) + 1).fill(undefined);
+    this.trailers = new SparseNumbers(database.size);
+    this.held = new SparseNumbers(database.size);
   }
 
   /** True if the file needs the key that is at this position now. */
   needs(position: number): boolean {
-    return position >= this.next && this.trailerAt(position) === 0 && !this.pinned.has(position);
-  }
-
-  trailerAt(position: number): number {
-    return (this.#pages[position >>> PAGE_SHIFT]?.[position & PAGE_MASK] ?? 0) * PLACE_BYTES;
-  }
-
-  setTrailerAt(position: number, place: number): void {
-    (this.#pages[position >>> PAGE_SHIFT] ??= new Uint32Array(PAGE_MASK + 1))[position & PAGE_MASK] = place;
+    const isKept = this.trailers.at(position) !== 0 || this.held.at(position) !== 0 || this.pinned.has(position);
+    return position >= this.next && !isKept;
   }
 
   /** Moves on to the next position. */
   pass(): void {
     this.pinned.delete(this.next);
-    if ((++this.next & PAGE_MASK) === 0) this.#pages[(this.next >>> PAGE_SHIFT) - 1] = undefined;
+    this.trailers.dropBefore(++this.next);
+    this.held.dropBefore(this.next);
   }
 }
 
 export class FrozenKeys {
   readonly visible: KeySource;
   readonly hidden: KeySource;
+  readonly #keyspace: Keyspace;
   readonly #reader: Keyspace;
   readonly #pins: Pins;
   readonly #spill: Spill;
@@ -96,6 +130,7 @@ export class FrozenKeys {
 
   /** Owns `file` from now on. */
   constructor(keyspace: Keyspace, file: SpillFile, keyFacts: KeyFacts) {
+    this.#keyspace = keyspace;
     this.#reader = keyspace.secondReader();
     this.#pins = keyspace.pins;
     this.#spill = new Spill(file);
@@ -132,14 +167,38 @@ export class FrozenKeys {
     this.#isClosed = true;
     this.#pin?.release();
     for (const { pinned } of this.#tables) for (const { pin } of pinned.values()) pin.release();
+    for (const { held, next } of this.#tables) held.forEachFrom(next, (h) => this.#pins.releaseCold(h));
     for (const { frozen } of this.#tables) frozen.release();
     this.#spill.close();
+  }
+
+  /** Fetches the cold values that the file needs next. Returns true if the writer should wait for `done`. */
+  fetchAhead(done: () => void): boolean {
+    const { cold } = this.#keyspace;
+    if (cold === undefined || this.failure !== undefined) return false;
+    const table = this.#tables.find(({ frozen, next }) => next < frozen.size);
+    if (table === undefined || table.next < table.fetchAt) return false;
+    const bytesMax = Math.min(AHEAD_BYTES_MAX, cold.passingBytesMax / 2);
+    const end = Math.min(table.frozen.size, table.next + AHEAD_KEYS_MAX);
+    const stubs: Stub[] = [];
+    let position = table.next;
+    for (let bytes = 0; position < end && bytes < bytesMax; position++) {
+      const h = table.needs(position) ? table.frozen.at(position) : table.held.at(position);
+      const stub = h === 0 ? 0 : this.#keyspace.missingStub(h);
+      if (stub === 0) continue;
+      stubs.push(stub);
+      bytes += cold.lengthOf(stub);
+    }
+    // The writer looks here only between two chunks, so it must not come near the end of what is fetched.
+    table.fetchAt = position - ((position - table.next) >>> 2);
+    return cold.fetch(stubs, done);
   }
 
   // Keeping keys.
 
   readonly #keep = (table: Table, position: number, h: Handle): void => {
     if (this.failure !== undefined || !table.needs(position)) return;
+    if (this.#reader.isCold(h)) return table.held.set(position, this.#pins.holdCold(h));
     this.#keyFacts.describe(this.#reader, h, this.#facts);
     if (this.#pins.isLarge(h)) {
       table.pinned.set(position, { pin: this.#pins.pin(h, this.#kept), facts: this.#facts.slice() });
@@ -147,7 +206,7 @@ export class FrozenKeys {
     }
     let at = 0;
     this.#trailer[0] = this.#spill.append((output) => (at = this.#write(h, at, output)) !== 0);
-    table.setTrailerAt(position, this.#spill.put(this.#trailerBytes, 0, this.#trailerBytes.length));
+    table.trailers.set(position, this.#spill.put(this.#trailerBytes, 0, this.#trailerBytes.length));
   };
 
   // Writing the file.
@@ -157,13 +216,17 @@ export class FrozenKeys {
     assert(position === table.next, 'keys are written in their order');
     if (table !== this.#table) this.#table?.frozen.release();
     this.#table = table;
+    this.#keyspace.relieve();
     const pinned = table.pinned.size === 0 ? undefined : table.pinned.get(position);
-    const trailerAt = table.trailerAt(position);
+    const trailerAt = table.trailers.at(position) * PLACE_BYTES;
+    const held = table.held.at(position);
     table.pass();
-    const h = pinned === undefined && trailerAt === 0 ? table.frozen.at(position) : 0;
+    if (held !== 0) this.#pin = this.#pins.pinHeld(held);
+    const h = held !== 0 ? held : pinned === undefined && trailerAt === 0 ? table.frozen.at(position) : 0;
     if (h !== 0) this.#keyFacts.describe(this.#reader, h, this.#facts);
     else if (pinned === undefined) this.#findSpilled(trailerAt);
     this.#keyFacts.note(table.frozen.number, position, pinned?.facts ?? this.#facts);
+    if (held !== 0) return this.#more(output);
     if (h !== 0 && !this.#pins.isLarge(h)) {
       for (let at = this.#write(h, 0, output); at !== 0;) at = this.#write(h, at, output);
       return false;

@@ -112,6 +112,7 @@ export class RdbReader {
           settings,
           nowMs: options.nowMs,
           machineVersion: options.machineVersion,
+          isOnlyChecked: options.batches !== undefined,
           templates: this.#templates,
         }));
       for (const rdbType of definition.rdbTypes) this.#readers.set(rdbType, reader);
@@ -372,6 +373,10 @@ export class RdbReader {
       this.#settle();
       this.#batches.take();
     }
+    if (this.#keyspace.needsRelief) {
+      this.#settle();
+      this.#keyspace.relieve();
+    }
     const type = typeIn(this.#isValkey, opcode);
     let reader = this.#readers.get(type)?.();
     if (reader === undefined && MISSING_TYPES[type] === undefined) throw this.#unknown(opcode);
@@ -462,6 +467,7 @@ export class RdbReader {
 
   #readValue(): void {
     const reader = this.#reader!;
+    this.#keyspace.relieve(this.#db);
     const isWhole = reader.read(this.#input);
     this.#keyOffset = -1;
     if (!isWhole) return;

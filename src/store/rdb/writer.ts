@@ -42,6 +42,7 @@ export function presentKeys(
   let at = 0;
   const more = (output: RdbOutput): boolean => (at = keyspace.values(keyspace.type(h)).write(h, at, output)) !== 0;
   const begin = (database: number, position: number, output: RdbOutput): boolean => {
+    keyspace.relieve();
     h = databases[database]!.at(position);
     onKey?.(databases[database]!, position, h);
     putKeyHead(keyspace, output, keyspace.values(keyspace.type(h)).rdbType(h), h);

@@ -400,6 +400,25 @@ function encryption(world: World): Feature {
   };
 }
 
+/** The second node of each cluster has no tier. On the others every value goes cold before each command. */
+function tier(world: World): Feature {
+  const key = `${TAG}:cold`;
+  // These writes fill extents, which takes the other features' values from memory to the disk.
+  const filler = PLAIN.padEnd(50_000, '.');
+  const directives = ['--tier-dir', path.join(world.dir, 'tier'), '--tier-memory', '64mb', '--tier-cools-all', 'yes'];
+  return {
+    directives: (_cluster, node) => (node === 1 ? [] : directives),
+    async write() {
+      for (let i = 0; i < 4; i++) expect(await world.insist(['SET', key, filler])).toBe('OK');
+    },
+    async check() {
+      expect(await world.insist(['GET', key])).toBe(filler);
+      const infos = await Promise.all(world.clusters.map((cluster) => cluster.node(0).info('tier')));
+      expect(infos.some((info) => Number(info.get('tier_cold_values')) > 0)).toBe(true);
+    },
+  };
+}
+
 /** Restores both shards, or else the first cluster alone, which is the standby by then. */
 function restore(world: World): Feature {
   const idsOf = (): Promise<unknown[]> =>
@@ -467,6 +486,7 @@ export const FEATURES = {
   Search: search,
   Eviction: eviction,
   Encryption: encryption,
+  Tier: tier,
   Restore: restore,
 } as const satisfies Readonly<Record<string, (world: World) => Feature>>;
 

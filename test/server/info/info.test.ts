@@ -69,6 +69,7 @@ const source: InfoSource = {
   ],
   memory: {
     usedBytes: 1_500_000,
+    allocatedBytes: 1_500_000,
     peakBytes: 1_000_000,
     peakAtMs: 1_700_000_000_000,
     residentBytes: 3_000_000,

@@ -117,6 +117,29 @@ reads only the others, so only they restart the pods.
 {{- join "\n" $lines -}}
 {{- end }}
 
+{{/* The volume of a tier. A claim that belongs to the pod can be added by an upgrade, unlike a StatefulSet's. */}}
+{{- define "holdfast.tierVolume" -}}
+- name: tier
+{{- if .Values.tier.storageClass }}
+  ephemeral:
+    volumeClaimTemplate:
+      spec:
+        accessModes: [ReadWriteOnce]
+        storageClassName: {{ quote .Values.tier.storageClass }}
+        resources:
+          requests: { storage: {{ quote .Values.tier.size }} }
+{{- else }}
+  emptyDir: { sizeLimit: {{ quote .Values.tier.size }} }
+{{- end }}
+{{- end }}
+
+{{/* The directive tier-disk-max. Kubernetes evicts a pod that exceeds its emptyDir, whose free space is the machine's. */}}
+{{- define "holdfast.tierDiskMax" -}}
+{{- $size := .Values.tier.size -}}
+{{- $unit := get (dict "Mi" 1 "Gi" 1024 "Ti" 1048576) (regexFind "[MGT]i" $size) -}}
+{{ div (mul (regexFind "[0-9]+" $size) $unit 95) 100 }}mb
+{{- end }}
+
 {{/* Values that work, but hardly as they were meant. */}}
 {{- define "holdfast.warnings" -}}
 {{- if and (eq (int .Values.replicas) 2) (not .Values.witness.enabled) }}

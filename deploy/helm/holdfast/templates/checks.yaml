@@ -5,6 +5,9 @@
 {{- if and .Values.backup.restoreIfEmpty (not .Values.backup.url) }}
 {{- fail "backup.restoreIfEmpty needs backup.url" }}
 {{- end }}
+{{- if and .Values.tier.enabled (not .Values.backup.url) }}
+{{- fail "tier.enabled needs backup.url, whose snapshots fill the tier at each start" }}
+{{- end }}
 {{- if and .Values.tls.existingSecret (not .Values.tls.enabled) }}
 {{- fail "tls.existingSecret needs tls.enabled" }}
 {{- end }}
@@ -36,6 +39,7 @@
   "cluster-secret-previous" "auth.existingSecret" "machine-version-hold" "upgrade.hold"
   "restore-to-moment" "recovery.toMoment" "restore-from-survivor" "recovery.fromSurvivor"
   "port" "service.port" "tls-port" "tls.enabled" "shutdown-delay" "shutdownDelaySeconds"
+  "tier-dir" "tier.enabled" "tier-memory" "tier.memory" "tier-disk-max" "tier.size"
   "node-id" "" "dir" "" "peer-port" "" "http-port" "" "http-bind" "" }}
 {{- range $name, $_ := .Values.config }}
 {{- if hasKey $instead (lower $name) }}

@@ -3,6 +3,7 @@
 {{- $ofGroup := include "holdfast.selector" $ | fromYaml | merge (dict "holdfast/group" $group) }}
 {{- range $component := $.Values.witness.enabled | ternary (list "data" "witness") (list "data") }}
 {{- $isWitness := eq $component "witness" }}
+{{- $hasTier := and $.Values.tier.enabled (not $isWitness) }}
 {{- $selector := merge (dict "app.kubernetes.io/component" $component) $ofGroup }}
 ---
 apiVersion: apps/v1
@@ -89,6 +90,11 @@ spec:
               valueFrom:
                 configMapKeyRef: { name: {{ $name }}-layout, key: {{ . }}, optional: true }
             {{- end }}
+            {{- if $hasTier }}
+            - { name: HOLDFAST_TIER_DIR, value: /tier }
+            - { name: HOLDFAST_TIER_MEMORY, value: {{ quote $.Values.tier.memory }} }
+            - { name: HOLDFAST_TIER_DISK_MAX, value: {{ include "holdfast.tierDiskMax" $ | quote }} }
+            {{- end }}
             {{- with $.Values.extraEnv }}{{ toYaml . | nindent 12 }}{{ end }}
           {{- with $.Values.backup.credentialsSecret }}
           envFrom:
@@ -137,6 +143,9 @@ spec:
             {{- if $.Values.backup.encryptionSecret }}
             - { name: keys, mountPath: /etc/holdfast-keys, readOnly: true }
             {{- end }}
+            {{- if $hasTier }}
+            - { name: tier, mountPath: /tier }
+            {{- end }}
             {{- with $.Values.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
       # Secrets have the mode 0440, which is 288.
       volumes:
@@ -156,6 +165,7 @@ spec:
         - name: keys
           secret: { secretName: {{ quote . }}, defaultMode: 288 }
         {{- end }}
+        {{- if $hasTier }}{{ include "holdfast.tierVolume" $ | nindent 8 }}{{ end }}
         {{- with $.Values.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
   volumeClaimTemplates:
     - apiVersion: v1

@@ -35,6 +35,10 @@ spec:
                 # There is no node to protect here, and the estimate would refuse some data that fit.
                 - --memory
                 - 1024gb
+                {{- if $.Values.tier.enabled }}
+                - --tier-dir
+                - /tier
+                {{- end }}
                 {{- if $.Values.shards }}
                 - --shard
                 - s{{ add1 $i }}
@@ -54,6 +58,9 @@ spec:
                 {{- if $.Values.backup.encryptionSecret }}
                 - { name: keys, mountPath: /etc/holdfast-keys, readOnly: true }
                 {{- end }}
+                {{- if $.Values.tier.enabled }}
+                - { name: tier, mountPath: /tier }
+                {{- end }}
                 {{- with $.Values.extraVolumeMounts }}{{ toYaml . | nindent 16 }}{{ end }}
           volumes:
             - { name: tmp, emptyDir: {} }
@@ -61,6 +68,7 @@ spec:
             - name: keys
               secret: { secretName: {{ quote . }}, defaultMode: 288 }
             {{- end }}
+            {{- if $.Values.tier.enabled }}{{ include "holdfast.tierVolume" $ | nindent 12 }}{{ end }}
             {{- with $.Values.extraVolumes }}{{ toYaml . | nindent 12 }}{{ end }}
 {{- end }}
 {{- end }}

@@ -104,12 +104,12 @@ class CopyPages {
 /** Returns whether this node can take another page beside the old state. */
 function hasRoom({ ceiling, engine, options }: Host): boolean {
   const { keyspace, settings } = engine.machine;
-  const { usedBytes, pendingFreeBytes, segmentUsedBytes, segmentBytesMax } = keyspace;
+  const { usedBytes, residentBytes, pendingFreeBytes, segmentUsedBytes, segmentBytesMax } = keyspace;
   return (
     !ceiling.isReached &&
     (settings.maxmemory === 0 || usedBytes - pendingFreeBytes < settings.maxmemory) &&
     segmentUsedBytes - pendingFreeBytes < SEGMENTS_FILL_MAX * segmentBytesMax &&
-    (options.spareBytes?.() ?? Infinity) + pendingFreeBytes > SPARE_BYTES_MIN + SPARE_SHARE * usedBytes
+    (options.spareBytes?.() ?? Infinity) + pendingFreeBytes > SPARE_BYTES_MIN + SPARE_SHARE * residentBytes
   );
 }
 

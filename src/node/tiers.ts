@@ -1,0 +1,34 @@
+// Opens the tier of a node, or of a command that loads more data than fit in its memory.
+import path from 'node:path';
+import { MiB } from '../base/limits.ts';
+import type { MachineDefinition } from '../engine/machine/definition.ts';
+import { DEFINITION } from '../features/all.ts';
+import { LocalTierDisk } from '../platform/tier-disk.ts';
+import type { ConfigValues } from '../server/config/directives.ts';
+import { Tier } from '../store/tier/tier.ts';
+
+/** Memory in which a command keeps values. Keys take what they need beyond it. */
+const COMMAND_TIER_BYTES = 128 * MiB;
+
+/** Returns undefined without `tier-dir`. `fail` ends the process. */
+export function nodeTierOf(values: Readonly<ConfigValues>, fail: (reason: string) => never): Tier | undefined {
+  if (values['tier-dir'] === '') return undefined;
+  const dir = path.resolve(values['tier-dir']);
+  const tier = new Tier(
+    new LocalTierDisk({ dir, isEncrypted: values['disk-encryption'], fail }),
+    values['tier-memory'],
+  );
+  tier.coolsAll = values['tier-cools-all'];
+  return tier;
+}
+
+/** Returns the definition for a command's machines; with a directory, they keep values there, always encrypted. */
+export function definitionWith(tierDir: string | undefined): MachineDefinition {
+  if (tierDir === undefined) return DEFINITION;
+  const fail = (reason: string): never => {
+    process.stderr.write(`holdfast: ${reason}\n`);
+    return process.exit(1);
+  };
+  const disk = new LocalTierDisk({ dir: path.resolve(tierDir), isEncrypted: true, fail });
+  return { ...DEFINITION, tier: new Tier(disk, COMMAND_TIER_BYTES) };
+}

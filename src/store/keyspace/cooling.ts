@@ -1,0 +1,85 @@
+// Chooses the values that go cold, by the CLOCK algorithm. A hand goes through all keys in their dense order. It marks a
+// key as idle, and a client's use removes the mark; a key that still has it a lap later goes cold. So neighbours in a
+// snapshot are mostly neighbours on the disk.
+//
+// The hand moves only while the keyspace takes more than `tier-memory`, and each new byte pays for a part of its way.
+// So writes slow down as much as cooling needs, and little if nothing is left that can go cold.
+import { KiB } from '../../base/limits.ts';
+import type { ColdValues } from '../tier/cold-values.ts';
+import type { KeyTable } from './key-table.ts';
+import type { KeyspaceContext } from './keyspace-context.ts';
+import { COOL_FROM_START } from './value-kinds.ts';
+
+/**
+ * New bytes that pay for a look at one key. Two laps then need 8 bytes for each key, a tenth of what a cold key takes:
+ * by that much the memory may exceed its target.
+ */
+const BYTES_PER_LOOK = 4;
+/** Excess from which a copy that a client has used is dropped like any other. */
+const PRESSED = 1 + 1 / 16;
+/** Looks before each command, and room for fetched values, with `Tier.coolsAll`. */
+const ALL_LOOKS = 256;
+const ALL_PASSING_BYTES = 4 * KiB;
+
+export class Cooling {
+  readonly #internals: KeyspaceContext;
+  readonly #cold: ColdValues;
+  readonly #databases: readonly KeyTable[];
+  /** Place of the hand; `#cursor` says how far it is inside a stream. */
+  #database = 0;
+  #position = 0;
+  #cursor = COOL_FROM_START;
+  /** Resident memory up to which the hand has been paid. */
+  #paidBytes = 0;
+
+  constructor(internals: KeyspaceContext, cold: ColdValues, databases: readonly KeyTable[]) {
+    this.#internals = internals;
+    this.#cold = cold;
+    this.#databases = databases;
+  }
+
+  get isNeeded(): boolean {
+    return this.#internals.isAboveTier || this.#cold.mustShed;
+  }
+
+  /** See Keyspace.relieve. */
+  relieve(loading: KeyTable | undefined): void {
+    const internals = this.#internals;
+    const cold = this.#cold;
+    const { coolsAll, memoryBytes } = cold.tier;
+    if (coolsAll) {
+      cold.shed(false, ALL_PASSING_BYTES);
+      return this.step(ALL_LOOKS, loading);
+    }
+    if (cold.mustShed) cold.shed(internals.residentBytes <= PRESSED * memoryBytes);
+    const newBytes = internals.residentBytes - Math.max(memoryBytes, this.#paidBytes);
+    if (newBytes > 0) this.step(Math.ceil(newBytes / BYTES_PER_LOOK), loading);
+    this.#paidBytes = internals.residentBytes;
+  }
+
+  /** Moves the hand by up to `looks` keys or blocks, and at most two laps. */
+  step(looks: number, loading?: KeyTable): void {
+    const internals = this.#internals;
+    const databases = this.#databases;
+    let endsLeft = 2 * databases.length + 1;
+    for (let left = looks; left > 0 && endsLeft > 0 && internals.isAboveTier;) {
+      const database = databases[this.#database]!;
+      const size = database.size - (database === loading ? 1 : 0);
+      if (this.#position >= size) {
+        this.#database = (this.#database + 1) % databases.length;
+        this.#position = 0;
+        this.#cursor = COOL_FROM_START;
+        endsLeft--;
+        continue;
+      }
+      const from = this.#position;
+      if (this.#cursor === COOL_FROM_START) this.#position = database.passCold(from, Math.min(size, from + left));
+      left -= this.#position - from;
+      if (this.#position === size || left === 0) continue;
+      const before = this.#cursor;
+      this.#cursor = database.cool(database.at(this.#position), before);
+      left -= Math.max(1, this.#cursor - before);
+      if (this.#cursor === COOL_FROM_START) this.#position++;
+    }
+  }
+}

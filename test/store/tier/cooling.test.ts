@@ -1,0 +1,218 @@
+// What goes cold and what stays, what reads the disk and what does not, and that memory stays near `tier-memory`.
+import { describe, expect, test } from 'vitest';
+import { KiB, MiB } from '../../../src/base/limits.ts';
+import { digestText, type Machine } from '../../../src/engine/machine/machine.ts';
+import { DEFINITION } from '../../../src/features/all.ts';
+import { SnapshotRestore, SnapshotWriter } from '../../../src/snapshots/format/machine-snapshot.ts';
+import { MemorySpill } from '../../snapshots/live/memory-spill.ts';
+import { silentReport } from '../../snapshots/log-model.ts';
+import { restored, snapshotOf } from '../../snapshots/twins.ts';
+import { TieredMachine, valueOf } from './tiered-machine.ts';
+
+const MEMORY_BYTES = 2 * MiB;
+const NEAR_BYTES = 1.15 * MEMORY_BYTES;
+const range = (count: number): number[] => Array.from({ length: count }, (_, i) => i);
+
+/** Returns a machine with ten times as many strings as fit, `k0` and following. */
+function crowded(): TieredMachine {
+  const node = new TieredMachine(MEMORY_BYTES);
+  for (const i of range(5000)) node.run('SET', `k${i}`, valueOf(i, 4000));
+  return node;
+}
+
+describe('memory stays near its target', () => {
+  test.each([
+    ['short strings', 10_000, (i: number) => ['SET', `k${i}`, valueOf(i, 700)]],
+    ['strings of several pieces', 100, (i: number) => ['SET', `k${i}`, valueOf(i, 100_000)]],
+    ['documents', 5000, (i: number) => ['JSON.SET', `k${i}`, '$', JSON.stringify({ text: valueOf(i) })]],
+    ['hashes with a long field', 5000, (i: number) => ['HSET', `k${i}`, 'name', i, 'data', valueOf(i)]],
+    ['sets', 500, (i: number) => ['SADD', `k${i}`, ...range(200).map((j) => valueOf(j, 80))]],
+    ['one stream', 5000, (i: number) => ['XADD', 's', '*', 'data', valueOf(i)]],
+    ['short streams', 5000, (i: number) => ['XADD', `s${i % 500}`, '*', 'data', valueOf(i)]],
+  ])('with %s, and after a snapshot is loaded', (_, count, write) => {
+    const node = new TieredMachine(MEMORY_BYTES);
+    let peakBytes = 0;
+    for (const i of range(count)) {
+      node.run(...write(i));
+      peakBytes = Math.max(peakBytes, node.keyspace.residentBytes);
+    }
+    expect(node.keyspace.usedBytes).toBeGreaterThan(3 * MEMORY_BYTES);
+    const { rdb, sidecar } = snapshotOf(node.machine);
+    const restore = new SnapshotRestore(node.machine.definition, silentReport, () => 0, sidecar);
+    for (let at = 0; at < rdb.length; at += 10_000) restore.feed(rdb.subarray(at, at + 10_000));
+    const residents = [peakBytes, node.keyspace.residentBytes, restore.end().keyspace.residentBytes];
+    expect(Math.max(...residents)).toBeLessThan(NEAR_BYTES + 200_000);
+  });
+
+  test('while one script reads and changes all values', () => {
+    const node = crowded();
+    const script = "for i = 0, 4999 do redis.call('GETRANGE', 'k' .. i, 0, 1); redis.call('APPEND', 'k' .. i, '') end";
+    expect(node.run('EVAL', script, 0)).toBe('$-1\r\n');
+    expect(node.keyspace.reservedBytes).toBeLessThan(3 * MEMORY_BYTES);
+  });
+
+  test('while a large stream is copied', () => {
+    const node = new TieredMachine(MEMORY_BYTES);
+    for (const i of range(5000)) node.run('XADD', 's', '*', 'data', valueOf(i));
+    node.run('COPY', 's', 'other');
+    expect(node.keyspace.residentBytes).toBeLessThan(2 * NEAR_BYTES);
+    expect(node.keyspace.digestSlow()).toEqual(node.keyspace.digest());
+  });
+
+  test('while a sorted set is loaded behind the values', () => {
+    const node = crowded();
+    for (const i of range(100)) node.run('ZADD', 'z', ...range(200).flatMap((j) => [j, `member ${i} ${j}`]));
+    const machine = restored(snapshotOf(node.machine), undefined, node.machine.definition);
+    expect(machine.keyspace.residentBytes).toBeLessThan(NEAR_BYTES);
+  });
+});
+
+test('lists, sorted sets, short values, large hashes and hashes with deadlines stay in memory', () => {
+  const node = new TieredMachine(KiB);
+  node.run('RPUSH', 'list', valueOf(1));
+  node.run('ZADD', 'zset', ...range(20).flatMap((i) => [i, valueOf(i, 40)]));
+  node.run('SET', 'short', valueOf(1, 100));
+  node.run('HSET', 'large', ...range(600).flatMap((i) => [i, valueOf(i)]));
+  node.run('HSET', 'dated', 'f', valueOf(1));
+  node.run('HEXPIRE', 'dated', 1000, 'FIELDS', 1, 'f');
+  node.run('SET', 'long', valueOf(1));
+  node.coolAll();
+  expect(['list', 'zset', 'short', 'large', 'dated', 'long'].filter((key) => node.isCold(key))).toEqual(['long']);
+});
+
+test('going cold changes neither the memory that a key counts nor its version', () => {
+  const node = new TieredMachine(MEMORY_BYTES);
+  node.run('SET', 'inline', valueOf(1, 600), 'EX', 1000);
+  node.run('SET', 'external', valueOf(1));
+  node.run('HSET', 'table', 'f', valueOf(1));
+  node.run('XADD', 'stream', '*', 'f', valueOf(1));
+  const facts = (): number[] => [
+    node.keyspace.usedBytes,
+    ...['inline', 'external', 'table', 'stream'].flatMap((key) => [
+      node.keyspace.memoryUsage(node.find(key)),
+      node.keyspace.keyVersion(node.find(key)),
+    ]),
+  ];
+  const before = facts();
+  node.coolAll();
+  expect(node.keyspace.cold!.count).toBe(4);
+  expect(facts()).toEqual(before);
+  node.keyspace.digestSlow();
+  expect(facts()).toEqual(before);
+});
+
+test.each(
+  [
+    ['SET', 'k', 'other'],
+    ['SET', 'k', valueOf(2), 'EX', 100],
+    ['MSET', 'k', 'other'],
+    ['DEL', 'k'],
+    ['UNLINK', 'k'],
+    ['EXPIRE', 'k', 100],
+    ['PEXPIREAT', 'k', 1],
+    ['MOVE', 'k', 1],
+    ['FLUSHDB'],
+  ].map((words) => [words.join(' ').slice(0, 20), words] as const),
+)('%s reads nothing, also during a snapshot', (_, words) => {
+  const makers = [
+    ['SET', 'k', valueOf(1, 500)],
+    ['SET', 'k', valueOf(1, 2 * MiB)],
+    ['HSET', 'k', ...range(5).flatMap((i) => [i, valueOf(i, 60)])],
+    ['HSET', 'k', 'f', valueOf(1)],
+    ['SADD', 'k', ...range(300)],
+    ['JSON.SET', 'k', '$', JSON.stringify(valueOf(1))],
+  ];
+  for (const make of makers) {
+    const node = new TieredMachine(MEMORY_BYTES);
+    node.run(...make);
+    const wanted = snapshotOf(node.machine).rdb;
+    node.coolAll();
+    expect(node.isCold('k')).toBe(true);
+    node.tier.counts.readAtOnce = 0;
+    const writer = new SnapshotWriter(node.machine, 1_700_000_000_000, { spill: new MemorySpill() });
+    node.run(...words);
+    expect(node.tier.counts.readAtOnce, String(make[0])).toBe(0);
+    expect(Buffer.concat([...writer.chunks()]).equals(wanted)).toBe(true);
+    writer.frozen!.close();
+    node.run('FLUSHALL');
+    expect([node.keyspace.usedBytes, node.keyspace.cold!.count, node.disk.usedBytes]).toEqual([0, 0, 0]);
+  }
+});
+
+test('values that clients use stay in memory under a snapshot and a stream of new values', () => {
+  const node = crowded();
+  const useAll = (): void => range(100).forEach((i) => node.run('GETEX', `k${i}`));
+  useAll();
+  snapshotOf(node.machine);
+  const { readAtOnce } = node.tier.counts;
+  for (const i of range(2000)) {
+    node.run('SET', `new${i}`, valueOf(i, 4000));
+    if (i % 20 === 0) useAll();
+  }
+  expect(node.tier.counts.readAtOnce).toBe(readAtOnce);
+});
+
+test('reading cold values writes nothing', () => {
+  const node = crowded();
+  const readAll = (): void => range(5000).forEach((i) => node.run('GETEX', `k${i}`));
+  readAll();
+  const { cooled } = node.tier.counts;
+  readAll();
+  expect(node.tier.counts.cooled).toBe(cooled);
+});
+
+test('a fetch that arrives after its key was overwritten, or flushed, changes nothing', () => {
+  for (const words of [['SET', 'k0', 'new'], ['FLUSHALL']]) {
+    const node = crowded();
+    let arrivals = 0;
+    expect(node.keyspace.cold!.fetch([node.keyspace.missingStub(node.find('k0'))], () => arrivals++)).toBe(true);
+    node.apply(words);
+    for (const i of range(1000)) node.apply(['SET', `k${i + 1}`, valueOf(-i, 4000)]);
+    node.disk.settle();
+    expect([arrivals, node.run('GETEX', 'k0')]).toEqual([1, words[0] === 'SET' ? '$3\r\nnew\r\n' : '$-1\r\n']);
+    expect(node.keyspace.digestSlow()).toEqual(node.keyspace.digest());
+  }
+});
+
+test('a full disk leaves values in memory, and cooling goes on when it has room', () => {
+  const node = new TieredMachine(MEMORY_BYTES);
+  node.disk.bytesMax = MEMORY_BYTES;
+  for (const i of range(2000)) node.run('SET', `k${i}`, valueOf(i, 4000));
+  expect([node.keyspace.cold!.extents.isFull, node.keyspace.residentBytes > 2 * MEMORY_BYTES]).toEqual([true, true]);
+  node.disk.bytesMax = Infinity;
+  node.keyspace.cold!.extents.tend();
+  expect(node.keyspace.coolStep(10_000)).toBe(false);
+  expect(node.keyspace.digestSlow()).toEqual(node.keyspace.digest());
+});
+
+test('defragmentation moves cold keys and the blocks of cold streams', () => {
+  const node = new TieredMachine(400 * MiB);
+  for (const i of range(300)) {
+    for (const j of range(30)) node.run('SET', `gone ${i} ${j}`, valueOf(j, 30_000));
+    node.run('XADD', 's', '*', 'f', valueOf(i, 3000));
+    node.run('HSET', `h${i}`, 'f', valueOf(i));
+    node.run('SET', `k${i}`, valueOf(i));
+  }
+  for (const i of range(300)) node.run('DEL', ...range(30).map((j) => `gone ${i} ${j}`));
+  node.coolAll();
+  for (const i of range(300)) node.run('GETEX', `k${i}`);
+  const { reservedBytes } = node.keyspace;
+  while (node.keyspace.defragStep(MiB));
+  expect(node.keyspace.reservedBytes).toBeLessThanOrEqual(reservedBytes);
+  expect(node.keyspace.digestSlow()).toEqual(node.keyspace.digest());
+});
+
+test("a snapshot's check needs no memory for a stream's blocks", () => {
+  const node = new TieredMachine(MEMORY_BYTES);
+  for (const i of range(5000)) node.run('XADD', 's', '*', 'data', valueOf(i));
+  const { rdb, sidecar } = snapshotOf(node.machine);
+  const options = { isSummedElsewhere: false, batchBytes: MiB };
+  const restore = new SnapshotRestore(DEFINITION, silentReport, () => 0, sidecar, options);
+  let peakBytes = 0;
+  for (let at = 0; at < rdb.length; at += 10_000) {
+    restore.feed(rdb.subarray(at, at + 10_000));
+    peakBytes = Math.max(peakBytes, restore.usedBytes);
+  }
+  const digestOf = (machine: Machine): string => digestText(machine.digest());
+  expect([digestOf(restore.end()), peakBytes < 100 * KiB]).toEqual([digestOf(node.machine), true]);
+});
