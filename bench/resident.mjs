@@ -1,12 +1,11 @@
 // Measures the resident memory of whole clusters, at rest and over a snapshot under writes, as a multiple of the data.
 // Compares with redis-server and two replicas over a BGSAVE.
-import fs from 'node:fs';
 import { expectCount } from './lib/datasets.mjs';
 import { load, twelveDigits } from './lib/load.mjs';
 import { pause, Workplace } from './lib/lone.mjs';
+import { machineBytes } from './lib/machine-memory.mjs';
 import { PacedLoad } from './lib/paced.mjs';
 import { installedOf } from './lib/peers.mjs';
-import { childrenOf } from './lib/processes.mjs';
 import { fixed, printTable, record } from './lib/results.mjs';
 import { saved, startMembers } from './lib/three-nodes.mjs';
 
@@ -28,49 +27,6 @@ const DISK_BYTES = 12e9;
  * @typedef {import('./lib/three-nodes.mjs').Options} Options
  * @typedef {{ keys: number, valueBytes: number }} Data
  */
-
-/**
- * Returns a process's anonymous resident bytes, and those of mapped files; zeros if it has ended.
- * @param {number} pid
- */
-function residentOf(pid) {
-  let status = '';
-  try {
-    status = fs.readFileSync(`/proc/${pid}/status`, 'latin1');
-  } catch (error) {
-    if (!['ENOENT', 'ESRCH'].includes(/** @type {NodeJS.ErrnoException} */ (error).code ?? '')) throw error;
-  }
-  const bytes = (/** @type {string} */ field) =>
-    1024 * Number(new RegExp(`^${field}:\\s+(\\d+)`, 'm').exec(status)?.[1] ?? 0);
-  return { own: bytes('RssAnon'), files: bytes('RssFile') };
-}
-
-/**
- * Returns what a machine needs for a server and its children. They share the pages of their program. A fork of
- * redis-server also shares the data, so only the pages that it no longer shares count.
- * @param {number} pid
- * @param {boolean} forks
- */
-function machineBytes(pid, forks) {
-  const { own, files } = residentOf(pid);
-  return childrenOf(pid).reduce(
-    (/** @type {number} */ sum, /** @type {number} */ child) =>
-      sum + (forks ? privateBytes(child) : residentOf(child).own),
-    own + files,
-  );
-}
-
-/** @param {number} pid */
-function privateBytes(pid) {
-  try {
-    return (
-      1024 * Number(/^Private_Dirty:\s+(\d+)/m.exec(fs.readFileSync(`/proc/${pid}/smaps_rollup`, 'latin1'))?.[1] ?? 0)
-    );
-  } catch (error) {
-    if (!['ENOENT', 'ESRCH'].includes(/** @type {NodeJS.ErrnoException} */ (error).code ?? '')) throw error;
-    return 0;
-  }
-}
 
 /**
  * @param {Server} server

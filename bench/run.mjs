@@ -37,6 +37,7 @@ import { benchSnapshotWaits } from './snapshot-waits.mjs';
 import { benchSoak } from './soak.mjs';
 import { benchText } from './text.mjs';
 import { benchThroughput } from './throughput.mjs';
+import { benchTier } from './tier.mjs';
 import { benchTls } from './tls.mjs';
 import { benchTypes } from './types.mjs';
 import { benchVectors } from './vectors.mjs';
@@ -74,6 +75,7 @@ const RUN = {
   'snapshot-time': benchSnapshotTime,
   'snapshot-waits': benchSnapshotWaits,
   resident: benchResident,
+  tier: benchTier,
   restart: benchRestart,
   key: benchKey,
   join: benchJoin,

@@ -8,6 +8,7 @@ export interface NewerServer {
 
 export const REDIS_8: NewerServer;
 export const VALKEY_9: NewerServer;
+export const KVROCKS: NewerServer;
 export const REDIS_PY_7: Omit<NewerServer, 'cli'>;
 export const ARQ: Omit<NewerServer, 'cli'>;
 export const CELERY_5_6: Omit<NewerServer, 'cli'>;

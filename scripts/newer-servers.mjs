@@ -1,5 +1,6 @@
-// Redis 8, Valkey 9, redis-py 7, Celery 5.6, arq, helm and actionlint, which tests and benches run. Debian has none of
-// them, so they come from conda-forge where micromamba is installed. A test that misses one says that it was skipped.
+// Redis 8, Valkey 9, Kvrocks, redis-py 7, Celery 5.6, arq, helm and actionlint, which tests and benches run. Debian has
+// none of them, so they come from conda-forge where micromamba is installed. A test that misses one says that it was
+// skipped.
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';
@@ -12,6 +13,7 @@ function newerServer(name, version) {
 
 export const REDIS_8 = newerServer('redis-server', '8.8.0');
 export const VALKEY_9 = newerServer('valkey-server', '9.1.0');
+export const KVROCKS = newerServer('kvrocks', '2.14.0');
 const redisPy = newerServer('redis-py', '7.4.0');
 /** Pure Python, installed without an interpreter: put `prefix` into PYTHONPATH. */
 export const REDIS_PY_7 = { ...redisPy, program: path.join(redisPy.prefix, 'redis', '__init__.py') };

@@ -117,6 +117,15 @@ export class Workplace {
     return this.#add(new RedisServer(this.#nextPort, path.join(this.folder, name), directives, program));
   }
 
+  /**
+   * @param {string} program
+   * @param {string[]} directives
+   * @returns {import('./three-nodes.mjs').Member}
+   */
+  kvrocks(program, directives) {
+    return this.#add(new KvrocksServer(this.#nextPort, path.join(this.folder, 'kvrocks'), directives, program));
+  }
+
   get #nextPort() {
     return this.options.port + 30 + this.#servers.length;
   }
@@ -236,6 +245,21 @@ class RedisServer extends LoneServer {
     const info = await this.control.info('persistence', 'stats');
     if (info.get('rdb_last_bgsave_status') !== 'ok') throw new Error('redis-server: BGSAVE failed');
     return { forkMs: Number(info.get('latest_fork_usec')) / 1000 };
+  }
+}
+
+class KvrocksServer extends LoneServer {
+  #words;
+  #program;
+
+  constructor(port, dir, directives, program) {
+    super(port, dir);
+    this.#program = program;
+    this.#words = ['--port', String(port), '--bind', '127.0.0.1', '--dir', dir, ...directives];
+  }
+
+  start() {
+    return this.launch(this.#program, this.#words);
   }
 }
 

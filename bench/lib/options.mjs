@@ -33,6 +33,7 @@ export const BENCHES = [
   'snapshot-time',
   'snapshot-waits',
   'resident',
+  'tier',
   'restart',
   'key',
   'join',

@@ -3,6 +3,7 @@ import { ceilingBytesOf, snapshotterBeside } from '../base/memory-needs.ts';
 import { sizeText } from '../platform/terminal.ts';
 import type { ConfigValues } from '../server/config/directives.ts';
 import { tierMemoryOf } from '../server/tier-ceiling.ts';
+import { DISK_SHARE } from '../store/tier/tier.ts';
 import type { DirectoryFacts } from './doctor-machine.ts';
 
 /** Figures of a running node's tier, from INFO. */
@@ -25,8 +26,8 @@ export interface TierFacts {
   readonly running: TierAnswer | undefined;
 }
 
-/** Share of the disk from which the ceiling, at 80 %, is near. */
-const DISK_SHARE_NEAR = 0.7;
+/** Share of the disk from which the ceiling is near. */
+const DISK_SHARE_NEAR = DISK_SHARE - 0.1;
 /** Excess over `tier-memory` that cooling does not explain. */
 const RESIDENT_SHARE_MAX = 1.1;
 
@@ -72,7 +73,7 @@ export function judgeTier(facts: TierFacts): readonly [level: 'ok' | 'note' | 'p
   if (running !== undefined && running.liveBytes > DISK_SHARE_NEAR * running.capacityBytes)
     return [
       'note',
-      `cold values take ${sizeText(running.liveBytes)} of ${sizeText(running.capacityBytes)}, and writes get OOM at 80 %; ` +
+      `cold values take ${sizeText(running.liveBytes)} of ${sizeText(running.capacityBytes)}, and writes get OOM at ${100 * DISK_SHARE} %; ` +
         'give the tier more disk space',
     ];
   if (running === undefined && allowedBytes < values['tier-memory'])

@@ -39,6 +39,9 @@ const MEMORY_EVERY_MS = 50;
 type Backup = Pick<StoreChoice, 'store' | 'clusterId'>;
 
 /** Reports bytes done, of the snapshot or of the segments. */
+/** Share of `--memory` that values may take with `--tier-dir`. The rest is for the keys. */
+const HOT_SHARE = 1 / 4;
+
 export type Progress = (phase: 'loading' | 'replaying', done: number, total: number) => void;
 
 export interface CopyOrder {
@@ -96,6 +99,8 @@ export class SecondCopy {
   constructor(order: CopyOrder) {
     this.#order = order;
     this.#definition = definitionWith(order.tierDir ?? undefined);
+    const { tier } = this.#definition;
+    if (tier !== undefined) tier.memoryBytes = Math.min(tier.memoryBytes, HOT_SHARE * (order.bytesMax ?? Infinity));
     lowerPriority();
     dieFirstWithoutMemory();
   }

@@ -6,7 +6,7 @@ import type { Database } from '../store/keyspace/database.ts';
 import type { Keyspace } from '../store/keyspace/keyspace.ts';
 import { ValueType } from '../store/keyspace/types.ts';
 import type { Stub } from '../store/tier/stubs.ts';
-import { pushKeyPositions } from './key-positions.ts';
+import { keyFlagsOf, pushKeyPositions } from './key-positions.ts';
 import type { CommandSpec } from './spec.ts';
 import { pushColdBlocks } from './stream/cold-blocks.ts';
 import { streamsOf } from './stream/values.ts';
@@ -15,23 +15,10 @@ import type { CommandTable } from './table.ts';
 const NO_LIMIT = 0x7fff_ffff;
 const NO_BYTES = new Uint8Array(0);
 
-/** Commands that replace their keys' values, or leave them alone. */
-const READS_NOTHING: ReadonlySet<string> = new Set(
-  (
-    'setex psetex setnx mset msetnx msetex restore del unlink exists type touch move strlen watch ' +
-    'expire pexpire expireat pexpireat persist ttl pttl expiretime pexpiretime'
-  ).split(' '),
-);
-
-/** Returns whether a SET has an option that needs the old value. */
-function readsOld(args: Args): boolean {
-  for (let i = 3; i < args.count; i++)
-    if (
-      args.is(i, 'GET') ||
-      (args.length(i) >= 4 && ['IFEQ', 'IFNE', 'IFDEQ', 'IFDNE'].some((word) => args.is(i, word)))
-    )
-      return true;
-  return false;
+/** False for a key that is overwritten or removed. */
+function readsValue(spec: CommandSpec, args: Args, ordinal: number): boolean {
+  const flags = spec.keyFlagsFrom?.(args, ordinal) ?? keyFlagsOf(spec, ordinal);
+  return !flags.includes('OW') && !flags.includes('RM');
 }
 
 export class ColdKeys {
@@ -43,6 +30,7 @@ export class ColdKeys {
   #db!: Database;
   #spec!: CommandSpec;
   #args = this.#parsed;
+  #ordinal = 0;
 
   constructor(table: CommandTable) {
     this.#table = table;
@@ -60,7 +48,8 @@ export class ColdKeys {
   }
 
   add(db: number, spec: CommandSpec, args: Args): void {
-    if (spec.name === 'set' ? !readsOld(args) : READS_NOTHING.has(spec.name)) return;
+    if (spec.ignoresValues === true) return;
+    this.#ordinal = 0;
     this.#db = this.#keyspace.database(db);
     this.#spec = spec;
     this.#args = args;
@@ -86,12 +75,13 @@ export class ColdKeys {
 
   readonly #addKey = (position: number): void => {
     const [keyspace, args] = [this.#keyspace, this.#args];
+    const ordinal = this.#ordinal++;
     const h = position < args.count ? this.#db.find(args.bytes, args.start(position), args.end(position)) : 0;
     if (h === 0) return;
     if (keyspace.type(h) === ValueType.stream)
       return pushColdBlocks(streamsOf(keyspace), h, { name: this.#spec.name, args, position }, this.#stubs);
     const stub = keyspace.missingStub(h);
-    if (stub !== 0) this.#stubs.push(stub);
+    if (stub !== 0 && readsValue(this.#spec, args, ordinal)) this.#stubs.push(stub);
   };
 
   /** Returns false if there is nothing to wait for; otherwise calls `done` later. */

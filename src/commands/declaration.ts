@@ -141,6 +141,8 @@ interface CommandTraits {
    * take their jobs by it and nothing else would free the memory. Full segments refuse it.
    */
   readonly onlyMoves?: boolean;
+  /** Needs only the records of its keys, so their cold values are not fetched for it. */
+  readonly ignoresValues?: boolean;
   /** Write that is accepted even when the leader's log is full, since it helps to shorten it. */
   readonly essential?: boolean;
   /** Version that every member must run before the command is accepted, if not the first. */

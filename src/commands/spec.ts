@@ -109,6 +109,7 @@ function specOf(
     events: fields.events,
     repliesAlike: fields.repliesAlike,
     onlyMoves: fields.onlyMoves,
+    ignoresValues: fields.ignoresValues,
     essential: fields.essential,
     machineVersion: fields.machineVersion,
     laterOptions: fields.laterOptions,

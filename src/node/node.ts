@@ -285,7 +285,7 @@ export class Node {
   }
 
   #makeMachine({ marks }: ConsensusReady): Machine {
-    const tier = nodeTierOf(this.#loaded.values, (reason) => {
+    const tier = nodeTierOf(this.#loaded.values, this.#logger, (reason) => {
       blameNone(marks);
       return die(
         this.#logger,

@@ -33,15 +33,21 @@ export interface RestoreOrder {
   /** Data directory of a surviving node, which this process has locked. */
   readonly survivor?: string;
   readonly folder: string;
-  /** The node's `tier-dir`, if it has one. */
-  readonly tierDir: string | undefined;
+  /** The node's tier, if it has one. */
+  readonly tier: { readonly dir: string; readonly diskBytesMax: number } | undefined;
   readonly logger: Omit<LoggerOptions, 'thread'>;
 }
 
 const SILENT: RestoreEvents = { progress: () => undefined };
 
-async function fromStore({ store, clusterId, moment, tierDir }: RestoreOrder, logger: Logger): Promise<Machine> {
-  const restoring = new Restore(await openNodeStore(store), clusterId, definitionWith(tierDir), logger, timeText);
+async function fromStore({ store, clusterId, moment, tier }: RestoreOrder, logger: Logger): Promise<Machine> {
+  const restoring = new Restore(
+    await openNodeStore(store),
+    clusterId,
+    definitionWith(tier?.dir, tier?.diskBytesMax),
+    logger,
+    timeText,
+  );
   const { machine, endsEarly } = await restoring.run(moment ?? END, SILENT);
   if (moment?.kind !== 'time' || !endsEarly || machine.timeMs >= moment.timeMs) return machine;
   const end = new Date(machine.timeMs).toISOString();
@@ -54,7 +60,7 @@ async function fromStore({ store, clusterId, moment, tierDir }: RestoreOrder, lo
 
 async function fromSurvivor(dir: string, order: RestoreOrder, logger: Logger): Promise<Machine> {
   const { store, clusterId, moment } = order;
-  const definition = definitionWith(order.tierDir);
+  const definition = definitionWith(order.tier?.dir, order.tier?.diskBytesMax);
   const keys = LogKeys.of(store.keyFile);
   const { log, account } = chooseLog(dir, readIdentity(dir), keys);
   const opened = store.isOwn && !fs.existsSync(store.url) ? undefined : await openNodeStore(store);

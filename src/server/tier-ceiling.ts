@@ -3,7 +3,7 @@
 import { MiB } from '../base/limits.ts';
 import type { Keyspace } from '../store/keyspace/keyspace.ts';
 import { SEGMENT_BYTES, SEGMENTS_MAX } from '../store/memory/segments.ts';
-import type { Tier } from '../store/tier/tier.ts';
+import { DISK_SHARE, type Tier } from '../store/tier/tier.ts';
 
 /** Ceiling that a member with a tier is nearest to. */
 export type TierLimit = 'tier-disk' | 'tier-memory';
@@ -12,8 +12,6 @@ export type TierLimit = 'tier-disk' | 'tier-memory';
 const MEMORY_SHARE = 0.85;
 /** Most memory for hot values. Writes are refused when the segments are three quarters full. */
 const MEMORY_BYTES_MAX = (SEGMENTS_MAX * SEGMENT_BYTES * 5) / 8;
-/** Share of the disk that live values may take. Compaction moves four bytes for each one that it then frees. */
-const DISK_SHARE = 0.8;
 /** Steps of a ceiling within a doubling. Each new value is sent to the other members, which store it. */
 const STEPS = 64;
 

@@ -65,6 +65,8 @@ export class ImportTarget implements Destination {
   readonly #owners: Uint16Array;
   readonly #layout: string;
   readonly #run = newRun();
+  /** Keyspace of each part of the source, during a full sync. */
+  readonly #received: (Keyspace | undefined)[] = [];
 
   constructor(lanes: readonly Lane[], databases: number, options: ImportTargetOptions) {
     this.databases = databases;
@@ -111,13 +113,15 @@ export class ImportTarget implements Destination {
     );
   }
 
-  newKeyspace(): Keyspace {
-    return new Keyspace({
+  newKeyspace(part: number): Keyspace {
+    // A full sync that has failed may still have a file on the tier.
+    this.#received[part]?.abandon();
+    return (this.#received[part] = new Keyspace({
       databases: this.databases,
       types: DEFINITION.types,
       tier: this.#options.tier,
       hashKey: new Uint8Array(randomBytes(16)),
-    });
+    }));
   }
 
   #position({ places }: OpenLane, phase: ImportPosition['phase'], step = 0): ImportPosition {
@@ -145,7 +149,7 @@ export class ImportTarget implements Destination {
     // With a tier, one lane would move the keys that another is in the middle of.
     if (this.#options.tier === undefined) await this.#onAll((lane) => this.#loadLane(lane, copies, wrote));
     else for (const lane of this.#lanes) await this.#loadLane(lane, copies, wrote);
-    for (const { keyspace } of copies) keyspace.abandon();
+    for (const keyspace of this.#received.splice(0)) keyspace?.abandon();
   }
 
   async #loadLane(lane: OpenLane, copies: readonly PartCopy[], wrote: () => void): Promise<void> {

@@ -62,6 +62,7 @@ export const transactionCommands: readonly CommandSpec[] = [
   command('watch', {
     usage: 'key...',
     arity: -2,
+    ignoresValues: true,
     keys: ALL_KEYS,
     keyFlags: ['RO'],
     since: '2.2.0',

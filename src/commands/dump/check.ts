@@ -10,6 +10,7 @@ export function valuesError(node: PayloadSurroundings): string | undefined {
   for (let number = 0; number < keyspace.databases; number++) {
     const db = keyspace.database(number);
     for (let position = 0; position < db.size; position++) {
+      keyspace.relieve();
       const key = db.at(position);
       const payload = payloadOf(keyspace, key);
       let isSame = false;

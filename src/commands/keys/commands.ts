@@ -176,6 +176,7 @@ export const keyCommands: readonly CommandSpec[] = [
   command('exists', {
     usage: 'key...',
     arity: -2,
+    ignoresValues: true,
     flags: ['readonly', 'fast'],
     keys: ALL_KEYS,
     keyFlags: ['RO'],
@@ -186,6 +187,7 @@ export const keyCommands: readonly CommandSpec[] = [
   command('touch', {
     usage: 'key...',
     arity: -2,
+    ignoresValues: true,
     flags: ['readonly', 'fast'],
     keys: ALL_KEYS,
     keyFlags: ['RO'],
@@ -197,6 +199,7 @@ export const keyCommands: readonly CommandSpec[] = [
   command('type', {
     usage: 'key',
     arity: 2,
+    ignoresValues: true,
     flags: ['readonly', 'fast'],
     keys: ONE_KEY,
     keyFlags: ['RO'],
@@ -228,6 +231,7 @@ export const keyCommands: readonly CommandSpec[] = [
   command('move', {
     usage: 'key db:int',
     arity: 3,
+    ignoresValues: true,
     flags: ['write', 'fast'],
     keys: ONE_KEY,
     keyFlags: ['RW', 'access', 'update'],

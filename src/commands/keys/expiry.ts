@@ -79,7 +79,7 @@ function handleTtl(context: CommandContext, unitMs: number, relative: boolean): 
   reply.integer(unitMs === 1 ? ms : Math.floor((ms + 500) / 1000));
 }
 
-const command = family({ group: 'generic', categories: ['keyspace'], keys: ONE_KEY });
+const command = family({ group: 'generic', categories: ['keyspace'], keys: ONE_KEY, ignoresValues: true });
 
 export const expiryCommands: readonly CommandSpec[] = [
   command('expire', {

@@ -81,6 +81,7 @@ export const objectCommands: readonly CommandSpec[] = [
       command('encoding', {
         usage: 'key',
         arity: 3,
+        ignoresValues: true,
         flags: ['readonly'],
         keyFlags: ['RO'],
         summary: 'Returns how the value of a key is kept',
@@ -89,6 +90,7 @@ export const objectCommands: readonly CommandSpec[] = [
       command('freq', {
         usage: 'key',
         arity: 3,
+        ignoresValues: true,
         flags: ['readonly'],
         keyFlags: ['RO'],
         since: '4.0.0',
@@ -98,6 +100,7 @@ export const objectCommands: readonly CommandSpec[] = [
       command('idletime', {
         usage: 'key',
         arity: 3,
+        ignoresValues: true,
         flags: ['readonly'],
         keyFlags: ['RO'],
         summary: 'Returns the seconds since the last access to a key',
@@ -106,6 +109,7 @@ export const objectCommands: readonly CommandSpec[] = [
       command('refcount', {
         usage: 'key',
         arity: 3,
+        ignoresValues: true,
         flags: ['readonly'],
         keyFlags: ['RO'],
         summary: 'Returns the reference count of the value of a key',

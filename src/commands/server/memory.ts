@@ -191,6 +191,7 @@ export const memoryCommands: readonly CommandSpec[] = [
       command('usage', {
         usage: 'key [SAMPLES count]',
         arity: -3,
+        ignoresValues: true,
         flags: ['readonly'],
         keys: { first: 2, last: 2, step: 1 },
         keyFlags: ['RO'],

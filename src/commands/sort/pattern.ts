@@ -48,6 +48,8 @@ export class Pattern {
     if (this.isElement) return element;
     if (!this.hasPlace) return undefined;
     const { keyspace } = context;
+    // The values of all elements together may not fit in memory.
+    keyspace.cold?.shed(false);
     const length = this.#nameFor(element);
     const key = context.lookupReadOf(this.#key, 0, length);
     const field = this.#field;

@@ -27,11 +27,26 @@ interface Range {
 }
 
 const LAST_ENTRY: Range = { from: ID_MAX, to: ID_MIN, count: 0 };
+/** A trim changes the first block, or drops it and reads the first id of the second. */
+const FIRST_BLOCKS: Range = { from: ID_MIN, to: ID_MAX, count: 1 };
+const XADD_OPTIONS_END = 8;
 const cursor = new BTreeCursor();
 
 export function pushColdBlocks(streams: Streams, h: Handle, command: StreamCommand, stubs: Stub[]): void {
   const range = rangeOf(streams, h, command);
-  if (range === undefined) return;
+  if (range !== undefined) pushRange(streams, h, range, stubs);
+  if (isTrimming(command)) pushRange(streams, h, FIRST_BLOCKS, stubs);
+}
+
+function isTrimming({ name, args }: StreamCommand): boolean {
+  if (name !== 'xadd') return name === 'xtrim';
+  // A field of that name costs a needless read at worst.
+  for (let i = 2; i < Math.min(args.count, XADD_OPTIONS_END); i++)
+    if (args.is(i, 'MAXLEN') || args.is(i, 'MINID')) return true;
+  return false;
+}
+
+function pushRange(streams: Streams, h: Handle, range: Range, stubs: Stub[]): void {
   const { form } = streams;
   const [words, tree] = [streams.words(h), streams.root(h) + BLOCKS];
   const isBackwards = compareIds(range.from, 0, range.to, 0) > 0;
@@ -41,7 +56,7 @@ export function pushColdBlocks(streams: Streams, h: Handle, command: StreamComma
   if (increment(behind)) form.blocks.seek(words, tree, behind, 0, true, cursor);
   else form.blocks.seekRank(words, tree, size - 1, cursor);
   if (!cursor.valid && !isBackwards) form.blocks.seekRank(words, tree, 0, cursor);
-  // A cold block does not tell its number of entries, so the average stands for it.
+  // The average number of entries in a block is near enough.
   const blocks = Math.min(BLOCKS_MAX, 1 + Math.ceil((range.count * size) / Math.max(1, streams.count(h))));
   for (let left = blocks; left > 0 && cursor.valid; left--) {
     const block = cursor.handle;

@@ -1,12 +1,20 @@
 // Cursor on a stream's entries, in both directions. All that it returns is valid until the next step or change of a
 // block.
 import type { Handle } from '../../store/keyspace/types.ts';
+import type { Memory } from '../../store/memory/allocator.ts';
 import { BTreeCursor } from '../../store/memory/btree-cursor.ts';
 import { Listpack } from '../../store/memory/listpack.ts';
 import { SEGMENT_SHIFT, UNIT_MASK } from '../../store/memory/segments.ts';
-import { skip, type StreamForm } from './form.ts';
 import { compareIds, copyId, ID_MIN, type Id, increment, newId } from './ids.ts';
 import { BLOCKS, DELETED, SAME_FIELDS } from './layout.ts';
+import type { IdTree } from './trees.ts';
+
+/** Part of a StreamForm that a cursor needs. */
+interface Blocks {
+  readonly memory: Memory;
+  readonly blocks: IdTree;
+  open(block: Handle, list: Listpack): void;
+}
 
 export class EntryCursor {
   /** Id of the current entry. */
@@ -18,7 +26,7 @@ export class EntryCursor {
   at = 0;
   flags = 0;
   readonly list = new Listpack();
-  readonly #form: StreamForm;
+  readonly #form: Blocks;
   readonly #blocks = new BTreeCursor();
   readonly #key = newId();
   /** Fields that the block's entries may share. */
@@ -31,7 +39,7 @@ export class EntryCursor {
   #textAt = 0;
   #isField = true;
 
-  constructor(form: StreamForm) {
+  constructor(form: Blocks) {
     this.#form = form;
   }
 
@@ -188,4 +196,11 @@ function addTo(
   const low = source[from + 1]! + difference.low;
   target[at + 1] = low;
   target[at] = source[from]! + difference.high + (low >= 0x1_0000_0000 ? 1 : 0);
+}
+
+/** Returns the position `count` listpack entries after `p`. */
+export function skip(list: Listpack, p: number, count: number): number {
+  let at = p;
+  for (let left = count; left > 0; left--) at = list.after(at);
+  return at;
 }

@@ -9,7 +9,7 @@ import { MiB } from '../../base/limits.ts';
 import { Lanes } from '../../store/keyspace/digest.ts';
 import type { Handle } from '../../store/keyspace/types.ts';
 import {
-  COOL_FROM_START,
+  COOLED_TO_END,
   DIGEST_ELEMENT_BYTES,
   EVACUATE_FROM_START,
   ROOT_COUNT,
@@ -25,11 +25,14 @@ import { SEGMENT_SHIFT, UNIT_MASK } from '../../store/memory/segments.ts';
 import type { ColdValues } from '../../store/tier/cold-values.ts';
 import type { Stub } from '../../store/tier/stubs.ts';
 import { COLD_BYTES_MIN } from '../../store/tier/tier.ts';
+import { EntryCursor, skip } from './entries.ts';
 import { GroupForm } from './group-form.ts';
-import { copyId, ID_WORDS } from './ids.ts';
+import { copyId, type Id, ID_WORDS } from './ids.ts';
 import {
   BLOCK_HEAD_BYTES,
+  BLOCK_LAST_ID,
   BLOCK_LISTPACK,
+  BLOCK_LIVE,
   BLOCK_STUB,
   BLOCK_SUM,
   BLOCKS,
@@ -68,6 +71,7 @@ export class StreamForm implements ValueKind {
   readonly producers: ProducerForm;
   readonly #cursor = new BTreeCursor();
   readonly #list = new Listpack();
+  readonly #entries: EntryCursor = new EntryCursor(this);
   readonly #lanes = new Lanes();
   readonly #cold: ColdValues | undefined;
   readonly #free = (block: Handle): void => {
@@ -95,6 +99,19 @@ export class StreamForm implements ValueKind {
       ((block & UNIT_MASK) << 3) + BLOCK_HEAD_BYTES,
       this.memory.usableBytes(block) - BLOCK_HEAD_BYTES,
     );
+  }
+
+  liveEntries(block: Handle): number {
+    if (this.stubOf(block) !== 0) return this.groups.words(block)[this.groups.at(block) + BLOCK_LIVE]!;
+    this.open(block, this.#list);
+    return this.#list.integer(this.#list.first()).low;
+  }
+
+  /** Returns the id of a block's last entry, live or not. Valid until the next call. */
+  lastIdOf(block: Handle): Id {
+    if (this.stubOf(block) === 0) this.#entries.enterLast(block);
+    else copyId(this.groups.words(block), this.groups.at(block) + BLOCK_LAST_ID, this.#entries.id, 0);
+    return this.#entries.id;
   }
 
   /** Adds a block with room for `bytes` of entries, at the place of its id. */
@@ -134,7 +151,7 @@ export class StreamForm implements ValueKind {
 
   /** Makes room for a listpack of `bytes`. The block may move. */
   reserve(words: Uint32Array, root: number, block: Handle, bytes: number): Handle {
-    return BLOCK_HEAD_BYTES + bytes <= this.memory.usableBytes(block)
+    return BLOCK_HEAD_BYTES + bytes <= this.memory.usableBytes(block) && this.stubOf(block) === 0
       ? block
       : this.#move(words, root, block, BLOCK_HEAD_BYTES + bytes);
   }
@@ -201,8 +218,8 @@ export class StreamForm implements ValueKind {
   cool(words: Uint32Array, root: number, block: Handle): void {
     const { memory } = this;
     const cold = this.#cold!;
-    const hotBytes = memory.usableBytes(block) - COLD_BLOCK_BYTES;
-    if (this.stubOf(block) !== 0 || (hotBytes < COLD_BYTES_MIN && !cold.tier.coolsAll)) return;
+    const hotBytes = memory.usableBytes(block) - memory.roundUp(COLD_BLOCK_BYTES);
+    if (this.stubOf(block) !== 0 || hotBytes < (cold.tier.coolsAll ? 0 : COLD_BYTES_MIN)) return;
     const list = this.#list;
     this.open(block, list);
     const stub = cold.put(list.bytes, list.start, list.start + list.totalBytes, hotBytes);
@@ -211,6 +228,8 @@ export class StreamForm implements ValueKind {
     const [own, at] = [memory.words[next >>> SEGMENT_SHIFT]!, (next & UNIT_MASK) << 1];
     own[at + BLOCK_LISTPACK] = 0;
     own[at + BLOCK_STUB] = stub;
+    own[at + BLOCK_LIVE] = this.liveEntries(block);
+    copyId(this.lastIdOf(block), 0, own, at + BLOCK_LAST_ID);
     this.#replace(words, root, block, next);
   }
 
@@ -222,7 +241,7 @@ export class StreamForm implements ValueKind {
     this.blocks.seekRank(words, root + BLOCKS, cursor, this.#cursor);
     for (let rank = cursor; rank < to; rank++, this.#cursor.next()) found.push(this.#cursor.handle);
     for (const block of found) this.cool(words, root, block);
-    return to < end ? to : COOL_FROM_START;
+    return to < end ? to : COOLED_TO_END;
   }
 
   /** The check drops each block as soon as it has its digest. */
@@ -373,11 +392,4 @@ export class StreamForm implements ValueKind {
     own[at + BLOCK_STUB] = 0;
     this.#replace(words, root, block, next);
   }
-}
-
-/** Returns the position `count` listpack entries after `p`. */
-export function skip(list: Listpack, p: number, count: number): number {
-  let at = p;
-  for (let left = count; left > 0; left--) at = list.after(at);
-  return at;
 }

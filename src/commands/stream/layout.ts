@@ -9,7 +9,8 @@
 //   master entry   live entries, deleted entries, number of fields, fields, 0
 //   each entry     flags, milliseconds and sequence minus the block's id, [number of fields], values or fields and
 //                  values, items before this
-// Cold block: id and sum; 0, with which no listpack begins; the stub of its listpack (src/store/tier)
+// Cold block: id and sum; 0, with which no listpack begins; the stub of its listpack (src/store/tier); its number of live
+//   entries and the id of its last one, so that a trim need not read it
 // Group: length of name; last delivered id; entries read, −1: unknown; trees of pending entries, of consumers, of owned
 //   entries by delivery time and of released entries; seed and sum of hashes; name
 // Consumer: length of name; last seen, ms; last given an entry, ms, −1: never; tree of pending entries; seed of hashes;
@@ -45,7 +46,9 @@ export const BLOCK_SUM = ID_WORDS;
 export const BLOCK_LISTPACK = BLOCK_SUM + 2;
 export const BLOCK_HEAD_BYTES = BLOCK_LISTPACK * 4;
 export const BLOCK_STUB = BLOCK_LISTPACK + 1;
-export const COLD_BLOCK_BYTES = (BLOCK_STUB + 1) * 4;
+export const BLOCK_LIVE = BLOCK_STUB + 1;
+export const BLOCK_LAST_ID = BLOCK_LIVE + 1;
+export const COLD_BLOCK_BYTES = (BLOCK_LAST_ID + ID_WORDS) * 4;
 
 /** Largest entry, and largest listpack read from RDB, that fits in a memory block. */
 export const STREAM_ENTRY_BYTES_MAX = 31 * MiB;

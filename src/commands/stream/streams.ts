@@ -428,8 +428,7 @@ export class Streams implements TypeValues {
     blocks.seekRank(words, root + BLOCKS, 0, this.#blocks);
     const { isApproximate, lengthMax, limit, minId } = trim;
     if (!this.#blocks.valid || (minId === undefined && words[root + LENGTH]! <= lengthMax)) return false;
-    this.form.open(this.#blocks.handle, this.#list);
-    const entries = this.#list.integer(this.#list.first()).low;
+    const entries = this.form.liveEntries(this.#blocks.handle);
     if (limit > 0 && entries > limit) return false;
     if (this.#isBeyond(this.#blocks.handle, entries, trim)) return true;
     return (
@@ -445,14 +444,12 @@ export class Streams implements TypeValues {
   trim(trim: Trim, onDrop: (lastId: Id) => void, filter?: TrimFilter): number {
     const { form } = this;
     const [words, root] = [this.#words, this.#root];
-    const list = this.#list;
     let deleted = 0;
     for (let rank = 0; ;) {
       form.blocks.seekRank(words, root + BLOCKS, rank, this.#blocks);
       if (!this.#blocks.valid || (trim.minId === undefined && words[root + LENGTH]! <= trim.lengthMax)) break;
       let block = this.#blocks.handle;
-      form.open(block, list);
-      const entries = list.integer(list.first()).low;
+      const entries = form.liveEntries(block);
       if (trim.limit > 0 && deleted + entries > trim.limit) break;
       const isBeyond = this.#isBeyond(block, entries, trim);
       if (filter === undefined && !isBeyond && trim.isApproximate) break;
@@ -461,8 +458,7 @@ export class Streams implements TypeValues {
       const count = goesWhole ? entries : this.#markTrimmed(block, trim, filter);
       deleted += count;
       if (isBeyond && count === entries) {
-        this.cursor.enterLast(block);
-        onDrop(this.cursor.id);
+        onDrop(form.lastIdOf(block));
         form.remove(words, root, block);
         this.#countOut(entries);
         continue;
@@ -478,8 +474,7 @@ export class Streams implements TypeValues {
   /** Returns whether the trim removes the whole block. */
   #isBeyond(block: Handle, entries: number, { lengthMax, minId }: Trim): boolean {
     if (minId === undefined) return this.#words[this.#root + LENGTH]! - entries >= lengthMax;
-    this.cursor.enterLast(block);
-    return compareIds(this.cursor.id, 0, minId, 0) < 0;
+    return compareIds(this.form.lastIdOf(block), 0, minId, 0) < 0;
   }
 
   /** Marks entries of a block as deleted. Returns how many. */

@@ -80,8 +80,8 @@ export function writeStream(
   for (form.blocks.seekRank(words, root + BLOCKS, part - 1, cursor); cursor.valid; cursor.next()) {
     const block = cursor.handle;
     part++;
+    if (isPlain && form.liveEntries(block) === 0) continue;
     form.open(block, list);
-    if (isPlain && !hasLiveEntry(list)) continue;
     writeId(form.groups.words(block), form.groups.at(block), output, true);
     output.string(list.bytes, list.start, list.start + list.totalBytes);
     if (output.isFull) return part;
@@ -109,16 +109,11 @@ export function writeStream(
   return next === 0 ? 0 : first + next;
 }
 
-const hasLiveEntry = (block: Listpack): boolean => block.integer(block.first()).low > 0;
-
 function liveBlocks(form: StreamForm, words: Uint32Array, root: number): number {
   const cursor = new BTreeCursor();
-  const list = new Listpack();
   let count = 0;
-  for (form.blocks.seekRank(words, root + BLOCKS, 0, cursor); cursor.valid; cursor.next()) {
-    form.open(cursor.handle, list);
-    if (hasLiveEntry(list)) count++;
-  }
+  for (form.blocks.seekRank(words, root + BLOCKS, 0, cursor); cursor.valid; cursor.next())
+    if (form.liveEntries(cursor.handle) > 0) count++;
   return count;
 }
 

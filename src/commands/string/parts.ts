@@ -122,6 +122,7 @@ export const stringPartCommands: readonly CommandSpec[] = [
   command('strlen', {
     usage: 'key',
     arity: 2,
+    ignoresValues: true,
     flags: ['readonly', 'fast'],
     keyFlags: ['RO'],
     since: '2.2.0',

@@ -2,6 +2,7 @@
 import { MiB } from '../../base/limits.ts';
 import { bool, type DirectiveRules, memory, text, type ValuesOf } from '../../server/config/config-kinds.ts';
 import type { CoreValues } from '../../server/config/core-directives.ts';
+import { DISK_SHARE } from '../../store/tier/tier.ts';
 
 /** Less is a size without its unit. */
 const SIZE_BYTES_MIN = 16 * MiB;
@@ -23,7 +24,7 @@ export const tierDirectives = {
   'tier-disk-max': memory(0, 0, Number.MAX_SAFE_INTEGER, {
     group: 'memory',
     runtime: true,
-    docs: 'Most disk space in tier-dir. Writes get OOM when the cold values take 80 % of it. 0: all that is free there.',
+    docs: `Most disk space in tier-dir. Writes get OOM when the cold values take ${100 * DISK_SHARE} % of it. 0: all that is free there.`,
   }),
   'tier-cools-all': bool(false, {
     group: 'memory',
@@ -33,7 +34,7 @@ export const tierDirectives = {
 };
 
 export const tierRules: DirectiveRules<CoreValues & ValuesOf<typeof tierDirectives>> = {
-  *mistakes(values) {
+  *mistakes(values, { hasObjectStore }) {
     const { 'tier-memory': memoryBytes, 'tier-disk-max': diskBytes } = values;
     if (values['tier-dir'] === '') {
       if (memoryBytes > 0)
@@ -49,7 +50,7 @@ export const tierRules: DirectiveRules<CoreValues & ValuesOf<typeof tierDirectiv
       };
     if (diskBytes > 0 && diskBytes < SIZE_BYTES_MIN)
       yield { directive: 'tier-disk-max', problem: `${diskBytes} bytes hold no tier: expected 0, or at least 16mb` };
-    if (values['object-store'] === '')
+    if (!hasObjectStore)
       yield { directive: 'tier-dir', problem: 'needs an object-store, whose snapshots fill the tier at each start' };
     if (values['snapshot-source'] === 'replay' && values.snapshotter)
       yield {

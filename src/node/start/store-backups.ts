@@ -114,8 +114,11 @@ export class StoreBackups implements Backups {
   }
 }
 
-const placeOf = (values: ConfigValues, dir: string): Pick<RestoreOrder, 'folder' | 'logger' | 'tierDir'> => ({
-  tierDir: values['tier-dir'] || undefined,
+const placeOf = (values: ConfigValues, dir: string): Pick<RestoreOrder, 'folder' | 'logger' | 'tier'> => ({
+  tier:
+    values['tier-dir'] === ''
+      ? undefined
+      : { dir: values['tier-dir'], diskBytesMax: values['tier-disk-max'] || Infinity },
   folder: path.resolve(dir, RESTORING),
   logger: loggerOptionsOf(values),
 });

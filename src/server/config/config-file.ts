@@ -425,7 +425,7 @@ export function readConfig(
   if (diskBytes !== undefined) loader.values['log-disk-bytes-max'] = logDiskBytesOn(diskBytes, loader.values);
   // Relations are checked only if every value could be read.
   if (loader.mistakes.length === 0) {
-    for (const { directive: name, problem } of relationMistakes(loader.values)) {
+    for (const { directive: name, problem } of relationMistakes(loader.values, hasOwnStore(loader))) {
       loader.mistakes.push(`${loader.where(name)}: ${name}: ${problem}`);
     }
   }

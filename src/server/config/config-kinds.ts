@@ -59,7 +59,8 @@ export interface Mistake<Name> {
 export interface DirectiveRules<Values> {
   /** Changes defaults that follow from other directives. Runs once, when all sources are read. */
   implyDefaults?(values: Values, isGiven: (name: keyof Values) => boolean): void;
-  mistakes(values: Readonly<Values>): Iterable<Mistake<keyof Values>>;
+  /** `hasObjectStore`: true also for the store in the data directory, which no directive names. */
+  mistakes(values: Readonly<Values>, node: { readonly hasObjectStore: boolean }): Iterable<Mistake<keyof Values>>;
 }
 
 export interface Options {

@@ -261,7 +261,7 @@ export class Config {
       );
     }
     const values = { ...this.#values, ...local };
-    const mistake = relationMistakes(values)[0] ?? this.verify(local, values);
+    const mistake = relationMistakes(values, this.hasObjectStore)[0] ?? this.verify(local, values);
     if (mistake !== undefined) return failed(mistake.directive, mistake.problem);
     const formerlyNamed = own.filter(([, , given]) => isFormerName(given)).map(([name]) => name);
     return { local, replicated, passedOver: [...passedOver], formerlyNamed };

@@ -14,7 +14,7 @@ export function implyDefaults(values: ConfigValues, isGiven: (name: DirectiveNam
 }
 
 /** Returns a text for each broken relation between directives, naming both. */
-export function relationMistakes(values: Readonly<ConfigValues>): ConfigMistake[] {
+export function relationMistakes(values: Readonly<ConfigValues>, hasOwnStore = false): ConfigMistake[] {
   const mistakes: ConfigMistake[] = [];
   const require = (holds: boolean, name: DirectiveName, problem: string): void => {
     if (!holds) mistakes.push({ directive: name, problem });
@@ -60,7 +60,8 @@ export function relationMistakes(values: Readonly<ConfigValues>): ConfigMistake[
       httpPort,
     ), 'http-port', `${httpPort} is also port, tls-port, sentinel-port or peer-port`);
   for (const mistake of peerMistakes(values)) mistakes.push(mistake);
-  for (const rules of featureRules) for (const mistake of rules.mistakes(values)) mistakes.push(mistake);
+  const hasObjectStore = values['object-store'] !== '' || hasOwnStore;
+  for (const rules of featureRules) mistakes.push(...rules.mistakes(values, { hasObjectStore }));
   return mistakes;
 }
 

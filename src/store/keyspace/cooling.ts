@@ -8,7 +8,7 @@ import { KiB } from '../../base/limits.ts';
 import type { ColdValues } from '../tier/cold-values.ts';
 import type { KeyTable } from './key-table.ts';
 import type { KeyspaceContext } from './keyspace-context.ts';
-import { COOL_FROM_START } from './value-kinds.ts';
+import { COOL_FROM_START, COOLED_TO_END } from './value-kinds.ts';
 
 /**
  * New bytes that pay for a look at one key. Two laps then need 8 bytes for each key, a tenth of what a cold key takes:
@@ -31,11 +31,13 @@ export class Cooling {
   #cursor = COOL_FROM_START;
   /** Resident memory up to which the hand has been paid. */
   #paidBytes = 0;
+  #lowerings: number;
 
   constructor(internals: KeyspaceContext, cold: ColdValues, databases: readonly KeyTable[]) {
     this.#internals = internals;
     this.#cold = cold;
     this.#databases = databases;
+    this.#lowerings = cold.tier.lowerings;
   }
 
   get isNeeded(): boolean {
@@ -46,12 +48,15 @@ export class Cooling {
   relieve(loading: KeyTable | undefined): void {
     const internals = this.#internals;
     const cold = this.#cold;
-    const { coolsAll, memoryBytes } = cold.tier;
+    const { coolsAll, lowerings, memoryBytes } = cold.tier;
     if (coolsAll) {
       cold.shed(false, ALL_PASSING_BYTES);
       return this.step(ALL_LOOKS, loading);
     }
     if (cold.mustShed) cold.shed(internals.residentBytes <= PRESSED * memoryBytes);
+    // No command pays for the excess over a lowered target, which may be gigabytes. Idle time does.
+    if (lowerings !== this.#lowerings) this.#paidBytes = internals.residentBytes;
+    this.#lowerings = lowerings;
     const newBytes = internals.residentBytes - Math.max(memoryBytes, this.#paidBytes);
     if (newBytes > 0) this.step(Math.ceil(newBytes / BYTES_PER_LOOK), loading);
     this.#paidBytes = internals.residentBytes;
@@ -79,7 +84,7 @@ export class Cooling {
       const before = this.#cursor;
       this.#cursor = database.cool(database.at(this.#position), before);
       left -= Math.max(1, this.#cursor - before);
-      if (this.#cursor === COOL_FROM_START) this.#position++;
+      if (this.#cursor === COOLED_TO_END) this.#position++;
     }
   }
 }

@@ -27,7 +27,7 @@ import { LARGE_VALUE_BYTES, LargeValues, packedLoadBytes } from './large-values.
 import { LongDigests } from './long-digests.ts';
 import { INLINE_VALUE_BYTES_MAX, KEY_BYTES_MAX, NO_EXPIRY, recordBytes } from './record.ts';
 import { assertEncoding, Encoding, type Handle, ValueType } from './types.ts';
-import { COOL_FROM_START, PACKED_BYTES_MAX } from './value-kinds.ts';
+import { COOLED_TO_END, PACKED_BYTES_MAX } from './value-kinds.ts';
 
 /** Ratio of a packed value's room to its need above which the value is moved. */
 const SPARE_SHARE_MAX = 1.25;
@@ -511,18 +511,19 @@ export class KeyTable {
       if (pins.count > 0) pins.beginChange(h);
       const next = kind.coolParts(records.rootWords(h), records.rootAt(h), cursor, isIdle);
       memory.keeper = undefined;
-      if (next === COOL_FROM_START) records.setIdle(h, true);
+      if (next === COOLED_TO_END) records.setIdle(h, true);
       return next;
     }
     if (!isIdle) records.setIdle(h, true);
-    else if (records.isCold(h)) this.#dropCopy(h);
-    else if (this.#mayGoCold(h, cold) && !pins.has(h)) this.#moveToTier(h, cold);
-    return COOL_FROM_START;
+    // Without a copy this forgets an old use, which would keep the copy that a snapshot loads.
+    if (records.isCold(h) && (isIdle || !cold.hasCopy(records.stub(h)))) this.#dropCopy(h);
+    else if (isIdle && this.#mayGoCold(h, cold) && !pins.has(h)) this.#moveToTier(h, cold);
+    return COOLED_TO_END;
   }
 
   #dropCopy(h: Handle): void {
     const { cold, records } = this.internals;
-    if (cold!.hasOwnCopy(records.stub(h))) cold!.dropCopy(records.stub(h));
+    if (cold!.mayDropCopy(records.stub(h))) cold!.dropCopy(records.stub(h));
   }
 
   #moveToTier(h: Handle, cold: ColdValues): void {

@@ -158,15 +158,19 @@ export class Pins {
 
   /** Returns a pin for a record from `holdCold`, which the pin releases. */
   pinHeld(held: Handle): Pin {
-    let isReleased = false;
+    const [cold, stub] = [this.#records.cold!, this.#records.stub(held)];
+    let state: 'waiting' | 'reading' | 'released' = 'waiting';
     return {
       read: (step) => {
-        assert(!isReleased && !this.#isAbandoned, 'a value is read while it is pinned');
+        assert(state !== 'released' && !this.#isAbandoned, 'a value is read while it is pinned');
+        if (state === 'waiting') cold.beginReading(stub);
+        state = 'reading';
         return step(held);
       },
       release: () => {
-        if (!isReleased) this.releaseCold(held);
-        isReleased = true;
+        if (state === 'reading' && !this.#isAbandoned) cold.endReading(stub);
+        if (state !== 'released') this.releaseCold(held);
+        state = 'released';
       },
     };
   }

@@ -61,8 +61,9 @@ export const DIGEST_BATCH_BYTES = 16 * KiB;
 export const DIGEST_ELEMENT_BYTES = 64;
 /** Cursor that starts an evacuation. */
 export const EVACUATE_FROM_START = -1;
-/** Cursor with which `coolParts` begins and ends. */
+/** Cursor with which `coolParts` begins; and the one with which it ends, which starts the next value. */
 export const COOL_FROM_START = 0;
+export const COOLED_TO_END = COOL_FROM_START;
 /** Word of a cold value's root that has its stub. */
 export const ROOT_STUB = ROOT_HEADER_WORDS;
 

@@ -6,7 +6,7 @@
 //
 // What must hold:
 // - `Memory.usedBytes` counts a value alike, hot or cold, with a copy or without.
-// - A copy stays until `shed` or `dropCopy`, which run only between commands; or until its value is dropped.
+// - A copy stays until `shed` or `dropCopy`, which run only while nobody has its bytes in hand; or until its value is dropped.
 // - A stub stays, with its bytes, while its key or any hold refers to it.
 import { arbitraryBytes } from '../../base/bytes.ts';
 import { MiB } from '../../base/limits.ts';
@@ -65,6 +65,8 @@ export class ColdValues {
   #passing: number[] = [];
   #passingFrom = 0;
   #passingBytes = 0;
+  /** Number of readers that go through a value in steps, and would load it again for each. */
+  readonly #readers = new Map<Stub, number>();
   readonly #views = new Map<Stub, Uint8Array>();
   readonly #fetches = new Map<Stub, Fetch>();
   #fetchingBytes = 0;
@@ -93,6 +95,7 @@ export class ColdValues {
     this.count = this.hotBytes = this.copyBytes = this.#fetchingBytes = 0;
     this.#passing = [];
     this.#passingFrom = this.#passingBytes = 0;
+    this.#readers.clear();
     this.#views.clear();
     this.#fetches.clear();
   }
@@ -154,9 +157,19 @@ export class ColdValues {
 
   letGo(stub: Stub): void {
     this.#stubs.set(stub, StubWord.state, this.#state(stub) - HOLD);
-    if (this.#state(stub) >= HOLD) return;
-    if (!this.#has(stub, OWNED)) this.#free(stub);
-    else if (this.hasCopy(stub)) this.#addPassing(stub, this.lengthOf(stub));
+    if (this.#state(stub) < HOLD && !this.#has(stub, OWNED)) this.#free(stub);
+  }
+
+  /** Keeps the copy of a held value in memory, from its first read until `endReading`. */
+  beginReading(stub: Stub): void {
+    this.#readers.set(stub, (this.#readers.get(stub) ?? 0) + 1);
+  }
+
+  endReading(stub: Stub): void {
+    const left = this.#readers.get(stub)! - 1;
+    if (left > 0) return void this.#readers.set(stub, left);
+    this.#readers.delete(stub);
+    if (this.hasCopy(stub)) this.#addPassing(stub, this.lengthOf(stub));
   }
 
   #free(first: Stub): void {
@@ -238,9 +251,9 @@ export class ColdValues {
     return this.#stubs.get(stub, StubWord.copy) !== 0;
   }
 
-  /** True if a copy is there that its key alone uses. */
-  hasOwnCopy(stub: Stub): boolean {
-    return this.hasCopy(stub) && this.#state(stub) < HOLD;
+  /** True unless a reader is in the middle of the value. */
+  mayDropCopy(stub: Stub): boolean {
+    return this.#readers.size === 0 || !this.#readers.has(stub);
   }
 
   /** Returns a block with the value's bytes. Blocks the thread if it must read them. */
@@ -284,9 +297,13 @@ export class ColdValues {
     const length = this.lengthOf(stub);
     const block = this.#asCopy(() => this.#memory.allocate(length));
     this.#readNow(stub, this.#bytesOf(block, length));
-    this.#stubs.set(stub, StubWord.copy, block);
-    this.#addPassing(stub, length);
+    this.#setCopy(stub, block);
     return block;
+  }
+
+  #setCopy(stub: Stub, block: Handle): void {
+    this.#stubs.set(stub, StubWord.copy, block);
+    this.#addPassing(stub, this.lengthOf(stub));
   }
 
   #readNow(first: Stub, target: Uint8Array): void {
@@ -303,8 +320,7 @@ export class ColdValues {
 
   dropCopy(stub: Stub): void {
     const copy = this.#stubs.get(stub, StubWord.copy);
-    if (copy === 0) return;
-    this.#asCopy(() => (this.#has(stub, BUILT) ? this.#builder.free(copy) : this.#memory.free(copy)));
+    if (copy !== 0) this.#asCopy(() => (this.#has(stub, BUILT) ? this.#builder.free(copy) : this.#memory.free(copy)));
     this.#stubs.set(stub, StubWord.copy, 0);
     this.#flag(stub, BUILT | USED, false);
   }
@@ -340,11 +356,12 @@ export class ColdValues {
    * used stay for good. The queue may name a stub that has another value by now, which at worst costs that a read.
    */
   shed(keepsUsed: boolean, bytesMax = this.passingBytesMax): void {
+    if (this.#passingBytes <= bytesMax) return;
     const passing = this.#passing;
     while (this.#passingBytes > bytesMax) {
       const stub = passing[this.#passingFrom++]!;
       this.#passingBytes -= passing[this.#passingFrom++]!;
-      if (this.hasOwnCopy(stub) && !(keepsUsed && this.#has(stub, USED))) this.dropCopy(stub);
+      if (this.mayDropCopy(stub) && !(keepsUsed && this.#has(stub, USED))) this.dropCopy(stub);
     }
     if (2 * this.#passingFrom < passing.length) return;
     this.#passing = passing.slice(this.#passingFrom);
@@ -404,7 +421,7 @@ export class ColdValues {
     this.#fetchingBytes -= this.lengthOf(stub);
     this.tier.counts.fetched++;
     if (this.hasCopy(stub)) this.#asCopy(() => this.#memory.free(block));
-    else this.#stubs.set(stub, StubWord.copy, block);
+    else this.#setCopy(stub, block);
     this.letGo(stub);
   }
 }

@@ -250,19 +250,24 @@ export class Extents {
 
   /**
    * Returns a payload, valid until the next call of any method. Blocks the thread. A reader that goes through the file
-   * in order gets the following pieces with the same read.
+   * in order, forwards or backwards, gets the following pieces with the same read.
    */
   readNow(piece: Piece): Uint8Array {
     const { place, length } = piece;
     const extent = this.#at(place);
     if (extent.buffer !== undefined) return this.#checked(piece, extent.buffer, extent.offset);
     let window = this.#window;
-    const gap = window === undefined ? Infinity : place - (window.offset + window.bytes.length);
-    if (window === undefined || place < window.offset || gap + sizeOf(length) > 0) {
-      const isInOrder = Math.abs(gap) <= this.#extentBytes / PIECES_MIN;
-      const aheadBytes = Math.min(READ_SHARE * this.#extentBytes, extent.offset + this.#extentBytes - place);
-      window = { offset: place, bytes: this.#readBytes(place, isInOrder ? aheadBytes : sizeOf(length)) };
-      this.#window = window;
+    const end = place + sizeOf(length);
+    if (window === undefined || place < window.offset || end > window.offset + window.bytes.length) {
+      // Reading ahead doubles with each read that follows the last, so two neighbours by chance cost little.
+      const moreBytes = Math.min(READ_SHARE * this.#extentBytes, 2 * (window?.bytes.length ?? 0));
+      const gapMax = GAP_SHARE * this.#extentBytes;
+      let [from, to] = [place, end];
+      if (window !== undefined && place >= window.offset && place - window.offset - window.bytes.length <= gapMax)
+        to = Math.min(end + moreBytes, extent.offset + this.#extentBytes);
+      else if (window !== undefined && place < window.offset && window.offset - end <= gapMax)
+        from = Math.max(place - moreBytes, extent.offset);
+      window = this.#window = { offset: from, bytes: this.#readBytes(from, to - from) };
     }
     return this.#checked(piece, window.bytes, window.offset);
   }

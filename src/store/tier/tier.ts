@@ -4,10 +4,14 @@ import type { TierDisk } from '../../base/interfaces/tier-disk.ts';
 /** Size from which a value goes cold. Its stub and the piece's head take 50 bytes. */
 export const COLD_BYTES_MIN = 256;
 
+/** Share of the disk that live values may take. Compaction moves four bytes for each one that it then frees. */
+export const DISK_SHARE = 0.8;
+
 export class Tier {
   readonly disk: TierDisk;
-  /** Resident memory of a keyspace above which values go cold. */
-  memoryBytes: number;
+  /** Number of times that `memoryBytes` has fallen. */
+  lowerings = 0;
+  #memoryBytes: number;
   /** Longest that the file may grow. */
   diskBytesMax = Infinity;
   /** For tests: values of any size go cold before each command. */
@@ -28,7 +32,17 @@ export class Tier {
 
   constructor(disk: TierDisk, memoryBytes: number) {
     this.disk = disk;
-    this.memoryBytes = memoryBytes;
+    this.#memoryBytes = memoryBytes;
+  }
+
+  /** Resident memory of a keyspace above which values go cold. */
+  get memoryBytes(): number {
+    return this.#memoryBytes;
+  }
+
+  set memoryBytes(bytes: number) {
+    if (bytes < this.#memoryBytes) this.lowerings++;
+    this.#memoryBytes = bytes;
   }
 
   /** Returns the length that a file of this length can reach. */

@@ -51,6 +51,21 @@ describe('memory stays near its target', () => {
     expect(node.keyspace.reservedBytes).toBeLessThan(3 * MEMORY_BYTES);
   });
 
+  test('while SORT looks into all values', () => {
+    const node = crowded();
+    node.run('RPUSH', 'ids', ...range(5000));
+    node.run('SORT', 'ids', 'BY', 'k*', 'ALPHA', 'LIMIT', 0, 1, 'STORE', 'sorted');
+    expect(node.keyspace.residentBytes).toBeLessThan(1.3 * MEMORY_BYTES);
+  });
+
+  test('while a snapshot holds the values that clients read and give deadlines', () => {
+    const node = crowded();
+    const writer = new SnapshotWriter(node.machine, 1_700_000_000_000, { spill: new MemorySpill() });
+    for (const i of range(5000)) node.run('GETEX', `k${i}`, 'EX', 100);
+    expect(node.keyspace.residentBytes).toBeLessThan(NEAR_BYTES);
+    writer.frozen!.close();
+  });
+
   test('while a large stream is copied', () => {
     const node = new TieredMachine(MEMORY_BYTES);
     for (const i of range(5000)) node.run('XADD', 's', '*', 'data', valueOf(i));
@@ -150,6 +165,27 @@ test('values that clients use stay in memory under a snapshot and a stream of ne
     if (i % 20 === 0) useAll();
   }
   expect(node.tier.counts.readAtOnce).toBe(readAtOnce);
+});
+
+test('no command pays for a lower target', () => {
+  const node = new TieredMachine(100 * MiB);
+  for (const i of range(5000)) node.run('SET', `k${i}`, valueOf(i, 4000));
+  node.tier.memoryBytes = MEMORY_BYTES;
+  for (const i of range(10)) node.run('SET', 'short', i);
+  expect(node.tier.counts.cooled).toBe(0);
+  expect(node.keyspace.coolStep(Number.MAX_SAFE_INTEGER)).toBe(false);
+});
+
+test.each([
+  ['MAXLEN', 100],
+  ['MINID', 4900],
+])('XTRIM %s reads no block that it drops', (...threshold) => {
+  const node = new TieredMachine(MEMORY_BYTES);
+  for (const i of range(5000)) node.run('XADD', 's', i + 1, 'data', valueOf(i, 500));
+  node.coolAll();
+  node.run('XTRIM', 's', ...threshold);
+  expect(node.tier.counts.readAtOnce).toBeLessThanOrEqual(2);
+  expect(node.keyspace.digestSlow()).toEqual(node.keyspace.digest());
 });
 
 test('reading cold values writes nothing', () => {

@@ -142,6 +142,15 @@ test('a reader that goes through the file in order needs few reads', () => {
   expect(model.disk.pending.length - calls[0]!).toBeLessThan(4000 / 3);
 });
 
+test.each(['forwards', 'backwards'])('a blocking reader that goes %s reads each byte about once', (way) => {
+  const model = new Model();
+  for (let owner = 1; owner <= 4000; owner++) model.put(owner, 20);
+  model.disk.settle();
+  const owners = [...model.pieces.keys()];
+  for (const owner of way === 'forwards' ? owners : owners.reverse()) model.extents.readNow(model.pieceOf(owner));
+  expect(model.tier.counts.readBytes).toBeLessThan(1.5 * model.extents.liveBytes);
+});
+
 test.each([
   ['damage', /the value at byte 0 is damaged/],
   ['read error', /byte 0 cannot be read: EIO/],
