@@ -6,6 +6,7 @@
 //   --through follower   run the suite through a follower (with --nodes 3)
 //   --tls                use TLS, through a proxy that adds it, since stock Tcl has none
 //   --io-threads N       number of I/O threads
+//   --tier               move every value to a tier before each command
 //   --write              write the result to expected.json, keeping the reasons of known failures
 //   --dist DIR           use the build in DIR
 //   --logs DIR           keep the runner's output in DIR
@@ -90,12 +91,22 @@ const READY_MS_MAX = 60_000;
 const UNIT_SECONDS_MAX = 900;
 
 function options(words) {
-  const found = { nodes: 1, follower: false, tls: false, ioThreads: '0', write: false, dist: undefined, units: [] };
+  const found = {
+    nodes: 1,
+    follower: false,
+    tls: false,
+    tier: false,
+    ioThreads: '0',
+    write: false,
+    dist: undefined,
+    units: [],
+  };
   while (words.length > 0) {
     const word = words.shift();
     if (word === '--nodes') found.nodes = Number(words.shift());
     else if (word === '--through') found.follower = words.shift() === 'follower';
     else if (word === '--tls') found.tls = true;
+    else if (word === '--tier') found.tier = true;
     else if (word === '--io-threads') found.ioThreads = words.shift() ?? '';
     else if (word === '--write') found.write = true;
     else if (word === '--dist') found.dist = path.resolve(words.shift() ?? '');
@@ -224,13 +235,14 @@ async function startRedis({ workDir }) {
   );
 }
 
-async function startHoldfast({ nodes, follower, tls: overTls, ioThreads, dist, workDir }) {
+async function startHoldfast({ nodes, follower, tls: overTls, tier, ioThreads, dist, workDir }) {
   const first = await freePorts(overTls ? 2 * nodes : nodes);
   const dir = fs.mkdtempSync(path.join(workDir, 'holdfast-'));
   const words = [
     ...[path.join(dist, 'cli/main.js'), 'local', '--nodes', String(nodes), '--port', String(first)],
     ...['--dir', path.join(dir, 'data'), '--reply-forms', 'redis-8', '--enable-debug-command', 'yes'],
     ...['--io-threads', ioThreads, '--loglevel', 'notice'],
+    ...(tier ? ['--tier-dir', path.join(workDir, 'tier'), '--tier-memory', '64mb', '--tier-cools-all', 'yes'] : []),
     ...(overTls ? showCertificate(dir, first + nodes) : []),
   ];
   const ports = Array.from({ length: nodes }, (_, i) => first + i);

@@ -50,10 +50,10 @@ export async function writeAll(port, kinds, count, again = false) {
     count: count * writes.length,
     command: (/** @type {number} */ n) => {
       const i = Math.floor(n / writes.length);
-      return encode(writes[n % writes.length]?.(again ? (i * STRIDE) % count : i, count));
+      return encode(writes[n % writes.length]?.(again ? (i * STRIDE) % count : i, count).map(String));
     },
   });
   if (again || !kinds.includes('jobs')) return seconds;
-  const complete = (/** @type {number} */ i) => encode(['ZADD', 'bull:orders:completed', Date.now(), i]);
+  const complete = (/** @type {number} */ i) => encode(['ZADD', 'bull:orders:completed', Date.now(), i].map(String));
   return seconds + (await load({ port, count, command: complete }));
 }

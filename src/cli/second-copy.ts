@@ -35,13 +35,12 @@ const BASE_BYTES = 64 * MiB;
 /** Estimated memory for each byte of a snapshot. */
 const BYTES_PER_STORED = 1.5;
 const MEMORY_EVERY_MS = 50;
+/** Share of `--memory` that values may take with `--tier-dir`. The rest is for the keys. */
+const HOT_SHARE = 1 / 4;
 
 type Backup = Pick<StoreChoice, 'store' | 'clusterId'>;
 
 /** Reports bytes done, of the snapshot or of the segments. */
-/** Share of `--memory` that values may take with `--tier-dir`. The rest is for the keys. */
-const HOT_SHARE = 1 / 4;
-
 export type Progress = (phase: 'loading' | 'replaying', done: number, total: number) => void;
 
 export interface CopyOrder {
