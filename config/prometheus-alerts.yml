@@ -113,6 +113,11 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations: { summary: "The data of {{ $labels.instance }} are close to the memory limit" }
+      - alert: HoldfastTierFull
+        expr: holdfast_tier_full == 1
+        for: 1m
+        labels: { severity: warning }
+        annotations: { summary: "The tier of {{ $labels.instance }} takes no more values" }
       - alert: HoldfastCertificateExpires
         expr: holdfast_tls_certificate_left_seconds < 14 * 86400
         labels: { severity: warning }

@@ -73,3 +73,6 @@ export function scriptBytesOf(
   const units = Math.floor(Math.min(heapBytes * SCRIPT_HEAP_SHARE, freeBytes) / SCRIPT_UNIT_BYTES);
   return Math.max(1, units) * SCRIPT_UNIT_BYTES;
 }
+
+/** Share of a tier's disk that live values may take. Compaction moves four bytes for each one that it then frees. */
+export const TIER_DISK_SHARE = 0.8;

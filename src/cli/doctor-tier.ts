@@ -1,9 +1,8 @@
 // Judges a node's tier for `holdfast doctor`: its directory, and how near it is to its two ceilings.
-import { ceilingBytesOf, snapshotterBeside } from '../base/memory-needs.ts';
+import { ceilingBytesOf, snapshotterBeside, TIER_DISK_SHARE } from '../base/memory-needs.ts';
 import { sizeText } from '../platform/terminal.ts';
 import type { ConfigValues } from '../server/config/directives.ts';
 import { tierMemoryOf } from '../server/tier-ceiling.ts';
-import { DISK_SHARE } from '../store/tier/tier.ts';
 import type { DirectoryFacts } from './doctor-machine.ts';
 
 /** Figures of a running node's tier, from INFO. */
@@ -27,7 +26,7 @@ export interface TierFacts {
 }
 
 /** Share of the disk from which the ceiling is near. */
-const DISK_SHARE_NEAR = DISK_SHARE - 0.1;
+const DISK_SHARE_NEAR = TIER_DISK_SHARE - 0.1;
 /** Excess over `tier-memory` that cooling does not explain. */
 const RESIDENT_SHARE_MAX = 1.1;
 
@@ -73,7 +72,7 @@ export function judgeTier(facts: TierFacts): readonly [level: 'ok' | 'note' | 'p
   if (running !== undefined && running.liveBytes > DISK_SHARE_NEAR * running.capacityBytes)
     return [
       'note',
-      `cold values take ${sizeText(running.liveBytes)} of ${sizeText(running.capacityBytes)}, and writes get OOM at ${100 * DISK_SHARE} %; ` +
+      `cold values take ${sizeText(running.liveBytes)} of ${sizeText(running.capacityBytes)}, and writes get OOM at ${100 * TIER_DISK_SHARE} %; ` +
         'give the tier more disk space',
     ];
   if (running === undefined && allowedBytes < values['tier-memory'])

@@ -1,9 +1,10 @@
 // Works out how much data a node with a tier can hold. It has two ceilings: its disk, and the memory for what cannot go
 // cold. Both are stated as sizes of all data, hot and cold, since that is the one figure in which all members agree.
 import { MiB } from '../base/limits.ts';
+import { TIER_DISK_SHARE } from '../base/memory-needs.ts';
 import type { Keyspace } from '../store/keyspace/keyspace.ts';
 import { SEGMENT_BYTES, SEGMENTS_MAX } from '../store/memory/segments.ts';
-import { DISK_SHARE, type Tier } from '../store/tier/tier.ts';
+import type { Tier } from '../store/tier/tier.ts';
 
 /** Ceiling that a member with a tier is nearest to. */
 export type TierLimit = 'tier-disk' | 'tier-memory';
@@ -28,7 +29,7 @@ export function tierMemoryOf(wantedBytes: number, ceilingBytes: number, otherByt
 }
 
 export const diskCeilingOf = ({ memoryBytes }: Tier, capacityBytes: number): number =>
-  roundedDown(memoryBytes + DISK_SHARE * capacityBytes);
+  roundedDown(memoryBytes + TIER_DISK_SHARE * capacityBytes);
 
 /**
  * Returns the data at which the memory is full, if cooling does not keep up; otherwise Infinity. A node that cools must

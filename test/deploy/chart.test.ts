@@ -335,7 +335,16 @@ test("each shard's backup is verified under the name that its members give it", 
     .containers[0];
   expect(args).toEqual([
     ...['snapshot', 'verify', '--store', config['object-store'], '--cluster-name', config['cluster-name']],
-    ...['--memory', '1024gb', '--shard', config.shard, '--key-file', config['object-store-key-file']],
+    ...[
+      '--memory',
+      '1024gb',
+      '--tier-dir',
+      '/tier',
+      '--shard',
+      config.shard,
+      '--key-file',
+      config['object-store-key-file'],
+    ],
   ]);
   expect(volumeMounts!.map(({ mountPath }) => mountPath)).toEqual(['/tmp', '/etc/holdfast-keys', '/extra']);
   expect(new Release().all('CronJob')).toEqual([]);

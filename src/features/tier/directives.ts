@@ -1,8 +1,8 @@
 // Directives for the tier. Each node has its own.
 import { MiB } from '../../base/limits.ts';
+import { TIER_DISK_SHARE } from '../../base/memory-needs.ts';
 import { bool, type DirectiveRules, memory, text, type ValuesOf } from '../../server/config/config-kinds.ts';
 import type { CoreValues } from '../../server/config/core-directives.ts';
-import { DISK_SHARE } from '../../store/tier/tier.ts';
 
 /** Less is a size without its unit. */
 const SIZE_BYTES_MIN = 16 * MiB;
@@ -24,7 +24,7 @@ export const tierDirectives = {
   'tier-disk-max': memory(0, 0, Number.MAX_SAFE_INTEGER, {
     group: 'memory',
     runtime: true,
-    docs: `Most disk space in tier-dir. Writes get OOM when the cold values take ${100 * DISK_SHARE} % of it. 0: all that is free there.`,
+    docs: `Most disk space in tier-dir. Writes get OOM when the cold values take ${100 * TIER_DISK_SHARE} % of it. 0: all that is free there.`,
   }),
   'tier-cools-all': bool(false, {
     group: 'memory',

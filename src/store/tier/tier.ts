@@ -4,9 +4,6 @@ import type { TierDisk } from '../../base/interfaces/tier-disk.ts';
 /** Size from which a value goes cold. Its stub and the piece's head take 50 bytes. */
 export const COLD_BYTES_MIN = 256;
 
-/** Share of the disk that live values may take. Compaction moves four bytes for each one that it then frees. */
-export const DISK_SHARE = 0.8;
-
 export class Tier {
   readonly disk: TierDisk;
   /** Number of times that `memoryBytes` has fallen. */

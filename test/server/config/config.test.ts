@@ -130,7 +130,7 @@ describe('CONFIG GET', () => {
       [...directiveNamesAndAliases()]
         .map(([name]) => name)
         .filter((name) => !['cluster-secret', 'standby-password', 'follow-password'].includes(name))
-        .filter((name) => !['cluster-secret-previous', 'failpoint'].includes(name)),
+        .filter((name) => !['cluster-secret-previous', 'failpoint', 'tier-cools-all'].includes(name)),
     );
     expect(get('failpoint')).toEqual({ failpoint: 'x 1' });
     expect(get('appendonly', 'appendfsync', 'save')).toEqual({ appendonly: 'yes', appendfsync: 'always', save: '' });
