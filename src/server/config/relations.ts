@@ -61,7 +61,8 @@ export function relationMistakes(values: Readonly<ConfigValues>, hasOwnStore = f
     ), 'http-port', `${httpPort} is also port, tls-port, sentinel-port or peer-port`);
   for (const mistake of peerMistakes(values)) mistakes.push(mistake);
   const hasObjectStore = values['object-store'] !== '' || hasOwnStore;
-  for (const rules of featureRules) mistakes.push(...rules.mistakes(values, { hasObjectStore }));
+  for (const rules of featureRules)
+    for (const mistake of rules.mistakes(values, { hasObjectStore })) mistakes.push(mistake);
   return mistakes;
 }
 
