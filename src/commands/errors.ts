@@ -47,6 +47,9 @@ export const Errors = {
     'CLUSTERDOWN this node has skipped to a snapshot that may hold later writes of this connection; the command was not applied',
 } as const;
 
+/** True if the error leaves open whether its write was applied. */
+export const isUncertainError = (error: string | undefined): boolean => error?.startsWith('UNCERTAIN ') === true;
+
 export const wrongArity = (name: string): string => `ERR wrong number of arguments for '${name}' command`;
 export const longKey = (bytes: number, bytesMax: number): string =>
   `ERR a key of ${bytes} bytes is longer than the ${bytesMax} that one may have`;

@@ -10,7 +10,7 @@ import { copyBytes } from '../base/bytes.ts';
 import type { Clock } from '../base/interfaces/clock.ts';
 import type { Entropy } from '../base/interfaces/entropy.ts';
 import { BATCH_TARGET_BYTES } from '../base/limits.ts';
-import { Errors } from '../commands/errors.ts';
+import { Errors, isUncertainError } from '../commands/errors.ts';
 import { isImporting } from '../commands/keys/importing.ts';
 import type { Engine } from '../engine/engine.ts';
 import { RecordKind, type RecordBuilder } from '../engine/machine/record-codec.ts';
@@ -207,7 +207,7 @@ export class Expiry {
       RecordKind.expire,
       keys,
       (builder, list) => fillExpire(builder, list, seenAtMs),
-      (error) => done(error?.startsWith('UNCERTAIN ') === true ? Errors.clusterDown : error),
+      (error) => done(isUncertainError(error) ? Errors.clusterDown : error),
     );
   }
 }

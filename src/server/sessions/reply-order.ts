@@ -9,7 +9,7 @@
 // - Each write is answered once: by apply or by one error. The host may have the connection closed instead of an error,
 //   but never while a later write may still be applied: a library that sends unanswered commands again would repeat it.
 // - A push leaves after all replies known before it, and never inside one.
-import { Errors } from '../../commands/errors.ts';
+import { Errors, isUncertainError } from '../../commands/errors.ts';
 import { fullSequence } from '../../engine/machine/record-codec.ts';
 import { NullReply } from '../../resp/null-reply.ts';
 import { ReplyTooLong } from '../../resp/reply-pool.ts';
@@ -291,7 +291,7 @@ export class ReplyOrder {
         const error = this.#failures?.get(this.#answered + 1);
         if (error === undefined) break;
         if (this.#host.hangsUpFor(error, this.#answered + 1)) {
-          if (this.#haveAllFailed) this.#host.hangUp(error.startsWith('UNCERTAIN '));
+          if (this.#haveAllFailed) this.#host.hangUp(isUncertainError(error));
           break;
         }
         this.#answerFailed(error);

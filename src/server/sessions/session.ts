@@ -25,7 +25,7 @@ import type {
   SubscriptionCounts,
   SubscriptionQuery,
 } from '../../commands/api.ts';
-import { Errors } from '../../commands/errors.ts';
+import { Errors, isUncertainError } from '../../commands/errors.ts';
 import type { CommandSpec, Wrapper } from '../../commands/spec.ts';
 import type { Engine } from '../../engine/engine.ts';
 import { type RecordBuilder, RecordKind } from '../../engine/machine/record-codec.ts';
@@ -518,7 +518,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
   /** `sequence` is undefined for a read. */
   hangsUpFor(error: string, sequence?: number): boolean {
     const { refusesWrites } = this.#server.engine.gracefulStop;
-    if (error.startsWith('UNCERTAIN ')) return refusesWrites || sequence === this.#blockingSequence;
+    if (isUncertainError(error)) return refusesWrites || sequence === this.#blockingSequence;
     return refusesWrites && error.startsWith('CLUSTERDOWN ');
   }
 
