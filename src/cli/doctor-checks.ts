@@ -471,7 +471,7 @@ function memory({ values, system, running, configuredStore }: Facts): Finding[] 
     return [
       problem(
         check,
-        `the data (${sizeText(usedBytes)}) are at the memory ceiling of ${sizeText(ceilingBytes)}, where writes get OOM; delete data, or give the member with the lowest ceiling more ${hasTier ? 'memory or disk space, as the error says' : 'memory'}`,
+        `the data (${sizeText(usedBytes)}) are at the ${hasTier ? 'ceiling' : 'memory ceiling'} of ${sizeText(ceilingBytes)}, where writes get OOM; delete data, or give the member with the lowest ceiling more ${hasTier ? 'memory or disk space, as the error says' : 'memory'}`,
       ),
     ];
   for (const [bytes, text] of sizes) {

@@ -68,7 +68,7 @@ export class MemoryCeiling {
   /** `script-bytes-max` at the last `renew` by `cron`. */
   #scriptBytesMax = 0;
   #readMs = -Infinity;
-  #warnedMs = -Infinity;
+  readonly #warnedMs = { memory: -Infinity, disk: -Infinity };
   #wasAboveCeiling = false;
 
   constructor(server: Host) {
@@ -136,7 +136,7 @@ export class MemoryCeiling {
     const { bytes, limit, member } = this.lowest;
     const size = `${Math.floor(bytes / MiB)} MiB`;
     if (limit === 'tier-disk') return `the ceiling of the tier's disk on node ${member} (${size})`;
-    const why = limit === 'tier-memory' ? ', with all that can go to its tier' : '';
+    const why = limit === 'tier-memory' ? ' of data, with all that can go to its tier' : '';
     return `the memory ceiling of node ${member} (${size}${why})`;
   }
 
@@ -224,7 +224,7 @@ export class MemoryCeiling {
   }
 
   cron(nowMs: number): void {
-    const { engine, log } = this.#server;
+    const { engine } = this.#server;
     const scriptBytesMax = engine.machine.settings['script-bytes-max'];
     const { bytes, limit } = this.#ownCeiling();
     const hasChanged =
@@ -239,12 +239,18 @@ export class MemoryCeiling {
     }
     if (engine.loading) return;
     this.#checkMaxmemory();
-    if (nowMs - this.#warnedMs < WARN_MS || !this.#isInForce || !this.isReached) return;
-    this.#warnedMs = nowMs;
-    log.warn(
-      { ceilingBytes: this.lowest.bytes, member: this.lowest.member },
-      'the data have reached the memory ceiling: writes that need memory are refused',
-    );
+    if (this.#isInForce && this.isReached) this.#warnOfCeiling(nowMs);
+  }
+
+  #warnOfCeiling(nowMs: number): void {
+    const { log } = this.#server;
+    const { bytes: ceilingBytes, limit, member } = this.lowest;
+    const kind = limit === 'tier-disk' ? 'disk' : 'memory';
+    if (nowMs - this.#warnedMs[kind] < WARN_MS) return;
+    this.#warnedMs[kind] = nowMs;
+    const details = { ceilingBytes, member };
+    if (kind === 'disk') log.warn(details, "the data have reached the ceiling of a tier's disk: writes are refused");
+    else log.warn(details, 'the data have reached the memory ceiling: writes that need memory are refused');
   }
 
   #checkMaxmemory(): void {

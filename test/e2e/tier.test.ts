@@ -149,6 +149,22 @@ test('commands and apply fetch ahead, overwrites read nothing, and only scripts 
   expect((await reads())[1]).toBe(blocking);
 });
 
+test.each([
+  ['larger than the room for fetched values', 10, 3 * MiB],
+  ['that exceed it together', 40, MiB / 2],
+])('clients read values %s without stopping the node', async (_, count, bytes) => {
+  const node = await alone();
+  const keys = Array.from({ length: count }, (_, i) => `large${i}`);
+  for (const key of keys) await node.ask('SET', key, key.padEnd(bytes, '.'));
+  await fill(node, 0, 3000);
+  const [fetched, blocking] = [await figure(node, 'fetched_reads'), await figure(node, 'blocking_reads')];
+  const heads = await Promise.all(keys.map((key) => node.ask('GETRANGE', key, 0, key.length - 1)));
+  expect(heads).toEqual(keys);
+  expect((await figure(node, 'fetched_reads')) - fetched).toBe(count);
+  // A read that waits long for its read index may find its copy displaced.
+  expect((await figure(node, 'blocking_reads')) - blocking).toBeLessThan(count);
+});
+
 test('a backup is verified, restored and imported with less memory than its data', async () => {
   const node = await alone();
   await fill(node, 0, 12_000);
@@ -200,6 +216,7 @@ test("a full tier refuses writes by its disk's name, serves reads, and takes wri
   await until('the ceiling', async () => (await node.info('memory')).get('memory_ceiling_lowest') === String(41 * MiB));
   expect(await refusalOf(node, FILL)).toMatch(/^OOM /);
   await expect(node.ask('SET', 'more', 'v')).rejects.toThrow(/ OOM .* the tier's disk on node n1 .* more disk space/);
+  await until('the warning', () => node.output.includes("the data have reached the ceiling of a tier's disk"));
   expect(await figure(node, 'file_bytes')).toBeLessThanOrEqual(32 * MiB);
   await expectValues(node, 2000);
   await node.ask('CONFIG', 'SET', 'tier-disk-max', '1gb');

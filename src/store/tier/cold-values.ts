@@ -348,17 +348,22 @@ export class ColdValues {
   }
 
   get mustShed(): boolean {
-    return this.#passingBytes > this.passingBytesMax;
+    return this.#passingBytes > 0 && this.#bytesBehindOldest >= this.passingBytesMax;
+  }
+
+  /** A copy is judged by the newer ones alone. One that exceeds the room would otherwise be gone before its use. */
+  get #bytesBehindOldest(): number {
+    return this.#passingBytes - this.#passing[this.#passingFrom + 1]!;
   }
 
   /**
-   * Drops the oldest passing copies, until `bytesMax` of them are left. With `keepsUsed`, those whose key a client has
-   * used stay for good. The queue may name a stub that has another value by now, which at worst costs that a read.
+   * Drops the passing copies that have `bytesMax` of newer ones behind them. With `keepsUsed`, those whose key a client
+   * has used stay for good. The queue may name a stub that has another value by now, which at worst costs that a read.
    */
   shed(keepsUsed: boolean, bytesMax = this.passingBytesMax): void {
     if (this.#passingBytes <= bytesMax) return;
     const passing = this.#passing;
-    while (this.#passingBytes > bytesMax) {
+    while (this.#passingBytes > 0 && this.#bytesBehindOldest >= bytesMax) {
       const stub = passing[this.#passingFrom++]!;
       this.#passingBytes -= passing[this.#passingFrom++]!;
       if (this.mayDropCopy(stub) && !(keepsUsed && this.#has(stub, USED))) this.dropCopy(stub);
@@ -371,18 +376,29 @@ export class ColdValues {
   // Fetching ahead.
 
   /**
-   * Loads copies without blocking. Returns false if there is nothing to wait for; otherwise calls `done` later. Values
-   * beyond the room for passing copies are left out, and their readers block.
+   * Returns true if further fetches could displace those under way before their use. Then it calls `done` when the oldest
+   * of those has ended.
+   */
+  awaitsRoom(done: () => void): boolean {
+    if (this.#fetchingBytes <= this.passingBytesMax / 2) return false;
+    this.#fetches.values().next().value!.waiters.push(done);
+    return true;
+  }
+
+  /**
+   * Loads copies without blocking. Returns false if there is nothing to wait for; otherwise calls `done` later. Once the
+   * wanted values fill the room for passing copies, the rest are left out, and their readers block.
    */
   fetch(wanted: readonly Stub[], done: () => void): boolean {
     const pieces: FetchedPiece[] = [];
     // The count begins at 1, since pieces that are still in memory arrive at once.
     let left = 1;
     const arrived = (): void => void (--left === 0 && done());
+    const untilBytes = this.#fetchingBytes + this.passingBytesMax;
     for (const stub of wanted) {
+      if (this.#fetchingBytes >= untilBytes) break;
       if (this.hasCopy(stub)) continue;
       const fetch = this.#fetches.get(stub) ?? this.#beginFetch(stub, pieces);
-      if (fetch === undefined) continue;
       fetch.waiters.push(arrived);
       left++;
     }
@@ -390,8 +406,7 @@ export class ColdValues {
     return --left > 0;
   }
 
-  #beginFetch(first: Stub, pieces: FetchedPiece[]): Fetch | undefined {
-    if (this.#fetchingBytes >= this.passingBytesMax) return undefined;
+  #beginFetch(first: Stub, pieces: FetchedPiece[]): Fetch {
     const stubs = this.#stubs;
     const length = this.lengthOf(first);
     const block = this.#asCopy(() => this.#memory.allocate(length));

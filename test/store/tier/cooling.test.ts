@@ -210,6 +210,23 @@ test('a fetch that arrives after its key was overwritten, or flushed, changes no
   }
 });
 
+test('a fetched value that is larger than the room for copies stays until newer ones fill that room', () => {
+  const node = new TieredMachine(MEMORY_BYTES);
+  node.run('SET', 'large', valueOf(0, MEMORY_BYTES / 4));
+  for (const i of range(5000)) node.run('SET', `k${i}`, valueOf(i, 4000));
+  const { keyspace } = node;
+  const stub = keyspace.missingStub(node.find('large'));
+  let turns = 0;
+  expect(keyspace.cold!.fetch([stub], () => undefined)).toBe(true);
+  expect(keyspace.cold!.awaitsRoom(() => turns++)).toBe(true);
+  node.disk.settle();
+  expect([turns, keyspace.cold!.awaitsRoom(() => turns++)]).toEqual([1, false]);
+  keyspace.cold!.shed(false);
+  expect(keyspace.cold!.hasCopy(stub)).toBe(true);
+  node.run('EVAL', "for i = 0, 199 do redis.call('GET', 'k' .. i) end", 0);
+  expect(keyspace.cold!.hasCopy(stub)).toBe(false);
+});
+
 test('a full disk leaves values in memory, and cooling goes on when it has room', () => {
   const node = new TieredMachine(MEMORY_BYTES);
   node.disk.bytesMax = MEMORY_BYTES;

@@ -1,7 +1,7 @@
 // Lets a read wait for its cold values, so that the node serves other clients meanwhile. The values of the commands that
 // wait behind it in the connection's input are fetched too, or a pipeline would read them one after the other.
 //
-// What must hold: a command waits once. Whatever is missing after that is read at once.
+// What must hold: a command's values are fetched once. Whatever is missing after that is read at once.
 import { ColdKeys } from '../../../commands/cold-keys.ts';
 import type { CommandSpec } from '../../../commands/spec.ts';
 import type { Args } from '../../../resp/args.ts';
@@ -15,7 +15,7 @@ const COMMANDS_AHEAD_MAX = 256;
 export class ReadFetches implements CommandCheck {
   readonly #server: ServerHost;
   readonly #keys: ColdKeys;
-  /** Sessions whose command has had its values fetched: false while that is under way. */
+  /** Sessions whose command has had its values fetched: false while it waits for that, or for room. */
   readonly #fetched = new Map<SessionView, boolean>();
   #isFlushScheduled = false;
 
@@ -37,15 +37,18 @@ export class ReadFetches implements CommandCheck {
       if (spec.class === 'read' || spec.group === 'scripting') keys.add(db, spec, args);
     } else if (spec.name === 'exec' && !transaction.hasWrite) keys.addAll(db, transaction.queuedBytes);
     if (keys.isEmpty) return false;
-    keys.addAll(db, session.decoder.unread?.(), COMMANDS_AHEAD_MAX);
-    if (!keys.fetch(() => this.#arrived(session))) return false;
+    if (!machine.keyspace.cold!.awaitsRoom(() => this.#resume(session, false))) {
+      keys.addAll(db, session.decoder.unread?.(), COMMANDS_AHEAD_MAX);
+      if (!keys.fetch(() => this.#resume(session, true))) return false;
+    }
     this.#fetched.set(session, false);
     return true;
   }
 
-  #arrived(session: SessionView): void {
+  #resume(session: SessionView, isFetched: boolean): void {
     const server = this.#server;
-    this.#fetched.set(session, true);
+    if (isFetched) this.#fetched.set(session, true);
+    else this.#fetched.delete(session);
     server.resumeSoon(session);
     if (this.#isFlushScheduled) return;
     this.#isFlushScheduled = true;

@@ -12,6 +12,8 @@ const SLICE_MS = 1;
 const REST_MS = 2;
 /** Least time between two log lines about a disk that takes no more. */
 const WARN_MS = 600_000;
+/** Time for which the disk must have taken nothing. A nearly full one has no room while compaction is under way. */
+const FULL_MS_MIN = 1000;
 
 export function start(server: ServerHost): Service {
   const { tier } = server.engine.machine.definition;
@@ -31,6 +33,7 @@ class TierService implements Service {
   readonly #fetches: ReadFetches;
   #isCooling = false;
   #warnedMs = -Infinity;
+  #fullSinceMs = Infinity;
 
   constructor(server: ServerHost, tier: Tier) {
     this.#server = server;
@@ -45,7 +48,8 @@ class TierService implements Service {
     if (!engine.machine.bootstrapped) return;
     const { extents } = engine.machine.keyspace.cold!;
     const { writeFailure } = this.#tier;
-    if ((extents.isFull || writeFailure !== undefined) && nowMs - this.#warnedMs >= WARN_MS) {
+    this.#fullSinceMs = extents.isFull || writeFailure !== undefined ? Math.min(this.#fullSinceMs, nowMs) : Infinity;
+    if (nowMs - this.#fullSinceMs >= FULL_MS_MIN && nowMs - this.#warnedMs >= WARN_MS) {
       this.#warnedMs = nowMs;
       log.warn(
         { fileBytes: extents.fileBytes, reason: writeFailure ?? 'it is full' },
