@@ -27,6 +27,9 @@ export const SPARE_BYTES_MIN = 128 * MiB;
 /** Share of a memory limit that data may always take: a small database with few writes runs in little memory. */
 const CEILING_SHARE_MIN = 1 / 16;
 
+/** Share of a ceiling from which it counts as reached. Large writes are refused a little below it. */
+export const CEILING_SHARE_FULL = 0.98;
+
 /** Share of V8's heap that a script may fill: a table that grows is there twice for a moment. */
 const SCRIPT_HEAP_SHARE = 1 / 2;
 /** Unit, and least value, of the memory for a script. Each new value is sent to the other members, and logged. */

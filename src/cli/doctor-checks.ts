@@ -2,7 +2,14 @@
 // a note is worth knowing and may be intended.
 import { LEFT_BY_WRITES, reserveOn } from '../base/disk-reserve.ts';
 import { DESCRIPTORS_KEPT, LOG_DISK_BYTES_MIN, MiB } from '../base/limits.ts';
-import { AT_REST, ceilingBytesOf, fittingBytes, neededBytes, snapshotterBeside } from '../base/memory-needs.ts';
+import {
+  AT_REST,
+  CEILING_SHARE_FULL,
+  ceilingBytesOf,
+  fittingBytes,
+  neededBytes,
+  snapshotterBeside,
+} from '../base/memory-needs.ts';
 import { shardFindings } from '../features/shards/cli/doctor.ts';
 import { DATA_VOTERS_MIN } from '../log/consensus/membership-changes.ts';
 import { otherOwner } from '../log/disk/data-dir.ts';
@@ -418,8 +425,6 @@ function snapshots({ running }: Facts): Finding[] {
   return [problem('snapshots', 'the last snapshot or upload of the log has failed; HOLDFAST SNAPSHOTS says why')];
 }
 
-const CEILING_SHARE_FULL = 0.98;
-
 function memory({ values, system, running, configuredStore }: Facts): Finding[] {
   const check = 'memory';
   const hasSnapshotter = configuredStore !== undefined && values.snapshotter;
@@ -466,7 +471,6 @@ function memory({ values, system, running, configuredStore }: Facts): Finding[] 
         `${there}, and maxmemory (${sizeText(maxMemoryBytes)}) is above the memory ceiling of ${sizeText(ceilingBytes)}, where writes get OOM and nothing is evicted; ${advice}`,
       ),
     ];
-  // Large writes are refused a little below the ceiling, so the data may never quite reach it.
   if (ceilingBytes > 0 && maxMemoryBytes === 0 && usedBytes >= CEILING_SHARE_FULL * ceilingBytes)
     return [
       problem(

@@ -147,7 +147,7 @@ export class SnapshotInstall {
     if (base !== undefined) {
       this.#logger.warn(
         { index: this.#machine.appliedIndex },
-        'there is no memory for the snapshot beside the current data: dropping them, and answering LOADING meanwhile',
+        'there is no room for the snapshot beside the current data: dropping them, and answering LOADING meanwhile',
       );
       this.#writer?.abandon('it drops its data');
       this.#machine.drop();

@@ -216,11 +216,13 @@ test("a full tier refuses writes by its disk's name, serves reads, and takes wri
   await until('the ceiling', async () => (await node.info('memory')).get('memory_ceiling_lowest') === String(41 * MiB));
   expect(await refusalOf(node, FILL)).toMatch(/^OOM /);
   await expect(node.ask('SET', 'more', 'v')).rejects.toThrow(/ OOM .* the tier's disk on node n1 .* more disk space/);
+  expect(await figure(node, 'full')).toBe(1);
   await until('the warning', () => node.output.includes("the data have reached the ceiling of a tier's disk"));
   expect(await figure(node, 'file_bytes')).toBeLessThanOrEqual(32 * MiB);
   await expectValues(node, 2000);
   await node.ask('CONFIG', 'SET', 'tier-disk-max', '1gb');
   await until('a write', async () => (await node.ask('SET', 'more', 'v')) === 'OK');
+  expect(await figure(node, 'full')).toBe(0);
 });
 
 test('data that cannot go cold meet the memory ceiling, however much room the disk has', async () => {

@@ -1,4 +1,5 @@
 // Shows the tier in INFO and metrics.
+import { CEILING_SHARE_FULL } from '../../../base/memory-needs.ts';
 import type { ServerHost } from '../../../server/host.ts';
 import type { MetricsText } from '../../../server/info/metrics-text.ts';
 import type { InfoField } from '../../../server/service.ts';
@@ -7,12 +8,13 @@ import type { Tier } from '../../../store/tier/tier.ts';
 /** Name in INFO, to which a metric adds `holdfast_`, and a counter `_total`. */
 type Figure = readonly [name: string, type: 'gauge' | 'counter', help: string, value: number];
 
-export function figuresOf({ engine: { machine } }: ServerHost, tier: Tier): Figure[] {
+export function figuresOf({ ceiling: { own }, engine: { machine } }: ServerHost, tier: Tier): Figure[] {
   const { counts, memoryBytes } = tier;
   const keyspace = machine.bootstrapped ? machine.keyspace : undefined;
   const cold = keyspace?.cold;
   const capacityBytes = tier.capacityBytes(cold?.extents.fileBytes ?? 0);
-  const isFull = cold?.extents.isFull === true || tier.writeFailure !== undefined;
+  const isAtCeiling = own.limit === 'tier-disk' && (keyspace?.usedBytes ?? 0) >= CEILING_SHARE_FULL * own.bytes;
+  const isFull = isAtCeiling || cold?.extents.isFull === true || tier.writeFailure !== undefined;
   return [
     ['tier_memory_bytes', 'gauge', 'Memory above which values go cold', memoryBytes],
     ['tier_resident_bytes', 'gauge', 'Memory of all keys and the hot values', keyspace?.residentBytes ?? 0],
