@@ -15,11 +15,18 @@ import { COOL_FROM_START, COOLED_TO_END } from './value-kinds.ts';
  * by that much the memory may exceed its target.
  */
 const BYTES_PER_LOOK = 4;
+/**
+ * Share of `tier-memory` that must be new before a command begins another lap. If few keys can go cold, each command
+ * would otherwise pay for two laps, and cool the very values that the next one warms again.
+ */
+const LAP_SHARE = 1 / 32;
 /** Excess from which a copy that a client has used is dropped like any other. */
 const PRESSED = 1 + 1 / 16;
 /** Looks before each command, and room for fetched values, with `Tier.coolsAll`. */
 const ALL_LOOKS = 256;
 const ALL_PASSING_BYTES = 4 * KiB;
+/** Most such steps in one entry. A script of a million calls on one large value would be ended as a poison record. */
+const ALL_STEPS_MAX = 1000;
 
 export class Cooling {
   readonly #internals: KeyspaceContext;
@@ -31,7 +38,12 @@ export class Cooling {
   #cursor = COOL_FROM_START;
   /** Resident memory up to which the hand has been paid. */
   #paidBytes = 0;
+  /** New bytes since a command last began a lap. */
+  #lapBytes = Infinity;
   #lowerings: number;
+  /** With `Tier.coolsAll`: an entry, and the number of steps since it began. */
+  #index = 0;
+  #steps = 0;
 
   constructor(internals: KeyspaceContext, cold: ColdValues, databases: readonly KeyTable[]) {
     this.#internals = internals;
@@ -49,32 +61,49 @@ export class Cooling {
     const internals = this.#internals;
     const cold = this.#cold;
     const { coolsAll, lowerings, memoryBytes } = cold.tier;
-    if (coolsAll) {
-      cold.shed(false, ALL_PASSING_BYTES);
-      return this.step(ALL_LOOKS, loading);
-    }
+    if (coolsAll) return this.#coolAll(loading);
     if (cold.mustShed) cold.shed(internals.residentBytes <= PRESSED * memoryBytes);
     // No command pays for the excess over a lowered target, which may be gigabytes. Idle time does.
     if (lowerings !== this.#lowerings) this.#paidBytes = internals.residentBytes;
     this.#lowerings = lowerings;
     const newBytes = internals.residentBytes - Math.max(memoryBytes, this.#paidBytes);
-    if (newBytes > 0) this.step(Math.ceil(newBytes / BYTES_PER_LOOK), loading);
+    if (newBytes > 0) {
+      this.#lapBytes += newBytes;
+      const looks = Math.ceil(newBytes / BYTES_PER_LOOK);
+      const mayBeginLap = this.#lapBytes >= LAP_SHARE * memoryBytes;
+      if (this.#move(looks, mayBeginLap ? 1 : 0, loading) > 0) this.#lapBytes = 0;
+    }
     this.#paidBytes = internals.residentBytes;
   }
 
-  /** Moves the hand by up to `looks` keys or blocks, and at most two laps. */
-  step(looks: number, loading?: KeyTable): void {
+  #coolAll(loading: KeyTable | undefined): void {
+    const { index } = this.#internals.versions;
+    this.#steps = index === this.#index && loading === undefined ? this.#steps + 1 : 0;
+    this.#index = index;
+    this.#cold.shed(false, ALL_PASSING_BYTES);
+    if (this.#steps < ALL_STEPS_MAX) this.#move(ALL_LOOKS, 2, loading);
+  }
+
+  /** Moves the hand by up to `looks` keys or blocks, in idle time. */
+  step(looks: number): void {
+    this.#move(looks, 2, undefined);
+  }
+
+  /** Returns the number of laps that the hand has begun, at most `lapsMax`. */
+  #move(looks: number, lapsMax: number, loading: KeyTable | undefined): number {
     const internals = this.#internals;
     const databases = this.#databases;
-    let endsLeft = 2 * databases.length + 1;
-    for (let left = looks; left > 0 && endsLeft > 0 && internals.isAboveTier;) {
+    let laps = 0;
+    for (let left = looks; left > 0 && internals.isAboveTier;) {
       const database = databases[this.#database]!;
       const size = database.size - (database === loading ? 1 : 0);
       if (this.#position >= size) {
-        this.#database = (this.#database + 1) % databases.length;
+        const isLast = this.#database === databases.length - 1;
+        if (isLast && laps === lapsMax) break;
+        if (isLast) laps++;
+        this.#database = isLast ? 0 : this.#database + 1;
         this.#position = 0;
         this.#cursor = COOL_FROM_START;
-        endsLeft--;
         continue;
       }
       const from = this.#position;
@@ -86,5 +115,6 @@ export class Cooling {
       left -= Math.max(1, this.#cursor - before);
       if (this.#cursor === COOLED_TO_END) this.#position++;
     }
+    return laps;
   }
 }

@@ -95,6 +95,16 @@ test('lists, sorted sets, short values, large hashes and hashes with deadlines s
   expect(['list', 'zset', 'short', 'large', 'dated', 'long'].filter((key) => node.isCold(key))).toEqual(['long']);
 });
 
+test('a script keeps its values hot, although other data fill the memory', () => {
+  const node = new TieredMachine(MEMORY_BYTES);
+  for (const i of range(1000)) node.run('RPUSH', 'list', valueOf(i, 4000));
+  node.run('EVAL', "for i = 1, 1500 do redis.call('HSET', 'h' .. i % 3, i, string.rep('v', 70)) end", 0);
+  expect(node.tier.counts.cooled).toBeLessThan(30);
+  node.run('SET', 'log', valueOf(0, MEMORY_BYTES / 4));
+  node.run('EVAL', "for i = 1, 1000 do redis.call('APPEND', 'log', 'v') end", 0);
+  expect(node.tier.counts.cooled).toBeLessThan(40);
+});
+
 test('going cold changes neither the memory that a key counts nor its version', () => {
   const node = new TieredMachine(MEMORY_BYTES);
   node.run('SET', 'inline', valueOf(1, 600), 'EX', 1000);
