@@ -180,6 +180,12 @@ async function measureMixed(options, scale, isWhole) {
     if (!isWhole) return { sizes };
     const rates = await hotRates(options, place, node, Math.ceil(HOT_SHARE * count));
     const { result: waits, peak: busyBytes } = await withPeak(memory, () => hotWaits(node, count));
+    // The overwrites take longer than all the rest, so these figures do not wait for them.
+    printTable(
+      ['hot clients beside', 'cores in all', 'GET p99 ms', 'SET p99 ms'],
+      waits.map(({ beside, cores, gets, sets }) => [beside, fixed(cores), fixed(gets), fixed(sets)]),
+    );
+    console.log(`hot GETs ${fixed(rates.hotGets)} and SETs ${fixed(rates.hotSets)} of the rate without a tier\n`);
     const waste = async () => (await figure(node, 'tier_file_bytes')) / (await figure(node, 'tier_live_bytes'));
     const overwrite = async () => {
       for (let i = 0; i < OVERWRITES; i++) await writeAll(node.port, KINDS, count, true);
@@ -204,13 +210,8 @@ async function benchMixed(options) {
       ...[writing, snapshot, restart].map(({ bytes }) => fixed(bytes / dataBytes)),
     ]),
   );
-  printTable(
-    ['hot clients beside', 'cores in all', 'GET p99 ms', 'SET p99 ms'],
-    whole.waits.map(({ beside, cores, gets, sets }) => [beside, fixed(cores), fixed(gets), fixed(sets)]),
-  );
   console.log(
-    `hot GETs ${fixed(whole.hotGets)} and SETs ${fixed(whole.hotSets)} of the rate without a tier\n` +
-      `memory ${fixed(whole.busyBytes / sizes.dataBytes)} of the data in those windows, ` +
+    `memory ${fixed(whole.busyBytes / sizes.dataBytes)} of the data beside hot clients, ` +
       `${fixed(whole.overwriting.bytes / sizes.dataBytes)} under overwrites\n` +
       `the tier's file is ${fixed(whole.waste)} times its live data after them, and ${fixed(whole.wasteMax)} at most\n`,
   );

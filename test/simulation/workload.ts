@@ -88,7 +88,8 @@ export class SimSocket implements ClientSocket {
     const client = this.#client;
     const bytes = new Uint8Array(Buffer.concat(buffers));
     this.#life.engineThread.post(0.05, done);
-    if (this.closing) return;
+    // A real process would be gone. Here its last event goes on if some code catches what has ended it.
+    if (this.closing || !this.#life.engineThread.alive) return;
     if (this.output !== undefined) this.output += Buffer.from(bytes).toString('latin1');
     this.#toClient(() => client.received(this, bytes));
   }

@@ -81,7 +81,7 @@ async function loaded(): Promise<Shard[]> {
   const shards = TARGET.parts.map(() => new Shard());
   const target = open(shards);
   const copies = SOURCE.parts.map((_, part) => ({
-    keyspace: target.newKeyspace(),
+    keyspace: target.newKeyspace(part),
     place: placeAt(part, 0),
     functionLibraries: [],
   }));
