@@ -11,6 +11,7 @@ import { optionName, takeFlag, takeOption } from '../platform/options.ts';
 import { removeWhole } from '../platform/remove-whole.ts';
 import { whyNoSqlite } from '../platform/sqlite.ts';
 import { bar, ProgressLine } from '../platform/terminal.ts';
+import { parseBytes } from '../server/config/config-kinds.ts';
 import { FAULT_NAMES, type FaultName } from './chaos/faults.ts';
 import { type BeginLine, type EndLine, HistoryFile, readHistory } from './chaos/history-file.ts';
 import { isLinkFault, LINK_FAULT_NAMES } from './chaos/link-faults.ts';
@@ -48,6 +49,12 @@ function numberOf(name: string, text: string, min: number, max: number): number 
   if (!/^\d{1,10}$/.test(text) || Number(text) < min || Number(text) > max)
     throw wrong(`--${name} must be a whole number from ${min} to ${max}, not '${text}'`);
   return Number(text);
+}
+
+function ballastOf(text: string): number {
+  const bytes = parseBytes(text);
+  if (bytes === undefined) throw wrong(`--ballast must be a size such as 1gb, not '${text}'`);
+  return bytes;
 }
 
 function listOf<Name extends string>(
@@ -150,6 +157,7 @@ export async function chaos(words: readonly string[]): Promise<boolean> {
   const faults = takeOption(args, 'faults');
   const durationMs = durationOf(takeOption(args, 'duration') ?? '60s');
   const named = takeOption(args, 'workloads');
+  const ballastBytes = ballastOf(takeOption(args, 'ballast') ?? '0');
   const dir = takeOption(args, 'dir') ?? './chaos';
   const target = targetOf(args, faults, givenNodes);
   const witnessOption = optionName(args, 'witnesses', 'log-only');
@@ -165,6 +173,7 @@ export async function chaos(words: readonly string[]): Promise<boolean> {
     durationMs,
     faults: target !== undefined ? target.faults : faultsOf(faults, linkHost !== undefined),
     workloads,
+    ballastBytes,
   };
   const folder = makeFolder(dir, seed);
   const nodes =

@@ -330,7 +330,7 @@ ${TIER}
   },
   chaos: {
     usage: [
-      '[--duration 60s] [--nodes N] [--witnesses N] [--shards S | --standby] [--seed N] [--faults LIST] [--workloads LIST] [--dir D] [--directive value ...]',
+      '[--duration 60s] [--nodes N] [--witnesses N] [--shards S | --standby] [--seed N] [--faults LIST] [--workloads LIST] [--ballast SIZE] [--dir D] [--directive value ...]',
       '--target HOST:PORT,... [--start COMMAND --stop COMMAND] [--duration 60s] [--seed N] [--workloads LIST] [--dir D]',
       '--report HISTORY',
     ],
@@ -349,6 +349,7 @@ guarantee was violated. Writes report.html and run.sqlite; for the second, Node.
                         link-cut, link-slow, link-narrow, link-lossy; none: no faults (all)
   --workloads LIST      any of register, counter, append, bank, queue, once, set, hash, leaderboard, transactions, inventory, expiry,
                         changes, search (all)
+  --ballast SIZE        write this much data before the first fault, and check it; nodes get more time to start (none)
   --dir D               where to create the run's folder, with the history and the nodes' logs (./chaos)
   --directive value     for every node
   --target HOST:PORT,...

@@ -81,7 +81,9 @@ function mayBeLogged(member: Member, words: readonly string[]): Promise<boolean>
  */
 async function untilPast(nodes: ChaosNodes, hasEndedNode: () => boolean): Promise<void> {
   let endIndex: number | undefined;
-  for (const untilMs = performance.now() + DECISION_MS_MAX; performance.now() < untilMs; await pause(POLL_MS)) {
+  // A node starts twice: to meet the record again, and to pass it.
+  const msMax = DECISION_MS_MAX + 2 * nodes.loadingMs;
+  for (const untilMs = performance.now() + msMax; performance.now() < untilMs; await pause(POLL_MS)) {
     if (!hasEndedNode()) continue;
     const all = await Promise.all(nodes.serving.map(poisonAt));
     if (all.every((poison) => poison !== undefined)) {
@@ -93,5 +95,5 @@ async function untilPast(nodes: ChaosNodes, hasEndedNode: () => boolean): Promis
     const [entry = '', record = ''] = stuck?.at.split(' ') ?? [];
     if (entry !== '') await nodes.askLeader('HOLDFAST', 'REFUSE', entry, record).catch(() => undefined);
   }
-  throw new NotDone(`the members did not agree to refuse a command within ${DECISION_MS_MAX / 1000} s`);
+  throw new NotDone(`the members did not agree to refuse a command within ${msMax / 1000} s`);
 }

@@ -42,6 +42,8 @@ export class ChaosNodes implements Cluster {
   readonly addresses: readonly string[];
   /** Client ports under which the members know each other. */
   readonly #announcedPorts: readonly number[];
+  /** Time that a node may need to load its data. A wait for a node's start is that much longer. */
+  loadingMs = 0;
   readonly #dir: string;
   readonly #plans: NodePlan[];
   readonly #running: RunningNode[] = [];

@@ -9,6 +9,7 @@ import { Once } from '../../features/once/cli/chaos-workload.ts';
 import { Searches } from '../../features/search/cli/chaos-workload.ts';
 import { ChaosShards } from '../../features/shards/cli/chaos.ts';
 import { ChaosPair } from '../../features/standby/cli/chaos.ts';
+import { Ballast, loadingMsOf } from './ballast.ts';
 import { Bank } from './bank.ts';
 import { ChaosClient, type Outcome } from './client.ts';
 import { Expiry } from './expiry.ts';
@@ -46,7 +47,7 @@ export const WORKLOAD_NAMES = Object.keys(WORKLOADS) as readonly WorkloadName[];
 const CLIENTS = 10;
 const THINK_MS_MAX = 10;
 const BETWEEN_FAULTS_MS = { min: 500, max: 4000 };
-/** Time after a fault within which the cluster must serve again. */
+/** Time after a fault within which the cluster must serve again, beyond the time for loading the ballast. */
 const RECOVERY_MS_MAX = 30_000;
 const POLL_MS = 20;
 const TICK_MS = 1000;
@@ -67,12 +68,15 @@ export interface RunOptions {
   readonly durationMs: number;
   readonly faults: readonly AnyFaultName[];
   readonly workloads: readonly WorkloadName[];
+  /** 0: none. */
+  readonly ballastBytes: number;
 }
 
 export class ChaosRun implements Notes {
   readonly #options: RunOptions;
   readonly #nodes: Tested;
   readonly #history: HistoryFile;
+  readonly #recoveryMsMax: number;
   /** Start of the run's duration; undefined while the workloads prepare, which may take seconds. */
   #startedMs: number | undefined;
   readonly findings = new Findings();
@@ -93,6 +97,10 @@ export class ChaosRun implements Notes {
     this.#options = options;
     this.#nodes = nodes;
     this.#history = history;
+    const loadingMs = loadingMsOf(options.ballastBytes);
+    this.#recoveryMsMax = RECOVERY_MS_MAX + loadingMs;
+    for (const group of 'groups' in nodes ? nodes.groups : [nodes])
+      if (group instanceof ChaosNodes) group.loadingMs = loadingMs;
   }
 
   get elapsedMs(): number {
@@ -100,7 +108,7 @@ export class ChaosRun implements Notes {
   }
 
   async run(): Promise<void> {
-    const { seed, workloads: names } = this.#options;
+    const { ballastBytes, seed, workloads: names } = this.#options;
     const pair = this.#nodes instanceof ChaosPair ? this.#nodes : undefined;
     let gaveUp = false;
     const consumers = (pair?.groups ?? []).map((_, cluster) => {
@@ -108,7 +116,8 @@ export class ChaosRun implements Notes {
       return new ChaosClient(id, pair!.servingIn(cluster), new Prng(seed, id), () => gaveUp);
     });
     const streams = pair && { callers: consumers, caughtUp: () => this.#demand(pair.caughtUp()) };
-    const workloads: readonly Workload[] = names.map((name) => WORKLOADS[name](this, streams));
+    const workloads: Workload[] = names.map((name) => WORKLOADS[name](this, streams));
+    if (ballastBytes > 0) workloads.unshift(new Ballast(this, ballastBytes));
     const witness = new ChaosClient(0, this.#nodes.serving, new Prng(seed, 0), () => gaveUp);
     for (const workload of workloads) await workload.prepare?.(witness);
     this.#startedMs = performance.now();
@@ -127,7 +136,7 @@ export class ChaosRun implements Notes {
     const timer = setInterval(() => {
       silentTicks = this.counts.answered > answered ? 0 : silentTicks + 1;
       answered = this.counts.answered;
-      if (silentTicks * TICK_MS < RECOVERY_MS_MAX) return;
+      if (silentTicks * TICK_MS < this.#recoveryMsMax) return;
       gaveUp = true;
       for (const client of [witness, ...consumers]) client.close();
     }, TICK_MS);
@@ -139,7 +148,7 @@ export class ChaosRun implements Notes {
       if (!gaveUp) throw thrown;
       this.violated({
         workload: 'all',
-        text: `no answer within ${RECOVERY_MS_MAX / 1000} s after the last fault ended`,
+        text: `no answer within ${this.#recoveryMsMax / 1000} s after the last fault ended`,
       });
     } finally {
       clearInterval(timer);
@@ -244,7 +253,7 @@ export class ChaosRun implements Notes {
       if (!(await this.#servesAfter(shard, endMs)))
         return this.violated({
           workload: 'all',
-          text: `${RECOVERY_MS_MAX / 1000} s after ${name} ended, the cluster still does not serve`,
+          text: `${this.#recoveryMsMax / 1000} s after ${name} ended, the cluster still does not serve`,
         });
       try {
         if (this.#nodes instanceof ChaosPair) await this.#nodes.caughtUp();
@@ -257,7 +266,7 @@ export class ChaosRun implements Notes {
   /** Returns whether the shard answers a command sent after this time. */
   async #servesAfter(shard: number, ms: number): Promise<boolean> {
     while ((this.#answeredMs.get(shard) ?? 0) < ms) {
-      if (performance.now() - ms > RECOVERY_MS_MAX) return false;
+      if (performance.now() - ms > this.#recoveryMsMax) return false;
       await pause(POLL_MS);
     }
     return true;

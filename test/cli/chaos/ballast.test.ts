@@ -1,0 +1,41 @@
+// The ballast finds nothing on a node, and sees a value that is lost, damaged or stale.
+import { expect, test } from 'vitest';
+import { MiB } from '../../../src/base/limits.ts';
+import { Prng } from '../../../src/base/prng.ts';
+import { Ballast } from '../../../src/cli/chaos/ballast.ts';
+import type { Caller } from '../../../src/cli/chaos/client.ts';
+import type { Answer } from '../../../src/cli/chaos/models.ts';
+import { Asker, type Word } from '../../features/search/asker.ts';
+
+async function findingsOf(beforeFinish: readonly Word[], dropped = ''): Promise<string[]> {
+  const asker = new Asker();
+  const found = new Set<string>();
+  const client: Caller = {
+    id: 1,
+    call: (...words) => {
+      const reply = (words[0] === dropped ? 1 : asker.ask(...words)) as Answer;
+      return Promise.resolve({ calledMs: 0, returnedMs: 0, node: 0, kind: 'answered', reply, error: undefined });
+    },
+    onOneConnection: (steps) => steps(client),
+  };
+  const ignore = (): undefined => undefined;
+  const ballast = new Ballast({ command: ignore, violated: ({ text }) => found.add(text), undecided: ignore }, 2 * MiB);
+  const random = new Prng(7);
+  await ballast.prepare(client);
+  for (let i = 0; i < 300; i++) await ballast.act(client, random);
+  asker.ask(...beforeFinish);
+  await ballast.finish(client);
+  return [...found];
+}
+
+test('a node keeps the promise', async () => {
+  expect(await findingsOf(['DBSIZE'])).toEqual([]);
+});
+
+test.each([[['DEL', 'ballast:{1}:200']], [['SETRANGE', 'ballast:{1}:200', 8000, 'x']]])('%j is seen', async (words) => {
+  expect(await findingsOf(words)).toEqual(['ballast:{1}:200 is missing or damaged']);
+});
+
+test('lost writes are seen', async () => {
+  expect((await findingsOf(['DBSIZE'], 'SETRANGE'))[0]).toMatch(/has lost an acknowledged write$/);
+});
