@@ -115,8 +115,8 @@ test.for([
   const [member, , witness] = release.members;
   expect(release.configOf(member!)).toMatchObject({ 'tier-memory': 6 * 2 ** 30, 'tier-disk-max': 95 * 2 ** 30 });
   const mountPath = release.configOf(member!)['tier-dir'];
-  expect(member!.spec.containers[0]!.volumeMounts).toContainEqual({ name: 'tier', mountPath });
-  expect(member!.spec.volumes.find(({ name }) => name === 'tier')).toMatchObject(volume);
+  expect(member!.spec.containers[0].volumeMounts).toContainEqual({ name: 'tier', mountPath });
+  expect(member!.spec.volumes!.find(({ name }) => name === 'tier')).toMatchObject(volume);
   expect(release.configOf(witness!)['tier-dir']).toBe('');
   expect(() => new Release({ tier })).toThrow(/tier.enabled needs backup.url/);
 });

@@ -85,6 +85,7 @@ describe('everything that the documentation names exists', () => {
   test('directives', () => {
     // Options that are no directives: of the command line, and of the scripts.
     const options = new Set([
+      'ballast',
       'nodes',
       'shards',
       'apply',

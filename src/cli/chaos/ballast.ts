@@ -76,7 +76,9 @@ export class Ballast implements Workload {
 
   async #run(client: Caller, script: string, first: number): Promise<string> {
     const keys = Array.from({ length: BATCH_KEYS }, (_, i) => keyOf(first + i));
-    return String((await insist(this.#notes, this.name, client, 'EVAL', script, String(BATCH_KEYS), ...keys)).reply);
+    const count = String(BATCH_KEYS);
+    const { reply } = await insist(this.#notes, this.name, client, 'EVAL', script, count, ...keys); // at most 128: keys
+    return String(reply);
   }
 
   #check(number: number, flag: string | undefined, wasMarked: boolean): void {
