@@ -116,6 +116,8 @@ test('the dashboard and the alerts ask for metrics that are there', () => {
       ([, name]) => name,
     ),
   );
+  const tierFigures = fs.readFileSync(path.join(root, 'src/features/tier/server/figures.ts'), 'utf8');
+  for (const [, name] of tierFigures.matchAll(/'(tier_\w+)', 'gauge'/g)) declared.add(`holdfast_${name}`);
   for (const file of ['prometheus-alerts.yml', 'grafana-dashboard.json']) {
     const text = fs.readFileSync(path.join(root, 'config', file), 'utf8');
     const asked = [...text.matchAll(/\b((?:redis|holdfast)_[a-z_]+)/g)].map(([, name = '']) =>
@@ -168,6 +170,7 @@ const FIRES: Readonly<Record<string, { readonly series: Readonly<Record<string, 
     series: { redis_memory_used_bytes: '95x9', holdfast_memory_limit_bytes: '100x9' },
     at: '8m',
   },
+  HoldfastTierFull: { series: { holdfast_tier_full: '1x9' }, at: '3m' },
   HoldfastCertificateExpires: { series: { holdfast_tls_certificate_left_seconds: '86400x9' }, at: '1m' },
   HoldfastClockWrong: { series: { holdfast_clock_ahead_seconds: '-3x9' }, at: '3m' },
   HoldfastApplyLag: { series: { holdfast_raft_apply_lag_entries: '5000x9' }, at: '6m' },
