@@ -165,7 +165,7 @@ test.each([
   expect((await figure(node, 'blocking_reads')) - blocking).toBeLessThan(count);
 });
 
-test('a backup is verified, restored and imported with less memory than its data', async () => {
+test('a backup is verified, restored and imported with less memory than its data', { tags: ['long'] }, async () => {
   const node = await alone();
   await fill(node, 0, 12_000);
   await node.save();
