@@ -48,7 +48,9 @@ describe.each(Object.entries(COMMANDS))('%s', (_, command) => {
     expect((await run(dir)).failure).toMatch(
       /^there is no room .*: it needs about 64\.\d MiB, and may take .*--memory/,
     );
-    expect((await run(dir, '--memory', '1mb')).failure).toMatch(/may take 1\.0 MiB; raise --memory$/);
+    expect((await run(dir, '--memory', '1mb')).failure).toMatch(
+      /may take 1\.0 MiB; raise --memory, or .* --tier-dir DIR$/,
+    );
     expect(reads).toEqual([]);
     expect((await run(dir, '--memory', '4gb')).failure).toBe('');
     expect(reads).not.toEqual([]);

@@ -346,7 +346,7 @@ test("each shard's backup is verified under the name that its members give it", 
       config['object-store-key-file'],
     ],
   ]);
-  expect(volumeMounts!.map(({ mountPath }) => mountPath)).toEqual(['/tmp', '/etc/holdfast-keys', '/extra']);
+  expect(volumeMounts!.map(({ mountPath }) => mountPath)).toEqual(['/tmp', '/etc/holdfast-keys', '/tier', '/extra']);
   expect(new Release().all('CronJob')).toEqual([]);
 });
 
