@@ -38,7 +38,7 @@ function watchReads(onRead = (): void => {}): string[] {
   return keys;
 }
 
-describe.each(Object.entries(COMMANDS))('%s', (_, command) => {
+describe.each(Object.entries(COMMANDS))('%s', (name, command) => {
   const run = (dir: string, ...more: string[]): Promise<Outcome> => outcomeOf(() => command(['--store', dir, ...more]));
 
   test('reads no data on a machine without room, unless --memory allows it', async () => {
@@ -49,7 +49,9 @@ describe.each(Object.entries(COMMANDS))('%s', (_, command) => {
       /^there is no room .*: it needs about 64\.\d MiB, and may take .*--memory/,
     );
     expect((await run(dir, '--memory', '1mb')).failure).toMatch(
-      /may take 1\.0 MiB; raise --memory, or .* --tier-dir DIR$/,
+      /^(snapshot verify|restore)/.test(name)
+        ? /1\.0 MiB; raise --memory, or .* --tier-dir DIR$/
+        : /1\.0 MiB; raise --memory$/,
     );
     expect(reads).toEqual([]);
     expect((await run(dir, '--memory', '4gb')).failure).toBe('');
