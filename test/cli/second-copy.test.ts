@@ -50,8 +50,8 @@ describe.each(Object.entries(COMMANDS))('%s', (name, command) => {
     );
     expect((await run(dir, '--memory', '1mb')).failure).toMatch(
       /^(snapshot verify|restore)/.test(name)
-        ? /1\.0 MiB; raise --memory, or .* --tier-dir DIR$/
-        : /1\.0 MiB; raise --memory$/,
+        ? /may take 1\.0 MiB; raise --memory, or .* --tier-dir DIR$/
+        : /may take 1\.0 MiB; raise --memory$/,
     );
     expect(reads).toEqual([]);
     expect((await run(dir, '--memory', '4gb')).failure).toBe('');
