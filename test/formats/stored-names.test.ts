@@ -111,6 +111,7 @@ test('the options of kept seeds are options of the simulation', () => {
     'orders',
     'snapshots',
     'standby',
+    'tier',
     'without',
     'workload',
   ] satisfies Array<keyof RunOptions>;
