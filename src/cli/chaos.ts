@@ -11,7 +11,6 @@ import { optionName, takeFlag, takeOption } from '../platform/options.ts';
 import { removeWhole } from '../platform/remove-whole.ts';
 import { whyNoSqlite } from '../platform/sqlite.ts';
 import { bar, ProgressLine } from '../platform/terminal.ts';
-import { parseBytes } from '../server/config/config-kinds.ts';
 import { FAULT_NAMES, type FaultName } from './chaos/faults.ts';
 import { type BeginLine, type EndLine, HistoryFile, readHistory } from './chaos/history-file.ts';
 import { isLinkFault, LINK_FAULT_NAMES } from './chaos/link-faults.ts';
@@ -31,6 +30,7 @@ import {
 import { Target, type TargetCommands } from './chaos/target.ts';
 import { freePorts } from './embedded/free-ports.ts';
 import { type ClusterPlan, witnessesMax, SECRET_FILE } from './embedded/nodes.ts';
+import { takeSize } from './size-option.ts';
 
 const UNITS = { '': 1000, s: 1000, m: 60_000, h: 3_600_000 } as const;
 const SEED_MAX = 2 ** 32 - 1;
@@ -49,12 +49,6 @@ function numberOf(name: string, text: string, min: number, max: number): number 
   if (!/^\d{1,10}$/.test(text) || Number(text) < min || Number(text) > max)
     throw wrong(`--${name} must be a whole number from ${min} to ${max}, not '${text}'`);
   return Number(text);
-}
-
-function ballastOf(text: string): number {
-  const bytes = parseBytes(text);
-  if (bytes === undefined) throw wrong(`--ballast must be a size such as 1gb, not '${text}'`);
-  return bytes;
 }
 
 function listOf<Name extends string>(
@@ -157,7 +151,7 @@ export async function chaos(words: readonly string[]): Promise<boolean> {
   const faults = takeOption(args, 'faults');
   const durationMs = durationOf(takeOption(args, 'duration') ?? '60s');
   const named = takeOption(args, 'workloads');
-  const ballastBytes = ballastOf(takeOption(args, 'ballast') ?? '0');
+  const ballastBytes = takeSize(args, 'ballast') ?? 0;
   const dir = takeOption(args, 'dir') ?? './chaos';
   const target = targetOf(args, faults, givenNodes);
   const witnessOption = optionName(args, 'witnesses', 'log-only');

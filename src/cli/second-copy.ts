@@ -21,7 +21,6 @@ import { takeOption } from '../platform/options.ts';
 import { lowerPriority } from '../platform/priority.ts';
 import { dieFirstWithoutMemory, spareBytes } from '../platform/spare-memory.ts';
 import { sizeText, timeText } from '../platform/terminal.ts';
-import { parseBytes } from '../server/config/config-kinds.ts';
 import type { StoredSegment } from '../snapshots/archive/catalog.ts';
 import type { SoundSnapshot } from '../snapshots/archive/stored-snapshot.ts';
 import { finished } from '../snapshots/restore/promised-jobs.ts';
@@ -29,6 +28,7 @@ import { Replayer } from '../snapshots/restore/replayer.ts';
 import { type ReplayObserver, Restore, type Restored } from '../snapshots/restore/restore.ts';
 import { emptyStart, segmentReader, storedStart } from '../snapshots/restore/sources.ts';
 import { type Survived, Survivor } from '../snapshots/restore/survivor.ts';
+import { takeSize } from './size-option.ts';
 
 /** Memory of a replay without data. */
 const BASE_BYTES = 64 * MiB;
@@ -67,18 +67,9 @@ export interface SteppedCopy {
   apply(segment: StoredSegment, lastIndex: number): Promise<void>;
 }
 
-/** Takes `--memory SIZE` out of the words. */
-export function takeMemory(words: string[]): number | undefined {
-  const text = takeOption(words, 'memory');
-  const bytes = text === undefined ? undefined : parseBytes(text);
-  if (text !== undefined && bytes === undefined)
-    throw new OperationalError('CONFIG', `command line: --memory must be a size such as 4gb, not '${text}'`);
-  return bytes;
-}
-
 /** Takes `--memory SIZE` and `--tier-dir DIR` out of the words, for a command that keeps no key's handle. */
 export const takeMemoryAndTier = (words: string[]): Pick<CopyOrder, 'bytesMax' | 'tierDir'> => ({
-  bytesMax: takeMemory(words),
+  bytesMax: takeSize(words, 'memory'),
   tierDir: takeOption(words, 'tier-dir') ?? null,
 });
 

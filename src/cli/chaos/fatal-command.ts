@@ -51,7 +51,7 @@ export async function writeFatalCommand(nodes: ChaosNodes, kind: string): Promis
     }
   });
   try {
-    await until('a leader that takes the command', async () => {
+    await until(nodes, 'a leader that takes the command', async () => {
       const leader = nodes.members[(await nodes.leader()) ?? -1];
       const poison = leader && (await poisonAt(leader));
       if (leader === undefined || poison === undefined) return false;

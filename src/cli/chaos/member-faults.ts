@@ -6,7 +6,7 @@ import { joinWith } from '../init.ts';
 import { askCluster, type KnownMember } from '../members-command.ts';
 import type { ChaosNodes } from './nodes.ts';
 
-/** Longest wait for each step. */
+/** Longest wait for each step, beside the time in which a node loads its data. */
 const DONE_MS_MAX = 60_000;
 const ASK_MS = 100;
 
@@ -14,8 +14,9 @@ const ASK_MS = 100;
 export class NotDone extends Error {}
 
 /** Repeats the check until it succeeds. The last error explains a failure. */
-export async function until(what: string, isSo: () => Promise<boolean>, moreMs = 0): Promise<void> {
-  const endMs = performance.now() + DONE_MS_MAX + moreMs;
+export async function until(nodes: ChaosNodes, what: string, isSo: () => Promise<boolean>): Promise<void> {
+  const msMax = DONE_MS_MAX + nodes.loadingMs;
+  const endMs = performance.now() + msMax;
   let reason = '';
   for (;;) {
     try {
@@ -23,8 +24,7 @@ export async function until(what: string, isSo: () => Promise<boolean>, moreMs =
     } catch (thrown) {
       reason = `: ${errorText(thrown)}`;
     }
-    if (performance.now() > endMs)
-      throw new NotDone(`timed out waiting for ${what} after ${(DONE_MS_MAX + moreMs) / 1000} s${reason}`);
+    if (performance.now() > endMs) throw new NotDone(`timed out waiting for ${what} after ${msMax / 1000} s${reason}`);
     await pause(ASK_MS);
   }
 }
@@ -43,30 +43,22 @@ async function change(nodes: ChaosNodes, node: number, isMember: boolean): Promi
   const name = nodes.nameOf(node);
   // Beside a witness, a single member with data may be left for a moment.
   const force = nodes.serving.length < nodes.members.length ? ['FORCE'] : [];
-  await until(
-    `${name} ${isMember ? 'to be added' : 'to be removed'}`,
-    async () => {
-      if ((await known(nodes)).members.some((member) => member.name === name) === isMember) return true;
-      if (isMember) await nodes.askLeader('HOLDFAST', 'ADDNODE', name, nodes.addresses[node]!);
-      else await nodes.askLeader('HOLDFAST', 'REMOVENODE', name, ...force); // at most 1: FORCE
-      return false;
-    },
-    nodes.loadingMs,
-  );
+  await until(nodes, `${name} ${isMember ? 'to be added' : 'to be removed'}`, async () => {
+    if ((await known(nodes)).members.some((member) => member.name === name) === isMember) return true;
+    if (isMember) await nodes.askLeader('HOLDFAST', 'ADDNODE', name, nodes.addresses[node]!);
+    else await nodes.askLeader('HOLDFAST', 'REMOVENODE', name, ...force); // at most 1: FORCE
+    return false;
+  });
 }
 
 /** Returns the new directory's incarnation. */
 async function join(nodes: ChaosNodes, node: number, rejoinReason?: string): Promise<string> {
   const nodeName = nodes.nameOf(node);
   let found: Awaited<ReturnType<typeof known>> | undefined;
-  await until(
-    `a leader that knows ${nodeName}`,
-    async () => {
-      found = await known(nodes);
-      return found.members.some(({ name }) => name === nodeName);
-    },
-    nodes.loadingMs,
-  );
+  await until(nodes, `a leader that knows ${nodeName}`, async () => {
+    found = await known(nodes);
+    return found.members.some(({ name }) => name === nodeName);
+  });
   const { clusterId, members } = found!;
   const self = members.find(({ name }) => name === nodeName)!;
   nodes.network.identify(node, self.id);
@@ -76,14 +68,11 @@ async function join(nodes: ChaosNodes, node: number, rejoinReason?: string): Pro
 
 async function votes(nodes: ChaosNodes, node: number, incarnation: string): Promise<void> {
   const name = nodes.nameOf(node);
-  await until(
-    `${name} to vote`,
-    async () =>
-      (await known(nodes)).members.some(
-        (member) =>
-          member.name === name && member.role === 'voter' && member.connected && member.incarnation === incarnation,
-      ),
-    nodes.loadingMs,
+  await until(nodes, `${name} to vote`, async () =>
+    (await known(nodes)).members.some(
+      (member) =>
+        member.name === name && member.role === 'voter' && member.connected && member.incarnation === incarnation,
+    ),
   );
 }
 
@@ -92,7 +81,7 @@ export async function replaceMember(nodes: ChaosNodes, node: number, awayMs: num
   await change(nodes, node, false);
   let isEnded = false;
   void nodes.ended(node).then(() => (isEnded = true));
-  await until(`${nodes.nameOf(node)}, which was removed, to stop`, () => Promise.resolve(isEnded), nodes.loadingMs);
+  await until(nodes, `${nodes.nameOf(node)}, which was removed, to stop`, () => Promise.resolve(isEnded));
   removeWhole(nodes.dirOf(node));
   await pause(awayMs);
   await change(nodes, node, true);

@@ -17,7 +17,7 @@ export async function leaveLogAhead(nodes: ChaosNodes, leader: number): Promise<
   await pause(BEHIND_MS);
   await nodes.stop(leader, 'SIGKILL');
   try {
-    await until('a member with data to take over', async () => ((await nodes.leader()) ?? leader) !== leader);
+    await until(nodes, 'a member with data to take over', async () => ((await nodes.leader()) ?? leader) !== leader);
   } finally {
     // A connection that heals earlier would still deliver what the leader had sent.
     nodes.network.heal();

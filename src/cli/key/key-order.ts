@@ -5,7 +5,7 @@ import type { RespAddress } from '../../client/resp-client.ts';
 import { takeFlag, takeOption } from '../../platform/options.ts';
 import { environmentConfig } from '../../node/environment-config.ts';
 import { parseMoment } from '../moment.ts';
-import { takeMemory } from '../second-copy.ts';
+import { takeSize } from '../size-option.ts';
 import { takeTarget } from '../target.ts';
 import { ARCHIVE_WAIT_MS } from './past-state.ts';
 
@@ -55,7 +55,7 @@ export async function keyOrderOf([verb, ...words]: readonly string[], nowMs: num
     db: takeCount(words, 'db') ?? 0,
     at: targetOf(takeOption(words, 'at'), nowMs),
     waitMs: (takeCount(words, 'wait-seconds') ?? ARCHIVE_WAIT_MS / 1000) * 1000,
-    bytesMax: takeMemory(words),
+    bytesMax: takeSize(words, 'memory'),
     linesMax: (isShow ? takeCount(words, 'limit') : undefined) ?? LINES_DEFAULT,
     isRaw: isShow && takeFlag(words, 'raw'),
     rename: renaming(other === undefined ? undefined : bytesOf(other), isPattern),

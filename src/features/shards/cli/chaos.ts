@@ -103,7 +103,7 @@ export class ChaosShards implements Pick<Cluster, 'members' | 'serving' | 'names
 
   /** Waits until all moves have ended, and each slot is open in exactly one shard. Throws NotDone otherwise. */
   async settle(): Promise<void> {
-    await until('the moves of slots to end', async () => {
+    await until(this.groups[0]!, 'the moves of slots to end', async () => {
       const all = await Promise.all(this.groups.map((_, shard) => this.#slotsOf(shard)));
       const problems = slotProblems(all.flatMap(({ open }) => rangesOf(open)));
       if (problems.length > 0) throw new Error(problems.join('; '));

@@ -58,7 +58,7 @@ export class ChaosPair implements Pick<Cluster, 'members' | 'serving' | 'names' 
       }
       const pair = new ChaosPair(groups);
       const [primary, standby] = groups as [ChaosNodes, ChaosNodes];
-      await until('the second cluster to become a standby', async () => {
+      await until(standby, 'the second cluster to become a standby', async () => {
         await standby.askLeader('HOLDFAST', 'FOLLOW', primary.outerAddresses.join());
         return true;
       });
@@ -117,7 +117,7 @@ export class ChaosPair implements Pick<Cluster, 'members' | 'serving' | 'names' 
   /** Waits until the standby has all that the primary has now. Throws NotDone otherwise. */
   async caughtUp(): Promise<void> {
     let sinceMs: number | undefined;
-    await until('the standby to catch up', async () => {
+    await until(this.groups[0]!, 'the standby to catch up', async () => {
       const { nowMs, asOfMs } = await this.#roles();
       sinceMs ??= nowMs;
       return asOfMs > sinceMs;
@@ -156,7 +156,7 @@ export class ChaosPair implements Pick<Cluster, 'members' | 'serving' | 'names' 
   /** Demands one more switchover once the faults have ended. Throws NotDone if it fails. */
   async settle(ended: Switched): Promise<void> {
     let wanted: number | undefined;
-    await until('a switchover without faults', async () => {
+    await until(this.groups[0]!, 'a switchover without faults', async () => {
       const roles = await this.#roles();
       wanted ??= roles.standby;
       if (roles.standby === wanted && !roles.isPromoting) await this.#promote(roles);
@@ -169,7 +169,7 @@ export class ChaosPair implements Pick<Cluster, 'members' | 'serving' | 'names' 
   /** Waits until every node of both clusters has the same keys and values. Throws NotDone otherwise. */
   async equalData(): Promise<void> {
     const nodes = this.groups.flatMap(({ serving }) => serving);
-    await until('both clusters to have the same data', async () => {
+    await until(this.groups[0]!, 'both clusters to have the same data', async () => {
       const digests = await Promise.all(
         nodes.map((node) =>
           RespClient.during({ ...node, password: '' }, ANSWER_MS_MAX, (client) => client.askText('DEBUG', 'DIGEST')),
