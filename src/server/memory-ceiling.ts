@@ -7,6 +7,7 @@
 // - A `maxmemory` at or below the ceiling rules alone: writes that wait for evictions must not be refused.
 import { MiB } from '../base/limits.ts';
 import {
+  CEILING_SHARE_FULL,
   ceilingBytesOf,
   neededBytes,
   scriptBytesOf,
@@ -239,7 +240,7 @@ export class MemoryCeiling {
     }
     if (engine.loading) return;
     this.#checkMaxmemory();
-    if (this.#isInForce && this.isReached) this.#warnOfCeiling(nowMs);
+    if (this.#isInForce && this.#heldBytes >= CEILING_SHARE_FULL * this.lowest.bytes) this.#warnOfCeiling(nowMs);
   }
 
   #warnOfCeiling(nowMs: number): void {

@@ -122,6 +122,17 @@ test('a cache whose maxmemory is above the ceiling is warned once before it is f
   expect(fill(node)).toBe('');
 });
 
+test('the log tells of a ceiling at which large writes are refused, though the data stay below it', () => {
+  const node = ManualNode.leader(...TINY);
+  const warn = vi.spyOn(node.server.log, 'warn');
+  onTestFinished(() => warn.mockRestore());
+  const { ceiling } = node.server;
+  for (let i = 0; node.machine.keyspace.usedBytes < 0.98 * MiB; i++) ask(node, `SET k${i} ${'v'.repeat(KiB)}`);
+  node.clock.pass(1000);
+  expect(ceiling.isReached).toBe(false);
+  expect(warn.mock.calls.map(([, message]) => message)).toContainEqual(expect.stringContaining('the memory ceiling'));
+});
+
 describe('above the ceiling', () => {
   test('writes that need memory are refused, nothing is evicted, and the rest goes on', () => {
     const node = ManualNode.leader(...TINY, '--maxmemory-policy', 'allkeys-lru', '--maxmemory', '1gb');
