@@ -348,12 +348,12 @@ export class ColdValues {
   }
 
   get mustShed(): boolean {
-    return this.#passingBytes > 0 && this.#bytesBehindOldest >= this.passingBytesMax;
+    return this.#isOldestDue(this.passingBytesMax);
   }
 
   /** A copy is judged by the newer ones alone. One that exceeds the room would otherwise be gone before its use. */
-  get #bytesBehindOldest(): number {
-    return this.#passingBytes - this.#passing[this.#passingFrom + 1]!;
+  #isOldestDue(bytesMax: number): boolean {
+    return this.#passingBytes > 0 && this.#passingBytes - this.#passing[this.#passingFrom + 1]! >= bytesMax;
   }
 
   /**
@@ -363,7 +363,7 @@ export class ColdValues {
   shed(keepsUsed: boolean, bytesMax = this.passingBytesMax): void {
     if (this.#passingBytes <= bytesMax) return;
     const passing = this.#passing;
-    while (this.#passingBytes > 0 && this.#bytesBehindOldest >= bytesMax) {
+    while (this.#isOldestDue(bytesMax)) {
       const stub = passing[this.#passingFrom++]!;
       this.#passingBytes -= passing[this.#passingFrom++]!;
       if (this.mayDropCopy(stub) && !(keepsUsed && this.#has(stub, USED))) this.dropCopy(stub);

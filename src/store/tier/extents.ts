@@ -114,6 +114,11 @@ export class Extents {
     return this.#all.length * this.#extentBytes;
   }
 
+  /** True while the disk is full, or fails to write. */
+  get takesNothing(): boolean {
+    return this.isFull || this.#tier.writeFailure !== undefined;
+  }
+
   close(): void {
     this.#isClosed = true;
     this.#file?.close();

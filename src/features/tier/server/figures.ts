@@ -14,7 +14,7 @@ export function figuresOf({ ceiling: { own }, engine: { machine } }: ServerHost,
   const cold = keyspace?.cold;
   const capacityBytes = tier.capacityBytes(cold?.extents.fileBytes ?? 0);
   const isAtCeiling = own.limit === 'tier-disk' && (keyspace?.usedBytes ?? 0) >= CEILING_SHARE_FULL * own.bytes;
-  const isFull = isAtCeiling || cold?.extents.isFull === true || tier.writeFailure !== undefined;
+  const isFull = isAtCeiling || cold?.extents.takesNothing === true;
   return [
     ['tier_memory_bytes', 'gauge', 'Memory above which values go cold', memoryBytes],
     ['tier_resident_bytes', 'gauge', 'Memory of all keys and the hot values', keyspace?.residentBytes ?? 0],

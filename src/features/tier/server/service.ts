@@ -47,12 +47,11 @@ class TierService implements Service {
     this.#fetches.dropClosed();
     if (!engine.machine.bootstrapped) return;
     const { extents } = engine.machine.keyspace.cold!;
-    const { writeFailure } = this.#tier;
-    this.#fullSinceMs = extents.isFull || writeFailure !== undefined ? Math.min(this.#fullSinceMs, nowMs) : Infinity;
+    this.#fullSinceMs = extents.takesNothing ? Math.min(this.#fullSinceMs, nowMs) : Infinity;
     if (nowMs - this.#fullSinceMs >= FULL_MS_MIN && nowMs - this.#warnedMs >= WARN_MS) {
       this.#warnedMs = nowMs;
       log.warn(
-        { fileBytes: extents.fileBytes, reason: writeFailure ?? 'it is full' },
+        { fileBytes: extents.fileBytes, reason: this.#tier.writeFailure ?? 'it is full' },
         'the disk of the tier takes no more values: they stay in memory, and writes get OOM when that is full',
       );
     }
