@@ -209,6 +209,12 @@ export class StreamForm implements ValueKind {
     return own[at + BLOCK_LISTPACK] === 0 ? own[at + BLOCK_STUB]! : 0;
   }
 
+  /** Returns about as many bytes as the block takes when it is hot. */
+  bytesOf(block: Handle): number {
+    const stub = this.stubOf(block);
+    return stub === 0 ? this.memory.usableBytes(block) : this.#cold!.lengthOf(stub);
+  }
+
   /** Returns the block, which is hot from now on and may have moved. */
   warm(words: Uint32Array, root: number, block: Handle): Handle {
     return this.stubOf(block) === 0 ? block : this.#move(words, root, block, 0);

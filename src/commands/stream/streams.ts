@@ -13,6 +13,7 @@ import { BTreeCursor } from '../../store/memory/btree-cursor.ts';
 import { copyIn } from '../../store/memory/bytes.ts';
 import { Listpack } from '../../store/memory/listpack.ts';
 import { SEGMENT_SHIFT, UNIT_MASK } from '../../store/memory/segments.ts';
+import type { Stub } from '../../store/tier/stubs.ts';
 import { EntryCursor } from './entries.ts';
 import { StreamForm } from './form.ts';
 import { compareIds, copyId, ID_MAX, type Id, IdText } from './ids.ts';
@@ -29,7 +30,7 @@ import {
   LENGTH,
   SAME_FIELDS,
 } from './layout.ts';
-import { rdbTypeOf, writeStream } from './writer.ts';
+import { rdbTypeOf, visitBlocks, writeStream } from './writer.ts';
 
 /** Most bytes that an entry takes besides its texts: per text, and for the rest. */
 const TEXT_EXTRA_BYTES = 10;
@@ -528,6 +529,10 @@ export class Streams implements TypeValues {
 
   write(h: Handle, at: number, output: ValueOutput, isPlain = false): number {
     return writeStream(this.form, this.words(h), this.root(h), at, output, isPlain);
+  }
+
+  visitBlocks(h: Handle, at: number, visit: (stub: Stub, bytes: number) => boolean): number {
+    return visitBlocks(this.form, this.words(h), this.root(h), at, visit);
   }
 
   dropRunOut(db: Database, h: Handle, nowMs: number, max: number, listener?: ExpiryListener): number {

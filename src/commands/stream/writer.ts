@@ -13,6 +13,7 @@ import type { ValueOutput } from '../../store/keyspace/value-type.ts';
 import { BTreeCursor } from '../../store/memory/btree-cursor.ts';
 import { Listpack } from '../../store/memory/listpack.ts';
 import { Opcode, VALUE_NOTE } from '../../store/rdb/format.ts';
+import type { Stub } from '../../store/tier/stubs.ts';
 import type { StreamForm } from './form.ts';
 import type { GroupForm } from './group-form.ts';
 import { ID_BYTES, ID_WORDS } from './ids.ts';
@@ -58,6 +59,23 @@ export function rdbTypeOf(
   if (isPlain) return RdbStream.version2;
   if (groups.hasReleased(words, root)) return RdbStream.version5;
   return producers.isUsed(words, root) ? RdbStream.version4 : RdbStream.version2;
+}
+
+/** See `TypeValues.visitBlocks`. */
+export function visitBlocks(
+  form: StreamForm,
+  words: Uint32Array,
+  root: number,
+  at: number,
+  visit: (stub: Stub, bytes: number) => boolean,
+): number {
+  const cursor = new BTreeCursor();
+  let part = Math.max(1, at);
+  for (form.blocks.seekRank(words, root + BLOCKS, part - 1, cursor); cursor.valid; cursor.next()) {
+    part++;
+    if (!visit(form.stubOf(cursor.handle), form.bytesOf(cursor.handle))) return part;
+  }
+  return Infinity;
 }
 
 /** Writes from part `at` on until the output is full. Returns the next part; 0: finished. */

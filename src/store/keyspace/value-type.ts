@@ -2,6 +2,7 @@
 // Each type implements it in its type.ts: Redis's own in a folder of `src/commands`, the others in their feature. The core
 // knows a feature's type by this interface alone.
 import type { ReplicatedSettings } from '../../base/replicated-settings.ts';
+import type { Stub } from '../tier/stubs.ts';
 import type { Database } from './database.ts';
 import type { KeyspaceContext } from './keyspace-context.ts';
 import type { ByteSpan, Handle, ValueType } from './types.ts';
@@ -105,6 +106,11 @@ export interface TypeValues {
    * but may overfill it by a few MiB. Returns where to go on, or 0 at the end.
    */
   write(h: Handle, at: number, output: ValueOutput, isPlain?: boolean): number;
+  /**
+   * Set if a value goes to the tier block by block. Visits the blocks that `write` needs from `at` on, until `visit`
+   * returns false; a hot block has the stub 0. Returns the `at` of the next block, or Infinity if there is none.
+   */
+  visitBlocks?(h: Handle, at: number, visit: (stub: Stub, bytes: number) => boolean): number;
   /**
    * True if a reader with `isExact` would give the value another form. `enlarge` must then be called on the value that
    * was read.

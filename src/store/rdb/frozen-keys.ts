@@ -19,6 +19,7 @@ import type { FrozenTable } from '../keyspace/frozen-table.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { Pin, Pins } from '../keyspace/pins.ts';
 import { type KeptBlocks, PLACE_BYTES } from '../memory/kept-blocks.ts';
+import type { ColdValues } from '../tier/cold-values.ts';
 import type { Stub } from '../tier/stubs.ts';
 import { COPY_BYTES } from './format.ts';
 import type { RdbOutput } from './output.ts';
@@ -58,6 +59,29 @@ class SparseNumbers {
       numbers?.forEach((number, i) => number !== 0 && (page << PAGE_SHIFT) + i >= from && visit(number));
   }
 }
+
+/** Cold values that are fetched together. Hot blocks among them count too, which bounds the time of the search. */
+class Batch {
+  readonly stubs: Stub[] = [];
+  #roomBytes: number;
+
+  constructor(bytesMax: number) {
+    this.#roomBytes = bytesMax;
+  }
+
+  get hasRoom(): boolean {
+    return this.#roomBytes > 0;
+  }
+
+  /** Returns `hasRoom`. */
+  readonly add = (stub: Stub, bytes: number): boolean => {
+    if (stub !== 0) this.stubs.push(stub);
+    this.#roomBytes -= bytes;
+    return this.hasRoom;
+  };
+}
+
+const lastQuarter = (from: number, to: number): number => to - ((to - from) >>> 2);
 
 /** Numbers about each key that the RDB file has no place for. */
 export interface KeyFacts {
@@ -123,6 +147,8 @@ export class FrozenKeys {
   /** Pin of the key that is half in the file, and where its value goes on. */
   #pin: Pin | undefined;
   #at = 0;
+  /** `#at` from which that value's blocks must be fetched again. */
+  #fetchBlocksAt = 0;
   /** Spilled bytes that come next in the file. */
   #from = 0;
   #to = 0;
@@ -172,26 +198,49 @@ export class FrozenKeys {
     this.#spill.close();
   }
 
+  // Fetching ahead. The writer asks only between two chunks, so it must not come near the end of what is fetched: the
+  // next batch follows when a quarter of the last is left.
+
   /** Fetches the cold values that the file needs next. Returns true if the writer should wait for `done`. */
   fetchAhead(done: () => void): boolean {
     const { cold } = this.#keyspace;
     if (cold === undefined || this.failure !== undefined) return false;
+    const batch = new Batch(Math.min(AHEAD_BYTES_MAX, cold.passingBytesMax / 2));
+    if (!this.#addPinnedBlocks(batch)) this.#addNextKeys(batch, cold);
+    return cold.fetch(batch.stubs, done);
+  }
+
+  /** Returns false unless the file is in a value that has further blocks to fetch, now or later. */
+  #addPinnedBlocks(batch: Batch): boolean {
+    const [pin, at] = [this.#pin, this.#at];
+    if (pin === undefined || at === 0 || this.#fetchBlocksAt === Infinity) return false;
+    if (at < this.#fetchBlocksAt) return true;
+    // No key begins for a long time, so nothing else drops the copies of the blocks that are written.
+    this.#keyspace.relieve();
+    const end = pin.read((h) => this.#addBlocks(h, at, batch)) ?? Infinity;
+    this.#fetchBlocksAt = end === Infinity ? end : lastQuarter(at, end);
+    // These blocks may displace what was fetched for the next keys.
+    if (batch.stubs.length > 0) this.#table!.fetchAt = 0;
+    return end !== Infinity;
+  }
+
+  #addNextKeys(batch: Batch, cold: ColdValues): void {
     const table = this.#tables.find(({ frozen, next }) => next < frozen.size);
-    if (table === undefined || table.next < table.fetchAt) return false;
-    const bytesMax = Math.min(AHEAD_BYTES_MAX, cold.passingBytesMax / 2);
+    if (table === undefined || table.next < table.fetchAt) return;
     const end = Math.min(table.frozen.size, table.next + AHEAD_KEYS_MAX);
-    const stubs: Stub[] = [];
     let position = table.next;
-    for (let bytes = 0; position < end && bytes < bytesMax; position++) {
+    for (; position < end && batch.hasRoom; position++) {
       const h = table.needs(position) ? table.frozen.at(position) : table.held.at(position);
-      const stub = h === 0 ? 0 : this.#keyspace.missingStub(h);
-      if (stub === 0) continue;
-      stubs.push(stub);
-      bytes += cold.lengthOf(stub);
+      if (h === 0) continue;
+      const stub = this.#keyspace.missingStub(h);
+      if (stub === 0) this.#addBlocks(h, 0, batch);
+      else batch.add(stub, cold.lengthOf(stub));
     }
-    // The writer looks here only between two chunks, so it must not come near the end of what is fetched.
-    table.fetchAt = position - ((position - table.next) >>> 2);
-    return cold.fetch(stubs, done);
+    table.fetchAt = lastQuarter(table.next, position);
+  }
+
+  #addBlocks(h: Handle, at: number, batch: Batch): number | undefined {
+    return this.#reader.values(this.#reader.type(h)).visitBlocks?.(h, at, batch.add);
   }
 
   // Keeping keys.
@@ -259,6 +308,7 @@ export class FrozenKeys {
     if (this.#at !== 0) return true;
     pin.release();
     this.#pin = undefined;
+    this.#fetchBlocksAt = 0;
     return false;
   }
 

@@ -177,6 +177,31 @@ test('values that clients use stay in memory under a snapshot and a stream of ne
   expect(node.tier.counts.readAtOnce).toBe(readAtOnce);
 });
 
+test.each([
+  ['a long stream', () => 's'],
+  ['short streams', (i: number) => `s${i % 500}`],
+])('a snapshot fetches ahead %s among strings, and keeps memory near its target', (_, streamOf) => {
+  const node = new TieredMachine(MEMORY_BYTES);
+  for (const i of range(5000)) {
+    if (i >= 500) node.run('XADD', streamOf(i), '*', 'data', valueOf(i));
+    node.run('SET', `k${i}`, valueOf(i));
+  }
+  const wanted = snapshotOf(node.machine).rdb;
+  node.tier.counts.readAtOnce = 0;
+  const writer = new SnapshotWriter(node.machine, 1_700_000_000_000, { spill: new MemorySpill(), chunkBytes: KiB });
+  const chunks: Uint8Array[] = [];
+  let peakBytes = 0;
+  for (;;) {
+    if (writer.frozen!.fetchAhead(() => undefined)) node.disk.settle();
+    peakBytes = Math.max(peakBytes, node.keyspace.residentBytes);
+    const chunk = writer.next();
+    if (chunk === undefined) break;
+    chunks.push(chunk);
+  }
+  expect([node.tier.counts.readAtOnce, Buffer.concat(chunks).equals(wanted)]).toEqual([0, true]);
+  expect(peakBytes).toBeLessThan(1.3 * MEMORY_BYTES);
+});
+
 test('no command pays for a lower target', () => {
   const node = new TieredMachine(100 * MiB);
   for (const i of range(5000)) node.run('SET', `k${i}`, valueOf(i, 4000));
