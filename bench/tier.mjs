@@ -23,8 +23,9 @@ const BLOCK_CACHE_SHARE = 0.75;
 /** Share of the strings that hot clients use. */
 const HOT_SHARE = 0.05;
 const HOT_LOAD = { clients: 10, perSecond: 1000 };
-const COLD_LOAD = { clients: 50, perSecond: 5000 };
-const WINDOW_MS = 10_000;
+const COLD_READERS = path.join(import.meta.dirname, 'lib/cold-readers.mjs');
+const WARM_MS = 5000;
+const WINDOW_MS = 20_000;
 const SAMPLE_MS = 100;
 const OVERWRITES = 3;
 const DISK_BYTES = 50e9;
@@ -124,24 +125,33 @@ async function hotWaits(node, count) {
     (/** @type {Random} */ random) => encode(['SET', hotKey(random), nextValue()]),
   ];
   const loads = await Promise.all(commands.map((command) => PacedLoad.start({ port, ...HOT_LOAD, command })));
-  const used = () => [process.pid, node.pid, ...childrenOf(node.pid)].reduce((sum, pid) => sum + cpuSeconds(pid), 0);
-  const during = async (/** @type {() => Promise<unknown>} */ run) => {
+  /** Measures a window in which `run` runs. `others` are further processes whose processor time counts. */
+  const during = async (/** @type {() => Promise<unknown>} */ run, /** @type {number[]} */ ...others) => {
+    const pids = [process.pid, node.pid, ...childrenOf(node.pid), ...others];
+    const used = () => pids.reduce((sum, pid) => sum + cpuSeconds(pid), 0);
     const [before, running] = [used(), run()];
     const windows = (await Promise.all(loads.map((load) => load.during(() => running)))).map(({ window }) => window);
     const [gets, sets] = windows.map(({ waits }) => waits.percentile(0.99));
     return { gets, sets, cores: (used() - before) / (windows[0]?.seconds ?? NaN) };
   };
-  const readCold = async () => {
-    const command = (/** @type {Random} */ random) => encode(['GET', stringKey(random.below(count))]);
-    const readers = await PacedLoad.start({ port, ...COLD_LOAD, command });
-    await readers.during(() => pause(WINDOW_MS)).finally(() => readers.stop());
+  const besideColdReads = async () => {
+    const readers = spawn(process.execPath, [COLD_READERS, String(port), String(count)], { stdio: 'inherit' });
+    try {
+      await pause(WARM_MS);
+      const waits = await during(() => pause(WINDOW_MS), Number(readers.pid));
+      if (readers.exitCode !== null) throw new Error('the readers of cold values have failed');
+      return waits;
+    } finally {
+      readers.kill();
+    }
   };
   try {
-    await pause(WINDOW_MS);
+    await pause(WARM_MS);
     const quiet = await during(() => pause(WINDOW_MS));
     const rows = [{ beside: 'nothing', ...quiet }];
-    for (const [beside, run] of Object.entries({ 'cold reads': readCold, 'a snapshot': () => node.takeSnapshot() })) {
-      const busy = await during(run);
+    const besideSnapshot = () => during(() => node.takeSnapshot());
+    for (const [beside, measure] of Object.entries({ 'cold reads': besideColdReads, 'a snapshot': besideSnapshot })) {
+      const busy = await measure();
       const cores = Math.min(1, Math.max(0.01, busy.cores - quiet.cores));
       const burning = await during(() => burn(cores, WINDOW_MS / 1000, {}));
       rows.push({ beside, ...busy }, { beside: 'a burner', ...burning, cores: burning.cores + cores });
