@@ -452,12 +452,12 @@ export class KeyTable {
    * bytes moved.
    */
   evacuate(position: number): number {
-    const { dictionary, handles, memory, records } = this.internals;
+    const { cold, dictionary, handles, memory, records } = this.internals;
     dictionary.evacuate(this.keys, 0, position);
     const h = dictionary.at(this.keys, 0, position);
     if (records.isVolatile(h)) handles.evacuate(this.volatile, 0, records.volatilePosition(h));
     let moved = 0;
-    if (records.isCold(h)) this.#dropCopy(h);
+    if (records.isCold(h)) cold!.evacuate(records.stub(h));
     else if (records.isExternal(h) && records.length(h) <= BIG_BYTES && memory.isEvacuating(records.external(h))) {
       records.relocateExternal(h);
       moved += memory.usableBytes(records.external(h));
@@ -515,15 +515,9 @@ export class KeyTable {
       return next;
     }
     if (!isIdle) records.setIdle(h, true);
-    // Without a copy this forgets an old use, which would keep the copy that a snapshot loads.
-    if (records.isCold(h) && (isIdle || !cold.hasCopy(records.stub(h)))) this.#dropCopy(h);
+    if (records.isCold(h)) cold.cool(records.stub(h), isIdle);
     else if (isIdle && this.#mayGoCold(h, cold) && !pins.has(h)) this.#moveToTier(h, cold);
     return COOLED_TO_END;
-  }
-
-  #dropCopy(h: Handle): void {
-    const { cold, records } = this.internals;
-    if (cold!.mayDropCopy(records.stub(h))) cold!.dropCopy(records.stub(h));
   }
 
   #moveToTier(h: Handle, cold: ColdValues): void {

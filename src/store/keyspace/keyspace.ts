@@ -438,8 +438,9 @@ export class Keyspace {
     const { records, access } = this.#internals;
     records.setClock(h, access.touched(records.clock(h)));
     if (records.cold === undefined) return;
+    // A copy stays only from the second use on, or a client that reads all values once would displace the hot ones.
+    if (records.isCold(h) && (!records.isIdle(h) || records.cold.tier.coolsAll)) records.cold.markUsed(records.stub(h));
     records.setIdle(h, false);
-    if (records.isCold(h)) records.cold.markUsed(records.stub(h));
   }
 
   accessClock(h: Handle): number {

@@ -2,7 +2,7 @@
 //
 // The bytes of a cold value never change: a read gets a copy, and only a write takes the value out of the tier. So a
 // copy is dropped without a write to the disk. Every new copy is *passing*, and is dropped when newer ones need its
-// room, unless a client has used its key. That is why no scan of the data displaces the hot values.
+// room, unless clients keep using its key. That is why no scan of the data displaces the hot values.
 //
 // What must hold:
 // - `Memory.usedBytes` counts a value alike, hot or cold, with a copy or without.
@@ -16,7 +16,7 @@ import { Extents, NO_PLACE, type Piece } from './extents.ts';
 import { type Stub, Stubs, StubWord } from './stubs.ts';
 import type { Tier } from './tier.ts';
 
-/** Flags of a stub: a key refers to it; a client has used that key; the copy is built, and not the plain bytes. */
+/** Flags of a stub: a key refers to it; clients keep using that key; the copy is built, and not the plain bytes. */
 const OWNED = 1;
 const USED = 2;
 const BUILT = 4;
@@ -65,6 +65,8 @@ export class ColdValues {
   #passing: number[] = [];
   #passingFrom = 0;
   #passingBytes = 0;
+  /** Bytes that have joined that queue since the last `shedOld`. */
+  #youngBytes = 0;
   /** Number of readers that go through a value in steps, and would load it again for each. */
   readonly #readers = new Map<Stub, number>();
   readonly #views = new Map<Stub, Uint8Array>();
@@ -94,7 +96,7 @@ export class ColdValues {
     this.extents = new Extents(this.tier, this.#stubs);
     this.count = this.hotBytes = this.copyBytes = this.#fetchingBytes = 0;
     this.#passing = [];
-    this.#passingFrom = this.#passingBytes = 0;
+    this.#passingFrom = this.#passingBytes = this.#youngBytes = 0;
     this.#readers.clear();
     this.#views.clear();
     this.#fetches.clear();
@@ -224,7 +226,7 @@ export class ColdValues {
     this.#stubs.set(stub, StubWord.state, this.#state(stub) | (bits << COUNT_SHIFT));
   }
 
-  /** Notes that a client uses the key, so that a copy stays. */
+  /** Notes that clients keep using the key, so that a copy stays. */
   markUsed(stub: Stub): void {
     this.#flag(stub, USED, true);
   }
@@ -252,7 +254,7 @@ export class ColdValues {
   }
 
   /** True unless a reader is in the middle of the value. */
-  mayDropCopy(stub: Stub): boolean {
+  #mayDropCopy(stub: Stub): boolean {
     return this.#readers.size === 0 || !this.#readers.has(stub);
   }
 
@@ -325,6 +327,21 @@ export class ColdValues {
     this.#flag(stub, BUILT | USED, false);
   }
 
+  /**
+   * Drops the copy of an idle key. One that is still passing stays, since its reader may be still to come.
+   * Without a copy this forgets an old use, which would keep the copy that a snapshot loads.
+   */
+  cool(stub: Stub, isIdle: boolean): void {
+    if (this.#mayDropCopy(stub) && (!this.hasCopy(stub) || (isIdle && this.isUsed(stub)))) this.dropCopy(stub);
+  }
+
+  /** Drops a copy that may be in a segment which is being evacuated. A built one has blocks in many. */
+  evacuate(stub: Stub): void {
+    const copy = this.#stubs.get(stub, StubWord.copy);
+    if (copy === 0 || !this.#mayDropCopy(stub)) return;
+    if (this.#has(stub, BUILT) || this.#memory.isEvacuating(copy)) this.dropCopy(stub);
+  }
+
   /** Counts what `change` allocates or frees as copies. They are no part of a value that is pinned meanwhile. */
   #asCopy<Result>(change: () => Result): Result {
     const memory = this.#memory;
@@ -345,6 +362,7 @@ export class ColdValues {
   #addPassing(stub: Stub, bytes: number): void {
     this.#passing.push(stub, bytes);
     this.#passingBytes += bytes;
+    this.#youngBytes += bytes;
   }
 
   get mustShed(): boolean {
@@ -366,11 +384,17 @@ export class ColdValues {
     while (this.#isOldestDue(bytesMax)) {
       const stub = passing[this.#passingFrom++]!;
       this.#passingBytes -= passing[this.#passingFrom++]!;
-      if (this.mayDropCopy(stub) && !(keepsUsed && this.#has(stub, USED))) this.dropCopy(stub);
+      if (this.#mayDropCopy(stub) && !(keepsUsed && this.#has(stub, USED))) this.dropCopy(stub);
     }
     if (2 * this.#passingFrom < passing.length) return;
     this.#passing = passing.slice(this.#passingFrom);
     this.#passingFrom = 0;
+  }
+
+  /** Sheds the copies that were passing at the last call already. The newest would stay until others follow them. */
+  shedOld(): void {
+    this.shed(true, this.#youngBytes);
+    this.#youngBytes = 0;
   }
 
   // Fetching ahead.

@@ -168,6 +168,7 @@ test('values that clients use stay in memory under a snapshot and a stream of ne
   const node = crowded();
   const useAll = (): void => range(100).forEach((i) => node.run('GETEX', `k${i}`));
   useAll();
+  useAll();
   snapshotOf(node.machine);
   const { readAtOnce } = node.tier.counts;
   for (const i of range(2000)) {
@@ -202,6 +203,17 @@ test.each([
   expect(peakBytes).toBeLessThan(1.3 * MEMORY_BYTES);
 });
 
+test('a client that reads every value once displaces no hot one', () => {
+  const node = crowded();
+  const useHot = (): void => range(100).forEach((i) => node.run('GETEX', `k${i}`));
+  useHot();
+  useHot();
+  for (const i of range(4000)) node.run('GETEX', `k${i + 100}`);
+  const { readAtOnce } = node.tier.counts;
+  useHot();
+  expect(node.tier.counts.readAtOnce).toBe(readAtOnce);
+});
+
 test('no command pays for a lower target', () => {
   const node = new TieredMachine(100 * MiB);
   for (const i of range(5000)) node.run('SET', `k${i}`, valueOf(i, 4000));
@@ -223,13 +235,10 @@ test.each([
   expect(node.keyspace.digestSlow()).toEqual(node.keyspace.digest());
 });
 
-test('reading cold values writes nothing', () => {
+test('no value is written twice, however often reads make it hot', () => {
   const node = crowded();
-  const readAll = (): void => range(5000).forEach((i) => node.run('GETEX', `k${i}`));
-  readAll();
-  const { cooled } = node.tier.counts;
-  readAll();
-  expect(node.tier.counts.cooled).toBe(cooled);
+  for (const i of range(10_000)) for (const _ of range(2)) node.run('GETEX', `k${i % 5000}`);
+  expect(node.tier.counts.cooled).toBeLessThanOrEqual(5000);
 });
 
 test('a fetch that arrives after its key was overwritten, or flushed, changes nothing', () => {
@@ -260,6 +269,24 @@ test('a fetched value that is larger than the room for copies stays until newer 
   expect(keyspace.cold!.hasCopy(stub)).toBe(true);
   node.run('EVAL', "for i = 0, 199 do redis.call('GET', 'k' .. i) end", 0);
   expect(keyspace.cold!.hasCopy(stub)).toBe(false);
+});
+
+test('a fetched value waits for its reader through any number of laps, but not for ever', () => {
+  const node = crowded();
+  const cold = node.keyspace.cold!;
+  const [old, young] = ['k0', 'k1'].map((key) => node.keyspace.missingStub(node.find(key))) as [number, number];
+  const fetch = (stub: number): void => {
+    cold.fetch([stub], () => undefined);
+    node.disk.settle();
+    for (const i of range(1500)) node.run('SET', `new${stub}:${i}`, valueOf(i, 4000));
+    cold.shedOld();
+  };
+  fetch(old);
+  expect(cold.hasCopy(old)).toBe(true);
+  fetch(young);
+  expect([cold.hasCopy(old), cold.hasCopy(young)]).toEqual([false, true]);
+  cold.shedOld();
+  expect(cold.copyBytes).toBe(0);
 });
 
 test('a full disk leaves values in memory, and cooling goes on when it has room', () => {

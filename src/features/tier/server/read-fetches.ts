@@ -9,7 +9,8 @@ import type { ServerHost } from '../../../server/host.ts';
 import type { CommandCheck } from '../../../server/service.ts';
 import type { SessionView } from '../../../server/sessions/session-view.ts';
 
-/** Most commands of a connection's input whose values are fetched ahead. */
+/** Commands of a connection's input whose values are fetched ahead. */
+const COMMANDS_AHEAD_MIN = 4;
 const COMMANDS_AHEAD_MAX = 256;
 
 export class ReadFetches implements CommandCheck {
@@ -17,6 +18,8 @@ export class ReadFetches implements CommandCheck {
   readonly #keys: ColdKeys;
   /** Sessions whose command has had its values fetched: false while it waits for that, or for room. */
   readonly #fetched = new Map<SessionView, boolean>();
+  /** Number of commands that each session had run at its last fetch. */
+  readonly #commandsAtFetch = new WeakMap<SessionView, number>();
   #isFlushScheduled = false;
 
   constructor(server: ServerHost) {
@@ -38,11 +41,22 @@ export class ReadFetches implements CommandCheck {
     } else if (spec.name === 'exec' && !transaction.hasWrite) keys.addAll(db, transaction.queuedBytes);
     if (keys.isEmpty) return false;
     if (!machine.keyspace.cold!.awaitsRoom(() => this.#resume(session, false))) {
-      keys.addAll(db, session.decoder.unread?.(), COMMANDS_AHEAD_MAX);
+      keys.addAll(db, session.decoder.unread?.(), this.#nextWindow(session));
       if (!keys.fetch(() => this.#resume(session, true))) return false;
     }
     this.#fetched.set(session, false);
     return true;
+  }
+
+  /**
+   * Returns how many commands to fetch ahead: a few more than the session's last fetch has served. With a fixed number,
+   * many pipelines displace each other's values before their turn, and the node does little but read them again.
+   */
+  #nextWindow(session: SessionView): number {
+    const { commands } = session.traffic;
+    const served = commands - (this.#commandsAtFetch.get(session) ?? commands);
+    this.#commandsAtFetch.set(session, commands);
+    return Math.min(COMMANDS_AHEAD_MAX, COMMANDS_AHEAD_MIN + served);
   }
 
   #resume(session: SessionView, isFetched: boolean): void {

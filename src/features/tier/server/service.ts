@@ -14,6 +14,8 @@ const REST_MS = 2;
 const WARN_MS = 600_000;
 /** Time for which the disk must have taken nothing. A nearly full one has no room while compaction is under way. */
 const FULL_MS_MIN = 1000;
+/** Least time for which a fetched value waits for its reader, unless newer ones displace it. */
+const PASSING_MS = 5000;
 
 export function start(server: ServerHost): Service {
   const { tier } = server.engine.machine.definition;
@@ -32,6 +34,7 @@ class TierService implements Service {
   readonly #tier: Tier;
   readonly #fetches: ReadFetches;
   #isCooling = false;
+  #shedMs = -Infinity;
   #warnedMs = -Infinity;
   #fullSinceMs = Infinity;
 
@@ -46,7 +49,8 @@ class TierService implements Service {
     const { engine, log } = this.#server;
     this.#fetches.dropClosed();
     if (!engine.machine.bootstrapped) return;
-    const { extents } = engine.machine.keyspace.cold!;
+    const cold = engine.machine.keyspace.cold!;
+    const { extents } = cold;
     this.#fullSinceMs = extents.takesNothing ? Math.min(this.#fullSinceMs, nowMs) : Infinity;
     if (nowMs - this.#fullSinceMs >= FULL_MS_MIN && nowMs - this.#warnedMs >= WARN_MS) {
       this.#warnedMs = nowMs;
@@ -54,6 +58,10 @@ class TierService implements Service {
         { fileBytes: extents.fileBytes, reason: this.#tier.writeFailure ?? 'it is full' },
         'the disk of the tier takes no more values: they stay in memory, and writes get OOM when that is full',
       );
+    }
+    if (nowMs - this.#shedMs >= PASSING_MS) {
+      this.#shedMs = nowMs;
+      cold.shedOld();
     }
     extents.tend();
     if (!this.#isCooling) this.#cool();
