@@ -33,6 +33,7 @@ import type { ServerOptions } from '../../src/server/host.ts';
 import { decodePubSubMessage, encodeReport } from '../../src/server/pubsub/messages.ts';
 import { Server } from '../../src/server/server.ts';
 import { clientIdOf } from '../../src/server/sessions/client-ids.ts';
+import type { Tier } from '../../src/store/tier/tier.ts';
 import { servicesWith } from '../lib/features.ts';
 import { MemoryFiles } from './memory-files.ts';
 
@@ -272,9 +273,10 @@ export class ManualNode {
   constructor(...directives: string[]) {
     const loaded = loadConfig(ManualNode.files ?? new MemoryFiles(), undefined, directives);
     const random = new Prng(1, 2);
-    const { hashKey } = ManualNode;
+    const { hashKey, tier } = ManualNode;
+    const definition = defineMachine([...ManualNode.features, { commands: ManualNode.moreCommands }]);
     this.machine = new Machine(
-      defineMachine([...ManualNode.features, { commands: ManualNode.moreCommands }]),
+      tier === undefined ? definition : { ...definition, tier },
       {
         handlerThrew: (command, _index, error) => this.threw.push(`${command}: ${String(error)}`),
         diverged: () => undefined,
@@ -400,6 +402,8 @@ export class ManualNode {
   static tokens: TokenVerifier | undefined;
   /** Features of the nodes that are made next. Their services are in `serverOptions`. */
   static features = FEATURES;
+  /** Tier of the node that is made next. */
+  static tier: Tier | undefined;
   /** Shard of the nodes that are made next. */
   static shard: ShardOptions | undefined;
   /** Files of the nodes that are made next; undefined: each begins without any. */

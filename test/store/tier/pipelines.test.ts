@@ -1,0 +1,50 @@
+// Pipelines of cold reads, on a node that is too busy to run one of them in a single turn.
+import { afterEach, expect, test, vi } from 'vitest';
+import { KiB, MiB } from '../../../src/base/limits.ts';
+import { Tier } from '../../../src/store/tier/tier.ts';
+import { ManualNode, resp } from '../../server/manual-node.ts';
+import { MemoryDisk } from './memory-disk.ts';
+
+const VALUES = 20_000;
+const LENGTH = 400;
+const range = (count: number): number[] => Array.from({ length: count }, (_, i) => i);
+
+afterEach(() => {
+  ManualNode.tier = undefined;
+  vi.restoreAllMocks();
+});
+
+/** Returns the number of values that were read from the disk, and the number of turns. */
+function readInPipelines(clients: number): { reads: number; turns: number } {
+  const disk = new MemoryDisk(64 * KiB);
+  const { counts } = (ManualNode.tier = new Tier(disk, 16 * MiB));
+  const node = ManualNode.leader('--tier-dir', 'tier', '--tier-memory', '16mb');
+  const script = `for i = 1, ${VALUES} do redis.call('SET', 'k' .. i, string.rep('.', 2000) .. i) end`;
+  node.connect().sendBytes(resp(['EVAL', script, '0']));
+  node.commitAll();
+  disk.settle();
+  vi.spyOn(node.server.inputScheduler, 'isOver').mockReturnValue(true);
+  node.clock.holdsTurns = true;
+  const readers = range(clients).map((client) => {
+    const numbers = range(LENGTH).map((i) => 1 + (((client * LENGTH + i) * 7919) % VALUES));
+    const values = numbers.map((number) => '.'.repeat(2000) + number);
+    const socket = node.connect();
+    socket.sendBytes(...numbers.map((number) => resp(['GET', `k${number}`])));
+    return { socket, wanted: values.map((value) => `$${value.length}\r\n${value}\r\n`).join('') };
+  });
+  let turns = 0;
+  for (; readers.some(({ socket, wanted }) => socket.received.length < wanted.length) && turns < 10 * LENGTH; turns++) {
+    disk.settle();
+    node.clock.oneTurn();
+  }
+  expect(readers.every(({ socket, wanted }) => socket.received === wanted)).toBe(true);
+  return { reads: counts.fetched + counts.readAtOnce, turns };
+}
+
+test('a pipeline has many values fetched together', () => {
+  expect(readInPipelines(1).turns).toBeLessThan(LENGTH / 4);
+});
+
+test('many pipelines do not displace what was fetched for each other', () => {
+  expect(readInPipelines(20).reads).toBeLessThan(1.5 * 20 * LENGTH);
+});
