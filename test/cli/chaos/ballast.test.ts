@@ -7,6 +7,8 @@ import type { Caller } from '../../../src/cli/chaos/client.ts';
 import type { Answer } from '../../../src/cli/chaos/models.ts';
 import { Asker, type Word } from '../../features/search/asker.ts';
 
+const ignore = (): undefined => undefined;
+
 async function findingsOf(beforeFinish: readonly Word[], dropped = ''): Promise<string[]> {
   const asker = new Asker();
   const found = new Set<string>();
@@ -18,7 +20,6 @@ async function findingsOf(beforeFinish: readonly Word[], dropped = ''): Promise<
     },
     onOneConnection: (steps) => steps(client),
   };
-  const ignore = (): undefined => undefined;
   const ballast = new Ballast({ command: ignore, violated: ({ text }) => found.add(text), undecided: ignore }, 2 * MiB);
   const random = new Prng(7);
   await ballast.prepare(client);
@@ -38,4 +39,23 @@ test.each([[['DEL', 'ballast:{1}:200']], [['SETRANGE', 'ballast:{1}:200', 8000, 
 
 test('lost writes are seen', async () => {
   expect((await findingsOf(['DBSIZE'], 'SETRANGE'))[0]).toMatch(/has lost an acknowledged write$/);
+});
+
+test('a ballast that does not fit ends the run with the error of the node', async () => {
+  const errors = ['LOADING soon', 'OOM at the ceiling'];
+  const client: Caller = {
+    id: 1,
+    call: () =>
+      Promise.resolve({
+        calledMs: 0,
+        returnedMs: 0,
+        node: 0,
+        kind: 'refused',
+        reply: undefined,
+        error: errors.shift(),
+      }),
+    onOneConnection: (steps) => steps(client),
+  };
+  const ballast = new Ballast({ command: ignore, violated: ignore, undecided: ignore }, MiB);
+  await expect(ballast.prepare(client)).rejects.toThrow(/--ballast does not fit .*: OOM at the ceiling/);
 });
