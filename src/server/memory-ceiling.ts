@@ -82,9 +82,18 @@ export class MemoryCeiling {
   );
 
   get #isInForce(): boolean {
-    if (this.lowest.bytes === 0) return false;
+    return this.#rules(this.lowest.bytes);
+  }
+
+  #rules(ceilingBytes: number): boolean {
+    if (ceilingBytes === 0) return false;
     const { maxmemory } = this.#server.options.config;
-    return maxmemory === 0 || maxmemory > this.lowest.bytes;
+    return maxmemory === 0 || maxmemory > ceilingBytes;
+  }
+
+  /** Returns true if the data are so near this ceiling that it refuses writes, or at least large ones. */
+  isFullAt(ceilingBytes: number): boolean {
+    return this.#rules(ceilingBytes) && this.#heldBytes >= CEILING_SHARE_FULL * ceilingBytes;
   }
 
   /** True for a cache that would fill up to the ceiling, and then refuse writes instead of evicting. */
@@ -240,7 +249,7 @@ export class MemoryCeiling {
     }
     if (engine.loading) return;
     this.#checkMaxmemory();
-    if (this.#isInForce && this.#heldBytes >= CEILING_SHARE_FULL * this.lowest.bytes) this.#warnOfCeiling(nowMs);
+    if (this.isFullAt(this.lowest.bytes)) this.#warnOfCeiling(nowMs);
   }
 
   #warnOfCeiling(nowMs: number): void {

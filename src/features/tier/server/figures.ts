@@ -1,5 +1,4 @@
 // Shows the tier in INFO and metrics.
-import { CEILING_SHARE_FULL } from '../../../base/memory-needs.ts';
 import type { ServerHost } from '../../../server/host.ts';
 import type { MetricsText } from '../../../server/info/metrics-text.ts';
 import type { InfoField } from '../../../server/service.ts';
@@ -8,12 +7,12 @@ import type { Tier } from '../../../store/tier/tier.ts';
 /** Name in INFO, to which a metric adds `holdfast_`, and a counter `_total`. */
 type Figure = readonly [name: string, type: 'gauge' | 'counter', help: string, value: number];
 
-export function figuresOf({ ceiling: { own }, engine: { machine } }: ServerHost, tier: Tier): Figure[] {
+export function figuresOf({ ceiling, engine: { machine } }: ServerHost, tier: Tier): Figure[] {
   const { counts, memoryBytes } = tier;
   const keyspace = machine.bootstrapped ? machine.keyspace : undefined;
   const cold = keyspace?.cold;
   const capacityBytes = tier.capacityBytes(cold?.extents.fileBytes ?? 0);
-  const isAtCeiling = own.limit === 'tier-disk' && (keyspace?.usedBytes ?? 0) >= CEILING_SHARE_FULL * own.bytes;
+  const isAtCeiling = machine.bootstrapped && ceiling.own.limit === 'tier-disk' && ceiling.isFullAt(ceiling.own.bytes);
   const isFull = isAtCeiling || cold?.extents.takesNothing === true;
   return [
     ['tier_memory_bytes', 'gauge', 'Memory above which values go cold', memoryBytes],
@@ -23,7 +22,7 @@ export function figuresOf({ ceiling: { own }, engine: { machine } }: ServerHost,
     ['tier_live_bytes', 'gauge', 'Disk space that the cold values take', cold?.extents.liveBytes ?? 0],
     ['tier_file_bytes', 'gauge', "Length of the tier's file", cold?.extents.fileBytes ?? 0],
     ['tier_capacity_bytes', 'gauge', 'Length that this file can reach', capacityBytes],
-    ['tier_full', 'gauge', '1 while the disk of the tier takes no more values', Number(isFull)],
+    ['tier_full', 'gauge', '1 while the disk of the tier is at its ceiling or takes no more values', Number(isFull)],
     ['tier_cooled_values', 'counter', 'Values that went cold', counts.cooled],
     ['tier_fetched_reads', 'counter', 'Cold values that were read while the node served others', counts.fetched],
     ['tier_blocking_reads', 'counter', 'Cold values for which the node had to stop', counts.readAtOnce],
