@@ -1,7 +1,7 @@
 // Keys of a keyspace as they were at one moment, for an RDB file that is written while commands go on. The file has
 // them in their dense order, so a key may change before its turn. A small one then waits in a spill file, and a large
 // one is pinned (src/store/keyspace/pins.ts), as it also is while the file is in the middle of it. A cold one is
-// not read before its turn: a copy of its record keeps its place on the tier.
+// not read before its turn: a copy of its record keeps its place on the tier, or a pin if only some blocks are cold.
 //
 // A spilled key is its bytes as in the RDB file, and then a trailer of doubles: the length of those bytes, and the key's
 // facts.
@@ -231,12 +231,13 @@ export class FrozenKeys {
     let position = table.next;
     for (; position < end && batch.hasRoom; position++) {
       const h = table.needs(position) ? table.frozen.at(position) : table.held.at(position);
-      if (h === 0) continue;
-      const stub = this.#keyspace.missingStub(h);
-      if (stub === 0) this.#addBlocks(h, 0, batch);
-      else batch.add(stub, cold.lengthOf(stub));
+      const stub = h === 0 ? 0 : this.#keyspace.missingStub(h);
+      if (stub !== 0) batch.add(stub, cold.lengthOf(stub));
+      else if (h !== 0) this.#addBlocks(h, 0, batch);
+      else table.pinned.get(position)?.pin.read((old) => this.#addBlocks(old, 0, batch));
     }
-    table.fetchAt = lastQuarter(table.next, position);
+    // The last key may have blocks that found no room.
+    table.fetchAt = Math.max(table.next + 1, Math.min(position - 1, lastQuarter(table.next, position)));
   }
 
   #addBlocks(h: Handle, at: number, batch: Batch): number | undefined {
@@ -249,7 +250,7 @@ export class FrozenKeys {
     if (this.failure !== undefined || !table.needs(position)) return;
     if (this.#reader.isCold(h)) return table.held.set(position, this.#pins.holdCold(h));
     this.#keyFacts.describe(this.#reader, h, this.#facts);
-    if (this.#pins.isLarge(h)) {
+    if (this.#pins.isLarge(h) || this.#hasColdBlocks(h)) {
       table.pinned.set(position, { pin: this.#pins.pin(h, this.#kept), facts: this.#facts.slice() });
       return;
     }
@@ -257,6 +258,13 @@ export class FrozenKeys {
     this.#trailer[0] = this.#spill.append((output) => (at = this.#write(h, at, output)) !== 0);
     table.trailers.set(position, this.#spill.put(this.#trailerBytes, 0, this.#trailerBytes.length));
   };
+
+  #hasColdBlocks(h: Handle): boolean {
+    if (this.#keyspace.cold === undefined) return false;
+    const all = new Batch(Infinity);
+    this.#addBlocks(h, 0, all);
+    return all.stubs.length > 0;
+  }
 
   // Writing the file.
 

@@ -146,13 +146,14 @@ test.each(
     ['HSET', 'k', 'f', valueOf(1)],
     ['SADD', 'k', ...range(300)],
     ['JSON.SET', 'k', '$', JSON.stringify(valueOf(1))],
+    ['XADD', 'k', '*', 'data', valueOf(1)],
   ];
   for (const make of makers) {
     const node = new TieredMachine(MEMORY_BYTES);
     node.run(...make);
     const wanted = snapshotOf(node.machine).rdb;
     node.coolAll();
-    expect(node.isCold('k')).toBe(true);
+    expect(node.keyspace.cold!.count).toBe(1);
     node.tier.counts.readAtOnce = 0;
     const writer = new SnapshotWriter(node.machine, 1_700_000_000_000, { spill: new MemorySpill() });
     node.run(...words);
@@ -179,17 +180,19 @@ test('values that clients use stay in memory under a snapshot and a stream of ne
 });
 
 test.each([
-  ['a long stream', () => 's'],
-  ['short streams', (i: number) => `s${i % 500}`],
-])('a snapshot fetches ahead %s among strings, and keeps memory near its target', (_, streamOf) => {
+  ['a long stream among strings', () => 's', true],
+  ['short streams among strings', (i: number) => `s${i % 500}`, true],
+  ['streams of which few fill a batch', (i: number) => `s${i % 180}`, false],
+])('a snapshot fetches ahead %s, changed or not, and keeps memory near its target', (_, streamOf, hasStrings) => {
   const node = new TieredMachine(MEMORY_BYTES);
   for (const i of range(5000)) {
     if (i >= 500) node.run('XADD', streamOf(i), '*', 'data', valueOf(i));
-    node.run('SET', `k${i}`, valueOf(i));
+    if (hasStrings) node.run('SET', `k${i}`, valueOf(i));
   }
   const wanted = snapshotOf(node.machine).rdb;
   node.tier.counts.readAtOnce = 0;
   const writer = new SnapshotWriter(node.machine, 1_700_000_000_000, { spill: new MemorySpill(), chunkBytes: KiB });
+  for (const i of range(50)) node.run('DEL', `s${i}`);
   const chunks: Uint8Array[] = [];
   let peakBytes = 0;
   for (;;) {
@@ -199,7 +202,9 @@ test.each([
     if (chunk === undefined) break;
     chunks.push(chunk);
   }
-  expect([node.tier.counts.readAtOnce, Buffer.concat(chunks).equals(wanted)]).toEqual([0, true]);
+  expect(Buffer.concat(chunks).equals(wanted)).toBe(true);
+  // Of over 2,000 blocks, a few go cold after the writer has looked ahead at them.
+  expect(node.tier.counts.readAtOnce).toBeLessThan(10);
   expect(peakBytes).toBeLessThan(1.3 * MEMORY_BYTES);
 });
 
