@@ -220,10 +220,7 @@ test("a full tier refuses writes by its disk's name, serves reads, and takes wri
   await until('the warning', () => node.output.includes("the data have reached the ceiling of a tier's disk"));
   expect(await figure(node, 'file_bytes')).toBeLessThanOrEqual(32 * MiB);
   await expectValues(node, 2000);
-  // A `maxmemory` at the ceiling rules alone, and a cache is full by design.
-  await node.ask('CONFIG', 'SET', 'maxmemory', '41mb');
-  await until('a tier that is not called full', async () => (await figure(node, 'full')) === 0);
-  await node.ask('CONFIG', 'SET', 'maxmemory', '0', 'tier-disk-max', '1gb');
+  await node.ask('CONFIG', 'SET', 'tier-disk-max', '1gb');
   await until('a write', async () => (await node.ask('SET', 'more', 'v')) === 'OK');
   expect(await figure(node, 'full')).toBe(0);
 });

@@ -5,7 +5,9 @@ import { ceilingBytesOf, fittingBytes, neededBytes } from '../../src/base/memory
 import { metricsSource } from '../../src/server/info/metrics-source.ts';
 import { metricsText } from '../../src/server/info/metrics.ts';
 import type { Profile } from '../../src/server/member-profiles.ts';
+import { Tier } from '../../src/store/tier/tier.ts';
 import { pair } from '../features/standby/regions.ts';
+import { MemoryDisk } from '../store/tier/memory-disk.ts';
 import { ManualNode, resp, sentBy } from './manual-node.ts';
 import { MemoryFiles } from './memory-files.ts';
 
@@ -17,6 +19,7 @@ const OOM = /^-OOM command not allowed when used memory > the memory ceiling of 
 afterEach(() => {
   ManualNode.serverOptions = {};
   ManualNode.files = undefined;
+  ManualNode.tier = undefined;
 });
 
 function ask(node: ManualNode, ...commands: string[]): string {
@@ -131,6 +134,18 @@ test('the log tells of a ceiling at which large writes are refused, though the d
   node.clock.pass(1000);
   expect(ceiling.isReached).toBe(false);
   expect(warn.mock.calls.map(([, message]) => message)).toContainEqual(expect.stringContaining('the memory ceiling'));
+});
+
+test("a tier at its disk's ceiling is not called full once a maxmemory rules there", () => {
+  const disk = new MemoryDisk(64 * KiB);
+  ManualNode.tier = new Tier(disk, 16 * MiB);
+  const node = ManualNode.leader('--tier-dir', 'tier', '--tier-memory', '16mb', '--tier-disk-max', '32mb');
+  const full = (): string | undefined => /^tier_full:(.)/m.exec(node.server.info(undefined, ['tier']))?.[1];
+  node.clock.pass(1000);
+  for (let i = 0; ask(node, `SET k${i} ${VALUE}`) === '+OK\r\n'; i++) disk.settle();
+  expect(full()).toBe('1');
+  ask(node, `CONFIG SET maxmemory ${node.server.ceiling.own.bytes}`);
+  expect(full()).toBe('0');
 });
 
 describe('above the ceiling', () => {
