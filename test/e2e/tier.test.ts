@@ -222,7 +222,8 @@ test("a full tier refuses writes by its disk's name, serves reads, and takes wri
   await expectValues(node, 2000);
   await node.ask('CONFIG', 'SET', 'tier-disk-max', '1gb');
   await until('a write', async () => (await node.ask('SET', 'more', 'v')) === 'OK');
-  expect(await figure(node, 'full')).toBe(0);
+  // The ceiling rises at once, but the tier looks for room only at its next tick.
+  await until('a tier that is not full', async () => (await figure(node, 'full')) === 0);
 });
 
 test('data that cannot go cold meet the memory ceiling, however much room the disk has', async () => {
