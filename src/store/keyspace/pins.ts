@@ -11,7 +11,7 @@
 import { assert } from '../../base/assert.ts';
 import { MiB } from '../../base/limits.ts';
 import { BIG_BYTES, type Memory } from '../memory/allocator.ts';
-import { type BlockFile, KeptBlocks } from '../memory/kept-blocks.ts';
+import { type BlockFile, BlockStore, KeptBlocks } from '../memory/kept-blocks.ts';
 import type { BlockId, BlockKeeper } from '../memory/pin-hooks.ts';
 import { SEGMENT_SHIFT, UNIT_MASK } from '../memory/segments.ts';
 import type { Stub } from '../tier/stubs.ts';
@@ -179,15 +179,16 @@ export class Pins {
     return this.#records.memoryUsage(h) >= this.bytesMin;
   }
 
-  /** Returns room for old blocks. Values may share it if none of them has changed between the first pin and its own. */
-  keptIn(file: BlockFile): KeptBlocks {
-    return new KeptBlocks(this.#memory, file);
+  /** Returns room for the old blocks of any number of pins. */
+  keptIn(file: BlockFile): BlockStore {
+    return new BlockStore(this.#memory, file);
   }
 
   /** Pins a key as it is now. It may be about to change, but must not be in the middle of a change. */
-  pin(h: Handle, kept: KeptBlocks): Pin {
+  pin(h: Handle, store: BlockStore): Pin {
     if (this.#records.isCold(h)) return this.pinHeld(this.holdCold(h));
     const memory = this.#memory;
+    const kept = new KeptBlocks(memory, store);
     const value = this.#byRecord.get(h) ?? new PinnedValue(h, this.#byRecord);
     if (value.readers.push(kept) === 1) this.count++;
     const [bytes, start] = [memory.bytes[h >>> SEGMENT_SHIFT]!, (h & UNIT_MASK) << 3];

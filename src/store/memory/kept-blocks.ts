@@ -1,4 +1,4 @@
-// Blocks of pinned values as they were at one moment: copy before write. The copies lie in a file. A block of a slab
+// Blocks of a pinned value as they were at one moment: copy before write. The copies lie in a file. A block of a slab
 // is copied whole, and a longer one page by page.
 //
 // What must hold: those bytes of a pinned value that are not kept here are in memory, as they were at that moment.
@@ -35,46 +35,76 @@ interface Paged {
   unchanged: number;
 }
 
-export class KeptBlocks implements PastBlocks {
-  readonly #memory: Memory;
-  readonly #file: BlockFile;
-  readonly #places = new BlockPlaces();
-  readonly #paged = new Map<BlockId, Paged>();
-  readonly #copies: CopySegment;
+/** File and tables that the pins of one snapshot or dump share, so that a pin takes little memory. */
+export class BlockStore {
+  readonly file: BlockFile;
+  readonly places = new BlockPlaces();
+  /** Blocks that are kept by page. Their rows have the index here in place of a length. */
+  readonly paged: Paged[] = [];
+  readonly copies: CopySegment;
   /** Copies of the present step, by the handles of their blocks. */
-  readonly #loaded = new Map<Handle, Handle>();
-  readonly #span: BlockBytes = { bytes: new Uint8Array(0), start: 0, end: 0 };
+  readonly loaded = new Map<Handle, Handle>();
+  readonly span: BlockBytes = { bytes: new Uint8Array(0), start: 0, end: 0 };
+  readers = 0;
 
   constructor(memory: Memory, file: BlockFile) {
+    this.file = file;
+    this.copies = new CopySegment(memory.segments);
+  }
+}
+
+/**
+ * Each pin has rows of its own. A block that one pinned value has freed may belong to another value by the time that is
+ * pinned, even without a command: the tier gives a stream new blocks when they go cold.
+ */
+export class KeptBlocks implements PastBlocks {
+  readonly #memory: Memory;
+  readonly #store: BlockStore;
+  readonly #reader: number;
+
+  constructor(memory: Memory, store: BlockStore) {
     this.#memory = memory;
-    this.#file = file;
-    this.#copies = new CopySegment(memory.segments);
+    this.#store = store;
+    this.#reader = store.readers++;
+  }
+
+  /** Returns the block's place; 0: it is unchanged. */
+  #placeOf(id: BlockId): number {
+    return this.#store.places.find(this.#reader, id);
+  }
+
+  /** Returns the pages of the block that `#placeOf` has just found to be PAGED. */
+  get #foundPages(): Paged {
+    return this.#store.paged[this.#store.places.length]!;
+  }
+
+  #addRow(id: BlockId, place: number, length: number): void {
+    this.#store.places.add(this.#reader, id, place, length);
   }
 
   // Changes.
 
   born(id: BlockId): void {
-    if (this.#places.find(id) === 0) this.#places.add(id, BORN, 0);
+    if (this.#placeOf(id) === 0) this.#addRow(id, BORN, 0);
   }
 
   /** Copies at least bytes [from, to) of the block, unless it has them. */
   keep(id: BlockId, from: number, to: number): void {
-    const place = this.#places.find(id);
-    if (place === PAGED) return this.#keepPages(id, this.#paged.get(id)!, from, to);
+    const place = this.#placeOf(id);
+    if (place === PAGED) return this.#keepPages(id, this.#foundPages, from, to);
     if (place !== 0) return;
     const bytes = this.#memory.bytesOf(id);
-    if (bytes <= SLAB_BLOCK_BYTES_MAX) return this.#places.add(id, this.#put(id, 0, bytes), bytes);
+    if (bytes <= SLAB_BLOCK_BYTES_MAX) return this.#addRow(id, this.#put(id, 0, bytes), bytes);
     const pages = Math.ceil(bytes / PAGE_BYTES);
     const paged = { bytes, places: new Uint32Array(pages), unchanged: pages };
-    this.#places.add(id, PAGED, 0);
-    this.#paged.set(id, paged);
+    this.#addRow(id, PAGED, this.#store.paged.push(paged) - 1);
     this.#keepPages(id, paged, from, to);
   }
 
   /** Returns how many bytes a `keep` of the whole block would copy. */
   missingBytes(id: BlockId): number {
-    const place = this.#places.find(id);
-    if (place === PAGED) return this.#paged.get(id)!.unchanged * PAGE_BYTES;
+    const place = this.#placeOf(id);
+    if (place === PAGED) return this.#foundPages.unchanged * PAGE_BYTES;
     return place === 0 ? this.#memory.bytesOf(id) : 0;
   }
 
@@ -88,8 +118,8 @@ export class KeptBlocks implements PastBlocks {
   }
 
   #put(id: BlockId, from: number, to: number): number {
-    const { bytes, start, end } = this.#memory.presentRange(id, from, to, this.#span);
-    return this.#file.put(bytes, start, end) + IN_FILE;
+    const { bytes, start, end } = this.#memory.presentRange(id, from, to, this.#store.span);
+    return this.#store.file.put(bytes, start, end) + IN_FILE;
   }
 
   // Reading.
@@ -99,7 +129,7 @@ export class KeptBlocks implements PastBlocks {
    * so it has the same handle in every step. No other handle of a step is valid in the next.
    */
   read<Result>(record: Uint8Array, step: (h: Handle) => Result): Result {
-    const copies = this.#copies;
+    const { copies } = this.#store;
     return copies.use(() => {
       const h = copies.allocate(record.length);
       copies.bytes.set(record, h * UNIT_BYTES);
@@ -108,13 +138,13 @@ export class KeptBlocks implements PastBlocks {
         return step(h);
       } finally {
         this.#memory.past = undefined;
-        this.#loaded.clear();
+        this.#store.loaded.clear();
       }
     });
   }
 
   get isFull(): boolean {
-    return this.#copies.usedBytes > STEP_BYTES_MAX;
+    return this.#store.copies.usedBytes > STEP_BYTES_MAX;
   }
 
   old(h: Handle): Handle {
@@ -122,11 +152,12 @@ export class KeptBlocks implements PastBlocks {
     if (isBigId(h)) return h;
     const place = this.#find(h);
     if (place === 0) return h;
-    let copy = this.#loaded.get(h);
+    let copy = this.#store.loaded.get(h);
     if (copy === undefined) {
-      const paged = this.#paged.get(h);
-      copy = paged === undefined ? this.#load(place, this.#places.length) : this.#loadPages(h, paged, 0, paged.bytes);
-      this.#loaded.set(h, copy);
+      const paged = place === PAGED ? this.#foundPages : undefined;
+      copy =
+        paged === undefined ? this.#load(place, this.#store.places.length) : this.#loadPages(h, paged, 0, paged.bytes);
+      this.#store.loaded.set(h, copy);
     }
     return copy;
   }
@@ -135,28 +166,28 @@ export class KeptBlocks implements PastBlocks {
     const place = this.#find(id);
     if (place === 0) return false;
     const first = place === PAGED ? from - (from % PAGE_BYTES) : 0;
-    const copy = place === PAGED ? this.#loadPages(id, this.#paged.get(id)!, first, to) : this.old(id);
-    span.bytes = this.#copies.bytes;
+    const copy = place === PAGED ? this.#loadPages(id, this.#foundPages, first, to) : this.old(id);
+    span.bytes = this.#store.copies.bytes;
     span.start = copy * UNIT_BYTES + from - first;
     span.end = span.start + to - from;
     return true;
   }
 
   #find(id: BlockId): number {
-    const place = this.#places.find(id);
+    const place = this.#placeOf(id);
     if (place === BORN) throw new RangeError('a pinned value has changed a block without keeping it');
     return place;
   }
 
   #load(place: number, length: number): Handle {
-    const copy = this.#copies.allocate(length);
+    const copy = this.#store.copies.allocate(length);
     this.#readFile(place, copy * UNIT_BYTES, length);
     return copy;
   }
 
   /** Returns a copy of bytes [from, to) of a long block. `from` is the beginning of a page. */
   #loadPages(id: BlockId, { places }: Paged, from: number, to: number): Handle {
-    const copy = this.#copies.allocate(Math.ceil((to - from) / UNIT_BYTES) * UNIT_BYTES);
+    const copy = this.#store.copies.allocate(Math.ceil((to - from) / UNIT_BYTES) * UNIT_BYTES);
     for (let at = from, end; at < to; at = end) {
       const place = places[at / PAGE_BYTES]!;
       const placeOf = (offset: number): number => (place === 0 ? 0 : place + (offset - at) / PLACE_BYTES);
@@ -165,14 +196,14 @@ export class KeptBlocks implements PastBlocks {
       const [target, length] = [copy * UNIT_BYTES + at - from, Math.min(end, to) - at];
       if (place !== 0) this.#readFile(place, target, length);
       else {
-        const { bytes, start } = this.#memory.presentRange(id, at, at + length, this.#span);
-        this.#copies.bytes.set(bytes.subarray(start, start + length), target);
+        const { bytes, start } = this.#memory.presentRange(id, at, at + length, this.#store.span);
+        this.#store.copies.bytes.set(bytes.subarray(start, start + length), target);
       }
     }
     return copy;
   }
 
   #readFile(place: number, target: number, length: number): void {
-    this.#file.read(this.#copies.bytes.subarray(target, target + length), (place - IN_FILE) * PLACE_BYTES);
+    this.#store.file.read(this.#store.copies.bytes.subarray(target, target + length), (place - IN_FILE) * PLACE_BYTES);
   }
 }

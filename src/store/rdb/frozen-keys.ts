@@ -18,7 +18,7 @@ import type { Database, Handle } from '../keyspace/database.ts';
 import type { FrozenTable } from '../keyspace/frozen-table.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { Pin, Pins } from '../keyspace/pins.ts';
-import { type KeptBlocks, PLACE_BYTES } from '../memory/kept-blocks.ts';
+import { type BlockStore, PLACE_BYTES } from '../memory/kept-blocks.ts';
 import type { ColdValues } from '../tier/cold-values.ts';
 import type { Stub } from '../tier/stubs.ts';
 import { COPY_BYTES } from './format.ts';
@@ -135,7 +135,7 @@ export class FrozenKeys {
   readonly #reader: Keyspace;
   readonly #pins: Pins;
   readonly #spill: Spill;
-  readonly #kept: KeptBlocks;
+  readonly #kept: BlockStore;
   readonly #keyFacts: KeyFacts;
   readonly #tables: Table[] = [];
   readonly #trailer: Float64Array;
@@ -261,9 +261,8 @@ export class FrozenKeys {
 
   #hasColdBlocks(h: Handle): boolean {
     if (this.#keyspace.cold === undefined) return false;
-    const all = new Batch(Infinity);
-    this.#addBlocks(h, 0, all);
-    return all.stubs.length > 0;
+    const end = this.#reader.values(this.#reader.type(h)).visitBlocks?.(h, 0, (stub) => stub === 0);
+    return end !== undefined && end !== Infinity;
   }
 
   // Writing the file.

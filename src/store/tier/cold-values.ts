@@ -9,6 +9,7 @@
 // - A copy stays until `shed` or `dropCopy`, which run only while nobody has its bytes in hand; or until its value is dropped.
 // - A stub stays, with its bytes, while its key or any hold refers to it.
 import { arbitraryBytes } from '../../base/bytes.ts';
+import { errorText } from '../../base/errors.ts';
 import { MiB } from '../../base/limits.ts';
 import type { Memory } from '../memory/allocator.ts';
 import { type Handle, SEGMENT_SHIFT, UNIT_MASK } from '../memory/segments.ts';
@@ -414,6 +415,15 @@ export class ColdValues {
    * wanted values fill the room for passing copies, the rest are left out, and their readers block.
    */
   fetch(wanted: readonly Stub[], done: () => void): boolean {
+    try {
+      return this.#fetchAll(wanted, done);
+    } catch (thrown) {
+      // Fetches that have begun would never end, and all later readers of their values would wait for ever.
+      return this.tier.disk.fail(`a fetch could not begin: ${errorText(thrown)}`);
+    }
+  }
+
+  #fetchAll(wanted: readonly Stub[], done: () => void): boolean {
     const pieces: FetchedPiece[] = [];
     // The count begins at 1, since pieces that are still in memory arrive at once.
     let left = 1;
