@@ -48,7 +48,7 @@ export class ColdKeys {
   }
 
   add(db: number, spec: CommandSpec, args: Args): void {
-    if (spec.ignoresValues === true) return;
+    if (spec.ignoresValues === true || spec.ignoresValues?.(args) === true) return;
     this.#ordinal = 0;
     this.#db = this.#keyspace.database(db);
     this.#spec = spec;

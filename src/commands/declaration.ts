@@ -142,7 +142,7 @@ interface CommandTraits {
    */
   readonly onlyMoves?: boolean;
   /** Needs only the records of its keys, so their cold values are not fetched for it. */
-  readonly ignoresValues?: boolean;
+  readonly ignoresValues?: true | ((args: Args) => boolean);
   /** Write that is accepted even when the leader's log is full, since it helps to shorten it. */
   readonly essential?: boolean;
   /** Version that every member must run before the command is accepted, if not the first. */

@@ -142,6 +142,8 @@ test('commands and apply fetch ahead, overwrites read nothing, and only scripts 
   for (const words of [['EXISTS'], ['TTL'], ['OBJECT', 'ENCODING'], ['MEMORY', 'USAGE'], ['STRLEN'], ['PERSIST']])
     expect(await readsOf((i) => [...words, `s${i}`], 40), words[0]).toEqual([0, 0]);
   expect(await readsOf((i) => ['SET', `s${i}`, 'new'], 40)).toEqual([0, 0]);
+  expect(await readsOf((i) => ['JSON.SET', `j${i}`, '$', '{}'], 40)).toEqual([0, 0]);
+  expect(await readsOf((i) => ['XDEL', 'stream', 10 * i], 40)).toEqual([20, 0]);
   expect(await readsOf((i) => ['DEL', `s${i}`, `h${i}`, `j${i}`], 60)).toEqual([0, 0]);
   expect(await readsOf((i) => ['EVAL', "return redis.call('GET', ARGV[1])", 0, `s${i}`], 80)).toEqual([0, 20]);
   const [, blocking] = await reads();

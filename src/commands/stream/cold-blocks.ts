@@ -29,6 +29,8 @@ interface Range {
 const LAST_ENTRY: Range = { from: ID_MAX, to: ID_MIN, count: 0 };
 /** A trim changes the first block, or drops it and reads the first id of the second. */
 const FIRST_BLOCKS: Range = { from: ID_MIN, to: ID_MAX, count: 1 };
+/** Commands that read or change the entries whose ids they name. */
+const NAMING_ENTRIES = new Set(['xdel', 'xdelex', 'xackdel', 'xclaim']);
 const XADD_OPTIONS_END = 8;
 const cursor = new BTreeCursor();
 
@@ -36,6 +38,15 @@ export function pushColdBlocks(streams: Streams, h: Handle, command: StreamComma
   const range = rangeOf(streams, h, command);
   if (range !== undefined) pushRange(streams, h, range, stubs);
   if (isTrimming(command)) pushRange(streams, h, FIRST_BLOCKS, stubs);
+  if (NAMING_ENTRIES.has(command.name)) pushNamed(streams, h, command.args, stubs);
+}
+
+/** An option that looks like an id, such as a number of milliseconds, costs a needless read at worst. */
+function pushNamed(streams: Streams, h: Handle, args: Args, stubs: Stub[]): void {
+  const id = newId();
+  for (let i = 2; i < Math.min(args.count, BLOCKS_MAX); i++)
+    if (parseId(args.bytes, args.start(i), args.end(i), id, false, true))
+      pushRange(streams, h, { from: id, to: id, count: 0 }, stubs);
 }
 
 function isTrimming({ name, args }: StreamCommand): boolean {

@@ -267,6 +267,18 @@ export class KeyTable {
     usedBefore[0] = memory.usedBytes;
   }
 
+  /** Begins a change that writes all of a packed value anew. A cold one is not read: its bytes are undefined then. */
+  beginRewrite(h: Handle): void {
+    const { memory, records, usedBefore } = this.internals;
+    if (!records.isCold(h)) return this.beginChange(h);
+    const length = records.length(h);
+    this.subtractUnread(h, digestChunks(length));
+    records.freeValue(h);
+    records.setCold(h, false);
+    records.setExternal(h, records.allocateExternal(length, false));
+    usedBefore[0] = memory.usedBytes;
+  }
+
   endChange(h: Handle): void {
     this.#account(h);
     this.stamp(h);

@@ -1,6 +1,7 @@
 // What goes cold and what stays, what reads the disk and what does not, and that memory stays near `tier-memory`.
 import { describe, expect, test } from 'vitest';
 import { KiB, MiB } from '../../../src/base/limits.ts';
+import { Prng } from '../../../src/base/prng.ts';
 import { digestText, type Machine } from '../../../src/engine/machine/machine.ts';
 import { DEFINITION } from '../../../src/features/all.ts';
 import { SnapshotRestore, SnapshotWriter } from '../../../src/snapshots/format/machine-snapshot.ts';
@@ -206,6 +207,56 @@ test.each([
   // Of over 2,000 blocks, a few go cold after the writer has looked ahead at them.
   expect(node.tier.counts.readAtOnce).toBeLessThan(10);
   expect(peakBytes).toBeLessThan(1.3 * MEMORY_BYTES);
+});
+
+test.each([1, 2, 3])('a snapshot has streams as they were, while their blocks go cold and hot (seed %i)', (seed) => {
+  const [node, random] = [new TieredMachine(MEMORY_BYTES / 4), new Prng(seed, 1)];
+  const streams = 4 * seed;
+  for (const i of range(2000)) node.run('XADD', `s${i % streams}`, i + 1, 'data', valueOf(i, 1300));
+  const wanted = snapshotOf(node.machine).rdb;
+  const writer = new SnapshotWriter(node.machine, 1_700_000_000_000, { spill: new MemorySpill(), chunkBytes: 8 * KiB });
+  const chunks: Uint8Array[] = [];
+  for (;;) {
+    // The last streams change late, or never, so they get blocks that pinned ones have freed.
+    const key = `s${random.below(Math.min(streams, 1 + (chunks.length >>> 6)))}`;
+    node.run('XDEL', key, ...range(10).map(() => 1 + random.below(2000)));
+    node.run('XADD', key, 'MINID', chunks.length, '*', 'data', valueOf(0));
+    if (writer.frozen!.fetchAhead(() => undefined)) node.disk.settle();
+    const chunk = writer.next();
+    if (chunk === undefined) break;
+    chunks.push(chunk);
+  }
+  expect(Buffer.concat(chunks).equals(wanted)).toBe(true);
+});
+
+test('a fetch that cannot begin ends the node, instead of leaving its readers waiting', () => {
+  const node = crowded();
+  const freed = node.keyspace.missingStub(node.find('k0'));
+  node.run('DEL', 'k0');
+  expect(() => node.keyspace.cold!.fetch([freed], () => undefined)).toThrow('a fetch could not begin');
+});
+
+test.each([
+  ['JSON.SET', 'k', '$', '"short"'],
+  ['JSON.SET', 'k', '.', JSON.stringify(valueOf(2, 9000)), 'XX'],
+  ['JSON.MSET', 'k', '$', JSON.stringify(valueOf(2))],
+  ['JSON.DEL', 'k'],
+])('%s of a whole document reads nothing, also during a snapshot (%#)', (...words) => {
+  for (const length of [500, 5000]) {
+    const node = new TieredMachine(MEMORY_BYTES);
+    node.run('JSON.SET', 'k', '$', JSON.stringify(valueOf(1, length)));
+    const wanted = snapshotOf(node.machine).rdb;
+    node.coolAll();
+    node.tier.counts.readAtOnce = 0;
+    const writer = new SnapshotWriter(node.machine, 1_700_000_000_000, { spill: new MemorySpill() });
+    node.run(...words);
+    expect(node.tier.counts.readAtOnce).toBe(0);
+    expect(node.keyspace.digestSlow()).toEqual(node.keyspace.digest());
+    expect(Buffer.concat([...writer.chunks()]).equals(wanted)).toBe(true);
+    writer.frozen!.close();
+    node.run('DEL', 'k');
+    expect([node.keyspace.usedBytes, node.keyspace.cold!.count]).toEqual([0, 0]);
+  }
 });
 
 test('a client that reads every value once displaces no hot one', () => {

@@ -72,7 +72,7 @@ export class Documents implements TypeValues {
 
   /** Replaces a document. The key keeps its deadline. */
   replace(db: Database, h: Handle, packed: Uint8Array): void {
-    db.beginChange(h);
+    db.beginRewrite(h);
     const next = db.reservePacked(h, packed.length);
     this.#records.write(next, packed, 0, packed.length);
     db.endChange(db.trimPacked(next, packed.length));

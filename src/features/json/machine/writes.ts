@@ -8,7 +8,7 @@ import { eventThenDel, hasWord } from '../../../commands/effects/events.ts';
 import { asSent, byHandler, wordsOf } from '../../../commands/effects/propagation.ts';
 import { Errors, wrongArity } from '../../../commands/errors.ts';
 import { type CommandSpec, family } from '../../../commands/spec.ts';
-import { parseInteger64 } from '../../../resp/args.ts';
+import { type Args, parseInteger64 } from '../../../resp/args.ts';
 import type { Handle } from '../../../store/keyspace/types.ts';
 import { ARRAY, BOOLEAN, type Call, handlerOf, isWanted, JSON_FAMILY, NUMBER, STRING, type Wanted } from './call.ts';
 import { checkDepth, editEach, outermost, payForStore, put, type Replacement, save, store } from './edits.ts';
@@ -40,11 +40,19 @@ import { COMMA } from './tokens.ts';
 /** Most bytes of all documents that one JSON.MSET changes: it keeps their copies until all are ready. */
 const MSET_BYTES_MAX = 512 * MiB;
 const NOTHING = new Uint8Array(0);
+/** Stands for a document that is about to be replaced, and may be cold. */
+const UNREAD = { bytes: NOTHING, at: 0 };
+
+/** True if all paths name the root: the one at argument 2, and every `step`th after it. */
+function namesOnlyRoots(args: Args, step = args.count): boolean {
+  for (let i = 2; i < args.count; i += step) if (!args.is(i, '$') && !args.is(i, '.')) return false;
+  return true;
+}
 
 const keyAt = (call: Call, i: number): Handle => call.checked(call.context.lookupWrite(i));
 
-/** Returns whether the document has changed. */
-function putAtPath(call: Call, replacement: Replacement): boolean {
+/** Returns whether the document has changed. Without `readsOld`, `replacement` asks only whether a value exists. */
+function putAtPath(call: Call, replacement: Replacement, readsOld = true): boolean {
   const path = call.pathAt(2);
   const key = keyAt(call, 1);
   if (path.steps.length > 0) {
@@ -53,7 +61,7 @@ function putAtPath(call: Call, replacement: Replacement): boolean {
     save(call, key);
     return call.draft.isChanged;
   }
-  const value = replacement(key === 0 ? undefined : call.documents.open(key));
+  const value = replacement(key === 0 ? undefined : readsOld ? call.documents.open(key) : UNREAD);
   if (value === undefined) return false;
   const packed = value ?? Uint8Array.of(Kind.null);
   payForStore(call, key, packed);
@@ -78,7 +86,7 @@ function set(call: Call): void {
     narrowArrays(value, type, call.rounded, call.meter);
     value = call.rounded.view();
   }
-  if (putAtPath(call, (old) => ((old === undefined ? xx : nx) ? undefined : value))) reply.ok();
+  if (putAtPath(call, (old) => ((old === undefined ? xx : nx) ? undefined : value), false)) reply.ok();
   else reply.null();
 }
 
@@ -352,7 +360,9 @@ interface Write extends Pick<CommandSpec, 'usage' | 'arity' | 'summary' | 'handl
   /** The command never needs more memory. */
   readonly shrinks?: true;
   readonly event?: string;
-  readonly more?: Partial<Pick<CommandSpec, 'actsAs' | 'complexity' | 'keys' | 'laterOptions' | 'propagates'>>;
+  readonly more?: Partial<
+    Pick<CommandSpec, 'actsAs' | 'complexity' | 'ignoresValues' | 'keys' | 'laterOptions' | 'propagates'>
+  >;
 }
 
 const write = (name: string, { shrinks, event = name, more, ...own }: Write): CommandSpec =>
@@ -369,6 +379,7 @@ const deletion = (name: string): CommandSpec =>
     arity: -2,
     shrinks: true,
     event: 'json.del',
+    more: { ignoresValues: namesOnlyRoots },
     summary: 'Deletes the values at a path, or the document',
     handler: handlerOf(remove, 3),
   });
@@ -378,6 +389,7 @@ export const jsonWrites: readonly CommandSpec[] = [
     usage: 'key path value [NX|XX] [FPHA (FP16|BF16|FP32|FP64)]',
     arity: -4,
     more: {
+      ignoresValues: namesOnlyRoots,
       laterOptions: {
         machineVersion: WIDER_SEARCH_MACHINE_VERSION,
         find: (args) => (hasWord(args, 4, 'FPHA') ? 'FPHA' : undefined),
@@ -390,6 +402,7 @@ export const jsonWrites: readonly CommandSpec[] = [
     usage: '(key path value)...',
     arity: -4,
     more: {
+      ignoresValues: (args) => namesOnlyRoots(args, 3),
       keys: { first: 1, last: -1, step: 3 },
       complexity: 'O(N) where N is the size of all documents',
       propagates: portably(byHandler),
