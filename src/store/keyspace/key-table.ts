@@ -267,7 +267,10 @@ export class KeyTable {
     usedBefore[0] = memory.usedBytes;
   }
 
-  /** Begins a change that writes all of a packed value anew. A cold one is not read: its bytes are undefined then. */
+  /**
+   * Begins a change that writes all of a packed value anew. A cold one is not read: it gets the room that reading would
+   * have given it, with undefined bytes, so the key's memory afterwards does not depend on whether it was read.
+   */
   beginRewrite(h: Handle): void {
     const { memory, records, usedBefore } = this.internals;
     if (!records.isCold(h)) return this.beginChange(h);

@@ -231,10 +231,16 @@ export function checkPathLength(bytes: number): void {
   if (bytes > PATH_BYTES_MAX) throw new JsonError(`LIMIT a JSON path may have ${PATH_BYTES_MAX / KiB} KiB`);
 }
 
+/** Returns the path for a text that names the root, without parsing any other. */
+export function rootOf(text: string): Path | undefined {
+  if (text === '$') return ROOT;
+  return text === '.' || text === '' ? LEGACY_ROOT : undefined;
+}
+
 /** `text` is latin1. Throws a JsonError. */
 export function parsePath(text: string): Path {
-  if (text === '$') return ROOT;
-  if (text === '.' || text === '') return LEGACY_ROOT;
+  const root = rootOf(text);
+  if (root !== undefined) return root;
   checkPathLength(text.length);
   return new PathParser(text).path();
 }

@@ -33,40 +33,35 @@ import {
   putTextHead,
   textAt,
 } from './packed.ts';
-import { LEGACY_ROOT, type Path, ROOT } from './path.ts';
+import { LEGACY_ROOT, type Path, ROOT, rootOf } from './path.ts';
 import { isPortable, portably } from './portable.ts';
 import { COMMA } from './tokens.ts';
 
 /** Most bytes of all documents that one JSON.MSET changes: it keeps their copies until all are ready. */
 const MSET_BYTES_MAX = 512 * MiB;
 const NOTHING = new Uint8Array(0);
-/** Stands for a document that is about to be replaced, and may be cold. */
-const UNREAD = { bytes: NOTHING, at: 0 };
 
 /** True if all paths name the root: the one at argument 2, and every `step`th after it. */
 function namesOnlyRoots(args: Args, step = args.count): boolean {
-  for (let i = 2; i < args.count; i += step) if (!args.is(i, '$') && !args.is(i, '.')) return false;
+  for (let i = 2; i < args.count; i += step)
+    if (args.length(i) > 1 || rootOf(args.latin1(i)) === undefined) return false;
   return true;
 }
 
 const keyAt = (call: Call, i: number): Handle => call.checked(call.context.lookupWrite(i));
 
-/** Returns whether the document has changed. Without `readsOld`, `replacement` asks only whether a value exists. */
-function putAtPath(call: Call, replacement: Replacement, readsOld = true): boolean {
-  const path = call.pathAt(2);
-  const key = keyAt(call, 1);
-  if (path.steps.length > 0) {
-    if (key === 0) throw new JsonError(JsonErrors.notRoot);
-    put(call, call.documents.open(key), path, replacement);
-    save(call, key);
-    return call.draft.isChanged;
-  }
-  const value = replacement(key === 0 ? undefined : readsOld ? call.documents.open(key) : UNREAD);
-  if (value === undefined) return false;
-  const packed = value ?? Uint8Array.of(Kind.null);
+/** Returns whether the document has changed. */
+function putBelowRoot(call: Call, key: Handle, path: Path, replacement: Replacement): boolean {
+  if (key === 0) throw new JsonError(JsonErrors.notRoot);
+  put(call, call.documents.open(key), path, replacement);
+  save(call, key);
+  return call.draft.isChanged;
+}
+
+/** Stores a whole document. The old one, which may be cold, is not read. */
+function putRoot(call: Call, key: Handle, packed: Uint8Array): void {
   payForStore(call, key, packed);
   store(call, 1, key, packed);
-  return true;
 }
 
 function set(call: Call): void {
@@ -86,18 +81,28 @@ function set(call: Call): void {
     narrowArrays(value, type, call.rounded, call.meter);
     value = call.rounded.view();
   }
-  if (putAtPath(call, (old) => ((old === undefined ? xx : nx) ? undefined : value), false)) reply.ok();
-  else reply.null();
+  const [path, key] = [call.pathAt(2), keyAt(call, 1)];
+  const isBarred = (exists: boolean): boolean => (exists ? nx : xx);
+  if (path.steps.length > 0) {
+    const isChanged = putBelowRoot(call, key, path, (old) => (isBarred(old !== undefined) ? undefined : value));
+    return isChanged ? reply.ok() : reply.null();
+  }
+  if (isBarred(key !== 0)) return reply.null();
+  putRoot(call, key, value);
+  reply.ok();
 }
 
 function mergeAtPath(call: Call): void {
   const patch = { bytes: call.valuesAt(3), at: 0 };
-  putAtPath(call, (old) => {
+  const [path, key] = [call.pathAt(2), keyAt(call, 1)];
+  const merged: Replacement = (old) => {
     if (kindAt(patch.bytes, 0) === Kind.null) return null;
     merge(old, patch, call.made.clear(), call.documents.hasher, call.meter);
     if (call.made.length > DOCUMENT_BYTES_MAX) throw new JsonError(JsonErrors.tooLarge);
     return call.made.view();
-  });
+  };
+  if (path.steps.length > 0) putBelowRoot(call, key, path, merged);
+  else putRoot(call, key, merged(key === 0 ? undefined : call.documents.open(key)) ?? Uint8Array.of(Kind.null));
   call.context.reply.ok();
 }
 
