@@ -93,16 +93,17 @@ export async function snapshotter(file: string | undefined, directives: readonly
   const sha256 = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');
   const tls = peerTlsFrom(values);
   const publisher = new RespPublisher(members.clients, logger, name);
-  const observer = { secrets: clusterSecretsOf(values), clusterId, name, tls, logger };
+  const observer = { secrets: clusterSecretsOf(values), clusterId, name, tls };
   const nodes: SnapshotNodes = {
     names: () => members.feed.map((member) => member.name),
+    // No logger: a member that is busy or starting is asked every second.
     open: (wanted) => new PeerChunks({ ...observer, members: () => members.feed.filter((one) => one.name === wanted) }),
     token: sha256(Buffer.from(name)),
   };
   const making = new Snapshotter({
     clusterId,
     store: await openNodeStore(store),
-    openFeed: () => new PeerLogFeed({ ...observer, members: () => members.feed, entropy }),
+    openFeed: () => new PeerLogFeed({ ...observer, logger, members: () => members.feed, entropy }),
     publisher,
     clock,
     entropy,

@@ -28,7 +28,8 @@ export interface PeerChunksOptions {
   /** Name of this node, for members' messages. */
   readonly name: string;
   readonly tls?: PeerTls | undefined;
-  readonly logger: Logger;
+  /** Gets a line for each connection. */
+  readonly logger?: Logger;
   readonly timings?: ChunkTimings;
 }
 
@@ -117,7 +118,7 @@ export class PeerChunks implements ChunkReader {
     this.#connection = connection;
     const failure = await connection.opened;
     if (failure === undefined) {
-      logger.info(
+      logger?.info(
         { member: member.name, address: `${member.host}:${member.port}` },
         'asking this member for a snapshot',
       );

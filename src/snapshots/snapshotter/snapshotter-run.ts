@@ -128,6 +128,8 @@ export class SnapshotterRun {
   #late = '';
   /** Reason why publishing has failed for long, or empty. */
   #publishFault = '';
+  /** Times in a row that no node could begin a snapshot, and the last reason. */
+  #refusals = { count: 0, reason: '' };
 
   constructor(options: SnapshotterOptions, memory: RunMemory, turns: TurnTaking | undefined) {
     const { store, clusterId, logger, clock, rules, nodes } = options;
@@ -158,6 +160,7 @@ export class SnapshotterRun {
 
   progress(): SnapshotterProgress {
     const { fault: error } = this.#retries;
+    const refusal = this.#refusals.count > this.#quickRetries ? this.#refusals.reason : '';
     const state = this.#watchdog.isStalled ? 'stalled' : this.#state;
     return {
       state: this.#state === 'following' && error !== '' ? 'waiting for the object store' : state,
@@ -176,7 +179,8 @@ export class SnapshotterRun {
       snapshotIndex: this.#last.index,
       snapshotMs: this.#last.ms,
       snapshotBytes: this.#last.bytes,
-      fault: error || this.#shortLog || this.#late || this.#publishFault || this.#watchdog.fault || this.#fault,
+      fault:
+        error || this.#shortLog || this.#late || this.#publishFault || this.#watchdog.fault || refusal || this.#fault,
       backup: this.#backup?.state,
     };
   }
@@ -425,10 +429,24 @@ export class SnapshotterRun {
     this.#attempt = randomHex(this.#options.entropy, 16);
     try {
       this.#await(archiver, await this.#maker.prepare(this.#attempt, archiver.receivedIndex));
+      this.#refusals = { count: 0, reason: '' };
     } catch (thrown) {
       if (!(thrown instanceof NodeFailed)) throw thrown;
-      this.#postpone(thrown.message, this.#quickRetries);
+      this.#askAgainSoon(thrown.message);
     }
+  }
+
+  /**
+   * Notes that no node could begin. Asking costs little, so the pause stays short: after a long one, the fault of a node
+   * that was still starting would fail a SAVE that it now accepts.
+   */
+  #askAgainSoon(reason: string): void {
+    const { clock, logger } = this.#options;
+    const waitMs = Math.min(QUICK_MS_MAX, backoffMs(this.#refusals.count + 1));
+    if (reason !== this.#refusals.reason)
+      logger.warn({ reason, seconds: Math.round(waitMs / 1000) }, 'a snapshot failed; will retry');
+    this.#refusals = { count: this.#refusals.count + 1, reason };
+    this.#schedule.notBeforeMs = clock.wallMs() + waitMs;
   }
 
   /** Asks the leader for a checkpoint behind this entry, and all that have arrived. */

@@ -7,6 +7,7 @@ import { SAVE_ERROR_AFTER_MS } from '../../../src/server/snapshots.ts';
 import { PULLER_SILENT_MS } from '../../../src/snapshots/live/writer.ts';
 import { LATE_MS } from '../../../src/snapshots/snapshotter/checkpoints.ts';
 import { freshSeed } from '../../lib/seeds.ts';
+import { silentLogger } from '../log-model.ts';
 import { type Started, withPut, World } from '../snapshotter-world.ts';
 import { type ModelNode, nodesOf } from './model-nodes.ts';
 
@@ -200,6 +201,26 @@ test('if no node can write, the fault has the reason of each', async () => {
     'no node can write a snapshot: n1: it is down; n2: it is down; n3: it is catching up',
   );
   n2.isDown = false;
+  await save(world, started);
+  await world.stop(started);
+});
+
+test('the fault of a node that took long to start ends before it can fail a SAVE, and is logged once', async () => {
+  const { world, n1 } = cluster(['n1']);
+  const { log, clock } = world;
+  n1.isBehind = true;
+  world.order();
+  const warn = vi.fn();
+  const started = world.start(world.store, log.publisher, { logger: { ...silentLogger, warn } });
+  const readyMs = clock.monotonicMs() + 100_000;
+  await world.until('a long start', started, () => clock.monotonicMs() >= readyMs);
+  expect(log.progress!.fault).toBe('no node can write a snapshot: n1: it is catching up');
+  // The snapshot itself takes longer than a SAVE bears a fault.
+  Object.assign(world.rules, { bytesPerSecond: 0.4 * MiB });
+  n1.isBehind = false;
+  await world.until('no fault', started, () => log.progress!.fault === '');
+  expect(clock.monotonicMs() - readyMs).toBeLessThan(SAVE_ERROR_AFTER_MS);
+  expect([log.published.length, warn.mock.calls.length]).toEqual([0, 1]);
   await save(world, started);
   await world.stop(started);
 });
