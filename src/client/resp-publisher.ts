@@ -1,4 +1,4 @@
-// Publisher over client connections. Publishes through the node beside the snapshotter or, if it does not answer,
+// Publisher over client connections. Publishes through the node beside the snapshotter or, if that one cannot,
 // another member. Reports to all, so that INFO is right everywhere and any member can take BGSAVE.
 import { OperationalError, errorText } from '../base/errors.ts';
 import { greatest, least } from '../base/extremes.ts';
@@ -22,6 +22,7 @@ const ORDERS_MS_MAX = 30_000;
 /** A member whose last answer is this much older than another's may hang. */
 const SILENT_MS = 3 * REPORT_MS_MAX;
 const MOVED = /^MOVED \d+ (.+):(\d+)$/;
+const STALE = /newer snapshot is published/;
 
 export class RespPublisher implements Publisher {
   /** Members by address and login, in order of preference. */
@@ -76,16 +77,17 @@ export class RespPublisher implements Publisher {
       }
     }
     if (error === undefined) return 'published';
-    if (/newer snapshot is published/.test(error)) return 'stale';
+    if (STALE.test(error)) return 'stale';
     throw new OperationalError('PEER', `HOLDFAST PUBLISH was answered with: ${error}`);
   }
 
   /**
    * Asks the members in turn, the silent ones last. If an earlier one published without answering, the repeated publish
-   * is stale.
+   * is stale. A refusal may be one member's alone: a member with a full disk even waits for this snapshot to get space.
    */
   async #askAny(words: readonly Word[]): Promise<RespValue> {
     let last: unknown;
+    let refusal: RespValue | undefined;
     const members = [...this.#members.values()];
     const isSilent = ({ reporting }: Member): boolean =>
       members.some((other) => other.reporting.answeredMs > reporting.answeredMs + SILENT_MS);
@@ -93,13 +95,15 @@ export class RespPublisher implements Publisher {
       try {
         const reply = await publishing.ask(words);
         const error = errorOf(reply);
-        if (error?.startsWith('LOGONLY ') !== true) return reply;
-        last ??= new OperationalError('PEER', error);
+        if (error === undefined || MOVED.test(error) || STALE.test(error)) return reply;
+        if (error.startsWith('LOGONLY ')) last ??= new OperationalError('PEER', error);
+        else refusal ??= reply;
       } catch (thrown) {
         last = thrown;
       }
     }
-    throw last;
+    if (refusal === undefined) throw last;
+    return refusal;
   }
 
   async report(progress: SnapshotterProgress): Promise<SnapshotterOrders> {

@@ -136,6 +136,17 @@ test('publishing goes to the first that answers', async () => {
   await expect(publisherTo(nobody).publish(SNAPSHOT)).rejects.toThrow('no connection to 127.0.0.1:1');
 });
 
+test.each(['MISCONF no space left on its disk', 'CLUSTERDOWN no majority', 'LOADING its data'])(
+  'a member that refuses with %s leaves publishing to the next',
+  async (error) => {
+    const [refusing, well] = [await member(() => `-${error}\r\n`), await member(() => '+OK\r\n')];
+    expect(await publisherTo(refusing, well).publish(SNAPSHOT)).toBe('published');
+    // A refusal says more than a witness, or a member that is gone.
+    const witness = await member(() => '-LOGONLY it has no data\r\n');
+    await expect(publisherTo(witness, refusing, nobody).publish(SNAPSHOT)).rejects.toThrow(error);
+  },
+);
+
 test('a node that takes the connection and answers nothing is given up, also before AUTH is answered', async () => {
   const silent = await member(() => undefined);
   await expect(RespClient.connect({ ...silent, password: 'p' }, 50)).rejects.toThrow(/no answer to AUTH/);
