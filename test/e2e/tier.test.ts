@@ -80,8 +80,11 @@ function fileOf(node: TestNode): string {
   return large.find((each) => /\/tier-[0-9a-f]+ \(deleted\)$/.test(fs.readlinkSync(each)))!;
 }
 
+/** An import of 180 MB can take over a minute beside other tests. */
+const COMMAND_MS_MAX = 240_000;
+
 async function succeeds(...args: string[]): Promise<string> {
-  const { exit, output } = await runHoldfast(args);
+  const { exit, output } = await runHoldfast(args, COMMAND_MS_MAX);
   expect(exit.code, output).toBe(0);
   return output;
 }
@@ -167,7 +170,9 @@ test.each([
   expect((await figure(node, 'blocking_reads')) - blocking).toBeLessThan(count);
 });
 
-test('a backup is verified, restored and imported with less memory than its data', { tags: ['long'] }, async () => {
+const LONG = { tags: ['long'], timeout: 600_000 };
+
+test('a backup is verified, restored and imported with less memory than its data', LONG, async () => {
   const node = await alone();
   await fill(node, 0, 12_000);
   await node.save();
