@@ -91,9 +91,11 @@ export class RespPublisher implements Publisher {
     const members = [...this.#members.values()];
     const isSilent = ({ reporting }: Member): boolean =>
       members.some((other) => other.reporting.answeredMs > reporting.answeredMs + SILENT_MS);
-    for (const { publishing } of members.toSorted((a, b) => Number(isSilent(a)) - Number(isSilent(b)))) {
+    for (const member of members.toSorted((a, b) => Number(isSilent(a)) - Number(isSilent(b)))) {
+      // The caller retries after a refusal, which is sooner than the timeout of a member that hangs.
+      if (refusal !== undefined && isSilent(member)) continue;
       try {
-        const reply = await publishing.ask(words);
+        const reply = await member.publishing.ask(words);
         const error = errorOf(reply);
         if (error === undefined || MOVED.test(error) || STALE.test(error)) return reply;
         if (error.startsWith('LOGONLY ')) last ??= new OperationalError('PEER', error);

@@ -179,3 +179,19 @@ test.each([
   );
   expect(publishers.map(([name]) => name)).toEqual([asked]);
 });
+
+test('a refusal is reported at once if the only other member has missed its reports', async () => {
+  let nowMs = 0;
+  const clock = vi.spyOn(performance, 'now').mockImplementation(() => nowMs);
+  onTestFinished(() => clock.mockRestore());
+  const refusing = await member((request) =>
+    request.includes('PUBLISH') ? '-CLUSTERDOWN no majority\r\n' : orders(nowMs === 0 ? 0 : 2)(),
+  );
+  const hung = await member(() => (nowMs === 0 ? orders(1)() : undefined));
+  const publisher = publisherTo(refusing, hung);
+  await expect.poll(() => publisher.report(PROGRESS), { timeout: 10_000 }).toEqual({ snapshotIndexMin: 1 });
+  nowMs += 60_000;
+  await expect.poll(() => publisher.report(PROGRESS), { timeout: 10_000 }).toEqual({ snapshotIndexMin: 2 });
+  await expect(publisher.publish(SNAPSHOT)).rejects.toThrow('CLUSTERDOWN no majority');
+  expect(hung.received.join('')).not.toContain('PUBLISH');
+});

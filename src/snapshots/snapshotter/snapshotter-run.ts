@@ -437,8 +437,8 @@ export class SnapshotterRun {
   }
 
   /**
-   * Notes that no node could begin. Asking costs little, so the pause stays short: after a long one, the fault of a node
-   * that was still starting would fail a SAVE that it now accepts.
+   * Notes that no node could begin. Asking costs little, so the pause stays short: after a long one, the fault of a
+   * node that was still starting would fail a SAVE that it now accepts.
    */
   #askAgainSoon(reason: string): void {
     const { clock, logger } = this.#options;
