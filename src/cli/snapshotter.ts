@@ -129,11 +129,8 @@ export async function snapshotter(file: string | undefined, directives: readonly
         seedsIn(values.dir, clusterId, new DataFiles(LogKeys.of(values['object-store-key-file'])), logger),
       ),
   });
-  const end = (code: number): never => process.exit(code);
-  for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => end(0));
+  exitWhenTold(isChild);
   if (isChild) {
-    // A kill can't damage anything under way.
-    process.stdin.on('end', () => end(0)).on('error', () => end(0));
     createInterface(process.stdin).on('line', (line) => {
       Object.assign(values, JSON.parse(line));
       publisher.setAddresses(members.clients);
@@ -153,10 +150,17 @@ export async function snapshotter(file: string | undefined, directives: readonly
           ? (thrown.stack ?? thrown.message)
           : errorText(thrown);
     logger.error({ reason }, 'the snapshotter is exiting');
-    end(1);
+    process.exit(1);
   } finally {
     clearInterval(timer);
   }
+}
+
+/** Exits at a signal and, as a child, with its node. It need not wait: a kill can't damage anything under way. */
+function exitWhenTold(isChild: boolean): void {
+  const exit = (): never => process.exit(0);
+  for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, exit);
+  if (isChild) process.stdin.on('end', exit).on('error', exit);
 }
 
 /** Tries until the store works: a backup without its name would keep other clusters from being founded. */
