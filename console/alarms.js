@@ -38,6 +38,12 @@ export function alarmsOf(status, info) {
       'bad',
       `This node has stopped before a poison record, which crashed a process: ${text('raft_held_command')}`,
     ],
+    [text('raft_dropped_out') === '1', 'bad', `This node has dropped out: ${text('waiting_reason')}`],
+    [
+      text('raft_members_diverged') !== '',
+      'bad',
+      `The data of ${text('raft_members_diverged')} have differed from the other members': report it, then send HOLDFAST DIVERGENCE CLEAR there`,
+    ],
     [
       text('follow_role') === 'fenced',
       'bad',

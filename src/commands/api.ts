@@ -345,6 +345,14 @@ export interface GroupApi {
   finishUpgrade(done: (error: string | undefined) => void): void;
 }
 
+/** Orders of an operator to a member whose data have differed from the others'. Each returns its error, if any. */
+export interface DivergenceApi {
+  /** Has a member that has dropped out give up its data, and take those of the members that serve. */
+  rejoin(): string | undefined;
+  /** Ends the warnings about a divergence that is over. */
+  clear(): string | undefined;
+}
+
 export interface ConfigApi {
   get(patterns: readonly string[], hasAllRights?: boolean): ReadonlyArray<readonly [string, string]>;
   /**
@@ -394,6 +402,7 @@ export interface ServerApi {
   readonly config: ConfigApi;
   readonly debug: DebugApi;
   readonly group: GroupApi;
+  readonly divergence: DivergenceApi;
   readonly pause: PauseApi;
   readonly pubsub: PubSubApi;
   readonly replicas: ReplicaApi<SessionApi>;

@@ -182,8 +182,8 @@ export class CommandContext {
   waitsHere: LocalWait | undefined = undefined;
   /** apply: argument position of the key that a command has waited for. The command uses no other key. */
   comeKey = 0;
-  /** apply: fault that DEBUG RECORD causes in this process, by kind and node name. */
-  debugFault: ((kind: string, node: string) => void) | undefined = undefined;
+  /** apply: causes the fault of a DEBUG RECORD, by kind and node name. Returns true if this node's data are to differ. */
+  debugFault: ((kind: string, node: string) => boolean) | undefined = undefined;
   /** apply: called when a budget cuts a record after a write (common/cuts.ts). Never influences the state. */
   onCut: ((reason: string) => void) | undefined = undefined;
   /** Undefined if there are no clients. */

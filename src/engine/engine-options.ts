@@ -44,6 +44,8 @@ export interface EngineHost {
   /** Handles a message from the engine of another member. */
   fromEngine(from: number, payload: Uint8Array): void;
   applied(): void;
+  /** Called between entries when `Machine.divergence` may have changed, and at the start. */
+  compared(): void;
   /** Called when the machine has dropped its data. */
   dropped(): void;
   /** Called when consensus has stopped; an empty reason is a clean stop. */

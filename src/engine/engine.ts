@@ -112,7 +112,7 @@ export class Engine implements ApplyHost {
   isShortOfReplicas = (): boolean => false;
   /** Returns true while a PUBLISH waits for other nodes. Set by the server. */
   isPublishing = (): boolean => false;
-  readonly #snapshotInstall: SnapshotInstall;
+  readonly snapshotInstall: SnapshotInstall;
   readonly #snapshotWriter: LiveSnapshotWriter | undefined;
   readonly #applyLoop: ApplyLoop;
   readonly gracefulStop: GracefulStop;
@@ -123,6 +123,8 @@ export class Engine implements ApplyHost {
   term = 0;
   /** Number of snapshots that have replaced the machine's state. */
   takeovers = 0;
+  /** True while this member has dropped out, because its data may differ from the others'. See `setOut`. */
+  isOut = false;
   /** Reason why the log can't be written. While set, no write is taken. */
   logFailure: LogFailure | undefined;
   readonly #refused = new PoisonCommands();
@@ -146,7 +148,7 @@ export class Engine implements ApplyHost {
     this.#groupCommit = new GroupCommitDelay(options.clock, () => this.flush());
     this.requests = new ConsensusRequests(options.link, options.host);
     this.#snapshotWriter = options.makeSnapshotWriter?.(this);
-    this.#snapshotInstall = new SnapshotInstall(options, this.#snapshotWriter, () => this.#dropped());
+    this.snapshotInstall = new SnapshotInstall(options, this.#snapshotWriter, () => this.#dropped());
     this.outbox = new Outbox(options.link, options.clock);
     const machine = options.machine;
     this.#resolver = new ProposalResolver(
@@ -173,7 +175,8 @@ export class Engine implements ApplyHost {
   start(): void {
     const { link, startsBehind } = this.#options;
     link.onMessage((message) => this.#applyLoop.receive(message));
-    if (startsBehind !== undefined && startsBehind.index > 0) this.#snapshotInstall.start(startsBehind);
+    this.#options.host.compared();
+    if (startsBehind !== undefined && startsBehind.index > 0) this.snapshotInstall.start(startsBehind);
     this.#scheduleCron();
   }
 
@@ -185,15 +188,27 @@ export class Engine implements ApplyHost {
     if (this.#batch.count > 0) this.#refuseBatch(Errors.stopping);
   }
 
-  /** True while entries that were committed before the start are being applied. */
+  /**
+   * True while this node's data are given to nobody: it has none, has dropped out, or still applies entries that were
+   * committed before its start.
+   */
   get loading(): boolean {
-    return !this.machine.bootstrapped || this.machine.appliedIndex < (this.#options.replayTo ?? 0);
+    return !this.machine.bootstrapped || this.isOut || this.machine.appliedIndex < (this.#options.replayTo ?? 0);
+  }
+
+  /** Drops out, or comes back. A member that is out counts as loading, and leads only if no other one can. */
+  setOut(isOut: boolean): void {
+    this.isOut = isOut;
+    if (isOut) this.#snapshotWriter?.abandon('it has dropped out');
+    this.#readiness.tick(this.loading, this.#options.clock.monotonicMs());
+    this.#options.link.send({ type: 'out', isOut });
+    this.#options.clock.endOfTurn(() => this.#options.host.stateChanged());
   }
 
   /** True while this node loads data, is far from having applied what is committed, or gets no more entries. */
   get isBehind(): boolean {
     if (this.logFailure !== undefined) return true;
-    return this.loading || this.#snapshotInstall.isBusy || (!this.#readiness.isReady && !this.isLeader);
+    return this.loading || this.snapshotInstall.isBusy || (!this.#readiness.isReady && !this.isLeader);
   }
 
   /** Newest commit index that consensus has published. */
@@ -523,7 +538,8 @@ export class Engine implements ApplyHost {
       case 'chunk-asked':
       case 'may-drop':
       case 'reread':
-        this.#snapshotInstall.asked(message);
+      case 'unloaded':
+        this.snapshotInstall.asked(message);
         return;
       case 'installed':
         this.#installed(message.accepted);
@@ -627,6 +643,7 @@ export class Engine implements ApplyHost {
   endEntry(committed: CommittedEntry): void {
     const own = this.#resolver.end(committed, this.#options.origin);
     if (own !== undefined && !this.#batch.giveBack(own)) this.discard(own);
+    if (committed.index === this.machine.lastCheckpointIndex) this.#options.host.compared();
     this.#snapshotWriter?.endEntry();
     this.reads.onApplied();
   }
@@ -640,7 +657,7 @@ export class Engine implements ApplyHost {
     if (ownRecords > 0) this.#options.clock.endOfTurn(this.#repliesSent);
     const bytes = this.#resolver.takeBytes(APPLIED_BYTES_REPORTED);
     if (bytes > 0) this.#options.link.send({ type: 'applied', index: this.machine.appliedIndex, bytes });
-    this.#snapshotInstall.notifyPublished(this.machine);
+    this.snapshotInstall.notifyPublished(this.machine);
     this.logVersion.applied();
     if (ownRecords > 0 && this.#proposals.size === 0) this.#groupCommit.begin(ownRecords, this.#batch.count);
     this.flush();
@@ -667,16 +684,17 @@ export class Engine implements ApplyHost {
    * them or not.
    */
   #installed(accepted: boolean): void {
-    const machine = this.#snapshotInstall.installed(accepted);
+    const machine = this.snapshotInstall.installed(accepted);
     if (machine === undefined) return;
     this.machine.adopt(machine);
     this.takeovers++;
+    this.#options.host.compared();
     this.#noteShown();
     this.logClock.observe(machine.timeMs);
     for (const forward of this.#forwards.takeLate(Infinity)) this.sink.fail(forward.waiters, Errors.uncertain);
     for (const proposal of this.#proposals.takeUpTo(machine.appliedIndex))
       this.#failProposal(proposal, Errors.uncertain);
-    this.#snapshotInstall.notifyPublished(this.machine);
+    this.snapshotInstall.notifyPublished(this.machine);
     this.logVersion.applied();
     this.reads.onApplied();
     this.#options.host.applied();

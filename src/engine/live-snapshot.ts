@@ -16,4 +16,6 @@ export interface LiveSnapshotHost {
   readonly isElected: boolean;
   /** True while the node loads data or catches up. */
   readonly isBehind: boolean;
+  /** True while the node's data may differ from the others'. */
+  readonly isOut: boolean;
 }

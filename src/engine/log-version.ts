@@ -117,8 +117,11 @@ export class LogVersion {
 
   /** Begins a new cluster or raises the version, if this node leads and can. */
   tick(): void {
+    const { machine } = this.#options;
     // Once the no-op of our own term is applied, so is everything before it.
-    if (this.#term === 0 || this.#pending !== undefined || this.#options.machine.appliedTerm !== this.#term) return;
+    if (this.#term === 0 || this.#pending !== undefined || machine.appliedTerm !== this.#term) return;
+    // The operator of a cluster whose data are in doubt may want to go back to the earlier release.
+    if (machine.isDropped || machine.divergence !== undefined) return;
     const version = this.#common;
     const entry = this.#due(version, this.#logClock.nowMs());
     if (entry !== undefined) this.#pending = { id: this.#propose(entry), version };

@@ -1,7 +1,7 @@
 // Installation of snapshots, on the engine's side: at a start with a log that begins after one, and when this node is
 // too far behind for the log. A second machine is restored beside the one that serves, and replaces it when consensus
 // agrees. Where memory is short the serving one drops its data first; if the snapshot then fails, they are rebuilt from
-// an older snapshot and the log.
+// an older snapshot and the log. A member whose data differ from the majority's drops them, and waits for a later state.
 //
 // What must hold:
 // - One snapshot at a time. Each request of consensus is answered once, by `restored` or `restore-failed`.
@@ -34,6 +34,11 @@ export interface SnapshotInstaller {
    * the data only once.
    */
   restore(snapshot: SnapshotReference, done: (result: Machine | string) => void, makeRoom: MakeRoom): void;
+  /**
+   * Gets the state at `base` or later from the other members, never by a replay: from a snapshot, or as a copy of a
+   * peer's data while `mayCopy` returns true. Retries until it has one, and calls `done` later.
+   */
+  skipTo(base: LogBase, mayCopy: () => boolean, done: (machine: Machine) => void): void;
   /** Returns a machine that has applied nothing. */
   empty(): Machine;
   /** Returns what this node can offer to followers for the state of the last restored machine. */
@@ -67,6 +72,8 @@ export class SnapshotInstall {
   #restored: Machine | undefined;
   /** Installer's callback, while consensus is asked whether the data may be dropped. */
   #roomMade: ((isDropped: boolean) => void) | undefined;
+  /** Callback of `unload`, until consensus has answered. */
+  #unloaded: (() => void) | undefined;
   /** Place after which the log can be replayed, while the data are dropped. */
   #droppedBase: LogBase | undefined;
   /** Machine that applies the log again up to the dropped one's last entry. */
@@ -98,10 +105,33 @@ export class SnapshotInstall {
     this.#installer?.start(base, (machine) => this.#done(machine));
   }
 
-  asked(message: Extract<ConsensusMessage, { type: 'restore' | 'chunk-asked' | 'may-drop' | 'reread' }>): void {
+  /**
+   * Has consensus deliver no more entries to this machine, and calls `done` once the last one is applied. `reload` must
+   * follow. Returns false, and does nothing, if a snapshot is being installed or none can be.
+   */
+  unload(done: () => void): boolean {
+    if (this.#busy || this.#installer === undefined) return false;
+    this.#busy = true;
+    this.#unloaded = done;
+    this.#link.send({ type: 'unload' });
+    return true;
+  }
+
+  /** Drops the data after `unload`, and gets those of the other members. See `SnapshotInstaller.skipTo`. */
+  reload(mayCopy: () => boolean): void {
+    const { appliedIndex: index, appliedTerm: term, timeMs } = this.#machine;
+    this.#machine.drop();
+    this.#onDropped();
+    must(this.#installer).skipTo({ index, term, timeMs }, mayCopy, (machine) => this.#done(machine));
+  }
+
+  asked(
+    message: Extract<ConsensusMessage, { type: 'restore' | 'chunk-asked' | 'may-drop' | 'reread' | 'unloaded' }>,
+  ): void {
     if (message.type === 'restore') this.#restore(message.snapshot);
     else if (message.type === 'chunk-asked') this.#chunk(message.id, message.request);
     else if (message.type === 'may-drop') this.#drop(message.base);
+    else if (message.type === 'unloaded') must(this.#unloaded)();
     else this.#rebuild(must(this.#rebuilding), message.entries);
   }
 

@@ -44,7 +44,6 @@ import { DRAIN_SHARE, MOVE_SHARE } from '../server/config/shutdown-directives.ts
 import type { StartService } from '../server/host.ts';
 import type { ProcessFacts } from '../server/info/process-facts.ts';
 import { Server } from '../server/server.ts';
-import { REPLACE_TOPIC } from '../server/snapshots.ts';
 import { drain } from '../server/sessions/drain.ts';
 import { createClientListener } from '../server/sockets/client-listener.ts';
 import { StoredSnapshots } from '../snapshots/install/snapshot-installer.ts';
@@ -55,6 +54,7 @@ import { logIgnored, nodeConfigFiles } from './config-files.ts';
 import { loggerOptionsOf, type ConsensusReady, type ConsensusThread } from './consensus-start.ts';
 import { dialWith } from './dial.ts';
 import { die } from './die.ts';
+import { DivergenceFiles } from './divergence-files.ts';
 import { openHttpPort, type Phase } from './http-pages.ts';
 import { listenerOptionsOf, tlsWayOf } from './listening.ts';
 import { NodeMemory } from './node-memory.ts';
@@ -304,13 +304,8 @@ export class Node {
           { command, index, error },
           'internal error in a write command, the same on every node: please report this',
         ),
-      diverged: (index, own, leader) =>
-        die(
-          this.#logger,
-          `this node's data differ from the leader's at log index ${index} (digest ${own}, leader ${leader}): ` +
-            'it stops serving. Keep its directory for a bug report, then let the node rejoin: run holdfast init ' +
-            '--rejoin yes in an empty directory',
-        ),
+      // The server acts on Machine.divergence, and logs it once.
+      diverged: () => undefined,
     };
   }
 
@@ -343,6 +338,14 @@ export class Node {
       spareBytes,
       openSpill: this.#openSpill,
       openReplayer: ready.servesLog ? replayerWith(this.#childArgs(ready)) : undefined,
+      divergence: new DivergenceFiles({
+        dir: path.resolve(config.values.dir),
+        incarnation: ready.incarnation,
+        files: this.#dataFiles(),
+        openSpill: this.#openSpill,
+        logger: this.#logger,
+      }),
+      startsEmpty: ready.lastIndex === 0,
       onShutdown: () => this.#stop('SHUTDOWN'),
       onSurplus: (isSurplus) => this.#surplusChanged(isSurplus),
       onStopped: () => this.#finish(),
@@ -403,6 +406,11 @@ export class Node {
     return new DiskSpill({ dir: path.resolve(values.dir), isEncrypted: values['disk-encryption'], leave: LEFT_TO_LOG });
   };
 
+  #dataFiles(): DataFiles {
+    const { values } = this.#loaded;
+    return new DataFiles(LogKeys.of(values['object-store-key-file'], values['disk-encryption']));
+  }
+
   #previousProcess({ incarnation, marks }: ConsensusReady, ownBoot: number): PreviousProcess | undefined {
     try {
       const boot = exchangeBoot(path.resolve(this.#loaded.values.dir), incarnation, ownBoot);
@@ -424,7 +432,7 @@ export class Node {
     const installer = new StoredSnapshots({
       dir: path.resolve(values.dir),
       clusterId,
-      files: new DataFiles(LogKeys.of(values['object-store-key-file'], values['disk-encryption'])),
+      files: this.#dataFiles(),
       openStore: store === undefined ? undefined : () => openNodeStore(store),
       isOwnStore: store?.isOwn === true,
       chunks: new PeerChunks({
@@ -441,10 +449,7 @@ export class Node {
       accessClockMs: this.#accessClockMs,
       fatalIndex,
       mustDrop: this.#memory.mustDrop,
-      replace: (index) => {
-        server.snapshots.replace(index);
-        void server.questions.ask(REPLACE_TOPIC, String(index));
-      },
+      replace: (index) => server.replaceSnapshot(index),
       isReplaying: () => server.engine.loading,
       discard,
       clock: this.#clock,
@@ -588,13 +593,15 @@ function processFacts(): ProcessFacts {
 }
 
 /**
- * Returns what ends this process when it applies a DEBUG RECORD, in one of the ways in which a faulty command could.
+ * Returns CommandContext.debugFault, which ends this process in one of the ways in which a faulty command could.
  * `node`: name of the node concerned; '': all.
  */
-function debugRecordFault(self: string): (kind: string, node: string) => void {
+function debugRecordFault(self: string): (kind: string, node: string) => boolean {
   return (kind, node) => {
-    if (node !== '' && node !== self) return;
+    if (node !== '' && node !== self) return false;
     switch (kind) {
+      case 'differ':
+        return true;
       case 'throw':
         throw new LocalFault('DEBUG RECORD THROW');
       case 'loop':

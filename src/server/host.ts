@@ -12,7 +12,15 @@ import type { TokenVerifier } from '../base/interfaces/tokens.ts';
 import type { AccountApi, Denied, Where } from '../commands/acl/api.ts';
 import type { Audit } from '../commands/acl/audited.ts';
 import type { Scope, User } from '../commands/acl/user.ts';
-import type { BlockedApi, GroupApi, PauseApi, ServerApi, SessionApi, WatchApi } from '../commands/api.ts';
+import type {
+  BlockedApi,
+  DivergenceApi,
+  GroupApi,
+  PauseApi,
+  ServerApi,
+  SessionApi,
+  WatchApi,
+} from '../commands/api.ts';
 import type { TopologyApi } from '../commands/cluster/topology.ts';
 import type { ApplyListener, CommandContext, LocalWait } from '../commands/context.ts';
 import type { CommandDeclaration } from '../commands/declaration.ts';
@@ -27,6 +35,7 @@ import type { RequestDecoder } from '../resp/decoder.ts';
 import type { ReplyPool } from '../resp/reply-pool.ts';
 import type { Reply } from '../resp/reply.ts';
 import type { Keyspace } from '../store/keyspace/keyspace.ts';
+import type { DivergenceNote, DivergenceStore } from './agreement/divergence-note.ts';
 import type { Announced, Audience } from './announced.ts';
 import type { OtherClusters, SlotShare } from './cluster-report.ts';
 import type { Config } from './config/config.ts';
@@ -96,6 +105,10 @@ export interface ServerOptions {
   readonly openSpill?: OpenSpill;
   /** Undefined if this node cannot replay the log. */
   readonly openReplayer?: OpenReplayer | undefined;
+  /** Without it a divergence is forgotten at a restart, and the data that differ are not saved. */
+  readonly divergence?: DivergenceStore;
+  /** True if this node's log was empty at its start. */
+  readonly startsEmpty?: boolean;
   /** A client asks for a clean stop. */
   readonly onShutdown: () => void;
   /** The cluster has more members than its size, and will remove this one; or that no longer holds. */
@@ -197,12 +210,19 @@ export interface ServerHost extends ServerApi {
     readonly others: readonly MemberAddress[];
     readonly hasReplicasToWrite: boolean;
     readonly waitingReason: string | undefined;
+    readonly leaderServes: boolean;
     explain(error: string): string;
+    isLearner(id: number): boolean;
     isLost(id: number, silentMs: number): boolean;
     renew(then: () => void): void;
     member(id: number): MemberAddress | undefined;
   };
   readonly snapshots: Snapshots;
+  readonly divergence: DivergenceApi & {
+    readonly whyOut: string | undefined;
+    readonly note: DivergenceNote | undefined;
+  };
+  readonly digests: { readonly diverged: ReadonlyArray<{ readonly name: string }> };
   readonly topology: TopologyApi & { others: OtherClusters | undefined; ownShare: () => SlotShare };
   readonly services: readonly Service[];
   readonly checks: ActiveList<CommandCheck>;

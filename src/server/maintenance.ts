@@ -9,14 +9,16 @@
 import { KiB, MiB } from '../base/limits.ts';
 import type { Clock } from '../base/interfaces/clock.ts';
 import type { Engine } from '../engine/engine.ts';
+import { putVerdict, type Verdict } from '../engine/machine/checkpoints.ts';
 import { RecordKind } from '../engine/machine/record-codec.ts';
 import type { Keyspace } from '../store/keyspace/keyspace.ts';
+import type { DigestPoll } from './agreement/digest-poll.ts';
 import type { Eviction } from './eviction.ts';
 import type { Expiry } from './expiry.ts';
 
 const CHECKPOINT_ENTRIES = 10_000;
 const CHECKPOINT_MS = 60_000;
-/** Shortest interval between checkpoints for a waiting snapshotter. */
+/** Shortest interval between checkpoints for a waiting snapshotter, or for members that differ. */
 const WANTED_CHECKPOINT_MS = 100;
 /** Longest interval between checkpoints while long strings are not digested yet. */
 const DIGEST_CHECKPOINT_MS = 2 * CHECKPOINT_MS;
@@ -51,6 +53,7 @@ export class Maintenance {
   /** Returns how many commands clients have called. */
   readonly #calls: () => number;
   readonly #wantsCheckpoint: () => boolean;
+  readonly #poll: Pick<DigestPoll, 'verdict'>;
 
   /** `wantsCheckpoint`: whether a snapshotter waits for one. */
   constructor(
@@ -60,6 +63,7 @@ export class Maintenance {
     clock: Clock,
     calls: () => number,
     wantsCheckpoint: () => boolean,
+    poll: Pick<DigestPoll, 'verdict'>,
   ) {
     this.#engine = engine;
     this.#expiry = expiry;
@@ -67,6 +71,7 @@ export class Maintenance {
     this.#clock = clock;
     this.#calls = calls;
     this.#wantsCheckpoint = wantsCheckpoint;
+    this.#poll = poll;
   }
 
   /** Runs `hz` times a second. */
@@ -78,19 +83,23 @@ export class Maintenance {
     // Freeing comes first: it may make moving unnecessary.
     if (!this.#freeing) this.#defragment(machine.keyspace);
     if (!this.#engine.isLeader || this.#engine.isSettling) return;
+    const verdict = this.#poll.verdict(nowMs);
+    const hasRested = nowMs - this.#lastCheckpointMs >= WANTED_CHECKPOINT_MS;
+    if (verdict?.isUrgent === true && hasRested) this.#checkpoint(nowMs, verdict);
+    if (this.#engine.isOut) return;
     const { isFull } = this.#engine.logQuota;
     this.#expiry.findExpired();
     for (const eviction of this.#evictions) eviction.evictIfNeeded();
     // A full log gets checkpoints too, since compaction needs a snapshot. The interval limits snapshotters that keep
     // asking.
-    const isWanted = nowMs - this.#lastCheckpointMs >= WANTED_CHECKPOINT_MS && this.#wantsCheckpoint();
+    const isWanted = hasRested && this.#wantsCheckpoint();
     // A checkpoint now would make every node read long strings to their end at once. A little later that is done in
     // small steps.
     if (!isWanted) this.#unwantedMs = nowMs;
     const mayWait =
       nowMs - this.#lastCheckpointMs < DIGEST_CHECKPOINT_MS && nowMs - this.#unwantedMs < DIGEST_WANTED_MS;
-    if (machine.keyspace.owesDigest && mayWait) return;
-    if (isWanted || this.#isCheckpointDue(nowMs, isFull)) this.#checkpoint(nowMs);
+    if (verdict === undefined || (machine.keyspace.owesDigest && mayWait)) return;
+    if (isWanted || this.#isCheckpointDue(nowMs, isFull)) this.#checkpoint(nowMs, verdict);
   }
 
   /** Frees removed data for one slice, and schedules the next if there is more. */
@@ -142,20 +151,15 @@ export class Maintenance {
     return since >= CHECKPOINT_ENTRIES || (isNeeded && nowMs - this.#lastCheckpointMs >= CHECKPOINT_MS);
   }
 
-  /** Logs a record that makes every node compare digests (see Machine). */
-  #checkpoint(nowMs: number): void {
+  /** Logs a record that makes every node compare digests (src/engine/machine/checkpoints.ts). */
+  #checkpoint(nowMs: number, verdict: Verdict): void {
     if (this.#checkpointing) return;
     this.#checkpointing = true;
     this.#lastCheckpointMs = nowMs;
-    const { index, digest } = this.#engine.machine.checkpoint;
     this.#engine.submitInternal(
       RecordKind.checkpoint,
       0,
-      (builder) => {
-        builder.uint53(index);
-        builder.uint32(digest.low);
-        builder.uint32(digest.high);
-      },
+      (builder) => putVerdict(builder, verdict),
       () => {
         this.#checkpointing = false;
       },

@@ -25,6 +25,8 @@ import { GuardedReply } from '../resp/guarded-reply.ts';
 import { ReplyPool, ReplyTooLong } from '../resp/reply-pool.ts';
 import type { Reply } from '../resp/reply.ts';
 import type { Keyspace } from '../store/keyspace/keyspace.ts';
+import { DigestPoll } from './agreement/digest-poll.ts';
+import { Healing } from './agreement/healing.ts';
 import { guarded, listenerFaultsOf, type ListenerFaults, ServerListener } from './apply-listener.ts';
 import { ClientMoves } from './client-moves.ts';
 import { logRoomOf } from './config/relations.ts';
@@ -124,6 +126,8 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   readonly roles: Roles;
   readonly moves: ClientMoves;
   readonly snapshots: Snapshots;
+  readonly divergence: Healing;
+  readonly digests: DigestPoll;
   readonly accounts: Accounts;
   readonly local: LocalCommands;
   readonly watching: CommandWatch;
@@ -178,6 +182,8 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
       this.snapshots.replace(Number(index));
       return '';
     });
+    this.divergence = new Healing(this, (index) => this.replaceSnapshot(index));
+    this.digests = new DigestPoll(this, this.divergence);
     this.accounts = new Accounts(this);
     this.clientMemory = new ClientMemory(this, options.machineBytes ?? Infinity);
     this.inputScheduler = new InputScheduler(
@@ -227,6 +233,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
       clock,
       () => this.stats.commands,
       () => this.snapshots.wantsCheckpoint,
+      this.digests,
     );
     this.#lastCronMs = this.monotonicMs();
     this.#scheduleCron();
@@ -250,6 +257,12 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
 
   monotonicMs(): number {
     return this.options.clock.monotonicMs();
+  }
+
+  /** Asks all members for a snapshot behind this index. The request may be lost. */
+  replaceSnapshot(index: number): void {
+    this.snapshots.replace(index);
+    void this.questions.ask(REPLACE_TOPIC, String(index));
   }
 
   stop(): void {
@@ -493,6 +506,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.#gaps.peersMet(others);
     this.questions.connected(engines);
     this.profiles.connected(engines);
+    this.digests.peersMet(others);
     this.blocked.processes.peersMet(others);
     for (const service of this.services) service.peersMet?.();
   }
@@ -509,6 +523,10 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     guarded(() => this.pubsub.applied(), this.#faults.ofChanges);
     this.accounts.cron();
     for (const service of this.services) service.applied?.();
+  }
+
+  compared(): void {
+    this.divergence.review();
   }
 
   dropped(): void {
@@ -596,6 +614,8 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.stats.sample(now - this.#lastCronMs);
     this.#lastCronMs = now;
     const { values } = this.options.config;
+    this.divergence.cron(now);
+    this.digests.cron(now);
     this.#maintenance!.cron(now);
     this.config.cron();
     this.pause.cron(now);

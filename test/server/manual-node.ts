@@ -313,6 +313,7 @@ export class ManualNode {
     const link: EngineLink = {
       send: (message) => {
         if (message.type === 'status') this.#statusIds.push(message.id);
+        if (message.type === 'to-engine' && this.#answersDigest(message.to, message.payload)) return;
         if (message.type === 'to-engine' && this.othersDeliver) this.#reportDelivery(message.to, message.payload);
         if (
           message.type !== 'applied' &&
@@ -359,6 +360,8 @@ export class ManualNode {
       installer: {
         start: ({ index }, done) => void this.restores.push({ index, done: (result) => done(result as Machine) }),
         restore: ({ index }, done, makeRoom) => void this.restores.push({ index, done, makeRoom }),
+        skipTo: ({ index }, _mayCopy, done) =>
+          void this.restores.push({ index, done: (result) => done(result as Machine) }),
         empty: () =>
           new Machine(
             this.machine.definition,
@@ -375,6 +378,20 @@ export class ManualNode {
     this.server.expiry.active = false;
     this.engine.start();
     this.othersRun(ManualNode.othersVersion);
+  }
+
+  /** Returns the other members' reports of their digests (digest-poll.ts), or '' for none. By default they agree. */
+  reportOf = (member: number, [, index, low, high]: unknown[]): unknown[] | '' => [member, index, low, high, 'serves'];
+
+  /** Answers the node's report of its digest. Returns false for any other message. */
+  #answersDigest(from: number, sent: Uint8Array): boolean {
+    const text = Buffer.from(sent).toString();
+    if (!/^\["ask",\d+,"digest",/.test(text)) return false;
+    const [, id, , own] = JSON.parse(text) as [string, number, string, string];
+    const report = this.reportOf(from, JSON.parse(own) as unknown[]);
+    const payload = Buffer.from(JSON.stringify(['answer', id, report && JSON.stringify(report)]));
+    this.clock.endOfTurn(() => this.#deliver({ type: 'from-engine', from, payload }));
+    return true;
   }
 
   #reportDelivery(from: number, sent: Uint8Array): void {

@@ -62,8 +62,11 @@ export interface ApplyHistory {
   retry(): void;
   /** Index of the entry that is applied again after `retry`; 0: none. */
   readonly retriedIndex: number;
-  /** Notes that a snapshot has taken this node past the record that ended a process, so later starts need one too. */
-  skip(): void;
+  /**
+   * Notes that a snapshot has taken this node past an entry that a replay would not get right, so later starts need one
+   * too: the entry has ended a process, or the data had come to differ by then.
+   */
+  skip(index: number): void;
   /** Index of the newest entry for which `skip` was called; 0: none. */
   readonly skippedIndex: number;
   /** Forgets the record that ended a process, once this node is past it. */

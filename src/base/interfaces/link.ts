@@ -56,6 +56,13 @@ export type EngineMessage =
   | { readonly type: 'applied'; readonly index: number; readonly bytes: number }
   /** Says whether this node could serve clients as soon as it led. Sent when it first could, then at each change. */
   | { readonly type: 'readiness'; readonly isReady: boolean }
+  /** Says whether this member has dropped out. It then leads only if no other one can, and hands over at once. */
+  | { readonly type: 'out'; readonly isOut: boolean }
+  /**
+   * Gives up the data of a member that has dropped out. Answered by `unloaded`. Until the next `restored` no entry is
+   * delivered, and later starts begin from a snapshot of the last delivered entry or a later one.
+   */
+  | { readonly type: 'unload' }
   | { readonly type: 'transfer'; readonly id: number; readonly target: number }
   /**
    * Reports that a record publishing this snapshot was applied: the log may be cut up to there. `isInStore`: this node
@@ -247,6 +254,7 @@ export type ConsensusMessage =
    * election, and its log can be replayed from `base` on.
    */
   | { readonly type: 'may-drop'; readonly base: LogBase | undefined }
+  | { readonly type: 'unloaded' }
   /** Sealed entries from the index of `read-again` on, at least one. */
   | { readonly type: 'reread'; readonly entries: readonly Uint8Array[] }
   /** Lists the refused records that the log still holds, envelopes included. Sent again after every change. */

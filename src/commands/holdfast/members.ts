@@ -22,6 +22,8 @@ export const MEMBERS_HELP = [
   '    Set the number of members. Nodes may then join up to it, and the leader removes those beyond it.',
   'REFUSE <entry> <record>',
   '    Skip a poison record, which crashes every node, if the members cannot decide that; INFO raft names it.',
+  'DIVERGENCE <REJOIN|CLEAR>',
+  "    REJOIN: this member, which has dropped out, replaces its data with the leader's. CLEAR: end its warnings that its data have differed.",
   'FINISHUPGRADE',
   '    Raise the machine version although members have machine-version-hold. There is no way back to the earlier release.',
   'MEMBERS',
@@ -120,6 +122,16 @@ function refuse({ args, reply, server, session }: CommandContext): void {
   replyOutcomeLater(session, (done) => server.group.refuse({ index: Number(entry), record: Number(record) }, done));
 }
 
+function divergence({ args, reply, server, session }: CommandContext): void {
+  const order = (['rejoin', 'clear'] as const).find((word) => args.is(2, word.toUpperCase()));
+  if (order === undefined) return reply.error('ERR HOLDFAST DIVERGENCE takes REJOIN or CLEAR');
+  const member = server.group.status().nodeName;
+  server.accounts.audit(session, { event: 'members', change: `divergence-${order}`, member });
+  const error = server.divergence[order]();
+  if (error === undefined) reply.ok();
+  else reply.error(error);
+}
+
 function finishUpgrade({ server, session }: CommandContext): void {
   server.accounts.audit(session, { event: 'members', change: 'finish-upgrade', member: 'all' });
   replyOutcomeLater(session, (done) => server.group.finishUpgrade(done));
@@ -140,6 +152,13 @@ export const memberSubcommands: readonly CommandSpec[] = [
     arity: 4,
     summary: 'Adds a member, which votes once it has caught up',
     handler: (context) => changeAddress(context, 'add'),
+  }),
+  command('divergence', {
+    usage: 'REJOIN|CLEAR',
+    arity: 3,
+    since: '0.13.0',
+    summary: 'Lets a member whose data differ rejoin, or ends its warnings',
+    handler: divergence,
   }),
   command('finishupgrade', {
     arity: 2,

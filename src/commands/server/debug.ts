@@ -1,5 +1,6 @@
 // DEBUG, for tests of clients and of Holdfast, if enable-debug-command allows it. SLEEP stalls only its own connection,
 // since no client may stop the engine.
+import { AGREEMENT_MACHINE_VERSION } from '../../base/machine-version.ts';
 import { encodingName } from '../../store/keyspace/types.ts';
 import type { ServerApi, SessionApi } from '../api.ts';
 import { replyHelp } from '../connection/commands.ts';
@@ -31,6 +32,8 @@ const HELP = [
   '    Changes nothing: long elements of a list stand among the others.',
   'RECORD <THROW|LOOP|HEAP> [<node> [<word>]]',
   '    Write a command that ends every node that applies it, or only this one. Once refused it is not taken again, but with another word it is.',
+  'RECORD DIFFER <node> <key>',
+  '    Write a command that deletes the key on that node alone, so that its data differ from those of the other members.',
   'SET-ACTIVE-EXPIRE <0|1>',
   '    Whether this node, while it leads, looks for expired keys that nobody reads.',
   'SET-DISABLE-DENY-SCRIPTS <0|1>',
@@ -42,28 +45,36 @@ const HELP = [
 const NOT_ALLOWED =
   'ERR DEBUG command not allowed. If the enable-debug-command option is set to "local", you can run it from a local connection, otherwise you need to set this option in the configuration file, and then restart the server.';
 
-const RECORD_FAULTS: readonly string[] = ['throw', 'loop', 'heap'];
+const RECORD_FAULTS: readonly string[] = ['throw', 'loop', 'heap', 'differ'];
 
 const command = family({ group: 'server', since: '1.0.0' });
 
-/** DEBUG RECORD is a write: it ends every node, or the named one, that applies it. */
+/** DEBUG RECORD is a write: it ends every node, or the named one, that applies it, or makes its data differ. */
 const record = command('debug', {
   arity: -3,
   flags: ['write', 'admin', 'noscript'],
   machineVersion: 4,
+  laterOptions: {
+    machineVersion: AGREEMENT_MACHINE_VERSION,
+    find: (args) => (args.is(2, 'DIFFER') ? 'RECORD DIFFER' : undefined),
+  },
   summary: 'Ends the nodes that apply it',
   forLog: (args, server, _users, session) => {
     if (!isAllowed(server, session)) return NOT_ALLOWED;
     const kind = args.latin1(2).toLowerCase();
     const [node, word] = [3, 4].map((i) => (i < args.count ? args.latin1(i) : ''));
+    if (kind === 'differ' && (args.count !== 5 || node === ''))
+      return 'ERR DEBUG RECORD DIFFER takes the name of a node, and a key';
     return RECORD_FAULTS.includes(kind) && args.count <= 5
       ? ['DEBUG', 'RECORD', kind, node!, word!]
       : `ERR DEBUG RECORD takes one of ${RECORD_FAULTS.join(', ').toUpperCase()}, and the name of a node`;
   },
   propagates: changesNoKey,
   events: noEvents,
-  handler: ({ args, reply, debugFault }) => {
-    debugFault?.(args.latin1(2), args.latin1(3));
+  handler: ({ args, db, reply, debugFault }) => {
+    const differs = debugFault?.(args.latin1(2), args.latin1(3)) === true;
+    const key = differs ? db.find(args.bytes, args.start(4), args.end(4)) : 0;
+    if (key !== 0) db.remove(key);
     reply.ok();
   },
 });

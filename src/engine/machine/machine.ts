@@ -39,6 +39,7 @@ import { Keyspace, type KeyspaceOptions } from '../../store/keyspace/keyspace.ts
 import type { Digest } from '../../store/keyspace/types.ts';
 import type { ApplySink } from './apply-sink.ts';
 import { bootstrapFrom } from './bootstrap.ts';
+import { confirms, type Divergence, divergenceAfter, isSameDigest, verdictOf } from './checkpoints.ts';
 import { type ApplyRules, type MachineDefinition, type MachineHost, NO_RULES } from './definition.ts';
 import { applyEvict, applyExpire, applySettings } from './own-records.ts';
 import { adoptParts, loadParts, saveParts, stateDigest, VersionPart } from './parts.ts';
@@ -58,9 +59,7 @@ export { MACHINE_VERSION };
 export interface MachineReport {
   /** Reports a handler that threw: a bug, the same on every node. */
   handlerThrew(command: string, index: number, error: unknown): void;
-  /**
-   * Reports that this node's digest differed from the leader's at an earlier checkpoint. The node must stop serving.
-   */
+  /** Reports that this machine's digest at the previous checkpoint is not the one that the log confirms. */
   diverged(index: number, own: string, leader: string): void;
 }
 
@@ -136,6 +135,8 @@ export class Machine implements MachineHost {
   lastCheckpointIndex = 0;
   /** Newest checkpoint whose digest here equals the one in the log; 0: none. Apply does not depend on it. */
   confirmedIndex = 0;
+  /** Reason not to trust these data, from the checkpoints so far. Apply does not depend on it. */
+  divergence: Divergence | undefined;
   #checkpointDigest: Digest = { low: 0, high: 0 };
   /** Configuration as of the last applied entry, for nodes that start from a snapshot (MachineState). */
   configuration: ConfigurationAt | undefined;
@@ -352,6 +353,7 @@ export class Machine implements MachineHost {
     if (this.bootstrapped) this.drop();
     this.#take(other.#stateWithoutParts(), other.keyspace);
     adoptParts(this.parts.all, other.parts.all);
+    this.divergence = other.divergence;
     this.isDropped = false;
   }
 
@@ -704,19 +706,16 @@ export class Machine implements MachineHost {
     });
   }
 
-  /**
-   * Compares this node's digest of the last checkpoint with the leader's in the record, and stores the present digest
-   * for the next one. So a difference shows one checkpoint later, and no node waits for another.
-   */
+  /** Compares this node's digest of the last checkpoint with the record's, and stores the present one for the next. */
   #applyCheckpoint(record: RecordView, index: number): void {
-    const reader = new PayloadReader(record.bytes, record.payload, record.end);
-    const previous = reader.uint53();
-    const low = reader.uint32();
-    const high = reader.uint32();
+    const verdict = verdictOf(record);
     const own = this.#checkpointDigest;
-    if (previous !== 0 && previous === this.lastCheckpointIndex) {
-      if (own.low === low && own.high === high) this.confirmedIndex = previous;
-      else this.#report.diverged(previous, digestText(own), digestText({ low, high }));
+    if (verdict.index !== 0 && verdict.index === this.lastCheckpointIndex) {
+      this.divergence = divergenceAfter(this.divergence, own, verdict);
+      if (confirms(verdict)) {
+        if (isSameDigest(own, verdict.digest)) this.confirmedIndex = verdict.index;
+        else this.#report.diverged(verdict.index, digestText(own), digestText(verdict.digest));
+      }
     }
     dropIdleParts(this.keyspace, this.timeMs);
     this.lastCheckpointIndex = index;
@@ -726,8 +725,7 @@ export class Machine implements MachineHost {
   /** True when the state is that of the last checkpoint: no later record has changed it. */
   get isAtCheckpoint(): boolean {
     if (this.lastCheckpointIndex === 0 || this.lastCheckpointIndex !== this.appliedIndex) return false;
-    const { low, high } = this.digest();
-    return low === this.#checkpointDigest.low && high === this.#checkpointDigest.high;
+    return isSameDigest(this.digest(), this.#checkpointDigest);
   }
 
   /** Index and digest of the last checkpoint, for the next one. */

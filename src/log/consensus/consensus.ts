@@ -75,6 +75,8 @@ export class Consensus {
   #delivered: number;
   /** True once the engine has the entry that removes this node. */
   #isRemovalDelivered = false;
+  /** True from the engine's `unload` until it has restored the other members' data. */
+  #isUnloaded = false;
   #unappliedBytes = 0;
   readonly #unappliedBytesMax: number;
   #commit = 0;
@@ -142,7 +144,8 @@ export class Consensus {
       isPinned: (node) => this.#peers.isPinned(node),
       done: (request, error) => link.send({ type: 'members-changed', id: request, error }),
     });
-    this.#leaderNotifier = new LeaderNotifier({ id, raft: this.#raft, link, isConnected, isAway: () => this.#isAway });
+    const isAway = (): boolean => this.#isAway || this.#leadsWithoutData;
+    this.#leaderNotifier = new LeaderNotifier({ id, raft: this.#raft, link, isConnected, isAway });
     this.#commitNotifier = new CommitNotifier(this.#raft, clock, (input) => this.#guard(input));
     this.#feed =
       observers === undefined
@@ -155,11 +158,11 @@ export class Consensus {
             clock,
             logger,
             commit: () => this.#committedForOthers,
-            // A node that is away gets no more entries, so its observers must go to another member.
-            leadership: () => ({
-              leads: this.#raft.role === 'leader' && !this.#isAway,
-              hasLeader: this.#raft.leader !== 0 && !this.#isAway,
-            }),
+            // A node that is away or unloaded applies no more entries, so its observers must go to another member.
+            leadership: () => {
+              const hasLeader = this.#raft.leader !== 0 && !this.#isAway && !this.#isUnloaded;
+              return { leads: hasLeader && this.#raft.role === 'leader', hasLeader };
+            },
             isHalted: () => this.#halted,
             hasData,
           });
@@ -292,6 +295,11 @@ export class Consensus {
     return this.#absence.isAway;
   }
 
+  /** True while this node leads only to hand over. For its engine there is then no leader. */
+  get #leadsWithoutData(): boolean {
+    return this.#isUnloaded && this.#raft.role === 'leader';
+  }
+
   get #halted(): boolean {
     return this.#failed !== undefined || this.#stopped;
   }
@@ -376,6 +384,15 @@ export class Consensus {
         link.send({ type: 'may-drop', base: this.#raft.unload(message.index) ? base : undefined });
         return;
       }
+      case 'out':
+        this.#raft.setOut(message.isOut);
+        return;
+      case 'unload':
+        this.#raft.giveUpState();
+        this.#isUnloaded = true;
+        this.#leaderNotifier.notify();
+        link.send({ type: 'unloaded' });
+        return;
       case 'read-again': {
         const entries = this.#log.peek(message.from, this.#delivered, COMMITTED_MESSAGE_BYTES_MAX);
         link.send({ type: 'reread', entries: entries.map(({ bytes }) => copyBytes(bytes, 0, bytes.length)) });
@@ -607,11 +624,14 @@ export class Consensus {
     if (base.index > this.#commit) this.#commit = base.index;
     this.#publish();
     if (accepted) {
+      if (this.#isUnloaded) this.#options.marks?.skip(this.#delivered);
+      this.#isUnloaded = false;
       this.#delivered = base.index;
       this.#proposals.forget(base.index);
       this.#poison?.restored(base.index);
     }
     this.#options.link.send({ type: 'installed', index: base.index, accepted });
+    this.#leaderNotifier.notify();
     // A single node gets no other event that would deliver the next entries.
     this.#deliver();
     if (wasLoading && this.#raft.isSingleVoter) this.#raft.campaign();
@@ -646,7 +666,7 @@ export class Consensus {
   #publish(): void {
     const { role, term, leader } = this.#raft;
     const leading = role === 'leader';
-    const isServing = !this.#halted && !this.#isAway;
+    const isServing = !this.#halted && !this.#isAway && !this.#leadsWithoutData;
     const lease = leading && isServing && !this.#stopping ? this.#raft.leaseUntilMs() : 0;
     this.#options.cell.publish(
       Number.isFinite(lease) && lease > 0 ? lease : 0,

@@ -208,7 +208,7 @@ export class PoisonRecords {
   /** Notes that the engine goes on from a snapshot that ends at this entry. */
   restored(index: number): void {
     const { marks } = this.#options;
-    if (PoisonRecords.needsSnapshot(marks) && index >= marks.retriedIndex) marks.skip();
+    if (PoisonRecords.needsSnapshot(marks) && index >= marks.retriedIndex) marks.skip(marks.retriedIndex);
   }
 
   #isRefused(place: LogPlace): boolean {

@@ -335,8 +335,8 @@ export class ApplyMarks implements ApplyHistory {
     return this.#words[SKIPPED_WORD]!;
   }
 
-  skip(): void {
-    this.#words[SKIPPED_WORD] = Math.max(this.skippedIndex, this.#words[ENDED_WORD]!);
+  skip(index: number): void {
+    this.#words[SKIPPED_WORD] = Math.max(this.skippedIndex, index);
     this.#save();
   }
 

@@ -53,6 +53,8 @@ export class RaftCore {
   rejoining: boolean;
   /** True while the state that precedes the log is being loaded: this node could not lead yet. */
   loading: boolean;
+  /** True while this node's data may differ from the others'. It leads only if no other member can win. */
+  isOut = false;
   /** Members, perhaps this node too, that could not serve clients yet. Ready members lead before them. */
   readonly unready = new Set<NodeId>();
   /** Election timeouts that this node, not being ready, has let pass for others. */

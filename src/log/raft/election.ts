@@ -7,11 +7,13 @@ import { MessageType } from './types.ts';
 
 /** Election timeouts that a node which is not ready lets pass for ready ones. */
 const TIMEOUTS_LEFT_MAX = 2;
-/** Election timeouts that a witness lets pass: members with data come first, ready or not. */
+/** Election timeouts that a witness, or a member that is out, lets pass: the others come first, ready or not. */
 const WITNESS_TIMEOUTS_LEFT_MAX = 6;
 
+const comesLast = (core: RaftCore): boolean => core.isOut || !core.hasData(core.id);
+
 function timeoutsLeftMax(core: RaftCore): number {
-  if (!core.hasData(core.id)) return WITNESS_TIMEOUTS_LEFT_MAX;
+  if (comesLast(core)) return WITNESS_TIMEOUTS_LEFT_MAX;
   return core.unready.has(core.id) ? TIMEOUTS_LEFT_MAX : 0;
 }
 
@@ -28,13 +30,15 @@ export function tickElection(core: RaftCore): void {
 /**
  * Starts an election: with pre-votes, or in a `transfer` with real votes at once. Returns false when this node may not:
  * it is no voter, not trusted, muted, loading, leader, or bound by a promise, which only the leader's consent lifts.
+ * A member that is out may campaign while it loads: the state that it waits for may need a leader, and its log may be
+ * the only one that can win.
  */
 export function campaign(core: RaftCore, transfer: boolean): boolean {
   if (
     core.role === 'leader' ||
     core.rejoining ||
     core.muted.has(core.id) ||
-    core.loading ||
+    (core.loading && (transfer || !core.isOut)) ||
     !core.configurations.mayCampaign(core.id, core.log.commit)
   )
     return false;
@@ -94,11 +98,11 @@ export function handleVoteRequest(core: RaftCore, m: Message): void {
 }
 
 /**
- * Lets no more timeouts pass for a candidate that lacks entries. A witness campaigns at its next tick, once no member
- * with data is left that could win.
+ * Lets no more timeouts pass for a candidate that lacks entries. A node that comes last campaigns at its next tick,
+ * once no ready member is left that could win.
  */
 function stopWaitingFor(core: RaftCore, candidate: NodeId): void {
-  if (core.hasData(core.id)) {
+  if (!comesLast(core)) {
     core.timeoutsLeft = TIMEOUTS_LEFT_MAX;
     return;
   }

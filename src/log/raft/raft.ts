@@ -16,7 +16,7 @@
 // - Numbers of rounds and reads replace etcd's opaque contexts.
 // - A configuration is in force from its append on, as in the thesis (etcd: from its application), and the leader
 //   always ends a joint one at once.
-// - A witness campaigns last, and hands over as soon as it can (election.ts, transfer.ts).
+// - A witness campaigns last, and hands over as soon as it can (election.ts, transfer.ts). So does a member that is out.
 import { assert } from '../../base/assert.ts';
 import type { Configuration, ConfigurationAt } from '../../base/configuration.ts';
 import { ENTRY_HEADER_BYTES } from '../../base/entry.ts';
@@ -236,6 +236,17 @@ export class RaftNode {
     return unload(this.#core, index);
   }
 
+  /** Sets whether this member is out: its data may differ from the others'. */
+  setOut(isOut: boolean): void {
+    this.#core.isOut = isOut;
+  }
+
+  /** Records that a member that is out has given its data up. It is `loading` until the next `restored`. */
+  giveUpState(): void {
+    assert(this.#core.isOut, 'only a member that is out gives up its state in any role');
+    this.#core.loading = true;
+  }
+
   /** Records that the driver can't get the snapshot in Ready.restore; the leader will offer one again. */
   restoreFailed(index: number): void {
     restoreFailed(this.#core, index);
@@ -257,7 +268,7 @@ export class RaftNode {
     return this.#core.voteBlockedTicks > 0;
   }
 
-  /** True until the next `restored`, if RaftConfig.loading was set, or after `unload`. */
+  /** True until the next `restored`, if RaftConfig.loading was set, or after `unload` or `giveUpState`. */
   get loading(): boolean {
     return this.#core.loading;
   }

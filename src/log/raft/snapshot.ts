@@ -89,8 +89,10 @@ export function handleSnapshot(core: RaftCore, m: Message): void {
 export function restored(core: RaftCore, base: LogBase, configuration: ConfigurationAt | undefined): void {
   const { log } = core;
   assertSameHistory(core, base);
+  // A leader that loads may have been deposed without knowing it, and lack entries that its successor has committed.
+  const isDeposed = core.loading && core.leadership !== undefined && base.index > log.commit;
   core.loading = false;
-  if (base.term > core.term) core.becomeFollower(base.term, 0);
+  if (base.term > core.term || isDeposed) core.becomeFollower(Math.max(base.term, core.term), 0);
   if (base.index > log.commit) {
     if (log.matches(base.index, base.term)) {
       log.commitTo(base.index);

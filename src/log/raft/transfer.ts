@@ -2,8 +2,9 @@
 // are better targets than those that could not serve clients yet.
 //
 // What must hold:
-// - A leader that has not been ready in its term hands over once another member is.
-// - A witness is never a target. As leader it hands over once a voter with data has its whole log.
+// - A leader that has not been ready in its term, or is out, hands over once another member is ready.
+// - A witness is never a target. As leader it hands over once a voter with data has its whole log. So does a
+//   leader that has given its data up.
 import type { RaftCore } from './core.ts';
 import type { Leadership } from './leadership.ts';
 import type { NodeId } from './types.ts';
@@ -11,6 +12,8 @@ import { MessageType } from './types.ts';
 
 /** Election timeouts after which a witness that leads gives up if it can send entries to no voter with data. */
 const FRUITLESS_ELECTIONS = 10;
+/** Ticks between the handovers of a leader that is out. Proposals pass in the first of them. */
+const OUT_TICKS = 2;
 
 /**
  * Replaces any other transfer under way. Returns false when `to` can't take over: a learner, a voter on its way out, or
@@ -58,27 +61,29 @@ export function isReady(core: RaftCore, leadership: Leadership, id: NodeId): boo
   return !core.unready.has(id) && leadership.progress.get(id)?.state === 'replicate';
 }
 
+const lacksState = (core: RaftCore): boolean => core.loading || !core.hasData(core.id);
+
 /**
  * Hands leadership to a ready member while this leader was never ready in its term. Tries once in an election timeout,
- * since proposals are refused meanwhile and this node may become ready itself.
+ * since proposals are refused meanwhile and this node may become ready itself. One that is out does not wait for that.
  */
 export function tickReadiness(core: RaftCore, leadership: Leadership): void {
-  if (!core.hasData(core.id)) return;
-  if (!core.unready.has(core.id)) leadership.wasReady = true;
+  if (lacksState(core)) return;
+  leadership.wasReady = !core.isOut && (leadership.wasReady || !core.unready.has(core.id));
   if (leadership.wasReady || leadership.transferee !== 0) return;
   leadership.unreadyTicks++;
-  if (leadership.unreadyTicks < core.config.electionTicks) return;
+  if (leadership.unreadyTicks < (core.isOut ? OUT_TICKS : core.config.electionTicks)) return;
   leadership.unreadyTicks = 0;
   const successor = bestSuccessor(core, leadership, 0);
   if (successor !== 0 && isReady(core, leadership, successor)) beginTransfer(core, leadership, successor);
 }
 
 /**
- * Hands over as a witness that leads. Successors take turns, since one that still loads its data ignores the request.
+ * Hands over as a leader without state. Successors take turns, since one that still loads its data ignores the request.
  * Returns false when this leader should step down: another one may have older entries that a voter needs.
  */
 export function tickWitness(core: RaftCore, leadership: Leadership): boolean {
-  if (core.hasData(core.id) || leadership.transferee !== 0) return true;
+  if (!lacksState(core) || leadership.transferee !== 0) return true;
   const successors = successorsOf(core, leadership, core.log.lastIndex);
   const successor = successors[leadership.handovers % successors.length];
   if (successor !== undefined && beginTransfer(core, leadership, successor)) leadership.handovers++;

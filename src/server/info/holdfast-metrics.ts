@@ -112,6 +112,18 @@ function writeRaft(text: MetricsText, { raft }: InfoSource): void {
     'Log records that the members refused because no node could apply them',
     raft.poison.refused,
   );
+  text.one(
+    'holdfast_dropped_out',
+    'gauge',
+    "1 while this node serves nothing because its data may differ from the other members'",
+    Number(raft.isOut),
+  );
+  text.one(
+    'holdfast_diverged',
+    'gauge',
+    "1 if this node's data have differed from the other members', until an operator clears that",
+    Number(raft.divergedAt > 0),
+  );
   text.one('holdfast_machine_version', 'gauge', 'Machine version of the log', raft.machineVersion);
   text.one(
     'holdfast_machine_version_held',

@@ -175,6 +175,11 @@ export interface InfoRaft {
   /** Members, snapshotters and shards that are connected by this node's previous cluster secret. */
   readonly previousSecretUsers: readonly string[];
   readonly poison: PoisonState;
+  /** Checkpoint at which this node's data have differed, until an operator clears that; else 0. */
+  readonly divergedAt: number;
+  /** Names of the members with such a note, this one included. */
+  readonly diverged: readonly string[];
+  readonly isOut: boolean;
   /** Command of the poison record before which this node has stopped, with user and size; '' if none. */
   readonly poisonCommand: string;
   /** Reason why this node has no majority. */
@@ -380,7 +385,7 @@ function statsOf(server: ServerHost): InfoStats {
   };
 }
 
-function raftOf({ engine, group, services }: ServerHost): InfoRaft {
+function raftOf({ digests, divergence, engine, group, services }: ServerHost): InfoRaft {
   const raft = group.status();
   return {
     nodeId: raft.nodeName,
@@ -400,7 +405,10 @@ function raftOf({ engine, group, services }: ServerHost): InfoRaft {
     changing: raft.changing,
     poison: group.poison,
     poisonCommand: poisonCommand(group.poison, engine.machine.users),
-    waitingReason: group.waitingReason,
+    divergedAt: divergence.note?.index ?? 0,
+    diverged: [...(divergence.note === undefined ? [] : [raft.nodeName]), ...digests.diverged.map(({ name }) => name)],
+    isOut: engine.isOut,
+    waitingReason: divergence.whyOut ?? group.waitingReason,
     clockAheadMs: engine.logClock.aheadMs,
     machineVersion: engine.machine.version,
     waitsFor: engine.logVersion.waitsFor().map(({ name }) => name),
@@ -466,6 +474,6 @@ function databasesOf({ engine }: ServerHost): InfoDatabase[] {
  * without a majority answers CLUSTERDOWN instead, and may have nothing to load.
  */
 function isLoading({ engine, group, table }: ServerHost): boolean {
-  if (group.poison.isStopped || (engine.loading && group.waitingReason === undefined)) return true;
+  if (group.poison.isStopped || engine.isOut || (engine.loading && group.waitingReason === undefined)) return true;
   return engine.machine.role.refusalOf(table.lookupName('get')!)?.startsWith('LOADING ') === true;
 }

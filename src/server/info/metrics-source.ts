@@ -62,10 +62,10 @@ export function whyNotReady(server: ServerHost): string | undefined {
 }
 
 /** Returns why this node does not follow a leader and apply its log. */
-export function whyNotInStep({ engine, group }: ServerHost): string | undefined {
+export function whyNotInStep({ divergence, engine, group }: ServerHost): string | undefined {
   if (engine.logFailure !== undefined) return `the log of this node cannot be written: ${engine.logFailure.reason}`;
-  const poison = stopsBefore(group.poison);
-  if (poison !== undefined) return poison;
+  const stop = divergence.whyOut ?? stopsBefore(group.poison);
+  if (stop !== undefined) return stop;
   if (group.waitingReason !== undefined) return group.waitingReason;
   if (engine.loading || !engine.machine.bootstrapped) return 'the data are being loaded';
   return engine.leader === 0 ? NO_LEADER : undefined;

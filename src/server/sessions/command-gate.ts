@@ -16,7 +16,7 @@ import type { SessionView } from './session-view.ts';
 
 type Host = Pick<
   ServerHost,
-  'accounts' | 'checks' | 'engine' | 'group' | 'memory' | 'options' | 'profiles' | 'table' | 'topology'
+  'accounts' | 'checks' | 'divergence' | 'engine' | 'group' | 'memory' | 'options' | 'profiles' | 'table' | 'topology'
 >;
 
 export class CommandGate {
@@ -156,8 +156,9 @@ export class CommandGate {
   }
 
   get #loadingError(): string {
-    const poison = stopsBefore(this.#server.group.poison);
-    return poison === undefined ? this.#server.group.explain(Errors.loading) : `LOADING ${poison}`;
+    const { divergence, group } = this.#server;
+    const reason = divergence.whyOut ?? stopsBefore(group.poison);
+    return reason === undefined ? group.explain(Errors.loading) : `LOADING ${reason}`;
   }
 
   #writeRefusal(session: SessionView, spec: CommandSpec, args: Args): string | undefined {

@@ -65,6 +65,9 @@ const CONFIRM_LOG_EVERY = 20;
 const FETCH_AFTER_FAILURES = 3;
 /** Consecutive failures without a byte after which a download for consensus is given up. */
 const ATTEMPTS = 6;
+/** Longest pause of a member that waits for the others' data, and its attempts between two lines in the log. */
+const SKIP_PAUSE_MS_MAX = 5000;
+const SKIP_LOG_EVERY = 12;
 /** Least time between two replacements. If the fault is this node's, each would fail too, and they would fill the store. */
 const REPLACE_EVERY_MS = 24 * 3_600_000;
 
@@ -168,7 +171,7 @@ export class StoredSnapshots implements SnapshotInstaller {
     const hasStore =
       openStore !== undefined &&
       (isOwnStore !== true || fs.existsSync(path.join(dir, 'objects', `cluster-${clusterId}`)));
-    if (base.index === 0 || hasPeers || hasStore || this.#local(base).length > 0) return;
+    if (base.index === 0 || hasPeers || hasStore || this.#local(base.index).length > 0) return;
     throw new OperationalError(
       'CONFIG',
       `object-store: the log in ${this.#options.dir} begins after entry ${base.index}, and the earlier data is ` +
@@ -195,6 +198,31 @@ export class StoredSnapshots implements SnapshotInstaller {
       }
     };
     void attempt(1);
+  }
+
+  skipTo({ index }: LogBase, mayCopy: () => boolean, done: (machine: Machine) => void): void {
+    const { clock, logger } = this.#options;
+    const attempt = async (failures: number): Promise<void> => {
+      const errors: string[] = [];
+      const machine = await this.#ofOthers(index, mayCopy, errors);
+      if (machine !== undefined) return done(machine);
+      if (failures % SKIP_LOG_EVERY === 0)
+        logger.warn({ index, reason: errors.join('; ') }, 'the other members have not given this node their data yet');
+      clock.after(Math.min(SKIP_PAUSE_MS_MAX, backoffMs(failures)), () => void attempt(failures + 1));
+    };
+    void attempt(1);
+  }
+
+  /** Leaves the older snapshots on this disk in place: if no member can give its data, a recovery needs them. */
+  async #ofOthers(index: number, mayCopy: () => boolean, errors: string[]): Promise<Machine | undefined> {
+    const failed = (thrown: unknown): undefined => void errors.push(errorText(thrown));
+    const stored = await this.#firstLoaded(await this.#candidates(index, errors), errors);
+    if (stored !== undefined || !this.#fetched.canFetch) return stored;
+    const fetched = await this.#fetched
+      .newest(index)
+      .then(async (snapshot) => this.#load(this.#fetchedCandidate(await this.#fetch(snapshot, true))))
+      .catch(failed);
+    return fetched ?? (mayCopy() ? this.#recovered(awaited(this.#copy(index, undefined))).catch(failed) : undefined);
   }
 
   restore(snapshot: SnapshotReference, done: (result: Machine | string) => void, makeRoom: MakeRoom): void {
@@ -312,15 +340,10 @@ export class StoredSnapshots implements SnapshotInstaller {
 
   async #newest(base: LogBase, failures: number): Promise<Machine> {
     const errors: string[] = [];
-    const candidates = await this.#candidates(base, errors);
+    const candidates = await this.#candidates(base.index, errors);
     const isStoreDown = errors.length > 0;
-    for (const candidate of candidates) {
-      try {
-        return await this.#load(candidate);
-      } catch (thrown) {
-        errors.push(`${candidate.from}: ${errorText(thrown)}`);
-      }
-    }
+    const loaded = await this.#firstLoaded(candidates, errors);
+    if (loaded !== undefined) return loaded;
     // A shared store may be back soon.
     if (this.#fetched.canFetch && (!isStoreDown || failures > FETCH_AFTER_FAILURES)) {
       try {
@@ -340,6 +363,17 @@ export class StoredSnapshots implements SnapshotInstaller {
       'SNAPSHOT',
       `no snapshot at entry ${base.index} or later can be loaded: ${errors.join('; ') || 'there is none'}`,
     );
+  }
+
+  async #firstLoaded(candidates: readonly Candidate[], errors: string[]): Promise<Machine | undefined> {
+    for (const candidate of candidates) {
+      try {
+        return await this.#load(candidate);
+      } catch (thrown) {
+        errors.push(`${candidate.from}: ${errorText(thrown)}`);
+      }
+    }
+    return undefined;
   }
 
   async #newestOfPeers({ index }: LogBase, errors: readonly string[]): Promise<Machine> {
@@ -414,13 +448,13 @@ export class StoredSnapshots implements SnapshotInstaller {
   }
 
   /** Returns the newest first; of two at one index, the one on this disk. */
-  async #candidates(base: LogBase, errors: string[]): Promise<Candidate[]> {
-    const found = this.#local(base);
+  async #candidates(indexMin: number, errors: string[]): Promise<Candidate[]> {
+    const found = this.#local(indexMin);
     try {
       const store = await this.#openStore();
       const catalog = store === undefined ? undefined : await readCatalog(store, this.#options.clusterId);
       for (const { manifest } of catalog === undefined ? [] : soundSnapshots(catalog)) {
-        if (manifest.index >= base.index) found.push(this.#storedCandidate(store!, manifest, Infinity));
+        if (manifest.index >= indexMin) found.push(this.#storedCandidate(store!, manifest, Infinity));
       }
     } catch (thrown) {
       errors.push(errorText(thrown));
@@ -651,11 +685,11 @@ export class StoredSnapshots implements SnapshotInstaller {
   }
 
   /** Returns the snapshots on this disk from which the log continues. */
-  #local(base: LogBase): Candidate[] {
+  #local(indexMin: number): Candidate[] {
     const restored = this.#restoredCandidate();
     const found = this.#fetched.list().map((one) => this.#fetchedCandidate(one));
     if (restored !== undefined) found.unshift(restored);
-    return found.filter(({ facts }) => facts.index >= base.index);
+    return found.filter(({ facts }) => facts.index >= indexMin);
   }
 
   #restoredCandidate(): Candidate | undefined {

@@ -104,7 +104,8 @@ export class LiveWriter implements LiveSnapshotWriter {
 
   #begin(id: string, puller: string, begin: NonNullable<LiveKey['begin']>): ChunkAnswer {
     const { afterIndex, mayLead, isCopy = false } = begin;
-    const { clock, machine } = this.#options;
+    const { clock, host, machine } = this.#options;
+    if (host.isOut) return { absent: "its data may differ from the other members'" };
     const nowMs = clock.monotonicMs();
     const last = this.#attempt;
     const other =

@@ -2,8 +2,9 @@
 import { type ConfigurationAt, decodeConfiguration } from '../../base/configuration.ts';
 import { ENTRY_HEADER_BYTES, entryIndex, EntryKind, entryKind, entryTerm, entryTimeMs } from '../../base/entry.ts';
 import { bootstrapFrom } from '../../engine/machine/bootstrap.ts';
+import { confirms, verdictOf } from '../../engine/machine/checkpoints.ts';
 import { digestText } from '../../engine/machine/machine.ts';
-import { PayloadReader, RecordKind, RecordView } from '../../engine/machine/record-codec.ts';
+import { RecordKind, RecordView } from '../../engine/machine/record-codec.ts';
 import type { KeyspaceShape } from '../format/stream-check.ts';
 import { assertFollows, type LogPlace } from '../restore/replay.ts';
 
@@ -12,7 +13,7 @@ const PUBLISH = Buffer.from('*7\r\n$8\r\nHOLDFAST\r\n$7\r\nPUBLISH\r\n', 'latin1
 
 export interface Checkpoint {
   readonly index: number;
-  /** Earlier checkpoint that it names, and the leader's digest there. */
+  /** Earlier checkpoint whose digest it confirms, or 0, and that digest. */
   readonly previous: number;
   readonly digest: string;
 }
@@ -48,9 +49,12 @@ export class LogTracker {
     for (let at = ENTRY_HEADER_BYTES; at < entry.length; at = record.end) {
       record.read(entry, at, entry.length);
       if (record.kind === RecordKind.checkpoint) {
-        const reader = new PayloadReader(entry, record.payload, record.end);
-        const previous = reader.uint53();
-        this.checkpoint = { index, previous, digest: digestText({ low: reader.uint32(), high: reader.uint32() }) };
+        const verdict = verdictOf(record);
+        this.checkpoint = {
+          index,
+          previous: confirms(verdict) ? verdict.index : 0,
+          digest: digestText(verdict.digest),
+        };
       } else if (this.changedIndex !== index && !isPublication(record)) this.changedIndex = index;
     }
   }

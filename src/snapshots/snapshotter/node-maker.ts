@@ -198,7 +198,7 @@ export class NodeMaker implements SnapshotMaker {
     if (checkpoint.digest === digest) return { kind: 'confirmed', checkpointIndex: checkpoint.index };
     const reason =
       `node ${must(this.#puller).name} has written a snapshot with digest ${digest} at entry ${index}, where the ` +
-      `leader has ${checkpoint.digest}; it is not published`;
+      `log has ${checkpoint.digest}; it is not published`;
     return { kind: 'unconfirmed', reason };
   }
 

@@ -47,5 +47,5 @@ export const notCovered = (checkpointIndex: number, index: number): Verdict => (
   kind: 'unconfirmed',
   reason:
     `the log checkpoint at entry ${checkpointIndex} does not cover the one at entry ${index}, which can happen ` +
-    'after a leader change; the snapshot is not confirmed',
+    "after a leader change, or while the members' data differ; the snapshot is not confirmed",
 });

@@ -22,6 +22,9 @@ export const VERSION_8_COMMIT = '4f90635';
 /** The release of machine version 10 whose programs and data every later one must keep working. */
 export const VERSION_10_COMMIT = '37df880f';
 
+/** The last commit of machine version 12, in which the leader's digest is the truth. */
+export const VERSION_12_COMMIT = '963d9a4f';
+
 /**
  * Returns the main module of that commit's build, or undefined if the history lacks the commit (a shallow clone, a
  * source archive).

@@ -51,7 +51,7 @@ test('alone it leads as soon as it has it', () => {
 test('dropped data are rebuilt behind an entry that this node has passed only by a snapshot', () => {
   const member = new Group(3).member(1);
   member.endsAt({ index: 41, record: 0 });
-  member.marks.skip();
+  member.marks.skip(41);
   member.marks.forgetEnded();
   const node = new Follower(
     undefined,

@@ -17,6 +17,7 @@ export class ModelNode {
   readonly spills: MemorySpill[] = [];
   isElected = false;
   isBehind = false;
+  isOut = false;
   isDown = false;
   isShortOfMemory = false;
   spillBytesMax = Infinity;

@@ -1,0 +1,124 @@
+// Files in the data directory of a member whose data have differed:
+//
+//  divergence.json   a DivergenceNote, and the incarnation of the directory that it is about
+//  diverged/         data.rdb and state: a snapshot of the data at the last divergence, for a bug report
+//
+// The incarnation guards against a note that was left behind when the directory was emptied.
+import fs from 'node:fs';
+import path from 'node:path';
+import { isCount, isRecord } from '../base/checks.ts';
+import { LEFT_TO_LOG } from '../base/disk-reserve.ts';
+import { errorText, OperationalError } from '../base/errors.ts';
+import type { Logger } from '../base/interfaces/logger.ts';
+import type { OpenSpill } from '../base/interfaces/spill-file.ts';
+import { KiB } from '../base/limits.ts';
+import type { Machine } from '../engine/machine/machine.ts';
+import type { DataFiles } from '../log/disk/data-files.ts';
+import { FreeSpace } from '../platform/free-space.ts';
+import { replaceSynced } from '../platform/fsync.ts';
+import type { DivergenceNote, DivergenceStore } from '../server/agreement/divergence-note.ts';
+import { SnapshotWriter } from '../snapshots/format/machine-snapshot.ts';
+
+const NOTE = 'divergence.json';
+const FOLDER = 'diverged';
+const CHUNK_BYTES = 256 * KiB;
+
+export interface DivergenceFilesOptions {
+  readonly dir: string;
+  readonly incarnation: string;
+  readonly files: DataFiles;
+  readonly openSpill: OpenSpill;
+  readonly logger: Logger;
+}
+
+export class DivergenceFiles implements DivergenceStore {
+  readonly #options: DivergenceFilesOptions;
+  readonly #file: string;
+  readonly note: DivergenceNote | undefined;
+
+  constructor(options: DivergenceFilesOptions) {
+    this.#options = options;
+    this.#file = path.join(options.dir, NOTE);
+    this.note = this.#read();
+  }
+
+  /** Refuses a damaged note, since it may be the one that keeps this member out. */
+  #read(): DivergenceNote | undefined {
+    if (!fs.existsSync(this.#file)) return undefined;
+    try {
+      const stored: unknown = JSON.parse(fs.readFileSync(this.#file, 'utf8'));
+      if (!isRecord(stored) || !isNote(stored['note'])) throw new Error('it lacks a field');
+      return stored['incarnation'] === this.#options.incarnation ? stored['note'] : undefined;
+    } catch (thrown) {
+      throw new OperationalError(
+        'DATA_DIR',
+        `${this.#file} cannot be read (${errorText(thrown)}). It says that this node's data have differed from ` +
+          "the other members'; remove it to start without that note",
+        { cause: thrown },
+      );
+    }
+  }
+
+  write(note: DivergenceNote): void {
+    const { incarnation } = this.#options;
+    replaceSynced(this.#file, `${this.#file}.new`, `${JSON.stringify({ incarnation, note })}\n`);
+  }
+
+  saveData(machine: Machine, isWanted: () => boolean, done: () => void): void {
+    const { dir, logger } = this.#options;
+    const folder = path.join(dir, FOLDER);
+    const index = machine.appliedIndex;
+    void this.#save(machine, folder, isWanted)
+      .then(
+        () => logger.warn({ folder, index }, 'the data that differ are saved for a bug report'),
+        (thrown: unknown) => logger.warn({ reason: errorText(thrown) }, 'the data that differ are not saved'),
+      )
+      .finally(done);
+  }
+
+  /** Freezes the keys before its first pause, so the files have the data as they are at the call. */
+  async #save(machine: Machine, folder: string, isWanted: () => boolean): Promise<void> {
+    const spill = this.#options.openSpill();
+    const remove = (): Promise<void> => fs.promises.rm(folder, { recursive: true, force: true });
+    let writer: SnapshotWriter | undefined;
+    try {
+      writer = new SnapshotWriter(machine, machine.timeMs, { spill, chunkBytes: CHUNK_BYTES });
+      await remove();
+      await fs.promises.mkdir(folder, { mode: 0o700 });
+      await this.#writeFile(path.join(folder, 'data.rdb'), writer.chunks(), isWanted);
+      await this.#writeFile(path.join(folder, 'state'), writer.sidecarChunks(CHUNK_BYTES), isWanted);
+    } catch (thrown) {
+      await remove();
+      throw thrown;
+    } finally {
+      (writer?.frozen ?? spill).close();
+    }
+  }
+
+  async #writeFile(name: string, chunks: Iterator<Uint8Array, void>, isWanted: () => boolean): Promise<void> {
+    const { dir, files } = this.#options;
+    const space = new FreeSpace(dir, LEFT_TO_LOG);
+    const file = await files.grow(name, Infinity);
+    try {
+      for (;;) {
+        if (!isWanted()) throw new OperationalError('SNAPSHOT', 'this node has got sound data meanwhile');
+        const chunk = chunks.next().value;
+        if (chunk === undefined) return await file.finish();
+        const shortage = space.take(chunk.length);
+        if (shortage !== undefined) throw new OperationalError('LIMIT', `${dir} ${shortage}`);
+        await file.append(chunk);
+      }
+    } finally {
+      await file.close();
+    }
+  }
+}
+
+function isNote(value: unknown): value is DivergenceNote {
+  return (
+    isRecord(value) &&
+    ['index', 'outvotedMs'].every((name) => isCount(value[name])) &&
+    ['own', 'logged'].every((name) => typeof value[name] === 'string') &&
+    ['staysOut', 'isCleared'].every((name) => typeof value[name] === 'boolean')
+  );
+}

@@ -1,0 +1,149 @@
+// Exchanges the members' digests of their last checkpoints, so that the leader can count them (tally.ts). A member
+// sends its report to all others whenever it changes, and each answers with its own. The leader asks again while a
+// report is missing. Releases before 0.13 give empty answers.
+//
+// A report is a JSON list: [member, checkpoint's index, digest's low half, high half, standing, has an uncleared note].
+import { isCount } from '../../base/checks.ts';
+import type { MemberVersion } from '../../base/interfaces/link.ts';
+import { AGREEMENT_MACHINE_VERSION } from '../../base/machine-version.ts';
+import type { Verdict } from '../../engine/machine/checkpoints.ts';
+import type { ServerHost } from '../host.ts';
+import type { Healing } from './healing.ts';
+import { type Ballot, type Participant, STANDINGS, type Tally, tally } from './tally.ts';
+
+type Host = Pick<ServerHost, 'engine' | 'group' | 'monotonicMs' | 'options' | 'questions'>;
+
+const TOPIC = 'digest';
+/**
+ * Time for which the leader waits for a connected member, if there is no majority without it. It covers a restart with
+ * a short log, and two such waits still let a SAVE end before the snapshotter reports a fault.
+ */
+export const DIGEST_PATIENCE_MS = 5000;
+/** Longest pause between the leader's requests. */
+const ASK_MS_MAX = 1000;
+
+interface Report extends Ballot {
+  readonly id: number;
+  readonly index: number;
+  readonly hasNote: boolean;
+}
+
+export class DigestPoll {
+  readonly #server: Host;
+  readonly #healing: Pick<Healing, 'standing' | 'note'>;
+  /** Newest report of each other member. A dissent counts on after its member has gone, until the next checkpoint. */
+  readonly #reports = new Map<number, Report>();
+  #others: readonly MemberVersion[] = [];
+  readonly #connectedAtMs = new Map<number, number>();
+  /** Own report as it was last sent, and the time of that. */
+  #sent = '';
+  #sentMs = -Infinity;
+  /** Checkpoint and term in which this node collects reports as the leader, and the time since which it does. */
+  #round = { index: 0, term: 0, sinceMs: 0 };
+
+  constructor(server: Host, healing: Pick<Healing, 'standing' | 'note'>) {
+    this.#server = server;
+    this.#healing = healing;
+    server.questions.answerWith(TOPIC, (report) => {
+      this.#receive(report);
+      return this.#ownReport;
+    });
+  }
+
+  /** Other members whose divergence no operator has cleared yet. */
+  get diverged(): readonly MemberVersion[] {
+    return this.#others.filter(({ id }) => this.#reports.get(id)?.hasNote === true);
+  }
+
+  peersMet(others: readonly MemberVersion[]): void {
+    this.#others = others;
+    const connected = others.filter(({ machineVersion }) => machineVersion > 0).map(({ id }) => id);
+    for (const id of this.#connectedAtMs.keys()) if (!connected.includes(id)) this.#connectedAtMs.delete(id);
+    for (const id of this.#reports.keys()) if (!others.some((other) => other.id === id)) this.#reports.delete(id);
+    for (const id of connected.filter((one) => !this.#connectedAtMs.has(one))) {
+      this.#connectedAtMs.set(id, this.#server.monotonicMs());
+      this.#sent = '';
+    }
+  }
+
+  cron(nowMs: number): void {
+    const { engine, questions } = this.#server;
+    const index = engine.machine.lastCheckpointIndex;
+    if (index !== this.#round.index || engine.term !== this.#round.term)
+      this.#round = { index, term: engine.term, sinceMs: nowMs };
+    const own = this.#ownReport;
+    const isMissing = ({ id, hasData }: MemberVersion): boolean =>
+      hasData !== false && this.#connectedAtMs.has(id) && this.#reports.get(id)?.index !== index;
+    const asksAgain =
+      engine.isLeader &&
+      nowMs - this.#sentMs >= Math.min(ASK_MS_MAX, this.#sentMs - this.#round.sinceMs) &&
+      !this.#hasOlderMember &&
+      this.#others.some(isMissing);
+    if (own === this.#sent && !asksAgain) return;
+    this.#sent = own;
+    this.#sentMs = nowMs;
+    questions.askEach(TOPIC, own, (_, report) => this.#receive(report));
+  }
+
+  /** Returns what a checkpoint would carry now; undefined while this leader should log none. Call it after `cron`. */
+  verdict(nowMs: number): (Verdict & Tally) | undefined {
+    const { index, digest } = this.#server.engine.machine.checkpoint;
+    const { standing } = this.#healing;
+    // An older release tells no digest, and takes the leader's for the truth.
+    if (index === 0 || this.#hasOlderMember)
+      return standing === 'serves' ? { index, digest, basis: 'unopposed', isUrgent: false } : undefined;
+    const result = tally(
+      { digest, standing },
+      this.#others.map((other) => this.#participant(other, index, nowMs)),
+    );
+    return result && { index, ...result };
+  }
+
+  #participant({ id, hasData }: MemberVersion, index: number, nowMs: number): Participant {
+    const report = this.#reports.get(id);
+    const connectedAtMs = this.#connectedAtMs.get(id);
+    const isConnected = connectedAtMs !== undefined;
+    return {
+      isVoter: !this.#server.group.isLearner(id),
+      hasData: hasData !== false,
+      isConnected,
+      isAwaited: isConnected && nowMs - Math.max(connectedAtMs, this.#round.sinceMs) < DIGEST_PATIENCE_MS,
+      // A member that has given its data up reaches no further checkpoint.
+      ballot: report?.index === index || (isConnected && report?.standing === 'abstains') ? report : undefined,
+    };
+  }
+
+  get #hasOlderMember(): boolean {
+    return this.#others.some(
+      ({ machineVersion, hasData }) =>
+        hasData !== false && machineVersion > 0 && machineVersion < AGREEMENT_MACHINE_VERSION,
+    );
+  }
+
+  get #ownReport(): string {
+    const { engine, options } = this.#server;
+    const { index, digest } = engine.machine.checkpoint;
+    const { standing, note } = this.#healing;
+    return JSON.stringify([options.nodeId, index, digest.low, digest.high, standing, note !== undefined]);
+  }
+
+  #receive(text: string): void {
+    const report = reportFrom(text);
+    if (report !== undefined) this.#reports.set(report.id, report);
+  }
+}
+
+/** Returns undefined for the empty answer of an older release, and for anything else that is no report. */
+function reportFrom(text: string): Report | undefined {
+  let fields: unknown;
+  try {
+    fields = JSON.parse(text);
+  } catch (thrown) {
+    if (!(thrown instanceof SyntaxError)) throw thrown;
+  }
+  if (!Array.isArray(fields)) return undefined;
+  const [id, index, low, high, word, hasNote] = fields as unknown[];
+  const standing = STANDINGS.find((one) => one === word);
+  if (!isCount(id) || !isCount(index) || !isCount(low) || !isCount(high) || standing === undefined) return undefined;
+  return { id, index, digest: { low, high }, standing, hasNote: hasNote === true };
+}
