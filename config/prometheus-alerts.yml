@@ -27,6 +27,15 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations: { summary: "{{ $labels.instance }} has stopped before a poison record, which crashed a process; INFO raft says why the members have not decided on it" }
+      - alert: HoldfastDiverged
+        expr: holdfast_diverged == 1
+        labels: { severity: critical }
+        annotations: { summary: "The data of {{ $labels.instance }} have differed from the other members', and its clients may have got wrong replies. Report it, then send it HOLDFAST DIVERGENCE CLEAR" }
+      - alert: HoldfastDroppedOut
+        expr: holdfast_dropped_out == 1
+        for: 5m
+        labels: { severity: critical }
+        annotations: { summary: "{{ $labels.instance }} serves nothing because its data may differ from the other members'; waiting_reason in INFO raft says what to do" }
       - alert: HoldfastRecordRefused
         expr: increase(holdfast_refused_records[1h]) > 0
         labels: { severity: warning }

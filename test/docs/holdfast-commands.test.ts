@@ -33,9 +33,9 @@ const SECTIONS: readonly Section[] = [
   },
   {
     title: 'Members and recovery',
-    names: ['transfer', 'resize', 'addnode', 'movenode', 'removenode', 'refuse', 'finishupgrade'],
+    names: ['transfer', 'resize', 'addnode', 'movenode', 'removenode', 'refuse', 'finishupgrade', 'divergence'],
     notes:
-      'Send these to the leader. ' +
+      'Send `DIVERGENCE` to the member [whose data differ](divergence.md), and the others to the leader. ' +
       'A `node` is the name of a member. An `address` is `host:peer-port`, or `host:peer-port/client-port`. `FORCE` ' +
       'removes a member even if that lowers the fault tolerance while a new member catches up, or leaves only one ' +
       'member with data. See [operations](operations.md) and [members by hand](manual-members.md). Read about ' +

@@ -149,6 +149,8 @@ export class ScriptRunner {
     /** `unready 2 3`: node 2 hears that member 3, which may be itself, could serve nobody yet. */
     unready: ([id, member]) => this.#node(id).raft.setReady(Number(member), false),
     ready: ([id, member]) => this.#node(id).raft.setReady(Number(member), true),
+    out: ([id]) => this.#node(id).raft.setOut(true),
+    'give-up': ([id]) => this.#node(id).raft.giveUpState(),
     mute: ([id, peer]) => this.#setMuted(id, Number(peer), true),
     unmute: ([id, peer]) => this.#setMuted(id, Number(peer), false),
     reset: ([id, peer]) => this.#node(id).raft.resetProgress(Number(peer)),

@@ -233,7 +233,7 @@ test("a node whose data differ from the leader's gets nothing published", async 
   const started = world.start();
   await world.until('a fault', started, () => (world.log.progress?.fault ?? '') !== '');
   expect(world.log.progress!.fault).toMatch(
-    /^node n2 has written a snapshot with digest \w+ at entry \d+, where the leader/,
+    /^node n2 has written a snapshot with digest \w+ at entry \d+, where the log has/,
   );
   expect([world.log.published, folders(world).size]).toEqual([[], 0]);
   // Such a node stops itself at the next checkpoint.

@@ -1,0 +1,149 @@
+// The leader's verdict on the members' digests, and what a verdict means for the member that applies it.
+import { describe, expect, test } from 'vitest';
+import { ENTRY_HEADER_BYTES } from '../../src/base/entry.ts';
+import { divergenceAfter, verdictOf } from '../../src/engine/machine/checkpoints.ts';
+import { PayloadReader, RecordKind, RecordView } from '../../src/engine/machine/record-codec.ts';
+import { DIGEST_PATIENCE_MS } from '../../src/server/agreement/digest-poll.ts';
+import { type Ballot, type Participant, tally } from '../../src/server/agreement/tally.ts';
+import { ManualNode } from './manual-node.ts';
+
+const digestOf = (letter: string) => ({ low: letter.charCodeAt(0), high: 7 });
+const MARKS = { '': 'serves', '?': 'doubted', '!': 'contradicted', '-': 'abstains' } as const;
+
+/** A letter is a digest, and a mark behind it the member's standing. */
+const ballotOf = (word: string): Ballot => ({
+  digest: digestOf(word),
+  standing: MARKS[word.slice(1) as keyof typeof MARKS],
+});
+
+function participantOf(text: string): Participant {
+  const [word = '', role] = text.split('/');
+  const isSilent = ['witness', 'down', 'awaited', 'silent'].includes(word);
+  return {
+    isVoter: role !== 'learner',
+    hasData: word !== 'witness',
+    isConnected: word !== 'down',
+    isAwaited: word === 'awaited',
+    ballot: isSilent ? undefined : ballotOf(word),
+  };
+}
+
+test.each([
+  ['a', 'majority a'],
+  ['a a awaited', 'majority a'],
+  ['a a b', 'majority a at once'],
+  ['a b b', 'majority b at once'],
+  ['a a b-', 'majority a'],
+  ['a a a!', 'majority a at once'],
+  ['a? b? b?', 'majority b at once'],
+  ['a b/learner', 'majority a at once'],
+  ['a a down down/learner', 'majority a'],
+  ['a awaited down', 'none'],
+  ['a b awaited', 'none'],
+  ['a down down', 'none'],
+  ['a silent down', 'unopposed a'],
+  ['a b- down', 'unopposed a'],
+  ['a down witness', 'unopposed a'],
+  ['a a/learner silent down', 'unopposed a'],
+  ['a b witness', 'disputed a at once'],
+  ['a b? witness', 'disputed a'],
+  ['a b silent', 'disputed a at once'],
+  ['a a b b silent', 'disputed a at once'],
+  ['a b down', 'undecided a at once'],
+  ['a b c', 'undecided a at once'],
+  ['a b c-', 'undecided a at once'],
+  ['a b! b!', 'undecided a at once'],
+  ['a? b? down', 'none'],
+  ['a? down witness', 'none'],
+  ['a! a! a!', 'none'],
+])('the leader and the others have %s: %s', (members, expected) => {
+  const [own = '', ...others] = members.split(' ');
+  const result = tally(ballotOf(own), others.map(participantOf));
+  const text =
+    result && `${result.basis} ${String.fromCharCode(result.digest.low)}${result.isUrgent ? ' at once' : ''}`;
+  expect(text ?? 'none').toBe(expected);
+});
+
+test.each([
+  ['majority a', undefined],
+  ['majority b', 'outvoted 1'],
+  ['unopposed b', 'contradicted 1'],
+  ['disputed a', undefined],
+  ['disputed b', 'disputed 1'],
+  ['undecided a', 'undecided 1'],
+  ['disputed b, disputed b', 'disputed 1'],
+  ['unopposed b, undecided b', 'contradicted 1'],
+  ['undecided a, majority a', undefined],
+  ['unopposed b, unopposed a', undefined],
+  ['disputed b, majority b', 'outvoted 2'],
+  ['majority b, majority a', 'outvoted 1'],
+])('a member with digest a applies %s: %s', (verdicts, expected) => {
+  let divergence: ReturnType<typeof divergenceAfter>;
+  for (const [i, verdict] of verdicts.split(', ').entries()) {
+    const [basis, letter] = verdict.split(' ') as ['majority', string];
+    divergence = divergenceAfter(divergence, digestOf('a'), { index: i + 1, digest: digestOf(letter), basis });
+  }
+  expect(divergence && `${divergence.kind} ${divergence.index}`).toBe(expected);
+});
+
+describe('a leader', () => {
+  /** Returns a leader that has applied one checkpoint, and whose snapshotter waits for the next. */
+  function leaderAfterCheckpoint(reportOf: ManualNode['reportOf']): ManualNode {
+    const node = ManualNode.leader();
+    node.reportOf = reportOf;
+    const ask = (checkpointBehind: number): unknown =>
+      node.server.snapshots.report(JSON.stringify({ name: 's', state: 'following', fault: '', checkpointBehind }));
+    ask(node.machine.appliedIndex);
+    node.clock.pass(200);
+    node.commitAll();
+    ask(node.machine.lastCheckpointIndex);
+    return node;
+  }
+
+  /** Returns the proposed checkpoints, each with the index that an older release reads in it. */
+  const proposed = (node: ManualNode) =>
+    node.proposals.map(({ entry }) => {
+      const record = new RecordView();
+      record.read(entry, ENTRY_HEADER_BYTES, entry.length);
+      expect(record.kind).toBe(RecordKind.checkpoint);
+      return { ...verdictOf(record), previous: new PayloadReader(entry, record.payload, record.end).uint53() };
+    });
+
+  test('waits a while for silent members, and then confirms its own digest', () => {
+    const node = leaderAfterCheckpoint(() => '');
+    node.clock.pass(DIGEST_PATIENCE_MS - 500);
+    expect(proposed(node)).toEqual([]);
+    node.clock.pass(1000);
+    expect(proposed(node)).toMatchObject([{ basis: 'unopposed', previous: node.machine.lastCheckpointIndex }]);
+  });
+
+  test('confirms nothing to an older release while the members differ', () => {
+    const node = leaderAfterCheckpoint((member, [, index]) => [member, index, member, 0, 'serves']);
+    node.clock.pass(500);
+    expect(proposed(node)).toMatchObject([{ basis: 'undecided', previous: 0 }]);
+  });
+
+  test('confirms its own digest at once beside an older release', () => {
+    const node = leaderAfterCheckpoint((member, [, index]) => [member, index, 1, 2, 'serves']);
+    node.othersRun(12);
+    node.clock.pass(200);
+    expect(proposed(node)).toMatchObject([{ basis: 'unopposed', digest: node.machine.checkpoint.digest }]);
+  });
+
+  test('that is outvoted logs the digest of the others, closes its clients, and gives its data up', () => {
+    const node = leaderAfterCheckpoint((member, [, index]) => [member, index, 1, 2, 'serves']);
+    const client = node.connect();
+    node.clock.pass(500);
+    expect(proposed(node)).toMatchObject([{ basis: 'majority', digest: { low: 1, high: 2 } }]);
+    node.commitAll();
+    expect(client.socket.closing).toBe(true);
+    const late = node.connect();
+    late.send('GET a');
+    node.clock.pass(200);
+    expect(late.take()).toMatch(/^-LOADING this node's data differed at entry \d+/);
+    expect(node.outbox).toEqual(expect.arrayContaining([{ type: 'out', isOut: true }, { type: 'unload' }]));
+    node.deliver({ type: 'unloaded' });
+    node.clock.pass(200);
+    expect(node.restores).toMatchObject([{ index: node.machine.appliedIndex }]);
+  });
+});
