@@ -22,7 +22,7 @@ export const isItem = (keyspace: Keyspace, h: Handle): boolean => keyspace.encod
 
 /** Returns the cas for an item that the running record stores. */
 export const newCas = (keyspace: Keyspace, entryIndex: number): number =>
-  entryIndex * RECORDS + (keyspace.recordNumber % RECORDS);
+  entryIndex * RECORDS + keyspace.versions.record;
 
 /** Returns the trailer of any string. Without `needsCas`, an ordinary string is not hashed and has the cas 0. */
 export function trailerOf(keyspace: Keyspace, h: Handle, needsCas: boolean): ItemTrailer {

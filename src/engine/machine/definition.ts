@@ -105,6 +105,8 @@ export interface MachineDefinition {
   readonly features: readonly MachineFeature[];
   /** Disk for cold values. It changes no outcome, and stands here so that every machine of the process gets it. */
   readonly tier?: Tier | undefined;
+  /** See KeyspaceOptions. Outcomes depend on it, so all machines of a cluster have the same. */
+  readonly versionBits?: number;
 }
 
 export function defineMachine(features: readonly MachineFeature[]): MachineDefinition {

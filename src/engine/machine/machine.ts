@@ -217,6 +217,7 @@ export class Machine implements MachineHost {
     if (timeMs > this.timeMs) this.timeMs = timeMs;
     // Starts watching only now: a restored snapshot is no change.
     this.waiters.watch(this.#keyspace);
+    this.#keyspace?.beginEntry(index);
     for (const part of this.parts.all) part.beforeEntry?.(entryMachineVersion(entry));
     this.version = Math.max(this.version, entryMachineVersion(entry));
     this.#open = entry;
@@ -324,7 +325,7 @@ export class Machine implements MachineHost {
     assert(this.appliedIndex === 0 && !this.bootstrapped, 'a machine is restored before it applies anything');
     this.#take(state, undefined);
     loadParts(this.parts.all, state.parts);
-    this.keyspace.beginRecord(state.checkpoint.index, 0);
+    this.keyspace.beginLoading(state.index, state.checkpoint.index);
   }
 
   #take(state: Omit<MachineState, 'parts'>, keyspace: Keyspace | undefined): void {
@@ -392,9 +393,11 @@ export class Machine implements MachineHost {
     for (const [name, value] of settings)
       if (isSettingAt(this.version, name) || isScriptCeilingAt(this.version, name)) this.settings[name] = value;
     this.hashKey = hashKey;
-    const { tier, types } = this.definition;
-    const keyspace =
-      filled ?? new Keyspace({ databases, hashKey, types, tier, clockMs: this.#accessClockMs, ...this.#memory });
+    const { tier, types, versionBits } = this.definition;
+    const options = { databases, hashKey, types, tier, versionBits, clockMs: this.#accessClockMs, ...this.#memory };
+    const keyspace = filled ?? new Keyspace(options);
+    // No record may get the number of one that this machine has applied before.
+    keyspace.recordNumber += this.#keyspace?.recordNumber ?? 0;
     this.#keyspace = keyspace;
     this.watches.follow(keyspace);
     this.#context = new CommandContext(keyspace, this.settings, this.#args, this.#nullReply, this.#random);

@@ -8,16 +8,17 @@
 //
 // What must hold:
 // - An EXEC runs only if no watched key has changed since its versions were read, or since the abort that left its
-//   held watch. Below version 11 the versions can miss a SWAPDB, and a slot that left and came back.
+//   held watch. Below version 11 the versions can miss a SWAPDB, and a slot that left and came back. Below version 13
+//   they can miss the first record of an entry whose index is a multiple of 2^32.
 // - A held watch serves only the record that follows the aborted one in its session. Without it, that record aborts.
 // - The watches of this node's clients share the table, and never influence an outcome.
-import { QUEUES_MACHINE_VERSION } from '../../base/machine-version.ts';
+import { AGREEMENT_MACHINE_VERSION, QUEUES_MACHINE_VERSION } from '../../base/machine-version.ts';
 import { MiB } from '../../base/limits.ts';
 import { keySlot } from '../../commands/cluster/slots.ts';
 import { type MachinePart, type PartSource, type SavedParts, sidecarError } from '../../commands/machine-part.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { ValueType } from '../../store/keyspace/types.ts';
-import { isAbsentVersion, settledVersion } from '../../store/keyspace/versions.ts';
+import { isAbsentVersion } from '../../store/keyspace/versions.ts';
 import { HELD_WATCH, NO_WATCH, type PayloadReader, type RecordView, type WatchedKey } from './record-codec.ts';
 import { type Watch, WatchTable, type WatchTableHost } from './watch-table.ts';
 
@@ -107,9 +108,14 @@ export class Watches implements MachinePart {
 
   #compare(keys: readonly WatchedKey[], watchedAt: number): Comparison {
     const { appliedIndex, keyspace, lastCheckpointIndex, slots, timeMs } = this.#machine;
-    // A node that began from a snapshot does not know which entry before the last checkpoint changed a key.
-    const settled = (version: number): number => settledVersion(version, appliedIndex + 1, lastCheckpointIndex);
-    let isSame = watchedAt >= lastCheckpointIndex && watchedAt >= this.#outdatedIndex;
+    const { versions } = keyspace;
+    const index = appliedIndex + 1;
+    // A node that began from a snapshot does not know which entry up to the horizon changed a key.
+    const horizon = versions.horizon(index, lastCheckpointIndex);
+    const settled = (version: number): number => versions.settled(version, index, horizon);
+    // A change in the entry at which versions wrap may pass for a settled one, so that entry outdates all.
+    const wrapIndex = this.#machine.version >= AGREEMENT_MACHINE_VERSION ? index - versions.wrapped(index) : 0;
+    let isSame = watchedAt >= Math.max(horizon, wrapIndex, this.#outdatedIndex);
     for (const { db, key, version } of keys) {
       // Another cluster may have changed a key whose slot is not open here.
       if (slots.isPartial && !slots.isOpen(keySlot(key, 0, key.length))) return 'changed';

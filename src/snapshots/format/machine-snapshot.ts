@@ -19,7 +19,7 @@ import { digestText, Machine, type MachineReport, type MachineState } from '../.
 import type { Database, Handle } from '../../store/keyspace/database.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { type Digest, ValueType } from '../../store/keyspace/types.ts';
-import { settledVersion, VERSION_BUCKETS } from '../../store/keyspace/versions.ts';
+import { VERSION_BUCKETS, type Versions } from '../../store/keyspace/versions.ts';
 import { RdbError } from '../../store/rdb/error.ts';
 import { CHECKSUM_BYTES } from '../../store/rdb/format.ts';
 import { FrozenKeys } from '../../store/rdb/frozen-keys.ts';
@@ -77,6 +77,7 @@ export class SnapshotWriter {
   readonly #keyVersions = new KeyList();
   readonly #items = new KeyList();
   readonly #absentVersions: Uint8Array;
+  readonly #versions: Versions;
 
   /** `createdMs`: only noted in the file. */
   constructor(machine: Machine, createdMs: number, { spill, usedBytes, chunkBytes }: WriteOptions = {}) {
@@ -84,6 +85,7 @@ export class SnapshotWriter {
     const state = machine.snapshotState();
     this.state = spill === undefined ? state : { ...state, parts: copyOfParts(state.parts) };
     this.digest = machine.digest();
+    this.#versions = keyspace.versions;
     this.#absentVersions = this.#absentVersionsOf(keyspace);
     const aux = [
       ['redis-ver', BASE_REDIS_VERSION],
@@ -178,15 +180,16 @@ export class SnapshotWriter {
     return varints.bytes;
   }
 
-  /** Returns 0 for a version that no EXEC can distinguish from others before the last checkpoint. */
+  /** Returns 0 for a version that no EXEC can distinguish from others up to the horizon. */
   #recent(version: number): number {
-    return settledVersion(version, this.state.index, this.state.checkpoint.index) <= 1 ? 0 : version;
+    const { index, checkpoint } = this.state;
+    return this.#versions.settled(version, index, this.#versions.horizon(index, checkpoint.index)) <= 1 ? 0 : version;
   }
 
   #numbersOf(version: number): readonly [number, number] {
     const number = Math.floor(version / 2);
     const index = Math.floor(number / RECORDS);
-    return [(index - this.state.checkpoint.index) >>> 0, number % RECORDS];
+    return [this.#versions.wrapped(index - this.state.checkpoint.index), number % RECORDS];
   }
 }
 
@@ -416,6 +419,8 @@ export class SnapshotRestore {
   }
 
   #version(entries: number, record: number): number {
-    return ((this.#sidecar.state.checkpoint.index + entries) % 0x1_0000_0000) * RECORDS + record;
+    return (
+      ((this.#sidecar.state.checkpoint.index + entries) % this.#machine.keyspace.versions.period) * RECORDS + record
+    );
   }
 }

@@ -3,7 +3,7 @@
 // strings. Every change stamps the key's version and updates digest, accounting and both orders.
 //
 // What must hold:
-// - Orders, versions and digest depend only on the sequence of changes and beginRecord calls.
+// - Orders, digest and unsettled versions depend only on the sequence of changes and beginRecord calls.
 // - A key with a deadline is in the volatile order, at the position that its record says.
 // - A key leaves the digest before it changes, in `#leaveDigest` or `Database.#overwrite`. Snapshots and pins rely on
 //   that.
@@ -453,6 +453,16 @@ export class KeyTable {
     const h = dictionary.find(this.keys, 0, hash, bytes, start, end);
     if (h === 0 || this.isExpired(h, nowMs)) return versions.ofAbsent(hash, this.#number);
     return versions.ofRecord(records.versionIndex(h), records.versionRecord(h));
+  }
+
+  /** Replaces the version of the key at this position if it is stale (version-sweep.ts). That is no change of the key. */
+  renewVersion(position: number, nowIndex: number): void {
+    const { records, versions } = this.internals;
+    const h = this.at(position);
+    if (!versions.isStale(records.versionIndex(h), nowIndex)) return;
+    // A snapshot that began long ago may still need the version as it was.
+    this.frozen?.beforeChange(h);
+    records.setVersion(h, versions.renewedIndex(nowIndex), 0);
   }
 
   /** Moves some blocks of a rooted value, for Keyspace.defragStep. `cursor` is as in ValueKind; 0 is the end. */

@@ -14,7 +14,7 @@ import { FieldTable } from './field-table.ts';
 import { Pins, type PinsOwner } from './pins.ts';
 import { Records } from './record.ts';
 import { FREED_AT_ONCE_MAX } from './value-kinds.ts';
-import { Versions } from './versions.ts';
+import type { Versions } from './versions.ts';
 
 /** Most loaded keys that wait for KeyTable.settle. */
 export const ARRIVALS_MAX = INSERT_BATCH_MAX;
@@ -87,7 +87,7 @@ export class KeyspaceContext implements PinsOwner {
   readonly hasher: KeyedHash;
   /** Large form of hashes, and of sets, whose fields have no values. */
   readonly fields: FieldTable;
-  readonly versions = new Versions();
+  readonly versions: Versions;
   /** `ValueTypeDefinition.rdbBytesPerByte` by type. */
   readonly rdbBytesPerByte: (number | undefined)[] = [];
   readonly access: AccessClock;
@@ -123,6 +123,7 @@ export class KeyspaceContext implements PinsOwner {
     memory: Memory,
     hashKey: Uint8Array,
     access: AccessClock,
+    versions: Versions,
     databases: ReadonlyArray<{ readonly size: number }>,
     cold?: ColdValues,
   ) {
@@ -133,6 +134,7 @@ export class KeyspaceContext implements PinsOwner {
     this.pins = new Pins(this.records, this);
     this.hasher = new KeyedHash(hashKey);
     this.access = access;
+    this.versions = versions;
     this.dictionary = new Dictionary(memory);
     this.handles = new HandleArray(memory);
     this.fields = new FieldTable(memory, this.hasher, this.dictionary, cold);

@@ -23,6 +23,8 @@ import { NO_EXPIRY } from './record.ts';
 import type { ByteSpan, Digest, Encoding, Handle, ValueType } from './types.ts';
 import { EVACUATE_FROM_START, ROOT_DIGEST_HIGH, ROOT_DIGEST_LOW } from './value-kinds.ts';
 import type { ExpiryListener, TypeValues, ValueTypeDefinition } from './value-type.ts';
+import { VersionSweep } from './version-sweep.ts';
+import { Versions } from './versions.ts';
 
 export interface KeyspaceOptions {
   databases: number;
@@ -37,6 +39,8 @@ export interface KeyspaceOptions {
   discard?: ((bytes: Uint8Array) => void) | undefined;
   /** Disk for the values that do not fit in memory. */
   tier?: Tier | undefined;
+  /** Bits of the log index in a key's version; tests take fewer than VERSION_BITS. */
+  versionBits?: number | undefined;
 }
 
 /** Entries that can be freed in the time it takes to digest a chunk of a long string. */
@@ -57,6 +61,13 @@ export class Keyspace {
   onSwap: (() => void) | undefined;
   readonly types: readonly ValueTypeDefinition[];
   readonly hashKey: Uint8Array;
+  readonly versions: Versions;
+  /**
+   * Number of the log record being applied. It counts the calls of `beginRecord`, so it differs from node to node. It
+   * is exact for 285 years at a million records a second.
+   */
+  recordNumber = 0;
+  readonly #sweep: VersionSweep;
   /** Values in this keyspace, by ValueType. */
   readonly #values: (TypeValues | undefined)[] = [];
   readonly #definitions: (ValueTypeDefinition | undefined)[] = [];
@@ -82,7 +93,9 @@ export class Keyspace {
     const access = new AccessClock(options.clockMs ?? (() => 0));
     const { memory = new Memory(), tier } = options;
     const cold = tier && new ColdValues(tier, memory, new ColdTables(memory, new Dictionary(memory)));
-    this.#internals = new KeyspaceContext(memory, options.hashKey, access, this.#all, cold ?? shared);
+    this.versions = new Versions(options.versionBits);
+    this.#sweep = new VersionSweep(this.versions, this.#all);
+    this.#internals = new KeyspaceContext(memory, options.hashKey, access, this.versions, this.#all, cold ?? shared);
     this.#cooling = cold && new Cooling(this.#internals, cold, this.#all);
     if (options.discard !== undefined) this.#internals.memory.discard = options.discard;
     this.types = options.types;
@@ -323,15 +336,20 @@ export class Keyspace {
     return hasTaken;
   }
 
-  /** Sets the log record about to be applied; every change is stamped with it. */
-  beginRecord(index: number, record: number): void {
-    this.#internals.versions.begin(index, record);
+  /** Prepares for the keys of a snapshot at entry `index`. They are settled, unless the snapshot has their versions. */
+  beginLoading(index: number, checkpointIndex: number): void {
+    this.versions.resetTo(this.versions.horizon(index, checkpointIndex));
   }
 
-  /** Number of the log record being applied; differs from the previous record's. */
-  get recordNumber(): number {
-    const { index, record } = this.#internals.versions;
-    return index * 0x1_0000 + record;
+  /** Must be called before each log entry, of whatever kind. */
+  beginEntry(index: number): void {
+    this.#sweep.step(index);
+  }
+
+  /** Sets the log record about to be applied; every change is stamped with it. */
+  beginRecord(index: number, record: number): void {
+    this.versions.begin(index, record);
+    this.recordNumber++;
   }
 
   type(h: Handle): ValueType {

@@ -5,7 +5,7 @@
 //   0      hash of the key                                       (store/memory/linear-hash-table.ts)
 //   1      position in the dense order                           (store/memory/dictionary.ts)
 //   2      bits 0–3 word where the key begins, 4–15 its length or 0xfff, 16–31 version: record number
-//   3      version: log index modulo 2^32
+//   3      version: log index modulo 2^32                         (versions.ts)
 //   4      bits 0–2 type, 3–6 encoding, 7 external, 8–31 access clock. With type 7, bits 3–6 are the number of an
 //          extended type (types.ts)
 //   5      bits 0–29 length of the value in bytes (8 for an int), 30 idle (cooling.ts), 31 cold

@@ -6,6 +6,13 @@
 // already past its deadline when it was watched changes nothing, as in Redis. Keys of one bucket share its version,
 // which can only abort a record needlessly, and does so on every node alike (src/engine/machine/watches.ts). FLUSHDB
 // and SWAPDB leave the versions alone.
+//
+// The index wraps after 2^32 entries, which are ten days at 5,000 a second. That is safe for two reasons:
+// - Only versions after the *horizon* are told apart: the last checkpoint, but at most `span` = 2^29 entries ago. All
+//   older ones are *settled*, and count as one.
+// - No key or bucket keeps a version that is older than 3 × span (version-sweep.ts). An EXEC relies on its versions
+//   only if they were read after the horizon, so these are at most 4 × span old. The age of a version, its distance
+//   from the present index modulo 8 × span, is therefore exact.
 import { assert } from '../../base/assert.ts';
 import { BATCH_RECORDS_MAX } from '../../base/limits.ts';
 
@@ -14,30 +21,80 @@ export const VERSION_BUCKETS = 4096;
 const BUCKETS = VERSION_BUCKETS;
 const RECORDS = 0x1_0000;
 const ABSENT = 1;
+/** Bits of the log index in a version. */
+export const VERSION_BITS = 32;
+/** Number of spans after which the index wraps. */
+const SPANS = 8;
 
 assert(BATCH_RECORDS_MAX < RECORDS, 'the number of a record in its entry has 16 bits');
 
-/**
- * Returns the version as a snapshot keeps it: all versions up to entry `settledIndex` become one. `nowIndex` is an
- * index at or after the version's own, by less than 2^32.
- */
-export function settledVersion(version: number, nowIndex: number, settledIndex: number): number {
-  const age = (nowIndex - Math.floor(version / (RECORDS * 2))) >>> 0;
-  return age < nowIndex - settledIndex ? version : version % 2;
-}
-
 export const isAbsentVersion = (version: number): boolean => version % 2 === ABSENT;
 
+const indexOf = (version: number): number => Math.floor(version / (RECORDS * 2));
+
 export class Versions {
-  /** Index of the log entry being applied, modulo 2^32, and the record's number in it. */
+  /** Index of the log entry being applied, modulo `period`, and the record's number in it. */
   index = 0;
   record = 0;
+  /** Number of entries after which the index wraps. */
+  readonly period: number;
+  /** Age, in entries, at which a version is settled even without a checkpoint. */
+  readonly span: number;
+  readonly #mask: number;
   readonly #buckets = new Float64Array(BUCKETS).fill(ABSENT);
+
+  /** `bits`: tests take a few, so that versions wrap often. */
+  constructor(bits = VERSION_BITS) {
+    this.period = (1 << (bits - 2)) * 4;
+    this.span = this.period / SPANS;
+    this.#mask = (this.period - 1) | 0;
+    assert(bits <= VERSION_BITS && this.span >= 1, () => `a version has ${bits} bits of the index`);
+  }
 
   begin(index: number, record: number): void {
     assert(record >= 0 && record < RECORDS, () => `record number ${record} has 16 bits`);
-    this.index = index >>> 0;
+    this.index = this.wrapped(index);
     this.record = record;
+  }
+
+  /** Gives all buckets the version of this entry, and all keys that are stored before the next `begin`. */
+  resetTo(index: number): void {
+    this.begin(index, 0);
+    this.#buckets.fill(this.ofRecord(this.index, 0) + ABSENT);
+  }
+
+  /** Returns the index modulo `period`. */
+  wrapped(index: number): number {
+    return (index & this.#mask) >>> 0;
+  }
+
+  /** Returns the last entry whose versions are settled at entry `nowIndex`. */
+  horizon(nowIndex: number, checkpointIndex: number): number {
+    return Math.max(checkpointIndex, nowIndex - this.span);
+  }
+
+  /**
+   * Returns 0 or 1 for a settled version, by whether its key is absent, and any other version as it is. The first
+   * record of an entry whose index wraps to 0 has these two versions as well, so it passes for settled.
+   */
+  settled(version: number, nowIndex: number, horizon: number): number {
+    return this.wrapped(nowIndex - indexOf(version)) < nowIndex - horizon ? version : version % 2;
+  }
+
+  /** Returns whether a version with this index is older than any horizon from entry `nowIndex` on. */
+  isStale(versionIndex: number, nowIndex: number): boolean {
+    return this.wrapped(nowIndex - versionIndex) > this.span;
+  }
+
+  /** Returns the index that replaces a stale one: the newest that is settled for certain. */
+  renewedIndex(nowIndex: number): number {
+    return this.wrapped(nowIndex - this.span);
+  }
+
+  renewBuckets(nowIndex: number): void {
+    const renewed = this.ofRecord(this.renewedIndex(nowIndex), 0) + ABSENT;
+    for (let bucket = 0; bucket < BUCKETS; bucket++)
+      if (this.isStale(indexOf(this.#buckets[bucket]!), nowIndex)) this.#buckets[bucket] = renewed;
   }
 
   /**
