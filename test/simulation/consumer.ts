@@ -4,8 +4,6 @@ import type { ClientSocket } from '../../src/base/interfaces/client-listener.ts'
 import { isBefore, type LogPlace } from '../../src/base/log-place.ts';
 import type { Prng } from '../../src/base/prng.ts';
 import { NO_CLIENTS } from '../../src/engine/machine/apply-sink.ts';
-import { Machine } from '../../src/engine/machine/machine.ts';
-import { DEFINITION } from '../../src/features/all.ts';
 import type { ChangesQuery, ChangesStart } from '../../src/features/changes/machine/command.ts';
 import type { Page } from '../../src/features/changes/server/change-buffer.ts';
 import { ChangeWriter } from '../../src/features/changes/server/change-writer.ts';
@@ -19,7 +17,6 @@ import type { Life } from './node.ts';
 import type { Simulator } from './simulator.ts';
 import { Violation } from './trace.ts';
 
-const BEGINNING: LogPlace = { index: 1, record: 0 };
 /** Silence after which the consumer tries another node. */
 const PATIENCE_MS = 600;
 const SOCKET_IDS_FROM = 1_000_000_000;
@@ -49,8 +46,9 @@ export class Consumer {
   readonly #entries: Entry[] = [];
   #replay: ChangeReplay | undefined;
   readonly #seen: string[] = [];
-  #position = '1-0';
-  #place = BEGINNING;
+  readonly #beginning: LogPlace;
+  #position: string;
+  #place: LogPlace;
   #calls = 0;
   /** Last entry to read once the faults have stopped. */
   #lastIndex = Infinity;
@@ -59,11 +57,18 @@ export class Consumer {
     this.#sim = sim;
     this.#prng = prng;
     this.enabled = enabled;
+    this.#place = this.#beginning = { index: sim.origin.base.index + 1, record: 0 };
+    this.#position = `${this.#beginning.index}-0`;
+  }
+
+  /** Index of the entry that is noted next. */
+  get #nextIndex(): number {
+    return this.#beginning.index + this.#entries.length;
   }
 
   /** Notes an entry that a client may have seen. Only the first call for an index counts. */
   applied(index: number, term: number, entry: Uint8Array, timeMs: number): void {
-    if (this.enabled && index === this.#entries.length + 1) this.#entries.push({ entry, term, timeMs });
+    if (this.enabled && index === this.#nextIndex) this.#entries.push({ entry, term, timeMs });
   }
 
   /** Stands for the process that replays older changes beside a node. */
@@ -82,7 +87,7 @@ export class Consumer {
 
   /** Returns true once the consumer has read all that was applied at the first call. */
   hasCaughtUp(): boolean {
-    this.#lastIndex = Math.min(this.#lastIndex, this.#entries.length);
+    this.#lastIndex = Math.min(this.#lastIndex, this.#nextIndex - 1);
     return !this.enabled || this.#place.index > this.#lastIndex;
   }
 
@@ -90,9 +95,9 @@ export class Consumer {
     if (!this.enabled) return;
     const cluster = this.#position.split('@')[1]!;
     const expected: string[] = [];
-    for (let place = BEGINNING; isBefore(place, this.#place);) {
+    for (let place = this.#beginning; isBefore(place, this.#place);) {
       const picked = new PickedChanges(EVERYTHING, undefined);
-      place = picked.take(this.#page(place, this.#entries.length)!);
+      place = picked.take(this.#page(place, this.#nextIndex - 1)!);
       const writer = new ReplyWriter();
       picked.write(writer, '', false, new ChangeWriter(cluster));
       for (const change of (plain(parseReplies(Buffer.concat(writer.take()))[0]!) as Answer)[1]) {
@@ -106,14 +111,13 @@ export class Consumer {
   }
 
   #page(start: ChangesStart, untilIndex: number): Page | undefined {
-    const report = { handlerThrew: () => undefined, diverged: () => undefined };
-    const replay = (this.#replay ??= new ChangeReplay(new Machine(DEFINITION, report, () => 0)));
+    const replay = (this.#replay ??= new ChangeReplay(this.#sim.origin.machine()));
     for (;;) {
       const page = replay.page({ start, untilIndex });
       const index = replay.machine.appliedIndex + 1;
-      const next = this.#entries[index - 1];
+      const next = this.#entries[index - this.#beginning.index];
       if (page !== undefined || next === undefined) return page;
-      replay.before(index, next.timeMs, BEGINNING);
+      replay.before(index, next.timeMs, this.#beginning);
       replay.machine.apply(next.entry, index, next.term, next.timeMs, NO_CLIENTS);
     }
   }

@@ -165,6 +165,11 @@ export class SimDisk {
     this.bugs = bugs;
   }
 
+  /** Makes the empty log begin after `base`, as `holdfast restore` does. */
+  beginAt(base: LogBase): void {
+    this.makeDurable({ entries: [], base, hardState: { term: base.term, vote: 0, commit: base.index } });
+  }
+
   get isBroken(): boolean {
     return this.failNext || this.isFull;
   }

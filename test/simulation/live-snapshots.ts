@@ -36,28 +36,31 @@ export interface Pulled {
 export class LiveSnapshots {
   readonly #prng: Prng;
   readonly #writers = new WeakMap<Life, LiveWriter>();
+  /** Index of the entry before the first of `#entries`. */
+  readonly #baseIndex: number;
   readonly #entries: Entry[] = [];
   #replay: Machine | undefined;
   #attempts = 0;
   readonly counts = { 'live snapshots': 0, 'with spilled keys': 0, 'abandoned snapshots': 0 };
 
-  constructor(prng: Prng) {
+  constructor(prng: Prng, baseIndex: number) {
+    this.#baseIndex = baseIndex;
     this.#prng = prng;
   }
 
   /** Takes each entry when the first node has applied it. */
   applied(index: number, term: number, entry: Uint8Array, timeMs: number): void {
-    if (index === this.#entries.length + 1) this.#entries.push({ entry, term, timeMs });
+    if (index === this.lastIndex + 1) this.#entries.push({ entry, term, timeMs });
   }
 
   /** Index of the last entry that a node has applied. */
   get lastIndex(): number {
-    return this.#entries.length;
+    return this.#baseIndex + this.#entries.length;
   }
 
   /** Returns the entry as the archive has it. Its proposer may have applied an unsealed copy. */
   entryAt(index: number): Uint8Array {
-    const { entry, term, timeMs } = this.#entries[index - 1]!;
+    const { entry, term, timeMs } = this.#entries[index - this.#baseIndex - 1]!;
     const sealed = Uint8Array.from(entry);
     sealEntry(sealed, term, index, timeMs);
     return sealed;
@@ -163,7 +166,8 @@ export class LiveSnapshots {
   #replayTo(life: Life, index: number): Machine {
     if (this.#replay === undefined || this.#replay.appliedIndex > index) this.#replay = life.emptyMachine();
     const machine = this.#replay;
-    for (const { entry, term, timeMs } of this.#entries.slice(machine.appliedIndex, index))
+    const entries = this.#entries.slice(machine.appliedIndex - this.#baseIndex, index - this.#baseIndex);
+    for (const { entry, term, timeMs } of entries)
       machine.apply(entry, machine.appliedIndex + 1, term, timeMs, NO_CLIENTS);
     return machine;
   }

@@ -12,7 +12,6 @@ import type { ApplyPace } from '../../src/engine/apply-loop.ts';
 import type { PreviousProcess } from '../../src/engine/engine-options.ts';
 import { Engine } from '../../src/engine/engine.ts';
 import { digestText, Machine, MACHINE_VERSION, type MachineReport } from '../../src/engine/machine/machine.ts';
-import { DEFINITION } from '../../src/features/all.ts';
 import { Consensus } from '../../src/log/consensus/consensus.ts';
 import { engineBase } from '../../src/log/consensus/poison-records.ts';
 import { WitnessEngine } from '../../src/log/consensus/witness-engine.ts';
@@ -466,9 +465,9 @@ export class Life {
   }
 
   /** Returns a second machine, which can apply the log from its beginning. */
-  emptyMachine(definition = DEFINITION): Machine {
+  emptyMachine(definition = this.node.sim.origin.definition): Machine {
     const { sim, time } = this.node;
-    const machine = new Machine(definition, this.report, () => time.monotonicMs());
+    const machine = sim.origin.machine(this.report, () => time.monotonicMs(), definition);
     sim.part?.prepare?.(machine);
     return machine;
   }

@@ -16,6 +16,8 @@ const FOUNDING_SEEDS = 30;
 const DOCUMENTS_SEED = 1;
 const TIER_SEEDS = 8;
 const OLD_COPY_SEEDS = 3;
+const WRAP_SEEDS = 3;
+const EDGE_ENTRIES = 20;
 
 interface Kept {
   readonly seed: number;
@@ -35,6 +37,19 @@ describe('the cluster in simulation', () => {
     console.log(`simulation: ${describeTotals(totals)}`);
     expect(totals.counts['acknowledged']).toBeGreaterThan(0);
     expect(totals.counts['paused entries']).toBeGreaterThan(0);
+  });
+
+  test.each([2 ** 31, 2 ** 32, 2 ** 37])('a log that passes entry %d', (edge) => {
+    const options = { seed: freshSeed(2 ** 40), startIndex: edge - EDGE_ENTRIES, consumer: true, chaosMs: 4000 };
+    expect(mustHold(options).entries, `seed ${options.seed}`).toBeGreaterThan(EDGE_ENTRIES);
+  });
+
+  test('versions of keys that wrap many times', () => {
+    const totals = newTotals();
+    for (let seed = 1; seed <= WRAP_SEEDS; seed++)
+      addTo(totals, mustHold({ seed, versionBits: 5, snapshots: true, chaosMs: 4000, workload: { watchShare: 0.5 } }));
+    expect(totals.entries).toBeGreaterThan(10 * 2 ** 5);
+    for (const name of ['execs', 'starts']) expect(totals.counts[name], name).toBeGreaterThan(0);
   });
 
   test('shards whose slots move', () => {

@@ -23,6 +23,7 @@ import { FillingDisks } from './filling-disks.ts';
 import { MemberWork } from './members.ts';
 import { SimNetwork, type NetworkProfile } from './network.ts';
 import { type Life, SimNode, type NodeBugs } from './node.ts';
+import { Origin } from './origin.ts';
 import { Scheduler } from './scheduler.ts';
 import { SnapshotDamage } from './snapshot-damage.ts';
 import { Snapshots, type SnapshotProfile } from './snapshots.ts';
@@ -111,6 +112,13 @@ export interface RunOptions {
   /** Whether logs are compacted up to snapshots. If absent, the seed chooses; off in runs with seeded bugs. */
   readonly snapshots?: boolean;
   readonly snapshotProfile?: Partial<SnapshotProfile>;
+  /**
+   * Last entry before the log of this run, as after a restore; turns snapshots on. If absent, the seed chooses; 0 in runs
+   * that name their faults or have seeded bugs.
+   */
+  readonly startIndex?: number;
+  /** Bits of the log index in a key's version. If absent, the seed chooses; 32 in the same runs as above. */
+  readonly versionBits?: number;
   /** Whether the disks are nearly full; needs snapshots. If absent, the seed chooses; off in runs with seeded bugs. */
   readonly filling?: boolean;
   /** Size of the largest entry, if the clients write large values. Filling disks leave room for it. */
@@ -191,7 +199,8 @@ export class Simulator {
   readonly network: SimNetwork;
   readonly nodes: SimNode[] = [];
   readonly checker: ConsensusChecker;
-  readonly history = new History();
+  readonly origin: Origin;
+  readonly history: History;
   readonly faults: Faults;
   readonly workload: Workload;
   readonly snapshots: Snapshots;
@@ -212,7 +221,7 @@ export class Simulator {
   readonly #breakMembership: () => () => void;
   readonly #chaosMs: number;
   readonly #until: RunOptions['until'];
-  readonly #makeNode: (id: number, joined: readonly MemberAddress[] | undefined) => SimNode;
+  readonly #bugs: SeededBugs | undefined;
   readonly #onTrace: ((line: string) => void) | undefined;
 
   constructor(options: RunOptions) {
@@ -220,8 +229,8 @@ export class Simulator {
     this.seed = seed;
     this.part = options.part;
     this.scheduler = this.part?.scheduler ?? new Scheduler();
-    this.history.followsLog = this.part === undefined;
     this.#onTrace = options.onTrace;
+    this.#bugs = bugs;
     this.#breakMembership = bugs?.membership ?? (() => () => undefined);
     const prng = new Prng(seed, 1);
     // Always draw both values, so that overriding one changes nothing else in the run.
@@ -238,6 +247,12 @@ export class Simulator {
       ...options.timing,
     };
     this.settings = options.settings ?? (bugs === undefined ? anySettings(new Prng(seed, 7)) : DEFAULT_SETTINGS);
+    const snapshotPrng = new Prng(seed, 5);
+    const hasSnapshots =
+      (options.startIndex ?? 0) > 0 || (options.snapshots ?? (bugs === undefined && snapshotPrng.chance(0.6)));
+    this.origin = new Origin(options, this.settings, hasSnapshots);
+    this.history = new History(this.origin);
+    this.history.followsLog = this.part === undefined;
     const ids = Array.from({ length: nodeCount }, (_, i) => i + 1);
     const memberPrng = new Prng(seed, 6);
     this.members = new MemberWork(
@@ -248,6 +263,7 @@ export class Simulator {
       options.hastyMembers,
     );
     this.checker = new ConsensusChecker(
+      this.origin.base,
       () => this.nodes,
       (entry) => {
         this.members.committed(entry);
@@ -264,34 +280,17 @@ export class Simulator {
       (by, node, reason) => this.trace(`n${by} refuses n${node}: ${reason}`),
     );
     this.witnesses = new Witnesses(this, ids, options.logOnly ?? (bugs === undefined ? undefined : false));
-    this.#makeNode = (id, joined) => {
-      // Two clocks may drift apart by leaseDriftMs in the longest promise, 13 ticks of 20 ms: 10 of 260.
-      const draws = joined === undefined ? prng : new Prng(seed, 3000 + id);
-      const drawnRate = 1 + (draws.unit() - 0.5) * 0.03;
-      const rate = bugs?.clockRate?.(id) ?? drawnRate;
-      const time = new NodeTime(
-        this.scheduler,
-        rate,
-        draws.unit() * 1e6,
-        this.part?.wallSkewMs ?? (draws.unit() - 0.5) * (draws.chance(0.5) ? 200 : 60_000),
-      );
-      const profile = { meanMs: 0.1 + draws.unit() * 2, slowChance: draws.chance(0.5) ? 0.02 : 0, slowMs: 200 };
-      const node = new SimNode(this, id, time, new SimDisk(profile, bugs?.disk ?? {}), bugs?.node?.(id) ?? {}, joined);
-      this.nodes.push(node);
-      return node;
-    };
-    for (const id of ids) this.#makeNode(id, undefined);
+    for (const id of ids) this.#makeNode(id, prng, undefined).disk.beginAt(this.origin.base);
     const kinds = FAULT_KINDS.filter((kind) => prng.chance(0.5) || options.alsoFaults?.includes(kind));
     // A run bounded by counts injects faults more densely, so that little time is spent between them.
     const density = options.until === undefined ? 1 : 4;
     const gapMs = (100 + prng.unit() * 1200) / density;
     this.faults = new Faults(this, options.faults ?? kinds, options.faultGapMs ?? gapMs, options);
-    const snapshotPrng = new Prng(seed, 5);
     this.snapshots = new Snapshots(
       this,
       snapshotPrng,
       new Prng(seed, 48),
-      options.snapshots ?? (bugs === undefined && snapshotPrng.chance(0.6)),
+      hasSnapshots,
       bugs ?? {},
       options.snapshotProfile ?? {},
     );
@@ -326,13 +325,30 @@ export class Simulator {
     options.script?.(this);
   }
 
+  #makeNode(id: number, draws: Prng, joined: readonly MemberAddress[] | undefined): SimNode {
+    const bugs = this.#bugs;
+    // Two clocks may drift apart by leaseDriftMs in the longest promise, 13 ticks of 20 ms: 10 of 260.
+    const drawnRate = 1 + (draws.unit() - 0.5) * 0.03;
+    const rate = bugs?.clockRate?.(id) ?? drawnRate;
+    const time = new NodeTime(
+      this.scheduler,
+      rate,
+      draws.unit() * 1e6,
+      this.part?.wallSkewMs ?? (draws.unit() - 0.5) * (draws.chance(0.5) ? 200 : 60_000),
+    );
+    const profile = { meanMs: 0.1 + draws.unit() * 2, slowChance: draws.chance(0.5) ? 0.02 : 0, slowMs: 200 };
+    const node = new SimNode(this, id, time, new SimDisk(profile, bugs?.disk ?? {}), bugs?.node?.(id) ?? {}, joined);
+    this.nodes.push(node);
+    return node;
+  }
+
   /** Creates a node that is to join, after a delay for the operator. */
   addNode(id: number, joined: readonly MemberAddress[]): void {
     this.network.add(
       id,
       this.nodes.map((node) => node.id),
     );
-    const node = this.#makeNode(id, joined);
+    const node = this.#makeNode(id, new Prng(this.seed, 3000 + id), joined);
     this.scheduler.after(this.members.delayMs(), () => node.start());
   }
 
@@ -392,6 +408,7 @@ export class Simulator {
         'torn appends': this.nodes.reduce((sum, { disk }) => sum + disk.torn, 0),
         messages: this.network.stats.sent,
         ...this.judged,
+        ...this.origin.counts,
         ...this.snapshots.counts,
         ...this.snapshots.live.counts,
         ...(this.filling.enabled ? this.filling.counts : {}),
@@ -418,6 +435,7 @@ export class Simulator {
     const { faults } = this;
     this.note(
       `seed ${this.seed}: ${this.nodes.length} nodes, ${JSON.stringify(this.options)}, faults ${faults.enabled.join(' ')}, settings ${JSON.stringify(this.settings)}, ` +
+        `after entry ${this.origin.base.index}, versions of ${this.origin.definition.versionBits} bits, ` +
         `log only ${JSON.stringify(this.witnesses.profile)}, members ${this.members.enabled ? 'come and go' : 'stay'}, snapshots ${this.snapshots.enabled ? JSON.stringify(this.snapshots.profile) : 'off'}, network ${JSON.stringify(this.network.profile)}, workload ${JSON.stringify(this.workload.profile)}`,
     );
     this.network.start(this.nodes.map((node) => node.id));
@@ -548,7 +566,7 @@ export class Simulator {
   }
 
   #isCurrent({ life, hasData }: SimNode): boolean {
-    return (hasData ? life?.machine.appliedIndex : life?.consensus.raft.commit) === this.checker.committed.length;
+    return (hasData ? life?.machine.appliedIndex : life?.consensus.raft.commit) === this.checker.lastIndex;
   }
 
   /** Requires every node to accept a write, and then to read all data. */

@@ -10,7 +10,7 @@ import type { Logger } from '../../src/base/interfaces/logger.ts';
 import { begun, type Job, sleepOn } from '../../src/base/job.ts';
 import type { LogBase } from '../../src/base/log-base.ts';
 import { Prng } from '../../src/base/prng.ts';
-import { digestText, Machine } from '../../src/engine/machine/machine.ts';
+import { digestText, type Machine } from '../../src/engine/machine/machine.ts';
 import type { MakeRoom } from '../../src/engine/snapshot-install.ts';
 import { decodeReference, isUnstored } from '../../src/engine/snapshot-reference.ts';
 import { fatalIndex } from '../../src/log/consensus/poison-records.ts';
@@ -65,14 +65,14 @@ export class SnapshotDamage {
 
   start(): void {
     if (!this.enabled) return;
-    const { scheduler, snapshots } = this.#sim;
+    const { origin, scheduler, snapshots } = this.#sim;
     const prng = this.#prng;
     scheduler.after(GAP_MS * 2 * prng.unit(), () => {
       if (!this.#isActive) return;
       this.#damageNewest(prng.pick([1, 2, Infinity]));
       if (prng.chance(0.3)) {
-        const firstIndex =
-          1 + this.#segmentEntries * prng.below(1 + Math.floor(snapshots.coveredIndex / this.#segmentEntries));
+        const segments = 1 + Math.floor((snapshots.coveredIndex - origin.base.index) / this.#segmentEntries);
+        const firstIndex = origin.base.index + 1 + this.#segmentEntries * prng.below(segments);
         this.#damagedSegments.add(firstIndex);
         scheduler.after(prng.unit() * SEGMENT_DAMAGE_MS, () => this.#damagedSegments.delete(firstIndex));
       }
@@ -88,7 +88,8 @@ export class SnapshotDamage {
     const fault = this.#prng.pick(['damaged', 'lost'] as const);
     this.#sim.note(`fault: the snapshots from ${indexMin} on are ${fault}`);
     for (const [key, { index }] of stored) {
-      if (index < indexMin || this.unsound.has(key)) continue;
+      // The nodes of a restored cluster have its first snapshot on their own disks.
+      if (index < indexMin || index === this.#sim.origin.base.index || this.unsound.has(key)) continue;
       this.unsound.set(key, fault);
       this.counts['snapshots damaged']++;
     }
@@ -198,7 +199,7 @@ export class SnapshotDamage {
   }
 
   #archive(life: Life): Archive {
-    const { snapshots, scheduler } = this.#sim;
+    const { origin, snapshots, scheduler } = this.#sim;
     const prng = this.#prng;
     const { unsound } = this;
     const catalog = (): Catalog => this.#catalog();
@@ -209,14 +210,14 @@ export class SnapshotDamage {
         throw new OperationalError('OBJECT_STORE_UNREACHABLE', 'simulated: the object store does not answer');
     }
     return {
-      originIndex: 0,
+      originIndex: origin.base.index,
       *catalog() {
         yield* request();
         return catalog();
       },
       *load(manifest, report) {
         if (manifest === undefined)
-          return new Machine(life.machine.definition, report, () => life.node.time.monotonicMs());
+          return origin.machine(report, () => life.node.time.monotonicMs(), life.machine.definition);
         yield* request();
         const { key } = manifest.parts[0]!;
         const stored = unsound.has(key) ? undefined : snapshots.stored.get(key);
@@ -239,7 +240,8 @@ export class SnapshotDamage {
     if (this.#isArchiveLost) return { snapshots: [], segments: [] };
     const { stored, live } = this.#sim.snapshots;
     const segments: StoredSegment[] = [];
-    for (let firstIndex = 1; firstIndex <= live.lastIndex; firstIndex += this.#segmentEntries) {
+    const { index: baseIndex } = this.#sim.origin.base;
+    for (let firstIndex = baseIndex + 1; firstIndex <= live.lastIndex; firstIndex += this.#segmentEntries) {
       const lastIndex = Math.min(live.lastIndex, firstIndex + this.#segmentEntries - 1);
       segments.push({ key: `log/${firstIndex}-${lastIndex}`, firstIndex, lastIndex, storedBytes: 1, modifiedMs: 0 });
     }

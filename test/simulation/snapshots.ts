@@ -85,7 +85,7 @@ export class Snapshots {
     this.#bugs = bugs;
     this.#prng = prng;
     this.#livePrng = livePrng;
-    this.live = new LiveSnapshots(livePrng);
+    this.live = new LiveSnapshots(livePrng, sim.origin.base.index);
     this.enabled = enabled;
     const keepBytes = prng.pick([0, 0, 500, 5000, 50_000]);
     this.profile = {
@@ -96,6 +96,18 @@ export class Snapshots {
       tidy: prng.chance(0.5),
       ...profile,
     };
+    if (sim.origin.base.index > 0) this.#storeOrigin();
+  }
+
+  /** Stores the snapshot that a restored cluster begins with. */
+  #storeOrigin(): void {
+    const machine = this.#sim.origin.machine();
+    const writer = new SnapshotWriter(machine, 0);
+    const rdb = [...writer.chunks()];
+    const { appliedIndex: index, publishing } = machine;
+    const digest = digestText(machine.digest());
+    this.stored.set(`s0-${index}`, { index, digest, rdb, sidecar: writer.sidecar(), published: publishing.digestText });
+    this.coveredIndex = index;
   }
 
   start(): void {

@@ -2,7 +2,6 @@
 // and returns wrong bytes. The other checks then show that no client can tell, and that a bad read ends one node only.
 import { Prng } from '../../src/base/prng.ts';
 import type { MachineDefinition } from '../../src/engine/machine/definition.ts';
-import { DEFINITION } from '../../src/features/all.ts';
 import type { Tier } from '../../src/store/tier/tier.ts';
 import { eagerTier, MemoryDisk } from '../store/tier/memory-disk.ts';
 import type { Life } from './node.ts';
@@ -41,7 +40,8 @@ export class Tiers {
 
   definitionOf(life: Life): MachineDefinition {
     const prng = new Prng(this.#sim.seed, 8900 + life.node.id * 100_000 + life.number);
-    if (!this.enabled || !life.node.hasData || !prng.chance(LIVES_SHARE)) return DEFINITION;
+    const { definition } = this.#sim.origin;
+    if (!this.enabled || !life.node.hasData || !prng.chance(LIVES_SHARE)) return definition;
     // With extents this small, most values are on the disk, and many lie in several pieces.
     const disk = new MemoryDisk(prng.pick([512, 512, 2048]));
     const meanMs = prng.pick([0.1, 1, 10]);
@@ -53,7 +53,7 @@ export class Tiers {
     // The server would take the memory from its directives, and refuse writes at the disk's ceiling.
     Object.defineProperty(tier, 'memoryBytes', { get: () => 1 << 20, set: () => undefined });
     tier.capacityBytes = (fileBytes) => (life.machine.isApplying ? fileBytes + disk.roomBytes() : 2 ** 40);
-    return { ...DEFINITION, tier };
+    return { ...definition, tier };
   }
 
   /** Returns whether the tier has ended this life, whose last event may still throw. */

@@ -67,6 +67,13 @@ export const WATCH_BUGS: readonly SeededBug[] = [
     options: BEHIND,
     rules: ['WATCH'],
   },
+  {
+    name: 'WATCH: old versions are never renewed, and wrap',
+    edits: [{ file: 'src/store/keyspace/keyspace.ts', from: 'this.#sweep.step(index);', to: '' }],
+    options: { ...BUSY, versionBits: 5, snapshots: true, faults: ['crash'], faultGapMs: 300 },
+    rules: ['state machine safety', 'checkpoint', 'live snapshot'],
+    isQuick: true,
+  },
   { name: 'WATCH: in shards, a write marks no watcher', edits: [UNMARKED], options: SHARDS, rules: ['history'] },
   {
     name: 'WATCH: in shards, a needless abort is answered nil',

@@ -16,6 +16,7 @@
 //   digest                the digest covers the record of the published snapshot
 import { crc32 } from '../../../src/base/crc32.ts';
 import { ENTRY_HEADER_BYTES } from '../../../src/base/entry.ts';
+import type { LogBase } from '../../../src/base/log-base.ts';
 import { recordsOf, REFUSED_KIND, SERVES_NOBODY, SERVING, withRefused } from '../../../src/base/record-envelope.ts';
 import { digestText, type Machine } from '../../../src/engine/machine/machine.ts';
 import { loadParts } from '../../../src/engine/machine/parts.ts';
@@ -48,9 +49,10 @@ function isSameEntry(entry: Uint8Array, other: Uint8Array): boolean {
 const recordsCrc = (entry: Uint8Array): number => crc32(entry, ENTRY_HEADER_BYTES);
 
 export class ConsensusChecker {
-  /** Entry i is at [i − 1]. */
+  /** Entries of this run: entry i is at [i − base.index − 1]. */
   readonly committed: Committed[] = [];
-  readonly #digests: string[] = [];
+  readonly #base: LogBase;
+  readonly #digests = new Map<number, string>();
   readonly #leaders = new Map<number, string>();
   /** `incarnation/term` → candidate. */
   readonly #votes = new Map<string, number>();
@@ -68,9 +70,19 @@ export class ConsensusChecker {
   /** Set once a node has come back with an empty disk: its earlier entries no longer count. */
   diskLost = false;
 
-  constructor(nodes: () => readonly SimNode[], onCommitted: (entry: Uint8Array) => void) {
+  constructor(base: LogBase, nodes: () => readonly SimNode[], onCommitted: (entry: Uint8Array) => void) {
+    this.#base = base;
     this.#nodes = nodes;
     this.#onCommitted = onCommitted;
+  }
+
+  /** Index of the last committed entry. */
+  get lastIndex(): number {
+    return this.#base.index + this.committed.length;
+  }
+
+  #committedAt(index: number): Committed | undefined {
+    return this.committed[index - this.#base.index - 1];
   }
 
   /** Called when a node opens its log. */
@@ -97,7 +109,8 @@ export class ConsensusChecker {
       throw new Violation('term', `node ${life.node.id} went back from ${before.term} to ${now.term}`);
     if (now.selfIsLeader && !(before.selfIsLeader && before.term === now.term)) this.#elected(life, now);
     const { base } = life.consensus.raft;
-    if (base.index > 0 && this.committed[base.index - 1]?.term !== base.term) {
+    const known = base.index === this.#base.index ? this.#base : this.#committedAt(base.index);
+    if (base.index > 0 && known?.term !== base.term) {
       throw new Violation(
         'log matching',
         `node ${life.node.id} has a log behind ${base.index}/${base.term}, which was never committed`,
@@ -143,8 +156,8 @@ export class ConsensusChecker {
     }
     const { raft } = life.consensus;
     // Search from the end: by log matching, one matching entry implies all before it.
-    for (let index = this.committed.length; index > 0; index--) {
-      const entry = this.committed[index - 1]!;
+    for (let index = this.lastIndex; index > this.#base.index; index--) {
+      const entry = this.#committedAt(index)!;
       if (entry.inTerm >= now.term) continue;
       if (index < raft.base.index) break;
       if (raft.entryTerm(index) === entry.term) break;
@@ -157,10 +170,10 @@ export class ConsensusChecker {
   }
 
   #commits(life: Life, index: number, term: number, bytes: Uint8Array, now: Publication): void {
-    const known = this.committed[index - 1];
+    const known = this.#committedAt(index);
     if (known === undefined) {
-      if (index !== this.committed.length + 1)
-        throw new Violation('log matching', `${index} is committed after ${this.committed.length}`);
+      if (index !== this.lastIndex + 1)
+        throw new Violation('log matching', `${index} is committed after ${this.lastIndex}`);
       this.committed.push({ term, entry: bytes.slice(), inTerm: now.term });
       this.#nobodyElseHasLease(life, now, `committed ${index}`);
       if (now.selfIsLeader && this.persistChecks && !this.diskLost) this.#isDurable(life, index, term);
@@ -203,7 +216,7 @@ export class ConsensusChecker {
 
   /** Called when a machine was restored from a snapshot. */
   restored(life: Life, index: number, digest: string): void {
-    const known = this.#digests[index];
+    const known = this.#digests.get(index);
     if (known !== undefined && !known.endsWith(digest))
       throw new Violation(
         'state machine safety',
@@ -229,7 +242,7 @@ export class ConsensusChecker {
    * digest that omits it cannot hide a difference between nodes.
    */
   applied(life: Life, index: number, entry: Uint8Array, digest: string, published: string): string {
-    const known = this.committed[index - 1];
+    const known = this.#committedAt(index);
     const { commit } = life.cell.current;
     if (index > commit || known === undefined)
       throw new Violation('commit', `node ${life.node.id} applies ${index} with commit ${commit}`);
@@ -241,8 +254,8 @@ export class ConsensusChecker {
 
   /** Called once clients may hear of the entry. Until then a record may still crash the process and be refused. */
   shown(life: Life, index: number, fingerprint: string): void {
-    const before = this.#digests[index];
-    if (before === undefined) this.#digests[index] = fingerprint;
+    const before = this.#digests.get(index);
+    if (before === undefined) this.#digests.set(index, fingerprint);
     else if (before !== fingerprint) {
       throw new Violation(
         'state machine safety',

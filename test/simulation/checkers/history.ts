@@ -20,16 +20,16 @@ import { isBefore, type LogPlace } from '../../../src/base/log-place.ts';
 import { QUEUES_MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import { Errors } from '../../../src/commands/errors.ts';
 import type { ApplySink } from '../../../src/engine/machine/apply-sink.ts';
-import { digestText, Machine } from '../../../src/engine/machine/machine.ts';
+import { digestText, type Machine } from '../../../src/engine/machine/machine.ts';
 import { PayloadReader, RecordKind, type RecordView } from '../../../src/engine/machine/record-codec.ts';
 import type { WaitingSession } from '../../../src/engine/machine/waiters.ts';
-import { DEFINITION } from '../../../src/features/all.ts';
 import { Args } from '../../../src/resp/args.ts';
 import { parseMultibulk } from '../../../src/resp/multibulk.ts';
 import { parseReplies, plain } from '../../../src/resp/reply-parser.ts';
 import { ReplyWriter } from '../../../src/resp/reply-writer.ts';
 import { VERSION_BUCKETS } from '../../../src/store/keyspace/versions.ts';
 import { CHANNEL } from '../commands.ts';
+import type { Origin } from '../origin.ts';
 import { Violation } from '../trace.ts';
 import { mayChangeNothing, Model, type Plain } from './model.ts';
 import { ONCE_KEY, OnceChecker } from './once.ts';
@@ -144,19 +144,15 @@ export class History implements ApplySink {
     dropped: 0,
   };
 
-  constructor() {
+  constructor(origin: Origin) {
     const fail = (text: string): never => {
       throw new Violation('machine', text);
     };
-    this.#machine = new Machine(
-      DEFINITION,
-      {
-        handlerThrew: (command, index, error) =>
-          fail(`${command} at ${index} threw: ${error instanceof Error ? error.stack : String(error)}`),
-        diverged: (index, own, leader) => fail(`the checkpoint says ${leader} at ${index}, the reference has ${own}`),
-      },
-      () => 0,
-    );
+    this.#machine = origin.machine({
+      handlerThrew: (command, index, error) =>
+        fail(`${command} at ${index} threw: ${error instanceof Error ? error.stack : String(error)}`),
+      diverged: (index, own, leader) => fail(`the checkpoint says ${leader} at ${index}, the reference has ${own}`),
+    });
   }
 
   get digest(): string {
