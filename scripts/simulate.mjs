@@ -1,7 +1,8 @@
 // Runs the deterministic simulation (test/simulation).
 //
 //   npm run simulate -- [--seed N [--count N]] [--seconds N] [--operations N --faults N] [--nodes 3|5]
-//                       [--shards | --standby | --founding] [--documents] [--tier] [--options JSON] [--trace] [--commit-check]
+//                       [--shards | --standby | --founding] [--documents] [--tier] [--odd-member]
+//                       [--options JSON] [--trace] [--commit-check]
 //   npm run simulate -- --kept
 //   npm run simulate -- --bugs [TEXT]
 //
@@ -14,6 +15,7 @@
 // --founding runs nodes that start by `holdfast start`, and lose their volumes.
 // --documents runs documents and searches: on one cluster, or with --shards or --standby.
 // --tier gives most nodes a tier with a faulty disk, in any of these layouts.
+// --odd-member makes one member of a single cluster apply a write differently.
 // --bugs injects each seeded bug (with TEXT in its name) in turn, and allows a minute of fresh seeds to find it.
 // --trace prints every event of one seed. --commit-check refuses to run with uncommitted changes, so that anybody can
 // reproduce a failing seed.
@@ -40,6 +42,7 @@ const { values, positionals } = parseArgs({
     founding: { type: 'boolean', default: false },
     documents: { type: 'boolean', default: false },
     tier: { type: 'boolean', default: false },
+    "odd-member": { type: "boolean", default: false },
     kept: { type: 'boolean', default: false },
     bugs: { type: 'boolean', default: false },
     tail: { type: 'string', default: '120' },
@@ -74,6 +77,7 @@ if (values.standby) options.standby = true;
 if (values.founding) options.founding = true;
 if (values.documents) options.documents = true;
 if (values.tier) options.tier = true;
+if (values["odd-member"]) options.oddMember = true;
 if ((options.documents || options.tier) && options.founding) {
   console.error('--documents and --tier cannot be used with --founding, whose nodes have no engine');
   process.exit(2);

@@ -136,7 +136,7 @@ describe('a leader', () => {
     node.clock.pass(500);
     expect(proposed(node)).toMatchObject([{ basis: 'majority', digest: { low: 1, high: 2 } }]);
     node.commitAll();
-    expect(client.socket.closing).toBe(true);
+    expect(client.closing).toBe(true);
     const late = node.connect();
     late.send('GET a');
     node.clock.pass(200);

@@ -6,7 +6,7 @@ import type { Chunk, ChunkPart } from '../../src/base/interfaces/snapshot-chunks
 import type { Prng } from '../../src/base/prng.ts';
 import type { LiveSnapshotHost } from '../../src/engine/live-snapshot.ts';
 import { NO_CLIENTS } from '../../src/engine/machine/apply-sink.ts';
-import type { Machine } from '../../src/engine/machine/machine.ts';
+import { digestText, type Machine } from '../../src/engine/machine/machine.ts';
 import type { SnapshotHead } from '../../src/snapshots/archive/stored-snapshot.ts';
 import { SnapshotWriter } from '../../src/snapshots/format/machine-snapshot.ts';
 import { decodeLiveStatus, encodeLiveKey, type LiveKey } from '../../src/snapshots/live/messages.ts';
@@ -31,6 +31,8 @@ export interface Pulled {
   readonly sidecar: Uint8Array;
   /** Digest text of the snapshot that the log had published by then. */
   readonly published: string;
+  /** Set if the node's data had come to differ: whether the snapshot's digest shows that. */
+  readonly odd?: { readonly hasWrongDigest: boolean };
 }
 
 export class LiveSnapshots {
@@ -151,6 +153,9 @@ export class LiveSnapshots {
 
   #compared(life: Life, head: SnapshotHead, rdb: Uint8Array, sidecar: Uint8Array): Pulled {
     const machine = this.#replayTo(life, head.index);
+    const published = machine.publishing.digestText;
+    if (life.node.sim.odd.isWrong(life))
+      return { head, rdb, sidecar, published, odd: { hasWrongDigest: head.digest !== digestText(machine.digest()) } };
     // The one field of the file that differs from node to node.
     const usedBytes = Number(/used-mem.(\d+)/s.exec(Buffer.from(rdb).toString('latin1'))?.[1]);
     const writer = new SnapshotWriter(machine, 0, { usedBytes });
@@ -160,7 +165,7 @@ export class LiveSnapshots {
         `node ${life.node.id} has written another snapshot at ${head.index} than a replay`,
       );
     this.counts['live snapshots']++;
-    return { head, rdb, sidecar, published: machine.publishing.digestText };
+    return { head, rdb, sidecar, published };
   }
 
   #replayTo(life: Life, index: number): Machine {

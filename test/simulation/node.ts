@@ -227,6 +227,7 @@ export class Life {
       );
     },
     diverged: (index, own, leader) => {
+      if (this.node.sim.odd.isWrong(this)) return;
       throw new Violation('checkpoint', `node ${this.node.id} has digest ${own} at ${index}, the leader ${leader}`);
     },
   };
@@ -388,6 +389,7 @@ export class Life {
         nodeVersion: 'none',
       }),
       openReplayer: (() => sim.consumer.olderChangesOf(this)) as OpenReplayer,
+      divergence: sim.odd.storeOf(this),
       ...sim.part?.serverOptions(this),
       onShutdown: () => undefined,
       onStopped: (reason) => this.#stopped(reason),
@@ -419,6 +421,7 @@ export class Life {
     if (node.hasData) this.server.attach(this.engine);
     if (node.hasData) sim.part?.prepare?.(this.machine);
     sim.subscribers.watch(this);
+    sim.odd.started(this);
     sim.part?.started(this);
   }
 
@@ -477,7 +480,10 @@ export class Life {
     const { sim } = node;
     const machine = new Machine(sim.tiers.definitionOf(this), this.report, () => node.time.monotonicMs());
     node.bugs.machine?.(machine);
-    machine.debugFault = (_kind, name) => sim.fatal.applied(this, name);
+    machine.debugFault = (_kind, name) => {
+      sim.fatal.applied(this, name);
+      return false;
+    };
     const adopt = machine.adopt.bind(machine);
     machine.adopt = (other) => {
       adopt(other);
@@ -512,7 +518,7 @@ export class Life {
         marks.shown(index, record);
         sim.history.shown({ index, record });
         for (const { entry, index: at, term, timeMs, state } of this.#unseen) {
-          if (at < index) sim.checker.shown(this, at, state);
+          if (at < index && !sim.odd.isWrong(this)) sim.checker.shown(this, at, state);
           if (at < index || record > 0) sim.history.applied(at, term, entry, timeMs);
           if (at < index) sim.snapshots.live.applied(at, term, entry, timeMs);
           if (at < index || record > 0) sim.consumer.applied(at, term, entry, timeMs);
@@ -530,7 +536,7 @@ export class Life {
     const proceed = machine.proceed.bind(machine);
     machine.begin = (entry, index, term, timeMs) => {
       this.#unseen.push({ entry: entry.slice(), index, term, timeMs, state: '' });
-      begin(node.bugs.entry?.(entry, index, this.number) ?? entry, index, term, timeMs);
+      begin(node.bugs.entry?.(entry, index, this.number) ?? sim.odd.entryFor(this, entry, index), index, term, timeMs);
     };
     machine.proceed = (sink, bytes) => {
       const before = machine.publishing.newest;

@@ -24,6 +24,7 @@ import { MemberWork } from './members.ts';
 import { SimNetwork, type NetworkProfile } from './network.ts';
 import { type Life, SimNode, type NodeBugs } from './node.ts';
 import { Origin } from './origin.ts';
+import { OddMember, withOddMember } from './odd-member.ts';
 import { Scheduler } from './scheduler.ts';
 import { SnapshotDamage } from './snapshot-damage.ts';
 import { Snapshots, type SnapshotProfile } from './snapshots.ts';
@@ -86,6 +87,8 @@ export interface RunOptions {
   readonly documents?: boolean;
   /** If true, most lives have a tier with a faulty disk. */
   readonly tier?: boolean;
+  /** If true, one member applies a write differently. Only for a single cluster. */
+  readonly oddMember?: boolean;
   /** Whether the operator of a standby also promotes by force; chosen by the seed if absent. */
   readonly forces?: boolean;
   readonly part?: ClusterPart;
@@ -212,6 +215,7 @@ export class Simulator {
   readonly consumer: Consumer;
   readonly subscribers: Subscribers;
   readonly tiers: Tiers;
+  readonly odd: OddMember;
   readonly events = new Trace();
   readonly settings: Settings;
   /** Times that an engine stopped between two records of an entry. */
@@ -224,7 +228,8 @@ export class Simulator {
   readonly #bugs: SeededBugs | undefined;
   readonly #onTrace: ((line: string) => void) | undefined;
 
-  constructor(options: RunOptions) {
+  constructor(given: RunOptions) {
+    const options = withOddMember(given);
     const { seed, bugs } = options;
     this.seed = seed;
     this.part = options.part;
@@ -251,7 +256,8 @@ export class Simulator {
     const hasSnapshots =
       (options.startIndex ?? 0) > 0 || (options.snapshots ?? (bugs === undefined && snapshotPrng.chance(0.6)));
     this.origin = new Origin(options, this.settings, hasSnapshots);
-    this.history = new History(this.origin);
+    this.odd = new OddMember(this, options.oddMember === true);
+    this.history = new History(this.origin, (origin) => this.odd.mayBeWrong(origin));
     this.history.followsLog = this.part === undefined;
     const ids = Array.from({ length: nodeCount }, (_, i) => i + 1);
     const memberPrng = new Prng(seed, 6);
@@ -419,6 +425,7 @@ export class Simulator {
         ...(this.subscribers.enabled ? this.subscribers.counts : {}),
         ...(this.fatal.enabled ? this.fatal.counts : {}),
         ...(this.tiers.enabled ? this.tiers.counts : {}),
+        ...(this.odd.enabled ? this.odd.counts : {}),
       },
       faults: this.faults.struck,
       failure,
@@ -448,6 +455,7 @@ export class Simulator {
     this.damage.start();
     this.members.start();
     this.filling.start();
+    this.odd.start(this.#chaosMs);
     this.scheduler.after(500, () => {
       // A shard may be added just before the faults end.
       if (!this.workload.stopped) faults.start();
@@ -533,6 +541,7 @@ export class Simulator {
       this.#present.every((node) => !node.rejoining),
     );
     this.#await('changes of members are over, and everybody votes', HEAL_LIMIT_MS, () => this.members.settled);
+    this.#await('the odd member is healed', HEAL_LIMIT_MS, () => this.odd.isHealed);
     this.#everyNodeServes();
     this.#await('elements that no client got are back', HEAL_LIMIT_MS, () => this.history.putBacks.isSettled);
     this.#await('the consumer has read all changes', HEAL_LIMIT_MS, () => this.consumer.hasCaughtUp());
@@ -557,7 +566,7 @@ export class Simulator {
   /** Checks linearizability from the clients' view. Skipped after evictions, which that view does not include. */
   #judge(): void {
     if (this.history.counts.evicted > 0) return;
-    for (const [key, calls] of callsByKey(this.history.operations)) {
+    for (const [key, calls] of callsByKey(this.history.trustedOperations)) {
       const verdict = judge(stringModel, prefixOf(calls, JUDGED_CALLS_MAX), JUDGE_STEPS_MAX);
       this.judged[verdict]++;
       if (verdict === 'not linearizable')

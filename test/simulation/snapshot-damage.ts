@@ -160,6 +160,14 @@ export class SnapshotDamage {
     this.#recover(life, (recovery) => recovery.forStart(base), done);
   }
 
+  /** Copies a peer's data, and never tries the archive. */
+  copy(life: Life, base: LogBase, done: (result: Machine | string) => void): void {
+    const offer = { index: base.index, term: base.term, reference: new Uint8Array(0) };
+    const room: Room = { isShort: () => false, *make() {} };
+    // An offer without a digest can only be copied.
+    this.#recover(life, (recovery) => recovery.forOffer(offer, room), done);
+  }
+
   forOffer(life: Life, offer: SnapshotReference, makeRoom: MakeRoom, done: (result: Machine | string) => void): void {
     let isShort = life.machine.bootstrapped && this.#prng.chance(0.3);
     const room: Room = {

@@ -13,6 +13,7 @@ import { digestText, type Machine, type MachineReport } from '../../src/engine/m
 import { RecordKind } from '../../src/engine/machine/record-codec.ts';
 import type { SnapshotInstaller } from '../../src/engine/snapshot-install.ts';
 import { decodeReference, encodeReference } from '../../src/engine/snapshot-reference.ts';
+import type { SnapshotHead } from '../../src/snapshots/archive/stored-snapshot.ts';
 import { SnapshotRestore, SnapshotWriter } from '../../src/snapshots/format/machine-snapshot.ts';
 import { LiveSnapshots } from './live-snapshots.ts';
 import type { Life } from './node.ts';
@@ -39,6 +40,9 @@ export interface SnapshotProfile {
   /** If true, snapshots older than the newest published one are deleted. */
   readonly tidy: boolean;
 }
+
+/** Runs a task after the time that a request to the object store takes. */
+type Later = (task: () => void) => void;
 
 /** Delay before snapshots older than a published one are deleted. */
 const RETAINED_MS = 2000;
@@ -124,11 +128,11 @@ export class Snapshots {
     return this.#sim.scheduler.nowMs < this.outageUntilMs;
   }
 
-  /** Takes a snapshot of any node: its state is the log's state at its index. */
+  /** Takes a snapshot of any node but an odd one: its state is the log's state at its index. */
   #take(): void {
     if (this.#isOut || this.#sim.damage.stopsSnapshotter) return;
     const prng = this.#prng;
-    const lives = this.#lives().filter(({ machine }) => machine.bootstrapped && !machine.isOpen);
+    const lives = this.#lives().filter((life) => life.machine.bootstrapped && !life.machine.isOpen && !this.#sim.odd.isWrong(life));
     if (lives.length === 0) return;
     // Nodes that are held before a poison record need a snapshot from behind it, as a real snapshotter would make.
     const newest = greatest(lives.map(({ machine }) => machine.appliedIndex));
@@ -164,7 +168,8 @@ export class Snapshots {
     this.live.pull(
       this.#livePrng.pick(lives),
       () => this.#lives(),
-      ({ head, rdb, sidecar, published }) => {
+      ({ head, rdb, sidecar, published, odd }) => {
+        if (odd !== undefined) return void (odd.hasWrongDigest && this.#expectRefused(head));
         const { index, term, digest } = head;
         const key = `s${++this.counts.snapshots}-${index}`;
         this.stored.set(key, { index, digest, rdb: [rdb], sidecar, published });
@@ -172,6 +177,14 @@ export class Snapshots {
         this.#publish(['HOLDFAST', 'PUBLISH', String(index), String(term), key, digest.repeat(4), digest]);
       },
     );
+  }
+
+  #expectRefused(head: SnapshotHead): void {
+    const { odd } = this.#sim;
+    odd.confirms(head, (isConfirmed) => {
+      if (isConfirmed) throw new Violation('odd member', `the log confirms a wrong snapshot at ${head.index}`);
+      odd.counts['wrong snapshots refused']++;
+    });
   }
 
   #publish(words: readonly string[]): void {
@@ -240,6 +253,10 @@ export class Snapshots {
             }),
           );
         }),
+      skipTo: (base, mayCopy, done) => {
+        this.#sim.odd.replaces(life);
+        this.#skipTo(life, base, mayCopy, done, later);
+      },
       empty: () => life.emptyMachine(life.machine.definition),
       loaded: () => this.#loaded.get(life),
       chunk: (_request, done) => later(() => done({ absent: 'there is one object store for all' })),
@@ -266,13 +283,35 @@ export class Snapshots {
     return stored?.index === index && this.#sim.damage.unsound.get(key) !== 'lost' ? stored : undefined;
   }
 
-  #start(life: Life, base: LogBase, done: (machine: Machine) => void, later: (task: () => void) => void): void {
+  /** Returns the newest snapshot that can be loaded now, if it has this entry. */
+  #newest({ index }: LogBase): Stored | undefined {
+    const { unsound } = this.#sim.damage;
+    const usable = [...this.stored].flatMap(([key, one]) => (one.index < index || unsound.has(key) ? [] : one));
+    return this.#isOut ? undefined : usable.sort((a, b) => b.index - a.index)[0];
+  }
+
+  #skipTo(life: Life, base: LogBase, mayCopy: () => boolean, done: (machine: Machine) => void, later: Later): void {
+    later(() => {
+      const { damage, odd } = this.#sim;
+      const retry = (): void => this.#skipTo(life, base, mayCopy, done, later);
+      const stored = this.#newest(base);
+      if (stored !== undefined) {
+        odd.counts['healed by a snapshot']++;
+        done(this.#load(life, stored));
+      } else if (mayCopy()) {
+        damage.copy(life, base, (result) => {
+          if (typeof result === 'string') return retry();
+          odd.counts['healed by a copy']++;
+          done(result);
+        });
+      } else retry();
+    });
+  }
+
+  #start(life: Life, base: LogBase, done: (machine: Machine) => void, later: Later): void {
     later(() => {
       const { damage } = this.#sim;
-      const usable = [...this.stored].flatMap(([key, one]) =>
-        one.index < base.index || damage.unsound.has(key) ? [] : one,
-      );
-      const stored = this.#isOut ? undefined : usable.sort((a, b) => b.index - a.index)[0];
+      const stored = this.#newest(base);
       if (stored === undefined) {
         const retry = (): void => void life.engineThread.post(RETRY_MS, () => this.#start(life, base, done, later));
         if (this.#isOut || !damage.enabled) retry();

@@ -288,7 +288,7 @@ export const OWN_BOUNDS: Readonly<Record<string, (() => Worst) | string>> = {
       ['HOLDFAST', 'CHANGES', 'FROM', Date.now(), 'COUNT', COUNT, 'MATCH', '*k*1*', 'VALUES'],
     ),
 
-  ...unmeasured(OF_MEMBERS, 'holdfast', 'addnode finishupgrade movenode removenode refuse resize transfer'),
+  ...unmeasured(OF_MEMBERS, 'holdfast', 'addnode divergence finishupgrade movenode removenode refuse resize transfer'),
   ...unmeasured(OF_CLUSTERS, 'holdfast', 'effect follow link promote pull step'),
   ...unmeasured(
     OF_SHARDS,

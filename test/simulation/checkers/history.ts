@@ -144,7 +144,11 @@ export class History implements ApplySink {
     dropped: 0,
   };
 
-  constructor(origin: Origin) {
+  /** Returns true for a session of a node whose data differ. Its operations count as if they had got no reply. */
+  readonly #mayBeWrong: (session: string) => boolean;
+
+  constructor(origin: Origin, mayBeWrong: (session: string) => boolean) {
+    this.#mayBeWrong = mayBeWrong;
     const fail = (text: string): never => {
       throw new Violation('machine', text);
     };
@@ -157,6 +161,12 @@ export class History implements ApplySink {
 
   get digest(): string {
     return digestText(this.#machine.digest());
+  }
+
+  get trustedOperations(): Operation[] {
+    return this.operations.map((operation) =>
+      this.#mayBeWrong(operation.session.origin) ? { ...operation, reply: undefined, completedMs: Infinity } : operation,
+    );
   }
 
   /** Called when a node is about to reveal everything before this place to clients. */
@@ -362,15 +372,18 @@ export class History implements ApplySink {
       reader.skip(reader.uint32());
     }
     const payload = latin1(record.bytes, reader.position, record.end);
+    // The client's node vouches for its watch, and sends a record again that it has seen aborted.
+    const isVouchedFor = this.judges && !this.#mayBeWrong(originOf(record));
     if (reply === null) {
+      if (this.#mayBeWrong(originOf(record))) return;
       this.#aborted.add(this.#unapplied(record, payload));
       this.counts.execsAborted++;
       return;
     }
     const operation = this.#found(record, payload, reply);
     if (this.#aborted.has(operation)) this.counts.execsRunAfterAbort++;
-    if (this.judges) checkRun(this.model, describe(operation), operation.watch, this.model.position);
-    for (const [key, value] of this.judges ? operation.watched : []) {
+    if (isVouchedFor) checkRun(this.model, describe(operation), operation.watch, this.model.position);
+    for (const [key, value] of isVouchedFor ? operation.watched : []) {
       const now = this.model.valueNow(key);
       if (now !== value)
         throw new Violation(
@@ -465,6 +478,7 @@ export class History implements ApplySink {
     operation.completedMs = nowMs;
     operation.reply = reply;
     if (operation.commands[0]![0] === 'BLPOP') this.putBacks.answered(operation, reply);
+    if (this.#mayBeWrong(operation.session.origin)) return;
     const isError = typeof reply === 'string' && reply.startsWith('-');
     const isExec = operation.kind === 'exec' || operation.kind === 'read-exec';
     if (isExec && reply === null) return this.#stopped(operation);
