@@ -4,7 +4,6 @@
 // A value is a flag of one byte, and then the SHA-1 of its key, repeated. Scripts write and check them in batches, which
 // keeps their bytes out of the history.
 import { createHash } from 'node:crypto';
-import { OperationalError } from '../../base/errors.ts';
 import { KiB, MiB } from '../../base/limits.ts';
 import type { Prng } from '../../base/prng.ts';
 import type { Caller } from './client.ts';
@@ -35,18 +34,6 @@ const keyOf = (number: number): string => `ballast:{${Math.floor(number / BATCH_
 export const loadingMsOf = (ballastBytes: number): number =>
   1000 * Math.ceil((LOADING_MS_PER_MIB * ballastBytes) / MiB / 1000);
 
-/** Returns a client for which OOM is an error. Other refusals pass with time, and are worth another attempt. */
-const endingAtOom = (client: Caller): Caller => ({
-  id: client.id,
-  onOneConnection: (steps) => client.onOneConnection(steps),
-  call: async (...words) => {
-    const outcome = await client.call(...words);
-    if (outcome?.error?.startsWith('OOM ') === true)
-      throw new OperationalError('CONFIG', `command line: --ballast does not fit into the nodes: ${outcome.error}`);
-    return outcome;
-  },
-});
-
 export class Ballast implements Workload {
   readonly name = 'ballast';
   readonly #notes: Notes;
@@ -61,8 +48,7 @@ export class Ballast implements Workload {
   }
 
   async prepare(client: Caller): Promise<void> {
-    const filler = endingAtOom(client);
-    for (let first = 0; first < this.#count; first += BATCH_KEYS) await this.#run(filler, FILL, first);
+    for (let first = 0; first < this.#count; first += BATCH_KEYS) await this.#run(client, FILL, first);
   }
 
   async act(client: Caller, random: Prng): Promise<void> {

@@ -1,4 +1,5 @@
 // Interfaces of workloads: what clients do while faults happen, and what must hold.
+import { OperationalError } from '../../base/errors.ts';
 import type { Prng } from '../../base/prng.ts';
 import type { Caller, Outcome } from './client.ts';
 
@@ -49,7 +50,7 @@ export async function ask(
   return outcome;
 }
 
-/** Repeats a command until it is answered. */
+/** Repeats a command until it is answered. Throws at OOM, the one refusal that does not pass with time. */
 export async function insist(
   notes: Notes,
   workload: string,
@@ -60,5 +61,10 @@ export async function insist(
     const outcome = await ask(notes, workload, client, ...words);
     if (outcome === undefined) throw new Error(`the run ended before ${words[0]} was answered`);
     if (outcome.kind === 'answered') return outcome;
+    if (outcome.error?.startsWith('OOM ') === true)
+      throw new OperationalError(
+        'CONFIG',
+        `the data of the workload ${workload} do not fit into the nodes; lower --ballast, or give them more memory: ${outcome.error}`,
+      );
   }
 }

@@ -3,6 +3,7 @@ import { expect, test } from 'vitest';
 import { MiB } from '../../../src/base/limits.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { Ballast } from '../../../src/cli/chaos/ballast.ts';
+import { Bank } from '../../../src/cli/chaos/bank.ts';
 import type { Caller } from '../../../src/cli/chaos/client.ts';
 import type { Answer } from '../../../src/cli/chaos/models.ts';
 import { Asker, type Word } from '../../features/search/asker.ts';
@@ -41,7 +42,7 @@ test('lost writes are seen', async () => {
   expect((await findingsOf(['DBSIZE'], 'SETRANGE'))[0]).toMatch(/has lost an acknowledged write$/);
 });
 
-test('a ballast that does not fit ends the run with the error of the node', async () => {
+test.for(['ballast', 'bank'])('a %s that does not fit ends the run with the error of the node', async (name) => {
   const errors = ['LOADING soon', 'OOM at the ceiling'];
   const client: Caller = {
     id: 1,
@@ -56,6 +57,7 @@ test('a ballast that does not fit ends the run with the error of the node', asyn
       }),
     onOneConnection: (steps) => steps(client),
   };
-  const ballast = new Ballast({ command: ignore, violated: ignore, undecided: ignore }, MiB);
-  await expect(ballast.prepare(client)).rejects.toThrow(/--ballast does not fit .*: OOM at the ceiling/);
+  const notes = { command: ignore, violated: ignore, undecided: ignore };
+  const workload = name === 'bank' ? new Bank(notes) : new Ballast(notes, MiB);
+  await expect(workload.prepare(client)).rejects.toThrow(new RegExp(`${name} do not fit .*: OOM at the ceiling`));
 });
