@@ -416,6 +416,7 @@ export class SnapshotterRun {
     const unconfirmed = this.#unconfirmed;
     if (this.#worker !== undefined && unconfirmed === undefined && this.#unpublished === undefined)
       throw new Relieved(this.#worker);
+    this.#dropStaleRefusals(archiver);
     const verdict = this.#verdict;
     if (verdict !== undefined) await this.#decide(must(unconfirmed), verdict);
     else if (this.#isToBeWritten) await this.#makeSnapshot(archiver);
@@ -447,6 +448,15 @@ export class SnapshotterRun {
       logger.warn({ reason, seconds: Math.round(waitMs / 1000) }, 'a snapshot failed; will retry');
     this.#refusals = { count: this.#refusals.count + 1, reason };
     this.#schedule.notBeforeMs = clock.wallMs() + waitMs;
+  }
+
+  /** Ends the fault that no node can begin if no snapshot is due any more, since no new attempt would end it. */
+  #dropStaleRefusals(archiver: Archiver): void {
+    if (this.#refusals.count === 0 || this.#schedule.awaitedIndex > 0) return;
+    // A snapshot is not due during the pause between attempts either, nor while entries wait to be taken.
+    const mayBegin =
+      this.#options.clock.wallMs() >= this.#schedule.notBeforeMs && archiver.lastIndex === this.#appliedIndex;
+    if (mayBegin && !this.#isSnapshotDue(archiver)) this.#refusals = { count: 0, reason: '' };
   }
 
   /** Asks the leader for a checkpoint behind this entry, and all that have arrived. */

@@ -205,6 +205,21 @@ test('if no node can write, the fault has the reason of each', async () => {
   await world.stop(started);
 });
 
+test('the fault that no node can write ends once no snapshot is due', async () => {
+  const { world, n1 } = cluster(['n1']);
+  const { log } = world;
+  n1.isBehind = true;
+  log.orders = { snapshotIndexMin: 0, dueIndex: log.lastIndex };
+  const started = world.start();
+  await world.until('a fault', started, () => (log.progress?.fault ?? '') !== '');
+  log.orders = { snapshotIndexMin: 0 };
+  const withdrawnMs = world.clock.monotonicMs();
+  const isLate = (): boolean => world.clock.monotonicMs() - withdrawnMs > SAVE_ERROR_AFTER_MS;
+  await world.until('no fault', started, () => log.progress!.fault === '' || isLate());
+  expect([log.progress!.fault, log.published]).toEqual(['', []]);
+  await world.stop(started);
+});
+
 test('the fault of a node that took long to start ends before it can fail a SAVE, and is logged once', async () => {
   const { world, n1 } = cluster(['n1']);
   const { log, clock } = world;
