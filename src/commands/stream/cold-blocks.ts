@@ -44,9 +44,12 @@ export function pushColdBlocks(streams: Streams, h: Handle, command: StreamComma
 /** An option that looks like an id, such as a number of milliseconds, costs a needless read at worst. */
 function pushNamed(streams: Streams, h: Handle, args: Args, stubs: Stub[]): void {
   const id = newId();
+  const entry: Range = { from: id, to: id, count: 0 };
+  const named: Stub[] = [];
   for (let i = 2; i < Math.min(args.count, BLOCKS_MAX); i++)
-    if (parseId(args.bytes, args.start(i), args.end(i), id, false, true))
-      pushRange(streams, h, { from: id, to: id, count: 0 }, stubs);
+    if (parseId(args.bytes, args.start(i), args.end(i), id, false, true)) pushRange(streams, h, entry, named);
+  // Ids often share a block, and each stub in the list adds a waiter to its fetch.
+  for (const stub of new Set(named)) stubs.push(stub);
 }
 
 function isTrimming({ name, args }: StreamCommand): boolean {

@@ -2,11 +2,16 @@
 import { describe, expect, test } from 'vitest';
 import { KiB, MiB } from '../../../src/base/limits.ts';
 import { Prng } from '../../../src/base/prng.ts';
+import { pushColdBlocks } from '../../../src/commands/stream/cold-blocks.ts';
+import { streamsOf } from '../../../src/commands/stream/values.ts';
 import { digestText, type Machine } from '../../../src/engine/machine/machine.ts';
 import { DEFINITION } from '../../../src/features/all.ts';
+import { Args } from '../../../src/resp/args.ts';
+import { parseMultibulk } from '../../../src/resp/multibulk.ts';
 import { SnapshotRestore, SnapshotWriter } from '../../../src/snapshots/format/machine-snapshot.ts';
+import type { Stub } from '../../../src/store/tier/stubs.ts';
 import { MemorySpill } from '../../snapshots/live/memory-spill.ts';
-import { silentReport } from '../../snapshots/log-model.ts';
+import { resp, silentReport } from '../../snapshots/log-model.ts';
 import { restored, snapshotOf } from '../../snapshots/twins.ts';
 import { TieredMachine, valueOf } from './tiered-machine.ts';
 
@@ -19,6 +24,33 @@ function crowded(): TieredMachine {
   const node = new TieredMachine(MEMORY_BYTES);
   for (const i of range(5000)) node.run('SET', `k${i}`, valueOf(i, 4000));
   return node;
+}
+
+/** Returns the writer's file, and lets it fetch ahead before each chunk. `step` gets the number of chunks so far. */
+function writtenFetchingAhead(node: TieredMachine, writer: SnapshotWriter, step: (chunks: number) => void): Buffer {
+  const chunks: Uint8Array[] = [];
+  for (;;) {
+    if (writer.frozen!.fetchAhead(() => undefined)) node.disk.settle();
+    step(chunks.length);
+    const chunk = writer.next();
+    if (chunk === undefined) return Buffer.concat(chunks);
+    chunks.push(chunk);
+  }
+}
+
+/** Returns the number of blocking reads that a command causes while a snapshot, which must stay whole, holds its key. */
+function readsDuringSnapshot(node: TieredMachine, words: readonly (string | number)[]): number {
+  const wanted = snapshotOf(node.machine).rdb;
+  node.coolAll();
+  expect(node.keyspace.cold!.count).toBe(1);
+  node.tier.counts.readAtOnce = 0;
+  const writer = new SnapshotWriter(node.machine, 1_700_000_000_000, { spill: new MemorySpill() });
+  node.run(...words);
+  const { readAtOnce } = node.tier.counts;
+  expect(node.keyspace.digestSlow()).toEqual(node.keyspace.digest());
+  expect(Buffer.concat([...writer.chunks()]).equals(wanted)).toBe(true);
+  writer.frozen!.close();
+  return readAtOnce;
 }
 
 describe('memory stays near its target', () => {
@@ -152,15 +184,7 @@ test.each(
   for (const make of makers) {
     const node = new TieredMachine(MEMORY_BYTES);
     node.run(...make);
-    const wanted = snapshotOf(node.machine).rdb;
-    node.coolAll();
-    expect(node.keyspace.cold!.count).toBe(1);
-    node.tier.counts.readAtOnce = 0;
-    const writer = new SnapshotWriter(node.machine, 1_700_000_000_000, { spill: new MemorySpill() });
-    node.run(...words);
-    expect(node.tier.counts.readAtOnce, String(make[0])).toBe(0);
-    expect(Buffer.concat([...writer.chunks()]).equals(wanted)).toBe(true);
-    writer.frozen!.close();
+    expect(readsDuringSnapshot(node, words), String(make[0])).toBe(0);
     node.run('FLUSHALL');
     expect([node.keyspace.usedBytes, node.keyspace.cold!.count, node.disk.usedBytes]).toEqual([0, 0, 0]);
   }
@@ -194,16 +218,11 @@ test.each([
   node.tier.counts.readAtOnce = 0;
   const writer = new SnapshotWriter(node.machine, 1_700_000_000_000, { spill: new MemorySpill(), chunkBytes: KiB });
   for (const i of range(50)) node.run('DEL', `s${i}`);
-  const chunks: Uint8Array[] = [];
   let peakBytes = 0;
-  for (;;) {
-    if (writer.frozen!.fetchAhead(() => undefined)) node.disk.settle();
+  const written = writtenFetchingAhead(node, writer, () => {
     peakBytes = Math.max(peakBytes, node.keyspace.residentBytes);
-    const chunk = writer.next();
-    if (chunk === undefined) break;
-    chunks.push(chunk);
-  }
-  expect(Buffer.concat(chunks).equals(wanted)).toBe(true);
+  });
+  expect(written.equals(wanted)).toBe(true);
   // Of over 2,000 blocks, a few go cold after the writer has looked ahead at them.
   expect(node.tier.counts.readAtOnce).toBeLessThan(10);
   expect(peakBytes).toBeLessThan(1.3 * MEMORY_BYTES);
@@ -215,18 +234,13 @@ test.each([1, 2, 3])('a snapshot has streams as they were, while their blocks go
   for (const i of range(2000)) node.run('XADD', `s${i % streams}`, i + 1, 'data', valueOf(i, 1300));
   const wanted = snapshotOf(node.machine).rdb;
   const writer = new SnapshotWriter(node.machine, 1_700_000_000_000, { spill: new MemorySpill(), chunkBytes: 8 * KiB });
-  const chunks: Uint8Array[] = [];
-  for (;;) {
+  const written = writtenFetchingAhead(node, writer, (chunks) => {
     // The last streams change late, or never, so they get blocks that pinned ones have freed.
-    const key = `s${random.below(Math.min(streams, 1 + (chunks.length >>> 6)))}`;
+    const key = `s${random.below(Math.min(streams, 1 + (chunks >>> 6)))}`;
     node.run('XDEL', key, ...range(10).map(() => 1 + random.below(2000)));
-    node.run('XADD', key, 'MINID', chunks.length, '*', 'data', valueOf(0));
-    if (writer.frozen!.fetchAhead(() => undefined)) node.disk.settle();
-    const chunk = writer.next();
-    if (chunk === undefined) break;
-    chunks.push(chunk);
-  }
-  expect(Buffer.concat(chunks).equals(wanted)).toBe(true);
+    node.run('XADD', key, 'MINID', chunks, '*', 'data', valueOf(0));
+  });
+  expect(written.equals(wanted)).toBe(true);
 });
 
 test('a fetch that cannot begin ends the node, instead of leaving its readers waiting', () => {
@@ -245,15 +259,7 @@ test.each([
   for (const length of [500, 5000]) {
     const node = new TieredMachine(MEMORY_BYTES);
     node.run('JSON.SET', 'k', '$', JSON.stringify(valueOf(1, length)));
-    const wanted = snapshotOf(node.machine).rdb;
-    node.coolAll();
-    node.tier.counts.readAtOnce = 0;
-    const writer = new SnapshotWriter(node.machine, 1_700_000_000_000, { spill: new MemorySpill() });
-    node.run(...words);
-    expect(node.tier.counts.readAtOnce).toBe(0);
-    expect(node.keyspace.digestSlow()).toEqual(node.keyspace.digest());
-    expect(Buffer.concat([...writer.chunks()]).equals(wanted)).toBe(true);
-    writer.frozen!.close();
+    expect(readsDuringSnapshot(node, words)).toBe(0);
     node.run('DEL', 'k');
     expect([node.keyspace.usedBytes, node.keyspace.cold!.count]).toEqual([0, 0]);
   }
@@ -289,6 +295,17 @@ test.each([
   node.run('XTRIM', 's', ...threshold);
   expect(node.tier.counts.readAtOnce).toBeLessThanOrEqual(2);
   expect(node.keyspace.digestSlow()).toEqual(node.keyspace.digest());
+});
+
+test('XDEL asks once for each cold block, however many of its entries it names', () => {
+  const node = new TieredMachine(MEMORY_BYTES);
+  for (const i of range(1000)) node.run('XADD', 's', i + 1, 'data', valueOf(i, 100));
+  node.coolAll();
+  const [args, bytes] = [new Args(), resp(['XDEL', 's', 1, 500, 2, 500, 3])];
+  parseMultibulk(args, bytes, 0, bytes.length, KiB, KiB);
+  const stubs: Stub[] = [];
+  pushColdBlocks(streamsOf(node.keyspace), node.find('s'), { name: 'xdel', args, position: 1 }, stubs);
+  expect([stubs.length, new Set(stubs).size]).toEqual([2, 2]);
 });
 
 test('no value is written twice, however often reads make it hot', () => {
