@@ -9,6 +9,8 @@ export interface RecoveryOrder {
   readonly survivor: string | undefined;
   /** Undefined, which needs a survivor: the end of its log. */
   readonly moment: Moment | undefined;
+  /** True if the restore goes past checkpoints that its replay does not match. */
+  readonly ignoresCheckpoints: boolean;
   /** The order as a line of the configuration, the same for all spellings of it. Nodes compare their orders by it. */
   readonly text: string;
 }

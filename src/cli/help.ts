@@ -18,6 +18,9 @@ or, instead of these, a node's configuration: [FILE] [--directive value ...].`;
 
 const AT = `  --at MOMENT           a time with its zone (2026-01-31T12:00:00Z), a time ago (-30s, -90m, -2h, -1d), or a log index`;
 
+const IGNORE_CHECKPOINTS = `  --ignore-checkpoints yes
+                        go past checkpoints that the replay does not match, and list them. The data may then differ
+                        from what clients saw`;
 const MEMORY = `  --memory SIZE         the memory that the copy of the data may take (what is free, less 128mb)`;
 const TIER = `  --tier-dir DIR        keep only the keys in this command's memory, and the values in DIR while it runs`;
 
@@ -51,10 +54,11 @@ empty, and the object store has no backup of it. Otherwise it waits, and says wh
   --cluster-name NAME   the name of its backups in the object store
   --restore-if-empty yes
                         if all members are empty, restore the newest backup. Later writes are lost
-  --restore-to-moment ID MOMENT
+  --restore-to-moment ID MOMENT [ignore-checkpoints]
                         replace the cluster ID by its backup of a time or a log index, once all founders have this setting
-  --restore-from-survivor ID NAME [MOMENT]
-                        replace it likewise by the data of the member NAME, if the others are lost
+  --restore-from-survivor ID NAME [MOMENT] [ignore-checkpoints]
+                        replace it likewise by the data of the member NAME, if the others are lost. With
+                        ignore-checkpoints, both go past checkpoints that the replay does not match, and log them
 
 ${FILE}`,
   },
@@ -212,6 +216,7 @@ ${STORE}`,
   --nodes N             how many nodes the new cluster has, 1 to 7, or their names: n1,n3,n4 (the old members,
                         or 3 if the backup does not name them)
   --dry-run             only print what would be done
+${IGNORE_CHECKPOINTS}
 ${MEMORY}
 ${TIER}
 
@@ -240,6 +245,7 @@ ${AT},
   --from MOMENT         the first moment to show (the oldest)
   --audit FILE          an audit log, for the names and addresses of clients. Repeat it for other nodes and for rotated
                         files, which may end in .gz. The audit-log of a node's configuration is read anyway
+${IGNORE_CHECKPOINTS}
 ${MEMORY}
 
 STORE is the configuration of a node: [FILE] [--directive value ...], or instead
@@ -270,6 +276,7 @@ ${AT}
   --replace             (restore) overwrite a key that exists now; without it that key is left out
   --dry-run             (restore) only print what would be done
   --wait-seconds N      how long to wait for the archive to reach MOMENT (30)
+${IGNORE_CHECKPOINTS}
 ${MEMORY}
 
 FILE is a node's configuration, which names the node and its object store. Instead of it, or in addition:

@@ -68,7 +68,7 @@ async function findKeys(order: KeyOrder): Promise<{ machine: Machine; keys: Past
 }
 
 async function replay(order: KeyOrder): Promise<Machine> {
-  const { at: target, bytesMax, node, verb, waitMs } = order;
+  const { at: target, bytesMax, ignoresCheckpoints, node, verb, waitMs } = order;
   const choice = await chooseStore(order.store);
   try {
     const liveIndex = node && (await checkNode(node, order, choice.clusterId));
@@ -77,6 +77,7 @@ async function replay(order: KeyOrder): Promise<Machine> {
       liveIndex,
       waitMs,
       bytesMax,
+      ignoresCheckpoints,
       logger: warningsTo(warn),
       progress: (phase, done, total) =>
         line.show(() => bar(done, total, phase === 'waiting' ? 'waiting for the archive' : phase)),

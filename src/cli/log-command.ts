@@ -13,7 +13,7 @@ import { ChangeReporter, type SeenChange } from './change-reporter.ts';
 import { ChangeFile, readChanges, rowText } from './change-rows.ts';
 import { KEYS_MIN_DEFAULT, MassDeletions } from './mass-deletions.ts';
 import { parseMoment } from './moment.ts';
-import { type Progress, SecondCopy } from './second-copy.ts';
+import { type Progress, SecondCopy, takeIgnoreCheckpoints } from './second-copy.ts';
 import { takeSize } from './size-option.ts';
 
 const wrong = (text: string): OperationalError => new OperationalError('CONFIG', `command line: ${text}`);
@@ -130,7 +130,8 @@ async function tail(
 ): Promise<void> {
   const nodeDir = takeOption(words, 'from-node');
   const logger = warningsTo(out);
-  const copy = new SecondCopy({ bytesMax: takeSize(words, 'memory'), logger, observer, progress });
+  const ignoresCheckpoints = takeIgnoreCheckpoints(words);
+  const copy = new SecondCopy({ bytesMax: takeSize(words, 'memory'), ignoresCheckpoints, logger, observer, progress });
   if (nodeDir === undefined) {
     const { store, clusterId, auditFile = '', known = [] } = await chooseStore(words);
     observer.knownMembers = known;

@@ -29,7 +29,14 @@ import {
 import { beginNewCluster, END, type Restored, type RestorePlan } from '../snapshots/restore/restore.ts';
 import type { Survived } from '../snapshots/restore/survivor.ts';
 import { parseMoment } from './moment.ts';
-import { type CopyOrder, type Progress, SecondCopy, surveyOf, takeMemoryAndTier } from './second-copy.ts';
+import {
+  type CopyOrder,
+  type Progress,
+  SecondCopy,
+  surveyOf,
+  takeIgnoreCheckpoints,
+  takeMemoryAndTier,
+} from './second-copy.ts';
 
 const NODES_MAX = 7;
 const NODES_DEFAULT = 3;
@@ -43,7 +50,7 @@ interface Order {
   /** Number or names; undefined: the old cluster's members. */
   readonly nodes: number | readonly string[] | undefined;
   readonly dryRun: boolean;
-  readonly memory: Pick<CopyOrder, 'bytesMax' | 'tierDir'>;
+  readonly copy: Pick<CopyOrder, 'bytesMax' | 'tierDir' | 'ignoresCheckpoints'>;
 }
 
 interface Beginning {
@@ -99,7 +106,7 @@ type Out = (text: string) => void;
 /** Returns undefined after a dry run. */
 async function ofStore(
   words: string[],
-  { target = END, dir, dryRun, memory }: Order,
+  { target = END, dir, dryRun, copy }: Order,
   progress: Progress,
   out: Out,
 ): Promise<Beginning | undefined> {
@@ -112,7 +119,7 @@ async function ofStore(
       return undefined;
     }
     assertEmpty(dir);
-    const restored = await new SecondCopy({ ...memory, logger, progress }).fromStore({ store, clusterId }, target);
+    const restored = await new SecondCopy({ ...copy, logger, progress }).fromStore({ store, clusterId }, target);
     out(planText(restored.plan));
     out(accountText(restored));
     return {
@@ -129,7 +136,7 @@ async function ofStore(
 async function ofNode(
   nodeDir: string,
   words: string[],
-  { target, dir, dryRun, memory }: Order,
+  { target, dir, dryRun, copy }: Order,
   progress: Progress,
   out: Out,
 ): Promise<Beginning | undefined> {
@@ -145,7 +152,7 @@ async function ofNode(
     if (store !== undefined) out(`with that cluster's data in ${store.location}`);
     if (dryRun) return undefined;
     assertEmpty(dir);
-    const survived = await new SecondCopy({ ...memory, logger, progress }).fromNode(node, target);
+    const survived = await new SecondCopy({ ...copy, logger, progress }).fromNode(node, target);
     out(survivedText(survived));
     return {
       machine: survived.machine,
@@ -168,7 +175,8 @@ function takeOrder(words: string[], isAll: boolean): Order {
       'restore needs --at, with a time such as 2026-01-31T12:00:00Z, a time ago such as -90m, or a log index',
     );
   if (dir === undefined && !dryRun) throw wrong('restore needs --dir NEW, a directory that does not exist yet');
-  return { target, dir: path.resolve(dir ?? '.'), nodes, dryRun, memory: takeMemoryAndTier(words) };
+  const copy = { ...takeMemoryAndTier(words), ignoresCheckpoints: takeIgnoreCheckpoints(words) };
+  return { target, dir: path.resolve(dir ?? '.'), nodes, dryRun, copy };
 }
 
 function nodesOf(text: string | undefined): Order['nodes'] {

@@ -24,6 +24,7 @@ import { sizeText, timeText } from '../platform/terminal.ts';
 import type { StoredSegment } from '../snapshots/archive/catalog.ts';
 import type { SoundSnapshot } from '../snapshots/archive/stored-snapshot.ts';
 import { finished } from '../snapshots/restore/promised-jobs.ts';
+import { ReplayReport } from '../snapshots/restore/replay.ts';
 import { Replayer } from '../snapshots/restore/replayer.ts';
 import { type ReplayObserver, Restore, type Restored } from '../snapshots/restore/restore.ts';
 import { emptyStart, segmentReader, storedStart } from '../snapshots/restore/sources.ts';
@@ -48,6 +49,8 @@ export interface CopyOrder {
   readonly bytesMax: number | undefined;
   /** Directory for the values that do not fit in memory; null if the command has such an option and got none. */
   readonly tierDir?: string | null;
+  /** True if `fromStore` and `fromNode` go past checkpoints that the replay does not match, and warn of them. */
+  readonly ignoresCheckpoints?: boolean;
   readonly logger: Logger;
   readonly observer?: ReplayObserver | undefined;
   readonly progress: Progress;
@@ -73,6 +76,14 @@ export const takeMemoryAndTier = (words: string[]): Pick<CopyOrder, 'bytesMax' |
   tierDir: takeOption(words, 'tier-dir') ?? null,
 });
 
+/** Takes `--ignore-checkpoints yes` or `no` out of the words. */
+export function takeIgnoreCheckpoints(words: string[]): boolean {
+  const answer = takeOption(words, 'ignore-checkpoints') ?? 'no';
+  if (answer !== 'yes' && answer !== 'no')
+    throw new OperationalError('CONFIG', `command line: --ignore-checkpoints must be yes or no, not '${answer}'`);
+  return answer === 'yes';
+}
+
 /** Returns the questions about a backup that load no data. */
 export const surveyOf = ({ store, clusterId }: Backup, logger: Logger): Pick<Restore, 'plan' | 'hasArchived'> =>
   new Restore(store, clusterId, DEFINITION, logger, timeText);
@@ -80,6 +91,7 @@ export const surveyOf = ({ store, clusterId }: Backup, logger: Logger): Pick<Res
 export class SecondCopy {
   readonly #order: CopyOrder;
   readonly #definition: MachineDefinition;
+  readonly #report: ReplayReport;
   readonly #startBytes = process.memoryUsage.rss();
   /** Size of the largest snapshot that was found to fit. */
   #admittedBytes = -1;
@@ -88,6 +100,7 @@ export class SecondCopy {
 
   constructor(order: CopyOrder) {
     this.#order = order;
+    this.#report = new ReplayReport(this.#logger, { ignoresCheckpoints: order.ignoresCheckpoints ?? false });
     this.#definition = definitionWith(order.tierDir ?? undefined);
     const { tier } = this.#definition;
     if (tier !== undefined) tier.memoryBytes = Math.min(tier.memoryBytes, HOT_SHARE * (order.bytesMax ?? Infinity));
@@ -100,6 +113,7 @@ export class SecondCopy {
       const restoring = this.#restoreOf(backup);
       this.#admit(storedBytesOf((await restoring.plan(target)).snapshot));
       const restored = await restoring.run(target, this.#events);
+      this.#report.warnOfIgnored();
       return { ...restored, members: () => restoring.members(restored.machine) };
     });
   }
@@ -112,11 +126,12 @@ export class SecondCopy {
     return this.#unlessRefused(async () => {
       const { observer } = this.#order;
       const archive = store && this.#restoreOf({ store, clusterId });
-      const options = { log, seeds, archive, definition: this.#definition, logger: this.#logger };
+      const options = { log, seeds, archive, definition: this.#definition, logger: this.#logger, report: this.#report };
       const survivor = new Survivor({ ...options, ...(observer && { observer }) });
       // Only the survivor knows which snapshot it takes, so that is admitted at its first bytes.
       this.#admit(0);
       const survived = await survivor.run(target, this.#events);
+      this.#report.warnOfIgnored();
       return { ...survived, members: () => survivor.members(survived.machine) };
     });
   }
@@ -142,7 +157,8 @@ export class SecondCopy {
   }
 
   #restoreOf({ store, clusterId }: Backup): Restore {
-    return new Restore(store, clusterId, this.#definition, this.#logger, timeText, this.#order.observer);
+    const options = { observer: this.#order.observer, report: this.#report };
+    return new Restore(store, clusterId, this.#definition, this.#logger, timeText, options);
   }
 
   async #unlessRefused<Result>(load: () => Promise<Result>): Promise<Result> {

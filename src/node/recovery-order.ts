@@ -8,6 +8,7 @@ import type { ConfigValues } from '../server/config/directives.ts';
 import { identityIn } from './cluster-layout.ts';
 
 const MOMENT = 'a time with its zone, such as 2026-01-31T12:00:00Z, or a log entry';
+const IGNORE_CHECKPOINTS = 'ignore-checkpoints';
 const CLUSTER_ID = /^[A-Za-z0-9_-]{1,64}$/;
 
 /** A time ago is no moment here: it would be another one at each start, and on each node. */
@@ -29,16 +30,19 @@ export function recoveryOrderOf(values: Readonly<ConfigValues>): RecoveryOrder |
   if (clusterId === undefined) return undefined;
   if (isFromSurvivor && values['restore-to-moment'].length > 0)
     throw wrong('restore-to-moment is set too; set only one');
+  const lastWord = rest.at(-1) === IGNORE_CHECKPOINTS ? rest.pop() : undefined;
   const survivor = isFromSurvivor ? rest.shift() : undefined;
   const moment = rest.length === 1 ? readMoment(rest[0]!) : undefined;
   if (!CLUSTER_ID.test(clusterId) || (moment === undefined && (survivor === undefined || rest.length > 0)))
     throw wrong(
-      `expected the cluster's id, ${isFromSurvivor ? 'the name of a member, and optionally' : 'and then'} ${MOMENT}`,
+      `expected the cluster's id, ${isFromSurvivor ? 'the name of a member, and optionally' : 'and then'} ${MOMENT}; ` +
+        `${IGNORE_CHECKPOINTS} may follow as the last word`,
     );
   if (!isFromSurvivor && values['object-store'] === '')
     throw wrong('it needs an object-store; without one, use restore-from-survivor');
-  const words = [directive, clusterId, survivor, moment && momentText(moment)];
-  return { clusterId, survivor, moment, text: words.filter((word) => word !== undefined).join(' ') };
+  const words = [directive, clusterId, survivor, moment && momentText(moment), lastWord];
+  const text = words.filter((word) => word !== undefined).join(' ');
+  return { clusterId, survivor, moment, ignoresCheckpoints: lastWord !== undefined, text };
 }
 
 /** Keeps `holdfast serve`, which carries out no order, from running a cluster that is being replaced. */

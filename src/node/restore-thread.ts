@@ -19,6 +19,7 @@ import { timeText } from '../platform/terminal.ts';
 import { SnapshotWriter } from '../snapshots/format/machine-snapshot.ts';
 import { RestoreFile } from '../snapshots/format/restore-files.ts';
 import { seedsIn } from '../snapshots/install/snapshot-files.ts';
+import { ReplayReport } from '../snapshots/restore/replay.ts';
 import { beginNewCluster, END, Restore, type RestoreEvents } from '../snapshots/restore/restore.ts';
 import { Survivor } from '../snapshots/restore/survivor.ts';
 import { type NodeStore, openNodeStore } from './store-options.ts';
@@ -30,6 +31,7 @@ export interface RestoreOrder {
   readonly clusterId: string;
   /** Undefined: the end of the archive, or of the survivor's log. */
   readonly moment: Moment | undefined;
+  readonly ignoresCheckpoints: boolean;
   /** Data directory of a surviving node, which this process has locked. */
   readonly survivor?: string;
   readonly folder: string;
@@ -40,13 +42,18 @@ export interface RestoreOrder {
 
 const SILENT: RestoreEvents = { progress: () => undefined };
 
-async function fromStore({ store, clusterId, moment, tier }: RestoreOrder, logger: Logger): Promise<Machine> {
+async function fromStore(
+  { store, clusterId, moment, tier }: RestoreOrder,
+  logger: Logger,
+  report: ReplayReport,
+): Promise<Machine> {
   const restoring = new Restore(
     await openNodeStore(store),
     clusterId,
     definitionWith(tier?.dir, tier?.diskBytesMax),
     logger,
     timeText,
+    { report },
   );
   const { machine, endsEarly } = await restoring.run(moment ?? END, SILENT);
   if (moment?.kind !== 'time' || !endsEarly || machine.timeMs >= moment.timeMs) return machine;
@@ -58,15 +65,15 @@ async function fromStore({ store, clusterId, moment, tier }: RestoreOrder, logge
   );
 }
 
-async function fromSurvivor(dir: string, order: RestoreOrder, logger: Logger): Promise<Machine> {
+async function fromSurvivor(dir: string, order: RestoreOrder, logger: Logger, report: ReplayReport): Promise<Machine> {
   const { store, clusterId, moment } = order;
   const definition = definitionWith(order.tier?.dir, order.tier?.diskBytesMax);
   const keys = LogKeys.of(store.keyFile);
   const { log, account } = chooseLog(dir, readIdentity(dir), keys);
   const opened = store.isOwn && !fs.existsSync(store.url) ? undefined : await openNodeStore(store);
-  const archive = opened && new Restore(opened, clusterId, definition, logger, timeText);
+  const archive = opened && new Restore(opened, clusterId, definition, logger, timeText, { report });
   const seeds = seedsIn(dir, clusterId, new DataFiles(keys), logger);
-  const survivor = new Survivor({ log, seeds, archive, definition, logger });
+  const survivor = new Survivor({ log, seeds, archive, definition, logger, report });
   const { machine, from, remarks } = await survivor.run(moment, SILENT);
   logger.warn(
     { from, report: [...account, ...reachOf(log), ...remarks].join('; ') },
@@ -76,9 +83,13 @@ async function fromSurvivor(dir: string, order: RestoreOrder, logger: Logger): P
 }
 
 async function restore(order: RestoreOrder): Promise<BackupPoint> {
-  const { clusterId, survivor, folder } = order;
+  const { clusterId, survivor, folder, ignoresCheckpoints } = order;
   const logger = new PinoLogger({ ...order.logger, thread: 'engine' });
-  const machine = await (survivor === undefined ? fromStore(order, logger) : fromSurvivor(survivor, order, logger));
+  const report = new ReplayReport(logger, { ignoresCheckpoints });
+  const machine = await (survivor === undefined
+    ? fromStore(order, logger, report)
+    : fromSurvivor(survivor, order, logger, report));
+  report.warnOfIgnored();
   const kind = machine.parts.all.find((part) => part.dependentKind !== undefined)?.dependentKind;
   if (kind !== undefined)
     throw new OperationalError(

@@ -31,6 +31,7 @@ describe('the command line', () => {
     ['show k --at 2026-01-31T13:00:00Z --from d', 'is in the future'],
     ['show k --at 1', 'needs --store URL'],
     ['show k --at 1 --from d --replace', "does not accept '--replace'"],
+    ['show k --at 1 --from d --ignore-checkpoints holdfast.conf', '--ignore-checkpoints must be yes or no'],
     ['restore k --at 1 --from d', 'needs --to'],
     ['restore k --at 1 --from d --to 1 --ttl -1', '--ttl must be a whole number'],
     ['restore --match k* --as one --at 1 --from d --to 1', '--as needs one *'],

@@ -219,7 +219,7 @@ describe('whatever was written', () => {
           return NO_CLIENTS;
         },
       };
-      await new Restore(store, 'c', DEFINITION, silentLogger, String, observer).run(
+      await new Restore(store, 'c', DEFINITION, silentLogger, String, { observer }).run(
         { kind: 'index', index: log.lastIndex },
         { progress: () => {} },
       );

@@ -222,6 +222,7 @@ test.for([
   [{ recovery: null, jobs: null, upgrade: null }, /use --reset-then-reuse-values/],
   [{ image: { digest: 'latest' } }, /\/image\/digest/],
   [{ recovery: { toMoment: 'a1 2026-01-31T12:00:00' } }, /\/recovery\/toMoment/],
+  [{ recovery: { toMoment: 'a1 ignore-checkpoints' } }, /\/recovery\/toMoment/],
   [{ recovery: { toMoment: 'a1 5' } }, /needs backup.url/],
   [{ recovery: { toMoment: 'a1 5', fromSurvivor: 'b2 n2' } }, /clear that of an earlier recovery/],
   [{ recovery: { fromSurvivor: 'a1 n2' }, shards: 2 }, /cannot be used with shards/],
@@ -233,11 +234,20 @@ test.for([
 test.for([{ toMoment: 'a1 5' }, { fromSurvivor: 'a1 n2' }])("the manual's recoveries work after %j", (recovery) => {
   const installed = valuesFile({ backup: { url: 's3://bucket' }, recovery });
   const commands = read('docs/recovery.md').match(/^helm upgrade [^`]*/gm)!;
-  expect(commands).toHaveLength(2);
+  expect(commands).toHaveLength(3);
   for (const command of commands) {
     const settings = command.match(/recovery\.\w+=('.*')?/g)!.map((setting) => `--set=${setting.replaceAll("'", '')}`);
     expect(helm(['template', 'db', CHART, '--values', installed, ...settings])).toMatch(/restore-[\w-]+: "9f3a/);
   }
+});
+
+test.for([
+  ['toMoment', 'restore-to-moment', 'a1 5 ignore-checkpoints'],
+  ['fromSurvivor', 'restore-from-survivor', 'a1 n2 ignore-checkpoints'],
+  ['fromSurvivor', 'restore-from-survivor', 'a1 n2 5 ignore-checkpoints'],
+] as const)('recovery.%s sets %s to %s', ([value, directive, order]) => {
+  const release = new Release({ backup: { url: 's3://bucket' }, recovery: { [value]: order } });
+  expect(release.configOf(release.members[0]!)).toMatchObject({ [directive]: order.split(' ') });
 });
 
 test('the longest name fits a StatefulSet, and a longer one is refused', () => {

@@ -117,6 +117,7 @@ describe('everything that the documentation names exists', () => {
       'source-cacert',
       'restart',
       'wait-seconds',
+      'ignore-checkpoints',
       'skip-unsupported',
       'scan',
       'keys-per-second',

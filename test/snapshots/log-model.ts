@@ -37,7 +37,7 @@ export class LogModel {
   readonly entries: Uint8Array[] = [];
   /** By index: the machine's digest once that entry is applied; '' before the bootstrap entry. */
   readonly digests: string[] = [''];
-  readonly machine = new Machine(DEFINITION, silentReport, () => 0);
+  readonly machine = new Machine(DEFINITION, { ...silentReport, diverged: (index) => this.#diverged(index) }, () => 0);
   readonly published: PublishedSnapshot[] = [];
   /** Entries up to this one are no longer in the log. */
   cut = 0;
@@ -51,6 +51,8 @@ export class LogModel {
   readonly #random: Prng;
   #commands: { db: number; words: readonly unknown[] }[] = [];
   readonly #wakers = new Set<() => void>();
+  /** Checkpoint whose digest the log gets wrong on purpose; 0: none. */
+  #spoiltIndex = 0;
 
   constructor(random: Prng) {
     this.#random = random;
@@ -97,23 +99,37 @@ export class LogModel {
 
   /**
    * With the digest of the last one, as a leader writes it, or with another, or naming one before the last, and maybe
-   * with a command behind it.
+   * with a command behind it. `goesOn`: the machine applies a wrong checkpoint too, so that the log can grow behind it.
    */
   checkpoint({
     wrongBy = 0,
     previous,
     then,
-  }: { readonly wrongBy?: number; readonly previous?: number; readonly then?: readonly unknown[] } = {}): void {
+    goesOn = false,
+  }: {
+    readonly goesOn?: boolean;
+    readonly wrongBy?: number;
+    readonly previous?: number;
+    readonly then?: readonly unknown[];
+  } = {}): void {
     const { index, digest } = this.machine.checkpoint;
-    this.#records((builder) => {
-      builder.begin(RecordKind.checkpoint, 2, 0, ORIGIN, 0, 1);
-      builder.uint53(previous ?? index);
-      builder.uint32((digest.low ^ wrongBy) >>> 0);
-      builder.uint32(digest.high);
-      if (then === undefined) return;
-      builder.end();
-      putCommand(builder, 0, then);
-    }, wrongBy !== 0);
+    if (goesOn) this.#spoiltIndex = index;
+    this.#records(
+      (builder) => {
+        builder.begin(RecordKind.checkpoint, 2, 0, ORIGIN, 0, 1);
+        builder.uint53(previous ?? index);
+        builder.uint32((digest.low ^ wrongBy) >>> 0);
+        builder.uint32(digest.high);
+        if (then === undefined) return;
+        builder.end();
+        putCommand(builder, 0, then);
+      },
+      wrongBy !== 0 && !goesOn,
+    );
+  }
+
+  #diverged(index: number): void {
+    if (index !== this.#spoiltIndex) silentReport.diverged(index);
   }
 
   #records(build: (builder: RecordBuilder) => void, isWrong = false): void {

@@ -6,6 +6,7 @@ import { NO_CLIENTS } from '../../src/engine/machine/apply-sink.ts';
 import { DEFINITION } from '../../src/features/all.ts';
 import { readCatalog } from '../../src/snapshots/archive/catalog.ts';
 import { sourceOf } from '../../src/snapshots/archive/stored-snapshot.ts';
+import { ReplayReport } from '../../src/snapshots/restore/replay.ts';
 import { type ReplayObserver, Restore } from '../../src/snapshots/restore/restore.ts';
 import { Survivor } from '../../src/snapshots/restore/survivor.ts';
 import { freshSeed } from '../lib/seeds.ts';
@@ -29,15 +30,18 @@ async function world(basePlace = 2) {
   const entry = (index: number) => log.entries[index - 1]!;
   const term = (index: number) => (index < base.index ? undefined : entryTerm(entry(index)));
   const onDisk = [origin];
-  const restore = (target?: Moment, lastIndex = log.lastIndex, observer?: ReplayObserver) =>
-    new Survivor({
+  const restore = (target?: Moment, lastIndex = log.lastIndex, observer?: ReplayObserver) => {
+    const report = new ReplayReport(silentLogger);
+    return new Survivor({
       log: { place: 'log', base, lastIndex, commit: lastIndex, term, entry, behind: () => 0 },
       seeds: onDisk.map((one) => ({ ...one, source: sourceOf(disk, one) })),
       ...(observer && { observer }),
-      archive: new Restore(store, 'c', DEFINITION, silentLogger, String, observer),
+      archive: new Restore(store, 'c', DEFINITION, silentLogger, String, { observer, report }),
+      report,
       definition: DEFINITION,
       logger: silentLogger,
     }).run(target, { progress: () => {} });
+  };
   return { store, disk, onDisk, log, origin, base, newest, segments, archivedIndex, restore };
 }
 

@@ -2,9 +2,10 @@
 import { OperationalError } from '../../base/errors.ts';
 import type { Moment } from '../../base/moment.ts';
 import type { RespAddress } from '../../client/resp-client.ts';
-import { takeFlag, takeOption } from '../../platform/options.ts';
+import { takeFlag, takeOption, takeWaitMs } from '../../platform/options.ts';
 import { environmentConfig } from '../../node/environment-config.ts';
 import { parseMoment } from '../moment.ts';
+import { takeIgnoreCheckpoints } from '../second-copy.ts';
 import { takeSize } from '../size-option.ts';
 import { takeTarget } from '../target.ts';
 import { ARCHIVE_WAIT_MS } from './past-state.ts';
@@ -25,6 +26,7 @@ export interface KeyOrder {
   readonly at: Moment;
   readonly waitMs: number;
   readonly bytesMax: number | undefined;
+  readonly ignoresCheckpoints: boolean;
   readonly linesMax: number;
   readonly isRaw: boolean;
   /** Returns the name under which a key comes back. */
@@ -54,8 +56,9 @@ export async function keyOrderOf([verb, ...words]: readonly string[], nowMs: num
     isPattern,
     db: takeCount(words, 'db') ?? 0,
     at: targetOf(takeOption(words, 'at'), nowMs),
-    waitMs: (takeCount(words, 'wait-seconds') ?? ARCHIVE_WAIT_MS / 1000) * 1000,
+    waitMs: takeWaitMs(words, ARCHIVE_WAIT_MS / 1000),
     bytesMax: takeSize(words, 'memory'),
+    ignoresCheckpoints: takeIgnoreCheckpoints(words),
     linesMax: (isShow ? takeCount(words, 'limit') : undefined) ?? LINES_DEFAULT,
     isRaw: isShow && takeFlag(words, 'raw'),
     rename: renaming(other === undefined ? undefined : bytesOf(other), isPattern),

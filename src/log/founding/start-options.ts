@@ -33,7 +33,7 @@ export interface Backups {
    * Restores a cluster's state at a moment, or at the end of its archive, for the next `create`. Refuses a moment that
    * the archive does not reach, and the state of a standby, a fenced cluster or a shard.
    */
-  restore(clusterId: string, moment: Moment | undefined): Job<BackupPoint>;
+  restore(clusterId: string, moment: Moment | undefined, ignoresCheckpoints?: boolean): Job<BackupPoint>;
   /**
    * Returns true if a cluster that has archived something took this one's place on an operator's order. Never throws:
    * a node with data must start although its store is down.
@@ -45,7 +45,7 @@ export interface Backups {
 export interface FormerNode {
   readonly clusterId: string;
   /** Does what `Backups.restore` does, from this directory and the archive; undefined: to the end of its log. */
-  restore(moment: Moment | undefined): Job<BackupPoint>;
+  restore(moment: Moment | undefined, ignoresCheckpoints: boolean): Job<BackupPoint>;
 }
 
 export interface StartOptions {

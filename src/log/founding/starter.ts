@@ -249,7 +249,7 @@ export class Starter {
   }
 
   *#finish(founding: Founding): Job<NewMember> {
-    const { backups, incarnation, restored } = this.#options;
+    const { backups, incarnation, order, restored } = this.#options;
     const { clusterId, founders, backup, replaces, isFromSurvivor = false } = founding;
     if (backup !== undefined && !isFromSurvivor && !isWitness(incarnation) && restored?.clusterId !== clusterId) {
       this.#mayGoOn();
@@ -260,8 +260,11 @@ export class Starter {
       if (this.#hasTriedBackup) this.#demandNoObstacle(false);
       this.#hasTriedBackup = true;
       this.#waitFor(restoringText(backup.clusterId), 0, false);
+      // An order that has stayed set since an earlier recovery does not apply to this backup.
+      const ignoresCheckpoints = order !== undefined && order.clusterId === replaces && order.ignoresCheckpoints;
       try {
-        const { digest } = yield* backups.restore(backup.clusterId, { kind: 'index', index: backup.index });
+        const moment = { kind: 'index', index: backup.index } as const;
+        const { digest } = yield* backups.restore(backup.clusterId, moment, ignoresCheckpoints);
         if (digest !== backup.digest)
           throw waiting(`the backup in ${backups.location} differs from the one that the other members have restored`);
       } catch (thrown) {
@@ -433,14 +436,15 @@ export class Starter {
     }
   }
 
-  #restoreFor({ clusterId, survivor, moment }: RecoveryOrder, stored: readonly StoredCluster[]): Job<BackupPoint> {
+  #restoreFor(order: RecoveryOrder, stored: readonly StoredCluster[]): Job<BackupPoint> {
+    const { clusterId, survivor, moment, ignoresCheckpoints } = order;
     const { backups, former } = this.#options;
     if (survivor !== undefined) {
-      if (former?.clusterId === clusterId) return former.restore(moment);
+      if (former?.clusterId === clusterId) return former.restore(moment, ignoresCheckpoints);
       throw waiting(`restore-from-survivor names ${survivor}, which has no directory of cluster ${clusterId}`);
     }
     const source = moment && servingAt(moment, clusterId, stored);
-    if (backups !== undefined && source !== undefined) return backups.restore(source.id, moment);
+    if (backups !== undefined && source !== undefined) return backups.restore(source.id, moment, ignoresCheckpoints);
     throw waiting(
       `restore-to-moment names cluster ${clusterId}, and the object store has none with that id and this cluster-name`,
     );

@@ -108,8 +108,8 @@ export class StoreBackups implements Backups {
     });
   }
 
-  restore(clusterId: string, moment: Moment | undefined): Job<BackupPoint> {
-    const order = { store: this.#store, clusterId, moment, ...placeOf(this.#values, this.#dir) };
+  restore(clusterId: string, moment: Moment | undefined, ignoresCheckpoints = false): Job<BackupPoint> {
+    const order = { store: this.#store, clusterId, moment, ignoresCheckpoints, ...placeOf(this.#values, this.#dir) };
     return awaited(`the backup of cluster ${clusterId} is not restored`, restoreAside(order));
   }
 }
@@ -130,8 +130,11 @@ export function formerNode(values: ConfigValues, clusterId: string, successorDir
   const order = { store, clusterId, survivor: path.resolve(dir), ...placeOf(values, successorDir) };
   return {
     clusterId,
-    restore: (moment) =>
-      awaited(`cluster ${clusterId} is not restored from ${values['node-id']}`, restoreAside({ ...order, moment })),
+    restore: (moment, ignoresCheckpoints) =>
+      awaited(
+        `cluster ${clusterId} is not restored from ${values['node-id']}`,
+        restoreAside({ ...order, moment, ignoresCheckpoints }),
+      ),
   };
 }
 

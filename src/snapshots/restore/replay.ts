@@ -1,7 +1,8 @@
 // Tails the log with a machine that has no clients: applies entries in slices, and compares the digests of checkpoint
 // records.
 //
-// What must hold: after a checkpoint that does not match, nothing more is applied, and the machine is not used.
+// What must hold: after a checkpoint that does not match, nothing more is applied, and the machine is not used. Only an
+// operator's ignore-checkpoints lifts that.
 import { assert } from '../../base/assert.ts';
 import { entryIndex, entryMachineVersion, entryTerm, entryTimeMs } from '../../base/entry.ts';
 import { OperationalError } from '../../base/errors.ts';
@@ -12,6 +13,8 @@ import { type Machine, type MachineReport } from '../../engine/machine/machine.t
 
 /** Number of deleted or replaced elements freed at once: a fraction of a millisecond. */
 const UPKEEP_ENTRIES = 5000;
+/** Most ignored checkpoints that get a line each. Once the data differ, all later checkpoints usually do. */
+const LISTED_MISMATCHES_MAX = 10;
 
 export interface LogPlace {
   readonly index: number;
@@ -19,13 +22,30 @@ export interface LogPlace {
   readonly timeMs: number;
 }
 
+/** Checkpoint whose digest in the log differs from that of the replay. */
+interface Mismatch {
+  readonly entry: number;
+  readonly logged: string;
+  readonly replayed: string;
+}
+
 /** Collects the reports of all machines that one process creates, one after another. */
 export class ReplayReport implements MachineReport {
   readonly #logger: Logger;
-  #divergence: string | undefined;
+  readonly #ignoresCheckpoints: boolean;
+  #listed: Mismatch[] = [];
+  /** Mismatches that follow the listed ones. */
+  #further: { readonly count: number; readonly last: Mismatch } | undefined;
 
-  constructor(logger: Logger) {
+  constructor(logger: Logger, { ignoresCheckpoints = false } = {}) {
     this.#logger = logger;
+    this.#ignoresCheckpoints = ignoresCheckpoints;
+  }
+
+  /** Forgets the mismatches of a machine that was given up. */
+  reset(): void {
+    this.#listed = [];
+    this.#further = undefined;
   }
 
   handlerThrew(command: string, index: number, error: unknown): void {
@@ -36,18 +56,31 @@ export class ReplayReport implements MachineReport {
   }
 
   diverged(index: number, own: string, leader: string): void {
-    this.#divergence ??= `the log's checkpoint at index ${index} has digest ${leader}, but replaying the log gives ${own}`;
+    const mismatch = { entry: index, logged: leader, replayed: own };
+    if (this.#listed.length < LISTED_MISMATCHES_MAX) this.#listed.push(mismatch);
+    else this.#further = { count: (this.#further?.count ?? 0) + 1, last: mismatch };
   }
 
-  /** Throws if a checkpoint did not match. */
+  /** Throws if a checkpoint did not match, unless checkpoints are ignored. */
   check(): void {
-    if (this.#divergence === undefined) return;
+    const first = this.#listed[0];
+    if (first === undefined || this.#ignoresCheckpoints) return;
     throw new OperationalError(
       'SNAPSHOT',
-      `${this.#divergence}: the result is not the cluster's data, so it is not published or restored. Try ` +
+      `the log's checkpoint at index ${first.entry} has digest ${first.logged}, but replaying the log gives ` +
+        `${first.replayed}: the result is not the cluster's data, so it is not published or restored. Try ` +
         "again, in case of a memory fault on this machine. If it fails again, keep the object store and a node's " +
-        'directory for a bug report',
+        'directory for a bug report. To accept the result, give holdfast restore, key or log the option ' +
+        '--ignore-checkpoints yes, or end restore-from-survivor or restore-to-moment with the word ignore-checkpoints',
     );
+  }
+
+  /** Tells the operator which checkpoints the finished replay has gone past. */
+  warnOfIgnored(): void {
+    for (const mismatch of this.#listed)
+      this.#logger.warn({ ...mismatch }, 'ignored a checkpoint that the replay does not match');
+    if (this.#further !== undefined)
+      this.#logger.warn({ ...this.#further }, 'ignored further checkpoints that the replay does not match');
   }
 }
 

@@ -4,7 +4,7 @@
 //
 // What must hold:
 // - A snapshot or segment that was found damaged is never chosen again, so every fallback ends.
-// - Nothing is applied after a checkpoint that does not match.
+// - Nothing is applied after a checkpoint that does not match, unless the report ignores checkpoints.
 // - One machine is in memory at a time.
 import { entryIndex, entryTimeMs } from '../../base/entry.ts';
 import { errorText } from '../../base/errors.ts';
@@ -77,10 +77,10 @@ export class Replayer {
   readonly #waitsForDisk: boolean;
 
   /** `waitsForDisk`: the caller can try again, so a snapshot on this disk is passed over only if it is lost for good. */
-  constructor(logger: Logger, { waitsForDisk = false } = {}) {
+  constructor(logger: Logger, { waitsForDisk = false, report = new ReplayReport(logger) } = {}) {
     this.#waitsForDisk = waitsForDisk;
     this.#logger = logger;
-    this.report = new ReplayReport(logger);
+    this.report = report;
   }
 
   /** Returns the snapshots that are not known to be damaged, newest first. */
@@ -149,6 +149,7 @@ export class Replayer {
   /** Loads the first of the starts that is sound, and whose state is wanted. undefined: none is. */
   *load(starts: Iterable<Start>, isWanted: (machine: Machine) => boolean = () => true): Job<Machine | undefined> {
     for (const start of starts) {
+      this.report.reset();
       try {
         const machine = yield* start.load(this.report);
         if (isWanted(machine)) return machine;

@@ -25,6 +25,7 @@ import { soundSnapshots, type SoundSnapshot, sourceOf } from '../archive/stored-
 import { readSegmentHeader, ARCHIVE_HEADER_BYTES, type SegmentHeader } from '../format/archive-segments.ts';
 import { decodeSidecar } from '../format/sidecar.ts';
 import { awaited, finished } from './promised-jobs.ts';
+import { ReplayReport } from './replay.ts';
 import { type NextEntry, Replayer } from './replayer.ts';
 import { emptyStart, originStart, type ReadSegment, segmentReader, type Start, storedStart } from './sources.ts';
 
@@ -88,7 +89,14 @@ export interface Restored {
   readonly endsEarly: boolean;
 }
 
+export interface RestoreOptions {
+  readonly observer?: ReplayObserver | undefined;
+  /** Judges the checkpoints; absent: one that does not match ends the restore. */
+  readonly report?: ReplayReport;
+}
+
 export class Restore {
+  readonly report: ReplayReport;
   readonly #store: ObjectStore;
   readonly #clusterId: string;
   readonly #definition: MachineDefinition;
@@ -104,14 +112,15 @@ export class Restore {
     definition: MachineDefinition,
     logger: Logger,
     timeText: (ms: number) => string,
-    observer?: ReplayObserver,
+    { observer, report = new ReplayReport(logger) }: RestoreOptions = {},
   ) {
+    this.report = report;
     this.#timeText = timeText;
     this.#observer = observer;
     this.#store = store;
     this.#clusterId = clusterId;
     this.#definition = definition;
-    this.#replayer = new Replayer(logger);
+    this.#replayer = new Replayer(logger, { report });
     this.#read = segmentReader(store, clusterId);
   }
 

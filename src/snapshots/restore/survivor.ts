@@ -6,6 +6,7 @@
 // - Entries behind the node's last known commit are included: each may have been acknowledged. An operator who does not
 //   want them gives a target.
 // - No entry in between is ever skipped.
+import { assert } from '../../base/assert.ts';
 import { type ConfigurationAt, decodeConfiguration } from '../../base/configuration.ts';
 import { entryIndex, entryKind, entryTimeMs } from '../../base/entry.ts';
 import { errorText, OperationalError } from '../../base/errors.ts';
@@ -17,6 +18,7 @@ import { digestText, type Machine } from '../../engine/machine/machine.ts';
 import type { Seed } from '../archive/stored-snapshot.ts';
 import { decodeSidecar } from '../format/sidecar.ts';
 import { finished } from './promised-jobs.ts';
+import type { ReplayReport } from './replay.ts';
 import { isBehindTarget, Replayer } from './replayer.ts';
 import {
   END,
@@ -51,6 +53,8 @@ export interface SurvivorOptions {
   readonly archive: Restore | undefined;
   readonly definition: MachineDefinition;
   readonly logger: Logger;
+  /** Must be the archive's too: a machine that the archive has loaded goes on reporting there. */
+  readonly report: ReplayReport;
   /** Observer of the applied entries; the same as the archive's, if there is one. */
   readonly observer?: ReplayObserver;
 }
@@ -86,9 +90,11 @@ export class Survivor {
   #isFromArchive = false;
 
   constructor(options: SurvivorOptions) {
+    const { archive, logger, report } = options;
+    assert(archive === undefined || archive.report === report, 'a survivor and its archive share one report');
     this.#options = options;
     this.#observesAll = options.observer !== undefined && options.observer.from === undefined;
-    this.#replayer = new Replayer(options.logger);
+    this.#replayer = new Replayer(logger, { report });
   }
 
   /** Restores the state at the target; undefined: at the end. */

@@ -25,6 +25,9 @@ describe('the setting', () => {
     ['--object-store /s --restore-to-moment a1 90416', 'restore-to-moment a1 90416'],
     ['--restore-from-survivor a1 n2', 'restore-from-survivor a1 n2'],
     ['--restore-from-survivor a1 n2 7', 'restore-from-survivor a1 n2 7'],
+    ['--restore-from-survivor a1 n2 ignore-checkpoints', 'restore-from-survivor a1 n2 ignore-checkpoints'],
+    ['--restore-from-survivor a1 n2 7 ignore-checkpoints', 'restore-from-survivor a1 n2 7 ignore-checkpoints'],
+    ['--object-store /s --restore-to-moment a1 7 ignore-checkpoints', 'restore-to-moment a1 7 ignore-checkpoints'],
     ['--port 7000', ''],
   ])('%s', (line, text) => expect(read(line)).toBe(text));
 
@@ -34,6 +37,9 @@ describe('the setting', () => {
     ['--object-store /s --restore-to-moment a1 2026-02-30T12:00:00Z', /a time with its zone/],
     ['--restore-to-moment a1 5', /needs an object-store/],
     ['--restore-from-survivor n2', /the name of a member/],
+    ['--restore-from-survivor a1 ignore-checkpoints', /the name of a member/],
+    ['--restore-from-survivor a1 n2 ignore-checkpoints 7', /ignore-checkpoints may follow as the last word/],
+    ['--object-store /s --restore-to-moment a1 ignore-checkpoints', /a time with its zone/],
     ['--restore-from-survivor a1 n2 yesterday', /a time with its zone/],
     ['--restore-from-survivor a1 n2 --restore-to-moment a1 5', /set only one/],
     ['--restore-from-survivor a1 n2 --shard s1 --cluster-secret s', /cannot be used on a shard/],

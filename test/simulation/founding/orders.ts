@@ -47,11 +47,11 @@ export class Orders {
     const [sim, prng] = [this.#sim, this.#prng];
     const { clusterId } = pod.directory!;
     const stored = sim.store?.clusters.get(clusterId);
-    const order: Omit<RecoveryOrder, 'text'> =
+    const order: Omit<RecoveryOrder, 'text' | 'ignoresCheckpoints'> =
       stored?.isRestorable === true && prng.chance(0.5)
         ? { clusterId, survivor: undefined, moment: { kind: 'index', index: 1 + prng.below(stored.lastIndex) } }
         : { clusterId, survivor: pod.address.name, moment: undefined };
-    this.current = { ...order, text: JSON.stringify(order) };
+    this.current = { ...order, ignoresCheckpoints: false, text: JSON.stringify(order) };
     sim.trace(`--- ${this.current.text}`);
     this.counts.orders++;
     this.#named.add(clusterId);

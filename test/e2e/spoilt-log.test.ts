@@ -1,0 +1,154 @@
+// The operator's ways out of docs/recovery.md, for a log whose replay does not match its checkpoints.
+//
+// An earlier release spoils the log: its ZREMRANGEBYLEX on unequal scores depends on the shape of the tree, and a tree
+// that is loaded from a snapshot has another shape than the one that grew.
+import fs from 'node:fs';
+import path from 'node:path';
+import { expect, test } from 'vitest';
+import { Prng } from '../../src/base/prng.ts';
+import { removeWhole } from '../../src/platform/remove-whole.ts';
+import { runHoldfast } from './lib/node-process.ts';
+import { olderBuild } from './lib/older-build.ts';
+import { StatefulSet } from './lib/stateful-set.ts';
+import { until } from './lib/until.ts';
+
+const OLDER = olderBuild('963d9a4f');
+const LATER_KEYS = ['before-checkpoints', 'between-checkpoints', 'after-checkpoints'];
+const IGNORED = /ignored a checkpoint that the replay does not match.*entry\W+\d+.*[0-9a-f]{16}.*[0-9a-f]{16}/;
+
+interface Spoilt {
+  readonly set: StatefulSet;
+  readonly store: string;
+  readonly clusterId: string;
+  /** Entry of the last write, which the archive has. */
+  readonly lastIndex: string;
+  /** Starts all nodes of this build, with these directives added. */
+  readonly restart: (...more: readonly string[]) => Promise<void>;
+}
+
+async function snapshot(set: StatefulSet): Promise<void> {
+  await until('a snapshot', async () => (await set.holdfast(0, 'snapshot', 'create')).startsWith('0 '), {
+    timeoutMs: 180_000,
+  });
+}
+
+/** Asks for a checkpoint as a snapshotter does. A real snapshot would begin behind the spoilt entry, and hide it. */
+async function checkpoint(set: StatefulSet): Promise<void> {
+  const lastIndex = async (): Promise<number> => Number(await set.info(0, 'raft_last_index'));
+  const checkpointBehind = await lastIndex();
+  const report = JSON.stringify({ name: 'test', state: 'idle', fault: '', checkpointBehind });
+  await until('a checkpoint', async () => {
+    for (const pod of set.all) await set.send(pod, 'HOLDFAST', 'SNAPSHOTTER', report);
+    return (await lastIndex()) > checkpointBehind;
+  });
+}
+
+/** Returns a stopped cluster that has written `LATER_KEYS` after the entry that replays differently. */
+async function spoiltCluster(): Promise<Spoilt> {
+  const set = await StatefulSet.make(3);
+  const store = path.join(set.dir, 'bucket');
+  fs.mkdirSync(store);
+  const restart = async (...more: readonly string[]): Promise<void> => {
+    await set.kill(...set.all);
+    set.directives = (pod) => [
+      ...['--object-store', store, '--archive-interval-seconds', '1', '--log-keep-bytes', '0'],
+      ...['--snapshotter', pod === 0 ? 'yes' : 'no', ...more],
+    ];
+    set.start(...set.all);
+  };
+  set.main = OLDER;
+  await restart();
+  await set.voting(...set.all);
+
+  const random = new Prng(1);
+  const players = Array.from({ length: 2000 }, (_, i) => `${random.below(100_000)} player:${i}`);
+  const fill = "for i = 1, #ARGV, 2 do redis.call('ZADD', KEYS[1], ARGV[i], ARGV[i + 1]) end return #ARGV / 2";
+  expect(await set.send(0, 'EVAL', fill, '1', 'board', ...players.join(' ').split(' '))).toBe(2000); // at most 4000: scores and names
+  // A full segment lets the nodes compact their logs, so that a start needs the snapshot.
+  for (let i = 0; i < 20; i++) await set.answers(0, `SET filler ${'x'.repeat(1_000_000)}`, 'OK');
+  await set.answers(0, 'SET filler x', 'OK');
+  await snapshot(set);
+  for (const pod of set.all)
+    await until('a compacted log', async () => Number(await set.info(pod, 'raft_log_first_index')) > 2);
+
+  expect(await set.send(0, 'ZREMRANGEBYLEX', 'board', '[player:1', '(player:5')).toBeTypeOf('number');
+  for (const key of LATER_KEYS) {
+    if (key !== LATER_KEYS[0]) await checkpoint(set);
+    await set.answers(0, `SET ${key} kept`, 'OK');
+  }
+  const lastIndex = (await set.info(0, 'raft_last_index'))!;
+  const plan = ['restore', '--dry-run', '--at', lastIndex, '--store', store];
+  await until('the archive', async () => (await holdfast(...plan)).startsWith('0 '));
+  await set.kill(...set.all);
+  set.main = undefined;
+  return { set, store, clusterId: set.clusterId(0), lastIndex, restart };
+}
+
+async function holdfast(...words: readonly string[]): Promise<string> {
+  const { exit, output } = await runHoldfast(words);
+  return `${exit.code} ${output.trim()}`;
+}
+
+/** Checks that the new cluster has all later writes, and that it snapshots, restarts and restores without the flag. */
+async function expectSound({ set, store, clusterId, restart }: Spoilt): Promise<void> {
+  const expectKept = async (keys: readonly string[]): Promise<void> => {
+    await set.voting(...set.all);
+    for (const pod of set.all) for (const key of keys) await set.answers(pod, `GET ${key}`, 'kept');
+  };
+  await expectKept(LATER_KEYS);
+  const newId = set.clusterId(0);
+  expect(newId).not.toBe(clusterId);
+  // The first checkpoint of the new log carries the digest in the restored sidecar.
+  await snapshot(set);
+  await set.answers(0, 'SET new kept', 'OK');
+  await snapshot(set);
+  await restart();
+  await expectKept([...LATER_KEYS, 'new']);
+  await set.kill(...set.all);
+  const backup = ['--store', store, '--cluster', newId];
+  expect(await holdfast('snapshot', 'verify', '--all', ...backup)).toMatch(/^0 /);
+  const again = await holdfast('restore', '--from-node', set.volume(0), '--dir', `${set.dir}/again`, ...backup);
+  expect(again).toMatch(/^0 /);
+  expect(again).not.toMatch(/checkpoint/);
+}
+
+test.skipIf(OLDER === undefined).for(['restore-from-survivor', 'restore-to-moment'])(
+  '%s goes past a checkpoint only with ignore-checkpoints',
+  async (directive) => {
+    const spoilt = await spoiltCluster();
+    const { set, clusterId, lastIndex, restart } = spoilt;
+    const order = [`--${directive}`, clusterId, directive === 'restore-to-moment' ? lastIndex : 'hf-0'];
+    await restart(...order);
+    await set.shows('ready', /^503 .*but replaying the log gives.*word ignore-checkpoints/, 0);
+    await restart(...order, 'ignore-checkpoints');
+    await expectSound(spoilt);
+    expect(set.log(0)).toMatch(IGNORED);
+  },
+);
+
+test.skipIf(OLDER === undefined)('the commands go past a checkpoint only with --ignore-checkpoints yes', async () => {
+  const spoilt = await spoiltCluster();
+  const { set, store, lastIndex, restart } = spoilt;
+  const restored = path.join(set.dir, 'restored');
+  const commands = [
+    [['restore', '--at', lastIndex, '--dir', `${set.dir}/from-store`], `restored to entry ${lastIndex} `],
+    [['restore', '--from-node', set.volume(1), '--dir', restored], 'created '],
+    [['key', 'show', 'after-checkpoints', '--at', lastIndex], 'kept'],
+    [['log', 'query', '--key', 'after-checkpoints', '--from', lastIndex], 'SET after-checkpoints kept'],
+  ] as const;
+  for (const [words, result] of commands) {
+    const run = (...more: readonly string[]): Promise<string> => holdfast(...words, '--store', store, ...more);
+    expect(await run()).toMatch(/^1 .*but replaying the log gives.*--ignore-checkpoints yes/s);
+    const output = await run('--ignore-checkpoints', 'yes');
+    expect(output).toMatch(/^0 /);
+    expect(output).toMatch(IGNORED);
+    expect(output).toContain(result);
+  }
+
+  for (const pod of set.all) {
+    removeWhole(set.volume(pod));
+    fs.renameSync(path.join(restored, `hf-${pod}`), set.volume(pod));
+  }
+  await restart();
+  await expectSound(spoilt);
+});
