@@ -42,7 +42,7 @@ const { values, positionals } = parseArgs({
     founding: { type: 'boolean', default: false },
     documents: { type: 'boolean', default: false },
     tier: { type: 'boolean', default: false },
-    "odd-member": { type: "boolean", default: false },
+    'odd-member': { type: 'boolean', default: false },
     kept: { type: 'boolean', default: false },
     bugs: { type: 'boolean', default: false },
     tail: { type: 'string', default: '120' },
@@ -77,9 +77,13 @@ if (values.standby) options.standby = true;
 if (values.founding) options.founding = true;
 if (values.documents) options.documents = true;
 if (values.tier) options.tier = true;
-if (values["odd-member"]) options.oddMember = true;
+if (values['odd-member']) options.oddMember = true;
 if ((options.documents || options.tier) && options.founding) {
   console.error('--documents and --tier cannot be used with --founding, whose nodes have no engine');
+  process.exit(2);
+}
+if (options.oddMember && (options.shards || options.standby || options.founding || options.documents)) {
+  console.error('--odd-member goes only with --tier');
   process.exit(2);
 }
 if ([options.shards, options.standby, options.founding].filter(Boolean).length > 1) {

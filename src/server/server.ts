@@ -182,7 +182,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
       this.snapshots.replace(Number(index));
       return '';
     });
-    this.divergence = new Healing(this, (index) => this.replaceSnapshot(index));
+    this.divergence = new Healing(this, this.#gaps, (index) => this.replaceSnapshot(index));
     this.digests = new DigestPoll(this, this.divergence);
     this.accounts = new Accounts(this);
     this.clientMemory = new ClientMemory(this, options.machineBytes ?? Infinity);

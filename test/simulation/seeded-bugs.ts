@@ -12,6 +12,7 @@ import { SEARCH_BUGS } from './documents/seeded-bugs.ts';
 import { FOUNDING_BUGS } from './founding/seeded-bugs.ts';
 import { SHARD_BUGS } from './shards/seeded-bugs.ts';
 import type { RunOptions, SeededBugs } from './simulator.ts';
+import { ODD_MEMBER_BUGS } from './odd-member-bugs.ts';
 import { SNAPSHOT_DAMAGE_BUGS } from './snapshot-damage-bugs.ts';
 import { STANDBY_BUGS } from './standby/seeded-bugs.ts';
 import { SUBSCRIBER_BUGS } from './subscriber-bugs.ts';
@@ -588,6 +589,7 @@ export const SEEDED_BUGS: readonly SeededBug[] = [
   ...STANDBY_BUGS,
   ...SEARCH_BUGS,
   ...SNAPSHOT_DAMAGE_BUGS,
+  ...ODD_MEMBER_BUGS,
   ...SUBSCRIBER_BUGS,
   ...WATCH_BUGS,
   ...TRY_BUGS,

@@ -132,7 +132,9 @@ export class Snapshots {
   #take(): void {
     if (this.#isOut || this.#sim.damage.stopsSnapshotter) return;
     const prng = this.#prng;
-    const lives = this.#lives().filter((life) => life.machine.bootstrapped && !life.machine.isOpen && !this.#sim.odd.isWrong(life));
+    const lives = this.#lives().filter(
+      (life) => life.machine.bootstrapped && !life.machine.isOpen && !this.#sim.odd.isWrong(life),
+    );
     if (lives.length === 0) return;
     // Nodes that are held before a poison record need a snapshot from behind it, as a real snapshotter would make.
     const newest = greatest(lives.map(({ machine }) => machine.appliedIndex));

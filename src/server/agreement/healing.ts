@@ -11,12 +11,13 @@ import type { DivergenceApi } from '../../commands/api.ts';
 import type { Divergence } from '../../engine/machine/checkpoints.ts';
 import { digestText } from '../../engine/machine/machine.ts';
 import type { ServerHost } from '../host.ts';
+import type { Gaps } from '../pubsub/gaps.ts';
 import type { DivergenceNote } from './divergence-note.ts';
 import type { Ballot } from './tally.ts';
 
 type Host = Pick<
   ServerHost,
-  'engine' | 'group' | 'log' | 'monotonicMs' | 'options' | 'sessions' | 'snapshots' | 'startedAtMs' | 'wallMs'
+  'engine' | 'group' | 'log' | 'monotonicMs' | 'options' | 'snapshots' | 'startedAtMs' | 'wallMs'
 >;
 
 const DAY_MS = 24 * 3_600_000;
@@ -37,6 +38,7 @@ type Step = 'settling' | 'stopping' | 'stopped' | 'loading';
 
 export class Healing implements DivergenceApi {
   readonly #server: Host;
+  readonly #gaps: Gaps;
   readonly #askForSnapshot: (afterIndex: number) => void;
   #note: DivergenceNote | undefined;
   /** Replacement of the data that is under way, and `Engine.takeovers` at its beginning. */
@@ -50,8 +52,9 @@ export class Healing implements DivergenceApi {
   #remindedMs = -Infinity;
 
   /** `askForSnapshot` asks all members for a snapshot behind this index. */
-  constructor(server: Host, askForSnapshot: (afterIndex: number) => void) {
+  constructor(server: Host, gaps: Gaps, askForSnapshot: (afterIndex: number) => void) {
     this.#server = server;
+    this.#gaps = gaps;
     this.#askForSnapshot = askForSnapshot;
     this.#note = server.options.divergence?.note;
   }
@@ -127,15 +130,15 @@ export class Healing implements DivergenceApi {
 
   /** Drops out or comes back, as the present state asks. */
   #announce(): void {
-    const { engine, log, sessions } = this.#server;
+    const { engine, log } = this.#server;
     const reason = this.whyOut;
     if (reason === this.#loggedReason) return;
     this.#loggedReason = reason;
     if (reason === undefined) log.info({}, "this node's data agree with the other members' again: it serves");
     else log.error({ reason }, 'this node has dropped out');
     if (engine.isOut === (reason !== undefined)) return;
-    // Clients that came meanwhile have missed notifications, so they go at the return too.
-    for (const session of sessions.values()) session.close();
+    if (reason === undefined) this.#gaps.missed('this node had dropped out');
+    else this.#gaps.closeAll();
     if (this.#copy === 'ended') this.#copy = 'none';
     engine.setOut(reason !== undefined);
   }

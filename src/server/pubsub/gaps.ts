@@ -88,6 +88,16 @@ export class Gaps {
     return Array.from(sessions.values()).filter((each) => pubsub.isSubscribed(each) && !this.#asksSentinel(each));
   }
 
+  /** Closes all clients at once, with their unsent replies, but for a Sentinel's: it will name the next leader. */
+  closeAll(): void {
+    const { pubsub, sessions } = this.#server;
+    for (const session of sessions.values()) {
+      if (this.#asksSentinel(session)) continue;
+      pubsub.local.removeAll(session);
+      session.close();
+    }
+  }
+
   #asksSentinel(session: SessionView): boolean {
     const { pubsub, roles } = this.#server;
     if (roles.modeOf(session) === 'sentinel') return true;

@@ -165,7 +165,9 @@ export class History implements ApplySink {
 
   get trustedOperations(): Operation[] {
     return this.operations.map((operation) =>
-      this.#mayBeWrong(operation.session.origin) ? { ...operation, reply: undefined, completedMs: Infinity } : operation,
+      this.#mayBeWrong(operation.session.origin)
+        ? { ...operation, reply: undefined, completedMs: Infinity }
+        : operation,
     );
   }
 
