@@ -8,11 +8,11 @@ import { expect, test } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
 import { removeWhole } from '../../src/platform/remove-whole.ts';
 import { runHoldfast } from './lib/node-process.ts';
-import { olderBuild } from './lib/older-build.ts';
+import { olderBuild, VERSION_12_COMMIT } from './lib/older-build.ts';
 import { StatefulSet } from './lib/stateful-set.ts';
 import { until } from './lib/until.ts';
 
-const OLDER = olderBuild('963d9a4f');
+const OLDER = olderBuild(VERSION_12_COMMIT);
 const LATER_KEYS = ['before-checkpoints', 'between-checkpoints', 'after-checkpoints'];
 const IGNORED = /ignored a checkpoint that the replay does not match.*entry\W+\d+.*[0-9a-f]{16}.*[0-9a-f]{16}/;
 
@@ -89,6 +89,22 @@ async function holdfast(...words: readonly string[]): Promise<string> {
   return `${exit.code} ${output.trim()}`;
 }
 
+/** Checks that plain nodes keep running on that log, serve nothing, and name the way out. */
+async function expectWaiting({ set, restart }: Spoilt): Promise<void> {
+  await restart();
+  for (const pod of set.all)
+    await set.shows(
+      'ready',
+      /^503 .*differ from the log's checkpoint.*restore-from-survivor with ignore-checkpoints/,
+      pod,
+    );
+  await until('a leader', async () => (await set.info(0, 'raft_leader_id')) !== '');
+  for (const pod of set.all) {
+    expect(await set.send(pod, 'GET', 'after-checkpoints')).toMatchObject({ code: 'LOADING' });
+    expect(await set.info(pod, 'machine_version')).toBe('12');
+  }
+}
+
 /** Checks that the new cluster has all later writes, and that it snapshots, restarts and restores without the flag. */
 async function expectSound({ set, store, clusterId, restart }: Spoilt): Promise<void> {
   const expectKept = async (keys: readonly string[]): Promise<void> => {
@@ -118,6 +134,7 @@ test.skipIf(OLDER === undefined).for(['restore-from-survivor', 'restore-to-momen
     const spoilt = await spoiltCluster();
     const { set, clusterId, lastIndex, restart } = spoilt;
     const order = [`--${directive}`, clusterId, directive === 'restore-to-moment' ? lastIndex : 'hf-0'];
+    if (directive === 'restore-from-survivor') await expectWaiting(spoilt);
     await restart(...order);
     await set.shows('ready', /^503 .*but replaying the log gives.*word ignore-checkpoints/, 0);
     await restart(...order, 'ignore-checkpoints');
