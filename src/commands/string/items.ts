@@ -2,8 +2,9 @@
 //
 // What must hold:
 // - A change of the value changes the cas. An item's cas is the place in the log of the record that stored it, below
-//   HASHED_CAS_FROM. An ordinary string has flags 0, and a hash of its bytes as cas.
+//   HASHED_CAS_FROM (see CAS_ENTRIES). An ordinary string has flags 0, and a hash of its bytes as cas.
 // - The cas 0 never matches. A string that is too long for an item has it, since every node would have to hash it.
+import { AGREEMENT_MACHINE_VERSION } from '../../base/machine-version.ts';
 import type { Database, Handle } from '../../store/keyspace/database.ts';
 import { Lanes } from '../../store/keyspace/digest.ts';
 import { ITEM_BYTES_MAX, ItemMark, type ItemTrailer, readTrailer } from '../../store/keyspace/item.ts';
@@ -14,15 +15,31 @@ import { stringsOf } from './values.ts';
 
 const HASHED_CAS_FROM = 2 ** 52;
 const RECORDS = 0x1_0000;
+/**
+ * Number of entries after which the cas begins again: 159 days at 5,000 a second. A stale cas matches only if its key was
+ * last stored by the same record of the entry exactly that many later. Below machine version 13 the cas does not wrap:
+ * it reaches the hashed values at entry 2^36, and records of one entry may share it from entry 2^37 on.
+ */
+const CAS_ENTRIES = HASHED_CAS_FROM / RECORDS - 1;
 
 /** Key of a delayed flush. It is kept as a key, so that it is replicated and any flush of the database ends it. */
 const FLUSH_KEY = Buffer.from('holdfast flush_all', 'latin1');
 
+/** Facts about the running record, from its CommandContext. */
+interface StoringRecord {
+  readonly entryIndex: number;
+  readonly keyspace: Keyspace;
+  readonly machineVersion: number;
+}
+
 export const isItem = (keyspace: Keyspace, h: Handle): boolean => keyspace.encoding(h) === Encoding.item;
 
 /** Returns the cas for an item that the running record stores. */
-export const newCas = (keyspace: Keyspace, entryIndex: number): number =>
-  entryIndex * RECORDS + keyspace.versions.record;
+export function newCas({ entryIndex, keyspace, machineVersion }: StoringRecord): number {
+  // The count begins again at 1, so that the cas is never 0.
+  const entry = machineVersion >= AGREEMENT_MACHINE_VERSION ? ((entryIndex - 1) % CAS_ENTRIES) + 1 : entryIndex;
+  return entry * RECORDS + keyspace.versions.record;
+}
 
 /** Returns the trailer of any string. Without `needsCas`, an ordinary string is not hashed and has the cas 0. */
 export function trailerOf(keyspace: Keyspace, h: Handle, needsCas: boolean): ItemTrailer {

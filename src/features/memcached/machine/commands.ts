@@ -123,8 +123,8 @@ function put(
   { flags, marks }: Omit<ItemTrailer, 'cas'>,
   deadlineMs: number,
 ): Handle {
-  const { args, db, keyspace } = context;
-  const trailer = { flags, cas: newCas(keyspace, context.entryIndex), marks };
+  const { args, db } = context;
+  const trailer = { flags, cas: newCas(context), marks };
   context.dirty++;
   return db.setItem(args.bytes, args.start(KEY), args.end(KEY), bytes, start, end, trailer, deadlineMs);
 }
@@ -184,14 +184,14 @@ function store(context: CommandContext, options: Options): void {
   if (!isPast(context, deadlineMs))
     put(context, args.bytes, args.start(VALUE), args.end(VALUE), { flags, marks }, deadlineMs);
   else if (h !== 0) expireAt(context, h, deadlineMs);
-  reply.integer(newCas(keyspace, context.entryIndex));
+  reply.integer(newCas(context));
 }
 
 function extend(context: CommandContext, h: Handle, flags: number, mode: 'A' | 'P'): void {
   const { args, db, keyspace, reply } = context;
   const { bytes, start, end } = stringsOf(keyspace).span(h);
   if (end - start + args.length(VALUE) > ITEM_BYTES_MAX) return reply.simple(Status.notStored);
-  const cas = newCas(keyspace, context.entryIndex);
+  const cas = newCas(context);
   if (mode === 'A' && isItem(keyspace, h)) {
     db.appendToItem(h, args.bytes, args.start(VALUE), args.end(VALUE), { flags, cas, marks: 0 });
     context.dirty++;
@@ -234,8 +234,9 @@ function count(context: CommandContext, { mode, cas = 0, creates, delta, initial
 }
 
 /** Gives a string that fits an item these flags and marks, and a new cas. Listeners take it for a new value. */
-function renew({ db, entryIndex, keyspace }: CommandContext, h: Handle, flags: number, marks: number): Handle {
-  const trailer = { flags, cas: newCas(keyspace, entryIndex), marks };
+function renew(context: CommandContext, h: Handle, flags: number, marks: number): Handle {
+  const { db, keyspace } = context;
+  const trailer = { flags, cas: newCas(context), marks };
   return isItem(keyspace, h) ? db.appendToItem(h, NO_BYTES, 0, 0, trailer) : setTrailer(keyspace, db, h, trailer);
 }
 
