@@ -11,7 +11,15 @@ import type { ClientEvents, ClientSocket } from '../../base/interfaces/client-li
 import { createRing, FRAME_BYTES_MAX, FrameReader, FrameWriter } from '../../platform/frame-ring.ts';
 import { WRITE_HIGH_WATER_BYTES, type ClientSocketsOptions, type Sockets } from './client-sockets.ts';
 import { HandleSender, type SocketHandle } from './handle-pipe.ts';
-import { Event, KEEP_ALIVE_AT, Order, SLOTS, type SocketFacts, type IoThreadData } from './io-frames.ts';
+import {
+  Event,
+  KEEP_ALIVE_AT,
+  nextConnectionNumber,
+  Order,
+  SLOTS,
+  type SocketFacts,
+  type IoThreadData,
+} from './io-frames.ts';
 import { ReadBuffer } from './read-buffer.ts';
 
 /** Most output of a connection, in bytes, that its thread may have. */
@@ -164,7 +172,8 @@ class Thread {
       this.#ways.trouble(`an I/O thread has reached its limit of ${SLOTS} connections`);
       return;
     }
-    this.#lastNumber = (this.#lastNumber + 1) | 0;
+    const isTaken = (number: number): boolean => this.#connections.has(number) || this.#leaving.has(number);
+    this.#lastNumber = nextConnectionNumber(this.#lastNumber, isTaken);
     this.#leaving.set(this.#lastNumber, { handle, slot });
     const text = [this.#lastNumber, slot, ...(unixPath === undefined ? [] : [unixPath])].join(' ');
     if (this.#leaving.size > HANDOVERS_MAX) this.#handovers.push(() => this.#pipe.send(text, handle));
