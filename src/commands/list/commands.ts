@@ -5,6 +5,7 @@ import type { Handle } from '../../store/keyspace/database.ts';
 import { ValueType } from '../../store/keyspace/types.ts';
 import { integerClamped } from '../arguments.ts';
 import { popFirst } from '../blocking.ts';
+import { refusesLength } from '../common/longest.ts';
 import type { CommandContext } from '../context.ts';
 import { eventByEnd, eventThenDel, lmoveEvents, rpoplpushEvents } from '../effects/events.ts';
 import { asSent, byHandler } from '../effects/propagation.ts';
@@ -33,6 +34,7 @@ function handlePush(context: CommandContext, atHead: boolean, onlyExisting: bool
   const key = context.lookupWrite(1);
   if (key !== 0 && !isList(context, key)) return;
   if (key === 0 && onlyExisting) return reply.integer(0);
+  if (key !== 0 && refusesLength(context, lists.count(key) + count - 2)) return;
   let h = key;
   if (key === 0) h = lists.create(db, bytes, starts[1]!, ends[1]!, blockFill(context));
   else lists.begin(db, key, blockFill(context));
@@ -108,6 +110,7 @@ export function moveElement(context: CommandContext, from: Handle, fromHead: boo
   if (!isList(context, from)) return;
   const to = context.lookupWrite(2);
   if (to !== 0 && !isList(context, to)) return;
+  if (to !== 0 && to !== from && refusesLength(context, lists.count(to) + 1)) return;
   const fill = blockFill(context);
   lists.seek(from, fromHead ? 0 : -1);
   const span = lists.element();

@@ -2,6 +2,7 @@
 import type { Args } from '../../resp/args.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { integerClamped } from '../arguments.ts';
+import { refusesLength } from '../common/longest.ts';
 import type { CommandContext } from '../context.ts';
 import { eventThenDel } from '../effects/events.ts';
 import { asSent } from '../effects/propagation.ts';
@@ -137,6 +138,7 @@ function handleLinsert(context: CommandContext): void {
   const lists = listsOf(keyspace);
   lists.seek(key, 0);
   if (!lists.find(args.bytes, args.start(3), args.end(3), false)) return reply.integer(-1);
+  if (refusesLength(context, lists.count(key) + 1)) return;
   lists.beginHere(db, key, blockFill(context));
   lists.insert(isBehind, args.bytes, args.start(4), args.end(4));
   lists.end(db, key);

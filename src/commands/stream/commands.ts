@@ -2,6 +2,7 @@
 import type { Args } from '../../resp/args.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { integerClamped } from '../arguments.ts';
+import { refusesLength } from '../common/longest.ts';
 import type { CommandContext } from '../context.ts';
 import { Audience, type Word } from '../effects/effects.ts';
 import { eventThenDel } from '../effects/events.ts';
@@ -106,6 +107,7 @@ function handleAdd(context: CommandContext): void {
   if (key === 0) last.fill(0);
   else copyId(streams.words(key), streams.root(key) + LAST_ID, last, 0);
   if (compareIds(last, 0, ID_MAX, 0) === 0) return reply.error(exhausted);
+  if (key !== 0 && refusesLength(context, streams.count(key) + 1)) return;
   // TIME may be ahead of log time. A consumer that reads from such a time on must not miss this entry.
   const nowMs = Math.max(context.nowMs, Math.floor(context.clock.lastUs / 1000));
   if (!settleId(id, options.idForm, last, nowMs)) return reply.error(smallId);

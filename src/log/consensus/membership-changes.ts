@@ -8,6 +8,7 @@ import { noRoomText, type NodeAddress } from '../../base/inquiry.ts';
 import type { Clock } from '../../base/interfaces/clock.ts';
 import type { MemberChange } from '../../base/interfaces/link.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
+import { MEMBER_ID_MAX } from '../../base/limits.ts';
 import type { RaftNode } from '../raft/raft.ts';
 import type { ConfigurationChange, PeerStatus } from '../raft/types.ts';
 import { sizeOf, surplusOf, withSize } from './cluster-size.ts';
@@ -135,6 +136,8 @@ export class MembershipChanges {
     if (members.length >= MEMBERS_MAX) return `there are ${members.length} members, and the maximum is ${MEMBERS_MAX}`;
     const [learner] = learners;
     if (learner !== undefined) return `${this.#name(learner)} is still a learner: wait until it votes, or remove it`;
+    if (lastId >= MEMBER_ID_MAX)
+      return `this cluster has used all ${MEMBER_ID_MAX} ids of members: restore its backup as a new cluster`;
     const added: MemberAddress = { id: lastId + 1, name, host, peerPort, clientPort };
     return { voters, learners: [added.id], added };
   }

@@ -8,7 +8,7 @@
 //   registers it for its type and encoding (`records.kinds.register`); its `TypeValues` (value-type.ts) read and change
 //   both forms. Nothing may point at the root or the record, since both move (EXPIRE, RENAME, defragmentation). Every
 //   root begins with the same words; the others belong to the kind:
-//     0    number of elements
+//     0    number of elements; memory or LIST_LENGTH_MAX keeps it below 2^32
 //     1–2  sum of the elements' digests, low and high; the kind updates it with each element added or removed. An
 //          element's digest must not depend on the key, on handles or on the layout of tables
 //     3–4  bytes of all blocks that hang from the root, low and high; endChange updates it, so kinds just allocate

@@ -306,3 +306,16 @@ describe('a member beyond the size', () => {
     expect(leader.configuration.voters).toEqual([1, 2]);
   });
 });
+
+test('no member gets an id that does not fit into the 16 bits of a record', () => {
+  const add = (lastId: number): Leader => {
+    const leader = new Leader();
+    leader.configuration = { ...leader.configuration, lastId };
+    leader.changes.request(1, { ...address(4), kind: 'add' });
+    return leader;
+  };
+  expect(add(65_534).proposed.map(({ learners }) => learners)).toEqual([[65_535]]);
+  const full = add(65_535);
+  expect(full.proposed).toEqual([]);
+  expect(full.answers).toEqual([[1, expect.stringContaining('has used all 65535 ids')]]);
+});
