@@ -84,8 +84,8 @@ export const DATABASES_MAX = 1024;
 /** Most arguments of one command, as in Redis. Their bytes are the real limit (`client-query-buffer-limit`). */
 export const MULTIBULK_COUNT_MAX = 0x7fff_ffff;
 /**
- * Most elements of a list or a stream, from machine version 13 on. Their count has 32 bits, and that of a stream includes
- * its groups, consumers, pending entries and receipts, of which memory holds fewer than 2^30.
+ * Most elements of a list or a stream, from machine version 13 on. Their count has 32 bits, and that of a stream
+ * includes its groups, consumers, pending entries and receipts, of which memory holds fewer than 2^30.
  */
 export const LIST_LENGTH_MAX = 3_000_000_000;
 /** Highest id of a member: records and client ids have 16 bits for it. Ids are not used again. */

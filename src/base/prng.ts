@@ -2,7 +2,7 @@
 // randomness in replicated code and in simulations. The same seed gives the same sequence on every node and release.
 
 export class Prng {
-  /** Changes with every number that is drawn. */
+  /** Changes with every number that is drawn. It wraps after 2^32, and is only compared across one script's run. */
   draws = 0;
   #a = 0;
   #b = 0;
@@ -17,8 +17,8 @@ export class Prng {
   }
 
   /**
-   * Restarts from `seed` and `stream`, both taken modulo 2^53. Allocates nothing; computes nothing until a number is
-   * needed.
+   * Restarts from `seed` and `stream`, both taken modulo 2^53. The two are mixed into 32 bits, so other pairs give the
+   * same numbers; no caller needs them to be unique. Allocates nothing; computes nothing until a number is needed.
    */
   reseed(seed: number, stream = 0): void {
     this.#seed = seed;

@@ -11,7 +11,10 @@ import type { WaitingSession } from '../engine/machine/waiters.ts';
 export interface Writer {
   readonly name: string;
   readonly address: string;
-  /** First record under this name. */
+  /**
+   * First record under this name, modulo 2^32 as in records. A connection that was renamed and has sent more writes
+   * than that may be reported under another of its names, but with the right address.
+   */
   readonly sequence: number;
 }
 

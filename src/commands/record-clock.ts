@@ -34,6 +34,7 @@ export function replyTime(reply: Reply, timeUs: number): void {
 const NO_RECORD = -1;
 
 export class RecordClock implements CommandClock, MachinePart {
+  /** Microseconds since the epoch are exact in a double until the year 2255. */
   lastUs = 0;
   /** Record that has `lastUs`. It is no state of the machine, since a snapshot never falls inside a record. */
   #record = NO_RECORD;

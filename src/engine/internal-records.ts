@@ -2,6 +2,7 @@
 
 export class InternalRecords {
   readonly #waiting = new Map<number, (error: string | undefined) => void>();
+  /** Next sequence number. It wraps after 2^32 − 1 records; the earlier one with that number was settled long ago. */
   #next = 1;
 
   /** Returns the sequence number for a new record; `done` gets the error, if any. */

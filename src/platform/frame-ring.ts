@@ -9,6 +9,8 @@
 // Words of `control`, each in its own cache line: bytes written, bytes read (both modulo 2^32), whether the reader
 // sleeps, whether the writer waits. Layout of a frame: kind in the low byte and length above it, connection, bytes,
 // padding to a multiple of eight.
+//
+// The two counts wrap every 4 GiB. That is safe, since they differ by at most the capacity, which divides 2^32.
 
 export const FRAME_BYTES_MAX = 64 * 1024;
 const HEADER_BYTES = 8;

@@ -14,6 +14,7 @@ const WAKE = 0;
 export class ChannelSender<Message extends object> {
   readonly ring: FrameWriter;
   readonly #port: MessagePort;
+  /** Number of messages, as an int32 that wraps. It is only compared for equality, and no port holds 2^32. */
   #posted = 0;
 
   constructor(port: MessagePort, ring: RingMemory) {
@@ -50,6 +51,7 @@ export class ChannelReceiver<Message extends object, Item> {
   readonly #ring: FrameReader;
   readonly #read: (frame: FrameReader) => Item;
   #handler: ChannelHandler<Message, Item> | undefined;
+  /** Number of messages, which wraps like the sender's. */
   #received = 0;
   #isDelivering = false;
 

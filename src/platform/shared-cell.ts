@@ -11,6 +11,9 @@
 // a stalled writer never blocks a reader, as it would with one slot. Every access is atomic: a weakly ordered processor
 // could move plain loads past the second reading of the version.
 //
+// The version wraps after some days of load. It is only compared for equality, so a reader would be misled only if
+// exactly a multiple of 2^32 publications fell between two of its loads.
+//
 // Only one writer is allowed. Hot: indexes typed arrays directly.
 import { assert } from '../base/assert.ts';
 import type { LeaseCellReader, LeaseCellWriter } from '../base/interfaces/lease-cell.ts';

@@ -16,9 +16,9 @@ import { stringsOf } from './values.ts';
 const HASHED_CAS_FROM = 2 ** 52;
 const RECORDS = 0x1_0000;
 /**
- * Number of entries after which the cas begins again: 159 days at 5,000 a second. A stale cas matches only if its key was
- * last stored by the same record of the entry exactly that many later. Below machine version 13 the cas does not wrap:
- * it reaches the hashed values at entry 2^36, and records of one entry may share it from entry 2^37 on.
+ * Number of entries after which the cas begins again: 159 days at 5,000 a second. A stale cas matches only if its key
+ * was last stored by the same record of the entry exactly that many later. Below machine version 13 the cas does not
+ * wrap: it reaches the hashed values at entry 2^36, and records of one entry may share it from entry 2^37 on.
  */
 const CAS_ENTRIES = HASHED_CAS_FROM / RECORDS - 1;
 

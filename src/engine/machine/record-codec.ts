@@ -9,14 +9,16 @@
 //             bit 6, from version 6 on: bit 14 of the user's number, which is set only for another shard;
 //             bit 5, from version 11 on: memory was short because the segments were full
 //   6     2   database number
-//   8     2   origin: raft id of the node whose client sent the record
+//   8     2   origin: raft id of the node whose client sent the record; at most MEMBER_ID_MAX
 //  10     2   from machine version 3 on:
 //             bit 0: no memory for more data when the record was taken: scripts that need some refuse
 //             bit 1: too few members for writes, likewise
 //             bits 2 to 15: number of the client's user, 0 for the default one
 //  12     4   boot: random number of that node's process, so that a restarted node never takes a record for its own
-//  16     4   session: number of the connection on that node; 0 for the node itself
-//  20     4   sequence number in the session
+//  16     4   session: number of the connection on that node; 0 for the node itself. It wraps after 2^32 connections,
+//             and then passes over those that are open (src/server/sessions/client-ids.ts)
+//  20     4   sequence number in the session. It wraps after 2^32 writes, half a day for a pipelining client. The
+//             machine compares it only for equality, and a session never has 2^31 unanswered (`fullSequence`)
 //  24     …   the id of HOLDFAST ONCE, if a command or exec has one: u8 length | id
 //   …     …   payload
 // Payloads:

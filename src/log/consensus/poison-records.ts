@@ -127,7 +127,10 @@ const RETRY_PAUSE_MS_MAX = 300_000;
 const HOUR_MS = 3_600_000;
 /** Refusals within an hour after which an operator must decide. */
 const REFUSALS_AN_HOUR_MAX = 3;
-/** Rounds available to a leader: more than it uses in a year. */
+/**
+ * Rounds available to a leader: more than it uses in a year. A round begins at term × this, so it is exact up to term
+ * 2^26, which takes two years of an election every second.
+ */
 export const ROUNDS_A_TERM = 2 ** 27;
 /** Records that stay and are remembered: more than there are members to stop before them. */
 const STAYING_MAX = 16;

@@ -9,6 +9,7 @@ interface Run {
   readonly segment: Segment;
   readonly from: number;
   count: number;
+  /** Offsets in the segment. They never wrap: a segment ends one append after LOG_SEGMENT_BYTES, far below 4 GiB. */
   offsets: Uint32Array;
 }
 

@@ -34,6 +34,7 @@ export const SALT_BYTES = 8;
 const MAGIC = 'HOLDFLOG';
 const IDENTITY_AT = 44;
 const KEY_PART_AT = 3968;
+/** Ten digits number 150 PiB of log, in segments of LOG_SEGMENT_BYTES. */
 const NAME = /^(\d{10})\.log$/;
 const SPARE = /^\d{10}\.blank$/;
 const { O_CREAT, O_DIRECT, O_TRUNC, O_WRONLY } = fs.constants;

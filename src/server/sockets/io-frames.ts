@@ -51,8 +51,8 @@ export const SLOTS = 1 << 17;
 export const KEEP_ALIVE_AT = SLOTS;
 
 /**
- * Returns the number by which frames name a new connection. It is an int32, and wraps after ten days at 5,000 connections
- * a second, so it passes over the numbers of those that are still open.
+ * Returns the number by which frames name a new connection. It is an int32, and wraps after ten days at 5,000
+ * connections a second, so it passes over the numbers of those that are still open.
  */
 export function nextConnectionNumber(last: number, isTaken: (number: number) => boolean): number {
   let number = last;

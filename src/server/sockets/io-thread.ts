@@ -18,7 +18,7 @@ interface Served {
   readonly socket: ClientSocket;
   readonly number: number;
   readonly slot: number;
-  /** Number of bytes received with orders, modulo 2^32. */
+  /** Number of bytes received with orders, modulo 2^32 like the engine thread's count of the bytes that it sent. */
   received: number;
 }
 

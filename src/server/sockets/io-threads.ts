@@ -336,7 +336,7 @@ class ThreadSocket implements ClientSocket {
   closing = false;
   readonly #thread: Thread;
   #isClosed = false;
-  /** Bytes given to the thread, modulo 2^32. */
+  /** Bytes given to the thread, modulo 2^32. Only the distance from `#taken` counts, and WINDOW_BYTES bounds that. */
   #sent = 0;
   /** Bytes of these that the kernel is known to have taken. */
   #taken = 0;

@@ -17,6 +17,9 @@
 // A key is its position in the dense order, minus that of the section's previous key: at least 1, since the first of a
 // database counts from −1. A 0 and the number of a database come before its keys.
 //
+// A section's length has 32 bits. Only the fourth can need more, beyond about 300 million items; no valid sidecar can
+// then be made, so no snapshot is published.
+//
 // Valid: all lengths add up, the CRC matches, and the version is known.
 //
 // Encodings of hashes and sorted sets are not included: the RDB types distinguish packed from large ones.

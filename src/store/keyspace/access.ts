@@ -4,6 +4,10 @@ import { Prng } from '../../base/prng.ts';
 
 export type AccessPolicy = 'lru' | 'lfu';
 
+/**
+ * The seconds wrap after 194 days, and the minutes of lfu after 45, as in Redis. A key that was unused for longer looks
+ * younger than it is, which only makes eviction choose less well, and OBJECT IDLETIME too low.
+ */
 const CLOCK_MASK = 0xff_ffff;
 const LFU_COUNTER_INITIAL = 5;
 const LFU_COUNTER_MAX = 255;

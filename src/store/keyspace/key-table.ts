@@ -455,7 +455,9 @@ export class KeyTable {
     return versions.ofRecord(records.versionIndex(h), records.versionRecord(h));
   }
 
-  /** Replaces the version of the key at this position if it is stale (version-sweep.ts). That is no change of the key. */
+  /**
+   * Replaces the version of the key at this position if it is stale (version-sweep.ts). That is no change of the key.
+   */
   renewVersion(position: number, nowIndex: number): void {
     const { records, versions } = this.internals;
     const h = this.at(position);

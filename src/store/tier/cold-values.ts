@@ -22,6 +22,7 @@ const OWNED = 1;
 const USED = 2;
 const BUILT = 4;
 const COUNT_SHIFT = 8;
+/** Unit of a stub's 16 bits of holds. It has at most one for each snapshot or copy that is under way, and one fetch. */
 const HOLD = 1 << 16;
 /** Memory of the passing copies: a share of the tier's, up to a limit. */
 const PASSING_SHARE = 1 / 8;

@@ -91,6 +91,9 @@ export class Extents {
   #freeFrom = 0;
   #open: Extent | undefined;
   #openBytes = 0;
+  /**
+   * Number of extents opened. Only its low 32 bits enter a piece's CRC, where a repeat hides no more than chance does.
+   */
   #generation = 0;
   #writes = 0;
   /** Extents whose write has failed. */

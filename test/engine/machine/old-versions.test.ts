@@ -1,4 +1,4 @@
-// Versions for WATCH keep only some bits of the log index. No outcome may depend on when a node has last loaded its data.
+// Versions for WATCH keep only some bits of the log index. No outcome may depend on when a node has loaded its data.
 import { describe, expect, test } from 'vitest';
 import { AGREEMENT_MACHINE_VERSION, MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import { Prng } from '../../../src/base/prng.ts';

@@ -32,6 +32,7 @@ export const CHANGES_API = new Key<ChangesApi>('the service of the change stream
 
 const COUNT_DEFAULT = 1000;
 const START_BYTES_MAX = 64;
+/** Fifteen digits are exact in a double, and number the entries of 6,000 years at 5,000 a second. */
 const POSITION = /^(\d{1,15})-(\d{1,9})(?:@([0-9a-f]{8}))?$/;
 
 export const positionText = ({ index, record }: LogPlace, cluster: string): string => `${index}-${record}@${cluster}`;
