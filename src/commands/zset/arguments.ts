@@ -1,7 +1,10 @@
 // Scores and ranges in arguments.
+import { AGREEMENT_MACHINE_VERSION } from '../../base/machine-version.ts';
 import { exactStrtod, isBlank, strtod, textEnd } from '../../base/strtod.ts';
 import type { Args } from '../../resp/args.ts';
 import { integerClamped } from '../arguments.ts';
+import { Steps } from '../common/visits.ts';
+import type { CommandContext } from '../context.ts';
 import type { ZsetView } from './view.ts';
 
 export const notFloatRange = 'ERR min or max is not a float';
@@ -79,17 +82,28 @@ export function ranksByScore(view: ZsetView, range: ScoreRange): RankRange {
   return { from, to: Math.max(from, view.countBelowScore(range.max, !range.maxExclusive)) };
 }
 
-export function ranksByLex(view: ZsetView, args: Args, range: LexRange): RankRange {
-  const { size } = view;
-  const { bytes } = args;
-  const { minAt, maxAt } = range;
+/** Counts the members before the end of a range at argument `i`, from rank `from` on. */
+function countBelowEnd(context: CommandContext, view: ZsetView, i: number, inclusive: boolean, from: number): number {
+  const { args } = context;
+  const start = args.start(i) + 1;
+  // Redis leaves the result unspecified if scores differ, but every node must have the same, whatever its tree's shape.
+  if (context.machineVersion >= AGREEMENT_MACHINE_VERSION && view.isTreeOfSeveralScores) {
+    const probes = 32 - Math.clz32(view.size);
+    context.visit(probes * Steps.lookup);
+    return view.countBelowMemberByRank(args.bytes, start, args.end(i), inclusive, from);
+  }
+  return view.countBelowMember(args.bytes, start, args.end(i), inclusive, from);
+}
+
+export function ranksByLex(context: CommandContext, view: ZsetView, { minAt, maxAt }: LexRange): RankRange {
+  const { args } = context;
   if (beginsWith(args, minAt, PLUS) || beginsWith(args, maxAt, MINUS)) return { from: 0, to: 0 };
   const from = beginsWith(args, minAt, MINUS)
     ? 0
-    : view.countBelowMember(bytes, args.start(minAt) + 1, args.end(minAt), beginsWith(args, minAt, OPEN));
+    : countBelowEnd(context, view, minAt, beginsWith(args, minAt, OPEN), 0);
   const to = beginsWith(args, maxAt, PLUS)
-    ? size
-    : view.countBelowMember(bytes, args.start(maxAt) + 1, args.end(maxAt), !beginsWith(args, maxAt, OPEN), from);
+    ? view.size
+    : countBelowEnd(context, view, maxAt, !beginsWith(args, maxAt, OPEN), from);
   return { from, to: Math.max(from, to) };
 }
 

@@ -94,13 +94,13 @@ function parseQuery(args: Args, form: RangeForm): RangeQuery | string {
 }
 
 /** Returns ranks in the set's own order. */
-function ranksOf(view: ZsetView, args: Args, query: RangeQuery): RankRange {
+function ranksOf(context: CommandContext, view: ZsetView, query: RangeQuery): RankRange {
   const { scores, lex, reverse, offset, limit } = query;
   if (scores === undefined && lex === undefined) {
     const ranks = ranksByIndex(view.size, query.start, query.end);
     return reverse ? { from: view.size - ranks.to, to: view.size - ranks.from } : ranks;
   }
-  const { from, to } = scores !== undefined ? ranksByScore(view, scores) : ranksByLex(view, args, lex!);
+  const { from, to } = scores !== undefined ? ranksByScore(view, scores) : ranksByLex(context, view, lex!);
   // A negative offset skips everything, as in Redis.
   const skipped = offset < 0 ? to - from : Math.min(offset, to - from);
   const left = to - from - skipped;
@@ -116,7 +116,7 @@ function handleRange(context: CommandContext, form: RangeForm): void {
   if (typeof query === 'string') return reply.error(query);
   const view = readZset(context, form.key);
   if (view === undefined) return;
-  const { from, to } = ranksOf(view, args, query);
+  const { from, to } = ranksOf(context, view, query);
   const count = to - from;
   if (form.store) return storeRange(context, view, query, from, to);
   view.seek(query.reverse ? to - 1 : from);
@@ -165,7 +165,7 @@ function handleZlexcount(context: CommandContext): void {
   if (range === undefined) return context.reply.error(notLexRange);
   const view = readZset(context, 1);
   if (view === undefined) return;
-  const { from, to } = ranksByLex(view, context.args, range);
+  const { from, to } = ranksByLex(context, view, range);
   context.reply.integer(to - from);
 }
 
@@ -176,9 +176,10 @@ function removalError(args: Args, kind: RangeKind): string | undefined {
   return Number.isNaN(integerClamped(args, 2)) || Number.isNaN(integerClamped(args, 3)) ? Errors.notInteger : undefined;
 }
 
-function removalRanks(view: ZsetView, args: Args, kind: RangeKind): RankRange {
+function removalRanks(context: CommandContext, view: ZsetView, kind: RangeKind): RankRange {
+  const { args } = context;
   if (kind === 'score') return ranksByScore(view, parseScoreRange(args, 2, 3)!);
-  if (kind === 'lex') return ranksByLex(view, args, parseLexRange(args, 2, 3)!);
+  if (kind === 'lex') return ranksByLex(context, view, parseLexRange(args, 2, 3)!);
   return ranksByIndex(view.size, integerClamped(args, 2), integerClamped(args, 3));
 }
 
@@ -205,7 +206,7 @@ function handleRemoval(context: CommandContext, kind: RangeKind): void {
   if (!isZset(context, key)) return;
   const { view } = zsetsOf(keyspace);
   view.open(key);
-  const { from, to } = removalRanks(view, args, kind);
+  const { from, to } = removalRanks(context, view, kind);
   if (context.paysForVisits && view.isTree) visitRemoval(context, view, { from, to });
   const editor = editZset(context, 1, key);
   editor.removeRanks(from, to - from);

@@ -110,9 +110,16 @@ export class ZsetView {
     return count;
   }
 
+  /** True for a tree whose scores differ, in which `countBelowMember` depends on the shape. */
+  get isTreeOfSeveralScores(): boolean {
+    if (!this.#isTree) return false;
+    this.#load();
+    return !this.#form.tree.hasOneScore;
+  }
+
   /**
-   * Counts members before this one; with `inclusive`, up to it. All scores must be equal. `from`: rank to start at, not
-   * above the result.
+   * Counts members before this one; with `inclusive`, up to it. The count is right only if the members are in order, as
+   * they are with equal scores. `from`: rank to start at, not above the result.
    */
   countBelowMember(bytes: Uint8Array, start: number, end: number, inclusive: boolean, from = 0): number {
     if (this.#size === 0) return 0;
@@ -128,6 +135,24 @@ export class ZsetView {
       rank++;
     }
     return rank;
+  }
+
+  /**
+   * Does what `countBelowMember` does, by a binary search over the ranks. If the members are out of order, the result
+   * still follows from their sequence alone.
+   */
+  countBelowMemberByRank(bytes: Uint8Array, start: number, end: number, inclusive: boolean, from: number): number {
+    let low = from;
+    let high = this.#size;
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      this.seek(middle);
+      this.load();
+      const order = compareBytes(this.memberBytes, this.memberStart, this.memberEnd, bytes, start, end);
+      if (inclusive ? order > 0 : order >= 0) high = middle;
+      else low = middle + 1;
+    }
+    return low;
   }
 
   /** Moves to the member at `rank`, or to none. */

@@ -57,6 +57,19 @@ export function countBelowScore(
   return total + low;
 }
 
+/** Does the work of BTree.hasOneScore, for a tree that is not empty. */
+export function hasOneScore(memory: Memory, root: Handle, depth: number): boolean {
+  const first = memory.doubles[root >>> SEGMENT_SHIFT]![(root & UNIT_MASK) + (depth > 0 ? INNER_SCORES : LEAF_SCORES)]!;
+  let node = root;
+  for (let level = 0; level < depth; level++) {
+    const words = memory.words[node >>> SEGMENT_SHIFT]!;
+    const word = (node & UNIT_MASK) << 1;
+    node = words[word + CHILDREN + words[word + COUNT]! - 1]!;
+  }
+  const count = memory.words[node >>> SEGMENT_SHIFT]![((node & UNIT_MASK) << 1) + COUNT]!;
+  return first === memory.doubles[node >>> SEGMENT_SHIFT]![(node & UNIT_MASK) + LEAF_SCORES + count - 1]!;
+}
+
 /** Does the work of BTree.countBelowMember. */
 export function countBelowMember(
   memory: Memory,

@@ -12,13 +12,14 @@
 // - An inner node's first entry and count of each child are true.
 // - Every node has its minimum of entries, except the root and the nodes at both ends of a level; an inner root has at
 //   least two children. (A full node at an end is split unevenly, so that adding in order leaves full nodes.)
-// - The shape depends only on the sequence of insertions and removals.
+// - The shape depends only on the sequence of insertions and removals. A tree that was loaded has another shape than
+//   one that grew, so no reply and no price may show it.
 // Hot: indexes typed arrays directly.
 import { assertLocal as assert } from '../../base/assert.ts';
 import type { Memory } from './allocator.ts';
 import { BTreeChecker } from './btree-check.ts';
 import type { BTreeCursor } from './btree-cursor.ts';
-import { countBelowMember, countBelowScore, seekRank } from './btree-descents.ts';
+import { countBelowMember, countBelowScore, hasOneScore, seekRank } from './btree-descents.ts';
 import {
   BTreeNodes,
   LEAF_BYTES,
@@ -202,9 +203,14 @@ export class BTree {
     return countBelowScore(this.#memory, this.#root, this.#depth, score, inclusive);
   }
 
+  /** True if all entries have the same score, so that they are in the order of their members. */
+  get hasOneScore(): boolean {
+    return this.#root === 0 || hasOneScore(this.#memory, this.#root, this.#depth);
+  }
+
   /**
-   * Returns the number of entries with a member before bytes[start, end), or also equal to it if `inclusive`. All
-   * scores must be the same.
+   * Returns the number of entries with a member before bytes[start, end), or also equal to it if `inclusive`. Without
+   * `hasOneScore` the result depends on the tree's shape.
    */
   countBelowMember(bytes: Uint8Array, start: number, end: number, inclusive: boolean): number {
     return countBelowMember(this.#memory, this.#order, this.#root, this.#depth, bytes, start, end, inclusive);
