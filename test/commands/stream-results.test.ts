@@ -1,5 +1,6 @@
 // Results of streams that Redis 7.0 has wrong. They are corrected whatever the forms, and older logs keep them.
 import { expect, test } from 'vitest';
+import { AGREEMENT_MACHINE_VERSION } from '../../src/base/machine-version.ts';
 import { pair, Regions } from '../features/standby/regions.ts';
 import { ManualNode } from '../server/manual-node.ts';
 import { AS_REDIS_7, BY_DEFAULT } from './dialects.ts';
@@ -64,4 +65,21 @@ test('new entries stay in order after an older log has moved the last id below a
   const ids = FIVE.map((line) => a.ask(line));
   await regions.caughtUp(b, a);
   for (const region of [a, b]) expect((region.ask('XRANGE s - +') as string[][]).map(([id]) => id)).toEqual(ids);
+});
+
+test('radix-tree-nodes follows from the number of blocks, and only in older logs from the shape of their tree', () => {
+  const ids = Array.from({ length: 820 }, (_, i) => i + 1);
+  const nodesAfter = (machineVersion: number, added: number[], deleted: number[]): unknown => {
+    const harness = new Harness({ dialect: { ...BY_DEFAULT, machineVersion } });
+    harness.settings['stream-node-max-entries'] = 1;
+    for (const id of added) harness.run('XADD', 's', id, 'f', 'v');
+    for (const id of deleted) harness.run('XDEL', 's', id);
+    const info = harness.run('XINFO', 'STREAM', 's') as unknown[];
+    return info[info.indexOf('radix-tree-nodes') + 1];
+  };
+  const [even, odd] = [0, 1].map((rest) => ids.filter((id) => id % 2 === rest)) as [number[], number[]];
+  // A load adds only the blocks that are left, as the second stream does.
+  const nodesAt = (version: number): unknown[] => [nodesAfter(version, ids, odd), nodesAfter(version, even, [])];
+  expect(nodesAt(AGREEMENT_MACHINE_VERSION)).toEqual([11, 11]);
+  expect(nodesAt(AGREEMENT_MACHINE_VERSION - 1)).toEqual([21, 11]);
 });

@@ -1,4 +1,5 @@
 // Command XINFO.
+import { AGREEMENT_MACHINE_VERSION } from '../../base/machine-version.ts';
 import type { Args } from '../../resp/args.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { BTreeCursor } from '../../store/memory/btree-cursor.ts';
@@ -34,6 +35,8 @@ import {
 import { isStream, replyEntry, replyId, replyNumber, replyRange, streamsOf } from './values.ts';
 
 const COUNT_DEFAULT = 10;
+/** Blocks for which `radix-tree-nodes` counts one node. Logs replay by this, so it stays if the tree changes. */
+const BLOCKS_PER_NODE = 40;
 
 /** Returns the stream at argument 2. Replies an error if there is none. */
 function streamOf(context: CommandContext): Handle | undefined {
@@ -144,7 +147,9 @@ function handleStream(context: CommandContext): void {
   const blocks = streams.form.blocks.size(words, root + BLOCKS);
   reply.integer(blocks);
   reply.bulkText('radix-tree-nodes');
-  reply.integer(streams.form.blocks.nodes(words, root + BLOCKS));
+  // The real number depends on the tree's history, and a script or HOLDFAST ONCE may store the reply.
+  const isEstimated = context.machineVersion >= AGREEMENT_MACHINE_VERSION;
+  reply.integer(isEstimated ? Math.ceil(blocks / BLOCKS_PER_NODE) : streams.form.blocks.nodes(words, root + BLOCKS));
   reply.bulkText('last-generated-id');
   replyId(reply, words, root + LAST_ID);
   reply.bulkText('max-deleted-entry-id');
