@@ -725,3 +725,23 @@ export const READS: Readonly<Record<string, Make>> = {
   'object|refcount': (at) => ['OBJECT', 'REFCOUNT', any(at)],
   dbsize: () => ['DBSIZE'],
 };
+
+/** Calls of the commands that scripts may use beside those above. Most are about a node, and have a stand-in there. */
+export const ONLY_IN_SCRIPTS: Readonly<Record<string, Make>> = {
+  'commandlog|get': () => ['COMMANDLOG', 'GET', 5, 'slow'],
+  'commandlog|len': () => ['COMMANDLOG', 'LEN', 'slow'],
+  debug: ({ random }) => ['DEBUG', ...random.pick([['PROTOCOL', 'map'], ['SLEEP', 0], ['DIGEST']])],
+  echo: (at) => ['ECHO', text(at)],
+  info: (at) => ['INFO', ...maybe(at, 'memory')],
+  lastsave: () => ['LASTSAVE'],
+  'memory|usage': (at) => ['MEMORY', 'USAGE', any(at), ...maybe(at, 'SAMPLES', at.random.pick([0, 1, 50]))],
+  'object|idletime': (at) => ['OBJECT', 'IDLETIME', any(at)],
+  ping: () => ['PING'],
+  'pubsub|channels': () => ['PUBSUB', 'CHANNELS'],
+  select: ({ random }) => ['SELECT', random.below(3)],
+  'slowlog|get': () => ['SLOWLOG', 'GET'],
+  'slowlog|len': () => ['SLOWLOG', 'LEN'],
+  time: () => ['TIME'],
+  wait: () => ['WAIT', 1, 0],
+  waitaof: () => ['WAITAOF', 0, 1, 0],
+};
