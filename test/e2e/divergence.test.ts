@@ -202,24 +202,28 @@ test('beside a witness the leader goes on, publishes no snapshot, and an operato
   expect(await other.ask('MGET', 'lost', 'later')).toEqual(['kept', '1']);
 });
 
-test('the earlier release replays the checkpoints of this one, and leads beside it', async (context) => {
-  const older = olderBuild(VERSION_12_COMMIT);
-  if (older === undefined) context.skip(`the git history has no ${VERSION_12_COMMIT}`);
-  const cluster = await startCluster({ cold: true, ownStores: true, directives: DIRECTIVES });
-  const env = { ...process.env, HOLDFAST_MACHINE_VERSION_HOLD: 'yes' };
-  for (const node of cluster.nodes) [node.main, node.env] = [older, env];
-  await cluster.initAndStart();
-  await shows(cluster.node(0), 'machine_version', '12');
-  const restart = async (node: TestNode, main: string | undefined): Promise<void> => {
-    await node.stop();
-    node.main = main;
-    node.start();
-    await node.waitReady();
-    await cluster.lead(node);
-    await node.ask('INCR', 'restarts');
-    await node.save();
-  };
-  for (const node of cluster.nodes) await restart(node, undefined);
-  await restart(cluster.node(0), older);
-  expect((await cluster.agree()).dump.get('0/restarts')).toBe('-1 4');
-});
+test(
+  'the earlier release replays the checkpoints of this one, and leads beside it',
+  { tags: ['long'] },
+  async (context) => {
+    const older = olderBuild(VERSION_12_COMMIT);
+    if (older === undefined) context.skip(`the git history has no ${VERSION_12_COMMIT}`);
+    const cluster = await startCluster({ cold: true, ownStores: true, directives: DIRECTIVES });
+    const env = { ...process.env, HOLDFAST_MACHINE_VERSION_HOLD: 'yes' };
+    for (const node of cluster.nodes) [node.main, node.env] = [older, env];
+    await cluster.initAndStart();
+    await shows(cluster.node(0), 'machine_version', '12');
+    const restart = async (node: TestNode, main: string | undefined): Promise<void> => {
+      await node.stop();
+      node.main = main;
+      node.start();
+      await node.waitReady();
+      await cluster.lead(node);
+      await node.ask('INCR', 'restarts');
+      await node.save();
+    };
+    for (const node of cluster.nodes) await restart(node, undefined);
+    await restart(cluster.node(0), older);
+    expect((await cluster.agree()).dump.get('0/restarts')).toBe('-1 4');
+  },
+);
