@@ -144,10 +144,6 @@ describe.runIf(IS_FIXED)('with fixed seeds', () => {
     const coverage = new Coverage();
     for (const seed of SEEDS) expect(run(seed, MACHINE_VERSION, coverage)).toBeUndefined();
     const { called, succeeded, elementsMax, types } = coverage;
-    console.log(
-      elementsMax,
-      CALLABLE.filter((name) => !succeeded.has(name)),
-    );
     expect(CALLABLE.filter((name) => !called.has(name))).toEqual([]);
     // A few commands seldom find what they need, and one is always refused.
     expect(succeeded.size).toBeGreaterThan(0.97 * CALLABLE.length);
