@@ -64,48 +64,54 @@ export class DivergenceFiles implements DivergenceStore {
     replaceSynced(this.#file, `${this.#file}.new`, `${JSON.stringify({ incarnation, note })}\n`);
   }
 
-  saveData(machine: Machine, isWanted: () => boolean, done: () => void): void {
+  saveData(machine: Machine, done: () => void): () => void {
     const { dir, logger } = this.#options;
     const folder = path.join(dir, FOLDER);
     const index = machine.appliedIndex;
-    void this.#save(machine, folder, isWanted)
+    const cancel = new AbortController();
+    void this.#save(machine, folder, cancel.signal)
       .then(
         () => logger.warn({ folder, index }, 'the data that differ are saved for a bug report'),
         (thrown: unknown) => logger.warn({ reason: errorText(thrown) }, 'the data that differ are not saved'),
       )
       .finally(done);
+    return () => cancel.abort(new OperationalError('SNAPSHOT', 'this node has got sound data meanwhile'));
   }
 
   /** Freezes the keys before its first pause, so the files have the data as they are at the call. */
-  async #save(machine: Machine, folder: string, isWanted: () => boolean): Promise<void> {
+  async #save(machine: Machine, folder: string, signal: AbortSignal): Promise<void> {
     const spill = this.#options.openSpill();
     const remove = (): Promise<void> => fs.promises.rm(folder, { recursive: true, force: true });
     let writer: SnapshotWriter | undefined;
+    const release = (): void => (writer?.frozen ?? spill).close();
+    signal.addEventListener('abort', release);
     try {
       writer = new SnapshotWriter(machine, machine.timeMs, { spill, chunkBytes: CHUNK_BYTES });
       await remove();
       await fs.promises.mkdir(folder, { mode: 0o700 });
-      await this.#writeFile(path.join(folder, 'data.rdb'), writer.chunks(), isWanted);
-      await this.#writeFile(path.join(folder, 'state'), writer.sidecarChunks(CHUNK_BYTES), isWanted);
+      await this.#writeFile(path.join(folder, 'data.rdb'), writer.chunks(), signal);
+      await this.#writeFile(path.join(folder, 'state'), writer.sidecarChunks(CHUNK_BYTES), signal);
     } catch (thrown) {
       await remove();
       throw thrown;
     } finally {
-      (writer?.frozen ?? spill).close();
+      signal.removeEventListener('abort', release);
+      release();
     }
   }
 
-  async #writeFile(name: string, chunks: Iterator<Uint8Array, void>, isWanted: () => boolean): Promise<void> {
+  async #writeFile(name: string, chunks: Iterator<Uint8Array, void>, signal: AbortSignal): Promise<void> {
     const { dir, files } = this.#options;
-    const space = new FreeSpace(dir, LEFT_TO_LOG);
     const file = await files.grow(name, Infinity);
     try {
       for (;;) {
-        if (!isWanted()) throw new OperationalError('SNAPSHOT', 'this node has got sound data meanwhile');
+        signal.throwIfAborted();
         const chunk = chunks.next().value;
         if (chunk === undefined) return await file.finish();
-        const shortage = space.take(chunk.length);
-        if (shortage !== undefined) throw new OperationalError('LIMIT', `${dir} ${shortage}`);
+        // As much again must stay free: the data of the other members may come onto this disk next.
+        const shortage = new FreeSpace(dir, LEFT_TO_LOG).take(file.have + 2 * chunk.length);
+        if (shortage !== undefined)
+          throw new OperationalError('LIMIT', `there is no room for two copies of the data: ${dir} ${shortage}`);
         await file.append(chunk);
       }
     } finally {

@@ -212,7 +212,6 @@ export interface ServerHost extends ServerApi {
     readonly waitingReason: string | undefined;
     readonly leaderServes: boolean;
     explain(error: string): string;
-    isLearner(id: number): boolean;
     isLost(id: number, silentMs: number): boolean;
     renew(then: () => void): void;
     member(id: number): MemberAddress | undefined;

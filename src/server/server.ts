@@ -214,6 +214,8 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     config.onChange(() => this.ceiling.renew());
     // The forwarding node has judged the write too, but perhaps by old figures, and only the leader evicts.
     engine.isOutOfMemory = () => {
+      // A leader that has dropped out must not choose keys to evict by its own data.
+      if (engine.isOut) return false;
       if (engine.isLeader) for (const cache of caches) cache.evictIfNeeded();
       return eviction.isFull(0) || ceiling.isFull(0) || eviction.segmentsAreFull;
     };
@@ -530,6 +532,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   }
 
   dropped(): void {
+    this.divergence.stopSaving();
     const { machine } = this.engine;
     machine.listener?.watch(machine.keyspace);
   }

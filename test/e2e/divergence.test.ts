@@ -202,6 +202,22 @@ test('beside a witness the leader goes on, publishes no snapshot, and an operato
   expect(await other.ask('MGET', 'lost', 'later')).toEqual(['kept', '1']);
 });
 
+test('a member that is added during a dispute decides it, and the leader serves until then', async () => {
+  const cluster = await clusterWith('shared', { witness: 2 });
+  const [odd, sound] = await leaderAndFollower(cluster);
+  await spoil(odd, odd);
+  await shows(sound, 'raft_dropped_out', '1');
+  const added = await cluster.another('n4', [...DIRECTIVES, '--object-store', path.join(cluster.dir, 'store')]);
+  await odd.ask('HOLDFAST', 'ADDNODE', 'n4', `127.0.0.1:${added.peerPort}/${added.port}`);
+  await shows(odd, 'raft_learners', '1');
+  expect(odd.output).not.toContain('has dropped out');
+  await added.init('--join', `127.0.0.1:${odd.port}`);
+  added.start();
+  await healed(odd);
+  for (const node of [odd, sound, added])
+    await until(`the key on ${node.name}`, async () => (await node.ask('GET', 'lost')) === 'kept');
+});
+
 test(
   'the earlier release replays the checkpoints of this one, and leads beside it',
   { tags: ['long'] },

@@ -1,9 +1,10 @@
 // The leader's verdict on the members' digests, and what a verdict means for the member that applies it.
 import { describe, expect, test } from 'vitest';
 import { ENTRY_HEADER_BYTES } from '../../src/base/entry.ts';
+import { MACHINE_VERSION } from '../../src/base/machine-version.ts';
 import { divergenceAfter, verdictOf } from '../../src/engine/machine/checkpoints.ts';
 import { PayloadReader, RecordKind, RecordView } from '../../src/engine/machine/record-codec.ts';
-import { DIGEST_PATIENCE_MS } from '../../src/server/agreement/digest-poll.ts';
+import { DIGEST_PATIENCE_MS, DISSENT_PATIENCE_MS } from '../../src/server/agreement/digest-poll.ts';
 import { type Ballot, type Participant, tally } from '../../src/server/agreement/tally.ts';
 import { ManualNode } from './manual-node.ts';
 
@@ -18,10 +19,10 @@ const ballotOf = (word: string): Ballot => ({
 
 function participantOf(text: string): Participant {
   const [word = '', role] = text.split('/');
-  const isSilent = ['witness', 'down', 'awaited', 'silent'].includes(word);
+  const isSilent = ['down', 'awaited', 'silent'].includes(word);
   return {
     isVoter: role !== 'learner',
-    hasData: word !== 'witness',
+    hasData: role !== 'witness',
     isConnected: word !== 'down',
     isAwaited: word === 'awaited',
     ballot: isSilent ? undefined : ballotOf(word),
@@ -43,18 +44,22 @@ test.each([
   ['a down down', 'none'],
   ['a silent down', 'unopposed a'],
   ['a b- down', 'unopposed a'],
-  ['a down witness', 'unopposed a'],
+  ['a down silent/witness', 'unopposed a'],
   ['a a/learner silent down', 'unopposed a'],
-  ['a b witness', 'disputed a at once'],
-  ['a b? witness', 'disputed a'],
+  ['a b silent/witness', 'disputed a at once'],
+  ['a b? silent/witness', 'disputed a'],
   ['a b silent', 'disputed a at once'],
   ['a a b b silent', 'disputed a at once'],
   ['a b down', 'undecided a at once'],
   ['a b c', 'undecided a at once'],
   ['a b c-', 'undecided a at once'],
-  ['a b! b!', 'undecided a at once'],
+  ['a b? b?', 'majority b at once'],
+  ['a b! b!', 'disputed a'],
+  ['a down down/witness', 'none'],
+  ['a b down/witness', 'disputed a at once'],
+  ['a b? silent/witness down/learner', 'disputed a'],
   ['a? b? down', 'none'],
-  ['a? down witness', 'none'],
+  ['a? down silent/witness', 'none'],
   ['a! a! a!', 'none'],
 ])('the leader and the others have %s: %s', (members, expected) => {
   const [own = '', ...others] = members.split(' ');
@@ -67,14 +72,15 @@ test.each([
 test.each([
   ['majority a', undefined],
   ['majority b', 'outvoted 1'],
-  ['unopposed b', 'contradicted 1'],
+  ['unopposed b', 'disputed 1'],
+  ['leader b', 'contradicted 1'],
   ['disputed a', undefined],
   ['disputed b', 'disputed 1'],
   ['undecided a', 'undecided 1'],
   ['disputed b, disputed b', 'disputed 1'],
-  ['unopposed b, undecided b', 'contradicted 1'],
+  ['leader b, undecided b', 'contradicted 1'],
   ['undecided a, majority a', undefined],
-  ['unopposed b, unopposed a', undefined],
+  ['leader b, leader a', undefined],
   ['disputed b, majority b', 'outvoted 2'],
   ['majority b, majority a', 'outvoted 1'],
 ])('a member with digest a applies %s: %s', (verdicts, expected) => {
@@ -87,16 +93,19 @@ test.each([
 });
 
 describe('a leader', () => {
+  function askForCheckpoint({ machine, server }: ManualNode): void {
+    const checkpointBehind = machine.appliedIndex;
+    server.snapshots.report(JSON.stringify({ name: 's', state: 'following', fault: '', checkpointBehind }));
+  }
+
   /** Returns a leader that has applied one checkpoint, and whose snapshotter waits for the next. */
   function leaderAfterCheckpoint(reportOf: ManualNode['reportOf']): ManualNode {
     const node = ManualNode.leader();
     node.reportOf = reportOf;
-    const ask = (checkpointBehind: number): unknown =>
-      node.server.snapshots.report(JSON.stringify({ name: 's', state: 'following', fault: '', checkpointBehind }));
-    ask(node.machine.appliedIndex);
+    askForCheckpoint(node);
     node.clock.pass(200);
     node.commitAll();
-    ask(node.machine.lastCheckpointIndex);
+    askForCheckpoint(node);
     return node;
   }
 
@@ -123,11 +132,33 @@ describe('a leader', () => {
     expect(proposed(node)).toMatchObject([{ basis: 'undecided', previous: 0 }]);
   });
 
+  test('beside a witness confirms nothing while the member that differs restarts', () => {
+    const node = leaderAfterCheckpoint((member, [, index]) => [member, index, 1, 2, 'doubted']);
+    const meet = (machineVersion: number): void =>
+      node.deliver({
+        type: 'versions',
+        others: [
+          { id: 2, name: 'n2', machineVersion },
+          { id: 3, name: 'n3', machineVersion: MACHINE_VERSION, hasData: false },
+        ],
+      });
+    meet(MACHINE_VERSION);
+    node.clock.pass(500);
+    expect(proposed(node)).toMatchObject([{ basis: 'disputed', previous: 0 }]);
+    meet(0);
+    node.commitAll();
+    askForCheckpoint(node);
+    node.clock.pass(DISSENT_PATIENCE_MS - 1000);
+    expect(proposed(node)).toEqual([]);
+    node.clock.pass(2000);
+    expect(proposed(node)).toMatchObject([{ basis: 'unopposed' }]);
+  });
+
   test('confirms its own digest at once beside an older release', () => {
     const node = leaderAfterCheckpoint((member, [, index]) => [member, index, 1, 2, 'serves']);
     node.othersRun(12);
     node.clock.pass(200);
-    expect(proposed(node)).toMatchObject([{ basis: 'unopposed', digest: node.machine.checkpoint.digest }]);
+    expect(proposed(node)).toMatchObject([{ basis: 'leader', digest: node.machine.checkpoint.digest }]);
   });
 
   test('that is outvoted logs the digest of the others, closes its clients, and gives its data up', () => {

@@ -390,6 +390,7 @@ export class Life {
       }),
       openReplayer: (() => sim.consumer.olderChangesOf(this)) as OpenReplayer,
       divergence: sim.odd.storeOf(this),
+      startsEmpty: store.lastIndex === 0,
       ...sim.part?.serverOptions(this),
       onShutdown: () => undefined,
       onStopped: (reason) => this.#stopped(reason),

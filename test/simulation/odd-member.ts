@@ -25,12 +25,15 @@ const SAVE_MS = 500;
 /**
  * Returns the options without the features that need every member to be right. A poison record may be passed only by
  * the odd member's snapshot, a damaged snapshot by a copy of its data, and a consumer reads changes from any member.
- * Fewer than three members with data have no majority against one.
+ * Fewer than three members with data have no majority against one, so only five nodes get a witness.
  */
 export function withOddMember(options: RunOptions): RunOptions {
   if (options.oddMember !== true) return options;
-  const without = { fatalRecords: false, snapshotDamage: false, consumer: false, membership: false };
-  return { snapshots: true, logOnly: false, ...without, ...options };
+  const without = { fatalRecords: false, snapshotDamage: false, consumer: false };
+  const prng = new Prng(options.seed, 1062);
+  const withWitness = { nodes: 5, membership: false, logOnly: { ids: [1 + prng.below(5)], sharesStore: true } };
+  const layout = options.nodes === undefined && prng.chance(0.15) ? withWitness : { logOnly: false as const };
+  return { snapshots: true, ...layout, ...without, ...options };
 }
 
 export class OddMember {
@@ -115,7 +118,10 @@ export class OddMember {
         if (note.outvotedMs > (this.#notes.get(incarnation)?.outvotedMs ?? 0)) this.counts['members outvoted']++;
         this.#notes.set(incarnation, note);
       },
-      saveData: (_machine, _isWanted, done) => void engineThread.post(this.#prng.unit() * SAVE_MS, done),
+      saveData: (_machine, done) => {
+        engineThread.post(this.#prng.unit() * SAVE_MS, done);
+        return () => undefined;
+      },
     };
   }
 
@@ -169,8 +175,7 @@ export class OddMember {
 
   /** Called when a member gives its data up. */
   replaces(life: Life): void {
-    if (!this.isWrong(life) && life.machine.divergence?.kind !== 'disputed')
-      throw new Violation('odd member', `node ${life.node.id} gives up data that are right`);
+    if (!this.isWrong(life)) throw new Violation('odd member', `node ${life.node.id} gives up data that are right`);
   }
 
   /** Calls `done` with whether the log confirms a snapshot, as the snapshotter reads it there. */

@@ -168,6 +168,7 @@ export interface MemberVersion {
   readonly holdsVersion?: boolean;
   /** False for a witness: it has no engine. */
   readonly hasData?: boolean;
+  readonly isLearner?: boolean;
 }
 
 /** Wish for a snapshot that frees the members' disks. */

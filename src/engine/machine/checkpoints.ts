@@ -7,19 +7,20 @@
 //   16     4   basis, as its position in BASES
 //   20     8   index of the previous checkpoint, also where `previous` is 0
 //
-// Releases before 0.13 write and read only the first 16 bytes. Their records count as unopposed.
+// Releases before 0.13 write and read only the first 16 bytes. Their records have the basis `leader`.
 import type { Digest } from '../../store/keyspace/types.ts';
 import { PayloadReader, type RecordBuilder, type RecordView } from './record-codec.ts';
 
 /**
  * How the leader arrived at the digest.
+ * - leader: it is the leader's, which has asked nobody, as releases before 0.13 do.
  * - unopposed: the members that answered share it, but they are no majority.
  * - majority: a majority of the voters with data share it.
  * - disputed: no digest has a majority. This one is the leader's, which goes on serving.
  * - undecided: no digest has a majority, and the members with the leader's digest are too few to serve.
  */
 export type Basis = (typeof BASES)[number];
-const BASES = ['unopposed', 'majority', 'disputed', 'undecided'] as const;
+const BASES = ['leader', 'unopposed', 'majority', 'disputed', 'undecided'] as const;
 
 export interface Verdict {
   /** Index of the checkpoint that it is about; 0: none. */
@@ -31,15 +32,16 @@ export interface Verdict {
 /**
  * Reasons not to trust a machine's data, the gravest last.
  * - undecided: the members differ, and any of them may be the wrong one.
- * - disputed: the data differ from the leader's, and neither has a majority.
- * - contradicted: the data differ from an unopposed digest, with which a snapshot may have been confirmed.
+ * - disputed: the data differ from the leader's, which had no majority.
+ * - contradicted: the data differ from a digest that all members may have shared: the log does not say.
  * - outvoted: the data differ from the majority's.
  */
 const KINDS = ['undecided', 'disputed', 'contradicted', 'outvoted'] as const;
 const KIND_OF_MISMATCH = {
   undecided: 'undecided',
   disputed: 'disputed',
-  unopposed: 'contradicted',
+  unopposed: 'disputed',
+  leader: 'contradicted',
   majority: 'outvoted',
 } as const;
 
@@ -54,7 +56,7 @@ export interface Divergence {
 export const isSameDigest = (a: Digest, b: Digest): boolean => a.low === b.low && a.high === b.high;
 
 /** Returns whether the verdict makes its digest the truth of the log, for snapshots and for replays. */
-export const confirms = ({ basis }: Verdict): boolean => basis === 'unopposed' || basis === 'majority';
+export const confirms = ({ basis }: Verdict): boolean => basis !== 'disputed' && basis !== 'undecided';
 
 export function putVerdict(builder: RecordBuilder, verdict: Verdict): void {
   builder.uint53(confirms(verdict) ? verdict.index : 0);
@@ -69,9 +71,7 @@ export function verdictOf(record: RecordView): Verdict {
   const previous = reader.uint53();
   const digest = { low: reader.uint32(), high: reader.uint32() };
   const basis = reader.position < record.end ? BASES[reader.uint32()] : undefined;
-  return basis === undefined
-    ? { index: previous, digest, basis: 'unopposed' }
-    : { index: reader.uint53(), digest, basis };
+  return basis === undefined ? { index: previous, digest, basis: 'leader' } : { index: reader.uint53(), digest, basis };
 }
 
 /**

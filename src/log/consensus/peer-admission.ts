@@ -301,6 +301,7 @@ export class PeerAdmission {
       machineVersion: this.#connected.get(id)?.machineVersion ?? 0,
       ...(this.#connected.get(id)?.holdsVersion === true ? { holdsVersion: true } : {}),
       hasData: this.hasData(id),
+      ...(this.#host.raft.configuration.learners.includes(id) ? { isLearner: true } : {}),
     }));
     const text = JSON.stringify(others);
     if (text === this.#versionsReported) return;

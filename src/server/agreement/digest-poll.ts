@@ -11,7 +11,7 @@ import type { ServerHost } from '../host.ts';
 import type { Healing } from './healing.ts';
 import { type Ballot, type Participant, STANDINGS, type Tally, tally } from './tally.ts';
 
-type Host = Pick<ServerHost, 'engine' | 'group' | 'monotonicMs' | 'options' | 'questions'>;
+type Host = Pick<ServerHost, 'engine' | 'monotonicMs' | 'options' | 'questions'>;
 
 const TOPIC = 'digest';
 /**
@@ -19,6 +19,8 @@ const TOPIC = 'digest';
  * a short log, and two such waits still let a SAVE end before the snapshotter reports a fault.
  */
 export const DIGEST_PATIENCE_MS = 5000;
+/** Time for which the leader waits for a member that has gone while its data differed, so that it can restart. */
+export const DISSENT_PATIENCE_MS = 15_000;
 /** Longest pause between the leader's requests. */
 const ASK_MS_MAX = 1000;
 
@@ -35,6 +37,8 @@ export class DigestPoll {
   readonly #reports = new Map<number, Report>();
   #others: readonly MemberVersion[] = [];
   readonly #connectedAtMs = new Map<number, number>();
+  /** Members that were in doubt at their last report of a current checkpoint, and when each was last connected. */
+  readonly #dissenters = new Map<number, number>();
   /** Own report as it was last sent, and the time of that. */
   #sent = '';
   #sentMs = -Infinity;
@@ -71,6 +75,7 @@ export class DigestPoll {
     const index = engine.machine.lastCheckpointIndex;
     if (index !== this.#round.index || engine.term !== this.#round.term)
       this.#round = { index, term: engine.term, sinceMs: nowMs };
+    this.#noteDissenters(index, nowMs);
     const own = this.#ownReport;
     const isMissing = ({ id, hasData }: MemberVersion): boolean =>
       hasData !== false && this.#connectedAtMs.has(id) && this.#reports.get(id)?.index !== index;
@@ -85,13 +90,21 @@ export class DigestPoll {
     questions.askEach(TOPIC, own, (_, report) => this.#receive(report));
   }
 
+  #noteDissenters(index: number, nowMs: number): void {
+    for (const { id, index: its, standing } of this.#reports.values()) {
+      const dissents = its === index ? standing === 'doubted' || standing === 'contradicted' : this.#dissenters.has(id);
+      if (!dissents) this.#dissenters.delete(id);
+      else if (this.#connectedAtMs.has(id)) this.#dissenters.set(id, nowMs);
+    }
+  }
+
   /** Returns what a checkpoint would carry now; undefined while this leader should log none. Call it after `cron`. */
   verdict(nowMs: number): (Verdict & Tally) | undefined {
     const { index, digest } = this.#server.engine.machine.checkpoint;
     const { standing } = this.#healing;
     // An older release tells no digest, and takes the leader's for the truth.
     if (index === 0 || this.#hasOlderMember)
-      return standing === 'serves' ? { index, digest, basis: 'unopposed', isUrgent: false } : undefined;
+      return standing === 'serves' ? { index, digest, basis: 'leader', isUrgent: false } : undefined;
     const result = tally(
       { digest, standing },
       this.#others.map((other) => this.#participant(other, index, nowMs)),
@@ -99,15 +112,17 @@ export class DigestPoll {
     return result && { index, ...result };
   }
 
-  #participant({ id, hasData }: MemberVersion, index: number, nowMs: number): Participant {
+  #participant({ id, hasData, isLearner }: MemberVersion, index: number, nowMs: number): Participant {
     const report = this.#reports.get(id);
     const connectedAtMs = this.#connectedAtMs.get(id);
     const isConnected = connectedAtMs !== undefined;
     return {
-      isVoter: !this.#server.group.isLearner(id),
+      isVoter: isLearner !== true,
       hasData: hasData !== false,
       isConnected,
-      isAwaited: isConnected && nowMs - Math.max(connectedAtMs, this.#round.sinceMs) < DIGEST_PATIENCE_MS,
+      isAwaited:
+        (isConnected && nowMs - Math.max(connectedAtMs, this.#round.sinceMs) < DIGEST_PATIENCE_MS) ||
+        nowMs - (this.#dissenters.get(id) ?? -Infinity) < DISSENT_PATIENCE_MS,
       // A member that has given its data up reaches no further checkpoint.
       ballot: report?.index === index || (isConnected && report?.standing === 'abstains') ? report : undefined,
     };

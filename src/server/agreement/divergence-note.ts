@@ -22,8 +22,9 @@ export interface DivergenceStore {
   /** Stores the note durably, or throws. */
   write(note: DivergenceNote): void;
   /**
-   * Saves the machine's present data for a bug report, while apply goes on. Gives up if the disk has no room, or once
-   * `isWanted` returns false. Calls `done` later in every case.
+   * Saves the machine's present data for a bug report, while apply goes on. Gives up unless the disk has room
+   * for a second copy too. Calls `done` later in every case. Returns a function that ends the work, and frees the keys
+   * at once.
    */
-  saveData(machine: Machine, isWanted: () => boolean, done: () => void): void;
+  saveData(machine: Machine, done: () => void): () => void;
 }

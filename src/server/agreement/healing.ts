@@ -3,8 +3,8 @@
 //
 // What must hold:
 // - The member drops out before it applies the next entry. It then has no client from before, and answers LOADING.
-// - It gives its data up only if a majority has outvoted it, an operator says so, or it is new and has no past of its
-//   own. It saves them first.
+// - It gives its data up only if a majority has outvoted it, an operator says so, or it has started empty and its
+//   digest could decide nothing. It saves them first.
 // - After the second time that it is outvoted within a day, only an operator brings it back, also after a restart.
 import { errorText } from '../../base/errors.ts';
 import type { DivergenceApi } from '../../commands/api.ts';
@@ -41,10 +41,11 @@ export class Healing implements DivergenceApi {
   readonly #gaps: Gaps;
   readonly #askForSnapshot: (afterIndex: number) => void;
   #note: DivergenceNote | undefined;
-  /** Replacement of the data that is under way, and `Engine.takeovers` at its beginning. */
-  #replacement: { step: Step; readonly sinceMs: number; readonly takeovers: number } | undefined;
+  #replacement: { step: Step; readonly sinceMs: number } | undefined;
   /** Progress of the copy for a bug report. One is made each time that the member drops out with a new note. */
   #copy: 'none' | 'writing' | 'ended' = 'none';
+  #cancelCopy: (() => void) | undefined;
+  #takeovers = 0;
   /** True while the divergence is one that this member has met in the entries from before its first start. */
   #hasInheritedIt = false;
   #loggedReason: string | undefined;
@@ -87,14 +88,18 @@ export class Healing implements DivergenceApi {
     if (divergence.kind === 'undecided')
       return `the members' data differ ${at}, and no majority of them agrees: bring back the missing members, or use restore-from-survivor`;
     const other = divergence.kind === 'disputed' ? "the leader's" : "the log's checkpoint";
-    return `this node's data differ from ${other} ${at}, and no majority decides: ${REJOIN} replaces them with the leader's; ${IF_NONE_SERVES}`;
+    return `this node's data differ from ${other} ${at}, and no majority decides yet: bring back the missing members; if a leader serves, ${REJOIN} replaces them with its data; ${IF_NONE_SERVES}`;
   }
 
   /** Acts on the machine's divergence. Call it at the start, after each checkpoint and after each new machine. */
   review(): void {
     const { engine, options, startedAtMs } = this.#server;
     const { divergence, timeMs } = engine.machine;
-    if (this.#replacement?.takeovers !== engine.takeovers) this.#replacement = undefined;
+    if (this.#takeovers !== engine.takeovers) {
+      this.#takeovers = engine.takeovers;
+      this.#replacement = undefined;
+      this.stopSaving();
+    }
     const differs = divergence !== undefined && divergence.kind !== 'undecided';
     const isNew = differs && divergence.index > (this.#note?.index ?? 0);
     if (isNew) this.#record(divergence);
@@ -139,6 +144,7 @@ export class Healing implements DivergenceApi {
     if (engine.isOut === (reason !== undefined)) return;
     if (reason === undefined) this.#gaps.missed('this node had dropped out');
     else this.#gaps.closeAll();
+    this.stopSaving();
     if (this.#copy === 'ended') this.#copy = 'none';
     engine.setOut(reason !== undefined);
   }
@@ -146,22 +152,24 @@ export class Healing implements DivergenceApi {
   #saveData(): void {
     const { engine, options } = this.#server;
     if (options.divergence === undefined) return;
-    const { keyspace } = engine.machine;
     this.#copy = 'writing';
-    options.divergence.saveData(
-      engine.machine,
-      () => engine.isOut && engine.machine.keyspace === keyspace,
-      () => (this.#copy = engine.isOut ? 'ended' : 'none'),
-    );
+    this.#cancelCopy = options.divergence.saveData(engine.machine, () => {
+      this.#cancelCopy = undefined;
+      this.#copy = engine.isOut ? 'ended' : 'none';
+    });
+  }
+
+  /** Ends the copy for a bug report, since its data are gone or have turned out to be right. */
+  stopSaving(): void {
+    this.#cancelCopy?.();
   }
 
   #beginReplacement(): void {
-    const { takeovers } = this.#server.engine;
-    this.#replacement ??= { step: 'settling', sinceMs: this.#server.monotonicMs(), takeovers };
+    this.#replacement ??= { step: 'settling', sinceMs: this.#server.monotonicMs() };
   }
 
   cron(nowMs: number): void {
-    if (this.#hasInheritedIt && this.#replacement === undefined && !this.#staysOut && this.#server.group.leaderServes) {
+    if (this.#yieldsAsNewcomer) {
       this.#beginReplacement();
       this.#announce();
     }
@@ -173,6 +181,13 @@ export class Healing implements DivergenceApi {
       { index: note.index },
       "this node's data have differed from the other members': see the manual, then send HOLDFAST DIVERGENCE CLEAR",
     );
+  }
+
+  /** True if this member has started empty, and so has no clients' results to keep, and can be part of no majority. */
+  get #yieldsAsNewcomer(): boolean {
+    const { group } = this.#server;
+    if (!this.#hasInheritedIt || this.standing === 'abstains' || !group.leaderServes) return false;
+    return this.standing === 'contradicted' || group.others.length === 1;
   }
 
   #replace(nowMs: number): void {

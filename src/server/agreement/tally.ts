@@ -10,8 +10,8 @@ import type { Digest } from '../../store/keyspace/types.ts';
 /**
  * - serves: the member has no reason to doubt its data.
  * - doubted: it has dropped out until a majority decides, and may be part of that majority.
- * - contradicted: its data differ from a digest that the log has confirmed. It is part of no majority, since members
- *   that replay a log alike can still lack the results that clients were given.
+ * - contradicted: its data differ from a digest that an older release has logged. It is part of no majority, and
+ *   stops no leader, since members that replay a log alike can still lack the results that clients were given.
  * - abstains: it has given its data up.
  */
 export const STANDINGS = ['serves', 'doubted', 'contradicted', 'abstains'] as const;
@@ -25,7 +25,7 @@ export interface Participant {
   readonly isVoter: boolean;
   readonly hasData: boolean;
   readonly isConnected: boolean;
-  /** True while the member is connected, and still has time to answer. */
+  /** True while the member still has time to answer. */
   readonly isAwaited: boolean;
   readonly ballot: Ballot | undefined;
 }
@@ -57,13 +57,17 @@ export function tally(own: Ballot, others: readonly Participant[]): Tally | unde
   if (own.standing !== 'serves' || holders.some(({ isAwaited, ballot }) => isAwaited && ballot === undefined))
     return undefined;
   // A leader that is cut off would otherwise vouch for itself, in an entry that commits once the others are back.
-  const present = voters.filter(({ hasData, isConnected, ballot }) => !hasData || isConnected || ballot !== undefined);
-  if (!isMajority(present, voters)) return undefined;
+  const isPresent = ({ isConnected, ballot }: Participant): boolean => isConnected || ballot !== undefined;
+  if (!isMajority(voters.filter(isPresent), voters)) return undefined;
   if (cast.every(({ digest }) => isSameDigest(digest, own.digest))) return verdict('unopposed', own.digest);
-  const allies = present.filter(
-    ({ ballot }) => ballot === undefined || (ballot.standing !== 'abstains' && isSameDigest(ballot.digest, own.digest)),
-  );
+  const allies = voters.filter((voter) => isAlly(voter, own.digest));
   return verdict(isMajority(allies, voters) ? 'disputed' : 'undecided', own.digest);
+}
+
+/** A witness counts even while it is down: its return could not end the wait, since it has no digest. */
+function isAlly({ hasData, isConnected, ballot }: Participant, digest: Digest): boolean {
+  if (ballot === undefined) return isConnected || !hasData;
+  return ballot.standing === 'contradicted' || (ballot.standing !== 'abstains' && isSameDigest(ballot.digest, digest));
 }
 
 function majorityDigest(holders: readonly Participant[]): Digest | undefined {

@@ -101,11 +101,6 @@ export class ClusterStatus {
     return this.#members.find((member) => member.id === id);
   }
 
-  /** Returns whether the member was a learner at the last status. */
-  isLearner(id: number): boolean {
-    return this.#states.some((state) => state.id === id && state.role === 'learner');
-  }
-
   /** True if another member leads, and was ready to serve clients at the last status. */
   get leaderServes(): boolean {
     const { engine } = this.#server;
