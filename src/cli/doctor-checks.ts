@@ -415,7 +415,14 @@ function vectors({ running }: Facts): Finding[] {
 }
 
 function loading({ running }: Facts): Finding[] {
-  if (typeof running === 'string' || !running.isLoading) return [];
+  if (typeof running === 'string') return [];
+  const { diverged, isLoading, whyOut } = running;
+  if (whyOut !== undefined) return [problem('data', `the node has dropped out: ${whyOut}`)];
+  if (diverged !== '')
+    return [
+      problem('data', `the data of ${diverged} have differed; report it, and send HOLDFAST DIVERGENCE CLEAR there`),
+    ];
+  if (!isLoading) return [];
   return [note('data', 'the node answers LOADING; if that lasts, its log says what it waits for')];
 }
 

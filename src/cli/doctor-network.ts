@@ -52,6 +52,10 @@ export interface NodeAnswer {
   /** Vector fields that search-approximate would speed up. */
   readonly slowVectorFields: number;
   readonly isLoading: boolean;
+  /** Reason why the node has dropped out, if it has. */
+  readonly whyOut: string | undefined;
+  /** Names of the members whose data have differed, until an operator clears that; empty: none. */
+  readonly diverged: string;
   readonly areSnapshotsFailing: boolean;
   /** Lead of the node's clock over ours, and its largest error. */
   readonly aheadMs: number;
@@ -122,6 +126,8 @@ async function answerOf(client: RespClient): Promise<NodeAnswer> {
     failedIndexes: number('search_indexes_failed'),
     slowVectorFields: number('search_approximate_suggested'),
     isLoading: info.get('loading') === '1',
+    whyOut: info.get('raft_dropped_out') === '1' ? info.get('waiting_reason') : undefined,
+    diverged: info.get('raft_members_diverged') ?? '',
     areSnapshotsFailing: info.get('rdb_last_bgsave_status') === 'err',
     aheadMs: timeUs / 1000 - (beforeMs + afterMs) / 2,
     aheadErrorMs: (afterMs - beforeMs) / 2 + 1,

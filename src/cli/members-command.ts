@@ -14,6 +14,7 @@ export interface KnownMember extends MemberAddress {
   readonly incarnation: string;
   readonly matchIndex: number;
   readonly connected: boolean;
+  readonly isOut: boolean;
   /** False for a witness. */
   readonly hasData: boolean;
 }
@@ -44,6 +45,7 @@ function memberFrom(reply: RespValue): KnownMember {
     incarnation: text('directory'),
     matchIndex: Number(text('match-index')),
     connected: text('connected') === '1',
+    isOut: text('dropped-out') === '1',
     // Earlier releases have no such field.
     hasData: text('data') !== '0',
   };
@@ -134,7 +136,7 @@ export async function members(args: readonly string[]): Promise<void> {
       member.hasData ? member.role : `${member.role}, witness`,
       `${member.host}:${member.peerPort}/${member.clientPort}`,
       String(member.matchIndex),
-      member.connected ? 'connected' : 'not connected',
+      member.isOut ? 'dropped out' : member.connected ? 'connected' : 'not connected',
       member.incarnation,
       leader !== undefined && member.name === textOf(leader) ? 'yes' : '',
     ]);

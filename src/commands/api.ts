@@ -274,6 +274,8 @@ export interface RaftMemberStatus {
   /** Has lost log entries, and counts towards no majority until it is taken in again. */
   readonly rejoining: boolean;
   readonly connected: boolean;
+  /** True if the member has dropped out, since its data may differ: no client may be sent there. */
+  readonly isOut?: boolean;
   readonly lagMs: number;
   /** False for a witness: no client may be sent there. */
   readonly hasData: boolean;

@@ -2,6 +2,7 @@
 //
 //  divergence.json   a DivergenceNote, and the incarnation of the directory that it is about
 //  diverged/         data.rdb and state: a snapshot of the data at the last divergence, for a bug report
+//  diverged.new/     the same, while it is written
 //
 // The incarnation guards against a note that was left behind when the directory was emptied.
 import fs from 'node:fs';
@@ -40,6 +41,7 @@ export class DivergenceFiles implements DivergenceStore {
     this.#options = options;
     this.#file = path.join(options.dir, NOTE);
     this.note = this.#read();
+    fs.rmSync(path.join(options.dir, `${FOLDER}.new`), { recursive: true, force: true });
   }
 
   /** Refuses a damaged note, since it may be the one that keeps this member out. */
@@ -81,18 +83,20 @@ export class DivergenceFiles implements DivergenceStore {
   /** Freezes the keys before its first pause, so the files have the data as they are at the call. */
   async #save(machine: Machine, folder: string, signal: AbortSignal): Promise<void> {
     const spill = this.#options.openSpill();
-    const remove = (): Promise<void> => fs.promises.rm(folder, { recursive: true, force: true });
+    const remove = (name: string): Promise<void> => fs.promises.rm(name, { recursive: true, force: true });
+    const growing = `${folder}.new`;
     let writer: SnapshotWriter | undefined;
     const release = (): void => (writer?.frozen ?? spill).close();
     signal.addEventListener('abort', release);
     try {
       writer = new SnapshotWriter(machine, machine.timeMs, { spill, chunkBytes: CHUNK_BYTES });
-      await remove();
-      await fs.promises.mkdir(folder, { mode: 0o700 });
-      await this.#writeFile(path.join(folder, 'data.rdb'), writer.chunks(), signal);
-      await this.#writeFile(path.join(folder, 'state'), writer.sidecarChunks(CHUNK_BYTES), signal);
+      await remove(folder);
+      await fs.promises.mkdir(growing, { mode: 0o700 });
+      await this.#writeFile(path.join(growing, 'data.rdb'), writer.chunks(), signal);
+      await this.#writeFile(path.join(growing, 'state'), writer.sidecarChunks(CHUNK_BYTES), signal);
+      await fs.promises.rename(growing, folder);
     } catch (thrown) {
-      await remove();
+      await remove(growing);
       throw thrown;
     } finally {
       signal.removeEventListener('abort', release);

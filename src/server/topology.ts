@@ -58,7 +58,8 @@ export function reportedMembers(
       const port = clientPort === 0 && id === options.nodeId ? ownPort : clientPort;
       const { plainPort, tlsPort } = clientAddressOf({ host, clientPort: port }, options.config.values);
       const announced = profiles.of(id)?.announced;
-      const health = !connected ? 'fail' : role === 'voter' && !rejoining ? 'online' : 'loading';
+      const health =
+        !connected || member.isOut === true ? 'fail' : role === 'voter' && !rejoining ? 'online' : 'loading';
       return {
         id,
         name,

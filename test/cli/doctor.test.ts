@@ -40,6 +40,8 @@ const answer: NodeAnswer = {
   failedIndexes: 0,
   slowVectorFields: 0,
   isLoading: false,
+  whyOut: undefined,
+  diverged: '',
   areSnapshotsFailing: false,
   aheadMs: 3,
   aheadErrorMs: 1,
@@ -467,6 +469,8 @@ const CASES: ReadonlyArray<readonly [string, Facts, Finding['level'], string, Re
     'memory',
     /are at the memory ceiling of 1.00 GiB, where writes get OOM/,
   ],
+  ['a node that is out', { ...well, running: { ...answer, whyOut: 'why' } }, 'problem', 'data', /dropped out: why/],
+  ['a member that has differed', { ...well, running: { ...answer, diverged: 'n2' } }, 'problem', 'data', /of n2 have/],
   ['a node without its data', { ...well, running: { ...answer, isLoading: true } }, 'note', 'data', /answers LOADING/],
   [
     'failing snapshots',

@@ -33,13 +33,15 @@ async function clusterWith(store: 'shared' | 'own' | 'none', options: ClusterOpt
   return cluster;
 }
 
-/** Asks again if the node closes the connection, as it does when it drops out. */
+// These ask again if the node closes the connection, as it does when it drops out, or tries its port at a start.
 const field = (node: TestNode, name: string): Promise<string | undefined> =>
   until(`INFO of ${node.name}`, () => node.info()).then((info) => info.get(name));
 const shows = (node: TestNode, name: string, value: string): Promise<unknown> =>
   until(`${name}:${value} on ${node.name}`, async () => (await node.info()).get(name) === value);
 const send = (node: TestNode, ...words: string[]): Promise<unknown> =>
-  node.withClient((client) => client.send(...words));
+  until(`a reply of ${node.name}`, async () => ({
+    reply: await node.withClient((client) => client.send(...words)),
+  })).then(({ reply }) => reply);
 const page = (node: TestNode, name: string): Promise<Response> =>
   fetch(`http://127.0.0.1:${node.port + HTTP_PORT_OFFSET}${name}`);
 
@@ -156,6 +158,11 @@ test('without snapshots a member copies from the majority, and stays out after t
   });
   expect((await page(odd, '/voting')).status).toBe(503);
   expect(await send(odd, 'HOLDFAST', 'DIVERGENCE', 'CLEAR')).toMatchObject({ text: expect.stringMatching(/REJOIN/) });
+  // Clients are sent elsewhere, and one that waits for the end of LOADING loses its connection.
+  const replicas = async (): Promise<string> => JSON.stringify(await leader.ask('SENTINEL', 'REPLICAS', 'mymaster'));
+  await until('a replica that is down', async () => (await replicas()).includes('s_down'));
+  expect(JSON.stringify(await leader.ask('HOLDFAST', 'MEMBERS'))).toContain('dropped-out');
+  await odd.withClient((client) => until('the end of the connection', () => client.isClosed));
   // Its vote and its log still count.
   await cluster.node(2).kill9();
   await until('a write with the vote of the member that is out', () => leader.ask('SET', 'later', 1));

@@ -28,7 +28,7 @@ export const ODD_MEMBER_BUGS: readonly SeededBug[] = [
     'a member that drops out keeps its clients',
     'odd member',
     'src/server/agreement/healing.ts',
-    'else this.#gaps.closeAll();',
+    'else this.#gaps.sendAway(sessions.values());',
     '',
   ),
   bug(

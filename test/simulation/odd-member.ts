@@ -154,7 +154,8 @@ export class OddMember {
   entryFor(life: Life, entry: Uint8Array, index: number): Uint8Array {
     if (life.machine.divergence !== undefined) this.#checkIsOut(life);
     const odd = this.#odd;
-    if (odd?.node !== life.node || !(odd.index === 0 || (odd.index === index && this.#repeats))) return entry;
+    if (odd?.node !== life.node) return entry;
+    if (odd.index === 0 ? this.#sim.workload.stopped : odd.index !== index || !this.#repeats) return entry;
     const at = Buffer.from(entry).indexOf(SET_OF_REGISTER, ENTRY_HEADER_BYTES);
     if (at < 0) return entry;
     if (odd.index === 0) this.counts[life.engine.isLeader ? 'odd leaders' : 'odd followers']++;

@@ -541,7 +541,7 @@ export class Simulator {
       this.#present.every((node) => !node.rejoining),
     );
     this.#await('changes of members are over, and everybody votes', HEAL_LIMIT_MS, () => this.members.settled);
-    // A member that is behind may meet the write that it applies differently only now.
+    // A member that is behind may replay the write that it applies differently only now.
     const isHealed = (): boolean => this.#present.every((node) => this.#isCurrent(node)) && this.odd.isHealed;
     if (this.odd.enabled) this.#await('the odd member is healed', HEAL_LIMIT_MS, isHealed);
     this.#everyNodeServes();

@@ -103,6 +103,7 @@ function members(context: CommandContext): void {
           ['match-index', member.matchIndex],
           ['lag-ms', Math.round(member.lagMs)],
           ['connected', member.connected],
+          ...(member.isOut === true ? [['dropped-out', true] as const] : []),
           ['data', member.hasData],
         ]);
       }

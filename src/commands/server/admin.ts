@@ -40,7 +40,9 @@ function role({ reply, server, session }: CommandContext): void {
   const replicas =
     raft.role !== 'leader'
       ? []
-      : raft.members.filter((member) => member.name !== raft.nodeName && member.connected && member.hasData);
+      : raft.members.filter(
+          ({ name, connected, hasData, isOut }) => name !== raft.nodeName && connected && hasData && isOut !== true,
+        );
   reply.array(3);
   reply.bulkText('master');
   reply.integer(raft.offset);

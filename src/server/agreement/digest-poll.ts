@@ -1,6 +1,6 @@
 // Exchanges the members' digests of their last checkpoints, so that the leader can count them (tally.ts). A member
 // sends its report to all others whenever it changes, and each answers with its own. The leader asks again while a
-// report is missing. Releases before 0.13 give empty answers.
+// report is missing, or its member is out. Releases before 0.13 give empty answers.
 //
 // A report is a JSON list: [member, checkpoint's index, digest's low half, high half, standing, has an uncleared note].
 import { isCount } from '../../base/checks.ts';
@@ -59,6 +59,13 @@ export class DigestPoll {
     return this.#others.filter(({ id }) => this.#reports.get(id)?.hasNote === true);
   }
 
+  /** Returns whether this member, or another one that is connected, has dropped out. */
+  isOut(member: number): boolean {
+    const { engine, options } = this.#server;
+    if (member === options.nodeId) return engine.isOut;
+    return this.#connectedAtMs.has(member) && (this.#reports.get(member)?.standing ?? 'serves') !== 'serves';
+  }
+
   peersMet(others: readonly MemberVersion[]): void {
     this.#others = others;
     const connected = others.filter(({ machineVersion }) => machineVersion > 0).map(({ id }) => id);
@@ -78,7 +85,7 @@ export class DigestPoll {
     this.#noteDissenters(index, nowMs);
     const own = this.#ownReport;
     const isMissing = ({ id, hasData }: MemberVersion): boolean =>
-      hasData !== false && this.#connectedAtMs.has(id) && this.#reports.get(id)?.index !== index;
+      hasData !== false && this.#connectedAtMs.has(id) && (this.#reports.get(id)?.index !== index || this.isOut(id));
     const asksAgain =
       engine.isLeader &&
       nowMs - this.#sentMs >= Math.min(ASK_MS_MAX, this.#sentMs - this.#round.sinceMs) &&

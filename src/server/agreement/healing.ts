@@ -17,7 +17,7 @@ import type { Ballot } from './tally.ts';
 
 type Host = Pick<
   ServerHost,
-  'engine' | 'group' | 'log' | 'monotonicMs' | 'options' | 'snapshots' | 'startedAtMs' | 'wallMs'
+  'engine' | 'group' | 'log' | 'monotonicMs' | 'options' | 'sessions' | 'snapshots' | 'startedAtMs' | 'wallMs'
 >;
 
 const DAY_MS = 24 * 3_600_000;
@@ -25,6 +25,8 @@ const DAY_MS = 24 * 3_600_000;
 const SETTLE_MS_MAX = 2000;
 /** Interval of the requests for a new snapshot, which may get lost. */
 const ASK_MS = 1000;
+/** Time for which a client may stay connected to a member that is out, at least; at most it is twice as long. */
+const STAY_MS = 1000;
 const REMIND_MS = 600_000;
 
 const REJOIN = 'HOLDFAST DIVERGENCE REJOIN';
@@ -49,6 +51,8 @@ export class Healing implements DivergenceApi {
   /** True while the divergence is one that this member has met in the entries from before its first start. */
   #hasInheritedIt = false;
   #loggedReason: string | undefined;
+  /** Clients at the last look while this member was out, and the time of that. */
+  #visitors: { readonly ids: ReadonlySet<number>; readonly atMs: number } | undefined;
   #askedMs = -Infinity;
   #remindedMs = -Infinity;
 
@@ -86,7 +90,7 @@ export class Healing implements DivergenceApi {
       return `this node's data differed from the majority's ${at}, for the second time within a day: check its machine, then send it ${REJOIN}`;
     if (divergence === undefined) return undefined;
     if (divergence.kind === 'undecided')
-      return `the members' data differ ${at}, and no majority of them agrees: bring back the missing members, or use restore-from-survivor`;
+      return `the members' data differ ${at}, and no majority of them agrees: if members are missing, bring them back; otherwise use restore-from-survivor`;
     const other = divergence.kind === 'disputed' ? "the leader's" : "the log's checkpoint";
     return `this node's data differ from ${other} ${at}, and no majority decides yet: bring back the missing members; if a leader serves, ${REJOIN} replaces them with its data; ${IF_NONE_SERVES}`;
   }
@@ -135,7 +139,7 @@ export class Healing implements DivergenceApi {
 
   /** Drops out or comes back, as the present state asks. */
   #announce(): void {
-    const { engine, log } = this.#server;
+    const { engine, log, sessions } = this.#server;
     const reason = this.whyOut;
     if (reason === this.#loggedReason) return;
     this.#loggedReason = reason;
@@ -143,7 +147,7 @@ export class Healing implements DivergenceApi {
     else log.error({ reason }, 'this node has dropped out');
     if (engine.isOut === (reason !== undefined)) return;
     if (reason === undefined) this.#gaps.missed('this node had dropped out');
-    else this.#gaps.closeAll();
+    else this.#gaps.sendAway(sessions.values());
     this.stopSaving();
     if (this.#copy === 'ended') this.#copy = 'none';
     engine.setOut(reason !== undefined);
@@ -174,6 +178,7 @@ export class Healing implements DivergenceApi {
       this.#announce();
     }
     this.#replace(nowMs);
+    this.#sendVisitorsAway(nowMs);
     const { note } = this;
     if (note === undefined || nowMs - this.#remindedMs < REMIND_MS) return;
     this.#remindedMs = nowMs;
@@ -181,6 +186,20 @@ export class Healing implements DivergenceApi {
       { index: note.index },
       "this node's data have differed from the other members': see the manual, then send HOLDFAST DIVERGENCE CLEAR",
     );
+  }
+
+  /**
+   * Closes the connections that stay while another member could serve them. Libraries take LOADING for a state that
+   * passes, and look for another node only once their connection ends. Snapshotters and operators may stay.
+   */
+  #sendVisitorsAway(nowMs: number): void {
+    const { engine, group, sessions } = this.#server;
+    if (!engine.isOut || !group.leaderServes) return void (this.#visitors = undefined);
+    const { ids, atMs } = this.#visitors ?? { ids: new Set(), atMs: -Infinity };
+    if (nowMs - atMs < STAY_MS) return;
+    const all = Array.from(sessions.values());
+    this.#gaps.sendAway(all.filter(({ id, lastSpec }) => ids.has(id) && lastSpec?.group !== 'holdfast'));
+    this.#visitors = { ids: new Set(all.map(({ id }) => id)), atMs: nowMs };
   }
 
   /** True if this member has started empty, and so has no clients' results to keep, and can be part of no majority. */

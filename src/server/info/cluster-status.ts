@@ -11,7 +11,7 @@ import { whyNoMajority } from './waiting.ts';
 
 type Host = Pick<
   ServerHost,
-  'engine' | 'flush' | 'monotonicMs' | 'moves' | 'options' | 'profiles' | 'replicas' | 'sessions'
+  'digests' | 'engine' | 'flush' | 'monotonicMs' | 'moves' | 'options' | 'profiles' | 'replicas' | 'sessions'
 >;
 
 interface Waiter {
@@ -147,6 +147,7 @@ export class ClusterStatus {
           matchIndex: state?.match ?? -1,
           rejoining: state?.rejoining ?? false,
           connected: state?.connected ?? false,
+          isOut: this.#server.digests.isOut(member.id),
           lagMs: state?.silentMs ?? -1,
           hasData: state?.hasData ?? true,
         };
@@ -181,7 +182,10 @@ export class ClusterStatus {
   /** Asks consensus for the present members. */
   members(done: (members: readonly GroupMember[]) => void): void {
     this.#server.engine.requests.status(({ members }) => {
-      done(members.map((member) => ({ ...member, matchIndex: member.match, lagMs: member.silentMs })));
+      const { digests } = this.#server;
+      done(
+        members.map((one) => ({ ...one, matchIndex: one.match, lagMs: one.silentMs, isOut: digests.isOut(one.id) })),
+      );
       this.#server.flush();
     });
   }
@@ -192,6 +196,8 @@ export class ClusterStatus {
       done(`ERR no member is named '${target}'`);
       return;
     }
+    if (member !== undefined && this.#server.digests.isOut(member.id))
+      return done('ERR that member has dropped out, since its data may differ');
     const announceEnd = this.#server.moves.handingOver();
     this.#server.engine.requests.transfer(member?.id ?? 0, (error) => {
       announceEnd();

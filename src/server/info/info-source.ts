@@ -420,7 +420,7 @@ function raftOf({ digests, divergence, engine, group, services }: ServerHost): I
       .filter((member) => member.name !== raft.nodeName && member.hasData)
       .map((m) => ({
         ...m.shown,
-        connected: m.connected,
+        connected: m.connected && m.isOut !== true,
         rejoining: m.rejoining,
         matchIndex: m.matchIndex,
         lagMs: m.lagMs,

@@ -88,10 +88,10 @@ export class Gaps {
     return Array.from(sessions.values()).filter((each) => pubsub.isSubscribed(each) && !this.#asksSentinel(each));
   }
 
-  /** Closes all clients at once, with their unsent replies, but for a Sentinel's: it will name the next leader. */
-  closeAll(): void {
-    const { pubsub, sessions } = this.#server;
-    for (const session of sessions.values()) {
+  /** Closes these clients at once, with their unsent replies, but for a Sentinel's: it will name the next leader. */
+  sendAway(sessions: Iterable<SessionView>): void {
+    const { pubsub } = this.#server;
+    for (const session of sessions) {
       if (this.#asksSentinel(session)) continue;
       pubsub.local.removeAll(session);
       session.close();

@@ -124,7 +124,9 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
   }
 
   get knowsUsers(): boolean {
-    return !this.#server.engine.loading && !this.mustSeed;
+    const { isOut, loading } = this.#server.engine;
+    // A node may be out for long, and its operator must learn why a login fails.
+    return (isOut || !loading) && !this.mustSeed;
   }
 
   /** Error while the users are not known. It names no member, since its client may have no right to know them. */
