@@ -154,10 +154,12 @@ test('without snapshots a member copies from the majority, and stays out after t
   odd.start();
   expect(await send(odd, 'GET', 'lost')).toMatchObject({
     code: 'LOADING',
-    text: expect.stringMatching(/second time within a day/),
+    text: expect.stringMatching(/second time within a day/) as unknown,
   });
   expect((await page(odd, '/voting')).status).toBe(503);
-  expect(await send(odd, 'HOLDFAST', 'DIVERGENCE', 'CLEAR')).toMatchObject({ text: expect.stringMatching(/REJOIN/) });
+  expect(await send(odd, 'HOLDFAST', 'DIVERGENCE', 'CLEAR')).toMatchObject({
+    text: expect.stringMatching(/REJOIN/) as unknown,
+  });
   // Clients are sent elsewhere, and one that waits for the end of LOADING loses its connection.
   const replicas = async (): Promise<string> => JSON.stringify(await leader.ask('SENTINEL', 'REPLICAS', 'mymaster'));
   await until('a replica that is down', async () => (await replicas()).includes('s_down'));
@@ -182,7 +184,7 @@ test('two of three that differ both wait, until the third member decides', async
     await shows(node, 'raft_dropped_out', '1');
     expect(await send(node, 'GET', 'lost')).toMatchObject({
       code: 'LOADING',
-      text: expect.stringMatching(/no majority.*restore-from-survivor/),
+      text: expect.stringMatching(/no majority.*restore-from-survivor/) as unknown,
     });
     expect(await send(node, 'HOLDFAST', 'DIVERGENCE', 'REJOIN')).toMatchObject({ code: 'ERR' });
   }

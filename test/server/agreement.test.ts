@@ -161,7 +161,7 @@ describe('a leader', () => {
     expect(proposed(node)).toMatchObject([{ basis: 'leader', digest: node.machine.checkpoint.digest }]);
   });
 
-  test('that is outvoted logs the digest of the others, closes its clients, and gives its data up', () => {
+  test('logs the digest of others that outvote it, closes its clients, and gives its data up', () => {
     const node = leaderAfterCheckpoint((member, [, index]) => [member, index, 1, 2, 'serves']);
     const client = node.connect();
     node.clock.pass(500);
