@@ -643,7 +643,11 @@ export class Engine implements ApplyHost {
   endEntry(committed: CommittedEntry): void {
     const own = this.#resolver.end(committed, this.#options.origin);
     if (own !== undefined && !this.#batch.giveBack(own)) this.discard(own);
-    if (committed.index === this.machine.lastCheckpointIndex) this.#options.host.compared();
+    if (committed.index === this.machine.lastCheckpointIndex) {
+      // A member that drops out sends its last replies.
+      this.#noteShown();
+      this.#options.host.compared();
+    }
     this.#snapshotWriter?.endEntry();
     this.reads.onApplied();
   }
@@ -688,8 +692,8 @@ export class Engine implements ApplyHost {
     if (machine === undefined) return;
     this.machine.adopt(machine);
     this.takeovers++;
-    this.#options.host.compared();
     this.#noteShown();
+    this.#options.host.compared();
     this.logClock.observe(machine.timeMs);
     for (const forward of this.#forwards.takeLate(Infinity)) this.sink.fail(forward.waiters, Errors.uncertain);
     for (const proposal of this.#proposals.takeUpTo(machine.appliedIndex))

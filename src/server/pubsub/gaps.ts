@@ -14,7 +14,7 @@ import type { SessionView } from '../sessions/session-view.ts';
 
 type Host = Pick<
   ServerHost,
-  'after' | 'engine' | 'group' | 'log' | 'options' | 'pubsub' | 'roles' | 'sessions' | 'stats' | 'tracking'
+  'after' | 'blocked' | 'engine' | 'group' | 'log' | 'options' | 'pubsub' | 'roles' | 'sessions' | 'stats' | 'tracking'
 >;
 
 const FAREWELL_MS = 1000;
@@ -88,12 +88,18 @@ export class Gaps {
     return Array.from(sessions.values()).filter((each) => pubsub.isSubscribed(each) && !this.#asksSentinel(each));
   }
 
-  /** Closes these clients at once, with their unsent replies, but for a Sentinel's: it will name the next leader. */
+  /**
+   * Closes these clients at once, but for a Sentinel's: it will name the next leader. Replies that are written leave
+   * first, since nobody would put back an element that one of them carries.
+   */
   sendAway(sessions: Iterable<SessionView>): void {
-    const { pubsub } = this.#server;
+    const { blocked, pubsub } = this.#server;
     for (const session of sessions) {
       if (this.#asksSentinel(session)) continue;
       pubsub.local.removeAll(session);
+      // Only `close` ends a wait at once.
+      if (!blocked.has(session.id)) session.hangUp();
+      session.flush();
       session.close();
     }
   }

@@ -58,6 +58,8 @@ export interface SessionView extends SessionApi, HasModes {
   progressed(): void;
   /** Drops unsent replies. */
   close(): void;
+  /** Sends the replies written so far. */
+  flush(): void;
 }
 
 /** A client's blocked command. */
