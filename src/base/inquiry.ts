@@ -94,11 +94,6 @@ export interface MemberStanding extends MemberView {
   readonly replaces?: string | undefined;
 }
 
-/** Refusal that an empty node gives to members. It is normal while a cluster begins, and so is logged as no fault. */
-export const NO_DIRECTORY = 'it has no data directory yet';
-/** Reason for which a witness refuses a snapshotter, which asks every member in turn. */
-export const NO_DATA = 'this member has the log only';
-
 /** Returns the refusal that a cluster gives to a node that would join beyond its size. */
 export const noRoomText = (size: number, members: number): string =>
   `it has no room, since its size is ${size}; holdfast resize ${members + 1} makes room`;

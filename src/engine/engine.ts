@@ -10,10 +10,11 @@
 // - Log time never goes back (LogClock; consensus seals no entry with an earlier one).
 import { assert } from '../base/assert.ts';
 import { ENTRY_HEADER_BYTES, EntryKind, makeEntry, writeEntryHeader } from '../base/entry.ts';
-import { LEADER_GONE, type CommittedEntry, type LogFailure, type RaftRole } from '../base/interfaces/link.ts';
+import type { CommittedEntry, LogFailure, RaftRole } from '../base/interfaces/link.ts';
 import { APPLY_WINDOW_BYTES, BATCH_RECORDS_MAX, BATCH_TARGET_BYTES, MiB } from '../base/limits.ts';
 import { LogClock } from '../base/log-clock.ts';
 import { describeRecord } from '../base/record-envelope.ts';
+import type { ForwardFailure } from '../base/refusals/forward.ts';
 import { readUint32 } from '../base/uint.ts';
 import { Errors } from '../commands/errors.ts';
 import { ApplyLoop, type ApplyHost, type OtherMessage } from './apply-loop.ts';
@@ -40,7 +41,7 @@ import { LogVersion } from './log-version.ts';
 import type { Machine } from './machine/machine.ts';
 import { type Origin, RecordBuilder, type RecordKind } from './machine/record-codec.ts';
 import { withoutGrowth } from './out-of-memory-filter.ts';
-import { isKept, NOT_LEADER, OutboundForwards, type Forward, type KeptForward } from './outbound-forwards.ts';
+import { isKept, OutboundForwards, type Forward, type KeptForward } from './outbound-forwards.ts';
 import { Outbox } from './outbox.ts';
 import { REFUSED_AGAIN, PoisonCommands } from './poison-commands.ts';
 import { ProposalResolver, NOT_APPLIED } from './proposal-resolver.ts';
@@ -488,7 +489,7 @@ export class Engine implements ApplyHost {
         this.flush();
         return;
       case 'forward-failed':
-        this.#forwardFailed(message.id, message.reason);
+        this.#forwardFailed(message.id, message.code);
         return;
       case 'forwarded':
         this.#takeForwarded(message.from, message.id, message.term, message.count, message.records);
@@ -580,12 +581,12 @@ export class Engine implements ApplyHost {
     this.flush();
   }
 
-  #forwardFailed(id: number, reason: string): void {
-    if (isShortage(reason)) this.logQuota.refusedByLeader(reason);
-    if (reason === LEADER_GONE) this.#repeat(this.#forwards.unsent(id));
+  #forwardFailed(id: number, code: ForwardFailure): void {
+    if (isShortage(code)) this.logQuota.refusedByLeader(code);
+    if (code === 'leader-gone') this.#repeat(this.#forwards.unsent(id));
     else
-      for (const { waiters } of this.#forwards.refused(id, this.isSettling || reason === NOT_LEADER))
-        this.sink.fail(waiters, isShortage(reason) ? shortageError(reason) : Errors.clusterDown);
+      for (const { waiters } of this.#forwards.refused(id, this.isSettling || code === 'not-leader'))
+        this.sink.fail(waiters, isShortage(code) ? shortageError(code) : Errors.clusterDown);
     this.#options.host.flush();
     this.flush();
   }
@@ -595,9 +596,9 @@ export class Engine implements ApplyHost {
     const verdict = this.#forwarded.judge(from, id, count, records);
     if (verdict === 'old') return;
     const takes = this.role === 'leader' && this.term === term && this.machine.bootstrapped && verdict === 'new';
-    const reason = takes ? this.logQuota.shortageOf(records, count) : NOT_LEADER;
-    if (reason !== undefined) {
-      this.#options.link.send({ type: 'forward-refused', to: from, id, term, reason });
+    const code = takes ? this.logQuota.shortageOf(records, count) : 'not-leader';
+    if (code !== undefined) {
+      this.#options.link.send({ type: 'forward-refused', to: from, id, term, code });
       return;
     }
     // Called first: to make room, the leader evicts keys, which adds records of its own to this batch.

@@ -8,6 +8,7 @@
 //   there is room.
 import type { Clock } from '../base/interfaces/clock.ts';
 import type { SnapshotWish } from '../base/interfaces/link.ts';
+import type { ForwardCode, ForwardFailure } from '../base/refusals/forward.ts';
 import { Errors } from '../commands/errors.ts';
 import type { CommandSpec } from '../commands/spec.ts';
 import type { CommandTable } from '../commands/table.ts';
@@ -15,16 +16,14 @@ import { Args } from '../resp/args.ts';
 import { parseRequestInto } from '../resp/multibulk.ts';
 import { RecordKind, RecordView } from './machine/record-codec.ts';
 
-/** Reasons with which the leader returns a forwarded batch; sent as these texts. */
-export const LOG_FULL = 'the log is full';
-export const DISKS_FULL = 'the disks are nearly full';
 /** Interval between trial batches after the leader has refused one. */
 export const TRIAL_MS = 250;
 
-type Shortage = typeof LOG_FULL | typeof DISKS_FULL;
+type Shortage = Extract<ForwardCode, 'log-full' | 'disks-full'>;
 
-export const isShortage = (reason: string): reason is Shortage => reason === LOG_FULL || reason === DISKS_FULL;
-export const shortageError = (reason: Shortage): string => (reason === LOG_FULL ? Errors.logFull : Errors.disksFull);
+export const isShortage = (reason: ForwardFailure): reason is Shortage =>
+  reason === 'log-full' || reason === 'disks-full';
+export const shortageError = (reason: Shortage): string => (reason === 'log-full' ? Errors.logFull : Errors.disksFull);
 
 export interface LogQuotaHost {
   readonly leads: () => boolean;
@@ -59,10 +58,12 @@ export class LogQuota {
   /** Returns the reason why a write of so many bytes is refused, if it is. */
   shortage(bytes: number, isDeletion = false): Shortage | undefined {
     if (!this.#host.leads())
-      return this.#leaderFullUntilMs > 0 && this.#clock.monotonicMs() < this.#leaderFullUntilMs ? LOG_FULL : undefined;
-    if (this.#isOwnFull) return LOG_FULL;
+      return this.#leaderFullUntilMs > 0 && this.#clock.monotonicMs() < this.#leaderFullUntilMs
+        ? 'log-full'
+        : undefined;
+    if (this.#isOwnFull) return 'log-full';
     const room = isDeletion ? Math.max(this.#roomBytes, this.#deletionBytes) : this.#roomBytes;
-    return room === Infinity || this.#host.openBytes() + bytes < room ? undefined : DISKS_FULL;
+    return room === Infinity || this.#host.openBytes() + bytes < room ? undefined : 'disks-full';
   }
 
   /** Returns the same for records that are encoded already. Those that a full log takes have no shortage. */
@@ -105,7 +106,7 @@ export class LogQuota {
 
   refusedByLeader(reason: Shortage): void {
     // Disks without room for one batch may still take a smaller one.
-    if (reason === LOG_FULL) this.#leaderFullUntilMs = this.#clock.monotonicMs() + TRIAL_MS;
+    if (reason === 'log-full') this.#leaderFullUntilMs = this.#clock.monotonicMs() + TRIAL_MS;
   }
 
   leaderChanged(): void {

@@ -6,9 +6,6 @@ import { MiB } from '../base/limits.ts';
 /** Largest batch that is kept, to be sent again if its leader did not get it into the log. */
 const KEPT_BYTES_MAX = 1 * MiB;
 
-/** Refusal from a node that does not lead the forward's term. Members of other versions send the same text. */
-export const NOT_LEADER = 'not the leader of that term';
-
 export interface Forward {
   readonly id: number;
   readonly term: number;

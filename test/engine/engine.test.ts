@@ -1,9 +1,7 @@
 // The engine between its clients and consensus: what it hands over, and what it tells whom.
 import { describe, expect, test } from 'vitest';
 import { BATCH_RECORDS_MAX, BATCH_TARGET_BYTES, MiB } from '../../src/base/limits.ts';
-import { LEADER_GONE } from '../../src/base/interfaces/link.ts';
 import { Errors } from '../../src/commands/errors.ts';
-import { NOT_LEADER } from '../../src/engine/outbound-forwards.ts';
 import { ManualNode, resp } from '../server/manual-node.ts';
 
 const OK = '+OK\r\n';
@@ -75,7 +73,7 @@ describe('forwards', () => {
     const node = ManualNode.follower();
     const client = node.connect();
     client.send('SET a 1');
-    for (let id = 1; id < 10; id++) node.deliver({ type: 'forward-failed', id, reason: 'stale' });
+    for (let id = 1; id < 10; id++) node.deliver({ type: 'forward-failed', id, code: 'unknown' });
     expect(client.take()).toBe('');
     node.commitForward(node.forwards[0]!);
     expect(client.take()).toBe(OK);
@@ -142,7 +140,7 @@ describe('forwards', () => {
 
   test('the refusal of a leader whose term is over is no answer; without another one the client hears that its write was not applied', () => {
     const { node, client } = orphaned();
-    for (const { id } of node.forwards) node.deliver({ type: 'forward-failed', id, reason: NOT_LEADER });
+    for (const { id } of node.forwards) node.deliver({ type: 'forward-failed', id, code: 'not-leader' });
     expect(client.take()).toBe('');
     node.clock.pass(5000);
     expect(count(client.take(), 'not applied')).toBe(3);
@@ -157,7 +155,7 @@ describe('forwards', () => {
     node.outbox.length = 0;
     node.state('follower', 0, 2);
     client.send('APPEND a 3');
-    for (const { id } of gone) node.deliver({ type: 'forward-failed', id, reason: LEADER_GONE });
+    for (const { id } of gone) node.deliver({ type: 'forward-failed', id, code: 'leader-gone' });
     expect(client.take()).toBe('');
     node.state('follower', 3, 3);
     node.noop();
@@ -170,7 +168,7 @@ describe('forwards', () => {
     const node = ManualNode.follower();
     const client = node.connect();
     client.send('APPEND a 1');
-    node.deliver({ type: 'forward-failed', id: node.forwards[0]!.id, reason: NOT_LEADER });
+    node.deliver({ type: 'forward-failed', id: node.forwards[0]!.id, code: 'not-leader' });
     expect(client.take()).toBe('');
     node.outbox.length = 0;
     node.state('follower', 3, 3);

@@ -3,7 +3,7 @@
 import { describe, expect, test } from 'vitest';
 import { entryRecordCount } from '../../src/base/entry.ts';
 import { Errors } from '../../src/commands/errors.ts';
-import { DISKS_FULL, LOG_FULL, TRIAL_MS } from '../../src/engine/log-quota.ts';
+import { TRIAL_MS } from '../../src/engine/log-quota.ts';
 import { ManualNode, resp } from '../server/manual-node.ts';
 
 const FULL = /^-MISCONF the leader's log has reached log-disk-bytes-max[^\n]*\r\n$/;
@@ -98,13 +98,13 @@ test('the leader refuses what a peer forwards, the essential excepted, and says 
   };
   const node = full();
   const refusals = (): unknown[] =>
-    node.outbox.filter((message) => message.type === 'forward-refused').map(({ id, reason }) => [id, reason]);
+    node.outbox.filter((message) => message.type === 'forward-refused').map(({ id, code }) => [id, code]);
   node.deliver({ type: 'forwarded', from: 2, id: 1, term: 1, ...forwarded('SET a 1') });
   node.deliver({ type: 'forwarded', from: 2, id: 2, term: 1, ...forwarded(PUBLISH, 'SET a 1') });
   expect([refusals(), node.proposals]).toEqual([
     [
-      [1, LOG_FULL],
-      [2, LOG_FULL],
+      [1, 'log-full'],
+      [2, 'log-full'],
     ],
     [],
   ]);
@@ -123,7 +123,7 @@ test('a follower hears it from the leader, refuses for a moment by itself, and t
   client.send('SET a 1');
   const [forward] = node.forwards;
   node.outbox.length = 0;
-  node.deliver({ type: 'forward-failed', id: forward!.id, reason: LOG_FULL });
+  node.deliver({ type: 'forward-failed', id: forward!.id, code: 'log-full' });
   expect(client.take()).toMatch(FULL);
   client.send('SET a 1');
   expect(client.take()).toMatch(FULL);
@@ -142,7 +142,7 @@ test('a follower knows nothing yet of another leader; its own full log is no rea
   const node = ManualNode.follower();
   const client = node.connect();
   client.send('SET a 1');
-  node.deliver({ type: 'forward-failed', id: node.forwards[0]!.id, reason: LOG_FULL });
+  node.deliver({ type: 'forward-failed', id: node.forwards[0]!.id, code: 'log-full' });
   client.take();
   node.outbox.length = 0;
   node.deliver({ type: 'log-room', isFull: true });
@@ -201,7 +201,7 @@ describe('disks that are nearly full', () => {
     const node = ManualNode.follower();
     const client = node.connect();
     client.send(set(10));
-    node.deliver({ type: 'forward-failed', id: node.forwards[0]!.id, reason: DISKS_FULL });
+    node.deliver({ type: 'forward-failed', id: node.forwards[0]!.id, code: 'disks-full' });
     client.send(set(10));
     node.commitForward(node.forwards.at(-1)!);
     expect(client.take()).toBe(`${REFUSED}+OK\r\n`);

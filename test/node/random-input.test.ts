@@ -92,7 +92,7 @@ test('messages of peers', () => {
     encodeForward(1, 2, 3),
     encodeMember(1, 'ab', 2),
     encodeSelfReport(1_700_000_000_000, true, { through: 9, namings: [{ node: 2, incarnation: 'ab', index: 7 }] }),
-    encodeEngineMessage({ type: 'forward-refused', to: 1, id: 1, term: 1, reason: 'x' } as never)[0],
+    encodeEngineMessage({ type: 'forward-refused', to: 1, id: 1, term: 1, code: 'log-full' })[0],
     encodeConfigurationNews({ index: 1, configuration } as never),
   ];
   tryMany(1, heads, Nothing, (bytes) => {

@@ -5,6 +5,7 @@
 // connected with the sender, and only while the sender still has the same data directory.
 import type { PeerAddress, PeerIdentity, Transport, TransportEvents } from '../../src/base/interfaces/transport.ts';
 import type { Prng } from '../../src/base/prng.ts';
+import { decodeHandshakeCode, encodeHandshakeCode } from '../../src/base/refusals/handshake.ts';
 import type { SimThread } from './clock.ts';
 import type { Scheduler } from './scheduler.ts';
 
@@ -139,11 +140,13 @@ export class SimNetwork {
       thread.post(this.prng.unit() * 2, () => (alive() ? step() : end()));
     };
     const meets = (self: SimTransport, peer: SimTransport): boolean => {
-      const reason = self.events.admit(peer.identity);
-      if (reason === undefined) return true;
+      const refusal = self.events.admit(peer.identity);
+      if (refusal === undefined) return true;
       this.stats.refusals++;
-      this.#onRefused(self.identity.nodeId, peer.identity.nodeId, reason);
-      peer.thread.post(1, () => peer.open && peer.events.refused(self.identity.nodeId, reason));
+      this.#onRefused(self.identity.nodeId, peer.identity.nodeId, refusal.text);
+      // The code passes through the bytes of the real handshake.
+      const received = { ...decodeHandshakeCode(encodeHandshakeCode(refusal)), text: refusal.text };
+      peer.thread.post(1, () => peer.open && peer.events.refused(self.identity.nodeId, received));
       end();
       return false;
     };
@@ -212,7 +215,7 @@ export class SimNetwork {
 }
 
 const NO_EVENTS: TransportEvents = {
-  admit: () => 'not started',
+  admit: () => ({ code: 'stopping', text: 'not started' }),
   connected: () => undefined,
   disconnected: () => undefined,
   message: () => undefined,

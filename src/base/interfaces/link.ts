@@ -11,6 +11,7 @@ import type { LogBase } from '../log-base.ts';
 import type { MajorityClocks } from '../log-clock.ts';
 import type { LogPlace } from '../log-place.ts';
 import type { RecordDescription } from '../record-envelope.ts';
+import type { ForwardCode, ForwardFailure } from '../refusals/forward.ts';
 import type { ChunkAnswer, ChunkRequest } from './snapshot-chunks.ts';
 
 /** Reference to a snapshot, the state after the entry at `index`. Only the code that restores it reads `reference`. */
@@ -19,9 +20,6 @@ export interface SnapshotReference {
   readonly term: number;
   readonly reference: Uint8Array;
 }
-
-/** Reason when a forward has not left this node; the next leader may get it. */
-export const LEADER_GONE = 'the leader changed or is not connected';
 
 /** Message from the engine to consensus. */
 export type EngineMessage =
@@ -45,7 +43,7 @@ export type EngineMessage =
       readonly to: number;
       readonly id: number;
       readonly term: number;
-      readonly reason: string;
+      readonly code: ForwardCode;
     }
   /** Asks for a read index. Answered by `read-state` or `read-failed`. */
   | { readonly type: 'read-index'; readonly id: number }
@@ -227,7 +225,7 @@ export type ConsensusMessage =
    */
   | { readonly type: 'appended'; readonly id: number; readonly term: number; readonly index: number }
   | { readonly type: 'refused'; readonly id: number; readonly reason: string }
-  | { readonly type: 'forward-failed'; readonly id: number; readonly reason: string }
+  | { readonly type: 'forward-failed'; readonly id: number; readonly code: ForwardFailure }
   /** Passes on records from a peer's clients, for this node as leader of `term`. */
   | {
       readonly type: 'forwarded';

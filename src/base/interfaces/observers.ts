@@ -7,6 +7,7 @@
 //   requests.
 // - An observer has one request at a time. Sending a second before the first is answered ends its connection, and so
 //   does any message other than a fetch of the log or a request for a chunk of a snapshot.
+import type { HandshakeRefusal } from '../refusals/handshake.ts';
 import type { ChunkAnswer, ChunkRequest } from './snapshot-chunks.ts';
 
 export interface FeedAnswer {
@@ -24,7 +25,7 @@ export interface FeedAnswer {
 
 export interface ObserverEvents {
   /** Returns why observers are refused at the moment, or undefined. */
-  admit(): string | undefined;
+  admit(): HandshakeRefusal | undefined;
   /** Asks for entries from `from` (≥ 1) on. */
   fetch(observer: number, from: number): void;
   chunk(observer: number, request: ChunkRequest): void;

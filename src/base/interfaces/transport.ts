@@ -1,6 +1,7 @@
 // Transport of messages between nodes. Real: src/log/peers/tcp-peers.ts. Simulated: test/simulation.
 // Delivery is best effort: a message may be lost, duplicated or reordered, but it arrives whole and unaltered or not at
 // all. The transport carries bytes; src/log/consensus/peer-message.ts gives them their meaning.
+import type { HandshakeRefusal } from '../refusals/handshake.ts';
 
 export interface PeerIdentity {
   readonly nodeId: number;
@@ -23,14 +24,14 @@ export interface PeerAddress {
 export interface TransportEvents {
   /**
    * Decides whether to talk with a peer that has proved the cluster secret, also from an unknown address. A returned
-   * text refuses the peer, and is sent to it.
+   * refusal is sent to the peer.
    */
-  admit(peer: PeerIdentity): string | undefined;
+  admit(peer: PeerIdentity): HandshakeRefusal | undefined;
   connected(peer: PeerIdentity): void;
   disconnected(nodeId: number): void;
   message(from: number, head: Uint8Array, body: readonly Uint8Array[]): void;
-  /** The peer has refused this node, for this reason. */
-  refused(nodeId: number, reason: string): void;
+  /** The peer has refused this node. */
+  refused(nodeId: number, refusal: HandshakeRefusal): void;
 }
 
 export interface Transport {

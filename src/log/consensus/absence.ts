@@ -71,7 +71,7 @@ export function refuseIfLogIsNeeded(link: ConsensusLink, message: EngineMessage)
       link.send({ type: 'refused', id: message.id, reason: LOG_UNWRITABLE });
       return true;
     case 'forward':
-      link.send({ type: 'forward-failed', id: message.id, reason: LOG_UNWRITABLE });
+      link.send({ type: 'forward-failed', id: message.id, code: 'log-unwritable' });
       return true;
     case 'read-index':
       link.send({ type: 'read-failed', id: message.id });

@@ -19,6 +19,7 @@ import { APPLY_WINDOW_BYTES, COMMITTED_MESSAGE_BYTES_MAX } from '../../base/limi
 import type { LogBase } from '../../base/log-base.ts';
 import { isSamePlace, type LogPlace } from '../../base/log-place.ts';
 import type { RecordDescription } from '../../base/record-envelope.ts';
+import { STOPPING, type HandshakeRefusal } from '../../base/refusals/handshake.ts';
 import { RaftNode } from '../raft/raft.ts';
 import { MessageType, type Entry, type Message, type Ready } from '../raft/types.ts';
 import { Absence, refuseIfLogIsNeeded } from './absence.ts';
@@ -233,7 +234,7 @@ export class Consensus {
       connected: (peer) => this.#connections(() => this.#peers.connected(peer)),
       disconnected: (nodeId) => this.#connections(() => this.#peers.disconnected(nodeId)),
       message: (from, head, body) => this.#guard(() => this.#fromPeer(from, head, body)),
-      refused: (nodeId, reason) => this.#guard(() => this.#peers.refused(nodeId, reason)),
+      refused: (nodeId, refusal) => this.#guard(() => this.#peers.refused(nodeId, refusal)),
     });
     this.#memberNews.start();
     this.#maintenance.start();
@@ -341,8 +342,8 @@ export class Consensus {
         this.#queue.add(message, this.#now());
         return;
       case 'forward': {
-        const reason = this.#peers.forwardRefusal(message.leader, message.term);
-        if (reason !== undefined) link.send({ type: 'forward-failed', id: message.id, reason });
+        const code = this.#peers.forwardRefusal(message.leader, message.term);
+        if (code !== undefined) link.send({ type: 'forward-failed', id: message.id, code });
         else transport.send(message.leader, encodeForward(message.id, message.term, message.count), [message.records]);
         return;
       }
@@ -470,8 +471,8 @@ export class Consensus {
     }
   }
 
-  #admit(peer: PeerIdentity): string | undefined {
-    if (this.#halted) return 'this node is stopping';
+  #admit(peer: PeerIdentity): HandshakeRefusal | undefined {
+    if (this.#halted) return STOPPING;
     const refusal = this.#peers.refusal(peer);
     if (refusal === undefined) this.#guard(() => this.#peers.welcome(peer));
     return refusal;

@@ -22,6 +22,8 @@ import type { LogStore } from '../../base/interfaces/log-store.ts';
 import type { PeerIdentity } from '../../base/interfaces/transport.ts';
 import { MiB } from '../../base/limits.ts';
 import { releasesRunning } from '../../base/machine-version.ts';
+import { otherDirectoryRefusal, removedRefusal } from '../../base/refusals/frozen-handshake.ts';
+import type { HandshakeRefusal } from '../../base/refusals/handshake.ts';
 import type { Entry } from '../raft/types.ts';
 import type { PeerAddresses } from './peer-addresses.ts';
 
@@ -227,20 +229,26 @@ export class Incarnations {
   }
 
   /** Returns why this peer may not connect, or undefined. A peer that connects need not count. */
-  refusal(peer: PeerIdentity, logVersion: number): string | undefined {
+  refusal(peer: PeerIdentity, logVersion: number): HandshakeRefusal | undefined {
     const { addresses } = this.#options;
     const { nodeId, incarnation, machineVersion } = peer;
     const name = addresses.find(nodeId)?.name ?? `with id ${nodeId}`;
-    if (addresses.standing(nodeId) === 'removed') return removalText(name, addresses.newest.index);
+    if (addresses.standing(nodeId) === 'removed') return removedRefusal(name, addresses.newest.index);
     if (machineVersion < logVersion)
-      return `the log of this cluster needs machine version ${logVersion}, and node ${name} runs ${machineVersion}: upgrade ${name} to ${releasesRunning(logVersion)}`;
+      return {
+        code: 'old-release',
+        text: `the log of this cluster needs machine version ${logVersion}, and node ${name} runs ${machineVersion}: upgrade ${name} to ${releasesRunning(logVersion)}`,
+      };
     if (isWitness(this.#own) && machineVersion < WITNESS_SINCE)
-      return `a member with the log only needs machine version ${WITNESS_SINCE} on all members, and node ${name} runs ${machineVersion}: upgrade ${name}`;
+      return {
+        code: 'old-release',
+        text: `a member with the log only needs machine version ${WITNESS_SINCE} on all members, and node ${name} runs ${machineVersion}: upgrade ${name}`,
+      };
     const founder = this.#options.founders?.find(({ id }) => id === nodeId);
     const pin = this.#pinOf(nodeId) ?? (founder && { node: nodeId, incarnation: founder.incarnation, index: 0 });
     if (peer.rejoining || pin === undefined || [pin.incarnation, ...this.#pendingOf(nodeId)].includes(incarnation))
       return undefined;
-    return otherDirectoryText(name, pin, incarnation);
+    return otherDirectoryRefusal(name, pin, incarnation);
   }
 
   /** Pins the directory of a peer that is met for the first time. Returns whether it did. */
@@ -327,34 +335,6 @@ export class Incarnations {
     if (through > this.#through) this.#through = through;
     if (this.#through >= this.#gapTo) this.closeGap();
   }
-}
-
-function otherDirectoryText(name: string, pin: Naming, incarnation: string): string {
-  return (
-    `node ${name} is known with data directory ${pin.incarnation}${pin.index > 0 ? ` (entry ${pin.index})` : ''}, but ` +
-    `this one is ${incarnation}: it was wiped, replaced or restored from a copy. A voter that forgot its votes could ` +
-    `lose acknowledged writes, so it is not let in. Put the known directory back, or take the node in again as a ` +
-    `replaced member: empty the directory and run "holdfast init --rejoin yes" with its configuration, then start ` +
-    `it. Under "holdfast start", a directory whose replacement is committed rejoins by itself`
-  );
-}
-
-/** Returns the committed entry that a peer cites when it refuses the directory of `node`, or undefined. */
-export function namingInRefusal(node: number, reason: string): Naming | undefined {
-  const [, incarnation, index] = / is known with data directory (\w{32}) \(entry (\d{1,15})\)/.exec(reason) ?? [];
-  return incarnation === undefined ? undefined : { node, incarnation, index: Number(index) };
-}
-
-const REMOVED = 'removed from the cluster:';
-
-/** Returns the text at which a removed peer stops. */
-function removalText(name: string, index: number): string {
-  return `${REMOVED} node ${name} is no member any more, by entry ${index} of the log`;
-}
-
-/** Returns true when a peer refuses this node because it was removed. */
-export function saysRemoved(reason: string): boolean {
-  return reason.startsWith(REMOVED);
 }
 
 export function encodeIncarnationChange(change: IncarnationChange): Uint8Array {

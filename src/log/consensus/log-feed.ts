@@ -6,7 +6,6 @@
 // - Answers are read one at a time, and the reads for all observers together take a fixed share of this thread
 //   (FEED_SHARE). Raft never waits for an observer.
 // - An observer that does not read costs no more than one answer; the transport ends its connection.
-import { NO_DATA } from '../../base/inquiry.ts';
 import { errorText } from '../../base/errors.ts';
 import type { Clock, Timer } from '../../base/interfaces/clock.ts';
 import type { ConsensusLink } from '../../base/interfaces/link.ts';
@@ -14,6 +13,8 @@ import type { Logger } from '../../base/interfaces/logger.ts';
 import type { ObserverTransport } from '../../base/interfaces/observers.ts';
 import type { ChunkAnswer } from '../../base/interfaces/snapshot-chunks.ts';
 import { MiB } from '../../base/limits.ts';
+import { NO_DATA } from '../../base/refusals/frozen-handshake.ts';
+import { STOPPING } from '../../base/refusals/handshake.ts';
 import type { Entry } from '../raft/types.ts';
 import { ChunkServer } from './chunk-server.ts';
 
@@ -84,7 +85,7 @@ export class LogFeedServer {
     this.#options.observers.observe({
       admit: () => {
         if (this.#options.hasData === false) return NO_DATA;
-        return this.#options.isHalted() ? 'this node is stopping' : undefined;
+        return this.#options.isHalted() ? STOPPING : undefined;
       },
       fetch: (observer, from) => {
         this.#fetches.set(observer, { from, askedMs: this.#now(), gather: this.#gathers.get(observer) });

@@ -5,11 +5,10 @@
 // The leader no longer knows the configuration at the snapshot, and sends its newest committed one. That is safe with a
 // shorter log too: each majority of a committed configuration has a member with the entries up to it, which refuses its
 // vote.
-import { isCount, isRecord } from '../../base/checks.ts';
+import { isCount, isRecord, parsedJson } from '../../base/checks.ts';
 import { configurationAtFrom, type ConfigurationAt } from '../../base/configuration.ts';
 import { entryTimeMs } from '../../base/entry.ts';
 import type { RaftNode } from '../raft/raft.ts';
-import { parsedJson } from './peer-message.ts';
 
 export interface LogStart {
   /** Log time of the snapshot's last entry. */

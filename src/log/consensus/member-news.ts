@@ -13,8 +13,8 @@ import type { Clock } from '../../base/interfaces/clock.ts';
 import type { ConsensusLink } from '../../base/interfaces/link.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
 import type { Transport } from '../../base/interfaces/transport.ts';
+import type { HandshakeRefusal } from '../../base/refusals/handshake.ts';
 import type { RaftNode } from '../raft/raft.ts';
-import { saysRemoved } from './incarnations.ts';
 import { PeerAddresses } from './peer-addresses.ts';
 import { encodeConfigurationNews } from './peer-message.ts';
 
@@ -89,8 +89,8 @@ export class MemberNews {
     if (newest.index > 0) this.#options.transport.send(peer, encodeConfigurationNews(newest), NO_BODY);
   }
 
-  refused(reason: string): void {
-    if (saysRemoved(reason)) this.#removal ??= reason;
+  refused({ code, text }: HandshakeRefusal): void {
+    if (code === 'removed') this.#removal ??= text;
   }
 
   tick(): void {

@@ -8,21 +8,21 @@
 //   and every change of the pins or of the pending entries calls it.
 import { least } from '../../base/extremes.ts';
 import { isWitness } from '../../base/incarnation.ts';
-import { NO_DIRECTORY } from '../../base/inquiry.ts';
 import { INFLIGHT_BYTES_MAX } from '../../base/limits.ts';
 import type { Clock } from '../../base/interfaces/clock.ts';
-import {
-  LEADER_GONE,
-  type ConsensusLink,
-  type ConsensusMessage,
-  type EngineMessage,
-  type PoisonState,
-  type LogState,
-  type MemberState,
-  type MemberVersion,
+import type {
+  ConsensusLink,
+  ConsensusMessage,
+  EngineMessage,
+  PoisonState,
+  LogState,
+  MemberState,
+  MemberVersion,
 } from '../../base/interfaces/link.ts';
 import type { LogStore } from '../../base/interfaces/log-store.ts';
 import type { PeerIdentity, Transport } from '../../base/interfaces/transport.ts';
+import type { ForwardFailure } from '../../base/refusals/forward.ts';
+import type { HandshakeRefusal } from '../../base/refusals/handshake.ts';
 import { quorumOf } from '../raft/membership.ts';
 import { quorumHas } from '../raft/quorum.ts';
 import type { RaftNode } from '../raft/raft.ts';
@@ -30,7 +30,6 @@ import type { Entry } from '../raft/types.ts';
 import {
   encodeIncarnationChange,
   Incarnations,
-  namingInRefusal,
   type IncarnationChange,
   type IncarnationsOptions,
 } from './incarnations.ts';
@@ -141,13 +140,11 @@ export class PeerAdmission {
   }
 
   /** Returns why records are not forwarded to `to` as the leader of that term, or undefined. */
-  forwardRefusal(to: number, inTerm: number): string | undefined {
+  forwardRefusal(to: number, inTerm: number): ForwardFailure | undefined {
     const { term, leader } = this.#host.raft;
-    if (term !== inTerm || leader !== to || !this.isConnected(to)) return LEADER_GONE;
+    if (term !== inTerm || leader !== to || !this.isConnected(to)) return 'leader-gone';
     // The transport would drop the records silently, and their clients would be told UNCERTAIN.
-    return this.#options.transport.queuedBytes(to) > FORWARD_QUEUE_BYTES_MAX
-      ? 'too much is on its way to the leader'
-      : undefined;
+    return this.#options.transport.queuedBytes(to) > FORWARD_QUEUE_BYTES_MAX ? 'queue-full' : undefined;
   }
 
   isPinning(node: number): boolean {
@@ -360,30 +357,30 @@ export class PeerAdmission {
   }
 
   /** Returns why this peer is refused. undefined lets it in; `welcome` must follow. */
-  refusal(peer: PeerIdentity): string | undefined {
-    const reason = this.#incarnations.refusal(peer, this.logVersion) ?? this.#dataLoss(peer);
-    if (reason !== undefined) this.logRefusal(peer.nodeId, reason, true);
-    return reason;
+  refusal(peer: PeerIdentity): HandshakeRefusal | undefined {
+    const refusal = this.#incarnations.refusal(peer, this.logVersion) ?? this.#dataLoss(peer);
+    if (refusal !== undefined) this.logRefusal(peer.nodeId, refusal.text, true);
+    return refusal;
   }
 
   /** Returns why a member that had data may not rejoin as a witness, or undefined. */
-  #dataLoss({ nodeId, incarnation, rejoining }: PeerIdentity): string | undefined {
+  #dataLoss({ nodeId, incarnation, rejoining }: PeerIdentity): HandshakeRefusal | undefined {
     const before = this.#incarnations.pin(nodeId);
     if (!rejoining || !isWitness(incarnation) || before === undefined || isWitness(before)) return undefined;
     const left = this.#host.raft.configuration.voters.filter((id) => id !== nodeId && this.hasData(id));
     if (left.length >= DATA_VOTERS_MIN) return undefined;
-    return (
+    const text =
       `node ${this.name(nodeId)} had data and comes back with the log only, which would leave fewer than ` +
-      `${DATA_VOTERS_MIN} members with data: let it rejoin with member-data yes, or remove it with --force and add it again`
-    );
+      `${DATA_VOTERS_MIN} members with data: let it rejoin with member-data yes, or remove it with --force and add it again`;
+    return { code: 'too-few-with-data', text };
   }
 
-  refused(nodeId: number, reason: string): void {
-    this.#host.memberNews.refused(reason);
-    if (reason !== NO_DIRECTORY) this.logRefusal(nodeId, reason, false);
-    const naming = namingInRefusal(this.#options.id, reason);
-    if (naming !== undefined && this.#own.isConfirmedBy(nodeId, naming))
-      this.receive(nodeId, { kind: 'member', ...naming });
+  refused(nodeId: number, refusal: HandshakeRefusal): void {
+    this.#host.memberNews.refused(refusal);
+    if (refusal.code !== 'no-directory') this.logRefusal(nodeId, refusal.text, false);
+    if (refusal.code !== 'replaced') return;
+    const naming = { node: this.#options.id, incarnation: refusal.incarnation, index: refusal.index };
+    if (this.#own.isConfirmedBy(nodeId, naming)) this.receive(nodeId, { kind: 'member', ...naming });
   }
 
   /** Logs a refusal once a minute: peers try again many times a second. */

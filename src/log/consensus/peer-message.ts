@@ -7,7 +7,8 @@
 //                                the five fields of RoomReport (own-disk.ts) to its answers to heartbeats;
 //                                releases before 0.10.2 ignore them
 //  [2, id, term, count]          records forwarded to the leader of `term`; body: one part, the records
-//  [3, id, term, reason]         the leader of `term` refuses the forwarded records `id`
+//  [3, id, term, sentence, code] the leader of `term` refuses the forwarded records `id` (src/base/refusals/forward.ts);
+//                                builds up to 0.13.0 send no code, and ignore it
 //  [4, node, incarnation, index] the committed entry `index` names this data directory for member `node`
 //  [7, index, configuration]     the committed entry `index` holds this configuration (src/base/configuration.ts), as
 //                                JSON
@@ -24,13 +25,15 @@
 //                                its reference; only to witnesses
 import { Packr } from 'msgpackr';
 import { copyBytes } from '../../base/bytes.ts';
-import { isCount, isRecord } from '../../base/checks.ts';
+import { isCount, isRecord, parsedJson } from '../../base/checks.ts';
 import { configurationAtFrom, type ConfigurationAt } from '../../base/configuration.ts';
 import { entryError, entryIndex, entryKind, entryTerm } from '../../base/entry.ts';
 import { greatest } from '../../base/extremes.ts';
 import type { ConsensusMessage, EngineMessage } from '../../base/interfaces/link.ts';
 import { honestMsgpack } from '../../base/msgpack-claims.ts';
 import { isPlaceOfRecord } from '../../base/record-envelope.ts';
+import { decodeForwardCode } from '../../base/refusals/forward.ts';
+import { FORWARD_SENTENCES, forwardCodeOfSentence } from '../../base/refusals/frozen-forward.ts';
 import { NO_REFERENCE } from '../raft/message.ts';
 import { MessageType, type Entry, type Message, type NodeId } from '../raft/types.ts';
 import type { DirectoryReport, Naming } from './incarnations.ts';
@@ -96,7 +99,7 @@ export function encodeEngineMessage(
   message: Extract<EngineMessage, { type: 'forward-refused' | 'to-engine' }>,
 ): [Uint8Array, readonly Uint8Array[]] {
   if (message.type === 'to-engine') return [packr.pack([11]), [message.payload]];
-  return [packr.pack([3, message.id, message.term, message.reason]), NO_BODY];
+  return [packr.pack([3, message.id, message.term, FORWARD_SENTENCES[message.code], message.code]), NO_BODY];
 }
 
 export function encodeMember(node: number, incarnation: string, index: number): Uint8Array {
@@ -181,9 +184,10 @@ export function decodePeerMessage(
       return { kind: 'forward', id, term, count, records };
     }
     case 3: {
-      const [, id, term, reason] = list;
-      if (!isCount(id) || !isCount(term) || typeof reason !== 'string') return 'forward refusal is malformed';
-      return { kind: 'engine', message: { type: 'forward-failed', id, reason } };
+      const [, id, term, text, sent] = list;
+      if (!isCount(id) || !isCount(term) || typeof text !== 'string') return 'forward refusal is malformed';
+      const code = sent === undefined ? forwardCodeOfSentence(text) : decodeForwardCode(sent);
+      return { kind: 'engine', message: { type: 'forward-failed', id, code } };
     }
     case 4: {
       const [, node, incarnation, index] = list;
@@ -213,15 +217,6 @@ export function decodePeerMessage(
         : 'engine message is malformed';
     default:
       return `unknown kind ${String(list[0])}`;
-  }
-}
-
-/** Returns undefined for anything but a JSON text. */
-export function parsedJson(text: unknown): unknown {
-  try {
-    return typeof text === 'string' ? JSON.parse(text) : undefined;
-  } catch {
-    return undefined;
   }
 }
 

@@ -1,9 +1,9 @@
 // Connection accepted on this node's peer port, from the first byte to its end. Peers send their messages on it;
 // observers ask and get answers. The host decides whether it may stay (tcp-peers.ts).
 import type { Socket } from 'node:net';
-import { NO_DATA, NO_DIRECTORY } from '../../base/inquiry.ts';
 import { KiB, PEER_CHUNK_BYTES_MAX } from '../../base/limits.ts';
 import type { PeerIdentity } from '../../base/interfaces/transport.ts';
+import type { HandshakeRefusal } from '../../base/refusals/handshake.ts';
 import type { ObserverConnection } from './observer-book.ts';
 import { BulkEncoder, FrameDecoder, PONG_FRAME, encodeMessage } from './peer-frame.ts';
 import { Handshake, type HandshakeOptions, type HandshakeOutcome, INQUIRER } from './peer-handshake.ts';
@@ -22,7 +22,7 @@ export interface InboundHost {
   observerOpened(isInquirer: boolean): void;
   observerMessage(head: Uint8Array, body: readonly Uint8Array[]): void;
   message(from: number, head: Uint8Array, body: readonly Uint8Array[]): void;
-  refused(nodeId: number, reason: string): void;
+  refused(nodeId: number, refusal: HandshakeRefusal): void;
   closed(peer: PeerIdentity | undefined): void;
   /** Takes over a connection that begins with a TLS handshake; undefined: such connections are refused. */
   readonly secure?: (socket: Socket) => void;
@@ -133,20 +133,20 @@ export class InboundConnection implements ObserverConnection {
       if (outcome.rest.length > 0) this.#onFrames(outcome.rest);
       return;
     }
-    const { fault: error, nodeId, text } = outcome;
+    const { fault: error, nodeId, text, refusal } = outcome;
     // Before its proof, a node id is only a claim: it must not choose the key that limits the log lines.
     const proved = error === 'refused-by-us' || error === 'refused-by-peer';
     const message = error === 'refused-by-peer' ? 'refused by peer' : 'connection refused on the peer port';
     const fields = { address: this.#remote, [proved ? 'nodeId' : 'claimedNodeId']: nodeId, reason: text };
     this.#host.report(
-      text === NO_DIRECTORY || text === NO_DATA ? 'debug' : 'warn',
+      refusal?.code === 'no-directory' || refusal?.code === 'no-data' ? 'debug' : 'warn',
       `${error} ${this.#remote} ${proved ? nodeId : ''}`,
       fields,
       message,
     );
     this.#phase = 'parting';
     this.#socket.destroySoon();
-    if (error === 'refused-by-peer') this.#host.refused(nodeId, text);
+    if (error === 'refused-by-peer') this.#host.refused(nodeId, refusal);
   }
 
   #handOver(chunk: Uint8Array, secure: (socket: Socket) => void): void {

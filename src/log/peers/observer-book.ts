@@ -3,6 +3,7 @@
 import { assert } from '../../base/assert.ts';
 import type { FeedAnswer, ObserverEvents } from '../../base/interfaces/observers.ts';
 import type { ChunkAnswer, ChunkRequest } from '../../base/interfaces/snapshot-chunks.ts';
+import type { HandshakeRefusal } from '../../base/refusals/handshake.ts';
 import { decodeChunkRequest, encodeChunkAnswer, CHUNK_REQUEST } from './chunk-messages.ts';
 import { decodeFetch, encodeAnswer, headFields } from './feed-messages.ts';
 
@@ -55,10 +56,13 @@ export class ObserverBook {
     return [...this.#byId.values()].flatMap(({ previousSecretUser }) => previousSecretUser ?? []);
   }
 
-  refusal(): string | undefined {
-    if (this.#events === undefined) return `${this.#nodeName} takes no observers`;
+  refusal(): HandshakeRefusal | undefined {
+    if (this.#events === undefined) return { code: 'no-observers', text: `${this.#nodeName} takes no observers` };
     if (this.#byId.size >= OBSERVERS_MAX)
-      return `${this.#nodeName} has ${OBSERVERS_MAX} observers, which is the most: try another member, or later`;
+      return {
+        code: 'no-observers',
+        text: `${this.#nodeName} has ${OBSERVERS_MAX} observers, which is the most: try another member, or later`,
+      };
     return this.#events.admit();
   }
 

@@ -183,7 +183,7 @@ export class ObserverConnection {
           }
           // Members may refuse an observer for now (they stop, or have enough observers); other faults need an
           // operator.
-          const passing = outcome.fault === 'refused-by-peer' && !outcome.text.startsWith('cluster ids differ');
+          const passing = outcome.fault === 'refused-by-peer' && outcome.refusal.code !== 'other-cluster';
           this.end({
             kind: passing ? 'lost' : 'refused',
             text: `${this.member.name} (${this.member.host}:${this.member.port}): ${outcome.text}`,

@@ -6,6 +6,7 @@
 //  D → A  3 proof      HMAC(secret, D's label ‖ hello ‖ challenge)
 //  A → D  4 welcome    HMAC(secret, A's label ‖ hello ‖ challenge), verdict     or 6 rejection: secret
 //  D → A  5 verdict    and then frames (peer-frame.ts, peer-wire.ts), without waiting
+//         7 code       follows a verdict of 2 at once, from the same side
 //
 //  each message:  u16 length of the bytes after the header, u8 kind, u8 zero, then
 //  introduction:  8 magic, u16 version, u32 own node id, u32 node id meant, 16 incarnation, u8 flags (1 = rejoining, 2
@@ -13,7 +14,8 @@
 //                 the cluster id, cluster id
 //  proof:         32 bytes
 //  welcome:       32 bytes of proof, verdict
-//  verdict:       u8 (0 = admitted, 1 = refused), text of the refusal
+//  verdict:       u8 (0 = admitted, 1 = refused, 2 = refused, and a code follows), text of the refusal
+//  code:          JSON (src/base/refusals/handshake.ts)
 //  rejection:     u8 reason (1 = secret, 2 = version), u16 own version
 //
 // The HMACs (SHA-256) cover both introductions as sent. Fresh nonces from both sides make a replay worthless, the
@@ -28,6 +30,8 @@
 //
 // A side that has machine-version-hold puts HOLDS after that place in its nonce, and keeps at least 16 random bytes.
 //
+// Builds up to 0.13.0 send a verdict of 1. They take 2 for a refusal too, and read nothing after a refusal.
+//
 // While the secret is being replaced, A accepts a proof by either secret, and goes on with the one that D has used.
 //
 // An observer (the snapshotter) is no member: it has node id 0 and incarnation zero, and may accept any member that
@@ -39,6 +43,8 @@ import { assert } from '../../base/assert.ts';
 import type { ClusterSecrets } from '../../base/cluster-secrets.ts';
 import { KiB } from '../../base/limits.ts';
 import type { PeerIdentity } from '../../base/interfaces/transport.ts';
+import { handshakeCodeOfSentence, otherClusterRefusal } from '../../base/refusals/frozen-handshake.ts';
+import { decodeHandshakeCode, encodeHandshakeCode, type HandshakeRefusal } from '../../base/refusals/handshake.ts';
 import type { WireKeys } from './peer-wire.ts';
 
 export const HANDSHAKE_BYTES_MAX = 1 * KiB;
@@ -65,6 +71,9 @@ const PROOF = 3;
 const WELCOME = 4;
 const VERDICT = 5;
 const REJECTION = 6;
+const CODE = 7;
+const ADMITTED = 0;
+const REFUSED_WITH_CODE = 2;
 const FLAG_REJOINING = 1;
 const FLAG_OBSERVER = 2;
 /**
@@ -109,14 +118,16 @@ export interface HandshakeOptions {
   readonly secrets: ClusterSecrets;
   /** True if the frames must not be sealed, since TLS protects them. */
   readonly plainFrames?: boolean;
-  /** Called once, after the peer's proof and the comparison of ids; a returned text refuses the peer. */
-  admit(peer: PeerIdentity): string | undefined;
+  /** Called once, after the peer's proof and the comparison of ids; a returned refusal is sent to the peer. */
+  admit(peer: PeerIdentity): HandshakeRefusal | undefined;
   /** Called like admit, for an observer. Without it, observers are refused. */
-  readonly admitObserver?: (isInquirer: boolean) => string | undefined;
+  readonly admitObserver?: (isInquirer: boolean) => HandshakeRefusal | undefined;
 }
 
-/** Reason for a failed handshake; the first three before the peer proved itself, the last two after. */
-export type HandshakeFault = 'malformed' | 'version' | 'secret' | 'refused-by-us' | 'refused-by-peer';
+/** Reason for a handshake that failed before the peer proved itself. */
+type UnprovedFault = 'malformed' | 'version' | 'secret';
+type RefusalFault = 'refused-by-us' | 'refused-by-peer';
+export type HandshakeFault = UnprovedFault | RefusalFault;
 
 export type HandshakeOutcome =
   | { readonly kind: 'pending' }
@@ -130,7 +141,12 @@ export type HandshakeOutcome =
       readonly keys: WireKeys | undefined;
       readonly rest: Uint8Array;
     }
-  | { readonly kind: 'failed'; readonly fault: HandshakeFault; readonly nodeId: number; readonly text: string };
+  | HandshakeFailure;
+
+export type HandshakeFailure = { readonly kind: 'failed'; readonly nodeId: number; readonly text: string } & (
+  | { readonly fault: UnprovedFault; readonly refusal?: undefined }
+  | { readonly fault: RefusalFault; readonly refusal: HandshakeRefusal }
+);
 
 interface Introduction {
   readonly version: number;
@@ -207,14 +223,17 @@ function decodeIntroduction(body: Buffer): Introduction | undefined {
   };
 }
 
-function encodeVerdict(refusal: string | undefined): Buffer {
-  return Buffer.concat([Buffer.from([refusal === undefined ? 0 : 1]), Buffer.from(cleanText(refusal ?? ''), 'latin1')]);
-}
-
-/** Returns the refusal in a verdict, or undefined for an admission. */
-function decodeVerdict(verdict: Buffer): string | undefined {
-  if (verdict[0] === 0) return undefined;
-  return cleanText(verdict.toString('latin1', 1)) || 'no reason given';
+/** Returns the message that ends with the verdict, and after a refusal the message with its code. */
+function encodeVerdict(
+  kind: number,
+  refusal: HandshakeRefusal | undefined,
+  proof: Uint8Array = Buffer.alloc(0),
+): Buffer {
+  if (refusal === undefined) return encode(kind, proof, Buffer.of(ADMITTED));
+  return Buffer.concat([
+    encode(kind, proof, Buffer.of(REFUSED_WITH_CODE), Buffer.from(cleanText(refusal.text), 'latin1')),
+    encode(CODE, Buffer.from(encodeHandshakeCode(refusal))),
+  ]);
 }
 
 /** Either side of a handshake. The caller pushes bytes until it is open or has failed. */
@@ -233,6 +252,8 @@ export class Handshake {
   #peer: Introduction | undefined;
   /** Secret of this connection. */
   #secret: string;
+  /** Text of the peer's refusal, while its code is awaited. */
+  #refusalText = '';
 
   constructor(options: HandshakeOptions, meantId: number, write: (bytes: Uint8Array) => void) {
     this.#options = options;
@@ -256,7 +277,7 @@ export class Handshake {
       const length = this.#received.readUInt16LE(this.#at);
       const kind = this.#received.readUInt16LE(this.#at + 2);
       const end = this.#at + HEADER_BYTES + length;
-      if (kind < HELLO || kind > REJECTION || end > HANDSHAKE_BYTES_MAX) {
+      if (kind < HELLO || kind > CODE || end > HANDSHAKE_BYTES_MAX) {
         const speaksHttp = HTTP_REQUEST.test(
           this.#received.toString('latin1', 0, Math.min(this.#fill, HTTP_METHOD_BYTES_MAX)),
         );
@@ -298,6 +319,8 @@ export class Handshake {
         return this.#onProof(body);
       case WELCOME:
         return this.#onWelcome(body);
+      case CODE:
+        return this.#refused('refused-by-peer', { ...decodeHandshakeCode(body.toString()), text: this.#refusalText });
       default:
         return this.#onVerdict(body);
     }
@@ -331,8 +354,8 @@ export class Handshake {
       return this.#fail('secret', secretText(this.#options.self.name));
     }
     const refusal = this.#refusal();
-    this.#write(encode(WELCOME, this.#proof(ACCEPTOR_LABEL), encodeVerdict(refusal)));
-    if (refusal !== undefined) return this.#fail('refused-by-us', refusal);
+    this.#write(encodeVerdict(WELCOME, refusal, this.#proof(ACCEPTOR_LABEL)));
+    if (refusal !== undefined) return this.#refused('refused-by-us', refusal);
     this.#expected = VERDICT;
     return PENDING;
   }
@@ -341,16 +364,23 @@ export class Handshake {
     if (!this.#proves(body.subarray(0, PROOF_BYTES), ACCEPTOR_LABEL)) {
       return this.#fail('secret', secretText(this.#options.self.name));
     }
-    const theirs = decodeVerdict(body.subarray(PROOF_BYTES));
-    if (theirs !== undefined) return this.#fail('refused-by-peer', theirs);
+    if (body[PROOF_BYTES] !== ADMITTED) return this.#onRefusal(body.subarray(PROOF_BYTES));
     const ours = this.#refusal();
-    this.#write(encode(VERDICT, encodeVerdict(ours)));
-    return ours === undefined ? this.#opened() : this.#fail('refused-by-us', ours);
+    this.#write(encodeVerdict(VERDICT, ours));
+    return ours === undefined ? this.#opened() : this.#refused('refused-by-us', ours);
   }
 
   #onVerdict(body: Buffer): HandshakeOutcome {
-    const theirs = decodeVerdict(body);
-    return theirs === undefined ? this.#opened() : this.#fail('refused-by-peer', theirs);
+    return body[0] === ADMITTED ? this.#opened() : this.#onRefusal(body);
+  }
+
+  #onRefusal(verdict: Buffer): HandshakeOutcome {
+    const text = cleanText(verdict.toString('latin1', 1)) || 'no reason given';
+    if (verdict[0] !== REFUSED_WITH_CODE)
+      return this.#refused('refused-by-peer', { ...handshakeCodeOfSentence(text), text });
+    this.#refusalText = text;
+    this.#expected = CODE;
+    return PENDING;
   }
 
   #onRejection(body: Buffer): HandshakeOutcome {
@@ -365,40 +395,51 @@ export class Handshake {
   }
 
   /** Returns why a peer that has proved itself is refused, or undefined. */
-  #refusal(): string | undefined {
+  #refusal(): HandshakeRefusal | undefined {
     const { self } = this.#options;
     const peer = this.#peer;
-    if (peer === undefined) return 'the peer has not introduced itself';
+    if (peer === undefined) return wrongNode('the peer has not introduced itself');
     if (self.observer !== true && peer.observer) return this.#observerRefusal(peer);
     if (self.nodeId === NO_NODE) return this.#options.admit(identityOf(peer));
     if (peer.nodeId === self.nodeId) {
-      return `both sides are node ${self.nodeId}: two nodes were started with one node id, or node ${self.nodeId}'s peers name its own address for another node`;
+      return wrongNode(
+        `both sides are node ${self.nodeId}: two nodes were started with one node id, or node ${self.nodeId}'s peers name its own address for another node`,
+      );
     }
     if (this.#meantId === 0 && peer.meantId !== self.nodeId) {
-      return `node ${peer.nodeId} meant to reach node ${peer.meantId}, but this is node ${self.nodeId} (${self.name}): correct the address of node ${peer.meantId} in the peers of node ${peer.nodeId}`;
+      return wrongNode(
+        `node ${peer.nodeId} meant to reach node ${peer.meantId}, but this is node ${self.nodeId} (${self.name}): correct the address of node ${peer.meantId} in the peers of node ${peer.nodeId}`,
+      );
     }
     if (this.#meantId !== 0 && this.#meantId !== ANY_MEMBER && peer.nodeId !== this.#meantId) {
-      return `node ${self.nodeId} meant to reach node ${this.#meantId}, but node ${peer.nodeId} answered: correct the address of node ${this.#meantId} in the peers of node ${self.nodeId}`;
+      return wrongNode(
+        `node ${self.nodeId} meant to reach node ${this.#meantId}, but node ${peer.nodeId} answered: correct the address of node ${this.#meantId} in the peers of node ${self.nodeId}`,
+      );
     }
     return this.#clusterRefusal(peer) ?? this.#options.admit(identityOf(peer));
   }
 
-  #observerRefusal(peer: Introduction): string | undefined {
+  #observerRefusal(peer: Introduction): HandshakeRefusal | undefined {
     const { self, admitObserver } = this.#options;
-    if (peer.nodeId !== 0) return `an observer has no node id, and this one says ${peer.nodeId}`;
+    if (peer.nodeId !== 0) return wrongNode(`an observer has no node id, and this one says ${peer.nodeId}`);
     if (peer.meantId !== ANY_MEMBER && peer.meantId !== self.nodeId) {
-      return `the observer meant to reach node ${peer.meantId}, but this is node ${self.nodeId} (${self.name})`;
+      return wrongNode(
+        `the observer meant to reach node ${peer.meantId}, but this is node ${self.nodeId} (${self.name})`,
+      );
     }
-    if (admitObserver === undefined) return `node ${self.nodeId} (${self.name}) takes no observers`;
+    if (admitObserver === undefined)
+      return { code: 'no-observers', text: `node ${self.nodeId} (${self.name}) takes no observers` };
     return this.#clusterRefusal(peer) ?? admitObserver(peer.incarnation === INQUIRER);
   }
 
-  #clusterRefusal(peer: Introduction): string | undefined {
+  #clusterRefusal(peer: Introduction): HandshakeRefusal | undefined {
     const { self } = this.#options;
     if (peer.clusterId === self.clusterId || peer.clusterId === '' || self.clusterId === '') return undefined;
     const called = (observer: boolean | undefined, nodeId: number): string =>
       observer === true ? 'the observer' : `node ${nodeId}`;
-    return `cluster ids differ: ${called(self.observer, self.nodeId)} (${self.name}) belongs to cluster ${self.clusterId}, ${called(peer.observer, peer.nodeId)} to cluster ${peer.clusterId}: one of them has the data directory or the peers of another cluster`;
+    return otherClusterRefusal(
+      `${called(self.observer, self.nodeId)} (${self.name}) belongs to cluster ${self.clusterId}, ${called(peer.observer, peer.nodeId)} to cluster ${peer.clusterId}: one of them has the data directory or the peers of another cluster`,
+    );
   }
 
   #opened(): HandshakeOutcome {
@@ -436,7 +477,11 @@ export class Handshake {
     return proof.length === PROOF_BYTES && timingSafeEqual(proof, this.#proof(label));
   }
 
-  #fail(error: HandshakeFault, text: string): HandshakeOutcome {
+  #refused(fault: RefusalFault, refusal: HandshakeRefusal): HandshakeOutcome {
+    return { kind: 'failed', fault, nodeId: this.#peer?.nodeId ?? this.#meantId, text: refusal.text, refusal };
+  }
+
+  #fail(error: UnprovedFault, text: string): HandshakeOutcome {
     return { kind: 'failed', fault: error, nodeId: this.#peer?.nodeId ?? this.#meantId, text };
   }
 }
@@ -444,6 +489,8 @@ export class Handshake {
 function identityOf({ nodeId, incarnation, rejoining, machineVersion, holdsVersion }: Introduction): PeerIdentity {
   return { nodeId, incarnation, rejoining, machineVersion, ...(holdsVersion ? { holdsVersion } : {}) };
 }
+
+const wrongNode = (text: string): HandshakeRefusal => ({ code: 'wrong-node', text });
 
 function secretText(selfName: string): string {
   return `cluster-secret differs between ${selfName} and this peer: set the same cluster-secret on every node; to replace it, keep the old one in cluster-secret-previous`;

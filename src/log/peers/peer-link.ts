@@ -10,13 +10,13 @@
 import type { Socket } from 'node:net';
 import { performance } from 'node:perf_hooks';
 import { afterRefusal, type ClusterSecrets } from '../../base/cluster-secrets.ts';
-import { NO_DIRECTORY } from '../../base/inquiry.ts';
 import { MiB, PEER_CHUNK_BYTES_MAX } from '../../base/limits.ts';
 import type { Entropy } from '../../base/interfaces/entropy.ts';
 import type { PeerAddress, PeerIdentity } from '../../base/interfaces/transport.ts';
+import type { HandshakeRefusal } from '../../base/refusals/handshake.ts';
 import { dialPeer, CLOSED_SILENTLY, unresolved, type PeerTls } from './peer-dial.ts';
 import { BulkEncoder, PEER_FRAME_HEADER_BYTES, FrameDecoder, PING_FRAME, encodeMessage } from './peer-frame.ts';
-import { Handshake, type HandshakeOptions, type HandshakeOutcome } from './peer-handshake.ts';
+import { Handshake, type HandshakeFailure, type HandshakeOptions, type HandshakeOutcome } from './peer-handshake.ts';
 import { PeerWire } from './peer-wire.ts';
 
 /**
@@ -45,7 +45,7 @@ export interface LinkHost {
   handshakeOptions(isTls: boolean): HandshakeOptions;
   linkOpened(peer: PeerIdentity): void;
   linkLost(nodeId: number): void;
-  linkRefused(nodeId: number, reason: string): void;
+  linkRefused(nodeId: number, refusal: HandshakeRefusal): void;
   /** Logs a message, but not the same key over and over. */
   report(level: 'debug' | 'info' | 'warn' | 'error', key: string, fields: object, message: string): void;
   /** Logs a problem with certificates, which only an operator can fix, once. */
@@ -255,7 +255,7 @@ export class PeerLink {
         if (outcome.kind === 'pending') return;
         if (outcome.kind === 'failed') {
           const fallback = outcome.fault === 'secret' ? afterRefusal(secrets) : undefined;
-          if (fallback === undefined) this.#onRefusal(outcome.fault, outcome.text, socket);
+          if (fallback === undefined) this.#onRefusal(outcome, socket);
           else this.#dialWith(fallback);
           return;
         }
@@ -282,11 +282,11 @@ export class PeerLink {
     this.dial();
   }
 
-  #onRefusal(error: string, text: string, socket: Socket): void {
+  #onRefusal({ fault: error, text, refusal }: HandshakeFailure, socket: Socket): void {
     this.#failures = 20;
     this.#absence = `${error === 'refused-by-peer' ? 'it refuses this node' : refusalMessage(error)}: ${text}`;
     this.#host.report(
-      text === NO_DIRECTORY ? 'info' : 'warn',
+      refusal?.code === 'no-directory' ? 'info' : 'warn',
       `${error} ${this.#nodeId}`,
       { ...this.#fields(), reason: text },
       refusalMessage(error),
@@ -296,7 +296,7 @@ export class PeerLink {
     socket.destroySoon();
     setTimeout(() => socket.destroy(), 200).unref();
     this.#wait();
-    if (error === 'refused-by-peer') this.#host.linkRefused(this.#nodeId, text);
+    if (error === 'refused-by-peer') this.#host.linkRefused(this.#nodeId, refusal);
   }
 
   #onOpen(wire: PeerWire, { peer, keys }: Extract<HandshakeOutcome, { kind: 'open' }>, isTls: boolean): void {

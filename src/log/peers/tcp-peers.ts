@@ -23,6 +23,7 @@ import type { FeedAnswer, ObserverEvents, ObserverTransport } from '../../base/i
 import type { ChunkAnswer } from '../../base/interfaces/snapshot-chunks.ts';
 import type { PeerAddress, PeerIdentity, Transport, TransportEvents } from '../../base/interfaces/transport.ts';
 import { INFLIGHT_BYTES_MAX } from '../../base/limits.ts';
+import { STOPPING } from '../../base/refusals/handshake.ts';
 import { LogLimiter } from '../../platform/logger.ts';
 import { TlsAcceptor } from '../../platform/tls-acceptor.ts';
 import { InboundConnection } from './inbound-connection.ts';
@@ -284,11 +285,11 @@ export class TcpPeers implements Transport, ObserverTransport {
       self: this.#self,
       secrets: this.#options.secrets,
       admit: (peer) => {
-        if (this.#events === undefined) return 'this node is shutting down';
+        if (this.#events === undefined) return STOPPING;
         return this.#events.admit(peer);
       },
       admitObserver: (isInquirer) => {
-        if (this.#events === undefined) return 'this node is shutting down';
+        if (this.#events === undefined) return STOPPING;
         return isInquirer ? undefined : this.#observers.refusal();
       },
     };
@@ -320,7 +321,7 @@ export class TcpPeers implements Transport, ObserverTransport {
         this.#events?.connected(peer);
       },
       linkLost: (nodeId) => this.#events?.disconnected(nodeId),
-      linkRefused: (nodeId, reason) => this.#events?.refused(nodeId, reason),
+      linkRefused: (nodeId, refusal) => this.#events?.refused(nodeId, refusal),
       report: (level, key, fields, message) => this.#report(level, key, fields, message),
     };
   }
@@ -347,7 +348,7 @@ export class TcpPeers implements Transport, ObserverTransport {
           ? answerInquiry(connection, head, (inquiry) => this.#options.answer?.(inquiry))
           : this.#observers.message(connection, head, body),
       message: (from, head, body) => this.#events?.message(from, head, body),
-      refused: (nodeId, reason) => this.#events?.refused(nodeId, reason),
+      refused: (nodeId, refusal) => this.#events?.refused(nodeId, refusal),
       ...(isTls || this.#acceptor === undefined ? {} : { secure: (raw: Socket) => this.#acceptor?.take(raw) }),
       closed: (peer) => {
         this.#pending.delete(connection);

@@ -2,9 +2,10 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { clusterSecretsOf } from '../../base/cluster-secrets.ts';
-import { NO_DIRECTORY } from '../../base/inquiry.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
 import { MACHINE_VERSION } from '../../base/machine-version.ts';
+import { NO_DIRECTORY } from '../../base/refusals/frozen-handshake.ts';
+import type { HandshakeRefusal } from '../../base/refusals/handshake.ts';
 import type { DataDirInit } from '../../log/disk/data-dir.ts';
 import { lockDirectory } from '../../log/disk/directory-lock.ts';
 import {
@@ -158,7 +159,7 @@ async function becomeMember(around: Surroundings, former?: FormerNode): Promise<
   await port?.listen();
   await ports.open();
   const ignore = (): void => undefined;
-  const admit = (): string => {
+  const admit = (): HandshakeRefusal => {
     calledMs = clock.monotonicMs();
     return NO_DIRECTORY;
   };

@@ -6,12 +6,7 @@ import { incarnationFrom } from '../../../src/base/incarnation.ts';
 import type { PeerIdentity } from '../../../src/base/interfaces/transport.ts';
 import { entryOf } from '../../../src/log/consensus/cached-log.ts';
 import { Departures } from '../../../src/log/consensus/departures.ts';
-import {
-  encodeIncarnationChange,
-  Incarnations,
-  saysRemoved,
-  type MemberLookup,
-} from '../../../src/log/consensus/incarnations.ts';
+import { encodeIncarnationChange, Incarnations, type MemberLookup } from '../../../src/log/consensus/incarnations.ts';
 import {
   PeerAdmission,
   type PeerAdmissionHost,
@@ -105,9 +100,9 @@ describe('a peer’s report of committed entries', () => {
   });
 });
 
-test('a removed member is refused in words that it knows; one that is not known yet is let in', () => {
+test('a removed member is refused as removed; one that is not known yet is let in', () => {
   const membership = new Disk().membership();
-  expect(saysRemoved(membership.refusal(identity(4, NEW), 1) ?? '')).toBe(true);
+  expect(membership.refusal(identity(4, NEW), 1)?.code).toBe('removed');
   expect(membership.refusal(identity(5, NEW), 1)).toBeUndefined();
   expect([membership.meet(identity(5, NEW)), membership.counts(5, NEW)]).toEqual([true, true]);
 });
@@ -144,7 +139,7 @@ describe('a witness', () => {
 
   test('refuses builds that would take it for a member with data', () => {
     const own = new Disk().membership(WITNESS);
-    expect(own.refusal({ ...identity(2, NEW), machineVersion: 5 }, 1)).toMatch(
+    expect(own.refusal({ ...identity(2, NEW), machineVersion: 5 }, 1)?.text).toMatch(
       /needs machine version 6 on all members, and node n2 runs 5/,
     );
     expect(own.refusal({ ...identity(2, NEW), machineVersion: 6 }, 1)).toBeUndefined();

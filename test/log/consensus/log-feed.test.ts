@@ -228,7 +228,7 @@ describe('the serving side of a log feed', () => {
     expect(node.answers.map(({ observer }) => observer)).toEqual([2]);
     expect(node.events.admit()).toBeUndefined();
     node.halted = true;
-    expect(node.events.admit()).toMatch(/stopping/);
+    expect(node.events.admit()?.code).toBe('stopping');
     node.events.fetch(2, 1);
     node.clock.pass(FEED_WAIT_MS);
     expect(node.answers).toHaveLength(1);

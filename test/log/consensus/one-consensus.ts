@@ -7,6 +7,7 @@ import type { ConsensusMessage, EngineMessage } from '../../../src/base/interfac
 import type { DiskSpace, HardState, LogAppend, LogStore } from '../../../src/base/interfaces/log-store.ts';
 import type { FeedAnswer, ObserverEvents } from '../../../src/base/interfaces/observers.ts';
 import type { TransportEvents } from '../../../src/base/interfaces/transport.ts';
+import type { HandshakeRefusal } from '../../../src/base/refusals/handshake.ts';
 import { entryOf } from '../../../src/log/consensus/cached-log.ts';
 import type { ConsensusOptions } from '../../../src/log/consensus/consensus-options.ts';
 import { Consensus } from '../../../src/log/consensus/consensus.ts';
@@ -204,7 +205,7 @@ export class Follower {
   }
 
   /** Runs the handshake of a peer with this data directory. Returns the refusal, if any. */
-  meet(nodeId: number, incarnation: string, rejoining = false): string | undefined {
+  meet(nodeId: number, incarnation: string, rejoining = false): HandshakeRefusal | undefined {
     const peer = { nodeId, incarnation, rejoining, machineVersion: 2 };
     const refusal = this.#events.admit(peer);
     if (refusal === undefined) this.#events.connected(peer);
@@ -212,8 +213,8 @@ export class Follower {
     return refusal;
   }
 
-  refusedBy(nodeId: number, reason: string): void {
-    this.#events.refused(nodeId, reason);
+  refusedBy(nodeId: number, refusal: HandshakeRefusal): void {
+    this.#events.refused(nodeId, refusal);
     this.clock.pass(5);
   }
 

@@ -1,6 +1,7 @@
 // A data directory that was replaced comes back. The node under test is n1; n2 leads term 1.
 import { describe, expect, test } from 'vitest';
 import { sealEntry } from '../../../src/base/entry.ts';
+import type { HandshakeRefusal } from '../../../src/base/refusals/handshake.ts';
 import { entryOf } from '../../../src/log/consensus/cached-log.ts';
 import type { ConsensusOptions } from '../../../src/log/consensus/consensus-options.ts';
 import { encodeIncarnationChange, type Naming } from '../../../src/log/consensus/incarnations.ts';
@@ -180,7 +181,7 @@ test.each([
 
 test('a founder knows the others’ directories before it has met them', () => {
   const node = new Follower(undefined, undefined, { founders: [{ id: 3, incarnation: NEW }] });
-  expect(node.meet(3, OLD)).toMatch(/is known with data directory/);
+  expect(node.meet(3, OLD)?.code).toBe('other-directory');
   expect([node.meet(3, NEW), winsWithN3(node)]).toEqual([undefined, true]);
 });
 
@@ -209,7 +210,7 @@ describe('a node whose own directory is replaced', () => {
     expect([stands(node), stands(restarted(node))]).toEqual([true, true]);
   });
 
-  const refusalOfOwn = (index: number): string => {
+  const refusalOfOwn = (index: number): HandshakeRefusal => {
     const peer = following([]);
     peer.receiveBytes(2, encodeMember(3, NEW, index), []);
     return peer.meet(3, OWN)!;

@@ -77,7 +77,7 @@ class Member {
     });
     this.port = await this.transport.listen();
     this.transport.start({
-      admit: () => 'no peers',
+      admit: () => ({ code: 'wrong-node', text: 'no peers' }),
       connected: () => undefined,
       disconnected: () => undefined,
       message: () => undefined,

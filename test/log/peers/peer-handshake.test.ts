@@ -1,7 +1,9 @@
 import { describe, expect, test } from 'vitest';
 import type { PeerIdentity } from '../../../src/base/interfaces/transport.ts';
 import { Prng } from '../../../src/base/prng.ts';
+import type { HandshakeRefusal } from '../../../src/base/refusals/handshake.ts';
 import {
+  CLUSTER_ID_BYTES_MAX,
   HANDSHAKE_BYTES_MAX,
   Handshake,
   type HandshakeOptions,
@@ -24,7 +26,7 @@ class Side {
     overrides: Partial<HandshakeOptions['self']> & {
       secret?: string;
       previous?: string;
-      refusal?: string;
+      refusal?: HandshakeRefusal;
       plainFrames?: boolean;
     } = {},
   ) {
@@ -243,7 +245,7 @@ describe('a handshake', () => {
     [
       'the acceptor does not admit',
       new Side(1, 2),
-      new Side(2, 0, { refusal: 'other incarnation' }),
+      new Side(2, 0, { refusal: { code: 'other-directory', text: 'other incarnation' } }),
       /^other incarnation$/,
     ],
   ])('is refused with a text for both when %s', (_name, dialer, acceptor, text) => {
@@ -261,7 +263,7 @@ describe('a handshake', () => {
   });
 
   test('is refused when the dialer does not admit, and the acceptor hears it', () => {
-    const dialer = new Side(1, 2, { refusal: 'no\nthanks\x1b' });
+    const dialer = new Side(1, 2, { refusal: { code: 'stopping', text: 'no\nthanks\x1b' } });
     const acceptor = new Side(2, 0);
     converse(dialer, acceptor);
     expect(dialer.outcome).toMatchObject({ fault: 'refused-by-us' });
@@ -308,5 +310,50 @@ describe('a handshake', () => {
     expect(acceptor.outcome.kind).toBe('pending');
     acceptor.push(Buffer.of(0));
     expect(acceptor.outcome).toMatchObject({ kind: 'failed', fault: 'malformed' });
+  });
+});
+
+describe.each(['dialer', 'acceptor'] as const)('a refusal by the %s', (refuser) => {
+  const NAMED = { code: 'replaced', incarnation: 'ab'.repeat(16), index: Number.MAX_SAFE_INTEGER } as const;
+
+  /** Returns the outcome of the refused side. `carry` delivers the bytes that the refusing side sends. */
+  function refusedWith(refusal: HandshakeRefusal, carry: (to: Side, bytes: Buffer) => void): HandshakeOutcome {
+    const clusterId = 'c'.repeat(CLUSTER_ID_BYTES_MAX);
+    const dialer = new Side(1, 2, { clusterId, ...(refuser === 'dialer' && { refusal }) });
+    const acceptor = new Side(2, 0, { clusterId, ...(refuser === 'acceptor' && { refusal }) });
+    const refused = refuser === 'dialer' ? acceptor : dialer;
+    converse(dialer, acceptor, (to, bytes) => (to === refused ? carry(to, bytes) : to.push(bytes)));
+    return refused.outcome;
+  }
+
+  test.each([
+    ['whole', (to: Side, bytes: Buffer) => to.push(bytes)],
+    ['byte by byte', (to: Side, bytes: Buffer) => bytes.forEach((byte) => to.push(Uint8Array.of(byte)))],
+  ])('arrives with its code and fields, whatever its sentence says and however long all are: %s', (_, carry) => {
+    const text = 'removed from the cluster: '.padEnd(600, 'x');
+    expect(refusedWith({ ...NAMED, text: `${text}cut off` }, carry)).toMatchObject({
+      fault: 'refused-by-peer',
+      refusal: { ...NAMED, text },
+    });
+  });
+
+  test('has its code behind the verdict, where older builds have stopped reading', () => {
+    let sent = '';
+    refusedWith({ code: 'removed', text: 'go' }, (to, bytes) => {
+      sent += bytes.toString('latin1');
+      to.push(bytes);
+    });
+    const end = '\x02go\x12\x00\x07\x00{"code":"removed"}';
+    expect(sent.slice(-end.length)).toBe(end);
+  });
+
+  test('is understood by its sentence if an older build sends it without a code', () => {
+    const text = 'removed from the cluster: node n1 is no member any more, by entry 9 of the log';
+    const outcome = refusedWith({ code: 'stopping', text }, (to, bytes) => {
+      const at = bytes.indexOf(text);
+      if (at > 0) bytes[at - 1] = 1;
+      to.push(at > 0 ? bytes.subarray(0, at + text.length) : bytes);
+    });
+    expect(outcome).toMatchObject({ fault: 'refused-by-peer', refusal: { code: 'removed', text } });
   });
 });

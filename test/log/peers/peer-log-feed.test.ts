@@ -90,7 +90,7 @@ class Member {
     this.#server.start();
     this.port = await this.#transport.listen();
     this.#transport.start({
-      admit: () => 'no peers here',
+      admit: () => ({ code: 'wrong-node', text: 'no peers here' }),
       connected: () => expect.fail('an observer counts as a peer'),
       disconnected: () => undefined,
       message: () => expect.fail('an observer speaks as a peer'),

@@ -3,6 +3,7 @@ import { createServer, type AddressInfo, type Server } from 'node:net';
 import { afterEach, expect } from 'vitest';
 import type { Logger } from '../../../src/base/interfaces/logger.ts';
 import type { PeerAddress, PeerIdentity, TransportEvents } from '../../../src/base/interfaces/transport.ts';
+import type { HandshakeRefusal } from '../../../src/base/refusals/handshake.ts';
 import { TcpPeers, type TcpPeersOptions } from '../../../src/log/peers/tcp-peers.ts';
 import { NodeEntropy } from '../../../src/platform/node-entropy.ts';
 
@@ -43,7 +44,7 @@ export class Node implements TransportEvents {
   readonly received: { from: number; head: string; body: readonly Uint8Array[] }[] = [];
   readonly refusals: [number, string][] = [];
   readonly log: string[] = [];
-  admission: (peer: PeerIdentity) => string | undefined = () => undefined;
+  admission: (peer: PeerIdentity) => HandshakeRefusal | undefined = () => undefined;
 
   constructor(nodeId: number, book: ReadonlyMap<number, PeerAddress>, overrides: Partial<TcpPeersOptions> = {}) {
     const write = (fields: object, message: string): void => void this.log.push(`${message} ${JSON.stringify(fields)}`);
@@ -72,7 +73,7 @@ export class Node implements TransportEvents {
     return this;
   }
 
-  admit(peer: PeerIdentity): string | undefined {
+  admit(peer: PeerIdentity): HandshakeRefusal | undefined {
     this.asked.push(peer);
     return this.admission(peer);
   }
@@ -89,8 +90,8 @@ export class Node implements TransportEvents {
     this.received.push({ from, head: Buffer.from(head).toString('latin1'), body });
   }
 
-  refused(nodeId: number, reason: string): void {
-    this.refusals.push([nodeId, reason]);
+  refused(nodeId: number, { text }: HandshakeRefusal): void {
+    this.refusals.push([nodeId, text]);
   }
 
   send(to: number, head: string, body: readonly Uint8Array[] = []): void {

@@ -274,7 +274,7 @@ describe('a caller that does not belong', () => {
   test('a node that is not in the book is heard, if the receiver admits it, and answered once its address is known', async () => {
     const book = await addressBook(3);
     const a = await new Node(1, new Map([...book].filter(([id]) => id !== 3))).start();
-    a.admission = (peer) => (peer.nodeId === 3 ? 'unknown here' : undefined);
+    a.admission = (peer) => (peer.nodeId === 3 ? { code: 'wrong-node', text: 'unknown here' } : undefined);
     const c = await new Node(3, book).start();
     await until(() => c.refusals.length > 0, 'it is told');
     expect(c.refusals[0]).toEqual([1, 'unknown here']);
@@ -311,7 +311,10 @@ describe('a caller that does not belong', () => {
   test('an incarnation that one side does not admit: neither direction opens, the other is told', async () => {
     const book = await addressBook(2);
     const a = new Node(1, book);
-    a.admission = (peer) => (peer.incarnation === incarnationOf(2) ? undefined : 'node 2 has another data directory');
+    a.admission = (peer) =>
+      peer.incarnation === incarnationOf(2)
+        ? undefined
+        : { code: 'other-directory', text: 'node 2 has another data directory' };
     await a.start();
     const b = await new Node(2, book, { incarnation: incarnationOf(2, 9) }).start();
     // Once as the dialing side (b dialed a), once as the accepting side (a dialed b): the second comes from a's own

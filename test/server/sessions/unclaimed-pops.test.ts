@@ -115,7 +115,7 @@ describe('elements go back', () => {
   test('once, after the record was refused', () => {
     const node = followerWithJob();
     const [refused] = node.outbox.splice(node.outbox.indexOf(node.forwards[0]!), 1);
-    node.deliver({ type: 'forward-failed', id: refused!.type === 'forward' ? refused.id : 0, reason: 'no room' });
+    node.deliver({ type: 'forward-failed', id: refused!.type === 'forward' ? refused.id : 0, code: 'queue-full' });
     node.clock.pass(500);
     for (const forward of node.forwards) node.commitForward(forward);
     expect(listOn(node)).toBe(array('job'));

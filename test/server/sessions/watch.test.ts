@@ -40,7 +40,7 @@ class Watcher {
       // Another boot, so that this node does not take its earlier forwards for lost.
       for (let at = 0; at < records.length; at += new DataView(records.buffer).getUint32(at, true)) records[at + 12]!++;
       node.commitForward(Object.assign(forward, { records }));
-      node.deliver({ type: 'forward-failed', id: forward.id, reason: 'taken by the test' });
+      node.deliver({ type: 'forward-failed', id: forward.id, code: 'queue-full' });
     }
   }
 

@@ -10,7 +10,6 @@
 import { OperationalError } from '../../../base/errors.ts';
 import type { Job } from '../../../base/job.ts';
 import { isSamePlace, type LogPlace } from '../../../base/log-place.ts';
-import { LOG_FULL } from '../../../engine/log-quota.ts';
 import type { ServerHost } from '../../../server/host.ts';
 import type { Connection } from '../../../server/links/connection.ts';
 import { type JobHost, sleep } from '../../../server/links/jobs.ts';
@@ -257,7 +256,7 @@ class Visit implements CopyLink {
   *step(step: Step, commands?: Uint8Array): Job {
     const { engine } = this.#server;
     const shortage = engine.logQuota.shortage(commands?.length ?? 0);
-    if (shortage === LOG_FULL)
+    if (shortage === 'log-full')
       throw new OperationalError('CONFIG', "this cluster's log has reached log-disk-bytes-max");
     if (shortage !== undefined) throw new OperationalError('CONFIG', "this cluster's disks are nearly full");
     // A standby cannot refuse its primary's writes, so it falls behind instead.
