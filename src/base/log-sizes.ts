@@ -1,23 +1,23 @@
-// Approximate sizes of a log's parts, to decide how much may be cut: a mark every MARK_BYTES instead of a number for
-// each entry. What must hold: marks rise in index and in bytes.
+// Approximate sizes of a log's parts, to decide how much may be cut: a sample every SAMPLE_BYTES instead of a number
+// for each entry. What must hold: samples rise in index and in bytes.
 import { MiB } from './limits.ts';
 
-const MARK_BYTES = 1 * MiB;
+const SAMPLE_BYTES = 1 * MiB;
 
-interface Mark {
+interface Sample {
   readonly index: number;
   /** Bytes of all entries up to this one, counted from an arbitrary origin. */
   readonly bytes: number;
 }
 
 export class LogSizes {
-  #marks: Mark[];
+  #samples: Sample[];
   #lastIndex: number;
   #bytes = 0;
 
   /** Starts an empty log that begins after `baseIndex`. */
   constructor(baseIndex: number) {
-    this.#marks = [{ index: baseIndex, bytes: 0 }];
+    this.#samples = [{ index: baseIndex, bytes: 0 }];
     this.#lastIndex = baseIndex;
   }
 
@@ -26,38 +26,38 @@ export class LogSizes {
     if (index <= this.#lastIndex) this.#truncate(index - 1);
     this.#lastIndex = index;
     this.#bytes += bytes;
-    if (this.#bytes - this.#last.bytes >= MARK_BYTES) this.#marks.push({ index, bytes: this.#bytes });
+    if (this.#bytes - this.#last.bytes >= SAMPLE_BYTES) this.#samples.push({ index, bytes: this.#bytes });
   }
 
   cut(to: number): void {
-    const first = this.#marks.findIndex((mark) => mark.index > to);
-    const kept = first < 0 ? [] : this.#marks.slice(first);
-    const before = this.#marks[(first < 0 ? this.#marks.length : first) - 1];
-    this.#marks = [{ index: to, bytes: before?.bytes ?? 0 }, ...kept];
+    const first = this.#samples.findIndex((sample) => sample.index > to);
+    const kept = first < 0 ? [] : this.#samples.slice(first);
+    const before = this.#samples[(first < 0 ? this.#samples.length : first) - 1];
+    this.#samples = [{ index: to, bytes: before?.bytes ?? 0 }, ...kept];
   }
 
-  /** Returns the highest marked index with at least `bytes` after it, or the base if there are fewer. */
+  /** Returns the highest sampled index with at least `bytes` after it, or the base if there are fewer. */
   keeping(bytes: number): number {
-    for (let at = this.#marks.length - 1; at > 0; at--) {
-      const mark = this.#marks[at]!;
-      if (this.#bytes - mark.bytes >= bytes) return mark.index;
+    for (let at = this.#samples.length - 1; at > 0; at--) {
+      const sample = this.#samples[at]!;
+      if (this.#bytes - sample.bytes >= bytes) return sample.index;
     }
-    return this.#marks[0]!.index;
+    return this.#samples[0]!.index;
   }
 
-  /** Returns the bytes of entries after `index`, to about MARK_BYTES. */
+  /** Returns the bytes of entries after `index`, to about SAMPLE_BYTES. */
   behind(index: number): number {
-    const mark = this.#marks.findLast((one) => one.index <= index) ?? this.#marks[0]!;
-    return this.#bytes - mark.bytes;
+    const sample = this.#samples.findLast((one) => one.index <= index) ?? this.#samples[0]!;
+    return this.#bytes - sample.bytes;
   }
 
-  get #last(): Mark {
-    return this.#marks[this.#marks.length - 1]!;
+  get #last(): Sample {
+    return this.#samples[this.#samples.length - 1]!;
   }
 
   #truncate(to: number): void {
-    while (this.#marks.length > 1 && this.#last.index > to) this.#marks.pop();
-    // Bytes between the last mark and `to` are no longer counted: less than MARK_BYTES.
+    while (this.#samples.length > 1 && this.#last.index > to) this.#samples.pop();
+    // Bytes between the last sample and `to` are no longer counted: less than SAMPLE_BYTES.
     this.#bytes = this.#last.bytes;
     this.#lastIndex = to;
   }

@@ -69,23 +69,23 @@ class Histogram {
 export class WriteTimings {
   readonly #steps = WRITE_STEPS.map(() => new Histogram());
   /** Times of the newest entry, which is applied but whose replies are not sent yet. */
-  readonly #marks = new Float64Array(WRITE_STEPS.length);
+  readonly #timesMs = new Float64Array(WRITE_STEPS.length);
   #open = false;
   #slowestSyncMs = 0;
 
   /** Records the times of an applied entry of this node; `sent` follows when its replies are with the sockets. */
   applied(openedMs: number, proposedMs: number, log: LogTimes, receivedMs: number, appliedMs: number): void {
-    const marks = this.#marks;
-    marks[0] = openedMs;
-    marks[1] = proposedMs;
-    marks[2] = log.takenMs;
+    const timesMs = this.#timesMs;
+    timesMs[0] = openedMs;
+    timesMs[1] = proposedMs;
+    timesMs[2] = log.takenMs;
     // If the others had the entry first, this node's disk was not waited for.
-    marks[3] = Math.min(log.persistedMs, log.committedMs);
-    marks[4] = log.committedMs;
-    marks[5] = receivedMs;
-    marks[6] = appliedMs;
+    timesMs[3] = Math.min(log.persistedMs, log.committedMs);
+    timesMs[4] = log.committedMs;
+    timesMs[5] = receivedMs;
+    timesMs[6] = appliedMs;
     this.#open = true;
-    this.#slowestSyncMs = Math.max(this.#slowestSyncMs, marks[3] - marks[2]);
+    this.#slowestSyncMs = Math.max(this.#slowestSyncMs, timesMs[3] - timesMs[2]);
   }
 
   /** Returns the longest time that an entry waited for this node's disk since the last call. */
@@ -107,10 +107,10 @@ export class WriteTimings {
   sent(nowMs: number): void {
     if (!this.#open) return;
     this.#open = false;
-    const marks = this.#marks;
-    marks[7] = nowMs;
-    for (let i = 0; i < 7; i++) this.#steps[i]!.add(Math.max(0, marks[i + 1]! - marks[i]!) * 1000);
-    this.#steps[7]!.add(Math.max(0, nowMs - marks[0]!) * 1000);
+    const timesMs = this.#timesMs;
+    timesMs[7] = nowMs;
+    for (let i = 0; i < 7; i++) this.#steps[i]!.add(Math.max(0, timesMs[i + 1]! - timesMs[i]!) * 1000);
+    this.#steps[7]!.add(Math.max(0, nowMs - timesMs[0]!) * 1000);
   }
 
   figures(): StepFigures[] {

@@ -60,11 +60,11 @@ function check({ engine, nodeId, clock, patienceMs }: OpeningOptions, open: () =
       neededSinceMs = isNeeded ? (neededSinceMs ?? nowMs) : undefined;
       // The pause before the next try of the record runs already, and may be shorter than the patience.
       const isStuck = poison.isStopped && hasLeader && !othersServe;
-      const mark = (ticket ??= reads.take({ kind: 'linearizable' }, () => {
+      const read = (ticket ??= reads.take({ kind: 'linearizable' }, () => {
         // If no leader could tell the index, ask again.
-        if (mark.index < 0) ticket = undefined;
+        if (read.index < 0) ticket = undefined;
       }));
-      if (reads.mayServe(mark) || isStuck || nowMs - (neededSinceMs ?? nowMs) > patienceMs) open();
+      if (reads.mayServe(read) || isStuck || nowMs - (neededSinceMs ?? nowMs) > patienceMs) open();
       else clock.after(POLL_MS, ask);
     });
   ask();

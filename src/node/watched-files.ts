@@ -8,18 +8,18 @@ import type { Clock } from '../base/interfaces/clock.ts';
 const POLL_MS = 5000;
 
 export class WatchedFiles {
-  /** Marks that were last accepted, and those of the last check. */
-  #takenMarks: string | undefined;
-  #seenMarks = '';
+  /** Stamps that were last accepted, and those of the last check. */
+  #takenStamps: string | undefined;
+  #seenStamps = '';
 
   /** Ignores empty names. The first check accepts the files as they are. */
   async haveChanged(files: readonly string[]): Promise<boolean> {
-    const marks = (await Promise.all(files.filter((file) => file !== '').map(markOf))).join('\n');
-    const before = this.#seenMarks;
-    this.#seenMarks = marks;
-    this.#takenMarks ??= marks;
-    if (marks === this.#takenMarks || marks !== before) return false;
-    this.#takenMarks = marks;
+    const stamps = (await Promise.all(files.filter((file) => file !== '').map(stampOf))).join('\n');
+    const before = this.#seenStamps;
+    this.#seenStamps = stamps;
+    this.#takenStamps ??= stamps;
+    if (stamps === this.#takenStamps || stamps !== before) return false;
+    this.#takenStamps = stamps;
     return true;
   }
 }
@@ -30,7 +30,7 @@ export function pollRegularly(clock: Clock, check: () => Promise<void>): void {
 }
 
 /** Returns a text that changes with the file, or when a link leads elsewhere. */
-async function markOf(file: string): Promise<string> {
+async function stampOf(file: string): Promise<string> {
   try {
     const { ino, size, mtimeMs, ctimeMs } = await stat(file);
     return `${file} ${ino} ${size} ${mtimeMs} ${ctimeMs}`;

@@ -6,6 +6,6 @@ const ENCODINGS: ReadonlyMap<string, readonly number[]> = new Map([
 
 /** Reads UTF-8 or UTF-16, with or without a byte order mark, with any line ends. */
 export function savedText(bytes: Uint8Array): string {
-  const encoding = [...ENCODINGS].find(([, mark]) => mark.every((byte, i) => bytes[i] === byte))?.[0] ?? 'utf-8';
+  const encoding = [...ENCODINGS].find(([, bom]) => bom.every((byte, i) => bytes[i] === byte))?.[0] ?? 'utf-8';
   return new TextDecoder(encoding).decode(bytes).replaceAll(/\r\n?/g, '\n');
 }

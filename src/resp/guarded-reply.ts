@@ -223,17 +223,17 @@ export class GuardedReply implements Reply {
     }
   }
 
-  endArray(mark: number, count: number): void {
+  endArray(position: number, count: number): void {
     try {
-      this.#reply.endArray(mark, count);
+      this.#reply.endArray(position, count);
     } catch (thrown) {
       this.#end(thrown);
     }
   }
 
-  endSet(mark: number, count: number): void {
+  endSet(position: number, count: number): void {
     try {
-      this.#reply.endSet(mark, count);
+      this.#reply.endSet(position, count);
     } catch (thrown) {
       this.#end(thrown);
     }

@@ -35,8 +35,8 @@ export class NullReply implements Reply {
   boolean(_value: boolean): void {}
   verbatim(_text: string, _format: 'txt' | 'mkd'): void {}
   bigNumber(_text: string): void {}
-  endArray(_mark: number, _count: number): void {}
-  endSet(_mark: number, _count: number): void {}
+  endArray(_position: number, _count: number): void {}
+  endSet(_position: number, _count: number): void {}
 }
 
 /** Keeps only the first error, also one among the elements of a reply. */

@@ -52,7 +52,7 @@ export class RecordedReply implements Reply {
   #protocol: 2 | 3 = 2;
   /** First item, even of a reply above the limit. */
   #first = 0;
-  /** Marks of the client's open arrays, the innermost last. */
+  /** Positions of the client's open arrays, the innermost last. */
   readonly #open: number[] = [];
   /** True if the handler asked for the protocol: the reply may have another shape in the other one. */
   dependsOnProtocol = false;
@@ -248,15 +248,15 @@ export class RecordedReply implements Reply {
     return this.#number(Item.array, 0);
   }
 
-  endArray(mark: number, count: number): void {
-    if (mark >= 0) writeUint32(this.bytes, mark + 1, count);
+  endArray(position: number, count: number): void {
+    if (position >= 0) writeUint32(this.bytes, position + 1, count);
     this.#client.endArray(this.#open.pop()!, count);
   }
 
-  endSet(mark: number, count: number): void {
-    if (mark >= 0) {
-      this.bytes[mark] = Item.set;
-      writeUint32(this.bytes, mark + 1, count);
+  endSet(position: number, count: number): void {
+    if (position >= 0) {
+      this.bytes[position] = Item.set;
+      writeUint32(this.bytes, position + 1, count);
     }
     this.#client.endSet(this.#open.pop()!, count);
   }

@@ -5,7 +5,7 @@
 //
 // What must hold:
 // - All arguments are copied: values live in memory that the next command may change.
-// - A mark (of `mark` or `beginArray`) is valid until `take`, or until something before it is truncated.
+// - A position (from `position()` or `beginArray`) is valid until `take`, or until something before it is truncated.
 // - A bulk that fits no pooled buffer gets one of its own size.
 // - A reply beyond the pool's limit throws ReplyTooLong before it takes more memory.
 import { assert } from '../base/assert.ts';
@@ -57,10 +57,10 @@ const BULK_HEADS = Uint32Array.from({ length: SLICE_BYTES_MAX }, (_, length) => 
 });
 const EMPTY = Buffer.alloc(0);
 
-// A mark is ((takes mod 2^3) * 2^20 + buffers filled) * 2^30 + offset: enough for 64 GiB of pooled buffers.
-const MARK_OFFSET = 2 ** 30;
-const MARK_INDEX = 2 ** 20;
-const MARK_TAKES = 2 ** 3;
+// A position is ((takes mod 2^3) * 2^20 + buffers filled) * 2^30 + offset: enough for 64 GiB of pooled buffers.
+const POSITION_OFFSET = 2 ** 30;
+const POSITION_INDEX = 2 ** 20;
+const POSITION_TAKES = 2 ** 3;
 /** Size of the chunks in which `raw` copies. */
 const RAW_CHUNK_BYTES = 64 * MiB;
 
@@ -93,7 +93,7 @@ export class ReplyWriter implements Reply {
   #fullBytes = 0;
   #chunk: Buffer = EMPTY;
   #at = 0;
-  /** Marks of open arrays, the innermost last. */
+  /** Positions of open arrays, the innermost last. */
   readonly #open: number[] = [];
   #takes = 0;
 
@@ -128,7 +128,7 @@ export class ReplyWriter implements Reply {
     }
     this.#chunk = EMPTY;
     this.#at = 0;
-    this.#takes = (this.#takes + 1) % MARK_TAKES;
+    this.#takes = (this.#takes + 1) % POSITION_TAKES;
     return taken;
   }
 
@@ -145,7 +145,7 @@ export class ReplyWriter implements Reply {
     this.#release(this.#chunk);
     this.#chunk = EMPTY;
     this.#at = 0;
-    this.#takes = (this.#takes + 1) % MARK_TAKES;
+    this.#takes = (this.#takes + 1) % POSITION_TAKES;
   }
 
   /** Takes back a buffer that `take` returned. Call it once, when the socket is done with the buffer. */
@@ -154,23 +154,23 @@ export class ReplyWriter implements Reply {
   }
 
   /** Returns the current position, for `truncate`. */
-  mark(): number {
-    assert(this.#full.length < MARK_INDEX, 'a reply has fewer buffers than a mark can count');
-    return (this.#takes * MARK_INDEX + this.#full.length) * MARK_OFFSET + this.#at;
+  position(): number {
+    assert(this.#full.length < POSITION_INDEX, 'a reply has fewer buffers than a position can count');
+    return (this.#takes * POSITION_INDEX + this.#full.length) * POSITION_OFFSET + this.#at;
   }
 
-  /** Discards everything written since `mark`, including open arrays. */
-  truncate(mark: number): void {
-    const index = this.#markIndex(mark);
+  /** Discards everything written since `position`, including open arrays. */
+  truncate(position: number): void {
+    const index = this.#bufferIndexOf(position);
     while (this.#full.length > index) {
       this.#release(this.#chunk);
       this.#chunk = this.#full.pop()!;
       this.#at = this.#fullEnds.pop()!;
       this.#fullBytes -= this.#at;
     }
-    const offset = mark % MARK_OFFSET;
-    assert(this.#full.length === index && offset <= this.#at, 'a mark lies within what is written');
-    while (this.#open.length > 0 && this.#open.at(-1)! >= mark) this.#open.pop();
+    const offset = position % POSITION_OFFSET;
+    assert(this.#full.length === index && offset <= this.#at, 'a position lies within what is written');
+    while (this.#open.length > 0 && this.#open.at(-1)! >= position) this.#open.pop();
     this.#at = offset;
   }
 
@@ -323,29 +323,29 @@ export class ReplyWriter implements Reply {
 
   beginArray(): number {
     this.#room(HOLE_BYTES);
-    const mark = this.mark();
+    const position = this.position();
     this.#at += HOLE_BYTES;
-    this.#open.push(mark);
-    return mark;
+    this.#open.push(position);
+    return position;
   }
 
   /**
    * Writes the header of an array into the room that beginArray left, and closes the gap behind it in the same buffer.
    */
-  endArray(mark: number, count: number): void {
-    this.#endOpen(mark, count, Type.array);
+  endArray(position: number, count: number): void {
+    this.#endOpen(position, count, Type.array);
   }
 
-  endSet(mark: number, count: number): void {
-    this.#endOpen(mark, count, this.protocol === 3 ? Type.set : Type.array);
+  endSet(position: number, count: number): void {
+    this.#endOpen(position, count, this.protocol === 3 ? Type.set : Type.array);
   }
 
-  #endOpen(mark: number, count: number, type: number): void {
-    const index = this.#markIndex(mark);
-    const offset = mark % MARK_OFFSET;
+  #endOpen(position: number, count: number, type: number): void {
+    const index = this.#bufferIndexOf(position);
+    const offset = position % POSITION_OFFSET;
     const isLast = index === this.#full.length;
     const innermost = this.#open.pop();
-    assert(innermost === mark && index <= this.#full.length, 'the array that ends is the last that was begun');
+    assert(innermost === position && index <= this.#full.length, 'the array that ends is the last that was begun');
     const chunk = isLast ? this.#chunk : this.#full[index]!;
     const end = isLast ? this.#at : this.#fullEnds[index]!;
     assert(offset + HOLE_BYTES <= end, 'the array that ends is within what is written');
@@ -381,10 +381,10 @@ export class ReplyWriter implements Reply {
     this.#at = at + text.length;
   }
 
-  #markIndex(mark: number): number {
-    const high = Math.floor(mark / MARK_OFFSET);
-    assert(Math.floor(high / MARK_INDEX) === this.#takes, 'a mark is used before the next take');
-    return high % MARK_INDEX;
+  #bufferIndexOf(position: number): number {
+    const high = Math.floor(position / POSITION_OFFSET);
+    assert(Math.floor(high / POSITION_INDEX) === this.#takes, 'a position is used before the next take');
+    return high % POSITION_INDEX;
   }
 
   /** Returns the current buffer, with room for `bytes` more. */
@@ -394,7 +394,7 @@ export class ReplyWriter implements Reply {
   }
 
   #nextChunk(bytesMin: number): void {
-    assert(bytesMin <= MARK_OFFSET, () => `a reply buffer of ${bytesMin} bytes is beyond what a mark can hold`);
+    assert(bytesMin <= POSITION_OFFSET, () => `a reply buffer of ${bytesMin} bytes is beyond what a position can hold`);
     this.#pool.allow(this.pendingBytes + bytesMin);
     if (this.#full.length === 0 && this.#at > 0 && this.#at + bytesMin <= REPLY_CHUNK_BYTES_MAX) {
       // Copying these few bytes costs less than sending two buffers.

@@ -51,11 +51,11 @@ export interface Reply {
   verbatim(text: string, format: 'txt' | 'mkd'): void;
   /** RESP2 a bulk, RESP3 (number. */
   bigNumber(text: string): void;
-  /** Begins an array whose length is not known yet. Returns a mark for `endArray`. */
+  /** Begins an array whose length is not known yet. Returns a position for `endArray`. */
   beginArray(): number;
-  endArray(mark: number, count: number): void;
+  endArray(position: number, count: number): void;
   /** Ends an array that is a set in RESP3. */
-  endSet(mark: number, count: number): void;
+  endSet(position: number, count: number): void;
   /** Copies bytes that are in the connection's protocol already. Missing in transactions and scripts. */
   raw?(bytes: Uint8Array, start: number, end: number): void;
   /** True if the reply is discarded, so that a costly one need not be made. No outcome may depend on this. */

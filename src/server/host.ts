@@ -151,8 +151,8 @@ export interface CommandWatcher extends WatchApi {
     /** Shows a session command that has run. */
     feedInTurn(session: SessionView, command: CommandDeclaration, args: Args): void;
     /** Position for `takeBack`. */
-    readonly mark: number;
-    takeBack(mark: number): void;
+    readonly position: number;
+    takeBack(position: number): void;
   };
   /** Returns whether to time the next command. */
   times(stat: CommandStat, args: Args): boolean;

@@ -42,7 +42,7 @@ test.each([{ truncates: false }, { truncates: true }])(
           bytes.slice(at - base).reduce((sum, one) => sum + one, 0),
           note,
         ).toBeGreaterThanOrEqual(wanted);
-      // A truncation has up to a mark's worth counted for nothing, so that more is kept.
+      // A truncation has up to a sample's worth counted for nothing, so that more is kept.
       if (!truncates && total > wanted + 3 * MiB + ENTRY_BYTES_MAX) expect(at, note).toBeGreaterThan(base);
     }
   },

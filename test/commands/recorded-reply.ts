@@ -141,13 +141,13 @@ export class RecordedReply implements Reply {
     return this.#text.length;
   }
 
-  endArray(mark: number, count: number): void {
-    this.#text = `${this.#text.slice(0, mark)}*${count}\r\n${this.#text.slice(mark)}`;
+  endArray(position: number, count: number): void {
+    this.#text = `${this.#text.slice(0, position)}*${count}\r\n${this.#text.slice(position)}`;
   }
 
-  endSet(mark: number, count: number): void {
+  endSet(position: number, count: number): void {
     const type = this.protocol === 3 ? '~' : '*';
-    this.#text = `${this.#text.slice(0, mark)}${type}${count}\r\n${this.#text.slice(mark)}`;
+    this.#text = `${this.#text.slice(0, position)}${type}${count}\r\n${this.#text.slice(position)}`;
   }
 }
 

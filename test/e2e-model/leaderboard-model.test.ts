@@ -116,9 +116,9 @@ describe('ScoreHistory', () => {
   test('a read may see what was under way, and nothing older than what was acknowledged', () => {
     const history = new ScoreHistory(1);
     history.begin(set(2));
-    const during = history.readMark();
+    const during = history.beginRead();
     history.end('acked', 1);
-    const after = history.readMark();
+    const after = history.beginRead();
     history.begin(set(3));
     expect([1, 2, 3].map((score) => history.readError(during, score))).toEqual([undefined, undefined, undefined]);
     expect(history.readError(after, 2)).toBeUndefined();

@@ -29,7 +29,7 @@ async function expectToStepAside(
   );
   await failing.ask('PING');
   const acked = load.ackedOn(failing);
-  load.mark();
+  load.startStopwatch();
   const { firstMs } = await load.flowing(others);
   const leader = await until('another leader', async () => {
     const infos = await Promise.all(

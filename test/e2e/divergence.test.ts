@@ -85,7 +85,7 @@ async function spoilLeaderUnderLoad(cluster: Cluster): Promise<{ odd: TestNode; 
   let longestMs = 0;
   const watching = (async () => {
     while (!odd.output.includes('again: it serves')) {
-      load.mark();
+      load.startStopwatch();
       longestMs = Math.max(longestMs, (await load.flowing(others)).lastMs);
     }
   })();
@@ -133,7 +133,7 @@ test(
     load.start();
     await load.more(500);
     await (await cluster.leader()).kill9();
-    load.mark();
+    load.startStopwatch();
     const { lastMs } = await load.flowing(cluster.alive);
     await load.stop();
     console.log(`longest wait: ${Math.round(longestMs)} ms; in a failover: ${Math.round(lastMs)} ms`);

@@ -17,13 +17,13 @@ test(`the leader frozen ${FREEZES} times until another leads: what it then tells
   for (let freeze = 0; freeze < FREEZES; freeze++) {
     await load.more(700);
     const leader = await cluster.leader();
-    load.mark();
+    load.startStopwatch();
     leader.running.kill('SIGSTOP');
     try {
       firsts.push((await load.flowing(cluster.nodes.filter((node) => node !== leader))).firstMs);
       await load.more(300);
     } finally {
-      load.mark();
+      load.startStopwatch();
       leader.running.kill('SIGCONT');
     }
     thawed.push((await load.flowing([leader])).lastMs);

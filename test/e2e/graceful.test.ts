@@ -23,7 +23,7 @@ test(`SIGTERM to the leader under load, ${STOPS} times: leadership is handed ove
     const leader = await cluster.leader();
     const others = cluster.nodes.filter((node) => node !== leader);
     const unknownBefore = others.map((node) => load.unknownOn(node));
-    load.mark();
+    load.startStopwatch();
     const stopped = leader.stop();
     handovers.push((await load.flowing(others)).lastMs);
     expect(await stopped).toEqual({ code: 0, signal: null });

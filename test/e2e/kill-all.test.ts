@@ -16,7 +16,7 @@ test(`all nodes killed at once under load, ${ROUNDS} times: nothing acknowledged
     await load.more(2000);
     await Promise.all(cluster.nodes.map((node) => node.kill9()));
     const started = performance.now();
-    load.mark();
+    load.startStopwatch();
     for (const node of cluster.nodes) node.start();
     await load.flowing(cluster.nodes);
     back.push(performance.now() - started);
@@ -48,7 +48,7 @@ test('a leader whose followers are frozen acknowledges nothing that dies with it
   console.log(`${load.ackedOn(leader) - before} writes acknowledged by the leader after its followers were frozen`);
   await Promise.all(cluster.nodes.map((node) => node.kill9()));
   for (const node of others) node.start();
-  load.mark();
+  load.startStopwatch();
   await load.flowing(others);
   leader.start();
   await load.flowing(cluster.nodes);

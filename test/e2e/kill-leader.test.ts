@@ -21,7 +21,7 @@ test(
     for (let kill = 0; kill < KILLS; kill++) {
       await load.more(1500);
       const leader = await cluster.leader();
-      load.mark();
+      load.startStopwatch();
       await leader.kill9();
       const { firstMs, lastMs } = await load.flowing(cluster.alive);
       firsts.push(firstMs);

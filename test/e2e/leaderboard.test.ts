@@ -143,8 +143,8 @@ class Run {
         for (let n = 0; n < READS_A_TURN; n++) {
           const member = this.#newest;
           const history = big.history(member);
-          const mark = history.readMark();
-          const fault = history.readError(mark, await driver.zScore(big.key, member));
+          const start = history.beginRead();
+          const fault = history.readError(start, await driver.zScore(big.key, member));
           if (fault !== undefined) found.push(`${big.key} ${member}: ${fault}`);
         }
         return found;

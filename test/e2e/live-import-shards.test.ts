@@ -97,14 +97,14 @@ describe.skipIf(oracleMissing !== undefined)('a live import', () => {
     await flushed.client.ask('DEBUG', 'SET-ACTIVE-EXPIRE', 0);
     onTestFinished(async () => void (await flushed.client.ask('DEBUG', 'SET-ACTIVE-EXPIRE', 1)));
     await source.ask('SET', lapsed, 5, 'PX', 1);
-    const mark = `{${lapsed}}:mark`;
-    await source.ask('SET', mark, 1);
-    await arrived(targets()[slotOfKey(mark) < 8192 ? 0 : 1]!, mark, '1');
+    const probe = `{${lapsed}}:mark`;
+    await source.ask('SET', probe, 1);
+    await arrived(targets()[slotOfKey(probe) < 8192 ? 0 : 1]!, probe, '1');
     // A read meets the expired key, which stays. Each shard also has two keys of the import.
-    await arrived(targets()[slotOfKey(mark) < 8192 ? 0 : 1]!, lapsed, null);
+    await arrived(targets()[slotOfKey(probe) < 8192 ? 0 : 1]!, lapsed, null);
     const sizes = await Promise.all(targets().map((node) => node.ask('DBSIZE')));
     expect(Number(sizes[0]) + Number(sizes[1])).toBe(202 + 4);
-    await flushed.client.pipeline([['MULTI'], ['SET', mark, 2], ['FLUSHALL'], ['INCR', lapsed], ['EXEC']]);
+    await flushed.client.pipeline([['MULTI'], ['SET', probe, 2], ['FLUSHALL'], ['INCR', lapsed], ['EXEC']]);
     await source.ask('SET', other, 1);
     await source.onAll('FUNCTION', 'LOAD', library('all', 2));
     await source.onAll('FUNCTION', 'DELETE', 'old');

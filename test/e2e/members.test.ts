@@ -98,7 +98,7 @@ test('a fourth node comes, starts from a snapshot, votes; a follower and then th
   const leader = cluster.node(2);
   await holdfast('removenode', 'n3', '--to', `127.0.0.1:${leader.port}`);
   await stopsRemoved(leader);
-  load.mark();
+  load.startStopwatch();
   await load.flowing(cluster.alive);
   await fourth.waitReady();
   expect(await roles(fourth)).toEqual({ n1: 'voter', n4: 'voter' });

@@ -139,12 +139,12 @@ test.skipIf(process.platform !== 'linux')(
 
     // The shard has no room left, in which the old member could join again under holdfast start.
     const from = { name: old.name, host: '127.0.0.1', peerPort, clientPort: port };
-    const standing = await inquire(
+    const answer = await inquire(
       { ...from, name: 'n2', host: '127.0.0.2' },
       { from, incarnation: '0a'.repeat(16), wish: 'look' },
       { secrets: [SHARD_SECRET], tls: undefined, timeoutMs: 60_000 },
     );
-    expect((standing as MemberStanding).committed.configuration.members).toHaveLength(1);
-    expect(sizeOf((standing as MemberStanding).committed.configuration)).toBe(1);
+    expect((answer as MemberStanding).committed.configuration.members).toHaveLength(1);
+    expect(sizeOf((answer as MemberStanding).committed.configuration)).toBe(1);
   },
 );

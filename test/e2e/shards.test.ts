@@ -199,7 +199,7 @@ test('a shard channel lives with its slot', async () => {
   await move(String(slot), 1);
 });
 
-test('a mark stalls writes until its release, which fails once they have gone on', async () => {
+test("a backup's barrier stalls writes until its release, which fails once they have gone on", async () => {
   const key = keyOfShard(1, 3);
   await nodeOf(1).withClient(async (client) => {
     const index = Number(await client.ask('HOLDFAST', 'SHARDMARK', 'HOLD'));

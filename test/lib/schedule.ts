@@ -20,20 +20,20 @@ const OF_THE_PROCESS = new RegExp(
 
 /** Returns the test files, as paths from the root, that need no process of their own, judged with their helpers. */
 export function sharingFiles(): string[] {
-  const modules = new Map<string, { isMarked: boolean; imports: string[] }>();
-  const read = (file: string): { isMarked: boolean; imports: string[] } => {
+  const modules = new Map<string, { isOfTheProcess: boolean; imports: string[] }>();
+  const read = (file: string): { isOfTheProcess: boolean; imports: string[] } => {
     const text = fs.readFileSync(file, 'utf8');
     const imports = [...text.matchAll(/^(?:import (?!type)[^\n]*|\} )from '(\.[^']+\.ts)';$/gm)]
       .map(([, name = '']) => path.resolve(path.dirname(file), name))
       .filter((name) => name.startsWith(TESTS + path.sep) && fs.existsSync(name));
-    return { isMarked: OF_THE_PROCESS.test(text), imports };
+    return { isOfTheProcess: OF_THE_PROCESS.test(text), imports };
   };
   const canShare = (test: string): boolean => {
     const reached = new Set([test]);
     for (const file of reached) {
       const module = modules.get(file) ?? read(file);
       modules.set(file, module);
-      if (module.isMarked) return false;
+      if (module.isOfTheProcess) return false;
       for (const name of module.imports) reached.add(name);
     }
     return true;

@@ -162,17 +162,17 @@ describe('every reply, in both protocols', () => {
   });
 });
 
-describe('marks', () => {
+describe('positions', () => {
   test('truncation takes back what was written since, across buffers', () => {
     const writer = new ReplyWriter();
     for (const before of [0, 1, 4095, 4096, 4097, 30_000]) {
       for (const after of [0, 1, 5000, 100_000]) {
         writer.raw(new Uint8Array(before).fill(0x2e), 0, before);
-        const mark = writer.mark();
+        const position = writer.position();
         for (let left = after; left > 0; left -= 1000) writer.raw(new Uint8Array(1000), 0, Math.min(left, 1000));
         writer.bulk(new Uint8Array(after), 0, after);
         writer.error('ERR gone');
-        writer.truncate(mark);
+        writer.truncate(position);
         expect(writer.pendingBytes).toBe(before);
         writer.ok();
         expect(written(writer)).toBe(`${'.'.repeat(before)}+OK\r\n`);
@@ -181,12 +181,12 @@ describe('marks', () => {
     expect(writer.errors).toBe(24);
   });
 
-  test('a mark from before a take is refused', () => {
+  test('a position from before a take is refused', () => {
     const writer = new ReplyWriter();
-    const mark = writer.mark();
+    const position = writer.position();
     writer.ok();
     writer.take();
-    expect(() => writer.truncate(mark)).toThrow('before the next take');
+    expect(() => writer.truncate(position)).toThrow('before the next take');
   });
 
   test('arrays of unknown length, nested, across buffers', () => {
@@ -196,11 +196,11 @@ describe('marks', () => {
     const bytes = new Uint8Array(100_000).fill(0x7a);
     const item = (depth: number): string => {
       if (depth < 4 && prng.chance(0.5)) {
-        const mark = writer.beginArray();
+        const position = writer.beginArray();
         const count = prng.pick([0, 1, 3, 11]);
         let text = `*${count}\r\n`;
         for (let i = 0; i < count; i++) text += item(depth + 1);
-        writer.endArray(mark, count);
+        writer.endArray(position, count);
         return text;
       }
       const length = prng.pick([0, 10, 300, 5000, prng.chance(0.1) ? 70_000 : 20]);
@@ -210,9 +210,9 @@ describe('marks', () => {
     for (let round = 0; round < 200; round++) {
       let expected = item(0) + item(0);
       if (prng.chance(0.3)) {
-        const mark = writer.mark();
+        const position = writer.position();
         item(0);
-        writer.truncate(mark);
+        writer.truncate(position);
       }
       expected += item(0);
       expect(written(writer) === expected, `seed ${seed} round ${round}`).toBe(true);
@@ -280,13 +280,13 @@ describe('buffers', () => {
         writer.raw(bytesOf(text), 0, text.length);
         expected += text;
       }
-      const mark = writer.mark();
+      const position = writer.position();
       writer.sendTo(socket);
       done();
       expect(sent === expected).toBe(true);
       expect(short).toBe(size <= 65_536 ? 1 : 0);
       expect(writer.pendingBytes).toBe(0);
-      expect(() => writer.truncate(mark)).toThrow('before the next take');
+      expect(() => writer.truncate(position)).toThrow('before the next take');
     }
     expect(pool.freeBytes).toBeGreaterThan(84_000);
     expect(pool.freeBytes).toBeLessThan(500_000);
@@ -295,9 +295,9 @@ describe('buffers', () => {
   test('nothing pending, nothing taken', () => {
     const writer = new ReplyWriter();
     expect(writer.take()).toEqual([]);
-    const mark = writer.mark();
+    const position = writer.position();
     writer.ok();
-    writer.truncate(mark);
+    writer.truncate(position);
     expect(writer.take()).toEqual([]);
     expect(writer.memoryBytes).toBe(0);
   });
@@ -399,9 +399,9 @@ function randomReply(reply: Reply, prng: Prng, depth: number): RespValue {
       reply.push(count);
       return { kind: three ? 'push' : 'array', items: items(count) };
     default: {
-      const mark = reply.beginArray();
+      const position = reply.beginArray();
       const inside = items(count);
-      reply.endArray(mark, count);
+      reply.endArray(position, count);
       return { kind: 'array', items: inside };
     }
   }

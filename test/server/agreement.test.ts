@@ -9,12 +9,12 @@ import { type Ballot, type Participant, tally } from '../../src/server/agreement
 import { ManualNode } from './manual-node.ts';
 
 const digestOf = (letter: string) => ({ low: letter.charCodeAt(0), high: 7 });
-const MARKS = { '': 'serves', '?': 'doubted', '!': 'contradicted', '-': 'abstains' } as const;
+const STATUS_BY_SIGN = { '': 'serves', '?': 'doubted', '!': 'contradicted', '-': 'abstains' } as const;
 
-/** A letter is a digest, and a mark behind it the member's standing. */
+/** A letter is a digest, and a sign behind it the status of the member's data. */
 const ballotOf = (word: string): Ballot => ({
   digest: digestOf(word),
-  standing: MARKS[word.slice(1) as keyof typeof MARKS],
+  dataStatus: STATUS_BY_SIGN[word.slice(1) as keyof typeof STATUS_BY_SIGN],
 });
 
 function participantOf(text: string): Participant {

@@ -4,7 +4,7 @@ import type { SeededBug } from './seeded-bugs.ts';
 const TABLE = 'src/engine/machine/watch-table.ts';
 const EXEC = 'src/server/sessions/watched-exec.ts';
 
-const UNMARKED = { file: TABLE, from: 'if (!this.#keyspace.isUnwatchedChange) this.#touch(db, h, false);', to: '' };
+const NO_TOUCH = { file: TABLE, from: 'if (!this.#keyspace.isUnwatchedChange) this.#touch(db, h, false);', to: '' };
 const NEEDLESS_NIL = { file: EXEC, from: "if (state === 'changed') return", to: "if (state !== 'unknown') return" };
 
 const CLIENTS = { clients: 8, pipelineMax: 1, readShare: 0, eventualShare: 0, variety: 0 };
@@ -39,7 +39,7 @@ const SHARDS: SeededBug['options'] = {
 };
 
 export const WATCH_BUGS: readonly SeededBug[] = [
-  { name: 'WATCH: a write marks no watcher', edits: [UNMARKED], options: BUSY, rules: ['WATCH'], isQuick: true },
+  { name: 'WATCH: a write marks no watcher', edits: [NO_TOUCH], options: BUSY, rules: ['WATCH'], isQuick: true },
   {
     name: 'WATCH: a needless abort is answered nil',
     edits: [NEEDLESS_NIL],
@@ -74,7 +74,7 @@ export const WATCH_BUGS: readonly SeededBug[] = [
     rules: ['state machine safety', 'checkpoint', 'live snapshot'],
     isQuick: true,
   },
-  { name: 'WATCH: in shards, a write marks no watcher', edits: [UNMARKED], options: SHARDS, rules: ['history'] },
+  { name: 'WATCH: in shards, a write marks no watcher', edits: [NO_TOUCH], options: SHARDS, rules: ['history'] },
   {
     name: 'WATCH: in shards, a needless abort is answered nil',
     edits: [NEEDLESS_NIL],

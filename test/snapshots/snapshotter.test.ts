@@ -361,15 +361,15 @@ describe.each(SOURCES)('a snapshotter that %s', (_, nodes) => {
       }
       return result;
     });
-    const marks = (): number => [...store.objects.keys()].filter((key) => key.endsWith('/scheduled')).length;
+    const scheduledCount = (): number => [...store.objects.keys()].filter((key) => key.endsWith('/scheduled')).length;
     log.write(30);
     world.order();
     const started = world.start(slow);
     await world.until('published', started, () => log.published.length === 1);
-    expect([[...faults], marks()]).toEqual([[''], 0]);
+    expect([[...faults], scheduledCount()]).toEqual([[''], 0]);
     log.run(0, ['SET', 'changed', 'yes']);
     await world.until('the hourly one', started, () => log.published.length === 2);
-    expect(marks()).toBe(1);
+    expect(scheduledCount()).toBe(1);
     await world.stop(started);
   });
 

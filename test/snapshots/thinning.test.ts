@@ -5,7 +5,7 @@ import { Prng } from '../../src/base/prng.ts';
 import {
   type Catalog,
   planRetention,
-  SCHEDULED_MARK,
+  SCHEDULED_FLAG,
   segmentChain,
   segmentKey,
   snapshotFolder,
@@ -28,7 +28,7 @@ class Store {
     const index = 10 * ++this.hour;
     const timeMs = this.hour * HOUR;
     const folder = snapshotFolder('c', index, 'aaaaaaaa');
-    const objects = ['data.rdb', 'manifest.json', ...(isAsked ? [] : [SCHEDULED_MARK])].map((name) => ({
+    const objects = ['data.rdb', 'manifest.json', ...(isAsked ? [] : [SCHEDULED_FLAG])].map((name) => ({
       key: folder + name,
       storedBytes: name === 'data.rdb' ? DATA_BYTES : 0,
       modifiedMs: timeMs,

@@ -1,5 +1,5 @@
 // Workload of many large values, so that restarts, snapshots and tiers have work to do. Each value stays whole, and
-// keeps a mark once that was acknowledged.
+// keeps its flag set once that was acknowledged.
 //
 // A value is a flag of one byte, and then the SHA-1 of its key, repeated. Scripts write and check them in batches, which
 // keeps their bytes out of the history.
@@ -12,13 +12,13 @@ import { ask, insist, type Notes, type Workload } from './workload.ts';
 const VALUE_BYTES = 8 * KiB;
 const BATCH_KEYS = MiB / VALUE_BYTES;
 const SHA_CHARACTERS = 40;
-const [UNMARKED, MARKED] = ['0', '1'];
-const MARK_CHANCE = 0.25;
+const [FLAG_CLEAR, FLAG_SET] = ['0', '1'];
+const SET_CHANCE = 0.25;
 /** Time to load one MiB, with room for several nodes that do so on the same two cores. */
 const LOADING_MS_PER_MIB = 120;
 
 const BODY = `local function body(key) return string.rep(redis.sha1hex(key), ${Math.ceil(VALUE_BYTES / SHA_CHARACTERS)}) end`;
-const FILL = `${BODY} for _, key in ipairs(KEYS) do redis.call('SET', key, '${UNMARKED}' .. body(key)) end`;
+const FILL = `${BODY} for _, key in ipairs(KEYS) do redis.call('SET', key, '${FLAG_CLEAR}' .. body(key)) end`;
 /** Returns the flags of the keys, with `?` for a value that is missing or damaged. */
 const FLAGS = `${BODY} local flags = ''
 for _, key in ipairs(KEYS) do
@@ -38,7 +38,7 @@ export class Ballast implements Workload {
   readonly name = 'ballast';
   readonly #notes: Notes;
   readonly #count: number;
-  /** Numbers of the values whose mark was sent, and acknowledged. */
+  /** Numbers of the values whose flag was sent, and acknowledged. */
   readonly #sent = new Set<number>();
   readonly #acknowledged = new Set<number>();
 
@@ -54,17 +54,17 @@ export class Ballast implements Workload {
   async act(client: Caller, random: Prng): Promise<void> {
     const number = random.below(this.#count);
     const key = keyOf(number);
-    if (random.chance(MARK_CHANCE)) {
+    if (random.chance(SET_CHANCE)) {
       this.#sent.add(number);
-      const outcome = await ask(this.#notes, this.name, client, 'SETRANGE', key, '0', MARKED);
+      const outcome = await ask(this.#notes, this.name, client, 'SETRANGE', key, '0', FLAG_SET);
       if (outcome?.kind === 'answered') this.#acknowledged.add(number);
       return;
     }
-    const wasMarked = this.#acknowledged.has(number);
+    const wasSet = this.#acknowledged.has(number);
     const outcome = await ask(this.#notes, this.name, client, 'GETRANGE', key, '0', String(SHA_CHARACTERS));
     if (outcome?.kind !== 'answered') return;
     const head = String(outcome.reply);
-    this.#check(number, head.slice(1) === createHash('sha1').update(key).digest('hex') ? head[0] : '?', wasMarked);
+    this.#check(number, head.slice(1) === createHash('sha1').update(key).digest('hex') ? head[0] : '?', wasSet);
   }
 
   async finish(client: Caller): Promise<void> {
@@ -81,9 +81,9 @@ export class Ballast implements Workload {
     return String(reply);
   }
 
-  #check(number: number, flag: string | undefined, wasMarked: boolean): void {
-    if (flag === MARKED ? this.#sent.has(number) : flag === UNMARKED && !wasMarked) return;
-    const fault = flag === UNMARKED ? 'has lost an acknowledged write' : 'is missing or damaged';
+  #check(number: number, flag: string | undefined, wasSet: boolean): void {
+    if (flag === FLAG_SET ? this.#sent.has(number) : flag === FLAG_CLEAR && !wasSet) return;
+    const fault = flag === FLAG_CLEAR ? 'has lost an acknowledged write' : 'is missing or damaged';
     this.#notes.violated({ workload: this.name, text: `${keyOf(number)} ${fault}` });
   }
 }

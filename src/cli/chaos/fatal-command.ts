@@ -11,7 +11,7 @@ const DECISION_MS_MAX = 90_000;
 const POLL_MS = 250;
 const ANSWER_MS_MAX = 1000;
 
-interface Standing {
+interface PoisonStatus {
   /** Place of the poison record before which the node has stopped; empty: none. */
   readonly at: string;
   readonly reason: string;
@@ -20,7 +20,7 @@ interface Standing {
 }
 
 /** Returns undefined if the node does not answer. */
-async function poisonAt(member: Member): Promise<Standing | undefined> {
+async function poisonAt(member: Member): Promise<PoisonStatus | undefined> {
   try {
     const info = await RespClient.during({ ...member, password: '' }, ANSWER_MS_MAX, (client) =>
       client.askText('INFO', 'raft'),

@@ -83,14 +83,14 @@ function bands({ faults, lastMs }: RunSummary): string {
     .join('');
 }
 
-interface Mark {
+interface AxisLabel {
   /** From 0 at the bottom to 1. */
   readonly at: number;
   readonly text: string;
 }
 
-function chart(summary: RunSummary, label: string, lines: string, marks: readonly Mark[]): string {
-  return `<div class="chart" role="img" aria-label="${label}"><svg viewBox="0 0 1000 100" preserveAspectRatio="none">${bands(summary)}${lines}</svg>${marks.map(({ at, text }) => `<span class="mark" style="bottom:${percent(at)}">${text}</span>`).join('')}</div>`;
+function chart(summary: RunSummary, label: string, lines: string, axisLabels: readonly AxisLabel[]): string {
+  return `<div class="chart" role="img" aria-label="${label}"><svg viewBox="0 0 1000 100" preserveAspectRatio="none">${bands(summary)}${lines}</svg>${axisLabels.map(({ at, text }) => `<span class="mark" style="bottom:${percent(at)}">${text}</span>`).join('')}</div>`;
 }
 
 function axis(lastMs: number): string {
@@ -117,7 +117,7 @@ function overTime(summary: RunSummary): string {
   const decades = Math.ceil(Math.log10(slowest / LATENCY_MS_MIN));
   const height = (ms: number | undefined): number | undefined =>
     ms && Math.max(0, Math.log10(ms / LATENCY_MS_MIN) / decades);
-  const marks = Array.from({ length: decades + 1 }, (_, i) => ({
+  const axisLabels = Array.from({ length: decades + 1 }, (_, i) => ({
     at: i / decades,
     text: duration(LATENCY_MS_MIN * 10 ** i),
   }));
@@ -147,7 +147,7 @@ ${chart(
       spans.map(({ p99 }) => height(p99)),
       'two',
     ),
-  marks,
+  axisLabels,
 )}${axis(lastMs)}`;
 }
 

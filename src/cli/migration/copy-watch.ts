@@ -125,7 +125,7 @@ class CutOver {
   /** Connections to the source by address, for questions. */
   readonly #controls = new Map<string, RespClient>();
   /** Sums of the source's offsets, and when it had them. */
-  #marks: { readonly atMs: number; readonly offset: number }[] = [];
+  #offsetSamples: { readonly atMs: number; readonly offset: number }[] = [];
   /** Nodes that accept writes, during a cut-over. */
   #writers: readonly RespClient[] = [];
   #isPaused = false;
@@ -154,7 +154,7 @@ class CutOver {
 
   /** Forgets what a full sync has outdated: offsets of another history, and the code of libraries that it has deleted. */
   beginAnew(): void {
-    this.#marks = [];
+    this.#offsetSamples = [];
     this.#libraries = new Map(Array.from(this.#libraries.keys(), (name) => [name, Buffer.alloc(0)]));
   }
 
@@ -207,9 +207,9 @@ class CutOver {
     const offset = offsets.reduce((sum, each) => sum + each, 0);
     const here = feeds.reduce((sum, feed, part) => sum + Math.min(feed.offset, offsets[part]!), 0);
     const nowMs = performance.now();
-    this.#marks.push({ atMs: nowMs, offset });
-    while (this.#marks.length > 1 && this.#marks[1]!.offset <= here) this.#marks.shift();
-    const first = this.#marks[0]!;
+    this.#offsetSamples.push({ atMs: nowMs, offset });
+    while (this.#offsetSamples.length > 1 && this.#offsetSamples[1]!.offset <= here) this.#offsetSamples.shift();
+    const first = this.#offsetSamples[0]!;
     const behindMs = here >= offset ? 0 : nowMs - first.atMs;
     const rate = rateText(Math.max(0, offset - first.offset), nowMs - first.atMs);
     this.#plan.operator.line.show(

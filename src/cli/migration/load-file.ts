@@ -20,8 +20,8 @@ import { OTHER_IN_VALKEY, unportableKey } from './source-commands.ts';
 import { StreamUnits } from './stream-units.ts';
 
 const READ_BYTES = 1 * MiB;
-/** Mark that a diskless sync leaves behind a dump. */
-const SYNC_MARK_BYTES = 40;
+/** Delimiter that a diskless sync leaves behind a dump. */
+const EOF_DELIMITER_BYTES = 40;
 
 export interface LoadedFile {
   readonly keyspace: Keyspace;
@@ -69,12 +69,14 @@ async function loadParts(
     if (!hasCommands || (place === 0 && isDump(headOf(file)))) {
       report = await readDump(file, replay, hasCommands ? undefined : nowMs, progress);
       from = report.bytes;
-      // A dump that was copied over an append-only file lacks the mark of a base. Its expired keys must be read too.
+      // A dump that was copied over an append-only file does not say that it is a base. Its expired keys must be read
+      // too.
       if (!hasCommands && (await findCommand(file, from)) !== undefined) {
         replay.keyspace.abandon();
         return loadParts({ ...parts, hasCommands: true }, databases, reads, definition);
       }
-      if (!hasCommands && size - from > SYNC_MARK_BYTES) remarks.push(`${size - from} bytes after the end of the dump`);
+      if (!hasCommands && size - from > EOF_DELIMITER_BYTES)
+        remarks.push(`${size - from} bytes after the end of the dump`);
       if (hasCommands)
         for (const source of report.functionLibraries)
           if (source !== '')

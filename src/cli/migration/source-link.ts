@@ -20,7 +20,7 @@ const ACKNOWLEDGE_MS = 1000;
 /** Longest silence of a source. It pings its replicas every 10 s by default, and sends newlines before a file. */
 const SILENCE_MS_MAX = 60_000;
 const LINE_BYTES_MAX = 1024;
-const MARK_BYTES = 40;
+const EOF_DELIMITER_BYTES = 40;
 const LF = 0x0a;
 
 /** Position in a source's history. */
@@ -163,7 +163,7 @@ export class SourceLink {
     const head = await this.line();
     if (!/^\$(\d+|EOF:[^]{40})$/.test(head))
       throw new OperationalError('PEER', `${this.address} sent no file: ${head.slice(0, 200)}`);
-    if (head.startsWith('$EOF:')) await this.#markedFile(Buffer.from(head.slice(5), 'latin1'), take);
+    if (head.startsWith('$EOF:')) await this.#delimitedFile(Buffer.from(head.slice(5), 'latin1'), take);
     else await this.#sizedFile(Number(head.slice(1)), take);
     this.acknowledge(this.place.offset);
   }
@@ -178,16 +178,19 @@ export class SourceLink {
     }
   }
 
-  /** Reads up to the mark. The stream may follow directly. */
-  async #markedFile(mark: Buffer, take: (chunk: Uint8Array, done: number, total: number) => void): Promise<void> {
+  /** Reads up to the delimiter. The stream may follow directly. */
+  async #delimitedFile(
+    delimiter: Buffer,
+    take: (chunk: Uint8Array, done: number, total: number) => void,
+  ): Promise<void> {
     let rest = Buffer.alloc(0);
     for (let done = 0; ;) {
       const bytes = Buffer.concat([rest, await this.chunk()]);
-      const end = bytes.indexOf(mark);
-      const part = bytes.subarray(0, end < 0 ? Math.max(0, bytes.length - MARK_BYTES) : end);
+      const end = bytes.indexOf(delimiter);
+      const part = bytes.subarray(0, end < 0 ? Math.max(0, bytes.length - EOF_DELIMITER_BYTES) : end);
       done += part.length;
       if (part.length > 0) take(part, done, 0);
-      if (end >= 0) return this.#giveBack(bytes.subarray(end + MARK_BYTES));
+      if (end >= 0) return this.#giveBack(bytes.subarray(end + EOF_DELIMITER_BYTES));
       rest = bytes.subarray(part.length);
     }
   }

@@ -230,7 +230,7 @@ function getKeysInSlot(context: CommandContext): void {
   const slot = slotOrReply(context, invalid);
   if (slot === undefined) return;
   if (wanted < 0n) return reply.error(invalid);
-  const mark = reply.beginArray();
+  const arrayAt = reply.beginArray();
   let count = 0;
   if (wanted > 0n) {
     eachKeyIn(slot, context, (bytes, start, end) => {
@@ -238,7 +238,7 @@ function getKeysInSlot(context: CommandContext): void {
       return ++count < wanted;
     });
   }
-  reply.endArray(mark, count);
+  reply.endArray(arrayAt, count);
 }
 const perNode = 'O(N) where N is the total number of Cluster nodes';
 

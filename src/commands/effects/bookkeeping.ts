@@ -5,10 +5,10 @@
 //   RECEIPT key producer own-id id                   an idempotent add
 //   DUPLICATE key                                    an idempotent add that was refused
 //   FORGET key time-ms count [producer]              drops the oldest receipts that have expired at that time
-//   ITEM key flags cas marks                         makes a string an item of memcached
+//   ITEM key flags cas state                         makes a string an item of memcached
 //   PURGE key id                                     removes a stream's deleted entries above this id
 import { REDIS_8_MACHINE_VERSION } from '../../base/machine-version.ts';
-import { ITEM_MARKS_MAX } from '../../store/keyspace/item.ts';
+import { ITEM_STATE_MAX } from '../../store/keyspace/item.ts';
 import type { Handle } from '../../store/keyspace/types.ts';
 import { spanAt } from '../arguments.ts';
 import { replyOutcome } from '../common/reply-forms.ts';
@@ -75,10 +75,10 @@ const forget: Apply = (context, key) => {
 };
 
 const item: Apply = ({ args, db, keyspace }, key) => {
-  const [flags, cas, marks] = [args.integer(4), args.integer(5), args.integer(6)];
-  if (!(flags >= 0 && flags < 2 ** 32 && cas >= 0 && marks >= 0 && marks <= ITEM_MARKS_MAX)) return Errors.notInteger;
+  const [flags, cas, state] = [args.integer(4), args.integer(5), args.integer(6)];
+  if (!(flags >= 0 && flags < 2 ** 32 && cas >= 0 && state >= 0 && state <= ITEM_STATE_MAX)) return Errors.notInteger;
   if (!fitsItem(keyspace, key)) return 'ERR the string is too long for an item';
-  setTrailer(keyspace, db, key, { flags, cas, marks });
+  setTrailer(keyspace, db, key, { flags, cas, state });
   return undefined;
 };
 

@@ -77,24 +77,24 @@ export function replyElements(
   reply.array(2);
   if (place !== undefined) {
     reply.bulkInteger(tableCursor(elements.scan(key, place, wanted)));
-    const mark = reply.beginArray();
+    const arrayAt = reply.beginArray();
     elements.scan(key, place, wanted, (position) => {
       elements.walk(key, position);
       elements.next();
       count += replyElement();
     });
-    return reply.endArray(mark, count);
+    return reply.endArray(arrayAt, count);
   }
   const size = elements.count(key);
   const from = cursor === 0 || isPacked ? size : Math.min(cursor, size);
   const to = isPacked ? 0 : Math.max(0, from - wanted);
   reply.bulkInteger(to);
-  const mark = reply.beginArray();
+  const arrayAt = reply.beginArray();
   context.visit((from - to) * Steps.element);
   // Order within a call does not matter.
   elements.walk(key, to);
   for (let left = from - to; left > 0 && elements.next(); left--) count += replyElement();
-  reply.endArray(mark, count);
+  reply.endArray(arrayAt, count);
 }
 
 /** Reports an expired key: the answer waits until the log has deleted it. */
@@ -117,7 +117,7 @@ function nameMatches(context: CommandContext, key: Handle, i: number): boolean {
 function handleKeys(context: CommandContext): void {
   const { args, reply, db, nowMs } = context;
   const all = isMatchAll(args.bytes, args.start(1), args.end(1));
-  const mark = reply.beginArray();
+  const arrayAt = reply.beginArray();
   let count = 0;
   context.visit(db.size * Steps.element);
   for (let position = 0; position < db.size; position++) {
@@ -130,7 +130,7 @@ function handleKeys(context: CommandContext): void {
     replyKeyName(context, key);
     count++;
   }
-  reply.endArray(mark, count);
+  reply.endArray(arrayAt, count);
 }
 
 export interface ScanOptions {
@@ -202,17 +202,17 @@ function handleScan(context: CommandContext): void {
   if (place !== undefined) {
     // The cursor stands before the elements in the reply, so the scan runs twice.
     reply.bulkInteger(tableCursor(db.scan(place, options.count)));
-    const mark = reply.beginArray();
+    const arrayAt = reply.beginArray();
     db.scan(place, options.count, visit);
-    return reply.endArray(mark, count);
+    return reply.endArray(arrayAt, count);
   }
   const from = cursor === 0 ? db.size : Math.min(cursor, db.size);
   const to = Math.max(0, from - options.count);
   reply.bulkInteger(to);
-  const mark = reply.beginArray();
+  const arrayAt = reply.beginArray();
   context.visit((from - to) * Steps.element);
   for (let position = from - 1; position >= to; position--) visit(position);
-  reply.endArray(mark, count);
+  reply.endArray(arrayAt, count);
 }
 
 function handleRandomkey(context: CommandContext): void {

@@ -215,7 +215,7 @@ function handleLpos(context: CommandContext): void {
   const fromTail = search.rank < 0;
   const most = isMany ? search.count || Infinity : 1;
   const last = search.compared === 0 ? size : Math.min(size, search.compared);
-  const mark = isMany ? reply.beginArray() : 0;
+  const arrayAt = isMany ? reply.beginArray() : 0;
   let matches = 0;
   let found = 0;
   lists.seek(key, fromTail ? -1 : 0);
@@ -228,7 +228,7 @@ function handleLpos(context: CommandContext): void {
     if (fromTail) lists.previous();
     else lists.next();
   }
-  if (isMany) reply.endArray(mark, found);
+  if (isMany) reply.endArray(arrayAt, found);
   else if (found === 0) reply.null();
 }
 const ofPosition = 'O(N) where N is the distance from the nearer end';

@@ -26,7 +26,7 @@ const BLOCK_BYTES = [4 * KiB, 8 * KiB, 16 * KiB, 32 * KiB, 64 * KiB];
 const COUNTED_BLOCK_BYTES = 8 * KiB;
 /** Limit of a listpack's own count. */
 const BLOCK_ELEMENTS_MAX = 32_767;
-/** Mark of a listpack in RDB. */
+/** Tag of a listpack in RDB. */
 const PACKED = 2;
 /** Longer chains are freed in steps. */
 const CUT_AT_ONCE_MAX = 64;

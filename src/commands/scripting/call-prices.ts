@@ -101,9 +101,9 @@ const countingStream =
   (handler: Handler): Handler =>
   (context) => {
     const streams = streamsOf(context.keyspace);
-    streams.markedBytes = 0;
+    streams.deletedBytes = 0;
     handler(context);
-    context.visit((context.args.count - 2) * STREAM_ARGUMENT_STEPS + 2 * streams.markedBytes * Steps.digestedByte);
+    context.visit((context.args.count - 2) * STREAM_ARGUMENT_STEPS + 2 * streams.deletedBytes * Steps.digestedByte);
   };
 
 /** Returns a handler that also counts the work which follows from the forms of the command's values. */

@@ -1,7 +1,7 @@
 // Interface to the redis-servers that replicate this node. Implemented by src/server/replicas/replicas.ts.
 
 export interface ReplicaTraits {
-  /** The replica sent `REPLCONF capa eof`: it accepts an RDB file that ends with a random mark and has no length. */
+  /** The replica sent `REPLCONF capa eof`: it accepts an RDB file with a random delimiter instead of a length. */
   hasCapaEof?: boolean;
   /** The replica sent `REPLCONF rdb-only 1`: it wants the RDB file, and no later changes. */
   isFileOnly?: boolean;

@@ -104,13 +104,13 @@ function handleReply(context: CommandContext, operation: Operation): void {
   const sources = openSources(context, 1, args.count);
   if (sources === undefined) return;
   if (operation === 'inter') {
-    const mark = reply.beginArray();
+    const arrayAt = reply.beginArray();
     let count = 0;
     intersect(context, sources, Infinity, (bytes, start, end) => {
       reply.bulk(bytes, start, end);
       count++;
     });
-    return reply.endSet(mark, count);
+    return reply.endSet(arrayAt, count);
   }
   const { draft } = sets;
   draft.begin(db, args.bytes, 0, 0);

@@ -92,10 +92,10 @@ function handleClaim(context: CommandContext): void {
   const mayBeAhead = context.isImported && context.machineVersion >= EFFECTS_SINCE;
   if (!isTime(claim.deliveredMs) || (claim.deliveredMs > nowMs && !mayBeAhead)) claim.deliveredMs = nowMs;
   const changesBefore = context.dirty;
-  const mark = reply.beginArray();
+  const arrayAt = reply.beginArray();
   let claimed = 0;
   for (const id of claim.ids) if (claimOne(context, group, claim, id)) claimed++;
-  reply.endArray(mark, claimed);
+  reply.endArray(arrayAt, claimed);
   if (isAhead && context.dirty === changesBefore) context.dirty++;
   if (isAhead) propagatePosition(context, group, PLACES);
   group.end(context);

@@ -250,7 +250,7 @@ function summarize({ reply }: CommandContext, { at, form, own }: OpenGroup): voi
     form.pending.seekRank(own, at + GROUP_PENDING, rank, cursor);
     replyId(reply, form.words(cursor.handle), form.at(cursor.handle));
   }
-  const mark = reply.beginArray();
+  const arrayAt = reply.beginArray();
   let consumers = 0;
   for (form.consumers.seekRank(own, at + GROUP_CONSUMERS, 0, cursor); cursor.valid; cursor.next()) {
     const pending = form.pending.size(form.words(cursor.handle), form.at(cursor.handle) + CONSUMER_PENDING);
@@ -260,7 +260,7 @@ function summarize({ reply }: CommandContext, { at, form, own }: OpenGroup): voi
     reply.bulkInteger(pending);
     consumers++;
   }
-  reply.endArray(mark, consumers);
+  reply.endArray(arrayAt, consumers);
 }
 
 function listPending(
@@ -273,7 +273,7 @@ function listPending(
   const consumer = consumerAt === 0 ? 0 : group.findConsumer(context, consumerAt);
   if (consumerAt !== 0 && consumer === 0) return reply.array(0);
   const owner = consumer === 0 ? group.handle : consumer;
-  const mark = reply.beginArray();
+  const arrayAt = reply.beginArray();
   let listed = 0;
   const cursor = new BTreeCursor();
   form.pending.seek(
@@ -298,7 +298,7 @@ function listPending(
     reply.bigInteger(form.countOf(entry));
     listed++;
   }
-  reply.endArray(mark, listed);
+  reply.endArray(arrayAt, listed);
 }
 
 const HELP = [

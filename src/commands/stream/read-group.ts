@@ -170,10 +170,10 @@ function give(context: CommandContext, options: ReadOptions, source: Source, cou
   const receiver = { group, places, consumer: group.seenConsumer(context, places.consumer, isActive) };
   let given: number;
   if (after === undefined) {
-    const mark = reply.beginArray();
+    const arrayAt = reply.beginArray();
     for (const entry of idle) claim(context, receiver, entry);
     given = idle.length + deliverNew(context, receiver, count - idle.length, isPending, claims);
-    reply.endArray(mark, given);
+    reply.endArray(arrayAt, given);
   } else given = deliverAgain(context, receiver, after, count);
   // Otherwise the entries' own commands create the consumer on replicas.
   if (given === 0 || !isPending) propagateConsumer(context, places);
@@ -242,7 +242,7 @@ function deliverAgain(context: CommandContext, receiver: Receiver, after: Id, co
   const { reply } = context;
   const { consumer, group } = receiver;
   const { form, key, streams } = group;
-  const mark = reply.beginArray();
+  const arrayAt = reply.beginArray();
   let given = 0;
   let delivered = 0;
   copyId(after, 0, start, 0);
@@ -263,7 +263,7 @@ function deliverAgain(context: CommandContext, receiver: Receiver, after: Id, co
       reply.nullArray();
     }
   }
-  reply.endArray(mark, given);
+  reply.endArray(arrayAt, given);
   return delivered;
 }
 

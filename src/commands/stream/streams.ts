@@ -83,7 +83,7 @@ export class Streams implements TypeValues {
   /**
    * Bytes of the entries that were marked as deleted, each with its overhead. A script resets it, and pays for them.
    */
-  markedBytes = 0;
+  deletedBytes = 0;
   readonly #internals: KeyspaceContext;
   readonly #list = new Listpack();
   readonly #blocks = new BTreeCursor();
@@ -385,7 +385,7 @@ export class Streams implements TypeValues {
     const [words, root] = [this.#words, this.#root];
     const { at, block, list } = cursor;
     const end = cursor.end;
-    this.markedBytes += end - at + ENTRY_EXTRA_BYTES;
+    this.deletedBytes += end - at + ENTRY_EXTRA_BYTES;
     form.digestBytes(words, root, block, at, end, -1);
     cursor.flags |= DELETED;
     // Every value of the flags takes one byte.

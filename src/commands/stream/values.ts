@@ -103,7 +103,7 @@ export function replyRange(
   count: number,
   isBackwards: boolean,
 ): void {
-  const mark = reply.beginArray();
+  const arrayAt = reply.beginArray();
   const cursor = streamsOf(keyspace).seek(key, isBackwards ? end : start, isBackwards);
   let replied = 0;
   while (cursor.valid && replied < count) {
@@ -113,7 +113,7 @@ export function replyRange(
     if (isBackwards) cursor.previous();
     else cursor.next();
   }
-  reply.endArray(mark, replied);
+  reply.endArray(arrayAt, replied);
 }
 
 /** Returns the most entries for a client that has waited. `count`: its COUNT, or 0. */

@@ -1,4 +1,4 @@
-// Strings as memcached's clients see them: with flags, cas and marks (src/store/keyspace/item.ts).
+// Strings as memcached's clients see them: with flags, cas and state (src/store/keyspace/item.ts).
 //
 // What must hold:
 // - A change of the value changes the cas. An item's cas is the place in the log of the record that stored it, below
@@ -7,7 +7,7 @@
 import { AGREEMENT_MACHINE_VERSION } from '../../base/machine-version.ts';
 import type { Database, Handle } from '../../store/keyspace/database.ts';
 import { Lanes } from '../../store/keyspace/digest.ts';
-import { ITEM_BYTES_MAX, ItemMark, type ItemTrailer, readTrailer } from '../../store/keyspace/item.ts';
+import { ITEM_BYTES_MAX, ItemState, type ItemTrailer, readTrailer } from '../../store/keyspace/item.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { NO_EXPIRY } from '../../store/keyspace/record.ts';
 import { Encoding } from '../../store/keyspace/types.ts';
@@ -45,10 +45,10 @@ export function newCas({ entryIndex, keyspace, machineVersion }: StoringRecord):
 export function trailerOf(keyspace: Keyspace, h: Handle, needsCas: boolean): ItemTrailer {
   const { bytes, start, end } = stringsOf(keyspace).span(h);
   if (isItem(keyspace, h)) return readTrailer(bytes, end);
-  if (!needsCas || end - start > ITEM_BYTES_MAX) return { flags: 0, cas: 0, marks: 0 };
+  if (!needsCas || end - start > ITEM_BYTES_MAX) return { flags: 0, cas: 0, state: 0 };
   const lanes = new Lanes();
   lanes.text(bytes, start, end);
-  return { flags: 0, cas: HASHED_CAS_FROM + (lanes.high >>> 12) * 2 ** 32 + (lanes.low >>> 0), marks: 0 };
+  return { flags: 0, cas: HASHED_CAS_FROM + (lanes.high >>> 12) * 2 ** 32 + (lanes.low >>> 0), state: 0 };
 }
 
 export const fitsItem = (keyspace: Keyspace, h: Handle): boolean => stringsOf(keyspace).length(h) <= ITEM_BYTES_MAX;
@@ -68,15 +68,15 @@ export function setTrailer(keyspace: Keyspace, db: Database, h: Handle, trailer:
 /** Replaces the database's delayed flush. Its flags name the database, so that it has no effect in another one. */
 export function delayFlush(db: Database, atMs: number): void {
   const text = Buffer.from(String(atMs), 'latin1');
-  const trailer = { flags: db.number, cas: atMs, marks: ItemMark.flush };
+  const trailer = { flags: db.number, cas: atMs, state: ItemState.flush };
   db.setItem(FLUSH_KEY, 0, FLUSH_KEY.length, text, 0, text.length, trailer, NO_EXPIRY);
 }
 
 /** Returns whether the key is the database's delayed flush. A client's own key of that name is not, nor is a copy. */
 export function isFlushKey(keyspace: Keyspace, db: Database, h: Handle): boolean {
   if (!isItem(keyspace, h) || db.find(FLUSH_KEY, 0, FLUSH_KEY.length) !== h) return false;
-  const { flags, marks } = trailerOf(keyspace, h, false);
-  return (marks & ItemMark.flush) !== 0 && flags === db.number;
+  const { flags, state } = trailerOf(keyspace, h, false);
+  return (state & ItemState.flush) !== 0 && flags === db.number;
 }
 
 /** Returns the time of the database's delayed flush, or Infinity. */

@@ -1,5 +1,5 @@
 // Propagation of writes that replace a string: as SET with the value and the deadline that the key has now.
-import { ItemMark } from '../../store/keyspace/item.ts';
+import { ItemState } from '../../store/keyspace/item.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { NO_EXPIRY } from '../../store/keyspace/record.ts';
 import type { Handle } from '../../store/keyspace/types.ts';
@@ -40,10 +40,10 @@ export const asSet: Propagation = outcome((effects, key, { args }) => {
   }
 });
 
-/** Returns the command that gives another cluster an item's flags, cas and marks; below version 7, what it can take. */
+/** Returns the command that gives another cluster an item's flags, cas and state; below version 7, what it can take. */
 export function trailerCommand(keyspace: Keyspace, h: Handle, machineVersion: number): readonly Word[] {
-  const { flags, cas, marks } = trailerOf(keyspace, h, false);
+  const { flags, cas, state } = trailerOf(keyspace, h, false);
   const key = copyOf(keyspace.keySpan(h));
-  if (machineVersion >= EFFECTS_SINCE) return ['HOLDFAST', 'EFFECT', 'ITEM', key, flags, cas, marks];
-  return ['MEMCACHED', 'FLAGS', key, `F${flags}`, ...((marks & ItemMark.stale) === 0 ? [] : ['I'])];
+  if (machineVersion >= EFFECTS_SINCE) return ['HOLDFAST', 'EFFECT', 'ITEM', key, flags, cas, state];
+  return ['MEMCACHED', 'FLAGS', key, `F${flags}`, ...((state & ItemState.stale) === 0 ? [] : ['I'])];
 }

@@ -53,7 +53,7 @@ function handleZscan(context: CommandContext): void {
   reply.array(2);
   // The cursor precedes the members, so a first scan computes it.
   reply.bulkInteger(page?.cursor ?? view.scan(cursor, options.count));
-  const mark = reply.beginArray();
+  const arrayAt = reply.beginArray();
   let found = 0;
   const visit = (score: number): void => {
     const { memberBytes, memberStart, memberEnd } = view;
@@ -69,7 +69,7 @@ function handleZscan(context: CommandContext): void {
       view.loadEntry(entry);
       visit(view.scoreOfEntry(entry));
     }
-  reply.endArray(mark, namesOnly ? found : found * 2);
+  reply.endArray(arrayAt, namesOnly ? found : found * 2);
 }
 
 function replyPick(context: CommandContext, view: ZsetView, withScores: boolean): void {

@@ -1,6 +1,6 @@
 // Data directory before it has a node, as `holdfast start` keeps it:
 //  incarnation     the incarnation that the node will have: 32 hex digits. It is told to the other nodes.
-//  creating        marks log/ as the one that `create` is making
+//  creating        says that log/ is the one that `create` is making
 //  restoring/      a backup that is being restored, which becomes restore/ once the node exists
 //  replaced        the incarnation of a node that has learned that its cluster has replaced this directory
 //  removed-TIME/   the files of a member that its cluster has removed or replaced, kept until an operator removes them

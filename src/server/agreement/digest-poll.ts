@@ -2,14 +2,15 @@
 // sends its report to all others whenever it changes, and each answers with its own. The leader asks again while a
 // report is missing, or its member is out. Releases before 0.13 give empty answers.
 //
-// A report is a JSON list: [member, checkpoint's index, digest's low half, high half, standing, has an uncleared note].
+// A report is a JSON list: [member, checkpoint's index, digest's low half, high half, data status, has an uncleared
+// note].
 import { isCount } from '../../base/checks.ts';
 import type { MemberVersion } from '../../base/interfaces/link.ts';
 import { AGREEMENT_MACHINE_VERSION } from '../../base/machine-version.ts';
 import type { Verdict } from '../../engine/machine/checkpoints.ts';
 import type { ServerHost } from '../host.ts';
 import type { Healing } from './healing.ts';
-import { type Ballot, type Participant, STANDINGS, type Tally, tally } from './tally.ts';
+import { type Ballot, type Participant, DATA_STATUSES, type Tally, tally } from './tally.ts';
 
 type Host = Pick<ServerHost, 'engine' | 'monotonicMs' | 'options' | 'questions'>;
 
@@ -32,7 +33,7 @@ interface Report extends Ballot {
 
 export class DigestPoll {
   readonly #server: Host;
-  readonly #healing: Pick<Healing, 'standing' | 'note'>;
+  readonly #healing: Pick<Healing, 'dataStatus' | 'note'>;
   /** Newest report of each other member. A dissent counts on after its member has gone, until the next checkpoint. */
   readonly #reports = new Map<number, Report>();
   #others: readonly MemberVersion[] = [];
@@ -45,7 +46,7 @@ export class DigestPoll {
   /** Checkpoint and term in which this node collects reports as the leader, and the time since which it does. */
   #round = { index: 0, term: 0, sinceMs: 0 };
 
-  constructor(server: Host, healing: Pick<Healing, 'standing' | 'note'>) {
+  constructor(server: Host, healing: Pick<Healing, 'dataStatus' | 'note'>) {
     this.#server = server;
     this.#healing = healing;
     server.questions.answerWith(TOPIC, (report) => {
@@ -63,7 +64,7 @@ export class DigestPoll {
   isOut(member: number): boolean {
     const { engine, options } = this.#server;
     if (member === options.nodeId) return engine.isOut;
-    return this.#connectedAtMs.has(member) && (this.#reports.get(member)?.standing ?? 'serves') !== 'serves';
+    return this.#connectedAtMs.has(member) && (this.#reports.get(member)?.dataStatus ?? 'serves') !== 'serves';
   }
 
   peersMet(others: readonly MemberVersion[]): void {
@@ -98,8 +99,9 @@ export class DigestPoll {
   }
 
   #noteDissenters(index: number, nowMs: number): void {
-    for (const { id, index: its, standing } of this.#reports.values()) {
-      const dissents = its === index ? standing === 'doubted' || standing === 'contradicted' : this.#dissenters.has(id);
+    for (const { id, index: its, dataStatus } of this.#reports.values()) {
+      const dissents =
+        its === index ? dataStatus === 'doubted' || dataStatus === 'contradicted' : this.#dissenters.has(id);
       if (!dissents) this.#dissenters.delete(id);
       else if (this.#connectedAtMs.has(id)) this.#dissenters.set(id, nowMs);
     }
@@ -108,12 +110,12 @@ export class DigestPoll {
   /** Returns what a checkpoint would carry now; undefined while this leader should log none. Call it after `cron`. */
   verdict(nowMs: number): (Verdict & Tally) | undefined {
     const { index, digest } = this.#server.engine.machine.checkpoint;
-    const { standing } = this.#healing;
+    const { dataStatus } = this.#healing;
     // An older release tells no digest, and takes the leader's for the truth.
     if (index === 0 || this.#hasOlderMember)
-      return standing === 'serves' ? { index, digest, basis: 'leader', isUrgent: false } : undefined;
+      return dataStatus === 'serves' ? { index, digest, basis: 'leader', isUrgent: false } : undefined;
     const result = tally(
-      { digest, standing },
+      { digest, dataStatus },
       this.#others.map((other) => this.#participant(other, index, nowMs)),
     );
     return result && { index, ...result };
@@ -131,7 +133,7 @@ export class DigestPoll {
         (isConnected && nowMs - Math.max(connectedAtMs, this.#round.sinceMs) < DIGEST_PATIENCE_MS) ||
         nowMs - (this.#dissenters.get(id) ?? -Infinity) < DISSENT_PATIENCE_MS,
       // A member that has given its data up reaches no further checkpoint.
-      ballot: report?.index === index || (isConnected && report?.standing === 'abstains') ? report : undefined,
+      ballot: report?.index === index || (isConnected && report?.dataStatus === 'abstains') ? report : undefined,
     };
   }
 
@@ -145,8 +147,8 @@ export class DigestPoll {
   get #ownReport(): string {
     const { engine, options } = this.#server;
     const { index, digest } = engine.machine.checkpoint;
-    const { standing, note } = this.#healing;
-    return JSON.stringify([options.nodeId, index, digest.low, digest.high, standing, note !== undefined]);
+    const { dataStatus, note } = this.#healing;
+    return JSON.stringify([options.nodeId, index, digest.low, digest.high, dataStatus, note !== undefined]);
   }
 
   #receive(text: string): void {
@@ -165,7 +167,7 @@ function reportFrom(text: string): Report | undefined {
   }
   if (!Array.isArray(fields)) return undefined;
   const [id, index, low, high, word, hasNote] = fields as unknown[];
-  const standing = STANDINGS.find((one) => one === word);
-  if (!isCount(id) || !isCount(index) || !isCount(low) || !isCount(high) || standing === undefined) return undefined;
-  return { id, index, digest: { low, high }, standing, hasNote: hasNote === true };
+  const dataStatus = DATA_STATUSES.find((one) => one === word);
+  if (!isCount(id) || !isCount(index) || !isCount(low) || !isCount(high) || dataStatus === undefined) return undefined;
+  return { id, index, digest: { low, high }, dataStatus, hasNote: hasNote === true };
 }

@@ -69,7 +69,7 @@ export class Healing implements DivergenceApi {
     return this.#note?.isCleared === false ? this.#note : undefined;
   }
 
-  get standing(): Ballot['standing'] {
+  get dataStatus(): Ballot['dataStatus'] {
     const kind = this.#server.engine.machine.divergence?.kind;
     if (kind === 'outvoted' || this.#replacement !== undefined || this.#staysOut) return 'abstains';
     if (kind === undefined) return 'serves';
@@ -205,8 +205,8 @@ export class Healing implements DivergenceApi {
   /** True if this member has started empty, and so has no clients' results to keep, and can be part of no majority. */
   get #yieldsAsNewcomer(): boolean {
     const { group } = this.#server;
-    if (!this.#hasInheritedIt || this.standing === 'abstains' || !group.leaderServes) return false;
-    return this.standing === 'contradicted' || group.others.length === 1;
+    if (!this.#hasInheritedIt || this.dataStatus === 'abstains' || !group.leaderServes) return false;
+    return this.dataStatus === 'contradicted' || group.others.length === 1;
   }
 
   #replace(nowMs: number): void {

@@ -14,11 +14,11 @@ import type { Digest } from '../../store/keyspace/types.ts';
  *   stops no leader, since members that replay a log alike can still lack the results that clients were given.
  * - abstains: it has given its data up.
  */
-export const STANDINGS = ['serves', 'doubted', 'contradicted', 'abstains'] as const;
+export const DATA_STATUSES = ['serves', 'doubted', 'contradicted', 'abstains'] as const;
 
 export interface Ballot {
   readonly digest: Digest;
-  readonly standing: (typeof STANDINGS)[number];
+  readonly dataStatus: (typeof DATA_STATUSES)[number];
 }
 
 export interface Participant {
@@ -44,17 +44,17 @@ export function tally(own: Ballot, others: readonly Participant[]): Tally | unde
   const all = [{ isVoter: true, hasData: true, isConnected: true, isAwaited: false, ballot: own }, ...others];
   const voters = all.filter(({ isVoter }) => isVoter);
   const holders = voters.filter(({ hasData }) => hasData);
-  const cast = all.flatMap(({ ballot }) => (ballot === undefined || ballot.standing === 'abstains' ? [] : ballot));
+  const cast = all.flatMap(({ ballot }) => (ballot === undefined || ballot.dataStatus === 'abstains' ? [] : ballot));
   const verdict = (basis: Basis, digest: Digest): Tally => {
-    // A member that serves changes its standing by a mismatch, and one that has dropped out by a match.
-    const changes = ({ standing, digest: its }: Ballot): boolean =>
-      (standing === 'serves') !== isSameDigest(its, digest) || (basis === 'majority' && standing !== 'serves');
+    // A member that serves changes its status by a mismatch, and one that has dropped out by a match.
+    const changes = ({ dataStatus, digest: its }: Ballot): boolean =>
+      (dataStatus === 'serves') !== isSameDigest(its, digest) || (basis === 'majority' && dataStatus !== 'serves');
     return { basis, digest, isUrgent: basis === 'undecided' || cast.some(changes) };
   };
 
   const shared = majorityDigest(holders);
   if (shared !== undefined) return verdict('majority', shared);
-  if (own.standing !== 'serves' || holders.some(({ isAwaited, ballot }) => isAwaited && ballot === undefined))
+  if (own.dataStatus !== 'serves' || holders.some(({ isAwaited, ballot }) => isAwaited && ballot === undefined))
     return undefined;
   // A leader that is cut off would otherwise vouch for itself, in an entry that commits once the others are back.
   const isPresent = ({ isConnected, ballot }: Participant): boolean => isConnected || ballot !== undefined;
@@ -67,12 +67,14 @@ export function tally(own: Ballot, others: readonly Participant[]): Tally | unde
 /** A witness counts even while it is down: its return could not end the wait, since it has no digest. */
 function isAlly({ hasData, isConnected, ballot }: Participant, digest: Digest): boolean {
   if (ballot === undefined) return isConnected || !hasData;
-  return ballot.standing === 'contradicted' || (ballot.standing !== 'abstains' && isSameDigest(ballot.digest, digest));
+  return (
+    ballot.dataStatus === 'contradicted' || (ballot.dataStatus !== 'abstains' && isSameDigest(ballot.digest, digest))
+  );
 }
 
 function majorityDigest(holders: readonly Participant[]): Digest | undefined {
   const digests = holders.flatMap(({ ballot }) =>
-    ballot?.standing === 'serves' || ballot?.standing === 'doubted' ? ballot.digest : [],
+    ballot?.dataStatus === 'serves' || ballot?.dataStatus === 'doubted' ? ballot.digest : [],
   );
   const sharing = (digest: Digest): Digest[] => digests.filter((other) => isSameDigest(other, digest));
   return digests.find((digest) => isMajority(sharing(digest), holders));

@@ -518,18 +518,18 @@ function rewriteText(
   const lineEnd = LINE_END.exec(before)?.[0] ?? '\n';
   const lines: Array<string | undefined> = before.split(LINE_END);
   if (lines[lines.length - 1] === '') lines.pop();
-  const standing = new Map<DirectiveName, number[]>();
+  const placesByName = new Map<DirectiveName, number[]>();
   lines.forEach((line = '', i) => {
     const words = line.trim().startsWith('#') ? [] : splitWords(line.trim());
     const name = 'error' in words || words[0] === undefined ? undefined : directiveNamed(words[0]);
-    if (name !== undefined) standing.set(name, [...(standing.get(name) ?? []), i]);
+    if (name !== undefined) placesByName.set(name, [...(placesByName.get(name) ?? []), i]);
   });
   const appended: string[] = [];
   for (const name of changed) {
     const wanted = directive(name)
       .lines(currentOf(name))
       .map((words) => [spelled(name), ...words.map(quoteWord)].join(' '));
-    for (const place of standing.get(name) ?? []) lines[place] = included.has(name) ? undefined : wanted.shift();
+    for (const place of placesByName.get(name) ?? []) lines[place] = included.has(name) ? undefined : wanted.shift();
     for (const line of wanted) appended.push(line);
   }
   const kept = lines.filter((line) => line !== undefined);

@@ -7,7 +7,7 @@ const strict = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 const encoder = new TextEncoder();
 const STRAY = /[\uDC80-\uDCFF]/u;
 const STRAY_AT = 0xdc00;
-const BYTE_ORDER_MARK = '\uFEFF';
+const BOM = '\uFEFF';
 const SEQUENCE_BYTES_MAX = 4;
 
 /** Line ends of Windows, classic Mac OS and Unix, which one file may mix. */
@@ -69,5 +69,5 @@ export function fileText(bytes: Uint8Array): string | { readonly error: string }
     (first === 0xff && second === 0xfe) || (first === 0xfe && second === 0xff) || bytes.subarray(0, 4).includes(0);
   if (isUtf16) return { error: 'it is in UTF-16, as some Windows programs write text: save it as UTF-8' };
   const text = textOf(bytes);
-  return text.startsWith(BYTE_ORDER_MARK) ? text.slice(1) : text;
+  return text.startsWith(BOM) ? text.slice(1) : text;
 }

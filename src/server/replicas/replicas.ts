@@ -4,7 +4,7 @@
 // Invariants:
 // - A dump never blocks the event loop for long, and runs only a little ahead of its reader.
 // - After a dump without announced length, nothing is sent until the replica acknowledges it: the replica looks for the
-//   mark at the end of what it reads.
+//   delimiter at the end of what it reads.
 // - Replicas with all data receive the same bytes. Each counts them from the offset in its FULLRESYNC, so all arrive at
 //   `master_repl_offset`.
 import { LocalFault } from '../../base/assert.ts';
@@ -55,7 +55,7 @@ interface Replica extends StreamReader {
   readonly traits: ReplicaTraits;
   dump: Dump | undefined;
   /** End of a dump without announced length. */
-  readonly mark: Uint8Array | undefined;
+  readonly eofDelimiter: Uint8Array | undefined;
   /** Parts of a dump whose length must be sent before it. */
   file: Uint8Array[];
   /** Commands held back until the dump is acknowledged; undefined: they are sent at once. */
@@ -73,8 +73,8 @@ interface Replica extends StreamReader {
 }
 
 /** Returns whether a dump must wait for its reader: more chunks could exceed the connection's output limit. */
-const isAhead = ({ mark, session }: Replica): boolean =>
-  mark !== undefined && session.unsentBytes + session.socket.bufferedBytes > AHEAD_BYTES_MAX;
+const isAhead = ({ eofDelimiter, session }: Replica): boolean =>
+  eofDelimiter !== undefined && session.unsentBytes + session.socket.bufferedBytes > AHEAD_BYTES_MAX;
 
 export class Replicas implements ReplicaApi<SessionView> {
   readonly #server: Host;
@@ -138,7 +138,7 @@ export class Replicas implements ReplicaApi<SessionView> {
     const { keyspace } = server;
     const { entropy, clock } = server.options;
     const traits = this.#traits.get(session) ?? {};
-    const mark = traits.hasCapaEof === true ? Buffer.from(randomHex(entropy, 40)) : undefined;
+    const eofDelimiter = traits.hasCapaEof === true ? Buffer.from(randomHex(entropy, 40)) : undefined;
     const aux = [
       ['redis-ver', BASE_REDIS_VERSION],
       ['redis-bits', '64'],
@@ -158,7 +158,7 @@ export class Replicas implements ReplicaApi<SessionView> {
     const replica: Replica = {
       session,
       traits,
-      mark,
+      eofDelimiter,
       dump,
       file: [],
       waiting: [],
@@ -174,7 +174,8 @@ export class Replicas implements ReplicaApi<SessionView> {
     session.modes |= SessionMode.replica;
     this.stream.add(replica, keyspace);
     server.log.info({ client: session.socket.remoteAddr, id: session.clientId }, 'starting a full sync to a replica');
-    if (mark !== undefined) push(server, session, Buffer.concat([Buffer.from('$EOF:'), mark, Buffer.from('\r\n')]));
+    if (eofDelimiter !== undefined)
+      push(server, session, Buffer.concat([Buffer.from('$EOF:'), eofDelimiter, Buffer.from('\r\n')]));
     this.#goOn(replica, dump);
   }
 
@@ -231,10 +232,10 @@ export class Replicas implements ReplicaApi<SessionView> {
     const isPinging = nowMs - this.#pingedMs >= pingSeconds * 1000;
     if (isPinging) this.#pingedMs = nowMs;
     for (const replica of [...this.#all.values()]) {
-      const { dump, lastAckMs, mark, session, waiting } = replica;
+      const { dump, lastAckMs, eofDelimiter, session, waiting } = replica;
       if (isPinging && waiting === undefined) this.#onFrame(replica, PING);
       // Newlines keep the replica from timing out until the length of the RDB file is known, as in Redis.
-      if (isPinging && dump !== undefined && mark === undefined) push(this.#server, session, NEWLINE);
+      if (isPinging && dump !== undefined && eofDelimiter === undefined) push(this.#server, session, NEWLINE);
       if (lastAckMs === 0 || nowMs - lastAckMs <= silentSeconds * 1000) continue;
       this.#server.log.warn(
         { client: session.socket.remoteAddr, id: session.clientId },
@@ -293,26 +294,26 @@ export class Replicas implements ReplicaApi<SessionView> {
   }
 
   #put(replica: Replica, chunk: Uint8Array): void {
-    if (replica.mark !== undefined) return push(this.#server, replica.session, chunk);
+    if (replica.eofDelimiter !== undefined) return push(this.#server, replica.session, chunk);
     replica.file.push(chunk);
     this.#held(replica, chunk.length);
   }
 
   #end(replica: Replica): void {
-    const { file, mark, session, traits } = replica;
+    const { file, eofDelimiter, session, traits } = replica;
     this.stream.dumped(replica);
-    if (mark === undefined) {
+    if (eofDelimiter === undefined) {
       replica.file = [];
       const bytes = file.reduce((sum, { length }) => sum + length, 0);
       // From here on the file counts as the connection's output.
       replica.heldBytes -= bytes;
       push(this.#server, session, Buffer.from(`$${bytes}\r\n`));
       for (const chunk of file) push(this.#server, session, chunk);
-    } else push(this.#server, session, mark);
+    } else push(this.#server, session, eofDelimiter);
     if (traits.isFileOnly === true) {
       this.left(session);
       session.closeAfterReply();
-    } else if (mark === undefined) this.#release(replica);
+    } else if (eofDelimiter === undefined) this.#release(replica);
   }
 
   // --- commands behind the dump

@@ -9,7 +9,7 @@ import { isItem, trailerOf } from '../../commands/string/items.ts';
 import { trailerCommand } from '../../commands/string/propagation.ts';
 import { hasMinusZero } from '../../commands/zset/values.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
-import { ItemMark } from '../../store/keyspace/item.ts';
+import { ItemState } from '../../store/keyspace/item.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { NO_EXPIRY } from '../../store/keyspace/record.ts';
 import { ValueType } from '../../store/keyspace/types.ts';
@@ -134,13 +134,13 @@ function* forHoldfast(keyspace: Keyspace, key: NamedKey, to: HoldfastReceiver): 
 export const trailerCommands = (keyspace: Keyspace, h: Handle): readonly Words[] =>
   isItem(keyspace, h) ? [trailerCommand(keyspace, h, EFFECTS_SINCE)] : [];
 
-/** A memcached item keeps only its flags and its stale mark. */
+/** A memcached item keeps only its flags and whether it is stale. */
 function* forOlderHoldfast(keyspace: Keyspace, key: NamedKey): Generator<Words> {
   const h = key.handle;
   yield* byTypeCommands(keyspace, key);
   if (!isItem(keyspace, h)) return;
-  const { flags, marks } = trailerOf(keyspace, h, false);
-  if (flags !== 0 || (marks & ItemMark.stale) !== 0) yield trailerCommand(keyspace, h, EFFECTS_SINCE - 1);
+  const { flags, state } = trailerOf(keyspace, h, false);
+  if (flags !== 0 || (state & ItemState.stale) !== 0) yield trailerCommand(keyspace, h, EFFECTS_SINCE - 1);
 }
 
 /** Lowest speed at which values are cut on a busy machine. An older build cuts each at once, and is silent meanwhile. */

@@ -65,13 +65,13 @@ export class LocalCommands {
   runRead(session: SessionView, spec: CommandSpec, args: Args, reply: Reply, timeMs: number, db: number): boolean {
     const context = this.#prepare(session, reply, timeMs, db);
     if (context.slots.isPartial && this.#isElsewhere(context, session, slotOfKeys(spec, args))) return false;
-    const mark = markOf(reply);
-    const monitorMark = this.#server.watching.monitors.mark;
+    const replyStart = positionOf(reply);
+    const monitorPosition = this.#server.watching.monitors.position;
     context.mayWait = true;
-    this.#runCounted(context, spec, args, mark);
+    this.#runCounted(context, spec, args, replyStart);
     if (context.expiredSeen) {
-      truncate(reply, mark);
-      this.#server.watching.monitors.takeBack(monitorMark);
+      truncate(reply, replyStart);
+      this.#server.watching.monitors.takeBack(monitorPosition);
       return true;
     }
     context.listener?.ran(context);
@@ -94,15 +94,15 @@ export class LocalCommands {
     if (!this.#mayTry(context, spec, args)) return false;
     const { dirty, hits, misses } = context;
     const expired = this.#expired.length;
-    const mark = markOf(reply);
+    const replyStart = positionOf(reply);
     const scriptTry = spec.historyOf && new ScriptTry();
     context.listener = undefined;
     context.scriptTry = scriptTry;
-    this.#runCounted(context, spec, args, mark);
+    this.#runCounted(context, spec, args, replyStart);
     context.scriptTry = undefined;
     if (context.dirty !== dirty) this.#tryHasWritten(spec);
     if (context.expiredSeen || scriptTry?.isStopped === true) {
-      truncate(reply, mark);
+      truncate(reply, replyStart);
       [context.hits, context.misses, this.#expired.length] = [hits, misses, expired];
       stats.events.stoppedTries++;
       return false;
@@ -144,7 +144,7 @@ export class LocalCommands {
     const context = this.#prepare(session, reply, timeMs, db);
     const { slots } = context;
     if (slots.isPartial && this.#isElsewhere(context, session, this.#slotOfQueue(queued))) return false;
-    const mark = markOf(reply);
+    const replyStart = positionOf(reply);
     const { watch } = queued;
     const state = watch?.state() ?? 'unchanged';
     if (state !== 'unchanged') {
@@ -157,7 +157,7 @@ export class LocalCommands {
     if (this.#preparation !== undefined) return true;
     reply.array(queued.count);
     const args = this.#readArgs;
-    const monitorMark = this.#server.watching.monitors.mark;
+    const monitorPosition = this.#server.watching.monitors.position;
     session.inExec = true;
     try {
       for (let at = 0, i = 0; i < queued.count; i++) {
@@ -170,8 +170,8 @@ export class LocalCommands {
           context.listener?.ran(context);
           continue;
         }
-        truncate(reply, mark);
-        this.#server.watching.monitors.takeBack(monitorMark);
+        truncate(reply, replyStart);
+        this.#server.watching.monitors.takeBack(monitorPosition);
         session.db = db;
         return true;
       }
@@ -275,8 +275,8 @@ export class LocalCommands {
     return context;
   }
 
-  /** `mark`: start of the reply, for an error to replace it. */
-  #runCounted(context: CommandContext, spec: CommandSpec, args: Args, mark = markOf(context.reply)): void {
+  /** `replyStart`: start of the reply, for an error to replace it. */
+  #runCounted(context: CommandContext, spec: CommandSpec, args: Args, replyStart = positionOf(context.reply)): void {
     const { reply } = context;
     const { stats, watching } = this.#server;
     const stat = stats.ofCommand(spec);
@@ -287,7 +287,7 @@ export class LocalCommands {
     context.args = args;
     context.command = spec;
     context.keyspace.relieve();
-    this.#guarded(spec, context, mark);
+    this.#guarded(spec, context, replyStart);
     // The command will run again and is counted then.
     if (context.expiredSeen || context.scriptTry?.isStopped === true) return;
     const elapsedMs = startMs < 0 ? -1 : this.#server.monotonicMs() - startMs;
@@ -297,7 +297,7 @@ export class LocalCommands {
       watching.took(context, elapsedMs, replyBytes);
   }
 
-  #guarded(spec: CommandSpec, context: CommandContext, mark: number): void {
+  #guarded(spec: CommandSpec, context: CommandContext, replyStart: number): void {
     try {
       // A single read is checked only here, against the users at this time.
       const isAsked = context.user !== undefined && (spec.class === 'read' || context.session.inExec);
@@ -310,7 +310,7 @@ export class LocalCommands {
       else context.reply.error(error);
     } catch (thrown) {
       if (thrown instanceof ReplyTooLong) {
-        truncate(context.reply, mark);
+        truncate(context.reply, replyStart);
         context.reply.error(`ERR ${thrown.message}`);
         return;
       }
@@ -319,7 +319,7 @@ export class LocalCommands {
         'internal error in a command: please report this',
       );
       // A partial reply would shift all later ones.
-      truncate(context.reply, mark);
+      truncate(context.reply, replyStart);
       context.reply.error(`ERR internal error in '${spec.name}'; it has been logged`);
     }
   }
@@ -354,8 +354,8 @@ function isWriter(reply: Reply): reply is ReplyWriter {
   return 'truncate' in reply;
 }
 
-const markOf = (reply: Reply): number => (isWriter(reply) ? reply.mark() : 0);
+const positionOf = (reply: Reply): number => (isWriter(reply) ? reply.position() : 0);
 
-function truncate(reply: Reply, mark: number): void {
-  if (isWriter(reply)) reply.truncate(mark);
+function truncate(reply: Reply, replyStart: number): void {
+  if (isWriter(reply)) reply.truncate(replyStart);
 }

@@ -104,14 +104,14 @@ export class Monitors {
   }
 
   /** Position for `takeBack`. */
-  get mark(): number {
-    return this.size === 0 ? 0 : this.#lines.mark();
+  get position(): number {
+    return this.size === 0 ? 0 : this.#lines.position();
   }
 
-  /** Removes the lines since `mark`: their commands run again. */
-  takeBack(mark: number): void {
+  /** Removes the lines since `position`: their commands run again. */
+  takeBack(position: number): void {
     if (this.size === 0) return;
-    this.#lines.truncate(mark);
+    this.#lines.truncate(position);
     this.#called = new ReplyWriter();
   }
 

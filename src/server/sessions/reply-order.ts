@@ -184,12 +184,12 @@ export class ReplyOrder {
     return (write) => {
       const aside = this.#host.newWriter();
       const ends = offsets.map((_, place) => {
-        const mark = aside.mark();
+        const position = aside.position();
         try {
           write(aside, place);
         } catch (thrown) {
           if (!(thrown instanceof ReplyTooLong)) throw thrown;
-          aside.truncate(mark);
+          aside.truncate(position);
           aside.error(`ERR ${thrown.message}`);
         }
         return aside.pendingBytes;

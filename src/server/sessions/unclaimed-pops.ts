@@ -1,6 +1,6 @@
 // Puts elements back that a blocking pop has taken for a client that is gone. A wait ends only when its end is
 // committed, so a pop can be applied after its client has left. And a process that dies leaves a commit round of pops
-// unanswered: the next one on its directory knows from the marks of apply which these are.
+// unanswered: the next one on its directory knows from the apply marks which these are.
 //
 // The elements return by a script in a record of the node's own. Every machine version can apply that, and it passes
 // the rights and the memory limit, as the elements were there a moment ago. Shards and standbys judge it as any write.

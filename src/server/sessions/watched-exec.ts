@@ -64,7 +64,7 @@ export class WatchedExec {
   /** Sequence number of the newest try. */
   #sequence = 0;
   /** Start of the reply that apply is writing. */
-  #replyMark = 0;
+  #replyStart = 0;
 
   /** `answered` is called once the client has its reply, whichever that is. */
   constructor(
@@ -90,7 +90,7 @@ export class WatchedExec {
 
   /** Called before apply answers a write of the connection. */
   replyBegins(writer: ReplyWriter): void {
-    this.#replyMark = writer.mark();
+    this.#replyStart = writer.position();
   }
 
   /** Called after apply has answered a write of the connection. Takes back a nil that no change has caused. */
@@ -99,7 +99,7 @@ export class WatchedExec {
     if (sequence32 !== this.#sequence >>> 0 || !watches.hasAborted) return;
     const state = this.#watch.state();
     if (state === 'changed') return this.#server.watchTurns.lost(this.#watch);
-    writer.truncate(this.#replyMark);
+    writer.truncate(this.#replyStart);
     if (state === 'unknown') this.#session.writerFor(this.#silent).error(Errors.watchLost);
     else if (this.#tries === TRIES_MAX) this.#session.writerFor(this.#silent).error(Errors.watchBusy);
     else this.#tryAgain(watches.isAbortHeld);

@@ -24,7 +24,7 @@ import { MANIFEST_BYTES_MAX, decodeManifest } from '../format/manifest.ts';
 import type { SnapshotManifest, SnapshotPart } from '../format/manifest.ts';
 
 const MANIFEST = 'manifest.json';
-export const SCHEDULED_MARK = 'scheduled';
+export const SCHEDULED_FLAG = 'scheduled';
 const DIGITS = 16;
 /** Longest time between two snapshots that thinning leaves. */
 const THINNED_GAP_MS = 24 * 3_600_000;
@@ -306,7 +306,7 @@ function thinned(
     const between = chain.filter(({ firstIndex }) => firstIndex <= index);
     return (
       index < indexMin &&
-      objects.some(({ key }) => key === folder + SCHEDULED_MARK) &&
+      objects.some(({ key }) => key === folder + SCHEDULED_FLAG) &&
       (between.at(-1)?.lastIndex ?? last.index) >= index &&
       timeOf(snapshot) - timeOf(last) < THINNED_GAP_MS &&
       storedBytesOf(between) <= storedBytesOf(objects)

@@ -45,17 +45,17 @@ export const AuxField = {
 } as const;
 
 /** Places of a key's facts for the sidecar. `flags` is -1 for a key that is no item. */
-const Fact = { isEnlarged: 0, version: 1, flags: 2, cas: 3, marks: 4, count: 5 } as const;
+const Fact = { isEnlarged: 0, version: 1, flags: 2, cas: 3, state: 4, count: 5 } as const;
 
 function describeKey(keyspace: Keyspace, h: Handle, facts: Float64Array): void {
   facts[Fact.isEnlarged] = keyspace.isEnlarged(h) ? 1 : 0;
   facts[Fact.version] = keyspace.keyVersion(h);
   facts[Fact.flags] = -1;
   if (!isItem(keyspace, h)) return;
-  const { flags, cas, marks } = trailerOf(keyspace, h, true);
+  const { flags, cas, state } = trailerOf(keyspace, h, true);
   facts[Fact.flags] = flags;
   facts[Fact.cas] = cas;
-  facts[Fact.marks] = marks;
+  facts[Fact.state] = state;
 }
 
 export interface WriteOptions {
@@ -164,7 +164,7 @@ export class SnapshotWriter {
   readonly #note = (database: number, position: number, facts: Float64Array): void => {
     if (facts[Fact.isEnlarged] === 1) this.#enlarged.add(database, position);
     if (facts[Fact.flags] !== -1)
-      this.#items.add(database, position, facts[Fact.flags]!, facts[Fact.cas]!, facts[Fact.marks]!);
+      this.#items.add(database, position, facts[Fact.flags]!, facts[Fact.cas]!, facts[Fact.state]!);
     const version = this.#recent(facts[Fact.version]!);
     if (version !== 0) this.#keyVersions.add(database, position, ...this.#numbersOf(version)); // at most 2: index, record
   };
@@ -378,10 +378,10 @@ export class SnapshotRestore {
     const { enlarged, items, keyVersions } = this.#lists;
     yield* this.#restoreEach(enlarged, (db, h) => keyspace.enlarge(db, h));
     yield* this.#restoreEach(items, (db, h) => {
-      const [flags = 0, cas = 0, marks = 0] = items.numbers;
+      const [flags = 0, cas = 0, state = 0] = items.numbers;
       if (keyspace.type(h) !== ValueType.string || !fitsItem(keyspace, h))
         throw sidecarError('it has flags for a key that cannot have any');
-      setTrailer(keyspace, db, h, { flags, cas, marks });
+      setTrailer(keyspace, db, h, { flags, cas, state });
     });
     yield* this.#restoreEach(keyVersions, (_, h) => {
       const [entries, record] = keyVersions.numbers;

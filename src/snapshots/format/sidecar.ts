@@ -11,7 +11,7 @@
 //                             checkpoint, record number
 //            absent versions  buckets changed after it: bucket number, entries after the checkpoint, record number
 //    …   …   if the head has `hasItems`, a fourth section: strings that are items, each with three numbers:
-//            flags, cas, marks (src/store/keyspace/item.ts)
+//            flags, cas, state (src/store/keyspace/item.ts)
 //    …   …   bytes of the machine's parts, in their order; the head has their lengths (src/commands/machine-part.ts)
 //   end−8  8  CRC-64 of all bytes before it
 // A key is its position in the dense order, minus that of the section's previous key: at least 1, since the first of a

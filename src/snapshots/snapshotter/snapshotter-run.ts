@@ -12,7 +12,7 @@ import {
   hasManifest,
   manifestKey,
   readCatalog,
-  SCHEDULED_MARK,
+  SCHEDULED_FLAG,
   segmentChain,
   snapshotFolder,
 } from '../archive/catalog.ts';
@@ -608,7 +608,7 @@ export class SnapshotterRun {
     if (verdict.kind === 'confirmed') {
       const checkpoint = verdict.checkpointIndex;
       if (!this.#schedule.isAskedFor(index))
-        await this.#retries.run('marking the snapshot', () => store.put(folder + SCHEDULED_MARK, []));
+        await this.#retries.run('marking the snapshot', () => store.put(folder + SCHEDULED_FLAG, []));
       const bytes = encodeManifest(manifest);
       const hash = sha256(bytes);
       await this.#retries.run('storing the manifest', () =>

@@ -47,7 +47,7 @@ const ATTEMPTS_DEFAULT = 6;
 const STALL_MS_DEFAULT = 30_000;
 const CONNECT_MS = 5000;
 const RESUME_DELAY_MS = 200;
-const MARK = 'holdfast-put';
+const PUT_ID_METADATA = 'holdfast-put';
 
 export type S3Checksum = 'crc32' | 'sha256' | 'none';
 
@@ -75,11 +75,11 @@ export interface S3StoreOptions {
 interface Upload {
   readonly key: string;
   readonly uploadId: string;
-  readonly mark: string;
+  readonly putId: string;
 }
 
 export async function openS3Store(options: S3StoreOptions): Promise<S3Store> {
-  // This warning about future Node.js versions is for us, not for operators: package.json pins the SDK.
+  // This warning about future Node.js versions is for us, not for operators: package.json fixes the SDK's version.
   process.env['AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED'] ??= 'true';
   return new S3Store(options, await import('@aws-sdk/client-s3'));
 }
@@ -213,19 +213,19 @@ export class S3Store implements ObjectStore {
       );
       return { bytes: check.bytes, sha256, etag: ETag ?? '' };
     }
-    const mark = randomBytes(16).toString('hex');
+    const putId = randomBytes(16).toString('hex');
     const { UploadId } = await this.#request('beginning the upload of', key, () =>
       this.#send((client, algorithm) =>
         client.send(
           new this.#sdk.CreateMultipartUploadCommand({
             ...this.#target(key),
             ...algorithm,
-            Metadata: { [MARK]: mark },
+            Metadata: { [PUT_ID_METADATA]: putId },
           }),
         ),
       ),
     );
-    const upload: Upload = { key, uploadId: must(UploadId, 'an upload must have an id'), mark };
+    const upload: Upload = { key, uploadId: must(UploadId, 'an upload must have an id'), putId };
     try {
       const sent = await this.#sendParts(upload, first, parts);
       const sha256 = check.finish(what, SOURCE_ADVICE);
@@ -296,7 +296,7 @@ export class S3Store implements ObjectStore {
     return { PartNumber: number, ETag, ChecksumCRC32, ChecksumSHA256 };
   }
 
-  async #complete({ key, uploadId, mark }: Upload, parts: Sdk.CompletedPart[], bytes: number): Promise<string> {
+  async #complete({ key, uploadId, putId }: Upload, parts: Sdk.CompletedPart[], bytes: number): Promise<string> {
     const command = new this.#sdk.CompleteMultipartUploadCommand({
       ...this.#target(key),
       UploadId: uploadId,
@@ -306,11 +306,11 @@ export class S3Store implements ObjectStore {
       const { ETag } = await this.#client.send(command);
       return ETag ?? '';
     } catch (thrown) {
-      // If a first attempt succeeded but its answer was lost, the upload is gone, and the object has our mark.
+      // If a first attempt succeeded but its answer was lost, the upload is gone, and the object has our put id.
       const found = isGone(thrown)
         ? await this.#client.send(new this.#sdk.HeadObjectCommand(this.#target(key))).catch(() => undefined)
         : undefined;
-      if (found?.Metadata?.[MARK] === mark && found.ContentLength === bytes) return found.ETag ?? '';
+      if (found?.Metadata?.[PUT_ID_METADATA] === putId && found.ContentLength === bytes) return found.ETag ?? '';
       const what = `completing the upload of ${this.#name(key)}`;
       if (statusOf(thrown) !== 412) throw s3Error(thrown, what);
       // Google's answer to an upload with checksums. The source can't be read again here, but the caller's next attempt
@@ -520,7 +520,7 @@ export class S3Store implements ObjectStore {
       (page) => ({ KeyMarker: page.NextKeyMarker, VersionIdMarker: page.NextVersionIdMarker }),
     );
     for await (const page of pages) {
-      const marks = new Map(
+      const deleteMarkers = new Map(
         (page.DeleteMarkers ?? [])
           .filter(
             ({ IsLatest, LastModified }) => IsLatest === true && (LastModified?.getTime() ?? Infinity) <= beforeMs,
@@ -534,7 +534,7 @@ export class S3Store implements ObjectStore {
       for (const one of all.sort((a, b) => (a.Key < b.Key ? -1 : Number(a.Key > b.Key)))) {
         if (hidden !== undefined && hidden.Key !== one.Key) await remove(hidden);
         // The next page may have more versions of the object.
-        hidden = marks.get(one.Key) ?? (hidden?.Key === one.Key ? hidden : undefined);
+        hidden = deleteMarkers.get(one.Key) ?? (hidden?.Key === one.Key ? hidden : undefined);
         if (hidden !== undefined && one.VersionId !== hidden.VersionId) await remove(one);
       }
     }

@@ -1,5 +1,5 @@
 // Chooses the values that go cold, by the CLOCK algorithm. A hand goes through all keys in their dense order. It marks a
-// key as idle, and a client's use removes the mark; a key that still has it a lap later goes cold. So neighbours in a
+// key as idle, and a client's use clears that flag; a key that still has it a lap later goes cold. So neighbours in a
 // snapshot are mostly neighbours on the disk.
 //
 // The hand moves only while the keyspace takes more than `tier-memory`, and each new byte pays for a part of its way.

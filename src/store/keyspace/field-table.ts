@@ -43,7 +43,7 @@ import {
 const TABLE = ROOT_HEADER_WORDS;
 const DEADLINES = TABLE + DICTIONARY_WORDS;
 /** Word that has a Dictionary's number of pages, and a number that no table reaches. */
-const MARK = TABLE + 1;
+const COLD_TAG = TABLE + 1;
 const COLD = 0x3fff_ffff;
 /** Longest field and value together: they must fit in one block. Commands refuse longer ones. */
 export const FIELD_AND_VALUE_BYTES_MAX = BLOCK_BYTES_MAX - 1 * KiB;
@@ -76,19 +76,19 @@ export class FieldTable implements ValueKind {
   /** Returns the record of a field, or 0. */
   find(words: Uint32Array, root: number, bytes: Uint8Array, start: number, end: number): Handle {
     const hash = this.#hasher.hash(bytes, start, end);
-    if (words[root + MARK] !== COLD) return this.#table.find(words, root + TABLE, hash, bytes, start, end);
+    if (words[root + COLD_TAG] !== COLD) return this.#table.find(words, root + TABLE, hash, bytes, start, end);
     const copy = this.#copyOf(words, root);
     return this.#table.find(this.#wordsOf(copy), (copy & UNIT_MASK) << 1, hash, bytes, start, end);
   }
 
   at(words: Uint32Array, root: number, position: number): Handle {
-    if (words[root + MARK] !== COLD) return this.#table.at(words, root + TABLE, position);
+    if (words[root + COLD_TAG] !== COLD) return this.#table.at(words, root + TABLE, position);
     const copy = this.#copyOf(words, root);
     return this.#table.at(this.#wordsOf(copy), (copy & UNIT_MASK) << 1, position);
   }
 
   scan(words: Uint32Array, root: number, from: number, count: number, visit?: (position: number) => void): number {
-    if (words[root + MARK] !== COLD) return this.#table.scan(words, root + TABLE, from, count, visit);
+    if (words[root + COLD_TAG] !== COLD) return this.#table.scan(words, root + TABLE, from, count, visit);
     const copy = this.#copyOf(words, root);
     return this.#table.scan(this.#wordsOf(copy), (copy & UNIT_MASK) << 1, from, count, visit);
   }
@@ -111,7 +111,7 @@ export class FieldTable implements ValueKind {
     this.#deadlines.clear(words, root + DEADLINES);
     assertLocal(blockBytes - this.#memory.blockBytes === bytes, 'a root knows the size of its blocks');
     words[root + ROOT_STUB] = stub;
-    words[root + MARK] = COLD;
+    words[root + COLD_TAG] = COLD;
     return stub;
   }
 
@@ -150,7 +150,7 @@ export class FieldTable implements ValueKind {
     vStart: number,
     vEnd: number,
   ): boolean {
-    assertLocal(words[root + MARK] !== COLD, 'a table is hot before it changes');
+    assertLocal(words[root + COLD_TAG] !== COLD, 'a table is hot before it changes');
     const memory = this.#memory;
     const hash = this.#hasher.hash(field, fStart, fEnd);
     const old = this.#table.find(words, root + TABLE, hash, field, fStart, fEnd);
@@ -256,7 +256,7 @@ export class FieldTable implements ValueKind {
 
   *digestElements(words: Uint32Array, root: number, sum: Lanes): Generator<number> {
     const lanes = this.#lanes;
-    const count = words[root + MARK] === COLD ? words[root + ROOT_COUNT]! : this.#table.size(words, root + TABLE);
+    const count = words[root + COLD_TAG] === COLD ? words[root + ROOT_COUNT]! : this.#table.size(words, root + TABLE);
     assert(count === words[root + ROOT_COUNT], () => `a root counts ${words[root + ROOT_COUNT]} of ${count} fields`);
     for (let position = 0; position < count; position++) {
       const bytes = this.#digestRecord(this.at(words, root, position));
@@ -281,7 +281,7 @@ export class FieldTable implements ValueKind {
   }
 
   freeSome(words: Uint32Array, root: number, budget: number): number {
-    if (words[root + MARK] === COLD) {
+    if (words[root + COLD_TAG] === COLD) {
       this.#cold!.drop(words[root + ROOT_STUB]!);
       return budget;
     }
@@ -294,7 +294,7 @@ export class FieldTable implements ValueKind {
 
   /** Moves records and blocks as ValueKind says; the cursor is the number of positions left. */
   evacuate(words: Uint32Array, root: number, cursor: number, budget: number): number {
-    if (words[root + MARK] === COLD) return 0;
+    if (words[root + COLD_TAG] === COLD) return 0;
     const memory = this.#memory;
     const size = this.#table.size(words, root + TABLE);
     const from = cursor === EVACUATE_FROM_START ? size : Math.min(cursor, size);

@@ -4,7 +4,7 @@
 // Trailer, little-endian:
 //    0   4   flags of the client
 //    4   7   cas, below 2^53
-//   11   1   marks (ItemMark)
+//   11   1   state (ItemState)
 import { assert } from '../../base/assert.ts';
 import { MiB } from '../../base/limits.ts';
 import { BIG_BYTES } from '../memory/allocator.ts';
@@ -18,7 +18,7 @@ assert(ITEM_BYTES_MAX + ITEM_TRAILER_BYTES <= BIG_BYTES, 'an item never has a bu
 
 export const trailerBytes = (encoding: Encoding): number => (encoding === Encoding.item ? ITEM_TRAILER_BYTES : 0);
 
-export const ItemMark = {
+export const ItemState = {
   /** The item was invalidated, and is served until a client replaces it. */
   stale: 1,
   /** A client was told to compute the value anew. */
@@ -29,25 +29,25 @@ export const ItemMark = {
   flush: 8,
 } as const;
 
-export const ITEM_MARKS_MAX = 15;
+export const ITEM_STATE_MAX = 15;
 
 export interface ItemTrailer {
   readonly flags: number;
   readonly cas: number;
-  readonly marks: number;
+  readonly state: number;
 }
 
 const TWO_32 = 0x1_0000_0000;
 
 export function readTrailer(bytes: Uint8Array, at: number): ItemTrailer {
   const high = wordAt(bytes, at + 8);
-  return { flags: wordAt(bytes, at), cas: (high & 0xff_ffff) * TWO_32 + wordAt(bytes, at + 4), marks: high >>> 24 };
+  return { flags: wordAt(bytes, at), cas: (high & 0xff_ffff) * TWO_32 + wordAt(bytes, at + 4), state: high >>> 24 };
 }
 
-export function writeTrailer(bytes: Uint8Array, at: number, { flags, cas, marks }: ItemTrailer): void {
+export function writeTrailer(bytes: Uint8Array, at: number, { flags, cas, state }: ItemTrailer): void {
   putWord(bytes, at, flags);
   putWord(bytes, at + 4, cas >>> 0);
-  putWord(bytes, at + 8, Math.floor(cas / TWO_32) | (marks << 24));
+  putWord(bytes, at + 8, Math.floor(cas / TWO_32) | (state << 24));
 }
 
 function wordAt(bytes: Uint8Array, at: number): number {

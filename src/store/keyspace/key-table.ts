@@ -525,7 +525,7 @@ export class KeyTable {
   }
 
   /**
-   * Marks a key as idle, or moves its value to the tier if it has that mark. The handle may change. A stream takes
+   * Marks a key as idle, or moves its value to the tier if it is idle already. The handle may change. A stream takes
    * several calls, with a cursor as in `ValueKind.coolParts`.
    */
   cool(h: Handle, cursor: number): number {

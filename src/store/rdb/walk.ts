@@ -10,7 +10,7 @@ import type { RdbInput } from './input.ts';
  * - 'string': a string;
  * - 'length': a number in RDB's length encoding;
  * - 'module id': the name and version of a module;
- * - 'module': a module's items, up to their end mark;
+ * - 'module': a module's items, up to their EOF opcode;
  * - 'array': a sparse array;
  * - a number: that many raw bytes;
  * - a list: a count, and then the listed parts that many times.

@@ -203,7 +203,7 @@ test.each([
   await expect(read(commands('SET a 1'), rest)).rejects.toThrow(`/appendonly.aof: ${error}`);
 });
 
-test('a dump ends where it says, as with redis-server: a diskless sync leaves its mark behind it', async () => {
+test('a dump ends where it says, as with redis-server: a diskless sync leaves its delimiter behind it', async () => {
   const dump = new FileBuilder().raw(0).string('a').string('1').end();
   expect(await read(dump, Buffer.from('0123456789'.repeat(4)))).toEqual({ keys: ['0 a=1'], leftOut: [] });
   expect(await read(dump, dump, dump, dump)).toEqual({
@@ -212,7 +212,7 @@ test('a dump ends where it says, as with redis-server: a diskless sync leaves it
   });
 });
 
-test('commands behind a dump that lacks the mark of a base are read', async () => {
+test('commands behind a dump that does not say that it is a base are read', async () => {
   const dump = new FileBuilder().raw(252).int64(1000).raw(0).string('a').string('1').end();
   expect(await read(dump, commands('PERSIST a', 'SET b 2'))).toEqual({ keys: ['0 a=1', '0 b=2'], leftOut: [] });
 });

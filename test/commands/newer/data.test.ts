@@ -21,8 +21,8 @@ async function eventsOf(
   const last = '$4\r\nlast\r\n';
   await writer.wire([['FLUSHALL']]);
   await listener.wire([['PSUBSCRIBE', '__*']]);
-  const mark = (word: string): Command => ['PUBLISH', '__keyspace', word];
-  await writer.wire([...commands.flatMap((command) => [command, mark('next')]), mark('last')]);
+  const separator = (word: string): Command => ['PUBLISH', '__keyspace', word];
+  await writer.wire([...commands.flatMap((command) => [command, separator('next')]), separator('last')]);
   let received = '';
   while (!received.endsWith(last)) received += (await listener.wire([], 1))[0]!;
   return received.split('$4\r\nnext\r\n');

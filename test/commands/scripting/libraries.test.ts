@@ -37,7 +37,7 @@ const CASES: Readonly<Record<string, readonly string[]>> = {
       'cjson.encode(setmetatable(cjson.decode("[]"), nil))',
       'cjson.encode(cjson.new().decode("[]"))',
     ].map((use) => `cjson.decode_array_with_array_mt(true), ${use}`),
-    ...['true', 'false', '0'].map((mark) => `cjson.encode(setmetatable({}, {__is_cjson_array=${mark}}))`),
+    ...['true', 'false', '0'].map((tag) => `cjson.encode(setmetatable({}, {__is_cjson_array=${tag}}))`),
     'cjson.encode(setmetatable({1, a=2}, {__is_cjson_array=true}))',
     'cjson.encode(setmetatable({1, nil, 3}, {__is_cjson_array=true}))',
   ],

@@ -43,7 +43,7 @@ interface State {
 }
 
 /** The possible states at the moment when a read was sent. */
-export interface ReadMark {
+export interface ReadStart {
   readonly states: readonly State[];
   readonly startedCount: number;
 }
@@ -112,7 +112,7 @@ export class ScoreHistory {
     return `${JSON.stringify(op)} was answered ${reply}, with ${listText(before)} possible before it`;
   }
 
-  readMark(): ReadMark {
+  beginRead(): ReadStart {
     const running = this.#running;
     const states =
       running === undefined
@@ -121,10 +121,10 @@ export class ScoreHistory {
     return { states, startedCount: this.#started.length };
   }
 
-  /** Returns a fault if a linearizable read, sent at the mark and answered now, cannot have seen this score. */
-  readError(mark: ReadMark, score: Score): string | undefined {
-    const since = this.#started.slice(mark.startedCount);
-    const states = mark.states.map((state) => ({ score: state.score, open: [...state.open, ...since] }));
+  /** Returns a fault if a linearizable read, sent at `start` and answered now, cannot have seen this score. */
+  readError(start: ReadStart, score: Score): string | undefined {
+    const since = this.#started.slice(start.startedCount);
+    const states = start.states.map((state) => ({ score: state.score, open: [...state.open, ...since] }));
     if (states.some(({ open }) => open.length > READ_OPEN_MAX)) return undefined;
     const could = closure(states);
     if (could.some((state) => state.score === score)) return undefined;

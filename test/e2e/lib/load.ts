@@ -86,7 +86,7 @@ class Writer {
   readonly #load: Load;
   #client: RespClient | undefined;
   #connecting: Promise<RespClient | undefined> | undefined;
-  /** When the first write that was sent after the mark was acknowledged. */
+  /** When the first write that was sent after the stopwatch began was acknowledged. */
   firstAckMs: number | undefined;
 
   constructor(load: Load, node: TestNode, lanes: readonly Lane[]) {
@@ -129,7 +129,7 @@ class Writer {
     }
     done(outcome);
     this.#load.count(this.node, outcome);
-    if (outcome === 'acked' && this.firstAckMs === undefined && sentMs >= this.#load.markMs)
+    if (outcome === 'acked' && this.firstAckMs === undefined && sentMs >= this.#load.stopwatchMs)
       this.firstAckMs = performance.now();
     if (outcome === 'refused') await pause(RECONNECT_MS);
   }
@@ -170,7 +170,7 @@ export class Load {
   stopping = false;
   /** Padding after the number in every value that is SET. */
   readonly padding: string;
-  markMs = 0;
+  stopwatchMs = 0;
   acked = 0;
   refused = 0;
   unknown = 0;
@@ -222,15 +222,15 @@ export class Load {
     if (this.#failure !== undefined) throw this.#failure;
   }
 
-  /** Sets the mark: `flowing` considers only writes sent after it. */
-  mark(): void {
-    this.markMs = performance.now();
+  /** Starts the stopwatch: `flowing` considers only writes sent after it. */
+  startStopwatch(): void {
+    this.stopwatchMs = performance.now();
     for (const writer of this.#writers) writer.firstAckMs = undefined;
   }
 
   /**
-   * Waits until every writer of these nodes has a write acknowledged that was sent after the mark. Resolves to the ms
-   * from the mark to the first and to the last of them.
+   * Waits until every writer of these nodes has a write acknowledged that was sent after the stopwatch began. Resolves
+   * to the ms from then to the first and to the last of them.
    */
   async flowing(nodes: readonly TestNode[], timeoutMs = PATIENCE_MS): Promise<{ firstMs: number; lastMs: number }> {
     const writers = this.#writers.filter((writer) => nodes.includes(writer.node));
@@ -239,7 +239,7 @@ export class Load {
       () => writers.every((writer) => writer.firstAckMs !== undefined),
       timeoutMs,
     );
-    const times = writers.map((writer) => (writer.firstAckMs ?? NaN) - this.markMs);
+    const times = writers.map((writer) => (writer.firstAckMs ?? NaN) - this.stopwatchMs);
     return { firstMs: Math.min(...times), lastMs: Math.max(...times) };
   }
 

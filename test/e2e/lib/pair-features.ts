@@ -434,15 +434,15 @@ function restore(world: World): Feature {
       before = await idsOf();
       const first = world.cluster(0).node(0);
       const isSharded = (await first.info('shards')).has('shard_name');
-      const marks = path.join(world.dir, 'marks.json');
-      if (isSharded) await world.run('shards', 'backup', '--out', marks, ...world.to(first));
+      const backupFile = path.join(world.dir, 'marks.json');
+      if (isSharded) await world.run('shards', 'backup', '--out', backupFile, ...world.to(first));
       else await world.run('snapshot', 'create', ...world.to(first));
       await Promise.all(world.clusters.flatMap(({ nodes }) => nodes.map((node) => node.kill9())));
       if (!isSharded) world.clusters.pop();
       for (const [place, { nodes }] of world.clusters.entries()) {
         const shard = `s${place + 1}`;
         const what = isSharded
-          ? ['shards', 'restore', marks, '--shard', shard]
+          ? ['shards', 'restore', backupFile, '--shard', shard]
           : ['restore', '--cluster', String(before[0]), '--to-time', new Date().toISOString()];
         const made = path.join(world.dir, `restored-${shard}`);
         await world.run(...what, '--dir', made, '--nodes', String(nodes.length), ...world.storeOptions);

@@ -18,9 +18,9 @@ export async function holdfast(...args: string[]): Promise<string> {
 
 /** Waits until the standby has a write that the primary takes now. */
 export async function caughtUp(standby: Cluster, primary: Cluster): Promise<void> {
-  const mark = String(performance.now());
-  await until('a write', () => primary.alive[0]!.ask('SET', 'mark', mark));
-  await until('the follower to catch up', async () => (await standby.alive[0]!.ask('GET', 'mark')) === mark, {
+  const stamp = String(performance.now());
+  await until('a write', () => primary.alive[0]!.ask('SET', 'mark', stamp));
+  await until('the follower to catch up', async () => (await standby.alive[0]!.ask('GET', 'mark')) === stamp, {
     timeoutMs: 120_000,
   });
 }

@@ -36,7 +36,7 @@ const COUNTERS = ['18446744073709551615', '18446744073709551616', '9223372036854
 const EXPTIMES = [0, 0, 0, 0, 100_000, 100_000, 500_000, 2_592_000, 2_592_001, 2_100_000_000];
 const NOT_NUMBERS = ['x', '1x', '-', '1.5', '0x10', '99999999999999999999999'];
 /** Stands for the key's cas, for a higher one, and for a lower one. */
-const CAS_MARKS: Readonly<Record<string, bigint>> = { '{cas}': 0n, '{more}': 1000n, '{less}': -1n };
+const CAS_PLACEHOLDERS: Readonly<Record<string, bigint>> = { '{cas}': 0n, '{more}': 1000n, '{less}': -1n };
 
 class TextMaker {
   readonly #random: Prng;
@@ -206,6 +206,7 @@ export function anyRequest(random: Prng): AnyRequest {
   if (random.chance(0.25)) return { key, isBinary: true, written: binary(random, key) };
   const maker = new TextMaker(random, key);
   const text = random.chance(0.5) ? maker.classic() : maker.meta();
-  const written: Written = (cas) => text.replace(/\{\w+\}/g, (mark) => String(cas + CAS_MARKS[mark]!));
+  const written: Written = (cas) =>
+    text.replace(/\{\w+\}/g, (placeholder) => String(cas + CAS_PLACEHOLDERS[placeholder]!));
   return { key, isBinary: false, written };
 }

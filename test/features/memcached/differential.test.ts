@@ -153,7 +153,7 @@ test(
       expect(await ours.run(request), `SEED=${SEED}, request ${i}: ${JSON.stringify(text.slice(0, 400))}`).toEqual(
         await theirs.run(request),
       );
-      // A counter that memcached changes in place keeps its length and marks.
+      // A counter that memcached changes in place keeps its length and state.
       for (const [key, { cas, value }] of isCounting(text) ? ours.items : [])
         if (cas !== before.get(key)?.cas) for (const side of [theirs, ours]) await side.store(key, value);
     }

@@ -95,7 +95,7 @@ describe('values are shared with Redis clients', () => {
   });
 });
 
-test('flags, cas and marks are in the digest and come back from a snapshot', () => {
+test('flags, cas and state are in the digest and come back from a snapshot', () => {
   const { cache, node, redis } = new CacheNode();
   // The trailer of the long value lies in two chunks of the digest.
   cache.ask('set n 4294967295 100 2', '12', 'set long 1 0 4090', 'x'.repeat(4090), 'set empty 2 0 0', '');

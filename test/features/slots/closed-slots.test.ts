@@ -135,7 +135,7 @@ describe.each(['FLUSHALL', 'FLUSHDB', 'MULTI|FLUSHALL|EXEC', 'HOLDFAST ONCE 1700
   },
 );
 
-test('a flush that has waited, and is refused for another reason, leaves no mark on later transactions', () => {
+test('a flush that has waited, and is refused for another reason, leaves no trace on later transactions', () => {
   const shards = closed();
   const client = send(shards, 'FLUSHALL');
   expect(shards.ask('from', 'ACL SETUSER default -flushall')).toBe('OK');

@@ -426,9 +426,9 @@ export class ScriptRunner {
     );
     if (s.role !== 'leader') return;
     for (const peer of s.peers) {
-      const marks = `${peer.recentActive ? ', active' : ''}${peer.muted ? ', muted' : ''}`;
+      const flags = `${peer.recentActive ? ', active' : ''}${peer.muted ? ', muted' : ''}`;
       const pending = peer.pendingSnapshot === 0 ? '' : ` ${peer.pendingSnapshot}`;
-      this.#print(`   ${peer.id}: ${peer.state}${pending}, match ${peer.match}, next ${peer.next}${marks}`);
+      this.#print(`   ${peer.id}: ${peer.state}${pending}, match ${peer.match}, next ${peer.next}${flags}`);
     }
   }
 

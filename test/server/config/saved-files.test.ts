@@ -20,9 +20,9 @@ describe.each<[string, string, readonly string[]]>([
   ['CR alone', '', ['\r']],
   ['a byte-order mark and CR LF', '\uFEFF', ['\r\n']],
   ['mixed line ends', '', ['\r', '\n', '\r\n']],
-])('with %s', (_, mark, ends) => {
+])('with %s', (_, bom, ends) => {
   const saved = (...lines: readonly string[]): string =>
-    mark + lines.map((line, i) => line + ends[i % ends.length]!).join('');
+    bom + lines.map((line, i) => line + ends[i % ends.length]!).join('');
 
   test('a configuration and its includes have all their lines, and errors name the right one', () => {
     const files = new MemoryFiles({

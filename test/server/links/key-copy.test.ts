@@ -89,7 +89,7 @@ test('a copy is given up, and its pins end, if a large key is renamed faster tha
   expect([copy.isLost, source.machine.keyspace.pins.count]).toEqual([true, 0]);
 });
 
-test("a copy has the flags and stale marks of memcached's items", () => {
+test("a copy has the flags and stale state of memcached's items", () => {
   const [source, target] = [ManualNode.leader(), ManualNode.leader()];
   const write = (line: string): string => run(source, source.connect(), line.split(' '));
   write('MEMCACHED STORE early 1 F7 T100');
@@ -100,13 +100,13 @@ test("a copy has the flags and stale marks of memcached's items", () => {
     write(line);
   expect(step(target, IMPORTED, copy.take())).toBeUndefined();
   const itemOf = (key: string): string => {
-    const [marks, flags, , seconds] = run(target, target.connect(), ['MEMCACHED', 'READ', key]).match(/(?<=:)-?\d+/g)!;
-    return `marks ${marks}, flags ${flags}, seconds ${seconds}`;
+    const [state, flags, , seconds] = run(target, target.connect(), ['MEMCACHED', 'READ', key]).match(/(?<=:)-?\d+/g)!;
+    return `state ${state}, flags ${flags}, seconds ${seconds}`;
   };
   expect(['early', 'copy', 'late'].map(itemOf)).toEqual([
-    'marks 1, flags 7, seconds 100',
-    'marks 0, flags 8, seconds -1',
-    'marks 0, flags 0, seconds -1',
+    'state 1, flags 7, seconds 100',
+    'state 0, flags 8, seconds -1',
+    'state 0, flags 0, seconds -1',
   ]);
 });
 

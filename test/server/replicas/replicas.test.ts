@@ -38,15 +38,14 @@ test('without REPLCONF the length of the file is said first; then comes what is 
   expect(replica.take()).toBe(wire('SELECT 2', 'MULTI', 'LPUSH l 1 2', 'SADD s x', 'EXEC', 'SADD s y'));
 });
 
-test('a replica that takes a mark has nothing behind it before it has acknowledged the file', () => {
+test('a replica that takes an EOF delimiter has nothing behind it before it has acknowledged the file', () => {
   const node = ManualNode.leader();
   const replica = node.connect();
   replica.send('REPLCONF listening-port 6380', 'REPLCONF capa eof capa psync2', 'PSYNC ? -1');
   node.clock.pass(100);
-  const [, id, mark] = /^\+OK\r\n\+OK\r\n\+FULLRESYNC ([0-9a-f]+) 2\r\n\$EOF:([0-9a-f]{40})\r\nREDIS0010[^]*\2$/.exec(
-    replica.take(),
-  )!;
-  expect([id, mark]).toEqual([node.server.options.runId, expect.anything()]);
+  const [, id, eofDelimiter] =
+    /^\+OK\r\n\+OK\r\n\+FULLRESYNC ([0-9a-f]+) 2\r\n\$EOF:([0-9a-f]{40})\r\nREDIS0010[^]*\2$/.exec(replica.take())!;
+  expect([id, eofDelimiter]).toEqual([node.server.options.runId, expect.anything()]);
   write(node, 'SET a 1');
   expect(replica.take()).toBe('');
   replica.send('REPLCONF ACK 0');

@@ -161,7 +161,7 @@ const NO_CHANGES: ReadonlyArray<readonly [string, string, Step]> = [
   ['a flush without the key', 'SET other 1', 'FLUSHALL'],
   ['SWAPDB without the key', 'SET other 1', 'SWAPDB 0 1'],
   ['a delivery and its acknowledgement', STREAM, 'XREADGROUP GROUP g c STREAMS k >; XACK k g 1-0'],
-  ["memcached's mark of a winner", 'SET k 1 EX 10', 'MEMCACHED FETCH k W R100'],
+  ["memcached's choice of a winner", 'SET k 1 EX 10', 'MEMCACHED FETCH k W R100'],
 ];
 
 describe.each([OLD_VERSION, MACHINE_VERSION])('at machine version %i', (version) => {

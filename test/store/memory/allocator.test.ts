@@ -7,21 +7,21 @@ import { freshSeed } from '../../lib/seeds.ts';
 interface Block {
   handle: number;
   bytes: number;
-  mark: number;
+  canary: number;
 }
 
 /** Marks both ends of a block, so that overlapping blocks show. */
-function mark(memory: Memory, block: Block): void {
+function writeCanary(memory: Memory, block: Block): void {
   const words = memory.words[block.handle >>> SEGMENT_SHIFT]!;
   const at = (block.handle & UNIT_MASK) << 1;
-  words[at] = block.mark;
-  words[at + (memory.usableBytes(block.handle) >>> 2) - 1] = block.mark;
+  words[at] = block.canary;
+  words[at + (memory.usableBytes(block.handle) >>> 2) - 1] = block.canary;
 }
 
 function intact(memory: Memory, block: Block): boolean {
   const words = memory.words[block.handle >>> SEGMENT_SHIFT]!;
   const at = (block.handle & UNIT_MASK) << 1;
-  return words[at] === block.mark && words[at + (memory.usableBytes(block.handle) >>> 2) - 1] === block.mark;
+  return words[at] === block.canary && words[at + (memory.usableBytes(block.handle) >>> 2) - 1] === block.canary;
 }
 
 /** Frees one of the blocks, which must be as it was marked: the bytes that it had. */
@@ -57,14 +57,14 @@ describe('allocator', () => {
       for (let i = 0; i < 40_000; i++) {
         if (blocks.length < 2 * random.below(target)) {
           const bytes = randomSize(random);
-          const block = { handle: memory.allocate(bytes), bytes, mark: random.uint32() };
+          const block = { handle: memory.allocate(bytes), bytes, canary: random.uint32() };
           if (block.handle === 0) expect.fail(`seed ${seed}: no handle`);
           const usable = memory.usableBytes(block.handle);
           if (usable !== memory.roundUp(bytes) || usable < bytes) expect.fail(`seed ${seed}: ${bytes} got ${usable}`);
           if (usable - bytes > Math.max(7, Math.min(4095, bytes / 8)))
             expect.fail(`seed ${seed}: ${bytes} wastes ${usable - bytes}`);
           used += usable;
-          mark(memory, block);
+          writeCanary(memory, block);
           blocks.push(block);
         } else if (blocks.length > 0) {
           used -= freeAny(memory, blocks, random, seed);
@@ -125,8 +125,8 @@ describe('allocator', () => {
     let blocks: Block[] = [];
     while (memory.segments.count < 6) {
       const bytes = random.chance(0.02) ? random.between(30_000, 200_000) : random.between(1000, 9000);
-      const block = { handle: memory.allocate(bytes), bytes, mark: random.uint32() };
-      mark(memory, block);
+      const block = { handle: memory.allocate(bytes), bytes, canary: random.uint32() };
+      writeCanary(memory, block);
       blocks.push(block);
     }
     blocks = blocks.filter((block) => {
@@ -143,7 +143,7 @@ describe('allocator', () => {
         if (!intact(memory, block)) expect.fail(`seed ${seed}: overwritten`);
         memory.free(block.handle);
         block.handle = next;
-        mark(memory, block);
+        writeCanary(memory, block);
       }
       memory.endEvacuation();
     }

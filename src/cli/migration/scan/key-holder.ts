@@ -21,12 +21,13 @@ export interface KeyHolder {
   scan(db: number, cursor: string, count: number): Promise<KeyPage & { readonly process: string }>;
 }
 
-const MARK_DIGITS = 8;
+const FINGERPRINT_DIGITS = 8;
 
 /** Returns a digest that is short enough for a position. */
-export const markOf = (text: string): string => createHash('sha256').update(text).digest('hex').slice(0, MARK_DIGITS);
+export const fingerprintOf = (text: string): string =>
+  createHash('sha256').update(text).digest('hex').slice(0, FINGERPRINT_DIGITS);
 
-export const NO_PROCESS = '0'.repeat(MARK_DIGITS);
+export const NO_PROCESS = '0'.repeat(FINGERPRINT_DIGITS);
 
 export interface WalkPlace {
   /** Process that gave the cursor. */

@@ -1,16 +1,16 @@
 // Stores the places of an import by SCAN in an ImportPosition (import-position.ts), which every release recognizes.
 //
 // Format: the phase is `loading`, so no import by replication continues from it. For each part of the source, `history`
-// is MARK, 1 or 0 for whether the walk is done, the marks of the source's name and of the part's process, and the cursor
-// in 16 hexadecimal digits. `offset` is the number of keys so far.
+// is MAGIC, 1 or 0 for whether the walk is done, the fingerprints of the source's name and of the part's process, and
+// the cursor in 16 hexadecimal digits. `offset` is the number of keys so far.
 import type { AppliedPlace, ImportPosition } from '../import-position.ts';
-import { markOf, type WalkPlace } from './key-holder.ts';
+import { fingerprintOf, type WalkPlace } from './key-holder.ts';
 
-const MARK = '5ca11ed';
-const HISTORY = new RegExp(`^${MARK}([01])([0-9a-f]{8})([0-9a-f]{8})([0-9a-f]{16})$`);
+const MAGIC = '5ca11ed';
+const HISTORY = new RegExp(`^${MAGIC}([01])([0-9a-f]{8})([0-9a-f]{8})([0-9a-f]{16})$`);
 
 export const appliedPlaceOf = (sourceName: string, { process, db, cursor, keys, isDone }: WalkPlace): AppliedPlace => ({
-  history: `${MARK}${isDone ? 1 : 0}${markOf(sourceName)}${process}${BigInt(cursor).toString(16).padStart(16, '0')}`,
+  history: `${MAGIC}${isDone ? 1 : 0}${fingerprintOf(sourceName)}${process}${BigInt(cursor).toString(16).padStart(16, '0')}`,
   offset: keys,
   db,
 });
@@ -33,5 +33,5 @@ export function walkPlacesOf({ places }: ImportPosition): WalkPlace[] | undefine
 export const isOfSource = ({ places }: ImportPosition, sourceName: string, processes: readonly string[]): boolean =>
   places.some(({ history }) => {
     const [, , name, process = ''] = HISTORY.exec(history) ?? [];
-    return name === markOf(sourceName) || processes.includes(process);
+    return name === fingerprintOf(sourceName) || processes.includes(process);
   });

@@ -4,7 +4,7 @@
 // Two counters must both stand still. `rdb_changes_since_last_save` counts every change but expiry and eviction, and a
 // snapshot resets it. The calls of write commands outlast a snapshot, but Holdfast may not know every such command.
 import { DEFINITION } from '../../../features/all.ts';
-import { markOf } from './key-holder.ts';
+import { fingerprintOf } from './key-holder.ts';
 
 export type Info = ReadonlyMap<string, string>;
 
@@ -17,8 +17,8 @@ const NAMED_MAX = 5;
 export const missingCounter = (info: Info): string | undefined =>
   ['run_id', CHANGES, `${CALLS}info`].find((name) => !info.has(name));
 
-/** Returns a mark that changes with a restart, and with a failover. */
-export const processOf = (info: Info): string => markOf(info.get('run_id') ?? '');
+/** Returns a fingerprint that changes with a restart, and with a failover. */
+export const processOf = (info: Info): string => fingerprintOf(info.get('run_id') ?? '');
 
 const callsOf = (info: Info, name: string): number =>
   Number(/^calls=(\d+)/.exec(info.get(CALLS + name) ?? '')?.[1] ?? 0);

@@ -12,13 +12,13 @@ import { osFunctions } from './os.ts';
 import { structFunctions } from './struct.ts';
 
 /** Makes `cjson`, or for cjson.new() another one with its own settings. */
-function jsonLibrary(hasArrayMarks: boolean): LuaTable {
+function jsonLibrary(hasArrayTags: boolean): LuaTable {
   /** Settings by run. Runs that never used them have the defaults. */
   const changed = new WeakMap<LuaState, JsonSettings>();
-  const defaults = Object.freeze(new JsonSettings(hasArrayMarks));
+  const defaults = Object.freeze(new JsonSettings(hasArrayTags));
   const settingsOf = (state: LuaState): JsonSettings => {
     let settings = changed.get(state);
-    if (settings === undefined) changed.set(state, (settings = new JsonSettings(hasArrayMarks)));
+    if (settings === undefined) changed.set(state, (settings = new JsonSettings(hasArrayTags)));
     return settings;
   };
   const encode: LuaFunction = (state, ...args) => {
@@ -31,8 +31,8 @@ function jsonLibrary(hasArrayMarks: boolean): LuaTable {
   };
   return LuaTable.of({
     ...withPrices({ encode, decode }),
-    ...jsonSetters(settingsOf, hasArrayMarks),
-    new: hasArrayMarks ? jsonOfRedis8 : jsonOfRedis7,
+    ...jsonSetters(settingsOf, hasArrayTags),
+    new: hasArrayTags ? jsonOfRedis8 : jsonOfRedis7,
     null: NULL,
     _NAME: 'cjson',
     _VERSION: '2.1.0',

@@ -5,7 +5,7 @@ import { numberAt, numberEnd } from '../../lua/numbers.ts';
 import type { LuaState } from '../../lua/state.ts';
 import { type LuaError, LuaTable, TABLE_BYTES, type LuaValue } from '../../lua/values.ts';
 import { NULL } from './json-encode.ts';
-import { ARRAY_MARK, type JsonSettings } from './json-settings.ts';
+import { ARRAY_TAG, type JsonSettings } from './json-settings.ts';
 
 /** Kind of the next token. */
 type Token = '{' | '}' | '[' | ']' | ':' | ',' | 'end' | 'value' | 'string' | 'error';
@@ -46,7 +46,7 @@ const TABLE_STEPS = 5;
 const ESCAPE_STEPS = 3;
 const ESCAPE_BYTES = 24;
 
-const ARRAY_METATABLE = LuaTable.of({ [ARRAY_MARK]: true }).freeze();
+const ARRAY_METATABLE = LuaTable.of({ [ARRAY_TAG]: true }).freeze();
 
 const isDigit = (code: number): boolean => code >= 0x30 && code <= 0x39;
 
@@ -231,7 +231,7 @@ export function decodeJson(state: LuaState, text: string, settings: JsonSettings
         throw state.error(`Found too many nested data structures (${open.length + 1}) at character ${tokens.at}`);
       const isArray = token === '[';
       const table = new LuaTable();
-      if (isArray && settings.marksArrays) table.metatable = ARRAY_METATABLE;
+      if (isArray && settings.tagsArrays) table.metatable = ARRAY_METATABLE;
       state.budget.hold(TABLE_BYTES);
       state.budget.work(TABLE_STEPS);
       token = tokens.next();

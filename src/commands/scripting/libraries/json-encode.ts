@@ -6,7 +6,7 @@ import { formatGeneral, numberToString } from '../../lua/numbers.ts';
 import { Pieces } from '../../lua/pieces.ts';
 import type { LuaState } from '../../lua/state.ts';
 import { type LuaError, LuaTable, LuaUserdata, type LuaValue } from '../../lua/values.ts';
-import { ARRAY_MARK, type JsonSettings, PRECISION_DEFAULT } from './json-settings.ts';
+import { ARRAY_TAG, type JsonSettings, PRECISION_DEFAULT } from './json-settings.ts';
 
 /** Value of cjson.null, which decode() returns since tables can't hold nil. */
 export const NULL = Object.freeze(new LuaUserdata('(nil)'));
@@ -131,9 +131,9 @@ class JsonWriter {
       throw this.#state.error(`Cannot serialise, excessive nesting (${this.#open.length + 1})`);
     this.#state.budget.hold(OPEN_BYTES);
     this.#state.budget.work(OPEN_STEPS);
-    const isMarked = this.#settings.hasArrayMarks && (table.metatable?.field(ARRAY_MARK) ?? false) !== false;
-    const length = isMarked ? table.length() : this.#arrayLength(table);
-    const isArray = isMarked || length > 0;
+    const isTagged = this.#settings.hasArrayTags && (table.metatable?.field(ARRAY_TAG) ?? false) !== false;
+    const length = isTagged ? table.length() : this.#arrayLength(table);
+    const isArray = isTagged || length > 0;
     this.#text.add(isArray ? '[' : '{');
     this.#open.push({ table, length: isArray ? length : -1, at: 0 });
   }

@@ -7,7 +7,7 @@ const INT_MAX = 2 ** 31 - 1;
 
 export const PRECISION_DEFAULT = 14;
 /** Field of a metatable that makes its tables arrays, even empty ones. */
-export const ARRAY_MARK = '__is_cjson_array';
+export const ARRAY_TAG = '__is_cjson_array';
 
 export class JsonSettings {
   /**
@@ -27,12 +27,12 @@ export class JsonSettings {
   decodeInvalid = true;
   keepBuffer = true;
   /** Give decoded arrays a metatable with ARRAY_MARK. */
-  marksArrays = false;
+  tagsArrays = false;
   /** False in older logs, where ARRAY_MARK means nothing. */
-  readonly hasArrayMarks: boolean;
+  readonly hasArrayTags: boolean;
 
-  constructor(hasArrayMarks: boolean) {
-    this.hasArrayMarks = hasArrayMarks;
+  constructor(hasArrayTags: boolean) {
+    this.hasArrayTags = hasArrayTags;
   }
 }
 
@@ -94,7 +94,7 @@ const SETTERS: Readonly<Record<string, Setter>> = {
     (settings.decodeInvalid = isOn(state, settings.decodeInvalid, args, 0)),
 };
 
-const setMarks: Setter = (settings, state, args) => (settings.marksArrays = isOn(state, settings.marksArrays, args, 0));
+const setTagging: Setter = (settings, state, args) => (settings.tagsArrays = isOn(state, settings.tagsArrays, args, 0));
 
 function setSparse(settings: JsonSettings, state: LuaState, args: readonly LuaValue[]): readonly LuaValue[] {
   settings.sparseConvert = isOn(state, settings.sparseConvert, args, 0);
@@ -106,7 +106,7 @@ function setSparse(settings: JsonSettings, state: LuaState, args: readonly LuaVa
 /** Returns the functions that read and change settings. */
 export function jsonSetters(
   settingsOf: (state: LuaState) => JsonSettings,
-  hasArrayMarks: boolean,
+  hasArrayTags: boolean,
 ): Readonly<Record<string, LuaFunction>> {
   const setter =
     (argumentsMax: number, set: Setter): LuaFunction =>
@@ -118,6 +118,6 @@ export function jsonSetters(
   return {
     ...Object.fromEntries(ofOne),
     encode_sparse_array: setter(3, setSparse),
-    ...(hasArrayMarks ? { decode_array_with_array_mt: setter(1, setMarks) } : {}),
+    ...(hasArrayTags ? { decode_array_with_array_mt: setter(1, setTagging) } : {}),
   };
 }

@@ -183,8 +183,8 @@ function insert(context: CommandContext, { reservation, first }: Insertion, repl
   const chain = chainOrReply(context, key);
   if (chain === undefined) return;
   if (!repliesArray) return void addItems(context, key, chain, first);
-  const mark = reply.beginArray();
-  reply.endArray(mark, addItems(context, key, chain, first));
+  const arrayAt = reply.beginArray();
+  reply.endArray(arrayAt, addItems(context, key, chain, first));
 }
 
 const WITH_DEFAULTS: Insertion = { reservation: DEFAULT_RESERVATION, first: 2 };

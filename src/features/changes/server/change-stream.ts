@@ -31,7 +31,7 @@ type Host = Pick<
 >;
 
 /** Topic by which a node tells the others that it has a consumer. */
-const READ_MARK = 'changes-followed';
+const CONSUMER_TOPIC = 'changes-followed';
 const NOTIFY_MS = 1000;
 /** Longest wait for older changes without BLOCK. */
 const OLDER_WAIT_MS = 5000;
@@ -78,7 +78,7 @@ export class ChangeStream implements ChangesApi {
         server.flush();
       },
     );
-    server.questions.answerWith(READ_MARK, (agoMs) => {
+    server.questions.answerWith(CONSUMER_TOPIC, (agoMs) => {
       this.#readMs = Math.max(this.#readMs, server.monotonicMs() - (Number(agoMs) || 0));
       this.#record();
       return '';
@@ -167,7 +167,7 @@ export class ChangeStream implements ChangesApi {
   #notify(nowMs: number): void {
     if (nowMs - this.#notifiedMs < NOTIFY_MS || !this.#isRead(this.#askedMs)) return;
     this.#notifiedMs = nowMs;
-    void this.#server.questions.ask(READ_MARK, String(Math.round(nowMs - this.#askedMs)));
+    void this.#server.questions.ask(CONSUMER_TOPIC, String(Math.round(nowMs - this.#askedMs)));
   }
 
   #isRead(lastMs: number): boolean {

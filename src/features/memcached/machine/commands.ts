@@ -19,7 +19,7 @@ import { delayFlush, fitsItem, isItem, newCas, setTrailer, trailerOf } from '../
 import { isString, stringsOf } from '../../../commands/string/values.ts';
 import type { Args } from '../../../resp/args.ts';
 import type { Handle } from '../../../store/keyspace/database.ts';
-import { ITEM_BYTES_MAX, ItemMark, type ItemTrailer } from '../../../store/keyspace/item.ts';
+import { ITEM_BYTES_MAX, ItemState, type ItemTrailer } from '../../../store/keyspace/item.ts';
 import { NO_EXPIRY } from '../../../store/keyspace/record.ts';
 import { ValueType } from '../../../store/keyspace/types.ts';
 import { ACTS_AS } from './acts-as.ts';
@@ -66,14 +66,14 @@ function idleSeconds({ args, db, keyspace }: CommandContext, { wantsIdle }: Opti
 function replyItem(
   { keyspace, reply }: CommandContext,
   h: Handle,
-  { flags, cas, marks }: ItemTrailer,
+  { flags, cas, state }: ItemTrailer,
   seconds: number,
   idle: number,
   wantsValue: boolean,
 ): void {
   const { bytes, start, end } = stringsOf(keyspace).span(h);
   reply.array(ITEM_FIELDS);
-  reply.integer(marks);
+  reply.integer(state);
   reply.integer(flags);
   reply.integer(cas);
   reply.integer(seconds);
@@ -120,11 +120,11 @@ function put(
   bytes: Uint8Array,
   start: number,
   end: number,
-  { flags, marks }: Omit<ItemTrailer, 'cas'>,
+  { flags, state }: Omit<ItemTrailer, 'cas'>,
   deadlineMs: number,
 ): Handle {
   const { args, db } = context;
-  const trailer = { flags, cas: newCas(context), marks };
+  const trailer = { flags, cas: newCas(context), state };
   context.dirty++;
   return db.setItem(args.bytes, args.start(KEY), args.end(KEY), bytes, start, end, trailer, deadlineMs);
 }
@@ -143,15 +143,15 @@ function fetch(context: CommandContext, options: Options): void {
   const found = context.lookupWrite(KEY);
   if (found === 0 ? !options.creates : keyspace.type(found) !== ValueType.string) return reply.simple(Status.notFound);
   const { deadlineMs, seconds, endsSoon } = lifetimeOf(context, found);
-  let h = found === 0 ? put(context, NO_BYTES, 0, 0, { flags: 0, marks: 0 }, deadlineMs) : found;
-  const { flags, cas, marks } = trailerOf(keyspace, h, options.wantsCas || endsSoon);
-  const isOutdated = found === 0 || endsSoon || (marks & ItemMark.stale) !== 0;
-  const wins = options.mayWin && isOutdated && (marks & ItemMark.won) === 0 && fitsItem(keyspace, h);
-  replyItem(context, h, { flags, cas, marks: marks | (wins ? WINS : 0) }, seconds, idle, options.wantsValue);
-  const after = marks | (wins ? ItemMark.won : 0) | (options.isPeek ? 0 : ItemMark.fetched);
-  // An ordinary string stays one unless it needs the mark of a winner.
-  if (after !== marks && (wins || isItem(keyspace, h)))
-    h = db.unwatched(() => setTrailer(keyspace, db, h, { flags, cas, marks: after }));
+  let h = found === 0 ? put(context, NO_BYTES, 0, 0, { flags: 0, state: 0 }, deadlineMs) : found;
+  const { flags, cas, state } = trailerOf(keyspace, h, options.wantsCas || endsSoon);
+  const isOutdated = found === 0 || endsSoon || (state & ItemState.stale) !== 0;
+  const wins = options.mayWin && isOutdated && (state & ItemState.won) === 0 && fitsItem(keyspace, h);
+  replyItem(context, h, { flags, cas, state: state | (wins ? WINS : 0) }, seconds, idle, options.wantsValue);
+  const after = state | (wins ? ItemState.won : 0) | (options.isPeek ? 0 : ItemState.fetched);
+  // An ordinary string stays one unless it needs the state `won`.
+  if (after !== state && (wins || isItem(keyspace, h)))
+    h = db.unwatched(() => setTrailer(keyspace, db, h, { flags, cas, state: after }));
   expireAt(context, h, deadlineMs);
 }
 
@@ -165,7 +165,7 @@ function store(context: CommandContext, options: Options): void {
   if (args.length(VALUE) > ITEM_BYTES_MAX) return reply.error(`ERR an item has at most ${ITEM_BYTES_MAX} bytes`);
   const h = context.lookupWrite(KEY);
   let deadlineMs = deadlineOf(options.exptime ?? 0, nowMs);
-  let marks = 0;
+  let state = 0;
   if (mode === 'E') {
     if (h !== 0) return reply.simple(Status.notStored);
   } else if (mode !== '' && mode !== 'S') {
@@ -178,11 +178,11 @@ function store(context: CommandContext, options: Options): void {
     if (mode === 'C' && !matches) {
       if (!options.invalidates || cas === 0 || cas > old.cas) return reply.simple(Status.exists);
       deadlineMs = keyspace.expiryMs(h);
-      marks = ItemMark.stale | (old.marks & ItemMark.won);
+      state = ItemState.stale | (old.state & ItemState.won);
     }
   }
   if (!isPast(context, deadlineMs))
-    put(context, args.bytes, args.start(VALUE), args.end(VALUE), { flags, marks }, deadlineMs);
+    put(context, args.bytes, args.start(VALUE), args.end(VALUE), { flags, state }, deadlineMs);
   else if (h !== 0) expireAt(context, h, deadlineMs);
   reply.integer(newCas(context));
 }
@@ -193,12 +193,12 @@ function extend(context: CommandContext, h: Handle, flags: number, mode: 'A' | '
   if (end - start + args.length(VALUE) > ITEM_BYTES_MAX) return reply.simple(Status.notStored);
   const cas = newCas(context);
   if (mode === 'A' && isItem(keyspace, h)) {
-    db.appendToItem(h, args.bytes, args.start(VALUE), args.end(VALUE), { flags, cas, marks: 0 });
+    db.appendToItem(h, args.bytes, args.start(VALUE), args.end(VALUE), { flags, cas, state: 0 });
     context.dirty++;
   } else {
     const old = bytes.subarray(start, end);
     const joined = Buffer.concat(mode === 'A' ? [old, args.view(VALUE)] : [args.view(VALUE), old]);
-    put(context, joined, 0, joined.length, { flags, marks: 0 }, keyspace.expiryMs(h));
+    put(context, joined, 0, joined.length, { flags, state: 0 }, keyspace.expiryMs(h));
   }
   reply.integer(cas);
 }
@@ -228,15 +228,15 @@ function count(context: CommandContext, { mode, cas = 0, creates, delta, initial
   } else if (!creates) return reply.simple(Status.notFound);
   const { deadlineMs, seconds } = lifetimeOf(context, found);
   const text = Buffer.from(String(value), 'latin1');
-  const h = put(context, text, 0, text.length, { flags, marks: 0 }, deadlineMs);
-  replyItem(context, h, { ...trailerOf(keyspace, h, true), marks: found === 0 ? CREATED : 0 }, seconds, 0, true);
+  const h = put(context, text, 0, text.length, { flags, state: 0 }, deadlineMs);
+  replyItem(context, h, { ...trailerOf(keyspace, h, true), state: found === 0 ? CREATED : 0 }, seconds, 0, true);
   expireAt(context, h, deadlineMs);
 }
 
-/** Gives a string that fits an item these flags and marks, and a new cas. Listeners take it for a new value. */
-function renew(context: CommandContext, h: Handle, flags: number, marks: number): Handle {
+/** Gives a string that fits an item these flags and this state, and a new cas. Listeners take it for a new value. */
+function renew(context: CommandContext, h: Handle, flags: number, state: number): Handle {
   const { db, keyspace } = context;
-  const trailer = { flags, cas: newCas(context), marks };
+  const trailer = { flags, cas: newCas(context), state };
   return isItem(keyspace, h) ? db.appendToItem(h, NO_BYTES, 0, 0, trailer) : setTrailer(keyspace, db, h, trailer);
 }
 
@@ -248,19 +248,19 @@ function remove(context: CommandContext, { cas, exptime, invalidates }: Options)
   if (cas !== undefined && (cas === 0 || cas !== trailerOf(keyspace, h, true).cas)) return reply.simple(Status.exists);
   context.dirty++;
   if (invalidates && fitsItem(keyspace, h)) {
-    const { flags, marks } = trailerOf(keyspace, h, false);
-    const marked = renew(context, h, flags, ItemMark.stale | (marks & ItemMark.fetched));
-    if (exptime !== undefined) expireAt(context, marked, deadlineOf(exptime, nowMs));
+    const { flags, state } = trailerOf(keyspace, h, false);
+    const renewed = renew(context, h, flags, ItemState.stale | (state & ItemState.fetched));
+    if (exptime !== undefined) expireAt(context, renewed, deadlineOf(exptime, nowMs));
   } else db.remove(h);
   reply.ok();
 }
 
-/** Gives a string flags, and with I the stale mark, in a cluster that has got the value from another one. */
+/** Gives a string flags, and with I the state `stale`, in a cluster that has got the value from another one. */
 function setFlags(context: CommandContext, { flags, invalidates }: Options): void {
   const { keyspace, reply } = context;
   const h = context.lookupWrite(KEY);
   if (h === 0 || keyspace.type(h) !== ValueType.string || !fitsItem(keyspace, h)) return reply.simple(Status.notFound);
-  renew(context, h, flags, invalidates ? ItemMark.stale : 0);
+  renew(context, h, flags, invalidates ? ItemState.stale : 0);
   context.dirty++;
   reply.ok();
 }

@@ -1,6 +1,6 @@
 // Replies of the MEMCACHED commands, which src/features/memcached/server translates for its clients.
 //
-// A command replies an error, a status, or an item: an array of marks, flags, cas, seconds left (−1: no deadline),
+// A command replies an error, a status, or an item: an array of state, flags, cas, seconds left (−1: no deadline),
 // length, idle seconds, and the value (empty unless it was asked for). STORE replies the new cas instead of an item.
 
 export const Status = {
@@ -14,7 +14,7 @@ export const Status = {
 
 export const ITEM_FIELDS = 7;
 
-// Bits beside an item's marks, which are those from before the command.
+// Bits beside the state that an item had before the command.
 /** This client is to compute the value anew. */
 export const WINS = 0x100;
 /** The command has created the counter. */

@@ -1,5 +1,5 @@
 // Propagation of memcached's requests. Everyone gets the value or the deadline in Redis's commands; another cluster also
-// gets the item's flags, cas and marks.
+// gets the item's flags, cas and state.
 import { ALL_BUT_HOLDFAST, Audience, type Propagation } from '../../../commands/effects/effects.ts';
 import { deadlineOfKey, type KeyRule, outcome } from '../../../commands/effects/propagation.ts';
 import { isItem } from '../../../commands/string/items.ts';

@@ -25,7 +25,7 @@ import { TextProtocol } from './text-protocol.ts';
 type Host = Pick<ServerHost, 'accounts' | 'engine' | 'options' | 'replyPool' | 'wallMs'>;
 
 /** Part of MemcachedPort that its connections use. */
-export interface Port extends Pick<RequestHost, 'marksOf' | 'stats'> {
+export interface Port extends Pick<RequestHost, 'itemStateOf' | 'stats'> {
   readonly counters: Counters;
   /** Error for requests that need data, while the database is not there. */
   readonly refusal: string | undefined;
@@ -201,8 +201,8 @@ export class MemcachedConnection implements CommandSource, ReplySocket, RequestH
     return this.#server.wallMs();
   }
 
-  marksOf(key: string): number | undefined {
-    return this.#port.marksOf(key);
+  itemStateOf(key: string): number | undefined {
+    return this.#port.itemStateOf(key);
   }
 
   stats(group: string): ReturnType<RequestHost['stats']> {

@@ -1,9 +1,9 @@
 // memcached's meta commands: mg, ms, md, ma, me and mn. Errors and their order are those of memcached 1.6.18.
 //
-// A read changes nothing, so `mg` goes through the log where it may have to: for a deadline, a new key, or a mark.
-// This node's own copy tells whether a mark is due. If the copy is behind, the read finds a stale item that has no
+// A read changes nothing, so `mg` goes through the log where it may have to: for a deadline, a new key, or a new state.
+// This node's own copy tells whether a new state is due. If the copy is behind, the read finds a stale item that has no
 // winner, and replies X alone: the next `mg` wins.
-import { ITEM_BYTES_MAX, ItemMark } from '../../../store/keyspace/item.ts';
+import { ITEM_BYTES_MAX, ItemState } from '../../../store/keyspace/item.ts';
 import { CREATED, Status, WINS } from '../machine/outcomes.ts';
 import { MetaFlags } from './meta-flags.ts';
 import type { Outcome } from './outcome.ts';
@@ -57,9 +57,9 @@ const got = (flags: MetaFlags): Answer =>
       if (!flags.has('q')) output.rawText(`EN${flags.returned('', outcome)}\r\n`);
       return;
     }
-    const mark = (bit: number, letter: string): string => ((outcome.marks & bit) === 0 ? '' : ` ${letter}`);
-    const marks = mark(ItemMark.won, 'Z') + mark(ItemMark.stale, 'X') + mark(WINS, 'W');
-    writeItem(flags, flags.returned('cfhlst', outcome) + marks, outcome, output);
+    const letterFor = (bit: number, letter: string): string => ((outcome.state & bit) === 0 ? '' : ` ${letter}`);
+    const state = letterFor(ItemState.won, 'Z') + letterFor(ItemState.stale, 'X') + letterFor(WINS, 'W');
+    writeItem(flags, flags.returned('cfhlst', outcome) + state, outcome, output);
   });
 
 /** Returns the answer of ms or md. */
@@ -73,14 +73,14 @@ const counted = (flags: MetaFlags): Answer =>
   unlessFailed((outcome, output) => {
     if (outcome.status === Status.notNumber) output.rawText(`${NOT_NUMBER}\r\n`);
     else if (outcome.status !== Status.ok) output.rawText(`${CODES[outcome.status]}${flags.returned('', outcome)}\r\n`);
-    else if (!flags.has('q') || outcome.marks === CREATED)
+    else if (!flags.has('q') || outcome.state === CREATED)
       writeItem(flags, flags.returned('ct', outcome), outcome, output);
   });
 
 const examined = (flags: MetaFlags): Answer =>
-  unlessFailed(({ status, seconds, idle, cas, marks, length }, output) => {
+  unlessFailed(({ status, seconds, idle, cas, state, length }, output) => {
     if (status !== Status.ok) return output.rawText('EN\r\n');
-    const fetched = (marks & ItemMark.fetched) === 0 ? 'no' : 'yes';
+    const fetched = (state & ItemState.fetched) === 0 ? 'no' : 'yes';
     output.rawText(
       `ME ${flags.shownKey} exp=${seconds} la=${idle} cas=${cas} fetch=${fetched} cls=1 size=${length}\r\n`,
     );
@@ -166,10 +166,10 @@ export class MetaCommands {
     if (flags.has('T') || flags.has('N') || flags.has('R') || this.#invalidating > 0) return true;
     const asksForHit = flags.has('h') && !flags.has('u');
     if (asksForHit && this.#host.isWriting) return true;
-    const marks = this.#host.marksOf(flags.key);
-    if (marks === undefined) return false;
-    const needsWinner = (marks & (ItemMark.stale | ItemMark.won)) === ItemMark.stale;
-    return needsWinner || (asksForHit && (marks & ItemMark.fetched) === 0);
+    const state = this.#host.itemStateOf(flags.key);
+    if (state === undefined) return false;
+    const needsWinner = (state & (ItemState.stale | ItemState.won)) === ItemState.stale;
+    return needsWinner || (asksForHit && (state & ItemState.fetched) === 0);
   }
 
   #set(tokens: Tokens): Parsed {

@@ -1,5 +1,5 @@
 // Key and flags of a meta command, and the flags of its reply. Errors are those of memcached 1.6.18.
-import { ItemMark } from '../../../store/keyspace/item.ts';
+import { ItemState } from '../../../store/keyspace/item.ts';
 import { parseUnsigned } from '../machine/options.ts';
 import { Status } from '../machine/outcomes.ts';
 import type { Outcome } from './outcome.ts';
@@ -135,7 +135,7 @@ function fieldOf(letter: string, outcome: Outcome): number {
     case 'f':
       return outcome.flags;
     case 'h':
-      return (outcome.marks & ItemMark.fetched) === 0 ? 0 : 1;
+      return (outcome.state & ItemState.fetched) === 0 ? 0 : 1;
     case 'l':
       return outcome.idle;
     case 's':

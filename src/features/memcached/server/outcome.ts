@@ -26,7 +26,7 @@ export interface Outcome {
   /** Cas of the item that was read or stored, else 0. */
   readonly cas: number;
   /** The other fields are valid only if an item was read. */
-  readonly marks: number;
+  readonly state: number;
   readonly flags: number;
   readonly seconds: number;
   readonly length: number;
@@ -41,7 +41,7 @@ export class OutcomeReader implements Outcome {
   status: string = Status.ok;
   error = '';
   cas = 0;
-  marks = 0;
+  state = 0;
   flags = 0;
   seconds = 0;
   length = 0;
@@ -90,7 +90,7 @@ export class OutcomeReader implements Outcome {
 
   #item(): void {
     this.#integer();
-    this.marks = this.#integer();
+    this.state = this.#integer();
     this.flags = this.#integer();
     this.cas = this.#integer();
     this.seconds = this.#integer();

@@ -75,11 +75,11 @@ export class MemcachedPort implements OtherProtocol, Port {
     return this.refusal === undefined ? machine.keyspace.database(this.#values['memcached-database']) : undefined;
   }
 
-  marksOf(key: string): number | undefined {
+  itemStateOf(key: string): number | undefined {
     const h = this.#database?.find(Buffer.from(key, 'latin1'), 0, key.length) ?? 0;
     if (h === 0) return undefined;
     const { keyspace } = this.#server.engine.machine;
-    return isItem(keyspace, h) ? trailerOf(keyspace, h, false).marks : undefined;
+    return isItem(keyspace, h) ? trailerOf(keyspace, h, false).state : undefined;
   }
 
   nodes(localAddr: string): string {

@@ -56,8 +56,8 @@ export interface RequestHost {
   /** True while a write of this connection is not answered. */
   readonly isWriting: boolean;
   wallMs(): number;
-  /** Returns the marks of an item that this node has now, which may be outdated; undefined if it has none. */
-  marksOf(key: string): number | undefined;
+  /** Returns the state of an item that this node has now, which may be outdated; undefined if it has none. */
+  itemStateOf(key: string): number | undefined;
   /**
    * Returns the function that gives a group of statistics ('': the general ones) at the time of the reply; undefined
    * for an unknown group.

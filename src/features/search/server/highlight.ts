@@ -120,7 +120,7 @@ export class Highlighter {
 
   *all(hits: readonly Hit[]): Work<Hit[]> {
     const out = this.#out;
-    const marked: Hit[] = [];
+    const highlighted: Hit[] = [];
     for (const hit of hits) {
       const { content } = hit;
       out.clear();
@@ -133,17 +133,17 @@ export class Highlighter {
         yield* this.#putValue(content.subarray(valueAt, at), field);
         writeUint32(out.bytes, length - 4, out.length - length);
       }
-      marked.push({ ...hit, content: Buffer.from(out.view()) });
+      highlighted.push({ ...hit, content: Buffer.from(out.view()) });
       if (this.#surroundings.pace.spend(50)) yield;
     }
-    return marked;
+    return highlighted;
   }
 
   *#putValue(text: Uint8Array, field: FieldSchema | undefined): Work {
     const [highlight, summary] = [forField(this.#request.highlight, field), forField(this.#request.summary, field)];
     const fragments = (highlight ?? summary) === undefined ? [] : yield* this.#fragmentsOf(text, field!);
     if (summary === undefined)
-      return yield* this.#putMarked(text, { start: 0, end: text.length }, fragments, highlight);
+      return yield* this.#putHighlighted(text, { start: 0, end: text.length }, fragments, highlight);
     const { length } = this.#out;
     if (fragments.length > 0) return yield* this.#putSummary(text, fragments, summary, highlight);
     const limit = WORD_BYTES * (summary.words * summary.fragments + 1);
@@ -200,7 +200,7 @@ export class Highlighter {
       const bare = endOf(fragment) + Number(reach > 0 && text[endOf(fragment)]! < 0x80);
       const end = (yield* this.#wordsIn(text, endOf(fragment), to)).end ?? bare;
       const { length } = this.#out;
-      yield* this.#putMarked(text, { start, end }, [fragment], highlight);
+      yield* this.#putHighlighted(text, { start, end }, [fragment], highlight);
       yield* this.#squeeze(length);
       this.#putText(summary.separator);
     }
@@ -217,7 +217,12 @@ export class Highlighter {
     return { start, end };
   }
 
-  *#putMarked(text: Uint8Array, span: Span, fragments: readonly Fragment[], highlight: Highlight | undefined): Work {
+  *#putHighlighted(
+    text: Uint8Array,
+    span: Span,
+    fragments: readonly Fragment[],
+    highlight: Highlight | undefined,
+  ): Work {
     const { pace } = this.#surroundings;
     let at = span.start;
     for (const { matches } of highlight === undefined ? [] : fragments)

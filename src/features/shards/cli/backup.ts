@@ -1,5 +1,6 @@
 // Runs `holdfast shards backup` and `holdfast shards restore`. A backup is a small file that names one entry in the log
-// of each shard, all of one moment (src/features/shards/server/mark.ts). The data are those of the shards' archives.
+// of each shard, all of one moment (src/features/shards/server/backup-barrier.ts). The data are those of the shards'
+// archives.
 import fs from 'node:fs';
 import path from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -14,13 +15,13 @@ import { SHARD_NAME } from '../machine/record.ts';
 import type { ShardReport } from '../server/report.ts';
 import { addressOfMember, askShards, connectShard, takeOnlyTarget, wrongUse } from './reach.ts';
 
-const MARK_TRIES_MAX = 10;
+const BACKUP_TRIES_MAX = 10;
 const ANSWER_MS_MAX = 5000;
 const POLL_MS = 200;
 /** Longest time for which an archive may make no progress, beyond its own interval. */
 const ARCHIVE_PATIENCE_MS = 60_000;
 
-interface Mark {
+interface BackupPoint {
   readonly name: string;
   readonly clusterId: string;
   readonly index: number;
@@ -31,7 +32,7 @@ interface Mark {
 interface Backup {
   /** In ISO 8601. */
   readonly time: string;
-  readonly shards: readonly Mark[];
+  readonly shards: readonly BackupPoint[];
 }
 
 /** Waits for all, so that no reply is on its way when the first failure is thrown. */
@@ -40,7 +41,7 @@ async function allOf<T>(promises: readonly Promise<T>[]): Promise<T[]> {
   return Promise.all(promises);
 }
 
-async function markOnce(target: RespAddress, reports: readonly ShardReport[]): Promise<Backup & { heldMs: number }> {
+async function tryBackup(target: RespAddress, reports: readonly ShardReport[]): Promise<Backup & { heldMs: number }> {
   const leaders: RespClient[] = [];
   try {
     for (const report of reports) leaders.push(await connectShard(target, report));
@@ -64,12 +65,12 @@ async function markOnce(target: RespAddress, reports: readonly ShardReport[]): P
   }
 }
 
-async function mark(target: RespAddress): Promise<Backup & { heldMs: number }> {
+async function takeBackup(target: RespAddress): Promise<Backup & { heldMs: number }> {
   for (let tries = 1; ; tries++) {
     try {
-      return await markOnce(target, await askShards(target));
+      return await tryBackup(target, await askShards(target));
     } catch (thrown) {
-      if (tries === MARK_TRIES_MAX || !(thrown instanceof OperationalError)) throw thrown;
+      if (tries === BACKUP_TRIES_MAX || !(thrown instanceof OperationalError)) throw thrown;
       await pause(tries * POLL_MS);
     }
   }
@@ -130,7 +131,7 @@ export async function backUpShards(args: readonly string[]): Promise<void> {
   const copy = reports.find(({ standing }) => standing !== undefined);
   if (copy !== undefined) throw new OperationalError('PEER', `no backup was made: ${copy.waiting}`);
   const intervals = await Promise.all(reports.map((report) => settingOf(target, report, 'archive-interval-seconds')));
-  const { heldMs, ...backup } = await mark(target);
+  const { heldMs, ...backup } = await takeBackup(target);
   print(`marked ${backup.time} in ${backup.shards.length} logs; writes waited ${Math.ceil(heldMs)} ms at most`);
   const patienceMs = ARCHIVE_PATIENCE_MS + 1000 * intervals.reduce((most, text) => Math.max(most, Number(text)), 0);
   for (const { name, index } of backup.shards) {
@@ -147,14 +148,14 @@ export async function backUpShards(args: readonly string[]): Promise<void> {
   print(`wrote ${out}; keep it away from the nodes' machines`);
 }
 
-function isMark(value: unknown): value is Mark {
+function isBackupPoint(value: unknown): value is BackupPoint {
   const { name, clusterId, index } = Object(value) as Record<string, unknown>;
   return (
     typeof name === 'string' && SHARD_NAME.test(name) && typeof clusterId === 'string' && Number.isSafeInteger(index)
   );
 }
 
-function readMarks(file: string): readonly Mark[] {
+function readBackupPoints(file: string): readonly BackupPoint[] {
   let shards: unknown;
   try {
     const bytes = fs.readFileSync(file);
@@ -166,7 +167,7 @@ function readMarks(file: string): readonly Mark[] {
   } catch (thrown) {
     throw new OperationalError('CONFIG', `${file} cannot be read: ${errorText(thrown)}`, { cause: thrown });
   }
-  if (Array.isArray(shards) && shards.length > 0 && shards.every(isMark)) return shards;
+  if (Array.isArray(shards) && shards.length > 0 && shards.every(isBackupPoint)) return shards;
   throw new OperationalError('CONFIG', `${file} is not a file of holdfast shards backup`);
 }
 
@@ -175,17 +176,17 @@ export async function restoreShards(args: readonly string[]): Promise<void> {
   if (file === undefined || file.startsWith('--')) throw wrongUse('shards restore needs the FILE of a backup');
   const [dir, only] = [takeOption(words, 'dir'), takeOption(words, 'shard')];
   if (dir === undefined) throw wrongUse('shards restore needs --dir NEW, a directory that does not exist yet');
-  const all = readMarks(file);
-  const marks = all.filter(({ name }) => name === (only ?? name));
-  if (marks.length === 0)
+  const all = readBackupPoints(file);
+  const points = all.filter(({ name }) => name === (only ?? name));
+  if (points.length === 0)
     throw wrongUse(`${file} has no shard '${only}'; it has ${all.map(({ name }) => name).join(', ')}`);
-  for (const { name, clusterId, index, isSingle } of marks) {
+  for (const { name, clusterId, index, isSingle } of points) {
     print(`shard ${name}:`);
     const moment = ['--cluster', clusterId, '--at', String(index)];
     if (isSingle === true && !words.includes('--nodes')) moment.push('--nodes', '1');
     await restore(
       [...words, ...moment, '--dir', path.join(dir, name)],
-      all.map((mark) => mark.name),
+      all.map((point) => point.name),
     );
   }
 }

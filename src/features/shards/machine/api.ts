@@ -22,7 +22,7 @@ export interface ShardsApi {
   readonly links:
     | {
         readonly others: OtherShardsApi;
-        readonly mark: Readonly<Record<'hold' | 'release', (session: number, done: Done) => void>>;
+        readonly backupBarrier: Readonly<Record<'hold' | 'release', (session: number, done: Done) => void>>;
       }
     | undefined;
 }

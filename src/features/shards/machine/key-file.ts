@@ -6,7 +6,7 @@ import type { CommandContext } from '../../../commands/context.ts';
 import { EFFECTS_SINCE } from '../../../commands/effects/effects.ts';
 import { fitsItem, isItem, setTrailer, trailerOf } from '../../../commands/string/items.ts';
 import type { Handle } from '../../../store/keyspace/database.ts';
-import { ITEM_TRAILER_BYTES, ItemMark, readTrailer, writeTrailer } from '../../../store/keyspace/item.ts';
+import { ITEM_TRAILER_BYTES, ItemState, readTrailer, writeTrailer } from '../../../store/keyspace/item.ts';
 import { Keyspace } from '../../../store/keyspace/keyspace.ts';
 import { NO_EXPIRY } from '../../../store/keyspace/record.ts';
 import { ValueType } from '../../../store/keyspace/types.ts';
@@ -59,7 +59,7 @@ export class KeyFileWriter {
   #addTrailer(key: Handle): void {
     const trailer = trailerOf(this.#keyspace, key, false);
     // A delayed flush was asked of this shard, and must not empty another.
-    if ((trailer.marks & ItemMark.flush) !== 0) return;
+    if ((trailer.state & ItemState.flush) !== 0) return;
     const { bytes, start, end } = this.#keyspace.keySpan(key);
     const field = Buffer.concat([new Uint8Array(ITEM_TRAILER_BYTES), bytes.subarray(start, end)]);
     writeTrailer(field, 0, trailer);

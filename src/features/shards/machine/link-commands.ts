@@ -59,11 +59,11 @@ function ask(context: CommandContext): void {
   replyLater(context, (done) => linksOf(server)!.others.answer(topic, words, session.id, done));
 }
 
-function mark(context: CommandContext): void {
+function backupBarrier(context: CommandContext): void {
   const { args, reply, server, session } = context;
   const step = (['hold', 'release'] as const).find((word) => args.is(2, word.toUpperCase()));
   if (step === undefined) return reply.error(Errors.syntax);
-  replyLater(context, (done) => linksOf(server)!.mark[step](session.id, done));
+  replyLater(context, (done) => linksOf(server)!.backupBarrier[step](session.id, done));
 }
 
 const command = family({ group: 'holdfast', insideExec: 'refuse', since: '0.1.0', machineVersion: 6 });
@@ -90,7 +90,7 @@ export const shardSubcommands: readonly CommandSpec[] = [
     arity: 3,
     flags: ['admin', 'noscript', 'no_multi'],
     summary: 'Marks one moment in the logs of all shards',
-    handler: inShard(mark),
+    handler: inShard(backupBarrier),
   }),
   takeSubcommand,
   command('shards', {

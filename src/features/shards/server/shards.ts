@@ -7,7 +7,7 @@ import type { ServerHost } from '../../../server/host.ts';
 import type { ShardsApi } from '../machine/api.ts';
 import { ownershipOf, slotsOf } from '../machine/part.ts';
 import { CommonItems } from './common-items.ts';
-import { BackupMark } from './mark.ts';
+import { BackupBarrier } from './backup-barrier.ts';
 import { OtherShards } from './other-shards.ts';
 import { ownReport, ownRosterId, ownSlots } from './own-report.ts';
 import { ShardPublications } from './publications.ts';
@@ -23,7 +23,7 @@ interface Links {
   readonly items: CommonItems;
   readonly definitions: SharedDefinitions;
   readonly publications: ShardPublications;
-  readonly mark: BackupMark;
+  readonly backupBarrier: BackupBarrier;
 }
 
 export class Shards implements ShardsApi {
@@ -80,7 +80,7 @@ export class Shards implements ShardsApi {
       items,
       definitions,
       publications: new ShardPublications(server, others),
-      mark: new BackupMark(server),
+      backupBarrier: new BackupBarrier(server),
     };
   }
 

@@ -23,7 +23,7 @@ const BLOCK_BYTES = 64 * KiB;
 const BLOCK_SLACK_BYTES = 2 * KiB;
 
 /** Numbers that a block keeps for each record: the place behind it, the end of its commands, and its times. */
-const Mark = { index: 0, record: 1, end: 2, timeMs: 3, workMs: 4, length: 5 } as const;
+const Column = { index: 0, record: 1, end: 2, timeMs: 3, workMs: 4, length: 5 } as const;
 
 export interface BacklogPage {
   readonly to: LogPlace;
@@ -41,7 +41,7 @@ export interface BacklogPage {
 class Block {
   from: LogPlace;
   readonly frames = new FrameBuffer(BLOCK_BYTES);
-  marks = new Float64Array(64 * Mark.length);
+  rows = new Float64Array(64 * Column.length);
   count = 0;
   /** Parts of large values, by the number of their record. */
   readonly parts = new Map<number, Uint8Array[]>();
@@ -52,32 +52,35 @@ class Block {
   }
 
   get usedBytes(): number {
-    return this.frames.bytes.length + this.marks.byteLength + this.partBytes;
+    return this.frames.bytes.length + this.rows.byteLength + this.partBytes;
   }
 
   /** Returns where the commands of a record begin. */
   startOf(n: number): number {
-    return n === 0 ? 0 : this.marks[(n - 1) * Mark.length + Mark.end]!;
+    return n === 0 ? 0 : this.rows[(n - 1) * Column.length + Column.end]!;
   }
 
   placeBehind(n: number): LogPlace {
-    return { index: this.marks[n * Mark.length + Mark.index]!, record: this.marks[n * Mark.length + Mark.record]! };
+    return {
+      index: this.rows[n * Column.length + Column.index]!,
+      record: this.rows[n * Column.length + Column.record]!,
+    };
   }
 
   /** Ends a record with the commands written since the last one. */
-  mark(index: number, record: number, timeMs: number, workMs: number): void {
-    const at = this.count++ * Mark.length;
-    if (at === this.marks.length) {
+  endRecord(index: number, record: number, timeMs: number, workMs: number): void {
+    const at = this.count++ * Column.length;
+    if (at === this.rows.length) {
       const larger = new Float64Array(2 * at);
-      larger.set(this.marks);
-      this.marks = larger;
+      larger.set(this.rows);
+      this.rows = larger;
     }
-    const { marks } = this;
-    marks[at + Mark.index] = index;
-    marks[at + Mark.record] = record;
-    marks[at + Mark.end] = this.frames.length;
-    marks[at + Mark.timeMs] = timeMs;
-    marks[at + Mark.workMs] = workMs;
+    const { rows } = this;
+    rows[at + Column.index] = index;
+    rows[at + Column.record] = record;
+    rows[at + Column.end] = this.frames.length;
+    rows[at + Column.timeMs] = timeMs;
+    rows[at + Column.workMs] = workMs;
   }
 }
 
@@ -207,7 +210,7 @@ export class Backlog implements EffectListener, EffectSink {
     if (block.frames.length === this.#recordAt || !this.isRecording) return;
     const machine = this.#machine;
     this.#select(0);
-    block.mark(machine.appliedIndex + 1, machine.recordsBegun, machine.timeMs, this.#stream.recordMs);
+    block.endRecord(machine.appliedIndex + 1, machine.recordsBegun, machine.timeMs, this.#stream.recordMs);
     this.#recordAt = block.frames.length;
     this.#recordPartBytes = this.#wholeKeys = 0;
     if (this.#recordAt + block.partBytes > BLOCK_BYTES - BLOCK_SLACK_BYTES) this.#beginBlock();
@@ -243,7 +246,7 @@ export class Backlog implements EffectListener, EffectSink {
     const upTo = (to: LogPlace): BacklogPage => ({ to, timeMs, parts, partsTimeMs, commands });
     for (let b = first; b < blocks.length; b++) {
       const block = blocks[b]!;
-      const { marks } = block;
+      const { rows } = block;
       const recordsUpTo = (place: LogPlace): number => countUpTo(block.count, (n) => block.placeBehind(n), place);
       const stop = recordsUpTo(end);
       let n = recordsUpTo(from);
@@ -252,8 +255,8 @@ export class Backlog implements EffectListener, EffectSink {
         const sizeBefore = size + block.startOf(n) - at;
         const own = block.partBytes === 0 ? undefined : block.parts.get(n);
         if (sizeBefore >= PAGE_BYTES || workMs >= PAGE_WORK_MS || (own !== undefined && sizeBefore > 0)) break;
-        workMs += marks[n * Mark.length + Mark.workMs]!;
-        timeMs = marks[n * Mark.length + Mark.timeMs]!;
+        workMs += rows[n * Column.length + Column.workMs]!;
+        timeMs = rows[n * Column.length + Column.timeMs]!;
         if (own !== undefined) [parts, partsTimeMs] = [own, timeMs - 1];
       }
       commands.push(block.frames.bytes.subarray(at, block.startOf(n)));

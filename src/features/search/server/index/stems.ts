@@ -1,5 +1,5 @@
-// Stems of words, by Snowball's algorithms. Both libraries are pinned, since nodes with other stems would give other
-// answers. All text is UTF-8, held as latin1.
+// Stems of words, by Snowball's algorithms. Both libraries have fixed versions, since nodes with other stems would give
+// other answers. All text is UTF-8, held as latin1.
 import { createRequire } from 'node:module';
 import { stem } from 'porter2';
 import { ENGLISH, type Language, LANGUAGES } from '../../machine/languages.ts';

@@ -6,7 +6,7 @@ import { separates, termOf, unescaped } from './text.ts';
 
 /**
  * Code points of the categories P and Z in Unicode 14.0, with the next-line character and the two spaces without width.
- * Nodes must agree on them, so they never change: other separators need another mark in the definition.
+ * Nodes must agree on them, so they never change: other separators need another tag in the definition.
  */
 const SEPARATOR_RANGES = `
   85 a0-a1 a7 ab b6-b7 bb bf 37e 387 55a-55f 589-58a 5be 5c0 5c3 5c6 5f3-5f4 609-60a 60c-60d 61b 61d-61f 66a-66d 6d4

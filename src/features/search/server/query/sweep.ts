@@ -11,7 +11,7 @@ import type { Work } from '../pace.ts';
 import { type Candidates, type Matcher, NO, PAUSED } from './leaves.ts';
 import type { Compiler } from './matchers.ts';
 import type { TermSet } from './term-sets.ts';
-import { Marks } from './windows.ts';
+import { OrdinalFlags } from './windows.ts';
 
 export interface Collector {
   /** Takes a document that matches. Returns false if it does not count. */
@@ -36,7 +36,7 @@ export class Sweep implements IndexWatcher {
   readonly #compiler: Compiler;
   readonly #matcher: Matcher;
   readonly #collector: Collector;
-  readonly #marks = new Marks();
+  readonly #flags = new OrdinalFlags();
   /** Documents that have come since the start, and are not judged yet. */
   readonly #waiting: Ordinal[] = [];
   /** Document whose judging has paused; 0: none. */
@@ -50,17 +50,17 @@ export class Sweep implements IndexWatcher {
   }
 
   left(ordinal: Ordinal): void {
-    const marks = this.#marks.get(ordinal);
+    const flags = this.#flags.get(ordinal);
     if (ordinal === this.#paused) this.#paused = 0;
-    if ((marks & COUNTED) === 0) return;
-    this.#marks.set(ordinal, marks & ~COUNTED);
+    if ((flags & COUNTED) === 0) return;
+    this.#flags.set(ordinal, flags & ~COUNTED);
     this.total--;
     this.#collector.drop(ordinal);
   }
 
   came(ordinal: Ordinal): void {
-    if ((this.#marks.get(ordinal) & WAITING) === 0) this.#waiting.push(ordinal);
-    this.#marks.set(ordinal, SEEN | WAITING);
+    if ((this.#flags.get(ordinal) & WAITING) === 0) this.#waiting.push(ordinal);
+    this.#flags.set(ordinal, SEEN | WAITING);
   }
 
   get isCurrent(): boolean {
@@ -68,7 +68,7 @@ export class Sweep implements IndexWatcher {
   }
 
   get bytes(): number {
-    return this.#marks.bytes;
+    return this.#flags.bytes;
   }
 
   /** The index must be settled whenever this or `catchUp` goes on. Changes are noted until `close`. */
@@ -82,7 +82,7 @@ export class Sweep implements IndexWatcher {
     yield* this.catchUp();
     if (shortcut !== undefined && (yield* shortcut.run(this, planned?.count ?? size))) return yield* this.catchUp();
     const isNarrow = planned !== undefined && planned.count < size;
-    if (isNarrow) yield* this.#markAll(planned);
+    if (isNarrow) yield* this.#addCandidates(planned);
     // Going through the ordinals reads memory in order, and lets conditions on words merge their postings.
     for (let ordinal = 1; ordinal < limit;) {
       judging.density = (isNarrow ? planned.count : size) / judging.windows.count;
@@ -96,41 +96,42 @@ export class Sweep implements IndexWatcher {
 
   close(): void {
     this.#index.watchers.delete(this);
-    this.#marks.release();
+    this.#flags.release();
   }
 
-  *#markAll({ ranges, sets }: Candidates): Work {
+  *#addCandidates({ ranges, sets }: Candidates): Work {
     const { pace } = this.#index.store;
-    for (const set of sets) yield* this.#markPostings(set);
+    for (const set of sets) yield* this.#addPostings(set);
     for (const range of ranges) {
       for (const reader = new RangeReader(range); reader.next();) {
-        for (const ordinal of reader.ids) this.#mark(ordinal);
+        for (const ordinal of reader.ids) this.#addCandidate(ordinal);
         if (pace.spend(3 * reader.ids.length)) yield* this.pause();
       }
       if (pace.spend(60)) yield* this.pause();
     }
   }
 
-  *#markPostings({ field: { postings }, terms }: TermSet): Work {
+  *#addPostings({ field: { postings }, terms }: TermSet): Work {
     for (const term of terms)
       // The term may go in a pause.
       for (let window = 0; terms.has(term) && (window = postings.seek(term, window)) >= 0; window++) {
         const { from, to, words } = postings;
-        for (let at = from; at < to; at++) this.#mark((window << WINDOW_SHIFT) + (words[at]! >>> FREQUENCY_BITS));
+        for (let at = from; at < to; at++)
+          this.#addCandidate((window << WINDOW_SHIFT) + (words[at]! >>> FREQUENCY_BITS));
         if (this.#index.store.pace.spend(10 + to - from)) yield* this.pause();
       }
   }
 
-  #mark(ordinal: Ordinal): void {
-    if (this.#marks.get(ordinal) === 0) this.#marks.set(ordinal, CANDIDATE);
+  #addCandidate(ordinal: Ordinal): void {
+    if (this.#flags.get(ordinal) === 0) this.#flags.set(ordinal, CANDIDATE);
   }
 
   /** Judges the documents from this one on, until the slice ends. Returns how far it has come. */
-  #judgeSome(from: Ordinal, limit: Ordinal, takesOnlyMarked: boolean): Ordinal {
-    const marks = this.#marks;
+  #judgeSome(from: Ordinal, limit: Ordinal, takesOnlyFlagged: boolean): Ordinal {
+    const flags = this.#flags;
     const { pace } = this.#index.store;
     for (let ordinal = from; ;) {
-      if (takesOnlyMarked) ordinal = marks.next(ordinal, limit);
+      if (takesOnlyFlagged) ordinal = flags.next(ordinal, limit);
       if (ordinal >= limit) return limit;
       this.propose(ordinal);
       ordinal++;
@@ -140,11 +141,11 @@ export class Sweep implements IndexWatcher {
 
   /** Judges a document, unless that was done. If the slice is over then, `pause` must follow. */
   propose(ordinal: Ordinal): void {
-    if ((this.#marks.get(ordinal) & SEEN) === 0) this.#begin(ordinal);
+    if ((this.#flags.get(ordinal) & SEEN) === 0) this.#begin(ordinal);
   }
 
   #begin(ordinal: Ordinal): void {
-    this.#marks.set(ordinal, SEEN);
+    this.#flags.set(ordinal, SEEN);
     this.#compiler.judging.serial++;
     if (this.#index.keys.stateOf(ordinal) === State.found) this.#judge(ordinal);
   }
@@ -153,7 +154,7 @@ export class Sweep implements IndexWatcher {
     const score = this.#matcher.judge(ordinal);
     this.#paused = score === PAUSED ? ordinal : 0;
     if (score === PAUSED || score === NO || !this.#collector.add(ordinal, score)) return;
-    this.#marks.set(ordinal, SEEN | COUNTED);
+    this.#flags.set(ordinal, SEEN | COUNTED);
     this.total++;
   }
 

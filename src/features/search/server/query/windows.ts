@@ -6,9 +6,9 @@ import type { Ordinal } from '../index/store.ts';
 /** Most arrays of scores for one search. Its further conditions read the documents' lists. */
 const SCORES_MAX = 128;
 const SPARE_SCORES_MAX = 32;
-const SPARE_MARKS_MAX = 512;
+const SPARE_FLAGS_MAX = 512;
 const spareScores: Float64Array[] = [];
-const spareMarks: Int32Array[] = [];
+const spareFlags: Int32Array[] = [];
 
 /** Lends arrays with a score for each document of a window. */
 export class Windows {
@@ -33,7 +33,7 @@ export class Windows {
 }
 
 /** Four bits for each ordinal, all zeros at first. */
-export class Marks {
+export class OrdinalFlags {
   bytes = 0;
   #pages: Array<Int32Array | undefined> = [];
 
@@ -52,7 +52,7 @@ export class Marks {
   #addPage(window: number): Int32Array {
     while (this.#pages.length < window) this.#pages.push(undefined);
     this.bytes += WINDOW_SIZE / 2;
-    return (this.#pages[window] = spareMarks.pop()?.fill(0) ?? new Int32Array(WINDOW_SIZE / 8));
+    return (this.#pages[window] = spareFlags.pop()?.fill(0) ?? new Int32Array(WINDOW_SIZE / 8));
   }
 
   /** Returns the first ordinal from `from` on that has any bits, or one that is not below `limit`. */
@@ -70,7 +70,7 @@ export class Marks {
 
   release(): void {
     for (const page of this.#pages)
-      if (page !== undefined && spareMarks.length < SPARE_MARKS_MAX) spareMarks.push(page);
+      if (page !== undefined && spareFlags.length < SPARE_FLAGS_MAX) spareFlags.push(page);
     this.#pages = [];
   }
 }

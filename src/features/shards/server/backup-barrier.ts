@@ -1,8 +1,9 @@
 // Marks one moment in the logs of all shards, for a backup (HOLDFAST SHARDMARK). The operator's tool has every leader
-// log a mark and stall what follows. Once all have done so, it releases them.
+// log a barrier and stall what follows. Once all have done so, it releases them. The manual calls a barrier a "mark".
 //
-// What must hold: a release succeeds only if no write was committed behind the mark until then. If all succeed, there
-// was a moment at which every log ended at its mark, so the marks together are a state that the cluster really had.
+// What must hold: a release succeeds only if no write was committed behind the barrier until then. If all succeed,
+// there was a moment at which every log ended at its barrier, so the barriers together are a state that the cluster
+// really had.
 import type { Timer } from '../../../base/interfaces/clock.ts';
 import { putSettings, RecordKind } from '../../../engine/machine/record-codec.ts';
 import type { ServerHost } from '../../../server/host.ts';
@@ -18,7 +19,7 @@ interface Hold {
   readonly timer: Timer;
 }
 
-export class BackupMark {
+export class BackupBarrier {
   readonly #server: Pick<ServerHost, 'engine' | 'options'>;
   #hold: Hold | undefined;
 
@@ -26,12 +27,12 @@ export class BackupMark {
     this.#server = server;
   }
 
-  /** Calls back with the mark's log index. */
+  /** Calls back with the barrier's log index. */
   hold(session: number, done: (answer: TextOrError) => void): void {
     const { engine, options } = this.#server;
     if (!engine.isLeader || this.#hold !== undefined || !engine.flushNow())
       return done({ error: 'TRYAGAIN this node is not the leader, or another mark is being set' });
-    // The mark is a record that changes nothing.
+    // The barrier is a record that changes nothing.
     engine.submitInternal(
       RecordKind.setting,
       0,
