@@ -344,7 +344,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   closed(socket: ClientSocket): void {
     const session = this.#bySocket.get(socket);
     if (session === undefined) return;
-    session.closing = true;
+    session.socketClosed();
     this.#bySocket.delete(socket);
     this.sessions.delete(session.id);
     this.blocked.closed(session.id);

@@ -1,6 +1,6 @@
 // Connection of one client: decodes commands and routes them by class: writes to the log, reads to the state, session
 // commands to their handlers. Owns the decoder, the output buffer and the transaction queue; ReplyOrder orders the
-// replies.
+// replies, and session-state.ts has the states through which a session closes.
 //
 // Invariants:
 // - A read runs after the writes before it and before the writes behind it are applied (WaitingReads).
@@ -44,6 +44,17 @@ import { OUTPUT_ALLOWANCE_BYTES } from './client-memory.ts';
 import { mayPublishFromLog } from './logged-messages.ts';
 import { ReplyOrder, type ReplyOrderHost } from './reply-order.ts';
 import { SessionMode } from './session-modes.ts';
+import {
+  afterDrain,
+  afterFinish,
+  afterHangUp,
+  isReadyToClose,
+  lingers,
+  runsCommands,
+  type SessionState,
+  type SessionWork,
+  transitionToClosed,
+} from './session-state.ts';
 import type { UsersRefresh } from './session-view.ts';
 import { TransactionRunner } from './transaction-runner.ts';
 import { loggedForm, recordError, Transaction } from './transaction.ts';
@@ -64,7 +75,7 @@ const nullReply = new NullReply();
 const wrapsExec = (spec: CommandSpec | undefined, args: Args): boolean =>
   spec?.wraps !== undefined && args.count > spec.wraps.words && args.is(spec.wraps.words, 'EXEC');
 
-export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
+export class Session implements SessionApi, SessionWork, ReplyOrderHost, WaitingReadsHost {
   readonly id: number;
   readonly clientId: number;
   readonly socket: ClientSocket;
@@ -92,7 +103,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
   replyMode: ReplyMode = 'on';
   lastSpec: CommandSpec | undefined;
   lastIndex = 0;
-  closing = false;
+  #state: SessionState = 'open';
   modes = 0;
   /** Set while a command waits because its refusal may rest on outdated users (accounts.ts). */
   usersRefresh: UsersRefresh | undefined;
@@ -114,13 +125,9 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
   #isOutputStalled = false;
   /** Bytes waiting for the kernel above which input is left alone (client-memory.ts). */
   outputAllowance = OUTPUT_ALLOWANCE_BYTES;
-  #inputFailed = false;
   #processing = false;
-  #closeWhenAnswered = false;
-  /** The node ends the connection, and gives the client time to read the last replies. */
-  #isDraining = false;
-  /** The connection ends although commands are unanswered. */
-  #isHangingUp = false;
+  /** Flag `c` of CLIENT LIST. It outlasts the state, since a closed session is listed until its socket is gone. */
+  closingWhenAnswered = false;
   /** Number of the last write that could block. */
   #blockingSequence = 0;
   #inputPaused = false;
@@ -201,8 +208,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     const acceptedBefore = this.traffic.commands;
     let commands = 0;
     try {
-      while (!this.closing && !this.#deferred && !this.#closeWhenAnswered) {
-        if (this.#isDrained) break;
+      while (!this.#deferred && runsCommands(this.#state, this)) {
         if (++commands % COMMANDS_PER_CLOCK_CHECK === 0) this.#yieldIfDue(this.monotonicMs());
         this.#isOutputStalled = this.writer.pendingBytes > outputRoom;
         if (this.#isOutputStalled || this.#heldOver) break;
@@ -251,8 +257,9 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
   #balanceInput(): void {
     const { waitsForReader } = this;
     if (waitsForReader) this.#server.clientMemory.hold(this);
+    const isDrained = lingers(this.#state) && !this.isInTransaction;
     // A blocked client is always read, to notice the end of its input.
-    const isPatient = (this.#stallsInput || this.#isDrained) && !this.#server.blocked.has(this.id);
+    const isPatient = (this.#stallsInput || isDrained) && !this.#server.blocked.has(this.id);
     const pause = waitsForReader || (isPatient && this.decoder.bufferedBytes > INPUT_PAUSE_BYTES);
     if (pause !== this.#inputPaused) this.socket[pause ? 'pause' : 'resume']();
     this.#inputPaused = pause;
@@ -269,10 +276,9 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     if (this.#isOutputStalled) this.process();
   }
 
+  /** Runs once at most: it leaves the session in a state that reads no further command. */
   #protocolError(): void {
     const { decoder } = this;
-    if (this.#inputFailed) return;
-    this.#inputFailed = true;
     if (decoder.errorKind === 'queryBufferLimit') {
       this.#server.stats.events.inputLimitCloses++;
       this.#server.log.warn(
@@ -422,7 +428,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
   /** Stalls the command instead while its refusal may rest on outdated users. */
   #refuse(spec: CommandSpec | undefined, text: string): boolean {
     if (text === Errors.stopping) {
-      this.#isDraining = true;
+      this.drain();
       this.closeAfterReply();
       return true;
     }
@@ -666,31 +672,34 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     return this.#server.group.explain(error);
   }
 
+  // --- closing
+
+  get closing(): boolean {
+    return this.#state === 'closed';
+  }
+
   closeAfterReply(): void {
-    this.#closeWhenAnswered = true;
+    this.#state = afterFinish(this.#state);
+    this.closingWhenAnswered = true;
     this.#server.markDirty(this);
   }
 
   hangUp(isUncertain = false): void {
+    const before = this.#state;
+    this.#state = afterHangUp(before);
     // The client sees only a closed connection, so the log is the one place that can say this.
-    if (isUncertain && !this.#isHangingUp && !this.closing)
+    if (isUncertain && this.#state !== before)
       this.#server.log.warn(
         { client: this.socket.remoteAddr, id: this.clientId, command: this.lastSpec?.name },
         'closing a client without a reply: its command may take effect, and an element that it pops may be lost',
       );
-    this.#isHangingUp = true;
-    this.#isDraining = true;
     this.closeAfterReply();
   }
 
   /** Runs no further command, except to finish a transaction, and closes once all that ran are answered. */
   drain(): void {
-    this.#isDraining = true;
+    this.#state = afterDrain(this.#state);
     this.#server.markDirty(this);
-  }
-
-  get #isDrained(): boolean {
-    return this.#isDraining && !this.isInTransaction;
   }
 
   /**
@@ -718,28 +727,36 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
       this.#balanceInput();
     }
     if ((this.order.late?.bytes ?? 0) > 0) return;
-    const ended = this.inputHasEnded && !this.#stallsInput && !this.#isOutputStalled;
-    const isOver = this.#closeWhenAnswered || ended || (this.#isDrained && !this.#deferred);
-    if (isOver && (this.order.idle || this.#isHangingUp)) {
-      this.closing = true;
-      this.socket.end(this.#isDraining);
-    }
+    // The state may be `closed` by now: these very replies can have the client evicted.
+    const state = this.#state;
+    if (!isReadyToClose(state, this)) return;
+    this.#state = transitionToClosed(state);
+    this.socket.end(lingers(state));
   }
 
   /** Drops unsent replies. */
   close(): void {
     if (this.closing) return;
-    this.closing = true;
+    this.#state = transitionToClosed(this.#state);
     this.#server.blocked.closed(this.id);
     this.socket.destroy();
+  }
+
+  /** Called when the socket is gone, whoever closed it. */
+  socketClosed(): void {
+    if (!this.closing) this.#state = transitionToClosed(this.#state);
   }
 
   get info(): ClientInfo {
     return clientInfo(this, this.#server);
   }
 
-  get closingWhenAnswered(): boolean {
-    return this.#closeWhenAnswered;
+  get isDeferred(): boolean {
+    return this.#deferred;
+  }
+
+  get hasRunAllInput(): boolean {
+    return this.inputHasEnded && !this.#stallsInput && !this.#isOutputStalled;
   }
 
   get isInTransaction(): boolean {
