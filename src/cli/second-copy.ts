@@ -64,7 +64,7 @@ interface WithMembers {
 }
 
 /** Copy that its caller moves on, one segment at a time. */
-export interface SteppedCopy {
+export interface IncrementalCopy {
   readonly machine: Machine;
   /** Applies the segment's entries up to `lastIndex`. Throws DamagedSegment. */
   apply(segment: StoredSegment, lastIndex: number): Promise<void>;
@@ -137,7 +137,7 @@ export class SecondCopy {
   }
 
   /** Loads this very snapshot, or the empty state. Returns the reason if the snapshot is damaged. */
-  fromSnapshot({ store, clusterId }: Backup, snapshot: SoundSnapshot | undefined): Promise<SteppedCopy | string> {
+  fromSnapshot({ store, clusterId }: Backup, snapshot: SoundSnapshot | undefined): Promise<IncrementalCopy | string> {
     return this.#unlessRefused(async () => {
       const { progress } = this.#events;
       this.#admit(storedBytesOf(snapshot));

@@ -18,7 +18,7 @@ import { readVerification, verificationKey, writeVerification } from '../snapsho
 import { finished } from '../snapshots/restore/promised-jobs.ts';
 import { type ReadSegment, segmentReader } from '../snapshots/restore/sources.ts';
 import { ENCRYPTED_HEADER_BYTES, objectKeyId } from '../snapshots/stores/encrypted-store.ts';
-import { type CopyOrder, SecondCopy, type SteppedCopy, takeMemoryAndTier } from './second-copy.ts';
+import { type CopyOrder, SecondCopy, type IncrementalCopy, takeMemoryAndTier } from './second-copy.ts';
 
 /** Head of a fault that a run without --all may be unable to see. */
 const BY_ALL = 'with --all: ';
@@ -111,7 +111,7 @@ class Verifier {
   #firstIndex: number | undefined;
   #lastIndex = 0;
   /** Replay at the end of the last stretch; undefined if that has failed. */
-  #replay: SteppedCopy | undefined;
+  #replay: IncrementalCopy | undefined;
   /** Draws the progress within the snapshot or segment that is being read. */
   #barOf: (done: number, total: number) => string = () => '';
   #faults = 0;
@@ -233,7 +233,7 @@ class Verifier {
   }
 
   /** Returns undefined if the snapshot is damaged. */
-  async #begin(snapshot: SoundSnapshot | undefined): Promise<SteppedCopy | undefined> {
+  async #begin(snapshot: SoundSnapshot | undefined): Promise<IncrementalCopy | undefined> {
     const startedMs = performance.now();
     const rateOf = (bytes: number): string => rateText(bytes, performance.now() - startedMs);
     this.#barOf = (done, total) => bar(done, total, `snapshot ${snapshot?.index ?? 0}`, rateOf(done));

@@ -23,7 +23,7 @@ import type { Machine } from './machine/machine.ts';
 /** Pace of apply, asked again and again while records are applied. */
 export interface ApplyPace {
   /** Most bytes of records between two readings of the clock. */
-  readonly stepBytes: number;
+  readonly strideBytes: number;
   /** Returns true if apply, after `spentMs` of this turn, should leave the rest to the next. */
   isOver(spentMs: number): boolean;
 }
@@ -36,14 +36,16 @@ const TURN_MS = 3;
 /**
  * Bytes between readings of the clock, a dozen records: a reading after each would cost 5 % of the time of a warm SET.
  */
-const STEP_BYTES = 2 * KiB;
-/** Step time above which only one record is applied before the next reading: it is large, or its code is cold. */
-const STEP_MS_MAX = 0.25;
+const STRIDE_BYTES = 2 * KiB;
+/**
+ * Time of a stride above which only one record is applied before the next reading: it is large, or its code is cold.
+ */
+const STRIDE_MS_MAX = 0.25;
 
 /** Most time for `catchUp`: enough for a ring of entries, and short if they are slow to apply. */
 const CATCH_UP_MS_MAX = 100;
 
-const NODE_PACE: ApplyPace = { stepBytes: STEP_BYTES, isOver: (spentMs) => spentMs >= TURN_MS };
+const NODE_PACE: ApplyPace = { strideBytes: STRIDE_BYTES, isOver: (spentMs) => spentMs >= TURN_MS };
 
 export type OtherMessage = Exclude<ConsensusMessage, { type: 'committed' }>;
 
@@ -86,7 +88,7 @@ export class ApplyLoop {
   #spentMs = 0;
   #sinceMs = 0;
   #checkedMs = 0;
-  #stepBytes = 1;
+  #strideBytes = 1;
   #turnEnds = false;
   #unpacedUntilMs = -Infinity;
 
@@ -202,7 +204,7 @@ export class ApplyLoop {
         this.#isFetching = this.#fetches?.fetch(entry, this.#fetched) === true;
         if (this.#isFetching) return false;
       }
-      while (!machine.proceed(this.#host.sink, this.#stepBytes)) if (this.#isOver) return false;
+      while (!machine.proceed(this.#host.sink, this.#strideBytes)) if (this.#isOver) return false;
       this.#done++;
       if (committed.proposal !== 0) this.#host.backlog.committed(committed.committedMs - committed.takenMs);
       this.#host.endEntry(committed);
@@ -213,7 +215,8 @@ export class ApplyLoop {
 
   get #isOver(): boolean {
     const nowMs = this.#clock.monotonicMs();
-    this.#stepBytes = nowMs - this.#checkedMs > STEP_MS_MAX ? 1 : Math.min(2 * this.#stepBytes, this.#pace.stepBytes);
+    this.#strideBytes =
+      nowMs - this.#checkedMs > STRIDE_MS_MAX ? 1 : Math.min(2 * this.#strideBytes, this.#pace.strideBytes);
     this.#checkedMs = nowMs;
     return nowMs >= this.#unpacedUntilMs && this.#pace.isOver(this.#spentMs + nowMs - this.#sinceMs);
   }

@@ -19,7 +19,7 @@ const ALWAYS = 32;
 const RECORD_MS_FIRST = 0.02;
 const SYNC_MS_FIRST = 2;
 /** Largest factor by which one measurement changes the average: other processes may take the processor meanwhile. */
-const STEP = 1.25;
+const CHANGE_FACTOR_MAX = 1.25;
 
 export class ClientBacklog {
   /** Returns the number of records on their way to apply. */
@@ -57,5 +57,5 @@ export class ClientBacklog {
 }
 
 function towards(measure: number, seen: number): number {
-  return Math.min(Math.max(seen, measure / STEP), measure * STEP);
+  return Math.min(Math.max(seen, measure / CHANGE_FACTOR_MAX), measure * CHANGE_FACTOR_MAX);
 }

@@ -2,7 +2,7 @@
 // more than one.
 import type { Clock } from '../base/interfaces/clock.ts';
 import type { LoadedConfig } from '../server/config/config-file.ts';
-import { metricsSource, whyNotInStep, whyNotReady } from '../server/info/metrics-source.ts';
+import { metricsSource, whyNotInSync, whyNotReady } from '../server/info/metrics-source.ts';
 import { metricsText } from '../server/info/metrics.ts';
 import { whyNoVote } from '../server/info/waiting.ts';
 import type { Server } from '../server/server.ts';
@@ -40,7 +40,7 @@ function probesOf(server: Server, clock: Clock, phase: () => Phase): Probes {
       stopping() ??
       group.waitingReason ??
       (group.self && whyNoVote(group.self)) ??
-      whyNotInStep(server) ??
+      whyNotInSync(server) ??
       whyNoVote(group.self) ??
       catchUp.whyBehind,
   };

@@ -213,7 +213,7 @@ export class RequestDecoder {
         if (this.#decodeWhole(args)) return 'command';
         this.#begin();
       }
-      if (!this.#step()) {
+      if (!this.#advance()) {
         if (this.#failed) return 'error';
         this.#dropSource();
         return 'incomplete';
@@ -259,7 +259,7 @@ export class RequestDecoder {
    * Moves bytes into the carry until the command is complete, then returns true. Returns false if more bytes are
    * needed, or on an error.
    */
-  #step(): boolean {
+  #advance(): boolean {
     for (;;) {
       switch (this.#stage) {
         case Stage.inlineLine:

@@ -25,7 +25,7 @@ const DIGEST_CHECKPOINT_MS = 2 * CHECKPOINT_MS;
 /** Longest that a snapshotter waits for that; it reports a fault after half a minute. */
 const DIGEST_WANTED_MS = 10_000;
 /** Elements freed between two looks at the clock. */
-const FREE_STEP_ENTRIES = 256;
+const FREE_BATCH_ENTRIES = 256;
 /** Time for freeing memory in one turn. */
 const FREE_SLICE_MS = 1;
 /** Rest between slices if the node had other work. Otherwise freeing continues in the next turn. */
@@ -108,7 +108,8 @@ export class Maintenance {
     const isBusy = this.#hasWorked();
     const startedMs = this.#clock.monotonicMs();
     let more = true;
-    while (more && this.#clock.monotonicMs() - startedMs < FREE_SLICE_MS) more = keyspace.rehashStep(FREE_STEP_ENTRIES);
+    while (more && this.#clock.monotonicMs() - startedMs < FREE_SLICE_MS)
+      more = keyspace.rehashStep(FREE_BATCH_ENTRIES);
     this.#freeing = more;
     if (!more) return;
     const goOn = (): void => this.#free();

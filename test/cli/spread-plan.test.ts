@@ -16,10 +16,10 @@ const reportsOf = (...shards: readonly string[]): ShardReport[] =>
   }));
 
 test('a new machine gets its share, from followers', () => {
-  const steps = planSpread(reportsOf('abc', 'bca', 'cab', 'abc'), ['d']);
-  expect(steps.map(({ to }) => to.host)).toEqual(['d', 'd', 'd']);
-  expect(steps.map(({ from }) => from.host).sort()).toEqual(['a', 'b', 'c']);
-  expect(steps.filter(({ from }) => from.name === 'n1')).toEqual([]);
+  const actions = planSpread(reportsOf('abc', 'bca', 'cab', 'abc'), ['d']);
+  expect(actions.map(({ to }) => to.host)).toEqual(['d', 'd', 'd']);
+  expect(actions.map(({ from }) => from.host).sort()).toEqual(['a', 'b', 'c']);
+  expect(actions.filter(({ from }) => from.name === 'n1')).toEqual([]);
   expect(planSpread(reportsOf('abc', 'abc'), [])).toEqual([]);
 });
 

@@ -154,7 +154,7 @@ async function check({ node, root, clusterId }: World, where: string): Promise<v
   expect(chain.lastIndex, where).toBeGreaterThanOrEqual(newest.index);
   for (const segment of chain.segments) {
     const entries = await openSegment(store, clusterId, segment);
-    for (let step = await entries.next(); step.done !== true; step = await entries.next());
+    for (let next = await entries.next(); next.done !== true; next = await entries.next());
   }
 }
 

@@ -12,7 +12,7 @@ afterEach(() => {
 
 /** A leader on which one record is applied in a turn, with three writes of `writer` on their way in one entry. */
 function threeWrites(...directives: string[]): { node: ManualNode; writer: ManualSocket } {
-  ManualNode.pace = { stepBytes: 1, isOver: () => true };
+  ManualNode.pace = { strideBytes: 1, isOver: () => true };
   const node = ManualNode.leader(...directives);
   const writer = node.connect();
   writer.send('SET a 1', 'SET b 2', 'SET c 3');
@@ -129,7 +129,7 @@ describe('between two records', () => {
 });
 
 test('all that is applied in one turn shares its time, whatever brings it', () => {
-  ManualNode.pace = { stepBytes: 1, isOver: (spentMs) => spentMs >= 3 };
+  ManualNode.pace = { strideBytes: 1, isOver: (spentMs) => spentMs >= 3 };
   const node = ManualNode.leader();
   const proceed = node.machine.proceed.bind(node.machine);
   node.machine.proceed = (sink, bytes) => {

@@ -149,7 +149,7 @@ describe('a follower that is too far behind', () => {
   });
 
   test('applies the entry that it has begun before the machine takes over', () => {
-    ManualNode.pace = { stepBytes: 1, isOver: () => true };
+    ManualNode.pace = { strideBytes: 1, isOver: () => true };
     const { node, machine } = behind();
     const client = node.connect();
     client.send('SET a 1', 'SET b 2');

@@ -47,7 +47,7 @@ function followerWithBacklog(recordMs: number): { node: ManualNode; reader: Retu
   other.connect().send(...['a', 'b', 'c', 'd', 'e', 'f', 'k'].map((key) => `SET ${key} v`));
   const [forward] = other.forwards;
   let isSlow = false;
-  ManualNode.pace = { stepBytes: 1, isOver: () => isSlow };
+  ManualNode.pace = { strideBytes: 1, isOver: () => isSlow };
   onTestFinished(() => void (ManualNode.pace = undefined));
   const node = ManualNode.follower();
   const reader = node.connect();

@@ -568,7 +568,7 @@ export class Life {
     const prng = new Prng(node.sim.seed, 3000 + node.id * 100_000 + this.number);
     const stepBytes = prng.chance(0.7) ? 1 : Infinity;
     const share = prng.chance(0.25) ? 0 : prng.unit() ** 2;
-    return { stepBytes, isOver: () => prng.chance(share) };
+    return { strideBytes: stepBytes, isOver: () => prng.chance(share) };
   }
 
   #logger(): Logger {

@@ -69,7 +69,7 @@ export const WATCH_BUGS: readonly SeededBug[] = [
   },
   {
     name: 'WATCH: old versions are never renewed, and wrap',
-    edits: [{ file: 'src/store/keyspace/keyspace.ts', from: 'this.#sweep.step(index);', to: '' }],
+    edits: [{ file: 'src/store/keyspace/keyspace.ts', from: 'this.#sweep.advance(index);', to: '' }],
     options: { ...BUSY, versionBits: 5, snapshots: true, faults: ['crash'], faultGapMs: 300 },
     rules: ['state machine safety', 'checkpoint', 'live snapshot'],
     isQuick: true,

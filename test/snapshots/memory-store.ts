@@ -164,9 +164,9 @@ export class FaultyStore implements ObjectStore {
     async function* chunks(): AsyncGenerator<Uint8Array> {
       const inner = body[Symbol.asyncIterator]();
       for (;;) {
-        const step = await faults.step(`read ${key}`, () => inner.next());
-        if (step.done === true) return;
-        yield step.value;
+        const next = await faults.step(`read ${key}`, () => inner.next());
+        if (next.done === true) return;
+        yield next.value;
       }
     }
     const own = chunks();

@@ -56,8 +56,8 @@ export interface Caller {
   readonly id: number;
   /** Undefined: the run ended before a node took the command. */
   call(...words: readonly (string | number)[]): Promise<Outcome | undefined>;
-  /** Runs the steps on one connection and leaves no MULTI or WATCH on it. Undefined: the run has ended. */
-  onOneConnection<Result>(steps: (caller: Pick<Caller, 'id' | 'call'>) => Promise<Result>): Promise<Result | undefined>;
+  /** Runs the calls on one connection and leaves no MULTI or WATCH on it. Undefined: the run has ended. */
+  onOneConnection<Result>(calls: (caller: Pick<Caller, 'id' | 'call'>) => Promise<Result>): Promise<Result | undefined>;
 }
 
 export interface Member {
@@ -105,7 +105,7 @@ export class ChaosClient implements Caller {
   }
 
   async onOneConnection<Result>(
-    steps: (caller: Pick<Caller, 'id' | 'call'>) => Promise<Result>,
+    calls: (caller: Pick<Caller, 'id' | 'call'>) => Promise<Result>,
   ): Promise<Result | undefined> {
     const connection = await this.#connected();
     if (connection === undefined) return undefined;
@@ -115,7 +115,7 @@ export class ChaosClient implements Caller {
       isWhole &&= outcome.kind === 'answered';
       return outcome;
     };
-    const result = await steps({ id: this.id, call });
+    const result = await calls({ id: this.id, call });
     // Otherwise keys may still be watched, or commands queued.
     if (!isWhole) this.#drop(connection);
     return result;

@@ -3,7 +3,7 @@ import type { Model } from './linearizability.ts';
 import { answered, isRead, noModel, type Answer, type KeyCall } from './models.ts';
 
 type Members = ReadonlyMap<string, string>;
-type Step<State> = { readonly state: State } | undefined;
+type Transition<State> = { readonly state: State } | undefined;
 
 const EMPTY: Members = new Map();
 const textOf = (members: Members): string =>
@@ -25,7 +25,7 @@ function isAll({ reply }: KeyCall, members: Members, isMap: boolean): boolean {
   return words.length === members.size * (isMap ? 2 : 1) && textOf(found) === textOf(members);
 }
 
-function remove(call: KeyCall, members: Members, name: string): Step<Members> {
+function remove(call: KeyCall, members: Members, name: string): Transition<Members> {
   return answered(call, members.has(name) ? 1 : 0, without(members, name));
 }
 

@@ -13,7 +13,7 @@ const KEYS_AT_A_TIME = 5;
 /** Calls after which a key is judged and replaced: a verdict's cost grows faster than the history. */
 const CALLS_A_KEY = 200;
 /** Limit for a verdict, about a second: clients wait for it. */
-const STEPS_MAX = 200_000;
+const VERDICT_TRIES_MAX = 200_000;
 
 interface History {
   readonly key: string;
@@ -96,7 +96,7 @@ export class KeyWorkload<State> implements Workload {
   }
 
   #verdict(calls: readonly KeyCall[]): Verdict {
-    return judge(this.#kind.model(calls), calls, STEPS_MAX);
+    return judge(this.#kind.model(calls), calls, VERDICT_TRIES_MAX);
   }
 }
 

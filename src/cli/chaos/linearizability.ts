@@ -51,7 +51,7 @@ export type Verdict = 'linearizable' | 'not linearizable' | 'undecided';
 export function judge<Call extends Operation, State>(
   model: Model<Call, State>,
   calls: readonly Call[],
-  stepsMax: number,
+  triesMax: number,
 ): Verdict {
   const head = linked(calls);
   const unanswered = calls.reduce(
@@ -63,8 +63,8 @@ export function judge<Call extends Operation, State>(
   let state = model.initial;
   let done = bitsOf(placeReads(model, head, state));
   let at = head.next;
-  for (let steps = 0; (done | unanswered) !== (1n << BigInt(calls.length)) - 1n; steps++) {
-    if (steps > stepsMax) return 'undecided';
+  for (let tries = 0; (done | unanswered) !== (1n << BigInt(calls.length)) - 1n; tries++) {
+    if (tries > triesMax) return 'undecided';
     if (at?.end !== undefined) {
       const after = (at.twin & ~done) === 0n ? model.step(state, at.call) : undefined;
       if (after === undefined || !seen.add(done | at.bit, model.text(after.state))) {

@@ -53,7 +53,7 @@ const percent = (value: number): string => `${Math.round(value * 10_000) / 100}%
 
 /** Draws values from 0 to 1 in a box of 1000 by 100, with gaps for missing ones. */
 function line(values: ReadonlyArray<number | undefined>, name: string): string {
-  const step = 1000 / values.length;
+  const spacing = 1000 / values.length;
   let isDown = false;
   const points = values.map((value, i) => {
     if (value === undefined) {
@@ -61,7 +61,7 @@ function line(values: ReadonlyArray<number | undefined>, name: string): string {
       return '';
     }
     const y = (100 * (1 - value)).toFixed(1);
-    const point = `${isDown ? 'L' : 'M'}${(i * step).toFixed(1)} ${y}H${((i + 1) * step).toFixed(1)}`;
+    const point = `${isDown ? 'L' : 'M'}${(i * spacing).toFixed(1)} ${y}H${((i + 1) * spacing).toFixed(1)}`;
     isDown = true;
     return point;
   });

@@ -157,9 +157,9 @@ export class ChaosRun implements Notes {
     if (pair !== undefined) await this.#demand(pair.equalData());
   }
 
-  /** Counts the failure of a step as a violation. */
-  #demand(step: Promise<void>): Promise<void> {
-    return step.catch((thrown: unknown) => this.violated({ workload: 'all', text: errorText(thrown) }));
+  /** Counts the failure of a task as a violation. */
+  #demand(task: Promise<void>): Promise<void> {
+    return task.catch((thrown: unknown) => this.violated({ workload: 'all', text: errorText(thrown) }));
   }
 
   async #client(id: number, workloads: readonly Workload[]): Promise<void> {

@@ -235,8 +235,8 @@ function randomKey(context: CommandContext): Handle {
   }
   // Nearly all keys have expired and wait for deletion: take the first live one from a random position on.
   const start = random.below(size);
-  for (let step = 0; step < size; step++) {
-    const key = db.at((start + step) % size);
+  for (let visited = 0; visited < size; visited++) {
+    const key = db.at((start + visited) % size);
     if (isLive(key)) return key;
   }
   for (let position = 0; position < size; position++)

@@ -28,7 +28,7 @@ const COUNTED_BLOCK_BYTES = 8 * KiB;
 const BLOCK_ELEMENTS_MAX = 32_767;
 /** Tag of a listpack in RDB. */
 const PACKED = 2;
-/** Longer chains are freed in steps. */
+/** Longer chains are freed in slices. */
 const CUT_AT_ONCE_MAX = 64;
 
 /** Longest text that `find` looks for in whole blocks, without counting the bytes that it compares. */
@@ -239,7 +239,7 @@ export class Lists implements TypeValues {
     for (const cut of this.#cuts.splice(0)) this.#discard(db, cut);
   }
 
-  /** Hands blocks to the keyspace, which frees them in steps. */
+  /** Hands blocks to the keyspace, which frees them in slices. */
   #discard(db: Database, { first, blocks, bytes }: Cut): void {
     const { records } = this.#internals;
     const h = db.draft(NO_KEY, 0, 0, ValueType.list, Encoding.quicklist);
@@ -475,7 +475,7 @@ export class Lists implements TypeValues {
     }
   }
 
-  /** Yields copies of the elements. Unlike `elements`, it can pause between two steps of a pinned value. */
+  /** Yields copies of the elements. Unlike `elements`, it can pause between two slices of a pinned value. */
   *copies(h: Handle): Generator<Uint8Array, void, void> {
     const { memory, records } = this.#internals;
     const list = new Listpack();

@@ -19,14 +19,14 @@ import { nameOf, numeral, quoted, type ChunkCode, type Code, type Mutable } from
 import { Fields } from './fields.ts';
 import type { Site, ValueName } from './state.ts';
 
-/** Steps of a chain `a.b.c…` or `a + b + …` that are nested in the code. V8 parses nesting by recursion. */
+/** Links of a chain `a.b.c…` or `a + b + …` that are nested in the code. V8 parses nesting by recursion. */
 const CHAIN_MAX = 24;
 /** Most arguments written into a call. More go in an array, which may be too long for the stack. */
 const ARGUMENTS_WRITTEN_MAX = 60;
 /** V8's own limit, used in older logs. */
 const ARGUMENTS_COMPILED_MAX = 60_000;
 
-type Step = IndexNode | CallNode | MethodNode | ArithmeticNode | ComparisonNode;
+type ChainLink = IndexNode | CallNode | MethodNode | ArithmeticNode | ComparisonNode;
 
 const UNDEFINED: Code = { text: 'undefined', type: 'nil', simple: 'constant' };
 
@@ -89,7 +89,7 @@ export abstract class ExpressionWriter {
   }
 
   expression(node: Expression): Code {
-    const chain: Step[] = [];
+    const chain: ChainLink[] = [];
     let first = node;
     while (
       first.kind === 'index' ||
@@ -109,7 +109,7 @@ export abstract class ExpressionWriter {
     const free = this.keptNext;
     let high = free;
     for (let i = chain.length - 1; i >= 0; i--) {
-      code = this.#step(chain[i]!, code);
+      code = this.#link(chain[i]!, code);
       if ((chain.length - i) % CHAIN_MAX !== 0) continue;
       const kept = turns?.[before.length % 2] ?? this.keep();
       high = Math.max(high, this.keptNext);
@@ -122,7 +122,7 @@ export abstract class ExpressionWriter {
     return before.length === 0 ? code : { text: sequence(before, code.text), calls: true, type: code.type };
   }
 
-  #leaf(node: Exclude<Expression, Step>): Code {
+  #leaf(node: Exclude<Expression, ChainLink>): Code {
     this.cost++;
     switch (node.kind) {
       case 'nil':
@@ -173,7 +173,7 @@ export abstract class ExpressionWriter {
     }
   }
 
-  #step(node: Step, head: Code): Code {
+  #link(node: ChainLink, head: Code): Code {
     this.cost++;
     switch (node.kind) {
       case 'index': {

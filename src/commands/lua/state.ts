@@ -31,7 +31,7 @@ const CALLBACK_STEPS = 3;
 /** Bytes for a value's address. */
 const ADDRESS_BYTES = 160;
 const ADDRESS_FIRST = 0x7f0000000000;
-const ADDRESS_STEP = 32;
+const ADDRESS_STRIDE = 32;
 
 /** Origin of a value, for messages like "global 'x'". */
 export type NameKind = 'global' | 'local' | 'upvalue' | 'field' | 'method';
@@ -226,7 +226,7 @@ export class LuaState {
     let address = this.#addresses.get(value);
     if (address === undefined) {
       this.budget.hold(ADDRESS_BYTES);
-      address = `0x${(ADDRESS_FIRST + this.#addresses.size * ADDRESS_STEP).toString(16)}`;
+      address = `0x${(ADDRESS_FIRST + this.#addresses.size * ADDRESS_STRIDE).toString(16)}`;
       this.#addresses.set(value, address);
     }
     return address;

@@ -1,7 +1,7 @@
 // Cuts a value into parts (part.ts). Unless the value is pinned, the keyspace must not change until the last is taken.
 //
 // What must hold: a cutter holds no cursor, and no handle but the key's, across a yield. Those of a pinned value are
-// valid for one step only.
+// valid for one slice only.
 import { assert, must } from '../../base/assert.ts';
 import { KiB } from '../../base/limits.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';

@@ -17,7 +17,7 @@ export const ELEMENT_BYTES = 32;
  */
 export type ValuePart = readonly Word[];
 
-/** Part without words, by which a cutter ends a step in which it has found nothing to send. */
+/** Part without words, by which a cutter ends a slice in which it has found nothing to send. */
 export const PAUSE: ValuePart = [];
 
 export const copyOf = ({ bytes, start, end }: ByteSpan): Uint8Array => bytes.slice(start, end);

@@ -6,7 +6,7 @@ const COLUMNS = 80;
 const ROWS = 4;
 /** Tops of columns, lowest first. */
 const TOPS = '_o#';
-const STEPS = ROWS * TOPS.length;
+const LEVELS = ROWS * TOPS.length;
 
 const AGES = [
   [60, 1, 's'],
@@ -32,12 +32,14 @@ export function latencyGraph({ name, samples, highestMs }: LatencyEvent, nowSeco
 }
 
 function rowsOf(samples: readonly LatencySample[], low: number, high: number, nowSeconds: number): string {
-  const steps = samples.map(({ ms }) => Math.min(STEPS - 1, Math.floor(((ms - low) * STEPS) / (high - low || 1))));
+  const levels = samples.map(({ ms }) => Math.min(LEVELS - 1, Math.floor(((ms - low) * LEVELS) / (high - low || 1))));
   const ages = samples.map(({ atSeconds }) => ageOf(nowSeconds - atSeconds));
   const rows: string[] = [];
   for (let row = ROWS - 1; row >= 0; row--) {
     rows.push(
-      steps.map((step) => (step >= (row + 1) * TOPS.length ? '|' : (TOPS[step - row * TOPS.length] ?? ' '))).join(''),
+      levels
+        .map((level) => (level >= (row + 1) * TOPS.length ? '|' : (TOPS[level - row * TOPS.length] ?? ' ')))
+        .join(''),
     );
   }
   rows.push(' '.repeat(samples.length));

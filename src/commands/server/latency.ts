@@ -69,14 +69,14 @@ function histogram(context: CommandContext): void {
   const { reply, server } = context;
   const histograms = server.watching.histograms(argumentsFrom(context, 2));
   reply.map(histograms.length);
-  for (const { name, calls, steps } of histograms) {
+  for (const { name, calls, buckets } of histograms) {
     reply.bulkText(name);
     reply.map(2);
     reply.bulkText('calls');
     reply.integer(calls);
     reply.bulkText('histogram_usec');
-    reply.map(steps.length);
-    for (const [us, upTo] of steps) {
+    reply.map(buckets.length);
+    for (const [us, upTo] of buckets) {
       reply.integer(us);
       reply.integer(upTo);
     }

@@ -38,7 +38,7 @@ export interface CommandHistogram {
   readonly name: string;
   readonly calls: number;
   /** Upper limits in microseconds, each with the number of calls within it. */
-  readonly steps: ReadonlyArray<readonly [us: number, calls: number]>;
+  readonly buckets: ReadonlyArray<readonly [us: number, calls: number]>;
 }
 
 export interface LatencyApi {

@@ -1,4 +1,4 @@
-// Cursor on a stream's entries, in both directions. All that it returns is valid until the next step or change of a
+// Cursor on a stream's entries, in both directions. All that it returns is valid until the next move or change of a
 // block.
 import type { Handle } from '../../store/keyspace/types.ts';
 import type { Memory } from '../../store/memory/allocator.ts';
@@ -68,7 +68,7 @@ export class EntryCursor {
       this.block !== 0 &&
       (this.isDeleted || (isBackwards ? compareIds(this.id, 0, id, 0) > 0 : compareIds(this.id, 0, id, 0) < 0))
     )
-      this.#step(isBackwards);
+      this.#move(isBackwards);
   }
 
   seekFirst(words: Uint32Array, root: number): void {
@@ -76,17 +76,17 @@ export class EntryCursor {
   }
 
   next(): void {
-    do this.#step(false);
+    do this.#move(false);
     while (this.block !== 0 && this.isDeleted);
   }
 
   previous(): void {
-    do this.#step(true);
+    do this.#move(true);
     while (this.block !== 0 && this.isDeleted);
   }
 
-  #step(isBackwards: boolean): void {
-    if (isBackwards ? this.stepBack() : this.step()) return;
+  #move(isBackwards: boolean): void {
+    if (isBackwards ? this.previousInBlock() : this.nextInBlock()) return;
     if (isBackwards) this.#blocks.previous();
     else this.#blocks.next();
     this.#enter(isBackwards);
@@ -98,7 +98,7 @@ export class EntryCursor {
     else this.enterFirst(this.#blocks.handle);
   }
 
-  // Steps within one block, deleted entries included.
+  // Moves within one block, deleted entries included.
 
   enterFirst(block: Handle): void {
     this.#open(block);
@@ -125,7 +125,7 @@ export class EntryCursor {
   }
 
   /** Returns false at the end of the block. */
-  step(): boolean {
+  nextInBlock(): boolean {
     const behind = this.end;
     if (behind === this.list.end) return false;
     this.#load(behind);
@@ -133,7 +133,7 @@ export class EntryCursor {
   }
 
   /** Returns false at the start of the block. */
-  stepBack(): boolean {
+  previousInBlock(): boolean {
     return this.#loadBefore(this.at);
   }
 

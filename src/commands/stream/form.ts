@@ -48,8 +48,8 @@ import {
 import { ProducerForm } from './producer-form.ts';
 import { IdTree, treeAt } from './trees.ts';
 
-/** Fewest entries of a tree node: steps of this size reach every node. */
-const NODE_STEP = 14;
+/** Fewest entries of a tree node: strides of this size reach every node. */
+const NODE_STRIDE = 14;
 /**
  * Time that expired receipts gather before the leader has them dropped: a busy stream then costs one record a second.
  */
@@ -378,9 +378,9 @@ export class StreamForm implements ValueKind {
     const { blocks, memory } = this;
     const size = blocks.size(words, root + BLOCKS);
     const from = cursor === EVACUATE_FROM_START ? 0 : cursor;
-    const to = Math.min(size, from + Math.ceil(budget / NODE_STEP) * NODE_STEP);
+    const to = Math.min(size, from + Math.ceil(budget / NODE_STRIDE) * NODE_STRIDE);
     for (let rank = from; rank < to; rank++) {
-      if ((rank - from) % NODE_STEP === 0) blocks.evacuate(words, root + BLOCKS, rank);
+      if ((rank - from) % NODE_STRIDE === 0) blocks.evacuate(words, root + BLOCKS, rank);
       blocks.seekRank(words, root + BLOCKS, rank, this.#cursor);
       const block = this.#cursor.handle;
       if (memory.isEvacuating(block)) this.#evacuate(words, root, block);

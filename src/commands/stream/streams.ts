@@ -88,7 +88,7 @@ export class Streams implements TypeValues {
   readonly #list = new Listpack();
   readonly #blocks = new BTreeCursor();
   readonly #text = new IdText();
-  // Current change: the root, and removed groups that are freed in steps.
+  // Current change: the root, and removed groups that are freed in slices.
   #words: Uint32Array = new Uint32Array(0);
   #root = 0;
   readonly #cuts: Handle[] = [];
@@ -260,7 +260,7 @@ export class Streams implements TypeValues {
       if (!cursor.isDeleted || compareIds(cursor.id, 0, id, 0) <= 0) return;
       if (form.warm(words, root, block) !== block) continue;
       const { at } = cursor;
-      if (!cursor.stepBack()) {
+      if (!cursor.previousInBlock()) {
         form.remove(words, root, block);
         continue;
       }
@@ -490,7 +490,7 @@ export class Streams implements TypeValues {
       if (cursor.isDeleted || filter?.admits(cursor.id) === false) continue;
       this.#markDeleted();
       deleted++;
-    } while (cursor.step());
+    } while (cursor.nextInBlock());
     return deleted;
   }
 

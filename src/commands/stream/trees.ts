@@ -14,7 +14,9 @@ const NODES = 3;
 const NO_BYTES = new Uint8Array(0);
 const TWO_32 = 0x1_0000_0000;
 
-/** Finds a record, or the place of a tree, anew at each call. A reader of a pinned stream keeps these between steps. */
+/**
+ * Finds a record, or the place of a tree, anew at each call. A reader of a pinned stream keeps these between slices.
+ */
 export type FindRecord = () => Handle;
 export type FindTree = () => { readonly words: Uint32Array; readonly at: number };
 

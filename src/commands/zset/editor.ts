@@ -58,7 +58,7 @@ export class ZsetEditor {
   /** Result of `find`: a tree record or listpack position; 0: a new member. */
   #found = 0;
   readonly #foundScore = new Float64Array(1);
-  /** Old tree and its size after most members were removed, freed in steps after the change. */
+  /** Old tree and its size after most members were removed, freed in slices after the change. */
   #left: { readonly root: Uint32Array; readonly bytes: number } | undefined;
 
   constructor(internals: KeyspaceContext, form: ZsetTree) {

@@ -348,10 +348,10 @@ export class ZsetTree implements ValueKind {
     const { tree } = this;
     this.open(words, root);
     let rank = Math.max(0, cursor);
-    for (let left = budget; left > 0 && rank < tree.size; left -= LEAF_STEP) {
+    for (let left = budget; left > 0 && rank < tree.size; left -= LEAF_STRIDE) {
       tree.evacuate(rank);
       this.#evacuateRecords(words, root, rank);
-      rank += LEAF_STEP;
+      rank += LEAF_STRIDE;
     }
     tree.save(words, root + TREE);
     return rank < tree.size ? rank : 0;
@@ -362,7 +362,7 @@ export class ZsetTree implements ValueKind {
     const { members, tree } = this;
     const cursor = this.#cursor;
     tree.seek(cursor, rank);
-    for (let i = 0; i < LEAF_STEP && cursor.valid; i++, cursor.next()) {
+    for (let i = 0; i < LEAF_STRIDE && cursor.valid; i++, cursor.next()) {
       const { handle } = cursor;
       this.#table.evacuate(words, root + TABLE, rank + i);
       if (!members.isEvacuating(handle)) continue;
@@ -387,8 +387,8 @@ export class ZsetTree implements ValueKind {
   }
 }
 
-/** Step between ranks that reaches every leaf: only the outermost have fewer members. */
-const LEAF_STEP = 14;
+/** Stride between ranks that reaches every leaf: only the outermost have fewer members. */
+const LEAF_STRIDE = 14;
 
 function memberLength(words: Uint32Array, word: number): number {
   const descriptor = words[word + DESCRIPTOR]!;

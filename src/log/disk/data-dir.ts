@@ -57,8 +57,8 @@ export type DataDirInit = Pick<
 
 export type DataDirPatch = Partial<Pick<DataDirIdentity, 'members' | 'joined' | 'rejoining' | 'bootstrap'>>;
 
-/** Step before which a callback runs; a test throws there to simulate a crash. */
-export type DataDirStep = 'identity' | 'move' | 'create' | 'done';
+/** Phase before which a callback runs; a test throws there to simulate a crash. */
+export type DataDirPhase = 'identity' | 'move' | 'create' | 'done';
 
 export const makeIncarnation = (hasData: boolean): string =>
   incarnationFrom(crypto.randomBytes(16).toString('hex'), hasData);
@@ -208,7 +208,7 @@ export function openDataDir(dir: string, expected?: ExpectedOwner): DataDir {
 export function setDamagedLogAside(
   dataDir: DataDir,
   reason: string,
-  before: (step: DataDirStep) => void = () => {},
+  before: (phase: DataDirPhase) => void = () => {},
 ): void {
   const since = new Date().toISOString();
   const base = `${DAMAGED}${since.replaceAll(':', '')}`;
@@ -241,7 +241,7 @@ export function rejoinWithLog(dataDir: DataDir, reason: string): string {
  * Finishes setting the log aside; may run again from any point. If the target already has a log, the one in place is an
  * empty, unused one of an earlier run.
  */
-function finishSettingAside(dataDir: DataDir, before: (step: DataDirStep) => void = () => {}): void {
+function finishSettingAside(dataDir: DataDir, before: (phase: DataDirPhase) => void = () => {}): void {
   const { path, identity } = dataDir;
   const target = join(path, identity.settingAside ?? '');
   try {

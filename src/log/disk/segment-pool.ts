@@ -394,8 +394,8 @@ export class SegmentPool {
     const sparesBytes = this.#spares.length * this.#segmentBytes;
     const preparedBytes = active.bytes - active.end + (this.#prepared?.bytes ?? 0) + sparesBytes + this.#makingBytes;
     // The log takes free space only in whole segments, of which those made at once are the smallest.
-    const stepBytes = Math.min(this.#segmentBytes, HASTY_SEGMENT_BYTES);
-    const freeBytes = Math.floor((disk.bavail * disk.bsize) / stepBytes) * stepBytes;
+    const unitBytes = Math.min(this.#segmentBytes, HASTY_SEGMENT_BYTES);
+    const freeBytes = Math.floor((disk.bavail * disk.bsize) / unitBytes) * unitBytes;
     return { totalBytes: disk.blocks * disk.bsize, freeBytes, preparedBytes, segmentBytes: this.#segmentBytes };
   }
 

@@ -36,9 +36,9 @@ export function dropSuccessor(dir: string): void {
 
 /**
  * Puts the successor in the old node's place, if it has a node, or finishes that after a crash. Returns where the old
- * node's files are now; undefined if it has moved none. `before` lets a test crash it between two steps.
+ * node's files are now; undefined if it has moved none. `before` lets a test crash it between two phases.
  */
-export function installSuccessor(dir: string, before: (step: string) => void = () => undefined): string | undefined {
+export function installSuccessor(dir: string, before: (phase: string) => void = () => undefined): string | undefined {
   const [successor, arriving] = [successorIn(dir), join(dir, ARRIVING)];
   if (!isExchanging(dir)) return undefined;
   return locked(dir, () => {

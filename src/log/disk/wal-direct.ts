@@ -18,7 +18,7 @@ export const DIRECT_BLOCK_BYTES = 4096;
 /** Longest direct write. Longer ones would save little, and the buffer stays allocated. */
 const WRITE_BYTES_MAX = 512 * KiB;
 /** Alignment of buffers' addresses. */
-const ADDRESS_STEP_BYTES = 16;
+const ADDRESS_STRIDE_BYTES = 16;
 
 const { O_DIRECT, O_DSYNC, O_RDONLY, O_RDWR } = fs.constants;
 
@@ -34,7 +34,7 @@ export function alignedFor(path: string, bytes: number): Uint8Array<ArrayBuffer>
     throw thrown;
   }
   try {
-    for (let from = 0; from < DIRECT_BLOCK_BYTES; from += ADDRESS_STEP_BYTES) {
+    for (let from = 0; from < DIRECT_BLOCK_BYTES; from += ADDRESS_STRIDE_BYTES) {
       try {
         fs.readSync(fd, new Uint8Array(memory, from, DIRECT_BLOCK_BYTES), 0, DIRECT_BLOCK_BYTES, 0);
       } catch (thrown) {

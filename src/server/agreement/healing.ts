@@ -33,17 +33,17 @@ const REJOIN = 'HOLDFAST DIVERGENCE REJOIN';
 const IF_NONE_SERVES = 'if no member serves, use restore-from-survivor with ignore-checkpoints';
 
 /**
- * Steps by which the data are replaced. settling: apply goes on, until the former clients' waits have ended.
+ * Phases by which the data are replaced. settling: apply goes on, until the former clients' waits have ended.
  * stopping: consensus is asked to stop apply. stopped: the data wait until they are saved. loading: they are dropped.
  */
-type Step = 'settling' | 'stopping' | 'stopped' | 'loading';
+type HealingPhase = 'settling' | 'stopping' | 'stopped' | 'loading';
 
 export class Healing implements DivergenceApi {
   readonly #server: Host;
   readonly #gaps: Gaps;
   readonly #askForSnapshot: (afterIndex: number) => void;
   #note: DivergenceNote | undefined;
-  #replacement: { step: Step; readonly sinceMs: number } | undefined;
+  #replacement: { phase: HealingPhase; readonly sinceMs: number } | undefined;
   /** Progress of the copy for a bug report. One is made each time that the member drops out with a new note. */
   #copy: 'none' | 'writing' | 'ended' = 'none';
   #cancelCopy: (() => void) | undefined;
@@ -169,7 +169,7 @@ export class Healing implements DivergenceApi {
   }
 
   #beginReplacement(): void {
-    this.#replacement ??= { step: 'settling', sinceMs: this.#server.monotonicMs() };
+    this.#replacement ??= { phase: 'settling', sinceMs: this.#server.monotonicMs() };
   }
 
   cron(nowMs: number): void {
@@ -213,16 +213,16 @@ export class Healing implements DivergenceApi {
     const { engine, snapshots } = this.#server;
     const replacement = this.#replacement;
     if (replacement === undefined) return;
-    if (replacement.step === 'settling' && (this.#isSettled || nowMs - replacement.sinceMs >= SETTLE_MS_MAX)) {
-      if (engine.snapshotInstall.unload(() => (replacement.step = 'stopped'))) replacement.step = 'stopping';
+    if (replacement.phase === 'settling' && (this.#isSettled || nowMs - replacement.sinceMs >= SETTLE_MS_MAX)) {
+      if (engine.snapshotInstall.unload(() => (replacement.phase = 'stopped'))) replacement.phase = 'stopping';
     }
-    if (replacement.step === 'settling' || replacement.step === 'stopping') return;
+    if (replacement.phase === 'settling' || replacement.phase === 'stopping') return;
     if (nowMs - this.#askedMs >= ASK_MS) {
       this.#askedMs = nowMs;
       this.#askForSnapshot(engine.machine.appliedIndex - 1);
     }
-    if (replacement.step === 'loading' || this.#copy === 'writing') return;
-    replacement.step = 'loading';
+    if (replacement.phase === 'loading' || this.#copy === 'writing') return;
+    replacement.phase = 'loading';
     engine.snapshotInstall.reload(() => snapshots.working.length === 0);
   }
 

@@ -37,7 +37,7 @@ interface Counters {
   readonly writes: number;
   readonly usec: number;
   /** Calls by the upper limit of their duration, µs. */
-  readonly steps: ReadonlyMap<number, number>;
+  readonly buckets: ReadonlyMap<number, number>;
   readonly ledEntries: number;
   readonly ledUs: number;
   readonly fsyncUs: number;
@@ -48,14 +48,14 @@ interface Counters {
 
 function countersOf({ engine, options, stats }: Host): Counters {
   let [reads, writes, usec] = [0, 0, 0];
-  const steps = new Map<number, number>();
+  const buckets = new Map<number, number>();
   for (const [command, stat] of stats.byCommand) {
     if (command.flags.includes('write')) writes += stat.calls;
     else reads += stat.calls;
     usec += stat.usec;
     let before = 0;
-    for (const [us, calls] of stat.histogram?.steps(stat.calls) ?? []) {
-      steps.set(us, (steps.get(us) ?? 0) + calls - before);
+    for (const [us, calls] of stat.histogram?.buckets(stat.calls) ?? []) {
+      buckets.set(us, (buckets.get(us) ?? 0) + calls - before);
       before = calls;
     }
   }
@@ -65,7 +65,7 @@ function countersOf({ engine, options, stats }: Host): Counters {
     reads,
     writes,
     usec,
-    steps,
+    buckets,
     ledEntries: led.count,
     ledUs: led.sumUs,
     fsyncUs: engine.timings.fsync.sumUs,
@@ -83,7 +83,7 @@ function p99Of(now: ReadonlyMap<number, number>, before: ReadonlyMap<number, num
   let left = 0.99 * calls.reduce((sum, [, count]) => sum + count, 0);
   if (left === 0) return 0;
   for (const [us, count] of calls) {
-    // Steps double in length. The place within one is estimated from its number of calls.
+    // Buckets double in length. The place within one is estimated from its number of calls.
     if (count >= left) return us / 2 + (us / 2) * (left / count);
     left -= count;
   }
@@ -105,7 +105,7 @@ export class Sampler {
     this.#before = now;
     const seconds = Math.max(0.001, (now.monotonicMs - before.monotonicMs) / 1000);
     // CONFIG RESETSTAT resets the counters.
-    const grown = (name: Exclude<keyof Counters, 'steps'>): number =>
+    const grown = (name: Exclude<keyof Counters, 'buckets'>): number =>
       now[name] >= before[name] ? now[name] - before[name] : now[name];
     const { machine } = server.engine;
     const keyspace = machine.bootstrapped ? machine.keyspace : undefined;
@@ -118,7 +118,7 @@ export class Sampler {
       grown('reads') / seconds,
       grown('writes') / seconds,
       calls === 0 ? 0 : grown('usec') / calls,
-      p99Of(now.steps, before.steps),
+      p99Of(now.buckets, before.buckets),
       grown('ledEntries') === 0 ? 0 : grown('ledUs') / grown('ledEntries'),
       Math.min(1, grown('busySeconds') / seconds),
       keyspace?.usedBytes ?? 0,

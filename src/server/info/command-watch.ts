@@ -205,9 +205,9 @@ export class CommandWatch implements CommandWatcher {
     const found: CommandHistogram[] = [];
     for (const [spec, { calls, histogram }] of stats.byCommand) {
       const name = table.fullName(spec);
-      const steps = histogram?.steps(calls) ?? [];
+      const buckets = histogram?.buckets(calls) ?? [];
       const isWanted = wanted === undefined || wanted.includes(name) || wanted.includes(name.replace(/\|.*/, ''));
-      if (isWanted && steps.length > 0) found.push({ name, calls, steps });
+      if (isWanted && buckets.length > 0) found.push({ name, calls, buckets });
     }
     return found;
   }

@@ -5,7 +5,7 @@ import { writeBuildInfo, writeConsensusMetrics } from './consensus-metrics.ts';
 import type { InfoSource } from './info-source.ts';
 import type { CommandLatency, MetricsSource } from './metrics-source.ts';
 import { histogramSamples, type MetricsText, type Sample } from './metrics-text.ts';
-import { LATENCY_STEPS_US } from './stats.ts';
+import { LATENCY_BUCKETS_US } from './stats.ts';
 
 /** Data that a node can hold, unless maxmemory is lower: docs/limits.md. */
 const MEMORY_BYTES_MAX = 24 * GiB;
@@ -215,24 +215,24 @@ function* writeSteps({ writes }: InfoSource): Iterable<Sample> {
 
 function* families(latencies: readonly CommandLatency[]): Iterable<Sample> {
   const byFamily = new Map<string, { readonly took: Float64Array; usec: number; calls: number }>();
-  for (const { family, steps, usec, calls } of latencies) {
+  for (const { family, buckets, usec, calls } of latencies) {
     let sum = byFamily.get(family);
     if (sum === undefined)
-      byFamily.set(family, (sum = { took: new Float64Array(LATENCY_STEPS_US.length), usec: 0, calls: 0 }));
+      byFamily.set(family, (sum = { took: new Float64Array(LATENCY_BUCKETS_US.length), usec: 0, calls: 0 }));
     sum.usec += usec;
     sum.calls += calls;
-    // Steps without calls are missing: the count of the step below holds for them.
+    // Buckets without calls are missing: the count of the bucket below holds for them.
     let next = 0;
     let upTo = 0;
-    LATENCY_STEPS_US.forEach((us, i) => {
-      if (steps[next]?.[0] === us) upTo = steps[next++]![1];
+    LATENCY_BUCKETS_US.forEach((us, i) => {
+      if (buckets[next]?.[0] === us) upTo = buckets[next++]![1];
       sum.took[i]! += upTo;
     });
   }
   for (const [family, { took, usec, calls }] of byFamily) {
     yield* histogramSamples(
       { family },
-      LATENCY_STEPS_US.map((us, i) => [us / 1e6, took[i]!] as const),
+      LATENCY_BUCKETS_US.map((us, i) => [us / 1e6, took[i]!] as const),
       usec / 1e6,
       calls,
     );

@@ -205,7 +205,7 @@ export interface InfoCommandStat {
   readonly failed: number;
   readonly slow: Readonly<SlowCalls> | undefined;
   /** Limits in µs, each with the number of calls that took no longer. */
-  readonly steps: ReadonlyArray<readonly [us: number, calls: number]>;
+  readonly buckets: ReadonlyArray<readonly [us: number, calls: number]>;
 }
 
 export interface InfoDatabase {
@@ -443,7 +443,7 @@ function commandsOf({ stats, table }: ServerHost): InfoCommandStat[] {
     rejected,
     failed,
     slow,
-    steps: histogram?.steps(calls) ?? [],
+    buckets: histogram?.buckets(calls) ?? [],
   }));
 }
 

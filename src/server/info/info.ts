@@ -414,12 +414,12 @@ function errorStatsSection({ errors }: InfoSource): InfoField[] {
 
 const PERCENTILES = [50, 99, 99.9];
 
-/** Shows each percentile as the upper limit of its step in LATENCY HISTOGRAM. */
+/** Shows each percentile as the upper limit of its bucket in LATENCY HISTOGRAM. */
 function latencyStatsSection({ commands }: InfoSource): InfoField[] {
   return commands
-    .filter(({ steps }) => steps.length > 0)
-    .map(({ name, calls, steps }) => {
-      const usAt = (percent: number): number => steps.find(([, within]) => within * 100 >= calls * percent)![0];
+    .filter(({ buckets }) => buckets.length > 0)
+    .map(({ name, calls, buckets }) => {
+      const usAt = (percent: number): number => buckets.find(([, within]) => within * 100 >= calls * percent)![0];
       const values = PERCENTILES.map((percent) => `p${percent}=${usAt(percent).toFixed(3)}`);
       return [`latency_percentiles_usec_${safeName(name)}`, values.join(',')];
     });

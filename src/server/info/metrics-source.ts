@@ -13,7 +13,7 @@ export interface CommandLatency {
   readonly calls: number;
   readonly usec: number;
   /** Calls that took no longer than this many µs. */
-  readonly steps: ReadonlyArray<readonly [us: number, calls: number]>;
+  readonly buckets: ReadonlyArray<readonly [us: number, calls: number]>;
 }
 
 export interface MetricsSource {
@@ -39,8 +39,8 @@ export function metricsSource(server: ServerHost): MetricsSource {
       family: spec.group,
       calls,
       usec,
-      steps: histogram?.steps(calls) ?? [],
-    })).filter(({ steps }) => steps.length > 0),
+      buckets: histogram?.buckets(calls) ?? [],
+    })).filter(({ buckets }) => buckets.length > 0),
     slowLog: { length: slowLog.length, lastId: newest?.id ?? 0, lastUs: newest?.amount ?? 0 },
     spikes: latency.events.flatMap(({ name, samples }) => samples.slice(-1).map((sample) => ({ name, ...sample }))),
     busySeconds: server.options.process().busySeconds,
@@ -58,11 +58,11 @@ export const stopsBefore = ({ at, isStopped }: PoisonState): string | undefined 
 
 /** Returns why clients should use another node; undefined: this one serves reads and writes. */
 export function whyNotReady(server: ServerHost): string | undefined {
-  return server.services.reduce((reason, service) => reason ?? service.whyNotReady?.(), whyNotInStep(server));
+  return server.services.reduce((reason, service) => reason ?? service.whyNotReady?.(), whyNotInSync(server));
 }
 
 /** Returns why this node does not follow a leader and apply its log. */
-export function whyNotInStep({ divergence, engine, group }: ServerHost): string | undefined {
+export function whyNotInSync({ divergence, engine, group }: ServerHost): string | undefined {
   if (engine.logFailure !== undefined) return `the log of this node cannot be written: ${engine.logFailure.reason}`;
   const stop = divergence.whyOut ?? stopsBefore(group.poison);
   if (stop !== undefined) return stop;

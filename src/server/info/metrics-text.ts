@@ -52,14 +52,14 @@ export class MetricsText {
   }
 }
 
-/** `steps`: upper bounds in ascending order, with the number of values up to each. */
+/** `buckets`: upper bounds in ascending order, with the number of values up to each. */
 export function* histogramSamples(
   labels: Labels,
-  steps: ReadonlyArray<readonly [upTo: number, count: number]>,
+  buckets: ReadonlyArray<readonly [upTo: number, count: number]>,
   sum: number,
   count: number,
 ): Iterable<Sample> {
-  for (const [upTo, values] of steps)
+  for (const [upTo, values] of buckets)
     yield { labels: { ...labels, le: String(upTo) }, value: values, suffix: '_bucket' };
   yield { labels: { ...labels, le: '+Inf' }, value: count, suffix: '_bucket' };
   yield { labels, value: sum, suffix: '_sum' };

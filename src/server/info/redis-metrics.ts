@@ -258,8 +258,8 @@ function writeCommands(text: MetricsText, { info: { commands }, latencies }: Met
     'redis_commands_latencies_usec',
     'histogram',
     'Latency of each command',
-    latencies.flatMap(({ name, steps, usec, calls }) => [
-      ...histogramSamples({ cmd: name }, steps, Math.round(usec), calls),
+    latencies.flatMap(({ name, buckets, usec, calls }) => [
+      ...histogramSamples({ cmd: name }, buckets, Math.round(usec), calls),
     ]),
   );
 }

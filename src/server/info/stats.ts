@@ -12,15 +12,15 @@ const ERROR_CODE_CHARS_MAX = 30;
 /** Calls of a command that are all timed. After that, one in as many stands for all. */
 const TIMED_CALLS = 64;
 
-const STEPS = 21;
-/** Returns the step's upper limit in µs, as in Redis. */
-const stepUs = (i: number): number => Math.floor((2 ** (i + 10) + 2 ** (i + 3)) / 1000);
-/** All steps but the last, which is open. */
-export const LATENCY_STEPS_US: readonly number[] = Array.from({ length: STEPS - 1 }, (_, i) => stepUs(i));
+const BUCKETS = 21;
+/** Returns the bucket's upper limit in µs, as in Redis. */
+const bucketUs = (i: number): number => Math.floor((2 ** (i + 10) + 2 ** (i + 3)) / 1000);
+/** All buckets but the last, which is open. */
+export const LATENCY_BUCKETS_US: readonly number[] = Array.from({ length: BUCKETS - 1 }, (_, i) => bucketUs(i));
 
-/** Durations of one command's calls, in steps that double from 1.024 µs to a second. */
+/** Durations of one command's calls, in buckets that double from 1.024 µs to a second. */
 class Histogram {
-  readonly #counts = new Float64Array(STEPS);
+  readonly #counts = new Float64Array(BUCKETS);
   #total = 0;
 
   add(elapsedMs: number, calls: number): void {
@@ -30,15 +30,15 @@ class Histogram {
   }
 
   /** Returns how many of `calls` took no longer than each limit in µs. Calls that were not timed are extrapolated. */
-  steps(calls: number): Array<readonly [us: number, calls: number]> {
-    const steps: Array<readonly [number, number]> = [];
+  buckets(calls: number): Array<readonly [us: number, calls: number]> {
+    const buckets: Array<readonly [number, number]> = [];
     let sum = 0;
     this.#counts.forEach((count, i) => {
       if (count === 0) return;
       sum += count;
-      steps.push([stepUs(i), Math.round((sum / this.#total) * calls)]);
+      buckets.push([bucketUs(i), Math.round((sum / this.#total) * calls)]);
     });
-    return steps;
+    return buckets;
   }
 }
 

@@ -60,9 +60,9 @@ export class Task {
   readonly #wake = (): void => {
     this.#server.options.clock.endOfTurn(() => {
       if (this.#isCancelled) return;
-      const step = this.#isWanted() ? this.#job.next() : this.#job.return();
-      if (step.done === true) this.#onEnd();
-      else step.value(this.#wake);
+      const next = this.#isWanted() ? this.#job.next() : this.#job.return();
+      if (next.done === true) this.#onEnd();
+      else next.value(this.#wake);
       this.#server.flush();
     });
   };

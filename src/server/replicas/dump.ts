@@ -12,8 +12,8 @@ import { PinnedKey } from '../../store/rdb/pinned-key.ts';
 import { putDatabase, putHead, putKeyHead, type RdbWriteOptions } from '../../store/rdb/writer.ts';
 import { KeyWalk } from './key-walk.ts';
 
-/** Size of a chunk, and of a step of a large key's check. Either takes about as long as a slice. */
-const STEP_BYTES = 2 * COPY_BYTES;
+/** Size of a chunk, and of a slice of a large key's check. Both take about as long. */
+const SLICE_BYTES = 2 * COPY_BYTES;
 
 interface DumpOptions extends Pick<RdbWriteOptions, 'aux' | 'functions'> {
   readonly hasKeys: boolean;
@@ -29,10 +29,10 @@ type WriteValue = (h: Handle, at: number) => number;
 
 export class Dump extends KeyWalk {
   readonly #keyspace: Keyspace;
-  readonly #output = RdbOutput.forSteps(STEP_BYTES);
+  readonly #output = RdbOutput.forSlices(SLICE_BYTES);
   readonly #options: DumpOptions;
   /** Large key that is half written. */
-  #large: { readonly key: PinnedKey; readonly steps: Iterator<void> } | undefined;
+  #large: { readonly key: PinnedKey; readonly slices: Iterator<void> } | undefined;
   /** Number in the file of the database whose keys were written last. */
   #selected = -1;
   #isEnded = false;
@@ -57,11 +57,11 @@ export class Dump extends KeyWalk {
     return this.#isEnded;
   }
 
-  /** Writes up to `keys` keys, fewer if a chunk becomes full; or a step of a large key; or ends the file. */
+  /** Writes up to `keys` keys, fewer if a chunk becomes full; or a slice of a large key; or ends the file. */
   writeSome(keys: number): void {
     if (this.#large !== undefined) {
-      const { key, steps } = this.#large;
-      if (key.read(() => steps.next().done) === true) this.close();
+      const { key, slices } = this.#large;
+      if (key.read(() => slices.next().done) === true) this.close();
       return;
     }
     const number = this.nextDatabase();
@@ -110,12 +110,12 @@ export class Dump extends KeyWalk {
 
   #pin(h: Handle, write: WriteValue): void {
     const key = new PinnedKey(this.#keyspace, h, this.#options.openSpill);
-    function* stepsOf(pinned: Handle): Generator<void> {
+    function* slicesOf(pinned: Handle): Generator<void> {
       for (let at = write(pinned, 0); at !== 0; at = write(pinned, at)) yield;
-      yield* key.check(pinned, STEP_BYTES);
+      yield* key.check(pinned, SLICE_BYTES);
     }
-    this.#large = { key, steps: key.read(stepsOf) };
-    // The first step of a stream reads all its blocks, which is quick only while none has changed.
+    this.#large = { key, slices: key.read(slicesOf) };
+    // The first slice of a stream reads all its blocks, which is quick only while none has changed.
     this.writeSome(1);
   }
 }

@@ -9,7 +9,7 @@ import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { PinnedKey } from '../../store/rdb/pinned-key.ts';
 import { type HoldfastReceiver, type NamedKey, partCommands, trailerCommands } from './whole-keys.ts';
 
-/** Size of a step of the check: a few milliseconds, since each step may cost a round trip. */
+/** Size of a slice of the check: a few milliseconds, since each slice may cost a round trip. */
 const CHECK_BYTES = MiB;
 
 type Words = readonly Word[];
@@ -26,15 +26,15 @@ export class KeyInParts {
 
   *#cut(keyspace: Keyspace, key: NamedKey, to: HoldfastReceiver): Generator<Words, void> {
     const install = yield* partCommands(keyspace, key, to.id, to.partBytes);
-    for (const steps = this.#pinned.check(key.handle, CHECK_BYTES); steps.next().done !== true;) yield PAUSE;
+    for (const slices = this.#pinned.check(key.handle, CHECK_BYTES); slices.next().done !== true;) yield PAUSE;
     yield install;
     yield* trailerCommands(keyspace, key.handle);
   }
 
   /** Works for a few milliseconds. Returns the next command, or PAUSE if there is none yet; undefined at the end. */
   next(): Words | undefined {
-    const step = this.#pinned.read(() => this.#commands.next());
-    if (step.done !== true) return step.value;
+    const next = this.#pinned.read(() => this.#commands.next());
+    if (next.done !== true) return next.value;
     this.close();
     return undefined;
   }

@@ -15,10 +15,10 @@ export async function* readAhead(chunks: ByteSource, count = 1): AsyncGenerator<
   const next = Array.from({ length: count }, ask);
   try {
     for (;;) {
-      const step = await next.shift()!;
-      if (step.done === true) return;
+      const result = await next.shift()!;
+      if (result.done === true) return;
       next.push(ask());
-      yield step.value;
+      yield result.value;
     }
   } finally {
     // Don't await: a pending request may take as long as the store is away. Errors of closing don't matter.

@@ -241,9 +241,9 @@ class Bytes {
     const parts: Uint8Array[] = [];
     for (let missing = length; missing > 0;) {
       if (this.#rest.length === 0) {
-        const step = await this.#iterator.next();
-        if (step.done === true) throw error(this.#where, this.offset + length - missing, `it ends in ${what}`);
-        this.#rest = step.value;
+        const next = await this.#iterator.next();
+        if (next.done === true) throw error(this.#where, this.offset + length - missing, `it ends in ${what}`);
+        this.#rest = next.value;
       }
       const part = this.#rest.subarray(0, missing);
       parts.push(part);
@@ -258,9 +258,9 @@ class Bytes {
 
   async isAtEnd(): Promise<boolean> {
     while (this.#rest.length === 0) {
-      const step = await this.#iterator.next();
-      if (step.done === true) return true;
-      this.#rest = step.value;
+      const next = await this.#iterator.next();
+      if (next.done === true) return true;
+      this.#rest = next.value;
     }
     return false;
   }

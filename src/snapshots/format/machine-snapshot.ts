@@ -33,8 +33,8 @@ import { VarintReader, VarintWriter } from './varints.ts';
 
 /** Versions per log entry (store/keyspace/versions.ts). */
 const RECORDS = 0x1_0000;
-const KEYS_IN_A_STEP = 1024;
-const BYTES_IN_A_STEP = 1024 * 1024;
+const SLICE_KEYS = 1024;
+const SLICE_BYTES = 1024 * 1024;
 
 export const AuxField = {
   index: 'holdfast-index',
@@ -286,12 +286,12 @@ export class SnapshotRestore {
 
   /** Returns the machine; throws if its state is not the written one. `sums`: required with `isSummedElsewhere`. */
   end(sums?: FileSums): Machine {
-    const steps = this.endInSteps(sums);
-    for (let step = steps.next(); ; step = steps.next()) if (step.done === true) return step.value;
+    const slices = this.endInSlices(sums);
+    for (let next = slices.next(); ; next = slices.next()) if (next.done === true) return next.value;
   }
 
-  /** Does the same as `end`, in steps of about a millisecond. */
-  *endInSteps(sums?: FileSums): Generator<void, Machine> {
+  /** Does the same as `end`, in slices of about a millisecond. */
+  *endInSlices(sums?: FileSums): Generator<void, Machine> {
     const report = this.#reader.end();
     this.#hidden.end();
     this.#loading.ms = undefined;
@@ -368,7 +368,7 @@ export class SnapshotRestore {
   }
 
   #dropBatch(): void {
-    for (const steps = this.#restoreListed(); steps.next().done !== true;);
+    for (const slices = this.#restoreListed(); slices.next().done !== true;);
     this.#machine.keyspace.forgetBatch();
   }
 
@@ -400,7 +400,7 @@ export class SnapshotRestore {
       const h = db.at(position);
       bytes += keyspace.memoryUsage(h);
       restore(db, h);
-      if (keys % KEYS_IN_A_STEP !== 0 && bytes < BYTES_IN_A_STEP) continue;
+      if (keys % SLICE_KEYS !== 0 && bytes < SLICE_BYTES) continue;
       bytes = 0;
       yield;
     }

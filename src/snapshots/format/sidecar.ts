@@ -92,9 +92,9 @@ export class KeyListReader {
     for (;;) {
       this.isEnded = varints.ended;
       if (this.isEnded) return false;
-      const step = varints.take();
-      if (step !== 0) {
-        this.position += step;
+      const distance = varints.take();
+      if (distance !== 0) {
+        this.position += distance;
         break;
       }
       this.database = varints.take();

@@ -653,10 +653,10 @@ export class StoredSnapshots implements SnapshotInstaller {
         'OBJECT_DAMAGED',
         `the RDB file of ${from} does not match the SHA-256 in its manifest`,
       );
-    const steps = restore.endInSteps(fileSums);
-    let step = steps.next();
-    for (; step.done !== true; step = steps.next()) await breathe();
-    const machine = step.value;
+    const slices = restore.endInSlices(fileSums);
+    let next = slices.next();
+    for (; next.done !== true; next = slices.next()) await breathe();
+    const machine = next.value;
     const own: SnapshotFacts = {
       index: machine.appliedIndex,
       term: machine.appliedTerm,

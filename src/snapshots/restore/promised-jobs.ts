@@ -15,8 +15,8 @@ export function awaited<Result>(promise: Promise<Result>): Job<Result> {
 
 export async function finished<Result>(job: Job<Result>): Promise<Result> {
   for (;;) {
-    const step = job.next();
-    if (step.done === true) return step.value;
-    await new Promise<void>(step.value);
+    const next = job.next();
+    if (next.done === true) return next.value;
+    await new Promise<void>(next.value);
   }
 }

@@ -173,11 +173,11 @@ export class Archiver {
       const entries = await retries.run(`reading ${segment.key}`, () => this.#open(store, segment));
       try {
         for (;;) {
-          const step = await entries.next();
-          if (step.done === true) return;
-          if (entryIndex(step.value) < next) continue;
+          const result = await entries.next();
+          if (result.done === true) return;
+          if (entryIndex(result.value) < next) continue;
           next++;
-          yield step.value;
+          yield result.value;
         }
       } catch (thrown) {
         if (!isStoreTrouble(thrown)) throw damageOf(segment.key, thrown);

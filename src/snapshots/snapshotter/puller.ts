@@ -114,9 +114,9 @@ export class Puller {
   }
 
   /** Counts a failure against the node. */
-  async #counted<T>(step: Promise<T>): Promise<T> {
+  async #counted<T>(request: Promise<T>): Promise<T> {
     try {
-      return await step;
+      return await request;
     } catch (thrown) {
       if (thrown instanceof NodeFailed) this.failed();
       throw thrown;

@@ -402,7 +402,7 @@ export class SnapshotterRun {
 
   async #tail(archiver: Archiver): Promise<void> {
     try {
-      for (;;) await this.#step(archiver);
+      for (;;) await this.#advance(archiver);
     } catch (thrown) {
       // Above all if the log contradicts it: otherwise each new run would leave one more.
       if (this.#unconfirmed !== undefined && thrown instanceof OperationalError)
@@ -412,7 +412,7 @@ export class SnapshotterRun {
   }
 
   /** Takes archived entries, and makes a due snapshot at the next checkpoint. */
-  async #step(archiver: Archiver): Promise<void> {
+  async #advance(archiver: Archiver): Promise<void> {
     const unconfirmed = this.#unconfirmed;
     if (this.#worker !== undefined && unconfirmed === undefined && this.#unpublished === undefined)
       throw new Relieved(this.#worker);

@@ -56,10 +56,10 @@ export interface DirectoryStoreOptions {
   readonly mustExist?: boolean;
   /** True for an operator's command: it needs no right to write, and what root puts belongs to the nodes' user. */
   readonly isGuest?: boolean;
-  /** Called before each step of a put in tests, and may throw. */
-  readonly before?: (step: PutStep, key: string) => void;
+  /** Called before each phase of a put in tests, and may throw. */
+  readonly before?: (phase: PutPhase, key: string) => void;
 }
-export type PutStep = 'write' | 'sync' | 'rename' | 'sync-directory';
+export type PutPhase = 'write' | 'sync' | 'rename' | 'sync-directory';
 
 /** Creates the root of a store, if that is missing. `root` is absolute. */
 export async function createRoot(root: string): Promise<void> {
@@ -86,7 +86,7 @@ export async function openDirectoryStore(path: string, options: DirectoryStoreOp
 export class DirectoryStore implements ObjectStore {
   readonly location: string;
   readonly #root: string;
-  readonly #before: (step: PutStep, key: string) => void;
+  readonly #before: (phase: PutPhase, key: string) => void;
   readonly #leave: DirectoryStoreOptions['leave'];
   readonly #isGuest: boolean;
 

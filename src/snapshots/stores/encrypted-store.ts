@@ -329,9 +329,9 @@ class Reblocker {
       missing -= taken.length;
       this.#rest = this.#rest.subarray(taken.length);
       if (missing === 0 || this.#isOver) break;
-      const step = await this.#iterator.next();
-      if (step.done === true) this.#isOver = true;
-      else this.#rest = step.value;
+      const next = await this.#iterator.next();
+      if (next.done === true) this.#isOver = true;
+      else this.#rest = next.value;
     }
     return parts.length === 1 ? must(parts[0]) : Buffer.concat(parts);
   }
@@ -342,9 +342,9 @@ class Reblocker {
       yield read;
       if (this.#rest.length > 0) yield this.#rest;
       for (;;) {
-        const step = await this.#iterator.next();
-        if (step.done === true) return;
-        yield step.value;
+        const next = await this.#iterator.next();
+        if (next.done === true) return;
+        yield next.value;
       }
     } finally {
       await this.stop();

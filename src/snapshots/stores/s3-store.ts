@@ -672,10 +672,10 @@ class Parts {
       this.#rest = this.#rest.subarray(taken.length);
       // Return a full part only when the next byte is there, so that the last one is known to be the last.
       if (this.#rest.length > 0) return part;
-      const step: IteratorResult<Uint8Array, unknown> = await this.#iterator.next();
-      if (step.done === true) break;
-      this.#check.update(step.value);
-      this.#rest = step.value;
+      const next: IteratorResult<Uint8Array, unknown> = await this.#iterator.next();
+      if (next.done === true) break;
+      this.#check.update(next.value);
+      this.#rest = next.value;
     }
     this.ended = true;
     return part.subarray(0, filled);

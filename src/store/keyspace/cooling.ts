@@ -25,8 +25,8 @@ const PRESSED = 1 + 1 / 16;
 /** Looks before each command, and room for fetched values, with `Tier.coolsAll`. */
 const ALL_LOOKS = 256;
 const ALL_PASSING_BYTES = 4 * KiB;
-/** Most such steps in one entry. A script of a million calls on one large value would be ended as a poison record. */
-const ALL_STEPS_MAX = 1000;
+/** Most such rounds in one entry. A script of a million calls on one large value would be ended as a poison record. */
+const ALL_ROUNDS_MAX = 1000;
 
 export class Cooling {
   readonly #internals: KeyspaceContext;
@@ -41,9 +41,9 @@ export class Cooling {
   /** New bytes since a command last began a lap. */
   #lapBytes = Infinity;
   #lowerings: number;
-  /** With `Tier.coolsAll`: an entry, and the number of steps since it began. */
+  /** With `Tier.coolsAll`: an entry, and the number of rounds since it began. */
   #index = 0;
-  #steps = 0;
+  #rounds = 0;
 
   constructor(internals: KeyspaceContext, cold: ColdValues, databases: readonly KeyTable[]) {
     this.#internals = internals;
@@ -78,14 +78,14 @@ export class Cooling {
 
   #coolAll(loading: KeyTable | undefined): void {
     const { index } = this.#internals.versions;
-    this.#steps = index === this.#index && loading === undefined ? this.#steps + 1 : 0;
+    this.#rounds = index === this.#index && loading === undefined ? this.#rounds + 1 : 0;
     this.#index = index;
     this.#cold.shed(false, ALL_PASSING_BYTES);
-    if (this.#steps < ALL_STEPS_MAX) this.#move(ALL_LOOKS, 2, loading);
+    if (this.#rounds < ALL_ROUNDS_MAX) this.#move(ALL_LOOKS, 2, loading);
   }
 
   /** Moves the hand by up to `looks` keys or blocks, in idle time. */
-  step(looks: number): void {
+  advance(looks: number): void {
     this.#move(looks, 2, undefined);
   }
 

@@ -21,8 +21,8 @@ export const ARRIVALS_MAX = INSERT_BATCH_MAX;
 
 /** Budget for freeing removed data in each change, so that it is freed even without idle time. */
 const DISCARDED_PER_MUTATION = 4;
-/** Budget of each further step, while a change has taken more memory than was freed. */
-const DISCARDED_STEP = 256;
+/** Budget of each further round, while a change has taken more memory than was freed. */
+const DISCARDED_BUDGET = 256;
 /** Average share of a flushed key in its database's tables. */
 const TABLE_BYTES_PER_KEY = 10;
 
@@ -260,6 +260,6 @@ export class KeyspaceContext implements PinsOwner {
     if (!this.hasDiscarded) return;
     const target = this.#pending[1]!;
     this.freeDiscarded(DISCARDED_PER_MUTATION);
-    while (this.memory.blockBytes > target && this.hasDiscarded) this.freeDiscarded(DISCARDED_STEP);
+    while (this.memory.blockBytes > target && this.hasDiscarded) this.freeDiscarded(DISCARDED_BUDGET);
   }
 }

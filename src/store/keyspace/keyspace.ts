@@ -241,7 +241,7 @@ export class Keyspace {
   /** Does the same in idle time, for `looks` keys. Returns true if the keyspace still takes more than it should. */
   coolStep(looks: number): boolean {
     this.relieve();
-    this.#cooling?.step(looks);
+    this.#cooling?.advance(looks);
     return this.#internals.isAboveTier;
   }
 
@@ -343,7 +343,7 @@ export class Keyspace {
 
   /** Must be called before each log entry, of whatever kind. */
   beginEntry(index: number): void {
-    this.#sweep.step(index);
+    this.#sweep.advance(index);
   }
 
   /** Sets the log record about to be applied; every change is stamped with it. */
@@ -498,7 +498,7 @@ export class Keyspace {
     const internals = this.#internals;
     internals.freeDiscarded(budgetEntries);
     let chunks = Math.ceil(budgetEntries / ENTRIES_PER_CHUNK);
-    for (const { longDigests } of this.#all) chunks = longDigests.step(chunks);
+    for (const { longDigests } of this.#all) chunks = longDigests.computeSome(chunks);
     return internals.hasDiscarded || this.owesDigest;
   }
 

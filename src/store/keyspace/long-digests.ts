@@ -86,7 +86,7 @@ export class LongDigests {
   }
 
   /** Computes up to `budget` chunks. Returns the budget left. */
-  step(budget: number): number {
+  computeSome(budget: number): number {
     if (!this.#isOwed) return budget;
     let left = budget;
     for (const [number, digest] of this.#all) {
@@ -102,7 +102,7 @@ export class LongDigests {
 
   /** Adds all digests to the lanes; computes what is missing. */
   addTo(lanes: Lanes): void {
-    this.step(Infinity);
+    this.computeSome(Infinity);
     for (const { low, high } of this.#all.values()) lanes.seed(lanes.low + low, lanes.high + high);
   }
 

@@ -1,4 +1,4 @@
-// Pins of large values. A pinned value can be read, step by step, as it was at the pin, while commands change, rename
+// Pins of large values. A pinned value can be read, slice by slice, as it was at the pin, while commands change, rename
 // or delete it. The pin has a copy of the key's record, and KeptBlocks has the blocks that have changed since.
 //
 // What must hold:
@@ -26,9 +26,9 @@ const PINNED_BYTES_MIN = MiB;
 const BATCH_BLOCKS = 1024;
 
 export interface Pin {
-  /** Runs one step of the reader, between two commands. See `KeptBlocks.read`. */
-  read<Result>(step: (h: Handle) => Result): Result;
-  /** May free memory, so it must not run during a change or a step. */
+  /** Runs one slice of the reader, between two commands. See `KeptBlocks.read`. */
+  read<Result>(slice: (h: Handle) => Result): Result;
+  /** May free memory, so it must not run during a change or a slice. */
   release(): void;
 }
 
@@ -161,11 +161,11 @@ export class Pins {
     const [cold, stub] = [this.#records.cold!, this.#records.stub(held)];
     let state: 'waiting' | 'reading' | 'released' = 'waiting';
     return {
-      read: (step) => {
+      read: (slice) => {
         assert(state !== 'released' && !this.#isAbandoned, 'a value is read while it is pinned');
         if (state === 'waiting') cold.beginReading(stub);
         state = 'reading';
-        return step(held);
+        return slice(held);
       },
       release: () => {
         if (state === 'reading' && !this.#isAbandoned) cold.endReading(stub);
@@ -195,9 +195,9 @@ export class Pins {
     const record = bytes.slice(start, start + memory.usableBytes(h));
     let isReleased = false;
     return {
-      read: (step) => {
+      read: (slice) => {
         assert(!isReleased && !this.#isAbandoned, 'a value is read while it is pinned');
-        return kept.read(record, step);
+        return kept.read(record, slice);
       },
       release: () => {
         if (isReleased) return;

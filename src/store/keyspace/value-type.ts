@@ -102,8 +102,8 @@ export interface TypeValues {
    */
   rdbType(h: Handle, isPlain?: boolean): number;
   /**
-   * Writes some of the value in RDB format, from `at` on (0 at first). A step ends at the latest when `output` is full,
-   * but may overfill it by a few MiB. Returns where to go on, or 0 at the end.
+   * Writes some of the value in RDB format, from `at` on (0 at first). A slice ends at the latest when `output` is
+   * full, but may overfill it by a few MiB. Returns where to go on, or 0 at the end.
    */
   write(h: Handle, at: number, output: ValueOutput, isPlain?: boolean): number;
   /**

@@ -25,7 +25,7 @@ export class VersionSweep {
   }
 
   /** Does the share of one entry. Must be called for every entry, outside a change. */
-  step(index: number): void {
+  advance(index: number): void {
     if (index >= this.#nextLapIndex) this.#beginLap(index);
     for (let keys = this.#keysPerEntry; keys > 0 && this.#left.length > 0;) {
       const cursor = this.#left.at(-1)!;

@@ -65,8 +65,9 @@ function makeClassUnits(): Uint16Array {
   const sizes: number[] = [];
   for (let bytes = 8; bytes <= 256; bytes += 8) sizes.push(bytes / UNIT_BYTES);
   for (let base = 256; base < SLAB_BLOCK_BYTES_MAX; base *= 2) {
-    const steps = base < FINE_BYTES_MAX ? 16 : 8;
-    for (let step = 1; step <= steps; step++) sizes.push((base + (base / steps) * step) / UNIT_BYTES);
+    const divisions = base < FINE_BYTES_MAX ? 16 : 8;
+    for (let division = 1; division <= divisions; division++)
+      sizes.push((base + (base / divisions) * division) / UNIT_BYTES);
   }
   return Uint16Array.from(sizes);
 }

@@ -1,12 +1,12 @@
 // Stand-in for segment 0, which the allocator never makes. A reader of pinned values gets copies of blocks in it, so
 // it addresses them by handles like all others. The word before each copy has its length.
 //
-// What must hold: a copy keeps its handle during its step, and views of the segment stay readable when it grows.
+// What must hold: a copy keeps its handle during its slice, and views of the segment stay readable when it grows.
 import { KiB } from '../../base/limits.ts';
 import { type Handle, SEGMENT_BYTES, type Segments, UNIT_BYTES } from './segments.ts';
 
 const BYTES_MIN = 64 * KiB;
-/** Handle of the first copy of a step. */
+/** Handle of the first copy of a slice. */
 const FIRST_COPY: Handle = 1;
 
 export class CopySegment {
@@ -20,14 +20,14 @@ export class CopySegment {
     this.#segments = segments;
   }
 
-  /** Runs `step` with this as segment 0, which begins empty. */
-  use<Result>(step: () => Result): Result {
+  /** Runs `slice` with this as segment 0, which begins empty. */
+  use<Result>(slice: () => Result): Result {
     const { bytes, words, doubles } = this.#segments;
     const before = [bytes[0]!, words[0]!, doubles[0]!] as const;
     this.usedBytes = 0;
     this.#install();
     try {
-      return step();
+      return slice();
     } finally {
       [bytes[0], words[0], doubles[0]] = before;
     }

@@ -24,7 +24,7 @@ const PAGED = 2;
 const IN_FILE = 3;
 export const PLACES_MAX = 0xffff_ffff - IN_FILE;
 
-const STEP_BYTES_MAX = 2 * MiB;
+const SLICE_BYTES_MAX = 2 * MiB;
 /** Most bytes that are read from the file at once, for pages that lie behind each other in it. */
 const READ_BYTES_MAX = 256 * KiB;
 
@@ -42,7 +42,7 @@ export class BlockStore {
   /** Blocks that are kept by page. Their rows have the index here in place of a length. */
   readonly paged: Paged[] = [];
   readonly copies: CopySegment;
-  /** Copies of the present step, by the handles of their blocks. */
+  /** Copies of the present slice, by the handles of their blocks. */
   readonly loaded = new Map<Handle, Handle>();
   readonly span: BlockBytes = { bytes: new Uint8Array(0), start: 0, end: 0 };
   readers = 0;
@@ -125,17 +125,17 @@ export class KeptBlocks implements PastBlocks {
   // Reading.
 
   /**
-   * Runs one step of a reader, in which `Memory.old` gives the blocks as they were. `record` is the step's first copy,
-   * so it has the same handle in every step. No other handle of a step is valid in the next.
+   * Runs one slice of a reader, in which `Memory.old` gives the blocks as they were. `record` is the slice's first
+   * copy, so it has the same handle in every slice. No other handle of a slice is valid in the next.
    */
-  read<Result>(record: Uint8Array, step: (h: Handle) => Result): Result {
+  read<Result>(record: Uint8Array, slice: (h: Handle) => Result): Result {
     const { copies } = this.#store;
     return copies.use(() => {
       const h = copies.allocate(record.length);
       copies.bytes.set(record, h * UNIT_BYTES);
       this.#memory.past = this;
       try {
-        return step(h);
+        return slice(h);
       } finally {
         this.#memory.past = undefined;
         this.#store.loaded.clear();
@@ -144,7 +144,7 @@ export class KeptBlocks implements PastBlocks {
   }
 
   get isFull(): boolean {
-    return this.#store.copies.usedBytes > STEP_BYTES_MAX;
+    return this.#store.copies.usedBytes > SLICE_BYTES_MAX;
   }
 
   old(h: Handle): Handle {

@@ -149,15 +149,15 @@ export class Listpack {
   seek(index: number): number {
     const known = headerCount(this.bytes, this.start);
     let forward = index >= 0;
-    let steps = forward ? index : -index - 1;
+    let hops = forward ? index : -index - 1;
     if (known !== COUNT_UNKNOWN) {
       const position = forward ? index : known + index;
       if (position < 0 || position >= known) return 0;
       forward = position <= known >> 1;
-      steps = forward ? position : known - 1 - position;
+      hops = forward ? position : known - 1 - position;
     }
     let p = forward ? this.first() : this.last();
-    for (; steps > 0 && p !== 0; steps--) p = forward ? this.next(p) : this.previous(p);
+    for (; hops > 0 && p !== 0; hops--) p = forward ? this.next(p) : this.previous(p);
     return p;
   }
 

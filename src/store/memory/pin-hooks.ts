@@ -7,7 +7,7 @@ export type BlockId = number;
 
 export const isBigId = (id: BlockId): boolean => id >>> SEGMENT_SHIFT === 0;
 
-/** Range of bytes that is valid until the next change, or the end of a reader's step. */
+/** Range of bytes that is valid until the next change, or the end of a reader's slice. */
 export interface BlockBytes {
   bytes: Uint8Array;
   start: number;
@@ -26,12 +26,12 @@ export interface BlockKeeper {
   holdsStub(stub: number): void;
 }
 
-/** Gives a reader the blocks as they were, during one of its steps. */
+/** Gives a reader the blocks as they were, during one of its slices. */
 export interface PastBlocks {
   /** Returns the handle itself if the block is unchanged, otherwise that of a copy. */
   old(h: Handle): Handle;
   /** Returns false, and leaves `span` alone, if bytes [from, to) of the block are unchanged. */
   oldRange(id: BlockId, from: number, to: number, span: BlockBytes): boolean;
-  /** True once the step has loaded so many copies that it should end. */
+  /** True once the slice has loaded so many copies that it should end. */
   readonly isFull: boolean;
 }

@@ -30,7 +30,7 @@ export class RdbOutput {
    * Returns an output for a writer that fills one chunk between two commands. Its first chunks are small, since code
    * that is not compiled yet is ten times as slow.
    */
-  static forSteps(chunkBytes: number): RdbOutput {
+  static forSlices(chunkBytes: number): RdbOutput {
     return new RdbOutput(chunkBytes, true, Math.min(chunkBytes, FIRST_CHUNK_BYTES));
   }
 

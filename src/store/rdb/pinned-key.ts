@@ -77,23 +77,23 @@ export class PinnedKey {
     this.#pin = keyspace.pins.pin(h, keyspace.pins.keptIn(this.#spill));
   }
 
-  /** Runs one step of the reader. `h` is the same in every step; no other handle or cursor outlasts one. */
-  read<Result>(step: (h: Handle) => Result): Result {
+  /** Runs one slice of the reader. `h` is the same in every slice; no other handle or cursor outlasts one. */
+  read<Result>(slice: (h: Handle) => Result): Result {
     this.#spill.check();
-    return this.#pin.read(step);
+    return this.#pin.read(slice);
   }
 
   /**
-   * Digests the value again once it has been read, and throws if a change has reached it. Each step must run in `read`.
-   * Strings and packed values need no check, since the call that takes them out of the digest also keeps them.
+   * Digests the value again once it has been read, and throws if a change has reached it. Each slice must run in
+   * `read`. Strings and packed values need no check, since the call that takes them out of the digest also keeps them.
    */
-  *check(h: Handle, stepBytes: number): Generator<void, void, void> {
+  *check(h: Handle, sliceBytes: number): Generator<void, void, void> {
     const batches = this.#keyspace.hasOwnDigest(h);
     for (let bytes = 0; ;) {
       const batch = batches.next();
       if (batch.done === true) return assert(batch.value, 'a pinned value has the digest that it had at the pin');
       bytes += batch.value;
-      if (bytes < stepBytes) continue;
+      if (bytes < sliceBytes) continue;
       bytes = 0;
       yield;
     }

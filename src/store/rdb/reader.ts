@@ -347,7 +347,7 @@ export class RdbReader {
 
   #readModulePart(): void {
     const [walk, taken] = [this.#walk, this.#taken];
-    walk.step(this.#input);
+    walk.advance(this.#input);
     if (!walk.isOver) {
       taken?.items.push(walk.moduleItem === ModuleItem.string ? walk.string.text(Infinity) : walk.number);
       return;
@@ -416,7 +416,7 @@ export class RdbReader {
 
   #walkOn(): void {
     const walk = this.#walk;
-    if (walk.step(this.#input) === 'module id') this.#missing = `values of the module ${moduleName(walk.string)}`;
+    if (walk.advance(this.#input) === 'module id') this.#missing = `values of the module ${moduleName(walk.string)}`;
     if (!walk.isOver) return;
     this.#state = State.opcode;
     if (this.#isPast()) return this.#skipKey();

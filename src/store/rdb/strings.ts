@@ -61,7 +61,7 @@ export class RdbStrings implements FileStrings {
       this.#input.skip(RDB_HEADER_BYTES);
       this.#begun = true;
     } else if (this.#bytes > 0) this.#readPart();
-    else if (!this.#walk.isOver) this.#walk.step(this.#input);
+    else if (!this.#walk.isOver) this.#walk.advance(this.#input);
     else this.#readOpcode();
   }
 

@@ -1,4 +1,4 @@
-// Writes a value in RDB form, without type and key. Large values are written in steps, so that only a few chunks
+// Writes a value in RDB form, without type and key. Large values are written in slices, so that only a few chunks
 // are in memory.
 import type { Handle } from '../keyspace/database.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
@@ -8,7 +8,7 @@ export class ValueWriter {
   readonly #keyspace: Keyspace;
   readonly #output: RdbOutput;
   readonly #isPlain: boolean;
-  /** Value that is being written in steps, or 0, and its bytes or elements written so far. */
+  /** Value that is being written in slices, or 0, and its bytes or elements written so far. */
   #value: Handle = 0;
   #at = 0;
 

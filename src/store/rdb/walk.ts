@@ -102,7 +102,7 @@ export class ValueWalk {
   }
 
   /** Reads the next part that is no list and returns what it was; or nothing, if it goes on in the next chunk. */
-  step(input: RdbInput): RdbPart {
+  advance(input: RdbInput): RdbPart {
     const frame = must(this.#frames.at(-1), 'a walk that is over has no next part');
     const part = must(frame.parts[frame.at], 'a value has parts');
     if (typeof part === 'object') {

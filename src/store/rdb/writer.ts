@@ -81,7 +81,7 @@ export function putDatabase(
   output.length(volatileSize);
 }
 
-/** Writes the value as far as one step goes. */
+/** Writes the value as far as one slice goes. */
 export function putKey(keyspace: Keyspace, output: RdbOutput, values: ValueWriter, h: Handle): void {
   putKeyHead(keyspace, output, values.rdbType(h), h);
   values.begin(h);
@@ -113,7 +113,7 @@ export class RdbWriter {
   constructor(source: KeySource, options: RdbWriteOptions) {
     this.#source = source;
     this.#options = options;
-    this.#output = options.chunkBytes === undefined ? new RdbOutput() : RdbOutput.forSteps(options.chunkBytes);
+    this.#output = options.chunkBytes === undefined ? new RdbOutput() : RdbOutput.forSlices(options.chunkBytes);
   }
 
   /** Returns the next chunk, which the caller may keep; undefined after the last. */
@@ -161,7 +161,7 @@ export class RdbWriter {
     this.#ended = true;
   }
 
-  /** Goes on until a chunk is full, a value takes several steps, or the database ends. */
+  /** Goes on until a chunk is full, a value takes several slices, or the database ends. */
   #writeSome(database: TableSizes): void {
     const output = this.#output;
     if (this.#position < 0) {

@@ -69,7 +69,7 @@ export class ColdValues {
   #passingBytes = 0;
   /** Bytes that have joined that queue since the last `shedOld`. */
   #youngBytes = 0;
-  /** Number of readers that go through a value in steps, and would load it again for each. */
+  /** Number of readers that go through a value in slices, and would load it again for each. */
   readonly #readers = new Map<Stub, number>();
   readonly #views = new Map<Stub, Uint8Array>();
   readonly #fetches = new Map<Stub, Fetch>();

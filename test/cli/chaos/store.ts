@@ -26,7 +26,7 @@ export class Store {
         error: undefined,
       });
     },
-    onOneConnection: (steps) => steps(this.caller),
+    onOneConnection: (calls) => calls(this.caller),
   };
 
   #answer(words: readonly string[]): Answer {

@@ -8,7 +8,7 @@ type Json = null | boolean | number | string | Json[] | { [name: string]: Json }
 type Container = Record<string, Json>;
 /** A value's container, and its name or index there. */
 type Place = readonly [Container, string];
-type Step = readonly [text: string, follow: (place: Place) => Place[]];
+type PathSegment = readonly [text: string, follow: (place: Place) => Place[]];
 
 const NAMES = ['a', 'b', 'c', 'ü', 'x'.repeat(40)];
 const TEXTS = ['', 'x', 'a"b\\\n', '雪\u{1f600}', 'y'.repeat(29), 'z'.repeat(300)];
@@ -30,11 +30,11 @@ function anyValue(random: Prng, depth: number): Json {
   return [null, random.between(0, 1) === 1, random.between(0, 20) / 2 - 5, pick(random, TEXTS)][kind]!;
 }
 
-function anyStep(random: Prng): Step {
+function anySegment(random: Prng): PathSegment {
   const [name, index, bound] = [pick(random, NAMES), random.between(-3, 3), random.between(-3, 3)];
   const named = (place: Place): Place[] => childrenOf(place).filter((child) => child[1] === name);
   const isLarge = (place: Place): boolean => typeof valueAt(place) === 'number' && (valueAt(place) as number) > bound;
-  return pick<Step>(random, [
+  return pick<PathSegment>(random, [
     [`.${name}`, named],
     [`["${name}"]`, named],
     ['.*', childrenOf],
@@ -116,9 +116,9 @@ test('paths find the same values, and writes leave the same document in its one 
     const holder = { root: anyValue(random, 4) };
     run('JSON.SET', 'k', '$', JSON.stringify(holder.root, null, round % 3));
     for (let i = 0; i < 4; i++) {
-      const steps = Array.from({ length: random.between(1, 3) }, () => anyStep(random));
-      const path = `$${steps.map(([text]) => text).join('')}`;
-      const places = steps.reduce<Place[]>((found, [, follow]) => found.flatMap(follow), [[holder, 'root']]);
+      const segments = Array.from({ length: random.between(1, 3) }, () => anySegment(random));
+      const path = `$${segments.map(([text]) => text).join('')}`;
+      const places = segments.reduce<Place[]>((found, [, follow]) => found.flatMap(follow), [[holder, 'root']]);
       const before = JSON.stringify(holder.root);
       expect(get('k', path), `seed ${seed}: ${path} of ${before}`).toBe(JSON.stringify(places.map(valueAt)));
       const [name, ...rest] = anyWrite(random, distinct(places));

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterEach, describe, expect, test } from 'vitest';
 import { OperationalError } from '../../../src/base/errors.ts';
 import { initDataDir, openDataDir, rejoinWithLog, setDamagedLogAside } from '../../../src/log/disk/data-dir.ts';
-import type { DataDir, DataDirInit, DataDirStep } from '../../../src/log/disk/data-dir.ts';
+import type { DataDir, DataDirInit, DataDirPhase } from '../../../src/log/disk/data-dir.ts';
 import { logIdentityOf } from '../../../src/log/disk/identity-file.ts';
 import { openWalLog } from '../../../src/log/disk/wal-log.ts';
 import { startScript } from '../../lib/child-script.ts';
@@ -269,18 +269,18 @@ describe('setting a damaged log aside', () => {
   });
 
   test('a crash at any step, and again at any step of the repeat, leaves it undone or is finished by the next open', async () => {
-    const steps: DataDirStep[] = [];
+    const phases: DataDirPhase[] = [];
     const counted = open(await used());
-    setDamagedLogAside(counted, 'page 7', (step) => steps.push(step));
-    expect(steps).toEqual(['identity', 'move', 'create', 'done']);
-    for (let crashAt = 0; crashAt < steps.length; crashAt++) {
+    setDamagedLogAside(counted, 'page 7', (phase) => phases.push(phase));
+    expect(phases).toEqual(['identity', 'move', 'create', 'done']);
+    for (let crashAt = 0; crashAt < phases.length; crashAt++) {
       const dir = await used();
       const old = oldFiles(dir);
       const dataDir = open(dir);
       const before = dataDir.identity.incarnation;
-      let step = 0;
+      let phase = 0;
       const crash = (): void => {
-        if (step++ === crashAt) throw new Error('crash');
+        if (phase++ === crashAt) throw new Error('crash');
       };
       expect(() => setDamagedLogAside(dataDir, 'page 7', crash)).toThrow('crash');
       dataDir.release();

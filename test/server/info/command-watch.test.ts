@@ -272,13 +272,13 @@ describe('with commands that take their time', () => {
       ...Array.from({ length: 960 }, () => 'QUICK 2'),
     );
     client.take();
-    const [name, [, calls, , steps]] = value(client, 'LATENCY', 'HISTOGRAM', 'quick', 'nosuch') as [
+    const [name, [, calls, , buckets]] = value(client, 'LATENCY', 'HISTOGRAM', 'quick', 'nosuch') as [
       string,
       [string, number, string, number[]],
     ];
     expect([name, calls]).toEqual(['quick', 1000]);
-    expect(steps.filter((_, i) => i % 2 === 0)).toEqual([1, 1056, 2113]);
-    expect(steps.at(-1)).toBe(1000);
+    expect(buckets.filter((_, i) => i % 2 === 0)).toEqual([1, 1056, 2113]);
+    expect(buckets.at(-1)).toBe(1000);
     expect(value(client, 'LATENCY', 'HISTOGRAM', 'client')).toEqual([]);
     client.send('CLIENT ID', 'CONFIG RESETSTAT', 'CLIENT ID');
     client.take();

@@ -189,13 +189,13 @@ const source: InfoSource = {
       rejected: 0,
       failed: 1,
       slow: undefined,
-      steps: [
+      buckets: [
         [1, 1],
         [2, 3],
         [8, 4],
       ],
     },
-    { name: 'set', calls: 0, usec: 0, rejected: 0, failed: 0, slow: undefined, steps: [] },
+    { name: 'set', calls: 0, usec: 0, rejected: 0, failed: 0, slow: undefined, buckets: [] },
   ],
   databases: [
     { number: 0, keys: 3, expires: 1, averageTtlMs: 1000.4, sizes: NO_SIZES },

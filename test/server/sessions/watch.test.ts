@@ -128,15 +128,15 @@ const twins = new Map<string, string>();
 const heldOf = (machine: Machine): unknown[] =>
   (machine.watches.save().fields['watches'] as { held: unknown[] } | undefined)?.held ?? [];
 
-type Step = string | ((watcher: Watcher) => void);
-const run = (watcher: Watcher, step: Step): void =>
-  void (typeof step === 'string' ? watcher.write(step) : step(watcher));
+type Action = string | ((watcher: Watcher) => void);
+const run = (watcher: Watcher, action: Action): void =>
+  void (typeof action === 'string' ? watcher.write(action) : action(watcher));
 
 const STREAM = 'XADD k 1 f v; XGROUP CREATE k g 0';
-const expire: Step = (watcher) => watcher.node.clock.pass(200);
+const expire: Action = (watcher) => watcher.node.clock.pass(200);
 
 /** Name, writes before the WATCH of k, and what happens afterwards. */
-const CHANGES: ReadonlyArray<readonly [string, string, Step]> = [
+const CHANGES: ReadonlyArray<readonly [string, string, Action]> = [
   ['a write of the same value', 'SET k 1', 'SET k 1'],
   ['a creation that is undone', 'PING', 'SET k 1; DEL k'],
   ['a creation that is flushed', 'PING', 'SET k 1; FLUSHALL'],
@@ -149,12 +149,12 @@ const CHANGES: ReadonlyArray<readonly [string, string, Step]> = [
 ];
 
 /** Changes that the versions of machine version 10 do not show. */
-const SWAPS: ReadonlyArray<readonly [string, string, Step]> = [
+const SWAPS: ReadonlyArray<readonly [string, string, Action]> = [
   ['SWAPDB of keys with one version', 'MULTI; SET k 1; SELECT 1; SET k 2; EXEC', 'SWAPDB 0 1'],
   ['SWAPDB that is undone', 'SET k 1', 'SWAPDB 0 1; SWAPDB 0 1'],
 ];
 
-const NO_CHANGES: ReadonlyArray<readonly [string, string, Step]> = [
+const NO_CHANGES: ReadonlyArray<readonly [string, string, Action]> = [
   ['a key with the same version', 'PING', (watcher) => watcher.disturb()],
   ['a checkpoint', 'SET k 1', (watcher) => watcher.checkpoint()],
   ['the same name in another database', 'SET k 1', 'SELECT 1; SET k 2; FLUSHDB'],
@@ -169,40 +169,40 @@ describe.each([OLD_VERSION, MACHINE_VERSION])('at machine version %i', (version)
   let shared: Watcher | undefined;
   const emptied = (): Watcher => (shared ??= new Watcher(version)).write('FLUSHALL');
   const watching = (before: string): Watcher => emptied().write(before).watch();
-  const outcomes = (before: string, step: Step): string[] =>
+  const outcomes = (before: string, action: Action): string[] =>
     ['INCR n', 'EXISTS present'].map((queued) => {
       const watcher = watching(before);
-      run(watcher, step);
+      run(watcher, action);
       return watcher.write('SET present 1').exec(queued).finish();
     });
 
-  test.each([...CHANGES, ...SWAPS])('%s before EXEC aborts it', (_, before, step) => {
-    expect(outcomes(before, step)).toEqual([NIL, NIL]);
+  test.each([...CHANGES, ...SWAPS])('%s before EXEC aborts it', (_, before, action) => {
+    expect(outcomes(before, action)).toEqual([NIL, NIL]);
   });
 
-  test.each(NO_CHANGES)('%s before EXEC does not abort it', (_, before, step) => {
-    expect(outcomes(before, step)).toEqual([RAN, RAN]);
+  test.each(NO_CHANGES)('%s before EXEC does not abort it', (_, before, action) => {
+    expect(outcomes(before, action)).toEqual([RAN, RAN]);
   });
 
   const inFlight = version === OLD_VERSION ? CHANGES : [...CHANGES, ...SWAPS];
 
-  test.each(inFlight)('%s that overtakes the record aborts it', (_, before, step) => {
+  test.each(inFlight)('%s that overtakes the record aborts it', (_, before, action) => {
     const watcher = watching(before).exec();
-    run(watcher, step);
+    run(watcher, action);
     expect(watcher.finish()).toBe(NIL);
   });
 
-  test.each(inFlight)('%s that overtakes the second try aborts it', (_, before, step) => {
+  test.each(inFlight)('%s that overtakes the second try aborts it', (_, before, action) => {
     const watcher = watching(before).exec();
     watcher.checkpoint();
     watcher.commit();
-    run(watcher, step);
+    run(watcher, action);
     expect([watcher.client.take(), watcher.finish()]).toEqual(['', NIL]);
   });
 
-  test.each(NO_CHANGES)('%s that overtakes the record does not abort it', (_, before, step) => {
+  test.each(NO_CHANGES)('%s that overtakes the record does not abort it', (_, before, action) => {
     const watcher = watching(before).exec();
-    run(watcher, step);
+    run(watcher, action);
     expect(watcher.finish()).toBe(RAN);
   });
 

@@ -16,8 +16,8 @@ export interface World {
   trace(text: string): void;
 }
 
-/** Steps of a client. Each waits, and goes on with the replies that have come, if any. */
-export type Steps<Result = void> = Generator<
+/** Program of a client. At each yield it waits, and goes on with the replies that have come, if any. */
+export type Routine<Result = void> = Generator<
   (resume: (replies?: readonly Plain[]) => void) => void,
   Result,
   readonly Plain[] | undefined
@@ -67,12 +67,12 @@ export abstract class Caller<W extends World> {
     return REFUSAL.test(error);
   }
 
-  start(steps: Steps): void {
+  start(routine: Routine): void {
     this.isBusy = true;
     const resume = (replies?: readonly Plain[]): void => {
-      const step = steps.next(replies);
-      if (step.done === true) this.isBusy = false;
-      else step.value(resume);
+      const next = routine.next(replies);
+      if (next.done === true) this.isBusy = false;
+      else next.value(resume);
     };
     resume();
   }
@@ -81,18 +81,18 @@ export abstract class Caller<W extends World> {
     return this.world.scheduler.nowMs;
   }
 
-  protected *sleep(delayMs: number): Steps {
+  protected *sleep(delayMs: number): Routine {
     yield (resume) => void this.world.scheduler.after(delayMs, resume);
   }
 
   /** Sends commands to the tag's cluster. With `goesOn` they need the connection of the commands before them. */
-  protected *ask(tag: string, commands: Commands, goesOn = false): Steps<Outcome> {
+  protected *ask(tag: string, commands: Commands, goesOn = false): Routine<Outcome> {
     const outcome = yield* this.askCluster(this.clusterOf(tag), commands, goesOn);
     if (outcome.error !== undefined) this.refused(tag, outcome.error);
     return outcome;
   }
 
-  protected *askCluster(name: string, commands: Commands, goesOn = false): Steps<Outcome> {
+  protected *askCluster(name: string, commands: Commands, goesOn = false): Routine<Outcome> {
     let connection = this.#connections.get(name);
     if (!goesOn && (connection?.isOpen !== true || this.prng.chance(0.03))) {
       connection?.close();
@@ -120,7 +120,7 @@ export abstract class Caller<W extends World> {
   }
 
   /** Asks until the commands are answered. */
-  protected *insist(tag: string, commands: Commands): Steps<Plain> {
+  protected *insist(tag: string, commands: Commands): Routine<Plain> {
     for (;;) {
       const { fate, reply } = yield* this.ask(tag, commands);
       if (fate === 'done') return reply;

@@ -2,7 +2,7 @@
 import type { Word } from '../../../src/server/links/connection.ts';
 import type { Plain } from '../checkers/model.ts';
 import { Violation } from '../trace.ts';
-import { Caller, type Commands, type Outcome, type Steps, type World } from './caller.ts';
+import { Caller, type Commands, type Outcome, type Routine, type World } from './caller.ts';
 import type { Ledger } from './ledger.ts';
 
 const READ_SCRIPT = "return redis.call('MGET', KEYS[1], ARGV[1])";
@@ -19,7 +19,7 @@ export abstract class Client<W extends World> extends Caller<W> {
   }
 
   /** `more`: operations of the subclass. */
-  *work(thinkMs: number, more: ReadonlyArray<(tag: string) => Steps> = []): Steps {
+  *work(thinkMs: number, more: ReadonlyArray<(tag: string) => Routine> = []): Routine {
     const operations = [this.#useRegister, this.#useCounters, this.#useQueue, this.#useKeys, ...more];
     while (!this.world.isCalm) {
       yield* this.prng.pick(operations).call(this, this.prng.pick([...this.tags]));
@@ -28,7 +28,7 @@ export abstract class Client<W extends World> extends Caller<W> {
     this.hangUp();
   }
 
-  *#useRegister(tag: string): Steps {
+  *#useRegister(tag: string): Routine {
     const verb = this.prng.pick(['GET', 'GET', 'GET', 'SET', 'APPEND', 'DEL']);
     const words = [verb, `${tag}r`, ...(verb === 'SET' || verb === 'APPEND' ? [this.value()] : [])];
     const calledMs = this.nowMs;
@@ -36,7 +36,7 @@ export abstract class Client<W extends World> extends Caller<W> {
     this.ledgerOf(tag).call(words, fate, reply, calledMs, this.nowMs);
   }
 
-  *#useCounters(tag: string): Steps {
+  *#useCounters(tag: string): Routine {
     const ledger = this.ledgerOf(tag);
     const [x, y] = [`${tag}x`, `${tag}y`];
     const script = ['EVAL', ADD_SCRIPT, 1, x, y];
@@ -73,7 +73,7 @@ export abstract class Client<W extends World> extends Caller<W> {
   }
 
   /** Sends a write with an id until it is answered, and tells `note`. */
-  protected *addOnce(tag: string, write: readonly Word[], note: (outcome: Outcome) => void): Steps {
+  protected *addOnce(tag: string, write: readonly Word[], note: (outcome: Outcome) => void): Routine {
     const id = this.newId();
     const once = [['HOLDFAST', 'ONCE', id, ...write]];
     const reply = yield* this.insist(tag, once);
@@ -87,7 +87,7 @@ export abstract class Client<W extends World> extends Caller<W> {
   }
 
   /** Sets both counters to one more than it has read. A change that WATCH misses shows as two equal increments. */
-  *#addWatching(tag: string, x: string, y: string): Steps<Outcome> {
+  *#addWatching(tag: string, x: string, y: string): Routine<Outcome> {
     let next = 0;
     const { fate } = yield* this.#watching(tag, x, (value) => {
       next = Number(value) + 1;
@@ -97,7 +97,7 @@ export abstract class Client<W extends World> extends Caller<W> {
   }
 
   /** Adds to both counters while it watches a key that nobody writes, so that no write can explain a nil. */
-  #addWatchingMissing(tag: string, x: string, y: string): Steps<Outcome> {
+  #addWatchingMissing(tag: string, x: string, y: string): Routine<Outcome> {
     return this.#watching(tag, `${tag}m`, () => [
       ['INCR', x],
       ['INCR', y],
@@ -105,7 +105,7 @@ export abstract class Client<W extends World> extends Caller<W> {
   }
 
   /** Watches and reads a key, and runs the commands that follow from its value. A nil counts as a refusal. */
-  *#watching(tag: string, key: string, commandsFor: (value: Plain) => Commands): Steps<Outcome> {
+  *#watching(tag: string, key: string, commandsFor: (value: Plain) => Commands): Routine<Outcome> {
     const [cluster, sinceMs] = [this.clusterOf(tag), this.nowMs];
     const seen = yield* this.ask(tag, [
       ['WATCH', key],
@@ -119,7 +119,7 @@ export abstract class Client<W extends World> extends Caller<W> {
     return { fate: 'refused', reply: null };
   }
 
-  *#useQueue(tag: string): Steps {
+  *#useQueue(tag: string): Routine {
     const ledger = this.ledgerOf(tag);
     const key = `${tag}q`;
     if (this.prng.chance(0.5)) {
@@ -131,7 +131,7 @@ export abstract class Client<W extends World> extends Caller<W> {
     if (fate === 'done' && Array.isArray(reply)) ledger.found(key, String(reply[1]));
   }
 
-  *#useKeys(tag: string): Steps {
+  *#useKeys(tag: string): Routine {
     const ledger = this.ledgerOf(tag);
     const recent = [...ledger.written.keys()].filter((key) => key.startsWith(tag)).slice(-6);
     if (recent.length > 0 && this.prng.chance(0.6)) return yield* this.read(tag, recent, false);
@@ -142,7 +142,7 @@ export abstract class Client<W extends World> extends Caller<W> {
     ledger.written.set(key, { fate, expires, goneMs: Infinity });
   }
 
-  protected *read(tag: string, keys: readonly string[], insists: boolean): Steps {
+  protected *read(tag: string, keys: readonly string[], insists: boolean): Routine {
     const calledMs = this.nowMs;
     const commands = [['MGET', ...keys]];
     const { fate, reply } = insists
@@ -154,7 +154,7 @@ export abstract class Client<W extends World> extends Caller<W> {
   }
 
   /** Reads every key. */
-  *readAll(): Steps {
+  *readAll(): Routine {
     for (const tag of this.tags) {
       const ledger = this.ledgerOf(tag);
       const calledMs = this.nowMs;

@@ -15,7 +15,7 @@ import {
   removalOf,
   updateOf,
 } from '../../../src/features/search/cli/scan.ts';
-import { Caller, type Commands, RETRY_MS, type Steps, type World } from '../clusters/caller.ts';
+import { Caller, type Commands, RETRY_MS, type Routine, type World } from '../clusters/caller.ts';
 import { Connection } from '../clusters/connection.ts';
 import type { SimNode } from '../node.ts';
 import type { Simulator } from '../simulator.ts';
@@ -55,7 +55,7 @@ export class Writer extends Caller<DocumentWorld> {
     return super.isRefusal(error) || UNFIT.test(error) || NO_INDEX.test(error);
   }
 
-  *write(thinkMs: number): Steps {
+  *write(thinkMs: number): Routine {
     while (!this.world.isCalm) {
       const tag = this.prng.pick(TAGS);
       const count = this.prng.pick([1, 1, 8]);
@@ -97,7 +97,7 @@ export class Writer extends Caller<DocumentWorld> {
   }
 
   /** Drops indexes, and creates them again with any prefixes. */
-  *redefine(gapMs: number): Steps {
+  *redefine(gapMs: number): Routine {
     while (!this.world.isCalm) {
       yield* this.define();
       yield* this.sleep(this.prng.unit() * 2 * gapMs);
@@ -108,7 +108,7 @@ export class Writer extends Caller<DocumentWorld> {
   }
 
   /** Turns cells on, and now and then off for a moment. */
-  *approximate(gapMs: number): Steps {
+  *approximate(gapMs: number): Routine {
     while (!this.world.isCalm) {
       const value = this.prng.chance(0.8) ? 'yes' : 'no';
       const { fate } = yield* this.ask(this.#anyPlace(), [['CONFIG', 'SET', 'search-approximate', value]]);
@@ -124,7 +124,7 @@ export class Writer extends Caller<DocumentWorld> {
   }
 
   /** Creates the indexes that are missing. */
-  *define(): Steps {
+  *define(): Routine {
     const { checker, clusters, hasShards } = this.world;
     const lacks = (cluster: string, format: Format): boolean =>
       definitionAt(checker.logOf(cluster).now, format) === undefined;
@@ -156,7 +156,7 @@ export class Searcher extends Caller<DocumentWorld> {
     return super.isRefusal(error) || NO_INDEX.test(error);
   }
 
-  *search(thinkMs: number): Steps {
+  *search(thinkMs: number): Routine {
     const { prng, world } = this;
     while (!world.isCalm) {
       const query = anyQuery(prng, prng.chance(0.2) ? EVERYTHING : anyFilter(prng), true);
@@ -168,7 +168,7 @@ export class Searcher extends Caller<DocumentWorld> {
   }
 
   /** Has each member with data show all documents of each index. */
-  *searchEverywhere(): Steps {
+  *searchEverywhere(): Routine {
     const query: Query = { filter: EVERYTHING, order: 'any', offset: 0, count: 1000 };
     for (const [name, { nodes, members }] of this.world.clusters)
       for (const node of nodes.filter(({ hasData }) => hasData)) {
@@ -180,7 +180,7 @@ export class Searcher extends Caller<DocumentWorld> {
   }
 
   /** Returns whether it got a page. */
-  *#search(cluster: string, format: Format, query: Query, views: readonly View[] = [HITS]): Steps<boolean> {
+  *#search(cluster: string, format: Format, query: Query, views: readonly View[] = [HITS]): Routine<boolean> {
     const { checker, clusters, hasShards } = this.world;
     const search = { cluster, format, query, views, calledMs: this.nowMs };
     const commands = views.map((view) => view.commandOf(format, query));

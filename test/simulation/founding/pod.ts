@@ -139,8 +139,8 @@ export class Pod {
     if (this.directory === undefined) return this.#wait(process);
     const job = this.#startWith(process, this.directory);
     const wake = (): void => {
-      const step = job.next();
-      if (step.done !== true) step.value(() => thread.post(0, wake));
+      const next = job.next();
+      if (next.done !== true) next.value(() => thread.post(0, wake));
     };
     wake();
   }

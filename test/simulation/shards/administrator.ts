@@ -1,7 +1,7 @@
 // Simulated administrator, who changes users, passwords, libraries and settings on any shard. Only the agreement of the
 // shards is judged (agreement.ts), so a change may fail in any way.
 import type { Word } from '../../../src/server/links/connection.ts';
-import { Caller, RETRY_MS, type Steps, type World } from '../clusters/caller.ts';
+import { Caller, RETRY_MS, type Routine, type World } from '../clusters/caller.ts';
 
 export class Administrator extends Caller<World> {
   readonly counts = { 'items changed': 0 };
@@ -16,7 +16,7 @@ export class Administrator extends Caller<World> {
     return true;
   }
 
-  *change(gapMs: number): Steps {
+  *change(gapMs: number): Routine {
     while (!this.world.isCalm) {
       if ((yield* this.ask('', [this.#anyChange()])).fate === 'done') this.counts['items changed']++;
       yield* this.sleep(this.prng.unit() * 2 * gapMs);
@@ -39,7 +39,7 @@ export class Administrator extends Caller<World> {
   }
 
   /** Creates a user on one shard, and logs in with its password on each. */
-  *logInEverywhere(): Steps {
+  *logInEverywhere(): Routine {
     const [user, password] = ['last', this.value()];
     yield* this.insist('', [['ACL', 'SETUSER', user, 'on', `>${password}`]]);
     for (const name of this.world.clusters.keys())

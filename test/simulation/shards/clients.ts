@@ -1,7 +1,7 @@
 // Simulated cluster clients, and the operator who orders moves. Each asks the shard that it takes for the slot's, and
 // learns from MOVED.
 import { slotOfName } from '../../../src/commands/cluster/slots.ts';
-import type { Commands, Outcome, Steps, World } from '../clusters/caller.ts';
+import type { Commands, Outcome, Routine, World } from '../clusters/caller.ts';
 import { Client } from '../clusters/client.ts';
 import { Connection } from '../clusters/connection.ts';
 import type { Ledger } from '../clusters/ledger.ts';
@@ -58,14 +58,14 @@ export class ShardClient extends Client<ShardWorld> {
   }
 
   /** Cluster clients look for a slot anew when no node of its shard takes a connection: the shard may be gone. */
-  protected override *ask(tag: string, commands: Commands, goesOn = false): Steps<Outcome> {
+  protected override *ask(tag: string, commands: Commands, goesOn = false): Routine<Outcome> {
     const outcome = yield* super.ask(tag, commands, goesOn);
     if (outcome.fate === 'refused' && outcome.error === undefined) this.#map.delete(tag);
     return outcome;
   }
 
   /** Orders moves of one or two tags, whatever is under way, and cancels some. */
-  *operate(gapMs: number): Steps {
+  *operate(gapMs: number): Routine {
     while (!this.world.isCalm) {
       yield* this.sleep(this.prng.unit() * 2 * gapMs);
       const [tag, other] = this.prng.shuffle([...this.tags]) as [string, string];
@@ -82,7 +82,7 @@ export class ShardClient extends Client<ShardWorld> {
    * Writes keys that expire just before the next move, and during it. A follower shows a key as gone without deleting it,
    * if a later entry has passed its deadline. Such a key moves with its slot.
    */
-  *#writeExpiring(tag: string): Steps<string[]> {
+  *#writeExpiring(tag: string): Routine<string[]> {
     const keys = Array.from({ length: EXPIRING_KEYS }, () => `${tag}k${this.value()}`);
     const writes = keys.map((key, i) => ['SET', key, 1, 'PX', 2 ** i]);
     const { fate } = yield* this.ask(tag, [['MULTI'], ...writes, ['EXEC']]);
@@ -92,7 +92,7 @@ export class ShardClient extends Client<ShardWorld> {
   }
 
   /** Reads keys until another shard has answered for them. Its clock may be behind, and must not bring any back. */
-  *#readAcrossMove(tag: string, keys: readonly string[]): Steps {
+  *#readAcrossMove(tag: string, keys: readonly string[]): Routine {
     this.hangUp();
     this.#wantsFollower = true;
     const [giver, untilMs] = [this.clusterOf(tag), this.nowMs + WATCH_MS];
@@ -109,7 +109,7 @@ export class ShardClient extends Client<ShardWorld> {
   }
 
   /** Has the tag's slot moved to a shard that does not have it now. */
-  *moveOnce(tag: string): Steps {
+  *moveOnce(tag: string): Routine {
     yield* this.insist(tag, [['EXISTS', tag]]);
     const to = this.#otherShard(tag);
     while (this.clusterOf(tag) !== to) {

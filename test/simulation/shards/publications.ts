@@ -7,7 +7,7 @@
 //   other nodes may still miss some, since a cluster's own network goes on losing messages.
 import { commandFrame } from '../../../src/resp/frame.ts';
 import { plain, ReplyParser } from '../../../src/resp/reply-parser.ts';
-import { Caller, RETRY_MS, type Steps, type World } from '../clusters/caller.ts';
+import { Caller, RETRY_MS, type Routine, type World } from '../clusters/caller.ts';
 import { Connection } from '../clusters/connection.ts';
 import type { Life } from '../node.ts';
 import type { Scheduler } from '../scheduler.ts';
@@ -84,7 +84,7 @@ export class Publisher extends Caller<World> {
 
   protected refused(): void {}
 
-  *publish(gapMs: number): Steps {
+  *publish(gapMs: number): Routine {
     while (!this.world.isCalm) {
       const [name, connection] = [this.value(), this.#connectAnywhere()];
       for (let number = 1; connection?.isOpen === true && !this.world.isCalm && !this.prng.chance(0.03);) {
@@ -105,7 +105,7 @@ export class Publisher extends Caller<World> {
   }
 
   /** Publishes until each shard has heard one whole round. The first may still meet a connection that is dead. */
-  *reachEveryShard(): Steps {
+  *reachEveryShard(): Routine {
     for (let isHeard = false; !isHeard;) {
       const shards = Array.from(this.world.clusters.values(), (cluster) =>
         servingNodes(cluster).flatMap(({ life }) => (life === undefined ? [] : new Subscriber(life))),

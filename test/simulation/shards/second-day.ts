@@ -7,7 +7,7 @@ import { ownershipOf } from '../../../src/features/shards/machine/part.ts';
 import type { OwnershipRecord } from '../../../src/features/shards/machine/record.ts';
 import { Ownership } from '../../../src/features/shards/machine/state.ts';
 import type { Word } from '../../../src/server/links/connection.ts';
-import type { Steps } from '../clusters/caller.ts';
+import type { Routine } from '../clusters/caller.ts';
 import { Client } from '../clusters/client.ts';
 import type { Ledger } from '../clusters/ledger.ts';
 import type { Shard, ShardSimulator } from './shard-simulator.ts';
@@ -50,7 +50,7 @@ export class SecondDay extends Client<ShardSimulator> {
     return true;
   }
 
-  *operate(): Steps {
+  *operate(): Routine {
     const harmless = [this.#join, this.#remove, this.#trial];
     const steps = this.world.losesData
       ? [...harmless, this.#replace, this.#replace, this.#forget, this.#restoreAll]
@@ -66,7 +66,7 @@ export class SecondDay extends Client<ShardSimulator> {
   }
 
   /** Gives the slots that no shard has to one of them. */
-  *takeOrphans(): Steps {
+  *takeOrphans(): Routine {
     for (const { orphans } = this.world; !orphans.without(this.world.opened).isEmpty;) {
       yield* this.#send(this.#shards[0]!, 'TAKESLOTS', orphans.text);
       yield* this.sleep(POLL_MS);
@@ -77,15 +77,15 @@ export class SecondDay extends Client<ShardSimulator> {
     return [...this.world.production.values()];
   }
 
-  *#send({ id }: Shard, ...words: readonly Word[]): Steps<boolean> {
+  *#send({ id }: Shard, ...words: readonly Word[]): Routine<boolean> {
     return (yield* this.ask(id, [['HOLDFAST', ...words]])).fate === 'done';
   }
 
-  *#until(condition: () => boolean): Steps {
+  *#until(condition: () => boolean): Routine {
     while (!condition()) yield* this.sleep(POLL_MS);
   }
 
-  *#agreed(): Steps {
+  *#agreed(): Routine {
     yield* this.#until(() =>
       this.#shards.every((shard) => {
         const { name, log } = shard;
@@ -100,7 +100,7 @@ export class SecondDay extends Client<ShardSimulator> {
   }
 
   /** Its name may be taken, or may have been removed; it may claim slots that others have. */
-  *#join(): Steps {
+  *#join(): Routine {
     const name = this.prng.pick(['A', 'C', 'D', 'E']);
     const firstSlots = this.prng.chance(0.5) ? SlotSet.NONE : SlotSet.ofText('0-9000');
     const shard = this.world.start({ name, firstSlots, seeds: [this.prng.pick(this.#shards)] });
@@ -115,7 +115,7 @@ export class SecondDay extends Client<ShardSimulator> {
     this.world.destroy(shard);
   }
 
-  *#remove(): Steps {
+  *#remove(): Routine {
     const [shard, heir] = this.prng.shuffle(this.#shards);
     if (shard === undefined || heir === undefined || this.#shards.length < 3) return;
     const ownership = ownershipOf(shard.log);
@@ -138,7 +138,7 @@ export class SecondDay extends Client<ShardSimulator> {
   }
 
   /** Starts copies of some or all shards beside the running ones, with seeds to those, to each other, or to nobody. */
-  *#trial(): Steps {
+  *#trial(): Routine {
     const backup = this.prng.pick(this.#backups);
     const copies: Shard[] = [];
     for (const state of this.prng.shuffle([...backup]).slice(0, this.prng.pick([1, 2, backup.length])))
@@ -153,7 +153,7 @@ export class SecondDay extends Client<ShardSimulator> {
   }
 
   /** Two copies may get the order at once. A forced order may find the old cluster dead, or running. */
-  *#replace(): Steps {
+  *#replace(): Routine {
     const old = this.prng.pick(this.#shards);
     const others = this.#shards.filter((shard) => shard !== old);
     const states = this.#backups.flat().filter(({ record }) => record.name === old.name);
@@ -174,7 +174,7 @@ export class SecondDay extends Client<ShardSimulator> {
     this.world.promote(copies.find(hasPlace)!);
   }
 
-  *#forget(): Steps {
+  *#forget(): Routine {
     const [lost, other] = this.prng.shuffle(this.#shards);
     if (lost === undefined || other === undefined || this.#shards.length < 3) return;
     if (this.prng.chance(0.7)) this.world.destroy(lost);
@@ -184,7 +184,7 @@ export class SecondDay extends Client<ShardSimulator> {
     while (!(yield* this.#send(other, 'REMOVESHARD', lost.name, 'FORCE'))) yield* this.sleep(POLL_MS);
   }
 
-  *#restoreAll(): Steps {
+  *#restoreAll(): Routine {
     for (const shard of this.world.all.values()) this.world.destroy(shard);
     this.world.production.clear();
     const backup = this.prng.pick(this.#backups);

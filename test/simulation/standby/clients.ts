@@ -6,7 +6,7 @@
 import type { Prng } from '../../../src/base/prng.ts';
 import type { Word } from '../../../src/server/links/connection.ts';
 import type { Plain } from '../checkers/model.ts';
-import { type Commands, type Outcome, RETRY_MS, type Steps, type World } from '../clusters/caller.ts';
+import { type Commands, type Outcome, RETRY_MS, type Routine, type World } from '../clusters/caller.ts';
 import { Client } from '../clusters/client.ts';
 import type { Ledger } from '../clusters/ledger.ts';
 import { Violation } from '../trace.ts';
@@ -86,7 +86,7 @@ export class StandbyClient extends Client<StandbyWorld> {
   }
 
   /** Hides from the ledger what is not promised: reads from a standby, and all answers after the end of the era. */
-  protected override *ask(tag: string, commands: Commands, goesOn = false): Steps<Outcome> {
+  protected override *ask(tag: string, commands: Commands, goesOn = false): Routine<Outcome> {
     const region = this.#region;
     const { role, steps } = region.state;
     const outcome = yield* super.ask(tag, commands, goesOn);
@@ -100,12 +100,12 @@ export class StandbyClient extends Client<StandbyWorld> {
     return { fate: isFromStandby ? 'refused' : 'unknown', reply: null };
   }
 
-  override *work(thinkMs: number): Steps {
+  override *work(thinkMs: number): Routine {
     const more = [this.#readAnywhere, this.#useFields, this.#change, this.#pushOnce, this.#retryId];
     yield* super.work(thinkMs, this.world.ballastBytes > 0 ? [...more, this.#writeBallast] : more);
   }
 
-  *#readAnywhere(tag: string): Steps {
+  *#readAnywhere(tag: string): Routine {
     const region = this.world.logs[this.prng.chance(0.8) ? 1 - this.#side : this.#side]!;
     const calledMs = this.nowMs;
     const reads = [['MULTI'], ['MGET', ...VIEWED.map((key) => tag + key)], ['LRANGE', `${tag}q`, 0, -1], ['EXEC']];
@@ -120,7 +120,7 @@ export class StandbyClient extends Client<StandbyWorld> {
   }
 
   /** Writes fields once, some with a TTL, and looks at them. The ledger treats them like keys. */
-  *#useFields(tag: string): Steps {
+  *#useFields(tag: string): Routine {
     const ledger = this.ledgerOf(tag);
     const recent = [...ledger.written.keys()].filter((name) => name.startsWith('field')).slice(-6);
     if (recent.length > 0 && this.prng.chance(0.5)) return yield* this.#readFields(tag, recent);
@@ -135,7 +135,7 @@ export class StandbyClient extends Client<StandbyWorld> {
     ledger.written.set(field, { fate, expires, goneMs: Infinity });
   }
 
-  *#readFields(tag: string, fields: readonly string[], insists = false): Steps {
+  *#readFields(tag: string, fields: readonly string[], insists = false): Routine {
     const calledMs = this.nowMs;
     const read = [['HMGET', `${tag}h`, ...fields]];
     const { fate, reply } = insists
@@ -147,7 +147,7 @@ export class StandbyClient extends Client<StandbyWorld> {
   }
 
   /** Sends a write whose effect depends on time or chance. Only the comparison of the regions' data judges it. */
-  *#change(tag: string): Steps {
+  *#change(tag: string): Routine {
     const { prng } = this;
     const field = ['FIELDS', 1, prng.pick(FIELDS)];
     const ttlMs = 1 + prng.below(prng.pick([30, 500]));
@@ -171,7 +171,7 @@ export class StandbyClient extends Client<StandbyWorld> {
   }
 
   /** Sets a large value: backlogs overflow, and a copy takes several pages. */
-  *#writeBallast(tag: string): Steps {
+  *#writeBallast(tag: string): Routine {
     if (!this.prng.chance(0.4)) return;
     const value = this.value().padEnd(this.prng.below(this.world.ballastBytes), '.');
     yield* this.ask(tag, [['SET', `ballast${this.prng.below(BALLAST_KEYS)}`, value]]);
@@ -182,7 +182,7 @@ export class StandbyClient extends Client<StandbyWorld> {
     id: string,
     write: readonly Word[],
     goesOn: () => boolean,
-  ): Steps<Outcome & { readonly region: RegionLog }> {
+  ): Routine<Outcome & { readonly region: RegionLog }> {
     for (;;) {
       const region = this.#region;
       const outcome = yield* super.ask('', [['HOLDFAST', 'ONCE', id, ...write]]);
@@ -192,14 +192,14 @@ export class StandbyClient extends Client<StandbyWorld> {
     }
   }
 
-  protected override *addOnce(tag: string, write: readonly Word[], note: (outcome: Outcome) => void): Steps {
+  protected override *addOnce(tag: string, write: readonly Word[], note: (outcome: Outcome) => void): Routine {
     const era = this.#eraOf(tag);
     const outcome = yield* this.#askOnce(this.newId(this.#aheadMs), write, () => !era.isOver);
     note(era.isOver ? { fate: 'unknown', reply: null } : outcome);
   }
 
   /** Appends an id to a list under that id. The reply is its place there. */
-  *#push(id: string): Steps<Answered> {
+  *#push(id: string): Routine<Answered> {
     const era = this.world.eras.at(-1)!;
     const { reply, region } = yield* this.#askOnce(id, ['RPUSH', ONCE_LIST, id], () => true);
     // A region that has begun a copy since may have other data already.
@@ -208,12 +208,12 @@ export class StandbyClient extends Client<StandbyWorld> {
     return { id, reply, region: region.name, era };
   }
 
-  *#pushOnce(): Steps {
+  *#pushOnce(): Routine {
     this.#answered.push(yield* this.#push(this.newId(this.#aheadMs)));
   }
 
   /** Sends an earlier write again, as if its reply had been lost. */
-  *#retryId(): Steps {
+  *#retryId(): Routine {
     if (this.#answered.length === 0) return;
     const first = this.prng.pick(this.#answered.slice(-this.prng.pick([1, 3, 50])));
     const again = yield* this.#push(first.id);
@@ -222,7 +222,7 @@ export class StandbyClient extends Client<StandbyWorld> {
       throw new Violation('once', `${first.id} gave ${String(first.reply)}, then ${String(again.reply)}`);
   }
 
-  override *readAll(): Steps {
+  override *readAll(): Routine {
     yield* super.readAll();
     const [tag] = this.tags as [string];
     const fields = [...this.ledgerOf(tag).written.keys()].filter((name) => name.startsWith('field'));

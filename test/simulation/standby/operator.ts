@@ -2,7 +2,7 @@
 // fenced region a standby again. It sees the committed logs, but its orders take the way of any client's, so they may
 // be lost or late.
 import type { Word } from '../../../src/server/links/connection.ts';
-import type { Steps } from '../clusters/caller.ts';
+import type { Routine } from '../clusters/caller.ts';
 import { StandbyClient } from './clients.ts';
 import type { RegionLog } from './region-log.ts';
 
@@ -32,12 +32,12 @@ export class Operator extends StandbyClient {
     return this.world.logs.find((each) => each !== region)!;
   }
 
-  *#order(region: RegionLog, words: readonly Word[]): Steps {
+  *#order(region: RegionLog, words: readonly Word[]): Routine {
     yield* this.askCluster(region.name, [['HOLDFAST', ...words]]);
   }
 
   /** Names one member of the other region, whose others are then learned, or all. */
-  *#becomeStandby(region: RegionLog, mayDelete: boolean): Steps {
+  *#becomeStandby(region: RegionLog, mayDelete: boolean): Routine {
     const { witnesses, members } = this.world.clusters.get(this.#otherThan(region).name)!;
     const addresses = members.configuration.members
       .filter(({ id }) => witnesses.hasData(id))
@@ -47,7 +47,7 @@ export class Operator extends StandbyClient {
   }
 
   /** Makes the second region a standby of the first. */
-  *#connect(): Steps {
+  *#connect(): Routine {
     const standby = this.world.logs[1]!;
     while (standby.role === 'primary' && standby.state.epoch === 0) {
       yield* this.#becomeStandby(standby, false);
@@ -55,7 +55,7 @@ export class Operator extends StandbyClient {
     }
   }
 
-  *operate(habits: Habits): Steps {
+  *operate(habits: Habits): Routine {
     const { logs } = this.world;
     yield* this.#connect();
     while (!this.world.isCalm) {
@@ -66,7 +66,7 @@ export class Operator extends StandbyClient {
     }
   }
 
-  *#actOn(region: RegionLog, habits: Habits): Steps {
+  *#actOn(region: RegionLog, habits: Habits): Routine {
     const { role } = region.state;
     // A standby without any copy would be promoted without a fence, and the regions would part for good.
     const hasCopy = role.kind !== 'follower' || role.position !== undefined || role.isPartial;
@@ -80,7 +80,7 @@ export class Operator extends StandbyClient {
   }
 
   /** Makes a fenced region a standby, and then has it take over. */
-  *switchOver(standby: RegionLog): Steps {
+  *switchOver(standby: RegionLog): Routine {
     while (standby.role !== 'primary') {
       if (standby.role === 'fenced') yield* this.#becomeStandby(standby, true);
       else yield* this.#order(standby, ['PROMOTE']);

@@ -18,7 +18,7 @@ import { freshSeed } from '../../lib/seeds.ts';
 import { table } from '../log-model.ts';
 import { sinkInto } from '../twins.ts';
 import { FAMILIES, type Family } from './odd-calls.ts';
-import { CALLABLE, MAKES, RandomLog, type Step } from './random-log.ts';
+import { CALLABLE, MAKES, RandomLog, type PlannedEntry } from './random-log.ts';
 import { HistoryCounts, newReplicas, type Replica } from './replicas.ts';
 
 /** Seeds of the fixed run, which takes about a minute. The families of values take turns. */
@@ -63,7 +63,11 @@ class Coverage extends HistoryCounts {
 }
 
 /** Applies an entry, and returns what must be the same on all machines. */
-function outcomeOf({ machine, hasClients }: Replica, { entry, kind }: Step, timeMs: number): Map<string, string> {
+function outcomeOf(
+  { machine, hasClients }: Replica,
+  { entry, kind }: PlannedEntry,
+  timeMs: number,
+): Map<string, string> {
   const replies: string[] = [];
   renewals.mockClear();
   spendings.mockClear();

@@ -41,7 +41,7 @@ const NAMES = Object.keys(MAKES).filter(
 
 const isForAnyType = (name: string): boolean => SPECS.get(name)!.group === 'generic' || name === 'memory|usage';
 
-export interface Step {
+export interface PlannedEntry {
   readonly entry: Uint8Array;
   /** Description of the entry, for a failure. */
   readonly what: string;
@@ -99,7 +99,7 @@ export class RandomLog {
   }
 
   /** Yields the entries after the bootstrap entry. The leader must apply each before the next is made. */
-  *steps(): Generator<Step> {
+  *steps(): Generator<PlannedEntry> {
     const random = this.#random;
     const all = random.shuffle([...NAMES]);
     for (let round = 0; round < ROUNDS; round++) {
@@ -123,7 +123,7 @@ export class RandomLog {
   }
 
   /** Makes a value, large or at a limit of its form, or adds to one. Then changes much of it. */
-  *#reshape({ prefix, limits, grow, churn }: Family, isLarge: boolean): Generator<Step> {
+  *#reshape({ prefix, limits, grow, churn }: Family, isLarge: boolean): Generator<PlannedEntry> {
     const random = this.#random;
     for (const name of limits) if (random.chance(0.5)) yield this.#setting(name);
     const counts = limits.filter((name) => /entries$|size$/.test(name)).map((name) => this.#leader.settings[name]);
@@ -135,7 +135,7 @@ export class RandomLog {
     for (let i = changes; i > 0; i--) yield this.#command(random.pick(churn)(at), 0);
   }
 
-  #checkpoint(): Step {
+  #checkpoint(): PlannedEntry {
     const { index, digest } = this.#leader.checkpoint;
     const builder = this.#begin(RecordKind.checkpoint, 0);
     builder.uint53(index);
@@ -157,7 +157,7 @@ export class RandomLog {
   }
 
   /** Sends a command in one of the ways in which it can come into a log. */
-  #anyWay(words: readonly Word[]): Step {
+  #anyWay(words: readonly Word[]): PlannedEntry {
     const random = this.#random;
     const args = argsOf(words);
     const spec = table.lookup(args);
@@ -171,14 +171,14 @@ export class RandomLog {
     return this.#command(['EVAL', CALL, 0, random.pick([2, 3]), ...words]);
   }
 
-  #command(words: readonly Word[], db = this.#random.chance(0.05) ? 1 : 0): Step {
+  #command(words: readonly Word[], db = this.#random.chance(0.05) ? 1 : 0): PlannedEntry {
     const builder = this.#begin(RecordKind.command, this.#random.between(1, 8), db);
     put(builder, words);
     return this.#step(builder, described(words), 'everywhere');
   }
 
   /** With an id, a transaction's reads run on every node, and their replies become state. */
-  #transaction(words: readonly Word[], hasId: boolean): Step {
+  #transaction(words: readonly Word[], hasId: boolean): PlannedEntry {
     const builder = this.#begin(RecordKind.exec, 1);
     const id = Buffer.from(`${this.timeMs}-${this.#leader.appliedIndex}`);
     if (hasId) builder.putId(id, 0, id.length);
@@ -190,7 +190,7 @@ export class RandomLog {
     return this.#step(builder, what, hasId ? 'everywhere' : 'local reads');
   }
 
-  #setting(name: Setting): Step {
+  #setting(name: Setting): PlannedEntry {
     const value = this.#random.pick<number>(SETTINGS[name]);
     const builder = this.#begin(RecordKind.setting, 0);
     builder.uint32(1);
@@ -201,7 +201,7 @@ export class RandomLog {
   }
 
   /** Names all keys of database 0. Apply deletes those that have expired, and expired elements of the others. */
-  #expiry(): Step {
+  #expiry(): PlannedEntry {
     const { keyspace } = this.#leader;
     const db = keyspace.database(0);
     const builder = this.#begin(RecordKind.expire, 0);
@@ -221,7 +221,7 @@ export class RandomLog {
     return builder;
   }
 
-  #step(builder: RecordBuilder, what: string, kind: Step['kind']): Step {
+  #step(builder: RecordBuilder, what: string, kind: PlannedEntry['kind']): PlannedEntry {
     builder.end();
     this.timeMs += this.#random.below(100);
     return { entry: makeEntry(EntryKind.commands, this.#machineVersion, 1, this.timeMs, builder.take()), what, kind };

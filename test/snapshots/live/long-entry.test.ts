@@ -47,7 +47,7 @@ function pair(): { leader: ManualNode; node: ManualNode } {
 
 /** Returns a follower that has begun a snapshot, and whose entry stays open until more turns end. */
 function applying(): ManualNode {
-  ManualNode.pace = { stepBytes: 1, isOver: () => true };
+  ManualNode.pace = { strideBytes: 1, isOver: () => true };
   ManualNode.makeSnapshotWriter = ({ machine, clock }, host) =>
     new LiveWriter({
       machine,

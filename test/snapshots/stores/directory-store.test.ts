@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { readObject } from '../../../src/base/interfaces/object-store.ts';
 import { openDirectoryStore } from '../../../src/snapshots/stores/directory-store.ts';
-import type { PutStep } from '../../../src/snapshots/stores/directory-store.ts';
+import type { PutPhase } from '../../../src/snapshots/stores/directory-store.ts';
 import { startScript } from '../../lib/child-script.ts';
 import { freshSeed } from '../../lib/seeds.ts';
 import { tempDir } from '../../lib/temp-dir.ts';
@@ -14,9 +14,9 @@ import { content, keysOf, refusal } from './content.ts';
 
 const names = (dir: string): string[] => fs.readdirSync(dir, { recursive: true, encoding: 'utf8' }).sort();
 
-function failing(step: PutStep, code: string): (at: PutStep) => void {
+function failing(phase: PutPhase, code: string): (at: PutPhase) => void {
   return (at) => {
-    if (at === step) throw Object.assign(new Error(`${code}: as if`), { code });
+    if (at === phase) throw Object.assign(new Error(`${code}: as if`), { code });
   };
 }
 
@@ -31,8 +31,8 @@ describe('the directory store', () => {
       ['rename', 'EROFS', 'OBJECT_STORE_REFUSED', 'read-only'],
       ['write', 'EACCES', 'OBJECT_STORE_REFUSED', 'access'],
     ] as const;
-    for (const [step, code, kind, advice] of cases) {
-      const store = await openDirectoryStore(dir, { before: failing(step, code) });
+    for (const [phase, code, kind, advice] of cases) {
+      const store = await openDirectoryStore(dir, { before: failing(phase, code) });
       for (const key of ['a/k', 'a/other', 'new/folder/k']) {
         const text = await refusal(store.put(key, [content(20)]), kind);
         expect(text).toContain(join(dir, key));

@@ -75,7 +75,7 @@ export class Comparison implements CopyRun {
   }
 
   /** Compares one page. If that fails, the next call repeats it. */
-  async step(): Promise<void> {
+  async advance(): Promise<void> {
     const { copier, sources } = this.#sides;
     const there = nextWalk(this.#there);
     const sample =
@@ -89,10 +89,10 @@ export class Comparison implements CopyRun {
   async #timed(
     walk: KeyWalk<KeyHolder>,
     watch: Stopwatch,
-    visit: Parameters<KeyWalk<KeyHolder>['step']>[1],
+    visit: Parameters<KeyWalk<KeyHolder>['visitPage']>[1],
   ): Promise<void> {
     const [startMs, before] = [this.pace.busyMs, walk.place.keys];
-    await walk.step(this.pace.pageKeys, visit);
+    await walk.visitPage(this.pace.pageKeys, visit);
     // An empty page, as of an unused database 0, says nothing about the time for a key.
     if (walk.place.keys <= before) return;
     watch.pages++;

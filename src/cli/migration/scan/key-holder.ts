@@ -53,7 +53,7 @@ export class KeyWalk<Holder extends KeyHolder> {
   }
 
   /** Visits the next page of about `count` keys. */
-  async step(count: number, visit: (db: number, keys: readonly Uint8Array[]) => Promise<void>): Promise<void> {
+  async visitPage(count: number, visit: (db: number, keys: readonly Uint8Array[]) => Promise<void>): Promise<void> {
     const { db, cursor, keys } = this.place;
     const page = await this.holder.scan(db, cursor, count);
     const { process } = page;

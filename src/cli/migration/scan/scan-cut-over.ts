@@ -47,7 +47,7 @@ export async function cutOver(plan: CutOverPlan, speed: Speed): Promise<string |
   const keysBefore = sumOf((await target.keyCounts()).values());
   const comparison = new Comparison(sides, new Pace(UNLIMITED, clock));
   for (let lookedMs = clock.nowMs(); !comparison.isDone;) {
-    await source.insist(() => comparison.step());
+    await source.insist(() => comparison.advance());
     operator.line.show(() => bar(comparison.keys, 2 * keys, 'cutting over: comparing all keys'));
     if (clock.nowMs() - lookedMs < LOOK_MS) continue;
     const change = await changeSince();

@@ -126,7 +126,7 @@ class ScanImport {
     const { cutsOver, operator } = this.#options;
     while (!this.isOver) {
       if (this.#speed !== undefined && (cutsOver || operator.order.isGiven)) await this.#cutOver(this.#speed);
-      else await this.#plan.source.insist(() => this.#step());
+      else await this.#plan.source.insist(() => this.#advance());
     }
   }
 
@@ -149,7 +149,7 @@ class ScanImport {
   }
 
   /** Gives a turn to the changed keys of each master, and one to the copy or the comparison. */
-  async #step(): Promise<void> {
+  async #advance(): Promise<void> {
     if (CLOCK.nowMs() - this.#lookedMs >= LOOK_MS) await this.#look();
     let hasFollowed = false;
     for (const feed of this.#feeds) hasFollowed = (await this.#follow(feed)) || hasFollowed;
@@ -195,7 +195,7 @@ class ScanImport {
 
   async #copyPage(walk: KeyWalk<SourceServer>): Promise<void> {
     const { operator, target } = this.#plan;
-    await walk.step(this.#pace.pageKeys, (db, keys) => this.#copy(walk.holder, db, keys));
+    await walk.visitPage(this.#pace.pageKeys, (db, keys) => this.#copy(walk.holder, db, keys));
     target.places = this.#copies.map(({ place }) => place);
     const copied = this.#copiedKeys;
     operator.line.show(() => bar(copied, this.#keys, `copied ${copied} of ${this.#keys} keys`));
@@ -215,7 +215,7 @@ class ScanImport {
 
   async #comparePage(comparison: Comparison): Promise<void> {
     const { line, says } = this.#options.operator;
-    await comparison.step();
+    await comparison.advance();
     line.show(() => bar(comparison.keys, 2 * this.#keys, 'comparing all keys'));
     const { isDone, speed, tally } = comparison;
     if (speed === undefined) return;

@@ -38,13 +38,13 @@ function resume(state: LuaState, coroutine: LuaCoroutine, args: readonly LuaValu
   let isDone = true;
   try {
     coroutine.run ??= RUNTIME.resume(state, coroutine.body, NATIVE, args);
-    const step = coroutine.run.next(args);
-    isDone = step.done === true;
+    const next = coroutine.run.next(args);
+    isDone = next.done === true;
     if (!isDone && state.top > coroutine.topHeld) {
       state.budget.hold((state.top - coroutine.topHeld) * PLACE_BYTES);
       coroutine.topHeld = state.top;
     }
-    return isDone ? state.settle(step.value) : (step.value as readonly LuaValue[]);
+    return isDone ? state.settle(next.value) : (next.value as readonly LuaValue[]);
   } finally {
     coroutine.top = state.top;
     coroutine.status = isDone ? 'dead' : 'suspended';

@@ -58,9 +58,9 @@ export class Chain {
   probes = 0;
   readonly #memory: Memory;
   readonly #lanes = new Lanes();
-  /** Hashes of the last item. Its bits are at first + i × step, modulo 2^64, modulo the sub-filter's bits. */
+  /** Hashes of the last item. Its bits are at first + i × stride, modulo 2^64, modulo the sub-filter's bits. */
   readonly #first = new Murmur64();
-  readonly #step = new Murmur64();
+  readonly #stride = new Murmur64();
   #words: Uint32Array;
   #root = 0;
   #tableBlock = 0;
@@ -145,7 +145,7 @@ export class Chain {
   /** Returns whether the item may have been added. Keeps its hashes for `addLast`. */
   has(bytes: Uint8Array, start: number, end: number): boolean {
     this.#first.hash(bytes, start, end, SEED_LOW, SEED_HIGH);
-    this.#step.hash(bytes, start, end, this.#first.low, this.#first.high);
+    this.#stride.hash(bytes, start, end, this.#first.low, this.#first.high);
     for (let i = this.length - 1; i >= 0; i--) if (this.#probe(i, false)) return true;
     return false;
   }
@@ -249,7 +249,7 @@ export class Chain {
     const words = this.#bits;
     const bitsLog2 = this.#field(i, BITS_LOG2);
     const bits = bitsLog2 === 0 ? this.#field(i, BYTES) * 8 : powerOfTwo(bitsLog2);
-    const step = this.#step;
+    const stride = this.#stride;
     let { low, high } = this.#first;
     let wereSet = true;
     for (let left = this.#field(i, HASHES); left > 0 && (wereSet || sets); left--) {
@@ -266,8 +266,8 @@ export class Chain {
           this.#digestWord(i, position, changed, 1);
         }
       }
-      low = (low + step.low) | 0;
-      high = (high + step.high + (low >>> 0 < step.low >>> 0 ? 1 : 0)) | 0;
+      low = (low + stride.low) | 0;
+      high = (high + stride.high + (low >>> 0 < stride.low >>> 0 ? 1 : 0)) | 0;
       this.probes++;
     }
     return wereSet;

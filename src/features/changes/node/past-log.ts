@@ -207,10 +207,10 @@ export class PastLog {
     for (;;) {
       const page = replay.page(request);
       if (page !== undefined) return { kind: 'page', page };
-      const step = await entries.next();
-      if (step.done === true) throw new OperationalError('PEER', 'no member sends its log');
-      replay.before(entryIndex(step.value), entryTimeMs(step.value), request.start);
-      replayer.apply(replay.machine, step.value, 'the log');
+      const next = await entries.next();
+      if (next.done === true) throw new OperationalError('PEER', 'no member sends its log');
+      replay.before(entryIndex(next.value), entryTimeMs(next.value), request.start);
+      replayer.apply(replay.machine, next.value, 'the log');
     }
   }
 
@@ -222,10 +222,10 @@ export class PastLog {
     for (;;) {
       for (const segment of segmentChain(await this.#segments(), last).segments) {
         const entries = await openSegment(store!, clusterId, segment);
-        for (let step = await entries.next(); step.done !== true; step = await entries.next()) {
-          if (entryIndex(step.value) <= last) continue;
+        for (let next = await entries.next(); next.done !== true; next = await entries.next()) {
+          if (entryIndex(next.value) <= last) continue;
           last++;
-          yield step.value;
+          yield next.value;
         }
       }
       if (cut?.atIndex === last) throw cut.error;
@@ -248,9 +248,9 @@ export class PastLog {
     const batches = feed.entries(from)[Symbol.asyncIterator]();
     for (;;) {
       const timer = this.#options.clock.after(SILENCE_MS, () => feed.close());
-      const step = await batches.next().finally(() => timer.cancel());
-      if (step.done === true) return;
-      yield* step.value.entries;
+      const next = await batches.next().finally(() => timer.cancel());
+      if (next.done === true) return;
+      yield* next.value.entries;
     }
   }
 }

@@ -39,7 +39,7 @@ export const JSON_TYPE = extendedType(0);
 /** A 64-bit length: the type's name in nine letters of 6 bits, and its version in 10 bits. */
 const MODULE_ID = Uint8Array.of(0x81, 0x45, 0xe2, 0x52, 0x38, 0xdf, 0x91, 0x2c, 0x03);
 const CBOR_MODULE_ID = MODULE_ID.with(-1, 4);
-/** Packed bytes that one step writes. Not fewer, since each step skips the elements before its part again. */
+/** Packed bytes that one slice writes. Not fewer, since each slice skips the elements before its part again. */
 const PART_BYTES = MiB;
 
 export class Documents implements TypeValues {

@@ -73,11 +73,11 @@ export type Replacement = (old: Value | undefined) => Uint8Array | null | undefi
 /** Replaces the values at a path in the draft. A path that ends in a name also adds that member to objects. */
 export function put(call: Call, document: Value, path: Path, replacement: Replacement): void {
   const { draft, matches, meter } = call;
-  const { steps } = path;
-  const last = steps.at(-1);
+  const { segments } = path;
+  const last = segments.at(-1);
   const copy = draft.open(document, meter);
-  if (last?.kind === 'members' && last.names.length === 1 && steps.at(-2)?.kind !== 'descend') {
-    matches.find(copy, path, meter, steps.length - 1);
+  if (last?.kind === 'members' && last.names.length === 1 && segments.at(-2)?.kind !== 'descend') {
+    matches.find(copy, path, meter, segments.length - 1);
     const name = path.constants.subarray(last.names[0], endOf(path.constants, last.names[0]!));
     const objects = editEach(call, (bytes, at, entry) =>
       kindAt(bytes, at) === Kind.object ? putMember(call, entry, name, replacement) : 0,

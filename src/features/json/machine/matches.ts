@@ -1,14 +1,14 @@
-// Finds the values that a path stands for. Every value that a step reaches gets an entry, which names the entry of its
-// container, so that a change can correct the lengths above it. Entries lie outside the heap. Hot: indexes typed arrays
-// directly.
+// Finds the values that a path stands for. Every value that a segment reaches gets an entry, which names the entry of
+// its container, so that a change can correct the lengths above it. Entries lie outside the heap. Hot: indexes typed
+// arrays directly.
 import { areEqual, compareScalars } from './compare.ts';
 import { JsonError } from './errors.ts';
 import { findMember } from './members.ts';
 import { type Meter, Ticks, UNMETERED } from './meter.ts';
 import { CONTAINER_HEAD_BYTES, countAt, elementAt, endOf, isContainer, Kind, kindAt, type Value } from './packed.ts';
-import { type Operand, type Path, ROOT, type Step, type Test } from './path.ts';
+import { type Operand, type Path, ROOT, type PathSegment, type Test } from './path.ts';
 
-/** Most values that the steps of one path reach together. */
+/** Most values that the segments of one path reach together. */
 export const ENTRIES_MAX = 1 << 22;
 /** Entry above the document. */
 export const NO_ENTRY = -1;
@@ -26,14 +26,14 @@ export class Matches {
   #constants: Uint8Array = ROOT.constants;
   #meter = UNMETERED;
 
-  /** Evaluates the first `count` steps. Throws a JsonError. */
-  find({ bytes, at }: Value, { steps, constants }: Path, meter: Meter, count = steps.length): this {
+  /** Evaluates the first `count` segments. Throws a JsonError. */
+  find({ bytes, at }: Value, { segments, constants }: Path, meter: Meter, count = segments.length): this {
     this.clear();
     this.#bytes = bytes;
     this.#constants = constants;
     this.#meter = meter;
     this.#add(at, at, NO_ENTRY);
-    this.first = this.#follow(0, steps, count);
+    this.first = this.#follow(0, segments, count);
     return this;
   }
 
@@ -76,45 +76,45 @@ export class Matches {
     return new Int32Array(keys.sort().map((key) => key % ENTRIES_MAX));
   }
 
-  /** Applies steps to the entries from `from` on. Returns the first entry of the result, which goes up to `end`. */
-  #follow(from: number, steps: readonly Step[], count: number): number {
+  /** Applies segments to the entries from `from` on. Returns the first entry of the result, which goes up to `end`. */
+  #follow(from: number, segments: readonly PathSegment[], count: number): number {
     let first = from;
     for (let i = 0; i < count && first < this.end; i++) {
       const last = this.end;
       for (let entry = first; entry < last; entry++) {
         this.#meter.spend(Ticks.value);
-        if (isContainer(this.#bytes, this.at(entry))) this.#step(entry, steps[i]!);
+        if (isContainer(this.#bytes, this.at(entry))) this.#select(entry, segments[i]!);
       }
       first = last;
     }
     return first;
   }
 
-  #step(entry: number, step: Step): void {
+  #select(entry: number, segment: PathSegment): void {
     const bytes = this.#bytes;
     const at = this.at(entry);
     const isArray = kindAt(bytes, at) === Kind.array;
-    switch (step.kind) {
+    switch (segment.kind) {
       case 'members':
         if (isArray) return;
-        for (const name of step.names) {
+        for (const name of segment.names) {
           this.#meter.spend(Ticks.value);
           const member = findMember(bytes, at, this.#constants, name, this.#meter);
           if (member >= 0) this.#add(endOf(bytes, member), member, entry);
         }
         return;
       case 'elements':
-        if (isArray) for (const index of step.indexes) this.#element(entry, index);
+        if (isArray) for (const index of segment.indexes) this.#element(entry, index);
         return;
       case 'slice':
-        return isArray ? this.#slice(entry, step) : undefined;
+        return isArray ? this.#slice(entry, segment) : undefined;
       case 'descend':
         return this.#descend(entry);
       case 'all':
       case 'filter':
         for (let item = at + CONTAINER_HEAD_BYTES, end = endOf(bytes, at); item < end;) {
           const value = isArray ? item : endOf(bytes, item);
-          if (step.kind !== 'filter' || this.#passes(step.test, value)) this.#add(value, item, entry);
+          if (segment.kind !== 'filter' || this.#passes(segment.test, value)) this.#add(value, item, entry);
           item = endOf(bytes, value);
         }
     }
@@ -131,7 +131,7 @@ export class Matches {
   }
 
   /** Takes elements as Python's slices do. */
-  #slice(entry: number, { start, end, step }: Step & { kind: 'slice' }): void {
+  #slice(entry: number, { start, end, step }: PathSegment & { kind: 'slice' }): void {
     const bytes = this.#bytes;
     const count = countAt(bytes, this.at(entry));
     const [lowest, highest] = step > 0 ? [0, count] : [-1, count - 1];
@@ -199,7 +199,7 @@ export class Matches {
     const { end } = this;
     const from = operand.kind === 'root' ? this.at(0) : value;
     this.#add(from, from, NO_ENTRY);
-    const first = this.#follow(end, operand.steps, operand.steps.length);
+    const first = this.#follow(end, operand.segments, operand.segments.length);
     const at = first < this.end ? this.at(first) : -1;
     this.end = end;
     return at;

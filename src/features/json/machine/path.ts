@@ -14,7 +14,7 @@ export const PATH_BYTES_MAX = 64 * KiB;
 /** Deepest nesting of parentheses and filters, which are parsed and evaluated by recursion. */
 const FILTER_DEPTH_MAX = 64;
 
-export type Step =
+export type PathSegment =
   /** Names are packed strings in `Path.constants`. */
   | { readonly kind: 'members'; readonly names: readonly number[] }
   | { readonly kind: 'elements'; readonly indexes: readonly number[] }
@@ -24,7 +24,7 @@ export type Step =
 
 export type Operand =
   | { readonly kind: 'constant'; readonly at: number }
-  | { readonly kind: 'current' | 'root'; readonly steps: readonly Step[] };
+  | { readonly kind: 'current' | 'root'; readonly segments: readonly PathSegment[] };
 
 const COMPARISONS = ['==', '!=', '<=', '>=', '<', '>'] as const;
 export type Comparison = (typeof COMPARISONS)[number];
@@ -36,12 +36,12 @@ export type Test =
 
 export interface Path {
   readonly isLegacy: boolean;
-  readonly steps: readonly Step[];
+  readonly segments: readonly PathSegment[];
   /** Packed names and constants. */
   readonly constants: Uint8Array;
 }
 
-export const LEGACY_ROOT: Path = { isLegacy: true, steps: [], constants: new Uint8Array(0) };
+export const LEGACY_ROOT: Path = { isLegacy: true, segments: [], constants: new Uint8Array(0) };
 export const ROOT: Path = { ...LEGACY_ROOT, isLegacy: false };
 
 const OUTER_NAME = /[^.[\] \t\r\n"'<>=!]{1,65536}/y;
@@ -67,36 +67,36 @@ class PathParser {
     const isLegacy = !this.#takes('$');
     constants.clear();
     const first = this.#match(OUTER_NAME);
-    const steps = this.#steps(first === undefined ? [] : [this.#member(first)]);
+    const segments = this.#segments(first === undefined ? [] : [this.#member(first)]);
     if (this.#at < this.#text.length) throw this.#error("'.' or '['");
-    return { isLegacy, steps, constants: Buffer.from(constants.view()) };
+    return { isLegacy, segments, constants: Buffer.from(constants.view()) };
   }
 
-  #member(name: string): Step {
+  #member(name: string): PathSegment {
     return name === '*' ? { kind: 'all' } : { kind: 'members', names: [constant(Kind.string, name)] };
   }
 
-  #steps(steps: Step[]): Step[] {
+  #segments(segments: PathSegment[]): PathSegment[] {
     for (;;) {
-      if (this.#takes('[')) steps.push(this.#brackets());
+      if (this.#takes('[')) segments.push(this.#brackets());
       else if (this.#takes('.')) {
         const descends = this.#takes('.');
-        if (descends) steps.push({ kind: 'descend' });
+        if (descends) segments.push({ kind: 'descend' });
         const name = this.#match(this.#depth === 0 ? OUTER_NAME : INNER_NAME);
-        if (name !== undefined) steps.push(this.#member(name));
+        if (name !== undefined) segments.push(this.#member(name));
         else if (this.#text[this.#at] !== '[' && !(descends && this.#at === this.#text.length))
           throw this.#error('a name');
-      } else return steps;
+      } else return segments;
     }
   }
 
-  #brackets(): Step {
-    const step = this.#selector();
+  #brackets(): PathSegment {
+    const segment = this.#selector();
     this.#expect(']');
-    return step;
+    return segment;
   }
 
-  #selector(): Step {
+  #selector(): PathSegment {
     if (this.#takesToken('*')) return { kind: 'all' };
     if (this.#takesToken('?')) return { kind: 'filter', test: this.#group() };
     if (this.#isAtQuote) return { kind: 'members', names: this.#list(() => this.#quoted()) };
@@ -159,8 +159,8 @@ class PathParser {
   }
 
   #operand(): Operand {
-    if (this.#takesToken('@')) return { kind: 'current', steps: this.#steps([]) };
-    if (this.#takesToken('$')) return { kind: 'root', steps: this.#steps([]) };
+    if (this.#takesToken('@')) return { kind: 'current', segments: this.#segments([]) };
+    if (this.#takesToken('$')) return { kind: 'root', segments: this.#segments([]) };
     if (this.#isAtQuote) return { kind: 'constant', at: this.#quoted() };
     const number = this.#match(NUMBER);
     if (number !== undefined) return { kind: 'constant', at: constant(Kind.number, number) };

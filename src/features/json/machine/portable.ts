@@ -3,14 +3,14 @@
 import { Audience, type Propagation } from '../../../commands/effects/effects.ts';
 import type { Args } from '../../../resp/args.ts';
 import { JsonError } from './errors.ts';
-import { parsePath, type Step } from './path.ts';
+import { parsePath, type PathSegment } from './path.ts';
 
-const isPortableStep = (step: Step): boolean =>
-  step.kind === 'slice' ? step.step > 0 : step.kind !== 'filter' && step.kind !== 'descend';
+const isPortableSegment = (segment: PathSegment): boolean =>
+  segment.kind === 'slice' ? segment.step > 0 : segment.kind !== 'filter' && segment.kind !== 'descend';
 
 function isPortablePath(text: string): boolean {
   try {
-    return parsePath(text).steps.every(isPortableStep);
+    return parsePath(text).segments.every(isPortableSegment);
   } catch (thrown) {
     if (thrown instanceof JsonError) return false;
     throw thrown;

@@ -83,7 +83,7 @@ function set(call: Call): void {
   }
   const [path, key] = [call.pathAt(2), keyAt(call, 1)];
   const isBarred = (exists: boolean): boolean => (exists ? nx : xx);
-  if (path.steps.length > 0) {
+  if (path.segments.length > 0) {
     const isChanged = putBelowRoot(call, key, path, (old) => (isBarred(old !== undefined) ? undefined : value));
     return isChanged ? reply.ok() : reply.null();
   }
@@ -101,7 +101,7 @@ function mergeAtPath(call: Call): void {
     if (call.made.length > DOCUMENT_BYTES_MAX) throw new JsonError(JsonErrors.tooLarge);
     return call.made.view();
   };
-  if (path.steps.length > 0) putBelowRoot(call, key, path, merged);
+  if (path.segments.length > 0) putBelowRoot(call, key, path, merged);
   else putRoot(call, key, merged(key === 0 ? undefined : call.documents.open(key)) ?? Uint8Array.of(Kind.null));
   call.context.reply.ok();
 }
@@ -117,7 +117,7 @@ function setMany(call: Call): void {
     meter.spend(64 * Ticks.value + args.length(i) * Ticks.text);
     const [name, key, path] = [args.latin1(i), keyAt(call, i), call.pathAt(i + 1)];
     let packed = call.valuesAt(i + 2);
-    if (path.steps.length > 0) {
+    if (path.segments.length > 0) {
       const [earlier, value] = [changed.get(name), packed];
       if (earlier === undefined && key === 0) throw new JsonError(JsonErrors.notRoot);
       put(call, earlier ? { bytes: copies.bytes, at: earlier.at } : call.documents.open(key), path, () => value);
@@ -151,7 +151,7 @@ function remove(call: Call): void {
   const path = call.pathAt(2);
   const key = keyAt(call, 1);
   if (key === 0) return context.reply.integer(0);
-  const isWhole = path.steps.every(({ kind }) => kind === 'descend');
+  const isWhole = path.segments.every(({ kind }) => kind === 'descend');
   if (isWhole) {
     call.meter.spend(context.keyspace.packedLength(key)! * call.meter.prices.digested);
     context.db.remove(key);

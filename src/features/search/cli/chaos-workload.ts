@@ -49,7 +49,7 @@ const indexOf = (format: Format, isSecond: boolean): string =>
 /** Returns a client that takes errors of these kinds as refusals. */
 const excusing = (client: Caller, ...errors: readonly RegExp[]): Caller => ({
   id: client.id,
-  onOneConnection: (steps) => client.onOneConnection(steps),
+  onOneConnection: (calls) => client.onOneConnection(calls),
   async call(...words) {
     const outcome = await client.call(...words); // at most 64: the longest is FT.CREATE
     const isExcused = outcome?.kind === 'wrong' && errors.some((error) => error.test(outcome.error!));

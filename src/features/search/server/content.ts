@@ -30,7 +30,7 @@ function jsonAt(index: Index, key: Handle, { path }: Source, givesArrays: boolea
   const at = found.at(found.first);
   const kind = kindAt(bytes, at);
   if (givesArrays) printer.matches(bytes, found);
-  else if (kind >= Kind.array || path!.steps.length === 0) printer.value(bytes, at);
+  else if (kind >= Kind.array || path!.segments.length === 0) printer.value(bytes, at);
   else if (kind >= Kind.number) return { bytes, start: textAt(bytes, at), end: endOf(bytes, at) };
   else if (kind === Kind.null) return undefined;
   else printed.latin1(kind === Kind.true ? '1' : '0');

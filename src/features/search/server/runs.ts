@@ -168,9 +168,9 @@ export class Runs {
       }
       run.begun ??= this.#begin(run.task, indexes);
     }
-    const step = run.begun.work.next();
-    if (step.done !== true) return 'slice';
-    run.result = step.value;
+    const next = run.begun.work.next();
+    if (next.done !== true) return 'slice';
+    run.result = next.value;
     return undefined;
   }
 

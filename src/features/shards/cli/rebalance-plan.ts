@@ -120,7 +120,7 @@ function pickForGap(offer: readonly number[], bytes: Float64Array, gap: number, 
 /**
  * Evens out memory as far as whole slots allow. `bytes`: the memory of each slot. Shards above the mean give to those
  * below it, and no more than their surplus, so no byte moves in vain unless single slots are larger than the tolerance.
- * Every step lowers the sum of the squares of the loads, so the plan ends.
+ * Every move lowers the sum of the squares of the loads, so the plan ends.
  */
 export function planByMemory(shards: readonly Holding[], bytes: Float64Array): Order[] {
   const layout = new Layout(shards, bytes);
@@ -129,7 +129,7 @@ export function planByMemory(shards: readonly Holding[], bytes: Float64Array): O
   const tolerance = Math.max(EVEN_SHARE * mean, EVEN_BYTES);
   // The receiver must end within the tolerance even if all other shards stop short.
   const slack = tolerance / (2 * shards.length);
-  const step = (choose: (source: number, receiver: number) => number[]): boolean => {
+  const tryMove = (choose: (source: number, receiver: number) => number[]): boolean => {
     const places = layout.heaviestFirst;
     for (const source of places)
       for (const receiver of places.toReversed()) {
@@ -145,7 +145,7 @@ export function planByMemory(shards: readonly Holding[], bytes: Float64Array): O
   };
   const narrowing = (source: number, receiver: number): number[] =>
     pickForGap(layout.offer(source, receiver), bytes, loads[source]! - loads[receiver]!, tolerance);
-  while (step(towardsMean) || step(narrowing));
+  while (tryMove(towardsMean) || tryMove(narrowing));
   return layout.orders;
 }
 

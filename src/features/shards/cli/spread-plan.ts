@@ -1,13 +1,13 @@
 // Plans which members move to which machines. A machine is a host name, as the members' addresses have it.
 //
 // The plan first parts members of one shard that share a machine, then evens out the number of members on each. Every
-// step lowers one of the two measures without raising the first, so it ends.
+// action lowers one of the two measures without raising the first, so it ends.
 import type { ReportedMember } from '../../../server/cluster-report.ts';
 import type { ShardReport } from '../server/report.ts';
 
 export type Place = Pick<ReportedMember, 'name' | 'host' | 'plainPort' | 'tlsPort' | 'peerPort'>;
 
-export interface Step {
+export interface SpreadAction {
   readonly shard: string;
   readonly from: Place;
   readonly to: Place;
@@ -19,7 +19,7 @@ export interface Member {
 }
 
 interface Placed extends Member {
-  /** The member leads, or is the result of an earlier step: moving it costs more. */
+  /** The member leads, or is the result of an earlier action: moving it costs more. */
   readonly isCostly: boolean;
 }
 
@@ -72,20 +72,20 @@ export function planSpread(
   reports: readonly ShardReport[],
   newHosts: readonly string[],
   witnesses: readonly Member[] = [],
-): Step[] {
+): SpreadAction[] {
   let members: readonly Placed[] = reports.flatMap(({ name: shard, members: all, leader }) =>
     all.map((place) => ({ shard, place, isCostly: place.id === leader })),
   );
   const hosts = [...new Set([...members.map(({ place }) => place.host), ...newHosts])];
   // Names and ports are not used twice: a removed member's directory and process may still be there.
   const used = [...members, ...witnesses];
-  const steps: Step[] = [];
+  const actions: SpreadAction[] = [];
   for (let move = bestMove(members, hosts, witnesses); move !== undefined; move = bestMove(members, hosts, witnesses)) {
     const [member, host] = move;
     const moved = { shard: member.shard, place: placeOn(host, member, used), isCostly: true };
-    steps.push({ shard: member.shard, from: member.place, to: moved.place });
+    actions.push({ shard: member.shard, from: member.place, to: moved.place });
     members = members.map((other) => (other === member ? moved : other));
     used.push(moved);
   }
-  return steps;
+  return actions;
 }

@@ -13,7 +13,7 @@ import { print, tableText } from '../../../platform/terminal.ts';
 import { endpointOf } from '../../../server/announced.ts';
 import { leaderOf, type ShardReport } from '../server/report.ts';
 import { addressOfMember, askShards, connectShard, takeOnlyTarget, wrongUse } from './reach.ts';
-import { type Member, type Place, planSpread, type Step } from './spread-plan.ts';
+import { type Member, type Place, planSpread, type SpreadAction } from './spread-plan.ts';
 
 const HOST = /^(?:[A-Za-z0-9._-]+|[0-9A-Fa-f:.]+)$/;
 const POLL_MS = 250;
@@ -94,7 +94,7 @@ class Watch {
   }
 }
 
-async function startMember(command: string, { shard, to }: Step, join: string): Promise<void> {
+async function startMember(command: string, { shard, to }: SpreadAction, join: string): Promise<void> {
   const env = {
     ...process.env,
     SHARD: shard,
@@ -113,8 +113,8 @@ async function startMember(command: string, { shard, to }: Step, join: string): 
     );
 }
 
-async function carryOut(watch: Watch, step: Step, start: string | undefined): Promise<void> {
-  const { shard, from, to } = step;
+async function carryOut(watch: Watch, action: SpreadAction, start: string | undefined): Promise<void> {
+  const { shard, from, to } = action;
   const member = ({ members }: ShardReport, { name }: Place) => members.find((each) => each.name === name);
   const size = (await watch.askLeader(shard, membersAt)).length;
   const added = await watch.change(
@@ -126,7 +126,7 @@ async function carryOut(watch: Watch, step: Step, start: string | undefined): Pr
   print(
     `${shard}: added ${to.name}. If this command is interrupted, finish the step once ${to.name} votes: holdfast removenode ${from.name} --to ${join}, then holdfast resize ${size}`,
   );
-  if (start !== undefined) await startMember(start, step, join);
+  if (start !== undefined) await startMember(start, action, join);
   else
     print(
       `${shard}: on ${to.host}, give FILE the lines "shard ${shard}", "node-id ${to.name}", "port ${to.plainPort}"` +
@@ -171,10 +171,10 @@ export async function spreadShards(args: readonly string[]): Promise<void> {
   const watch = new Watch(await takeOnlyTarget(words, 'spread'));
   const reports = await watch.reports();
   demandHealth(reports);
-  const steps = planSpread(reports, hosts, await witnesses(watch, reports));
-  if (steps.length === 0) return print('the members are spread evenly; nothing to do');
-  const rows = steps.map(({ shard, from, to }) => [shard, from.name, addressText(from), to.name, addressText(to)]);
+  const actions = planSpread(reports, hosts, await witnesses(watch, reports));
+  if (actions.length === 0) return print('the members are spread evenly; nothing to do');
+  const rows = actions.map(({ shard, from, to }) => [shard, from.name, addressText(from), to.name, addressText(to)]);
   print(tableText([['shard', 'member', 'at', 'becomes', 'at'], ...rows]));
   if (!isApplied) return print('nothing was changed; add --apply to carry this out');
-  for (const step of steps) await carryOut(watch, step, start);
+  for (const action of actions) await carryOut(watch, action, start);
 }

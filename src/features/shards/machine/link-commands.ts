@@ -61,9 +61,9 @@ function ask(context: CommandContext): void {
 
 function backupBarrier(context: CommandContext): void {
   const { args, reply, server, session } = context;
-  const step = (['hold', 'release'] as const).find((word) => args.is(2, word.toUpperCase()));
-  if (step === undefined) return reply.error(Errors.syntax);
-  replyLater(context, (done) => linksOf(server)!.backupBarrier[step](session.id, done));
+  const verb = (['hold', 'release'] as const).find((word) => args.is(2, word.toUpperCase()));
+  if (verb === undefined) return reply.error(Errors.syntax);
+  replyLater(context, (done) => linksOf(server)!.backupBarrier[verb](session.id, done));
 }
 
 const command = family({ group: 'holdfast', insideExec: 'refuse', since: '0.1.0', machineVersion: 6 });

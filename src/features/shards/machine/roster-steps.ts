@@ -16,8 +16,8 @@ import { NO_SHARDS, SHARDS_ONLY } from './link-commands.ts';
 import { ownershipOf } from './part.ts';
 import { CLUSTER_ID, parseLines, SHARD_NAME } from './record.ts';
 
-/** Step that a leader logs. Returns an error text, or undefined for OK. */
-export type Step = (context: CommandContext) => string | void;
+/** Applies a step that a leader has logged. Returns an error text, or undefined for OK. */
+export type StepHandler = (context: CommandContext) => string | void;
 
 function identify(context: CommandContext): string | void {
   const { args, logTimeMs } = context;
@@ -64,7 +64,7 @@ function regroup(context: CommandContext): string | void {
   if (copy !== undefined && replacing === undefined && holderOf(lines, ownership.name) === id) ownership.regroup(lines);
 }
 
-export const ROSTER_STEPS: ReadonlyMap<string, readonly [words: number, step: Step]> = new Map([
+export const ROSTER_STEPS: ReadonlyMap<string, readonly [words: number, step: StepHandler]> = new Map([
   ['IDENTIFY', [4, identify]],
   ['LEARN', [4, learn]],
   ['ABSENT', [6, absent]],

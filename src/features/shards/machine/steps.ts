@@ -33,7 +33,7 @@ import { FOREIGN_KEY, loadKeyFile } from './key-file.ts';
 import { SHARDS_ONLY } from './link-commands.ts';
 import { ownershipOf } from './part.ts';
 import { SHARD_NAME } from './record.ts';
-import { fence, ROSTER_STEPS, type Step } from './roster-steps.ts';
+import { fence, ROSTER_STEPS, type StepHandler } from './roster-steps.ts';
 import { ROSTER_SINCE } from './roster.ts';
 import { type Outcome, type Ownership, STALE } from './state.ts';
 
@@ -169,7 +169,7 @@ function open(context: CommandContext): string | void {
   ownership.openTaking();
 }
 
-const OWN_STEPS: ReadonlyMap<string, readonly [words: number, step: Step]> = new Map([
+const OWN_STEPS: ReadonlyMap<string, readonly [words: number, step: StepHandler]> = new Map([
   ['SHARD', [5, becomeShard]],
   ['JOIN', [5, becomeShard]],
   ['BEGIN', [6, begin]],

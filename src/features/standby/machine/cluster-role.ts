@@ -22,7 +22,7 @@ import {
 } from './state.ts';
 
 /** Change that a standby's leader logs, as the guard of a step. */
-export type Step =
+export type StandbyStep =
   /** The commands delete all data, and begin a copy. */
   | { readonly kind: 'copy' }
   /** A copy begins beside the data. A page ends that: with STEP INSTALL the copy replaces them, else it is dropped. */
@@ -247,7 +247,7 @@ export class ClusterRole {
   // --- This cluster's leader
 
   /** Makes a step's change, if no other came after the `steps` that it was made for. */
-  step(steps: number, step: Step): string | undefined {
+  step(steps: number, step: StandbyStep): string | undefined {
     const { role } = this.state;
     if (steps !== this.state.steps || role.kind === 'primary' || role.kind === 'fenced') return STALE;
     this.#beforeStep = role;

@@ -17,7 +17,7 @@ import type { Reply } from '../../../resp/reply.ts';
 import { IDS_TRAVEL_SINCE } from '../../once/machine/ids.ts';
 import { onceOf } from '../../once/machine/records.ts';
 import { type PullRequest, STANDBY_API } from './api.ts';
-import type { Step } from './cluster-role.ts';
+import type { StandbyStep } from './cluster-role.ts';
 import { beginIdsOfStep, idsHorizonMs, receiveIds } from './ids.ts';
 import { clusterRoleOf } from './part.ts';
 import { applyStaged, installStaged } from './staged-copy.ts';
@@ -162,7 +162,7 @@ function step(context: CommandContext): string | undefined {
     // A longer retention lets the primary accept ids from further ahead.
     if (ids?.lacksSome === true) ids.mayLackBefore(horizonMs());
   } else {
-    const change = JSON.parse(args.latin1(3)) as Step;
+    const change = JSON.parse(args.latin1(3)) as StandbyStep;
     const refusal = clusterRole.step(args.integer(2), change);
     if (refusal !== undefined) return refusal;
     if (ids !== undefined) beginIdsOfStep(ids, change, horizonMs());

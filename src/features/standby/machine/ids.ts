@@ -7,7 +7,7 @@ import type { ReplicatedSettings } from '../../../base/replicated-settings.ts';
 import { Errors } from '../../../commands/errors.ts';
 import type { Args } from '../../../resp/args.ts';
 import { isHashKey, type OnceIds } from '../../once/machine/ids.ts';
-import type { Step } from './cluster-role.ts';
+import type { StandbyStep } from './cluster-role.ts';
 import type { Role } from './state.ts';
 
 export interface IdsHorizon {
@@ -23,7 +23,7 @@ export function idsHorizonMs({ role, logTimeMs, settings }: IdsHorizon): number 
 }
 
 /** Acts on the guard of a step, before its commands run. */
-export function beginIdsOfStep(ids: OnceIds, step: Step, horizonMs: number): void {
+export function beginIdsOfStep(ids: OnceIds, step: StandbyStep, horizonMs: number): void {
   if (step.kind === 'copy') ids.clear();
   else if (step.kind !== 'page') return;
   const head = step.kind === 'page' ? step.head.ids : undefined;

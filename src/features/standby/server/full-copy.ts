@@ -17,7 +17,7 @@ import type { Connection } from '../../../server/links/connection.ts';
 import { type JobHost, sleep } from '../../../server/links/jobs.ts';
 import { cutMs } from '../../../server/replicas/whole-keys.ts';
 import type { PulledPage } from '../machine/api.ts';
-import type { Step } from '../machine/cluster-role.ts';
+import type { StandbyStep } from '../machine/cluster-role.ts';
 import { nameOf, type OtherCluster, type Position, STAGING_SINCE } from '../machine/state.ts';
 import { allowSilence, pagesOf } from './remote.ts';
 
@@ -43,7 +43,7 @@ export interface CopyLink {
   readonly primary: OtherCluster;
   /** Position after the last step; undefined while the data are no state that the primary had. */
   readonly position: Position | undefined;
-  step(step: Step, commands?: Uint8Array): Job;
+  step(step: StandbyStep, commands?: Uint8Array): Job;
   apply(pages: readonly PulledPage[]): Job;
   reportIfDue(): Job;
 }

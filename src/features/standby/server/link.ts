@@ -15,7 +15,7 @@ import type { Connection } from '../../../server/links/connection.ts';
 import { type JobHost, sleep } from '../../../server/links/jobs.ts';
 import { submitStep } from '../../../server/links/steps.ts';
 import type { PulledPage } from '../machine/api.ts';
-import type { Step } from '../machine/cluster-role.ts';
+import type { StandbyStep } from '../machine/cluster-role.ts';
 import { clusterWords } from '../machine/commands.ts';
 import { clusterRoleOf } from '../machine/part.ts';
 import {
@@ -253,7 +253,7 @@ class Visit implements CopyLink {
     this.#steppedMs = this.#server.monotonicMs();
   }
 
-  *step(step: Step, commands?: Uint8Array): Job {
+  *step(step: StandbyStep, commands?: Uint8Array): Job {
     const { engine } = this.#server;
     const shortage = engine.logQuota.shortage(commands?.length ?? 0);
     if (shortage === 'log-full')

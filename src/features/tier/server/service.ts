@@ -7,7 +7,7 @@ import { figuresOf, infoOf, writeMetrics } from './figures.ts';
 import { ReadFetches } from './read-fetches.ts';
 
 /** Keys between two looks at the clock, and the time for cooling in one turn. */
-const STEP_LOOKS = 128;
+const ROUND_LOOKS = 128;
 const SLICE_MS = 1;
 const REST_MS = 2;
 /** Least time between two log lines about a disk that takes no more. */
@@ -77,8 +77,8 @@ class TierService implements Service {
     const { residentBytes } = keyspace;
     const untilMs = server.monotonicMs() + SLICE_MS;
     // The simulation's clock stands still meanwhile.
-    for (let steps = 0; steps < STEP_LOOKS && server.monotonicMs() < untilMs; steps++)
-      if (!keyspace.coolStep(STEP_LOOKS)) return;
+    for (let rounds = 0; rounds < ROUND_LOOKS && server.monotonicMs() < untilMs; rounds++)
+      if (!keyspace.coolStep(ROUND_LOOKS)) return;
     this.#isCooling = keyspace.residentBytes < residentBytes;
     if (this.#isCooling) server.options.clock.after(REST_MS, () => this.#cool());
   }

@@ -35,11 +35,11 @@ test('a walk repeats a page that failed, goes through all databases, and starts 
   const seen: string[] = [];
   const visit = (db: number, keys: readonly Uint8Array[]): Promise<void> =>
     Promise.resolve(void seen.push(`${db}${keys.join()}`));
-  while (seen.length < 1) await walk.step(1, visit);
-  await expect(walk.step(1, () => Promise.reject(new Error('away')))).rejects.toThrow('away');
-  while (seen.length < 3) await walk.step(1, visit);
+  while (seen.length < 1) await walk.visitPage(1, visit);
+  await expect(walk.visitPage(1, () => Promise.reject(new Error('away')))).rejects.toThrow('away');
+  while (seen.length < 3) await walk.visitPage(1, visit);
   holder.process = 'second';
-  while (!walk.place.isDone) await walk.step(1, visit);
+  while (!walk.place.isDone) await walk.visitPage(1, visit);
   expect(seen).toEqual(['2a', '2b', '10a', '2a', '2b', '10a', '10b']);
 });
 
@@ -70,7 +70,7 @@ test('a key that expires at any step is compared or deleted, and the speed is kn
     for (let step = 0; !comparison.isDone; step++) {
       if (step === expiresAt) there.gone.add('k14');
       if (step === 11) expect(comparison.speed).toEqual({ sourceKeyMs: 3, targetKeyMs: 1, keys: 10 });
-      await comparison.step();
+      await comparison.advance();
     }
     expect(settled, `expiry at step ${expiresAt}`).toEqual(new Set(names));
   }

@@ -6,7 +6,7 @@ import { type CommonOptions, namesFrom, type Property, propertyOf } from '../req
 import { compileExpression, type Names } from './expression.ts';
 import type { SortKey } from './order.ts';
 import { reducerOf } from './reducers.ts';
-import type { Step } from './steps.ts';
+import type { AggregateStep } from './steps.ts';
 
 const STEPS_MAX = 256;
 const COLUMNS_MAX = 1024;
@@ -31,7 +31,7 @@ export class Plan implements Names {
   readonly loaded = new Map<number, Loaded>();
   /** Columns of a document's row that steps read or write. */
   readonly used = new Set<number>();
-  readonly steps: Step[] = [];
+  readonly steps: AggregateStep[] = [];
   readonly givesArrays: boolean;
   readonly parameters: ReadonlyMap<string, string>;
   /** Names of the columns behind the last step. The one for LOAD * has none. */
@@ -106,7 +106,8 @@ export class Plan implements Names {
     const stage = steps.slice(steps.findLastIndex(({ kind }) => kind === 'group') + 1);
     const first = stage.find(({ kind }) => kind !== 'row');
     const at = first === undefined || stage.some(({ kind }) => kind === 'sort') ? steps.length : steps.indexOf(first);
-    const writesKey = (step: Step): boolean => step.kind === 'row' && keys.some(({ column }) => column === step.column);
+    const writesKey = (step: AggregateStep): boolean =>
+      step.kind === 'row' && keys.some(({ column }) => column === step.column);
     steps.splice(steps.slice(at).some(writesKey) ? steps.length : at, 0, { kind: 'sort', keys });
   }
 }

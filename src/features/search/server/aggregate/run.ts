@@ -16,7 +16,7 @@ import { type Grouping, Groups, type SavedGroup } from './groups.ts';
 import { replyRows } from './replies.ts';
 import { Pipeline, Plan } from './request.ts';
 import { bestRows, firstRows, inOrder, type RankedRow } from './rows.ts';
-import { type RowStep, type Step, type Table, tableAfter } from './steps.ts';
+import { type RowStep, type AggregateStep, type Table, tableAfter } from './steps.ts';
 import { Tally } from './tally.ts';
 
 /** Most steps that run in the sweep, where a row can't pause between them. */
@@ -24,7 +24,7 @@ const SWEPT_STEPS_MAX = 8;
 
 /** Beginning of a pipeline. */
 interface Head<Item = RankedRow | SavedGroup> {
-  readonly laterSteps: readonly Step[];
+  readonly laterSteps: readonly AggregateStep[];
   inquire(site: Site): Inquiry<Part<Item>>;
   join(parts: ReadonlyArray<Part<Item>>, surroundings: Surroundings): Work<Omit<Table, 'columns'>>;
 }

@@ -16,7 +16,7 @@ export interface RowStep {
   readonly column: number | undefined;
 }
 
-export type Step =
+export type AggregateStep =
   | RowStep
   | ({ readonly kind: 'group' } & Grouping)
   | { readonly kind: 'sort'; readonly keys: readonly SortKey[] }
@@ -41,7 +41,7 @@ export function passes(row: Row, { column, expression, size }: RowStep, pace: Pa
   return column !== undefined || isTrue(value);
 }
 
-function* rowsAfter(step: Step, rows: Row[], surroundings: Surroundings): Work<Row[]> {
+function* rowsAfter(step: AggregateStep, rows: Row[], surroundings: Surroundings): Work<Row[]> {
   const { hold, pace } = surroundings;
   switch (step.kind) {
     case 'row': {
@@ -67,7 +67,7 @@ function* rowsAfter(step: Step, rows: Row[], surroundings: Surroundings): Work<R
 }
 
 /** The table has the names of the columns behind the last step already. */
-export function* tableAfter(steps: readonly Step[], table: Table, surroundings: Surroundings): Work<Table> {
+export function* tableAfter(steps: readonly AggregateStep[], table: Table, surroundings: Surroundings): Work<Table> {
   let { rows, total } = table;
   for (const step of steps) {
     rows = yield* rowsAfter(step, rows, surroundings);

@@ -36,9 +36,9 @@ function isNear(a: string, b: string, edits: number): boolean {
 function fitsWildcard(pattern: string, text: string): boolean {
   let [p, t, afterStar, starTook] = [0, 0, -1, 0];
   while (t < text.length) {
-    const step = pattern[p] === '\\' ? 2 : 1;
+    const width = pattern[p] === '\\' ? 2 : 1;
     if (pattern[p] === '*') [afterStar, starTook] = [++p, t];
-    else if (pattern[p] === '?' || pattern[p + step - 1] === text[t]) [p, t] = [p + step, t + 1];
+    else if (pattern[p] === '?' || pattern[p + width - 1] === text[t]) [p, t] = [p + width, t + 1];
     else if (afterStar < 0) return false;
     else [p, t] = [afterStar, ++starTook];
   }
