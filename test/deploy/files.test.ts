@@ -34,8 +34,8 @@ test('each node of the compose file has a valid configuration, and a volume of i
 test("the image's build gets all that the package is made from", () => {
   const given = [...read('deploy/Containerfile.dockerignore').matchAll(/^!(.*)/gm)].map(([, name]) => name!);
   expect(given.filter((name) => !fs.existsSync(path.join(root, name)))).toEqual([]);
-  const needed = manifest.files.map((file) => file.split('/')[0]!.replace('dist', 'src'));
-  expect(needed.filter((name) => !given.includes(name))).toEqual([]);
+  const needed = manifest.files.map((file) => file.replace(/^dist\//, 'src/'));
+  expect(needed.filter((file) => !given.some((name) => file === name || file.startsWith(`${name}/`)))).toEqual([]);
 });
 
 test('the chart has the current alerts', () => {
