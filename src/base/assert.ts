@@ -32,6 +32,7 @@ export function assertLocal(condition: unknown, message: string | (() => string)
 export function isLocalFault(thrown: unknown): boolean {
   return (
     thrown instanceof LocalFault ||
+    // Not protocol: V8 gives these errors no code.
     (thrown instanceof RangeError && /allocation failed|out of memory|call stack/i.test(thrown.message))
   );
 }

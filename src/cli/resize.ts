@@ -2,7 +2,8 @@
 // while leaders change, so it tries again until its time is up.
 import { setTimeout as pause } from 'node:timers/promises';
 import { OperationalError } from '../base/errors.ts';
-import type { RespAddress } from '../client/resp-client.ts';
+import { isReply } from '../base/refusals/frozen-replies.ts';
+import { CommandRefused, type RespAddress } from '../client/resp-client.ts';
 import { takeWaitMs } from '../platform/options.ts';
 import { print } from '../platform/terminal.ts';
 import { atLeader, membersAt } from './members-command.ts';
@@ -10,8 +11,12 @@ import { takeTarget } from './target.ts';
 
 const WAIT_SECONDS_DEFAULT = 120;
 const PAUSE_MS = 250;
-/** Errors that no second try would change. */
-const FINAL = /\b(NOAUTH|WRONGPASS|NOPERM|DENIED|unknown subcommand|the size must)\b/;
+const NOT_ALLOWED = /^(NOAUTH|WRONGPASS|NOPERM|DENIED) /;
+
+/** Returns true for an error that no second try would change. */
+const isFinal = (thrown: OperationalError): boolean =>
+  thrown instanceof CommandRefused &&
+  (NOT_ALLOWED.test(thrown.reply) || isReply(thrown.reply, ['unknown-subcommand', 'wrong-size']));
 
 const wrong = (text: string): OperationalError => new OperationalError('CONFIG', `command line: ${text}`);
 
@@ -42,8 +47,7 @@ export async function resize(args: readonly string[]): Promise<void> {
       const room = names.length < size ? `; ${size - names.length} more may join by holdfast start` : '';
       return print(`the size is ${size}, and the members are ${names.join(', ')}${room}.`);
     } catch (thrown) {
-      if (!(thrown instanceof OperationalError) || FINAL.test(thrown.message) || performance.now() >= untilMs)
-        throw thrown;
+      if (!(thrown instanceof OperationalError) || isFinal(thrown) || performance.now() >= untilMs) throw thrown;
     }
   }
 }

@@ -4,6 +4,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import type { Verification } from '../base/backup-state.ts';
 import { errorText, OperationalError } from '../base/errors.ts';
+import { isReply } from '../base/refusals/frozen-replies.ts';
 import { errorOf, RespClient } from '../client/resp-client.ts';
 import { chooseStore } from '../node/store-options.ts';
 import { takeOption } from '../platform/options.ts';
@@ -137,7 +138,7 @@ async function create(words: string[]): Promise<void> {
       const error = errorOf(await reply);
       if (error === undefined) break;
       // A snapshot begun earlier may lack the latest writes.
-      if (!/already in progress/.test(error))
+      if (!isReply(error, ['save-in-progress']))
         throw new OperationalError('SNAPSHOT', `${client.address} answered: ${error.replace(/^ERR /, '')}`);
       await new Promise((resolve) => setTimeout(resolve, POLL_MS));
     }

@@ -20,7 +20,7 @@ import { type ReadSegment, segmentReader } from '../snapshots/restore/sources.ts
 import { ENCRYPTED_HEADER_BYTES, objectKeyId } from '../snapshots/stores/encrypted-store.ts';
 import { type CopyOrder, SecondCopy, type IncrementalCopy, takeMemoryAndTier } from './second-copy.ts';
 
-/** Head of a fault that a run without --all may be unable to see. */
+/** Head of a fault that a run without --all may be unable to see. Other releases read it from the store: it is frozen. */
 const BY_ALL = 'with --all: ';
 
 /** Returns the snapshot that --index names, or else the newest complete one. */

@@ -3,6 +3,7 @@
 import net from 'node:net';
 import { connect as connectTls, type TLSSocket } from 'node:tls';
 import { OperationalError, errorText } from '../base/errors.ts';
+import { isReply } from '../base/refusals/frozen-replies.ts';
 import { credentialsOf, distrustOf, type TlsCredentials } from '../platform/tls-dial.ts';
 import { ReplyParser, type RespValue } from '../resp/reply-parser.ts';
 import type { Word } from '../server/links/connection.ts';
@@ -50,6 +51,17 @@ export function parseAddress(text: string, password: string): RespAddress {
   if (match === null || port < 1 || port > 65_535)
     throw new OperationalError('CONFIG', `command line: '${text}' is not an address; write host:port`);
   return { host: (match[1] ?? '127.0.0.1').replace(/^\[(.*)\]$/, '$1'), port, password };
+}
+
+/** Error reply to a command that had to succeed, the login included. */
+export class CommandRefused extends OperationalError {
+  /** Text of the reply. The message around it is for people only. */
+  readonly reply: string;
+
+  constructor(message: string, reply: string) {
+    super('PEER', message);
+    this.reply = reply;
+  }
 }
 
 export class RespClient {
@@ -111,12 +123,14 @@ export class RespClient {
       await client.ask('AUTH', ...(user === undefined ? [] : [user]), password);
       client.isLoggedIn = true;
     } catch (thrown) {
-      const reason = errorText(thrown);
-      if (passwordFrom !== undefined && /without any password configured/.test(reason)) return client;
+      const refused = thrown instanceof CommandRefused ? thrown : undefined;
+      if (passwordFrom !== undefined && isReply(refused?.reply, ['no-password'])) return client;
       client.close();
-      throw passwordFrom === undefined
-        ? thrown
-        : new OperationalError('PEER', `${reason} (the password came from ${passwordFrom})`, { cause: thrown });
+      if (passwordFrom === undefined) throw thrown;
+      const message = `${errorText(thrown)} (the password came from ${passwordFrom})`;
+      throw refused === undefined
+        ? new OperationalError('PEER', message, { cause: thrown })
+        : new CommandRefused(message, refused.reply);
     } finally {
       clearTimeout(timer);
     }
@@ -266,7 +280,7 @@ function okay(reply: RespValue, words: readonly Word[], address: string): RespVa
           .slice(0, 2)
           .filter((word) => typeof word === 'string')
           .join(' ');
-  throw new OperationalError('PEER', `${address} answered ${command} with: ${error}`);
+  throw new CommandRefused(`${address} answered ${command} with: ${error}`, error);
 }
 
 export function textOf(reply: RespValue): string {

@@ -10,6 +10,7 @@ import type {
   SnapshotterOrders,
   SnapshotterProgress,
 } from '../base/interfaces/publisher.ts';
+import { linkCodeOf } from '../base/refusals/frozen-link.ts';
 import type { RespValue } from '../resp/reply-parser.ts';
 import { errorOf, type RespAddress, RespClient, textOf, type Word } from './resp-client.ts';
 
@@ -22,7 +23,6 @@ const ORDERS_MS_MAX = 30_000;
 /** A member whose last answer is this much older than another's may hang. */
 const SILENT_MS = 3 * REPORT_MS_MAX;
 const MOVED = /^MOVED \d+ (.+):(\d+)$/;
-const STALE = /newer snapshot is published/;
 
 export class RespPublisher implements Publisher {
   /** Members by address and login, in order of preference. */
@@ -77,7 +77,7 @@ export class RespPublisher implements Publisher {
       }
     }
     if (error === undefined) return 'published';
-    if (STALE.test(error)) return 'stale';
+    if (linkCodeOf(error) === 'stale') return 'stale';
     throw new OperationalError('PEER', `HOLDFAST PUBLISH was answered with: ${error}`);
   }
 
@@ -97,7 +97,7 @@ export class RespPublisher implements Publisher {
       try {
         const reply = await member.publishing.ask(words);
         const error = errorOf(reply);
-        if (error === undefined || MOVED.test(error) || STALE.test(error)) return reply;
+        if (error === undefined || MOVED.test(error) || linkCodeOf(error) === 'stale') return reply;
         if (error.startsWith('LOGONLY ')) last ??= new OperationalError('PEER', error);
         else refusal ??= reply;
       } catch (thrown) {

@@ -1,5 +1,6 @@
 // Error texts of Redis 7.0 and of Holdfast, for all commands.
 import { MiB, WAITING_BYTES_MAX, WAITING_KEYS_MAX } from '../base/limits.ts';
+import { DISKS_FULL, LOG_FULL } from '../base/refusals/frozen-link.ts';
 
 export const Errors = {
   syntax: 'ERR syntax error',
@@ -33,10 +34,8 @@ export const Errors = {
   waitRefused: 'REFUSED this command waited, and ended the nodes that were to answer it: nothing was taken',
   waitForbidden: 'NOPERM this user has lost the right to the command while it was blocked: nothing was taken',
   waitDemoted: 'UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)',
-  logFull:
-    "MISCONF the leader's log has reached log-disk-bytes-max: writes are refused until the log is compacted or the limit is raised; INFO persistence on the leader shows what compaction waits for",
-  disksFull:
-    'MISCONF the disks have too little space for this write: it is refused until a snapshot has freed the log, or there is more space; the log of the leader names the members',
+  logFull: LOG_FULL,
+  disksFull: DISKS_FULL,
   stopping: 'CLUSTERDOWN this node is stopping: the command was not applied',
   behind: 'CLUSTERDOWN this node is behind its leader; the command was not applied',
   clusterDown: 'CLUSTERDOWN no leader with a majority is known to this node; the command was not applied',

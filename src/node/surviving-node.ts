@@ -113,6 +113,7 @@ export function reachOf(log: SurvivingLogFile): string[] {
   if (log.tornTail !== undefined)
     lines.push('it ends in a torn write, as after a crash: that write was never acknowledged, and is left out');
   // Cut off the advice, which is for nodes.
+  // Not protocol: this only shortens a text of this process.
   const damage = log.damage?.replace(/\. Nothing was changed;.*$/s, '');
   if (damage !== undefined) lines.push(`MISSING: the later entries on this disk, because ${damage}`);
   if (commit < lastIndex) {

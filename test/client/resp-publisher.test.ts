@@ -127,6 +127,7 @@ test('publishing goes to the first that answers', async () => {
   expect(await publisherTo(first, second).publish(SNAPSHOT)).toBe('published');
   expect(second.received).toEqual([]);
   expect(await publisherTo(nobody, second, first).publish(SNAPSHOT)).toBe('stale');
+  expect(await publisherTo(await member(() => '-ERR [stale] in other words\r\n')).publish(SNAPSHOT)).toBe('stale');
   const moving = await member(() => `-MOVED 0 127.0.0.1:${first.port}\r\n`);
   expect(await publisherTo(moving).publish(SNAPSHOT)).toBe('published');
   const refusing = await member(() => '-CLUSTERDOWN no majority\r\n');

@@ -86,7 +86,9 @@ test('neither a plain run nor one with other keys replaces a failure of --all', 
   const verified = async (...words: readonly string[]): Promise<string> =>
     (await runHoldfast(['snapshot', 'verify', ...words])).output;
   expect(await verified('--all', ...job)).toMatch(/verification failed[^]*the result is recorded/);
-  expect(await succeeds(['snapshot', 'verify', ...job])).toMatch(/not recorded.*a failure stands until --all passes/);
+  expect(await succeeds(['snapshot', 'verify', ...job])).toMatch(
+    /not recorded.*a failure stands until --all passes \(with --all: /,
+  );
   fs.writeFileSync(file, sound);
   expect(await succeeds(['snapshot', 'verify', '--all', ...job])).toContain('the result is recorded');
 

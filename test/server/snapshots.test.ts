@@ -359,7 +359,7 @@ test('PUBLISH refuses what is older, from the future, or malformed', () => {
   client.take();
   expect(published(node, client, 4)).toBe('+OK\r\n');
   for (const index of [4, 3])
-    expect(published(node, client, index)).toBe('-ERR a newer snapshot is published, of index 4\r\n');
+    expect(published(node, client, index)).toBe('-ERR [stale] a newer snapshot is published, of index 4\r\n');
   const applied = node.machine.appliedIndex;
   expect(published(node, client, applied + 1)).toMatch(
     new RegExp(`^-ERR the snapshot is of index ${applied + 1}, and the log is applied up to ${applied}`),

@@ -4,6 +4,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { errorText } from '../../base/errors.ts';
 import type { Prng } from '../../base/prng.ts';
+import { isReply } from '../../base/refusals/frozen-replies.ts';
 import { errorOf, RespClient, textOf } from '../../client/resp-client.ts';
 import type { StandbyReport } from '../../features/standby/machine/state.ts';
 import type { RespValue } from '../../resp/reply-parser.ts';
@@ -19,8 +20,6 @@ const RETRY_MS = 50;
 const MOVE_CHANCE = 0.02;
 /** Errors which promise that the command never takes effect. */
 const REFUSALS = /^(EXECABORT|CLUSTERDOWN|MISCONF|LOADING|READONLY|MOVED|OOM|BUSY|UNBLOCKED) /;
-/** Errors of an EXEC whose node could not judge its WATCH. They promise the same. */
-const WATCH_UNJUDGED = /^TRYAGAIN .* the transaction has not run/;
 /** Errors of a node that can't serve now. */
 const AWAY = /^(CLUSTERDOWN|LOADING|MISCONF|READONLY) /;
 const MOVED = /^MOVED \d+ .*:(\d+)$/;
@@ -145,7 +144,8 @@ export class ChaosClient implements Caller {
       if (AWAY.test(error)) this.#drop(connection);
       const named = Number(MOVED.exec(error)?.[1]);
       this.#shard = this.#members.find(({ port }) => port === named)?.shard ?? this.#shard;
-      const isRefused = REFUSALS.test(error) || WATCH_UNJUDGED.test(error);
+      // An EXEC whose node could not judge its WATCH never takes effect either.
+      const isRefused = REFUSALS.test(error) || isReply(error, ['watch-unjudged']);
       return ended(isRefused ? 'refused' : UNKNOWN.test(error) ? 'unknown' : 'wrong', undefined, error);
     } catch (thrown) {
       return ended('unknown', undefined, errorText(thrown));

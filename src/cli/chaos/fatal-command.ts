@@ -2,6 +2,7 @@
 // service manager does, until they agree to refuse it.
 import { setTimeout as pause } from 'node:timers/promises';
 import { greatest } from '../../base/extremes.ts';
+import { isReply } from '../../base/refusals/frozen-replies.ts';
 import { errorOf, RespClient } from '../../client/resp-client.ts';
 import type { Member } from './client.ts';
 import { NotDone, until } from './member-faults.ts';
@@ -91,7 +92,7 @@ async function untilPast(nodes: ChaosNodes, hasEndedNode: () => boolean): Promis
       if (all.every(({ at, appliedIndex }) => at === '' && appliedIndex >= end)) return;
     }
     // After some refusals within an hour, the members leave the next to an operator.
-    const stuck = all.find((poison) => poison?.reason.includes('within an hour'));
+    const stuck = all.find((poison) => isReply(poison?.reason, ['too-many-refusals']));
     const [entry = '', record = ''] = stuck?.at.split(' ') ?? [];
     if (entry !== '') await nodes.askLeader('HOLDFAST', 'REFUSE', entry, record).catch(() => undefined);
   }

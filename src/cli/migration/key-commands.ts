@@ -1,8 +1,8 @@
 // Asks the target of an import whether it takes a large value in parts, which stay hidden until the last command. A
 // target that is too old, or a user without the right, gets the commands of the value's type instead.
 import { randomBytes } from 'node:crypto';
+import { isReply } from '../../base/refusals/frozen-replies.ts';
 import { errorOf, type Word } from '../../client/resp-client.ts';
-import { PARTS_MISSING } from '../../commands/parts/commands.ts';
 import { copyOf } from '../../commands/parts/part.ts';
 import type { RespValue } from '../../resp/reply-parser.ts';
 import { isLarge, keyAt, wholeKeyCommands } from '../../server/replicas/whole-keys.ts';
@@ -41,7 +41,7 @@ export class KeyCommands {
 
   async #mayCut(key: Uint8Array): Promise<boolean> {
     // Another id, since parts of the last key may still wait in the caller's batch.
-    if (errorOf(await this.#installNothing(key, `${this.#id}-probe`)) !== PARTS_MISSING) return false;
+    if (!isReply(errorOf(await this.#installNothing(key, `${this.#id}-probe`)), ['parts-missing'])) return false;
     this.#key = key;
     return true;
   }

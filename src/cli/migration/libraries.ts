@@ -1,5 +1,6 @@
 // Copies function libraries where source or target has several parts. Clients send FUNCTION LOAD to every master, so the
 // streams would bring each change several times and in no order: the libraries are compared at the cut-over instead.
+import { isReply } from '../../base/refusals/frozen-replies.ts';
 import { type RespClient, textOf, type Word } from '../../client/resp-client.ts';
 import type { RespValue } from '../../resp/reply-parser.ts';
 
@@ -9,7 +10,7 @@ export type Libraries = ReadonlyMap<string, Buffer>;
 const itemsOf = (reply: RespValue): readonly RespValue[] => (reply.kind === 'array' ? reply.items : []);
 
 /** Returns whether an error of FUNCTION DELETE only says that another part has passed the deletion on. */
-export const isGoneAlready = (error: string): boolean => error.startsWith('ERR Library not found');
+export const isGoneAlready = (error: string): boolean => isReply(error, ['no-such-library']);
 
 /** Returns the libraries that any of the servers has, or a reason if two have different code for one. */
 export async function librariesOf(

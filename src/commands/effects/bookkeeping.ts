@@ -8,6 +8,7 @@
 //   ITEM key flags cas state                         makes a string an item of memcached
 //   PURGE key id                                     removes a stream's deleted entries above this id
 import { REDIS_8_MACHINE_VERSION } from '../../base/machine-version.ts';
+import { UNKNOWN_EFFECT } from '../../base/refusals/frozen-link.ts';
 import { ITEM_STATE_MAX } from '../../store/keyspace/item.ts';
 import type { Handle } from '../../store/keyspace/types.ts';
 import { spanAt } from '../arguments.ts';
@@ -25,7 +26,6 @@ import { Audience, EFFECTS_SINCE, type Propagation } from './effects.ts';
 import { noEvents } from './events.ts';
 
 const KEY = 3;
-export const UNKNOWN_EFFECT = 'ERR the kind of an effect is one of';
 
 /** Returns an error text, or undefined once the effect is applied. */
 type Apply = (context: CommandContext, key: Handle) => string | undefined;

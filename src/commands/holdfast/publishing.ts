@@ -2,6 +2,7 @@
 // tells nodes how far they may cut their log, and is where a node without that log begins.
 //
 // What must hold: the index only rises, and is never beyond what the machine had applied when it was set.
+import { staleSnapshotError } from '../../base/refusals/frozen-link.ts';
 import type { Args } from '../../resp/args.ts';
 import { type MachinePart, type PartSource, type SavedParts, sidecarError } from '../machine-part.ts';
 
@@ -55,7 +56,7 @@ export class Publishing implements MachinePart {
     if (record.index > appliedIndex) {
       return `ERR the snapshot is of index ${record.index}, and the log is applied up to ${appliedIndex}: it belongs to another cluster, or to a log that this one has lost`;
     }
-    if (record.index <= this.index) return `ERR a newer snapshot is published, of index ${this.index}`;
+    if (record.index <= this.index) return staleSnapshotError(this.index);
     this.#newest = record;
     return undefined;
   }

@@ -29,7 +29,7 @@ export const PARTS_HELP = [
 /** Time after a client's last part from which a checkpoint deletes its parts. */
 export const PARTS_IDLE_MS = 600_000;
 const ID_BYTES_MAX = 128;
-export const PARTS_MISSING = 'ERR earlier parts of this value are missing: send it again from part 0';
+const PARTS_MISSING = 'ERR earlier parts of this value are missing: send it again from part 0';
 
 /** Argument positions. */
 const KEY = 2;

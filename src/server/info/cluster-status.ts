@@ -33,8 +33,10 @@ const STATUS_WAITING_MS = 10;
 
 /** A node whose log can't be written knows no leader, but that is not what its clients need to hear. */
 function explainByDisk(error: string, { reason, isLasting }: LogFailure): string {
+  // Not protocol: this node has made the error.
   if (error === Errors.uncertain)
     return `UNCERTAIN the write was appended to the log but the disk of this node cannot store it (${reason}): it may or may not have been applied`;
+  // Not protocol: this node has made the error.
   if (error !== Errors.clusterDown && error !== Errors.loading) return error;
   const until = isLasting ? 'its disk is repaired and it is restarted' : 'there is space on its disk';
   return `MISCONF the log of this node cannot be written (${reason}); it accepts no writes until ${until}`;
@@ -89,6 +91,7 @@ export class ClusterStatus {
   explain(error: string): string {
     const { logFailure } = this.#server.engine;
     if (logFailure !== undefined) return explainByDisk(error, logFailure);
+    // Not protocol: this node has made the error.
     const reason = error === Errors.clusterDown || error === Errors.loading ? this.waitingReason : undefined;
     return reason === undefined ? error : `${Errors.clusterDown}; ${reason}`;
   }

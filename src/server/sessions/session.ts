@@ -427,6 +427,7 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
 
   /** Stalls the command instead while its refusal may rest on outdated users. */
   #refuse(spec: CommandSpec | undefined, text: string): boolean {
+    // Not protocol: this node has made the error.
     if (text === Errors.stopping) {
       this.drain();
       this.closeAfterReply();

@@ -125,6 +125,30 @@ test('a receiver below machine version 7 gets values whole', () => {
   expect(readAll(shards, 'to')).toEqual(expected);
 });
 
+test.each([
+  ['ERR [unsupported] in other words', 'shard to takes no values in parts'],
+  ['ERR syntax error', 'shard to takes no values in parts'],
+  ['ERR [of-a-later-release] ERR syntax error', 'shard to: ERR [of-a-later-release] ERR syntax error'],
+])('a source reads the code of an error, and the sentence only without one: %s', (error, fault) => {
+  const shards = moving();
+  const ownership = ownershipOf(shards.node('from').machine);
+  shards.runUntil(() => shards.sent[0]?.words.includes('LARGE') === true);
+  shards.sent.shift()!.done(`-${error}`);
+  shards.runUntil(() => ownership.fault !== undefined);
+  expect(ownership.fault).toBe(fault);
+});
+
+test('a receiver sends a code with a step that it cannot read, and with its refusal of a second source', () => {
+  const shards = new ManualShards({ from: '0-8191', other: '8192-16383', to: '' });
+  for (const source of ['from', 'other']) shards.ask(source, `SET ${source === 'from' ? 'b' : 'a'} 1`);
+  shards.ask('from', `HOLDFAST MOVESLOTS to ${slotOfName('b')}`);
+  const { words } = shards.runToStep('RECEIVE');
+  shards.sent.length = 0;
+  shards.ask('other', `HOLDFAST MOVESLOTS to ${slotOfName('a')}`);
+  expect(shards.ask('to', shards.runToStep('TAKE').words, true)).toMatch(/^-TRYAGAIN \[taking\] /);
+  expect(shards.ask('to', [...words.slice(0, 6), 'NEWER'], true)).toMatch(/^-ERR \[unsupported\] /);
+});
+
 test('a step that takes half a minute to arrive, and whose reply is lost, does not end its attempt', () => {
   const shards = moving();
   shards.runToStep('RECEIVE');

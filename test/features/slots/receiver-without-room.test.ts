@@ -43,6 +43,14 @@ test.each(['logFull', 'clusterDown'] as const)('a step is sent again after such 
   expectMovedAtFirstAttempt();
 });
 
+test('a source waits for room by the code of the error, whatever its sentence says', () => {
+  const { shards, source, setRoom, expectMovedAtFirstAttempt } = begin();
+  for (const untilMs = source.clock.nowMs + 5000; source.clock.nowMs < untilMs; shards.runToStep('RECEIVE'))
+    shards.sent.shift()!.done('-MISCONF [no-room] in other words');
+  setRoom(Infinity);
+  expectMovedAtFirstAttempt();
+});
+
 test('changes that were made during the wait are sent before the slots close', () => {
   const { shards, source, setRoom, wait } = begin();
   for (const value of ['first', 'second']) {

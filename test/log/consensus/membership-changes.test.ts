@@ -8,6 +8,7 @@ import {
   type ConfigurationAt,
 } from '../../../src/base/configuration.ts';
 import { EntryKind } from '../../../src/base/entry.ts';
+import { isReply } from '../../../src/base/refusals/frozen-replies.ts';
 import { MembershipChanges } from '../../../src/log/consensus/membership-changes.ts';
 import { entering, initialConfiguration } from '../../../src/log/raft/membership.ts';
 import type { RaftNode } from '../../../src/log/raft/raft.ts';
@@ -280,6 +281,13 @@ describe('beside a witness', () => {
     leader.away.add(2);
     expect(leader.remove('n1', true)).toMatch(/no member with data could be reached/);
   });
+});
+
+test('a size out of range is refused in the words at which holdfast resize gives up', () => {
+  const leader = new Leader();
+  leader.changes.request(1, { kind: 'resize', size: 10 });
+  expect(leader.answers).toEqual([[1, 'the size must be from 1 to 9']]);
+  expect(isReply(leader.answers[0]![1], ['wrong-size'])).toBe(true);
 });
 
 describe('a member beyond the size', () => {

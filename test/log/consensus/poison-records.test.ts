@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { isReply } from '../../../src/base/refusals/frozen-replies.ts';
 import {
   engineBase,
   fatalIndex,
@@ -368,6 +369,7 @@ describe('an operator decides', () => {
     }
     expect(group.refused).toEqual(['50 1', '50 2', '50 3']);
     expect(group.member(1).poison.state.reason).toMatch(/within an hour/);
+    expect(isReply(group.member(1).poison.state.reason, ['too-many-refusals'])).toBe(true);
   });
 });
 

@@ -2,14 +2,14 @@
 //
 // What must hold: an index that the target refuses never ends the import, since it can be made from the keys at any
 // time. Every step may be repeated, since none is part of the import's position.
+import { isReply } from '../../../base/refusals/frozen-replies.ts';
 import { errorOf, type RespAddress, type Word } from '../../../client/resp-client.ts';
 import type { RespValue } from '../../../resp/reply-parser.ts';
 import { listedIndexes } from './listed.ts';
 import { type IndexChange, nameText, type SourceIndexes } from './source-indexes.ts';
 
-const EXISTS = 'Index already exists';
 /** Errors of a change that has been made before, or whose index was refused. */
-const DONE_BEFORE = /Duplicate field|Unknown index name|no such index|Alias does not exist/i;
+const DONE_BEFORE = ['field-exists', 'no-such-index', 'no-such-alias'] as const;
 
 export class IndexCopier {
   readonly #ask: (words: readonly Word[]) => Promise<RespValue>;
@@ -51,7 +51,7 @@ export class IndexCopier {
     if (verb === 'create') return this.#create(name, words, true);
     if (verb === 'dropindex') this.#created.delete(name);
     const error = await this.#send(change);
-    if (error !== undefined && (verb === 'aliasupdate' || !DONE_BEFORE.test(error)))
+    if (error !== undefined && (verb === 'aliasupdate' || !isReply(error, DONE_BEFORE)))
       this.#say(`warning: FT.${verb.toUpperCase()} ${nameText(name)} was left out: ${error}`);
   }
 
@@ -64,7 +64,7 @@ export class IndexCopier {
       this.#say(`recreated ${index}`);
       if (words.some((word) => word.toUpperCase() === 'TEXT'))
         this.#say('a recreated index may split and score words differently than its source: see docs/text-search.md');
-    } else if (!error.includes(EXISTS)) {
+    } else if (!isReply(error, ['index-exists'])) {
       const shown = [name, ...words].map((word) => (/^[\w$.:-]+$/.test(word) ? word : nameText(word)));
       this.#say(`warning: ${index} was not recreated: ${error}\n  FT.CREATE ${shown.join(' ')}`);
     } else if (!this.#created.has(name)) this.#say(`kept ${index}, which the target has already`);

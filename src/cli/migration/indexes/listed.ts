@@ -1,6 +1,7 @@
 // Asks a server for its indexes, where no RDB file has them: with --scan, and from Holdfast or Valkey. FT.INFO shows
 // no aliases. A word that is unknown here goes into the definition, so that FT.CREATE refuses it instead of differing.
 import { errorText, OperationalError } from '../../../base/errors.ts';
+import { isReply } from '../../../base/refusals/frozen-replies.ts';
 import { errorOf, type RespAddress, RespClient } from '../../../client/resp-client.ts';
 import { plain } from '../../../resp/reply-parser.ts';
 import { counted, TEXT_OPTIONS } from './dumped.ts';
@@ -55,7 +56,7 @@ export function definitionIn(reply: unknown): string[] {
 async function list(client: RespClient, into: SourceIndexes): Promise<void> {
   const names = await client.sendNow(['FT._LIST']);
   const refusal = errorOf(names);
-  if (refusal !== undefined && !/unknown command|needs machine version/i.test(refusal))
+  if (refusal !== undefined && !isReply(refusal, ['unknown-command', 'needs-version']))
     throw new OperationalError('PEER', refusal);
   for (const name of wordsOf(plain(names))) {
     const info = await client.sendNow(['FT.INFO', Buffer.from(name, 'latin1')]);

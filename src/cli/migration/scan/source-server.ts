@@ -5,6 +5,7 @@
 // since they share the connection's selected database.
 import { errorText, OperationalError } from '../../../base/errors.ts';
 import { KiB } from '../../../base/limits.ts';
+import { isReply } from '../../../base/refusals/frozen-replies.ts';
 import { errorOf, RespClient, textOf, type Word } from '../../../client/resp-client.ts';
 import { keySlot } from '../../../commands/cluster/slots.ts';
 import { commandFrame } from '../../../resp/frame.ts';
@@ -24,8 +25,6 @@ const UNKNOWN_BYTES = 256 * KiB;
 const SUM_SLACK_MS = 5;
 /** Errors that pass by themselves, or that a look at the source's slots explains. */
 const PASSING = /^(MOVED|ASK|TRYAGAIN|CLUSTERDOWN|LOADING|BUSY|MASTERDOWN|REDIRECT) /;
-const NO_SUCH_DATABASE = /^ERR (DB index is out of range|SELECT is not allowed in cluster mode)/;
-const UNKNOWN_COMMAND = /^ERR unknown command/;
 
 /** A master can't answer for the moment. The same call may be made again. */
 export class SourceAway extends OperationalError {
@@ -118,7 +117,7 @@ export class SourceServer implements KeyHolder {
     if (db === this.#db) return true;
     const error = errorOf((await this.#send(client, [['SELECT', db]]))[0]!);
     if (error === undefined) this.#db = db;
-    else if (!NO_SUCH_DATABASE.test(error)) throw this.#refusal(['SELECT', db], error);
+    else if (!isReply(error, ['no-such-database'])) throw this.#refusal(['SELECT', db], error);
     return error === undefined;
   }
 
@@ -167,7 +166,7 @@ export class SourceServer implements KeyHolder {
       this.#process = processOf(await this.#masterInfo(client));
       // Without a key the command fails in any case, and the error says whether the server has it.
       const [probe] = await this.#send(client, [['PEXPIRETIME']]);
-      this.#hasExpireTime = !UNKNOWN_COMMAND.test(errorOf(probe!) ?? '');
+      this.#hasExpireTime = !isReply(errorOf(probe!), ['unknown-command']);
     } catch (thrown) {
       client.close();
       throw thrown;

@@ -2,6 +2,7 @@
 // on. In the end the consumer has seen exactly the list: each number once, in order. With a standby each cluster has a
 // consumer, which stays with it through all switchovers.
 import type { Prng } from '../../../base/prng.ts';
+import { isReply } from '../../../base/refusals/frozen-replies.ts';
 import type { Caller } from '../../../cli/chaos/client.ts';
 import type { Answer } from '../../../cli/chaos/models.ts';
 import { ask, insist, type Notes, type Workload } from '../../../cli/chaos/workload.ts';
@@ -41,7 +42,7 @@ class Consumer {
   async begin(client: Caller): Promise<boolean> {
     for (;;) {
       const outcome = await (this.#own ?? client).call('HOLDFAST', 'CHANGES', 'FROM', '$');
-      if (outcome === undefined || /^ERR unknown (sub)?command/i.test(outcome.error ?? '')) return false;
+      if (outcome === undefined || isReply(outcome.error, ['unknown-command', 'unknown-subcommand'])) return false;
       if (outcome.kind !== 'answered') continue;
       [this.#position] = outcome.reply as unknown as Page;
       return true;

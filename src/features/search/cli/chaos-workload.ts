@@ -4,6 +4,7 @@
 // Many searches also cover fixed documents in many slots. These make searches and fills take several slices, and show a
 // document that is missing or doubled while its slot moves.
 import { Prng } from '../../../base/prng.ts';
+import { isReply } from '../../../base/refusals/frozen-replies.ts';
 import type { Caller } from '../../../cli/chaos/client.ts';
 import { KeyWorkload } from '../../../cli/chaos/key-workloads.ts';
 import type { Answer } from '../../../cli/chaos/models.ts';
@@ -39,20 +40,23 @@ const FIXED = { group: 'fixed', slots: 16, keysPerSlot: 128 };
 /** Chance of a step to drop a format's second index. The first search that misses it creates it again. */
 const DROP_CHANCE = 0.003;
 const RUN_ALL = 'for _, words in ipairs(cjson.decode(ARGV[1])) do redis.call(unpack(words)) end';
-/** Errors of commands that have changed nothing. */
-const UNDONE = /^TRYAGAIN |^ERR no such key$|^Index already exists$/;
-const NO_INDEX = /: no such index$|^Unknown index name$/;
+
+type ErrorKind = (error: string) => boolean;
+
+/** Recognizes the errors of commands that have changed nothing. */
+const isUndone: ErrorKind = (error) => error.startsWith('TRYAGAIN ') || isReply(error, ['no-such-key', 'index-exists']);
+const lacksIndex: ErrorKind = (error) => isReply(error, ['no-such-index']);
 
 const indexOf = (format: Format, isSecond: boolean): string =>
   `${PREFIX}${format.toLowerCase()}${isSecond ? ':2' : ''}`;
 
 /** Returns a client that takes errors of these kinds as refusals. */
-const excusing = (client: Caller, ...errors: readonly RegExp[]): Caller => ({
+const excusing = (client: Caller, ...kinds: readonly ErrorKind[]): Caller => ({
   id: client.id,
   onOneConnection: (calls) => client.onOneConnection(calls),
   async call(...words) {
     const outcome = await client.call(...words); // at most 64: the longest is FT.CREATE
-    const isExcused = outcome?.kind === 'wrong' && errors.some((error) => error.test(outcome.error!));
+    const isExcused = outcome?.kind === 'wrong' && kinds.some((isOfKind) => isOfKind(outcome.error!));
     return isExcused ? { ...outcome, kind: 'refused' } : outcome;
   },
 });
@@ -82,7 +86,7 @@ export class Searches implements Workload {
   }
 
   async prepare(given: Caller): Promise<void> {
-    const client = excusing(given, UNDONE, NO_INDEX);
+    const client = excusing(given, isUndone, lacksIndex);
     const random = new Prng(1);
     for (const format of FORMATS) {
       for (let slot = 0; slot < FIXED.slots; slot++) {
@@ -106,9 +110,9 @@ export class Searches implements Workload {
   }
 
   async act(client: Caller, random: Prng): Promise<void> {
-    if (!random.chance(DROP_CHANCE)) return this.#groups.act(excusing(client, UNDONE), random);
+    if (!random.chance(DROP_CHANCE)) return this.#groups.act(excusing(client, isUndone), random);
     const index = indexOf(random.pick(FORMATS), true);
-    await ask(this.#notes, NAME, excusing(client, UNDONE, NO_INDEX), 'FT.DROPINDEX', index);
+    await ask(this.#notes, NAME, excusing(client, isUndone, lacksIndex), 'FT.DROPINDEX', index);
   }
 
   finish(client: Caller): Promise<void> {
@@ -142,8 +146,8 @@ export class Searches implements Workload {
     const matches = matchesOf(query, this.#fixed[format]);
     const fixed = matches.slice(0, query.offset + query.count).map(({ key, fields }) => [key, fields] as const);
     this.#asked.set(words, { query, fixed, omitted: matches.length - fixed.length });
-    const outcome = await ask(this.#notes, NAME, isSecond ? excusing(client, NO_INDEX) : client, ...words); // at most 32: one query
-    if (isSecond && NO_INDEX.test(outcome?.error ?? '')) await this.#create(client, index, format);
+    const outcome = await ask(this.#notes, NAME, isSecond ? excusing(client, lacksIndex) : client, ...words); // at most 32: one query
+    if (isSecond && lacksIndex(outcome?.error ?? '')) await this.#create(client, index, format);
     return outcome && { words, outcome };
   }
 

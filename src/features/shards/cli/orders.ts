@@ -5,6 +5,7 @@
 // version 8 does so, since it keeps one order at a time.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { errorText, OperationalError } from '../../../base/errors.ts';
+import { linkCodeOfFault } from '../../../base/refusals/frozen-link.ts';
 import { SlotSet } from '../../../base/slot-set.ts';
 import { errorOf, type RespAddress, RespClient, textOf } from '../../../client/resp-client.ts';
 import { type Move, type OwnershipRecord, parseOwnership } from '../machine/record.ts';
@@ -89,7 +90,7 @@ function demandNoRival({ from, to, slots }: Order, record: OwnershipRecord): voi
 /** Turns the source's last fault into words for the operator. A receiver takes from one shard at a time. */
 function hindranceOf({ fault: error }: OwnershipRecord): string | undefined {
   if (error === undefined) return undefined;
-  return error.includes(' is taking slots from ') ? 'waits for its turn' : `the last attempt failed: ${error}`;
+  return linkCodeOfFault(error) === 'taking' ? 'waits for its turn' : `the last attempt failed: ${error}`;
 }
 
 /** The orders of one shard. */

@@ -8,6 +8,7 @@
 // - A cluster that does not hold its shard's name (roster.ts) has no slot open, and takes part in no move.
 // - Every key lies in a slot that is or was owned, in a slot of `taking`, or in one of `strays`.
 import { must } from '../../../base/assert.ts';
+import { takingError } from '../../../base/refusals/frozen-link.ts';
 import { SlotSet } from '../../../base/slot-set.ts';
 import { slotOfName } from '../../../commands/cluster/slots.ts';
 import { type Line, lineOf, NOBODY } from './lines.ts';
@@ -230,7 +231,7 @@ export class Ownership {
     const earlier = this.taking?.from === from ? this.taking : this.#verdicts.get(from);
     if (attempt <= (earlier?.attempt ?? 0)) return STALE;
     if (this.taking?.from === from) this.refuseTaking();
-    if (this.taking !== undefined) return `TRYAGAIN shard ${this.name} is taking slots from shard ${this.taking.from}`;
+    if (this.taking !== undefined) return takingError(this.name, this.taking.from);
     const error = this.#obstacle(slots);
     if (error !== undefined) return error;
     this.taking = { from, slots, attempt, steps: 0 };

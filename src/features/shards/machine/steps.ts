@@ -20,6 +20,7 @@
 //   HANDOVER OPEN to from attempt steps time forgotten
 //   HANDOVER REFUSE to from attempt                            replies the verdict
 import { CLOCK_AHEAD_MS_MAX } from '../../../base/log-clock.ts';
+import { stepError, TIME_BEHIND } from '../../../base/refusals/frozen-link.ts';
 import { SlotSet } from '../../../base/slot-set.ts';
 import { keySlot } from '../../../commands/cluster/slots.ts';
 import { replyOutcome } from '../../../commands/common/reply-forms.ts';
@@ -37,8 +38,6 @@ import { fence, ROSTER_STEPS, type StepHandler } from './roster-steps.ts';
 import { ROSTER_SINCE } from './roster.ts';
 import { type Outcome, type Ownership, STALE } from './state.ts';
 
-/** Error for OPEN while the receiver's log time is behind the source's. The next entry's time is not. */
-export const TIME_BEHIND = "TRYAGAIN the log's time is being raised";
 /** Largest difference between the log times of two shards in a move. Keys may expire this much too early. */
 const TIMES_APART_MS_MAX = 2 * CLOCK_AHEAD_MS_MAX;
 /** Keys that one sweep examines, and keys that it deletes: a few milliseconds. */
@@ -301,5 +300,5 @@ export function receive(context: CommandContext): void {
   } finally {
     if (error !== undefined) ownership.refuseTaking();
   }
-  replyOutcome(reply, error);
+  replyOutcome(reply, error && stepError(error));
 }

@@ -13,6 +13,7 @@ import type { Clock } from '../../../base/interfaces/clock.ts';
 import type { Entropy } from '../../../base/interfaces/entropy.ts';
 import type { Logger } from '../../../base/interfaces/logger.ts';
 import { begun, type Job } from '../../../base/job.ts';
+import { linkCodeOf, UNKNOWN_TOPIC } from '../../../base/refusals/frozen-link.ts';
 import type { SlotRange } from '../../../base/slot-ranges.ts';
 import type { RespValue } from '../../../resp/reply-parser.ts';
 import { endpointOf, shownAddress } from '../../../server/announced.ts';
@@ -290,7 +291,7 @@ export class OtherShards implements OtherShardsApi {
     try {
       const shard = yield* this.logins.logIn(connection);
       const reply = yield* askNow(connection, ['HOLDFAST', 'SHARDASK', 'cluster']);
-      const isOlder = reply.kind === 'error' && reply.text.startsWith('ERR unknown topic');
+      const isOlder = reply.kind === 'error' && linkCodeOf(reply.text) === 'unknown-topic';
       return { connection, at, shard, id: isOlder ? undefined : bulkTextOf(reply, connection.address) };
     } catch (thrown) {
       connection.close();
@@ -306,7 +307,7 @@ export class OtherShards implements OtherShardsApi {
 
   answer(topic: string, words: readonly Buffer[], session: number, done: (answer: TextOrError) => void): void {
     const answer = this.#topics.get(topic);
-    if (answer === undefined) done({ error: `ERR unknown topic '${topic.slice(0, 128)}'` });
+    if (answer === undefined) done({ error: `${UNKNOWN_TOPIC} '${topic.slice(0, 128)}'` });
     else this.#deliver(answering(answer, words, this.#own.hostOf(session)), done);
   }
 

@@ -4,7 +4,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { errorText, OperationalError } from '../../../base/errors.ts';
 import { clientAddresses } from '../../../cli/members-command.ts';
 import { takeTarget } from '../../../cli/target.ts';
-import { errorOf, RespClient, type RespAddress, type Word } from '../../../client/resp-client.ts';
+import { CommandRefused, errorOf, RespClient, type RespAddress, type Word } from '../../../client/resp-client.ts';
 import { takeFlag, takeOption } from '../../../platform/options.ts';
 import { print } from '../../../platform/terminal.ts';
 import type { RespValue } from '../../../resp/reply-parser.ts';
@@ -70,6 +70,7 @@ class AnyMember {
     for (;;) {
       let reply: RespValue | undefined;
       let error: string | undefined;
+      let isLoginRefused = false;
       try {
         reply = await this.#send(words);
         error = errorOf(reply);
@@ -77,8 +78,9 @@ class AnyMember {
       } catch (thrown) {
         if (!(thrown instanceof OperationalError)) throw thrown;
         error = errorText(thrown);
+        isLoginRefused = thrown instanceof CommandRefused;
       }
-      const passes = reply === undefined ? !error.includes('answered AUTH') : PASSING.test(error);
+      const passes = reply === undefined ? !isLoginRefused : PASSING.test(error);
       if (!passes || performance.now() > untilMs) throw new OperationalError('PEER', error.replace(/^ERR /, ''));
       this.#client.close();
       await pause(COPY_POLL_MS);

@@ -7,9 +7,8 @@
 // - An attempt with closed slots ends only by the receiver's verdict. Any leader may ask for it, by REFUSE.
 import type { Job } from '../../../../base/job.ts';
 import { MiB } from '../../../../base/limits.ts';
+import { linkCodeOf, receiverFault } from '../../../../base/refusals/frozen-link.ts';
 import type { SlotSet } from '../../../../base/slot-set.ts';
-import { UNKNOWN_EFFECT } from '../../../../commands/effects/bookkeeping.ts';
-import { Errors } from '../../../../commands/errors.ts';
 import { PARTS_SINCE } from '../../../../commands/parts/part.ts';
 import type { ServerHost } from '../../../../server/host.ts';
 import type { Word } from '../../../../server/links/connection.ts';
@@ -18,7 +17,7 @@ import { onceOf } from '../../../once/machine/records.ts';
 import { ownershipOf } from '../../machine/part.ts';
 import type { Giving, Move } from '../../machine/record.ts';
 import type { Ownership } from '../../machine/state.ts';
-import { addressesOf, TIME_BEHIND } from '../../machine/steps.ts';
+import { addressesOf } from '../../machine/steps.ts';
 import { askShard, logHandover } from './job-steps.ts';
 import type { ShardNetwork } from './shard-options.ts';
 import { type CopyStep, type Failure, SlotCopy, STEP_SIZE, TOO_BUSY } from './slot-copy.ts';
@@ -38,7 +37,6 @@ const RETRY_MS = 20;
 /** The same two times while the receiver waits for a snapshot to free its log. A new attempt would fill it again. */
 export const ROOM_PATIENCE_MS = 300_000;
 const ROOM_RETRY_MS = 500;
-const NO_ROOM = [Errors.disksFull, Errors.logFull].map((error) => `-${error}`);
 /** Errors that another attempt would get too. */
 const FINAL = /^-(?:ERR|OOM|IDSFULL|NOPERM|REFUSED) /;
 /** Errors after which the same step may succeed. */
@@ -48,9 +46,6 @@ const INSTALL: CopyStep = { words: ['INSTALL'], isEmpty: false, isLast: true };
 
 const INTERRUPTED: Failure = { text: 'the leader changed during an attempt', isFinal: false };
 const NOT_CLOSED: Failure = { text: 'the attempt was ended before its slots were closed', isFinal: false };
-
-/** Recognizes the errors of a receiver with an older machine version. */
-const isNotUnderstood = ({ text }: Failure): boolean => text.endsWith(Errors.syntax) || text.includes(UNKNOWN_EFFECT);
 
 export type MoveSourceHost = JobHost & Pick<ServerHost, 'effects' | 'sessions'>;
 
@@ -93,7 +88,7 @@ export class MoveSource {
     let failure: Failure | undefined;
     try {
       failure = yield* this.#handOver(giving, copy);
-      this.#sendsWhole = copy.usesParts && failure !== undefined && isNotUnderstood(failure);
+      this.#sendsWhole = copy.usesParts && failure?.isUnsupported === true;
       if (this.#sendsWhole) failure = { text: `shard ${giving.to} takes no values in parts`, isFinal: false };
     } finally {
       copy.end();
@@ -190,9 +185,11 @@ export class MoveSource {
       if (copy.failure !== undefined) return copy.failure;
       const reply = yield* askShard(this.#network, to, words());
       if (reply === 'OK') return undefined;
+      const error = reply.slice(1);
+      const code = linkCodeOf(error);
       const nowMs = this.#server.monotonicMs();
       // Clients wait while the slots are closed, so that time stays short.
-      const waitsForRoom = !giving.isClosed && NO_ROOM.includes(reply);
+      const waitsForRoom = !giving.isClosed && code === 'no-room';
       if (waitsForRoom && !hasWaited) {
         this.#server.log.warn({ to }, 'a move of slots waits for room in the log of its receiver');
         this.#roomWaits++;
@@ -203,10 +200,11 @@ export class MoveSource {
       lastMs = nowMs;
       const isOver = failingMs.room >= ROOM_PATIENCE_MS || failingMs.other >= PATIENCE_MS;
       const isFinal = FINAL.test(reply);
-      if (isFinal || !PASSING.test(reply) || isOver) return { text: `shard ${to}: ${reply.slice(1)}`, isFinal };
+      if (isFinal || !PASSING.test(reply) || isOver)
+        return { text: receiverFault(to, error), isFinal, isUnsupported: code === 'unsupported' };
       // Each try is logged there. A source that waits for its turn must not use up the room that another one needs.
       const isSparing = !giving.isClosed && nowMs - this.#lastNoRoomMs < ROOM_PATIENCE_MS;
-      if (reply !== `-${TIME_BEHIND}`) yield* sleep(this.#server, isSparing ? ROOM_RETRY_MS : RETRY_MS);
+      if (code !== 'time-behind') yield* sleep(this.#server, isSparing ? ROOM_RETRY_MS : RETRY_MS);
     }
   }
 

@@ -48,6 +48,8 @@ export interface CopyStep {
 export interface Failure {
   readonly text: string;
   readonly isFinal: boolean;
+  /** True if the receiver cannot read a step, since it has an older machine version. */
+  readonly isUnsupported?: boolean;
 }
 
 export const TOO_BUSY: Failure = { text: 'the keys change faster than they can be sent', isFinal: false };

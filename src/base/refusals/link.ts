@@ -1,0 +1,23 @@
+// Codes in the error replies to internal commands: those between shards, and the snapshotter's. The first word of an
+// error is a code already. Where that word does not say enough, a finer code follows it in brackets:
+//
+//   TRYAGAIN [taking] shard b is taking slots from shard a
+//
+// A code never changes its meaning. Builds up to 0.13.0 send none, and read none (frozen-link.ts).
+
+/** docs/protocols.md says what the asking side does about each. */
+export const LINK_CODES = ['taking', 'unsupported', 'no-room', 'time-behind', 'unknown-topic', 'stale'] as const;
+
+export type LinkCode = (typeof LINK_CODES)[number];
+
+const CODE = /^[A-Z]+ \[([a-z-]+)\] /;
+
+export function linkError(word: Uppercase<string>, code: LinkCode, sentence: string): string {
+  return `${word} [${code}] ${sentence}`;
+}
+
+/** Returns 'unknown' for a later release's code, and undefined if the error has none. */
+export function writtenLinkCode(error: string): LinkCode | 'unknown' | undefined {
+  const written = CODE.exec(error)?.[1];
+  return written === undefined ? undefined : (LINK_CODES.find((code) => code === written) ?? 'unknown');
+}
