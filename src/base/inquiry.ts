@@ -53,7 +53,7 @@ export interface Inquiry {
 }
 
 /** Answer of a node without a data directory, or with one of a cluster that is being replaced. */
-export interface EmptyStanding {
+export interface EmptyAnswer {
   readonly kind: 'empty';
   readonly name: string;
   readonly label: ClusterLabel;
@@ -84,7 +84,7 @@ export interface MemberView {
   readonly refusal: string;
 }
 
-export interface MemberStanding extends MemberView {
+export interface MemberAnswer extends MemberView {
   readonly kind: 'member';
   readonly name: string;
   readonly label: ClusterLabel;
@@ -98,9 +98,9 @@ export interface MemberStanding extends MemberView {
 export const noRoomText = (size: number, members: number): string =>
   `it has no room, since its size is ${size}; holdfast resize ${members + 1} makes room`;
 
-export type Standing = EmptyStanding | MemberStanding;
+export type InquiryAnswer = EmptyAnswer | MemberAnswer;
 
-export const isMemberStanding = (answer: Standing | string): answer is MemberStanding =>
+export const isMemberAnswer = (answer: InquiryAnswer | string): answer is MemberAnswer =>
   typeof answer !== 'string' && answer.kind === 'member';
 
 /** Orders names as people count: n2 before n10. Founders are the first in this order, and a cluster shrinks from its end. */
@@ -146,7 +146,7 @@ export function isInquiry(value: unknown): value is Inquiry {
   );
 }
 
-export function isStanding(value: unknown): value is Standing {
+export function isInquiryAnswer(value: unknown): value is InquiryAnswer {
   if (!isRecord(value) || !areTexts(value['name']) || !isLabel(value['label'])) return false;
   const { kind, founders, founding, order = '', replaces = '' } = value;
   if (!areTexts(order, replaces)) return false;

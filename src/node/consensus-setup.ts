@@ -3,7 +3,7 @@
 import type { ClusterSecrets } from '../base/cluster-secrets.ts';
 import type { MemberAddress } from '../base/configuration.ts';
 import { OperationalError } from '../base/errors.ts';
-import { type ClusterLabel, type Inquiry, isFounding, type Standing } from '../base/inquiry.ts';
+import { type ClusterLabel, type Inquiry, isFounding, type InquiryAnswer } from '../base/inquiry.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
 import type { Transport } from '../base/interfaces/transport.ts';
 import { MACHINE_VERSION } from '../base/machine-version.ts';
@@ -22,7 +22,7 @@ import { markReplaced } from '../log/disk/empty-dir.ts';
 import { logIdentityOf, type DataDirIdentity } from '../log/disk/identity-file.ts';
 import { LogKeys } from '../log/disk/log-keys.ts';
 import { delaySyncs, failAfterSyncs, openWalLog, type WalLog } from '../log/disk/wal-log.ts';
-import { memberStanding } from '../log/founding/member-standing.ts';
+import { memberAnswer } from '../log/founding/member-answer.ts';
 import type { PeerTls } from '../log/peers/peer-dial.ts';
 import { TcpPeers, timingsFor } from '../log/peers/tcp-peers.ts';
 import { initialConfiguration, seedConfiguration } from '../log/raft/membership.ts';
@@ -216,7 +216,7 @@ async function connectPeers(
   entropy: NodeEntropy,
   { logger, tls }: ConsensusParts,
   isClosed: boolean,
-  answer: (inquiry: Inquiry) => Standing | undefined,
+  answer: (inquiry: Inquiry) => InquiryAnswer | undefined,
 ): Promise<{ peers: TcpPeers; port: number }> {
   const { nodeId, clusterId, incarnation, rejoining } = dataDir.identity;
   const peers = new TcpPeers({
@@ -299,7 +299,7 @@ export async function setUpConsensus(
     founding: isFounding(founding) ? founding : undefined,
     replaces: typeof replaces === 'string' ? replaces : undefined,
   };
-  const answer = (inquiry: Inquiry): Standing | undefined => memberStanding(self, inquiry, consensus);
+  const answer = (inquiry: Inquiry): InquiryAnswer | undefined => memberAnswer(self, inquiry, consensus);
   const listening =
     alone && data.observers === 'none' ? undefined : await connectPeers(data, dataDir, entropy, parts, alone, answer);
   const peers = listening?.peers;

@@ -3,7 +3,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { expect, onTestFailed, onTestFinished, test } from 'vitest';
-import type { MemberStanding } from '../../src/base/inquiry.ts';
+import type { MemberAnswer } from '../../src/base/inquiry.ts';
 import { RespClient, type RespAddress } from '../../src/client/resp-client.ts';
 import { sizeOf } from '../../src/log/consensus/cluster-size.ts';
 import { inquire } from '../../src/log/peers/inquiries.ts';
@@ -144,7 +144,7 @@ test.skipIf(process.platform !== 'linux')(
       { from, incarnation: '0a'.repeat(16), wish: 'look' },
       { secrets: [SHARD_SECRET], tls: undefined, timeoutMs: 60_000 },
     );
-    expect((answer as MemberStanding).committed.configuration.members).toHaveLength(1);
-    expect(sizeOf((answer as MemberStanding).committed.configuration)).toBe(1);
+    expect((answer as MemberAnswer).committed.configuration.members).toHaveLength(1);
+    expect(sizeOf((answer as MemberAnswer).committed.configuration)).toBe(1);
   },
 );

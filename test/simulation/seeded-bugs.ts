@@ -489,8 +489,8 @@ export const SEEDED_BUGS: readonly SeededBug[] = [
     edits: [
       E(
         'src/log/consensus/consensus.ts',
-        '      this.#delivered = base.index;\n',
-        '      this.#delivered = base.index + 1;\n',
+        'this.#delivery.skipTo(base.index);',
+        'this.#delivery.skipTo(base.index + 1);',
       ),
     ],
     options: { snapshots: true, faults: ['crash', 'replace'], faultGapMs: 400, chaosMs: 10_000 },

@@ -7,12 +7,14 @@
 import type { ConsensusLink, EngineMessage } from '../../base/interfaces/link.ts';
 import type { Message } from '../raft/types.ts';
 import type { ConsensusOptions } from './consensus-options.ts';
+import type { NodeState } from './node-state.ts';
 import type { OwnDisk } from './own-disk.ts';
 
 const LOG_UNWRITABLE = 'the log of this node cannot be written';
 
 export interface AbsenceHost {
   readonly disk: OwnDisk;
+  readonly state: NodeState;
   readonly leads: () => boolean;
   /** Called when the absence has begun or ended. */
   readonly changed: () => void;
@@ -21,18 +23,14 @@ export interface AbsenceHost {
 export class Absence {
   readonly #options: Pick<ConsensusOptions, 'store' | 'logger' | 'link'>;
   readonly #host: AbsenceHost;
-  isAway = false;
-  /** True while appends wait for space. The Raft core then gets neither ticks nor messages. */
-  isPaused = false;
 
   constructor(options: Pick<ConsensusOptions, 'store' | 'logger' | 'link'>, host: AbsenceHost) {
     this.#options = options;
     this.#host = host;
   }
 
-  /** Returns whether the Raft core gets this message. */
-  admits({ entries, index, logTerm }: Message): boolean {
-    if (this.isPaused) return false;
+  /** Returns false if the message has entries that this follower's disk must decline. */
+  hasRoomFor({ entries, index, logTerm }: Message): boolean {
     // The core refuses entries that don't continue this log, and so tells the leader where the log ends.
     if (entries.length === 0 || this.#options.store.term(index) !== logTerm) return true;
     let bytes = 0;
@@ -42,12 +40,12 @@ export class Absence {
 
   tick(): void {
     const { store, logger, link } = this.#options;
-    const { disk, leads, changed } = this.#host;
+    const { disk, state, leads, changed } = this.#host;
     disk.measure();
-    this.isPaused = store.waitsForRoom !== undefined;
     const reason = store.waitsForRoom ?? (disk.isDeclining && !leads() ? 'no space left on its disk' : undefined);
-    if (this.isAway === (reason !== undefined)) return;
-    this.isAway = reason !== undefined;
+    const wasAway = state.isAway;
+    state.disk = store.waitsForRoom !== undefined ? 'full' : reason !== undefined ? 'declining' : 'ok';
+    if (state.isAway === wasAway) return;
     if (reason === undefined) {
       logger.warn({}, 'the disk has space for the log again: this node resumes');
       link.send({ type: 'log-mended' });

@@ -18,7 +18,7 @@ export interface ConsensusOptions {
   readonly configuration: Configuration;
   /**
    * Directories that the cluster was founded with, if this node knows. An operator's restore keeps its id when its
-   * founding begins again, so a directory from the first attempt would otherwise be pinned at first contact.
+   * founding begins again, so a directory from the first attempt would otherwise be registered at first contact.
    */
   readonly founders?: readonly Pick<Founder, 'id' | 'incarnation'>[] | undefined;
   /** Returns the operator's own address for a member, if configured, instead of the log's. */

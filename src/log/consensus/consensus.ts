@@ -1,39 +1,43 @@
 // Consensus side of a node: feeds the Raft core with ticks, peers' messages, proposals and completed writes, and
-// carries out each Ready in its order. Owns the order persist → send → publish.
+// carries out each Ready in its order. node-state.ts says what the node may do at any moment.
 //
 // What must hold:
-// - A Ready's `messagesAfterPersist` leave only after its entries and hard state, and all before them, are on disk.
-// - The commit index stands in the shared cell before any message or reply carries it.
-// - After the log store fails, this node sends, acknowledges and publishes nothing as leader again.
-import { must } from '../../base/assert.ts';
+// - [cell-first] The commit index stands in the shared cell before any message or reply carries it. A lease that is
+//   given up leaves the cell before any message says so.
+// - [halted-is-silent] After the log store has failed, or the node has stopped, it sends, writes and acknowledges
+//   nothing, and the shared cell shows no lease.
+// - [applied-for-observers] Observers get only entries that this node has applied.
+import { assert, must } from '../../base/assert.ts';
 import { copyBytes } from '../../base/bytes.ts';
 import type { ConfigurationAt } from '../../base/configuration.ts';
-import { EntryKind, entryRecordCount, entryTimeMs } from '../../base/entry.ts';
-import { errorText } from '../../base/errors.ts';
-import { isWitness } from '../../base/incarnation.ts';
+import { EntryKind } from '../../base/entry.ts';
 import type { Inquiry, MemberView } from '../../base/inquiry.ts';
 import type { ApplyHistory } from '../../base/interfaces/apply-marks.ts';
-import type { CommittedEntry, EngineMessage, PoisonState } from '../../base/interfaces/link.ts';
+import type { EngineMessage, PoisonState } from '../../base/interfaces/link.ts';
+import type { ObserverTransport } from '../../base/interfaces/observers.ts';
 import type { PeerIdentity } from '../../base/interfaces/transport.ts';
-import { APPLY_WINDOW_BYTES, COMMITTED_MESSAGE_BYTES_MAX } from '../../base/limits.ts';
+import { COMMITTED_MESSAGE_BYTES_MAX } from '../../base/limits.ts';
 import type { LogBase } from '../../base/log-base.ts';
 import { isSamePlace, type LogPlace } from '../../base/log-place.ts';
 import type { RecordDescription } from '../../base/record-envelope.ts';
 import { STOPPING, type HandshakeRefusal } from '../../base/refusals/handshake.ts';
 import { RaftNode } from '../raft/raft.ts';
-import { MessageType, type Entry, type Message, type Ready } from '../raft/types.ts';
+import { MessageType, type Message, type Ready } from '../raft/types.ts';
 import { Absence, refuseIfLogIsNeeded } from './absence.ts';
 import { CachedLog } from './cached-log.ts';
 import { CommitNotifier } from './commit-notifier.ts';
 import type { ConsensusOptions } from './consensus-options.ts';
-import { Departures, removesMember } from './departures.ts';
+import { Delivery } from './delivery.ts';
+import { Departures } from './departures.ts';
 import { LeaderNotifier } from './leader-notifier.ts';
 import { LeadershipTransfer } from './leadership-transfer.ts';
 import { LogFeedServer } from './log-feed.ts';
 import { LogMaintenance } from './log-maintenance.ts';
 import { encodeLogStart } from './log-start.ts';
+import { LogWriter } from './log-writer.ts';
 import { MemberNews } from './member-news.ts';
 import { MembershipChanges } from './membership-changes.ts';
+import type { NodeState } from './node-state.ts';
 import { OwnDisk } from './own-disk.ts';
 import { PeerAdmission } from './peer-admission.ts';
 import {
@@ -47,17 +51,19 @@ import {
 import { engineBase, PoisonRecords } from './poison-records.ts';
 import { ProposalIndex } from './proposal-index.ts';
 import { ProposalQueue } from './proposal-queue.ts';
-import { raftConfig } from './raft-config.ts';
+import { initialState, raftConfig } from './raft-config.ts';
 import { ReadRequests } from './read-requests.ts';
 
-const NO_BYTES = new Uint8Array(0);
 /** First machine version whose members exchange messages about records that ended a process. */
 const POISON_MACHINE_VERSION = 4;
 
 export class Consensus {
   readonly #options: ConsensusOptions;
+  readonly #state: NodeState;
   readonly #raft: RaftNode;
   readonly #log: CachedLog;
+  readonly #writer: LogWriter;
+  readonly #delivery: Delivery;
   readonly #peers: PeerAdmission;
   readonly #handover: LeadershipTransfer;
   readonly #memberNews: MemberNews;
@@ -73,50 +79,39 @@ export class Consensus {
   /** Poison record with its description, which is cached. */
   #described: { readonly at: LogPlace; readonly command: RecordDescription | undefined } | undefined;
   readonly #departures: Departures;
-  #delivered: number;
-  /** True once the engine has the entry that removes this node. */
-  #isRemovalDelivered = false;
-  /** True from the engine's `unload` until it has restored the other members' data. */
-  #isUnloaded = false;
-  #unappliedBytes = 0;
-  readonly #unappliedBytesMax: number;
-  #commit = 0;
-  /** Appends handed to the store and not completed; #heldMessages wait for the last of them. */
-  #appendsInFlight = 0;
-  #heldMessages: Message[] = [];
-  #meta = new Map<string, Uint8Array>();
-  #failed: string | undefined;
   readonly #absence: Absence;
-  #stopping = false;
-  #stopped = false;
+  /** Commit index in the shared cell. Only `#publish` raises it. */
+  #commit = 0;
   #draining = false;
   #inputDepth = 0;
 
   constructor(options: ConsensusOptions) {
     this.#options = options;
-    const hasData = !isWitness(options.incarnation);
-    this.#unappliedBytesMax = hasData ? APPLY_WINDOW_BYTES : COMMITTED_MESSAGE_BYTES_MAX;
-    this.#log = new CachedLog(options.store, () => this.#raft, options.discard, !hasData);
-    this.#delivered = options.store.base.index;
-    this.#raft = new RaftNode(raftConfig(options, this.#log, (node) => this.#peers.hasData(node)));
-    this.#log.refusals.settledIndex = () => Math.min(this.#raft.commit, this.#raft.persistedIndex);
-    this.#departures = new Departures(options.store, this.#raft.configuration);
-    this.#memberNews = new MemberNews({ localAddress: (member) => member, ...options, raft: this.#raft });
-    this.#peers = new PeerAdmission(options, {
-      raft: this.#raft,
-      memberNews: this.#memberNews,
-      remember: (name, value) => this.#meta.set(name, value),
-      persist: (then) => this.#append([], undefined, undefined, then),
-    });
-    const { id, observers, link, clock, logger } = options;
+    const state = (this.#state = initialState(options));
+    const guard = (input: () => void): void => this.#guard(input);
+    const log = (this.#log = new CachedLog(options.store, () => this.#raft, options.discard, state.data === 'none'));
+    const raft = (this.#raft = new RaftNode(raftConfig(options, state, log, (node) => this.#peers.hasData(node))));
+    const writer = (this.#writer = new LogWriter({
+      log,
+      state,
+      guard,
+      send: (message) => this.#send(message),
+      failed: (reason) => this.#logFailed(reason),
+    }));
+    log.refusals.settledIndex = () => Math.min(raft.commit, raft.persistedIndex);
+    this.#departures = new Departures(options.store, raft.configuration);
+    this.#memberNews = new MemberNews({ localAddress: (member) => member, ...options, raft });
+    this.#peers = new PeerAdmission(options, { raft, state, writer, memberNews: this.#memberNews });
+    const { id, link, clock, logger } = options;
     const isConnected = (node: number): boolean => this.#peers.isConnected(node);
-    this.#proposals = new ProposalIndex(link);
-    this.#queue = new ProposalQueue(this.#raft, link, this.#proposals);
-    this.#reads = new ReadRequests(this.#raft, link, () => this.#logTimeMs());
+    const proposals = (this.#proposals = new ProposalIndex(link));
+    this.#queue = new ProposalQueue(raft, link, proposals);
+    this.#reads = new ReadRequests(raft, link, () => this.#logTimeMs());
     const disk = new OwnDisk(options.store);
     this.#absence = new Absence(options, {
       disk,
-      leads: () => this.#raft.role === 'leader',
+      state,
+      leads: () => raft.role === 'leader',
       changed: () => {
         this.#publish();
         this.#leaderNotifier.notify();
@@ -125,16 +120,19 @@ export class Consensus {
     this.#maintenance = new LogMaintenance(options, {
       disk,
       handOver: (target, done) => this.#handover.transfer(target, done),
-      log: this.#log,
-      raft: this.#raft,
+      log,
+      raft,
       isConnected,
       memberName: (node) => this.#peers.name(node),
-      persist: (meta) => this.#append([], undefined, meta, undefined),
-      delivered: () => this.#delivered,
+      persist: (values) => {
+        writer.rememberAll(values);
+        writer.persist();
+      },
+      delivered: () => this.#delivery.index,
     });
     this.#changes = new MembershipChanges({
       id,
-      raft: this.#raft,
+      raft,
       clock,
       logger,
       isConnected,
@@ -142,39 +140,42 @@ export class Consensus {
       electionMs: options.electionTicks * options.tickMs,
       leaveMs: options.leaveMs ?? 0,
       surplusChanged: (isSurplus) => link.send({ type: 'surplus', isSurplus }),
-      isPinned: (node) => this.#peers.isPinned(node),
+      isLogged: (node) => this.#peers.isLogged(node),
       done: (request, error) => link.send({ type: 'members-changed', id: request, error }),
     });
-    const isAway = (): boolean => this.#isAway || this.#leadsWithoutData;
-    this.#leaderNotifier = new LeaderNotifier({ id, raft: this.#raft, link, isConnected, isAway });
-    this.#commitNotifier = new CommitNotifier(this.#raft, clock, (input) => this.#guard(input));
-    this.#feed =
-      observers === undefined
-        ? undefined
-        : new LogFeedServer({
-            log: this.#log,
-            observers,
-            link,
-            snapshotBytesPerSecond: options.snapshotBytesPerSecond,
-            clock,
-            logger,
-            commit: () => this.#committedForOthers,
-            // A node that is away or unloaded applies no more entries, so its observers must go to another member.
-            leadership: () => {
-              const hasLeader = this.#raft.leader !== 0 && !this.#isAway && !this.#isUnloaded;
-              return { leads: hasLeader && this.#raft.role === 'leader', hasLeader };
-            },
-            isHalted: () => this.#halted,
-            hasData,
-          });
-    this.#poison = options.marks === undefined ? undefined : this.#makePoisonRecords(options.marks);
+    this.#leaderNotifier = new LeaderNotifier({ id, raft, state, link, isConnected });
+    const commitNotifier = (this.#commitNotifier = new CommitNotifier(raft, clock, guard));
+    this.#delivery = new Delivery(options, { log, state, proposals, commitNotifier });
+    this.#feed = options.observers && this.#makeFeed(options.observers);
+    this.#poison = options.marks && this.#makePoisonRecords(options.marks);
     this.#handover = new LeadershipTransfer({
       id,
-      raft: this.#raft,
+      raft,
       clock,
       timeoutMs: 2 * options.electionTicks * options.tickMs,
       isConnected,
-      isHalted: () => this.#halted,
+      isHalted: () => state.isHalted,
+    });
+  }
+
+  #makeFeed(observers: ObserverTransport): LogFeedServer {
+    const { link, clock, logger, snapshotBytesPerSecond } = this.#options;
+    const state = this.#state;
+    return new LogFeedServer({
+      log: this.#log,
+      observers,
+      link,
+      snapshotBytesPerSecond,
+      clock,
+      logger,
+      commit: () => this.#committedForOthers,
+      // A node that may not serve applies no more entries, so its observers must go to another member.
+      leadership: () => {
+        const hasLeader = this.#raft.leader !== 0 && state.mayServe;
+        return { leads: hasLeader && this.#raft.role === 'leader', hasLeader };
+      },
+      isHalted: () => state.isHalted,
+      hasData: state.data !== 'none',
     });
   }
 
@@ -207,7 +208,7 @@ export class Consensus {
       clock,
       logger,
       memberName: (node) => this.#peers.name(node),
-      canAsk: (node) => this.#peers.isPinned(node) && this.#peers.versionOf(node) >= POISON_MACHINE_VERSION,
+      canAsk: (node) => this.#peers.isLogged(node) && this.#peers.versionOf(node) >= POISON_MACHINE_VERSION,
       isRejoining: (node) => this.#peers.isRejoining(node),
       hasLostMember: (since) => this.#departures.since(since),
       send: (to, message) => {
@@ -215,7 +216,7 @@ export class Consensus {
       },
       isHandover: (place) => this.#describe(place)?.isHandover === true,
       readIndex: (done) => this.#reads.ask(done, this.#now()),
-      delivered: () => this.#delivered,
+      delivered: () => this.#delivery.index,
       released: () => this.#deliver(),
       retryPauseMs,
     });
@@ -224,8 +225,8 @@ export class Consensus {
   start(): void {
     const { link, transport } = this.#options;
     link.onMessage((message) => {
-      if ((this.#failed !== undefined || this.#isAway) && refuseIfLogIsNeeded(link, message)) return;
-      if (this.#failed === undefined) this.#guard(() => this.#fromEngine(message));
+      if (this.#state.isAway && refuseIfLogIsNeeded(link, message)) return;
+      if (this.#state.phase !== 'failed') this.#guard(() => this.#fromEngine(message));
       else if (message.type === 'shutdown' || message.type === 'status') this.#fromEngine(message);
     });
     this.#feed?.start();
@@ -248,14 +249,14 @@ export class Consensus {
 
   /** Answers a node that starts, and adds it if it `joins`. Returns undefined once this node has stopped. */
   inquire({ from, incarnation }: Inquiry, joins: boolean): MemberView | undefined {
-    if (this.#halted) return undefined;
-    const leads = this.#raft.role === 'leader' && !this.#isAway;
+    if (this.#state.isHalted) return undefined;
+    const leads = this.#raft.role === 'leader' && !this.#state.isAway;
     let refusal = '';
     if (joins && leads)
       this.#guard(() => {
         const added = this.#changes.join(from);
         if (typeof added === 'string') refusal = added;
-        else this.#peers.pinNew(added, incarnation);
+        else this.#peers.logNew(added, incarnation);
       });
     const { index, configuration } = this.#memberNews.addresses.newest;
     const members = configuration.members.map(this.#options.localAddress ?? ((member) => member));
@@ -269,6 +270,11 @@ export class Consensus {
     return this.#raft;
   }
 
+  /** State of this node, read only by tests and the simulation. */
+  get state(): NodeState {
+    return this.#state;
+  }
+
   /** Decisions on records that end nodes, read only by the simulation. */
   get poison(): PoisonRecords | undefined {
     return this.#poison;
@@ -276,9 +282,9 @@ export class Consensus {
 
   #scheduleTick(): void {
     this.#options.clock.after(this.#options.tickMs, () => {
-      if (this.#halted) return;
+      if (this.#state.isHalted) return;
       this.#absence.tick();
-      if (!this.#absence.isPaused)
+      if (this.#state.mayTick)
         this.#guard(() => {
           this.#raft.tick(this.#now());
           this.#peers.tick();
@@ -292,19 +298,6 @@ export class Consensus {
     });
   }
 
-  get #isAway(): boolean {
-    return this.#absence.isAway;
-  }
-
-  /** True while this node leads only to hand over. For its engine there is then no leader. */
-  get #leadsWithoutData(): boolean {
-    return this.#isUnloaded && this.#raft.role === 'leader';
-  }
-
-  get #halted(): boolean {
-    return this.#failed !== undefined || this.#stopped;
-  }
-
   #now(): number {
     return this.#options.clock.monotonicMs();
   }
@@ -314,7 +307,7 @@ export class Consensus {
    * the outermost has the outputs handled, since its state is half updated until it returns.
    */
   #guard(input: () => void): void {
-    if (this.#halted) return;
+    if (this.#state.isHalted) return;
     this.#inputDepth++;
     try {
       input();
@@ -382,7 +375,9 @@ export class Consensus {
       case 'drop': {
         const { marks } = this.#options;
         const base = marks === undefined ? this.#log.base : engineBase(marks, this.#log);
-        link.send({ type: 'may-drop', base: this.#raft.unload(message.index) ? base : undefined });
+        const mayDrop = this.#raft.unload(message.index);
+        if (mayDrop) this.#state.transitionToLoading();
+        link.send({ type: 'may-drop', base: mayDrop ? base : undefined });
         return;
       }
       case 'out':
@@ -390,17 +385,17 @@ export class Consensus {
         return;
       case 'unload':
         this.#raft.giveUpState();
-        this.#isUnloaded = true;
+        this.#state.transitionToUnloaded();
         this.#leaderNotifier.notify();
         link.send({ type: 'unloaded' });
         return;
       case 'read-again': {
-        const entries = this.#log.peek(message.from, this.#delivered, COMMITTED_MESSAGE_BYTES_MAX);
+        const entries = this.#log.peek(message.from, this.#delivery.index, COMMITTED_MESSAGE_BYTES_MAX);
         link.send({ type: 'reread', entries: entries.map(({ bytes }) => copyBytes(bytes, 0, bytes.length)) });
         return;
       }
       case 'applied':
-        this.#unappliedBytes -= message.bytes;
+        this.#delivery.applied(message.bytes);
         this.#deliver();
         this.#feed?.committed();
         return;
@@ -423,7 +418,7 @@ export class Consensus {
   }
 
   #fromPeer(from: number, head: Uint8Array, body: readonly Uint8Array[]): void {
-    if (this.#peers.isPinning(from)) return;
+    if (this.#peers.isRegistering(from)) return;
     const { id, link, logger } = this.#options;
     const decoded = decodePeerMessage(from, id, head, body);
     if (typeof decoded === 'string') {
@@ -433,10 +428,10 @@ export class Consensus {
       );
       return;
     }
-    this.#peers.markActive(from);
+    this.#peers.heardFrom(from);
     switch (decoded.kind) {
       case 'raft':
-        if (!this.#absence.admits(decoded.message)) return;
+        if (!this.#state.mayStep || !this.#absence.hasRoomFor(decoded.message)) return;
         if (decoded.message.type === MessageType.heartbeatResponse) this.#maintenance.answered(from, decoded.room);
         this.#raft.step(decoded.message, this.#now());
         if (decoded.message.type === MessageType.preVote) this.#peers.sendMembers(from);
@@ -472,7 +467,7 @@ export class Consensus {
   }
 
   #admit(peer: PeerIdentity): HandshakeRefusal | undefined {
-    if (this.#halted) return STOPPING;
+    if (this.#state.isHalted) return STOPPING;
     const refusal = this.#peers.refusal(peer);
     if (refusal === undefined) this.#guard(() => this.#peers.welcome(peer));
     return refusal;
@@ -484,12 +479,12 @@ export class Consensus {
     if (this.#draining) return;
     this.#draining = true;
     try {
-      while (!this.#halted && this.#raft.hasReady()) this.#handleReady(this.#raft.ready());
-      if (!this.#halted && this.#meta.size > 0) this.#append([], undefined, undefined, undefined);
-      if (!this.#halted) this.#publish();
-      if (this.#raft.holdsCommit && !this.#halted && this.#commitNotifier.held()) {
-        while (!this.#halted && this.#raft.hasReady()) this.#handleReady(this.#raft.ready());
-      }
+      this.#handleReadies();
+      if (this.#state.isHalted) return;
+      this.#state.assertCoreAgrees(this.#raft);
+      if (this.#writer.hasValues) this.#writer.persist();
+      this.#publish();
+      if (this.#raft.holdsCommit && this.#commitNotifier.held()) this.#handleReadies();
       this.#feed?.committed();
       this.#membersMoved();
     } finally {
@@ -497,14 +492,17 @@ export class Consensus {
     }
   }
 
+  #handleReadies(): void {
+    while (!this.#state.isHalted && this.#raft.hasReady()) this.#handleReady(this.#raft.ready());
+  }
+
   /** Acts on newly committed configurations. A node that was removed or replaced stops, once its last messages are sent. */
   #membersMoved(): void {
-    if (this.#halted) return;
     this.#memberNews.committed();
     this.#changes.settle();
     const { removal } = this.#memberNews;
-    if (this.#stopping || (removal === undefined && !this.#peers.isReplaced)) return;
-    this.#stopping = true;
+    const { phase, membership } = this.#state;
+    if (phase !== 'running' || (removal === undefined && membership !== 'replaced')) return;
     const { logger } = this.#options;
     if (removal === undefined)
       logger.warn({}, 'the cluster has replaced this data directory: this node stops, and rejoins at its next start');
@@ -520,125 +518,66 @@ export class Consensus {
     // A lease given up must be out of the cell before anything else happens.
     if (ready.softState !== undefined) this.#roleChanged(ready.softState);
     for (const member of ready.forgetful ?? []) this.#peers.forgot(member);
-    if (ready.commit > this.#commit) this.#commit = ready.commit;
-    if (ready.configurations !== undefined) this.#meta.set(...this.#memberNews.changed(ready.configurations)); // at most 2: name and value
-    this.#publish();
+    if (ready.configurations !== undefined) this.#writer.rememberAll(this.#memberNews.changed(ready.configurations));
+    this.#publish(ready.commit);
     for (const message of ready.messages) this.#send(message);
     if (ready.restore !== undefined) this.#options.link.send({ type: 'restore', snapshot: ready.restore });
     if (ready.reset !== undefined) {
-      this.#appendsInFlight++;
       this.#peers.reset(ready.reset.index);
-      for (const [name, value] of this.#log.refusals.reset()) this.#meta.set(name, value);
-      this.#log.reset(
-        ready.reset,
-        must(ready.hardState),
-        (error) => this.#written(error, () => undefined),
-        new Map(this.#meta),
-      );
+      this.#writer.rememberAll(this.#log.refusals.reset());
+      this.#writer.reset(ready.reset, must(ready.hardState));
     }
-    if (ready.hardState !== undefined || ready.entries.length > 0 || this.#meta.size > 0) {
-      const after = ready.messagesAfterPersist;
-      const last = ready.entries.at(-1);
-      this.#append(ready.entries, ready.hardState, undefined, () => {
-        if (last !== undefined) {
-          this.#proposals.persisted(ready.entries, this.#now());
-          this.#raft.persisted(last.term, last.index);
-        }
-        for (const message of after) this.#send(message);
-      });
-    } else if (this.#appendsInFlight > 0) {
-      for (const message of ready.messagesAfterPersist) this.#heldMessages.push(message);
-    } else {
-      for (const message of ready.messagesAfterPersist) this.#send(message);
-    }
+    if (ready.hardState !== undefined || ready.entries.length > 0 || this.#writer.hasValues) this.#append(ready);
+    else this.#writer.sendAfterWrites(ready.messagesAfterPersist);
     this.#peers.committed(ready.commit);
     for (const state of ready.readStates) this.#reads.answer(state.context, state.index, state.timeMs);
     for (const context of ready.readFailures) this.#reads.fail(context);
     this.#deliver();
   }
 
-  #append(
-    entries: readonly Entry[],
-    hardState: Ready['hardState'],
-    meta: ReadonlyMap<string, Uint8Array> | undefined,
-    then: (() => void) | undefined,
-  ): void {
-    if (meta !== undefined) for (const [name, value] of meta) this.#meta.set(name, value);
-    const hasRefusals = this.#noteAppended(entries);
-    const all = this.#meta.size === 0 ? undefined : this.#meta;
-    if (all !== undefined) this.#meta = new Map();
-    const held = this.#heldMessages;
-    this.#heldMessages = [];
-    this.#appendsInFlight++;
-    this.#log.append(
-      {
-        entries: entries.map((entry) => entry.bytes),
-        hardState,
-        meta: all,
-      },
-      entries,
-      (error) => {
-        this.#written(error, () => {
-          then?.();
-          for (const message of held) this.#send(message);
-        });
-      },
-    );
-    // The entries may contain the refused records.
-    if (hasRefusals) this.#notifyRefused();
-  }
-
-  /** Adds to #meta what must be stored with these entries. Returns true if the refused records have changed. */
-  #noteAppended(entries: readonly Entry[]): boolean {
-    const all = this.#meta;
+  /** Writes a Ready's entries, together with all that must be remembered about them. */
+  #append({ entries, hardState, messagesAfterPersist }: Ready): void {
+    const writer = this.#writer;
     this.#peers.appended(entries);
-    for (const entry of entries) {
-      if (entry.kind !== EntryKind.membership) continue;
-      for (const [name, value] of this.#departures.appended(entry)) all.set(name, value);
-    }
+    for (const entry of entries)
+      if (entry.kind === EntryKind.membership) writer.rememberAll(this.#departures.appended(entry));
     const refusals = this.#log.refusals.appended(entries, this.#log.base.index);
-    for (const [name, value] of refusals) all.set(name, value);
-    return refusals.length > 0;
-  }
-
-  #written(error: Error | undefined, then: () => void): void {
-    if (this.#halted) return;
-    if (error !== undefined) {
-      this.#logFailed(errorText(error));
-      return;
-    }
-    this.#guard(() => {
-      this.#appendsInFlight--;
-      then();
-      if (this.#appendsInFlight > 0) return;
-      const waiting = this.#heldMessages;
-      this.#heldMessages = [];
-      for (const message of waiting) this.#send(message);
+    writer.rememberAll(refusals);
+    writer.append(entries, hardState, messagesAfterPersist, () => {
+      const last = entries.at(-1);
+      if (last === undefined) return;
+      this.#proposals.persisted(entries, this.#now());
+      this.#raft.persisted(last.term, last.index);
     });
+    // The refused records are read from the log, and these entries may contain them.
+    if (refusals.length > 0) this.#notifyRefused();
   }
 
   /** Continues from the engine's restored state, unless the engine has meanwhile got further by the log. */
   #restored(base: LogBase, configuration: ConfigurationAt | undefined): void {
-    const wasLoading = this.#raft.loading;
-    const accepted = base.index > this.#delivered || (wasLoading && base.index === this.#delivered);
+    const state = this.#state;
+    const wasWaiting = !state.mayDeliver;
+    const accepted = wasWaiting || base.index > this.#delivery.index;
     this.#raft.restored(base, configuration);
-    if (base.index > this.#commit) this.#commit = base.index;
-    this.#publish();
+    this.#publish(base.index);
     if (accepted) {
-      if (this.#isUnloaded) this.#options.marks?.skip(this.#delivered);
-      this.#isUnloaded = false;
-      this.#delivered = base.index;
-      this.#proposals.forget(base.index);
+      // A replay of the log could repeat the difference, so later starts begin behind it.
+      if (state.data === 'unloaded') this.#options.marks?.skip(this.#delivery.index);
+      if (wasWaiting) state.transitionToLoaded();
+      this.#delivery.skipTo(base.index);
       this.#poison?.restored(base.index);
     }
     this.#options.link.send({ type: 'installed', index: base.index, accepted });
     this.#leaderNotifier.notify();
     // A single node gets no other event that would deliver the next entries.
     this.#deliver();
-    if (wasLoading && this.#raft.isSingleVoter) this.#raft.campaign();
+    if (wasWaiting && this.#raft.isSingleVoter) this.#raft.campaign();
   }
 
   #send(message: Message): void {
+    assert(!this.#state.isHalted, '[halted-is-silent] a node that has halted sends nothing');
+    const commit = message.type === MessageType.readIndexResponse ? message.index : message.commit;
+    assert(commit <= this.#commit, () => `[cell-first] commit index ${commit} is sent, and ${this.#commit} published`);
     if (message.to === this.#options.id) {
       this.#raft.step(message, this.#now());
       return;
@@ -664,25 +603,23 @@ export class Consensus {
     return Math.max(this.#peers.clocks.logClock.nowMs(), this.#raft.lastTimeMs);
   }
 
-  #publish(): void {
+  /** Writes the lease, the term and the leader to the shared cell, and raises its commit index to `commit`. */
+  #publish(commit = 0): void {
     const { role, term, leader } = this.#raft;
+    const state = this.#state;
     const leading = role === 'leader';
-    const isServing = !this.#halted && !this.#isAway && !this.#leadsWithoutData;
-    const lease = leading && isServing && !this.#stopping ? this.#raft.leaseUntilMs() : 0;
+    const lease = leading && state.mayHoldLease ? this.#raft.leaseUntilMs() : 0;
+    this.#commit = Math.max(this.#commit, commit);
     this.#options.cell.publish(
       Number.isFinite(lease) && lease > 0 ? lease : 0,
       term,
       this.#commit,
-      this.#isAway || !this.#raft.hasData(leader) ? 0 : leader,
-      leading && isServing,
+      state.isAway || !this.#raft.hasData(leader) ? 0 : leader,
+      leading && state.mayServe,
     );
   }
 
-  #roleChanged(state: {
-    role: 'follower' | 'precandidate' | 'candidate' | 'leader';
-    leader: number;
-    term: number;
-  }): void {
+  #roleChanged(state: NonNullable<Ready['softState']>): void {
     this.#publish();
     this.#peers.roleChanged();
     this.#proposals.notifyPlaces();
@@ -703,39 +640,9 @@ export class Consensus {
     return marks === undefined ? this.#commit : Math.min(this.#commit, marks.appliedIndex);
   }
 
-  /**
-   * Hands committed entries to the engine, as far as its window allows. Stops before a poison record, and after this
-   * node's removal: nobody asks a former member what it has told clients.
-   */
+  /** Hands committed entries to the engine, up to a poison record. */
   #deliver(): void {
-    const to = Math.min(this.#commit, this.#poison?.deliverTo ?? Infinity);
-    while (!this.#raft.loading && this.#delivered < to && this.#unappliedBytes < this.#unappliedBytesMax) {
-      if (this.#isRemovalDelivered) return;
-      const from = this.#delivered + 1;
-      const entries = this.#log.peek(from, to, COMMITTED_MESSAGE_BYTES_MAX);
-      const out: CommittedEntry[] = [];
-      const committedMs = this.#proposals.isEmpty ? 0 : this.#now();
-      for (const entry of entries) {
-        this.#delivered = entry.index;
-        this.#unappliedBytes += entry.bytes.length;
-        const own = this.#proposals.committed(entry);
-        const proposal = own?.id ?? 0;
-        if (entry.kind === EntryKind.membership) this.#isRemovalDelivered = removesMember(entry, this.#options.id);
-        this.#commitNotifier.committed(entryRecordCount(entry.bytes));
-        out.push({
-          index: entry.index,
-          term: entry.term,
-          timeMs: entryTimeMs(entry.bytes),
-          proposal,
-          bytes: proposal === 0 || this.#log.refusals.has(entry.index) ? entry.bytes : NO_BYTES,
-          takenMs: own?.takenMs ?? 0,
-          persistedMs: own?.persistedMs ?? 0,
-          committedMs,
-        });
-        if (this.#isRemovalDelivered) break;
-      }
-      this.#options.link.send({ type: 'committed', entries: out });
-    }
+    this.#delivery.deliver(Math.min(this.#commit, this.#poison?.deliverTo ?? Infinity));
   }
 
   /** Gives the engine the refused records, so that it refuses the same commands from now on. */
@@ -744,8 +651,8 @@ export class Consensus {
   }
 
   #logFailed(reason: string): void {
-    this.#failed = reason;
-    this.#options.cell.publish(0, this.#raft.term, this.#commit, 0, false);
+    this.#state.transitionToFailed();
+    this.#publish();
     this.#options.logger.error(
       { reason },
       'the log cannot be written: this node stops acknowledging writes and gives up leadership; repair the ' +
@@ -761,28 +668,32 @@ export class Consensus {
 
   /** Hands leadership over if another member can take it, then stops. */
   #shutdown(): void {
-    if (this.#stopping) return;
-    this.#stopping = true;
-    const target =
-      this.#failed === undefined && !this.#isAway && this.#raft.role === 'leader' ? this.#handover.bestTarget() : 0;
-    if (target === 0) {
-      this.#stop('');
-      return;
-    }
+    const state = this.#state;
+    if (state.phase === 'handingOver' || state.phase === 'closing') return;
+    const target = !state.isAway && this.#raft.role === 'leader' ? this.#handover.bestTarget() : 0;
+    if (target === 0) return this.#stop('');
+    state.transitionToHandingOver();
     this.#handover.handOver(target, () => this.#stop(''));
   }
 
   #stop(reason: string): void {
-    if (this.#stopped) return;
+    if (!this.#state.isHalted) this.#state.transitionToClosing(reason);
+    this.#close();
+  }
+
+  #close(): void {
+    const state = this.#state;
+    const { clock, store, transport, link } = this.#options;
+    if (state.phase === 'stopped') return;
     // Waits for writes under way: nothing would be lost, but a clean log opens faster.
-    if (this.#appendsInFlight > 0 && this.#failed === undefined && this.#options.store.waitsForRoom === undefined) {
-      this.#options.clock.after(1, () => this.#stop(reason));
+    if (state.phase === 'closing' && !this.#writer.isIdle && store.waitsForRoom === undefined) {
+      clock.after(1, () => this.#close());
       return;
     }
     this.#publish();
-    this.#stopped = true;
-    this.#options.transport.close();
-    this.#options.store.close();
-    this.#options.link.send({ type: 'stopped', reason });
+    state.transitionToStopped();
+    transport.close();
+    store.close();
+    link.send({ type: 'stopped', reason: state.stopReason });
   }
 }

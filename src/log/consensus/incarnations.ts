@@ -1,16 +1,17 @@
-// Data directory (incarnation) that each member is known by. Owns the pins, which keep a wiped disk from coming back as
-// a voter that forgot its votes, and the membership entries that move them: JSON {op: 'pin' | 'replace', node,
-// incarnation, wasLogOnly?}. docs/consistency.md has the proof.
+// Data directory (incarnation) that each member is known by. Owns the registrations, which keep a wiped disk from coming
+// back as a voter that forgot its votes, and the membership entries that move them: JSON {op: 'pin' | 'replace', node,
+// incarnation, wasLogOnly?}. The log and the store call a registration `pin`. docs/consistency.md has the proof.
 //
-// A pin is taken at first contact, on disk before anything that the peer says is used, and moved by committed entries.
-// An entry in our log that is not known to be committed is *pending*.
+// A directory is registered at first contact, on disk before anything that the peer says is used. Committed entries move
+// the registration. An entry in our log that is not known to be committed is *pending*.
 //
 // What must hold:
-// - A directory's votes and acknowledgements count only while it is pinned, and no pending entry names another one. So
-//   an old directory stops counting when the replacing entry is appended, and the new one begins when that is committed.
-// - Pending entries are stored with the log, and go when the log overwrites them.
-// - A node whose log a snapshot has replaced may have skipped such entries. It has a *gap*, and does not stand for
-//   election until a peer has reported all that was committed up to there.
+// - [one-directory-counts] A directory's votes and acknowledgements count only while it is registered, and no pending
+//   entry names another one. So an old directory stops counting when the replacing entry is appended, and the new one
+//   begins when that is committed.
+// - [pending-stored] Pending entries are stored with the log, and go when the log overwrites them.
+// - [gap-bars] A node whose log a snapshot has replaced may have skipped such entries. It has a *gap*, and does not stand
+//   for election until a peer has reported all that was committed up to there.
 //
 // A node that was away during a replacement refuses the new directory, even as its leader. So peers report their
 // committed entries: when they connect, regularly, before they send a snapshot, and when asked for a pre-vote.
@@ -59,15 +60,15 @@ export interface DirectoryReport {
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 /** Names of the values beside the log. */
-const pinName = (node: number): string => `pin:${node}`;
-const pinnedAtName = (node: number): string => `pinned-at:${node}`;
+const registeredName = (node: number): string => `pin:${node}`;
+const registeredAtName = (node: number): string => `pinned-at:${node}`;
 const PENDING = 'pending-directories';
 const GAP = 'directories-gap';
 /** Builds that say 0.1.0 keep only each member's newest entry, here, and keep it even if the log overwrites the entry. */
 const loggedName = (node: number): string => `logged:${node}`;
 const loggedAtName = (node: number): string => `logged-at:${node}`;
 
-export type MemberLookup = Pick<PeerAddresses, 'all' | 'find' | 'standing' | 'newest'>;
+export type MemberLookup = Pick<PeerAddresses, 'all' | 'find' | 'isRemoved' | 'newest'>;
 
 export interface IncarnationsOptions {
   readonly id: number;
@@ -83,15 +84,15 @@ export interface IncarnationsOptions {
 export class Incarnations {
   readonly #options: IncarnationsOptions;
   #own: string;
-  /** Pins by member. `index` is 0 for a first contact, and never goes back. */
-  readonly #pins = new Map<number, Naming>();
-  /** Members whose pin was read from the store. */
+  /** Registrations by member. `index` is 0 for a first contact, and never goes back. */
+  readonly #registrations = new Map<number, Naming>();
+  /** Members whose registration was read from the store. */
   readonly #loaded = new Set<number>();
-  /** Pending entries, ascending; each lies beyond its member's pin. */
+  /** Pending entries, ascending; each lies beyond its member's registration. */
   #pending: readonly Naming[] = [];
   /** Index up to which entries may have been skipped; 0 without a gap. */
   #gapTo: number;
-  /** Index up to which the pins follow all committed entries. */
+  /** Index up to which the registrations follow all committed entries. */
   #through = 0;
 
   constructor(options: IncarnationsOptions) {
@@ -122,9 +123,9 @@ export class Incarnations {
     const stored = [
       ...(JSON.parse(listed ?? '[]') as Naming[]),
       ...addresses.all.flatMap(({ id }) => this.#storedNaming(id, loggedName(id), loggedAtName(id)) ?? []),
-    ].filter(({ node, index }) => index > this.pinnedAt(node));
-    // An older release forgets an entry when a second one names the same member, and pins it only when it is applied.
-    const hidden = listed === undefined ? stored.map(({ node }) => this.pinnedAt(node)) : [];
+    ].filter(({ node, index }) => index > this.registeredAt(node));
+    // An older release forgets an entry when a second one names the same member, and registers it only when it is applied.
+    const hidden = listed === undefined ? stored.map(({ node }) => this.registeredAt(node)) : [];
     const found = this.#namingsAfter(least([store.hardState.commit, ...hidden]));
     for (const naming of stored) {
       const { node, incarnation, index } = naming;
@@ -132,7 +133,7 @@ export class Incarnations {
       if (index >= store.firstIndex) {
         const change = changeIn(store.read(index, index, 0)[0]!);
         if (change !== undefined) found.set(index, { node: change.node, incarnation: change.incarnation, index });
-      } else if (incarnation !== this.pin(node)) {
+      } else if (incarnation !== this.registered(node)) {
         // The log no longer shows whether this entry was committed or overwritten.
         found.set(index, naming);
         this.#gapTo = Math.max(this.#gapTo, index);
@@ -142,14 +143,14 @@ export class Incarnations {
     if (hidden.length > 0 || found.size > 0) this.#store(PENDING, JSON.stringify(this.#pending));
   }
 
-  /** Reads the log after `after`, and returns the entries that lie beyond their member's pin, by their index. */
+  /** Reads the log after `after`, and returns the entries that lie beyond their member's registration, by their index. */
   #namingsAfter(after: number): Map<number, Naming> {
     const { store } = this.#options;
     const found = new Map<number, Naming>();
     for (let index = Math.max(after + 1, store.firstIndex); index <= store.lastIndex;) {
       for (const entry of store.read(index, store.lastIndex, SCAN_BYTES_MAX)) {
         const change = changeIn(entry);
-        if (change !== undefined && index > this.pinnedAt(change.node))
+        if (change !== undefined && index > this.registeredAt(change.node))
           found.set(index, { node: change.node, incarnation: change.incarnation, index });
         index++;
       }
@@ -166,28 +167,28 @@ export class Incarnations {
     return this.#own;
   }
 
-  #pinOf(node: number): Naming | undefined {
+  #registrationOf(node: number): Naming | undefined {
     if (!this.#loaded.has(node)) {
       this.#loaded.add(node);
-      const stored = this.#storedNaming(node, pinName(node), pinnedAtName(node));
-      if (stored !== undefined) this.#pins.set(node, stored);
+      const stored = this.#storedNaming(node, registeredName(node), registeredAtName(node));
+      if (stored !== undefined) this.#registrations.set(node, stored);
     }
-    return this.#pins.get(node);
+    return this.#registrations.get(node);
   }
 
-  pin(node: number): string | undefined {
-    return this.#pinOf(node)?.incarnation;
+  registered(node: number): string | undefined {
+    return this.#registrationOf(node)?.incarnation;
   }
 
-  /** Returns the index of the committed entry behind the pin; 0 if there is none. */
-  pinnedAt(node: number): number {
-    return this.#pinOf(node)?.index ?? 0;
+  /** Returns the index of the committed entry behind the registration; 0 if there is none. */
+  registeredAt(node: number): number {
+    return this.#registrationOf(node)?.index ?? 0;
   }
 
   #newest(node: number): Naming | undefined {
     return (
       this.#pending.findLast((naming) => naming.node === node) ??
-      (this.pinnedAt(node) > 0 ? this.#pinOf(node) : undefined)
+      (this.registeredAt(node) > 0 ? this.#registrationOf(node) : undefined)
     );
   }
 
@@ -202,8 +203,8 @@ export class Incarnations {
 
   /** Returns true if the votes and acknowledgements of this directory count. */
   counts(node: number, incarnation: string): boolean {
-    const pin = this.pin(node) ?? (node === this.#options.id ? this.#own : undefined);
-    return pin === incarnation && this.#pendingOf(node).every((other) => other === incarnation);
+    const known = this.registered(node) ?? (node === this.#options.id ? this.#own : undefined);
+    return known === incarnation && this.#pendingOf(node).every((other) => other === incarnation);
   }
 
   get hasGap(): boolean {
@@ -220,12 +221,12 @@ export class Incarnations {
    */
   get ownReplacedAt(): number {
     const { id } = this.#options;
-    return this.pin(id) === this.#own || this.#pendingOf(id).includes(this.#own) ? 0 : this.pinnedAt(id);
+    return this.registered(id) === this.#own || this.#pendingOf(id).includes(this.#own) ? 0 : this.registeredAt(id);
   }
 
   /** Returns true if the member is known to be a witness, and no entry in our log may give it data. */
   isWitness(node: number): boolean {
-    return isWitness(this.pin(node)) && this.#pendingOf(node).every(isWitness);
+    return isWitness(this.registered(node)) && this.#pendingOf(node).every(isWitness);
   }
 
   /** Returns why this peer may not connect, or undefined. A peer that connects need not count. */
@@ -233,7 +234,7 @@ export class Incarnations {
     const { addresses } = this.#options;
     const { nodeId, incarnation, machineVersion } = peer;
     const name = addresses.find(nodeId)?.name ?? `with id ${nodeId}`;
-    if (addresses.standing(nodeId) === 'removed') return removedRefusal(name, addresses.newest.index);
+    if (addresses.isRemoved(nodeId)) return removedRefusal(name, addresses.newest.index);
     if (machineVersion < logVersion)
       return {
         code: 'old-release',
@@ -245,17 +246,18 @@ export class Incarnations {
         text: `a member with the log only needs machine version ${WITNESS_SINCE} on all members, and node ${name} runs ${machineVersion}: upgrade ${name}`,
       };
     const founder = this.#options.founders?.find(({ id }) => id === nodeId);
-    const pin = this.#pinOf(nodeId) ?? (founder && { node: nodeId, incarnation: founder.incarnation, index: 0 });
-    if (peer.rejoining || pin === undefined || [pin.incarnation, ...this.#pendingOf(nodeId)].includes(incarnation))
+    const known =
+      this.#registrationOf(nodeId) ?? (founder && { node: nodeId, incarnation: founder.incarnation, index: 0 });
+    if (peer.rejoining || known === undefined || [known.incarnation, ...this.#pendingOf(nodeId)].includes(incarnation))
       return undefined;
-    return otherDirectoryRefusal(name, pin, incarnation);
+    return otherDirectoryRefusal(name, known, incarnation);
   }
 
-  /** Pins the directory of a peer that is met for the first time. Returns whether it did. */
+  /** Registers the directory of a peer that is met for the first time. Returns whether it did. */
   meet({ nodeId: node, incarnation, rejoining }: PeerIdentity): boolean {
-    if (rejoining || this.pin(node) !== undefined) return false;
-    this.#pins.set(node, { node, incarnation, index: 0 });
-    this.#store(pinName(node), incarnation);
+    if (rejoining || this.registered(node) !== undefined) return false;
+    this.#registrations.set(node, { node, incarnation, index: 0 });
+    this.#store(registeredName(node), incarnation);
     return true;
   }
 
@@ -274,7 +276,7 @@ export class Incarnations {
 
   #setPending(namings: readonly Naming[]): void {
     const nodes = new Set([...this.#pending, ...namings].map(({ node }) => node));
-    this.#pending = namings.filter(({ node, index }) => index > this.pinnedAt(node));
+    this.#pending = namings.filter(({ node, index }) => index > this.registeredAt(node));
     if (nodes.size > 0) this.#store(PENDING, JSON.stringify(this.#pending));
     for (const node of nodes) {
       const newest = this.#newest(node);
@@ -284,7 +286,7 @@ export class Incarnations {
     }
   }
 
-  /** Records that the log, as `appended` has shown it, is committed up to `commit`. Returns true if a pin moved. */
+  /** Records that the log, as `appended` has shown it, is committed up to `commit`. Returns true if a registration moved. */
   committed(commit: number): boolean {
     if (!this.hasGap && commit > this.#through) this.#through = commit;
     if (this.#pending.length === 0) return false;
@@ -293,13 +295,13 @@ export class Incarnations {
     return settled.length > 0;
   }
 
-  /** Pins the directory that a committed entry names, unless a later one is known. */
+  /** Registers the directory that a committed entry names, unless a later one is known. */
   attested({ node, incarnation, index }: Naming): void {
-    if (index <= this.pinnedAt(node)) return;
+    if (index <= this.registeredAt(node)) return;
     const naming = { node, incarnation, index };
-    this.#pins.set(node, naming);
-    this.#store(pinName(node), incarnation);
-    this.#store(pinnedAtName(node), index);
+    this.#registrations.set(node, naming);
+    this.#store(registeredName(node), incarnation);
+    this.#store(registeredAtName(node), index);
     this.#setPending([naming, ...this.#pending]);
   }
 
@@ -311,7 +313,7 @@ export class Incarnations {
     if (index <= this.#through) this.closeGap();
   }
 
-  /** Trusts the pins as they are: a pending entry in the gap that is not pinned by now was never committed. */
+  /** Trusts the registrations as they are: a pending entry in the gap that is not registered by now was never committed. */
   closeGap(): void {
     if (!this.hasGap) return;
     this.#setPending(this.#pending.filter(({ index }) => index > this.#gapTo));
@@ -324,8 +326,8 @@ export class Incarnations {
     const { lastId } = newest.configuration;
     const ids = new Set(all.map(({ id }) => id));
     for (let id = Math.max(1, lastId - REPORTED_IDS + 1); id <= lastId; id++) ids.add(id);
-    for (const id of this.#pins.keys()) if (id > lastId) ids.add(id);
-    const namings = [...ids].flatMap((id) => this.#pinOf(id) ?? []).filter(({ index }) => index > 0);
+    for (const id of this.#registrations.keys()) if (id > lastId) ids.add(id);
+    const namings = [...ids].flatMap((id) => this.#registrationOf(id) ?? []).filter(({ index }) => index > 0);
     return { through: this.#through, namings };
   }
 

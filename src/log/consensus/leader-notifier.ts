@@ -2,14 +2,14 @@
 // has no data, counts as none. So writes wait instead of being refused, and no client is sent there.
 import type { ConsensusLink, RaftRole } from '../../base/interfaces/link.ts';
 import type { RaftNode } from '../raft/raft.ts';
+import type { NodeState } from './node-state.ts';
 
 export interface LeaderNotifierOptions {
   readonly id: number;
   readonly raft: RaftNode;
+  readonly state: NodeState;
   readonly link: ConsensusLink;
   readonly isConnected: (node: number) => boolean;
-  /** Returns true while this node takes no part in the cluster: the engine is then notified of no leader. */
-  readonly isAway: () => boolean;
 }
 
 export class LeaderNotifier {
@@ -26,10 +26,12 @@ export class LeaderNotifier {
 
   /** Notifies the engine of a change. Called after every change of role, term, leader or connections. */
   notify(): void {
-    const { id, raft, link, isConnected, isAway } = this.#options;
+    const { id, raft, link, isConnected, state } = this.#options;
     const { term, leader } = raft;
-    const role = isAway() ? 'follower' : raft.role;
-    const reachable = !isAway() && (leader === id || isConnected(leader)) && raft.hasData(leader) ? leader : 0;
+    // A follower that waits for new data still needs its leader. A leader that may not serve counts as none.
+    const isAway = raft.role === 'leader' ? !state.mayServe : state.isAway;
+    const role = isAway ? 'follower' : raft.role;
+    const reachable = !isAway && (leader === id || isConnected(leader)) && raft.hasData(leader) ? leader : 0;
     const reported = this.#reported;
     if (reported.role === role && reported.term === term && reported.leader === reachable) return;
     this.#reported = { role, term, leader: reachable };

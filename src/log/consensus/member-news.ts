@@ -68,9 +68,9 @@ export class MemberNews {
   }
 
   /** Returns the value to write to disk with the entries that changed the configurations. */
-  changed(configurations: readonly ConfigurationAt[]): readonly [string, Uint8Array] {
+  changed(configurations: readonly ConfigurationAt[]): Iterable<readonly [string, Uint8Array]> {
     this.#announce();
-    return [CONFIGURATIONS, encodeHistory(configurations)];
+    return [[CONFIGURATIONS, encodeHistory(configurations)]];
   }
 
   /** Handles a new commit index. */
@@ -109,8 +109,7 @@ export class MemberNews {
       'the members of the cluster changed',
     );
     for (const member of this.#known) {
-      if (member.id === id || isMemberOf(configuration, member.id) || this.addresses.standing(member.id) !== 'removed')
-        continue;
+      if (member.id === id || isMemberOf(configuration, member.id) || !this.addresses.isRemoved(member.id)) continue;
       this.addresses.parts(member, clock.monotonicMs() + PARTING_MS);
       this.meet(member.id);
     }

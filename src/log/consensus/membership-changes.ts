@@ -33,7 +33,7 @@ export interface ChangesOptions {
   readonly unreachable: string | undefined;
   readonly isConnected: (node: number) => boolean;
   /** Returns true when the log names the node's data directory, so its acknowledgements stand for that one. */
-  readonly isPinned: (node: number) => boolean;
+  readonly isLogged: (node: number) => boolean;
   /** Answers the engine. */
   readonly done: (request: number, error: string | undefined) => void;
 }
@@ -291,8 +291,8 @@ export class MembershipChanges {
   }
 
   #hasCaughtUp(peer: PeerStatus): boolean {
-    const { raft, clock, electionMs, isPinned } = this.#options;
-    if (!this.#isLive(peer) || !isPinned(peer.id)) {
+    const { raft, clock, electionMs, isLogged } = this.#options;
+    if (!this.#isLive(peer) || !isLogged(peer.id)) {
       this.#rounds.delete(peer.id);
       return false;
     }

@@ -6,8 +6,6 @@
 import { isRemovedFrom, type ConfigurationAt, type MemberAddress } from '../../base/configuration.ts';
 import type { RaftNode } from '../raft/raft.ts';
 
-export type Standing = 'member' | 'removed' | 'unknown';
-
 export class PeerAddresses {
   readonly #raft: RaftNode;
   /** Committed configuration from a peer that was news here. */
@@ -32,9 +30,8 @@ export class PeerAddresses {
     return true;
   }
 
-  standing(id: number): Standing {
-    if (this.#members().some((member) => member.id === id)) return 'member';
-    return id <= this.newest.configuration.lastId ? 'removed' : 'unknown';
+  isRemoved(id: number): boolean {
+    return id <= this.newest.configuration.lastId && !this.#members().some((member) => member.id === id);
   }
 
   find(id: number): MemberAddress | undefined {

@@ -1,11 +1,14 @@
 // Other members as this node sees them: who is let in, who is connected, whose votes count, and which membership
-// entries the leader proposes. Owns the connections' state, the pins (rules in incarnations.ts) and this node's own
-// standing (own-standing.ts).
+// entries the leader proposes. Owns the connections' state, the registered directories (rules in incarnations.ts) and
+// this node's own membership (own-membership.ts).
 //
 // What must hold:
-// - Nothing that a peer says is used before its data directory is pinned on disk (`isPinning`).
-// - Raft mutes exactly the directories that do not count, this node's own included. Only `#recount` mutes and unmutes,
-//   and every change of the pins or of the pending entries calls it.
+// - [registered-first] Nothing that a peer says is used before its data directory is registered on disk
+//   (`isRegistering`).
+// - [muted-exactly] Raft mutes exactly the directories that do not count, this node's own included. Only `#recount` mutes
+//   and unmutes, and every change of the registrations or of the pending entries calls it.
+// - [nothing-inherited] A member's votes and acknowledgements never count for another of its directories.
+// - [replace-with-majority] A leader logs a replacement only while the other members could commit it.
 import { least } from '../../base/extremes.ts';
 import { isWitness } from '../../base/incarnation.ts';
 import { INFLIGHT_BYTES_MAX } from '../../base/limits.ts';
@@ -33,13 +36,15 @@ import {
   type IncarnationChange,
   type IncarnationsOptions,
 } from './incarnations.ts';
+import type { LogWriter } from './log-writer.ts';
 import type { MemberNews } from './member-news.ts';
 import { DATA_VOTERS_MIN } from './membership-changes.ts';
-import { OwnStanding, type OwnStandingOptions } from './own-standing.ts';
+import type { NodeState } from './node-state.ts';
+import { OwnMembership, type OwnMembershipOptions } from './own-membership.ts';
 import { ClockWatch } from './peer-clocks.ts';
-import { encodeMember, encodeSelfReport, type MemberWord, type SelfReport } from './peer-message.ts';
+import { encodeMember, encodeSelfReport, type NamingReport, type SelfReport } from './peer-message.ts';
 
-export interface PeerAdmissionOptions extends OwnStandingOptions, Pick<IncarnationsOptions, 'founders'> {
+export interface PeerAdmissionOptions extends OwnMembershipOptions, Pick<IncarnationsOptions, 'founders'> {
   readonly incarnation: string;
   readonly store: LogStore;
   readonly transport: Transport;
@@ -49,11 +54,9 @@ export interface PeerAdmissionOptions extends OwnStandingOptions, Pick<Incarnati
 
 export interface PeerAdmissionHost {
   readonly raft: RaftNode;
+  readonly state: NodeState;
   readonly memberNews: MemberNews;
-  /** Writes a value beside the log, with the next write to disk. */
-  readonly remember: (name: string, value: Uint8Array) => void;
-  /** Calls `then` once all that was remembered or appended so far is on disk. */
-  persist(then: () => void): void;
+  readonly writer: Pick<LogWriter, 'remember' | 'persist'>;
 }
 
 /** Bytes queued for the leader above which nothing more is forwarded to it. */
@@ -61,8 +64,8 @@ const FORWARD_QUEUE_BYTES_MAX = INFLIGHT_BYTES_MAX;
 const REFUSAL_QUIET_MS = 60_000;
 const REFUSALS_KEPT_MAX = 64;
 /**
- * Ticks after which peers are notified of members again: such messages may get lost, or dropped while the receiver pins
- * this node.
+ * Ticks after which peers are notified of members again: such messages may get lost, or dropped while the receiver
+ * registers this node.
  */
 const TICKS_BETWEEN_NEWS = 20;
 const NO_BODY: readonly Uint8Array[] = [];
@@ -74,14 +77,14 @@ export class PeerAdmission {
   readonly #host: PeerAdmissionHost;
   readonly #incarnations: Incarnations;
   readonly clocks: ClockWatch;
-  readonly #own: OwnStanding;
+  readonly #own: OwnMembership;
   readonly #connected = new Map<number, PeerIdentity>();
   /** Identity under which each peer was last let in, since the start. */
   readonly #welcomed = new Map<number, PeerIdentity>();
   /** Connected peers whose reports list data directories. They read this node's list, and need no message for each. */
   readonly #readsReports = new Set<number>();
-  /** Peers whose pin is being written to disk: their messages are dropped until then. */
-  readonly #pinning = new Set<number>();
+  /** Peers whose registration is being written to disk: their messages are dropped until then. */
+  readonly #registering = new Set<number>();
   readonly #lastContactMs = new Map<number, number>();
   readonly #refusalsQuietUntilMs = new Map<string, number>();
   #ticks = 0;
@@ -91,8 +94,6 @@ export class PeerAdmission {
   #commit = 0;
   /** Machine version of the log, as far as the engine has applied it. Peers that can't run it are refused. */
   logVersion = 1;
-  /** True when this node could serve clients if it led. */
-  #isReady = false;
   /** Member versions that the engine was last told, as JSON. */
   #versionsReported = '';
 
@@ -103,12 +104,11 @@ export class PeerAdmission {
     this.#incarnations = new Incarnations({
       ...options,
       addresses: host.memberNews.addresses,
-      remember: host.remember,
+      remember: (name, value) => host.writer.remember(name, value),
     });
-    this.#own = new OwnStanding(options, {
-      raft: host.raft,
+    this.#own = new OwnMembership(options, {
+      ...host,
       incarnations: this.#incarnations,
-      persist: (then) => host.persist(then),
       recount: () => this.#recount(),
     });
     host.raft.setReady(options.id, false);
@@ -116,11 +116,6 @@ export class PeerAdmission {
     if (isWitness(options.incarnation))
       for (const { id } of host.raft.configuration.members) host.raft.setReady(id, false);
     this.#recount();
-  }
-
-  /** True if this node must stop, so that its next start sets its replaced directory aside. */
-  get isReplaced(): boolean {
-    return this.#own.isReplaced;
   }
 
   isConnected(node: number): boolean {
@@ -147,11 +142,11 @@ export class PeerAdmission {
     return this.#options.transport.queuedBytes(to) > FORWARD_QUEUE_BYTES_MAX ? 'queue-full' : undefined;
   }
 
-  isPinning(node: number): boolean {
-    return this.#pinning.has(node);
+  isRegistering(node: number): boolean {
+    return this.#registering.has(node);
   }
 
-  markActive(node: number): void {
+  heardFrom(node: number): void {
     this.#lastContactMs.set(node, this.#now());
   }
 
@@ -168,7 +163,7 @@ export class PeerAdmission {
   status(id: number, commitIndex: number, log: LogState, poison: PoisonState): ConsensusMessage {
     const { store, id: self } = this.#options;
     const incarnation = this.#incarnations.ownIncarnation;
-    const { raft, memberNews } = this.#host;
+    const { raft, state, memberNews } = this.#host;
     const {
       role,
       lastIndex,
@@ -183,10 +178,10 @@ export class PeerAdmission {
           role: part,
           incarnation,
           match: lastIndex,
-          rejoining: this.#own.isRejoining,
+          rejoining: state.isRejoining,
           connected: true,
           isVoteBlocked: raft.isVoteBlocked,
-          ready: this.#isReady,
+          ready: state.isReady,
           hasData: this.hasData(self),
           silentMs: 0,
         };
@@ -195,7 +190,7 @@ export class PeerAdmission {
       return {
         ...member,
         role: part,
-        incarnation: this.#incarnations.pin(member.id) ?? '',
+        incarnation: this.#incarnations.registered(member.id) ?? '',
         // The peer's own report counts too: until it hears that it was readmitted, it does not vote.
         match,
         rejoining: (peer?.muted ?? false) || this.#connected.get(member.id)?.rejoining === true,
@@ -223,7 +218,7 @@ export class PeerAdmission {
   }
 
   /** Returns true when the log names the node's data directory, so its acknowledgements stand for that one. */
-  isPinned(node: number): boolean {
+  isLogged(node: number): boolean {
     const peer = this.#connected.get(node);
     return peer !== undefined && !peer.rejoining && this.#incarnations.logged(node) === peer.incarnation;
   }
@@ -234,7 +229,7 @@ export class PeerAdmission {
   }
 
   /** Has the log name the directory of a member that was just added, so that it need not come as a replacement. */
-  pinNew(node: number, incarnation: string): void {
+  logNew(node: number, incarnation: string): void {
     this.#proposeMembership({ op: 'pin', node, incarnation });
   }
 
@@ -262,7 +257,7 @@ export class PeerAdmission {
     this.#notifyVersions();
     this.#beginFirstTerm();
     // This node may have been the only member when it became the leader.
-    if (raft.configuration.learners.length > 0 && raft.role === 'leader') this.#pinSelf();
+    if (raft.configuration.learners.length > 0 && raft.role === 'leader') this.#logSelf();
   }
 
   /**
@@ -274,7 +269,7 @@ export class PeerAdmission {
     if (raft.term > 0) return;
     const { id } = this.#options;
     const { voters } = raft.configuration;
-    const there = voters.filter((voter) => voter === id || (this.isConnected(voter) && !this.isPinning(voter)));
+    const there = voters.filter((voter) => voter === id || (this.isConnected(voter) && !this.isRegistering(voter)));
     if (least(voters.filter((voter) => this.hasData(voter))) === id && 2 * there.length > voters.length)
       raft.campaign();
   }
@@ -285,7 +280,7 @@ export class PeerAdmission {
 
   lead(): void {
     for (const peer of this.#connected.values()) this.#reconcile(peer);
-    this.#pinSelf();
+    this.#logSelf();
     this.#notifyVersions();
   }
 
@@ -326,12 +321,13 @@ export class PeerAdmission {
 
   /** Tells Raft whose votes and acknowledgements count, after a change of what is known of the directories. */
   #recount(): void {
-    const { raft } = this.#host;
+    const { raft, state } = this.#host;
     // A single voter has nobody to ask, and counts nobody else.
     if (raft.isSingleVoter) this.#incarnations.closeGap();
+    const hasChanged = this.#own.review();
     const uncounted = [...this.#welcomed.keys()].filter((node) => !this.#counts(node));
-    raft.setMuted([...uncounted, ...(this.#own.bar === '' ? [] : [this.#options.id])]);
-    if (this.#own.review()) for (const peer of this.#connected.values()) this.#report(peer);
+    raft.setMuted([...uncounted, ...(state.mayLead ? [] : [this.#options.id])]);
+    if (hasChanged) for (const peer of this.#connected.values()) this.#report(peer);
   }
 
   /**
@@ -343,7 +339,7 @@ export class PeerAdmission {
     const peer = this.#welcomed.get(node);
     if (peer === undefined) return true;
     const known = this.#incarnations;
-    return known.counts(node, peer.incarnation) && (!peer.rejoining || known.pinnedAt(node) <= this.#commit);
+    return known.counts(node, peer.incarnation) && (!peer.rejoining || known.registeredAt(node) <= this.#commit);
   }
 
   /**
@@ -365,7 +361,7 @@ export class PeerAdmission {
 
   /** Returns why a member that had data may not rejoin as a witness, or undefined. */
   #dataLoss({ nodeId, incarnation, rejoining }: PeerIdentity): HandshakeRefusal | undefined {
-    const before = this.#incarnations.pin(nodeId);
+    const before = this.#incarnations.registered(nodeId);
     if (!rejoining || !isWitness(incarnation) || before === undefined || isWitness(before)) return undefined;
     const left = this.#host.raft.configuration.voters.filter((id) => id !== nodeId && this.hasData(id));
     if (left.length >= DATA_VOTERS_MIN) return undefined;
@@ -395,11 +391,11 @@ export class PeerAdmission {
     else this.#options.logger.warn({ peer, reason }, 'a peer refuses this node');
   }
 
-  /** Pins the peer's data directory on disk before any of its messages is used, and decides whether its votes count. */
+  /** Registers the peer's data directory on disk before any of its messages is used, and decides whether its votes count. */
   welcome(peer: PeerIdentity): void {
     if (this.#incarnations.meet(peer)) {
-      this.#pinning.add(peer.nodeId);
-      this.#host.persist(() => this.#pinning.delete(peer.nodeId));
+      this.#registering.add(peer.nodeId);
+      this.#host.writer.persist(() => this.#registering.delete(peer.nodeId));
     }
     const before = this.#welcomed.get(peer.nodeId)?.incarnation;
     this.#welcomed.set(peer.nodeId, peer);
@@ -415,20 +411,20 @@ export class PeerAdmission {
       return;
     }
     const { isReady } = message;
-    this.#isReady = isReady;
+    this.#host.state.isReady = isReady;
     this.#host.raft.setReady(this.#options.id, isReady);
     for (const peer of this.#connected.values()) this.#report(peer);
   }
 
   /** Handles a peer's report on itself, or on a member's data directory. */
-  receive(from: number, word: SelfReport | MemberWord): void {
+  receive(from: number, news: SelfReport | NamingReport): void {
     const known = this.#incarnations;
-    if (word.kind === 'member') known.attested(word);
+    if (news.kind === 'member') known.attested(news);
     else {
-      if (word.directories !== undefined) this.#readsReports.add(from);
-      this.#learn(word.directories);
-      this.clocks.update(from, word.wallMs);
-      if (this.#reportsReadiness(from)) this.#host.raft.setReady(from, word.isReady);
+      if (news.directories !== undefined) this.#readsReports.add(from);
+      this.#learn(news.directories);
+      this.clocks.update(from, news.wallMs);
+      if (this.#reportsReadiness(from)) this.#host.raft.setReady(from, news.isReady);
     }
     this.#recount();
     this.#own.maybeEndRejoin(this.#commit);
@@ -452,7 +448,7 @@ export class PeerAdmission {
     this.#readsReports.delete(peer.nodeId);
     this.#own.admittedBy(peer.nodeId);
     this.#host.raft.setReady(peer.nodeId, !this.#reportsReadiness(peer.nodeId));
-    this.markActive(peer.nodeId);
+    this.heardFrom(peer.nodeId);
     this.#announce(peer);
     this.#notifyVersions();
     this.#reconcile(peer);
@@ -472,8 +468,7 @@ export class PeerAdmission {
     const { hasGap, gapTo: index } = this.#incarnations;
     const term = hasGap ? this.#host.raft.entryTerm(index) : undefined;
     const directories = { ...this.#incarnations.report(), ...(term === undefined ? {} : { gap: { index, term } }) };
-    // A node that does not stand is no target for a handover.
-    transport.send(to, encodeSelfReport(clock.wallMs(), this.#isReady && !this.#own.isBarred, directories), NO_BODY);
+    transport.send(to, encodeSelfReport(clock.wallMs(), this.#host.state.isSuccessor, directories), NO_BODY);
   }
 
   disconnected(nodeId: number): void {
@@ -491,7 +486,7 @@ export class PeerAdmission {
   #notifyTakenIn({ nodeId, incarnation }: PeerIdentity): void {
     const known = this.#incarnations;
     if (known.counts(nodeId, incarnation))
-      this.#options.transport.send(nodeId, encodeMember(nodeId, incarnation, known.pinnedAt(nodeId)), NO_BODY);
+      this.#options.transport.send(nodeId, encodeMember(nodeId, incarnation, known.registeredAt(nodeId)), NO_BODY);
   }
 
   /** Has the log name every peer's data directory, if this node leads. */
@@ -546,7 +541,7 @@ export class PeerAdmission {
     );
   }
 
-  #pinSelf(): void {
+  #logSelf(): void {
     const { id } = this.#options;
     const incarnation = this.#incarnations.ownIncarnation;
     if (

@@ -16,10 +16,10 @@
 //                                machine version 4 on), and its DirectoryReport as JSON (from release 0.10.1 on); only to
 //                                machine version 2 or later
 //  [11]                          from engine to engine; body: one part, opaque here; only to machine version 3 or later
-//  [12, 1, round, index, record, standing]   standing of the sender to a poison record (poison-records.ts);
+//  [12, 1, round, index, record, status]   status of the sender to a poison record (poison-records.ts);
 //                                            like the
 //                                next two, only to machine version 4 or later
-//  [12, 2, round, index, record, promises]   the leader asks for the standing
+//  [12, 2, round, index, record, promises]   the leader asks for the status
 //  [12, 3, round, index, record, retries]    the leader says that the entry is to be applied
 //  [13, index, term, isInStore]  newest snapshot from which the sender could start (snapshot-holders.ts); body: one part,
 //                                its reference; only to witnesses
@@ -39,7 +39,7 @@ import { MessageType, type Entry, type Message, type NodeId } from '../raft/type
 import type { DirectoryReport, Naming } from './incarnations.ts';
 import type { RoomReport } from './own-disk.ts';
 import { packPlain, unpackPlain } from './plain-list.ts';
-import { isStanding, type PoisonMessage } from './poison-records.ts';
+import { isRecordStatus, type PoisonMessage } from './poison-records.ts';
 import type { HeldSnapshot } from './snapshot-holders.ts';
 
 export type PeerMessage =
@@ -57,10 +57,10 @@ export type PeerMessage =
   | { readonly kind: 'poison'; readonly message: PoisonMessage }
   | { readonly kind: 'snapshot'; readonly snapshot: HeldSnapshot }
   | SelfReport
-  | MemberWord;
+  | NamingReport;
 
 /** Naming by a committed entry. */
-export interface MemberWord extends Naming {
+export interface NamingReport extends Naming {
   readonly kind: 'member';
 }
 
@@ -134,7 +134,7 @@ export function encodeSnapshotHead({ index, term, isInStore }: HeldSnapshot): Ui
 
 export function encodePoisonMessage(message: PoisonMessage): Uint8Array {
   const { round, index } = message;
-  if (message.what === 'stands') return packr.pack([12, 1, round, index, message.record, message.standing]);
+  if (message.what === 'status') return packr.pack([12, 1, round, index, message.record, message.status]);
   return packr.pack(
     message.what === 'ask'
       ? [12, 2, round, index, message.record, message.promises]
@@ -144,8 +144,8 @@ export function encodePoisonMessage(message: PoisonMessage): Uint8Array {
 
 function decodePoisonMessage([, what, round, index, detail, last]: readonly unknown[]): PoisonMessage | undefined {
   if (!isCount(round) || !isCount(index)) return undefined;
-  if (what === 1 && isPlaceOfRecord(detail) && isStanding(last))
-    return { what: 'stands', round, index, record: detail, standing: last };
+  if (what === 1 && isPlaceOfRecord(detail) && isRecordStatus(last))
+    return { what: 'status', round, index, record: detail, status: last };
   if (what === 2 && isPlaceOfRecord(detail) && typeof last === 'boolean')
     return { what: 'ask', round, index, record: detail, promises: last };
   if (what === 3 && isPlaceOfRecord(detail) && typeof last === 'boolean')

@@ -1,4 +1,4 @@
-// Decisions on records that ended a node's process. The leader asks how every member stands to the record, and decides:
+// Decisions on records that ended a node's process. The leader asks every member for its status at the record, and decides:
 // - If a member has applied it, the record stays, for a client may have been answered. Nodes whose process it ended
 //   apply it again, without a time limit; if that ends the process once more, they start from a later snapshot.
 // - If no member has applied it, and it ended two members (or a single node twice), it is refused (poison-refusals.ts).
@@ -19,7 +19,7 @@
 //   knows what an earlier leader decided.
 // - Witnesses apply nothing: they are not asked, and count nowhere above.
 // - A node that has stopped before an entry gives its engine nothing from that entry on.
-// - A node tries again only while no promise binds it, and from then on stands as one that is applying the entry.
+// - A node tries again only while no promise binds it, and from then on reports that it is applying the entry.
 import type { ApplyHistory, EndedRecord } from '../../base/interfaces/apply-marks.ts';
 import type { Clock } from '../../base/interfaces/clock.ts';
 import type { PoisonState } from '../../base/interfaces/link.ts';
@@ -30,8 +30,8 @@ import { firstOf, isBefore, isSamePlace, type LogPlace } from '../../base/log-pl
 import type { RaftNode } from '../raft/raft.ts';
 import { encodeRefusal, type PoisonRefusals } from './poison-refusals.ts';
 
-/** Standing of a member to an entry. */
-export const Standing = {
+/** Status of a member at an entry. */
+export const RecordStatus = {
   /** Not reached: the member's engine may get to the entry at any time. */
   coming: 1,
   /** Given to the member's engine, which may be applying it. */
@@ -46,9 +46,10 @@ export const Standing = {
   /** Refused: the entry that refuses the record is committed there. */
   refused: 7,
 } as const;
-export type Standing = (typeof Standing)[keyof typeof Standing];
+export type RecordStatus = (typeof RecordStatus)[keyof typeof RecordStatus];
 
-export const isStanding = (value: unknown): value is Standing => (Object.values(Standing) as unknown[]).includes(value);
+export const isRecordStatus = (value: unknown): value is RecordStatus =>
+  (Object.values(RecordStatus) as unknown[]).includes(value);
 
 interface Question extends LogPlace {
   /** True when members that have not reached the entry must promise to wait before it. */
@@ -58,12 +59,12 @@ interface Question extends LogPlace {
 
 /** Message between members about a record that ended a process. */
 export type PoisonMessage =
-  /** Standing of a member. Round 0: unasked, as this member has stopped before the entry. */
+  /** Status of a member. Round 0: unasked, as this member has stopped before the entry. */
   | {
-      readonly what: 'stands';
+      readonly what: 'status';
       readonly index: number;
       readonly record: number;
-      readonly standing: Standing;
+      readonly status: RecordStatus;
       readonly round: number;
     }
   | ({ readonly what: 'ask' } & Question)
@@ -80,7 +81,7 @@ export type PoisonMessage =
     };
 
 interface Report extends LogPlace {
-  readonly standing: Standing;
+  readonly status: RecordStatus;
   readonly round: number;
   readonly atMs: number;
 }
@@ -248,29 +249,29 @@ export class PoisonRecords {
     this.#deliveredTo = this.deliverTo;
   }
 
-  /** Returns this node's standing to the record of a question. */
-  #standing(question: Question): Pick<Report, 'record' | 'standing'> {
+  /** Returns this node's status at the record of a question. */
+  #statusAt(question: Question): Pick<Report, 'record' | 'status'> {
     const { marks, delivered } = this.#options;
     const { index, record, promises } = question;
     const ended = this.#ended;
-    if (this.#isRefused(question)) return { record, standing: Standing.refused };
+    if (this.#isRefused(question)) return { record, status: RecordStatus.refused };
     // A record that keeps ending this node has left no state here in which it was applied.
     const isStuck = ended !== undefined && isSamePlace(ended, question) && PoisonRecords.needsSnapshot(marks);
-    if (!isStuck && marks.isApplied(question)) return { record, standing: Standing.applied };
-    if (ended?.index !== index && delivered() >= index) return { record, standing: Standing.applying };
+    if (!isStuck && marks.isApplied(question)) return { record, status: RecordStatus.applied };
+    if (ended?.index !== index && delivered() >= index) return { record, status: RecordStatus.applying };
     const isStopped = ended?.index === index || marks.promises.some((promise) => promise.index === index);
     const mayBeKnown =
       ended !== undefined && isSamePlace(ended, question) ? ended.mayBeKnown : marks.mayBeKnown(question);
     // A node that may have applied the record learns whether it can when it gets there. One that has stopped at an
     // earlier entry may never get there, so it reports its doubt at once.
     const goesOn = mayBeKnown ? (this.#at?.index ?? Infinity) >= index : !promises;
-    if (!isStopped && goesOn) return { record, standing: Standing.coming };
-    if (promises && !marks.promise(question)) return { record, standing: Standing.coming };
+    if (!isStopped && goesOn) return { record, status: RecordStatus.coming };
+    if (promises && !marks.promise(question)) return { record, status: RecordStatus.coming };
     this.#update();
-    if (mayBeKnown) return { record, standing: Standing.endedLater };
+    if (mayBeKnown) return { record, status: RecordStatus.endedLater };
     return ended?.index === index
-      ? { record: ended.record, standing: Standing.ended }
-      : { record, standing: Standing.waits };
+      ? { record: ended.record, status: RecordStatus.ended }
+      : { record, status: RecordStatus.waits };
   }
 
   tick(): void {
@@ -346,16 +347,16 @@ export class PoisonRecords {
 
   #send(to: number, question: Question): void {
     const { index, round } = question;
-    this.#options.send(to, { what: 'stands', index, ...this.#standing(question), round });
+    this.#options.send(to, { what: 'status', index, ...this.#statusAt(question), round });
   }
 
   receive(from: number, message: PoisonMessage): void {
     const { raft, clock } = this.#options;
-    if (message.what === 'stands') {
-      const { index, record, standing, round } = message;
+    if (message.what === 'status') {
+      const { index, record, status, round } = message;
       const reports = round === 0 ? this.#stoppedAt : this.#reports;
       const isLate = round < (reports.get(from)?.round ?? 0);
-      if (!isLate) reports.set(from, { index, record, standing, round, atMs: clock.monotonicMs() });
+      if (!isLate) reports.set(from, { index, record, status, round, atMs: clock.monotonicMs() });
       return;
     }
     if (from !== raft.leader || Math.floor(message.round / ROUNDS_A_TERM) !== raft.term) return;
@@ -415,13 +416,13 @@ export class PoisonRecords {
     // The doubt of a member that has stopped at an earlier record is no sign that this one crashed anybody.
     const answers = [...this.#reports].filter(
       ([from, answer]) =>
-        answer.standing !== Standing.endedLater || !isBefore(this.#stoppedAt.get(from) ?? answer, answer),
+        answer.status !== RecordStatus.endedLater || !isBefore(this.#stoppedAt.get(from) ?? answer, answer),
     );
     const reports = [...answers.map(([, answer]) => answer), ...this.#stoppedAt.values()];
-    const ended = reports.filter(({ standing }) => standing === Standing.ended || standing === Standing.endedLater);
-    const waiting = reports.filter(({ standing }) => standing === Standing.waits);
+    const ended = reports.filter(({ status }) => status === RecordStatus.ended || status === RecordStatus.endedLater);
+    const waiting = reports.filter(({ status }) => status === RecordStatus.waits);
     // A member that has stopped says `applied` if the record ended it while it replayed its log.
-    const replaying = reports.filter(({ standing, round }) => standing === Standing.applied && round === 0);
+    const replaying = reports.filter(({ status, round }) => status === RecordStatus.applied && round === 0);
     const first = firstOf([...ended, ...waiting, ...replaying, this.#at].filter(counts));
     // A promise may name a later record of the entry than the one that has ended a process since.
     const fatal: (LogPlace | undefined)[] = [...ended, this.#ended];
@@ -467,13 +468,13 @@ export class PoisonRecords {
     const isOverruled = isSamePlace(this.#overruled, question);
     const asked = isOverruled ? others.filter(canAsk) : others;
     const answers = asked.map((member) => this.#reports.get(member)).filter((report) => report?.round === round);
-    const bystander = promises ? Standing.waits : Standing.coming;
-    const stand = [
-      { index, ...this.#standing(question) },
+    const bystander = promises ? RecordStatus.waits : RecordStatus.coming;
+    const statuses = [
+      { index, ...this.#statusAt(question) },
       ...answers.flatMap((report) => (report === undefined ? [] : [report])),
-    ].map((each) => (this.#isStuckBefore(each, question) ? { ...each, standing: bystander } : each));
-    const some = (standing: Standing): boolean => stand.some((each) => each.standing === standing);
-    if (some(Standing.applied)) {
+    ].map((each) => (this.#isStuckBefore(each, question) ? { ...each, status: bystander } : each));
+    const some = (status: RecordStatus): boolean => statuses.some((each) => each.status === status);
+    if (some(RecordStatus.applied)) {
       this.#staying = [question, ...this.#staying.filter((other) => !isSamePlace(other, question))].slice(
         0,
         STAYING_MAX,
@@ -481,11 +482,11 @@ export class PoisonRecords {
       this.#decideToGoOn(question, others, true);
       return '';
     }
-    const ended = stand.filter(
-      ({ standing }) => standing === Standing.ended || (isOverruled && standing === Standing.endedLater),
+    const ended = statuses.filter(
+      ({ status }) => status === RecordStatus.ended || (isOverruled && status === RecordStatus.endedLater),
     );
     const endedMin = isOverruled || this.#hasEndedTwiceAlone(question, others) ? 1 : Math.min(2, others.length + 1);
-    const unconfirmed = some(Standing.endedLater)
+    const unconfirmed = some(RecordStatus.endedLater)
       ? 'a client may have been told that it was applied'
       : this.#cannotAsk(index, others);
     const reason =
@@ -493,19 +494,20 @@ export class PoisonRecords {
     if (reason !== '') {
       // Nobody stays bound while the record can't be refused: the members show whether it can be applied. A question
       // without promises stays open for its answers, and only those of earlier rounds end.
-      if (promises || some(Standing.waits)) this.#decideToGoOn(question, others, false);
+      if (promises || some(RecordStatus.waits)) this.#decideToGoOn(question, others, false);
       else this.#sendGoOn(question, others, false);
       return reason;
     }
     // A record that has ended only one member is left to the waiting ones.
-    if (some(Standing.waits) && ended.length < endedMin && stand.length > asked.length)
+    if (some(RecordStatus.waits) && ended.length < endedMin && statuses.length > asked.length)
       this.#decideToGoOn(question, others, false);
     if (!promises && ended.length >= endedMin) {
       this.#ask(question, true, others);
       if (others.length > 0) return 'the other members are asked to wait';
     }
     const haveAllPromised =
-      stand.length > asked.length && stand.every((each) => each.standing === Standing.waits || ended.includes(each));
+      statuses.length > asked.length &&
+      statuses.every((each) => each.status === RecordStatus.waits || ended.includes(each));
     if (!haveAllPromised || ended.length < endedMin) return 'the other members have not come there';
     return ended.some((each) => each.record < record) ? '' : this.#refuse({ index, record }, isOverruled);
   }
@@ -514,9 +516,9 @@ export class PoisonRecords {
    * Returns true when a member crashed at an earlier record that stays. That is no evidence against the record in
    * question, and no reason to put off the decision: the member may be waiting for a snapshot that needs it.
    */
-  #isStuckBefore(answer: LogPlace & Pick<Report, 'standing'>, question: Question): boolean {
+  #isStuckBefore(answer: LogPlace & Pick<Report, 'status'>, question: Question): boolean {
     return (
-      answer.standing === Standing.ended &&
+      answer.status === RecordStatus.ended &&
       isBefore(answer, question) &&
       this.#staying.some((staying) => isSamePlace(staying, answer))
     );
@@ -533,8 +535,8 @@ export class PoisonRecords {
       const stop = this.#stoppedAt.get(member);
       if (stop === undefined) return false;
       // A member that has rebooted since its crash is stuck all the same. Its doubt counts in its answer.
-      const standing = stop.standing === Standing.endedLater ? Standing.ended : stop.standing;
-      return this.#isStuckBefore({ ...stop, standing }, question);
+      const status = stop.status === RecordStatus.endedLater ? RecordStatus.ended : stop.status;
+      return this.#isStuckBefore({ ...stop, status }, question);
     });
   }
 

@@ -1,4 +1,5 @@
-// Configuration of the Raft core: the driver's options, the limits, and the configurations in the log store.
+// Start of consensus: the node's first state, and the configuration of the Raft core from the driver's options, the
+// limits and the log store.
 import { configurationsOf, type Configuration, type ConfigurationAt } from '../../base/configuration.ts';
 import { OperationalError } from '../../base/errors.ts';
 import { isWitness } from '../../base/incarnation.ts';
@@ -13,11 +14,21 @@ import type { RaftConfig } from '../raft/types.ts';
 import type { CachedLog } from './cached-log.ts';
 import type { ConsensusOptions } from './consensus-options.ts';
 import { CONFIGURATIONS } from './member-news.ts';
+import { NodeState } from './node-state.ts';
 import { replayBase } from './poison-records.ts';
 
-export function raftConfig(options: ConsensusOptions, log: CachedLog, hasData: (id: number) => boolean): RaftConfig {
-  const { id, store, electionTicks, heartbeatTicks, tickMs, leaseDriftMs, readConsistency, rejoining, random } =
-    options;
+export function initialState({ incarnation, rejoining, marks, store }: ConsensusOptions): NodeState {
+  const data = isWitness(incarnation) ? 'none' : replayBase(marks, store) > 0 ? 'loading' : 'loaded';
+  return new NodeState(rejoining ? 'rejoining' : 'member', data);
+}
+
+export function raftConfig(
+  options: ConsensusOptions,
+  state: NodeState,
+  log: CachedLog,
+  hasData: (id: number) => boolean,
+): RaftConfig {
+  const { id, store, electionTicks, heartbeatTicks, tickMs, leaseDriftMs, readConsistency, random } = options;
   return {
     id,
     configurations: storedConfigurations(store, options.configuration),
@@ -33,8 +44,8 @@ export function raftConfig(options: ConsensusOptions, log: CachedLog, hasData: (
     readConsistency,
     holdsCommit: true,
     restarted: store.hardState.term > 0 || store.lastIndex > 0,
-    rejoining,
-    loading: !isWitness(options.incarnation) && replayBase(options.marks, store) > 0,
+    rejoining: state.isRejoining,
+    loading: !state.mayDeliver,
     hasData,
     random,
   };

@@ -3,7 +3,7 @@
 // What must hold: a node gives up its cluster only on an operator's order, or for a successor that has begun, which
 // means that it has had a leader. A founding that was called off must not stop the cluster that went on.
 import { isRemovedFrom } from '../../base/configuration.ts';
-import { isMemberStanding, type Standing } from '../../base/inquiry.ts';
+import { isMemberAnswer, type InquiryAnswer } from '../../base/inquiry.ts';
 import type { Job } from '../../base/job.ts';
 import type { RecoveryOrder } from '../../base/recovery-order.ts';
 import type { Backups } from './start-options.ts';
@@ -18,12 +18,12 @@ export interface OwnDirectory {
   readonly clusterId: string;
   readonly nodeId: number;
   /** Asks all nodes that it knows, this one included. A text says why there is no answer. */
-  readonly askAll: () => Job<ReadonlyArray<Standing | string>>;
+  readonly askAll: () => Job<ReadonlyArray<InquiryAnswer | string>>;
 }
 
 /** Returns the fate as far as the other nodes know it. */
 export function* fateByPeers({ clusterId, nodeId, askAll }: OwnDirectory): Job<Fate> {
-  const members = (yield* askAll()).filter(isMemberStanding);
+  const members = (yield* askAll()).filter(isMemberAnswer);
   if (members.some(({ leads, replaces }) => leads && replaces === clusterId)) return 'replaced';
   const own = members.filter((member) => member.clusterId === clusterId);
   if (own.some(({ committed }) => committed.index > 0 && isRemovedFrom(committed.configuration, nodeId)))

@@ -2,7 +2,7 @@
 // test/simulation/founding.
 import type { ClusterRecord, StoredCluster } from '../../base/cluster-record.ts';
 import type { MemberAddress } from '../../base/configuration.ts';
-import type { BackupPoint, ClusterLabel, Founding, Inquiry, NodeAddress, Standing } from '../../base/inquiry.ts';
+import type { BackupPoint, ClusterLabel, Founding, Inquiry, NodeAddress, InquiryAnswer } from '../../base/inquiry.ts';
 import type { Clock } from '../../base/interfaces/clock.ts';
 import type { Job } from '../../base/job.ts';
 import type { Moment } from '../../base/moment.ts';
@@ -69,7 +69,7 @@ export interface StartOptions {
   readonly backups: Backups | undefined;
   readonly clock: Clock;
   /** Calls back once, in a later turn, with the node's answer or why there is none. */
-  readonly ask: (to: NodeAddress, inquiry: Inquiry, done: (answer: Standing | string) => void) => void;
+  readonly ask: (to: NodeAddress, inquiry: Inquiry, done: (answer: InquiryAnswer | string) => void) => void;
   /** Makes the data directory, or throws an OperationalError. The node must not answer as empty after that. */
   readonly create: (member: NewMember) => void;
   /** Reports why the node still has no directory, again and again. */

@@ -10,7 +10,7 @@
 //   now, so it has no vote and no entry to remember.
 // - A founding without a leader is finished only if it is the newest. Its volumes may come back after a later one.
 // - An operator's restore begins a cluster by the same rules, and only once: its copies may be put back on lost volumes.
-// - A node enters a running cluster only on the word of its leader. Without a majority it stays empty, since nobody
+// - A node enters a running cluster only if its leader answers. Without a majority it stays empty, since nobody
 //   could admit it, and an empty directory leaves the way open for a restore.
 // - A recovery order acts only if all founders have it, and only once if there is a store to remember that. A node with
 //   a directory of the cluster that is replaced counts as empty, and does not serve from it meanwhile.
@@ -20,16 +20,16 @@ import { isWitness } from '../../base/incarnation.ts';
 import {
   type BackupPoint,
   byName,
-  type EmptyStanding,
+  type EmptyAnswer,
   type Founder,
   type Founding,
   type Inquiry,
-  isMemberStanding,
+  isMemberAnswer,
   mayBeSame,
-  type MemberStanding,
+  type MemberAnswer,
   type NodeAddress,
   noRoomText,
-  type Standing,
+  type InquiryAnswer,
 } from '../../base/inquiry.ts';
 import { begun, type Job, sleepOn } from '../../base/job.ts';
 import type { RecoveryOrder } from '../../base/recovery-order.ts';
@@ -44,7 +44,7 @@ const RESTORE_PAUSE_MS = 60_000;
 const OVERTAKEN = 'another member is founding the cluster';
 
 /** Answers by the names in the configuration; a text says why there is none. */
-type Answers = ReadonlyMap<string, Standing | string>;
+type Answers = ReadonlyMap<string, InquiryAnswer | string>;
 
 /** Predecessor of a new cluster, and its first state. */
 interface Origin {
@@ -60,7 +60,7 @@ interface Origin {
 const waiting = (reason: string): OperationalError => new OperationalError('PEER', reason);
 
 /** Returns true if the member has its directory from this founding. An operator's restore keeps its id over several. */
-const isFoundedBy = (member: MemberStanding, { clusterId, founders }: Founding): boolean =>
+const isFoundedBy = (member: MemberAnswer, { clusterId, founders }: Founding): boolean =>
   member.clusterId === clusterId &&
   (member.founding?.founders ?? founders).every(({ incarnation }, i) => incarnation === founders[i]?.incarnation);
 
@@ -87,21 +87,21 @@ export class Starter {
     const job = this.#rounds();
     const wake = (): void =>
       this.#options.clock.endOfTurn(() => {
-        const step = job.next();
-        if (step.done !== true) step.value(wake);
+        const next = job.next();
+        if (next.done !== true) next.value(wake);
       });
     wake();
   }
 
-  answer({ wish, order }: Inquiry): EmptyStanding {
+  answer({ wish, order }: Inquiry): EmptyAnswer {
     if (wish === 'found') this.#isOvertaken = true;
     // Releases without such orders would take this node for an empty one, but they heed an objection.
     if (order === undefined && this.#order.order !== undefined)
-      return { ...this.#standing, objection: otherOrderText(this.#order.order) };
-    return this.#standing;
+      return { ...this.#ownAnswer, objection: otherOrderText(this.#order.order) };
+    return this.#ownAnswer;
   }
 
-  get #standing(): EmptyStanding {
+  get #ownAnswer(): EmptyAnswer {
     const { self, label, incarnation, mayRestore, clusterId, objection, backups, restored } = this.#options;
     return {
       kind: 'empty',
@@ -126,7 +126,7 @@ export class Starter {
       try {
         this.#isOvertaken = false;
         const answers = yield* this.#askAll('look');
-        const members = this.#withFuture([...answers.values()].filter(isMemberStanding));
+        const members = this.#withFuture([...answers.values()].filter(isMemberAnswer));
         const member = members.length > 0 ? yield* this.#enter(members, answers) : yield* this.#found(answers);
         this.#mayGoOn();
         return this.#options.create(member);
@@ -139,7 +139,7 @@ export class Starter {
   }
 
   /** Leaves out the members of a cluster that is replaced. Waits while there are no others. */
-  #withFuture(members: readonly MemberStanding[]): readonly MemberStanding[] {
+  #withFuture(members: readonly MemberAnswer[]): readonly MemberAnswer[] {
     const { order, former } = this.#options;
     const replaced = [order?.clusterId, former?.clusterId, ...members.map((one) => (one.leads ? one.replaces : ''))];
     const rest = members.filter(({ clusterId }) => !replaced.includes(clusterId));
@@ -156,7 +156,7 @@ export class Starter {
     if (this.#isOvertaken) throw waiting(OVERTAKEN);
   }
 
-  #ask(to: NodeAddress, wish: Pick<Inquiry, 'wish' | 'clusterId'>): Job<Standing | string> {
+  #ask(to: NodeAddress, wish: Pick<Inquiry, 'wish' | 'clusterId'>): Job<InquiryAnswer | string> {
     const { self, incarnation, ask } = this.#options;
     return begun((done) => ask(to, { from: self, incarnation, ...wish, ...this.#order }, done));
   }
@@ -166,14 +166,14 @@ export class Starter {
     const others = new Map([...this.#named, ...peers].map((node) => [node.name, node]));
     others.delete(self.name);
     const asked = [...others.values()].map((node) => [node.name, this.#ask(node, { wish })] as const);
-    const answers = new Map<string, Standing | string>();
+    const answers = new Map<string, InquiryAnswer | string>();
     for (const [name, job] of asked) answers.set(name, yield* job);
-    return answers.set(self.name, this.#standing);
+    return answers.set(self.name, this.#ownAnswer);
   }
 
   // --- A cluster exists
 
-  *#enter(members: readonly MemberStanding[], answers: Answers): Job<NewMember> {
+  *#enter(members: readonly MemberAnswer[], answers: Answers): Job<NewMember> {
     const { self, label, clusterId, incarnation, restored } = this.#options;
     const stranger = members.find((one) => !mayBeSame(one.label, label) || ![one.clusterId, ''].includes(clusterId));
     if (stranger !== undefined)
@@ -223,10 +223,10 @@ export class Starter {
    */
   *#demandNewest(founding: Founding, answers: Answers): Job {
     const { backups } = this.#options;
-    const standings = [...answers.values()].filter((answer) => typeof answer !== 'string');
-    const empty = standings.flatMap((standing) => (standing.kind === 'empty' ? [standing.incarnation] : []));
+    const replies = [...answers.values()].filter((answer) => typeof answer !== 'string');
+    const empty = replies.flatMap((reply) => (reply.kind === 'empty' ? [reply.incarnation] : []));
     if (backups !== undefined && (yield* this.#isNewestIn(backups, founding, empty))) return;
-    const other = standings.find((standing) => standing.kind === 'member' && !isFoundedBy(standing, founding));
+    const other = replies.find((reply) => reply.kind === 'member' && !isFoundedBy(reply, founding));
     if (other !== undefined) throw waiting(staleText(founding, `${other.name} has a directory from another founding`));
     this.#demandAnswers(answers);
   }
@@ -275,7 +275,7 @@ export class Starter {
     return { way: 'founds', clusterId, members: founders, isLate: false, founding, replaces };
   }
 
-  *#askToJoin({ name, clusterId, committed }: MemberStanding): Job<never> {
+  *#askToJoin({ name, clusterId, committed }: MemberAnswer): Job<never> {
     const { self, peers } = this.#options;
     const { members, size = members.length } = committed.configuration;
     // A cluster shrinks from its highest name, so a gap below that would outlast a StatefulSet's smaller size.
@@ -289,7 +289,7 @@ export class Starter {
       );
     const address = [...peers, ...members].find((node) => node.name === name);
     const answer = address && (yield* this.#ask(address, { wish: 'join', clusterId }));
-    const refusal = answer !== undefined && isMemberStanding(answer) ? answer.refusal : '';
+    const refusal = answer !== undefined && isMemberAnswer(answer) ? answer.refusal : '';
     throw waiting(
       refusal === ''
         ? `cluster ${clusterId} is adding this node`
@@ -301,9 +301,9 @@ export class Starter {
 
   *#found(answers: Answers): Job<NewMember> {
     const { self, backups, label, order } = this.#options;
-    const standings = this.#agreed(answers);
+    const replies = this.#agreed(answers);
     const by = order?.survivor;
-    const first = firstOf(standings, by);
+    const first = firstOf(replies, by);
     if (first === undefined)
       throw waiting(
         by === undefined
@@ -311,10 +311,10 @@ export class Starter {
           : `restore-from-survivor names ${by}, which is no founder with data. Remove the setting if it has acted before. If only a witness is left, run holdfast restore --from-node`,
       );
     if (first.name !== self.name) throw waiting(first.obstacle || `${first.name} is founding the cluster`);
-    const incarnations = standings.map(({ incarnation }) => incarnation);
-    const mayRestore = standings.some((standing) => standing.mayRestore);
-    const origin = standings.some(({ restoredAs }) => restoredAs !== '')
-      ? yield* this.#restoredOrigin(standings)
+    const incarnations = replies.map(({ incarnation }) => incarnation);
+    const mayRestore = replies.some((reply) => reply.mayRestore);
+    const origin = replies.some(({ restoredAs }) => restoredAs !== '')
+      ? yield* this.#restoredOrigin(replies)
       : ((order && (yield* this.#orderedOrigin(order, incarnations, mayRestore))) ??
         (backups && (yield* this.#origin(backups, incarnations, mayRestore))));
     const { predecessor, backup, order: obeyed } = origin ?? {};
@@ -351,7 +351,7 @@ export class Starter {
   }
 
   /** Returns the founders' answers if all are empty and agree, and no other node has data. */
-  #agreed(answers: Answers): EmptyStanding[] {
+  #agreed(answers: Answers): EmptyAnswer[] {
     this.#demandAnswers(answers);
     const names = this.#founders.map(({ name }) => name);
     for (const [name, answer] of answers) {
@@ -360,29 +360,29 @@ export class Starter {
       const error = this.#disagreement(name, answer, names);
       if (error !== '') throw waiting(`no cluster is founded because of ${name}: ${error}`);
     }
-    return names.map((name) => answers.get(name) as EmptyStanding);
+    return names.map((name) => answers.get(name) as EmptyAnswer);
   }
 
-  #disagreement(name: string, standing: EmptyStanding, founders: readonly string[]): string {
+  #disagreement(name: string, reply: EmptyAnswer, founders: readonly string[]): string {
     const { label, backups, incarnation } = this.#options;
-    if (standing.name !== name) return `${standing.name} answers at its address; correct peers`;
-    if (!founders.includes(name)) return standing.objection;
-    if (standing.founders.join() !== founders.join())
-      return `its founders are ${standing.founders.join(', ')}, not ${founders.join(', ')}; set the same peers and cluster-size on all nodes`;
-    if (standing.order !== this.#order.order) return otherOrderText(standing.order);
-    if (standing.label.name !== label.name || standing.label.shard !== label.shard)
+    if (reply.name !== name) return `${reply.name} answers at its address; correct peers`;
+    if (!founders.includes(name)) return reply.objection;
+    if (reply.founders.join() !== founders.join())
+      return `its founders are ${reply.founders.join(', ')}, not ${founders.join(', ')}; set the same peers and cluster-size on all nodes`;
+    if (reply.order !== this.#order.order) return otherOrderText(reply.order);
+    if (reply.label.name !== label.name || reply.label.shard !== label.shard)
       return 'it has another cluster-name or shard; set the same on all nodes';
     // Only one founder reads the store, and it must be the one that has the backups.
-    if (standing.store !== (backups?.location ?? '') && !isWitness(standing.incarnation) && !isWitness(incarnation))
+    if (reply.store !== (backups?.location ?? '') && !isWitness(reply.incarnation) && !isWitness(incarnation))
       return 'it has another object-store; set the same on all nodes';
-    return standing.objection;
+    return reply.objection;
   }
 
   /** Returns the origin of a cluster that an operator has restored into the directories. */
-  *#restoredOrigin(standings: readonly EmptyStanding[]): Job<Origin> {
+  *#restoredOrigin(replies: readonly EmptyAnswer[]): Job<Origin> {
     const { restored, backups } = this.#options;
-    const wanted = standings.find(({ restoredAs }) => restoredAs !== '')!.restoredAs;
-    const lacking = standings.find(
+    const wanted = replies.find(({ restoredAs }) => restoredAs !== '')!.restoredAs;
+    const lacking = replies.find(
       ({ restoredAs, incarnation }) => restoredAs !== wanted && !(restoredAs === '' && isWitness(incarnation)),
     );
     if (lacking !== undefined || restored === undefined)
@@ -395,7 +395,7 @@ export class Starter {
     this.#demandNoObstacle(false);
     try {
       const stored = yield* backups.list();
-      const empty = standings.map(({ incarnation }) => incarnation);
+      const empty = replies.map(({ incarnation }) => incarnation);
       if (!stored.some((cluster) => cluster.id === clusterId && !isAbandoned(cluster, stored, empty))) return origin;
       throw waiting(
         `cluster ${clusterId} has run already, and this restore lacks its writes: remove the folder restore on all members, or run holdfast restore again`,

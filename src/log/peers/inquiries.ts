@@ -2,9 +2,9 @@
 // sends one message and gets one. Unlike other observers it is answered by every node: a witness or an empty node too.
 //
 //  asker → node   the inquiry as JSON, in a head (peer-frame.ts)
-//  node → asker   its standing as JSON, in a head
+//  node → asker   its answer as JSON, in a head
 import type { ClusterSecrets } from '../../base/cluster-secrets.ts';
-import { type Inquiry, isInquiry, isStanding, type NodeAddress, type Standing } from '../../base/inquiry.ts';
+import { type Inquiry, isInquiry, isInquiryAnswer, type NodeAddress, type InquiryAnswer } from '../../base/inquiry.ts';
 import type { ObserverConnection as Inbound } from './observer-book.ts';
 import { ObserverConnection } from './observer-connection.ts';
 import type { PeerTls } from './peer-dial.ts';
@@ -16,7 +16,7 @@ export interface AskOptions {
   readonly timeoutMs: number;
 }
 
-const encode = (value: Inquiry | Standing): Uint8Array => Buffer.from(JSON.stringify(value));
+const encode = (value: Inquiry | InquiryAnswer): Uint8Array => Buffer.from(JSON.stringify(value));
 
 /** Returns undefined for bytes that are no JSON. */
 function decode(head: Uint8Array): unknown {
@@ -29,7 +29,7 @@ function decode(head: Uint8Array): unknown {
 }
 
 /** Resolves with the node's answer, or with why there is none. */
-export async function inquire(to: NodeAddress, inquiry: Inquiry, options: AskOptions): Promise<Standing | string> {
+export async function inquire(to: NodeAddress, inquiry: Inquiry, options: AskOptions): Promise<InquiryAnswer | string> {
   const { secrets, tls, timeoutMs } = options;
   const timings = { handshakeTimeoutMs: timeoutMs, idleTimeoutMs: timeoutMs };
   const connection = new ObserverConnection(
@@ -44,8 +44,8 @@ export async function inquire(to: NodeAddress, inquiry: Inquiry, options: AskOpt
       return connection.clusterId === ''
         ? failureText(to, outcome.failure.text)
         : `it belongs to cluster ${connection.clusterId}, but is stopping, or runs a release without holdfast start`;
-    const standing = decode(outcome.head);
-    return isStanding(standing) ? standing : 'its answer cannot be read';
+    const reply = decode(outcome.head);
+    return isInquiryAnswer(reply) ? reply : 'its answer cannot be read';
   } finally {
     connection.end({ kind: 'lost', text: 'the inquiry is over' });
   }
@@ -58,10 +58,10 @@ const failureText = ({ name, host, peerPort }: NodeAddress, text: string): strin
 export function answerInquiry(
   connection: Inbound,
   head: Uint8Array,
-  answer: (inquiry: Inquiry) => Standing | undefined,
+  answer: (inquiry: Inquiry) => InquiryAnswer | undefined,
 ): void {
   const inquiry = decode(head);
-  const standing = isInquiry(inquiry) ? answer(inquiry) : undefined;
-  if (standing === undefined) connection.drop('its inquiry is malformed, or this node is stopping');
-  else connection.send(encode(standing), [], () => undefined);
+  const reply = isInquiry(inquiry) ? answer(inquiry) : undefined;
+  if (reply === undefined) connection.drop('its inquiry is malformed, or this node is stopping');
+  else connection.send(encode(reply), [], () => undefined);
 }

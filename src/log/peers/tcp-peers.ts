@@ -16,7 +16,7 @@ import { performance } from 'node:perf_hooks';
 import { assert } from '../../base/assert.ts';
 import type { ClusterSecrets } from '../../base/cluster-secrets.ts';
 import { OperationalError } from '../../base/errors.ts';
-import type { Inquiry, Standing } from '../../base/inquiry.ts';
+import type { Inquiry, InquiryAnswer } from '../../base/inquiry.ts';
 import type { Entropy } from '../../base/interfaces/entropy.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
 import type { FeedAnswer, ObserverEvents, ObserverTransport } from '../../base/interfaces/observers.ts';
@@ -73,7 +73,7 @@ export interface TcpPeersOptions {
   /** TLS between nodes; undefined: none. */
   readonly tls?: PeerTls | undefined;
   /** Answers inquiries; undefined: there is no answer now. */
-  readonly answer?: (inquiry: Inquiry) => Standing | undefined;
+  readonly answer?: (inquiry: Inquiry) => InquiryAnswer | undefined;
   readonly entropy: Entropy;
   readonly logger: Logger;
 }

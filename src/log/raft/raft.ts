@@ -268,6 +268,11 @@ export class RaftNode {
     return this.#core.voteBlockedTicks > 0;
   }
 
+  /** True while this node's log is distrusted: see `setRejoining`. */
+  get rejoining(): boolean {
+    return this.#core.rejoining;
+  }
+
   /** True until the next `restored`, if RaftConfig.loading was set, or after `unload` or `giveUpState`. */
   get loading(): boolean {
     return this.#core.loading;

@@ -1,7 +1,7 @@
 // Asks whether the node in a data directory may serve (src/log/founding/own-directory.ts).
 import { setTimeout as sleep } from 'node:timers/promises';
 import { clusterSecretsOf } from '../../base/cluster-secrets.ts';
-import type { Inquiry, NodeAddress, Standing } from '../../base/inquiry.ts';
+import type { Inquiry, NodeAddress, InquiryAnswer } from '../../base/inquiry.ts';
 import type { Clock } from '../../base/interfaces/clock.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
 import { begun } from '../../base/job.ts';
@@ -33,7 +33,7 @@ export function ask(
   to: NodeAddress,
   inquiry: Inquiry,
   timeoutMs: number,
-): Promise<Standing | string> {
+): Promise<InquiryAnswer | string> {
   return inquire(to, inquiry, { secrets: clusterSecretsOf(values), tls: tls?.forPeers(), timeoutMs });
 }
 
@@ -55,7 +55,7 @@ function ownDirectory(around: Surroundings, identity: DataDirIdentity, asksSelf:
   const nodes = nodesAround(around, identity);
   const from = nodes.find(({ name }) => name === nodeName);
   const asked = nodes.filter((node) => asksSelf || node !== from);
-  const answers = (): Promise<Array<Standing | string>> =>
+  const answers = (): Promise<Array<InquiryAnswer | string>> =>
     from === undefined
       ? Promise.resolve([])
       : Promise.all(asked.map((to) => ask(around, to, { from, incarnation, wish: 'look' }, ANSWER_MS_MAX)));

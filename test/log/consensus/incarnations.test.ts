@@ -23,7 +23,7 @@ const MEMBERS = [1, 2, 3].map((id) => ({ id, name: `n${id}`, host: 'h', peerPort
 const BOOK: MemberLookup = {
   all: MEMBERS,
   find: (id) => MEMBERS[id - 1],
-  standing: (id) => (id === 4 ? 'removed' : id > 4 ? 'unknown' : 'member'),
+  isRemoved: (id) => id === 4,
   newest: { index: 9, configuration: initialConfiguration(MEMBERS) },
 };
 const silent = (): void => undefined;

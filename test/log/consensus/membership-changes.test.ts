@@ -33,7 +33,7 @@ class Leader {
   readonly proposed: ConfigurationChange[] = [];
   readonly answers: (readonly [number, string | undefined])[] = [];
   nowMs = 0;
-  pinned = true;
+  isLogged = true;
   readonly changes: MembershipChanges;
 
   constructor(unreachable?: string) {
@@ -47,7 +47,7 @@ class Leader {
       surplusChanged: silent,
       unreachable,
       isConnected: (node) => !this.away.has(node),
-      isPinned: () => this.pinned,
+      isLogged: () => this.isLogged,
       done: (request, error) => void this.answers.push([request, error]),
     });
   }
@@ -158,7 +158,7 @@ describe('a member comes', () => {
 
   test.each<[string, (leader: Leader) => void]>([
     ['it is away', (leader) => leader.away.add(4)],
-    ['the log does not name its directory', (leader) => void (leader.pinned = false)],
+    ['the log does not name its directory', (leader) => void (leader.isLogged = false)],
     ['this node does not lead', (leader) => void (leader.role = 'follower')],
     ['it lags', (leader) => leader.matches.set(4, 50)],
   ])('and does not vote while %s', (_what, happens) => {

@@ -5,7 +5,7 @@ import {
   fatalIndex,
   PoisonRecords,
   ROUNDS_A_TERM,
-  Standing,
+  RecordStatus,
 } from '../../../src/log/consensus/poison-records.ts';
 import { Group, type Member } from './poison-group.ts';
 
@@ -393,7 +393,7 @@ describe('a promise', () => {
     member.reboots();
     const question = { what: 'ask', ...FATAL, promises: true, round: ROUNDS_A_TERM } as const;
     for (let i = 0; i < 2; i++) member.poison.receive(1, question);
-    const answer = { message: { standing: Standing.endedLater } };
+    const answer = { message: { status: RecordStatus.endedLater } };
     expect(group.sent).toMatchObject([answer, answer]);
   });
 
@@ -417,7 +417,7 @@ describe('a promise', () => {
     group.member(3).isAway = true;
     group.talk();
     group.member(3).isAway = false;
-    group.member(1).poison.receive(3, { what: 'stands', ...FATAL, standing: 4, round: 1 });
+    group.member(1).poison.receive(3, { what: 'status', ...FATAL, status: 4, round: 1 });
     group.clock.pass(300);
     group.member(1).poison.tick();
     expect(group.refused).toEqual([]);

@@ -2,7 +2,7 @@
 // clusters have left in the object store.
 import { describe, expect, test } from 'vitest';
 import type { StoredCluster } from '../../../src/base/cluster-record.ts';
-import { byName, type Founding, type Standing } from '../../../src/base/inquiry.ts';
+import { byName, type Founding, type InquiryAnswer } from '../../../src/base/inquiry.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { descentOf } from '../../../src/log/founding/descent.ts';
 import type { NewMember, StartOptions } from '../../../src/log/founding/start-options.ts';
@@ -83,7 +83,7 @@ describe('an empty node', () => {
     const incarnation = '1'.padStart(32, 'a');
     const founders = [{ ...node('n1'), id: 1, incarnation }];
     const committed = { index: 0, configuration: initialConfiguration(founders) };
-    const late: ((answer: Standing | string) => void)[] = [];
+    const late: ((answer: InquiryAnswer | string) => void)[] = [];
     start('n1', { backups: undefined, ask: (_to, _inquiry, done) => late.push(done) });
     after(10);
     starters.get('n1')!.answer({ from: node('n2'), incarnation: 'b'.repeat(32), wish });
@@ -121,7 +121,7 @@ describe('a founder that is still empty when it hears of its founding', () => {
   });
   const MINE = foundingOf('mine', 'b1c');
   const label = { name: 'shop', shard: '' };
-  const member = (name: string, founding: Founding, leads = false): Standing => ({
+  const member = (name: string, founding: Founding, leads = false): InquiryAnswer => ({
     kind: 'member',
     name,
     label,
@@ -134,7 +134,7 @@ describe('a founder that is still empty when it hears of its founding', () => {
   });
 
   /** Returns what n1 does if n2 has the founding MINE. `recorded`: the store's records, oldest first. */
-  function outcome(n10: Standing | string, recorded?: readonly Founding[], n2 = member('n2', MINE)) {
+  function outcome(n10: InquiryAnswer | string, recorded?: readonly Founding[], n2 = member('n2', MINE)) {
     const { store, start, after } = world();
     for (const [recordedMs, { clusterId: id, founders }] of (recorded ?? []).entries()) {
       const record = { ...label, clusterId: id, founders: founders.map(({ incarnation }) => incarnation) };

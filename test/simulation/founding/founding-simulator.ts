@@ -3,7 +3,7 @@
 // faults stop, the cluster must become whole without an operator, unless a majority of its directories is lost or
 // replaced. Only returned volumes of an earlier cluster need one, who deletes them.
 import { type Configuration, isMemberOf } from '../../../src/base/configuration.ts';
-import type { Inquiry, NodeAddress, Standing } from '../../../src/base/inquiry.ts';
+import type { Inquiry, NodeAddress, InquiryAnswer } from '../../../src/base/inquiry.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { descentOf } from '../../../src/log/founding/descent.ts';
 import type { NewMember } from '../../../src/log/founding/start-options.ts';
@@ -155,13 +155,13 @@ export class FoundingSimulator {
     return own.network;
   }
 
-  ask(from: Pod, to: NodeAddress, inquiry: Inquiry, done: (answer: Standing | string) => void): void {
+  ask(from: Pod, to: NodeAddress, inquiry: Inquiry, done: (answer: InquiryAnswer | string) => void): void {
     const { thread } = from.process!;
     const target = this.pods.find(({ address }) => address.name === to.name)!;
     const delayMs = (): number =>
       this.#prng.unit() * (this.#isFaulty && this.#prng.chance(this.#slowChance) ? 2000 : 5);
     let isOver = false;
-    const end = (answer: Standing | string): void => {
+    const end = (answer: InquiryAnswer | string): void => {
       if (!isOver) done(answer);
       isOver = true;
     };

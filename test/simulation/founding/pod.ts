@@ -1,7 +1,7 @@
 // A node that runs `holdfast start` under a supervisor: its volume, and its process with the real starter and the real
 // consensus. It does what src/node/start/prepare.ts does with files and sockets.
 import { incarnationFrom } from '../../../src/base/incarnation.ts';
-import type { BackupPoint, Inquiry, NodeAddress, Standing } from '../../../src/base/inquiry.ts';
+import type { BackupPoint, Inquiry, NodeAddress, InquiryAnswer } from '../../../src/base/inquiry.ts';
 import type { Logger } from '../../../src/base/interfaces/logger.ts';
 import { begun, type Job, sleepOn } from '../../../src/base/job.ts';
 import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
@@ -9,7 +9,7 @@ import type { Prng } from '../../../src/base/prng.ts';
 import type { RecoveryOrder } from '../../../src/base/recovery-order.ts';
 import { Consensus } from '../../../src/log/consensus/consensus.ts';
 import { WitnessEngine } from '../../../src/log/consensus/witness-engine.ts';
-import { memberStanding } from '../../../src/log/founding/member-standing.ts';
+import { memberAnswer } from '../../../src/log/founding/member-answer.ts';
 import { type Fate, fateAtStart, fateByPeers, type OwnDirectory } from '../../../src/log/founding/own-directory.ts';
 import type { NewMember, StartOptions } from '../../../src/log/founding/start-options.ts';
 import { Starter } from '../../../src/log/founding/starter.ts';
@@ -41,7 +41,7 @@ export interface Process {
   readonly peers: readonly NodeAddress[];
   readonly mayRestore: boolean;
   readonly order: RecoveryOrder | undefined;
-  answer?: (inquiry: Inquiry) => Standing | undefined;
+  answer?: (inquiry: Inquiry) => InquiryAnswer | undefined;
   consensus?: Consensus;
   transport?: SimTransport;
   writer?: Writer;
@@ -168,10 +168,10 @@ export class Pod {
     if (fate === 'replaced') process.thread.post(1, () => this.kill());
   }
 
-  *#askAll(peers: readonly NodeAddress[]): Job<(Standing | string)[]> {
+  *#askAll(peers: readonly NodeAddress[]): Job<(InquiryAnswer | string)[]> {
     const inquiry = { from: this.address, incarnation: this.incarnation!, wish: 'look' } as const;
-    const asked = peers.map((to) => begun<Standing | string>((done) => this.#sim.ask(this, to, inquiry, done)));
-    const answers: (Standing | string)[] = [];
+    const asked = peers.map((to) => begun<InquiryAnswer | string>((done) => this.#sim.ask(this, to, inquiry, done)));
+    const answers: (InquiryAnswer | string)[] = [];
     for (const job of asked) answers.push(yield* job);
     return answers;
   }
@@ -288,7 +288,7 @@ export class Pod {
       },
     }));
     process.answer = (inquiry) =>
-      memberStanding({ name: this.address.name, label: LABEL, clusterId, founding, replaces }, inquiry, consensus);
+      memberAnswer({ name: this.address.name, label: LABEL, clusterId, founding, replaces }, inquiry, consensus);
     consensus.start();
   }
 }

@@ -33,7 +33,7 @@ export const FOUNDING_BUGS: readonly SeededBug[] = [
     LOSS,
     'founding/starter.ts',
     "this.#agreed(yield* this.#askAll('found'))",
-    'standings',
+    'replies',
   ),
   {
     ...bug(
@@ -78,7 +78,7 @@ export const FOUNDING_BUGS: readonly SeededBug[] = [
       'an order acts although a founder lacks it',
       ['unordered'],
       'founding/starter.ts',
-      'standing.order !== this.#order.order',
+      'reply.order !== this.#order.order',
       'false',
     ),
     bug(

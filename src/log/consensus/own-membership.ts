@@ -1,16 +1,21 @@
-// Standing of this node's own data directory: whether it still rejoins, whether its vote counts, and whether its
-// cluster has replaced it. peer-admission.ts does the same for the other members; the rules are in incarnations.ts.
+// Membership of this node's own data directory: decides when it rejoins, is barred from elections, or is replaced, and
+// makes those transitions (node-state.ts). peer-admission.ts judges the other members; the rules are in incarnations.ts.
 //
-// What must hold: rejoining ends only after the pin that readmits this directory is on disk.
+// What must hold:
+// - [readmission-on-disk] Rejoining ends only after the entry that readmits this directory is committed, and the
+//   registration that follows from it is on disk.
+// - [majority-replaces] A peer's refusal makes this node give up its directory only if a majority refuses it, or the
+//   node is so new that its cluster needs nothing from it.
 import type { Logger } from '../../base/interfaces/logger.ts';
 import { quorumOf } from '../raft/membership.ts';
 import { quorumHas } from '../raft/quorum.ts';
 import type { RaftNode } from '../raft/raft.ts';
 import type { Incarnations, Naming } from './incarnations.ts';
+import type { LogWriter } from './log-writer.ts';
+import type { NodeState } from './node-state.ts';
 
-export interface OwnStandingOptions {
+export interface OwnMembershipOptions {
   readonly id: number;
-  readonly rejoining: boolean;
   readonly logger: Logger;
   /** Records beside the log that this node was readmitted: from now on it votes. */
   readonly onRejoined: () => void;
@@ -20,49 +25,30 @@ export interface OwnStandingOptions {
   readonly onReplaced?: (() => void) | undefined;
 }
 
-export interface OwnStandingHost {
+export interface OwnMembershipHost {
   readonly raft: RaftNode;
+  readonly state: NodeState;
   readonly incarnations: Incarnations;
-  /** Calls `then` once all that was remembered or appended so far is on disk. */
-  persist(then: () => void): void;
+  readonly writer: Pick<LogWriter, 'persist'>;
   /** Tells Raft again whose votes count, after this node has begun or ended rejoining. */
   recount(): void;
 }
 
-export class OwnStanding {
-  readonly #options: OwnStandingOptions;
-  readonly #host: OwnStandingHost;
-  #isRejoining: boolean;
-  /** True while this node's readmission is being written to disk. */
-  #isEndingRejoin = false;
+export class OwnMembership {
+  readonly #options: OwnMembershipOptions;
+  readonly #host: OwnMembershipHost;
   /** Last logged reason why this node does not stand for election; '' if it may. */
   #loggedBar = '';
-  #isReplaced = false;
   /** Entries that peers have cited when they refused this node's directory, since they last let it in. */
   readonly #cited = new Map<number, Naming>();
 
-  constructor(options: OwnStandingOptions, host: OwnStandingHost) {
+  constructor(options: OwnMembershipOptions, host: OwnMembershipHost) {
     this.#options = options;
     this.#host = host;
-    this.#isRejoining = options.rejoining;
-  }
-
-  get isRejoining(): boolean {
-    return this.#isRejoining;
-  }
-
-  /** True if this node must stop, so that its next start sets its replaced directory aside. */
-  get isReplaced(): boolean {
-    return this.#isReplaced;
-  }
-
-  /** True if `review` has last found that this node does not stand for election. */
-  get isBarred(): boolean {
-    return this.#loggedBar !== '';
   }
 
   /** Reason why this node's own vote does not count, or ''. */
-  get bar(): string {
+  get #bar(): string {
     const known = this.#host.incarnations;
     if (known.ownReplacedAt > 0) return `entry ${known.ownReplacedAt} has replaced its data directory`;
     if (!known.counts(this.#options.id, known.ownIncarnation))
@@ -70,17 +56,21 @@ export class OwnStanding {
     return known.hasGap ? 'a snapshot has replaced its log, and no peer has confirmed the members since' : '';
   }
 
-  /** Logs a change of `bar`, and marks a directory that is replaced for good. Returns true if there was a change. */
+  /** Follows a change of what is known of the directories. Returns true if the reason for a bar has changed. */
   review(): boolean {
     const { logger, onReplaced } = this.#options;
-    const { bar } = this;
-    if (this.#isRejoining || bar === this.#loggedBar) return false;
+    const { state, incarnations } = this.#host;
+    if (state.isRejoining || state.membership === 'replaced') return false;
+    const bar = this.#bar;
+    if (bar === '' && !state.mayLead) state.transitionToMember();
+    if (bar !== '' && state.mayLead) state.transitionToBarred();
+    if (bar === this.#loggedBar) return false;
     this.#loggedBar = bar;
     if (bar === '') logger.info({}, 'this node may stand for election again');
     else logger.warn({ reason: bar }, 'this node does not stand for election');
-    if (onReplaced !== undefined && this.#host.incarnations.ownReplacedAt > 0) {
+    if (onReplaced !== undefined && incarnations.ownReplacedAt > 0) {
       onReplaced();
-      this.#isReplaced = true;
+      state.transitionToReplaced();
     }
     return true;
   }
@@ -93,7 +83,7 @@ export class OwnStanding {
   isConfirmedBy(from: number, naming: Naming): boolean {
     const { raft, incarnations } = this.#host;
     this.#cited.set(from, naming);
-    const ownIndex = incarnations.pinnedAt(this.#options.id);
+    const ownIndex = incarnations.registeredAt(this.#options.id);
     const cites = (node: number): boolean => (this.#cited.get(node)?.index ?? 0) > ownIndex;
     return cites(from) && (this.#isNewMember || quorumHas(quorumOf(raft.configuration), cites));
   }
@@ -120,29 +110,26 @@ export class OwnStanding {
       'this node has lost entries that it had acknowledged: its disk lost synced data, or its directory is an ' +
         'old copy. It does not vote, and rejoins as a replaced member',
     );
-    this.#isRejoining = true;
+    this.#host.state.transitionToRejoining();
     this.#host.incarnations.renew(rejoin(reason));
     this.#host.recount();
   }
 
   /**
-   * Ends rejoining once the log is committed up to the entry that readmits this node. The pin goes to disk first: after
-   * a restart, this node may be the only one that can tell its peers of that commit.
+   * Ends rejoining once the log is committed up to the entry that readmits this node. The registration goes to disk
+   * first: after a restart, this node may be the only one that can tell its peers of that commit.
    */
   maybeEndRejoin(commit: number): void {
-    if (!this.#isRejoining || this.#isEndingRejoin) return;
     const { id } = this.#options;
-    const known = this.#host.incarnations;
-    if (known.pin(id) !== known.ownIncarnation || known.pinnedAt(id) > commit) return;
-    this.#isEndingRejoin = true;
-    this.#host.persist(() => {
-      this.#isEndingRejoin = false;
-      if (known.pin(id) === known.ownIncarnation) this.#rejoined();
-    });
+    const { state, writer, incarnations: known } = this.#host;
+    const isRegistered = (): boolean => known.registered(id) === known.ownIncarnation;
+    if (state.membership !== 'rejoining' || !isRegistered() || known.registeredAt(id) > commit) return;
+    state.transitionToReadmitting();
+    writer.persist(() => (isRegistered() ? this.#rejoined() : state.transitionToRejoining()));
   }
 
   #rejoined(): void {
-    this.#isRejoining = false;
+    this.#host.state.transitionToMember();
     this.#options.onRejoined();
     this.#host.raft.setRejoining(false);
     this.#options.logger.info({}, 'this node is a full member again: it votes and acknowledges from now on');
