@@ -15,7 +15,7 @@ import { digestText, Machine, MACHINE_VERSION, type MachineReport } from '../../
 import { Consensus } from '../../src/log/consensus/consensus.ts';
 import { engineBase } from '../../src/log/consensus/poison-records.ts';
 import { WitnessEngine } from '../../src/log/consensus/witness-engine.ts';
-import { ApplyMarks, blameNone, EngineMarks, nameCurrent, type MarksStore } from '../../src/log/disk/apply-marks.ts';
+import { ApplyMarks, blameNone, EngineMarks, nameCurrent } from '../../src/log/disk/apply-marks.ts';
 import { seedConfiguration } from '../../src/log/raft/membership.ts';
 import { loadConfig } from '../../src/node/load-config.ts';
 import type { ConfigFiles } from '../../src/server/config/config-file.ts';
@@ -23,6 +23,7 @@ import { Config } from '../../src/server/config/config.ts';
 import type { OpenReplayer } from '../../src/server/replayer.ts';
 import { Server } from '../../src/server/server.ts';
 import { SERVICES } from '../lib/features.ts';
+import { MarksFile } from '../lib/marks-file.ts';
 import type { NodeTime } from './clock.ts';
 import { SimThread } from './clock.ts';
 import type { SimDisk } from './disk.ts';
@@ -57,7 +58,7 @@ interface LostDirectory {
   readonly putBack: () => void;
   readonly incarnation: string;
   readonly rejoining: boolean;
-  readonly marks: Uint8Array<ArrayBuffer>;
+  readonly marks: MarksFile;
 }
 
 export class SimNode {
@@ -77,8 +78,8 @@ export class SimNode {
   /** True while the node has an earlier directory again, which an entry may replace or have replaced. */
   hasOldDirectory = false;
   readonly #lost: LostDirectory[] = [];
-  /** The node's apply marks. They are in the data directory and survive a process crash, but are not synced. */
-  marks = new Uint8Array(0);
+  /** File `applying` in the data directory. */
+  marks = new MarksFile();
   /** Number of times that the computer has booted. */
   #boots = 1;
   #isKeptDown = false;
@@ -135,6 +136,7 @@ export class SimNode {
     this.life = undefined;
     life.kill();
     this.disk.crash(this.prng);
+    this.marks.losePower();
     this.#boots++;
   }
 
@@ -180,7 +182,7 @@ export class SimNode {
     this.#loseDirectory();
     this.hasOldDirectory = false;
     this.disk.wipe();
-    this.marks = new Uint8Array(0);
+    this.marks = new MarksFile();
     this.lastBoot = undefined;
     this.sim.checker.diskLost = true;
     this.incarnation = this.newIncarnation();
@@ -234,7 +236,7 @@ export class Life {
   /** Present on a witness, whose engine and server then never start. */
   readonly #standIn: WitnessEngine | undefined;
   readonly marks: ApplyMarks;
-  readonly #marksStore: MarksStore;
+  readonly #marksStore: MarksFile;
   /** Called once the current record has been applied. */
   endsAfterRecord: (() => void) | undefined;
   /** Entries that are applied but not yet visible to clients, with what the checkers need of them. */
@@ -285,16 +287,8 @@ export class Life {
     checker.started(node);
     const store = node.disk.open(scheduler, prng, this.consensusThread);
     const { keepBytes, keepBytesMax } = sim.snapshots.profile;
-    this.#marksStore = {
-      write: (bytes, at) => {
-        const grown = new Uint8Array(Math.max(node.marks.length, at + bytes.length));
-        grown.set(node.marks);
-        grown.set(bytes, at);
-        node.marks = grown;
-      },
-      sync: () => undefined,
-    };
-    this.marks = new ApplyMarks(this.#marksStore, node.marks, node.boot, store.lastIndex);
+    this.#marksStore = node.marks;
+    this.marks = new ApplyMarks(this.#marksStore, node.marks.bytes, node.boot, store.lastIndex);
     this.engineThread.endsBy = (thrown) => sim.tiers.hasEnded(this) || sim.fatal.caught(this, thrown);
     this.#standIn = node.hasData
       ? undefined
@@ -311,7 +305,7 @@ export class Life {
       logKeepBytes: keepBytes,
       logKeepBytesMax: keepBytesMax,
       transport: this.transport,
-      link: this.#standIn ?? node.bugs.link?.(link.consensus) ?? link.consensus,
+      link: checker.watched(this, this.#standIn ?? node.bugs.link?.(link.consensus) ?? link.consensus),
       // Overwrite a discarded buffer, so that any later use of it shows.
       discard: (bytes) => bytes.fill(0xdd),
       clock: this.consensusThread.clock,

@@ -2,8 +2,9 @@
 // elsewhere by their errors.
 //
 // What must hold:
-// - While appends wait for space, the node behaves like a paused one.
-// - A follower that only declines entries (own-disk.ts) still answers, votes and loads snapshots.
+// - [full-is-paused] While appends wait for space, the node behaves like a paused one.
+// - [declining-takes-part] A follower that only declines entries (own-disk.ts) still answers, votes and loads
+//   snapshots.
 import type { ConsensusLink, EngineMessage } from '../../base/interfaces/link.ts';
 import type { Message } from '../raft/types.ts';
 import type { ConsensusOptions } from './consensus-options.ts';

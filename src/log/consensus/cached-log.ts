@@ -2,9 +2,9 @@
 // store stays the truth.
 //
 // What must hold:
-// - The cache is a suffix of the log [first cached, lastIndex], without gaps.
-// - An entry's memory is recycled (`discard`) only once the entry is on disk, out of the cache, and was never given to
-//   a peer or an observer.
+// - [cache-is-suffix] The cache is a suffix of the log [first cached, lastIndex], without gaps.
+// - [recycled-when-unused] An entry's memory is recycled (`discard`) only once the entry is on disk, out of the cache,
+//   and was never given to a peer or an observer.
 import { must } from '../../base/assert.ts';
 import { copyBytes } from '../../base/bytes.ts';
 import { EntryKind, entryIndex, entryKind, entryTerm } from '../../base/entry.ts';

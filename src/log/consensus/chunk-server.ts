@@ -1,7 +1,8 @@
 // Chunks of snapshots for observers, which the engine reads. Owns the pace.
 //
-// What must hold: all observers together get `snapshotBytesPerSecond`, and each has one request under way, so that
-// they overload neither disk, network nor threads. Raft does not wait for them: they have connections of their own.
+// What must hold:
+// - [chunks-paced] All observers together get `snapshotBytesPerSecond`, and each has one request under way, so that
+//   they overload neither disk, network nor threads. Raft does not wait for them: they have connections of their own.
 import type { Clock } from '../../base/interfaces/clock.ts';
 import type { ConsensusLink } from '../../base/interfaces/link.ts';
 import type { ObserverTransport } from '../../base/interfaces/observers.ts';

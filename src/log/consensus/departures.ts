@@ -1,6 +1,9 @@
 // Log index at which the group last lost a member's knowledge: the member was removed, or came back without its data.
-// It can't be asked what it told clients, so no earlier record is refused without an operator (poison-records.ts). An
-// entry that is later truncated still counts, which errs on the safe side.
+// It can't be asked what it told clients, so no earlier record is refused without an operator (poison-records.ts).
+//
+// What must hold:
+// - [departure-remembered] A departure is stored with its entry. It still counts if that entry is later truncated,
+//   which errs on the safe side.
 import { decodeConfiguration, isRemovedFrom, type Configuration } from '../../base/configuration.ts';
 import type { LogStore } from '../../base/interfaces/log-store.ts';
 import type { Entry } from '../raft/types.ts';

@@ -3,10 +3,11 @@
 // the logs.
 //
 // What must hold:
-// - Writes are taken only while the leader, a quorum, and the member on whose disk snapshots are made have room for
-//   them. So there is always space for the checkpoints, the snapshot and its publication.
-// - A few deletions may go beyond that room, while those members have half of their reserve.
-// - Any other minority without room stops no writes: a leader among it hands over, and a follower is sent a snapshot.
+// - [room-for-writes] Writes are taken only while the leader, a quorum, and the member on whose disk snapshots are made
+//   have room for them. So there is always space for the checkpoints, the snapshot and its publication.
+// - [room-for-deletions] A few deletions may go beyond that room, while those members have half of their reserve.
+// - [minority-without-room] Any other minority without room stops no writes: a leader among it hands over, and a
+//   follower is sent a snapshot.
 import { least } from '../../base/extremes.ts';
 import type { ConsensusLink, SnapshotWish } from '../../base/interfaces/link.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';

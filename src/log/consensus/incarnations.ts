@@ -10,8 +10,8 @@
 //   entry names another one. So an old directory stops counting when the replacing entry is appended, and the new one
 //   begins when that is committed.
 // - [pending-stored] Pending entries are stored with the log, and go when the log overwrites them.
-// - [gap-bars] A node whose log a snapshot has replaced may have skipped such entries. It has a *gap*, and does not stand
-//   for election until a peer has reported all that was committed up to there.
+// - [gap-bars] A node whose log a snapshot has replaced may have skipped such entries. It has a *gap*, and does not
+//   stand for election until a peer has reported all that was committed up to there.
 //
 // A node that was away during a replacement refuses the new directory, even as its leader. So peers report their
 // committed entries: when they connect, regularly, before they send a snapshot, and when asked for a pre-vote.

@@ -1,5 +1,8 @@
-// News for the engine about the leader, each change once. What must hold: a leader that this node can't reach, or that
-// has no data, counts as none. So writes wait instead of being refused, and no client is sent there.
+// News for the engine about the leader, each change once.
+//
+// What must hold:
+// - [useless-leader] A leader that this node can't reach, or that has no data, counts as none. So writes wait instead
+//   of being refused, and no client is sent there.
 import type { ConsensusLink, RaftRole } from '../../base/interfaces/link.ts';
 import type { RaftNode } from '../raft/raft.ts';
 import type { NodeState } from './node-state.ts';

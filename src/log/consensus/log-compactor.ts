@@ -2,13 +2,17 @@
 // decision, not the log.
 //
 // What must hold:
-// - Nothing after the newest published snapshot is cut, nor anything that is not on this node's disk.
-// - Nothing is cut while this node has no data: it may rebuild them from an older snapshot and the log.
-// - For a connected follower that starts from a snapshot, the entries after it are kept, up to startKeepBytes, until
-//   the follower is within keepBytesMax of the end. Otherwise it would soon need the next snapshot, and so on.
-// - Entries kept for followers must not leave the log at its limit, or the disk nearly full, after a snapshot is
-//   published: writes would stay refused.
-// - No entry is kept for a follower whose disk can't take it. That follower is sent the snapshot, which frees its log.
+// - [cut-behind-snapshot] Nothing after the newest published snapshot is cut, nor anything that is not on this node's
+//   disk.
+// - [no-cut-while-loading] Nothing is cut while this node has no data: it may rebuild them from an older snapshot and
+//   the log.
+// - [kept-for-starter] For a connected follower that starts from a snapshot, the entries after it are kept, up to
+//   startKeepBytes, until the follower is within keepBytesMax of the end. Otherwise it would soon need the next
+//   snapshot, and so on.
+// - [kept-within-limit] Entries kept for followers must not leave the log at its limit, or the disk nearly full, after
+//   a snapshot is published: writes would stay refused.
+// - [not-kept-for-full] No entry is kept for a follower whose disk can't take it. That follower is sent the snapshot,
+//   which frees its log.
 import { greatest } from '../../base/extremes.ts';
 import { LOG_DISK_BYTES_MIN, MiB } from '../../base/limits.ts';
 import type { LogState } from '../../base/interfaces/link.ts';

@@ -1,11 +1,11 @@
 // Committed log for observers (the snapshotter). Owns the waiting fetches, and nothing of the log.
 //
 // What must hold:
-// - An observer gets committed entries only, at most FEED_ANSWER_BYTES_MAX in each answer unless a single entry is
-//   larger.
-// - Answers are read one at a time, and the reads for all observers together take a fixed share of this thread
-//   (FEED_SHARE). Raft never waits for an observer.
-// - An observer that does not read costs no more than one answer; the transport ends its connection.
+// - [feed-committed] An observer gets committed entries only, at most FEED_ANSWER_BYTES_MAX in each answer unless a
+//   single entry is larger.
+// - [feed-share] Answers are read one at a time, and the reads for all observers together take a fixed share of this
+//   thread (FEED_SHARE). Raft never waits for an observer.
+// - [feed-one-answer] An observer that does not read costs no more than one answer; the transport ends its connection.
 import { errorText } from '../../base/errors.ts';
 import type { Clock, Timer } from '../../base/interfaces/clock.ts';
 import type { ConsensusLink } from '../../base/interfaces/link.ts';

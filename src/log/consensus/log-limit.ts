@@ -2,10 +2,10 @@
 // this node leads. Owns the limit and which warnings were given.
 //
 // What must hold:
-// - The engine is notified of each change once. Once the log is cut below the limit, writes are accepted again without
-//   an operator.
-// - A follower takes whatever its leader sends, limit or not: a refused entry could be one that the leader has
-//   acknowledged.
+// - [limit-lifts] The engine is notified of each change once. Once the log is cut below the limit, writes are accepted
+//   again without an operator.
+// - [follower-ignores-limit] A follower takes whatever its leader sends, limit or not: a refused entry could be one
+//   that the leader has acknowledged.
 import { MiB } from '../../base/limits.ts';
 import type { ConsensusLink, LogState } from '../../base/interfaces/link.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';

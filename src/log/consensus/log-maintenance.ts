@@ -1,6 +1,9 @@
 // Upkeep of the log: cuts it (log-compactor.ts), and watches its size (log-limit.ts) and the members' disks
 // (disk-room.ts). Members with data report their snapshots to witnesses, which cut their logs by these reports
 // (snapshot-holders.ts).
+//
+// What must hold:
+// - [reported-on-disk] A member reports a snapshot only once the log on its disk reaches it.
 import { isWitness } from '../../base/incarnation.ts';
 import type { LogState, SnapshotNeeds } from '../../base/interfaces/link.ts';
 import { quorumOf } from '../raft/membership.ts';

@@ -1,7 +1,8 @@
 // Distributor of news about the members: tells the transport whom to connect with, the engine the addresses, peers the
 // committed configuration, and this node that it was removed.
 //
-// What must hold: peers and the operator are notified of a removal only after a committed configuration says so.
+// What must hold:
+// - [removal-committed] Peers and the operator are notified of a removal only after a committed configuration says so.
 import {
   encodeHistory,
   isMemberOf,

@@ -1,8 +1,12 @@
 // Changes of members, on the leader, one at a time: operators' requests, nodes that ask to join, the promotion of
 // learners, and removals down to the cluster's size. Owns the request that waits for its commit, and the progress of each learner.
 //
-// A learner gets its vote once it has caught up (Raft thesis 4.2.1): within an election timeout it has received
-// everything that was in the log at the start of that time. It then delays entries no longer than a follower may.
+// What must hold:
+// - [change-keeps-majority] No removal leaves the voters without a majority that can be reached, or without a member
+//   with data.
+// - [learner-caught-up] A learner gets its vote only under the directory that the log names, and once it has caught up
+//   (Raft thesis 4.2.1): within an election timeout it has received everything that was in the log at the start of that
+//   time. It then delays entries no longer than a follower may.
 import { isMemberOf, type MemberAddress } from '../../base/configuration.ts';
 import { noRoomText, type NodeAddress } from '../../base/inquiry.ts';
 import type { Clock } from '../../base/interfaces/clock.ts';

@@ -11,8 +11,8 @@
 // the state before it asks for a transition: no peer may end this process.
 //
 // What must hold:
-// - [core-agrees] The Raft core enforces the votes and elections, by flags of its own. They always say the same as these
-//   states.
+// - [core-agrees] The Raft core enforces the votes and elections, by flags of its own. They always say the same as
+//   these states.
 import { assert } from '../../base/assert.ts';
 import type { RaftNode } from '../raft/raft.ts';
 

@@ -1,10 +1,10 @@
 // Space on this node's disk: how many bytes of clients' writes it can still take, and whether a leader's entries fit.
 //
 // What must hold:
-// - Writes within `roomBytes` leave the reserve (src/base/disk-reserve.ts), and the space for one more snapshot if
-//   snapshots are kept on this disk.
-// - A follower declines entries before its disk is full. It then still has space to begin its log anew after a
-//   snapshot, and needs no operator. To its leader such entries look lost.
+// - [reserve-left] Writes within `roomBytes` leave the reserve (src/base/disk-reserve.ts), and the space for one more
+//   snapshot if snapshots are kept on this disk.
+// - [declines-early] A follower declines entries before its disk is full. It then still has space to begin its log anew
+//   after a snapshot, and needs no operator. To its leader such entries look lost.
 import { LEFT_BY_WRITES, LEFT_TO_LOG, reserveOn } from '../../base/disk-reserve.ts';
 import type { SnapshotNeeds } from '../../base/interfaces/link.ts';
 import type { DiskSpace, LogStore } from '../../base/interfaces/log-store.ts';

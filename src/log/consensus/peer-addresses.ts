@@ -1,8 +1,9 @@
 // Addresses of all nodes that this one may talk with: members of the configurations that are or may come into force, of
 // one that a peer told of, and, for a moment, members just removed, who must still hear of it.
 //
-// What must hold: a node counts as removed only if a committed configuration, here or at a peer, had it as a member. An
-// id above all that this node knows to be given belongs to a member that it has not heard of yet.
+// What must hold:
+// - [unknown-is-not-removed] A node counts as removed only if a committed configuration, here or at a peer, had it as a
+//   member. An id above all that this node knows to be given belongs to a member that it has not heard of yet.
 import { isRemovedFrom, type ConfigurationAt, type MemberAddress } from '../../base/configuration.ts';
 import type { RaftNode } from '../raft/raft.ts';
 

@@ -5,8 +5,8 @@
 // What must hold:
 // - [registered-first] Nothing that a peer says is used before its data directory is registered on disk
 //   (`isRegistering`).
-// - [muted-exactly] Raft mutes exactly the directories that do not count, this node's own included. Only `#recount` mutes
-//   and unmutes, and every change of the registrations or of the pending entries calls it.
+// - [muted-exactly] Raft mutes exactly the directories that do not count, this node's own included. Only `#recount`
+//   mutes and unmutes, and every change of the registrations or of the pending entries calls it.
 // - [nothing-inherited] A member's votes and acknowledgements never count for another of its directories.
 // - [replace-with-majority] A leader logs a replacement only while the other members could commit it.
 import { least } from '../../base/extremes.ts';

@@ -1,7 +1,8 @@
 // Wall clocks of the members, which tell each other once a second. They limit how far log time may go (log-clock.ts).
 //
-// What must hold: a clock counts only while its member is connected. Delay of a message makes the member's clock look
-// behind, never ahead.
+// What must hold:
+// - [connected-clocks] A clock counts only while its member is connected. Delay of a message makes the member's clock
+//   look behind, never ahead.
 import { CLOCK_AHEAD_MS_MAX, LogClock, type MajorityClocks } from '../../base/log-clock.ts';
 import type { Clock } from '../../base/interfaces/clock.ts';
 import type { ConsensusLink } from '../../base/interfaces/link.ts';

@@ -10,16 +10,17 @@
 // Each question has a round, a number that rises with every question and every leader. Answers and decisions name the
 // round, so a late one says nothing about the next question.
 // What must hold:
-// - A record is refused only once every member, learners included, has promised in one round to apply nothing from its
-//   entry on, and none of them may have told a client of it. No member that had the entry has left since, or lost its
-//   disk; one that left before has applied nothing after its removal.
-// - A promise is on disk before it is sent. It ends with the refusal's commit, or when the leader of its round or of a
-//   later one ends it.
-// - A leader decides only once an entry of its own term is committed and every refusal in its log is settled: it then
-//   knows what an earlier leader decided.
-// - Witnesses apply nothing: they are not asked, and count nowhere above.
-// - A node that has stopped before an entry gives its engine nothing from that entry on.
-// - A node tries again only while no promise binds it, and from then on reports that it is applying the entry.
+// - [all-have-promised] A record is refused only once every member, learners included, has promised in one round to
+//   apply nothing from its entry on, and none of them may have told a client of it. No member that had the entry has
+//   left since, or lost its disk; one that left before has applied nothing after its removal.
+// - [promise-on-disk] A promise is on disk before it is sent. It ends with the refusal's commit, or when the leader of
+//   its round or of a later one ends it.
+// - [decides-after-commit] A leader decides only once an entry of its own term is committed and every refusal in its
+//   log is settled: it then knows what an earlier leader decided.
+// - [witness-not-asked] Witnesses apply nothing: they are not asked, and count nowhere above.
+// - [stopped-delivers-nothing] A node that has stopped before an entry gives its engine nothing from that entry on.
+// - [retry-unbound] A node tries again only while no promise binds it, and from then on reports that it is applying the
+//   entry.
 import type { ApplyHistory, EndedRecord } from '../../base/interfaces/apply-marks.ts';
 import type { Clock } from '../../base/interfaces/clock.ts';
 import type { PoisonState } from '../../base/interfaces/link.ts';

@@ -3,10 +3,11 @@
 //
 // Such an entry is of kind `membership`, which the machine skips: JSON {op: 'refuse', index, record, atMs}.
 // What must hold:
-// - A refusal counts once its entry is committed and on this disk, so that no later start of this node misses it. Until
-//   then a node that has the entry gives its engine nothing from the record's entry on (poison-records.ts), so there is
-//   nothing to undo if the entry is lost.
-// - From then on every reader of the log (this node's engine, members, observers) gets the entry without the record.
+// - [refusal-settled] A refusal counts once its entry is committed and on this disk, so that no later start of this
+//   node misses it. Until then a node that has the entry gives its engine nothing from the record's entry on
+//   (poison-records.ts), so there is nothing to undo if the entry is lost.
+// - [refused-for-all-readers] From then on every reader of the log (this node's engine, members, observers) gets the
+//   entry without the record.
 import { isCount } from '../../base/checks.ts';
 import { ENTRY_HEADER_BYTES, EntryKind, entryIndex, makeEntry } from '../../base/entry.ts';
 import type { LogStore } from '../../base/interfaces/log-store.ts';

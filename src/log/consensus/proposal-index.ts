@@ -1,5 +1,7 @@
-// Engine's proposals that are in the log and not yet committed, with the times for INFO. What must hold: the engine is
-// notified of the place of each before it may be lost, or that it is committed.
+// Engine's proposals that are in the log and not yet committed, with the times for INFO.
+//
+// What must hold:
+// - [place-before-loss] The engine is notified of the place of each before it may be lost, or that it is committed.
 import type { ConsensusLink } from '../../base/interfaces/link.ts';
 import type { Entry } from '../raft/types.ts';
 

@@ -1,8 +1,9 @@
 // Engine's proposals on their way into the log. While leadership is handed over, or too much is uncommitted, the core
 // accepts none: they wait here, in order.
 //
-// What must hold: a proposal is refused only if it can never be in the log of its term. It may hold records forwarded
-// by peers, which take them for lost only once another term has begun; a failed handover begins none.
+// What must hold:
+// - [refused-is-unlogged] A proposal is refused only if it can never be in the log of its term. It may hold records
+//   forwarded by peers, which take them for lost only once another term has begun; a failed handover begins none.
 import type { ConsensusLink, EngineMessage } from '../../base/interfaces/link.ts';
 import type { RaftNode } from '../raft/raft.ts';
 import type { ProposalIndex } from './proposal-index.ts';

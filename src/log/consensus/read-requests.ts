@@ -1,4 +1,7 @@
-// Requests for a read index, on their way through the Raft core. What must hold: each is answered at most once.
+// Requests for a read index, on their way through the Raft core.
+//
+// What must hold:
+// - [read-answered-once] Each request is answered at most once.
 import type { ConsensusLink } from '../../base/interfaces/link.ts';
 import type { RaftNode } from '../raft/raft.ts';
 

@@ -2,11 +2,13 @@
 // only other copy of what a single member with data holds. Decides up to which snapshot that log may be cut.
 //
 // What must hold:
-// - A snapshot is chosen only if every voter with data has it or a later one, or can load it from a shared object store.
-//   So the loss of one member loses nothing, and this member can bring any other up to date when it leads.
-// - A store counts as shared once all voters with data have found the same snapshot in it: the directive alone may name
-//   a local directory on each machine.
-// - The chosen snapshot is stored with the log, so that it can be offered after a restart without another member's help.
+// - [all-hold-snapshot] A snapshot is chosen only if every voter with data has it or a later one, or can load it from a
+//   shared object store. So the loss of one member loses nothing, and this member can bring any other up to date when
+//   it leads.
+// - [store-proved-shared] A store counts as shared once all voters with data have found the same snapshot in it: the
+//   directive alone may name a local directory on each machine.
+// - [chosen-stored] The chosen snapshot is stored with the log, so that it can be offered after a restart without
+//   another member's help.
 import type { LogStore } from '../../base/interfaces/log-store.ts';
 import type { SnapshotOffer } from '../raft/types.ts';
 

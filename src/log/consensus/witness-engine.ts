@@ -1,8 +1,9 @@
 // Stand-in for the engine on a witness: it answers consensus on the same thread, and applies nothing.
 //
 // What must hold:
-// - It never reports readiness, and proposes no entry.
-// - It answers in order, at the end of the turn, never from inside a call of consensus.
+// - [witness-never-ready] A witness never reports readiness, and proposes no entry.
+// - [witness-answers-later] This stand-in answers in order, at the end of the turn, never from inside a call of
+//   consensus.
 import { entryMachineVersion } from '../../base/entry.ts';
 import { greatest } from '../../base/extremes.ts';
 import type { Clock } from '../../base/interfaces/clock.ts';

@@ -1,6 +1,8 @@
 // Finds, among the clusters in an object store, the one that a new cluster would be the successor of.
 //
-// What must hold: a cluster that may have acknowledged a write is never overlooked, even if nothing of it was archived.
+// What must hold:
+// - [none-overlooked] A cluster that may have acknowledged a write is never overlooked, even if nothing of it was
+//   archived.
 import type { StoredCluster } from '../../base/cluster-record.ts';
 import type { Moment } from '../../base/moment.ts';
 

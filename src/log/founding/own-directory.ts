@@ -1,7 +1,8 @@
 // Decides, before a node with a data directory serves, whether that directory still has a future.
 //
-// What must hold: a node gives up its cluster only on an operator's order, or for a successor that has begun, which
-// means that it has had a leader. A founding that was called off must not stop the cluster that went on.
+// What must hold:
+// - [successor-has-begun] A node gives up its cluster only on an operator's order, or for a successor that has begun,
+//   which means that it has had a leader. A founding that was called off must not stop the cluster that went on.
 import { isRemovedFrom } from '../../base/configuration.ts';
 import { isMemberAnswer, type InquiryAnswer } from '../../base/inquiry.ts';
 import type { Job } from '../../base/job.ts';

@@ -2,18 +2,22 @@
 // waits. It works in rounds, each of which begins by asking all other nodes.
 //
 // What must hold:
-// - A cluster is founded only after all founders have answered twice that they are empty, with the same incarnations.
-//   So there was a moment without any data directory, and the object store was read in between. Silence is never a yes.
-// - A node that answers the second of these questions drops its round. It may have heard of an earlier founding, whose
-//   last directory has been wiped since, and must not bring that one back to life.
-// - A node votes from the start only under an incarnation that the founding names. Such an incarnation was empty until
-//   now, so it has no vote and no entry to remember.
-// - A founding without a leader is finished only if it is the newest. Its volumes may come back after a later one.
-// - An operator's restore begins a cluster by the same rules, and only once: its copies may be put back on lost volumes.
-// - A node enters a running cluster only if its leader answers. Without a majority it stays empty, since nobody
-//   could admit it, and an empty directory leaves the way open for a restore.
-// - A recovery order acts only if all founders have it, and only once if there is a store to remember that. A node with
-//   a directory of the cluster that is replaced counts as empty, and does not serve from it meanwhile.
+// - [empty-twice] A cluster is founded only after all founders have answered twice that they are empty, with the same
+//   incarnations. So there was a moment without any data directory, and the object store was read in between. Silence
+//   is never a yes.
+// - [overtaken-drops-round] A node that answers the second of these questions drops its round. It may have heard of an
+//   earlier founding, whose last directory has been wiped since, and must not bring that one back to life.
+// - [founder-named] A node votes from the start only under an incarnation that the founding names. Such an incarnation
+//   was empty until now, so it has no vote and no entry to remember.
+// - [newest-founding] A founding without a leader is finished only if it is the newest. Its volumes may come back after
+//   a later one.
+// - [restore-once] An operator's restore begins a cluster by the same rules, and only once: its copies may be put back
+//   on lost volumes.
+// - [leader-admits] A node enters a running cluster only if its leader answers. Without a majority it stays empty,
+//   since nobody could admit it, and an empty directory leaves the way open for a restore.
+// - [order-unanimous] A recovery order acts only if all founders have it, and only once if there is a store to remember
+//   that. A node with a directory of the cluster that is replaced counts as empty, and does not serve from it
+//   meanwhile.
 import type { StoredCluster } from '../../base/cluster-record.ts';
 import { OperationalError } from '../../base/errors.ts';
 import { isWitness } from '../../base/incarnation.ts';

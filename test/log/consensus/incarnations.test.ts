@@ -14,6 +14,7 @@ import {
 } from '../../../src/log/consensus/peer-admission.ts';
 import { decodePeerMessage } from '../../../src/log/consensus/peer-message.ts';
 import { initialConfiguration } from '../../../src/log/raft/membership.ts';
+import { NodeState } from '../../../src/log/consensus/node-state.ts';
 import type { Entry } from '../../../src/log/raft/types.ts';
 
 const OLD = '0a'.repeat(16);
@@ -112,13 +113,12 @@ test('a peer that connects is told what committed entries say of the members', (
   const host = {
     raft: { status: () => ({ role: 'follower' }), commit: 50, setReady: silent, setMuted: silent },
     memberNews: { addresses: BOOK, members: [], meet: silent },
-    persist: silent,
-    remember: silent,
+    state: new NodeState('member', 'loaded'),
+    writer: { persist: silent, remember: silent },
   } as unknown as PeerAdmissionHost;
   const options = {
     id: 1,
     incarnation: OWN,
-    rejoining: false,
     store: new Disk().store(),
     transport: { send: (to: number, head: Uint8Array) => void sent.push({ to, head }) },
     link: { send: silent },

@@ -29,6 +29,10 @@ export class MemoryStore implements LogStore {
   entries: Uint8Array[] = [];
   readonly #clock: StepClock;
   readonly #meta = new Map<string, Uint8Array>();
+  /** Writes that wait for the test, each with the contents after it; undefined unless the store is stalled. */
+  #stalled: { readonly after: MemoryStore; readonly done: (error?: Error) => void }[] | undefined;
+  #synced: MemoryStore | undefined;
+  isClosed = false;
 
   constructor(clock: StepClock) {
     this.#clock = clock;
@@ -65,7 +69,41 @@ export class MemoryStore implements LogStore {
     this.entries.push(...entries);
     if (hardState !== undefined) this.hardState = hardState;
     for (const [name, value] of meta ?? []) this.#meta.set(name, value);
-    this.#clock.after(1, () => done());
+    this.#sync(done);
+  }
+  /** Completes a write after a millisecond, or once the test lets it. */
+  #sync(done: (error?: Error) => void): void {
+    expect(this.isClosed, 'a closed log is written').toBe(false);
+    if (this.#stalled !== undefined) this.#stalled.push({ after: this.#copy(), done });
+    else this.#clock.after(1, () => done());
+  }
+  #copy(): MemoryStore {
+    const copy = new MemoryStore(this.#clock);
+    copy.copyFrom(this);
+    return copy;
+  }
+  /** Keeps all further writes from reaching the disk. The earlier ones must have ended. */
+  stall(): void {
+    this.#synced = this.#copy();
+    this.#stalled = [];
+  }
+  /** Lets the oldest stalled write end. */
+  syncOne(error?: Error): void {
+    const { after, done } = this.#stalled!.shift()!;
+    if (error === undefined) this.#synced = after;
+    done(error);
+  }
+  /** Lets all stalled writes end, and stalls no more. */
+  resume(): void {
+    while (this.stalledWrites > 0) this.syncOne();
+    this.#stalled = this.#synced = undefined;
+  }
+  get stalledWrites(): number {
+    return this.#stalled?.length ?? 0;
+  }
+  /** Contents that a power loss would leave. */
+  get onDisk(): MemoryStore {
+    return this.#synced ?? this;
   }
   cut(to: number): void {
     const last = entryOf(this.entries[to - this.firstIndex]!);
@@ -77,7 +115,7 @@ export class MemoryStore implements LogStore {
     this.base = base;
     this.entries = [];
     this.hardState = hardState;
-    this.#clock.after(1, () => done());
+    this.#sync(done);
   }
   /** Takes over the contents of another store, as after a restart. */
   copyFrom(other: MemoryStore): void {
@@ -102,7 +140,9 @@ export class MemoryStore implements LogStore {
   sizeBytes(): number {
     return this.size;
   }
-  close(): void {}
+  close(): void {
+    this.isClosed = true;
+  }
 }
 
 export const entry = (index: number, term: number, text: string): Entry => {
@@ -127,7 +167,13 @@ export class Follower {
   readonly lines: string[] = [];
   readonly #line = (fields: object, message: string): void =>
     void this.lines.push(`${message} ${JSON.stringify(fields)}`);
-  #cellCommit = 0;
+  cell = { leaseUntilMs: 0, term: 0, commit: 0, leader: 0, leads: false };
+  /** Messages to peers, each with its receiver and the shared cell at that moment. */
+  readonly wire: { readonly to: number; readonly message: PeerMessage; readonly cell: Follower['cell'] }[] = [];
+  /** Ids of the peers that the transport is to connect with. */
+  peers: number[] = [];
+  queuedBytes = 0;
+  isTransportClosed = false;
   readonly consensus: Consensus;
   #events!: TransportEvents;
   #observers!: ObserverEvents;
@@ -146,16 +192,20 @@ export class Follower {
       configuration: initialConfiguration(
         names.map((name, i) => ({ id: i + 1, name, host: 'h', peerPort: i + 1, clientPort: i + 1 })),
       ),
+      incarnation: '01'.repeat(16),
       ...options,
       id: 1,
-      incarnation: '01'.repeat(16),
       store: this.store,
       transport: {
         start: (events) => (this.#events = events),
-        setPeers: silent,
-        send: (to, head, body) => void this.sent.push(decodePeerMessage(1, to, head, body)),
-        queuedBytes: () => 0,
-        close: silent,
+        setPeers: (peers) => (this.peers = [...peers.keys()]),
+        send: (to, head, body) => {
+          const message = decodePeerMessage(1, to, head, body);
+          this.sent.push(message);
+          this.wire.push({ to, message: message as PeerMessage, cell: this.cell });
+        },
+        queuedBytes: () => this.queuedBytes,
+        close: () => (this.isTransportClosed = true),
       },
       observers: {
         observe: (events) => (this.#observers = events),
@@ -164,11 +214,14 @@ export class Follower {
         dropObserver: (_observer, reason) => expect.fail(reason),
       },
       link: {
-        send: (message) => void this.reported.push({ message, cellCommit: this.#cellCommit }),
+        send: (message) => void this.reported.push({ message, cellCommit: this.cell.commit }),
         onMessage: (handler) => (this.fromEngine = handler),
       },
       clock: this.clock,
-      cell: { publish: (_lease, _term, commit) => (this.#cellCommit = commit) },
+      cell: {
+        publish: (leaseUntilMs, term, commit, leader, leads) =>
+          (this.cell = { leaseUntilMs, term, commit, leader, leads }),
+      },
       logger: { debug: silent, info: silent, warn: this.#line, error: this.#line },
       random: () => 0,
       tickMs: 50,
@@ -205,8 +258,8 @@ export class Follower {
   }
 
   /** Runs the handshake of a peer with this data directory. Returns the refusal, if any. */
-  meet(nodeId: number, incarnation: string, rejoining = false): HandshakeRefusal | undefined {
-    const peer = { nodeId, incarnation, rejoining, machineVersion: 2 };
+  meet(nodeId: number, incarnation: string, rejoining = false, machineVersion = 2): HandshakeRefusal | undefined {
+    const peer = { nodeId, incarnation, rejoining, machineVersion };
     const refusal = this.#events.admit(peer);
     if (refusal === undefined) this.#events.connected(peer);
     this.clock.pass(5);

@@ -10,6 +10,7 @@ import { ApplyMarks, EngineMarks, nameCurrent } from '../../../src/log/disk/appl
 import { initialConfiguration } from '../../../src/log/raft/membership.ts';
 import type { Entry } from '../../../src/log/raft/types.ts';
 import { StepClock } from '../../engine/step-clock.ts';
+import { MarksFile } from '../../lib/marks-file.ts';
 
 const LAST_INDEX = 100;
 const CHECKS_MS = 1000;
@@ -23,7 +24,6 @@ export interface Sent {
 export class Member {
   readonly id: number;
   readonly #group: Group;
-  #bytes = new Uint8Array(0);
   #boot = 1;
   delivered = 0;
   /** It can't be reached. */
@@ -33,15 +33,7 @@ export class Member {
   poison!: PoisonRecords;
   refusals!: PoisonRefusals;
   #engine!: EngineMarks;
-  readonly #store = {
-    write: (bytes: Uint8Array, at: number): void => {
-      const grown = new Uint8Array(Math.max(this.#bytes.length, at + bytes.length));
-      grown.set(this.#bytes);
-      grown.set(bytes, at);
-      this.#bytes = grown;
-    },
-    sync: (): void => undefined,
-  };
+  readonly #store = new MarksFile();
 
   constructor(group: Group, id: number) {
     this.#group = group;
@@ -51,7 +43,7 @@ export class Member {
 
   start(lastIndex = LAST_INDEX): void {
     const { clock, raftOf, sent } = this.#group;
-    this.marks = new ApplyMarks(this.#store, this.#bytes, new Uint8Array(16).fill(this.#boot), lastIndex);
+    this.marks = new ApplyMarks(this.#store, this.#store.bytes, new Uint8Array(16).fill(this.#boot), lastIndex);
     this.#engine = new EngineMarks(this.marks.forEngine(0), this.#store);
     this.refusals = new PoisonRefusals({ meta: () => undefined, hardState: { term: 0, vote: 0, commit: 0 } });
     this.refusals.settledIndex = () => this.#group.commit;
@@ -84,6 +76,7 @@ export class Member {
 
   /** The member's computer loses power, and starts again with a log that ends at this entry. */
   reboots(lastIndex = LAST_INDEX): void {
+    this.#store.losePower();
     this.#boot++;
     this.start(lastIndex);
   }

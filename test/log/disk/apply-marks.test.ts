@@ -3,26 +3,23 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, test } from 'vitest';
 import { ApplyMarks, EngineMarks, nameCurrent, openApplyMarks } from '../../../src/log/disk/apply-marks.ts';
+import { MarksFile } from '../../lib/marks-file.ts';
 
 /** The file of one data directory, and the computer that it is on. */
 class Computer {
-  bytes = new Uint8Array(0);
-  boot = 1;
-  readonly #store = {
-    write: (bytes: Uint8Array, at: number): void => {
-      const grown = new Uint8Array(Math.max(this.bytes.length, at + bytes.length));
-      grown.set(this.bytes);
-      grown.set(bytes, at);
-      this.bytes = grown;
-    },
-    sync: (): void => undefined,
-  };
+  readonly file = new MarksFile();
+  #boot = 1;
+
+  losePower(): void {
+    this.file.losePower();
+    this.#boot++;
+  }
 
   /** A process starts; what it did is over once another one has. */
   start(lastIndex = 100): { history: ApplyMarks; engine: EngineMarks; name: () => void } {
-    const history = new ApplyMarks(this.#store, this.bytes, new Uint8Array(16).fill(this.boot), lastIndex);
+    const history = new ApplyMarks(this.file, this.file.bytes, new Uint8Array(16).fill(this.#boot), lastIndex);
     const shared = history.forEngine(0);
-    return { history, engine: new EngineMarks(shared, this.#store), name: () => void nameCurrent(shared, this.#store) };
+    return { history, engine: new EngineMarks(shared, this.file), name: () => void nameCurrent(shared, this.file) };
   }
 }
 
@@ -40,7 +37,7 @@ describe('the marks that a process leaves behind', () => {
     computer.start().engine.shown(7, 2);
     computer.start().engine.shown(3, 0);
     expect(unanswered()).toEqual(at(7, 2));
-    computer.boot++;
+    computer.losePower();
     expect(unanswered()).toEqual(at(Infinity));
     computer.start().history.noteReadIndex(20);
     expect(unanswered()).toEqual(at(21));
@@ -72,7 +69,7 @@ describe('the marks that a process leaves behind', () => {
   });
 
   test('a record that ended a process without a word is named by the next that it ends, also where that had shown nothing yet', () => {
-    computer.boot++;
+    computer.losePower();
     computer.start().engine.begins(7, 3);
     const second = computer.start();
     expect(second.history.ended).toBeUndefined();
@@ -108,7 +105,7 @@ describe('the marks that a process leaves behind', () => {
 describe('after the computer has rebooted', () => {
   test.each([0, 40])('clients may know of any entry, also beyond the %i that the log has', (lastIndex) => {
     computer.start().engine.shown(50, 0);
-    computer.boot++;
+    computer.losePower();
     for (let i = 0; i < 2; i++) {
       const { history } = computer.start(lastIndex);
       expect([history.appliedIndex, history.isApplied(at(7))]).toEqual([0, false]);
@@ -117,7 +114,7 @@ describe('after the computer has rebooted', () => {
   });
 
   test('a read index bounds what clients may know, until the next reboot', () => {
-    computer.boot++;
+    computer.losePower();
     const { history } = computer.start(40);
     history.noteReadIndex(100);
     for (const each of [history, computer.start().history])
@@ -126,7 +123,7 @@ describe('after the computer has rebooted', () => {
         true,
         false,
       ]);
-    computer.boot++;
+    computer.losePower();
     expect(computer.start().history.mayBeKnown(at(101))).toBe(true);
   });
 
@@ -135,7 +132,7 @@ describe('after the computer has rebooted', () => {
     engine.begins(7, 0);
     name();
     computer.start().history.promise({ ...at(7), round: 3 });
-    computer.boot++;
+    computer.losePower();
     const { history } = computer.start();
     expect(history.ended).toMatchObject({ index: 7, mayBeKnown: true });
     expect(history.promises).toEqual([{ index: 7, record: 0, round: 3 }]);
@@ -156,8 +153,8 @@ test('promises are kept one by one, up to four', () => {
 
 test('a file of format 2 keeps its promises', () => {
   computer.start().history.promise({ ...at(9, 1), round: 5 });
-  computer.bytes = computer.bytes.slice(0, 216);
-  new DataView(computer.bytes.buffer).setFloat64(0, 0x4846_0002, true);
+  computer.file.bytes = computer.file.bytes.slice(0, 216);
+  new DataView(computer.file.bytes.buffer).setFloat64(0, 0x4846_0002, true);
   const { history } = computer.start();
   expect([history.promises, history.skippedIndex]).toEqual([[{ ...at(9, 1), round: 5 }], 0]);
 });

@@ -6,6 +6,9 @@
 //   state machine safety  each index has the same entry and the same digest after it on every node
 //   commit                never decreases within a life; nothing beyond it is applied
 //   persist before send   no vote, acknowledgement or request for votes is sent before it is on disk
+//   cell first            the shared cell has a commit index before a message carries it, and has lost a lease before a
+//                         message lets another node lead
+//   promise               a promise about a poison record is synced before it is sent
 //   one vote              a data directory votes for one candidate per term; a node that lost its log for none
 //   forgotten vote        a vote that a node has sent is on its disk whenever it starts
 //   counting              a leader commits entries of earlier terms only along with one of its own
@@ -16,14 +19,18 @@
 //   digest                the digest covers the record of the published snapshot
 import { crc32 } from '../../../src/base/crc32.ts';
 import { ENTRY_HEADER_BYTES } from '../../../src/base/entry.ts';
+import type { ConsensusLink, ConsensusMessage } from '../../../src/base/interfaces/link.ts';
 import type { LogBase } from '../../../src/base/log-base.ts';
 import { recordsOf, REFUSED_KIND, SERVES_NOBODY, SERVING, withRefused } from '../../../src/base/record-envelope.ts';
 import { digestText, type Machine } from '../../../src/engine/machine/machine.ts';
 import { loadParts } from '../../../src/engine/machine/parts.ts';
 import { decodePeerMessage } from '../../../src/log/consensus/peer-message.ts';
+import { RecordStatus, type PoisonMessage } from '../../../src/log/consensus/poison-records.ts';
+import { ApplyMarks } from '../../../src/log/disk/apply-marks.ts';
 import { quorumOf } from '../../../src/log/raft/membership.ts';
 import { quorumHas } from '../../../src/log/raft/quorum.ts';
-import { MessageType } from '../../../src/log/raft/types.ts';
+import { MessageType, type Message } from '../../../src/log/raft/types.ts';
+import { MarksFile } from '../../lib/marks-file.ts';
 import type { Publication } from '../link.ts';
 import type { Life, SimNode } from '../node.ts';
 import { Violation } from '../trace.ts';
@@ -264,10 +271,54 @@ export class ConsensusChecker {
     }
   }
 
+  /** Returns the link of a node's consensus, with checks of what it tells the engine. */
+  watched(life: Life, link: ConsensusLink): ConsensusLink {
+    return {
+      onMessage: (handler) => link.onMessage(handler),
+      send: (message) => {
+        this.#telling(life, message);
+        link.send(message);
+      },
+    };
+  }
+
+  /** The engine runs on another thread, and may read the cell as soon as it has the message. */
+  #telling({ node, cell }: Life, message: ConsensusMessage): void {
+    const { commit, leaseUntilMs, selfIsLeader } = cell.current;
+    const index = message.type === 'committed' ? message.entries.at(-1)!.index : 0;
+    if (index > commit)
+      throw new Violation('cell first', `[cell-first] node ${node.id} delivers ${index}, its cell has ${commit}`);
+    const hasResigned = message.type === 'log-failed' || (message.type === 'state' && message.role !== 'leader');
+    if (hasResigned && (selfIsLeader || leaseUntilMs > 0))
+      throw new Violation(
+        'cell first',
+        `node ${node.id} tells its engine ${message.type}, and still leads in its cell`,
+      );
+  }
+
+  #cellIsAhead({ node, cell }: Life, message: Message): void {
+    const { commit, leaseUntilMs } = cell.current;
+    const sent = message.type === MessageType.readIndexResponse ? message.index : message.commit;
+    if (sent > commit)
+      throw new Violation('cell first', `node ${node.id} sends commit ${sent}, its cell has ${commit}`);
+    if (message.type === MessageType.timeoutNow && leaseUntilMs > 0 && this.leaseChecks)
+      throw new Violation('cell first', `node ${node.id} hands over, and still has a lease in its cell`);
+  }
+
+  #promised(node: SimNode, message: PoisonMessage): void {
+    if (message.what !== 'status' || message.status !== RecordStatus.waits) return;
+    const afterReboot = new ApplyMarks(new MarksFile(), node.marks.synced, new Uint8Array(16), 0);
+    if (!afterReboot.promises.some(({ index }) => index === message.index))
+      throw new Violation('promise', `[promise-on-disk] node ${node.id} promises ${message.index} without a sync`);
+  }
+
   sending(life: Life, to: number, head: Uint8Array): void {
     const { node } = life;
     const decoded = decodePeerMessage(node.id, to, head, NO_BODY);
-    if (typeof decoded === 'string' || decoded.kind !== 'raft') return;
+    if (typeof decoded === 'string') return;
+    if (decoded.kind === 'poison') this.#promised(node, decoded.message);
+    if (decoded.kind !== 'raft') return;
+    this.#cellIsAhead(life, decoded.message);
     const { type, term, index, reject } = decoded.message;
     if (reject) return;
     const promisesVote = type === MessageType.voteResponse || type === MessageType.vote;
