@@ -1,5 +1,5 @@
-// Checks the Node.js version against `engines` in package.json. This file uses old syntax, so that it runs on the
-// versions that it rejects.
+// Checks the operating system, and the Node.js version against `engines` in package.json. This file uses old syntax, so
+// that it runs on the versions that it rejects.
 import fs from 'node:fs';
 
 const manifest = JSON.parse(fs.readFileSync(new URL('../package.json', import.meta.url), 'utf8'));
@@ -36,9 +36,15 @@ export function nodeVersionError(version = process.versions.node) {
   );
 }
 
-/** Exits the process if this version of Node.js cannot run Holdfast. */
+/** Returns an error message if this operating system or this version of Node.js cannot run Holdfast. */
+export function systemError() {
+  if (process.platform !== 'win32') return nodeVersionError();
+  return 'Windows cannot run Holdfast: use WSL (`wsl --install`), and install Node.js and Holdfast inside it';
+}
+
+/** Exits the process if this system cannot run Holdfast. Every build in this checkout imports it by this name. */
 export function demandNodeVersion() {
-  const error = nodeVersionError();
+  const error = systemError();
   if (error === undefined) return;
   console.error('holdfast: ' + error);
   process.exit(1);

@@ -44,8 +44,8 @@ export interface Cluster {
  * which end with this one, however it ends. They do not keep it running.
  */
 export async function startCluster(options: ClusterOptions = {}): Promise<Cluster> {
-  const { nodeVersionError } = await import('../../../scripts/node-version.mjs');
-  const error = nodeVersionError();
+  const { systemError } = await import('../../../scripts/node-version.mjs');
+  const error = systemError();
   if (error !== undefined) throw new Error(error);
   const { launch } = await import('./launch.ts');
   return launch(options);
