@@ -4,6 +4,7 @@ import { Crc64 } from '../../src/base/crc64.ts';
 import { Prng } from '../../src/base/prng.ts';
 import { sha1Hex, sha256Hex } from '../../src/base/sha.ts';
 import { importInWorker } from '../lib/native-sources.ts';
+import { needs } from '../lib/needs.ts';
 import { freshSeed } from '../lib/seeds.ts';
 
 /** Bit by bit, on one number: the definition. */
@@ -70,7 +71,8 @@ describe('CRC-64', () => {
     }
   });
 
-  test.runIf(process.platform === 'linux')('is the same in a process without addresses for WebAssembly', () => {
+  test('is the same in a process without addresses for WebAssembly', (context) => {
+    needs(context, 'Linux');
     const code = `${importInWorker('src/base/crc64.ts')}.then(({ Crc64 }) => {
       const crc = new Crc64();
       crc.update(Buffer.alloc(1000, 'abc'));

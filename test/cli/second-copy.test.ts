@@ -2,17 +2,20 @@
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
-import { afterEach, describe, expect, test, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { GiB, MiB } from '../../src/base/limits.ts';
 import { keyCommand } from '../../src/cli/key-command.ts';
 import { logCommand } from '../../src/cli/log-command.ts';
 import { restore } from '../../src/cli/restore.ts';
 import { snapshotCommand } from '../../src/cli/snapshot-command.ts';
 import { DirectoryStore } from '../../src/snapshots/stores/directory-store.ts';
+import { needs } from '../lib/needs.ts';
 import { tempDir } from '../lib/temp-dir.ts';
 import { backupFolder } from './backup-folder.ts';
 import { type Outcome, outcomeOf } from './in-process.ts';
 
+// Only on Linux do the commands go by the free memory and the control group, which these tests mock.
+beforeEach((context) => needs(context, 'Linux'));
 afterEach(() => void vi.restoreAllMocks());
 
 const COMMANDS: Readonly<Record<string, (words: readonly string[]) => Promise<void>>> = {

@@ -42,7 +42,7 @@ function upgrade(before: object | undefined, after: object, down = 'none', shard
   const variables = new Release(before).variablesOf(hook);
   if (before === undefined) for (const name of ['REPLICAS', 'WITNESSES', 'SHARDS']) delete variables[`OLD_${name}`];
   const [shell, option, script, ...args] = hook.spec.containers[0].command!.map((word) => expand(word, variables));
-  // A function stands in for the program, because /dev/shm may forbid executables.
+  // A function stands in for the program, because a temporary directory may forbid executables.
   const standIn = `holdfast() { sh ${dir}/holdfast "$@"; }\n`;
   const env = { ...variables, PATH: `${path.dirname(process.execPath)}:${process.env['PATH']}` };
   const { status, stderr } = spawnSync(shell!, [option!, standIn + script!, ...args], { env, encoding: 'utf8' });

@@ -4,6 +4,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect, onTestFinished, test } from 'vitest';
+import { needs } from '../lib/needs.ts';
 import { Cluster, tempDir } from './lib/cluster.ts';
 import { runHoldfast, TestNode } from './lib/node-process.ts';
 import { freePort } from './lib/ports.ts';
@@ -64,7 +65,8 @@ async function namedCluster(): Promise<NamedCluster> {
   return { cluster, nodes, names, resolve };
 }
 
-test('a member that comes back under another address is found by all, by its name or after MOVENODE', async () => {
+test('a member that comes back under another address is found by all, by its name or after MOVENODE', async (context) => {
+  needs(context, 'loopback range');
   const { cluster, nodes, names, resolve } = await namedCluster();
   await cluster.initAndStart();
   const [n1, n2, n3] = nodes as [TestNode, TestNode, TestNode];
@@ -113,7 +115,8 @@ test('a member that comes back under another address is found by all, by its nam
   expect(await n3.ask('GET', 'here')).toBe('yes');
 });
 
-test('two members find each other while the look-up of the third does not end', async () => {
+test('two members find each other while the look-up of the third does not end', async (context) => {
+  needs(context, 'loopback range');
   const { nodes, names, resolve } = await namedCluster();
   const [n1, n2] = nodes as [TestNode, TestNode, TestNode];
   await Promise.all([n1.init(), n2.init()]);

@@ -3,6 +3,7 @@
 // Tier: all
 import fs from 'node:fs';
 import { expect, test } from 'vitest';
+import { needs } from '../lib/needs.ts';
 import { startCluster } from './lib/cluster.ts';
 import type { TestNode } from './lib/node-process.ts';
 import type { RespClient } from './lib/resp.ts';
@@ -76,7 +77,8 @@ test('no command over a large value ends a node with a small heap, nor does its 
 
 const STRING_MIB = 128;
 
-test('a long string takes twice its length on its way in, and leaves nothing behind when it goes', async () => {
+test('a long string takes twice its length on its way in, and leaves nothing behind when it goes', async (context) => {
+  needs(context, 'procfs');
   const cluster = await startCluster({ nodes: 1 });
   const node = cluster.node(0);
   const client = await node.connect();

@@ -8,6 +8,7 @@ import { FAULT_NAMES, FAULTS } from '../../src/cli/chaos/faults.ts';
 import { ChaosNodes } from '../../src/cli/chaos/nodes.ts';
 import { WORKLOAD_NAMES } from '../../src/cli/chaos/run.ts';
 import { removeWhole } from '../../src/platform/remove-whole.ts';
+import { has, needs } from '../lib/needs.ts';
 import { tempDir } from './lib/cluster.ts';
 import { runHoldfast } from './lib/node-process.ts';
 import { freePort } from './lib/ports.ts';
@@ -45,7 +46,7 @@ test(
 test('two shards break no promise while their slots move and their link is cut', async () => {
   const dir = tempDir();
   onTestFinished(() => removeWhole(dir));
-  const faults = process.platform === 'linux' ? 'link-cut' : 'none';
+  const faults = has('loopback range') ? 'link-cut' : 'none';
   const options = ['--shards', '2', '--nodes', '1', '--faults', faults, '--duration', '5s', '--dir', dir];
   const { exit, output } = await runHoldfast(['chaos', ...options], PATIENCE_MS);
   expect(exit.code, output).toBe(0);
@@ -54,7 +55,8 @@ test('two shards break no promise while their slots move and their link is cut',
 
 test(
   'a primary and its standby, each with a witness, break no promise while they switch over',
-  async () => {
+  async (context) => {
+    needs(context, 'loopback range');
     const dir = tempDir();
     onTestFinished(() => removeWhole(dir));
     const isLong = process.env['CHAOS_SECONDS'] !== undefined;

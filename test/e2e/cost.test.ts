@@ -5,6 +5,7 @@
 import { expect, test } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
 import { Oracle, oracleMissing } from '../commands/oracle.ts';
+import { needs } from '../lib/needs.ts';
 import { freshSeed } from '../lib/seeds.ts';
 import { Cluster, startCluster } from './lib/cluster.ts';
 import { anyCall, callable, described, filling, grammarOf, type Call, type Grammar } from './lib/cost-calls.ts';
@@ -236,7 +237,8 @@ class Hunt {
 
 test.skipIf(oracleMissing !== undefined)(
   'no call takes twenty times as long as with redis-server',
-  async () => {
+  async (context) => {
+    needs(context, 'procfs');
     console.log(`COST_SEED=${SEED}`);
     const hunt = await Hunt.start();
     const endMs = performance.now() + SECONDS * 1000;
@@ -267,7 +269,8 @@ async function errorOf(server: MeasuredServer, { msMax, fill = [], calls, error 
 
 test(
   'the dearest call of each command that redis-server lacks keeps its bound',
-  async () => {
+  async (context) => {
+    needs(context, 'procfs');
     const node = (await startCluster({ nodes: 1 })).node(0);
     const server = new MeasuredServer(node.running.pid, node.port);
     const faults: string[] = [];

@@ -3,6 +3,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import { needs } from '../lib/needs.ts';
 import { startCluster } from './lib/cluster.ts';
 import { ErrorReply, RespClient } from './lib/resp.ts';
 import { until } from './lib/until.ts';
@@ -17,7 +18,8 @@ function childOf(parent: number): number | undefined {
   return children === '' ? undefined : Number(children.split(' ')[0]);
 }
 
-test('more clients than descriptors: the log, the peers and the snapshotter keep theirs', async () => {
+test('more clients than descriptors: the log, the peers and the snapshotter keep theirs', async (context) => {
+  needs(context, 'procfs');
   const cluster = await startCluster({
     nodes: 1,
     cold: true,

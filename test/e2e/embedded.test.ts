@@ -7,6 +7,7 @@ import { pathToFileURL } from 'node:url';
 import { expect, onTestFinished, test } from 'vitest';
 import type { Cluster, startCluster as Start } from '../../src/cli/embedded/index.ts';
 import { removeWhole } from '../../src/platform/remove-whole.ts';
+import { has } from '../lib/needs.ts';
 import { tempDir } from './lib/cluster.ts';
 import { MAIN } from './lib/node-process.ts';
 import { RespClient } from './lib/resp.ts';
@@ -17,6 +18,7 @@ const { startCluster } = (await import(ENTRY)) as { startCluster: typeof Start }
 
 const isAlive = (pid: number): boolean => {
   try {
+    if (!has('procfs')) return process.kill(pid, 0);
     // A zombie that its parent has not waited for runs no more.
     return !/^State:\s+Z/m.test(fs.readFileSync(`/proc/${pid}/status`, 'utf8'));
   } catch {

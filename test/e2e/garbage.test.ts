@@ -4,6 +4,7 @@
 import net from 'node:net';
 import { expect, test } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
+import { needs } from '../lib/needs.ts';
 import { freshSeed } from '../lib/seeds.ts';
 import { sharedCluster, type Cluster } from './lib/cluster.ts';
 import type { TestNode } from './lib/node-process.ts';
@@ -154,7 +155,8 @@ async function expectMemoryBack(node: TestNode, beforeKb: number): Promise<void>
   console.log(`resident: ${Math.round(beforeKb / 1024)} MB before, ${Math.round(afterKb / 1024)} MB after`);
 }
 
-test('garbage on the RESP port', async () => {
+test('garbage on the RESP port', async (context) => {
+  needs(context, 'procfs');
   const seed = freshSeed();
   console.log(`seed ${seed}`);
   const random = new Prng(seed, 1);
@@ -177,7 +179,8 @@ test('garbage on the RESP port', async () => {
   );
 });
 
-test(`${CONNECTIONS} connections opened and dropped`, async () => {
+test(`${CONNECTIONS} connections opened and dropped`, async (context) => {
+  needs(context, 'procfs');
   const cluster = shared();
   const victim = cluster.node(1);
   const watching = watch(cluster);
@@ -191,7 +194,8 @@ test(`${CONNECTIONS} connections opened and dropped`, async () => {
   await expectMemoryBack(victim, beforeKb);
 });
 
-test('garbage, half messages and a wrong secret on the peer port', async () => {
+test('garbage, half messages and a wrong secret on the peer port', async (context) => {
+  needs(context, 'procfs');
   const seed = freshSeed();
   console.log(`seed ${seed}`);
   const random = new Prng(seed, 2);

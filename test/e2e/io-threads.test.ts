@@ -4,6 +4,7 @@ import { randomBytes } from 'node:crypto';
 import fs from 'node:fs';
 import net from 'node:net';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { needs } from '../lib/needs.ts';
 import { Cluster } from './lib/cluster.ts';
 import { encodeCommand } from './lib/resp.ts';
 import { until } from './lib/until.ts';
@@ -38,7 +39,8 @@ async function raw(): Promise<net.Socket> {
   return socket;
 }
 
-test('300 connections that are reset in the middle of requests leave nothing behind', async () => {
+test('300 connections that are reset in the middle of requests leave nothing behind', async (context) => {
+  needs(context, 'procfs');
   const client = await cluster.node(0).connect();
   onTestFinished(() => client.close());
   const before = openSockets();

@@ -6,6 +6,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { KiB, MiB } from '../../src/base/limits.ts';
 import { filesBelow } from '../../src/platform/changing-files.ts';
 import { removeWhole } from '../../src/platform/remove-whole.ts';
+import { needs } from '../lib/needs.ts';
 import { flipBit } from '../lib/temp-dir.ts';
 import { type Cluster, startCluster, tempDir } from './lib/cluster.ts';
 import { runHoldfast, type TestNode } from './lib/node-process.ts';
@@ -49,10 +50,11 @@ const inState = (cluster: Cluster, state: string): TestNode[] =>
 const working = (cluster: Cluster): TestNode[] => inState(cluster, 'tailing the log');
 const idling = (cluster: Cluster): TestNode[] => inState(cluster, 'this one idles');
 
-test.runIf(process.platform === 'linux')(
+test(
   'a follower writes the snapshot under writes, one snapshotter stores it, and none holds the data',
   { timeout: 900_000 },
-  async () => {
+  async (context) => {
+    needs(context, 'procfs');
     const store = sharedStore();
     const keyFile = path.join(sharedStore(), 'keys');
     fs.writeFileSync(keyFile, `one ${'ab'.repeat(32)}\n`, { mode: 0o600 });

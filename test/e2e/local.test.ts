@@ -5,6 +5,7 @@ import net from 'node:net';
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { removeWhole } from '../../src/platform/remove-whole.ts';
+import { has, needs } from '../lib/needs.ts';
 import { tempDir } from './lib/cluster.ts';
 import { HoldfastProcess, runHoldfast } from './lib/node-process.ts';
 import { freePorts } from './lib/ports.ts';
@@ -59,7 +60,7 @@ test('a start prints no log where nothing is wrong; a killed node comes back; th
   const client = await RespClient.connect(port);
   expect(await client.ask('CONFIG', 'GET', 'cluster-secret')).toEqual(['cluster-secret', secret]);
   const pid = Number(/process_id:(\d+)/.exec((await client.ask('INFO', 'server')) as string)?.[1]);
-  expect(fs.readFileSync(`/proc/${pid}/cmdline`, 'latin1')).not.toContain(secret);
+  if (has('procfs')) expect(fs.readFileSync(`/proc/${pid}/cmdline`, 'latin1')).not.toContain(secret);
   process.kill(pid, 'SIGKILL');
   await local.says(/node n1 exited \(SIGKILL\); restarting it in 3 s[^]*node n1 is back/);
   const again = await RespClient.connect(port);
@@ -69,7 +70,8 @@ test('a start prints no log where nothing is wrong; a killed node comes back; th
   await local.says(/node n1 exited \(code 0\); it stays down/);
 });
 
-test('port 0 takes free ones; kill -9 takes nodes and snapshotter along; the data are there on other ports', async () => {
+test('port 0 takes free ones; kill -9 takes nodes and snapshotter along; the data are there on other ports', async (context) => {
+  needs(context, 'procfs');
   const dir = path.join(scratch(), 'data');
   const words = ['local', '--port', '0', '--dir', dir];
   const first = new HoldfastProcess(words);

@@ -3,6 +3,7 @@
 import fs from 'node:fs';
 import { expect, test } from 'vitest';
 import { KiB, MiB } from '../../src/base/limits.ts';
+import { needs } from '../lib/needs.ts';
 import { startCluster } from './lib/cluster.ts';
 import type { TestNode } from './lib/node-process.ts';
 import { ErrorReply } from './lib/resp.ts';
@@ -44,41 +45,40 @@ const lowestOf = async (node: TestNode): Promise<string> => {
   return `${Number(info.get('memory_ceiling_lowest')) / MiB} ${info.get('memory_ceiling_lowest_member')}`;
 };
 
-test.runIf(process.platform === 'linux')(
-  'under a limit of 400 MiB, writes get OOM while node and snapshotter are below it',
-  async () => {
-    const cluster = await startCluster({
-      ownStores: true,
-      directives: ['--election-timeout-ms', '3000'],
-      nodeDirectives: (place) =>
-        place === 0 ? ['--memory-limit', '400mb'] : ['--memory-limit', '8gb', '--snapshotter', 'no'],
-    });
-    const [small, other, third] = [cluster.node(0), cluster.node(1), cluster.node(2)];
-    await cluster.lead(small);
-    await small.running.says(/memory ceiling of this node ceilingBytes=56623104 limitBytes=419430400/);
-    for (const node of [other, third])
-      await until(`${node.name} to know the lowest ceiling`, async () => (await lowestOf(node)) === '54 n1');
-    expect(await fill(other)).toMatch(/^OOM .* memory ceiling of node n1 \(54 MiB\)/);
-    await small.save();
-    const snapshotter = await snapshotterOf(small);
-    expect(fs.readFileSync(`/proc/${snapshotter}/oom_score_adj`, 'latin1')).toBe('1000\n');
-    expect(peakBytes(small.running.pid, snapshotter)).toBeLessThan(LIMIT_BYTES);
+test('under a limit of 400 MiB, writes get OOM while node and snapshotter are below it', async (context) => {
+  needs(context, 'procfs');
+  const cluster = await startCluster({
+    ownStores: true,
+    directives: ['--election-timeout-ms', '3000'],
+    nodeDirectives: (place) =>
+      place === 0 ? ['--memory-limit', '400mb'] : ['--memory-limit', '8gb', '--snapshotter', 'no'],
+  });
+  const [small, other, third] = [cluster.node(0), cluster.node(1), cluster.node(2)];
+  await cluster.lead(small);
+  await small.running.says(/memory ceiling of this node ceilingBytes=56623104 limitBytes=419430400/);
+  for (const node of [other, third])
+    await until(`${node.name} to know the lowest ceiling`, async () => (await lowestOf(node)) === '54 n1');
+  expect(await fill(other)).toMatch(/^OOM .* memory ceiling of node n1 \(54 MiB\)/);
+  await small.save();
+  const snapshotter = await snapshotterOf(small);
+  expect(fs.readFileSync(`/proc/${snapshotter}/oom_score_adj`, 'latin1')).toBe('1000\n');
+  expect(peakBytes(small.running.pid, snapshotter)).toBeLessThan(LIMIT_BYTES);
 
-    await small.kill9();
-    await cluster.leader();
-    await third.waitReady();
-    expect(await third.ask('GET', 'k0')).toBe(VALUE);
-    await expect(third.ask('SET', 'more', VALUE.repeat(40))).rejects.toThrow(/OOM/);
-    expect(await third.ask('DEL', 'k0')).toBe(1);
-    await until('n1 to be removed', async () => {
-      await (await cluster.leader()).withClient((client) => client.send('HOLDFAST', 'REMOVENODE', 'n1'));
-      return (await lowestOf(third)) === '7229 n2';
-    });
-    await until('a write', async () => (await third.ask('SET', 'more', VALUE.repeat(40))) === 'OK');
-  },
-);
+  await small.kill9();
+  await cluster.leader();
+  await third.waitReady();
+  expect(await third.ask('GET', 'k0')).toBe(VALUE);
+  await expect(third.ask('SET', 'more', VALUE.repeat(40))).rejects.toThrow(/OOM/);
+  expect(await third.ask('DEL', 'k0')).toBe(1);
+  await until('n1 to be removed', async () => {
+    await (await cluster.leader()).withClient((client) => client.send('HOLDFAST', 'REMOVENODE', 'n1'));
+    return (await lowestOf(third)) === '7229 n2';
+  });
+  await until('a write', async () => (await third.ask('SET', 'more', VALUE.repeat(40))) === 'OK');
+});
 
-test.runIf(process.platform === 'linux')('a snapshotter verifies a snapshot without a second copy', async () => {
+test('a snapshotter verifies a snapshot without a second copy', async (context) => {
+  needs(context, 'procfs');
   const node = (await startCluster({ nodes: 1, ownStores: true, directives: ['--snapshot-source', 'replay'] })).node(0);
   const dataBytes = 200 * MiB;
   // The script spares the log and the network the bytes.

@@ -5,6 +5,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect, onTestFinished, test } from 'vitest';
+import { has } from '../lib/needs.ts';
 import { Cluster } from './lib/cluster.ts';
 import { runHoldfast } from './lib/node-process.ts';
 import { freePort } from './lib/ports.ts';
@@ -31,9 +32,10 @@ test('health, readiness and metrics; the port is on this machine only', async ()
     return text.includes('\nredis_commands_total{cmd="set"} 1\n') && text;
   });
   expect(metrics).toContain('\nholdfast_ready 1\n');
-  const listening = spawnSync('ss', ['-Hltn', `sport = :${http}`], { encoding: 'utf8' });
-  if (listening.status === 0)
+  if (has('ss')) {
+    const listening = spawnSync('ss', ['-Hltn', `sport = :${http}`], { encoding: 'utf8' });
     expect(listening.stdout).toMatch(new RegExp(`^LISTEN\\s+\\d+\\s+\\d+\\s+127\\.0\\.0\\.1:${http}\\s[^\\n]*\\n$`));
+  }
   // Another node there ends with the reason.
   const other = await cluster.another('n2', ['--http-port', String(http), '--object-store', '']);
   await other.init();

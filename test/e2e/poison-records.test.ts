@@ -4,6 +4,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { afterEach, expect, test } from 'vitest';
+import { needs } from '../lib/needs.ts';
 import { startCluster, type Cluster } from './lib/cluster.ts';
 import type { TestNode } from './lib/node-process.ts';
 import { until } from './lib/until.ts';
@@ -72,11 +73,13 @@ async function expectAll(cluster: Cluster): Promise<void> {
   await cluster.sameDigest();
 }
 
-test.each([
+test.for([
   ['throws', 3, 'THROW'],
   ['never ends', 3, 'LOOP'],
   ['throws on the only node', 1, 'THROW'],
-])('a record that %s is refused, and everything else stays', async (_what, nodes, kind) => {
+] as const)('a record that %s is refused, and everything else stays', async ([_what, nodes, kind], context) => {
+  // A node reads its processor time from /proc.
+  if (kind === 'LOOP') needs(context, 'procfs');
   const cluster = await startCluster({ nodes, directives: DIRECTIVES });
   await fill(cluster.node(0));
   supervise(cluster);

@@ -8,6 +8,7 @@ import { RespClient, type RespAddress } from '../../src/client/resp-client.ts';
 import { sizeOf } from '../../src/log/consensus/cluster-size.ts';
 import { inquire } from '../../src/log/peers/inquiries.ts';
 import { removeWhole } from '../../src/platform/remove-whole.ts';
+import { needs } from '../lib/needs.ts';
 import { tempDir } from './lib/cluster.ts';
 import { HoldfastProcess, runHoldfast, TestNode } from './lib/node-process.ts';
 import { freePorts } from './lib/ports.ts';
@@ -102,49 +103,47 @@ test('a backup under load restores both shards to one moment, with TLS and a pas
   expect(without.output).toContain('holds 2 shards; start it with --shards 2');
 });
 
-test.skipIf(process.platform !== 'linux')(
-  'spread moves a member to a new machine, and clients find it there',
-  async () => {
-    const shards = await startShards({ nodes: [1, 1] });
-    const [old, other] = [shards.shard(0).node(0), shards.shard(1).node(0)];
-    await old.ask('SET', KEYS[0]!, 'kept');
-    const args = ['shards', 'spread', '127.0.0.2', '--to', `127.0.0.1:${old.port}`];
-    const spread = new HoldfastProcess([
-      ...args,
-      '--apply',
-      '--start',
-      'echo "start $SHARD $NODE $HOST $PORT $PEER_PORT $JOIN"',
-    ]);
-    onTestFinished(() => spread.kill('SIGKILL'));
-    await spread.says(new RegExp(`start s1 n2 127.0.0.2 ${old.port} ${old.peerPort} 127.0.0.1:${old.port}`));
-    const dir = path.join(shards.shard(0).dir, 'n2');
-    const { port, peerPort } = old;
-    const successor = new TestNode({
-      ...{ name: 'n2', host: '127.0.0.2', port, peerPort, dir },
-      directives: [
-        ...['--node-id', 'n2', '--dir', dir, '--object-store', '', '--shard', 's1', '--cluster-secret', SHARD_SECRET],
-        ...['--bind', '127.0.0.2', '--port', String(port), '--peer-bind', '127.0.0.2', '--peer-port', String(peerPort)],
-      ],
-    });
-    shards.shard(0).nodes.push(successor);
-    await successor.init('--join', `127.0.0.1:${old.port}`);
-    successor.start();
-    expect((await spread.exited).code, spread.output).toBe(0);
-    await until('the old member to stop', () => !old.alive);
-    await until('the new address', async () => {
-      await expect(other.ask('GET', KEYS[0]!)).rejects.toThrow(`127.0.0.2:${port}`);
-      return true;
-    });
-    expect(await successor.ask('GET', KEYS[0]!)).toBe('kept');
+test('spread moves a member to a new machine, and clients find it there', async (context) => {
+  needs(context, 'loopback range');
+  const shards = await startShards({ nodes: [1, 1] });
+  const [old, other] = [shards.shard(0).node(0), shards.shard(1).node(0)];
+  await old.ask('SET', KEYS[0]!, 'kept');
+  const args = ['shards', 'spread', '127.0.0.2', '--to', `127.0.0.1:${old.port}`];
+  const spread = new HoldfastProcess([
+    ...args,
+    '--apply',
+    '--start',
+    'echo "start $SHARD $NODE $HOST $PORT $PEER_PORT $JOIN"',
+  ]);
+  onTestFinished(() => spread.kill('SIGKILL'));
+  await spread.says(new RegExp(`start s1 n2 127.0.0.2 ${old.port} ${old.peerPort} 127.0.0.1:${old.port}`));
+  const dir = path.join(shards.shard(0).dir, 'n2');
+  const { port, peerPort } = old;
+  const successor = new TestNode({
+    ...{ name: 'n2', host: '127.0.0.2', port, peerPort, dir },
+    directives: [
+      ...['--node-id', 'n2', '--dir', dir, '--object-store', '', '--shard', 's1', '--cluster-secret', SHARD_SECRET],
+      ...['--bind', '127.0.0.2', '--port', String(port), '--peer-bind', '127.0.0.2', '--peer-port', String(peerPort)],
+    ],
+  });
+  shards.shard(0).nodes.push(successor);
+  await successor.init('--join', `127.0.0.1:${old.port}`);
+  successor.start();
+  expect((await spread.exited).code, spread.output).toBe(0);
+  await until('the old member to stop', () => !old.alive);
+  await until('the new address', async () => {
+    await expect(other.ask('GET', KEYS[0]!)).rejects.toThrow(`127.0.0.2:${port}`);
+    return true;
+  });
+  expect(await successor.ask('GET', KEYS[0]!)).toBe('kept');
 
-    // The shard has no room left, in which the old member could join again under holdfast start.
-    const from = { name: old.name, host: '127.0.0.1', peerPort, clientPort: port };
-    const answer = await inquire(
-      { ...from, name: 'n2', host: '127.0.0.2' },
-      { from, incarnation: '0a'.repeat(16), wish: 'look' },
-      { secrets: [SHARD_SECRET], tls: undefined, timeoutMs: 60_000 },
-    );
-    expect((answer as MemberAnswer).committed.configuration.members).toHaveLength(1);
-    expect(sizeOf((answer as MemberAnswer).committed.configuration)).toBe(1);
-  },
-);
+  // The shard has no room left, in which the old member could join again under holdfast start.
+  const from = { name: old.name, host: '127.0.0.1', peerPort, clientPort: port };
+  const answer = await inquire(
+    { ...from, name: 'n2', host: '127.0.0.2' },
+    { from, incarnation: '0a'.repeat(16), wish: 'look' },
+    { secrets: [SHARD_SECRET], tls: undefined, timeoutMs: 60_000 },
+  );
+  expect((answer as MemberAnswer).committed.configuration.members).toHaveLength(1);
+  expect(sizeOf((answer as MemberAnswer).committed.configuration)).toBe(1);
+});

@@ -7,12 +7,14 @@ import { OUTSIDE, SECOND_HOST } from '../../src/cli/chaos/network.ts';
 import type { ChaosNodes } from '../../src/cli/chaos/nodes.ts';
 import { ChaosShards } from '../../src/features/shards/cli/chaos.ts';
 import { removeWhole } from '../../src/platform/remove-whole.ts';
+import { needs } from '../lib/needs.ts';
 import { tempDir } from './lib/cluster.ts';
 import { freePorts } from './lib/ports.ts';
 import { keyOfShard, slotOfKey } from './lib/shards.ts';
 import { until } from './lib/until.ts';
 
-test.skipIf(process.platform !== 'linux')('a key moves although its step takes twelve seconds to arrive', async () => {
+test('a key moves although its step takes twelve seconds to arrive', async (context) => {
+  needs(context, 'loopback range');
   const dir = tempDir();
   onTestFinished(() => removeWhole(dir));
   const plan = { dir, nodes: 1, port: await freePorts(2), snapshots: false, directives: [] };

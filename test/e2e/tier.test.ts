@@ -4,6 +4,7 @@ import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { MiB } from '../../src/base/limits.ts';
 import { removeWhole } from '../../src/platform/remove-whole.ts';
+import { needs } from '../lib/needs.ts';
 import { startCluster, tempDir } from './lib/cluster.ts';
 import { doctorSays } from './lib/doctor.ts';
 import { runHoldfast, type TestNode } from './lib/node-process.ts';
@@ -12,7 +13,6 @@ import { until } from './lib/until.ts';
 
 const MEMORY_BYTES = 16 * MiB;
 const ROUND = 500;
-const onLinux = test.runIf(process.platform === 'linux');
 
 function folder(): string {
   const dir = tempDir();
@@ -242,7 +242,8 @@ test('data that cannot go cold meet the memory ceiling, however much room the di
   await expectValues(node, 5000);
 });
 
-onLinux('damage ends the node each time, and is never taken for a poison record', async () => {
+test('damage ends the node each time, and is never taken for a poison record', async (context) => {
+  needs(context, 'procfs');
   const node = await alone();
   await fill(node, 0, 4000);
   for (let round = 0; round < 3; round++) {
@@ -261,7 +262,8 @@ onLinux('damage ends the node each time, and is never taken for a poison record'
   await expectValues(node, 10_000, 31);
 });
 
-onLinux('under disk-encryption the tier has no plain value, and a killed node leaves no file', async () => {
+test('under disk-encryption the tier has no plain value, and a killed node leaves no file', async (context) => {
+  needs(context, 'procfs');
   const keyFile = path.join(folder(), 'keys');
   fs.writeFileSync(keyFile, `one ${'ab'.repeat(32)}\n`, { mode: 0o600 });
   const node = await alone('--object-store-key-file', keyFile, '--disk-encryption', 'yes');

@@ -10,6 +10,7 @@ import { Cluster, tempDir } from '../e2e/lib/cluster.ts';
 import { TestNode } from '../e2e/lib/node-process.ts';
 import { freePorts } from '../e2e/lib/ports.ts';
 import { findPython } from '../e2e/lib/redis-py.ts';
+import { needs } from '../lib/needs.ts';
 
 const PROGRAMS = path.join(import.meta.dirname, '../programs');
 /** Each node has a host of its own and all have one port, because redis-py keeps its port when it moves. */
@@ -60,7 +61,7 @@ function startLoad(interpreter: string, file: string, port: number): () => Promi
 }
 
 test('a rolling restart fails no GET, SET or EXEC of node-redis, ioredis and redis-py', async (context) => {
-  if (process.platform !== 'linux') context.skip('only Linux has loopback addresses beyond 127.0.0.1 by default');
+  needs(context, 'loopback range');
   if (!fs.existsSync(path.join(PROGRAMS, 'node_modules')))
     context.skip('the libraries are not installed: npm run test:ecosystem does it, or npm ci in test/programs');
   const cluster = await startOnOwnHosts();

@@ -1,20 +1,19 @@
 // Temporary directories for tests, and copies of a log as a crash would leave it.
 import { execFileSync } from 'node:child_process';
 import * as fs from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, type TestContext } from 'vitest';
 import { EntryKind, makeEntry, sealEntry } from '../../src/base/entry.ts';
 import type { LogAppend, LogStore } from '../../src/base/interfaces/log-store.ts';
 import { removeWhole } from '../../src/platform/remove-whole.ts';
 import { readFiles } from './read-files.ts';
+import { tempRoot } from './temp-root.ts';
 
 const made: string[] = [];
 
-/** A new directory, in memory where the machine has /dev/shm, removed after the test. */
+/** Returns a new directory, in memory if possible, which is removed after the test. */
 export function tempDir(): string {
-  const base = fs.existsSync('/dev/shm') ? '/dev/shm' : tmpdir();
-  const dir = fs.mkdtempSync(join(base, 'holdfast-test-'));
+  const dir = fs.mkdtempSync(join(tempRoot(), 'holdfast-test-'));
   made.push(dir);
   return dir;
 }

@@ -39,14 +39,17 @@ function parseTier(name: string | undefined, place: string): Tier | undefined {
 export const recordedTimes = (): Record<string, number> =>
   JSON.parse(fs.readFileSync(path.join(ROOT, 'test/times.json'), 'utf8')) as Record<string, number>;
 
-/** Returns all test files, as paths from the root. test/programs has other projects' tests in its node_modules. */
-export function testFiles(folder = 'test'): string[] {
+/** Returns all tests and helpers, as paths from the root. test/programs has other projects' tests in its node_modules. */
+export function typeScriptFiles(folder = 'test'): string[] {
   return fs.readdirSync(path.join(ROOT, folder), { withFileTypes: true }).flatMap((entry) => {
     const file = path.join(folder, entry.name);
-    if (entry.isDirectory()) return entry.name === 'node_modules' ? [] : testFiles(file);
-    return file.endsWith('.test.ts') ? [file] : [];
+    if (entry.isDirectory()) return entry.name === 'node_modules' ? [] : typeScriptFiles(file);
+    return file.endsWith('.ts') ? [file] : [];
   });
 }
+
+/** Returns all test files, as paths from the root. */
+export const testFiles = (): string[] => typeScriptFiles().filter((file) => file.endsWith('.test.ts'));
 
 export function tierOf(file: string, text: string, seconds = 0): Tier {
   const named = parseTier(/^\/\/ Tier: *(\S*)/m.exec(text)?.[1], file);

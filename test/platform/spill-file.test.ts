@@ -3,6 +3,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { MiB } from '../../src/base/limits.ts';
 import { Prng } from '../../src/base/prng.ts';
 import { DiskSpill } from '../../src/platform/spill-file.ts';
+import { has } from '../lib/needs.ts';
 import { freshSeed } from '../lib/seeds.ts';
 import { tempDir } from '../lib/temp-dir.ts';
 
@@ -23,7 +24,7 @@ test.each([false, true])('any range reads back, and the file has no name; encryp
   }
   expect(() => spill.read(new Uint8Array(2), all.length - 1)).toThrow(`it ends at byte ${all.length}`);
   expect(fs.readdirSync(dir)).toEqual([]);
-  if (process.platform === 'linux') {
+  if (has('procfs')) {
     const links = fs.readdirSync('/proc/self/fd').map((fd) => `/proc/self/fd/${fd}`);
     const open = links.find((link) => fs.existsSync(link) && fs.readlinkSync(link).startsWith(dir))!;
     expect(fs.readFileSync(open).includes('secret')).toBe(!isEncrypted);
@@ -32,7 +33,11 @@ test.each([false, true])('any range reads back, and the file has no name; encryp
 });
 
 test('a spill file leaves the last of the disk to the log', () => {
-  const spill = new DiskSpill({ dir: tempDir(), isEncrypted: false, leave: { share: 2, bytesMax: Infinity } });
+  const dir = tempDir();
+  // Not every file system tells its size.
+  const statfs = vi.spyOn(fs, 'statfsSync').mockReturnValue({ ...fs.statfsSync(dir), blocks: 1000, bavail: 1000 });
+  onTestFinished(() => statfs.mockRestore());
+  const spill = new DiskSpill({ dir, isEncrypted: false, leave: { share: 2, bytesMax: Infinity } });
   expect(() => spill.append(new Uint8Array(1))).toThrow(/MiB are reserved for the log; free some space/);
   spill.close();
 });

@@ -5,13 +5,14 @@ import { expect, onTestFinished, test } from 'vitest';
 import type { TierFile } from '../../src/base/interfaces/tier-disk.ts';
 import { MiB } from '../../src/base/limits.ts';
 import { LocalTierDisk } from '../../src/platform/tier-disk.ts';
+import { needs } from '../lib/needs.ts';
 import { tempDir } from '../lib/temp-dir.ts';
 
 const fail = (reason: string): never => expect.unreachable(reason);
 const extentOf = (text: string): Uint8Array => new Uint8Array(Buffer.alloc(MiB, text));
 
 function open(isEncrypted: boolean): { readonly dir: string; readonly file: TierFile } {
-  const dir = path.join(fs.realpathSync(tempDir()), 'tier');
+  const dir = path.join(tempDir(), 'tier');
   const file = new LocalTierDisk({ dir, isEncrypted, fail }).open();
   onTestFinished(() => file.close());
   return { dir, file };
@@ -48,7 +49,8 @@ test.each([false, true])('any range is read as it was written, with encryption: 
   expect(fs.readdirSync(dir)).toEqual([]);
 });
 
-test.runIf(process.platform === 'linux')('encryption hides the bytes, and never repeats its key stream', () => {
+test('encryption hides the bytes, and never repeats its key stream', (context) => {
+  needs(context, 'procfs');
   const { dir, file } = open(true);
   const stored = [1, 2].map(() => {
     file.writeNow(0, extentOf('plain text '));
@@ -65,7 +67,8 @@ test('a read behind the end of the file fails', async () => {
   expect(() => file.readNow(0, 100)).toThrow(/transferred 0 of 4096 bytes/);
 });
 
-test.runIf(process.platform === 'linux')('a closed file answers the reads under way, and is then gone', async () => {
+test('a closed file answers the reads under way, and is then gone', async (context) => {
+  needs(context, 'procfs');
   const { dir, file } = open(false);
   file.writeNow(0, extentOf('x'));
   const reads = Array.from({ length: 200 }, () => read(file, 0, 1));

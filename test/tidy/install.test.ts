@@ -3,7 +3,8 @@ import { execFile, spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import { promisify } from 'node:util';
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { beforeEach, expect, onTestFinished, test, vi } from 'vitest';
+import { needs } from '../lib/needs.ts';
 import { tempDir } from '../lib/temp-dir.ts';
 
 const ROOT = path.join(import.meta.dirname, '../..');
@@ -30,6 +31,8 @@ const COMMAND = `
   fs.appendFileSync('started', '\\n');
   install();
   console.log(fs.existsSync('node_modules/complete'));`;
+
+beforeEach((context) => needs(context, 'executable files'));
 
 function newCheckout() {
   const dir = tempDir();

@@ -6,6 +6,7 @@ import { describe, expect, test } from 'vitest';
 import { KiB, MiB } from '../../../src/base/limits.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { DIRECT_BLOCK_BYTES, DirectWriter, alignedFor, isRefusal } from '../../../src/log/disk/wal-direct.ts';
+import { needs } from '../../lib/needs.ts';
 import { freshSeed } from '../../lib/seeds.ts';
 import { tempDir } from '../../lib/temp-dir.ts';
 
@@ -19,14 +20,15 @@ function file(bytes = FILE_BYTES): string {
 
 function writerFor(path: string): DirectWriter {
   const writer = DirectWriter.open(path);
-  expect(writer, 'the temporary directory is on a file system with O_DIRECT').toBeDefined();
+  expect(writer).toBeDefined();
   return writer!;
 }
 
 const filled = (bytes: number, value: number): Uint8Array => new Uint8Array(bytes).fill(value);
 
 describe('writes past the page cache', () => {
-  test('frames of any length, one behind the other, also beside writes by other descriptors: the file is what a model says', () => {
+  test('frames of any length, one behind the other, also beside writes by other descriptors: the file is what a model says', (context) => {
+    needs(context, 'O_DIRECT');
     const seed = freshSeed();
     const random = new Prng(seed);
     const path = file();
@@ -53,7 +55,8 @@ describe('writes past the page cache', () => {
     expect(Buffer.compare(fs.readFileSync(path), model), `seed ${seed}`).toBe(0);
   });
 
-  test('zeros behind the frame go no further than its block', () => {
+  test('zeros behind the frame go no further than its block', (context) => {
+    needs(context, 'O_DIRECT');
     const path = file(4 * DIRECT_BLOCK_BYTES);
     fs.writeFileSync(path, filled(4 * DIRECT_BLOCK_BYTES, 9));
     const writer = writerFor(path);
@@ -67,7 +70,8 @@ describe('writes past the page cache', () => {
     expect(Buffer.compare(found, expected)).toBe(0);
   });
 
-  test('another file', () => {
+  test('another file', (context) => {
+    needs(context, 'O_DIRECT');
     const [first, second] = [file(), file()];
     const writer = writerFor(first);
     for (const [path, value] of [
@@ -91,7 +95,8 @@ describe('writes past the page cache', () => {
     ).toBe(true);
   });
 
-  test('a write that is too long is left to the caller, and nothing is written', () => {
+  test('a write that is too long is left to the caller, and nothing is written', (context) => {
+    needs(context, 'O_DIRECT');
     const path = file();
     const writer = writerFor(path);
     expect(writer.write(path, [filled(MiB, 1)], 4096, 4096 + MiB)).toBe(false);
@@ -100,7 +105,8 @@ describe('writes past the page cache', () => {
     writer.close();
   });
 
-  test('memory for it is empty, and a missing file is an error', () => {
+  test('memory for it is empty, and a missing file is an error', (context) => {
+    needs(context, 'O_DIRECT');
     const path = file();
     fs.writeFileSync(path, filled(FILE_BYTES, 7));
     expect(alignedFor(path, MiB)?.every((byte) => byte === 0)).toBe(true);
@@ -119,7 +125,8 @@ describe('writes past the page cache', () => {
     ]);
   });
 
-  test('a file system without it is said to have none', () => {
+  test('a file system without it is said to have none', (context) => {
+    needs(context, 'procfs');
     // procfs refuses O_DIRECT.
     expect(DirectWriter.open('/proc/self/status')).toBeUndefined();
   });

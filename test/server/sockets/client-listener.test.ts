@@ -19,6 +19,7 @@ import type { TlsIdentity } from '../../../src/platform/tls-acceptor.ts';
 import { defaultValues } from '../../../src/server/config/directives.ts';
 import { createClientListener, type ListenerWays } from '../../../src/server/sockets/client-listener.ts';
 import type { IoThreadData } from '../../../src/server/sockets/io-frames.ts';
+import { has, needs } from '../../lib/needs.ts';
 import { ThrowawayCa } from '../../lib/throwaway-ca.ts';
 import { importInWorker } from '../../lib/native-sources.ts';
 
@@ -90,6 +91,7 @@ const BURST = `
 `;
 
 test('a burst of 2,000 connections is waited for by the system while the node is busy, and none is dropped', async (context) => {
+  needs(context, 'procfs');
   const burst = 2000;
   if (Number(readFileSync('/proc/sys/net/core/somaxconn', 'utf8')) <= burst)
     context.skip('net.core.somaxconn allows fewer');
@@ -114,21 +116,17 @@ test('a burst of 2,000 connections is waited for by the system while the node is
   }
 });
 
-test.runIf(process.platform === 'linux')('an idle client is probed after tcp-keepalive', async (context) => {
+test('an idle client is probed after tcp-keepalive', async (context) => {
+  needs(context, 'ss');
   const events = new Recorder();
   const listener = createClientListener({ bind: ['127.0.0.1'], port: 0, backlog: 511, keepAliveSeconds: 300 }, events);
   await listener.listen();
   const client = connect(listener.port!, '127.0.0.1');
   try {
     await until(() => events.connectedCount === 1, 'a connection');
-    let sockets: string;
-    try {
-      sockets = execFileSync('ss', ['-tnoH', 'state', 'established', `sport = :${listener.port}`], {
-        encoding: 'utf8',
-      });
-    } catch {
-      return context.skip('there is no ss here');
-    }
+    const sockets = execFileSync('ss', ['-tnoH', 'state', 'established', `sport = :${listener.port}`], {
+      encoding: 'utf8',
+    });
     expect(sockets).toMatch(/timer:\(keepalive,(4min\d+|5min|299)sec/);
   } finally {
     client.destroy();
@@ -205,28 +203,24 @@ async function crowd(
   }
 }
 
-test.runIf(process.platform === 'linux' && hasPrlimit())(
-  'a connection for which an I/O thread finds no descriptor does not hold up the end',
-  async () => {
-    await crowd(1, 1, async (listener, events) => {
-      await listener.close();
-      expect([events.connectedCount, events.troubles.join()]).toEqual([
-        0,
-        expect.stringContaining('out of file descriptors'),
-      ]);
-    });
-  },
-);
+test('a connection for which an I/O thread finds no descriptor does not hold up the end', async (context) => {
+  needs(context, 'prlimit');
+  await crowd(1, 1, async (listener, events) => {
+    await listener.close();
+    expect([events.connectedCount, events.troubles.join()]).toEqual([
+      0,
+      expect.stringContaining('out of file descriptors'),
+    ]);
+  });
+});
 
-test.runIf(process.platform === 'linux' && hasPrlimit())(
-  'many that come at once need few descriptors more than they keep',
-  async () => {
-    await crowd(60, 80, async (_listener, events) => {
-      await until(() => events.connectedCount === 60 || events.troubles.length > 0, 'all to be taken up');
-      expect([events.connectedCount, events.troubles]).toEqual([60, []]);
-    });
-  },
-);
+test('many that come at once need few descriptors more than they keep', async (context) => {
+  needs(context, 'prlimit');
+  await crowd(60, 80, async (_listener, events) => {
+    await until(() => events.connectedCount === 60 || events.troubles.length > 0, 'all to be taken up');
+    expect([events.connectedCount, events.troubles]).toEqual([60, []]);
+  });
+});
 
 const ca = new ThrowawayCa();
 afterAll(() => ca.dispose());
@@ -365,7 +359,7 @@ describe.each<[string, ListenerWays]>([
     expect(socket).toMatchObject({ id: 1, isUnix: false, isLoopback: true, closing: false });
     expect(socket!.remoteAddr).toBe(`127.0.0.1:${(client.address() as AddressInfo).port}`);
     expect(socket!.localAddr).toBe(`127.0.0.1:${portOf(listener)}`);
-    if (process.platform === 'linux') expect(socket!.fd).toBeGreaterThan(2);
+    if (has('Linux')) expect(socket!.fd).toBeGreaterThan(2);
     client.destroy();
     await until(() => events.open.size === 0, 'closed');
   });
@@ -685,7 +679,8 @@ describe.each<[string, ListenerWays]>([
     expect(socket).toMatchObject({ isUnix: true, isLoopback: true, remoteAddr: `${path}:0` });
   });
 
-  test('several addresses, optional ones left out', async () => {
+  test('several addresses, optional ones left out', async (context) => {
+    needs(context, 'loopback range');
     const events = new Recorder();
     await start(events, { bind: ['127.0.0.1', '127.0.0.2', '-192.0.2.1'] });
     expect(events.troubles.join()).toContain('192.0.2.1');
@@ -695,7 +690,8 @@ describe.each<[string, ListenerWays]>([
     expect([...events.open.keys()][0]!.localAddr).toBe(`127.0.0.2:${portOf(listener)}`);
   });
 
-  test('an address that cannot be bound: none is', async () => {
+  test('an address that cannot be bound: none is', async (context) => {
+    needs(context, 'loopback range');
     const events = new Recorder();
     await expect(start(events, { bind: ['127.0.0.1', '192.0.2.1'] })).rejects.toMatchObject({
       code: 'LISTEN',
@@ -732,54 +728,43 @@ describe.each<[string, ListenerWays]>([
   });
 
   // Over TLS this is the acceptor's, tls-acceptor.test.ts.
-  test.runIf(process.platform === 'linux' && hasPrlimit() && ways.tls === undefined)(
-    'a full file table is survived',
-    async () => {
-      const events = new Recorder();
-      const open = readdirSync('/proc/self/fd').length;
-      const soft = execFileSync(
-        'prlimit',
-        ['--pid', String(process.pid), '--nofile', '--noheadings', '--output', 'SOFT'],
-        { encoding: 'utf8' },
-      ).trim();
-      oldLimits.push(soft);
-      execFileSync('prlimit', [
-        '--pid',
-        String(process.pid),
-        `--nofile=${open + (ways.ioThreads === undefined ? 20 : 60)}:`,
-      ]);
-      await start(events);
-      const script =
-        `const net = require('net'); for (let i = 0; i < 60; i++) { const s = net.connect(${portOf(listener)}, '127.0.0.1');` +
-        `s.on('error', () => {}); s.on('connect', () => s.write('x')); } process.stdin.on('data', () => process.exit(0)); setInterval(() => {}, 1000);`;
-      const child = spawn(process.execPath, ['-e', script], { stdio: ['pipe', 'ignore', 'inherit'] });
-      await until(() => events.connectedCount >= 5, 'some accepted');
-      await new Promise((resolve) => setTimeout(resolve, 300));
-      expect(events.connectedCount).toBeLessThan(60);
-      // Starting prlimit needs descriptors too.
-      await until(() => {
-        // On a busy machine clients are still arriving.
-        for (const socket of events.open.keys()) socket.destroy();
-        return events.open.size === 0;
-      }, 'made room');
-      for (const limit of oldLimits.splice(0))
-        execFileSync('prlimit', ['--pid', String(process.pid), `--nofile=${limit}:`]);
-      expect(events.troubles.join()).toContain('out of file descriptors');
-      child.stdin.write('x');
-      await once(child, 'exit');
-      await until(() => events.open.size === 0, 'all gone');
-      const client = await dial();
-      client.write('again');
-      expect(String((await once(client, 'data'))[0])).toBe('again');
-    },
-  );
+  test.runIf(ways.tls === undefined)('a full file table is survived', async (context) => {
+    needs(context, 'prlimit', 'procfs');
+    const events = new Recorder();
+    const open = readdirSync('/proc/self/fd').length;
+    const soft = execFileSync(
+      'prlimit',
+      ['--pid', String(process.pid), '--nofile', '--noheadings', '--output', 'SOFT'],
+      { encoding: 'utf8' },
+    ).trim();
+    oldLimits.push(soft);
+    execFileSync('prlimit', [
+      '--pid',
+      String(process.pid),
+      `--nofile=${open + (ways.ioThreads === undefined ? 20 : 60)}:`,
+    ]);
+    await start(events);
+    const script =
+      `const net = require('net'); for (let i = 0; i < 60; i++) { const s = net.connect(${portOf(listener)}, '127.0.0.1');` +
+      `s.on('error', () => {}); s.on('connect', () => s.write('x')); } process.stdin.on('data', () => process.exit(0)); setInterval(() => {}, 1000);`;
+    const child = spawn(process.execPath, ['-e', script], { stdio: ['pipe', 'ignore', 'inherit'] });
+    await until(() => events.connectedCount >= 5, 'some accepted');
+    await new Promise((resolve) => setTimeout(resolve, 300));
+    expect(events.connectedCount).toBeLessThan(60);
+    // Starting prlimit needs descriptors too.
+    await until(() => {
+      // On a busy machine clients are still arriving.
+      for (const socket of events.open.keys()) socket.destroy();
+      return events.open.size === 0;
+    }, 'made room');
+    for (const limit of oldLimits.splice(0))
+      execFileSync('prlimit', ['--pid', String(process.pid), `--nofile=${limit}:`]);
+    expect(events.troubles.join()).toContain('out of file descriptors');
+    child.stdin.write('x');
+    await once(child, 'exit');
+    await until(() => events.open.size === 0, 'all gone');
+    const client = await dial();
+    client.write('again');
+    expect(String((await once(client, 'data'))[0])).toBe('again');
+  });
 });
-
-function hasPrlimit(): boolean {
-  try {
-    execFileSync('prlimit', ['--version']);
-    return true;
-  } catch {
-    return false;
-  }
-}
