@@ -1,4 +1,5 @@
-# Runs .ci/run. A test that lacks a tool is skipped, so this job is set up to let the tests install all their tools.
+# Runs .ci/run on Linux, and `npm test` on macOS. A test that lacks a tool is skipped, so the job on Linux is set up to
+# let the tests install all their tools. nightly.yml has the same set-up.
 name: CI
 
 on:
@@ -23,8 +24,9 @@ jobs:
       # The tests install redis-server 7.0 and memcached from Debian 12, and only as root. Node.js 20 is the oldest
       # that Holdfast supports.
       image: node:20-bookworm
-      # --init reaps the children of killed nodes. The other options let the tests of full disks mount a small tmpfs.
-      options: --init --cap-add SYS_ADMIN --security-opt apparmor=unconfined
+      # --init reaps the children of killed nodes. --tmpfs replaces Docker's /dev/shm, which has 64 MiB and runs no
+      # programs. The other options let the tests of full disks mount a small tmpfs.
+      options: --init --tmpfs /dev/shm:exec,size=4g --cap-add SYS_ADMIN --security-opt apparmor=unconfined
     steps:
       - uses: actions/checkout@v5
         with:
@@ -38,3 +40,16 @@ jobs:
         with:
           init-shell: none
       - run: .ci/run
+
+  macos:
+    runs-on: macos-15
+    # The tests of the log sync to a real disk here.
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 20
+      - run: npm test
