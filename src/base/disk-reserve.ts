@@ -15,3 +15,10 @@ export const LEFT_TO_LOG: Reserve = { share: 1 / 32, bytesMax: 16 * MiB };
 
 export const reserveOn = (diskBytes: number, { share, bytesMax }: Reserve): number =>
   Math.min(bytesMax, share * diskBytes);
+
+/** Takes the result of statfs(2). Some file systems tell no size, and count as having room. */
+export const freeBytesOf = ({
+  bsize,
+  blocks,
+  bavail,
+}: Readonly<Record<'bsize' | 'blocks' | 'bavail', number>>): number => (blocks === 0 ? Infinity : bavail * bsize);

@@ -276,6 +276,13 @@ function fileSystem({ directory: { place, fileSystem: type } }: Facts): Finding[
 function diskSpace({ values, directory, configuredStore, store, running, growsLog, members }: Facts): Finding[] {
   const check = 'disk space';
   const { freeBytes, totalBytes, logBytes } = directory;
+  if (freeBytes === Infinity)
+    return [
+      note(
+        check,
+        'the file system does not tell its size, so the log may fill it; set log-disk-bytes-max to less than its size',
+      ),
+    ];
   const isShared = configuredStore?.isOwn === true;
   const kept = reserveOn(totalBytes, LEFT_BY_WRITES);
   const limit = values['log-disk-bytes-max'];

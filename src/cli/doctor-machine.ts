@@ -4,6 +4,7 @@ import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
+import { freeBytesOf } from '../base/disk-reserve.ts';
 import { errorText } from '../base/errors.ts';
 import { KiB } from '../base/limits.ts';
 import { DAMAGED } from '../log/disk/data-dir.ts';
@@ -38,6 +39,7 @@ export interface DirectoryFacts {
   readonly removed: readonly string[];
   readonly logBytes: number;
   readonly fileSystem: number;
+  /** Infinity if the file system tells no size. */
   readonly freeBytes: number;
   readonly totalBytes: number;
   /** Process that runs the node. */
@@ -87,7 +89,7 @@ export function directoryFacts(given: string): DirectoryFacts {
   const dir = path.resolve(given);
   let place = dir;
   while (!fs.existsSync(place)) place = path.dirname(place);
-  const { bsize, blocks, bavail, type } = fs.statfsSync(place);
+  const disk = fs.statfsSync(place);
   const names = place === dir ? namesIn(dir) : [];
   const own = process.getuid?.() ?? ROOT;
   const files = names.filter((name) => NODE_FILES.has(name)).flatMap((name) => nodeFileOf(dir, name) ?? []);
@@ -104,9 +106,9 @@ export function directoryFacts(given: string): DirectoryFacts {
       (sum, name) => sum + (fs.statSync(path.join(dir, 'log', name), { throwIfNoEntry: false })?.size ?? 0),
       0,
     ),
-    fileSystem: type,
-    freeBytes: bavail * bsize,
-    totalBytes: blocks * bsize,
+    fileSystem: disk.type,
+    freeBytes: freeBytesOf(disk),
+    totalBytes: disk.blocks * disk.bsize,
     holder: holderOf(dir),
   };
 }

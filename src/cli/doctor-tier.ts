@@ -81,5 +81,6 @@ export function judgeTier(facts: TierFacts): readonly [level: 'ok' | 'note' | 'p
       `the memory limit leaves ${sizeText(allowedBytes)} for keys and hot values, less than tier-memory; the node uses that`,
     ];
   const cold = running === undefined ? '' : `, ${sizeText(running.coldBytes)} of the data are cold`;
-  return ['ok', `${sizeText(memoryBytes)} of memory${cold}, and ${sizeText(directory.freeBytes)} are free in ${place}`];
+  const free = directory.freeBytes === Infinity ? '' : `, and ${sizeText(directory.freeBytes)} are free in ${place}`;
+  return ['ok', `${sizeText(memoryBytes)} of memory${cold}${free}`];
 }

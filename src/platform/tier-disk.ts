@@ -7,7 +7,7 @@ import { createCipheriv, randomBytes } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
 import { promisify } from 'node:util';
-import { LEFT_BY_WRITES, reserveOn } from '../base/disk-reserve.ts';
+import { freeBytesOf, LEFT_BY_WRITES, reserveOn } from '../base/disk-reserve.ts';
 import { errorText, OperationalError } from '../base/errors.ts';
 import type { TierDisk, TierFile } from '../base/interfaces/tier-disk.ts';
 import { KiB, MiB } from '../base/limits.ts';
@@ -93,9 +93,8 @@ export class LocalTierDisk implements TierDisk {
   /** Leaves as much free as clients' writes do, since the log may be on the same disk. */
   roomBytes(): number {
     try {
-      const { bsize, blocks, bavail } = fs.statfsSync(this.#options.dir);
-      // Some file systems tell no size.
-      return blocks === 0 ? Infinity : Math.max(0, bavail * bsize - reserveOn(blocks * bsize, LEFT_BY_WRITES));
+      const disk = fs.statfsSync(this.#options.dir);
+      return Math.max(0, freeBytesOf(disk) - reserveOn(disk.blocks * disk.bsize, LEFT_BY_WRITES));
     } catch {
       // A directory that has gone has no room. The node says so when the tier is full.
       return 0;

@@ -181,6 +181,13 @@ const CASES: ReadonlyArray<readonly [string, Facts, Finding['level'], string, Re
     /runs release 1\.1\.0.*restart the node/,
   ],
   [
+    'a file system that tells no size',
+    { ...well, directory: { ...well.directory, freeBytes: Infinity, totalBytes: 0 } },
+    'note',
+    'disk space',
+    /does not tell its size/,
+  ],
+  [
     'a directory of nobody',
     { ...stopped, directory: { ...stopped.directory, identity: undefined, hasLog: false } },
     'note',

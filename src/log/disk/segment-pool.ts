@@ -9,6 +9,7 @@
 import * as fs from 'node:fs';
 import { setTimeout as after } from 'node:timers/promises';
 import { assert, must } from '../../base/assert.ts';
+import { freeBytesOf } from '../../base/disk-reserve.ts';
 import { errorText } from '../../base/errors.ts';
 import type { DiskSpace } from '../../base/interfaces/log-store.ts';
 import { MiB } from '../../base/limits.ts';
@@ -243,8 +244,7 @@ export class SegmentPool {
   async #hasRoomToSpare(): Promise<boolean> {
     // The log may begin another segment during the check, and that one still needs its successor.
     const { place } = must(this.#segments.at(-1));
-    const { bavail, bsize } = await fs.promises.statfs(this.#dir);
-    const hasRoom = bavail * bsize >= ROOM_SEGMENTS_MIN * this.#segmentBytes;
+    const hasRoom = freeBytesOf(await fs.promises.statfs(this.#dir)) >= ROOM_SEGMENTS_MIN * this.#segmentBytes;
     if (!hasRoom) this.#failedAt = place;
     return hasRoom;
   }

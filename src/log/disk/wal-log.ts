@@ -21,6 +21,7 @@
 import * as fs from 'node:fs';
 import { assert, must } from '../../base/assert.ts';
 import { copyBytes } from '../../base/bytes.ts';
+import { freeBytesOf } from '../../base/disk-reserve.ts';
 import { ENTRY_HEADER_BYTES, entryIndex, entryTimeMs } from '../../base/entry.ts';
 import { OperationalError, errorText } from '../../base/errors.ts';
 import { ENTRY_BYTES_MAX, KiB, MiB, LOG_SEGMENT_BYTES } from '../../base/limits.ts';
@@ -497,7 +498,7 @@ class SegmentedLog implements WalLog {
       if (wasBusy && !this.#pool.isBusy) return;
       // If the disk can't report its room, let the append try: its error gives the reason.
       hasRoom = await fs.promises.statfs(this.#path).then(
-        ({ bavail, bsize }) => bavail * bsize >= this.#segmentBytes,
+        (disk) => freeBytesOf(disk) >= this.#segmentBytes,
         () => true,
       );
     }

@@ -134,6 +134,18 @@ describe('a log on a full disk', () => {
       await waiting;
     }));
 
+  test('lets a waiting append try again if the file system tells no size', (context) =>
+    withSmallLog(context, async (small) => {
+      await small.exhaust();
+      small.fillDisk();
+      vi.spyOn(fs.promises, 'statfs').mockResolvedValue({ ...fs.statfsSync(small.path), blocks: 0, bavail: 0 });
+      const waiting = small.add(10 * ENTRY_BYTES);
+      await expect.poll(() => small.log.waitsForRoom).toMatch(/ENOSPC/);
+      fs.rmSync(small.others);
+      await expect.poll(() => small.log.waitsForRoom).toBeUndefined();
+      await waiting;
+    }));
+
   test('warns of a missing next segment, also after a slow check for room', (context) =>
     withSmallLog(context, async (small) => {
       // From its second new segment on, a log checks whether there is room for spares.
@@ -164,4 +176,13 @@ test('a disk whose free space cannot be read is reported once', (context) =>
     expect(spaces).toEqual([undefined, undefined]);
     expect(small.trouble).toEqual([expect.stringMatching(/the free space cannot be read.*ENOENT/)]);
     expect(small.log.space!()).toBeDefined();
+  }));
+
+test('a log keeps spare segments on a file system that tells no size', (context) =>
+  withSmallLog(context, async (small) => {
+    vi.spyOn(fs.promises, 'statfs').mockResolvedValue({ ...fs.statfsSync(small.path), blocks: 0, bavail: 0 });
+    for (let i = 0; i < 2; i++) await small.halfFillSegment();
+    await expect
+      .poll(() => small.hasNext && fs.readdirSync(small.path).some((name) => name.endsWith('.blank')))
+      .toBe(true);
   }));
