@@ -1,5 +1,6 @@
 // Facts about a cluster's backup, which its snapshotter reads from the object store and reports to the nodes.
 import { isCount, isRecord } from './checks.ts';
+import { printable } from './quoted.ts';
 
 export const FAULT_CHARS_MAX = 500;
 /** Latest time that a Date can hold. */
@@ -29,7 +30,7 @@ export interface BackupState {
 const isTime = (value: unknown): value is number => isCount(value) && value <= TIME_MS_MAX;
 
 /** Returns a text that is safe in a terminal and in a line of a reply. */
-export const faultText = (text: string): string => text.slice(0, FAULT_CHARS_MAX).replace(/[^\x20-\x7e]/g, '?');
+export const faultText = (text: string): string => printable(text, FAULT_CHARS_MAX);
 
 /** Returns undefined for a value of another form. */
 export function verificationFrom(value: unknown): Verification | undefined {

@@ -1,4 +1,4 @@
-// Escapes for strings of arbitrary bytes, as redis-cli prints them.
+// Makes strings of arbitrary bytes printable: by the escapes of redis-cli, or by question marks.
 
 const PLAIN = /^[ !#-[\]-~]*$/;
 const BACKSLASH = 0x5c;
@@ -34,3 +34,9 @@ export function escapedBytes(text: string): string {
   }
   return escaped.toString('latin1', 0, at);
 }
+
+/**
+ * Returns the beginning of a text as printable ASCII, fit for a terminal, a log line or a line of a reply. A standby's
+ * machine stores the result, so a change needs a machine version.
+ */
+export const printable = (text: string, charsMax: number): string => text.slice(0, charsMax).replace(/[^ -~]/g, '?');

@@ -9,6 +9,7 @@ import { type BackupState, backupStateFrom } from '../base/backup-state.ts';
 import { greatest } from '../base/extremes.ts';
 import type { SnapshotNeeds, SnapshotWish } from '../base/interfaces/link.ts';
 import type { OtherSnapshotter, SnapshotterOrders, SnapshotterProgress } from '../base/interfaces/publisher.ts';
+import { printable } from '../base/quoted.ts';
 import type { SnapshotApi } from '../commands/api.ts';
 import type { PublishedRecord } from '../commands/holdfast/publishing.ts';
 import { saveInProgress } from '../commands/holdfast/snapshots.ts';
@@ -562,5 +563,5 @@ function reportFrom(json: string): { readonly name: string; readonly report: Sna
 }
 
 function clean(text: string): string {
-  return text.replace(/[^\x20-\x7e]/g, '?').slice(0, TEXT_CHARS_MAX);
+  return printable(text, TEXT_CHARS_MAX);
 }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { escapedBytes } from '../../src/base/quoted.ts';
+import { escapedBytes, printable } from '../../src/base/quoted.ts';
 
 test('every byte is escaped as redis-cli prints it', () => {
   const named: Record<string, string> = {
@@ -19,4 +19,8 @@ test('every byte is escaped as redis-cli prints it', () => {
     );
   }
   expect(escapedBytes('')).toBe('');
+});
+
+test('a printable text has a question mark for each other UTF-16 unit, and ends at its limit', () => {
+  expect(printable(' ~\r\n\x1f\x7fé😀 and more', 11)).toBe(' ~??????? a');
 });

@@ -16,6 +16,7 @@ import {
   type ChunkAnswer,
   type ChunkRequest,
 } from '../../base/interfaces/snapshot-chunks.ts';
+import { printable } from '../../base/quoted.ts';
 import { headFields } from './feed-messages.ts';
 
 export const CHUNK_REQUEST = 8;
@@ -69,7 +70,7 @@ export function decodeChunkAnswer(
   const [, totalBytes, crc, absent] = fields;
   if (!isCount(totalBytes) || !isCount(crc) || typeof absent !== 'string' || body.length > 1)
     return 'it sent a malformed answer';
-  if (absent !== '') return { absent: absent.replace(/[^\x20-\x7e]/g, '?').slice(0, REASON_CHARS_MAX) };
+  if (absent !== '') return { absent: printable(absent, REASON_CHARS_MAX) };
   const bytes = body[0] ?? new Uint8Array(0);
   if (bytes.length > bytesMax || from + bytes.length > totalBytes || (bytes.length === 0 && from < totalBytes)) {
     return `it sent ${bytes.length} bytes from ${from} of ${totalBytes}, where at most ${bytesMax} were asked for`;

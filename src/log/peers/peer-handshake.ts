@@ -45,6 +45,7 @@ import { KiB } from '../../base/limits.ts';
 import type { PeerIdentity } from '../../base/interfaces/transport.ts';
 import { handshakeCodeOfSentence, otherClusterRefusal } from '../../base/refusals/frozen-handshake.ts';
 import { decodeHandshakeCode, encodeHandshakeCode, type HandshakeRefusal } from '../../base/refusals/handshake.ts';
+import { printable } from '../../base/quoted.ts';
 import type { WireKeys } from './peer-wire.ts';
 
 export const HANDSHAKE_BYTES_MAX = 1 * KiB;
@@ -164,7 +165,7 @@ const PENDING: HandshakeOutcome = { kind: 'pending' };
 
 /** Makes a peer's text fit for a log line: printable ASCII of bounded length. */
 function cleanText(text: string): string {
-  return text.replace(/[^\x20-\x7e]/g, '?').slice(0, TEXT_CHARS_MAX);
+  return printable(text, TEXT_CHARS_MAX);
 }
 
 function encode(kind: number, ...pieces: readonly Uint8Array[]): Buffer {

@@ -2,6 +2,7 @@
 // change the state return an error text if they do not.
 import { isRecord } from '../../../base/checks.ts';
 import { isSamePlace, type LogPlace } from '../../../base/log-place.ts';
+import { printable } from '../../../base/quoted.ts';
 import type { CommandDeclaration } from '../../../commands/declaration.ts';
 import { EFFECTS_SINCE } from '../../../commands/effects/effects.ts';
 import type { JudgedCommand } from '../../../commands/rules.ts';
@@ -341,4 +342,4 @@ export class ClusterRole {
 }
 
 /** Returns the text as one printable line of bounded length. */
-export const problemText = (text: string): string => text.slice(0, PROBLEM_LENGTH_MAX).replace(/[^ -~]/g, '?');
+export const problemText = (text: string): string => printable(text, PROBLEM_LENGTH_MAX);
