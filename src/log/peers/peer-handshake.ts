@@ -349,11 +349,12 @@ export class Handshake {
   }
 
   #onProof(body: Buffer): HandshakeOutcome {
-    if (!this.#proves(body, DIALER_LABEL)) this.#secret = this.#options.secrets[1] ?? this.#secret;
-    if (!this.#proves(body, DIALER_LABEL)) {
+    const secret = this.#options.secrets.find((each) => this.#proves(body, DIALER_LABEL, each));
+    if (secret === undefined) {
       this.#reject(REASON_SECRET);
       return this.#fail('secret', secretText(this.#options.self.name));
     }
+    this.#secret = secret;
     const refusal = this.#refusal();
     this.#write(encodeVerdict(WELCOME, refusal, this.#proof(ACCEPTOR_LABEL)));
     if (refusal !== undefined) return this.#refused('refused-by-us', refusal);
@@ -466,16 +467,16 @@ export class Handshake {
     return this.#meantId === 0 ? { sending: acceptor, receiving: dialer } : { sending: dialer, receiving: acceptor };
   }
 
-  #proof(label: string): Buffer {
-    const hmac = createHmac('sha256', this.#secret).update(label);
+  #proof(label: string, secret = this.#secret): Buffer {
+    const hmac = createHmac('sha256', secret).update(label);
     return hmac
       .update(this.#hello ?? '')
       .update(this.#challenge ?? '')
       .digest();
   }
 
-  #proves(proof: Buffer, label: string): boolean {
-    return proof.length === PROOF_BYTES && timingSafeEqual(proof, this.#proof(label));
+  #proves(proof: Buffer, label: string, secret = this.#secret): boolean {
+    return proof.length === PROOF_BYTES && timingSafeEqual(proof, this.#proof(label, secret));
   }
 
   #refused(fault: RefusalFault, refusal: HandshakeRefusal): HandshakeOutcome {
