@@ -49,6 +49,15 @@ export const Errors = {
 /** True if the error leaves open whether its write was applied. */
 export const isUncertainError = (error: string | undefined): boolean => error?.startsWith('UNCERTAIN ') === true;
 
+const PASSING_CODES: readonly string[] = ['CLUSTERDOWN', 'LOADING', 'MISCONF', 'TRYAGAIN', 'UNCERTAIN'];
+
+/**
+ * Returns whether another node, or a later try, may not give this error. `otherCodes` pass too, for this caller. The
+ * command may have run, so it must be safe to send again.
+ */
+export const isPassingError = (error: string, otherCodes: readonly string[]): boolean =>
+  [...PASSING_CODES, ...otherCodes].some((code) => error.startsWith(`${code} `));
+
 export const wrongArity = (name: string): string => `ERR wrong number of arguments for '${name}' command`;
 export const longKey = (bytes: number, bytesMax: number): string =>
   `ERR a key of ${bytes} bytes is longer than the ${bytesMax} that one may have`;

@@ -6,6 +6,7 @@
 // applied after its replacement, which has changed the watched key.
 import { errorText, OperationalError } from '../../base/errors.ts';
 import { errorOf, RespClient, textOf, type RespAddress, type Word } from '../../client/resp-client.ts';
+import { isPassingError } from '../../commands/errors.ts';
 import { IMPORT_KEY } from '../../commands/keys/import-key.ts';
 import { IMPORT_MS_MAX } from '../../commands/keys/importing.ts';
 import { Args } from '../../resp/args.ts';
@@ -15,10 +16,11 @@ import type { RespValue } from '../../resp/reply-parser.ts';
 import { type ImportPosition, positionOf, positionText, shortText } from './import-position.ts';
 
 /**
- * Errors that pass by themselves or once an operator has acted. Nothing was applied, or the position tells whether it
- * was. MOVED comes from a follower that forwards no writes; if slots have moved, the cut-over's watch ends the import.
+ * Recognizes errors that pass by themselves or once an operator has acted. Nothing was applied, or the position tells
+ * whether it was. MOVED comes from a follower that forwards no writes; if slots have moved, the cut-over's watch ends
+ * the import.
  */
-const PASSING = /^(MOVED|UNCERTAIN|CLUSTERDOWN|LOADING|MISCONF|TRYAGAIN|NOREPLICAS|MASTERDOWN) /;
+const isPassing = (error: string): boolean => isPassingError(error, ['MOVED', 'NOREPLICAS', 'MASTERDOWN']);
 const RETRY_MS = 100;
 const CONNECT_MS_MAX = 3000;
 /** Longest wait for a reply: a suspended node accepts requests and never replies. */
@@ -177,7 +179,7 @@ export class ExactlyOnce {
         client.flush();
         const replies = await Promise.all(asked);
         client.limitSilence(0);
-        const error = replies.map(errorOf).find((each) => each !== undefined && PASSING.test(each));
+        const error = replies.map(errorOf).find((each) => each !== undefined && isPassing(each));
         if (error === undefined) return replies;
         this.#events.waits(`${client.address} answered: ${error}`);
         this.#leave(client);
@@ -296,7 +298,7 @@ class Passing extends OperationalError {}
 
 function problem(client: RespClient, command: Uint8Array, error: string, outcome: string): OperationalError {
   const text = `${client.address} answered ${printed(command)} with: ${error}`;
-  return PASSING.test(error) ? new Passing('PEER', text) : new OperationalError('PEER', `${text}; ${outcome}`);
+  return isPassing(error) ? new Passing('PEER', text) : new OperationalError('PEER', `${text}; ${outcome}`);
 }
 
 /** Returns the command's name and first arguments. */

@@ -6,14 +6,13 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { OperationalError } from '../../../base/errors.ts';
 import { takeTarget } from '../../../cli/target.ts';
 import { errorOf, parseAddress, type RespAddress, RespClient, textOf } from '../../../client/resp-client.ts';
+import { isPassingError } from '../../../commands/errors.ts';
 import { momentOf, takeFlag, takeOption } from '../../../platform/options.ts';
 import type { RespValue } from '../../../resp/reply-parser.ts';
 
 const BLOCK_MS = 5000;
 const SILENCE_MS = 3 * BLOCK_MS;
 const RETRY_MS = 500;
-/** Errors that another node, or a later try, may not give. */
-const PASSING = /^(CLUSTERDOWN|LOADING|MISCONF|TRYAGAIN|UNBLOCKED|UNCERTAIN) /;
 
 const wrong = (text: string): OperationalError => new OperationalError('CONFIG', `command line: ${text}`);
 
@@ -102,7 +101,7 @@ export async function changesCommand(args: readonly string[]): Promise<void> {
       client?.close();
     }
     if (problem === undefined) return void process.stderr.write(`holdfast: go on with --from ${position}\n`);
-    if (!PASSING.test(problem) || !mayRetry()) throw new OperationalError('PEER', problem);
+    if (!isPassingError(problem, ['UNBLOCKED']) || !mayRetry()) throw new OperationalError('PEER', problem);
     process.stderr.write(`holdfast: ${problem}; going on from ${position}\n`);
     await pause(RETRY_MS);
   }

@@ -8,6 +8,7 @@ import { errorText, OperationalError } from '../../../base/errors.ts';
 import { linkCodeOfFault } from '../../../base/refusals/frozen-link.ts';
 import { SlotSet } from '../../../base/slot-set.ts';
 import { errorOf, type RespAddress, RespClient, textOf } from '../../../client/resp-client.ts';
+import { isPassingError } from '../../../commands/errors.ts';
 import { type Move, type OwnershipRecord, parseOwnership } from '../machine/record.ts';
 import type { ShardReport } from '../server/report.ts';
 import { addressOfMember, askShards } from './reach.ts';
@@ -17,8 +18,6 @@ const POLL_MS = 100;
 const ANSWER_MS_MAX = 10_000;
 /** Time for which a shard may give no answer before the command stops watching. */
 const SILENCE_MS_MAX = 60_000;
-/** Errors that another member, or a later try, may not give. */
-const PASSING = /^(?:CLUSTERDOWN|LOADING|MISCONF|MOVED|READONLY|TRYAGAIN|UNCERTAIN) /;
 
 /** Sends a subcommand of HOLDFAST to the named shard. Errors begin with "-". */
 export type Ask = (shard: string, ...words: string[]) => Promise<string>;
@@ -49,7 +48,7 @@ export const askingMembers =
           client.sendNow(['HOLDFAST', ...words]),
         );
         error = errorOf(reply) ?? '';
-        if (!PASSING.test(error)) return error === '' ? textOf(reply) : `-${error}`;
+        if (!isPassingError(error, ['MOVED', 'READONLY'])) return error === '' ? textOf(reply) : `-${error}`;
       } catch (thrown) {
         error = errorText(thrown);
       }

@@ -5,6 +5,7 @@ import { errorText, OperationalError } from '../../../base/errors.ts';
 import { clientAddresses } from '../../../cli/members-command.ts';
 import { takeTarget } from '../../../cli/target.ts';
 import { CommandRefused, errorOf, RespClient, type RespAddress, type Word } from '../../../client/resp-client.ts';
+import { isPassingError } from '../../../commands/errors.ts';
 import { takeFlag, takeOption } from '../../../platform/options.ts';
 import { print } from '../../../platform/terminal.ts';
 import type { RespValue } from '../../../resp/reply-parser.ts';
@@ -21,8 +22,8 @@ import {
 } from '../machine/state.ts';
 import { jsonIn } from '../server/remote.ts';
 
-/** Errors that end by themselves. All commands here may be sent again. */
-const PASSING = /^(ERR )?(UNCERTAIN|CLUSTERDOWN|LOADING|MISCONF|TRYAGAIN|MOVED|READONLY) /;
+/** Recognizes errors that end by themselves. All commands here may be sent again. */
+const isPassing = (error: string): boolean => isPassingError(error.replace(/^ERR /, ''), ['MOVED', 'READONLY']);
 const POLL_MS = 20;
 const COPY_POLL_MS = 100;
 /** Longest time for which the cluster may be out of reach, or a node silent. */
@@ -80,7 +81,7 @@ class AnyMember {
         error = errorText(thrown);
         isLoginRefused = thrown instanceof CommandRefused;
       }
-      const passes = reply === undefined ? !isLoginRefused : PASSING.test(error);
+      const passes = reply === undefined ? !isLoginRefused : isPassing(error);
       if (!passes || performance.now() > untilMs) throw new OperationalError('PEER', error.replace(/^ERR /, ''));
       this.#client.close();
       await pause(COPY_POLL_MS);
