@@ -111,8 +111,10 @@ export class SecondCopy {
   fromStore(backup: Backup, target: Moment): Promise<Restored & WithMembers> {
     return this.#unlessRefused(async () => {
       const restoring = this.#restoreOf(backup);
-      this.#admit(storedBytesOf((await restoring.plan(target)).snapshot));
-      const restored = await restoring.run(target, this.#events);
+      const restored = await restoring.run(target, {
+        ...this.#events,
+        planned: ({ snapshot }) => this.#admit(storedBytesOf(snapshot)),
+      });
       this.#report.warnOfIgnored();
       return { ...restored, members: () => restoring.members(restored.machine) };
     });

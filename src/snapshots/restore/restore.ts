@@ -54,6 +54,8 @@ export interface RestorePlan {
 }
 
 export interface RestoreEvents {
+  /** Takes each plan before its data are read. Throwing ends the restore. */
+  planned?(plan: RestorePlan): void;
   /** Reports bytes done, of the snapshot or of the segments. */
   progress(phase: 'loading' | 'replaying', done: number, total: number): void;
 }
@@ -151,6 +153,7 @@ export class Restore {
     const observer = this.#observer;
     const planned = async (): Promise<RestorePlan & { readonly start: Start }> => {
       const plan = await this.#plan(catalog, target, origin);
+      events.planned?.(plan);
       return { ...plan, start: this.#startOf(plan, origin, events) };
     };
     const { machine, route, entries, next } = await finished(
