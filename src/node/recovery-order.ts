@@ -3,20 +3,13 @@ import { OperationalError } from '../base/errors.ts';
 import type { Moment } from '../base/moment.ts';
 import type { RecoveryOrder } from '../base/recovery-order.ts';
 import { dropSuccessor, isExchanging } from '../log/disk/successor-dir.ts';
-import { momentOf } from '../platform/options.ts';
+import { fixedMomentOf } from '../platform/options.ts';
 import type { ConfigValues } from '../server/config/directives.ts';
 import { identityIn } from './cluster-layout.ts';
 
 const MOMENT = 'a time with its zone, such as 2026-01-31T12:00:00Z, or a log entry';
 const IGNORE_CHECKPOINTS = 'ignore-checkpoints';
 const CLUSTER_ID = /^[A-Za-z0-9_-]{1,64}$/;
-
-/** A time ago is no moment here: it would be another one at each start, and on each node. */
-function readMoment(text: string): Moment | undefined {
-  if (/^[1-9]\d{0,14}$/.test(text)) return { kind: 'index', index: Number(text) };
-  const timeMs = momentOf(text);
-  return timeMs === undefined ? undefined : { kind: 'time', timeMs };
-}
 
 const momentText = (moment: Moment): string =>
   moment.kind === 'index' ? String(moment.index) : new Date(moment.timeMs).toISOString();
@@ -32,7 +25,8 @@ export function recoveryOrderOf(values: Readonly<ConfigValues>): RecoveryOrder |
     throw wrong('restore-to-moment is set too; set only one');
   const lastWord = rest.at(-1) === IGNORE_CHECKPOINTS ? rest.pop() : undefined;
   const survivor = isFromSurvivor ? rest.shift() : undefined;
-  const moment = rest.length === 1 ? readMoment(rest[0]!) : undefined;
+  // A time ago is no moment here: it would be another one at each start, and on each node.
+  const moment = rest.length === 1 ? fixedMomentOf(rest[0]!) : undefined;
   if (!CLUSTER_ID.test(clusterId) || (moment === undefined && (survivor === undefined || rest.length > 0)))
     throw wrong(
       `expected the cluster's id, ${isFromSurvivor ? 'the name of a member, and optionally' : 'and then'} ${MOMENT}; ` +

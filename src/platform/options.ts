@@ -1,5 +1,6 @@
 // Takes options that are not directives from the command line.
 import { OperationalError } from '../base/errors.ts';
+import type { Moment } from '../base/moment.ts';
 
 /** FILE is the first word if it is no directive. */
 export function split(args: readonly string[]): { file: string | undefined; directives: string[] } {
@@ -54,4 +55,11 @@ export function momentOf(text: string): number | undefined {
   const isDay = date !== undefined && !Number.isNaN(Date.parse(date)) && new Date(date).toISOString().startsWith(date);
   const ms = isDay ? Date.parse(text) : NaN;
   return Number.isNaN(ms) ? undefined : ms;
+}
+
+/** Reads a log index, or a time with its zone: a moment that is the same whenever it is read. */
+export function fixedMomentOf(text: string): Moment | undefined {
+  if (/^\d{1,15}$/.test(text) && Number(text) > 0) return { kind: 'index', index: Number(text) };
+  const timeMs = momentOf(text);
+  return timeMs === undefined ? undefined : { kind: 'time', timeMs };
 }

@@ -9,6 +9,7 @@ import { CutOverOrder } from '../cut-over.ts';
 import { infoOf, keysIn, keysOf } from '../live-server.ts';
 import { clientAddresses } from '../members-command.ts';
 import type { Destination } from './destination.ts';
+import { isPlain } from './lanes.ts';
 import { addressText, type Layout, SlotsMoved } from './layout.ts';
 import { type Libraries, librariesOf, libraryChanges } from './libraries.ts';
 import { type Feed, LiveCopy, type LiveCopyOptions, otherDatabase, sleep } from './live-copy.ts';
@@ -61,10 +62,9 @@ export interface CopyPlan extends Pick<LiveCopyOptions, 'source' | 'check' | 'le
 export async function copyAndCutOver(plan: CopyPlan): Promise<void> {
   const { cutsOver, destination, operator, source, target } = plan;
   const { line, order, says, waits } = operator;
-  const isPlain = source.kind === 'one' && target.kind === 'one';
   const copy = new LiveCopy(destination, {
     ...plan,
-    isPlain,
+    isPlain: isPlain(plan),
     waits,
     receives: (bytes, total) =>
       line.show(() =>
@@ -76,7 +76,7 @@ export async function copyAndCutOver(plan: CopyPlan): Promise<void> {
       says(`${plan.copied(keys)}${cutsOver ? '' : `. ${order.invite()}`}`);
     },
   });
-  const watch: CutOver = new CutOver(plan, copy, isPlain);
+  const watch: CutOver = new CutOver(plan, copy);
   try {
     await watch.demandCopyable();
     const copying = copy.run();
@@ -121,7 +121,6 @@ export async function causeOf(thrown: unknown, layouts: readonly Layout[]): Prom
 class CutOver {
   readonly #plan: CopyPlan;
   readonly #copy: LiveCopy;
-  readonly #isPlain: boolean;
   /** Connections to the source by address, for questions. */
   readonly #controls = new Map<string, RespClient>();
   /** Sums of the source's offsets, and when it had them. */
@@ -135,10 +134,9 @@ class CutOver {
   /** Libraries that the destination has got. */
   #libraries: Libraries = new Map();
 
-  constructor(plan: CopyPlan, copy: LiveCopy, isPlain: boolean) {
+  constructor(plan: CopyPlan, copy: LiveCopy) {
     this.#plan = plan;
     this.#copy = copy;
-    this.#isPlain = isPlain;
   }
 
   /** Refuses, before anything is copied, what would end the copy later. */
@@ -148,7 +146,7 @@ class CutOver {
     for (const control of controls)
       for (const db of (await keysOf(control)).keys())
         if (db >= destination.databases) throw otherDatabase(control.address, db, destination.databases);
-    const libraries = this.#isPlain ? undefined : await librariesOf(controls);
+    const libraries = isPlain(this.#plan) ? undefined : await librariesOf(controls);
     if (typeof libraries === 'string') throw new OperationalError('CONFIG', `${libraries}; nothing was copied`);
   }
 
@@ -231,7 +229,7 @@ class CutOver {
   }
 
   async #copyLibraries(controls: readonly RespClient[]): Promise<string | undefined> {
-    if (this.#isPlain) return undefined;
+    if (isPlain(this.#plan)) return undefined;
     const libraries = await librariesOf(controls);
     if (typeof libraries === 'string') return libraries;
     for (const words of libraryChanges(this.#libraries, libraries)) await this.#plan.destination.changeLibraries(words);
