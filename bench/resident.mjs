@@ -66,36 +66,24 @@ async function measure(server, pids, forks, { keys, valueBytes }) {
   }
 }
 
-/**
- * @param {Options} options
- * @param {boolean} hasWitness
- * @param {Data} data
- */
-async function measureHoldfast(options, hasWitness, data) {
-  const place = new Workplace(options, DISK_BYTES * options.scale);
-  try {
-    const { members, leader } = await startMembers(place, hasWitness);
-    return await measure(
-      leader,
-      members.map(({ pid }) => pid),
-      false,
-      data,
-    );
-  } finally {
-    await place.close();
-  }
+/** @param {Workplace} place */
+async function startAlone(place) {
+  const node = place.holdfast('holdfast');
+  await node.start({ snapshotter: true });
+  return { members: [node], leader: node };
 }
 
 /**
  * @param {Options} options
+ * @param {(place: Workplace) => Promise<{ members: { pid: number }[], leader: Server }>} start
  * @param {Data} data
  */
-async function measureAlone(options, data) {
+async function measureHoldfast(options, start, data) {
   const place = new Workplace(options, DISK_BYTES * options.scale);
   try {
-    const node = place.holdfast('holdfast');
-    await node.start({ snapshotter: true });
-    return await measure(node, [node.pid], false, data);
+    const { members, leader } = await start(place);
+    const pids = members.map(({ pid }) => pid);
+    return await measure(leader, pids, false, data);
   } finally {
     await place.close();
   }
@@ -128,9 +116,9 @@ export async function benchResident(options, peers) {
     const data = { keys: Math.round(keys * options.scale), valueBytes };
     /** @type {[string, () => ReturnType<typeof measure>][]} */
     const servers = [
-      ['Holdfast, one node', () => measureAlone(options, data)],
-      ['Holdfast, three nodes', () => measureHoldfast(options, false, data)],
-      ['Holdfast, two and a witness', () => measureHoldfast(options, true, data)],
+      ['Holdfast, one node', () => measureHoldfast(options, startAlone, data)],
+      ['Holdfast, three nodes', () => measureHoldfast(options, (place) => startMembers(place, false), data)],
+      ['Holdfast, two and a witness', () => measureHoldfast(options, (place) => startMembers(place, true), data)],
     ];
     if (installedOf([REDIS]).length > 0) servers.push(['Redis, two replicas', () => measureRedis(peers, data)]);
     for (const [server, run] of servers) {

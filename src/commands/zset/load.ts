@@ -39,7 +39,7 @@ export class ZsetLoad {
   /** Adds a member to the value at `root`, which must be open. Returns false if this or an earlier one is there twice. */
   add(words: Uint32Array, root: number, score: number, bytes: Uint8Array, start: number, end: number): boolean {
     const form = this.#form;
-    const handle = form.createLoaded(words, root, score, bytes, start, end);
+    const handle = form.createMember(words, root, score, bytes, start, end);
     if (this.#last !== 0 && this.#comesLast(score, bytes, start, end)) {
       this.#last = this.#run[this.#runLength] = handle;
       this.#runScores[this.#runLength++] = score;

@@ -199,14 +199,13 @@ export class ZsetTree implements ValueKind {
 
   /** Adds a new member. The value at `root` must be open. */
   add(words: Uint32Array, root: number, score: number, bytes: Uint8Array, start: number, end: number): void {
-    const handle = this.members.create(score, this.#hasher.hash(bytes, start, end), bytes, start, end);
+    const handle = this.createMember(words, root, score, bytes, start, end);
     this.#table.insert(words, root + TABLE, handle);
     this.tree.insert(score, handle, bytes, start, end);
-    this.#count(words, root, handle, 1);
   }
 
-  /** Makes the record of a member for a ZsetLoad, and adds it to the digest. */
-  createLoaded(words: Uint32Array, root: number, score: number, bytes: Uint8Array, start: number, end: number): Handle {
+  /** Makes the record of a member, and adds it to the digest. The caller puts it into the table and the tree. */
+  createMember(words: Uint32Array, root: number, score: number, bytes: Uint8Array, start: number, end: number): Handle {
     const handle = this.members.create(score, this.#hasher.hash(bytes, start, end), bytes, start, end);
     this.#count(words, root, handle, 1);
     return handle;
