@@ -44,3 +44,12 @@ test('a snapshot for filling disks is due at once, and is not kept as one that s
   schedule.begin(5, 0, '', 0);
   expect(schedule.isDue(0, 9, true, () => '')).toBe(false);
 });
+
+test.each([
+  { snapshotIndexMin: 5, dueIndex: 8 },
+  { snapshotIndexMin: 8, dueIndex: 5 },
+])('a request and filling disks share a snapshot: %o', (orders) => {
+  const schedule = new SnapshotSchedule({ logBytes: 1e9, intervalMs: 1e9 });
+  schedule.order(orders);
+  expect([5, 8].map((applied) => schedule.isDue(0, applied, true, () => ''))).toEqual([false, true]);
+});

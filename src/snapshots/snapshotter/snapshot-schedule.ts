@@ -62,7 +62,10 @@ export class SnapshotSchedule {
     return this.#isRequested() ? this.#orders.snapshotIndexMin : 0;
   }
 
-  /** Entry that the next snapshot waits for, by request or to free the disks; 0: none. */
+  /**
+   * Entry that the next snapshot waits for, by request or to free the disks; 0: none. The later of the two counts: a
+   * snapshot at the earlier one would need a second at once.
+   */
   get awaitedIndex(): number {
     const { snapshotIndexMin, dueIndex = 0 } = this.#orders;
     const index = Math.max(snapshotIndexMin, dueIndex);
