@@ -33,3 +33,9 @@ export function logIgnored({ passedOver, unknownVariables }: LoadedConfig, logge
   if (unknownVariables.length > 0)
     logger.warn({ variables: unknownVariables.join(', ') }, 'ignored environment variables that name no directive');
 }
+
+/** Warns of the file that Redis would load at its start: a user who has kept Redis's `dir` expects those data. */
+export function logIgnoredDump(dir: string, logger: Logger): void {
+  const file = path.resolve(dir, 'dump.rdb');
+  if (fs.existsSync(file)) logger.warn({ file }, 'ignored a dump of Redis in dir; holdfast import loads it');
+}

@@ -50,7 +50,7 @@ import { StoredSnapshots } from '../snapshots/install/snapshot-installer.ts';
 import { ThreadSums } from '../snapshots/install/sums-thread.ts';
 import { LiveWriter } from '../snapshots/live/writer.ts';
 import type { Access } from './access.ts';
-import { logIgnored, nodeConfigFiles } from './config-files.ts';
+import { logIgnored, logIgnoredDump, nodeConfigFiles } from './config-files.ts';
 import { loggerOptionsOf, type ConsensusReady, type ConsensusThread } from './consensus-start.ts';
 import { dialWith } from './dial.ts';
 import { die } from './die.ts';
@@ -140,6 +140,7 @@ export class Node {
     const config = new Config(asFounded(this.#loaded, ready), nodeConfigFiles, machine);
     this.#limitClients(config);
     logIgnored(this.#loaded, this.#logger);
+    logIgnoredDump(config.values.dir, this.#logger);
     const snapshotter = snapshotterBeside(this.#hasSnapshotter, config.values['snapshot-source']);
     this.#memory = new NodeMemory(machine, config.values, snapshotter);
     const server = this.#makeServer(config, machine, ready, services);
