@@ -9,7 +9,7 @@ import { doctorSays } from './lib/doctor.ts';
 import { runHoldfast, type TestNode } from './lib/node-process.ts';
 import { olderBuild, PREVIOUS_VERSION_COMMIT } from './lib/older-build.ts';
 import { ErrorReply } from './lib/resp.ts';
-import { keyOfShard, SHARD_SECRET, type Shards, slotOfKey, startShards } from './lib/shards.ts';
+import { keyOfShard, SHARD_SECRET, Shards, slotOfKey, startShards } from './lib/shards.ts';
 import { addressOf } from './lib/standby.ts';
 import { until } from './lib/until.ts';
 
@@ -156,6 +156,17 @@ test('a backup after a removal restores without the removed shard; a lost shard 
   );
   expect(await shardsAt(firstCopy, 'forget', 's2', '--force', '--into', 's1')).toMatch(/^0 .*s1 serves them, empty$/);
   expect(await firstCopy.ask('SET', OTHER_KEY, 'anew')).toBe('OK');
+});
+
+test('a backup warns of slots that no shard has', async ({ onTestFinished }) => {
+  const shards = new Shards();
+  onTestFinished(() => shards.dispose());
+  const cluster = await shards.add({ nodes: 1, directives: ['--shard-slots', '0-8191', ...ARCHIVED.directives] });
+  await cluster.initAndStart();
+  await answers(cluster.node(0), 'CLUSTER INFO', /cluster_slots_assigned:8192/);
+  expect(await shardsAt(cluster.node(0), 'backup', '--out', path.join(cluster.dir, 'backup.json'))).toMatch(
+    /^0 [^]*warning: no shard has the slots 8192-16383/,
+  );
 });
 
 test('slots move both ways between an upgraded shard and one that is not, and both get a roster', async (context) => {

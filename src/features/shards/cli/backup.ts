@@ -13,6 +13,7 @@ import { takeOption } from '../../../platform/options.ts';
 import { print } from '../../../platform/terminal.ts';
 import { SHARD_NAME } from '../machine/record.ts';
 import type { ShardReport } from '../server/report.ts';
+import { askShardsAgain, slotProblems } from './list.ts';
 import { addressOfMember, askShards, connectShard, takeOnlyTarget, wrongUse } from './reach.ts';
 
 const BACKUP_TRIES_MAX = 10;
@@ -127,7 +128,7 @@ export async function backUpShards(args: readonly string[]): Promise<void> {
   const out = takeOption(words, 'out');
   const target = await takeOnlyTarget(words, 'backup');
   if (out === undefined) throw wrongUse('shards backup needs --out FILE');
-  const reports = await askShards(target);
+  const reports = await askShardsAgain(target);
   const copy = reports.find(({ standing }) => standing !== undefined);
   if (copy !== undefined) throw new OperationalError('PEER', `no backup was made: ${copy.waiting}`);
   const intervals = await Promise.all(reports.map((report) => settingOf(target, report, 'archive-interval-seconds')));
@@ -145,6 +146,9 @@ export async function backUpShards(args: readonly string[]): Promise<void> {
   } catch (thrown) {
     throw new OperationalError('DATA_DIR', `${out} cannot be written: ${errorText(thrown)}`, { cause: thrown });
   }
+  // The other slots still need their backup, so this is no failure.
+  for (const problem of slotProblems(reports.flatMap(({ slots }) => slots)))
+    print(`warning: ${problem}, and a restore will have the same fault; see holdfast shards list`);
   print(`wrote ${out}; keep it away from the nodes' machines`);
 }
 

@@ -1,6 +1,7 @@
 // Runs `holdfast shards list`.
 import { endpointText } from '../../../base/endpoint.ts';
 import { slotCount, slotRangesText, slotRangesWhere, type SlotRange, SLOTS } from '../../../base/slot-ranges.ts';
+import type { RespAddress } from '../../../client/resp-client.ts';
 import { takeFlag } from '../../../platform/options.ts';
 import { print, sizeText, tableText } from '../../../platform/terminal.ts';
 import { endpointOf } from '../../../server/announced.ts';
@@ -36,6 +37,14 @@ const shardProblems = (reports: readonly ShardReport[]): string[] => [
   ...slotProblems(reports.flatMap(({ slots }) => slots)),
 ];
 
+/** Returns the shards' reports. Asks again while they show a problem, which a move of slots may only feign. */
+export async function askShardsAgain(target: RespAddress): Promise<ShardReport[]> {
+  let shards = await askShards(target);
+  for (let attempt = 1; attempt < CHECKS && shardProblems(shards).length > 0; attempt++)
+    shards = await askShards(target);
+  return shards;
+}
+
 const KINDS = { copy: 'a restored copy of', replaced: 'another cluster with the name of', removed: 'the removed' };
 
 function outsiderText({ name, clusterId, members, standing }: ShardReport): string {
@@ -53,9 +62,7 @@ export async function listShards(args: readonly string[]): Promise<void> {
   const words = [...args];
   const isJson = takeFlag(words, 'json');
   const target = await takeOnlyTarget(words, 'list');
-  let shards = await askShards(target);
-  for (let attempt = 1; attempt < CHECKS && shardProblems(shards).length > 0; attempt++)
-    shards = await askShards(target);
+  const shards = await askShardsAgain(target);
   const problems = shardProblems(shards);
   if (problems.length > 0) process.exitCode = 1;
   if (isJson) return print(JSON.stringify({ problems, shards }));
