@@ -343,7 +343,7 @@ function writeDirectories(
     ownershipOf(machine).isSharded
       ? `it is a copy of shard ${ownershipOf(machine).name}. It opens its slots once it has met copies of all other shards; to put it among running ones, start it and run holdfast shards replace`
       : `start it here with: holdfast local --nodes ${members.length} --dir ${root}`,
-    `${ownershipOf(machine).isSharded ? '' : 'or '}copy each directory to its machine, and run there: holdfast init FILE, holdfast serve FILE; or holdfast start FILE`,
+    `${ownershipOf(machine).isSharded ? '' : 'or '}copy each directory to its machine, and run there: holdfast start FILE; or holdfast init FILE, holdfast serve FILE`,
     membersText(members),
   ];
 }

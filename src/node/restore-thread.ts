@@ -1,5 +1,5 @@
-// Entry point of the thread in which `holdfast start` restores a backup, or a survivor's data, into files. The data's memory ends with the
-// thread, before the node loads them, and the main thread answers probes meanwhile.
+// Entry point of the thread in which `holdfast start` restores a backup, or a survivor's data, into files. The data's
+// memory ends with the thread, before the node loads them, and the main thread answers probes meanwhile.
 import fs from 'node:fs';
 import path from 'node:path';
 import { parentPort, workerData } from 'node:worker_threads';

@@ -179,7 +179,8 @@ export function otherOwner(
 
 /** Opens and locks the directory of an existing node. Finishes setting a log aside if a crash interrupted that. */
 export function openDataDir(dir: string, expected?: ExpectedOwner): DataDir {
-  if (!fs.existsSync(dir)) throw refuse(`${dir} does not exist; check the path, or create a node with holdfast init`);
+  if (!fs.existsSync(dir))
+    throw refuse(`${dir} does not exist; check the path, or create a node with holdfast start or holdfast init`);
   readIdentity(dir); // before lockDirectory(), which would leave its file in a directory that is not ours
   const unlock = lockDirectory(dir);
   try {

@@ -172,7 +172,9 @@ function readFrom(dir: string, path: string): DataDirIdentity {
   } catch (thrown) {
     if ((thrown as NodeJS.ErrnoException).code !== 'ENOENT')
       throw refuse(`${path} cannot be read: ${errorText(thrown)}`, thrown);
-    throw refuse(`${dir} holds no node (no identity.json); check the path, or create one with holdfast init`);
+    throw refuse(
+      `${dir} holds no node (no identity.json); check the path, or create one with holdfast start or holdfast init`,
+    );
   }
   const restore = 'restore it from a copy, or replace this node';
   let file: unknown;
