@@ -8,7 +8,7 @@ import { DEFINITION } from '../../src/features/all.ts';
 import { read, root } from './markdown.ts';
 
 const FILE = 'docs/holdfast-commands.md';
-const WORDS_MAX = 800;
+const WORDS_MAX = 900;
 
 interface Section {
   readonly title: string;
@@ -35,10 +35,14 @@ const SECTIONS: readonly Section[] = [
     title: 'Members and recovery',
     names: ['transfer', 'resize', 'addnode', 'movenode', 'removenode', 'refuse', 'finishupgrade', 'divergence'],
     notes:
-      'Send `DIVERGENCE` to the member [whose data differ](divergence.md), and the others to the leader. ' +
-      'A `node` is the name of a member. An `address` is `host:peer-port`, or `host:peer-port/client-port`. `FORCE` ' +
-      'removes a member even if that lowers the fault tolerance while a new member catches up, or leaves only one ' +
-      'member with data. See [operations](operations.md) and [members by hand](manual-members.md). Read about ' +
+      'Send these subcommands to the leader, except `DIVERGENCE`: send that to the member ' +
+      '[whose data differ](divergence.md). A `node` is the name of a member. An `address` is `host:peer-port`, or ' +
+      '`host:peer-port/client-port`.\n\n' +
+      '`REMOVENODE` needs `FORCE` in two cases: if the removal would lower the fault tolerance while a new member is ' +
+      'still catching up, and if it would leave only one member with data.\n\n' +
+      'With the directive `machine-version-hold`, you can go back to the earlier release after an ' +
+      '[upgrade](operations.md#upgrade). `FINISHUPGRADE` ends that, and turns on the new commands.\n\n' +
+      'See [operations](operations.md) and [members by hand](manual-members.md). Read about ' +
       '[poison records](troubleshooting.md#poison-records) before you use `REFUSE`.',
   },
   {
@@ -54,6 +58,9 @@ const SECTIONS: readonly Section[] = [
     title: 'Shards',
     names: ['shards', 'slots', 'moveslots', 'takeslots', 'replaceshard', 'removeshard'],
     notes:
+      "A shard's report lists its members, slots, number of keys and memory. Send `REPLACESHARD` to a " +
+      '[restored copy](shards.md#restore-one-shard) of a shard: the copy then replaces the running shard of the same ' +
+      'name.\n\n' +
       '`slots` is a list of ranges, such as `0-99,200`. `holdfast shards` does most of this work for you; see ' +
       '[shards](shards.md) and [moving slots](slot-moves.md).',
   },
@@ -98,7 +105,7 @@ function pageText(): string {
     '# HOLDFAST subcommands',
     '<!-- Generated from the declarations of the subcommands. Do not edit: development.md says how to write it anew. -->',
     'Holdfast adds the command `HOLDFAST` to those of Redis. Send it with `redis-cli` or any client library. ' +
-      'In the syntax, brackets mark what is optional, a bar separates choices, and three dots mean one or more.',
+      'In the syntax, brackets enclose what is optional, a bar separates choices, and three dots mean one or more.',
     ...SECTIONS.map(sectionText),
     '## Internal subcommands',
     'Nodes, the snapshotter and the command line send these. You may see them in statistics and in the ACL log, but ' +
