@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { OperationalError } from '../../src/base/errors.ts';
 import type { SnapshotterProgress } from '../../src/base/interfaces/publisher.ts';
-import { type RespAddress, RespClient } from '../../src/client/resp-client.ts';
+import { CommandRefused, type RespAddress, RespClient } from '../../src/client/resp-client.ts';
 import { RespPublisher } from '../../src/client/resp-publisher.ts';
 import { silentLogger } from '../snapshots/log-model.ts';
 
@@ -196,3 +196,14 @@ test('a refusal is reported at once if the only other member has missed its repo
   await expect(publisher.publish(SNAPSHOT)).rejects.toThrow('CLUSTERDOWN no majority');
   expect(hung.received.join('')).not.toContain('PUBLISH');
 });
+
+test.each([{}, { passwordFrom: 'a file' }])(
+  'a refused login keeps the reply apart from its message: %o',
+  async (more) => {
+    const refusing = await member(() => '-WRONGPASS no\r\n');
+    const thrown: unknown = await RespClient.connect({ ...refusing, password: 'x', ...more }).catch(
+      (one: unknown) => one,
+    );
+    expect(thrown instanceof CommandRefused && thrown.reply).toBe('WRONGPASS no');
+  },
+);
