@@ -51,12 +51,14 @@ const RULES: Readonly<Record<string, (text: string, file: string) => string[]>> 
     ),
   'former names, outside their table': (text) => matchesOf(withoutSection(text, 'Former names'), FORMER_NAME),
   'source paths': (text) => matchesOf(text, /\b(?:src|test|scripts)\/[\w./-]*|\b[\w-]+\.ts\b/g),
-  // Errors during an upgrade name the machine version, so that section explains it.
+  // Errors during an upgrade name the machine version, so that section and the glossary explain it.
   'machine versions, outside the section on upgrades': (text, file) =>
-    matchesOf(
-      file === 'docs/operations.md' ? withoutSection(text, 'Upgrade') : text,
-      /\bmachine version|`machine_version` (?:\w+ )?\d/gi,
-    ),
+    file === 'docs/glossary.md'
+      ? []
+      : matchesOf(
+          file === 'docs/operations.md' ? withoutSection(text, 'Upgrade') : text,
+          /\bmachine version|`machine_version` (?:\w+ )?\d/gi,
+        ),
   'test reports': (text) =>
     matchesOf(prose(text), /`npm test`|\bnot run here|\btried with|\b(?:is|are|was|were) tested|\btests compare/gi),
   'shell variables that the snippet does not set': (text) => fences(text, 'sh').flatMap(unsetVariables),

@@ -1,4 +1,4 @@
-// The test of pairs: runs each "yes" of the table in docs/guarantees.md, and meets the refusal of each "no". Two
+// The test of pairs: runs each "yes" of the table in docs/features.md, and meets the refusal of each "no". Two
 // set-ups have many features at once, and check the promises of all after each kill.
 // Tier: all
 import fs from 'node:fs';
@@ -20,14 +20,11 @@ const SET_UPS = {
 
 const pairOf = (first: string, second: string): string => [first, second].sort().join(' and ');
 
-const SECTION = fs
-  .readFileSync(new URL('../../docs/guarantees.md', import.meta.url), 'utf8')
-  .split(/^## /m)
-  .find((section) => section.startsWith('Features together\n'))!;
+const PAGE = fs.readFileSync(new URL('../../docs/features.md', import.meta.url), 'utf8');
 
 /** Returns the table's answer for each pair. */
 function tableOfPage(): Map<string, string> {
-  const [head = [], , ...rows] = SECTION.split('\n')
+  const [head = [], , ...rows] = PAGE.split('\n')
     .filter((line) => line.startsWith('|'))
     .map((line) => line.split('|').slice(1, -1))
     .map((cells) => cells.map((cell) => /\w+/.exec(cell)?.[0] ?? ''));
@@ -130,7 +127,7 @@ describe('the table of the page', () => {
   });
 
   test('gives a reason for each no, whose refusal is tested', () => {
-    const reasons = [...SECTION.matchAll(/^- \*\*(\w+) and (\w+)\.\*\* \S/gm)].map(([, a, b]) => pairOf(a!, b!));
+    const reasons = [...PAGE.matchAll(/^- \*\*(\w+) and (\w+)\.\*\* \S/gm)].map(([, a, b]) => pairOf(a!, b!));
     expect([reasons.sort(), Object.keys(REFUSALS).sort()]).toEqual([pairsWith('no'), pairsWith('no')]);
   });
 });

@@ -1,4 +1,4 @@
-// The features of the table in docs/guarantees.md: how the test of pairs uses each, and what it must keep.
+// The features of the table in docs/features.md: how the test of pairs uses each, and what it must keep.
 import { randomBytes } from 'node:crypto';
 import fs from 'node:fs';
 import net from 'node:net';

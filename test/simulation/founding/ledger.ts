@@ -9,7 +9,7 @@
 //   two writers    a cluster acknowledges nothing once its successor has
 //
 // A majority of an earlier cluster's directories is that cluster again, which no node can tell from a restart
-// (docs/guarantees.md, "Not promised"). After such a revival, only log matching is checked.
+// (docs/assumptions.md, "Old clusters"). After such a revival, only log matching is checked.
 import type { Configuration } from '../../../src/base/configuration.ts';
 import type { Founding } from '../../../src/base/inquiry.ts';
 import { initialConfiguration } from '../../../src/log/raft/membership.ts';
