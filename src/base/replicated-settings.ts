@@ -91,8 +91,8 @@ export const NO_OR_YES = ['no', 'yes'] as const;
 
 export type ReplicatedSettingName = Exclude<keyof ReplicatedSettings, typeof SCRIPT_CEILING>;
 
-/** Words of the settings whose value is an index. */
-export const REPLICATED_SETTING_WORDS: Readonly<Partial<Record<ReplicatedSettingName, readonly string[]>>> = {
+/** Keywords of the settings whose value is an index. */
+export const REPLICATED_SETTING_KEYWORDS: Readonly<Partial<Record<ReplicatedSettingName, readonly string[]>>> = {
   'maxmemory-policy': MAXMEMORY_POLICIES,
   'reply-forms': REPLY_FORMS,
   'search-approximate': NO_OR_YES,

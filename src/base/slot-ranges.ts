@@ -33,8 +33,8 @@ export function mergedSlotRanges(ranges: readonly SlotRange[]): SlotRange[] {
 /** Reads ranges between spaces or commas, in any order, and merges them. Returns undefined for a faulty one. */
 export function parseSlotRanges(text: string): SlotRange[] | undefined {
   const ranges: SlotRange[] = [];
-  for (const [word] of text.matchAll(/[^ ,]+/g)) {
-    const [, from, to = from] = /^(\d{1,5})(?:-(\d{1,5}))?$/.exec(word) ?? [];
+  for (const [range] of text.matchAll(/[^ ,]+/g)) {
+    const [, from, to = from] = /^(\d{1,5})(?:-(\d{1,5}))?$/.exec(range) ?? [];
     const [first, last] = [Number(from), Number(to)];
     if (!(first <= last && last < SLOTS)) return undefined;
     ranges.push([first, last]);

@@ -7,7 +7,7 @@ import { KiB } from '../base/limits.ts';
 import type { Moment } from '../base/moment.ts';
 import { escapedBytes } from '../base/quoted.ts';
 import { DEFAULT_USER } from '../commands/acl/user.ts';
-import type { Word } from '../commands/effects/effects.ts';
+import type { Arg } from '../commands/effects/effects.ts';
 import { stringsOf } from '../commands/string/values.ts';
 import { openSqlite, type SqlDatabase, type SqlValue } from '../platform/sqlite.ts';
 import { timeText } from '../platform/terminal.ts';
@@ -18,8 +18,8 @@ import { ValueType } from '../store/keyspace/types.ts';
 /** Size above which a row leaves the value out. */
 const VALUE_BYTES_MAX = 64 * KiB;
 /** Longest part of an argument that is shown. */
-const WORD_BYTES_MAX = KiB;
-const WORDS_MAX = 128;
+const ARG_BYTES_MAX = KiB;
+const ARGS_MAX = 128;
 const SCHEMA_VERSION = 1;
 
 const COLUMNS = [
@@ -63,16 +63,16 @@ CREATE TABLE changes (
 const sqlOf = (bytes: Uint8Array): SqlValue => (isUtf8(bytes) ? Buffer.from(bytes).toString() : Uint8Array.from(bytes));
 export const keyValue = (key: string): SqlValue => sqlOf(Buffer.from(key, 'latin1'));
 
-export function wordText(word: Word): string {
-  const bytes = word instanceof Uint8Array ? word : Buffer.from(String(word), 'latin1');
-  const text = escapedBytes(Buffer.from(bytes.subarray(0, WORD_BYTES_MAX)).toString('latin1'));
+export function argText(arg: Arg): string {
+  const bytes = arg instanceof Uint8Array ? arg : Buffer.from(String(arg), 'latin1');
+  const text = escapedBytes(Buffer.from(bytes.subarray(0, ARG_BYTES_MAX)).toString('latin1'));
   const shown = /^[^\s"'\\]+$/.test(text) ? text : `"${text}"`;
-  return bytes.length > WORD_BYTES_MAX ? `${shown}... (${bytes.length - WORD_BYTES_MAX} more bytes)` : shown;
+  return bytes.length > ARG_BYTES_MAX ? `${shown}... (${bytes.length - ARG_BYTES_MAX} more bytes)` : shown;
 }
 
-function commandText(words: readonly Word[]): string {
-  const more = words.length > WORDS_MAX ? ` ... (${words.length - WORDS_MAX} more arguments)` : '';
-  return words.slice(0, WORDS_MAX).map(wordText).join(' ') + more;
+function commandText(args: readonly Arg[]): string {
+  const more = args.length > ARGS_MAX ? ` ... (${args.length - ARGS_MAX} more arguments)` : '';
+  return args.slice(0, ARGS_MAX).map(argText).join(' ') + more;
 }
 
 /** Origin of a record. */
@@ -88,7 +88,7 @@ export interface Sender {
 }
 
 export function rowOf(change: KeyChange, keyspace: Keyspace, timeMs: number, index: number, sender: Sender): ChangeRow {
-  const { after, cause, db, name, words } = change;
+  const { after, cause, db, name, args } = change;
   const isString = after !== 0 && keyspace.type(after) === ValueType.string;
   const span = isString ? stringsOf(keyspace).span(after) : undefined;
   return {
@@ -98,7 +98,7 @@ export function rowOf(change: KeyChange, keyspace: Keyspace, timeMs: number, ind
     client: sender.client === 0 ? null : sender.client,
     db: db ?? null,
     key: name === undefined ? null : keyValue(name),
-    command: commandText(words),
+    command: commandText(args),
     cause,
     type: after === 0 ? null : keyspace.typeName(after),
     count: after === 0 || isString ? null : keyspace.values(keyspace.type(after)).count(after),
@@ -116,7 +116,7 @@ export function rowOf(change: KeyChange, keyspace: Keyspace, timeMs: number, ind
 export function afterText({ type, count, value }: ChangeRow): string {
   if (type === null) return 'gone';
   if (type !== 'string') return `${String(type)} of ${String(count)}`;
-  return value === null ? 'a long string' : wordText(value instanceof Uint8Array ? value : Buffer.from(String(value)));
+  return value === null ? 'a long string' : argText(value instanceof Uint8Array ? value : Buffer.from(String(value)));
 }
 
 /** Returns "alice (billing at 10.0.0.7:52114)", or as much of it as is known. */

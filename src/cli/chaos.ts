@@ -57,10 +57,10 @@ function listOf<Name extends string>(
   names: readonly Name[],
 ): readonly Name[] {
   if (text === undefined) return names;
-  return text.split(',').map((word) => {
-    const name = names.find((each) => each === word.trim().toLowerCase());
+  return text.split(',').map((item) => {
+    const name = names.find((each) => each === item.trim().toLowerCase());
     if (name === undefined)
-      throw wrong(`--${option} must be a list of ${names.join(', ')}; '${word.trim()}' is unknown`);
+      throw wrong(`--${option} must be a list of ${names.join(', ')}; '${item.trim()}' is unknown`);
     return name;
   });
 }
@@ -93,7 +93,7 @@ function targetOf(args: string[], faults: string | undefined, nodes: string | un
     faults === undefined ? undefined : '--faults',
     nodes === undefined ? undefined : '--nodes',
     args[0],
-  ].find((word) => word !== undefined);
+  ].find((item) => item !== undefined);
   if (misplaced !== undefined) throw wrong(`${misplaced} cannot be used with --target`);
   if (start === undefined || stop === undefined) return { addresses, commands: undefined, faults: [] };
   return { addresses, commands: { start, stop }, faults: ['kill-leader'] };
@@ -110,7 +110,7 @@ function workloadsOf(named: string | undefined, isTarget: boolean, hasShards: bo
 
 function faultsOf(named: string | undefined, hasLinks: boolean): readonly AnyFaultName[] {
   if (named === 'none') return [];
-  const linkFault = named?.split(',').find((word) => isLinkFault(word.trim().toLowerCase()));
+  const linkFault = named?.split(',').find((item) => isLinkFault(item.trim().toLowerCase()));
   if (linkFault !== undefined && !hasLinks)
     throw wrong(`the fault ${linkFault.trim()} needs --standby, or --shards and the local address ${SECOND_HOST}`);
   return listOf<AnyFaultName>('faults', named, hasLinks ? [...FAULT_NAMES, ...LINK_FAULT_NAMES] : FAULT_NAMES);
@@ -138,8 +138,8 @@ async function startNodes(
 }
 
 /** Returns whether nothing was violated. */
-export async function chaos(words: readonly string[]): Promise<boolean> {
-  const args = [...words];
+export async function chaos(argv: readonly string[]): Promise<boolean> {
+  const args = [...argv];
   const reportPath = takeOption(args, 'report');
   if (reportPath !== undefined) {
     process.stdout.write(`${(await writeReport(path.resolve(reportPath))).join('\n')}\n`);

@@ -1,7 +1,7 @@
-// Receives the operator's order to cut over, for a running import or export: words on the terminal, or SIGUSR2.
+// Receives the operator's order to cut over, for a running import or export: a text on the terminal, or SIGUSR2.
 
-/** Words for the order. The old server then stops taking writes, so a single key pressed by habit must not suffice. */
-const WORD = 'cut over';
+/** Text of the order. The old server then stops taking writes, so a single key pressed by habit must not suffice. */
+const ORDER_TEXT = 'cut over';
 
 interface Terminal {
   readonly isTTY?: boolean;
@@ -27,12 +27,13 @@ export class CutOverOrder {
   }
 
   #receive(text: string): void {
-    if (this.#isInvited && text.split('\n').some((line) => line.trim().toLowerCase() === WORD)) this.isGiven = true;
+    if (this.#isInvited && text.split('\n').some((line) => line.trim().toLowerCase() === ORDER_TEXT))
+      this.isGiven = true;
   }
 
   /** Returns how to give the order. Earlier input does not count. */
   invite(): string {
     this.#isInvited = true;
-    return `To cut over: ${this.#terminal.isTTY === true ? `type '${WORD}' and Enter, or ` : ''}kill -USR2 ${process.pid}`;
+    return `To cut over: ${this.#terminal.isTTY === true ? `type '${ORDER_TEXT}' and Enter, or ` : ''}kill -USR2 ${process.pid}`;
   }
 }

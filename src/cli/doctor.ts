@@ -20,10 +20,10 @@ import { askMembers, askOwnNode, portFacts, storeFacts, type NodeAnswer } from '
 export const DoctorExit = { well: 0, problem: 1, usage: 2 } as const;
 
 export async function doctor(args: readonly string[]): Promise<number> {
-  const words = [...args];
-  const isJson = takeFlag(words, 'json');
-  const file = words[0]?.startsWith('--') === false ? words[0] : undefined;
-  const directives = file === undefined ? words : words.slice(1);
+  const rest = [...args];
+  const isJson = takeFlag(rest, 'json');
+  const file = rest[0]?.startsWith('--') === false ? rest[0] : undefined;
+  const directives = file === undefined ? rest : rest.slice(1);
   let loaded: LoadedConfig;
   try {
     loaded = loadConfig(nodeConfigFiles, file, directives);

@@ -30,10 +30,10 @@ const QUIET_CHECKS = 3;
 const sleep = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, POLL_MS));
 
 /** Only types of modules can be skipped: every server has the others. */
-function takeSkippedTypes(words: string[]): Set<string> {
+function takeSkippedTypes(args: string[]): Set<string> {
   const known = DEFINITION.types.flatMap(({ module, name }) => (module === undefined ? [] : name));
   const skipped = new Set<string>();
-  for (let name; (name = takeOption(words, 'skip-type')) !== undefined; skipped.add(name))
+  for (let name; (name = takeOption(args, 'skip-type')) !== undefined; skipped.add(name))
     if (!known.includes(name))
       throw new OperationalError('CONFIG', `command line: --skip-type takes ${known.join(' or ')}, not '${name}'`);
   return skipped;
@@ -47,15 +47,15 @@ async function mentionIndexes(from: RespAddress): Promise<void> {
 }
 
 export async function exportLive(args: readonly string[]): Promise<void> {
-  const words = [...args];
-  const url = words.shift();
-  const target = isServerUrl(url) ? await serverOf(url, 'target-', words) : undefined;
-  const from = await takeTarget(words, 'from');
-  const flushes = takeFlag(words, 'flush');
-  const cutsOver = takeFlag(words, 'cut-over');
-  const skippedTypes = takeSkippedTypes(words);
-  const definition = definitionWith(takeOption(words, 'tier-dir'));
-  if (target === undefined || from === undefined || words.length > 0) {
+  const rest = [...args];
+  const url = rest.shift();
+  const target = isServerUrl(url) ? await serverOf(url, 'target-', rest) : undefined;
+  const from = await takeTarget(rest, 'from');
+  const flushes = takeFlag(rest, 'flush');
+  const cutsOver = takeFlag(rest, 'cut-over');
+  const skippedTypes = takeSkippedTypes(rest);
+  const definition = definitionWith(takeOption(rest, 'tier-dir'));
+  if (target === undefined || from === undefined || rest.length > 0) {
     throw new OperationalError(
       'CONFIG',
       'command line: holdfast export redis://[user:password@]host:port --from host:port [--cut-over] [--flush] [--skip-type TYPE] [--tier-dir DIR] [--askpass] [--tls ...]',
@@ -224,8 +224,8 @@ class Export {
     const members = await Promise.all(
       (await clientAddresses(this.#from, this.#here)).map((address) => RespClient.connect(address)),
     );
-    const onAll = (...words: (string | number)[]): Promise<unknown> =>
-      Promise.all(members.map((member) => member.ask(...words)));
+    const onAll = (...args: (string | number)[]): Promise<unknown> =>
+      Promise.all(members.map((member) => member.ask(...args)));
     try {
       await onAll('CLIENT', 'PAUSE', PAUSE_MS, 'WRITE');
       await this.#quiet(members);

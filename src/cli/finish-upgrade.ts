@@ -47,9 +47,9 @@ async function groupsAt(target: RespAddress): Promise<Map<string, RespAddress>> 
   return new Map(shards.map((shard) => [`shard ${shard.name}`, addressOfLeader(target, shard)]));
 }
 
-export async function finishUpgrade(words: string[]): Promise<void> {
-  const target = await takeTarget(words);
-  if (target === undefined || words.length > 0)
+export async function finishUpgrade(args: string[]): Promise<void> {
+  const target = await takeTarget(args);
+  if (target === undefined || args.length > 0)
     throw new OperationalError(
       'CONFIG',
       'command line: holdfast upgrade --finish --to host:port [--askpass] [--tls ...]',

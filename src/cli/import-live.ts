@@ -20,15 +20,15 @@ import { takeTarget } from './target.ts';
 
 const ANSWER_MS_MAX = 30_000;
 
-export async function importLive(words: string[]): Promise<void> {
-  const from = await serverOf(words.shift()!, 'source-', words);
-  const to = await takeTarget(words);
-  const flushes = takeFlag(words, 'flush');
-  const skips = takeFlag(words, 'skip-unsupported');
-  const cutsOver = takeFlag(words, 'cut-over');
-  const tierDir = takeOption(words, 'tier-dir');
-  const rates = takeScanRates(words);
-  if (to === undefined || words.length > 0) {
+export async function importLive(args: string[]): Promise<void> {
+  const from = await serverOf(args.shift()!, 'source-', args);
+  const to = await takeTarget(args);
+  const flushes = takeFlag(args, 'flush');
+  const skips = takeFlag(args, 'skip-unsupported');
+  const cutsOver = takeFlag(args, 'cut-over');
+  const tierDir = takeOption(args, 'tier-dir');
+  const rates = takeScanRates(args);
+  if (to === undefined || args.length > 0) {
     throw new OperationalError(
       'CONFIG',
       'command line: holdfast import redis://[user:password@]host:port --to host:port [--scan] [--cut-over] [--flush] [--skip-unsupported] [--tier-dir DIR] [--askpass] [--tls ...]',
@@ -82,7 +82,7 @@ async function replicate(from: RespAddress, to: RespAddress, options: LiveOption
     source,
     target,
     destination,
-    indexes: { copier: new IndexCopier((words) => destination.ask(words), says), areListed: isHoldfast || isValkey },
+    indexes: { copier: new IndexCopier((args) => destination.ask(args), says), areListed: isHoldfast || isValkey },
     operator,
     cutsOver,
     isValkey,

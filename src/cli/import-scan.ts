@@ -15,8 +15,8 @@ const MIB_PER_SECOND_DEFAULT = 20;
 /** Oldest major version of Redis that is known to work. */
 const REDIS_MIN = 5;
 
-function takeRate(words: string[], name: string, scans: boolean): number | undefined {
-  const text = takeOption(words, name);
+function takeRate(args: string[], name: string, scans: boolean): number | undefined {
+  const text = takeOption(args, name);
   if (text === undefined) return undefined;
   if (!scans) throw new OperationalError('CONFIG', `command line: --${name} needs --scan`);
   if (/^[1-9]\d{0,8}$/.test(text)) return Number(text);
@@ -26,11 +26,11 @@ function takeRate(words: string[], name: string, scans: boolean): number | undef
   );
 }
 
-/** Takes --scan and its limits out of the words. Returns undefined without --scan. */
-export function takeScanRates(words: string[]): Rates | undefined {
-  const scans = takeFlag(words, 'scan');
-  const keysPerSecond = takeRate(words, 'keys-per-second', scans) ?? KEYS_PER_SECOND_DEFAULT;
-  const bytesPerSecond = (takeRate(words, 'mib-per-second', scans) ?? MIB_PER_SECOND_DEFAULT) * MiB;
+/** Takes --scan and its limits out of the arguments. Returns undefined without --scan. */
+export function takeScanRates(args: string[]): Rates | undefined {
+  const scans = takeFlag(args, 'scan');
+  const keysPerSecond = takeRate(args, 'keys-per-second', scans) ?? KEYS_PER_SECOND_DEFAULT;
+  const bytesPerSecond = (takeRate(args, 'mib-per-second', scans) ?? MIB_PER_SECOND_DEFAULT) * MiB;
   return scans ? { keysPerSecond, bytesPerSecond } : undefined;
 }
 

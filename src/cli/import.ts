@@ -26,7 +26,7 @@ export async function importDump(args: readonly string[]): Promise<void> {
   const force = takeFlag(files, 'force');
   const skips = takeFlag(files, 'skip-unsupported');
   const tierDir = takeOption(files, 'tier-dir');
-  if (files.length === 0 || target === undefined || files.some((word) => word.startsWith('--'))) {
+  if (files.length === 0 || target === undefined || files.some((arg) => arg.startsWith('--'))) {
     throw new OperationalError(
       'CONFIG',
       'command line: holdfast import FILE... --to host:port [--askpass] [--tls ...] [--force] [--skip-unsupported] [--tier-dir DIR]',
@@ -134,7 +134,7 @@ class FileImport {
   async #copyIndexes(client: RespClient): Promise<string[]> {
     const lines: string[] = [];
     const copier = new IndexCopier(
-      (words) => client.sendNow(words),
+      (args) => client.sendNow(args),
       (line) => lines.push(line),
     );
     if (this.#indexes.some(({ definitions }) => definitions.size > 0)) await client.ask('SELECT', 0);

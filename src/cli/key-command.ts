@@ -5,7 +5,7 @@ import { errorOf, type RespAddress, RespClient, textOf } from '../client/resp-cl
 import type { Machine } from '../engine/machine/machine.ts';
 import { chooseStore } from '../node/store-options.ts';
 import { bar, print, ProgressLine, timeText, warningsTo } from '../platform/terminal.ts';
-import { wordText } from './change-rows.ts';
+import { argText } from './change-rows.ts';
 import { type KeyOrder, keyOrderOf, wrong } from './key/key-order.ts';
 import { PastKeys } from './key/past-keys.ts';
 import { archiveEndText, pastState } from './key/past-state.ts';
@@ -64,7 +64,7 @@ async function findKeys(order: KeyOrder): Promise<{ machine: Machine; keys: Past
     others.length > 0
       ? `it was in database ${others.join(', ')}: use --db`
       : 'holdfast log query --key shows when it changed';
-  throw new OperationalError('CONFIG', `${wordText(key)} did not exist ${placeText(order, machine)}; ${advice}`);
+  throw new OperationalError('CONFIG', `${argText(key)} did not exist ${placeText(order, machine)}; ${advice}`);
 }
 
 async function replay(order: KeyOrder): Promise<Machine> {
@@ -112,7 +112,7 @@ async function checkNode(node: RespAddress, order: KeyOrder, clusterId: string):
     if (error !== undefined && !error.startsWith('NOPERM'))
       throw new OperationalError('PEER', `${client.address} answered EXISTS with: ${error}`);
     if (verb === 'restore' && !isPattern && !replaces && textOf(exists) === '1')
-      throw new OperationalError('CONFIG', `${wordText(rename(key))} ${LEFT_OUT.exists}`);
+      throw new OperationalError('CONFIG', `${argText(rename(key))} ${LEFT_OUT.exists}`);
     const fields = new Map(Array.from(fieldsOf(status), ([name, value]) => [name, textOf(value)]));
     return fields.get('cluster') === clusterId ? Number(fields.get('commit-index')) : undefined;
   };
@@ -143,7 +143,7 @@ function show(order: KeyOrder, machine: Machine, keys: PastKeys, names: Iterable
       return;
     }
     count++;
-    out(`${wordText(name)}: ${keys.describe(h, Date.now())}`);
+    out(`${argText(name)}: ${keys.describe(h, Date.now())}`);
     let lines = 0;
     for (const text of keys.lines(h)) {
       if (lines++ < order.linesMax) out(`  ${text}`);
@@ -171,7 +171,7 @@ async function restore(order: KeyOrder, machine: Machine, keys: PastKeys, names:
     out(`left out ${keysText(leftOut)}: ${counts.exists} existing, ${leftOut - counts.exists} expired`);
   if (expiredFields > 0) out(`left out fields of hashes that have expired since: ${expiredFields}`);
   if (error !== undefined) throw error;
-  if (counts.restored + leftOut === 0) throw new OperationalError('CONFIG', `no key matched ${wordText(order.key)}`);
+  if (counts.restored + leftOut === 0) throw new OperationalError('CONFIG', `no key matched ${argText(order.key)}`);
 }
 
 /** Stops at the first error. */
@@ -197,7 +197,7 @@ async function sendKeys(
     }
     const key = { ...revival, keyspace: keys.keyspace, name: rename(old), replaces };
     const isLong = !isDryRun && isSentInParts(key);
-    const sent = (share: number): void => line.show(() => bar(share, 1, `sending ${wordText(key.name)}`));
+    const sent = (share: number): void => line.show(() => bar(share, 1, `sending ${argText(key.name)}`));
     const outcome = isDryRun ? wouldSend(key.name) : isLong ? sendInParts(client, key, sent) : sendWhole(client, key);
     const before = last;
     last = outcome
@@ -227,7 +227,7 @@ class Tally {
   add(name: Uint8Array, outcome: Outcome | keyof typeof LEFT_OUT, expiredFields = 0): void {
     if (typeof outcome === 'object') {
       const advice = 'run the command again to continue';
-      this.error ??= new OperationalError('PEER', `restoring ${wordText(name)} failed: ${outcome.error}; ${advice}`);
+      this.error ??= new OperationalError('PEER', `restoring ${argText(name)} failed: ${outcome.error}; ${advice}`);
       return;
     }
     const count = ++this.counts[outcome];
@@ -235,7 +235,7 @@ class Tally {
       this.expiredFields += expiredFields;
       return;
     }
-    const text = `${wordText(name)} ${LEFT_OUT[outcome]}`;
+    const text = `${argText(name)} ${LEFT_OUT[outcome]}`;
     if (!this.#order.isPattern) this.error = new OperationalError('CONFIG', text);
     else if (count <= NAMED_MAX) out(text);
   }

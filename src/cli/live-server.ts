@@ -4,12 +4,11 @@ import { textOf, type RespAddress, type RespClient } from '../client/resp-client
 import { takeSecret } from './password.ts';
 import { takeTlsFiles } from './target.ts';
 
-export const isServerUrl = (word: string | undefined): word is string =>
-  word !== undefined && /^rediss?:\/\//.test(word);
+export const isServerUrl = (arg: string | undefined): arg is string => arg !== undefined && /^rediss?:\/\//.test(arg);
 
-/** Takes the options for TLS (`--prefix-cacert` and so on) and the password out of the words. */
-export async function serverOf(url: string, prefix: 'source-' | 'target-', words: string[]): Promise<RespAddress> {
-  const files = takeTlsFiles(words, prefix);
+/** Takes the options for TLS (`--prefix-cacert` and so on) and the password out of the arguments. */
+export async function serverOf(url: string, prefix: 'source-' | 'target-', args: string[]): Promise<RespAddress> {
+  const files = takeTlsFiles(args, prefix);
   let parsed: URL;
   try {
     parsed = new URL(url);
@@ -35,7 +34,7 @@ export async function serverOf(url: string, prefix: 'source-' | 'target-', words
       'CONFIG',
       `command line: --${prefix}cacert, --${prefix}cert and --${prefix}key need rediss://`,
     );
-  const secret = await takeSecret(words, prefix);
+  const secret = await takeSecret(args, prefix);
   if (secret !== undefined && parsed.password !== '')
     throw new OperationalError(
       'CONFIG',

@@ -31,8 +31,8 @@ function wholeNumber(text: string | undefined, fallback: number, name: string, m
   return value;
 }
 
-export async function local(words: readonly string[]): Promise<void> {
-  const args = [...words];
+export async function local(argv: readonly string[]): Promise<void> {
+  const args = [...argv];
   const nodes = wholeNumber(takeOption(args, 'nodes'), 3, 'nodes', 1, 7);
   const witnessOption = optionName(args, 'witnesses', 'log-only');
   const witnesses = wholeNumber(takeOption(args, witnessOption), 0, witnessOption, 0, witnessesMax(nodes));

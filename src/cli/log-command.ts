@@ -19,18 +19,18 @@ import { takeSize } from './size-option.ts';
 const wrong = (text: string): OperationalError => new OperationalError('CONFIG', `command line: ${text}`);
 
 export async function logCommand(args: readonly string[]): Promise<void> {
-  const [verb, ...words] = args;
+  const [verb, ...rest] = args;
   if (verb !== 'query' && verb !== 'deletions')
     throw wrong(`log ${verb ?? ''} is not a command; use log query or log deletions`);
-  const from = takeMoment(words, 'from');
-  const to = takeMoment(words, optionName(words, 'at', 'to'));
-  if (verb === 'deletions') return deletions(words, from, to);
-  const key = takeOption(words, 'key');
-  const made = takeOption(words, 'in');
-  const file = takeOption(words, 'out');
+  const from = takeMoment(rest, 'from');
+  const to = takeMoment(rest, optionName(rest, 'at', 'to'));
+  if (verb === 'deletions') return deletions(rest, from, to);
+  const key = takeOption(rest, 'key');
+  const made = takeOption(rest, 'in');
+  const file = takeOption(rest, 'out');
   const name = key === undefined ? undefined : Buffer.from(key).toString('latin1');
   if (made !== undefined) {
-    if (name === undefined || file !== undefined || words.length > 0)
+    if (name === undefined || file !== undefined || rest.length > 0)
       throw wrong('log query --in FILE accepts only --key, --from and --at');
     return answerFrom(path.resolve(made), name, from, to);
   }
@@ -39,11 +39,11 @@ export async function logCommand(args: readonly string[]): Promise<void> {
       'log query needs --key K to print the changes of one key, or --out FILE to write all changes to an SQLite file; ' +
         'log deletions finds flushes and mass deletions',
     );
-  await query(words, { from, to, name, file: file === undefined ? undefined : path.resolve(file) });
+  await query(rest, { from, to, name, file: file === undefined ? undefined : path.resolve(file) });
 }
 
-function takeMoment(words: string[], option: string): Moment | undefined {
-  const text = takeOption(words, option);
+function takeMoment(args: string[], option: string): Moment | undefined {
+  const text = takeOption(args, option);
   if (text === undefined) return undefined;
   // The log begins at entry 1, but a range may begin before it.
   if (/^0+$/.test(text)) return { kind: 'index', index: 1 };
@@ -68,9 +68,9 @@ interface Order {
   readonly file: string | undefined;
 }
 
-async function query(words: string[], { from, to, name, file }: Order): Promise<void> {
+async function query(args: string[], { from, to, name, file }: Order): Promise<void> {
   const { line, out, events } = restoreLines();
-  const writers = await takeWriters(words);
+  const writers = await takeWriters(args);
   const changes = file === undefined ? undefined : new ChangeFile(file);
   let rows = 0;
   const take = (seen: SeenChange): void => {
@@ -81,7 +81,7 @@ async function query(words: string[], { from, to, name, file }: Order): Promise<
   };
   const reporter = new ChangeReporter(from, name, writers, { take });
   try {
-    await tail(words, to, reporter, writers, events.progress, out);
+    await tail(args, to, reporter, writers, events.progress, out);
     line.show(() => 'building the index');
     changes?.finish();
   } catch (thrown) {
@@ -93,16 +93,16 @@ async function query(words: string[], { from, to, name, file }: Order): Promise<
   out(`${countText(rows)}${file === undefined ? '' : ` in ${file}`}; ${reporter.account}`);
 }
 
-async function deletions(words: string[], from: Moment | undefined, to: Moment | undefined): Promise<void> {
-  const keysMin = takeOption(words, 'min-keys') ?? String(KEYS_MIN_DEFAULT);
+async function deletions(args: string[], from: Moment | undefined, to: Moment | undefined): Promise<void> {
+  const keysMin = takeOption(args, 'min-keys') ?? String(KEYS_MIN_DEFAULT);
   if (!/^[1-9]\d{0,9}$/.test(keysMin)) throw wrong(`--min-keys must be a whole number above 0, not '${keysMin}'`);
   const { out, events } = restoreLines();
-  const writers = await takeWriters(words);
+  const writers = await takeWriters(args);
   const finder = new MassDeletions(Number(keysMin));
   const reporter = new ChangeReporter(from, undefined, writers, finder);
   let found: string[];
   try {
-    await tail(words, to, reporter, writers, events.progress, out);
+    await tail(args, to, reporter, writers, events.progress, out);
   } finally {
     // A replay that fails late has found something all the same.
     found = finder.finish();
@@ -111,29 +111,29 @@ async function deletions(words: string[], from: Moment | undefined, to: Moment |
   out(`flushes, and deletions of ${keysMin} keys or more: ${found.length}; ${reporter.account}`);
 }
 
-/** Takes each --audit out of the words, and reads its file. */
-async function takeWriters(words: string[]): Promise<AuditedWriters> {
+/** Takes each --audit out of the arguments, and reads its file. */
+async function takeWriters(args: string[]): Promise<AuditedWriters> {
   const writers = new AuditedWriters();
-  for (let audit = takeOption(words, 'audit'); audit !== undefined; audit = takeOption(words, 'audit'))
+  for (let audit = takeOption(args, 'audit'); audit !== undefined; audit = takeOption(args, 'audit'))
     await writers.read(audit);
   return writers;
 }
 
 /** Reads the log of an object store or of a stopped node. */
 async function tail(
-  words: string[],
+  args: string[],
   to: Moment | undefined,
   observer: ChangeReporter,
   writers: AuditedWriters,
   progress: Progress,
   out: (text: string) => void,
 ): Promise<void> {
-  const nodeDir = takeOption(words, 'from-node');
+  const nodeDir = takeOption(args, 'from-node');
   const logger = warningsTo(out);
-  const ignoresCheckpoints = takeIgnoreCheckpoints(words);
-  const copy = new SecondCopy({ bytesMax: takeSize(words, 'memory'), ignoresCheckpoints, logger, observer, progress });
+  const ignoresCheckpoints = takeIgnoreCheckpoints(args);
+  const copy = new SecondCopy({ bytesMax: takeSize(args, 'memory'), ignoresCheckpoints, logger, observer, progress });
   if (nodeDir === undefined) {
-    const { store, clusterId, auditFile = '', known = [] } = await chooseStore(words);
+    const { store, clusterId, auditFile = '', known = [] } = await chooseStore(args);
     observer.knownMembers = known;
     try {
       await writers.readIfPossible(auditFile, out);
@@ -149,7 +149,7 @@ async function tail(
     }
     return;
   }
-  const node = await openSurvivingNode(path.resolve(nodeDir), words, logger);
+  const node = await openSurvivingNode(path.resolve(nodeDir), args, logger);
   observer.knownMembers = node.identity.members;
   try {
     const { remarks } = await copy.fromNode(node, to);

@@ -9,7 +9,7 @@
 import { timeText } from '../platform/terminal.ts';
 import type { Keyspace } from '../store/keyspace/keyspace.ts';
 import type { ChangeTaker, SeenChange } from './change-reporter.ts';
-import { byText, type ChangeRow, placeText, whatText, wordText } from './change-rows.ts';
+import { byText, type ChangeRow, placeText, whatText, argText } from './change-rows.ts';
 
 export const KEYS_MIN_DEFAULT = 1000;
 const OPEN_MS_PER_KEY = 100;
@@ -63,11 +63,11 @@ export class MassDeletions implements ChangeTaker {
   }
 
   take(seen: SeenChange): void {
-    const { after, cause, db, name, words } = seen.change;
+    const { after, cause, db, name, args } = seen.change;
     if (name === undefined) return this.#flushed(seen);
     if (HARMLESS.includes(cause)) return;
     // A list that is emptied by a pop is gone too, but is not deleted.
-    const isDeletion = after === 0 && ['DEL', 'UNLINK'].includes(wordText(words[0] ?? '').toUpperCase());
+    const isDeletion = after === 0 && ['DEL', 'UNLINK'].includes(argText(args[0] ?? '').toUpperCase());
     const sender = this.#senderOf(seen, isDeletion);
     if (isDeletion) this.#deleted(`${db} ${cause} ${sender}`, name, seen);
   }
@@ -93,12 +93,12 @@ export class MassDeletions implements ChangeTaker {
     return sender;
   }
 
-  #flushed({ change: { db, words }, index, row: rowOf }: SeenChange): void {
+  #flushed({ change: { db, args }, index, row: rowOf }: SeenChange): void {
     const row = rowOf();
     const held = this.#sizes.flatMap((size, number) =>
       size > 0 && (db ?? number) === number ? [`${size} in db ${number}`] : [],
     );
-    const isSwap = wordText(words[0] ?? '').toUpperCase() === 'SWAPDB';
+    const isSwap = argText(args[0] ?? '').toUpperCase() === 'SWAPDB';
     const effect = isSwap ? 'databases swapped' : `keys gone: ${held.join(', ') || 'none'}`;
     this.#findings.push({ row, index, text: `${whatText(row)}  -> ${effect}` });
   }
@@ -139,7 +139,7 @@ export class MassDeletions implements ChangeTaker {
     this.#runs.delete(id);
     if (keys < this.#keysMin) return;
     const until = lastIndex === index ? '' : `, until entry ${lastIndex} of ${timeText(lastMs)}`;
-    const text = `${wordText(String(row.cause))} ${wordText(`${prefix}*`)}  -> keys gone: ${keys} of ${keysBefore}${until}`;
+    const text = `${argText(String(row.cause))} ${argText(`${prefix}*`)}  -> keys gone: ${keys} of ${keysBefore}${until}`;
     this.#findings.push({ row, index, text });
   }
 }

@@ -92,10 +92,10 @@ export async function addressOf(
   return { ...rest, host, port: named.tls === undefined ? clientPort : await tlsPortAt(client, clientPort) };
 }
 
-async function connectLeader(words: string[], verb: string): Promise<RespClient> {
-  const target = await takeTarget(words);
+async function connectLeader(args: string[], verb: string): Promise<RespClient> {
+  const target = await takeTarget(args);
   if (target === undefined) throw wrong(`${verb} needs --to host:port, a member of the cluster`);
-  if (words.length > 0) throw wrong(`${verb} does not take '${words[0]}'`);
+  if (args.length > 0) throw wrong(`${verb} does not take '${args[0]}'`);
   return leaderAt(target);
 }
 
@@ -127,8 +127,8 @@ export async function atLeader<T>(member: RespAddress, ask: (client: RespClient)
 }
 
 export async function members(args: readonly string[]): Promise<void> {
-  const words = [...args];
-  const client = await connectLeader(words, 'members');
+  const rest = [...args];
+  const client = await connectLeader(rest, 'members');
   try {
     const leader = fieldsOf(await client.ask('HOLDFAST', 'STATUS')).get('leader');
     const rows = (await membersAt(client)).map((member) => [
@@ -150,17 +150,17 @@ function takeAddressed(
   args: readonly string[],
   verb: string,
   example: string,
-): { readonly name: string; readonly address: string; readonly words: string[] } {
-  const [name, address, ...words] = args;
+): { readonly name: string; readonly address: string; readonly rest: string[] } {
+  const [name, address, ...rest] = args;
   if (name === undefined || address === undefined || name.startsWith('--') || address.startsWith('--')) {
     throw wrong(`${verb} needs a name and an address: ${verb} ${example} --to host:port`);
   }
-  return { name, address, words };
+  return { name, address, rest };
 }
 
 export async function addNode(args: readonly string[]): Promise<void> {
-  const { name, address, words } = takeAddressed(args, 'addnode', 'n4 10.0.0.4:16379/6379');
-  const client = await connectLeader(words, 'addnode');
+  const { name, address, rest } = takeAddressed(args, 'addnode', 'n4 10.0.0.4:16379/6379');
+  const client = await connectLeader(rest, 'addnode');
   try {
     await client.ask('HOLDFAST', 'ADDNODE', name, address);
     print(
@@ -174,8 +174,8 @@ export async function addNode(args: readonly string[]): Promise<void> {
 }
 
 export async function moveNode(args: readonly string[]): Promise<void> {
-  const { name, address, words } = takeAddressed(args, 'movenode', 'n2 10.0.0.9:16379/6379');
-  const client = await connectLeader(words, 'movenode');
+  const { name, address, rest } = takeAddressed(args, 'movenode', 'n2 10.0.0.9:16379/6379');
+  const client = await connectLeader(rest, 'movenode');
   try {
     await client.ask('HOLDFAST', 'MOVENODE', name, address);
     print(`all members now connect to ${name} at ${address}.`);
@@ -185,12 +185,12 @@ export async function moveNode(args: readonly string[]): Promise<void> {
 }
 
 export async function removeNode(args: readonly string[]): Promise<void> {
-  const words = [...args];
-  const [name] = words.splice(0, 1);
+  const rest = [...args];
+  const [name] = rest.splice(0, 1);
   if (name === undefined || name.startsWith('--'))
     throw wrong('removenode needs the name of a member: removenode n2 --to host:port');
-  const isForced = takeFlag(words, 'force');
-  const client = await connectLeader(words, 'removenode');
+  const isForced = takeFlag(rest, 'force');
+  const client = await connectLeader(rest, 'removenode');
   try {
     await client.ask('HOLDFAST', 'REMOVENODE', name, ...(isForced ? ['FORCE'] : []));
     print(

@@ -8,10 +8,10 @@ import { savedText } from '../platform/text-file.ts';
 
 const wrong = (text: string): OperationalError => new OperationalError('CONFIG', `command line: ${text}`);
 
-/** Takes `--password-file FILE` and `--askpass`, with `prefix` before their names, out of the words. */
-export async function takeSecret(words: string[], prefix: '' | 'source-' | 'target-'): Promise<string | undefined> {
-  const file = takeOption(words, `${prefix}password-file`);
-  const isAsked = takeFlag(words, `${prefix}askpass`);
+/** Takes `--password-file FILE` and `--askpass`, with `prefix` before their names, out of the arguments. */
+export async function takeSecret(args: string[], prefix: '' | 'source-' | 'target-'): Promise<string | undefined> {
+  const file = takeOption(args, `${prefix}password-file`);
+  const isAsked = takeFlag(args, `${prefix}askpass`);
   if (file !== undefined && isAsked)
     throw wrong(`--${prefix}password-file and --${prefix}askpass cannot be used together`);
   if (file !== undefined) return firstLineOf(file, `--${prefix}password-file`);

@@ -34,12 +34,12 @@ const resized = (target: RespAddress, size: number): Promise<string[]> =>
   });
 
 export async function resize(args: readonly string[]): Promise<void> {
-  const [sizeText = '', ...words] = args;
+  const [sizeText = '', ...rest] = args;
   if (!/^[1-9]\d?$/.test(sizeText)) throw wrong('resize needs the number of members: resize 5 --to host:port');
-  const waitMs = takeWaitMs(words, WAIT_SECONDS_DEFAULT);
-  const target = await takeTarget(words);
+  const waitMs = takeWaitMs(rest, WAIT_SECONDS_DEFAULT);
+  const target = await takeTarget(rest);
   if (target === undefined) throw wrong('resize needs --to host:port, a member of the cluster');
-  if (words.length > 0) throw wrong(`resize does not take '${words[0]}'`);
+  if (rest.length > 0) throw wrong(`resize does not take '${rest[0]}'`);
   const size = Number(sizeText);
   for (const untilMs = performance.now() + waitMs; ; await pause(PAUSE_MS)) {
     try {

@@ -63,14 +63,14 @@ interface Beginning {
 
 /** `shards`: all shards of the moment that is restored, if a backup names them. */
 export async function restore(args: readonly string[], shards?: readonly string[]): Promise<void> {
-  const words = [...args];
-  const node = takeOption(words, 'from-node');
-  const order = takeOrder(words, node !== undefined);
+  const rest = [...args];
+  const node = takeOption(rest, 'from-node');
+  const order = takeOrder(rest, node !== undefined);
   const { line, out, events } = restoreLines();
   const beginning =
     node === undefined
-      ? await ofStore(words, order, events.progress, out)
-      : await ofNode(path.resolve(node), words, order, events.progress, out);
+      ? await ofStore(rest, order, events.progress, out)
+      : await ofNode(path.resolve(node), rest, order, events.progress, out);
   if (beginning === undefined) {
     out('dry run: nothing was written');
     return;
@@ -105,12 +105,12 @@ type Out = (text: string) => void;
 
 /** Returns undefined after a dry run. */
 async function ofStore(
-  words: string[],
+  args: string[],
   { target = END, dir, dryRun, copy }: Order,
   progress: Progress,
   out: Out,
 ): Promise<Beginning | undefined> {
-  const { store, clusterId, members } = await chooseStore(words);
+  const { store, clusterId, members } = await chooseStore(args);
   try {
     const logger = warningsTo(out);
     out(`cluster ${clusterId} in ${store.location}`);
@@ -135,13 +135,13 @@ async function ofStore(
 /** Uses what a node has left, and the named object store or its own, if any. */
 async function ofNode(
   nodeDir: string,
-  words: string[],
+  args: string[],
   { target, dir, dryRun, copy }: Order,
   progress: Progress,
   out: Out,
 ): Promise<Beginning | undefined> {
   const logger = warningsTo(out);
-  const node = await openSurvivingNode(nodeDir, words, logger);
+  const node = await openSurvivingNode(nodeDir, args, logger);
   try {
     const {
       store,
@@ -165,17 +165,17 @@ async function ofNode(
 }
 
 /** `isAll`: everything is restored if no moment is given. */
-function takeOrder(words: string[], isAll: boolean): Order {
-  const target = takeTarget(words);
-  const dryRun = takeFlag(words, 'dry-run');
-  const dir = takeOption(words, 'dir');
-  const nodes = nodesOf(takeOption(words, 'nodes'));
+function takeOrder(args: string[], isAll: boolean): Order {
+  const target = takeTarget(args);
+  const dryRun = takeFlag(args, 'dry-run');
+  const dir = takeOption(args, 'dir');
+  const nodes = nodesOf(takeOption(args, 'nodes'));
   if (target === undefined && !isAll)
     throw wrong(
       'restore needs --at, with a time such as 2026-01-31T12:00:00Z, a time ago such as -90m, or a log index',
     );
   if (dir === undefined && !dryRun) throw wrong('restore needs --dir NEW, a directory that does not exist yet');
-  const copy = { ...takeMemoryAndTier(words), ignoresCheckpoints: takeIgnoreCheckpoints(words) };
+  const copy = { ...takeMemoryAndTier(args), ignoresCheckpoints: takeIgnoreCheckpoints(args) };
   return { target, dir: path.resolve(dir ?? '.'), nodes, dryRun, copy };
 }
 
@@ -198,8 +198,8 @@ function nodesOf(text: string | undefined): Order['nodes'] {
 }
 
 /** Takes --at, or one of its former names, which each accept only one kind of moment. */
-function takeTarget(words: string[]): Moment | undefined {
-  const given = ['at', 'to-time', 'to-index'].map((name) => takeOption(words, name));
+function takeTarget(args: string[]): Moment | undefined {
+  const given = ['at', 'to-time', 'to-index'].map((name) => takeOption(args, name));
   if (given.filter((text) => text !== undefined).length > 1)
     throw wrong('--to-time and --to-index are former names of --at; give only one');
   const [at, toTime, toIndex] = given;

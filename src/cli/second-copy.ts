@@ -54,7 +54,7 @@ export interface CopyOrder {
   readonly logger: Logger;
   readonly observer?: ReplayObserver | undefined;
   readonly progress: Progress;
-  /** Words that end a refusal, for a user who has no command line. */
+  /** Text that ends a refusal, for a user who has no command line. */
   readonly advice?: string | undefined;
 }
 
@@ -70,15 +70,15 @@ export interface IncrementalCopy {
   apply(segment: StoredSegment, lastIndex: number): Promise<void>;
 }
 
-/** Takes `--memory SIZE` and `--tier-dir DIR` out of the words, for a command that keeps no key's handle. */
-export const takeMemoryAndTier = (words: string[]): Pick<CopyOrder, 'bytesMax' | 'tierDir'> => ({
-  bytesMax: takeSize(words, 'memory'),
-  tierDir: takeOption(words, 'tier-dir') ?? null,
+/** Takes `--memory SIZE` and `--tier-dir DIR` out of the arguments, for a command that keeps no key's handle. */
+export const takeMemoryAndTier = (args: string[]): Pick<CopyOrder, 'bytesMax' | 'tierDir'> => ({
+  bytesMax: takeSize(args, 'memory'),
+  tierDir: takeOption(args, 'tier-dir') ?? null,
 });
 
-/** Takes `--ignore-checkpoints yes` or `no` out of the words. */
-export function takeIgnoreCheckpoints(words: string[]): boolean {
-  const answer = takeOption(words, 'ignore-checkpoints') ?? 'no';
+/** Takes `--ignore-checkpoints yes` or `no` out of the arguments. */
+export function takeIgnoreCheckpoints(args: string[]): boolean {
+  const answer = takeOption(args, 'ignore-checkpoints') ?? 'no';
   if (answer !== 'yes' && answer !== 'no')
     throw new OperationalError('CONFIG', `command line: --ignore-checkpoints must be yes or no, not '${answer}'`);
   return answer === 'yes';

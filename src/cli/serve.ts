@@ -39,9 +39,9 @@ function observersOf(loaded: LoadedConfig): 'anywhere' | 'here' | 'none' {
 }
 
 /** Returns the configuration if it is sound and says `member-data no`. Such a member has no users, so none are read. */
-function witnessConfig(file: string | undefined, words: readonly string[]): LoadedConfig | undefined {
+function witnessConfig(file: string | undefined, args: readonly string[]): LoadedConfig | undefined {
   try {
-    const loaded = readConfig(nodeConfigFiles, file, words, () => []);
+    const loaded = readConfig(nodeConfigFiles, file, args, () => []);
     return loaded.values['member-data'] ? undefined : loaded;
   } catch (thrown) {
     // The caller's loadConfig reports these mistakes, together with those of the users.
@@ -66,8 +66,8 @@ export async function start(file: string | undefined, directives: readonly strin
 /** Ends the process when the node stops. */
 export async function serve(file: string | undefined, directives: readonly string[], isByStart = false): Promise<void> {
   const launch = { create: watchParent()?.create, isByStart };
-  const words = [...directives];
-  const witness = witnessConfig(file, words);
+  const args = [...directives];
+  const witness = witnessConfig(file, args);
   if (witness !== undefined) {
     demandNoRecovery(witness.values);
     for (const flag of [...V8_FLAGS, ...V8_FLAGS_WITNESS]) setFlagsFromString(flag);
@@ -78,12 +78,12 @@ export async function serve(file: string | undefined, directives: readonly strin
     import('../node/load-config.ts'),
     import('../node/access.ts'),
   ]);
-  let loaded = loadConfig(nodeConfigFiles, file, words);
+  let loaded = loadConfig(nodeConfigFiles, file, args);
   demandNoRecovery(loaded.values);
   if (clientPortOf(loaded.values) === 0 && loaded.values.unixsocket === '') {
-    // Everything is derived from the words, even the snapshotter's configuration.
-    words.push('--port', String(await freePorts(1)));
-    loaded = loadConfig(nodeConfigFiles, file, words);
+    // Everything is derived from the arguments, even the snapshotter's configuration.
+    args.push('--port', String(await freePorts(1)));
+    loaded = loadConfig(nodeConfigFiles, file, args);
   }
   for (const flag of [...V8_FLAGS, ...(loaded.values.peers.length > 0 ? V8_FLAGS_AMONG_PEERS : [])])
     setFlagsFromString(flag);
@@ -92,5 +92,5 @@ export async function serve(file: string | undefined, directives: readonly strin
   const tls = await tlsOf(loaded.values);
   const consensus = new ConsensusThread(loaded.values, observersOf(loaded), tls?.forPeers(), launch);
   const { Node } = await import('../node/node.ts');
-  await new Node(loaded, [...(file === undefined ? [] : [file]), ...words], consensus, access, tls).start();
+  await new Node(loaded, [...(file === undefined ? [] : [file]), ...args], consensus, access, tls).start();
 }

@@ -3,9 +3,9 @@ import { OperationalError } from '../base/errors.ts';
 import { takeOption } from '../platform/options.ts';
 import { parseBytes } from '../server/config/config-kinds.ts';
 
-/** Takes `--name SIZE` out of the words, and returns bytes. */
-export function takeSize(words: string[], name: string): number | undefined {
-  const text = takeOption(words, name);
+/** Takes `--name SIZE` out of the arguments, and returns bytes. */
+export function takeSize(args: string[], name: string): number | undefined {
+  const text = takeOption(args, name);
   if (text === undefined) return undefined;
   const bytes = parseBytes(text);
   if (bytes === undefined)

@@ -19,16 +19,16 @@ import { takeTarget } from './target.ts';
 const POLL_MS = 200;
 
 export async function snapshotCommand(args: readonly string[]): Promise<void> {
-  const [verb, ...words] = args;
+  const [verb, ...rest] = args;
   switch (verb) {
     case 'list':
-      return list(words);
+      return list(rest);
     case 'verify':
-      return verify(words);
+      return verify(rest);
     case 'export':
-      return exportRdb(words);
+      return exportRdb(rest);
     case 'create':
-      return create(words);
+      return create(rest);
     default:
       throw new OperationalError(
         'CONFIG',
@@ -37,8 +37,8 @@ export async function snapshotCommand(args: readonly string[]): Promise<void> {
   }
 }
 
-async function list(words: string[]): Promise<void> {
-  const { store, clusterId } = await chooseStore(words);
+async function list(args: string[]): Promise<void> {
+  const { store, clusterId } = await chooseStore(args);
   const catalog = await readCatalog(store, clusterId);
   print(`cluster ${clusterId} in ${store.location}`);
   const rows = catalog.snapshots.map((snapshot) => {
@@ -81,11 +81,11 @@ function archiveText({ segments, snapshots }: Catalog): string {
   );
 }
 
-async function exportRdb(words: string[]): Promise<void> {
-  const out = takeOption(words, 'out');
+async function exportRdb(args: string[]): Promise<void> {
+  const out = takeOption(args, 'out');
   if (out === undefined) throw new OperationalError('CONFIG', 'command line: snapshot export needs --out FILE.rdb');
-  const index = takeOption(words, 'index');
-  const { store, clusterId } = await chooseStore(words);
+  const index = takeOption(args, 'index');
+  const { store, clusterId } = await chooseStore(args);
   const { manifest } = chooseSnapshot(await readCatalog(store, clusterId), index);
   const file = path.resolve(out);
   const part = partOf(manifest, 'data');
@@ -122,12 +122,11 @@ async function exportRdb(words: string[]): Promise<void> {
 }
 
 /** Waits until a snapshot with everything written so far is published. */
-async function create(words: string[]): Promise<void> {
-  const target = await takeTarget(words);
+async function create(args: string[]): Promise<void> {
+  const target = await takeTarget(args);
   if (target === undefined)
     throw new OperationalError('CONFIG', 'command line: snapshot create needs --to host:port, a node of the cluster');
-  if (words.length > 0)
-    throw new OperationalError('CONFIG', `command line: snapshot create does not take '${words[0]}'`);
+  if (args.length > 0) throw new OperationalError('CONFIG', `command line: snapshot create does not take '${args[0]}'`);
   const client = await RespClient.connect(target);
   const line = new ProgressLine();
   const startedMs = performance.now();

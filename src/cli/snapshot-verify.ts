@@ -40,11 +40,11 @@ export function chooseSnapshot(catalog: Catalog, text: string | undefined): Soun
 }
 
 /** Fails if the backup is damaged. A result that cannot be recorded changes nothing about that. */
-export async function verify(words: string[]): Promise<void> {
-  const isAll = takeFlag(words, 'all');
-  const index = takeOption(words, 'index');
-  const memory = takeMemoryAndTier(words);
-  const choice = await chooseStore(words);
+export async function verify(args: string[]): Promise<void> {
+  const isAll = takeFlag(args, 'all');
+  const index = takeOption(args, 'index');
+  const memory = takeMemoryAndTier(args);
+  const choice = await chooseStore(args);
   try {
     const catalog = await readCatalog(choice.store, choice.clusterId);
     const verifier = new Verifier(choice, catalog, memory);

@@ -16,32 +16,32 @@ import { takeSecret } from './password.ts';
 const PASSWORD_VARIABLE = 'REDISCLI_AUTH';
 
 /** Returns undefined if no node is named. */
-export async function takeTarget(words: string[], option: 'to' | 'from' = 'to'): Promise<RespAddress | undefined> {
-  const at = takeOption(words, option);
-  const config = takeOption(words, 'config');
+export async function takeTarget(args: string[], option: 'to' | 'from' = 'to'): Promise<RespAddress | undefined> {
+  const at = takeOption(args, option);
+  const config = takeOption(args, 'config');
   // An address alone may be any server's, which must not get the password of the environment's node.
   const loaded =
     config !== undefined ? loadConfig(nodeConfigFiles, config, []) : at === undefined ? environmentConfig() : undefined;
   if (at === undefined && loaded === undefined) return undefined;
-  const files = takeTlsFiles(words, '');
-  const isTls = takeFlag(words, 'tls');
+  const files = takeTlsFiles(args, '');
+  const isTls = takeFlag(args, 'tls');
   if (!isTls && Object.keys(files).length > 0)
     throw new OperationalError('CONFIG', 'command line: --cacert, --cert and --key need --tls');
   const own = loaded === undefined ? undefined : ownClientAddress(loaded.values);
   return {
     ...(at === undefined ? own! : { ...parseAddress(at, ''), tls: own?.tls }),
     ...(isTls ? { tls: () => ({ options: files }) } : {}),
-    ...(await takeLogin(words, own)),
+    ...(await takeLogin(args, own)),
   };
 }
 
 type Login = Pick<RespAddress, 'user' | 'password' | 'passwordFrom'>;
 
 /** `own`: login from the named configuration. */
-async function takeLogin(words: string[], own: Login | undefined): Promise<Login> {
-  const user = takeOption(words, 'user');
-  const shown = takeOption(words, 'password');
-  const secret = await takeSecret(words, '');
+async function takeLogin(args: string[], own: Login | undefined): Promise<Login> {
+  const user = takeOption(args, 'user');
+  const shown = takeOption(args, 'password');
+  const secret = await takeSecret(args, '');
   if (shown !== undefined && secret !== undefined)
     throw new OperationalError(
       'CONFIG',
@@ -60,16 +60,16 @@ function passwordInEnvironment(): Login {
 }
 
 /** Reads the files of `--prefix-cacert` and so on. */
-export function takeTlsFiles(words: string[], prefix: string): SecureContextOptions {
+export function takeTlsFiles(args: string[], prefix: string): SecureContextOptions {
   return {
-    ...fileOf(words, `${prefix}cacert`, 'ca'),
-    ...fileOf(words, `${prefix}cert`, 'cert'),
-    ...fileOf(words, `${prefix}key`, 'key'),
+    ...fileOf(args, `${prefix}cacert`, 'ca'),
+    ...fileOf(args, `${prefix}cert`, 'cert'),
+    ...fileOf(args, `${prefix}key`, 'key'),
   };
 }
 
-function fileOf(words: string[], option: string, name: 'ca' | 'cert' | 'key'): SecureContextOptions {
-  const file = takeOption(words, option);
+function fileOf(args: string[], option: string, name: 'ca' | 'cert' | 'key'): SecureContextOptions {
+  const file = takeOption(args, option);
   if (file === undefined) return {};
   try {
     return { [name]: savedText(readFileSync(file)) };

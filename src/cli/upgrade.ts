@@ -31,12 +31,12 @@ interface Process {
 }
 
 export async function upgrade(args: readonly string[]): Promise<void> {
-  const words = [...args];
-  if (takeFlag(words, 'finish')) return finishUpgrade(words);
-  const to = await takeTarget(words);
-  const command = takeOption(words, 'restart');
-  const waitMs = 1000 * Number(takeOption(words, 'wait-seconds') ?? WAIT_SECONDS);
-  if (to === undefined || command === undefined || !(waitMs > 0) || words.length > 0) {
+  const rest = [...args];
+  if (takeFlag(rest, 'finish')) return finishUpgrade(rest);
+  const to = await takeTarget(rest);
+  const command = takeOption(rest, 'restart');
+  const waitMs = 1000 * Number(takeOption(rest, 'wait-seconds') ?? WAIT_SECONDS);
+  if (to === undefined || command === undefined || !(waitMs > 0) || rest.length > 0) {
     throw new OperationalError(
       'CONFIG',
       `command line: holdfast upgrade --to host:port --restart 'ssh root@$HOST systemctl restart holdfast' [--wait-seconds N] [--askpass] [--tls ...], or holdfast upgrade --finish --to host:port`,

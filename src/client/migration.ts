@@ -10,7 +10,7 @@ import { latin1Of } from '../base/latin1.ts';
 import type { Migration } from '../commands/keys/migration.ts';
 import { lookupCurrent } from '../platform/names/lookups.ts';
 import type { RespValue } from '../resp/reply-parser.ts';
-import { errorOf, RespClient, type RespAddress, type Word } from './resp-client.ts';
+import { errorOf, RespClient, type RespAddress, type Arg } from './resp-client.ts';
 
 /** Keys moved together. If one changes, all must be sent again, each alone. */
 const KEYS_PER_BATCH = 64;
@@ -78,8 +78,8 @@ class Mover {
       throw new Ended(CONNECT);
     });
     this.#target = target;
-    const greetings: Word[][] = [...(credentials.length === 0 ? [] : [['AUTH', ...credentials]]), ['SELECT', targetDb]];
-    for (const reply of await this.#there(greetings.map((words) => target.send(words)))) {
+    const greetings: Arg[][] = [...(credentials.length === 0 ? [] : [['AUTH', ...credentials]]), ['SELECT', targetDb]];
+    for (const reply of await this.#there(greetings.map((args) => target.send(args)))) {
       const error = errorOf(reply);
       if (error !== undefined) throw new Ended(refusalOf(error));
     }
@@ -105,9 +105,9 @@ class Mover {
     const sending: Promise<RespValue>[] = [];
     const sent: Uint8Array[] = [];
     for (const key of keys) {
-      const words = await this.#restoring(key);
-      if (words === undefined) continue;
-      const reply = target.send(words);
+      const args = await this.#restoring(key);
+      if (args === undefined) continue;
+      const reply = target.send(args);
       // Errors are handled where the answer is awaited.
       reply.catch(() => undefined);
       sending.push(reply);
@@ -132,7 +132,7 @@ class Mover {
   }
 
   /** Returns the command that gives the target this key's present state, if it needs one. */
-  async #restoring(key: Uint8Array): Promise<readonly Word[] | undefined> {
+  async #restoring(key: Uint8Array): Promise<readonly Arg[] | undefined> {
     const wasSent = this.#sent.has(latin1Of(key));
     const [dump, ttl] = await this.#ask([
       ['DUMP', key],
@@ -149,13 +149,13 @@ class Mover {
     ];
   }
 
-  async #here(words: readonly Word[]): Promise<RespValue> {
-    return (await this.#ask([words]))[0]!;
+  async #here(args: readonly Arg[]): Promise<RespValue> {
+    return (await this.#ask([args]))[0]!;
   }
 
   /** Asks this node. An error ends the migration, unless it begins with `tolerated`. */
-  async #ask(commands: readonly (readonly Word[])[], tolerated?: string): Promise<RespValue[]> {
-    const replies = commands.map((words) => this.#source.send(words));
+  async #ask(commands: readonly (readonly Arg[])[], tolerated?: string): Promise<RespValue[]> {
+    const replies = commands.map((args) => this.#source.send(args));
     this.#source.flush();
     const answers = await Promise.all(replies);
     for (const answer of answers) {

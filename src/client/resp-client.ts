@@ -6,9 +6,9 @@ import { OperationalError, errorText } from '../base/errors.ts';
 import { isReply } from '../base/refusals/frozen-replies.ts';
 import { credentialsOf, distrustOf, type TlsCredentials } from '../platform/tls-dial.ts';
 import { ReplyParser, type RespValue } from '../resp/reply-parser.ts';
-import type { Word } from '../server/links/connection.ts';
+import type { Arg } from '../server/links/connection.ts';
 
-export type { Word };
+export type { Arg };
 
 export interface RespAddress {
   readonly host: string;
@@ -161,24 +161,24 @@ export class RespClient {
   }
 
   /** Rejects if the reply is an error. */
-  async ask(...words: readonly Word[]): Promise<RespValue> {
-    return okay(await this.sendNow(words), words, this.address);
+  async ask(...args: readonly Arg[]): Promise<RespValue> {
+    return okay(await this.sendNow(args), args, this.address);
   }
 
-  async askText(...words: readonly Word[]): Promise<string> {
-    return textOf(await this.ask(...words));
+  async askText(...args: readonly Arg[]): Promise<string> {
+    return textOf(await this.ask(...args));
   }
 
   /** Sends a command at once. The reply may be an error. */
-  sendNow(words: readonly Word[]): Promise<RespValue> {
-    const reply = this.send(words);
+  sendNow(args: readonly Arg[]): Promise<RespValue> {
+    const reply = this.send(args);
     this.flush();
     return reply;
   }
 
   /** Queues a command until `flush`, or until enough has gathered. The reply may be an error. */
-  send(words: readonly Word[]): Promise<RespValue> {
-    return this.sendParts(encode(words));
+  send(args: readonly Arg[]): Promise<RespValue> {
+    return this.sendParts(encode(args));
   }
 
   /** Queues a command in RESP, in any number of parts. */
@@ -253,11 +253,11 @@ export class RespClient {
   }
 }
 
-function encode(words: readonly Word[]): Uint8Array[] {
+function encode(args: readonly Arg[]): Uint8Array[] {
   const parts: Uint8Array[] = [];
-  let head = `*${words.length}\r\n`;
-  for (const word of words) {
-    const bytes = word instanceof Uint8Array ? word : Buffer.from(String(word), 'utf8');
+  let head = `*${args.length}\r\n`;
+  for (const arg of args) {
+    const bytes = arg instanceof Uint8Array ? arg : Buffer.from(String(arg), 'utf8');
     parts.push(Buffer.from(`${head}$${bytes.length}\r\n`, 'latin1'), bytes);
     head = '\r\n';
   }
@@ -270,15 +270,15 @@ export function errorOf(reply: RespValue): string | undefined {
   return reply.kind === 'blobError' ? Buffer.from(reply.bytes).toString('utf8') : undefined;
 }
 
-function okay(reply: RespValue, words: readonly Word[], address: string): RespValue {
+function okay(reply: RespValue, args: readonly Arg[], address: string): RespValue {
   const error = errorOf(reply);
   if (error === undefined) return reply;
   const command =
-    words[0] === 'AUTH'
+    args[0] === 'AUTH'
       ? 'AUTH'
-      : words
+      : args
           .slice(0, 2)
-          .filter((word) => typeof word === 'string')
+          .filter((arg) => typeof arg === 'string')
           .join(' ');
   throw new CommandRefused(`${address} answered ${command} with: ${error}`, error);
 }

@@ -12,7 +12,7 @@ import type {
 } from '../base/interfaces/publisher.ts';
 import { linkCodeOf } from '../base/refusals/frozen-link.ts';
 import type { RespValue } from '../resp/reply-parser.ts';
-import { errorOf, type RespAddress, RespClient, textOf, type Word } from './resp-client.ts';
+import { errorOf, type RespAddress, RespClient, textOf, type Arg } from './resp-client.ts';
 
 /** Longest wait for an answer. A publish waits for a majority; a slower node won't answer at all. */
 const ANSWER_MS_MAX = 30_000;
@@ -64,14 +64,14 @@ export class RespPublisher implements Publisher {
     manifestSha256,
     digest,
   }: PublishedSnapshot): Promise<'published' | 'stale'> {
-    const words = ['HOLDFAST', 'PUBLISH', index, term, manifestKey, manifestSha256, digest];
-    let error = errorOf(await this.#askAny(words));
+    const args = ['HOLDFAST', 'PUBLISH', index, term, manifestKey, manifestSha256, digest];
+    let error = errorOf(await this.#askAny(args));
     const moved = error === undefined ? null : MOVED.exec(error);
     if (moved !== null) {
       const { user, password, tls } = [...this.#members.values()][0]!.address;
       const elsewhere = new Connection({ host: moved[1]!, port: Number(moved[2]), user, password, tls });
       try {
-        error = errorOf(await elsewhere.ask(words));
+        error = errorOf(await elsewhere.ask(args));
       } finally {
         elsewhere.close();
       }
@@ -85,7 +85,7 @@ export class RespPublisher implements Publisher {
    * Asks the members in turn, the silent ones last. If an earlier one published without answering, the repeated publish
    * is stale. A refusal may be one member's alone: a member with a full disk even waits for this snapshot to get space.
    */
-  async #askAny(words: readonly Word[]): Promise<RespValue> {
+  async #askAny(args: readonly Arg[]): Promise<RespValue> {
     let last: unknown;
     let refusal: RespValue | undefined;
     const members = [...this.#members.values()];
@@ -95,7 +95,7 @@ export class RespPublisher implements Publisher {
       // The caller retries after a refusal, which is sooner than the timeout of a member that hangs.
       if (refusal !== undefined && isSilent(member)) continue;
       try {
-        const reply = await member.publishing.ask(words);
+        const reply = await member.publishing.ask(args);
         const error = errorOf(reply);
         if (error === undefined || MOVED.test(error) || linkCodeOf(error) === 'stale') return reply;
         if (error.startsWith('LOGONLY ')) last ??= new OperationalError('PEER', error);
@@ -167,12 +167,12 @@ class Connection {
     this.#address = address;
   }
 
-  async ask(words: readonly Word[]): Promise<RespValue> {
+  async ask(args: readonly Arg[]): Promise<RespValue> {
     if (this.#client?.closed !== false) this.#client = await RespClient.connect(this.#address);
     const client = this.#client;
     // `close()` was called while connecting: drop the connection; the request fails as if it had broken.
     if (this.#closed) client.close();
-    const reply = client.sendNow(words);
+    const reply = client.sendNow(args);
     const timer = setTimeout(() => client.close(), ANSWER_MS_MAX);
     try {
       return await reply;

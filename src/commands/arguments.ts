@@ -101,20 +101,20 @@ export const keptDeadline = (whenMs: number): number => Math.min(whenMs, DEADLIN
 
 /** Condition on a key's string, or on its digest. */
 export interface Comparison {
-  readonly word: string;
+  readonly keyword: string;
   readonly ofDigest: boolean;
   readonly wantsEqual: boolean;
 }
 
 const COMPARISONS: readonly Comparison[] = [
-  { word: 'IFEQ', ofDigest: false, wantsEqual: true },
-  { word: 'IFNE', ofDigest: false, wantsEqual: false },
-  { word: 'IFDEQ', ofDigest: true, wantsEqual: true },
-  { word: 'IFDNE', ofDigest: true, wantsEqual: false },
+  { keyword: 'IFEQ', ofDigest: false, wantsEqual: true },
+  { keyword: 'IFNE', ofDigest: false, wantsEqual: false },
+  { keyword: 'IFDEQ', ofDigest: true, wantsEqual: true },
+  { keyword: 'IFDNE', ofDigest: true, wantsEqual: false },
 ];
 
 export const comparisonAt = (args: Args, i: number): Comparison | undefined =>
-  COMPARISONS.find(({ word }) => args.is(i, word));
+  COMPARISONS.find(({ keyword }) => args.is(i, keyword));
 
 export class StringOptions {
   nx = false;

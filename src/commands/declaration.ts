@@ -85,7 +85,7 @@ export type Complete<T> = {
 interface CommandTraits {
   /** Arguments after the name, in the notation of usage.ts: "key [NX|XX] [EX seconds]". Empty if there are none. */
   readonly usage: string;
-  /** Number of words, with the names of command and subcommand. Negative means at least. */
+  /** Number of arguments, with the names of command and subcommand. Negative means at least. */
   readonly arity: number;
   readonly class: CommandClass;
   readonly insideExec: InsideExec;
@@ -98,12 +98,12 @@ interface CommandTraits {
   /** Distance between counted keys, if not 1. */
   readonly countedStep?: number;
   /** Options before a key, or with `all` before keys to the end, and their first possible place. For COMMAND INFO. */
-  readonly keyWords?: ReadonlyArray<{ readonly word: string; readonly from: number; readonly all?: boolean }>;
+  readonly keywordSpecs?: ReadonlyArray<{ readonly keyword: string; readonly from: number; readonly all?: boolean }>;
   /**
-   * Word before the keys, which are the first half of what follows, and its first possible place. For COMMAND INFO:
+   * Keyword before the keys, which are the first half of what follows, and its first possible place. For COMMAND INFO:
    * `keysFrom` finds the keys.
    */
-  readonly keysBehind?: { readonly word: string; readonly from: number };
+  readonly keysBehind?: { readonly keyword: string; readonly from: number };
   /** Redis's flags of the key specs (RO, RW, OW, RM plus access, update, insert, delete). */
   readonly keyFlags?: readonly string[];
   /** Returns a key's flags if they depend on the arguments (Redis's variable_flags). */
@@ -176,7 +176,7 @@ interface CommandTraits {
 }
 
 export interface CommandDeclaration extends Complete<CommandTraits> {
-  /** Lower case; for a subcommand its own word only ("getname"). */
+  /** Lower case; for a subcommand its own name only ("getname"). */
   readonly name: string;
   readonly written: CommandDeclaration | undefined;
   /** Session command that replaces a write outside transactions and bypasses the log (PUBLISH). */

@@ -25,7 +25,7 @@ export const firstKeyIsLive: NoChangeTest = (args, db, nowMs) => {
   return key !== 0 && !db.isExpired(key, nowMs);
 };
 
-/** For SET in the forms that locks use: NX comes first, or behind EX or PX. Elsewhere the word may be a value. */
+/** For SET in the forms that locks use: NX comes first, or behind EX or PX. Elsewhere the text NX may be a value. */
 export const lockIsTaken: NoChangeTest = (args, db, nowMs) => {
   const at = args.count > 5 && (args.is(3, 'EX') || args.is(3, 'PX')) ? 5 : 3;
   return at < args.count && args.is(at, 'NX') && firstKeyIsLive(args, db, nowMs);

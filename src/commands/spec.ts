@@ -19,8 +19,8 @@ export type Handler = (context: CommandContext) => void;
 
 /** Form of a command that gives an id to the write inside it. The id goes into the envelope of that write's record. */
 export interface Wrapper {
-  /** Number of words before the inner command. The last of them is the id. */
-  readonly words: number;
+  /** Number of arguments before the inner command. The last of them is the id. */
+  readonly argCount: number;
   /** Error between MULTI and EXEC, for all inner commands but EXEC. */
   readonly inMultiError: string;
   idError(bytes: Uint8Array, start: number, end: number): string | undefined;
@@ -44,7 +44,9 @@ interface Behaviour {
   readonly inTurn?: boolean;
   /** Returns what the command asks every node about its subscribers. */
   readonly asksNodes?: (args: Args) => SubscriptionQuery;
-  /** Returns the words (latin1) for the log in place of the client's, which may hold a password; or an error text. */
+  /**
+   * Returns the arguments (latin1) for the log in place of the client's, which may hold a password; or an error text.
+   */
   readonly forLog?: (args: Args, server: ServerApi, users: Users, session: SessionApi) => readonly string[] | string;
 }
 
@@ -97,7 +99,7 @@ function specOf(
     keysFrom: fields.keysFrom,
     keysCountedAt: fields.keysCountedAt,
     countedStep: fields.countedStep,
-    keyWords: fields.keyWords,
+    keywordSpecs: fields.keywordSpecs,
     keysBehind: fields.keysBehind,
     keyFlags: fields.keyFlags,
     keyFlagsFrom: fields.keyFlagsFrom,

@@ -132,7 +132,7 @@ export class CommandTable implements Declarations {
 
   /** Takes "get" or "config|get", in upper or lower case. */
   lookupName(name: string): CommandSpec | undefined {
-    const [command, sub, ...more] = name.split('|').map((word) => Buffer.from(word, 'latin1'));
+    const [command, sub, ...more] = name.split('|').map((part) => Buffer.from(part, 'latin1'));
     if (command === undefined || more.length > 0) return undefined;
     const spec = this.#commands.find(command, 0, command.length);
     if (spec === undefined || sub === undefined) return spec;

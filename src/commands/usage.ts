@@ -1,7 +1,7 @@
 // Parses a command's `usage` into the tree of arguments that COMMAND DOCS replies.
 //
 //   name  name:int     A value. Types: key, int, double, time, pattern, string. Without one, USUAL_TYPES decides.
-//   WORD  *  ""        A token, which the client sends as it is: any word that begins with no lower-case letter.
+//   WORD  *  ""        A token, which the client sends as it is: anything that begins with no lower-case letter.
 //   [a b]  (a b)       An optional group, and a required one.
 //   [NX|XX]  (a|b c)   One of several choices.
 //   key...  (a b)...   Once or more. [GET pattern]... repeats the token, [WEIGHTS weight...] only the value.
@@ -14,7 +14,7 @@ type ValueType = 'key' | 'integer' | 'double' | 'unix-time' | 'pattern' | 'strin
 export interface Argument {
   readonly name: string;
   readonly type: ValueType | 'pure-token' | 'oneof' | 'block';
-  /** Word that comes before the argument, or that is the argument if its type is pure-token. */
+  /** Keyword that comes before the argument, or that is the argument if its type is pure-token. */
   readonly token?: string;
   readonly optional?: boolean;
   readonly multiple?: boolean;
@@ -48,20 +48,20 @@ const USUAL_TYPES = new Map<string, ValueType>([
 ]);
 
 export function parseUsage(usage: string): Argument[] {
-  const words = usage
+  const tokens = usage
     .replace(/\.\.\.|[[\]()|]/g, ' $& ')
     .split(' ')
-    .filter((word) => word !== '');
-  const error = (): string => `bad usage '${usage}' before '${words.join(' ')}'`;
+    .filter((token) => token !== '');
+  const error = (): string => `bad usage '${usage}' before '${tokens.join(' ')}'`;
 
   function sequence(): Argument[] {
     const items: Argument[] = [];
-    while (words.length > 0 && !['|', ']', ')'].includes(words[0]!)) {
-      const word = words.shift()!;
-      assert(word !== '...', error);
-      let item = word === '(' ? group(')') : word === '[' ? { ...group(']'), optional: true } : single(word);
-      if (words[0] === '...') {
-        words.shift();
+    while (tokens.length > 0 && !['|', ']', ')'].includes(tokens[0]!)) {
+      const token = tokens.shift()!;
+      assert(token !== '...', error);
+      let item = token === '(' ? group(')') : token === '[' ? { ...group(']'), optional: true } : single(token);
+      if (tokens[0] === '...') {
+        tokens.shift();
         item = repeated(item);
       }
       items.push(item);
@@ -75,7 +75,7 @@ export function parseUsage(usage: string): Argument[] {
       const items = sequence();
       assert(items.length > 0, error);
       choices.push(blockOf(items));
-      const next = words.shift();
+      const next = tokens.shift();
       if (next === closing) break;
       assert(next === '|', error);
     }
@@ -83,16 +83,16 @@ export function parseUsage(usage: string): Argument[] {
   }
 
   const items = sequence();
-  assert(words.length === 0, error);
+  assert(tokens.length === 0, error);
   return withTokensJoined(items);
 }
 
-function single(word: string): Argument {
-  if (word === '""') return { name: 'empty-string', type: 'pure-token', token: '' };
-  if (!/^[a-z]/.test(word)) return { name: word.toLowerCase(), type: 'pure-token', token: word };
-  const [name = '', type] = word.split(':');
+function single(token: string): Argument {
+  if (token === '""') return { name: 'empty-string', type: 'pure-token', token: '' };
+  if (!/^[a-z]/.test(token)) return { name: token.toLowerCase(), type: 'pure-token', token };
+  const [name = '', type] = token.split(':');
   if (type === undefined) return { name, type: USUAL_TYPES.get(name) ?? 'string' };
-  return { name, type: must(TYPES.get(type), () => `unknown type in '${word}'`) };
+  return { name, type: must(TYPES.get(type), () => `unknown type in '${token}'`) };
 }
 
 function repeated(item: Argument): Argument {

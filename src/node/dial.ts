@@ -2,7 +2,7 @@
 import { errorText, OperationalError } from '../base/errors.ts';
 import { RespClient } from '../client/resp-client.ts';
 import type { RespValue } from '../resp/reply-parser.ts';
-import type { Connection, Dial, Word } from '../server/links/connection.ts';
+import type { Connection, Dial, Arg } from '../server/links/connection.ts';
 import type { NodeTls } from './node-tls.ts';
 
 export function dialWith(tls: Pick<NodeTls, 'identity'> | undefined): Dial {
@@ -51,10 +51,10 @@ class ClientConnection implements Connection {
     else use(this.#outcome);
   }
 
-  ask(words: readonly Word[], done: (reply: RespValue | OperationalError) => void): void {
+  ask(args: readonly Arg[], done: (reply: RespValue | OperationalError) => void): void {
     this.#afterConnect((outcome) => {
       if (outcome instanceof OperationalError) return queueMicrotask(() => done(outcome));
-      void outcome.sendNow(words).then(done, (thrown: unknown) => done(failureIn(thrown)));
+      void outcome.sendNow(args).then(done, (thrown: unknown) => done(failureIn(thrown)));
     });
   }
 

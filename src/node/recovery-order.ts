@@ -23,7 +23,7 @@ export function recoveryOrderOf(values: Readonly<ConfigValues>): RecoveryOrder |
   if (clusterId === undefined) return undefined;
   if (isFromSurvivor && values['restore-to-moment'].length > 0)
     throw wrong('restore-to-moment is set too; set only one');
-  const lastWord = rest.at(-1) === IGNORE_CHECKPOINTS ? rest.pop() : undefined;
+  const lastArg = rest.at(-1) === IGNORE_CHECKPOINTS ? rest.pop() : undefined;
   const survivor = isFromSurvivor ? rest.shift() : undefined;
   // A time ago is no moment here: it would be another one at each start, and on each node.
   const moment = rest.length === 1 ? fixedMomentOf(rest[0]!) : undefined;
@@ -34,9 +34,9 @@ export function recoveryOrderOf(values: Readonly<ConfigValues>): RecoveryOrder |
     );
   if (!isFromSurvivor && values['object-store'] === '')
     throw wrong('it needs an object-store; without one, use restore-from-survivor');
-  const words = [directive, clusterId, survivor, moment && momentText(moment), lastWord];
-  const text = words.filter((word) => word !== undefined).join(' ');
-  return { clusterId, survivor, moment, ignoresCheckpoints: lastWord !== undefined, text };
+  const args = [directive, clusterId, survivor, moment && momentText(moment), lastArg];
+  const text = args.filter((arg) => arg !== undefined).join(' ');
+  return { clusterId, survivor, moment, ignoresCheckpoints: lastArg !== undefined, text };
 }
 
 /** Keeps `holdfast serve`, which carries out no order, from running a cluster that is being replaced. */

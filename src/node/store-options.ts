@@ -91,24 +91,26 @@ export interface StoreChoice {
   readonly auditFile?: string;
 }
 
-/** Takes the options for a store and a cluster out of the words. Without --store, the rest names a configuration. */
-export async function chooseStore(words: string[]): Promise<StoreChoice> {
-  const option = optionName(words, 'store', 'from');
-  const url = takeOption(words, option);
-  const keyFile = takeOption(words, 'key-file');
-  const cluster = takeOption(words, 'cluster');
+/**
+ * Takes the options for a store and a cluster out of the arguments. Without --store, the rest names a configuration.
+ */
+export async function chooseStore(args: string[]): Promise<StoreChoice> {
+  const option = optionName(args, 'store', 'from');
+  const url = takeOption(args, option);
+  const keyFile = takeOption(args, 'key-file');
+  const cluster = takeOption(args, 'cluster');
   if (url !== undefined) {
-    const label = { name: takeOption(words, 'cluster-name') ?? '', shard: takeOption(words, 'shard') ?? '' };
-    if (words.length > 0)
-      throw new OperationalError('CONFIG', `command line: '${words.join(' ')}' cannot be used with --${option}`);
+    const label = { name: takeOption(args, 'cluster-name') ?? '', shard: takeOption(args, 'shard') ?? '' };
+    if (args.length > 0)
+      throw new OperationalError('CONFIG', `command line: '${args.join(' ')}' cannot be used with --${option}`);
     const store = await openStore(url, keyFile ?? '');
     const clusterId =
       cluster ?? (await chooseCluster(store, () => openStore(url, ''), { label, isRequired: isNamed(label) }));
     return { store, clusterId, keyFile: keyFile ?? '' };
   }
-  const [first, ...rest] = words;
+  const [first, ...rest] = args;
   const file = first === undefined || first.startsWith('--') ? undefined : first;
-  const loaded = loadConfig(nodeConfigFiles, file, file === undefined ? words : rest);
+  const loaded = loadConfig(nodeConfigFiles, file, file === undefined ? args : rest);
   const { values } = loaded;
   const own = nodeStoreOf(loaded);
   if (own === undefined || (own.isOwn && !fs.existsSync(own.url))) {
@@ -140,13 +142,13 @@ export async function chooseStore(words: string[]): Promise<StoreChoice> {
 export async function storeBeside(
   nodeDir: string,
   clusterId: string,
-  words: readonly string[],
+  args: readonly string[],
 ): Promise<{ readonly store: ObjectStore | undefined; readonly keyFile: string }> {
-  const others = [...words];
+  const others = [...args];
   const givenKeyFile = takeOption(others, 'key-file');
   const ofEnvironment = others.length === 0 ? environmentConfig()?.values : undefined;
   if (others.length > 0 || (ofEnvironment?.['object-store'] ?? '') !== '')
-    return chooseStore([...words, ...(words.includes('--cluster') ? [] : ['--cluster', clusterId])]);
+    return chooseStore([...args, ...(args.includes('--cluster') ? [] : ['--cluster', clusterId])]);
   const keyFile = givenKeyFile ?? ofEnvironment?.['object-store-key-file'] ?? '';
   const own = path.join(nodeDir, 'objects');
   return { store: fs.existsSync(own) ? await openStore(own, keyFile, { isOwn: true }) : undefined, keyFile };

@@ -28,15 +28,15 @@ export interface SurvivingNode {
   close(): void;
 }
 
-/** `words`: may name an object store, and the keys of store and log. */
-export async function openSurvivingNode(dir: string, words: readonly string[], logger: Logger): Promise<SurvivingNode> {
+/** `args`: may name an object store, and the keys of store and log. */
+export async function openSurvivingNode(dir: string, args: readonly string[], logger: Logger): Promise<SurvivingNode> {
   if (!fs.existsSync(dir))
     throw new OperationalError('DATA_DIR', `${dir} does not exist; give the data directory of a surviving node`);
   const identity = readIdentity(dir);
   const unlock = lockDirectory(dir);
   let store: ObjectStore | undefined;
   try {
-    const beside = await storeBeside(dir, identity.clusterId, words);
+    const beside = await storeBeside(dir, identity.clusterId, args);
     store = beside.store;
     const keys = LogKeys.of(beside.keyFile);
     const { log, account } = chooseLog(dir, identity, keys);

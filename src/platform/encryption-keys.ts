@@ -30,16 +30,16 @@ export class EncryptionKeys {
     let newest: { id: string; key: Uint8Array } | undefined;
     let plain: EncryptionKeys['plain'] = 'refused';
     text.split(/\r\n?|\n/).forEach((line, at) => {
-      const words = line.replace(/#.*/, '').trim().split(/\s+/);
-      if (words[0] === '') return;
-      if (words.length === 1 && words[0] === 'plain') {
+      const tokens = line.replace(/#.*/, '').trim().split(/\s+/);
+      if (tokens[0] === '') return;
+      if (tokens.length === 1 && tokens[0] === 'plain') {
         plain = 'readable';
         return;
       }
       const where = `${path}, line ${at + 1}`;
-      const [id = '', encoded = ''] = words;
+      const [id = '', encoded = ''] = tokens;
       // Messages must never contain the key.
-      if (words.length !== 2) throw refuse(`${where}: a line must be an id and a key, not ${words.length} words`);
+      if (tokens.length !== 2) throw refuse(`${where}: a line must be an id and a key, not ${tokens.length} words`);
       if (!ID.test(id))
         throw refuse(`${where}: an id must have 1 to 63 letters, digits and . _ -, and begin with a letter or a digit`);
       if (keys.has(id)) throw refuse(`${where}: key ${id} appears twice; a new key needs its own id`);

@@ -2,14 +2,14 @@
 import { OperationalError } from '../base/errors.ts';
 import type { Moment } from '../base/moment.ts';
 
-/** FILE is the first word if it is no directive. */
+/** FILE is the first argument if it is no directive. */
 export function split(args: readonly string[]): { file: string | undefined; directives: string[] } {
   const [first, ...rest] = args;
   if (first === undefined || first.startsWith('--')) return { file: undefined, directives: [...args] };
   return { file: first, directives: rest };
 }
 
-/** Takes `--name value` out of the words; the directives stay. */
+/** Takes `--name value` out of the arguments; the directives stay. */
 export function takeOption(args: string[], name: string): string | undefined {
   const at = args.indexOf(`--${name}`);
   if (at < 0) return undefined;
@@ -21,7 +21,7 @@ export function takeOption(args: string[], name: string): string | undefined {
   return value;
 }
 
-/** Returns the name by which the words give an option that earlier releases called `formerName`. */
+/** Returns the name by which the arguments give an option that earlier releases called `formerName`. */
 export function optionName(args: readonly string[], name: string, formerName: string): string {
   if (!args.includes(`--${formerName}`)) return name;
   if (args.includes(`--${name}`))
@@ -32,7 +32,7 @@ export function optionName(args: readonly string[], name: string, formerName: st
   return formerName;
 }
 
-/** Takes `--wait-seconds N` out of the words, and returns milliseconds. */
+/** Takes `--wait-seconds N` out of the arguments, and returns milliseconds. */
 export function takeWaitMs(args: string[], defaultSeconds: number): number {
   const seconds = takeOption(args, 'wait-seconds') ?? String(defaultSeconds);
   if (!/^\d{1,6}$/.test(seconds))
@@ -40,7 +40,7 @@ export function takeWaitMs(args: string[], defaultSeconds: number): number {
   return Number(seconds) * 1000;
 }
 
-/** Takes `--name`, without a value, out of the words. */
+/** Takes `--name`, without a value, out of the arguments. */
 export function takeFlag(args: string[], name: string): boolean {
   const at = args.indexOf(`--${name}`);
   if (at < 0) return false;

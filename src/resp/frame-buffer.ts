@@ -13,8 +13,8 @@ const ROOM_KEPT = MiB;
 /** Lengths up to which a loop over bytes, or over words, copies faster than a call into the runtime. */
 const LOOP_BYTES_MAX = 128;
 const LOOP_WORD_BYTES_MAX = 512;
-/** Most bytes of a word's head and line end. */
-const WORD_BYTES = 16;
+/** Most bytes of an argument's head and line end. */
+const ARG_OVERHEAD_BYTES = 16;
 const BILLION = 1e9;
 
 /** Bytes that can be read four at a time. */
@@ -44,23 +44,23 @@ export class FrameBuffer {
     if (this.bytes.length > ROOM_KEPT) this.#take(new Uint8Array(ROOM_MIN));
   }
 
-  /** Begins a frame. That many words must follow. */
-  frame(words: number): void {
-    this.#reserve(WORD_BYTES);
-    this.#head(0x2a, words);
+  /** Begins a frame. That many arguments must follow. */
+  frame(argCount: number): void {
+    this.#reserve(ARG_OVERHEAD_BYTES);
+    this.#head(0x2a, argCount);
   }
 
   span(from: Uint8Array, start: number, end: number): void {
-    this.#reserve(end - start + WORD_BYTES);
+    this.#reserve(end - start + ARG_OVERHEAD_BYTES);
     this.#head(0x24, end - start);
     this.#copy(from, start, end);
     this.#endLine();
   }
 
-  /** Writes a word in latin1. */
+  /** Writes an argument in latin1. */
   text(text: string): void {
     const { length } = text;
-    this.#reserve(length + WORD_BYTES);
+    this.#reserve(length + ARG_OVERHEAD_BYTES);
     this.#head(0x24, length);
     const { bytes, length: at } = this;
     if (length > LOOP_BYTES_MAX) Buffer.from(bytes.buffer).write(text, at, 'latin1');
@@ -71,7 +71,7 @@ export class FrameBuffer {
 
   number(value: number): void {
     if (!Number.isSafeInteger(value) || value < 0) return this.text(String(value));
-    this.#reserve(2 * WORD_BYTES);
+    this.#reserve(2 * ARG_OVERHEAD_BYTES);
     const digits = digitsOf(value);
     this.#head(0x24, digits);
     // Two halves, so that the digits come from 32-bit divisions.
@@ -82,20 +82,20 @@ export class FrameBuffer {
   }
 
   /** Writes a whole frame. Text is latin1. */
-  command(words: ReadonlyArray<string | number | Uint8Array>): void {
-    this.frame(words.length);
-    for (const word of words) this.word(word);
+  command(args: ReadonlyArray<string | number | Uint8Array>): void {
+    this.frame(args.length);
+    for (const arg of args) this.arg(arg);
   }
 
-  word(word: string | number | Uint8Array): void {
-    if (typeof word === 'string') this.text(word);
-    else if (typeof word === 'number') this.number(word);
-    else this.span(word, 0, word.length);
+  arg(arg: string | number | Uint8Array): void {
+    if (typeof arg === 'string') this.text(arg);
+    else if (typeof arg === 'number') this.number(arg);
+    else this.span(arg, 0, arg.length);
   }
 
   /** Does what `span` does, faster. */
   viewedSpan({ view }: Viewed, start: number, end: number): void {
-    this.#reserve(end - start + WORD_BYTES);
+    this.#reserve(end - start + ARG_OVERHEAD_BYTES);
     this.#head(0x24, end - start);
     this.#copyWords(view, start, end);
     this.#endLine();
@@ -107,7 +107,7 @@ export class FrameBuffer {
     const start = starts[i]!;
     const end = ends[i]!;
     if (view === undefined) return this.span(bytes, start, end);
-    this.#reserve(end - start + WORD_BYTES);
+    this.#reserve(end - start + ARG_OVERHEAD_BYTES);
     this.#head(0x24, end - start);
     this.#copyWords(view, start, end);
     this.#endLine();
@@ -126,14 +126,14 @@ export class FrameBuffer {
     return this.length - length;
   }
 
-  /** Appends text that is no word, in latin1. */
+  /** Appends text that is no argument, in latin1. */
   rawText(text: string): void {
     this.#reserve(text.length);
     for (let i = 0; i < text.length; i++) this.bytes[this.length + i] = text.charCodeAt(i);
     this.length += text.length;
   }
 
-  /** Appends bytes that are no word. */
+  /** Appends bytes that are no argument. */
   raw(from: Uint8Array, start: number, end: number): void {
     this.#reserve(end - start);
     this.#copy(from, start, end);

@@ -1,8 +1,8 @@
-// Inline commands, typed as a line of words into telnet. They are split by Redis's quoting rules and rewritten as RESP,
-// so that other code sees one form only. Indexes typed arrays directly.
+// Inline commands, typed as a line of arguments into telnet. They are split by Redis's quoting rules and rewritten as
+// RESP, so that other code sees one form only. Indexes typed arrays directly.
 //
-// Rules: white space separates words. Inside "…" there are \xHH, \n \r \t \b \a, and \ before any other byte stands for
-// that byte. Inside '…' there is only \'. A quote may open within a word, but the closing quote must end it.
+// Rules: white space separates arguments. Inside "…" there are \xHH, \n \r \t \b \a, and \ before any other byte stands
+// for that byte. Inside '…' there is only \'. A quote may open within an argument, but the closing quote must end it.
 import type { Args } from './args.ts';
 
 const QUOTE = 0x22;
@@ -55,8 +55,8 @@ export function rewriteInline(args: Args, bytes: Uint8Array, lineEnd: number): I
 }
 
 /**
- * Splits the line in place: a word without its quotes is never longer than with them. Returns false if a quote is not
- * closed, or if a word goes on after it.
+ * Splits the line in place: an argument without its quotes is never longer than with them. Returns false if a quote is
+ * not closed, or if an argument goes on after it.
  */
 function split(args: Args, bytes: Uint8Array, end: number): boolean {
   let at = 0;

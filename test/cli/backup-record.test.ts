@@ -17,7 +17,7 @@ import { type Outcome, outcomeOf } from './in-process.ts';
 
 afterEach(() => void vi.restoreAllMocks());
 
-const run = (...words: readonly string[]): Promise<Outcome> => outcomeOf(() => snapshotCommand(words));
+const run = (...args: readonly string[]): Promise<Outcome> => outcomeOf(() => snapshotCommand(args));
 const recordIn = (dir: string): string => path.join(dir, 'cluster-c/verification.json');
 const timeOf = (ms: number): string => new Date(ms).toISOString();
 
@@ -137,7 +137,7 @@ describe('a store of several clusters', () => {
     const dir = await backupFolder();
     await addClusters(dir);
     await writeClusterRecord(new DirectoryStore(dir), { clusterId: 's2', name: 'shop', shard: 's2' });
-    const listed = (...words: readonly string[]): Promise<Outcome> => run('list', '--store', dir, ...words);
+    const listed = (...args: readonly string[]): Promise<Outcome> => run('list', '--store', dir, ...args);
     const configured = ['list', '--object-store', dir, '--dir', tempDir(), '--cluster-name', 'shop'];
     expect((await run(...configured)).output).toMatch(/^cluster c in /);
     expect((await listed('--cluster-name', 'shop')).output).toMatch(/^cluster c in /);

@@ -621,13 +621,13 @@ interface Report {
   readonly findings: readonly Finding[];
 }
 
-async function run(file: string | undefined, ...words: readonly string[]): Promise<{ code: number; output: string }> {
+async function run(file: string | undefined, ...args: readonly string[]): Promise<{ code: number; output: string }> {
   const written: string[] = [];
   const spies = [process.stdout, process.stderr].map((stream) =>
     vi.spyOn(stream, 'write').mockImplementation((chunk) => written.push(String(chunk)) > 0),
   );
   try {
-    const code = await doctor([...(file === undefined ? [] : [file]), '--json', ...words]);
+    const code = await doctor([...(file === undefined ? [] : [file]), '--json', ...args]);
     return { code, output: written.join('') };
   } finally {
     for (const spy of spies) spy.mockRestore();
@@ -639,16 +639,16 @@ test('the command looks at this machine, and leaves all as it was', async () => 
   onTestFinished(() => removeWhole(above));
   const dir = path.join(above, 'data');
   const port = await freePorts(1);
-  const words = ['--dir', dir, '--port', String(port), '--bind', '127.0.0.1', '--object-store', above];
+  const args = ['--dir', dir, '--port', String(port), '--bind', '127.0.0.1', '--object-store', above];
   const finding = async (check: string): Promise<Finding | undefined> =>
-    (JSON.parse((await run(undefined, ...words)).output) as Report).findings.find((one) => one.check === check);
+    (JSON.parse((await run(undefined, ...args)).output) as Report).findings.find((one) => one.check === check);
 
   expect(await finding('data directory')).toMatchObject({
     level: 'note',
     text: expect.stringContaining('holdfast init') as string,
   });
   expect(fs.readdirSync(above)).toEqual([]);
-  init(undefined, words, false);
+  init(undefined, args, false);
   const before = fs.readdirSync(dir);
   expect(await finding('data directory')).toMatchObject({ level: 'ok' });
   expect(await finding('object store')).toMatchObject({ level: 'ok' });
@@ -666,7 +666,7 @@ test('the command looks at this machine, and leaves all as it was', async () => 
     level: 'problem',
     text: expect.stringContaining(`127.0.0.1:${port} is in use by another program`) as string,
   });
-  expect((await run(undefined, ...words)).code).toBe(1);
+  expect((await run(undefined, ...args)).code).toBe(1);
 });
 
 test("a mistake in the file is a problem in serve's words, one on the command line is wrong usage", async () => {

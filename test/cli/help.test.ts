@@ -61,6 +61,6 @@ test.each([
   [['snapshot', 'list', '--help'], 'snapshot'],
   [['serve', '--requirepass', '-h'], undefined],
   [['serve'], undefined],
-])('%j asks for %j', (words, page) => {
-  expect(helpAsked(words)).toBe(page);
+])('%j asks for %j', (args, page) => {
+  expect(helpAsked(args)).toBe(page);
 });

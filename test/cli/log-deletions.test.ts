@@ -20,10 +20,10 @@ function logWith(keys: readonly string[]): LogModel {
 }
 
 /** Returns the lines that the command prints, without times and the node. */
-async function found(log: LogModel, ...words: readonly string[]): Promise<string[]> {
+async function found(log: LogModel, ...args: readonly string[]): Promise<string[]> {
   const dir = tempDir();
   await new DirectoryStore(dir).put(segmentKey('c', 1, log.lastIndex), [...encodeSegment('c', log.entries)]);
-  const { output, failure } = await outcomeOf(() => logCommand(['deletions', '--store', dir, ...words]));
+  const { output, failure } = await outcomeOf(() => logCommand(['deletions', '--store', dir, ...args]));
   const lines = `${output}${failure}`.trimEnd().split('\n');
   return lines.map((line) => line.replace(/^20\S+Z {2}(\d+) {2}1 /, '$1 ').replace(/ (?:of|up to) 20\S+Z/, ''));
 }

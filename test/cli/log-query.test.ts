@@ -54,9 +54,9 @@ interface Written {
 async function written(...commands: ReadonlyArray<readonly unknown[]>): Promise<Written> {
   const log = new LogModel(new Prng(1));
   log.configure('n1', 'n2', 'n3');
-  for (const [i, words] of commands.entries()) {
+  for (const [i, args] of commands.entries()) {
     log.timeMs += 1000;
-    log.run(0, words, i + 1);
+    log.run(0, args, i + 1);
   }
   return stored(log);
 }
@@ -119,7 +119,7 @@ describe('log query --key', () => {
     expect(await entries('--from', new Date(log.timeMs + 1).toISOString())).toEqual([]);
   });
 
-  test('keys that are not there, and wrong words', async () => {
+  test('keys that are not there, and wrong arguments', async () => {
     const { store } = await written(['SET', 'k', 1]);
     expect(await run(...store, '--key', 'K')).toEqual([expect.stringMatching(/^0 changes; of entries 4 to 4/)]);
     expect(await refusal(...store)).toContain('needs --key K');

@@ -288,8 +288,8 @@ describe('the members of a restored cluster', () => {
   test('are those of the configuration or its data directory, if nobody ever came or went', async () => {
     const { dir, log, from } = await world();
     const to = path.join(dir, 'new');
-    const words = ['--object-store', from[1]!, '--to-index', String(log.lastIndex)];
-    await run(...words, '--dir', to, '--node-id', 'a', '--peers', 'a=h:1,b=i:2');
+    const args = ['--object-store', from[1]!, '--to-index', String(log.lastIndex)];
+    await run(...args, '--dir', to, '--node-id', 'a', '--peers', 'a=h:1,b=i:2');
     expect(fs.readdirSync(to)).toEqual(['a', 'b']);
   });
 });

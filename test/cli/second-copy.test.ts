@@ -18,13 +18,13 @@ import { type Outcome, outcomeOf } from './in-process.ts';
 beforeEach((context) => needs(context, 'Linux'));
 afterEach(() => void vi.restoreAllMocks());
 
-const COMMANDS: Readonly<Record<string, (words: readonly string[]) => Promise<void>>> = {
-  'snapshot verify': (words) => snapshotCommand(['verify', ...words]),
-  'snapshot verify --all': (words) => snapshotCommand(['verify', '--all', ...words]),
-  restore: (words) => restore(['--at', '-0s', '--dir', path.join(tempDir(), 'new'), ...words]),
-  'log query': (words) => logCommand(['query', '--key', 'k', ...words]),
-  'log deletions': (words) => logCommand(['deletions', ...words]),
-  'key show': (words) => keyCommand(['show', '--match', 'none', '--at', '-0s', ...words]),
+const COMMANDS: Readonly<Record<string, (args: readonly string[]) => Promise<void>>> = {
+  'snapshot verify': (args) => snapshotCommand(['verify', ...args]),
+  'snapshot verify --all': (args) => snapshotCommand(['verify', '--all', ...args]),
+  restore: (args) => restore(['--at', '-0s', '--dir', path.join(tempDir(), 'new'), ...args]),
+  'log query': (args) => logCommand(['query', '--key', 'k', ...args]),
+  'log deletions': (args) => logCommand(['deletions', ...args]),
+  'key show': (args) => keyCommand(['show', '--match', 'none', '--at', '-0s', ...args]),
 };
 
 /** Returns the objects with data that are read whole from now on. `onRead` runs before each. */

@@ -22,14 +22,14 @@ class Shard {
     this.owned = SlotSet.ofText(slots);
   }
 
-  answer(name: string, words: readonly string[]): string {
-    const [subcommand, to = '', slots = ''] = words;
+  answer(name: string, args: readonly string[]): string {
+    const [subcommand, to = '', slots = ''] = args;
     const { owned, given, fault, doubt, claimed } = this;
     const [move, ...queued] = this.orders;
     const state = { name, owned: owned.text, open: owned.text, changes: 0, lastAttempt: 0, verdicts: [] };
     if (subcommand === 'SLOTS')
       return JSON.stringify({ ...state, given, fault, doubt, claimed, move, ...(queued.length > 0 && { queued }) });
-    this.sent.push(words.join(' '));
+    this.sent.push(args.join(' '));
     if (to === 'CANCEL') return 'OK';
     if (move !== undefined && !this.queues) return `-BUSY shard ${name} is still moving slots to shard ${move.to}`;
     if (to === name) return `-ERR shard ${name} cannot move slots to itself`;
@@ -46,8 +46,8 @@ class Shard {
 
 const askOf =
   (shards: Record<string, Shard>): Ask =>
-  (name, ...words) =>
-    Promise.resolve(shards[name]!.answer(name, words));
+  (name, ...args) =>
+    Promise.resolve(shards[name]!.answer(name, args));
 const order = (from: string, to: string, slots: string): Order => ({ from, to, slots: SlotSet.ofText(slots) });
 const ignore = (): void => undefined;
 
@@ -74,7 +74,7 @@ test('a source that does not answer keeps no other from its order', async () => 
   const b = new Shard('100-199');
   let giveUp: (fault: Error) => void = ignore;
   const silence = new Promise<string>((_, reject) => (giveUp = reject));
-  const ask: Ask = (name, ...words) => (name === 'a' ? silence : Promise.resolve(b.answer(name, words)));
+  const ask: Ask = (name, ...args) => (name === 'a' ? silence : Promise.resolve(b.answer(name, args)));
   const done = carryOut(ask, [order('a', 'c', '0'), order('b', 'c', '100')], ignore);
   await expect.poll(() => b.orders.length).toBe(1);
   giveUp(new Error('shard a does not answer'));

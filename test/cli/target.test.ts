@@ -20,9 +20,9 @@ function file(text: string): string {
 afterEach(() => vi.unstubAllEnvs());
 
 describe('the login', () => {
-  const login = async (...words: string[]): Promise<unknown[]> => {
-    const target = await takeTarget(words);
-    expect(words).toEqual([]);
+  const login = async (...args: string[]): Promise<unknown[]> => {
+    const target = await takeTarget(args);
+    expect(args).toEqual([]);
     return [target?.host, target?.port, target?.user, target?.password];
   };
 
@@ -52,14 +52,14 @@ describe('the login', () => {
   });
 
   test('can be given for a live server, whose URL needs none then', async () => {
-    const words = ['--source-password-file', file('of a file')];
-    expect(await serverOf('redis://ann@old', 'source-', words)).toMatchObject({
+    const args = ['--source-password-file', file('of a file')];
+    expect(await serverOf('redis://ann@old', 'source-', args)).toMatchObject({
       host: 'old',
       port: 6379,
       user: 'ann',
       password: 'of a file',
     });
-    expect(words).toEqual([]);
+    expect(args).toEqual([]);
     await expect(serverOf('redis://:p@old', 'target-', ['--target-password-file', file('q')])).rejects.toThrow(
       'the password is given both in the URL and by an option',
     );

@@ -1,4 +1,4 @@
-// Users and rules: the same words go to this node and to a live redis-server.
+// Users and rules: the same arguments go to this node and to a live redis-server.
 import { expect, onTestFinished, test } from 'vitest';
 import { Users } from '../../src/commands/acl/users.ts';
 import { loadParts } from '../../src/engine/machine/parts.ts';
@@ -126,11 +126,11 @@ const split = (line: string): string[] => line.split(' ');
 
 besideBoth('ACL', [], (oracle, dialect) => {
   const isRedis8 = dialect === AS_REDIS_8;
-  const connect = async (): Promise<(...words: string[]) => Promise<string>> => {
+  const connect = async (): Promise<(...args: string[]) => Promise<string>> => {
     const node = await OneNode.startAs(dialect);
     onTestFinished(() => node.stop());
     const client = node.connect();
-    return async (...words) => (await client.wire([words]))[0]!;
+    return async (...args) => (await client.wire([args]))[0]!;
   };
 
   test('replies and errors', async () => {

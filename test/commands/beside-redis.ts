@@ -58,6 +58,6 @@ export function expectSame(
   i: number,
 ): void {
   if (ours === theirs) return;
-  const trail = commands.slice(Math.max(0, i - 12), i + 1).map((words) => JSON.stringify(words).slice(0, 200));
+  const trail = commands.slice(Math.max(0, i - 12), i + 1).map((args) => JSON.stringify(args).slice(0, 200));
   expect(ours, `seed ${seed}, command ${i}, after\n${trail.join('\n')}\n`).toBe(theirs);
 }

@@ -179,8 +179,8 @@ besideBoth('CLIENT', [], (redis, dialect) => {
         ]
       : []),
   ];
-  test.each(same)('%j %j %j %j %j', async (...words) => {
-    const given = words.filter((word) => word !== undefined);
+  test.each(same)('%j %j %j %j %j', async (...args) => {
+    const given = args.filter((arg) => arg !== undefined);
     const node = new SessionHarness({ dialect });
     expect(node.wire(...given) + node.session.deferredReply.take()).toBe(await redis().one(...given));
   });

@@ -13,10 +13,10 @@ import { SessionHarness } from './session-harness.ts';
 const [first, second, third] = ['1', '2', '3'].map((digit) => digit.repeat(40));
 
 describe('the group of three, n1 leading, n3 out of reach', () => {
-  const ask = (...words: string[]): ReplyValue => {
+  const ask = (...args: string[]): ReplyValue => {
     const node = new SessionHarness({ specs: DEFINITION.table.specs });
     node.server.topology.clusterEnabled = true;
-    node.run('cluster', ...words);
+    node.run('cluster', ...args);
     return node.deferred();
   };
 
@@ -115,7 +115,7 @@ besideBoth('cluster mode', ['--cluster-enabled', 'yes', '--cluster-config-file',
   test('the same replies', async () => {
     await expect.poll(() => redis().one('cluster', 'info')).toContain('cluster_state:ok');
     const [ours, theirs] = [await node.connect().wire(SAME), await redis().wire(SAME)];
-    for (const [i, words] of SAME.entries()) expect(ours[i], words.join(' ')).toBe(theirs[i]);
+    for (const [i, args] of SAME.entries()) expect(ours[i], args.join(' ')).toBe(theirs[i]);
   });
 
   test('HELLO and INFO tell of the mode', async () => {

@@ -21,7 +21,7 @@ function mapOf(value: ReplyValue | undefined): Map<string, ReplyValue> {
   return new Map(flat.flatMap((key, i) => (i % 2 === 0 ? [[key as string, flat[i + 1]!] as const] : [])));
 }
 
-/** Writes an argument so that trees which allow the same words give the same line. */
+/** Writes an argument so that trees which allow the same arguments give the same line. */
 function grammarOf(argument: ReplyValue): string {
   const fields = mapOf(argument);
   const type = fields.get('type') as string;

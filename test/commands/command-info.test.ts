@@ -175,8 +175,8 @@ besideBoth('COMMAND', [], (redis, dialect) => {
     ['replicaof', 'no', 'one'],
     ['script', 'debug', 'no'],
   ];
-  test.each(same.map((words) => [words.join(' '), words] as const))('%s', async (_name, words) => {
-    expect(resp2.wire(...words)).toBe(await redis().one(...words));
+  test.each(same.map((args) => [args.join(' '), args] as const))('%s', async (_name, args) => {
+    expect(resp2.wire(...args)).toBe(await redis().one(...args));
   });
 
   test('in RESP3, too, the shapes are the same', async () => {

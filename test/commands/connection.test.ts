@@ -191,10 +191,10 @@ besideBoth('commands of the connection', [], (redis, dialect) => {
     ['nonsense'],
     ['nonsense', 'a', 'b'],
   ];
-  test.each(same)('%j', async (...words) => {
+  test.each(same)('%j', async (...args) => {
     const node = new SessionHarness({ dialect });
     node.server.status = { ...node.server.status, members: [] };
-    expect(node.wire(...words)).toBe(await redis().one(...words));
+    expect(node.wire(...args)).toBe(await redis().one(...args));
   });
 
   test('HELLO has the same fields and kinds of values, in RESP2 and RESP3', async () => {

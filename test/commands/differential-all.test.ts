@@ -4,7 +4,7 @@
 import { expect } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
 import { DatasetDigest } from '../../src/commands/server/debug-digest.ts';
-import { READS, WRITES, type Make, type Situation, type Word } from '../snapshots/any-command.ts';
+import { READS, WRITES, type Make, type Situation, type Arg } from '../snapshots/any-command.ts';
 import { besideBoth, eachSeed, expectSame } from './beside-redis.ts';
 import { AS_REDIS_8 } from './dialects.ts';
 import { Harness } from './harness.ts';
@@ -37,22 +37,22 @@ const makes: readonly Make[] = Object.entries({ ...WRITES, ...READS })
  */
 function anyCommand(at: Situation): (string | number)[] {
   for (;;) {
-    const words = at.random
+    const args = at.random
       .pick(makes)(at)
-      .map((word: Word) => (word instanceof Uint8Array ? Buffer.from(word).toString('latin1') : word));
-    const name = String(words[0]);
+      .map((arg: Arg) => (arg instanceof Uint8Array ? Buffer.from(arg).toString('latin1') : arg));
+    const name = String(args[0]);
     if (
-      words.some((word) => typeof word === 'string' && /^(EX|PX|EXAT|PXAT|BLOCK|BY|STOREDIST|\*)$/.test(word)) ||
-      usesLaterOption(words) ||
-      (name === 'XPENDING' && words.length > 3)
+      args.some((arg) => typeof arg === 'string' && /^(EX|PX|EXAT|PXAT|BLOCK|BY|STOREDIST|\*)$/.test(arg)) ||
+      usesLaterOption(args) ||
+      (name === 'XPENDING' && args.length > 3)
     )
       continue;
-    if (EXPIRING.has(name) && Number(words[2]) >= 0)
-      words[2] = (name.endsWith('AT') ? at.timeMs * 2 : 1e9) + at.random.below(1e9);
+    if (EXPIRING.has(name) && Number(args[2]) >= 0)
+      args[2] = (name.endsWith('AT') ? at.timeMs * 2 : 1e9) + at.random.below(1e9);
     // Of one key redis-server notes the count in the value, though it is a read.
-    if (name === 'PFCOUNT') words.push('hll0', 'hll1');
+    if (name === 'PFCOUNT') args.push('hll0', 'hll1');
     // Whether a zero keeps its sign depends on the encoding; see normalise.
-    return words.map((word) => (word === '-0' ? '0' : word));
+    return args.map((arg) => (arg === '-0' ? '0' : arg));
   }
 }
 

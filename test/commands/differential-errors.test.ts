@@ -15,7 +15,7 @@ import { parseReply } from './recorded-reply.ts';
 const ENDS = new Set(['shutdown', 'quit']);
 
 /**
- * Scripts: commands apart by ';', words by blanks, '' and 'a b' quoted. Each is run on a connection of its own (to
+ * Scripts: commands apart by ';', arguments by blanks, '' and 'a b' quoted. Each is run on a connection of its own (to
  * Redis: after RESET), in empty databases.
  */
 const SCRIPTS: Readonly<Record<string, readonly string[]>> = {
@@ -1900,15 +1900,15 @@ const parse = (script: string): string[][] => script.split(';').map((line) => co
 /** Calls of every command that has an arity to miss. */
 function wrongArities(): string[] {
   const scripts: string[] = [];
-  const add = (spec: CommandSpec, words: readonly string[]): void => {
-    const name = words.join('|');
+  const add = (spec: CommandSpec, args: readonly string[]): void => {
+    const name = args.join('|');
     if (NOT_IN_REDIS.has(name) || ENDS.has(name)) return;
     const counts = spec.arity >= 0 ? [spec.arity - 1, spec.arity + 1] : [-spec.arity - 1];
     for (const count of counts) {
-      if (count < words.length) continue;
-      scripts.push([...words, ...Array.from({ length: count - words.length }, (_, i) => `x${i}`)].join(' '));
+      if (count < args.length) continue;
+      scripts.push([...args, ...Array.from({ length: count - args.length }, (_, i) => `x${i}`)].join(' '));
     }
-    for (const sub of spec.subcommands ?? []) if (!NOT_IN_REDIS.has(spec.name)) add(sub, [...words, sub.name]);
+    for (const sub of spec.subcommands ?? []) if (!NOT_IN_REDIS.has(spec.name)) add(sub, [...args, sub.name]);
   };
   for (const spec of DEFINITION.table.specs) add(spec, [spec.name]);
   return scripts;
@@ -1916,9 +1916,9 @@ function wrongArities(): string[] {
 
 /** Redis 8 does not answer a wrong password while it has unsent replies, so logins are not pipelined. */
 async function repliesOf(oracle: Oracle, commands: readonly string[][]): Promise<string[]> {
-  if (!commands.some((words) => words.includes('auth'))) return oracle.wire(commands);
+  if (!commands.some((args) => args.includes('auth'))) return oracle.wire(commands);
   const replies: string[] = [];
-  for (const words of commands) replies.push((await oracle.wire([words]))[0]!);
+  for (const args of commands) replies.push((await oracle.wire([args]))[0]!);
   return replies;
 }
 

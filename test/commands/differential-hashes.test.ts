@@ -90,8 +90,8 @@ class Stream {
     }
   }
 
-  case(word: string): string {
-    return this.#random.chance(0.2) ? word.toLowerCase() : word;
+  case(arg: string): string {
+    return this.#random.chance(0.2) ? arg.toLowerCase() : arg;
   }
 
   next(): Command {

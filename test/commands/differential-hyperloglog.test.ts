@@ -133,9 +133,9 @@ besideBoth('HyperLogLog', [], (redis, dialect) => {
       ]) {
         // Redis may have changed the value where it found that it is corrupted; each command meets it as it was
         // written.
-        for (const words of [['DEL', 'other'], ['SET', 'k', value], command, ['GET', 'k'], ['GET', 'other']]) {
-          if (words[0] === 'GET' && command[0] === 'PFCOUNT') continue;
-          expect(ours.wire(...words), JSON.stringify(command)).toBe(await oracle.one(...words));
+        for (const args of [['DEL', 'other'], ['SET', 'k', value], command, ['GET', 'k'], ['GET', 'other']]) {
+          if (args[0] === 'GET' && command[0] === 'PFCOUNT') continue;
+          expect(ours.wire(...args), JSON.stringify(command)).toBe(await oracle.one(...args));
         }
       }
     },
@@ -146,7 +146,7 @@ besideBoth('HyperLogLog', [], (redis, dialect) => {
     const ours = new Harness({ dialect });
     await oracle.wire([['FLUSHALL']]);
     const value = `${header(1, '\0\0\0\0\0\0\0\x80')}${'\x80'.repeat(40_000)}`;
-    for (const words of [
+    for (const args of [
       ['SET', 'k', value],
       ['PFCOUNT', 'k'],
       ['PFCOUNT', 'none', 'k'],
@@ -155,7 +155,7 @@ besideBoth('HyperLogLog', [], (redis, dialect) => {
       ['GET', 'k'],
       ['EXISTS', 'other'],
     ]) {
-      expect(ours.wire(...words), words[0]).toBe(await oracle.one(...words));
+      expect(ours.wire(...args), args[0]).toBe(await oracle.one(...args));
     }
   });
 });

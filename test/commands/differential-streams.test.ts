@@ -270,10 +270,10 @@ const all = (reply: string): string =>
  */
 function alikeInAllVersions(command: Command): Command[] {
   const name = String(command[0]).toUpperCase();
-  const words = name.startsWith('XREAD') ? command.map((word) => (word === '+' ? '-' : word)) : command;
+  const args = name.startsWith('XREAD') ? command.map((arg) => (arg === '+' ? '-' : arg)) : command;
   const keys =
-    name === 'XREADGROUP' ? words.slice(words.indexOf('STREAMS') + 1, -1) : name.endsWith('CLAIM') ? [words[1]!] : [];
-  return [...keys.map((key) => ['XGROUP', 'CREATECONSUMER', key, words[2]!, words[3]!]), words];
+    name === 'XREADGROUP' ? args.slice(args.indexOf('STREAMS') + 1, -1) : name.endsWith('CLAIM') ? [args[1]!] : [];
+  return [...keys.map((key) => ['XGROUP', 'CREATECONSUMER', key, args[2]!, args[3]!]), args];
 }
 
 /** Returns whether the command may move the last id below deleted entries, which only Holdfast then removes. */

@@ -28,18 +28,18 @@ const makes = Object.entries(WRITES).flatMap(([name, make]) =>
 /** Returns a write whose deadlines have passed, or do not come while the test runs. */
 function anyWrite(at: Situation): string[] {
   for (;;) {
-    const words = at.random
+    const args = at.random
       .pick(makes)(at)
-      .map((word) => (word instanceof Uint8Array ? Buffer.from(word).toString('latin1') : String(word)));
-    const [name = ''] = words;
-    if (words.some((word) => UNSTABLE.test(word))) continue;
+      .map((arg) => (arg instanceof Uint8Array ? Buffer.from(arg).toString('latin1') : String(arg)));
+    const [name = ''] = args;
+    if (args.some((arg) => UNSTABLE.test(arg))) continue;
     // Frequent flushes would leave little to change.
     if (/^(FLUSH|SWAP)/.test(name) && at.random.chance(0.95)) continue;
-    if (/^X(AUTO)?CLAIM$/.test(name)) words[4] = '0';
-    return words.map((word, i) => {
-      if (/^[EP]XAT$/.test(words[i - 1] ?? '') && at.random.chance(0.2)) return '1';
-      const isTtl = i === 2 && RELATIVE_TTL.test(name) ? Number(word) > 0 : /^[EP]X$/.test(words[i - 1] ?? '');
-      return isTtl ? String(1e9 + at.random.below(1e9)) : word;
+    if (/^X(AUTO)?CLAIM$/.test(name)) args[4] = '0';
+    return args.map((arg, i) => {
+      if (/^[EP]XAT$/.test(args[i - 1] ?? '') && at.random.chance(0.2)) return '1';
+      const isTtl = i === 2 && RELATIVE_TTL.test(name) ? Number(arg) > 0 : /^[EP]X$/.test(args[i - 1] ?? '');
+      return isTtl ? String(1e9 + at.random.below(1e9)) : arg;
     });
   }
 }
@@ -55,7 +55,7 @@ besideNewer(REDIS_8, 'writes that abort a WATCH', [], (oracle) => {
     for (let done = 0; done < COMMANDS; done += AT_ONCE) {
       const rounds = Array.from({ length: AT_ONCE }, () => {
         const write = anyWrite(at);
-        return { write, key: at.random.pick([...write.filter((word) => KEY.test(word)), write[1] ?? 's0']) };
+        return { write, key: at.random.pick([...write.filter((arg) => KEY.test(arg)), write[1] ?? 's0']) };
       });
       const theirs = await oracle().wire(
         rounds.flatMap(({ key, write }) => [['WATCH', key], write, ['MULTI'], ['EXEC']]),

@@ -120,12 +120,12 @@ class Stream {
     return this.#random.pick(['0', '-1', '-100', '9223372036854775807', '-9223372036854775808', 'x', '1.5']);
   }
 
-  case(word: string): string {
-    return this.#random.chance(0.2) ? word.toLowerCase() : word;
+  case(arg: string): string {
+    return this.#random.chance(0.2) ? arg.toLowerCase() : arg;
   }
 
-  some(words: readonly string[], p: number): string[] {
-    return words.filter(() => this.#random.chance(p)).map((word) => this.case(word));
+  some(args: readonly string[], p: number): string[] {
+    return args.filter(() => this.#random.chance(p)).map((arg) => this.case(arg));
   }
 
   timeOption(): Command {

@@ -5,15 +5,15 @@ import { besideBoth } from './beside-redis.ts';
 import { OneNode } from './one-node.ts';
 import type { Oracle } from './oracle.ts';
 
-type Word = string | number | Uint8Array;
+type Arg = string | number | Uint8Array;
 interface Server {
-  wire(commands: ReadonlyArray<readonly Word[]>): Promise<string[]>;
+  wire(commands: ReadonlyArray<readonly Arg[]>): Promise<string[]>;
 }
 
-const some = (count: number, make: (i: number) => Word[]): Word[] =>
+const some = (count: number, make: (i: number) => Arg[]): Arg[] =>
   Array.from({ length: count }, (_, i) => make(i)).flat();
 
-const VALUES: Readonly<Record<string, readonly Word[]>> = {
+const VALUES: Readonly<Record<string, readonly Arg[]>> = {
   'a small integer': ['SET', 'k', 7],
   'a large integer': ['SET', 'k', '-9223372036854775808'],
   'an empty string': ['SET', 'k', ''],
@@ -56,7 +56,7 @@ besideBoth('DUMP and RESTORE', [], (oracle, dialect) => {
   });
   afterAll(() => node.stop());
 
-  async function travels(from: Server, to: Server, make: readonly Word[]): Promise<void> {
+  async function travels(from: Server, to: Server, make: readonly Arg[]): Promise<void> {
     await from.wire([['FLUSHALL'], make]);
     const [dumped, ...wanted] = await from.wire([
       ['DUMP', 'k'],
@@ -84,7 +84,7 @@ besideBoth('DUMP and RESTORE', [], (oracle, dialect) => {
     const good = payload(await redis.one('DUMP', 'k'));
     const flipped = Buffer.from(good);
     flipped[2]! ^= 1;
-    const calls: Word[][] = [
+    const calls: Arg[][] = [
       ['DUMP', 'nosuch'],
       ['RESTORE', 'k', 0, good],
       ['RESTORE', 'k', 0, good, 'REPLACE'],

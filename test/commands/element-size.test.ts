@@ -10,11 +10,11 @@ import { FIELD_AND_VALUE_BYTES_MAX } from '../../src/store/keyspace/field-table.
 const MIB = 2 ** 20;
 const table = DEFINITION.table;
 
-/** The command's words and one more of this length, of which there are no bytes: only its length is looked at. */
+/** The command's arguments and one more of this length, of which there are no bytes: only its length is looked at. */
 function errorOf(command: string, lastBytes: number): string | undefined {
   const args = new Args();
   args.reset(Buffer.from(command));
-  for (const { index, 0: word } of command.matchAll(/\S+/g)) args.push(index, index + word.length);
+  for (const { index, 0: arg } of command.matchAll(/\S+/g)) args.push(index, index + arg.length);
   args.push(command.length, command.length + lastBytes);
   return table.lookupName(command.split(' ')[0]!)!.validate!(args);
 }

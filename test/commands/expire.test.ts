@@ -69,12 +69,12 @@ describe('deadlines', () => {
     expect(node.run('PEXPIREAT', 'k', '9007199254740991')).toBe(1);
     expect(node.run('PEXPIRETIME', 'k')).toBe(9007199254740991);
     for (const late of LATE) {
-      for (const words of [
+      for (const args of [
         ['PEXPIREAT', 'k', late],
         ['SET', 'k', 'v', 'PXAT', late],
         ['EXPIREAT', 'k', late.slice(0, 15)],
       ]) {
-        expect(node.run(...words), words.join(' ')).toEqual(error(expect.stringMatching(REFUSED) as string));
+        expect(node.run(...args), args.join(' ')).toEqual(error(expect.stringMatching(REFUSED) as string));
       }
     }
     expect(node.run('PSETEX', 'k', '9007199254740991', 'v')).toEqual(error(expect.stringMatching(REFUSED) as string));

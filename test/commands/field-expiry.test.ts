@@ -38,7 +38,7 @@ describe('deadlines of fields', () => {
 
   test('conditions: a field without a deadline has none that is greater, and any is less', () => {
     const h = node();
-    const expire = (...words: Argument[]): ReplyValue => h.run('HEXPIRE', 'h', ...words, 'FIELDS', 1, 'a');
+    const expire = (...args: Argument[]): ReplyValue => h.run('HEXPIRE', 'h', ...args, 'FIELDS', 1, 'a');
     expect([expire(10, 'XX'), expire(10, 'GT'), expire(10, 'LT'), expire(10, 'NX')]).toEqual([[0], [0], [1], [0]]);
     expect([expire(10, 'GT'), expire(10, 'LT'), expire(11, 'GT'), expire(9, 'LT'), expire(20, 'XX')]).toEqual([
       [0],
@@ -213,8 +213,8 @@ class Model {
 }
 
 const asRecord = (list: ReplyValue): Record<string, string> => {
-  const words = list as string[];
-  return Object.fromEntries(Array.from({ length: words.length / 2 }, (_, i) => [words[2 * i]!, words[2 * i + 1]!]));
+  const flat = list as string[];
+  return Object.fromEntries(Array.from({ length: flat.length / 2 }, (_, i) => [flat[2 * i]!, flat[2 * i + 1]!]));
 };
 
 test('random commands beside a model, deleted by the leader or not, and through snapshots', () => {

@@ -64,10 +64,10 @@ besideBoth('glob', [], (redis) => {
     const oracle = redis();
     const seed = freshSeed();
     const random = new Prng(seed);
-    const word = (letters: string, longest: number): string =>
+    const text = (letters: string, longest: number): string =>
       Array.from({ length: random.between(1, longest) }, () => random.pick([...letters])).join('');
-    const names = [...new Set(Array.from({ length: 150 }, () => word('aab-c]^\\*[\xe9\x00', 6)))];
-    const patterns = Array.from({ length: 3000 }, () => word('aabc**?[[]]^-\\\xe9\xff', 9));
+    const names = [...new Set(Array.from({ length: 150 }, () => text('aab-c]^\\*[\xe9\x00', 6)))];
+    const patterns = Array.from({ length: 3000 }, () => text('aabc**?[[]]^-\\\xe9\xff', 9));
     await oracle.wire(names.map((name) => ['SET', name, '1']));
     const replies = await oracle.wire(patterns.map((pattern) => ['KEYS', pattern]));
     patterns.forEach((pattern, i) => {

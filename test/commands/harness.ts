@@ -74,22 +74,22 @@ export class Harness {
   /**
    * Runs a command and returns its reply as a value: strings (latin1), numbers, arrays, null; an error is `{ error }`.
    */
-  run(...words: Argument[]): ReplyValue {
-    return this.runList(words);
+  run(...args: Argument[]): ReplyValue {
+    return this.runList(args);
   }
 
   /** Runs a command like `run`, for lists too long to spread into a call. */
-  runList(words: readonly Argument[]): ReplyValue {
-    return parseReply(this.#wire(words));
+  runList(args: readonly Argument[]): ReplyValue {
+    return parseReply(this.#wire(args));
   }
 
   /** Runs a command and returns its reply as wire text (latin1). */
-  wire(...words: Argument[]): string {
-    return this.#wire(words);
+  wire(...args: Argument[]): string {
+    return this.#wire(args);
   }
 
-  #wire(words: readonly Argument[]): string {
-    this.#fill(words);
+  #wire(args: readonly Argument[]): string {
+    this.#fill(args);
     this.reply.clear();
     const spec = this.table.lookup(this.#args);
     if (spec === undefined) {
@@ -106,8 +106,8 @@ export class Harness {
     return this.reply.take();
   }
 
-  #fill(words: readonly Argument[]): void {
-    const parts = words.map((word) => (word instanceof Uint8Array ? word : Buffer.from(String(word), 'latin1')));
+  #fill(args: readonly Argument[]): void {
+    const parts = args.map((arg) => (arg instanceof Uint8Array ? arg : Buffer.from(String(arg), 'latin1')));
     // Pad with a byte on each side, to expose a handler that ignores its offsets.
     const bytes = Buffer.concat([Buffer.of(0xee), ...parts, Buffer.of(0xee)]);
     this.#args.reset(bytes);

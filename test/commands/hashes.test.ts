@@ -109,8 +109,8 @@ describe('hashes', () => {
     const local = new Prng(fresh + 1);
     for (let i = 0; i < 8000; i++) {
       const field = `f${random.below(1500)}`;
-      const words = random.chance(0.7) ? ['HSET', 'h', field, String(random.uint32())] : ['HDEL', 'h', field];
-      expect(one.wire(...words)).toBe(other.wire(...words));
+      const args = random.chance(0.7) ? ['HSET', 'h', field, String(random.uint32())] : ['HDEL', 'h', field];
+      expect(one.wire(...args)).toBe(other.wire(...args));
       if (local.chance(0.05)) other.run('HRANDFIELD', 'h', '-5');
       if (local.chance(0.02)) other.keyspace.defragStep(local.below(20_000));
       if (local.chance(0.02)) other.keyspace.rehashStep(10);
@@ -232,7 +232,7 @@ describe('hashes', () => {
 
   test('defragmentation moves fields and tables, between changes, and changes nothing', () => {
     const [node, twin] = [new Harness(), new Harness()];
-    const both = (...words: (string | number)[]): void => expect(node.wire(...words)).toBe(twin.wire(...words));
+    const both = (...args: (string | number)[]): void => expect(node.wire(...args)).toBe(twin.wire(...args));
     for (let i = 0; i < 120_000; i += 500) {
       both(
         'HSET',

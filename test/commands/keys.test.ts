@@ -147,8 +147,7 @@ describe('OBJECT and MEMORY', () => {
     const node = new Harness();
     node.run('SET', 'k', 'v');
     node.accessClockMs = 100_000;
-    for (const words of [['TTL'], ['TYPE'], ['EXISTS'], ['OBJECT', 'ENCODING'], ['PEXPIRETIME']])
-      node.run(...words, 'k');
+    for (const args of [['TTL'], ['TYPE'], ['EXISTS'], ['OBJECT', 'ENCODING'], ['PEXPIRETIME']]) node.run(...args, 'k');
     expect(node.run('OBJECT', 'IDLETIME', 'k')).toBe(100);
     node.run('TOUCH', 'k');
     expect(node.run('OBJECT', 'IDLETIME', 'k')).toBe(0);

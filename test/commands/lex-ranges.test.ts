@@ -35,9 +35,9 @@ function boards(machineVersion: number, scoreOf: (random: Prng, player: number) 
 const anyScore = (random: Prng): number => random.below(100_000);
 
 describe('with unequal scores', () => {
-  test.each(USES)('%s does not depend on the shape of the tree', (...words) => {
+  test.each(USES)('%s does not depend on the shape of the tree', (...args) => {
     const [grown, loaded] = boards(AGREEMENT_MACHINE_VERSION, anyScore).map((node) => ({
-      reply: node.runList(words),
+      reply: node.runList(args),
       digest: node.keyspace.digest(),
     }));
     expect(loaded).toEqual(grown);

@@ -14,7 +14,7 @@ function processorMs(run: () => void): number {
 }
 
 /** Bytes of the JavaScript heap that the command holds when it begins its reply. */
-function heapHeldBy(harness: Harness, words: readonly Argument[]): number {
+function heapHeldBy(harness: Harness, args: readonly Argument[]): number {
   const { reply } = harness;
   let held = 0;
   const measure = (): void => {
@@ -25,7 +25,7 @@ function heapHeldBy(harness: Harness, words: readonly Argument[]): number {
   };
   reply.array = (length) => (measure(), reply.array(length));
   reply.integer = (value) => (measure(), reply.integer(value));
-  harness.runList(words);
+  harness.runList(args);
   const whileRunning = held;
   harness.runList(['exists', 'none']);
   measure();
@@ -64,8 +64,8 @@ test('an error text with long rows of line ends costs no more than its character
 });
 
 const REPEATS = 100_000;
-const repeated = (...words: Argument[]): Argument[] =>
-  Array.from({ length: REPEATS * words.length }, (_, i) => words[i % words.length]!);
+const repeated = (...args: Argument[]): Argument[] =>
+  Array.from({ length: REPEATS * args.length }, (_, i) => args[i % args.length]!);
 
 test.each([
   ['ZUNIONSTORE of a key', ['zunionstore', 'd', REPEATS, ...repeated('z')]],
@@ -73,13 +73,13 @@ test.each([
   ['SORT with a GET', ['sort', 'l', 'store', 'd', ...repeated('get', 'w_*')]],
   ['BITFIELD with an operation', ['bitfield', 'b', ...repeated('get', 'u8', '0')]],
   ['XREADGROUP of a stream', ['xreadgroup', 'group', 'g', 'c', 'streams', ...repeated('x'), ...repeated('>')]],
-])('%s, repeated 100,000 times, holds no memory on the JavaScript heap for each', (_, words) => {
+])('%s, repeated 100,000 times, holds no memory on the JavaScript heap for each', (_, args) => {
   const harness = new Harness();
   harness.run('zadd', 'z', 1, 'a', 2, 'b');
   harness.run('rpush', 'l', 1);
   harness.run('xadd', 'x', '1-1', 'a', 'b');
   harness.run('xgroup', 'create', 'x', 'g', 0);
-  expect(heapHeldBy(harness, words) / REPEATS).toBeLessThan(40);
+  expect(heapHeldBy(harness, args) / REPEATS).toBeLessThan(40);
 });
 
 test('unions, intersections and differences of more keys than are kept open', () => {

@@ -41,9 +41,9 @@ export const isNotInRedis8 = (name: string): boolean =>
 const table = DEFINITION.table;
 
 /** Returns whether a call uses an option that came after Redis 7.0. */
-export function usesLaterOption(words: readonly (string | number)[]): boolean {
+export function usesLaterOption(command: readonly (string | number)[]): boolean {
   const args = new Args();
-  const frame = commandFrame(words);
+  const frame = commandFrame(command);
   parseRequestInto(args, frame, 0, frame.length);
   return table.lookup(args)?.laterOptions?.find(args) !== undefined;
 }

@@ -19,7 +19,7 @@ import { MemoryFiles } from '../server/memory-files.ts';
 import type { Dialect } from './dialects.ts';
 import { replyEnd } from './recorded-reply.ts';
 
-type Word = string | number | Uint8Array;
+type Arg = string | number | Uint8Array;
 
 /** A single voter that commits at once. */
 class InstantConsensus implements EngineLink, LeaseCellReader {
@@ -159,11 +159,11 @@ export class Connection implements ClientSocket {
    * Sends the commands at once, and returns each reply as wire text, or '' if the connection closed first. Also waits
    * for `more` unsolicited messages.
    */
-  async wire(commands: ReadonlyArray<readonly Word[]>, more = 0): Promise<string[]> {
+  async wire(commands: ReadonlyArray<readonly Arg[]>, more = 0): Promise<string[]> {
     for (const command of commands) {
-      const words = command.map((word) => (word instanceof Uint8Array ? word : Buffer.from(String(word), 'latin1')));
-      const parts = words.flatMap((word) => [Buffer.from(`$${word.length}\r\n`), word, Buffer.from('\r\n')]);
-      this.#server.data(this, Buffer.concat([Buffer.from(`*${words.length}\r\n`), ...parts]));
+      const args = command.map((arg) => (arg instanceof Uint8Array ? arg : Buffer.from(String(arg), 'latin1')));
+      const parts = args.flatMap((arg) => [Buffer.from(`$${arg.length}\r\n`), arg, Buffer.from('\r\n')]);
+      this.#server.data(this, Buffer.concat([Buffer.from(`*${args.length}\r\n`), ...parts]));
     }
     const replies: string[] = [];
     const count = commands.length + more;

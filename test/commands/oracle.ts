@@ -17,7 +17,7 @@ export const oracleMissing: string | undefined = ((): string | undefined => {
   return version.startsWith('7.0.') ? undefined : `redis-server is ${version}, not 7.0`;
 })();
 
-type Word = string | number | bigint | Uint8Array;
+type Arg = string | number | bigint | Uint8Array;
 
 export class Oracle {
   readonly #child: ChildProcess;
@@ -78,7 +78,7 @@ export class Oracle {
   }
 
   /** Sends the commands at once, and returns each reply as wire text (latin1), plus `more` unsolicited messages. */
-  async wire(commands: ReadonlyArray<readonly Word[]>, more = 0): Promise<string[]> {
+  async wire(commands: ReadonlyArray<readonly Arg[]>, more = 0): Promise<string[]> {
     this.#socket.write(Buffer.concat(commands.map(encode)));
     const replies: string[] = [];
     let at = 0;
@@ -95,8 +95,8 @@ export class Oracle {
     return replies;
   }
 
-  async one(...words: Word[]): Promise<string> {
-    const [reply] = await this.wire([words]);
+  async one(...args: Arg[]): Promise<string> {
+    const [reply] = await this.wire([args]);
     return reply!;
   }
 
@@ -119,10 +119,10 @@ export class Oracle {
   }
 }
 
-function encode(words: readonly Word[]): Buffer {
-  const parts: Buffer[] = [Buffer.from(`*${words.length}\r\n`)];
-  for (const word of words) {
-    const bytes = word instanceof Uint8Array ? Buffer.from(word) : Buffer.from(String(word), 'latin1');
+function encode(args: readonly Arg[]): Buffer {
+  const parts: Buffer[] = [Buffer.from(`*${args.length}\r\n`)];
+  for (const arg of args) {
+    const bytes = arg instanceof Uint8Array ? Buffer.from(arg) : Buffer.from(String(arg), 'latin1');
     parts.push(Buffer.from(`$${bytes.length}\r\n`), bytes, Buffer.from('\r\n'));
   }
   return Buffer.concat(parts);

@@ -95,8 +95,8 @@ describe('SCAN', () => {
       let cursor = '0';
       let by: 'script' | 'client' = first;
       do {
-        const words = by === 'client' ? ['SCAN', cursor] : ['EVAL', "return redis.call('SCAN', ARGV[1])", 0, cursor];
-        const [next, batch] = node.run(...words) as [string, string[]];
+        const args = by === 'client' ? ['SCAN', cursor] : ['EVAL', "return redis.call('SCAN', ARGV[1])", 0, cursor];
+        const [next, batch] = node.run(...args) as [string, string[]];
         for (const name of batch) found.add(name);
         cursor = next;
         if (found.size > 200) by = then;
@@ -128,7 +128,7 @@ describe('SCAN', () => {
     [['0', 'COUNT', '0'], 'ERR syntax error'],
     [['0', 'COUNT', 'x'], 'ERR value is not an integer or out of range'],
     [['0', 'NOPE', 'x'], 'ERR syntax error'],
-  ])('SCAN %j', (words, text) => expect(new Harness().run('SCAN', ...words)).toEqual(error(text)));
+  ])('SCAN %j', (args, text) => expect(new Harness().run('SCAN', ...args)).toEqual(error(text)));
 
   test.each(['18446744073709551615', '-1', '+5', '', '007'])('cursor %j is taken', (cursor) => {
     const node = new Harness();

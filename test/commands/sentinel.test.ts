@@ -5,9 +5,9 @@ import { DEFINITION } from '../../src/features/all.ts';
 import type { ReplyValue } from './recorded-reply.ts';
 import { SessionHarness } from './session-harness.ts';
 
-const ask = (...words: string[]): ReplyValue => {
+const ask = (...args: string[]): ReplyValue => {
   const node = new SessionHarness({ specs: DEFINITION.table.specs });
-  const reply = node.run('sentinel', ...words);
+  const reply = node.run('sentinel', ...args);
   return reply === undefined ? node.deferred() : reply;
 };
 const fieldsOf = (reply: ReplyValue | undefined): Map<string, string> => {

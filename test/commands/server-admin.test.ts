@@ -158,13 +158,13 @@ describe('HOLDFAST', () => {
   test('READ reports and sets the level', () => {
     const node = new SessionHarness();
     expect(node.run('holdfast', 'read')).toBe('linearizable');
-    for (const [words, shown] of [
+    for (const [args, shown] of [
       [['bounded', '250'], 'bounded 250'],
       [['CAUSAL', '77'], 'causal 77'],
       [['eventual'], 'eventual'],
       [['Linearizable'], 'linearizable'],
     ] as const) {
-      expect(node.run('holdfast', 'read', ...words)).toBe('OK');
+      expect(node.run('holdfast', 'read', ...args)).toBe('OK');
       expect(node.run('holdfast', 'read')).toBe(shown);
     }
   });

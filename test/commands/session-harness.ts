@@ -550,21 +550,21 @@ export class SessionHarness {
   }
 
   /** The reply as a value; undefined if the command wrote none. */
-  run(...words: Array<string | number | Uint8Array>): ReplyValue | undefined {
-    const text = this.wire(...words);
+  run(...args: Array<string | number | Uint8Array>): ReplyValue | undefined {
+    const text = this.wire(...args);
     return text === '' ? undefined : parseReply(text);
   }
 
   /** Runs a command that must fail, and returns its error text. */
-  fail(...words: Array<string | number | Uint8Array>): string {
-    const value = this.run(...words);
+  fail(...args: Array<string | number | Uint8Array>): string {
+    const value = this.run(...args);
     if (value === null || typeof value !== 'object' || !('error' in value))
       throw new Error(`not an error: ${JSON.stringify(value)}`);
     return value.error;
   }
 
-  wire(...words: Array<string | number | Uint8Array>): string {
-    const parts = words.map((word) => (word instanceof Uint8Array ? word : Buffer.from(String(word), 'latin1')));
+  wire(...args: Array<string | number | Uint8Array>): string {
+    const parts = args.map((arg) => (arg instanceof Uint8Array ? arg : Buffer.from(String(arg), 'latin1')));
     this.#args.reset(Buffer.concat([Buffer.of(0xee), ...parts, Buffer.of(0xee)]));
     let at = 1;
     for (const part of parts) {

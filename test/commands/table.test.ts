@@ -12,16 +12,16 @@ import { parseReply } from './recorded-reply.ts';
 
 const table = DEFINITION.table;
 
-function argsOf(...words: string[]): Args {
+function argsOf(...command: string[]): Args {
   const args = new Args();
-  args.reset(Buffer.from(words.join(''), 'latin1'));
+  args.reset(Buffer.from(command.join(''), 'latin1'));
   let at = 0;
-  for (const word of words) args.push(at, (at += word.length));
+  for (const arg of command) args.push(at, (at += arg.length));
   return args;
 }
 
-function keysOf(...words: string[]): number[] {
-  const args = argsOf(...words);
+function keysOf(...command: string[]): number[] {
+  const args = argsOf(...command);
   const positions: number[] = [];
   pushKeyPositions(table.lookup(args)!, args, (position) => positions.push(position));
   return positions;
@@ -99,8 +99,8 @@ describe('lookup', () => {
   test('a key that is longer than one may be is refused by its length, wherever it stands; a value is not', () => {
     const long = 'k'.repeat(KEY_BYTES_MAX + 1);
     const fault = `ERR a key of ${long.length} bytes is longer than the ${KEY_BYTES_MAX} that one may have`;
-    const check = (...words: string[]): string | undefined =>
-      table.argumentsError(table.lookupName(words[0]!)!, argsOf(...words));
+    const check = (...args: string[]): string | undefined =>
+      table.argumentsError(table.lookupName(args[0]!)!, argsOf(...args));
     expect(check('get', long)).toBe(fault);
     expect(check('set', long, 'v')).toBe(fault);
     expect(check('mset', 'a', long, 'b', 'v', long, 'v')).toBe(fault);

@@ -34,17 +34,19 @@ describe('the notation of usages', () => {
   });
 });
 
-/** Returns the shortest words for these arguments first, and then enough others to use every option and choice once. */
+/**
+ * Returns the shortest arguments for these arguments first, and then enough others to use every option and choice once.
+ */
 function callsOf(tree: readonly Argument[]): string[][] {
-  const each = tree.map(wordsOf);
+  const each = tree.map(argsOf);
   const shortest = each.map(([first]) => first!);
-  const others = each.flatMap(([, ...more], i) => more.map((words) => shortest.with(i, words).flat()));
+  const others = each.flatMap(([, ...more], i) => more.map((args) => shortest.with(i, args).flat()));
   return [shortest.flat(), ...others];
 }
 
-function wordsOf({ type, token, optional, arguments: children = [] }: Argument): string[][] {
+function argsOf({ type, token, optional, arguments: children = [] }: Argument): string[][] {
   const value = type === 'pure-token' ? [] : [type === 'key' ? 'k' : '1'];
-  const bodies = type === 'oneof' ? children.flatMap(wordsOf) : type === 'block' ? callsOf(children) : [value];
+  const bodies = type === 'oneof' ? children.flatMap(argsOf) : type === 'block' ? callsOf(children) : [value];
   const calls = bodies.map((body) => (token === undefined ? body : [token, ...body]));
   return optional === true ? [[], ...calls] : calls;
 }
@@ -69,8 +71,8 @@ describe('the usages in the table', () => {
       name: name.join(' '),
       // A polygon needs three vertices, which a usage cannot say.
       calls: callsOf(parseUsage(spec.usage))
-        .filter((words) => !words.includes('BYPOLYGON'))
-        .map((words) => [...name, ...words]),
+        .filter((args) => !args.includes('BYPOLYGON'))
+        .map((args) => [...name, ...args]),
     }));
 
   test('are missing only where a command has no arguments', () => {
@@ -95,16 +97,16 @@ describe('the usages in the table', () => {
           spec.keys.first + (spec.keysCountedAt ?? 0) > 0 &&
           !['scripting', 'pubsub', 'memcached'].includes(spec.group),
       )
-      .flatMap(({ spec: { group }, calls }) => calls.map((words) => ({ group, words })))
-      .filter(({ group, words }) => {
+      .flatMap(({ spec: { group }, calls }) => calls.map((args) => ({ group, args })))
+      .filter(({ group, args }) => {
         harness.run('del', 'k');
         const create = CREATE[group];
         if (create !== undefined) harness.run(...create.split(' '));
         return /^-ERR (syntax error\r|wrong number of arg|unknown|Unsupported option|Invalid stream ID)/.test(
-          harness.wire(...words),
+          harness.wire(...args),
         );
       });
-    expect(refused.map(({ words }) => words.join(' '))).toEqual([]);
+    expect(refused.map(({ args }) => args.join(' '))).toEqual([]);
   });
 
   test('have keys where the command has', () => {

@@ -89,8 +89,8 @@ class Stream {
     return this.#random.chance(0.3) ? ['limit', this.#random.between(-1, 5), this.#random.between(-1, 8)] : [];
   }
 
-  #maybe(...words: Command): Command {
-    return this.#random.chance(0.3) ? words : [];
+  #maybe(...args: Command): Command {
+    return this.#random.chance(0.3) ? args : [];
   }
 
   #rangeOptions(): Command {
@@ -256,7 +256,7 @@ class Stream {
  * its skiplist.
  */
 function isUnordered(command: Command, scoresDiffer: boolean): boolean {
-  return scoresDiffer && command.some((word) => /lex/i.test(String(word)));
+  return scoresDiffer && command.some((arg) => /lex/i.test(String(arg)));
 }
 
 const flat = (value: ReplyValue): ReplyValue[] => (Array.isArray(value) ? value.flatMap(flat) : [value]);
@@ -308,7 +308,7 @@ besideBoth('sorted sets', [], (server, dialect) => {
 });
 
 const isLexical = (command: Command): boolean =>
-  command.some((word) => /lex$/i.test(String(word)) || word === 'zlexcount');
+  command.some((arg) => /lex$/i.test(String(arg)) || arg === 'zlexcount');
 
 /** True if the set that a lexical command is about has different scores. */
 async function differ(redis: Oracle, command: Command): Promise<boolean> {

@@ -42,15 +42,15 @@ class Pair {
   add(): void {
     const { random } = this;
     const key = random.pick(KEYS);
-    const words: string[] = ['zadd', key];
+    const args: string[] = ['zadd', key];
     for (let left = random.pick([1, 3, 30]); left > 0; left--) {
       const n = random.below(this.#members);
-      words.push(
+      args.push(
         random.pick(SCORES),
         n % 23 === 0 ? `a longer member ${'x'.repeat(20)}${n}` : n % 5 === 0 ? String(n) : `m\xff${n}`,
       );
     }
-    expect(this.own.run(...words)).toEqual(this.other.run(...words));
+    expect(this.own.run(...args)).toEqual(this.other.run(...args));
   }
 
   /** One that replies runs beside the one that stores: both have the same result. */
@@ -64,15 +64,15 @@ class Pair {
       operation === 'diff'
         ? []
         : ['weights', ...sources.map(({ weight }) => weightText(weight)), 'aggregate', aggregate];
-    const words = [sources.length, ...sources.map(({ key }) => key), ...options];
+    const args = [sources.length, ...sources.map(({ key }) => key), ...options];
     const result = reference.compute(operation, sources, aggregate);
-    expect(this.own.run(`z${operation}`, ...words)).toEqual(result.map(({ member }) => member));
+    expect(this.own.run(`z${operation}`, ...args)).toEqual(result.map(({ member }) => member));
     if (operation === 'inter')
       expect(this.own.run('zintercard', sources.length, ...sources.map(({ key }) => key), 'limit', 7)).toBe(
         Math.min(7, result.length),
       );
     const target = random.pick(KEYS);
-    expect(this.own.run(`z${operation}store`, target, ...words)).toBe(result.length);
+    expect(this.own.run(`z${operation}store`, target, ...args)).toBe(result.length);
     this.#store(target, result, reference.isLarge(result));
   }
 
@@ -88,9 +88,9 @@ class Pair {
     const order = backwards ? entries.reverse() : entries;
     const result = order.slice(from, to);
     const ends = backwards ? ['+inf', '-inf'] : ['-inf', '+inf'];
-    const words = byRank ? [from, to - 1] : [...ends, 'byscore', 'limit', from, to - from];
+    const args = byRank ? [from, to - 1] : [...ends, 'byscore', 'limit', from, to - from];
     if (byRank && to === 0) return;
-    expect(this.own.run('zrangestore', target, source, ...words, ...(backwards ? ['rev'] : []))).toBe(result.length);
+    expect(this.own.run('zrangestore', target, source, ...args, ...(backwards ? ['rev'] : []))).toBe(result.length);
     this.#store(target, result, byRank && result.length > LIMITS.entriesMax);
   }
 

@@ -19,9 +19,9 @@ const text = (value: ReplyValue | undefined): string => (typeof value === 'strin
 
 function filled(count: number, node = new Harness()): Harness {
   for (let from = 0; from < count; from += 500) {
-    const words: (string | number)[] = [];
-    for (let i = from; i < Math.min(count, from + 500); i++) words.push(i, `m${i}`);
-    node.run('zadd', 'z', ...words);
+    const args: (string | number)[] = [];
+    for (let i = from; i < Math.min(count, from + 500); i++) args.push(i, `m${i}`);
+    node.run('zadd', 'z', ...args);
   }
   return node;
 }

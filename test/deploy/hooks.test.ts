@@ -41,7 +41,7 @@ function upgrade(before: object | undefined, after: object, down = 'none', shard
   const hook = new Release(after).resizeHook;
   const variables = new Release(before).variablesOf(hook);
   if (before === undefined) for (const name of ['REPLICAS', 'WITNESSES', 'SHARDS']) delete variables[`OLD_${name}`];
-  const [shell, option, script, ...args] = hook.spec.containers[0].command!.map((word) => expand(word, variables));
+  const [shell, option, script, ...args] = hook.spec.containers[0].command!.map((arg) => expand(arg, variables));
   // A function stands in for the program, because a temporary directory may forbid executables.
   const standIn = `holdfast() { sh ${dir}/holdfast "$@"; }\n`;
   const env = { ...variables, PATH: `${path.dirname(process.execPath)}:${process.env['PATH']}` };
@@ -153,8 +153,8 @@ describe('the hook before a rollback', () => {
         fs.mkdirSync(path.dirname(dir + file), { recursive: true });
         if (text !== undefined) fs.writeFileSync(dir + file, text);
       }
-      const [shell, ...args] = hook.spec.containers[0].command!.map((word) =>
-        expand(word, {}).replaceAll('/etc/', `${dir}/etc/`),
+      const [shell, ...args] = hook.spec.containers[0].command!.map((arg) =>
+        expand(arg, {}).replaceAll('/etc/', `${dir}/etc/`),
       );
       const { status, stderr } = spawnSync(shell!, args, {
         env: { ...process.env, ...release.variablesOf(hook) },
@@ -176,7 +176,7 @@ test('a rollback does not bring back a recovery order', (context) => {
   const hook = ordered.one('Job', 'db-holdfast-order').spec.template;
   const rollBackFrom = (installed: Release): string => {
     const env = installed.variablesOf(hook);
-    const [, ...args] = hook.spec.containers[0].command!.map((word) => expand(word, env));
+    const [, ...args] = hook.spec.containers[0].command!.map((arg) => expand(arg, env));
     const { status, stderr } = spawnSync('/bin/sh', args, { env, encoding: 'utf8' });
     return `${status} ${stderr}`;
   };
@@ -210,7 +210,7 @@ describe('the hook of a recovery', () => {
       KUBERNETES_SERVICE_HOST: '127.0.0.1',
       KUBERNETES_SERVICE_PORT: String((api.address() as AddressInfo).port),
     };
-    const [, ...args] = hook.spec.containers[0].command!.map((word) => expand(word, env));
+    const [, ...args] = hook.spec.containers[0].command!.map((arg) => expand(arg, env));
     const [code] = (await once(spawn(process.execPath, args, { env, stdio: 'ignore' }), 'exit')) as [number];
     return [code, ...requests];
   }

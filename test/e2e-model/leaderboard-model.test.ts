@@ -1,7 +1,7 @@
 // The model and the checks of the leaderboard tests: that they accept what is right, and find what is wrong.
 import { describe, expect, test } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
-import type { Word } from '../e2e/lib/clients.ts';
+import type { Arg } from '../e2e/lib/clients.ts';
 import type { BoardReader } from '../e2e/lib/drivers.ts';
 import { lexErrors, partsErrors, quietErrors, snapshotErrors } from '../e2e/lib/leaderboard-check.ts';
 import {
@@ -244,7 +244,7 @@ class MemoryBoard implements BoardReader {
     return Promise.resolve(this.#ranking.lexCount(this.#mistake === 'lex bound' ? min.replace('(', '[') : min, max));
   }
 
-  async multi(commands: readonly (readonly Word[])[]): Promise<unknown[]> {
+  async multi(commands: readonly (readonly Arg[])[]): Promise<unknown[]> {
     const key = '';
     return Promise.all(
       commands.map(async ([name, , a = '', b = '']) => {

@@ -7,8 +7,8 @@ import type { ErrorReply } from './lib/resp.ts';
 import { keyOfShard, startShards } from './lib/shards.ts';
 import { until } from './lib/until.ts';
 
-const errorOf = (node: TestNode, ...words: (string | number)[]): Promise<string> =>
-  node.withClient(async (client) => ((await client.send(...words)) as ErrorReply).text);
+const errorOf = (node: TestNode, ...args: (string | number)[]): Promise<string> =>
+  node.withClient(async (client) => ((await client.send(...args)) as ErrorReply).text);
 
 const knows = (node: TestNode, pattern: RegExp, count = 1): Promise<boolean> =>
   until(`${node.name} to know ${pattern}`, async () => {

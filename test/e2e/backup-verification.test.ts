@@ -42,8 +42,8 @@ async function nodeWithBackup(main?: string): Promise<Setup> {
   return { node, dir, http, job: ['--store', store, '--key-file', keys, '--cluster-name', 'shop'] };
 }
 
-async function succeeds(words: readonly string[], main?: string): Promise<string> {
-  const { exit, output } = await runHoldfast(words, undefined, main);
+async function succeeds(args: readonly string[], main?: string): Promise<string> {
+  const { exit, output } = await runHoldfast(args, undefined, main);
   expect(exit.code, output).toBe(0);
   return output;
 }
@@ -83,8 +83,8 @@ test('neither a plain run nor one with other keys replaces a failure of --all', 
   const file = path.resolve(store, first!);
   const sound = fs.readFileSync(file);
   fs.writeFileSync(file, Buffer.from(sound).fill(0, sound.length - 4));
-  const verified = async (...words: readonly string[]): Promise<string> =>
-    (await runHoldfast(['snapshot', 'verify', ...words])).output;
+  const verified = async (...args: readonly string[]): Promise<string> =>
+    (await runHoldfast(['snapshot', 'verify', ...args])).output;
   expect(await verified('--all', ...job)).toMatch(/verification failed[^]*the result is recorded/);
   expect(await succeeds(['snapshot', 'verify', ...job])).toMatch(
     /not recorded.*a failure stands until --all passes \(with --all: /,

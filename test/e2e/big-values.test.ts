@@ -26,9 +26,9 @@ async function fill(
 ): Promise<void> {
   const commands: (string | number)[][] = [];
   for (let from = 0; from < count; from += PER_COMMAND) {
-    const words: (string | number)[] = [name, key];
-    for (let i = from; i < from + PER_COMMAND; i++) words.push(...element(i));
-    commands.push(words);
+    const args: (string | number)[] = [name, key];
+    for (let i = from; i < from + PER_COMMAND; i++) args.push(...element(i));
+    commands.push(args);
   }
   await client.pipeline(commands);
 }

@@ -9,8 +9,8 @@ import { runHoldfast } from './lib/node-process.ts';
 import { freePort } from './lib/ports.ts';
 import { until } from './lib/until.ts';
 
-const cli = (port: number, ...words: string[]): string =>
-  spawnSync('redis-cli', ['-p', String(port), ...words], { encoding: 'utf8' }).stdout.trim();
+const cli = (port: number, ...args: string[]): string =>
+  spawnSync('redis-cli', ['-p', String(port), ...args], { encoding: 'utf8' }).stdout.trim();
 
 test('redis-servers with a failover by hand lose acknowledged writes, and holdfast chaos --target says so', async (context) => {
   if (spawnSync('redis-server', ['--version']).status !== 0 || spawnSync('redis-cli', ['--version']).status !== 0)

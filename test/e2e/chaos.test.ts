@@ -94,8 +94,8 @@ test.each([
   [['--witnesses', '2'], "--witnesses must be a whole number from 0 to 1, not '2'"],
   [['--log-only', '2'], "--log-only must be a whole number from 0 to 1, not '2'"],
   [['--nodes', '9'], "--nodes must be a whole number from 1 to 7, not '9'"],
-])('%j is refused', async (words, message) => {
-  const { exit, output } = await runHoldfast(['chaos', ...words]);
+])('%j is refused', async (args, message) => {
+  const { exit, output } = await runHoldfast(['chaos', ...args]);
   expect(exit.code).toBe(1);
   expect(output).toContain(message);
 });

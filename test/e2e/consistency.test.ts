@@ -81,9 +81,9 @@ test('with the majority lost: linearizable and bounded reads and writes are refu
   await leftOver.ask('SET', 'k', 'v');
   await Promise.all(lost.map((node) => node.kill9()));
   const client = await leftOver.connect();
-  const refusal = async (...words: string[]): Promise<string> => {
-    const reply = await until(`${words.join(' ')} to be refused`, async () => {
-      const one = await client.send(...words);
+  const refusal = async (...args: string[]): Promise<string> => {
+    const reply = await until(`${args.join(' ')} to be refused`, async () => {
+      const one = await client.send(...args);
       return one instanceof ErrorReply && one;
     });
     return reply.text;

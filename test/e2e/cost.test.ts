@@ -86,7 +86,7 @@ class Pair {
   }
 
   /** Of our node. */
-  get lastWords(): string {
+  get lastOutput(): string {
     return this.#cluster.node(0).output.slice(-1500);
   }
 
@@ -102,7 +102,7 @@ class Pair {
     for (const server of [this.ours, this.theirs]) {
       server.forgetListeners();
       const { fault } = await server.cost([fill], FILL_LIMIT_MS);
-      if (fault !== undefined) throw new Error(`filling with ${bytes} bytes each: ${fault}\n${this.lastWords}`);
+      if (fault !== undefined) throw new Error(`filling with ${bytes} bytes each: ${fault}\n${this.lastOutput}`);
       if (LISTENERS[listener]!.length > 0) await server.listen(wireOf(LISTENERS[listener]!));
     }
     await this.#replica?.stop();
@@ -218,7 +218,7 @@ class Hunt {
       outcome = await compare(this.#pair, call, isBroken ? 1 : 3);
     }
     if (outcome.isBroken) {
-      console.log(this.#pair.lastWords);
+      console.log(this.#pair.lastOutput);
       await this.#renew(bytes, listener);
     }
     if (outcome.fault === undefined) return;

@@ -90,7 +90,7 @@ test('an fsync that fails on a single node: no acknowledgement after it', async 
   expect(await node.withClient((client) => client.send('SET', 'after', 1))).toBeInstanceOf(ErrorReply);
   // The disk is fixed: all that was acknowledged is there.
   await node.kill9();
-  const healthy = node.directives.filter((word) => !word.includes('failpoint') && !word.startsWith('log-fsync'));
+  const healthy = node.directives.filter((arg) => !arg.includes('failpoint') && !arg.startsWith('log-fsync'));
   const recovered = await startAgain(cluster, healthy);
   const values = await recovered.withClient((client) => client.pipeline(acked.map((i) => ['GET', `key:${i}`])));
   expect(values).toEqual(acked.map(String));

@@ -38,9 +38,9 @@ const field = (node: TestNode, name: string): Promise<string | undefined> =>
   until(`INFO of ${node.name}`, () => node.info()).then((info) => info.get(name));
 const shows = (node: TestNode, name: string, value: string): Promise<unknown> =>
   until(`${name}:${value} on ${node.name}`, async () => (await node.info()).get(name) === value);
-const send = (node: TestNode, ...words: string[]): Promise<unknown> =>
+const send = (node: TestNode, ...args: string[]): Promise<unknown> =>
   until(`a reply of ${node.name}`, async () => ({
-    reply: await node.withClient((client) => client.send(...words)),
+    reply: await node.withClient((client) => client.send(...args)),
   })).then(({ reply }) => reply);
 const page = (node: TestNode, name: string): Promise<Response> =>
   fetch(`http://127.0.0.1:${node.port + HTTP_PORT_OFFSET}${name}`);

@@ -32,10 +32,10 @@ async function start(...options: Parameters<typeof Start>): Promise<Cluster> {
   return cluster;
 }
 
-async function ask({ port }: { port: number }, ...words: (string | number)[]): Promise<unknown> {
+async function ask({ port }: { port: number }, ...args: (string | number)[]): Promise<unknown> {
   const client = await RespClient.connect(port);
   try {
-    return await client.ask(...words);
+    return await client.ask(...args);
   } finally {
     client.close();
   }

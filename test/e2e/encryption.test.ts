@@ -123,9 +123,9 @@ test('on, with a newer key, and off again; without the right key a node says whi
   expect(filesWith(node.dir, `${VALUE} again`)).not.toEqual([]);
 
   await node.kill9();
-  const restore = (...words: string[]): ReturnType<typeof runHoldfast> =>
+  const restore = (...args: string[]): ReturnType<typeof runHoldfast> =>
     runHoldfast(
-      ['restore', '--from-node', node.dir, '--nodes', '1', '--dir', path.join(cluster.dir, 'new'), ...words],
+      ['restore', '--from-node', node.dir, '--nodes', '1', '--dir', path.join(cluster.dir, 'new'), ...args],
       60_000,
     );
   expect((await restore()).output).toMatch(

@@ -71,8 +71,8 @@ const AS_SHARD = ['--shard', 's1', '--cluster-secret', SHARD_SECRET, '--shard-sl
 const startNode = async (...directives: string[]): Promise<TestNode> =>
   (await startCluster({ nodes: 1, directives })).node(0);
 
-async function expectRefusal(words: readonly string[], reason: string): Promise<void> {
-  const { exit, output } = await runHoldfast(words);
+async function expectRefusal(args: readonly string[], reason: string): Promise<void> {
+  const { exit, output } = await runHoldfast(args);
   expect([exit.code, output]).toEqual([1, expect.stringContaining(reason)]);
 }
 

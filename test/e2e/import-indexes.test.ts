@@ -18,7 +18,7 @@ const PRODUCTS: Item[] = [
   ['JSON\0', 1, 'p:\0', 0, 0, 0, 0, ONE, 0, 0],
   [1, 'foo', 0, 1, 'shop\0'],
 ].flat();
-const PRODUCTS_WORDS =
+const PRODUCTS_DEFINITION =
   'ON JSON PREFIX 1 p: STOPWORDS 1 foo SCHEMA $.name AS name TEXT WEIGHT 2 NOSTEM SORTABLE $.color AS color TAG ' +
   'CASESENSITIVE INDEXMISSING $.v AS v VECTOR HNSW 8 TYPE FLOAT32 DIM 2 DISTANCE_METRIC COSINE EF_RUNTIME 40';
 const ADULTS: Item[] = [
@@ -57,8 +57,8 @@ async function demandChanges(node: TestNode): Promise<void> {
 
 const startNode = async (): Promise<TestNode> => (await startCluster({ nodes: 1 })).node(0);
 
-async function imported(node: TestNode, ...words: string[]): Promise<string> {
-  const { exit, output } = await runHoldfast(['import', ...words, '--to', `127.0.0.1:${node.port}`]);
+async function imported(node: TestNode, ...args: string[]): Promise<string> {
+  const { exit, output } = await runHoldfast(['import', ...args, '--to', `127.0.0.1:${node.port}`]);
   expect(exit.code, output).toBe(0);
   return output;
 }
@@ -83,7 +83,7 @@ test('a dump brings its indexes, names those that are refused, and another Holdf
     /"adults" was not recreated: .*FILTER.*\n {2}FT.CREATE adults ON HASH PREFIX 1 "" FILTER "@age>17" SCHEMA age NUMERIC/,
   );
   expect(await node.ask('FT.SEARCH', 'shop', 'shoes')).toEqual([1, 'p:1', ['$', '{"name":"shoes"}']]);
-  await node.withClient((client) => client.pipeline([`FT.CREATE expected ${PRODUCTS_WORDS}`.split(' ')]));
+  await node.withClient((client) => client.pipeline([`FT.CREATE expected ${PRODUCTS_DEFINITION}`.split(' ')]));
   const expected = await definitionOf(node, 'expected');
   expect(await definitionOf(node, 'products')).toEqual(expected);
 

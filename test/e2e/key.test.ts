@@ -33,9 +33,9 @@ test('deleted keys come back as they were, and nothing is overwritten unasked', 
   // The store may still be empty, and then names no cluster.
   const status = (await node.ask('HOLDFAST', 'STATUS')) as string[];
   const from = ['--from', store, '--key-file', keys, '--cluster', status[status.indexOf('cluster') + 1]!];
-  const key = async (...words: readonly string[]): Promise<string> => {
+  const key = async (...args: readonly string[]): Promise<string> => {
     const login = ['--to', `127.0.0.1:${node.port}`, '--user', 'ada', '--password', 'secret'];
-    const { exit, output } = await runHoldfast(['key', ...words, '--wait-seconds', '120', ...from, ...login]);
+    const { exit, output } = await runHoldfast(['key', ...args, '--wait-seconds', '120', ...from, ...login]);
     return `${exit.code} ${output}`;
   };
   const client = await node.connect();
@@ -74,8 +74,8 @@ test('deleted keys come back as they were, and nothing is overwritten unasked', 
   expect(await key('show', 'k:kept', ...at, '--memory', '1mb')).toMatch(/^1 .*no room for a second copy/);
 
   await until('the flush in the archive', async () => {
-    const words = ['log', 'query', '--key', 'k:kept', '--store', store, '--key-file', keys, '--audit', audit];
-    return /FLUSHDB {2}-> gone {2}by ada \(cleanup at 127\.0\.0\.1:\d+\)/.test((await runHoldfast(words)).output);
+    const args = ['log', 'query', '--key', 'k:kept', '--store', store, '--key-file', keys, '--audit', audit];
+    return /FLUSHDB {2}-> gone {2}by ada \(cleanup at 127\.0\.0\.1:\d+\)/.test((await runHoldfast(args)).output);
   });
   await node.kill9();
   const ofDisk = ['log', 'query', '--key', 'k:kept', '--from-node', node.dir, '--store', store, '--key-file', keys];
@@ -92,7 +92,7 @@ test('a FLUSHALL is found without a key, and undone database by database, withou
   const node = cluster.node(0);
   const client = await node.connect();
   const index = ['FT.CREATE', 'users', 'PREFIX', 1, 'user:', 'SCHEMA', 'n', 'NUMERIC'] as const;
-  await client.ask(...index); // 8 words
+  await client.ask(...index); // 8 arguments
   await client.ask('EVAL', "for i = 1, 3000 do redis.call('HSET', 'user:' .. i, 'n', i) end", 0);
   await client.ask('SELECT', 2);
   await client.ask('SET', 'other', 'old');
@@ -110,7 +110,7 @@ test('a FLUSHALL is found without a key, and undone database by database, withou
   await runHoldfast([...undo, '--db', '2']);
   expect(await client.ask('GET', 'other')).toBe('old');
   expect(await node.ask('FT._LIST')).toEqual([]);
-  await node.ask(...index); // 8 words
+  await node.ask(...index); // 8 arguments
   await node.ask('FT.INFO', 'users');
   expect(await node.ask('FT.SEARCH', 'users', '*', 'LIMIT', 0, 0)).toEqual([3000]);
 });

@@ -24,8 +24,8 @@ test.skipIf(oracleMissing)(
     });
     const node = cluster.node(0);
     const here = `127.0.0.1:${node.port}`;
-    const run = async (code: number, ...words: string[]): Promise<string> => {
-      const { exit, output } = await runHoldfast(words);
+    const run = async (code: number, ...args: string[]): Promise<string> => {
+      const { exit, output } = await runHoldfast(args);
       expect(exit.code, output).toBe(code);
       return output;
     };

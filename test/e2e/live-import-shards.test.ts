@@ -211,16 +211,16 @@ describe.skipIf(oracleMissing !== undefined)('a live import', () => {
 
   test('divides a file among the shards, which must be empty if they get keys', async () => {
     const { client, dir } = await startServer();
-    const words = ['import', path.join(dir, 'dump.rdb'), '--to', `127.0.0.1:${entry().port}`];
+    const args = ['import', path.join(dir, 'dump.rdb'), '--to', `127.0.0.1:${entry().port}`];
     await client.pipeline([['MSET', keyOfShard(0, 2), 1, keyOfShard(1, 2), 2], ['SAVE']]);
-    expect((await runHoldfast(words)).output).toContain('imported 2 keys');
+    expect((await runHoldfast(args)).output).toContain('imported 2 keys');
     expect(await Promise.all(targets().map((node) => node.ask('DBSIZE')))).toEqual([1, 1]);
     await entry().ask('FLUSHALL');
     await targets()[0]!.ask('SET', keyOfShard(0, 2), 1);
-    expect((await runHoldfast(words)).output).toContain('is not empty');
+    expect((await runHoldfast(args)).output).toContain('is not empty');
     // A shard that gets no keys may have some.
     await client.pipeline([['DEL', keyOfShard(0, 2)], ['SAVE']]);
-    expect((await runHoldfast(words)).output).toContain('imported 1 keys');
+    expect((await runHoldfast(args)).output).toContain('imported 1 keys');
   });
 
   // Last, since it changes the shared shards.

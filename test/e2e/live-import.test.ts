@@ -322,7 +322,7 @@ test.skipIf(oracleMissing !== undefined)(
     const write = async (rounds: number): Promise<void> => {
       for (let round = 0; round < rounds; round++)
         await Promise.all(
-          anyWrites({ random, timeMs: Date.now(), appliedIndex: 1 }).map((words) => client.send(...words)),
+          anyWrites({ random, timeMs: Date.now(), appliedIndex: 1 }).map((args) => client.send(...args)),
         );
     };
     await write(200);

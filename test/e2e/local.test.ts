@@ -18,7 +18,7 @@ function scratch(): string {
   return dir;
 }
 
-/** Every process that has this directory among its words. */
+/** Every process that has this directory among its arguments. */
 function processesOf(dir: string): number[] {
   return fs
     .readdirSync('/proc')
@@ -73,8 +73,8 @@ test('a start prints no log where nothing is wrong; a killed node comes back; th
 test('port 0 takes free ones; kill -9 takes nodes and snapshotter along; the data are there on other ports', async (context) => {
   needs(context, 'procfs');
   const dir = path.join(scratch(), 'data');
-  const words = ['local', '--port', '0', '--dir', dir];
-  const first = new HoldfastProcess(words);
+  const args = ['local', '--port', '0', '--dir', dir];
+  const first = new HoldfastProcess(args);
   onTestFinished(() => first.kill('SIGKILL'));
   const portOf = async (local: HoldfastProcess): Promise<number> =>
     Number(/-p (\d+)/.exec(await local.says(/ready\. 3 nodes[^]*redis-cli -p \d+/))?.[1]);
@@ -91,7 +91,7 @@ test('port 0 takes free ones; kill -9 takes nodes and snapshotter along; the dat
   await until('three nodes, a snapshotter and their parent', () => processesOf(dir).length === 5);
   first.kill('SIGKILL');
   await until('all of them to be gone', () => processesOf(dir).length === 0);
-  const second = new HoldfastProcess(words);
+  const second = new HoldfastProcess(args);
   onTestFinished(() => second.kill('SIGKILL'));
   const again = await RespClient.connect(await portOf(second));
   expect(await again.ask('GET', 'kept')).toBe('yes');

@@ -6,7 +6,7 @@ import type { TestNode } from './lib/node-process.ts';
 import { until } from './lib/until.ts';
 
 /** Repeats a command that meets an election. */
-const ask = (node: TestNode, ...words: string[]): Promise<unknown> => until(words.join(' '), () => node.ask(...words));
+const ask = (node: TestNode, ...args: string[]): Promise<unknown> => until(args.join(' '), () => node.ask(...args));
 
 test("three nodes without Linux's files and flags serve, save a snapshot, and survive a killed leader", async () => {
   const cluster = await startCluster({ cold: true, ownStores: true });

@@ -12,8 +12,8 @@ import { until } from './lib/until.ts';
 const addressOf = (node: TestNode): string => `127.0.0.1:${node.peerPort}/${node.port}`;
 
 /** Runs `holdfast …` to its end, which must be a good one. */
-async function holdfast(...words: string[]): Promise<string> {
-  const { exit, output } = await runHoldfast(words);
+async function holdfast(...args: string[]): Promise<string> {
+  const { exit, output } = await runHoldfast(args);
   expect(exit.code, output).toBe(0);
   return output;
 }
@@ -244,8 +244,8 @@ test('a snapshotter goes on with members that came later, when all that its conf
 test('an invalid request is refused, with the reason', async () => {
   const cluster = await startCluster();
   const leader = await cluster.leader();
-  const refusal = async (...words: string[]): Promise<string> =>
-    String(await leader.ask(...words).catch((thrown: unknown) => thrown));
+  const refusal = async (...args: string[]): Promise<string> =>
+    String(await leader.ask(...args).catch((thrown: unknown) => thrown));
   const [follower] = await cluster.followers();
   expect(await refusal('HOLDFAST', 'ADDNODE', 'n2', '127.0.0.1:19999')).toMatch(/n2 is a member already/);
   expect(await refusal('HOLDFAST', 'ADDNODE', 'n4', 'nonsense')).toMatch(/no address of a node/);

@@ -31,11 +31,11 @@ describe.skipIf(oracleMissing !== undefined)(
       await Promise.all([cluster.dispose(), redis.stop(), other.stop()]);
     });
 
-    const ask = async (...words: (string | number)[]): Promise<unknown> => {
-      const reply = await node.withClient((client) => client.send(...words));
+    const ask = async (...args: (string | number)[]): Promise<unknown> => {
+      const reply = await node.withClient((client) => client.send(...args));
       return reply instanceof ErrorReply ? { error: reply.text } : reply;
     };
-    const atRedis = async (...words: (string | number)[]): Promise<unknown> => parseReply(await redis.one(...words));
+    const atRedis = async (...args: (string | number)[]): Promise<unknown> => parseReply(await redis.one(...args));
 
     test('values of all types go there and come back whole', async () => {
       await ask('SET', 's', 'text');
@@ -85,11 +85,10 @@ describe.skipIf(oracleMissing !== undefined)(
         [...to, 'k', 0, 1000, 'AUTH', 'secret'],
         [...to, 'k2', 99, 1000, 'AUTH', 'secret'],
       ];
-      const outcomes = async (run: (...words: (string | number)[]) => Promise<unknown>): Promise<string[]> => {
+      const outcomes = async (run: (...args: (string | number)[]) => Promise<unknown>): Promise<string[]> => {
         await run('MSET', 'k', 'v', 'k2', 'v');
         const replies: string[] = [];
-        for (const words of commands)
-          replies.push(`${words.slice(3).join(' ')}: ${JSON.stringify(await run(...words))}`);
+        for (const args of commands) replies.push(`${args.slice(3).join(' ')}: ${JSON.stringify(await run(...args))}`);
         return replies;
       };
       const theirs = await outcomes(atRedis);
@@ -103,7 +102,7 @@ describe.skipIf(oracleMissing !== undefined)(
     });
 
     /** A server that has `answer` say what it does with each command. */
-    async function target(answer: (words: string[], socket: net.Socket) => void): Promise<number> {
+    async function target(answer: (args: string[], socket: net.Socket) => void): Promise<number> {
       const sockets: net.Socket[] = [];
       const server = net.createServer((socket) => {
         sockets.push(socket);
@@ -129,9 +128,9 @@ describe.skipIf(oracleMissing !== undefined)(
       const taken: string[] = [];
       /** What happens here while the target takes the key for the first time. */
       let meanwhile: (() => Promise<unknown>) | undefined;
-      const port = await target((words, socket) => {
-        taken.push([words[0], words[1], words.at(-1)].join(' '));
-        const first = words[0] === 'RESTORE' ? meanwhile : undefined;
+      const port = await target((args, socket) => {
+        taken.push([args[0], args[1], args.at(-1)].join(' '));
+        const first = args[0] === 'RESTORE' ? meanwhile : undefined;
         if (first !== undefined) meanwhile = undefined;
         void Promise.resolve(first?.()).then(() => socket.write('+OK\r\n'));
       });
@@ -139,7 +138,7 @@ describe.skipIf(oracleMissing !== undefined)(
       await ask('SET', 'counter', 1);
       meanwhile = () => ask('INCR', 'counter');
       expect(await ask('MIGRATE', '127.0.0.1', port, 'counter', 0, 5000)).toBe('OK');
-      expect(taken.filter((words) => words.startsWith('RESTORE'))).toEqual([
+      expect(taken.filter((args) => args.startsWith('RESTORE'))).toEqual([
         expect.stringMatching(/^RESTORE counter /),
         'RESTORE counter REPLACE',
       ]);
@@ -156,9 +155,7 @@ describe.skipIf(oracleMissing !== undefined)(
       await ask('SET', 'kept', 1);
       let isAsked = false;
       const hanging = await target(() => (isAsked = true));
-      const going = await target((words, socket) =>
-        words[0] === 'SELECT' ? socket.write('+OK\r\n') : socket.destroy(),
-      );
+      const going = await target((args, socket) => (args[0] === 'SELECT' ? socket.write('+OK\r\n') : socket.destroy()));
       let ended: unknown;
       const moving = ask('MIGRATE', '127.0.0.1', hanging, 'kept', 0, 1500).then((reply) => (ended = reply));
       await until('the target to be asked', () => isAsked);

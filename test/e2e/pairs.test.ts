@@ -104,7 +104,7 @@ async function run(cluster: Cluster, pair: readonly Setting[], random: Prng): Pr
     if (listener === undefined) continue;
     for (const node of cluster.nodes) {
       const client = await node.connect();
-      for (const words of listener) void client.send(...words).catch(() => undefined);
+      for (const args of listener) void client.send(...args).catch(() => undefined);
     }
   }
   const clients: RespClient[] = await Promise.all(cluster.nodes.map((node) => node.connect()));

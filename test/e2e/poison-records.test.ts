@@ -46,8 +46,8 @@ async function fill(node: TestNode): Promise<void> {
 }
 
 /** Sends a command to a node that it may end; a broken connection is an answer. */
-async function sendFatal(node: TestNode, ...words: string[]): Promise<unknown> {
-  return node.withClient((client) => client.send(...words)).catch((thrown: unknown) => thrown);
+async function sendFatal(node: TestNode, ...args: string[]): Promise<unknown> {
+  return node.withClient((client) => client.send(...args)).catch((thrown: unknown) => thrown);
 }
 
 async function expectAll(cluster: Cluster): Promise<void> {

@@ -28,9 +28,9 @@ async function untilProbe(node: { readonly port: number }, page: string, pattern
   return last;
 }
 
-const errorOf = (node: TestNode, ...words: string[]): Promise<string> =>
+const errorOf = (node: TestNode, ...args: string[]): Promise<string> =>
   node.withClient(async (client) => {
-    const reply = await client.send(...words);
+    const reply = await client.send(...args);
     return reply instanceof ErrorReply ? reply.text : JSON.stringify(reply);
   });
 

@@ -24,13 +24,13 @@ class Roaming {
   }
 
   /** The reply; undefined if it is not known what became of the command, or it was refused. */
-  async send(...words: (string | number)[]): Promise<string | number | null | undefined> {
+  async send(...args: (string | number)[]): Promise<string | number | null | undefined> {
     try {
       if (this.#client === undefined || this.#client.isClosed) {
         const { alive } = this.#cluster;
         this.#client = await alive[this.#turn++ % alive.length]!.connect();
       }
-      const reply = await this.#client.send(...words);
+      const reply = await this.#client.send(...args);
       if (!(reply instanceof ErrorReply)) return reply as string | number | null;
       expect(reply.text).toMatch(/^(CLUSTERDOWN|UNCERTAIN|MISCONF|LOADING)/);
     } catch (thrown) {

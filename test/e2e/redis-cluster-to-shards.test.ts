@@ -83,11 +83,8 @@ class Counters {
 test.skipIf(oracleMissing !== undefined)('a Redis Cluster moves into shards, which then grow and shrink', async () => {
   const [source, shards] = await Promise.all([startRedisCluster(3), startShards({ nodes: [NODES, NODES] })]);
   const entry = shards.shard(1).node(0);
-  const operate = async (...words: string[]): Promise<void> => {
-    const { exit, output } = await runHoldfast(
-      ['shards', ...words, '--to', `127.0.0.1:${entry.port}`],
-      3 * PATIENCE_MS,
-    );
+  const operate = async (...args: string[]): Promise<void> => {
+    const { exit, output } = await runHoldfast(['shards', ...args, '--to', `127.0.0.1:${entry.port}`], 3 * PATIENCE_MS);
     expect(exit.code, output).toBe(0);
   };
   await Promise.all(Array.from({ length: OTHER_KEYS }, (_, i) => source.ask('SET', `other:${i}`, 'x'.repeat(200))));

@@ -68,7 +68,7 @@ test.skipIf(oracleMissing !== undefined)(
           ]),
         );
       }
-      await Promise.all(commands.map((words) => client.send(...words)));
+      await Promise.all(commands.map((args) => client.send(...args)));
     }
     for (const replica of await Promise.all(starting)) {
       await until(`seed ${seed}: the replica has the same data`, () => hasSame(replica, node));

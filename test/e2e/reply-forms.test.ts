@@ -40,9 +40,9 @@ test.skipIf(oracleMissing !== undefined).each([
 
   await source.save();
   await holdfast('snapshot', 'export', '--from', store, '--out', file);
-  for (const words of [[file], [`redis://${addressOf(source)}`, '--cut-over']]) {
+  for (const args of [[file], [`redis://${addressOf(source)}`, '--cut-over']]) {
     await target.ask('FLUSHALL');
-    await holdfast('import', ...words, '--to', addressOf(target)); // at most 2: the lists above
+    await holdfast('import', ...args, '--to', addressOf(target)); // at most 2: the lists above
     expect(await valuesOf(target)).toEqual([to.score, from.price, ['a']]);
   }
 

@@ -55,8 +55,8 @@ test("a claim of a dead shard's slots can be cancelled, and blocks no later move
 test('neither a move back nor --cancel reports success while the slots are still to leave', async () => {
   const shards = await startShards({ nodes: [1, 1, 1] });
   const [source, other, receiver] = [shards.shard(0).node(0), shards.shard(1).node(0), shards.shard(2).node(0)];
-  const move = async (...words: string[]): Promise<string> => {
-    const { exit, output } = await runHoldfast(['shards', 'move', ...words, '--to', addressOf(other)]);
+  const move = async (...args: string[]): Promise<string> => {
+    const { exit, output } = await runHoldfast(['shards', 'move', ...args, '--to', addressOf(other)]);
     return `${exit.code} ${output}`;
   };
   await receiver.kill9();

@@ -24,13 +24,13 @@ beforeEach(({ onTestFinished }) => {
 });
 
 /** Runs `holdfast shards`, and returns its exit code and output. */
-async function shardsAt(node: TestNode, ...words: string[]): Promise<string> {
-  const { exit, output } = await runHoldfast(['shards', ...words, '--to', addressOf(node)], 150_000);
+async function shardsAt(node: TestNode, ...args: string[]): Promise<string> {
+  const { exit, output } = await runHoldfast(['shards', ...args, '--to', addressOf(node)], 150_000);
   return `${exit.code} ${output.trim()}`;
 }
 
-async function replyOf(node: TestNode, ...words: string[]): Promise<string> {
-  const reply = await node.withClient((client) => client.send(...words));
+async function replyOf(node: TestNode, ...args: string[]): Promise<string> {
+  const reply = await node.withClient((client) => client.send(...args));
   return reply instanceof ErrorReply ? reply.text : typeof reply === 'string' ? reply : JSON.stringify(reply);
 }
 
@@ -62,8 +62,8 @@ async function startCopy(shards: Shards, file: string, place: number, ...seeds: 
     ],
   });
   shards.clusters.push(cluster);
-  const words = [file, '--shard', name, '--from', STORE, '--dir', path.join(cluster.dir, 'new')];
-  const { exit, output } = await runHoldfast(['shards', 'restore', ...words]);
+  const args = [file, '--shard', name, '--from', STORE, '--dir', path.join(cluster.dir, 'new')];
+  const { exit, output } = await runHoldfast(['shards', 'restore', ...args]);
   expect(exit.code, output).toBe(0);
   await cluster.initAndStart();
   return cluster.node(0);

@@ -33,10 +33,10 @@ test('shards of two releases share their map, users, publications and searches',
   await Promise.all(shards.clusters.map((cluster) => cluster.initAndStart()));
   await shards.whole();
 
-  const everywhere = async (expected: Reply, ...words: string[]): Promise<void> => {
+  const everywhere = async (expected: Reply, ...args: string[]): Promise<void> => {
     for (const node of shards.alive)
-      await until(`${words.join(' ')} at port ${node.port}`, async () => {
-        expect(await node.ask(...words)).toEqual(expected); // at most 7: the commands below
+      await until(`${args.join(' ')} at port ${node.port}`, async () => {
+        expect(await node.ask(...args)).toEqual(expected); // at most 7: the commands below
         return true;
       });
   };

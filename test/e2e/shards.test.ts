@@ -99,7 +99,7 @@ describe('the map', () => {
 
 test('a client cannot speak as a shard', async () => {
   const client = await RespClient.connect(shards.shard(1).node(0).port);
-  const errorOf = async (...words: string[]): Promise<unknown> => await client.send('HOLDFAST', ...words);
+  const errorOf = async (...args: string[]): Promise<unknown> => await client.send('HOLDFAST', ...args);
   expect(await errorOf('SHARDLOGIN', 'nonce', 'proof')).toMatchObject({ code: 'WRONGPASS' });
   expect(await errorOf('SHARDLOGIN')).toMatch(/^[0-9a-f]{32}$/);
   expect(await errorOf('SHARDLOGIN', 'nonce', 'proof')).toMatchObject({ code: 'WRONGPASS' });
@@ -145,11 +145,11 @@ describe('all shards', () => {
 
   test('get users, functions and settings, also one that was down while its password changed', async () => {
     const library = "#!lua name=lib\nredis.register_function('f', function() return 7 end)";
-    const everywhere = async (what: string, expected: unknown, ...words: string[]): Promise<void> => {
+    const everywhere = async (what: string, expected: unknown, ...args: string[]): Promise<void> => {
       for (const node of shards.alive)
         await until(`${what} at port ${node.port}`, async () => {
           expect(
-            await node.withClient(async (client) => (await client.pipeline([['AUTH', 'admin', 'pw'], words]))[1]),
+            await node.withClient(async (client) => (await client.pipeline([['AUTH', 'admin', 'pw'], args]))[1]),
           ).toEqual(expected);
           return true;
         });

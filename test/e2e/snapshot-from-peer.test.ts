@@ -18,8 +18,8 @@ const WHOLE = /a snapshot was fetched from a peer and verified/;
 const KEYS = 400;
 const VALUE_BYTES = 100_000;
 
-async function holdfast(...words: string[]): Promise<string> {
-  const { exit, output } = await runHoldfast(words);
+async function holdfast(...args: string[]): Promise<string> {
+  const { exit, output } = await runHoldfast(args);
   expect(exit.code, output).toBe(0);
   return output;
 }

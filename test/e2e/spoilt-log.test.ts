@@ -84,8 +84,8 @@ async function spoiltCluster(): Promise<Spoilt> {
   return { set, store, clusterId: set.clusterId(0), lastIndex, restart };
 }
 
-async function holdfast(...words: readonly string[]): Promise<string> {
-  const { exit, output } = await runHoldfast(words);
+async function holdfast(...args: readonly string[]): Promise<string> {
+  const { exit, output } = await runHoldfast(args);
   return `${exit.code} ${output.trim()}`;
 }
 
@@ -153,8 +153,8 @@ test.skipIf(OLDER === undefined)('the commands go past a checkpoint only with --
     [['key', 'show', 'after-checkpoints', '--at', lastIndex], 'kept'],
     [['log', 'query', '--key', 'after-checkpoints', '--from', lastIndex], 'SET after-checkpoints kept'],
   ] as const;
-  for (const [words, result] of commands) {
-    const run = (...more: readonly string[]): Promise<string> => holdfast(...words, '--store', store, ...more);
+  for (const [args, result] of commands) {
+    const run = (...more: readonly string[]): Promise<string> => holdfast(...args, '--store', store, ...more);
     expect(await run()).toMatch(/^1 .*but replaying the log gives.*--ignore-checkpoints yes/s);
     const output = await run('--ignore-checkpoints', 'yes');
     expect(output).toMatch(/^0 /);

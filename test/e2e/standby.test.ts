@@ -156,7 +156,7 @@ class Application {
   async #run(place: number, next: () => (string | number)[], acked: (reply: Reply) => unknown): Promise<void> {
     const clients: RespClient[] = await Promise.all(this.#clusters.map((cluster) => cluster.node(place).connect()));
     for (let side = 0; !this.#isStopping;) {
-      const reply = await clients[side]!.send(...next()); // at most 6: the words of one command
+      const reply = await clients[side]!.send(...next()); // at most 6: the arguments of one command
       if (!(reply instanceof ErrorReply)) {
         acked(reply);
         this.gapMsMax = Math.max(this.gapMsMax, performance.now() - this.#ackedMs);
@@ -187,16 +187,16 @@ test('switchovers lose and repeat nothing', { timeout: TIMEOUT_MS }, async () =>
   const [saidMs, seenMs]: [number[], number[]] = [[], []];
   for (let switchover = 0; switchover < SWITCHOVERS; switchover++) {
     await flows();
-    const words = ['promote', '--to', addressOf(standby.node(switchover % 3))];
+    const args = ['promote', '--to', addressOf(standby.node(switchover % 3))];
     application.gapMsMax = 0;
     if (switchover % 2 === 1) {
-      const interrupted = new HoldfastProcess(words);
+      const interrupted = new HoldfastProcess(args);
       await until(
         'the old primary to yield',
         async () => (await fieldOf(primary.node(0), 'follow_role')) !== 'primary',
       ).finally(() => interrupted.kill('SIGKILL'));
     }
-    const output = await holdfast(...words); // at most 3
+    const output = await holdfast(...args); // at most 3
     saidMs.push(Number(/Nothing was lost\. Nobody could write for at most (\d+) ms/.exec(output)?.[1]));
     expect(saidMs.at(-1), output).toBeGreaterThanOrEqual(0);
     [primary, standby] = [standby, primary];

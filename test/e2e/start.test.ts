@@ -165,7 +165,7 @@ test('a cluster that init has made heals a lost volume under start, with TLS bet
   const set = await StatefulSet.make(3);
   makeLocalTls(set.dir, Date.now());
   set.directives = () => ['--object-store', '', '--peer-bind', '*', ...localTlsIn(set.dir).directives];
-  for (const pod of set.all) expect((await runHoldfast(['init', ...set.wordsOf(pod)])).exit.code).toBe(0);
+  for (const pod of set.all) expect((await runHoldfast(['init', ...set.argsOf(pod)])).exit.code).toBe(0);
   set.start(0, 1, 2);
   await set.voting(0, 1, 2);
   await set.answers(0, 'SET k 1', 'OK');

@@ -142,8 +142,8 @@ test('commands and apply fetch ahead, overwrites read nothing, and only scripts 
   expect(await readsOf((i) => ['XRANGE', 'stream', 1 + 10 * i, '+', 'COUNT', 1], 0)).toEqual([expect.any(Number), 0]);
   expect(await readsOf((i) => ['EVAL', "return redis.call('GET', KEYS[1])", 1, `s${i}`], 20)).toEqual([20, 0]);
   expect(await readsOf(() => ['XADD', 'stream', 'MAXLEN', 4000, '*', 'data', 'v'], 0)).toEqual([expect.any(Number), 0]);
-  for (const words of [['EXISTS'], ['TTL'], ['OBJECT', 'ENCODING'], ['MEMORY', 'USAGE'], ['STRLEN'], ['PERSIST']])
-    expect(await readsOf((i) => [...words, `s${i}`], 40), words[0]).toEqual([0, 0]);
+  for (const args of [['EXISTS'], ['TTL'], ['OBJECT', 'ENCODING'], ['MEMORY', 'USAGE'], ['STRLEN'], ['PERSIST']])
+    expect(await readsOf((i) => [...args, `s${i}`], 40), args[0]).toEqual([0, 0]);
   expect(await readsOf((i) => ['SET', `s${i}`, 'new'], 40)).toEqual([0, 0]);
   expect(await readsOf((i) => ['JSON.SET', `j${i}`, '$', '{}'], 40)).toEqual([0, 0]);
   expect(await readsOf((i) => ['XDEL', 'stream', 10 * i], 40)).toEqual([20, 0]);

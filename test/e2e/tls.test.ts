@@ -314,8 +314,8 @@ test('holdfast local --tls makes certificates, and says how redis-cli connects; 
     const local = new HoldfastProcess(['local', '--tls', '--port', String(port), '--dir', dir, '--loglevel', 'notice']);
     onTestFinished(() => local.kill('SIGKILL'));
     const said = await local.says(/redis-cli -p \d+ --tls --cacert \S+/);
-    const [command, ...words] = said.split(' ');
-    expect((await run(command!, [...words, 'INCR', 'starts'], { timeout: PATIENCE_MS })).stdout).toBe(`${start}\n`);
+    const [command, ...args] = said.split(' ');
+    expect((await run(command!, [...args, 'INCR', 'starts'], { timeout: PATIENCE_MS })).stdout).toBe(`${start}\n`);
     expect(
       await redisCli(
         port,

@@ -28,7 +28,7 @@ test('no node and no command makes the folder again, and snapshots go on when it
 
   const listing = await runHoldfast(['snapshot', 'list', '--from', store]);
   expect([listing.exit.code, listing.output]).toEqual([1, expect.stringMatching(/the directory is mounted/)]);
-  expect((await runHoldfast(['doctor', ...set.wordsOf(0)])).output).toMatch(/is gone; mount its volume/);
+  expect((await runHoldfast(['doctor', ...set.argsOf(0)])).output).toMatch(/is gone; mount its volume/);
   expect(fs.existsSync(store)).toBe(false);
 
   fs.renameSync(away, store);

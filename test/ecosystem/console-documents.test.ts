@@ -160,7 +160,7 @@ test('an index shows its definition and failures, and its results are paged, sor
 test('a hit shows every value of an array, also of the field that it is sorted by', async () => {
   const node = await startNode();
   const schema = '$.name AS name TEXT $.tags[*] AS tags TAG $.sizes[*] AS sizes NUMERIC SORTABLE'.split(' ');
-  await node.ask('FT.CREATE', 'shoes', 'ON', 'JSON', 'SCHEMA', ...schema); // 13 words
+  await node.ask('FT.CREATE', 'shoes', 'ON', 'JSON', 'SCHEMA', ...schema); // 13 arguments
   await node.ask('JSON.SET', 'shoe:1', '$', '{"name":"Runner","tags":["red","blue"],"sizes":[41,42]}');
   await logIn(node, `#indexes/${String(new URLSearchParams({ index: 'shoes', text: '@tags:{blue}', sort: 'sizes' }))}`);
   expect(await browser.sees('shoe:1', '#results tbody')).toMatch(/\sRunner\s+\["red","blue"\]\s+\[41,42\]/);

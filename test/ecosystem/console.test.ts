@@ -17,7 +17,7 @@ const EVIL = '<img src=x onerror="document.title=1">';
  */
 async function browseKeys(browser: Browser, node: TestNode, page: string): Promise<void> {
   const long = `t:hello:${'x'.repeat(200)}`;
-  // Words go out a byte a character.
+  // Arguments go out a byte a character.
   await node.ask('SET', long, Buffer.from(`a${'€'.repeat(20_000)}`).toString('latin1'));
   const far = Array.from({ length: 45 }, (_, i) => `far:${i}`);
   await node.ask('MSET', ...far.flatMap((key) => [key, 'here'])); // 45 keys
@@ -315,7 +315,7 @@ test.skipIf(browserMissing !== undefined)(
     await until(
       'the archive to reach that moment',
       async () => {
-        const { exit, output } = await runHoldfast([...command.filter((word) => word !== ''), '--dry-run']);
+        const { exit, output } = await runHoldfast([...command.filter((arg) => arg !== ''), '--dry-run']);
         if (exit.code !== 0) throw new Error(output);
         return true;
       },

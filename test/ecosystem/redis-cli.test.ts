@@ -14,8 +14,8 @@ const missing = spawnSync('redis-cli', ['--version']).status === 0 ? undefined :
 describe.skipIf(missing !== undefined)('redis-cli', () => {
   const cluster = sharedCluster({ nodes: 1 });
 
-  const cli = (words: readonly string[], input = ''): { status: number | null; said: string } => {
-    const { status, stdout, stderr } = spawnSync('redis-cli', ['-p', String(cluster().node(0).port), ...words], {
+  const cli = (args: readonly string[], input = ''): { status: number | null; said: string } => {
+    const { status, stdout, stderr } = spawnSync('redis-cli', ['-p', String(cluster().node(0).port), ...args], {
       encoding: 'utf8',
       input,
       timeout: 60_000,
@@ -53,10 +53,10 @@ describe.skipIf(missing !== undefined)('redis-cli', () => {
       .map((line) => line.trim());
     expect(lines).toContain('ZRANGE key start stop [BYSCORE|BYLEX] [REV] [LIMIT offset count] [WITHSCORES]');
     expect(lines).toContain('HOLDFAST REMOVENODE node [FORCE]');
-    const wordsOf = (text: string): string[] => text.replace(/:[a-z]+/g, '').match(/[\w-]+/g) ?? [];
+    const tokensOf = (text: string): string[] => text.replace(/:[a-z]+/g, '').match(/[\w-]+/g) ?? [];
     const incomplete = usages.filter(({ name, usage }) => {
       const line = lines.find((one) => `${one} `.startsWith(`${name.toUpperCase()} `));
-      return line === undefined || !wordsOf(usage).every((word) => wordsOf(line).includes(word));
+      return line === undefined || !tokensOf(usage).every((token) => tokensOf(line).includes(token));
     });
     expect(incomplete).toEqual([]);
   });

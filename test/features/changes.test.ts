@@ -7,7 +7,7 @@ import { OneNode } from '../commands/one-node.ts';
 import { feedOf } from '../lib/features.ts';
 import { freshSeed } from '../lib/seeds.ts';
 import { ManualNode, type ManualSocket, resp } from '../server/manual-node.ts';
-import { RARE, type Word, WRITES } from '../snapshots/any-command.ts';
+import { RARE, type Arg, WRITES } from '../snapshots/any-command.ts';
 
 type Change = [string, number, number | null, string | null, string, string | null, string[] | null, ...unknown[]];
 type Answer = [next: string, changes: Change[], more: number];
@@ -127,8 +127,8 @@ describe('a change', () => {
 
   test('has no command if that is too large, and an overflow stands for what exceeds a record', () => {
     const feed = new Consumed();
-    const write = (...words: string[]): void => {
-      feed.writer.sendBytes(resp(words));
+    const write = (...args: string[]): void => {
+      feed.writer.sendBytes(resp(args));
       feed.write();
     };
     feed.write(`SETRANGE a ${9 * MiB - 1} x`, 'RENAME a big');
@@ -244,9 +244,9 @@ test('the commands of the change stream give another node the same data, after a
   const itemsOf = (value: RespValue): readonly RespValue[] => (value.kind === 'array' ? value.items : []);
   let [position] = answerOf((await source.wire([['HOLDFAST', 'CHANGES', 'FROM', '$']]))[0]!);
   // Two nodes have two clocks, so deadlines are left to the tests of replicas, whose commands these are.
-  const isTimeless = (words: readonly Word[]): boolean =>
-    !words.some((word) =>
-      /expire|^p?setex$|^(ex|px)(at)?$|^[TN]\d+$|^restore|^xclaim|^xautoclaim|^xreadgroup/i.test(String(word)),
+  const isTimeless = (args: readonly Arg[]): boolean =>
+    !args.some((arg) =>
+      /expire|^p?setex$|^(ex|px)(at)?$|^[TN]\d+$|^restore|^xclaim|^xautoclaim|^xreadgroup/i.test(String(arg)),
     );
   const names = Object.keys(WRITES).filter(
     (name) => !/^(acl|holdfast|debug|function|script|eval|fcall|b[lrz])/.test(name),
@@ -254,17 +254,17 @@ test('the commands of the change stream give another node the same data, after a
   for (let i = 0; i < Number(process.env['COMMANDS'] ?? 400); i++) {
     const name = random.pick(names);
     const { timeMs, appliedIndex } = nodes[0].server.engine.machine;
-    const words = WRITES[name]!({ random, timeMs, appliedIndex });
-    if (!isTimeless(words) || (RARE.has(name) && random.chance(0.9))) continue;
-    await source.wire([words]);
+    const args = WRITES[name]!({ random, timeMs, appliedIndex });
+    if (!isTimeless(args) || (RARE.has(name) && random.chance(0.9))) continue;
+    await source.wire([args]);
     const [reply] = parsed((await source.wire([['HOLDFAST', 'CHANGES', 'FROM', position]]))[0]!);
     [position] = plain(reply!) as Answer;
     for (const change of itemsOf(itemsOf(reply!)[1]!).map(itemsOf)) {
-      const command = itemsOf(change[6]!).map((word) => (word.kind === 'bulk' ? word.bytes : ''));
+      const command = itemsOf(change[6]!).map((arg) => (arg.kind === 'bulk' ? arg.bytes : ''));
       await copy.wire([['SELECT', Number(plain(change[2]!))], command]);
     }
     const [wanted, got] = await Promise.all([source, copy].map((client) => client.wire([['DEBUG', 'DIGEST']])));
     expect(wanted![0]).toMatch(/^\+[0-9a-f]{40}/);
-    expect(got, `seed ${seed}, after ${words.map(String).join(' ').slice(0, 300)}`).toEqual(wanted);
+    expect(got, `seed ${seed}, after ${args.map(String).join(' ').slice(0, 300)}`).toEqual(wanted);
   }
 });

@@ -24,7 +24,7 @@ class Client {
     this.socket = node.connect();
   }
 
-  /** Sends a command, as words or with spaces between them, and returns the reply. */
+  /** Sends a command, as arguments or with spaces between them, and returns the reply. */
   ask(command: string | readonly string[]): string {
     this.socket.sendBytes(resp(typeof command === 'string' ? command.split(' ') : command));
     this.node.commitAll();
@@ -322,9 +322,9 @@ test.each([2, 3])(
     a.ask(`HELLO ${protocol}`);
     let twin = restored(node.machine);
     const ask = (...commands: (readonly string[])[]): string => {
-      for (const words of commands) {
+      for (const args of commands) {
         a.socket.take();
-        a.socket.sendBytes(resp(words));
+        a.socket.sendBytes(resp(args));
       }
       node.clock.pass(1);
       const entries = node.proposals.map(({ entry }) => entry);
@@ -336,17 +336,17 @@ test.each([2, 3])(
     for (let i = 0; i < Number(process.env['ONCE_COMMANDS'] ?? 150); i++) {
       const make = random.pick(Object.values(random.chance(0.7) ? WRITES : READS));
       const { timeMs, appliedIndex } = node.machine;
-      const words = make({ random, timeMs, appliedIndex }).map((word) =>
-        word instanceof Uint8Array ? Buffer.from(word).toString('latin1') : String(word),
+      const args = make({ random, timeMs, appliedIndex }).map((arg) =>
+        arg instanceof Uint8Array ? Buffer.from(arg).toString('latin1') : String(arg),
       );
       const once = ['HOLDFAST', 'ONCE', `${node.clock.wallMs()}-${i}`];
-      const spec = node.machine.table.lookupName(words[0]!);
+      const spec = node.machine.table.lookupName(args[0]!);
       const commands =
-        spec?.class === 'write' && random.chance(0.5) ? [[...once, ...words]] : [['MULTI'], words, [...once, 'EXEC']];
+        spec?.class === 'write' && random.chance(0.5) ? [[...once, ...args]] : [['MULTI'], args, [...once, 'EXEC']];
       const first = ask(...commands);
       const digest = node.machine.digest();
       const second = ask(...commands);
-      const where = `SEED=${seed}: ${words.join(' ').slice(0, 200)}`;
+      const where = `SEED=${seed}: ${args.join(' ').slice(0, 200)}`;
       if (!(second.startsWith('-DONE ') && first.length > 50)) expect(second, where).toBe(first);
       expect([node.machine.digest(), twin.digest()], where).toEqual([digest, digest]);
       if (i % 60 === 59) twin = restored(node.machine);

@@ -34,8 +34,8 @@ export interface Entry {
 }
 
 export function parseEntry(line: string): Entry {
-  const [, atMs, who = '', word, job = '', detail = ''] = /^(\d+) (\S+) (\S+) (\S+) ?(.*)$/.exec(line) ?? [];
-  const event = EVENTS.find((each) => each === word);
+  const [, atMs, who = '', kind, job = '', detail = ''] = /^(\d+) (\S+) (\S+) (\S+) ?(.*)$/.exec(line) ?? [];
+  const event = EVENTS.find((each) => each === kind);
   if (event === undefined) throw new Error(`the ledger has a line that is no entry: ${line}`);
   return { atMs: Number(atMs), who, event, job, detail };
 }

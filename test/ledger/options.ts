@@ -55,9 +55,9 @@ Runs job queues on three nodes of Holdfast and on redis-server, and checks that 
 Exit code: 0 if every run has passed, 1 if one has failed, 2 for a bad option or a run that was skipped.`;
 
 function listOf<T extends string>(option: string, text: string, known: readonly T[]): T[] {
-  return [...new Set(text.split(','))].map((word) => {
-    const found = known.find((each) => each === word);
-    if (found === undefined) throw new Error(`--${option} takes a list of ${known.join(', ')}, not '${word}'`);
+  return [...new Set(text.split(','))].map((arg) => {
+    const found = known.find((each) => each === arg);
+    if (found === undefined) throw new Error(`--${option} takes a list of ${known.join(', ')}, not '${arg}'`);
     return found;
   });
 }

@@ -42,12 +42,12 @@ export function decodeChunks(chunks: readonly Uint8Array[], options: DecodeOptio
         decoded.end = result;
         return true;
       }
-      const words = Array.from({ length: args.count }, (_, i) => args.latin1(i));
-      decoded.commands.push(words);
+      const command = Array.from({ length: args.count }, (_, i) => args.latin1(i));
+      decoded.commands.push(command);
       decoded.inline.push(decoder.inline);
       const raw = Uint8Array.prototype.slice.call(args.bytes, decoder.commandStart, decoder.commandEnd);
       expect(parseRequestInto(again, raw, 0, raw.length)).toBe(true);
-      expect(Array.from({ length: again.count }, (_, i) => again.latin1(i))).toEqual(words);
+      expect(Array.from({ length: again.count }, (_, i) => again.latin1(i))).toEqual(command);
       if (once) return false;
     }
   };

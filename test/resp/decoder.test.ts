@@ -35,10 +35,10 @@ describe('multibulk', () => {
   });
 
   test('more arguments than an Args begins with', () => {
-    const words = Array.from({ length: 1000 }, (_, i) => `word${i}`);
-    const stream = bytesOf(encode(...words) + encode('PING'));
+    const args = Array.from({ length: 1000 }, (_, i) => `word${i}`);
+    const stream = bytesOf(encode(...args) + encode('PING'));
     for (const chunks of [[stream], cutAt(stream, 1), cutAt(stream, 1000)]) {
-      expect(decodeChunks(chunks).commands).toEqual([words, ['PING']]);
+      expect(decodeChunks(chunks).commands).toEqual([args, ['PING']]);
     }
   });
 
@@ -152,7 +152,7 @@ describe('protocol errors, in Redis’s words', () => {
 });
 
 describe('inline', () => {
-  const cases: [line: string, words: string[]][] = [
+  const cases: [line: string, args: string[]][] = [
     ['PING', ['PING']],
     ['  SET \t key   value  ', ['SET', 'key', 'value']],
     ['\v\fPING', ['PING']],
@@ -170,10 +170,10 @@ describe('inline', () => {
     ['\xff\xfe', ['\xff\xfe']],
     ['a\rb', ['a', 'b']],
   ];
-  test.each(cases)('%j', (line, words) => {
+  test.each(cases)('%j', (line, args) => {
     for (const end of ['\n', '\r\n']) {
       const decoded = decodeEveryWay(`${line}${end}${encode('PING')}${line}${end}`);
-      expect(decoded.commands).toEqual([words, ['PING'], words]);
+      expect(decoded.commands).toEqual([args, ['PING'], args]);
       expect(decoded.inline).toEqual([true, false, true]);
       expect(decoded.bufferedBytes).toBe(0);
     }
@@ -198,12 +198,12 @@ describe('inline', () => {
     expect(decodeEveryWay(`${line}\r\n`).error).toBe('Protocol error: too big inline request');
   });
 
-  test('many words', () => {
+  test('many arguments', () => {
     const limits = { inlineMax: 65536 };
-    const words = Array.from({ length: 30_000 }, (_, i) => String(i % 10));
-    const line = bytesOf(`${words.join(' ')}\r\n`);
-    expect(decodeChunks([line], { limits }).commands).toEqual([words]);
-    expect(decodeChunks(cutAt(line, 1000), { limits }).commands).toEqual([words]);
+    const args = Array.from({ length: 30_000 }, (_, i) => String(i % 10));
+    const line = bytesOf(`${args.join(' ')}\r\n`);
+    expect(decodeChunks([line], { limits }).commands).toEqual([args]);
+    expect(decodeChunks(cutAt(line, 1000), { limits }).commands).toEqual([args]);
   });
 });
 
@@ -354,14 +354,14 @@ describe('random streams', () => {
       const commands: string[][] = [];
       let stream = '';
       for (let i = prng.below(20); i >= 0; i--) {
-        const words = Array.from({ length: prng.between(1, 6) }, () => randomWord(prng));
+        const args = Array.from({ length: prng.between(1, 6) }, () => randomArg(prng));
         if (prng.chance(0.2)) {
-          const line = words.map((word) => quote(word.slice(0, 3), prng)).join(' ');
+          const line = args.map((arg) => quote(arg.slice(0, 3), prng)).join(' ');
           stream += `${line}\r\n`;
-          commands.push(words.map((word) => word.slice(0, 3)));
+          commands.push(args.map((arg) => arg.slice(0, 3)));
         } else {
-          stream += encode(...words);
-          commands.push(words);
+          stream += encode(...args);
+          commands.push(args);
         }
         if (prng.chance(0.1)) stream += prng.pick(['*0\r\n', '*-1\r\n', '\r\n']);
       }
@@ -459,15 +459,15 @@ describe('random streams', () => {
   });
 });
 
-function randomWord(prng: Prng): string {
+function randomArg(prng: Prng): string {
   const length = prng.chance(0.05) ? prng.below(5000) : prng.below(20);
   return Array.from({ length }, () => String.fromCharCode(prng.below(256))).join('');
 }
 
-function quote(word: string, prng: Prng): string {
-  const plain = /^[a-zA-Z0-9]+$/.test(word);
-  if (plain && prng.chance(0.5)) return word;
+function quote(arg: string, prng: Prng): string {
+  const plain = /^[a-zA-Z0-9]+$/.test(arg);
+  if (plain && prng.chance(0.5)) return arg;
   // Apostrophes cannot carry line ends, NULs, or a backslash before an apostrophe.
-  if (/^[^\n\r\0'\\]*$/.test(word) && prng.chance(0.5)) return `'${word}'`;
-  return `"${Array.from(word, (c) => `\\x${c.charCodeAt(0).toString(16).padStart(2, '0')}`).join('')}"`;
+  if (/^[^\n\r\0'\\]*$/.test(arg) && prng.chance(0.5)) return `'${arg}'`;
+  return `"${Array.from(arg, (c) => `\\x${c.charCodeAt(0).toString(16).padStart(2, '0')}`).join('')}"`;
 }

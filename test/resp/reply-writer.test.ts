@@ -333,14 +333,14 @@ describe('writer and parser', () => {
 /** Writes a random reply; what the parser must make of it. */
 function randomReply(reply: Reply, prng: Prng, depth: number): RespValue {
   const three = reply.protocol === 3;
-  const word = (): string =>
+  const sample = (): string =>
     Array.from({ length: prng.below(20) }, () => String.fromCharCode(prng.between(0x20, 0x7e))).join('');
   const blob = (text: string): RespValue => ({ kind: 'bulk', bytes: new Uint8Array(Buffer.from(text)) });
   const items = (count: number): RespValue[] =>
     Array.from({ length: count }, () => randomReply(reply, prng, depth + 1));
   const pairs = (flat: RespValue[]): [RespValue, RespValue][] =>
     Array.from({ length: flat.length / 2 }, (_, i) => [flat[2 * i]!, flat[2 * i + 1]!]);
-  const text = word();
+  const text = sample();
   const count = prng.pick([0, 1, 2, 5]);
   const value = (prng.unit() - 0.5) * 10 ** prng.below(20);
   const whole = Math.trunc(value) % Number.MAX_SAFE_INTEGER;

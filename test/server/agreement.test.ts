@@ -12,20 +12,20 @@ const digestOf = (letter: string) => ({ low: letter.charCodeAt(0), high: 7 });
 const STATUS_BY_SIGN = { '': 'serves', '?': 'doubted', '!': 'contradicted', '-': 'abstains' } as const;
 
 /** A letter is a digest, and a sign behind it the status of the member's data. */
-const ballotOf = (word: string): Ballot => ({
-  digest: digestOf(word),
-  dataStatus: STATUS_BY_SIGN[word.slice(1) as keyof typeof STATUS_BY_SIGN],
+const ballotOf = (notation: string): Ballot => ({
+  digest: digestOf(notation),
+  dataStatus: STATUS_BY_SIGN[notation.slice(1) as keyof typeof STATUS_BY_SIGN],
 });
 
 function participantOf(text: string): Participant {
-  const [word = '', role] = text.split('/');
-  const isSilent = ['down', 'awaited', 'silent'].includes(word);
+  const [notation = '', role] = text.split('/');
+  const isSilent = ['down', 'awaited', 'silent'].includes(notation);
   return {
     isVoter: role !== 'learner',
     hasData: role !== 'witness',
-    isConnected: word !== 'down',
-    isAwaited: word === 'awaited',
-    ballot: isSilent ? undefined : ballotOf(word),
+    isConnected: notation !== 'down',
+    isAwaited: notation === 'awaited',
+    ballot: isSilent ? undefined : ballotOf(notation),
   };
 }
 

@@ -7,9 +7,9 @@ import { ManualNode, resp } from './manual-node.ts';
 
 const SPAN = { fromMs: 1_000_400, toMs: 2_000_400 };
 
-function ask(node: ManualNode, ...words: string[]): unknown {
+function ask(node: ManualNode, ...args: string[]): unknown {
   const client = node.connect();
-  client.sendBytes(resp(words));
+  client.sendBytes(resp(args));
   return parseReply(client.take());
 }
 

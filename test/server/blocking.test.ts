@@ -7,7 +7,7 @@ import { BOOT, clientId, ManualNode, resp, type ManualSocket } from './manual-no
 
 const OK = '+OK\r\n';
 const bulk = (text: string): string => `$${text.length}\r\n${text}\r\n`;
-const array = (...words: string[]): string => `*${words.length}\r\n${words.map(bulk).join('')}`;
+const array = (...args: string[]): string => `*${args.length}\r\n${args.map(bulk).join('')}`;
 const TIMEOUT = '*-1\r\n';
 
 function commitAll(node: ManualNode): void {

@@ -79,9 +79,9 @@ test.each([
   [['PING'], 'on', '-ERR maintenance notifications need RESP3'],
   [['PING'], 'off', '+OK'],
   [['HELLO 3'], 'on', '+OK'],
-])('after %s, CLIENT MAINT_NOTIFICATIONS %s answers %s', (before, words, reply) => {
+])('after %s, CLIENT MAINT_NOTIFICATIONS %s answers %s', (before, args, reply) => {
   const client = greeted(ManualNode.leader(), before);
-  client.send(`CLIENT MAINT_NOTIFICATIONS ${words}`);
+  client.send(`CLIENT MAINT_NOTIFICATIONS ${args}`);
   expect(client.take()).toContain(reply);
 });
 

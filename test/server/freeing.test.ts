@@ -6,8 +6,8 @@ const MEMBERS = 20_000;
 const SLICE_MS = 0.25;
 const CRON_MS = 100;
 
-function commit(node: ManualNode, client: ManualSocket, words: readonly string[]): void {
-  client.sendBytes(resp(words));
+function commit(node: ManualNode, client: ManualSocket, args: readonly string[]): void {
+  client.sendBytes(resp(args));
   for (const forward of [...node.forwards]) node.commitForward(forward);
   node.commitAll();
 }

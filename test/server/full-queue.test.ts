@@ -30,7 +30,7 @@ const WAYS: ReadonlyArray<(command: string) => Commands> = [
 ];
 
 const framesOf = (commands: Commands): Uint8Array =>
-  Buffer.concat(commands.map((words) => commandFrame(typeof words === 'string' ? words.split(' ') : words)));
+  Buffer.concat(commands.map((args) => commandFrame(typeof args === 'string' ? args.split(' ') : args)));
 
 function ask(node: ManualNode, commands: Commands): string {
   const client = node.connect();

@@ -122,9 +122,9 @@ test('with another entry in the buffer of its own, which is still to be read: it
   const made = [
     ['SET', 'key', VALUE],
     ['SET', 'other', 'whole'],
-  ].map((words, i) => {
+  ].map((args, i) => {
     const elsewhere = leader().node;
-    elsewhere.connect().sendBytes(resp(words));
+    elsewhere.connect().sendBytes(resp(args));
     elsewhere.clock.pass(1);
     const { entry } = elsewhere.proposals[0]!;
     sealEntry(entry, 1, first + i, 0);
@@ -154,10 +154,10 @@ test('read by the command that changes or removes it', () => {
   const place = leader();
   const { node, client } = place;
   const reply = `$${LENGTH}\r\n${VALUE}\r\n`;
-  const expectReply = (expected: string, ...words: string[]): void => {
-    client.sendBytes(resp(words));
+  const expectReply = (expected: string, ...args: string[]): void => {
+    client.sendBytes(resp(args));
     node.commitAll();
-    expect(client.take() === expected, words.join(' ').slice(0, 50)).toBe(true);
+    expect(client.take() === expected, args.join(' ').slice(0, 50)).toBe(true);
   };
   expectReply('+OK\r\n', 'SET', 'key', VALUE);
   expectReply(reply, 'SET', 'key', VALUE, 'GET');

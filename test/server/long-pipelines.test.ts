@@ -79,9 +79,9 @@ test('the counter of the answers to come copies each of them once at most, howev
 test('a command of more than 1,048,576 arguments is served as any other', () => {
   const node = ManualNode.leader();
   const client = node.connect();
-  const words = ['MSET'];
-  for (let i = 0; i < 600_000; i++) words.push(`k${i}`, 'v');
-  client.sendBytes(resp(words));
+  const args = ['MSET'];
+  for (let i = 0; i < 600_000; i++) args.push(`k${i}`, 'v');
+  client.sendBytes(resp(args));
   node.commitAll();
   expect(client.closing).toBe(false);
   expect(client.take()).toBe(OK);

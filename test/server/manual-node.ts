@@ -186,7 +186,7 @@ export class ManualSocket implements ClientSocket {
     this.#node.clock.endOfTurn(() => this.#node.server.closed(this));
   }
 
-  /** Sends commands, words apart by spaces, in one piece, and ends the turn. */
+  /** Sends commands, arguments apart by spaces, in one piece, and ends the turn. */
   send(...commands: string[]): void {
     this.sendBytes(...commands.map((command) => resp(command.split(' '))));
   }
@@ -204,9 +204,9 @@ export class ManualSocket implements ClientSocket {
   }
 }
 
-export function resp(words: readonly string[]): Uint8Array {
+export function resp(args: readonly string[]): Uint8Array {
   return Buffer.from(
-    `*${words.length}\r\n${words.map((word) => `$${Buffer.byteLength(word, 'latin1')}\r\n${word}\r\n`).join('')}`,
+    `*${args.length}\r\n${args.map((arg) => `$${Buffer.byteLength(arg, 'latin1')}\r\n${arg}\r\n`).join('')}`,
     'latin1',
   );
 }

@@ -213,7 +213,7 @@ describe('the ceiling of another member', () => {
     expect(ceilings(ManualNode.leader('--dir', '/data'))[1]).toBe(lowest);
   });
 
-  test("is learned from a third one, but the member's own word counts while it is connected", () => {
+  test("is learned from a third one, but the member's own report counts while it is connected", () => {
     const node = ManualNode.leader();
     deliver(node, 3, small, { id: 1, sinceMs: 9e12, ceilingBytes: MiB });
     expect(ceilings(node)).toEqual([0, 1, 'n2']);

@@ -52,8 +52,8 @@ test('a transaction whose writes were queued before is refused whole', () => {
 test('scripts may read, and write once there are enough', () => {
   const node = ManualNode.leader('--min-replicas-to-write', '1');
   const client = node.connect();
-  const run = (...words: string[]): string => {
-    client.sendBytes(resp(['EVAL', ...words]));
+  const run = (...args: string[]): string => {
+    client.sendBytes(resp(['EVAL', ...args]));
     node.commitAll();
     return client.take();
   };

@@ -7,7 +7,7 @@ import { SCRIPT_CEILING } from '../../src/base/replicated-settings.ts';
 import { itemNames } from '../../src/features/shards/machine/common-items.ts';
 import { commandFrame } from '../../src/resp/frame.ts';
 import { pair } from '../features/standby/regions.ts';
-import type { Word } from '../snapshots/any-command.ts';
+import type { Arg } from '../snapshots/any-command.ts';
 import { restored, snapshotOf } from '../snapshots/twins.ts';
 import { ManualNode } from './manual-node.ts';
 
@@ -16,9 +16,9 @@ afterEach(() => {
   ManualNode.othersVersion = MACHINE_VERSION;
 });
 
-function ask(node: ManualNode, ...words: Word[]): string {
+function ask(node: ManualNode, ...args: Arg[]): string {
   const client = node.connect();
-  client.sendBytes(commandFrame(words));
+  client.sendBytes(commandFrame(args));
   while (node.commitAll().length > 0);
   return client.take();
 }

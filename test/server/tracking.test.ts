@@ -136,9 +136,9 @@ describe('on one node', () => {
   test('MSET of many keys costs no more for each than that of a few', { tags: 'timed' }, () => {
     const node = ManualNode.leader('--notify-keyspace-events', 'KEA');
     const client = caching(node, 'BCAST');
-    const words = Array.from({ length: 100_000 }, (_, i) => `k${i >> 1}`);
+    const args = Array.from({ length: 100_000 }, (_, i) => `k${i >> 1}`);
     const { user } = process.cpuUsage();
-    write(node, `MSET ${words.join(' ')}`);
+    write(node, `MSET ${args.join(' ')}`);
     // 0.2 s; where each key was looked for among all of them, minutes.
     expect(process.cpuUsage().user - user).toBeLessThan(10_000_000);
     expect(client.take().startsWith('>2\r\n$10\r\ninvalidate\r\n*50000\r\n')).toBe(true);
@@ -230,7 +230,7 @@ describe('the table', () => {
 });
 
 describe('on a follower', () => {
-  test('the word comes when it applies the change, before anything that was read from the new state', () => {
+  test('the invalidation comes when it applies the change, before anything that was read from the new state', () => {
     const node = ManualNode.follower();
     const client = caching(node);
     client.send('READONLY', 'GET a');

@@ -142,10 +142,10 @@ export class Consumer {
         again(prng.unit() * 60);
       }
     });
-    const words = ['HOLDFAST', 'CHANGES', 'FROM', this.#position, 'VALUES', 'COUNT', prng.pick([1, 10, 1000, 1000])];
+    const args = ['HOLDFAST', 'CHANGES', 'FROM', this.#position, 'VALUES', 'COUNT', prng.pick([1, 10, 1000, 1000])];
     const frames = [
       commandFrame(['HOLDFAST', 'READ', prng.pick(['linearizable', 'eventual'])]),
-      commandFrame([...words, ...(prng.chance(0.5) ? ['BLOCK', 100] : [])]),
+      commandFrame([...args, ...(prng.chance(0.5) ? ['BLOCK', 100] : [])]),
     ];
     life.engineThread.post(0.1, () => {
       life.server.connected(socket);

@@ -6,10 +6,10 @@ import { stringModel } from '../../src/cli/chaos/models.ts';
 type Reply = string | number | null | undefined;
 
 let id = 0;
-/** words, reply (undefined: never answered), called, returned */
+/** arguments, reply (undefined: never answered), called, returned */
 const call = (text: string, reply: Reply, calledMs: number, returnedMs = Infinity) => ({
   id: id++,
-  words: text.split(' '),
+  args: text.split(' '),
   reply,
   calledMs,
   returnedMs: reply === undefined ? Infinity : returnedMs,

@@ -189,11 +189,11 @@ export class Snapshots {
     });
   }
 
-  #publish(words: readonly string[]): void {
+  #publish(args: readonly string[]): void {
     const lives = this.#lives();
     if (lives.length === 0) return;
     const life = this.#prng.pick(lives);
-    const text = `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join('')}`;
+    const text = `*${args.length}\r\n${args.map((arg) => `$${arg.length}\r\n${arg}\r\n`).join('')}`;
     const command = Buffer.from(text, 'latin1');
     life.engineThread.post(0, () => {
       life.engine.submitInternal(

@@ -252,10 +252,10 @@ export class Subscribers {
     });
     line.open((id) => {
       if (!isLogged) return open.map(({ text }) => encodeCommand(['PUBLISH', CHANNEL, text])).join('');
-      const words = ['EVAL', SCRIPT, '0', CHANNEL, open[0]!.text];
+      const args = ['EVAL', SCRIPT, '0', CHANNEL, open[0]!.text];
       session = history.newSession(`${life.node.id}:${life.boot}:${id}`, 'linearizable');
-      open[0]!.operation = history.invoke(session, 'write', [words], encodeCommand(words), scheduler.nowMs);
-      return encodeCommand(words);
+      open[0]!.operation = history.invoke(session, 'write', [args], encodeCommand(args), scheduler.nowMs);
+      return encodeCommand(args);
     });
   }
 

@@ -45,8 +45,8 @@ const PATIENCE_MS = 6000;
 const LEAVE_CHANCE = 0.15;
 const LEAVE_MS_MAX = 3;
 
-export function encodeCommand(words: readonly string[]): string {
-  return `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join('')}`;
+export function encodeCommand(args: readonly string[]): string {
+  return `*${args.length}\r\n${args.map((arg) => `$${arg.length}\r\n${arg}\r\n`).join('')}`;
 }
 
 /** Client at the other end of a socket. */
@@ -370,7 +370,7 @@ export class Client {
         commands.push(['SET', i === 0 && key !== undefined ? key : this.#commands.key(), this.workload.uniqueValue()]);
     }
     const writes = !readOnly;
-    const queued = [['MULTI'], ...commands].map((words) => this.#invoke('other', [words]));
+    const queued = [['MULTI'], ...commands].map((args) => this.#invoke('other', [args]));
     return [...queued, this.#invoke(writes ? 'exec' : 'read-exec', commands, watched)];
   }
 
@@ -443,9 +443,9 @@ export class Client {
   }
 
   /** Sends one operation now, for the liveness checks. */
-  ask(kind: 'read' | 'write', words: readonly string[]): Operation | undefined {
+  ask(kind: 'read' | 'write', args: readonly string[]): Operation | undefined {
     if (this.#socket === undefined || this.#session === undefined) return undefined;
-    const operation = this.#invoke(kind, [words]);
+    const operation = this.#invoke(kind, [args]);
     this.#send([operation]);
     return operation;
   }

@@ -3,7 +3,7 @@
 import type { Prng } from '../../src/base/prng.ts';
 import { anyScript } from './any-script.ts';
 
-export type Word = string | number | Uint8Array;
+export type Arg = string | number | Uint8Array;
 
 export interface Situation {
   readonly random: Prng;
@@ -12,7 +12,7 @@ export interface Situation {
   readonly appliedIndex: number;
 }
 
-export type Make = (s: Situation) => Word[];
+export type Make = (s: Situation) => Arg[];
 
 const KEYS = 8;
 const TEXTS = [
@@ -72,14 +72,14 @@ const side = ({ random }: Situation): string => random.pick(['LEFT', 'RIGHT']);
 const entry = ({ random }: Situation): string => `${1 + random.below(40)}-${random.below(2)}`;
 const group = ({ random }: Situation): string => random.pick(['g1', 'g2']);
 const consumer = ({ random }: Situation): string => random.pick(['alice', 'bob']);
-const references = ({ random }: Situation): Word[] => random.pick([[], [], [], ['KEEPREF'], ['DELREF'], ['ACKED']]);
-function countedEntries(at: Situation): Word[] {
+const references = ({ random }: Situation): Arg[] => random.pick([[], [], [], ['KEEPREF'], ['DELREF'], ['ACKED']]);
+function countedEntries(at: Situation): Arg[] {
   const ids = many(at, 20, () => [entry(at)]);
   return ['IDS', ids.length, ...ids];
 }
 const many = <T>(at: Situation, max: number, make: (at: Situation) => T[]): T[] =>
   Array.from({ length: at.random.between(1, max) }, () => make(at)).flat();
-const maybe = ({ random }: Situation, ...words: Word[]): Word[] => (random.chance(0.4) ? words : []);
+const maybe = ({ random }: Situation, ...args: Arg[]): Arg[] => (random.chance(0.4) ? args : []);
 const soonMs = ({ random }: Situation): number => random.pick([1, 50, 500, 5000, 1e6]);
 const exptime = ({ random }: Situation): string => random.pick(['T0', 'T1', 'T1000', 'T-1']);
 const lex = ({ random }: Situation): [string, string] =>
@@ -107,19 +107,19 @@ const town = ({ random }: Situation): [string, string] => [
   `${13 + random.below(1000) / 500}`,
   `${37 + random.below(1000) / 700}`,
 ];
-const condition = ({ random }: Situation): Word[] => random.pick([[], [], ['NX'], ['XX'], ['GT'], ['LT']]);
-const sources = (at: Situation): Word[] => [
+const condition = ({ random }: Situation): Arg[] => random.pick([[], [], ['NX'], ['XX'], ['GT'], ['LT']]);
+const sources = (at: Situation): Arg[] => [
   2,
   z(at),
   at.random.pick([z, z, set])(at),
   ...maybe(at, 'WEIGHTS', 2, '0.5'),
   ...maybe(at, 'AGGREGATE', at.random.pick(['SUM', 'MIN', 'MAX', 'COUNT'])),
 ];
-const fields = (at: Situation): Word[] => ['FIELDS', 3, field(at), field(at), field(at)];
+const fields = (at: Situation): Arg[] => ['FIELDS', 3, field(at), field(at), field(at)];
 const seconds = (at: Situation): number => Math.ceil((at.timeMs + soonMs(at)) / 1000);
 
-function expiryOption(at: Situation): Word[] {
-  return at.random.pick<Word[]>([
+function expiryOption(at: Situation): Arg[] {
+  return at.random.pick<Arg[]>([
     ['EX', 2],
     ['PX', soonMs(at)],
     ['EXAT', seconds(at) + 1],
@@ -128,13 +128,13 @@ function expiryOption(at: Situation): Word[] {
 }
 
 /** The digest is that of "12". */
-const comparison = (at: Situation): Word[] =>
-  at.random.pick<Word[]>([
+const comparison = (at: Situation): Arg[] =>
+  at.random.pick<Arg[]>([
     ['IFEQ', text(at)],
     ['IFNE', at.random.pick([text(at), 'KEEPTTL'])],
     [at.random.pick(['IFDEQ', 'IFDNE']), '7ecd2e572c949f74'],
   ]);
-const triangle = (at: Situation): Word[] => ['BYPOLYGON', 3, 12, 36, 16, 36, ...town(at)];
+const triangle = (at: Situation): Arg[] => ['BYPOLYGON', 3, 12, 36, 16, 36, ...town(at)];
 
 /** What redis-server 7.0 gives for a string, a packed hash and a list. */
 const PAYLOADS = [
@@ -311,7 +311,7 @@ export const WRITES: Readonly<Record<string, Make>> = {
     x(at),
     ...maybe(at, 'MAXLEN', at.random.pick(['~', '=']), at.random.pick([3, 20])),
     ...references(at),
-    ...at.random.pick<Word[]>([
+    ...at.random.pick<Arg[]>([
       [entry(at)],
       [entry(at)],
       ['*'],

@@ -1,6 +1,6 @@
 // Scripts at random: commands as any client may send them, with what scripts do around them: arithmetic, formats,
 // sorting, recursion, JSON, errors that are caught and that are not.
-import type { Make, Situation, Word } from './any-command.ts';
+import type { Make, Situation, Arg } from './any-command.ts';
 
 const FRAGMENTS = [
   'n = n * 1.1 + 1 / 3 put(n, string.format("%.14g %5.2f %d", n, n, n % 1000))',
@@ -23,8 +23,8 @@ const FRAGMENTS = [
   'redis.call("SELECT", n > 3 and 1 or 0)',
 ];
 
-const quoted = (word: Word): string => {
-  const bytes = word instanceof Uint8Array ? word : Buffer.from(String(word), 'latin1');
+const quoted = (arg: Arg): string => {
+  const bytes = arg instanceof Uint8Array ? arg : Buffer.from(String(arg), 'latin1');
   return `"${Array.from(bytes, (byte) => (byte >= 0x30 && byte < 0x7b && byte !== 0x5c ? String.fromCharCode(byte) : `\\${String(byte).padStart(3, '0')}`)).join('')}"`;
 };
 

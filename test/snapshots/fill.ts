@@ -10,7 +10,7 @@ export function* fillCommands(
   keys: number,
   farMs: number,
   zeros: readonly string[] = ['0', '-0'],
-): Generator<{ db: number; words: Argument[] }> {
+): Generator<{ db: number; args: Argument[] }> {
   const text = (): string => {
     const length = random.pick([0, 1, 5, 20, 44, 45, 64, 65, 300, 5000]);
     const unit = random.pick(['a', 'xy', String.fromCharCode(random.below(256)), '0123456789abcdef']);
@@ -67,29 +67,29 @@ export function* fillCommands(
     switch (random.below(14)) {
       case 0:
       case 1:
-        yield { db, words: ['SET', key, text()] };
+        yield { db, args: ['SET', key, text()] };
         break;
       case 2:
-        yield { db, words: ['SET', key, integer()] };
+        yield { db, args: ['SET', key, integer()] };
         break;
       case 3:
-        yield { db, words: ['SET', key, random.pick(['', '1', 'x'])] };
-        yield { db, words: ['APPEND', key, random.pick(['', '2', 'yz'])] };
+        yield { db, args: ['SET', key, random.pick(['', '1', 'x'])] };
+        yield { db, args: ['APPEND', key, random.pick(['', '2', 'yz'])] };
         break;
       case 4:
-        yield { db, words: ['SETRANGE', key, random.below(70), random.pick(['7', 'abc'])] };
+        yield { db, args: ['SETRANGE', key, random.below(70), random.pick(['7', 'abc'])] };
         break;
       case 5:
       case 6: {
         const fields = random.pick([1, 2, 8, 9, 60, 512, 513, 700]);
-        const words: Argument[] = ['HSET', key];
+        const args: Argument[] = ['HSET', key];
         for (let f = 0; f < fields; f++)
-          words.push(
+          args.push(
             random.pick([`f${f}`, String(f)]),
             random.chance(0.5) ? integer() : random.chance(0.02) ? text() : `v${f}`,
           );
-        yield { db, words };
-        if (random.chance(0.3)) yield { db, words: ['HDEL', key, 'f0', '1', 'f5'] };
+        yield { db, args };
+        if (random.chance(0.3)) yield { db, args: ['HDEL', key, 'f0', '1', 'f5'] };
         break;
       }
       case 9:
@@ -97,7 +97,7 @@ export function* fillCommands(
         const count = random.pick([1, 2, 9, 128, 700, 3000]);
         yield {
           db,
-          words: [
+          args: [
             random.pick(['LPUSH', 'RPUSH']),
             key,
             ...Array.from({ length: count }, (_, m) =>
@@ -105,8 +105,8 @@ export function* fillCommands(
             ),
           ],
         };
-        if (random.chance(0.3)) yield { db, words: ['LTRIM', key, 1, -2] };
-        if (random.chance(0.3)) yield { db, words: ['LINSERT', key, 'AFTER', 'e5', text()] };
+        if (random.chance(0.3)) yield { db, args: ['LTRIM', key, 1, -2] };
+        if (random.chance(0.3)) yield { db, args: ['LINSERT', key, 'AFTER', 'e5', text()] };
         break;
       }
       case 7:
@@ -115,7 +115,7 @@ export function* fillCommands(
         const ofNumbers = random.chance(0.5);
         yield {
           db,
-          words: [
+          args: [
             'SADD',
             key,
             ...Array.from({ length: count }, (_, m) =>
@@ -123,27 +123,27 @@ export function* fillCommands(
             ),
           ],
         };
-        if (random.chance(0.3)) yield { db, words: ['SREM', key, 'm0', 'm7', 0, 7919] };
+        if (random.chance(0.3)) yield { db, args: ['SREM', key, 'm0', 'm7', 0, 7919] };
         break;
       }
       default: {
         const members = random.pick([1, 2, 8, 9, 60, 128, 129, 400]);
-        const words: Argument[] = ['ZADD', key];
+        const args: Argument[] = ['ZADD', key];
         for (let m = 0; m < members; m++)
-          words.push(score(), random.chance(0.01) ? text() + m : random.pick([`m${m}`, String(m * 7)]));
-        yield { db, words };
-        if (random.chance(0.3)) yield { db, words: ['ZREM', key, 'm0', '7', 'm5'] };
+          args.push(score(), random.chance(0.01) ? text() + m : random.pick([`m${m}`, String(m * 7)]));
+        yield { db, args };
+        if (random.chance(0.3)) yield { db, args: ['ZREM', key, 'm0', '7', 'm5'] };
       }
     }
-    if (random.chance(0.3)) yield { db, words: ['PEXPIREAT', key, farMs + random.below(1e9)] };
+    if (random.chance(0.3)) yield { db, args: ['PEXPIREAT', key, farMs + random.below(1e9)] };
     // The last key moves into the hole, so the order is not that of making.
-    if (random.chance(0.1)) yield { db, words: ['DEL', `k${random.below(i + 1)}`] };
+    if (random.chance(0.1)) yield { db, args: ['DEL', `k${random.below(i + 1)}`] };
   }
 }
 
 export function fill(harness: Harness, random: Prng, keys: number): void {
-  for (const { db, words } of fillCommands(random, keys, NOW * 1000)) {
+  for (const { db, args } of fillCommands(random, keys, NOW * 1000)) {
     harness.db = db;
-    harness.wire(...words);
+    harness.wire(...args);
   }
 }

@@ -18,7 +18,7 @@ const settings = new ReplicatedSettings();
 /** A small file with all that a writer of any release may put into one. */
 function smallFile(): Buffer {
   const harness = new Harness({ databases: 3 });
-  for (const words of [
+  for (const args of [
     ['SET', 'a', 'text'],
     ['SET', 'n', 123456789],
     ['HSET', 'h', 'f', 'v', 'n', 12, 'm', -70000],
@@ -27,7 +27,7 @@ function smallFile(): Buffer {
     ['HSET', 'H', 'f', 'v'.repeat(70), 'g', 12],
     ['ZADD', 'Z', 1, 'm'.repeat(70), -2.25, 'n'],
   ])
-    harness.wire(...words);
+    harness.wire(...args);
   const ours = write(harness.keyspace, [['redis-ver', '7.0.15']]);
   const file = new FileBuilder();
   file.raw(ours.subarray(9, -9));

@@ -68,11 +68,11 @@ describe.skipIf(oracleMissing !== undefined)(`with redis-server (${oracleMissing
     const oracle = await start('--dbfilename', `theirs-${seed}.rdb`);
     // Without scores of −0: Redis makes them 0 where a sorted set comes to be packed in a load.
     const commands = [...fillCommands(random, KEYS, FAR_MS, ['0'])];
-    for (const { db, words } of commands) {
+    for (const { db, args } of commands) {
       harness.db = db;
-      harness.wire(...words);
+      harness.wire(...args);
     }
-    await oracle.wire(commands.flatMap(({ db, words }) => [['SELECT', db], words]));
+    await oracle.wire(commands.flatMap(({ db, args }) => [['SELECT', db], args]));
     const digest = `+${new DatasetDigest(harness.keyspace).all()}\r\n`;
     expect(await oracle.one('DEBUG', 'DIGEST')).toBe(digest);
 
@@ -109,8 +109,8 @@ describe.skipIf(oracleMissing !== undefined)(`with redis-server (${oracleMissing
     const harness = new Harness();
     const oracle = await start();
     const commands = [...fillCommands(new Prng(11), 60, FAR_MS)].filter(({ db }) => db === 0);
-    for (const { words } of commands) harness.wire(...words);
-    await oracle.wire(commands.map(({ words }) => words));
+    for (const { args } of commands) harness.wire(...args);
+    await oracle.wire(commands.map(({ args }) => args));
     const { keyspace } = harness;
     const db = keyspace.database(0);
     const digest = new DatasetDigest(keyspace);
@@ -127,12 +127,12 @@ describe.skipIf(oracleMissing !== undefined)(`with redis-server (${oracleMissing
     await oracle.one('RPUSH', 'short', 1, 2);
     await oracle.one('SADD', 'set', 1, 2, 3);
     for (let i = 0; i < 300; i++) await oracle.one('XADD', 'events', `${i + 1}-1`, 'field', i, 'other', 'text');
-    for (const words of [
+    for (const args of [
       ['CREATE', 'events', 'group', 0],
       ['CREATE', 'events', 'idle', '$'],
       ['CREATECONSUMER', 'events', 'group', 'bob'],
     ])
-      await oracle.one('XGROUP', ...words);
+      await oracle.one('XGROUP', ...args);
     await oracle.one('XREADGROUP', 'GROUP', 'group', 'alice', 'COUNT', 50, 'STREAMS', 'events', '>');
     await oracle.wire([
       ['SET', 'between', 'value'],

@@ -49,7 +49,7 @@ export class LogModel {
   /** Called with each new entry. */
   readonly listeners: ((entry: Uint8Array) => void)[] = [];
   readonly #random: Prng;
-  #commands: { db: number; words: readonly unknown[] }[] = [];
+  #commands: { db: number; args: readonly unknown[] }[] = [];
   readonly #wakers = new Set<() => void>();
   /** Checkpoint whose digest the log gets wrong on purpose; 0: none. */
   #spoiltIndex = 0;
@@ -80,13 +80,13 @@ export class LogModel {
   command(): void {
     const random = this.#random;
     while (this.#commands.length === 0)
-      this.#commands = [...fillCommands(random, 5, this.timeMs + 1e9)].filter(({ words }) => words.length < 60);
-    const { db, words } = this.#commands.shift()!;
-    this.run(db, words);
+      this.#commands = [...fillCommands(random, 5, this.timeMs + 1e9)].filter(({ args }) => args.length < 60);
+    const { db, args } = this.#commands.shift()!;
+    this.run(db, args);
   }
 
-  run(db: number, words: readonly unknown[], session = 1, user = 0): void {
-    this.#records((builder) => putCommand(builder, db, words, session, user));
+  run(db: number, args: readonly unknown[], session = 1, user = 0): void {
+    this.#records((builder) => putCommand(builder, db, args, session, user));
   }
 
   /** An entry that says that these are the members. */
@@ -240,16 +240,14 @@ export class LogModel {
   };
 }
 
-function putCommand(builder: RecordBuilder, db: number, words: readonly unknown[], session = 1, user = 0): void {
+function putCommand(builder: RecordBuilder, db: number, args: readonly unknown[], session = 1, user = 0): void {
   builder.begin(RecordKind.command, 2, db, ORIGIN, session, 1, user);
-  const bytes = resp(words);
+  const bytes = resp(args);
   builder.put(bytes, 0, bytes.length);
 }
 
-export function resp(words: readonly unknown[]): Buffer {
-  const parts = words.map((word) =>
-    word instanceof Uint8Array ? Buffer.from(word) : Buffer.from(String(word), 'latin1'),
-  );
+export function resp(args: readonly unknown[]): Buffer {
+  const parts = args.map((arg) => (arg instanceof Uint8Array ? Buffer.from(arg) : Buffer.from(String(arg), 'latin1')));
   return Buffer.concat([
     Buffer.from(`*${parts.length}\r\n`),
     ...parts.flatMap((part) => [Buffer.from(`$${part.length}\r\n`), part, Buffer.from('\r\n')]),

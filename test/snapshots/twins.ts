@@ -14,7 +14,7 @@ import { DEFINITION } from '../../src/features/all.ts';
 import { Args } from '../../src/resp/args.ts';
 import { SnapshotRestore, SnapshotWriter } from '../../src/snapshots/format/machine-snapshot.ts';
 import { RecordedReply } from '../commands/recorded-reply.ts';
-import { RARE, READS, UNORDERED_READS, WRITES, type Situation, type Word } from './any-command.ts';
+import { RARE, READS, UNORDERED_READS, WRITES, type Situation, type Arg } from './any-command.ts';
 import { contents } from './files.ts';
 import { resp, silentReport, table } from './log-model.ts';
 
@@ -230,12 +230,12 @@ export class Twins {
       else if (kind === 6) this.#removal(builder, RecordKind.expire);
       else if (kind === 7 && random.chance(0.3)) this.#removal(builder, RecordKind.evict);
       else {
-        const { name, words } = this.#command();
+        const { name, args } = this.#command();
         if (records === 1) this.#name = name;
         // Several clients, so that some wait while others write; now and then their node has started again.
         const origin = random.chance(0.01) ? { node: 1, boot: 2 } : ORIGIN;
         builder.begin(RecordKind.command, 2, random.below(DATABASES), origin, random.between(1, 8), 1);
-        put(builder, words);
+        put(builder, args);
       }
       builder.end();
     }
@@ -248,12 +248,12 @@ export class Twins {
     );
   }
 
-  #command(): { name: string; words: Word[] } {
+  #command(): { name: string; args: Arg[] } {
     const random = this.#random;
     const names = Object.keys(WRITES);
     let name = this.#sought.length > 0 && random.chance(0.4) ? random.pick(this.#sought) : random.pick(names);
     if (RARE.has(name) && !random.chance(0.1)) name = random.pick(['hset', 'zadd', 'set']);
-    return { name, words: WRITES[name]!({ random, timeMs: this.#timeMs, appliedIndex: this.#original.appliedIndex }) };
+    return { name, args: WRITES[name]!({ random, timeMs: this.#timeMs, appliedIndex: this.#original.appliedIndex }) };
   }
 
   #checkpoint(builder: RecordBuilder): void {
@@ -268,10 +268,10 @@ export class Twins {
     const random = this.#random;
     const watches = random.chance(0.8) ? this.#watches : [];
     const commands = Array.from({ length: random.between(1, 3) }, () =>
-      random.chance(0.1) ? ['SELECT', random.below(DATABASES)] : this.#command().words,
+      random.chance(0.1) ? ['SELECT', random.below(DATABASES)] : this.#command().args,
     );
     // What a transaction refuses never comes into the log as part of one.
-    const allowed = commands.map((words) => (words[0] === 'HOLDFAST' ? ['SET', 's1', 'exec'] : words));
+    const allowed = commands.map((args) => (args[0] === 'HOLDFAST' ? ['SET', 's1', 'exec'] : args));
     builder.begin(RecordKind.exec, 2, random.below(DATABASES), ORIGIN, 1, 1);
     builder.uint53(watches.length === 0 ? NO_WATCH : Math.min(...watches.map(({ at }) => at)));
     builder.uint32(watches.length);
@@ -282,7 +282,7 @@ export class Twins {
       builder.uint32(key.length);
       builder.put(key, 0, key.length);
     }
-    for (const words of allowed) put(builder, words);
+    for (const args of allowed) put(builder, args);
     this.#watches = [];
   }
 
@@ -319,8 +319,8 @@ export class Twins {
   }
 }
 
-export function put(builder: RecordBuilder, words: readonly Word[]): void {
-  const bytes = resp(words);
+export function put(builder: RecordBuilder, args: readonly Arg[]): void {
+  const bytes = resp(args);
   builder.put(bytes, 0, bytes.length);
 }
 
@@ -351,15 +351,15 @@ function reads(machine: Machine, seed: number): string[] {
   const at: Situation = { random, timeMs: machine.timeMs, appliedIndex: machine.appliedIndex };
   return Array.from({ length: READS_EACH }, (_, i) => {
     const name = names[i % names.length]!;
-    const words = READS[name]!(at).map((word) => Buffer.from(String(word), 'latin1'));
-    args.reset(Buffer.concat(words));
+    const command = READS[name]!(at).map((arg) => Buffer.from(String(arg), 'latin1'));
+    args.reset(Buffer.concat(command));
     let end = 0;
-    for (const word of words) args.push(end, (end += word.length));
+    for (const arg of command) args.push(end, (end += arg.length));
     reply.clear();
     context.db = machine.keyspace.database(random.below(DATABASES));
     context.nowMs = context.logTimeMs = machine.timeMs;
     table.lookup(args)!.handler(context);
     const text = reply.take();
-    return `${words.join(' ')}: ${UNORDERED_READS.has(name) ? text.split('\r\n').sort().join() : text}`;
+    return `${command.join(' ')}: ${UNORDERED_READS.has(name) ? text.split('\r\n').sort().join() : text}`;
   });
 }

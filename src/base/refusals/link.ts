@@ -1,5 +1,5 @@
-// Codes in the error replies to internal commands: those between shards, and the snapshotter's. The first word of an
-// error is a code already. Where that word does not say enough, a finer code follows it in brackets:
+// Codes in the error replies to internal commands: those between shards, and the snapshotter's. The prefix of an
+// error is a code already. Where the prefix does not say enough, a finer code follows it in brackets:
 //
 //   TRYAGAIN [taking] shard b is taking slots from shard a
 //
@@ -12,8 +12,8 @@ export type LinkCode = (typeof LINK_CODES)[number];
 
 const CODE = /^[A-Z]+ \[([a-z-]+)\] /;
 
-export function linkError(word: Uppercase<string>, code: LinkCode, sentence: string): string {
-  return `${word} [${code}] ${sentence}`;
+export function linkError(prefix: Uppercase<string>, code: LinkCode, sentence: string): string {
+  return `${prefix} [${code}] ${sentence}`;
 }
 
 /** Returns 'unknown' for a later release's code, and undefined if the error has none. */

@@ -54,7 +54,7 @@ function answerOf(value: RespValue): Answer {
 export interface Caller {
   readonly id: number;
   /** Undefined: the run ended before a node took the command. */
-  call(...words: readonly (string | number)[]): Promise<Outcome | undefined>;
+  call(...args: readonly (string | number)[]): Promise<Outcome | undefined>;
   /** Runs the calls on one connection and leaves no MULTI or WATCH on it. Undefined: the run has ended. */
   onOneConnection<Result>(calls: (caller: Pick<Caller, 'id' | 'call'>) => Promise<Result>): Promise<Result | undefined>;
 }
@@ -93,12 +93,12 @@ export class ChaosClient implements Caller {
     this.#isOver = isOver;
   }
 
-  async call(...words: readonly (string | number)[]): Promise<Outcome | undefined> {
+  async call(...args: readonly (string | number)[]): Promise<Outcome | undefined> {
     for (let redirects = 0; ; redirects++) {
       const connection = await this.#connected();
       if (connection === undefined) return undefined;
       const shard = this.#shard;
-      const outcome = await this.#ask(connection, words);
+      const outcome = await this.#ask(connection, args);
       if (this.#shard === shard || redirects === REDIRECTS_MAX) return outcome;
     }
   }
@@ -109,8 +109,8 @@ export class ChaosClient implements Caller {
     const connection = await this.#connected();
     if (connection === undefined) return undefined;
     let isWhole = true;
-    const call = async (...words: readonly (string | number)[]): Promise<Outcome> => {
-      const outcome = await this.#ask(connection, words);
+    const call = async (...args: readonly (string | number)[]): Promise<Outcome> => {
+      const outcome = await this.#ask(connection, args);
       isWhole &&= outcome.kind === 'answered';
       return outcome;
     };
@@ -120,7 +120,7 @@ export class ChaosClient implements Caller {
     return result;
   }
 
-  async #ask(connection: Connection, words: readonly (string | number)[]): Promise<Outcome> {
+  async #ask(connection: Connection, args: readonly (string | number)[]): Promise<Outcome> {
     const calledMs = performance.now();
     const ended = (kind: Outcome['kind'], reply: Answer | undefined, error: string | undefined): Outcome => ({
       calledMs,
@@ -131,14 +131,14 @@ export class ChaosClient implements Caller {
       error,
     });
     try {
-      const reply = await connection.client.sendNow(words);
+      const reply = await connection.client.sendNow(args);
       const error = errorOf(reply);
       if (error === undefined) {
         const answered = ended('answered', answerOf(reply), undefined);
-        if (!(await mayBeStale(connection, String(words[0])))) return answered;
+        if (!(await mayBeStale(connection, String(args[0])))) return answered;
         this.#drop(connection);
         // A script may have written just before the switchover.
-        return ended(words[0] === 'EVAL' ? 'unknown' : 'refused', undefined, 'the cluster has become a standby');
+        return ended(args[0] === 'EVAL' ? 'unknown' : 'refused', undefined, 'the cluster has become a standby');
       }
       // Another node may already serve.
       if (AWAY.test(error)) this.#drop(connection);

@@ -16,13 +16,13 @@ const without = (members: Members, name: string): Members => new Map([...members
 /** Returns whether the reply has exactly these members, in any order; if `isMap`, with their values. */
 function isAll({ reply }: KeyCall, members: Members, isMap: boolean): boolean {
   if (reply === undefined) return true;
-  const words = (reply as readonly Answer[]).map(String);
+  const texts = (reply as readonly Answer[]).map(String);
   const found = new Map(
     isMap
-      ? words.flatMap((name, i): [string, string][] => (i % 2 === 0 ? [[name, words[i + 1]!]] : []))
-      : words.map((name) => [name, '']),
+      ? texts.flatMap((name, i): [string, string][] => (i % 2 === 0 ? [[name, texts[i + 1]!]] : []))
+      : texts.map((name) => [name, '']),
   );
-  return words.length === members.size * (isMap ? 2 : 1) && textOf(found) === textOf(members);
+  return texts.length === members.size * (isMap ? 2 : 1) && textOf(found) === textOf(members);
 }
 
 function remove(call: KeyCall, members: Members, name: string): Transition<Members> {
@@ -34,7 +34,7 @@ export const setModel: Model<KeyCall, Members> = {
   isRead,
   text: textOf,
   step(state, call) {
-    const [command, , member = ''] = call.words;
+    const [command, , member = ''] = call.args;
     switch (command) {
       case 'SADD':
         return answered(call, state.has(member) ? 0 : 1, new Map([...state, [member, '']]));
@@ -55,7 +55,7 @@ export const hashModel: Model<KeyCall, Members> = {
   isRead,
   text: textOf,
   step(state, call) {
-    const [command, , field = '', value = ''] = call.words;
+    const [command, , field = '', value = ''] = call.args;
     switch (command) {
       case 'HSET':
         return answered(call, state.has(field) ? 0 : 1, new Map([...state, [field, value]]));
@@ -81,7 +81,7 @@ export const sortedSetModel: Model<KeyCall, Members> = {
   isRead,
   text: textOf,
   step(state, call) {
-    const [command, , first = '', second = ''] = call.words;
+    const [command, , first = '', second = ''] = call.args;
     switch (command) {
       case 'ZADD':
         return answered(call, state.has(second) ? 0 : 1, new Map([...state, [second, first]]));
@@ -106,7 +106,7 @@ export const sortedSetModel: Model<KeyCall, Members> = {
 };
 
 /**
- * Strings under several keys. A call is a whole transaction: EXEC, then its commands, each as one word. The reply
+ * Strings under several keys. A call is a whole transaction: EXEC, then its commands, each as one argument. The reply
  * answers all of them, or only the first ones; then the others fit any answer. A transaction that was never answered
  * did nothing if its known answers don't fit. `MOVE from to amount` stands for a script that answers 0 if the source
  * has too little.
@@ -115,9 +115,9 @@ export const transactionModel: Model<KeyCall, Members> = {
   initial: EMPTY,
   isRead,
   text: textOf,
-  step(state, { words, reply, returnedMs }) {
+  step(state, { args, reply, returnedMs }) {
     const next = new Map(state);
-    const answers = words.slice(1).map((command): Answer => {
+    const answers = args.slice(1).map((command): Answer => {
       const [name, key = '', value = '', amount = ''] = command.split(' ');
       const numberAt = (at: string): number => Number(next.get(at) ?? 0);
       switch (name) {

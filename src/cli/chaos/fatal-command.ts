@@ -67,9 +67,9 @@ export async function writeFatalCommand(nodes: ChaosNodes, kind: string): Promis
 }
 
 /** Sends a command that ends the node before it can answer. Returns false if it is certainly in no log. */
-function mayBeLogged(member: Member, words: readonly string[]): Promise<boolean> {
+function mayBeLogged(member: Member, args: readonly string[]): Promise<boolean> {
   return RespClient.during({ ...member, password: '' }, ANSWER_MS_MAX, (client) =>
-    client.sendNow(words).then(
+    client.sendNow(args).then(
       (answer) => !/^(CLUSTERDOWN|LOADING|MISCONF|TRYAGAIN|READONLY)\b/.test(errorOf(answer) ?? ''),
       () => true,
     ),

@@ -105,10 +105,10 @@ export class HistoryFile {
   /** Gives a checker's calls the fields of this file. */
   callsOf(calls: readonly object[], nameOf: (node: number) => string): object[] {
     return calls.map((call) => {
-      const { calledMs, returnedMs, words, node, ...rest } = call as {
+      const { calledMs, returnedMs, args, node, ...rest } = call as {
         calledMs?: number;
         returnedMs?: number;
-        words?: readonly string[];
+        args?: readonly string[];
         node?: number;
       };
       if (calledMs === undefined || returnedMs === undefined || node === undefined) return call;
@@ -117,7 +117,7 @@ export class HistoryFile {
         node: nameOf(node),
         from: this.at(calledMs),
         to: returnedMs === Infinity ? null : this.at(returnedMs),
-        command: words,
+        command: args,
       };
     });
   }

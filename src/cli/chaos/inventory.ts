@@ -65,11 +65,11 @@ export class Inventory implements Workload {
 
   async #check(client: Caller, { stock, orders, acknowledged, unknown }: Item): Promise<void> {
     const left = Number((await insist(this.#notes, this.name, client, 'GET', stock)).reply ?? STOCK);
-    const words = ((await insist(this.#notes, this.name, client, 'HGETALL', orders)).reply as readonly Answer[]).map(
+    const texts = ((await insist(this.#notes, this.name, client, 'HGETALL', orders)).reply as readonly Answer[]).map(
       String,
     );
     const sold = new Map(
-      words.flatMap((order, i): [string, number][] => (i % 2 === 0 ? [[order, Number(words[i + 1])]] : [])),
+      texts.flatMap((order, i): [string, number][] => (i % 2 === 0 ? [[order, Number(texts[i + 1])]] : [])),
     );
     const total = [...sold.values()].reduce((sum, count) => sum + count, 0);
     const violated = (text: string): void => this.#notes.violated({ workload: this.name, text: `${stock}: ${text}` });

@@ -58,12 +58,12 @@ export class KeyWorkload<State> implements Workload {
       done !== undefined &&
       (done.outcome.kind === 'answered' || (done.outcome.kind === 'unknown' && !isRead(done)))
     ) {
-      const { words, outcome } = done;
+      const { args, outcome } = done;
       const isKnown = outcome.kind === 'answered';
       history.calls.push({
         client: client.id,
         node: outcome.node,
-        words,
+        args,
         reply: outcome.reply,
         calledMs: outcome.calledMs,
         returnedMs: isKnown ? outcome.returnedMs : Infinity,
@@ -106,9 +106,9 @@ function ofCommands<State>(
   command: (key: string, random: Prng, unique: string) => readonly string[],
 ): (notes: Notes) => Workload {
   const act: Kind<State>['act'] = async (notes, client, key, random, unique) => {
-    const words = command(key, random, String(unique));
-    const outcome = await ask(notes, name, client, ...words); // at most 16: one short command
-    return outcome === undefined ? undefined : { words, outcome };
+    const args = command(key, random, String(unique));
+    const outcome = await ask(notes, name, client, ...args); // at most 16: one short command
+    return outcome === undefined ? undefined : { args, outcome };
   };
   return (notes) => new KeyWorkload({ name, model, act }, notes);
 }

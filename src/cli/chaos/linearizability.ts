@@ -9,7 +9,7 @@
 // - A state reached with the same answered calls is tried again only if it needed fewer of the unanswered ones.
 
 export interface Operation {
-  readonly words: readonly string[];
+  readonly args: readonly string[];
   /** Undefined: any reply fits. */
   readonly reply: unknown;
   readonly calledMs: number;
@@ -140,7 +140,7 @@ function linked<Call extends Operation>(calls: readonly Call[]): Link<Call> {
     const end: Link<Call> = { call, bit, end: undefined, twin: 0n, previous: undefined, next: undefined };
     let twin = 0n;
     if (call.returnedMs === Infinity) {
-      const what = JSON.stringify([call.words, call.reply]);
+      const what = JSON.stringify([call.args, call.reply]);
       twin = twins.get(what) ?? 0n;
       twins.set(what, bit);
     }

@@ -14,7 +14,7 @@ export const answered = <State>(
   state: State,
 ): { readonly state: State } | undefined => (reply === undefined || reply === expected ? { state } : undefined);
 
-export const noModel = ({ words }: KeyCall): Error => new Error(`${words[0]} has no model`);
+export const noModel = ({ args }: KeyCall): Error => new Error(`${args[0]} has no model`);
 
 const READS: ReadonlySet<string | undefined> = new Set([
   'GET',
@@ -29,8 +29,8 @@ const READS: ReadonlySet<string | undefined> = new Set([
   'FT.SEARCH',
 ]);
 /** Returns whether the command only reads; in a transaction, all commands must. */
-export const isRead = ({ words }: Pick<KeyCall, 'words'>): boolean =>
-  words[0] === 'EXEC' ? words.slice(1).every((command) => READS.has(command.split(' ')[0])) : READS.has(words[0]);
+export const isRead = ({ args }: Pick<KeyCall, 'args'>): boolean =>
+  args[0] === 'EXEC' ? args.slice(1).every((command) => READS.has(command.split(' ')[0])) : READS.has(args[0]);
 
 /** Null: no such key. */
 export const stringModel: Model<KeyCall, string | null> = {
@@ -38,7 +38,7 @@ export const stringModel: Model<KeyCall, string | null> = {
   isRead,
   text: String,
   step(state, call) {
-    const [name, , value = ''] = call.words;
+    const [name, , value = ''] = call.args;
     switch (name) {
       case 'GET':
         return answered(call, state, state);
@@ -74,7 +74,7 @@ export function growingList(calls: readonly KeyCall[]): Model<KeyCall, string> {
     isRead,
     text: (state) => state,
     step(state, call) {
-      const [name, , value = ''] = call.words;
+      const [name, , value = ''] = call.args;
       switch (name) {
         case 'LRANGE':
           return call.reply === undefined || textOf(call.reply) === state ? { state } : undefined;

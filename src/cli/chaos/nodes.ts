@@ -162,11 +162,11 @@ export class ChaosNodes implements Cluster {
   }
 
   /** Rejects if the reply is an error. */
-  async askLeader(...words: readonly string[]): Promise<string> {
+  async askLeader(...args: readonly string[]): Promise<string> {
     const leader = await this.leader();
     if (leader === undefined) throw new Error('there is no leader');
     return RespClient.during({ ...must(this.members[leader]), password: '' }, ANSWER_MS_MAX, (client) =>
-      client.askText(...words),
+      client.askText(...args),
     );
   }
 

@@ -13,7 +13,7 @@ const ESCAPES: Readonly<Record<string, string>> = {
 const escaped = (text: string): string => text.replace(/[&<>"']/g, (char) => ESCAPES[char]!);
 
 const CALLS_MAX = 200;
-const WORD_CHARS_MAX = 200;
+const VALUE_CHARS_MAX = 200;
 const BINS = 24;
 const LATENCY_MS_MIN = 0.1;
 
@@ -191,8 +191,9 @@ function byFault(recoveries: RunSummary['recoveries']): string {
 }
 
 const clipped = (text: string): string =>
-  text.length > WORD_CHARS_MAX ? `${text.slice(0, WORD_CHARS_MAX)}… (${text.length} characters)` : text;
-const wordOf = (value: unknown): string => clipped(typeof value === 'string' ? value : (JSON.stringify(value) ?? ''));
+  text.length > VALUE_CHARS_MAX ? `${text.slice(0, VALUE_CHARS_MAX)}… (${text.length} characters)` : text;
+const valueText = (value: unknown): string =>
+  clipped(typeof value === 'string' ? value : (JSON.stringify(value) ?? ''));
 
 function finding({ workload, violated, calls = [] }: FindingLine): string {
   const shown = calls.slice(0, CALLS_MAX);
@@ -203,8 +204,8 @@ function finding({ workload, violated, calls = [] }: FindingLine): string {
     const begin = ((call.from ?? from) - from) / length;
     const end = ((call.to ?? to) - from) / length;
     const answer =
-      call.reply === undefined ? '<span class="dim">unknown</span>' : `<code>${escaped(wordOf(call.reply))}</code>`;
-    return `<tr><td>${escaped(String(call.client ?? ''))}</td><td>${escaped(call.node ?? '')}</td><td class="number">${call.from ?? ''}</td><td class="number">${call.to ?? '…'}</td><td><div class="when"><i style="left:${percent(begin)};width:${percent(Math.max(0, end - begin))}"></i></div></td><td><code>${escaped((call.command ?? []).map(wordOf).join(' '))}</code></td><td>${answer}</td></tr>`;
+      call.reply === undefined ? '<span class="dim">unknown</span>' : `<code>${escaped(valueText(call.reply))}</code>`;
+    return `<tr><td>${escaped(String(call.client ?? ''))}</td><td>${escaped(call.node ?? '')}</td><td class="number">${call.from ?? ''}</td><td class="number">${call.to ?? '…'}</td><td><div class="when"><i style="left:${percent(begin)};width:${percent(Math.max(0, end - begin))}"></i></div></td><td><code>${escaped((call.command ?? []).map(valueText).join(' '))}</code></td><td>${answer}</td></tr>`;
   };
   const table =
     shown.length === 0

@@ -281,7 +281,7 @@ export class ChaosRun implements Notes {
   command(
     workload: string,
     { id }: { readonly id: number },
-    words: readonly string[],
+    args: readonly string[],
     { kind, calledMs, returnedMs, node, reply, error }: Outcome,
   ): void {
     this.counts[kind]++;
@@ -299,7 +299,7 @@ export class ChaosRun implements Notes {
       node: this.#nodes.nameOf(node),
       from: history.at(calledMs),
       to: history.at(returnedMs),
-      command: words,
+      command: args,
       ...(error === undefined ? { reply } : { [kind]: error }),
     });
   }

@@ -25,10 +25,10 @@ export function shorten<Call extends KeyCall>(
 }
 
 function isSpare(call: KeyCall, calls: readonly KeyCall[]): boolean {
-  const [name, , value] = call.words;
+  const [name, , value] = call.args;
   // Other commands may depend on the value without showing it in their replies.
   return (
     isRead(call) ||
-    (name === 'SET' && calls.every(({ words, reply }) => words[0] === 'SET' || (words[0] === 'GET' && reply !== value)))
+    (name === 'SET' && calls.every(({ args, reply }) => args[0] === 'SET' || (args[0] === 'GET' && reply !== value)))
   );
 }

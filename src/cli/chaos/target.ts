@@ -13,8 +13,8 @@ export interface TargetCommands {
   readonly stop: string;
 }
 
-async function ask(member: Member, ...words: readonly string[]): Promise<string> {
-  const reply = await RespClient.during({ ...member, password: '' }, ANSWER_MS_MAX, (client) => client.ask(...words));
+async function ask(member: Member, ...args: readonly string[]): Promise<string> {
+  const reply = await RespClient.during({ ...member, password: '' }, ANSWER_MS_MAX, (client) => client.ask(...args));
   return textOf(reply.kind === 'array' ? reply.items[0]! : reply);
 }
 

@@ -1,4 +1,4 @@
-// Moves money between a few accounts, by WATCH, MULTI and EXEC or by a script. Each move is one call in the words of
+// Moves money between a few accounts, by WATCH, MULTI and EXEC or by a script. Each move is one call in the terms of
 // `transactionModel`. An EXEC may get nil only if another write may have come after its WATCH.
 import type { Prng } from '../../base/prng.ts';
 import type { Caller, Outcome } from './client.ts';
@@ -36,10 +36,10 @@ export async function transact(
   const accounts = random.shuffle(ACCOUNTS.map((name) => `{${group}}:${name}`));
   const [from = '', to = ''] = accounts;
   const amount = String(1 + random.below(9));
-  const sent = async (words: readonly string[], ...command: readonly string[]): Promise<Done | undefined> => {
+  const sent = async (queued: readonly string[], ...command: readonly string[]): Promise<Done | undefined> => {
     const asked = ask(notes, 'transactions', client, ...command);
     const outcome = await (command[0] === 'MGET' ? asked : writes.count(asked));
-    return outcome === undefined ? undefined : { words: ['EXEC', ...words], outcome };
+    return outcome === undefined ? undefined : { args: ['EXEC', ...queued], outcome };
   };
   switch (random.below(4)) {
     case 0:
@@ -72,8 +72,8 @@ function watched(
   writes: GroupWrites,
 ): Promise<Done | undefined> {
   return client.onOneConnection(async (one) => {
-    const answered = async (...words: readonly string[]): Promise<Outcome | undefined> => {
-      const outcome = await ask(notes, 'transactions', one, ...words);
+    const answered = async (...args: readonly string[]): Promise<Outcome | undefined> => {
+      const outcome = await ask(notes, 'transactions', one, ...args);
       return outcome?.kind === 'answered' ? outcome : undefined;
     };
     const endedBefore = writes.ended;
@@ -82,7 +82,7 @@ function watched(
     if (read === undefined) return undefined;
     const before = read.reply as readonly Answer[];
     const after = [`SET ${from} ${Number(before[0]) - amount}`, `SET ${to} ${Number(before[1]) + amount}`];
-    for (const command of [['MULTI'], ...after.map((words) => words.split(' '))]) {
+    for (const command of [['MULTI'], ...after.map((line) => line.split(' '))]) {
       if ((await answered(...command)) === undefined) return undefined; // at most 3: SET, key and value
     }
     const outcome = await writes.count(ask(notes, 'transactions', one, 'EXEC'));
@@ -95,7 +95,7 @@ function watched(
     }
     // The values read are known even if the outcome is not.
     return {
-      words: ['EXEC', `GET ${from}`, `GET ${to}`, ...after],
+      args: ['EXEC', `GET ${from}`, `GET ${to}`, ...after],
       outcome: { ...outcome, reply: [...before, ...((outcome.reply as readonly Answer[] | undefined) ?? [])] },
     };
   });

@@ -20,16 +20,16 @@ export interface Workload {
   finish(client: Caller): Promise<void>;
 }
 
-/** Step in the words of the model, and its outcome. */
+/** Step in the terms of the model, and its outcome. */
 export interface Done {
-  readonly words: readonly string[];
+  readonly args: readonly string[];
   readonly outcome: Outcome;
 }
 
 export interface Notes {
   /** True if slots move between shards during the run. */
   readonly movesSlots?: boolean;
-  command(workload: string, client: Pick<Caller, 'id'>, words: readonly string[], outcome: Outcome): void;
+  command(workload: string, client: Pick<Caller, 'id'>, args: readonly string[], outcome: Outcome): void;
   violated(finding: Finding): void;
   /** Notes a verdict that took too long. */
   undecided(workload: string): void;
@@ -40,13 +40,13 @@ export async function ask(
   notes: Notes,
   workload: string,
   client: Pick<Caller, 'id' | 'call'>,
-  ...words: readonly string[]
+  ...args: readonly string[]
 ): Promise<Outcome | undefined> {
-  const outcome = await client.call(...words);
+  const outcome = await client.call(...args);
   if (outcome === undefined) return undefined;
-  notes.command(workload, client, words, outcome);
+  notes.command(workload, client, args, outcome);
   if (outcome.kind === 'wrong')
-    notes.violated({ workload, text: `${words.join(' ')} was answered with: ${outcome.error}` });
+    notes.violated({ workload, text: `${args.join(' ')} was answered with: ${outcome.error}` });
   return outcome;
 }
 
@@ -55,11 +55,11 @@ export async function insist(
   notes: Notes,
   workload: string,
   client: Caller,
-  ...words: readonly string[]
+  ...args: readonly string[]
 ): Promise<Outcome> {
   for (;;) {
-    const outcome = await ask(notes, workload, client, ...words);
-    if (outcome === undefined) throw new Error(`the run ended before ${words[0]} was answered`);
+    const outcome = await ask(notes, workload, client, ...args);
+    if (outcome === undefined) throw new Error(`the run ended before ${args[0]} was answered`);
     if (outcome.kind === 'answered') return outcome;
     if (outcome.error?.startsWith('OOM ') === true)
       throw new OperationalError(

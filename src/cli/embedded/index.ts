@@ -11,7 +11,7 @@ export interface ClusterOptions {
   readonly directory?: string;
   /**
    * Directives of the configuration, for every node: `{ requirepass: 'secret', maxmemory: '100mb' }`. An array means
-   * several words.
+   * several arguments.
    */
   readonly directives?: Readonly<Record<string, string | number | boolean | ReadonlyArray<string | number>>>;
 }

@@ -8,7 +8,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { OperationalError } from '../../base/errors.ts';
 import { removeWhole } from '../../platform/remove-whole.ts';
-import { quoteWord } from '../../server/config/config-file.ts';
+import { quoteArg } from '../../server/config/config-file.ts';
 import { directiveNamed, type DirectiveName } from '../../server/config/directives.ts';
 import { RestoreFile } from '../../snapshots/format/restore-files.ts';
 import { freePorts } from './free-ports.ts';
@@ -84,10 +84,10 @@ function checkForm(options: LaunchOptions): void {
 function fileText(directives: NonNullable<LaunchOptions['directives']>): string {
   const lines = Object.entries(directives).map(([name, value]) => {
     if (OWN_DIRECTIVES.has(directiveNamed(name))) throw wrong(`the cluster sets the directive ${name} itself`);
-    const words = Array.isArray(value)
+    const args = Array.isArray(value)
       ? value.map(String)
       : [value === true ? 'yes' : value === false ? 'no' : String(value)];
-    return [name, ...words.map(quoteWord)].join(' ');
+    return [name, ...args.map(quoteArg)].join(' ');
   });
   return ['# Written by startCluster, at each start.', ...lines, ''].join('\n');
 }

@@ -77,7 +77,7 @@ export function planNodes(plan: ClusterPlan): NodePlan[] {
   const clusterIds = new Map<string, string>();
   const plans = names.map((name, i): NodePlan => {
     const nodeDir = path.join(dir, name);
-    const words = [
+    const args = [
       '--node-id',
       name,
       '--port',
@@ -95,7 +95,7 @@ export function planNodes(plan: ClusterPlan): NodePlan[] {
       ...(i < nodes - witnesses ? [] : ['--member-data', 'no']),
       ...directives,
     ];
-    const { values } = loadConfig(filesWithoutEnvironment, file, among ? [...SECRET_TO_COME, ...words] : words);
+    const { values } = loadConfig(filesWithoutEnvironment, file, among ? [...SECRET_TO_COME, ...args] : args);
     const known = nodeIn(nodeDir);
     const made = known === undefined ? readMeta(path.join(nodeDir, RestoreFile.folder))?.members?.length : known.nodes;
     if (made !== undefined && made !== nodes) {
@@ -111,14 +111,14 @@ export function planNodes(plan: ClusterPlan): NodePlan[] {
     // Nodes on one machine need different ports.
     const place = (among?.nodesBefore ?? 0) + i;
     for (const directive of ['sentinel-port', 'memcached-port', 'tls-port'] as const)
-      if (values[directive] !== 0) words.push(`--${directive}`, String(values[directive] + place));
+      if (values[directive] !== 0) args.push(`--${directive}`, String(values[directive] + place));
     const httpPort = values['http-port'] === 0 ? 0 : values['http-port'] + place;
-    if (httpPort !== 0) words.push('--http-port', String(httpPort));
+    if (httpPort !== 0) args.push('--http-port', String(httpPort));
     return {
       name,
       port: port + i,
       httpPort,
-      args: [...(file === undefined ? [] : [file]), '--include', secretFile, ...words],
+      args: [...(file === undefined ? [] : [file]), '--include', secretFile, ...args],
       isAlone: nodes === 1,
       hasData: values['member-data'],
       secretFile,

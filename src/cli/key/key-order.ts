@@ -36,56 +36,56 @@ export interface KeyOrder {
   readonly isDryRun: boolean;
   /** Live node; undefined only for show. */
   readonly node: RespAddress | undefined;
-  /** Words for `chooseStore`. */
+  /** Arguments for `chooseStore`. */
   readonly store: string[];
 }
 
-export async function keyOrderOf([verb, ...words]: readonly string[], nowMs: number): Promise<KeyOrder> {
+export async function keyOrderOf([verb, ...args]: readonly string[], nowMs: number): Promise<KeyOrder> {
   if (verb !== 'show' && verb !== 'restore')
     throw wrong(`key ${verb ?? ''} is not a command; use key show or key restore`);
-  const bytesOf = takeFlag(words, 'escaped') ? unescaped : (text: string): Buffer => Buffer.from(text);
-  const pattern = takeOption(words, 'match');
-  const key = pattern ?? (words[0]?.startsWith('--') === false ? words.shift() : undefined);
+  const bytesOf = takeFlag(args, 'escaped') ? unescaped : (text: string): Buffer => Buffer.from(text);
+  const pattern = takeOption(args, 'match');
+  const key = pattern ?? (args[0]?.startsWith('--') === false ? args.shift() : undefined);
   if (key === undefined) throw wrong(`key ${verb} needs a key as its first word, or --match PATTERN`);
   const isShow = verb === 'show';
   const isPattern = pattern !== undefined;
-  const other = isShow ? undefined : takeOption(words, 'as');
+  const other = isShow ? undefined : takeOption(args, 'as');
   const order: Omit<KeyOrder, 'node' | 'store'> = {
     verb,
     key: bytesOf(key),
     isPattern,
-    db: takeCount(words, 'db') ?? 0,
-    at: targetOf(takeOption(words, 'at'), nowMs),
-    waitMs: takeWaitMs(words, ARCHIVE_WAIT_MS / 1000),
-    bytesMax: takeSize(words, 'memory'),
-    ignoresCheckpoints: takeIgnoreCheckpoints(words),
-    linesMax: (isShow ? takeCount(words, 'limit') : undefined) ?? LINES_DEFAULT,
-    isRaw: isShow && takeFlag(words, 'raw'),
+    db: takeCount(args, 'db') ?? 0,
+    at: targetOf(takeOption(args, 'at'), nowMs),
+    waitMs: takeWaitMs(args, ARCHIVE_WAIT_MS / 1000),
+    bytesMax: takeSize(args, 'memory'),
+    ignoresCheckpoints: takeIgnoreCheckpoints(args),
+    linesMax: (isShow ? takeCount(args, 'limit') : undefined) ?? LINES_DEFAULT,
+    isRaw: isShow && takeFlag(args, 'raw'),
     rename: renaming(other === undefined ? undefined : bytesOf(other), isPattern),
-    ttlSeconds: isShow ? undefined : takeCount(words, 'ttl'),
-    replaces: !isShow && takeFlag(words, 'replace'),
-    isDryRun: !isShow && takeFlag(words, 'dry-run'),
+    ttlSeconds: isShow ? undefined : takeCount(args, 'ttl'),
+    replaces: !isShow && takeFlag(args, 'replace'),
+    isDryRun: !isShow && takeFlag(args, 'dry-run'),
   };
   if (order.isRaw && isPattern) throw wrong('--raw prints one string: it cannot be used with --match');
-  const places = await takePlaces(words, verb);
+  const places = await takePlaces(args, verb);
   if (!isShow && places.node === undefined)
     throw wrong("key restore needs --to HOST:PORT, or a node's configuration file");
   return { ...order, ...places };
 }
 
 /** A node's configuration names both the node and the store. --to and --store take its place for one of them. */
-async function takePlaces(words: string[], verb: string): Promise<Pick<KeyOrder, 'node' | 'store'>> {
+async function takePlaces(args: string[], verb: string): Promise<Pick<KeyOrder, 'node' | 'store'>> {
   const store = ['store', 'from', 'key-file', 'cluster', 'cluster-name', 'shard'].flatMap((name) => {
-    const value = takeOption(words, name);
+    const value = takeOption(args, name);
     return value === undefined ? [] : [`--${name}`, value];
   });
   const isValue = (i: number): boolean =>
-    words[i - 1]?.startsWith('--') === true && !TARGET_FLAGS.includes(words[i - 1]!);
-  const alone = words.findIndex((word, i) => !word.startsWith('--') && !isValue(i));
-  const file = takeOption([...words], 'config') ?? words[alone];
-  if (file !== undefined && !words.includes('--config')) words.splice(alone, 0, '--config');
-  const node = await takeTarget(words);
-  if (words[0] !== undefined) throw wrong(`key ${verb} does not accept '${words[0]}' here; see holdfast key --help`);
+    args[i - 1]?.startsWith('--') === true && !TARGET_FLAGS.includes(args[i - 1]!);
+  const alone = args.findIndex((arg, i) => !arg.startsWith('--') && !isValue(i));
+  const file = takeOption([...args], 'config') ?? args[alone];
+  if (file !== undefined && !args.includes('--config')) args.splice(alone, 0, '--config');
+  const node = await takeTarget(args);
+  if (args[0] !== undefined) throw wrong(`key ${verb} does not accept '${args[0]}' here; see holdfast key --help`);
   if (store.includes('--store') || store.includes('--from')) return { node, store };
   if (file !== undefined) return { node, store: [file, ...store] };
   if (environmentConfig() === undefined) throw wrong(`key ${verb} needs --store URL, or a node's configuration file`);
@@ -99,8 +99,8 @@ function targetOf(text: string | undefined, nowMs: number): Moment {
   return target;
 }
 
-function takeCount(words: string[], option: string): number | undefined {
-  const text = takeOption(words, option);
+function takeCount(args: string[], option: string): number | undefined {
+  const text = takeOption(args, option);
   if (text !== undefined && !/^\d{1,10}$/.test(text)) throw wrong(`--${option} must be a whole number, not '${text}'`);
   return text === undefined ? undefined : Number(text);
 }

@@ -7,7 +7,7 @@ import type { Database, Handle } from '../../store/keyspace/database.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { NO_EXPIRY } from '../../store/keyspace/record.ts';
 import { ValueType } from '../../store/keyspace/types.ts';
-import { wordText } from '../change-rows.ts';
+import { argText } from '../change-rows.ts';
 
 /** Latest time that a Date can hold. Deadlines may be later. */
 const DATE_MS_MAX = 8.64e15;
@@ -93,20 +93,20 @@ export class PastKeys {
   *lines(h: Handle): Generator<string> {
     const values = this.keyspace.values(this.keyspace.type(h));
     if (values.text !== undefined) {
-      yield wordText(values.text(h));
+      yield argText(values.text(h));
       return;
     }
-    let words: string[] = [];
+    let args: string[] = [];
     for (const part of values.elements(h)) {
       // The entries of a stream vary in length, and begin with their id.
-      const isFirst = values.partsOfElement === 0 ? part instanceof IdText : words.length === values.partsOfElement;
-      if (isFirst && words.length > 0) {
-        yield words.join(' ');
-        words = [];
+      const isFirst = values.partsOfElement === 0 ? part instanceof IdText : args.length === values.partsOfElement;
+      if (isFirst && args.length > 0) {
+        yield args.join(' ');
+        args = [];
       }
-      words.push(wordText(part.bytes.subarray(part.start, part.end)));
+      args.push(argText(part.bytes.subarray(part.start, part.end)));
     }
-    if (words.length > 0) yield words.join(' ');
+    if (args.length > 0) yield args.join(' ');
   }
 
   #hasExpired(h: Handle, nowMs: number): boolean {

@@ -3,7 +3,7 @@
 // What must hold: the key appears whole or not at all, and replaces an existing one only if that is asked for.
 import { randomBytes } from 'node:crypto';
 import { MiB } from '../../base/limits.ts';
-import { errorOf, type RespClient, textOf, type Word } from '../../client/resp-client.ts';
+import { errorOf, type RespClient, textOf, type Arg } from '../../client/resp-client.ts';
 import { payloadOf } from '../../commands/dump/payload.ts';
 import type { RespValue } from '../../resp/reply-parser.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
@@ -33,8 +33,8 @@ export function isSentInParts({ keyspace, h }: Sending): boolean {
 /** Queues the command: the caller flushes. */
 export async function sendWhole(client: RespClient, key: Sending): Promise<Outcome> {
   const { deadlineMs, h, keyspace, name, replaces } = key;
-  const words = ['RESTORE', name, deadlineMs, payloadOf(keyspace, h), 'ABSTTL', ...(replaces ? ['REPLACE'] : [])];
-  const error = errorOf(await client.send(words));
+  const args = ['RESTORE', name, deadlineMs, payloadOf(keyspace, h), 'ABSTTL', ...(replaces ? ['REPLACE'] : [])];
+  const error = errorOf(await client.send(args));
   return error === undefined ? 'restored' : error.startsWith('BUSYKEY') ? 'exists' : { error };
 }
 
@@ -57,16 +57,16 @@ async function fill(
 ): Promise<string | undefined> {
   const values = keyspace.values(keyspace.type(h));
   let elements = 0;
-  let commands: Array<readonly Word[]> = [];
+  let commands: Array<readonly Arg[]> = [];
   const send = async (): Promise<string | undefined> => {
     const replies = await askAll(client, [...commands, ['EXPIRE', temporary, PARTS_TTL_SECONDS]]);
     commands = [];
     sent(elements / values.count(h));
     return firstError(replies);
   };
-  for (const words of parts([values.addedBy!, temporary], values, h)) {
-    elements += (words.length - 2) / values.partsOfElement;
-    if (commands.push(words) < 16) continue;
+  for (const args of parts([values.addedBy!, temporary], values, h)) {
+    elements += (args.length - 2) / values.partsOfElement;
+    if (commands.push(args) < 16) continue;
     const error = await send();
     if (error !== undefined) return error;
   }
@@ -97,8 +97,8 @@ async function rename(client: RespClient, temporary: Uint8Array, key: Sending): 
   return textOf(executed.items[1]!) === '0' ? 'exists' : 'restored';
 }
 
-function askAll(client: RespClient, commands: ReadonlyArray<readonly Word[]>): Promise<RespValue[]> {
-  const replies = commands.map((words) => client.send(words));
+function askAll(client: RespClient, commands: ReadonlyArray<readonly Arg[]>): Promise<RespValue[]> {
+  const replies = commands.map((args) => client.send(args));
   client.flush();
   return Promise.all(replies);
 }

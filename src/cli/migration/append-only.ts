@@ -143,8 +143,8 @@ function pairsOf(line: string): { readonly file?: string; readonly seq?: string;
   const bytes = bytesOf(line);
   const args = new Args();
   if (rewriteInline(args, bytes, bytes.length) !== InlineStatus.command) return {};
-  const words = Array.from({ length: args.count }, (_, i) => Buffer.from(args.view(i)).toString());
+  const tokens = Array.from({ length: args.count }, (_, i) => Buffer.from(args.view(i)).toString());
   // Two lines that were joined must not count as the second one.
-  if (words.filter((word, i) => i % 2 === 0 && word.toLowerCase() === 'file').length > 1) return {};
-  return Object.fromEntries(words.flatMap((word, i) => (i % 2 === 0 ? [[word.toLowerCase(), words[i + 1]]] : [])));
+  if (tokens.filter((token, i) => i % 2 === 0 && token.toLowerCase() === 'file').length > 1) return {};
+  return Object.fromEntries(tokens.flatMap((token, i) => (i % 2 === 0 ? [[token.toLowerCase(), tokens[i + 1]]] : [])));
 }

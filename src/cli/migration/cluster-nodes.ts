@@ -22,15 +22,15 @@ export interface ClusterNode {
 export function parseNodes(text: string, from: string): ClusterNode[] {
   const lines = text.split(/\r?\n/).filter((line) => line !== '');
   return lines.map((line) => {
-    const [id = '', address = '', flagsText = '', , , , epoch, , ...words] = line.split(' ');
+    const [id = '', address = '', flagsText = '', , , , epoch, , ...ranges] = line.split(' ');
     const [endpoints = '', hostname = ''] = address.split(',');
     const endpoint = endpoints.split('@')[0]!;
     const colon = endpoint.lastIndexOf(':');
     const flags = flagsText.split(',');
-    const slots = SlotSet.parse(words.filter((word) => !word.startsWith('[')).join(' '));
+    const slots = SlotSet.parse(ranges.filter((range) => !range.startsWith('[')).join(' '));
     if (slots === undefined || colon < 0 || !/^\d+$/.test(epoch ?? ''))
       throw new OperationalError('PEER', `${from} answered CLUSTER NODES with the line: ${line.slice(0, 200)}`);
-    const moving = words.find((word) => word.startsWith('['));
+    const moving = ranges.find((range) => range.startsWith('['));
     return {
       id,
       host: endpoint.slice(0, colon),
@@ -45,7 +45,7 @@ export function parseNodes(text: string, from: string): ClusterNode[] {
 }
 
 /**
- * Returns the masters that have slots, by their first slot. Gossip lags, so a node's own word counts before that of
+ * Returns the masters that have slots, by their first slot. Gossip lags, so a node's own report counts before that of
  * others. Of two that claim the same slots, the one with the later epoch has replaced the other.
  */
 export function mastersOf(lines: readonly ClusterNode[]): ClusterNode[] {

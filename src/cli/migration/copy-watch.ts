@@ -232,7 +232,7 @@ class CutOver {
     if (isPlain(this.#plan)) return undefined;
     const libraries = await librariesOf(controls);
     if (typeof libraries === 'string') return libraries;
-    for (const words of libraryChanges(this.#libraries, libraries)) await this.#plan.destination.changeLibraries(words);
+    for (const args of libraryChanges(this.#libraries, libraries)) await this.#plan.destination.changeLibraries(args);
     this.#libraries = libraries;
     return undefined;
   }

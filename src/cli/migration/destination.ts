@@ -1,6 +1,6 @@
 // What a live copy needs from the side that it writes to: Holdfast for an import, Redis or Valkey for an export. `part`
 // is always the place of a part of the source.
-import type { Word } from '../../client/resp-client.ts';
+import type { Arg } from '../../client/resp-client.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import type { AppliedPlace } from './import-position.ts';
 import type { RoutedUnit } from './routing.ts';
@@ -34,7 +34,7 @@ export interface Destination {
   /** Notes that the streams can't be replicated from here, so that --flush does not resume them. */
   giveUp(): Promise<void>;
   /** Sends a command of FUNCTION to every part. */
-  changeLibraries(words: readonly Word[]): Promise<void>;
+  changeLibraries(args: readonly Arg[]): Promise<void>;
   /** Compares the source's keys by database with its own, and ends the copy. Returns the report for the operator. */
   finish(sourceKeys: ReadonlyMap<number, number>): Promise<string>;
   close(): void;

@@ -5,7 +5,7 @@
 // What must hold: if the outcome of a step is unknown, the cluster's position decides. A step still on its way can't be
 // applied after its replacement, which has changed the watched key.
 import { errorText, OperationalError } from '../../base/errors.ts';
-import { errorOf, RespClient, textOf, type RespAddress, type Word } from '../../client/resp-client.ts';
+import { errorOf, RespClient, textOf, type RespAddress, type Arg } from '../../client/resp-client.ts';
 import { isPassingError } from '../../commands/errors.ts';
 import { IMPORT_KEY } from '../../commands/keys/import-key.ts';
 import { IMPORT_MS_MAX } from '../../commands/keys/importing.ts';
@@ -116,22 +116,22 @@ export class ExactlyOnce {
   }
 
   /** Sends a command that may be repeated, until its reply is no passing error. */
-  async ask(words: readonly Word[]): Promise<RespValue> {
-    return (await this.#inTurn(() => this.#insist([words])))[0]!;
+  async ask(args: readonly Arg[]): Promise<RespValue> {
+    return (await this.#inTurn(() => this.#insist([args])))[0]!;
   }
 
   /** Runs reads in a database, as the import sees it: with the keys that have expired. Rejects if one fails. */
-  read(db: number, commands: ReadonlyArray<readonly Word[]>): Promise<readonly RespValue[]> {
+  read(db: number, commands: ReadonlyArray<readonly Arg[]>): Promise<readonly RespValue[]> {
     return this.#inTurn(() => this.#read(db, commands));
   }
 
-  async #read(db: number, commands: ReadonlyArray<readonly Word[]>): Promise<readonly RespValue[]> {
+  async #read(db: number, commands: ReadonlyArray<readonly Arg[]>): Promise<readonly RespValue[]> {
     const queued = [['HOLDFAST', 'IMPORTED'], ['SELECT', db], ...commands, ['SELECT', 0]];
     // EXEC ends the watch, which the next step needs.
     const all = [['MULTI'], ...queued, ['EXEC'], ['WATCH', this.#key], ['GET', this.#key]];
     const replies = await this.#insist(all);
     const { address } = this.#client!;
-    const demandNoError = (asked: ReadonlyArray<readonly Word[]>, answers: readonly RespValue[]): void => {
+    const demandNoError = (asked: ReadonlyArray<readonly Arg[]>, answers: readonly RespValue[]): void => {
       const at = answers.findIndex((answer) => errorOf(answer) !== undefined);
       if (at < 0) return;
       this.#leave(this.#client!);
@@ -170,12 +170,12 @@ export class ExactlyOnce {
   }
 
   /** Sends commands that may be repeated, until no reply is a passing error. */
-  async #insist(commands: ReadonlyArray<readonly Word[]>): Promise<RespValue[]> {
+  async #insist(commands: ReadonlyArray<readonly Arg[]>): Promise<RespValue[]> {
     for (; ; await pause()) {
       const client = await this.#connected();
       try {
         client.limitSilence(SILENCE_MS_MAX);
-        const asked = commands.map((words) => client.send(words));
+        const asked = commands.map((args) => client.send(args));
         client.flush();
         const replies = await Promise.all(asked);
         client.limitSilence(0);
@@ -308,8 +308,8 @@ export function printed(command: Uint8Array): string {
   let text = '';
   for (let i = 0; i < args.count; i++) {
     if (text.length > PRINTED_MAX) return `${text} …`;
-    const word = textOf({ kind: 'bulk', bytes: args.view(i) }).slice(0, 64);
-    text += `${i === 0 ? '' : ' '}${/^[\w:.|{}-]+$/.test(word) ? word : JSON.stringify(word)}`;
+    const arg = textOf({ kind: 'bulk', bytes: args.view(i) }).slice(0, 64);
+    text += `${i === 0 ? '' : ' '}${/^[\w:.|{}-]+$/.test(arg) ? arg : JSON.stringify(arg)}`;
   }
   return text;
 }

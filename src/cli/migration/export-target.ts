@@ -9,7 +9,7 @@
 import { randomBytes } from 'node:crypto';
 import { errorText, OperationalError } from '../../base/errors.ts';
 import { latin1Of } from '../../base/latin1.ts';
-import { errorOf, RespClient, textOf, type Word } from '../../client/resp-client.ts';
+import { errorOf, RespClient, textOf, type Arg } from '../../client/resp-client.ts';
 import { slotOfName } from '../../commands/cluster/slots.ts';
 import { isDatedHash } from '../../commands/hash/values.ts';
 import type { MachineDefinition } from '../../engine/machine/definition.ts';
@@ -177,8 +177,8 @@ export class ExportTarget implements Destination {
   /** Has nothing to note: an export is never resumed. */
   async giveUp(): Promise<void> {}
 
-  async changeLibraries(words: readonly Word[]): Promise<void> {
-    for (const server of this.#servers) this.#demand(server, commandFrame(words), isGoneAlready);
+  async changeLibraries(args: readonly Arg[]): Promise<void> {
+    for (const server of this.#servers) this.#demand(server, commandFrame(args), isGoneAlready);
     await this.#settle();
   }
 
@@ -255,8 +255,8 @@ export class ExportTarget implements Destination {
     const server = this.#serverOf(key);
     keyspace.relieve();
     const handle = this.#isSkipped(keyspace, key) ? 0 : find(keyspace, key);
-    for (const words of wholeKeyCommands(keyspace, { name: key, handle }, { kind: 'redis' }))
-      this.#demand(server, commandFrame(words));
+    for (const args of wholeKeyCommands(keyspace, { name: key, handle }, { kind: 'redis' }))
+      this.#demand(server, commandFrame(args));
     if (server.full) await this.#settle();
   }
 

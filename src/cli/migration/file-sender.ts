@@ -1,6 +1,6 @@
 // Sends the keys of loaded files to one cluster as ordinary writes, and keeps count of what it must then have.
 import { OperationalError } from '../../base/errors.ts';
-import { errorOf, type RespClient, type Word } from '../../client/resp-client.ts';
+import { errorOf, type RespClient, type Arg } from '../../client/resp-client.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { NO_EXPIRY } from '../../store/keyspace/record.ts';
@@ -49,8 +49,8 @@ export class FileSender {
   async sendKey(keyspace: Keyspace, db: number, h: Handle): Promise<void> {
     // A refused SELECT must keep the keys behind it out of the wrong database.
     if (db !== this.#db) await this.client.ask('SELECT', (this.#db = db));
-    this.#commands ??= new KeyCommands(keyspace, (words) => this.client.sendNow(words), 1);
-    for (const words of await this.#commands.of(h)) await this.#send(words);
+    this.#commands ??= new KeyCommands(keyspace, (args) => this.client.sendNow(args), 1);
+    for (const args of await this.#commands.of(h)) await this.#send(args);
     if (!this.sent.has(db)) this.sent.set(db, new SentKeys());
     this.sent.get(db)!.add(keyspace.expiryMs(h));
     this.keys++;
@@ -79,12 +79,12 @@ export class FileSender {
   }
 
   /** Queues a command, and waits only while too many are unanswered. */
-  async #send(words: readonly Word[]): Promise<void> {
+  async #send(args: readonly Arg[]): Promise<void> {
     const { client } = this;
-    for (const word of words) this.bytes += typeof word === 'number' ? 8 : word.length;
-    const keyAt = words[0] === 'HOLDFAST' ? 2 : 1;
-    const [command, name] = [words.slice(0, keyAt).join(' '), words[keyAt]];
-    this.#last = client.send(words).then(
+    for (const arg of args) this.bytes += typeof arg === 'number' ? 8 : arg.length;
+    const keyAt = args[0] === 'HOLDFAST' ? 2 : 1;
+    const [command, name] = [args.slice(0, keyAt).join(' '), args[keyAt]];
+    this.#last = client.send(args).then(
       (reply) => {
         const error = errorOf(reply);
         if (error === undefined || this.#failed !== undefined) return;

@@ -3,7 +3,7 @@
 import fs from 'node:fs';
 import { OperationalError } from '../../base/errors.ts';
 
-/** Number of words, and the name of a command. */
+/** Number of arguments, and the name of a command. */
 const COMMAND_HEAD = /\*\d{1,10}\r\n\$\d{1,2}\r\n[a-z][\w.-]{0,62}\r\n/i;
 const HEAD_BYTES_MAX = 128;
 

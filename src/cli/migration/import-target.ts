@@ -6,7 +6,7 @@
 import { randomBytes } from 'node:crypto';
 import { OperationalError } from '../../base/errors.ts';
 import type { SlotSet } from '../../base/slot-set.ts';
-import type { Word } from '../../client/resp-client.ts';
+import type { Arg } from '../../client/resp-client.ts';
 import { keySlot } from '../../commands/cluster/slots.ts';
 import { DEFINITION } from '../../features/all.ts';
 import { tableText } from '../../platform/terminal.ts';
@@ -133,8 +133,8 @@ export class ImportTarget implements Destination {
   }
 
   /** Sends a command that may be repeated, and that any shard passes on. */
-  ask(words: readonly Word[]): Promise<RespValue> {
-    return this.#lanes[0]!.cluster.ask(words);
+  ask(args: readonly Arg[]): Promise<RespValue> {
+    return this.#lanes[0]!.cluster.ask(args);
   }
 
   // --- Full sync
@@ -160,15 +160,15 @@ export class ImportTarget implements Destination {
       for (const source of copies[0]!.functionLibraries)
         if (source !== '') batch.add(0, commandFrame(['FUNCTION', 'LOAD', 'REPLACE', source]));
     for (const { keyspace } of copies) {
-      const commands = new KeyCommands(keyspace, (words) => cluster.ask(words), this.#lanes.length);
+      const commands = new KeyCommands(keyspace, (args) => cluster.ask(args), this.#lanes.length);
       for (let number = 0; number < this.databases; number++) {
         const db = keyspace.database(number);
         for (let position = 0; position < db.size; position++) {
           const { bytes, start, end } = keyspace.keySpan(db.at(position));
           if (!slots.has(keySlot(bytes, start, end))) continue;
           keyspace.relieve();
-          for (const words of await commands.of(db.at(position))) {
-            batch.add(number, commandFrame(words));
+          for (const args of await commands.of(db.at(position))) {
+            batch.add(number, commandFrame(args));
             if (batch.isFull) await cluster.apply(batch.take(), this.#position(lane, 'loading', ++step));
           }
           wrote();
@@ -246,8 +246,8 @@ export class ImportTarget implements Destination {
 
   // --- Cut-over
 
-  changeLibraries(words: readonly Word[]): Promise<void> {
-    return changeLibraries(this.#lanes, words, this.#options.target);
+  changeLibraries(args: readonly Arg[]): Promise<void> {
+    return changeLibraries(this.#lanes, args, this.#options.target);
   }
 
   async finish(sourceKeys: ReadonlyMap<number, number>): Promise<string> {

@@ -2,7 +2,7 @@
 // target that is too old, or a user without the right, gets the commands of the value's type instead.
 import { randomBytes } from 'node:crypto';
 import { isReply } from '../../base/refusals/frozen-replies.ts';
-import { errorOf, type Word } from '../../client/resp-client.ts';
+import { errorOf, type Arg } from '../../client/resp-client.ts';
 import { copyOf } from '../../commands/parts/part.ts';
 import type { RespValue } from '../../resp/reply-parser.ts';
 import { isLarge, keyAt, wholeKeyCommands } from '../../server/replicas/whole-keys.ts';
@@ -11,7 +11,7 @@ import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 
 export class KeyCommands {
   readonly #keyspace: Keyspace;
-  readonly #ask: (words: readonly Word[]) => Promise<RespValue>;
+  readonly #ask: (args: readonly Arg[]) => Promise<RespValue>;
   readonly #isShared: boolean;
   readonly #id = randomBytes(16).toString('hex');
   /** Last key that was sent in parts. */
@@ -21,14 +21,14 @@ export class KeyCommands {
    * `ask` sends a command to the target, behind all earlier ones. `readers`: the number of callers that take commands
    * from this keyspace in turns.
    */
-  constructor(keyspace: Keyspace, ask: (words: readonly Word[]) => Promise<RespValue>, readers: number) {
+  constructor(keyspace: Keyspace, ask: (args: readonly Arg[]) => Promise<RespValue>, readers: number) {
     this.#isShared = readers > 1;
     this.#keyspace = keyspace;
     this.#ask = ask;
   }
 
   /** Returns the commands that create the key. */
-  async of(h: Handle): Promise<Iterable<readonly Word[]>> {
+  async of(h: Handle): Promise<Iterable<readonly Arg[]>> {
     const keyspace = this.#keyspace;
     const isInParts = isLarge(keyspace, h) && (await this.#mayCut(copyOf(keyspace.keySpan(h))));
     const commands = wholeKeyCommands(keyspace, keyAt(keyspace, h), {

@@ -4,7 +4,7 @@ import { createHash, randomBytes } from 'node:crypto';
 import { OperationalError } from '../../base/errors.ts';
 import { KiB } from '../../base/limits.ts';
 import type { SlotSet } from '../../base/slot-set.ts';
-import { errorOf, RespClient, type Word } from '../../client/resp-client.ts';
+import { errorOf, RespClient, type Arg } from '../../client/resp-client.ts';
 import { slotOfName } from '../../commands/cluster/slots.ts';
 import { IMPORT_KEY } from '../../commands/keys/import-key.ts';
 import { IMPORT_SLOTS_SINCE } from '../../commands/keys/importing.ts';
@@ -89,11 +89,11 @@ async function openLane(
 }
 
 /** Sends a command of FUNCTION to every lane. */
-export async function changeLibraries(lanes: readonly Lane[], words: readonly Word[], target: Layout): Promise<void> {
-  for (const reply of await allOrFirstError(lanes.map(({ cluster }) => cluster.ask(words)))) {
+export async function changeLibraries(lanes: readonly Lane[], args: readonly Arg[], target: Layout): Promise<void> {
+  for (const reply of await allOrFirstError(lanes.map(({ cluster }) => cluster.ask(args)))) {
     const error = errorOf(reply);
     if (error !== undefined && !isGoneAlready(error))
-      throw new OperationalError('PEER', `${target.name} answered ${printed(commandFrame(words))} with: ${error}`);
+      throw new OperationalError('PEER', `${target.name} answered ${printed(commandFrame(args))} with: ${error}`);
   }
 }
 

@@ -153,7 +153,7 @@ async function readMasters(named: RespAddress): Promise<Layout> {
       throw new SlotsMoved(`slot ${moving.movingSlot} is migrating from or to ${addressText(at(moving))}`);
     const masters = mastersOf(lines);
     const other = masters.find(({ slots }) => !parts.some((part) => part.slots.text === slots.text));
-    // Only a master's own word counts: gossip may be older than the parts.
+    // Only a master's own report counts: gossip may be older than the parts.
     if (other?.isSelf === true) throw new SlotsMoved(`the slots of ${addressText(at(other))} have changed`);
     let unconfirmed = silences[0];
     for (const part of parts) {

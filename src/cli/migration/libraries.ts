@@ -1,7 +1,7 @@
 // Copies function libraries where source or target has several parts. Clients send FUNCTION LOAD to every master, so the
 // streams would bring each change several times and in no order: the libraries are compared at the cut-over instead.
 import { isReply } from '../../base/refusals/frozen-replies.ts';
-import { type RespClient, textOf, type Word } from '../../client/resp-client.ts';
+import { type RespClient, textOf, type Arg } from '../../client/resp-client.ts';
 import type { RespValue } from '../../resp/reply-parser.ts';
 
 /** Code by name. */
@@ -35,7 +35,7 @@ export async function librariesOf(
 }
 
 /** Returns the commands that turn `before` into `after`. Deletions come first, since they free names of functions. */
-export function libraryChanges(before: Libraries, after: Libraries): Word[][] {
+export function libraryChanges(before: Libraries, after: Libraries): Arg[][] {
   const isKept = ([name, code]: readonly [string, Buffer], other: Libraries): boolean =>
     other.get(name)?.equals(code) === true;
   return [

@@ -6,7 +6,7 @@
 import { copyBytes } from '../../base/bytes.ts';
 import { Crc64 } from '../../base/crc64.ts';
 import { StringSpan } from '../../base/string-span.ts';
-import type { Word } from '../../client/resp-client.ts';
+import type { Arg } from '../../client/resp-client.ts';
 import { RdbHash } from '../../commands/hash/hashes.ts';
 import type { Args } from '../../resp/args.ts';
 import { isListpack, Listpack } from '../../store/memory/listpack.ts';
@@ -20,7 +20,7 @@ const Compact = { packed: 29, oneByOne: 31 } as const;
 const FIELDS_PACKED = 0;
 
 /** Syntax: RESTORE key ttl payload [options]. Returns undefined if the payload can stay as it is. */
-export function restoreInstead(args: Args): Word[][] | undefined {
+export function restoreInstead(args: Args): Arg[][] | undefined {
   const end = args.end(3);
   if (args.length(3) <= FOOTER_BYTES) return undefined;
   const version = payloadVersion(args.bytes, end);

@@ -59,8 +59,10 @@ export function routed(unit: readonly StreamCommand[], databases: number): Route
   return { flushed: [...flushed], commands };
 }
 
-/** Words for each key of the commands that treat their keys one by one. A source sends only those that succeeded. */
-const WORDS_OF_KEY: Readonly<Record<string, number>> = { del: 1, unlink: 1, mset: 2, msetnx: 2, msetex: 2 };
+/**
+ * Arguments for each key of the commands that treat their keys one by one. A source sends only those that succeeded.
+ */
+const ARGS_PER_KEY: Readonly<Record<string, number>> = { del: 1, unlink: 1, mset: 2, msetnx: 2, msetex: 2 };
 
 /**
  * Returns the command, or its share, for each part that has some of its keys; a command without keys goes to the first.
@@ -69,20 +71,20 @@ const WORDS_OF_KEY: Readonly<Record<string, number>> = { del: 1, unlink: 1, mset
 export function divide({ name, bytes, slots }: RoutedCommand, owners: Uint16Array): [number, Uint8Array][] | undefined {
   const first = slots.length === 0 ? 0 : owners[slots[0]!]!;
   if (slots.every((slot) => owners[slot] === first)) return [[first, bytes]];
-  const width = WORDS_OF_KEY[name];
+  const width = ARGS_PER_KEY[name];
   if (width === undefined) return undefined;
   const positions = keyPositions(bytes);
   const shares = new Map<number, Uint8Array[]>();
   for (const at of positions) {
     const part = owners[slotAt(at)]!;
-    const words = shares.get(part) ?? [];
-    shares.set(part, words);
-    for (let i = at; i < at + width; i++) words.push(args.view(i));
+    const share = shares.get(part) ?? [];
+    shares.set(part, share);
+    for (let i = at; i < at + width; i++) share.push(args.view(i));
   }
   const options: Uint8Array[] = [];
   for (let i = positions.at(-1)! + width; i < args.count; i++) options.push(args.view(i));
-  return Array.from(shares, ([part, words]) => [
+  return Array.from(shares, ([part, share]) => [
     part,
-    commandFrame([args.view(0), ...(name === 'msetex' ? [words.length / width] : []), ...words, ...options]),
+    commandFrame([args.view(0), ...(name === 'msetex' ? [share.length / width] : []), ...share, ...options]),
   ]);
 }

@@ -89,11 +89,11 @@ export class SourceLink {
     try {
       link.#socket.write(commandFrame(['PSYNC', from?.history ?? '?', from === undefined ? -1 : from.offset + 1]));
       const answer = await link.line();
-      const [word, history, offset] = answer.split(' ');
-      if (word === '+FULLRESYNC' && history !== undefined) {
+      const [status, history, offset] = answer.split(' ');
+      if (status === '+FULLRESYNC' && history !== undefined) {
         link.isFull = true;
         link.place = { history, offset: Number(offset) };
-      } else if (word === '+CONTINUE' && from !== undefined)
+      } else if (status === '+CONTINUE' && from !== undefined)
         link.place = { history: history ?? from.history, offset: from.offset };
       else throw refusal(link.address, 'PSYNC', answer.replace(/^-/, ''));
       return link;

@@ -57,8 +57,8 @@ export interface AccountApi<S> {
   readonly noUsersError: string;
   /** Records an event before it happens. */
   audit(session: S, event: AuditedEvent): void;
-  /** Records an ACL command that changes users, in the words of the log. */
-  changesUsers(session: S, words: readonly string[]): void;
+  /** Records an ACL command that changes users, with the arguments that the log has. */
+  changesUsers(session: S, args: readonly string[]): void;
   /** Set by acl-pubsub-default. */
   readonly firstRules: readonly string[];
   newestRefusals(count: number): readonly RefusedEntry[];

@@ -253,7 +253,7 @@ function dryRun(context: CommandContext): void {
   for (let i = 3; i < args.count; i++) inner.push(args.start(i), args.end(i));
   const outer = table.lookup(inner);
   const mayWrap = outer?.wraps !== undefined && user.denial(table, outer, inner, scopeOf(context)) === undefined;
-  if (mayWrap && inner.count > outer.wraps.words) inner.shift(outer.wraps.words);
+  if (mayWrap && inner.count > outer.wraps.argCount) inner.shift(outer.wraps.argCount);
   const spec = table.lookup(inner);
   if (spec === undefined) return reply.error(`ERR Command '${inner.latin1(0)}' not found`);
   const name = table.fullName(spec);

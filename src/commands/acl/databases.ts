@@ -19,15 +19,15 @@ export interface DatabaseScope {
 
 /** Returns whether the text has a rule about databases, also inside a selector. */
 export const hasDatabaseRule = (text: string): boolean =>
-  text.split(/\s/).some((word) => /^\(?(?:db=|(?:alldbs|resetdbs)\)?$)/i.test(word));
+  text.split(/\s/).some((token) => /^\(?(?:db=|(?:alldbs|resetdbs)\)?$)/i.test(token));
 
 /** Parses the list after `db=`. The set is in ascending order. */
 export function parseDatabases(list: string): ReadonlySet<number> | 'syntax' | 'databaseRange' {
   if (list.endsWith(',')) return 'syntax';
   const numbers: number[] = [];
-  for (const word of list.split(',')) {
-    if (!NUMBER.test(word)) return 'syntax';
-    const number = Number(word);
+  for (const token of list.split(',')) {
+    if (!NUMBER.test(token)) return 'syntax';
+    const number = Number(token);
     if (number < 0 || number > DATABASE_MAX) return 'databaseRange';
     numbers.push(number);
   }

@@ -103,7 +103,7 @@ const PARSERS = new Map<string, FilterParser>([
   ['SKIPME', skipMe],
 ]);
 
-export const isFilterName = (word: string): boolean => /^(?:not-)?id$/i.test(word) || PARSERS.has(word.toUpperCase());
+export const isFilterName = (arg: string): boolean => /^(?:not-)?id$/i.test(arg) || PARSERS.has(arg.toUpperCase());
 
 /**
  * Parses the filters from argument 2 on; a client must match all. A repeated filter replaces the earlier one, but lists

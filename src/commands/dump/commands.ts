@@ -7,8 +7,8 @@ import { integerClamped } from '../arguments.ts';
 import { Steps, visitWhole } from '../common/visits.ts';
 import type { CommandContext } from '../context.ts';
 import { ALL_BUT_HOLDFAST, Audience, EFFECTS_SINCE } from '../effects/effects.ts';
-import { hasWord, restoreEvents } from '../effects/events.ts';
-import { outcome, wordsOf } from '../effects/propagation.ts';
+import { hasKeyword, restoreEvents } from '../effects/events.ts';
+import { outcome, argList } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
 import { isDatedHash } from '../hash/values.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
@@ -117,11 +117,11 @@ const asRestore = outcome((effects, key, { args }) => {
     rdbType === RdbStream.version4 ||
     rdbType === RdbStream.version5;
   const deadlineMs = Math.max(0, keyspace.expiryMs(key.handle));
-  const absolute = deadlineMs === 0 || hasWord(args, 4, 'ABSTTL') ? [] : ['ABSTTL'];
+  const absolute = deadlineMs === 0 || hasKeyword(args, 4, 'ABSTTL') ? [] : ['ABSTTL'];
   if (isNewer) effects.writeWhole(key, ALL_BUT_HOLDFAST);
   // Another cluster keeps the payload's form, which may not be the one that the value has here.
   if (keyspace.type(key.handle) === ValueType.zset) effects.writeWhole(key, Audience.holdfast);
-  effects.write(key, [...wordsOf(args, 0, 2), deadlineMs, ...wordsOf(args, 3), ...absolute]);
+  effects.write(key, [...argList(args, 0, 2), deadlineMs, ...argList(args, 3), ...absolute]);
 });
 
 const command = family({

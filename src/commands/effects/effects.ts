@@ -33,8 +33,8 @@ export const ALL_BUT_HOLDFAST = EVERYONE & ~Audience.holdfast;
 /** First machine version with HOLDFAST EFFECT (bookkeeping.ts). */
 export const EFFECTS_SINCE = 7;
 
-/** Word of a propagated command; text is latin1. */
-export type Word = string | number | Uint8Array;
+/** Argument of a propagated command; text is latin1. */
+export type Arg = string | number | Uint8Array;
 
 /** Part of CommandContext that names the running command's keys. */
 export interface Running {
@@ -138,19 +138,19 @@ export class Effects {
   // --- For handlers
 
   /** States a command whose first argument is its key. The write's declared propagation then leaves that key alone. */
-  add({ db }: Running, words: readonly [Word, Uint8Array, ...Word[]], audience: number = EVERYONE): void {
-    const [, name] = words;
+  add({ db }: Running, args: readonly [Arg, Uint8Array, ...Arg[]], audience: number = EVERYONE): void {
+    const [, name] = args;
     try {
-      this.write(this.keys.named(db.number, name, 0, name.length), words, audience);
+      this.write(this.keys.named(db.number, name, 0, name.length), args, audience);
     } catch (thrown) {
       this.#failed(thrown);
     }
   }
 
-  /** Does what `add` does, for a key that exists. Without words, says that nothing has changed after all. */
-  addFor({ db }: Running, h: Handle, words?: readonly Word[], audience: number = EVERYONE): void {
+  /** Does what `add` does, for a key that exists. Without arguments, says that nothing has changed after all. */
+  addFor({ db }: Running, h: Handle, args?: readonly Arg[], audience: number = EVERYONE): void {
     try {
-      this.write(this.keys.of(db.number, h), words ?? [], words === undefined ? 0 : audience);
+      this.write(this.keys.of(db.number, h), args ?? [], args === undefined ? 0 : audience);
     } catch (thrown) {
       this.#failed(thrown);
     }
@@ -166,17 +166,17 @@ export class Effects {
   }
 
   /** States HOLDFAST EFFECT, for other clusters only. Before its machine version they may not know it. */
-  addBookkeeping(running: Running, h: Handle, kind: string, words: readonly Word[]): void {
+  addBookkeeping(running: Running, h: Handle, kind: string, args: readonly Arg[]): void {
     if (running.machineVersion < EFFECTS_SINCE || (this.audience & Audience.holdfast) === 0)
       return this.addFor(running, h);
     const { bytes, start, end } = this.keyspace.keySpan(h);
-    this.addFor(running, h, ['HOLDFAST', 'EFFECT', kind, bytes.subarray(start, end), ...words], Audience.holdfast);
+    this.addFor(running, h, ['HOLDFAST', 'EFFECT', kind, bytes.subarray(start, end), ...args], Audience.holdfast);
   }
 
   /** States a command that changes functions or scripts, and no key. */
-  addOfCode(words: readonly Word[], audience: number = EVERYONE & ~Audience.feed): void {
+  addOfCode(args: readonly Arg[], audience: number = EVERYONE & ~Audience.feed): void {
     try {
-      this.write(undefined, words, audience);
+      this.write(undefined, args, audience);
     } catch (thrown) {
       this.#failed(thrown);
     }
@@ -225,8 +225,8 @@ export class Effects {
 
   // --- For declared propagations
 
-  /** Begins a command. If this returns true, the caller writes that many words to `frames`, and calls `end`. */
-  begin(key: ChangedKey | undefined, words: number, audience: number): boolean {
+  /** Begins a command. If this returns true, the caller writes that many arguments to `frames`, and calls `end`. */
+  begin(key: ChangedKey | undefined, argCount: number, audience: number): boolean {
     if (key !== undefined) key.isStated = true;
     if ((audience & this.audience) === 0) return false;
     this.isCut ||= this.frames.length > this.bytesMax;
@@ -235,7 +235,7 @@ export class Effects {
     command.key = key;
     command.audience = audience;
     command.start = this.frames.length;
-    this.frames.frame(words);
+    this.frames.frame(argCount);
     return true;
   }
 
@@ -243,9 +243,9 @@ export class Effects {
     this.commands[this.count++]!.end = this.frames.length;
   }
 
-  write(key: ChangedKey | undefined, words: readonly Word[], audience: number = EVERYONE): void {
-    if (!this.begin(key, words.length, audience)) return;
-    for (const word of words) this.frames.word(word);
+  write(key: ChangedKey | undefined, args: readonly Arg[], audience: number = EVERYONE): void {
+    if (!this.begin(key, args.length, audience)) return;
+    for (const arg of args) this.frames.arg(arg);
     this.end();
   }
 

@@ -56,8 +56,8 @@ export const storeEvents =
 
 export const plainSetEvents = storeEvents('$', 'set');
 
-export const hasWord = (args: Args, from: number, ...words: string[]): boolean => {
-  for (let i = from; i < args.count; i++) if (words.some((word) => args.is(i, word))) return true;
+export const hasKeyword = (args: Args, from: number, ...keywords: string[]): boolean => {
+  for (let i = from; i < args.count; i++) if (keywords.some((keyword) => args.is(i, keyword))) return true;
   return false;
 };
 
@@ -96,7 +96,7 @@ export const setManyEvents: EventRule = (notify, args, keys) => {
   const byName = new Map(keys.map((key) => [key.name, key]));
   const known = new Set<ChangedKey>();
   const [from, to] = args.is(0, 'MSETEX') ? [2, 2 + 2 * args.integer(1)] : [1, args.count];
-  const expires = hasWord(args, to, 'EX', 'PX', 'EXAT', 'PXAT');
+  const expires = hasKeyword(args, to, 'EX', 'PX', 'EXAT', 'PXAT');
   for (let i = from; i < to; i += 2) {
     const key = byName.get(args.latin1(i));
     if (key === undefined) continue;
@@ -169,9 +169,9 @@ const side =
     args.is(at, 'LEFT') ? 'l' : 'r';
 /** Finds the event by the end that LMPOP and its like name after the keys. */
 export const eventByEnd =
-  (from: number, word: string, one: string, other: string) =>
+  (from: number, keyword: string, one: string, other: string) =>
   (args: Args): string =>
-    args.is(from + 1 + args.integer(from), word) ? one : other;
+    args.is(from + 1 + args.integer(from), keyword) ? one : other;
 
 /** Marks a write without events, or one whose handler reports them (Effects.notify). */
 export const noEvents: EventRule = () => undefined;

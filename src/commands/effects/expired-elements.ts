@@ -2,7 +2,7 @@
 import { copyBytes } from '../../base/bytes.ts';
 import type { Handle } from '../../store/keyspace/types.ts';
 import type { CommandContext } from '../context.ts';
-import type { Word } from './effects.ts';
+import type { Arg } from './effects.ts';
 
 /** Deletes up to `max` elements of a key in `context.db`. Returns how many. */
 export function dropExpiredElements(context: CommandContext, h: Handle, nowMs: number, max: number): number {
@@ -11,7 +11,7 @@ export function dropExpiredElements(context: CommandContext, h: Handle, nowMs: n
   const { bytes, start, end } = keyspace.keySpan(h);
   // The name is copied, since the key goes with its last field.
   const name = copyBytes(bytes, start, end);
-  const fields: Word[] = [];
+  const fields: Arg[] = [];
   const dropped = keyspace.dropRunOut(db, h, nowMs, max, {
     field: (field) => {
       fields.push(Buffer.from(field.bytes.subarray(field.start, field.end)));

@@ -8,7 +8,7 @@ import { Audience, type Effects, EVERYONE, type Propagation, type Running } from
 /** States the commands for one changed key. */
 export type KeyRule = (effects: Effects, key: ChangedKey, running: Running) => void;
 
-export const wordsOf = (args: Args, from = 0, to = args.count): Uint8Array[] =>
+export const argList = (args: Args, from = 0, to = args.count): Uint8Array[] =>
   Array.from({ length: to - from }, (_, i) => args.view(from + i));
 
 /** Propagates the command as it was sent. Its outcome depends only on its arguments and its one key. */
@@ -47,16 +47,16 @@ export const outcome =
  * and servers in the middle of a copy.
  */
 export const jointly =
-  (apart: Propagation, words?: (args: Args) => readonly (string | Uint8Array)[]): Propagation =>
+  (apart: Propagation, commandOf?: (args: Args) => readonly (string | Uint8Array)[]): Propagation =>
   (effects, running) => {
     apart(effects, running);
-    if (words === undefined) effects.writeArgs(undefined, running.args, EVERYONE & ~Audience.feed);
-    else effects.write(undefined, words(running.args), EVERYONE & ~Audience.feed);
+    if (commandOf === undefined) effects.writeArgs(undefined, running.args, EVERYONE & ~Audience.feed);
+    else effects.write(undefined, commandOf(running.args), EVERYONE & ~Audience.feed);
   };
 
-/** Begins a command whose first argument is the key. `words` counts the name and the key too. */
-export function beginFor(effects: Effects, key: ChangedKey, name: string, words: number, audience: number): boolean {
-  if (!effects.begin(key, words, audience)) return false;
+/** Begins a command whose first argument is the key. `argCount` counts the name and the key too. */
+export function beginFor(effects: Effects, key: ChangedKey, name: string, argCount: number, audience: number): boolean {
+  if (!effects.begin(key, argCount, audience)) return false;
   effects.frames.text(name);
   effects.frames.viewedSpan(key.names, key.start, key.end);
   return true;

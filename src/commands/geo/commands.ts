@@ -181,9 +181,9 @@ export const geoCommands: readonly CommandSpec[] = [
     arity: -6,
     flags: ['write', 'denyoom', 'movablekeys'],
     keysFrom: pushRadiusKeys,
-    keyWords: [
-      { word: 'STORE', from: 6 },
-      { word: 'STOREDIST', from: 6 },
+    keywordSpecs: [
+      { keyword: 'STORE', from: 6 },
+      { keyword: 'STOREDIST', from: 6 },
     ],
     keyFlags: ['RO', 'access', '/', 'OW', 'update', '/', 'OW', 'update'],
     machineVersion: 2,
@@ -209,9 +209,9 @@ export const geoCommands: readonly CommandSpec[] = [
     arity: -5,
     flags: ['write', 'denyoom', 'movablekeys'],
     keysFrom: pushRadiusKeys,
-    keyWords: [
-      { word: 'STORE', from: 5 },
-      { word: 'STOREDIST', from: 5 },
+    keywordSpecs: [
+      { keyword: 'STORE', from: 5 },
+      { keyword: 'STOREDIST', from: 5 },
     ],
     keyFlags: ['RO', 'access', '/', 'OW', 'update', '/', 'OW', 'update'],
     machineVersion: 2,

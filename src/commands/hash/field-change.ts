@@ -2,10 +2,10 @@
 // its deadline counts as missing.
 import type { Handle } from '../../store/keyspace/database.ts';
 import type { CommandContext } from '../context.ts';
-import { Audience, type Effects, EVERYONE, type Word } from '../effects/effects.ts';
+import { Audience, type Effects, EVERYONE, type Arg } from '../effects/effects.ts';
 import { fieldsAt } from '../effects/events.ts';
 import type { Hashes } from './hashes.ts';
-import { fieldWords } from './propagation.ts';
+import { fieldArgs } from './propagation.ts';
 import { findField, hashesOf } from './values.ts';
 
 export class FieldChange {
@@ -64,7 +64,7 @@ export class FieldChange {
   end(): void {
     const { args, effects } = this.#context;
     if (this.#isBegun && effects !== undefined) {
-      const [key, fields] = [args.view(1), fieldWords(args, this.#places)];
+      const [key, fields] = [args.view(1), fieldArgs(args, this.#places)];
       if (this.#event === 'hexpire') effects.add(this.#context, ['HPEXPIREAT', key, this.#deadlineMs, ...fields]);
       else if (this.#event === 'hpersist') this.#statePersisted(effects, key, fields);
       else effects.add(this.#context, ['HDEL', key, ...fields.slice(2)]);
@@ -73,7 +73,7 @@ export class FieldChange {
   }
 
   /** Redis gets HSET: as a replica that is behind, it ignores HPERSIST of a field whose old deadline has passed. */
-  #statePersisted(effects: Effects, key: Uint8Array, fields: readonly Word[]): void {
+  #statePersisted(effects: Effects, key: Uint8Array, fields: readonly Arg[]): void {
     const context = this.#context;
     effects.add(context, ['HPERSIST', key, ...fields], EVERYONE & ~Audience.redis);
     if ((effects.audience & Audience.redis) === 0) return;

@@ -15,7 +15,7 @@ const wrongNumber = 'ERR invalid number of fields';
 const oneCondition = 'ERR Only one of FXX or FNX arguments can be specified';
 const noTime = 'ERR missing expire time';
 const oneTime = (flag: string): string => `ERR Only one of EX, PX, EXAT, PXAT or ${flag} arguments can be specified`;
-const unknown = (word: string): string => `ERR unknown argument: ${word}`;
+const unknown = (arg: string): string => `ERR unknown argument: ${arg}`;
 
 const FIELDS_MAX = 2 ** 31 - 1;
 const TIMES = ['EX', 'PX', 'EXAT', 'PXAT'] as const;
@@ -42,13 +42,13 @@ export interface FieldSyntax {
   readonly olderError: (args: Args, nowMs: number) => string | undefined;
 }
 
-const wordAt = <Word extends string>(args: Args, i: number, words: readonly Word[]): Word | undefined =>
-  words.find((word) => args.is(i, word));
+const keywordAt = <Keyword extends string>(args: Args, i: number, keywords: readonly Keyword[]): Keyword | undefined =>
+  keywords.find((keyword) => args.is(i, keyword));
 
 const isCount = (count: number): boolean => count >= 1 && count <= FIELDS_MAX;
 const errorOf = (outcome: number | string): string | undefined => (typeof outcome === 'string' ? outcome : undefined);
 
-/** Takes the list after the word FIELDS at `i`, with `step` arguments for each field. Returns an error text. */
+/** Takes the list after the keyword FIELDS at `i`, with `step` arguments for each field. Returns an error text. */
 function takeList(args: Args, i: number, step: number, options: FieldOptions, badCount: string): string | undefined {
   const count = args.integer(i + 1);
   if (!isCount(count)) return badCount;
@@ -70,7 +70,7 @@ function parseExpire(args: Args, deadlineMs: number | string): FieldOptions | st
       if (error !== undefined) return error;
       i = options.end - 1;
     } else {
-      const condition = wordAt(args, i, DEADLINE_CONDITIONS);
+      const condition = keywordAt(args, i, DEADLINE_CONDITIONS);
       if (condition === undefined) return unknown(printed(args, i));
       options.deadlineCondition ??= condition;
       areConditionsMixed ||= condition !== options.deadlineCondition;
@@ -87,13 +87,13 @@ export function expireSyntax(command: string): FieldSyntax {
     parse: (args, nowMs) => parseExpire(args, deadline(args, nowMs)),
     olderError: (args, nowMs) =>
       errorOf(deadline(args, nowMs)) ??
-      fieldsError(args, wordAt(args, 3, DEADLINE_CONDITIONS) === undefined ? 3 : 4, notPositive),
+      fieldsError(args, keywordAt(args, 3, DEADLINE_CONDITIONS) === undefined ? 3 : 4, notPositive),
   };
 }
 
 type Combined = 'hgetex' | 'hsetex';
 
-/** Takes the option at `i`. Returns the position after it, an error text, or undefined for another word. */
+/** Takes the option at `i`. Returns the position after it, an error text, or undefined for another argument. */
 function takeOption(
   args: Args,
   i: number,
@@ -102,9 +102,9 @@ function takeOption(
   options: FieldOptions,
 ): number | string | undefined {
   const flag = command === 'hsetex' ? 'KEEPTTL' : 'PERSIST';
-  const time = wordAt(args, i, TIMES);
+  const time = keywordAt(args, i, TIMES);
   if (time === undefined && !args.is(i, flag)) {
-    const condition = command === 'hsetex' ? wordAt(args, i, FIELD_CONDITIONS) : undefined;
+    const condition = command === 'hsetex' ? keywordAt(args, i, FIELD_CONDITIONS) : undefined;
     if (condition === undefined) return undefined;
     if (options.fieldCondition !== undefined) return oneCondition;
     options.fieldCondition = condition;

@@ -3,14 +3,14 @@
 import type { Args } from '../../resp/args.ts';
 import type { FrameBuffer } from '../../resp/frame-buffer.ts';
 import type { ChangedKey } from '../effects/changed-keys.ts';
-import { Audience, type Effects, EVERYONE, type Propagation, type Word } from '../effects/effects.ts';
+import { Audience, type Effects, EVERYONE, type Propagation, type Arg } from '../effects/effects.ts';
 import type { PairsOf } from '../effects/events.ts';
 import { beginFor, outcome } from '../effects/propagation.ts';
 import { FIELD_DEADLINE_MS_MAX } from './field-arguments.ts';
 import { hashesOf } from './values.ts';
 
-/** Returns the words `FIELDS n field…` for the fields at these argument positions. */
-export const fieldWords = (args: Args, places: readonly number[]): Word[] => [
+/** Returns the arguments `FIELDS n field…` for the fields at these argument positions. */
+export const fieldArgs = (args: Args, places: readonly number[]): Arg[] => [
   'FIELDS',
   places.length,
   ...places.map((i) => args.view(i)),

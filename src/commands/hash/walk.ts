@@ -6,7 +6,7 @@ import { drawDistinct, selectInOrder, SAMPLE_SIZE_MAX } from '../common/random-s
 import { searchSteps, Steps, visitMatch } from '../common/visits.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
-import { invalidCursor, namesOnlyWord, parseCursor, parseScanOptions, replyElements } from '../keys/scan.ts';
+import { invalidCursor, namesOnlyKeyword, parseCursor, parseScanOptions, replyElements } from '../keys/scan.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { countFields, hashesOf, isHash, lookupHash, nextField, replyEmpty, replyNull } from './values.ts';
 
@@ -140,7 +140,7 @@ export const hashWalkCommands: readonly CommandSpec[] = [
     since: '2.8.0',
     summary: 'Returns fields of a hash with their values, some at a time',
     complexity: 'O(1) for a call, O(N) for the whole walk',
-    laterOptions: newerOptions((args) => namesOnlyWord(args, 'HSCAN')),
+    laterOptions: newerOptions((args) => namesOnlyKeyword(args, 'HSCAN')),
     handler: handleHscan,
   }),
 ];

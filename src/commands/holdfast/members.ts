@@ -124,7 +124,7 @@ function refuse({ args, reply, server, session }: CommandContext): void {
 }
 
 function divergence({ args, reply, server, session }: CommandContext): void {
-  const order = (['rejoin', 'clear'] as const).find((word) => args.is(2, word.toUpperCase()));
+  const order = (['rejoin', 'clear'] as const).find((keyword) => args.is(2, keyword.toUpperCase()));
   if (order === undefined) return reply.error('ERR HOLDFAST DIVERGENCE takes REJOIN or CLEAR');
   const member = server.group.status().nodeName;
   server.accounts.audit(session, { event: 'members', change: `divergence-${order}`, member });

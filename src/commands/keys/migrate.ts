@@ -39,7 +39,7 @@ function parseOptions(args: Args): Options | string {
 function keyPositions(args: Args, push: (position: number) => void): void {
   if (args.length(3) !== 0) return push(3);
   let from = 6;
-  // A password may be the word KEYS.
+  // A password may be the text KEYS.
   while (from < args.count && !args.is(from, 'KEYS'))
     from += args.is(from, 'AUTH') ? 2 : args.is(from, 'AUTH2') ? 3 : 1;
   // Without KEYS the empty name is a key.
@@ -95,7 +95,7 @@ export const migrateCommand = command('migrate', {
   flags: ['write', 'movablekeys'],
   keys: { first: 3, last: 3, step: 1 },
   keysFrom: keyPositions,
-  keyWords: [{ word: 'KEYS', from: -2, all: true }],
+  keywordSpecs: [{ keyword: 'KEYS', from: -2, all: true }],
   keyFlags: ['RW', 'access', 'delete', '/', 'RW', 'access', 'delete', 'incomplete'],
   since: '2.6.0',
   summary: 'Moves keys to another server',

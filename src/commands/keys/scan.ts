@@ -31,8 +31,8 @@ export function parseCursor({ args, hasRedis8Forms }: CommandContext, i: number)
   if (args.length(i) > 32) return NaN;
   // Redis 8 refuses these. Some libraries begin a scan with an empty cursor, so the old forms still take them.
   if (hasRedis8Forms && (args.length(i) === 0 || integerClamped(args, i) < 0)) return NaN;
-  const word = hasRedis8Forms ? args.latin1(i).replace(/^[ \t-\r]+(?=[\d+-])/, '') : args.latin1(i);
-  const text = /^([+-]?)(\d*)$/.exec(word);
+  const given = hasRedis8Forms ? args.latin1(i).replace(/^[ \t-\r]+(?=[\d+-])/, '') : args.latin1(i);
+  const text = /^([+-]?)(\d*)$/.exec(given);
   if (text === null || (text[1] !== '' && text[2] === '')) return NaN;
   const magnitude = BigInt(text[2] ?? '');
   if (magnitude >= 1n << 64n) return NaN;
@@ -147,17 +147,18 @@ export type ScanCommand = 'SCAN' | 'HSCAN' | 'SSCAN' | 'ZSCAN';
 
 /** Options that leave values out of the reply, each with the one command that takes it. */
 const NAMES_ONLY = [
-  { word: 'NOVALUES', owner: 'HSCAN' },
-  { word: 'NOSCORES', owner: 'ZSCAN' },
+  { keyword: 'NOVALUES', owner: 'HSCAN' },
+  { keyword: 'NOSCORES', owner: 'ZSCAN' },
 ] as const;
 
 /** Parses the options after the cursor. Returns an error text for a fault. */
 export function parseScanOptions(args: Args, command: ScanCommand, machineVersion: number): ScanOptions | string {
   const options: ScanOptions = { count: SCAN_COUNT_DEFAULT, pattern: 0, type: 0, namesOnly: false };
   for (let i = command === 'SCAN' ? 2 : 3; i < args.count; i++) {
-    const flag = machineVersion < NEWER_COMMANDS_SINCE ? undefined : NAMES_ONLY.find(({ word }) => args.is(i, word));
+    const flag =
+      machineVersion < NEWER_COMMANDS_SINCE ? undefined : NAMES_ONLY.find(({ keyword }) => args.is(i, keyword));
     if (flag !== undefined) {
-      if (flag.owner !== command) return `ERR ${flag.word} option can only be used in ${flag.owner}`;
+      if (flag.owner !== command) return `ERR ${flag.keyword} option can only be used in ${flag.owner}`;
       options.namesOnly = true;
     } else if (i + 1 === args.count) return Errors.syntax;
     else if (args.is(i, 'COUNT')) {
@@ -173,11 +174,11 @@ export function parseScanOptions(args: Args, command: ScanCommand, machineVersio
   return options;
 }
 
-/** Returns the word by which a well-formed HSCAN or ZSCAN asks for names only, or undefined. */
-export function namesOnlyWord(args: Args, command: ScanCommand): string | undefined {
+/** Returns the keyword by which a well-formed HSCAN or ZSCAN asks for names only, or undefined. */
+export function namesOnlyKeyword(args: Args, command: ScanCommand): string | undefined {
   const options = parseScanOptions(args, command, NEWER_COMMANDS_SINCE);
   if (typeof options === 'string' || !options.namesOnly) return undefined;
-  return NAMES_ONLY.find(({ owner }) => owner === command)?.word;
+  return NAMES_ONLY.find(({ owner }) => owner === command)?.keyword;
 }
 
 function handleScan(context: CommandContext): void {

@@ -1,11 +1,11 @@
 // Propagation of an element that moves between the lists at arguments 1 and 2.
 import type { Args } from '../../resp/args.ts';
 import type { Propagation } from '../effects/effects.ts';
-import { jointly, wordsOf } from '../effects/propagation.ts';
+import { jointly, argList } from '../effects/propagation.ts';
 import { endAt, listsOf } from './values.ts';
 
-/** `words` returns the command without its timeout. */
-function asMove(words: (args: Args) => readonly (string | Uint8Array)[], hasEnds: boolean): Propagation {
+/** `commandOf` returns the command without its timeout. */
+function asMove(commandOf: (args: Args) => readonly (string | Uint8Array)[], hasEnds: boolean): Propagation {
   const asPopAndPush = jointly((effects, { args }) => {
     const fromHead = hasEnds && endAt(args, 3) === true;
     const toHead = !hasEnds || endAt(args, 4) === true;
@@ -19,13 +19,13 @@ function asMove(words: (args: Args) => readonly (string | Uint8Array)[], hasEnds
       const { bytes, start, end } = lists.element();
       effects.write(key, [toHead ? 'LPUSH' : 'RPUSH', args.view(2), bytes.subarray(start, end)]);
     }
-  }, words);
+  }, commandOf);
   return (effects, running) => {
     const { all } = effects.keys;
-    if (all.length === 1) effects.write(all[0], words(running.args));
+    if (all.length === 1) effects.write(all[0], commandOf(running.args));
     else asPopAndPush(effects, running);
   };
 }
 
-export const asLmove = asMove((args) => ['LMOVE', ...wordsOf(args, 1, 5)], true);
-export const asRpoplpush = asMove((args) => ['RPOPLPUSH', ...wordsOf(args, 1, 3)], false);
+export const asLmove = asMove((args) => ['LMOVE', ...argList(args, 1, 5)], true);
+export const asRpoplpush = asMove((args) => ['RPOPLPUSH', ...argList(args, 1, 3)], false);

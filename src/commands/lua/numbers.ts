@@ -123,7 +123,7 @@ const isSign = (code: number): boolean => code === 0x2b || code === 0x2d;
 /** Converts letters, and keeps signs and digits. */
 const lower = (code: number): number => code | 0x20;
 const isHexDigit = (code: number): boolean => isDigit(code) || (lower(code) >= 0x61 && lower(code) <= 0x66);
-const isWordPart = (code: number): boolean =>
+const isNamePart = (code: number): boolean =>
   isDigit(code) || (lower(code) >= 0x61 && lower(code) <= 0x7a) || code === 0x5f;
 const POINT = 0x2e;
 const [E, P, X] = [0x65, 0x70, 0x78];
@@ -183,7 +183,7 @@ export function numberEnd(text: string, from: number): number {
   if (name.startsWith('inf')) return at + 3;
   if (!name.startsWith('nan')) return from;
   if (text.charAt(at + 3) !== '(') return at + 3;
-  const close = skip(text, at + 4, isWordPart);
+  const close = skip(text, at + 4, isNamePart);
   return text.charAt(close) === ')' ? close + 1 : at + 3;
 }
 

@@ -41,7 +41,7 @@ function* grouped(spans: Iterable<ByteSpan>, size: number): Generator<readonly U
 
 /**
  * Yields the parts for the elements at positions [from, to). `elementsFrom` is called anew for each part, and yields
- * the words of every element from that position on, which may be none.
+ * the arguments of every element from that position on, which may be none.
  */
 function* byPosition(
   verb: string,
@@ -121,7 +121,7 @@ function* declaredParts(keyspace: Keyspace, h: Handle, partBytes: number): Gener
   const { name, partCommand, type } = keyspace.definition(h);
   const parts = keyspace.values(type).parts?.(h, partBytes);
   assert(partCommand !== undefined && parts !== undefined, () => `the type ${name} has parts`);
-  for (const words of parts) yield [partCommand, ...words];
+  for (const args of parts) yield [partCommand, ...args];
 }
 
 /** Returns false if the value can only travel whole. */

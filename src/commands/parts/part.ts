@@ -3,7 +3,7 @@
 // What must hold: after each part the value is a valid one of its type, since a snapshot may have to hold it.
 import { KiB } from '../../base/limits.ts';
 import type { ByteSpan } from '../../store/keyspace/types.ts';
-import type { Word } from '../effects/effects.ts';
+import type { Arg } from '../effects/effects.ts';
 
 export const PARTS_SINCE = 7;
 /** Size from which a part gets no more elements: a few milliseconds of work. Smaller values travel whole. */
@@ -12,30 +12,30 @@ export const PART_BYTES = 256 * KiB;
 export const ELEMENT_BYTES = 32;
 
 /**
- * Words that add one part to a value: a verb and its arguments, without the key. The words are copies, so they stay
+ * Arguments that add one part to a value: a verb and its operands, without the key. They are copies, so they stay
  * valid when the value changes.
  */
-export type ValuePart = readonly Word[];
+export type ValuePart = readonly Arg[];
 
-/** Part without words, by which a cutter ends a slice in which it has found nothing to send. */
+/** Part without arguments, by which a cutter ends a slice in which it has found nothing to send. */
 export const PAUSE: ValuePart = [];
 
 export const copyOf = ({ bytes, start, end }: ByteSpan): Uint8Array => bytes.slice(start, end);
 
 /** Packs the elements into parts of about `partBytes`, each beginning with `head`. An element is never split. */
 export function* partsFrom(head: ValuePart, elements: Iterable<ValuePart>, partBytes: number): Generator<ValuePart> {
-  let words = [...head];
+  let args = [...head];
   let bytes = 0;
   for (const element of elements) {
     bytes += ELEMENT_BYTES;
-    for (const word of element) {
-      words.push(word);
-      bytes += typeof word === 'number' ? 8 : word.length;
+    for (const arg of element) {
+      args.push(arg);
+      bytes += typeof arg === 'number' ? 8 : arg.length;
     }
     if (bytes < partBytes) continue;
-    yield words.length > head.length ? words : PAUSE;
-    words = [...head];
+    yield args.length > head.length ? args : PAUSE;
+    args = [...head];
     bytes = 0;
   }
-  if (bytes > 0) yield words.length > head.length ? words : PAUSE;
+  if (bytes > 0) yield args.length > head.length ? args : PAUSE;
 }

@@ -14,7 +14,7 @@ import { replyHelp, replyUnknownSubcommand } from '../connection/commands.ts';
 import type { CommandContext } from '../context.ts';
 import { always } from '../declaration.ts';
 import { noEvents } from '../effects/events.ts';
-import { byHandler, changesNoKey, wordsOf } from '../effects/propagation.ts';
+import { byHandler, changesNoKey, argList } from '../effects/propagation.ts';
 import { family, type CommandFlag, type CommandSpec, type Handler } from '../spec.ts';
 import type { FunctionLibraries, FunctionLibrary } from './function-libraries.ts';
 import { LibraryError } from './functions.ts';
@@ -154,7 +154,7 @@ function restore(context: CommandContext): void {
 /** Counts a change of the libraries, and propagates the command that has made it. */
 function changed(context: CommandContext): void {
   context.dirty++;
-  context.effects?.addOfCode(wordsOf(context.args));
+  context.effects?.addOfCode(argList(context.args));
 }
 
 function remove(context: CommandContext): void {

@@ -26,16 +26,16 @@ function runOf(state: LuaState, what: string): ScriptRun {
   throw raised(`${what} can only be called inside a script invocation`);
 }
 
-const call: LuaFunction = (state, ...words) => {
+const call: LuaFunction = (state, ...values) => {
   const run = runOf(state, 'redis.call/pcall');
-  const value = run.calls.call(run, words);
+  const value = run.calls.call(run, values);
   if (run.failed) throw new LuaError(value);
   return value;
 };
 
-const pcall: LuaFunction = (state, ...words) => {
+const pcall: LuaFunction = (state, ...values) => {
   const run = runOf(state, 'redis.call/pcall');
-  return run.calls.call(run, words);
+  return run.calls.call(run, values);
 };
 
 /** Makes an error of a code and a message. */
@@ -105,9 +105,9 @@ const setRepl: LuaFunction = (state, ...args) => {
   return NOTHING;
 };
 
-const aclCheck: LuaFunction = (state, ...words) => {
+const aclCheck: LuaFunction = (state, ...values) => {
   const run = runOf(state, 'redis.acl_check_cmd');
-  const found = run.calls.find(run, words);
+  const found = run.calls.find(run, values);
   if (typeof found === 'string') throw new LuaError(errorTable(found));
   if (found === undefined) throw raised('Invalid command passed to redis.acl_check_cmd()');
   // Redis 7.0 answers for a command without its values, and scripts may rely on that.

@@ -22,7 +22,7 @@ export interface LibraryHead {
 }
 
 /** Splits the line like an inline command. Returns nothing if a quote is open. */
-function wordsOf(line: string): string[] {
+function tokensOf(line: string): string[] {
   const args = new Args();
   if (rewriteInline(args, Buffer.from(line, 'latin1'), line.length) !== InlineStatus.command) return [];
   return Array.from({ length: args.count }, (_, i) => args.latin1(i));
@@ -33,7 +33,7 @@ export function scriptHead(source: string): ScriptHead | string {
   if (!source.startsWith('#!')) return { flags: undefined, code: source };
   const end = source.indexOf('\n');
   if (end === -1) return 'Invalid script shebang';
-  const [engine, ...options] = wordsOf(source.slice(0, end));
+  const [engine, ...options] = tokensOf(source.slice(0, end));
   if (engine === undefined) return 'Invalid engine in script shebang';
   if (engine !== '#!lua') return `Unexpected engine in script shebang: ${engine}`;
   const flags: ScriptFlag[] = [];
@@ -52,7 +52,7 @@ export function scriptHead(source: string): ScriptHead | string {
 export function libraryHead(source: string): LibraryHead | string {
   if (!source.startsWith('#!')) return 'Missing library metadata';
   const end = source.indexOf('\n');
-  const [engine, ...options] = end === -1 ? [] : wordsOf(source.slice(0, end));
+  const [engine, ...options] = end === -1 ? [] : tokensOf(source.slice(0, end));
   if (engine === undefined) return 'Invalid library metadata';
   let name: string | undefined;
   for (const option of options) {

@@ -98,9 +98,9 @@ function replyKeySpec(reply: Reply, spec: CommandDeclaration, ordinal: number): 
   // Counted keys are the last spec.
   const counted = spec.keysCountedAt !== undefined && ordinal === keySpecCount(spec) - 1;
   const { keysBehind } = spec;
-  const word = spec.keyWords?.[ordinal - 1];
-  const keyword = ordinal === 0 ? keysBehind : word;
-  const toTheEnd = keysBehind !== undefined || word?.all === true;
+  const option = spec.keywordSpecs?.[ordinal - 1];
+  const keyword = ordinal === 0 ? keysBehind : option;
+  const toTheEnd = keysBehind !== undefined || option?.all === true;
   const known = counted || keyword !== undefined || (first > 0 && (ordinal === 0 || last !== first));
   // The last of several specs is about all remaining keys.
   const single = keySpecCount(spec) > 1 && (last > 0 || ordinal < keySpecCount(spec) - 1);
@@ -115,7 +115,7 @@ function replyKeySpec(reply: Reply, spec: CommandDeclaration, ordinal: number): 
   reply.map(keyword !== undefined ? 2 : known ? 1 : 0);
   if (keyword !== undefined) {
     reply.bulkText('keyword');
-    reply.bulkText(keyword.word);
+    reply.bulkText(keyword.keyword);
     reply.bulkText('startfrom');
     reply.integer(keyword.from);
   } else if (known) {
@@ -302,7 +302,7 @@ function getKeys(context: CommandContext, withFlags: boolean): void {
   const { args, reply, server } = context;
   if (args.count === 3 && !context.hasRedis8Forms)
     return reply.error(wrongArity(`command|${args.latin1(1).toLowerCase()}`));
-  const innerAt = 2 + (resolve(server, args, 2)?.wraps?.words ?? 0);
+  const innerAt = 2 + (resolve(server, args, 2)?.wraps?.argCount ?? 0);
   const first = args.count > innerAt ? innerAt : 2;
   const spec = resolve(server, args, first);
   if (spec === undefined) return reply.error('ERR Invalid command specified');

@@ -37,13 +37,13 @@ function countOf(args: Args): number | undefined {
 
 function replyEntries(reply: Reply, entries: readonly CommandLogEntry[]): void {
   reply.array(entries.length);
-  for (const { id, atSeconds, amount, words, addr, name } of entries) {
+  for (const { id, atSeconds, amount, args, addr, name } of entries) {
     reply.array(6);
     reply.integer(id);
     reply.integer(atSeconds);
     reply.integer(amount);
-    reply.array(words.length);
-    for (const word of words) replyLatin1(reply, word);
+    reply.array(args.length);
+    for (const arg of args) replyLatin1(reply, arg);
     reply.bulkText(addr);
     reply.bulkText(name);
   }

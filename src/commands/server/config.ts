@@ -72,7 +72,7 @@ function set(context: CommandContext): void {
 }
 
 function secretValues(args: Args, push: (position: number) => void, isSecret: (directive: string) => boolean): void {
-  // With a word missing or too many, names and values can't be told apart.
+  // With an argument missing or too many, names and values can't be told apart.
   if (args.count % 2 !== 0) for (let i = 3; i < args.count; i++) push(i);
   else
     for (let i = 2; i < args.count; i += 2)

@@ -62,11 +62,11 @@ const record = command('debug', {
   forLog: (args, server, _users, session) => {
     if (!isAllowed(server, session)) return NOT_ALLOWED;
     const kind = args.latin1(2).toLowerCase();
-    const [node, word] = [3, 4].map((i) => (i < args.count ? args.latin1(i) : ''));
+    const [node, tag] = [3, 4].map((i) => (i < args.count ? args.latin1(i) : ''));
     if (kind === 'differ' && (args.count !== 5 || node === ''))
       return 'ERR DEBUG RECORD DIFFER takes the name of a node, and a key';
     return RECORD_FAULTS.includes(kind) && args.count <= 5
-      ? ['DEBUG', 'RECORD', kind, node!, word!]
+      ? ['DEBUG', 'RECORD', kind, node!, tag!]
       : `ERR DEBUG RECORD takes one of ${RECORD_FAULTS.join(', ').toUpperCase()}, and the name of a node`;
   },
   propagates: changesNoKey,

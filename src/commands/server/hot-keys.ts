@@ -22,18 +22,18 @@ const HELP = [
 ];
 
 const NUMBERS = [
-  { word: 'COUNT', field: 'count', max: 64, fault: 'ERR COUNT must be between 1 and 64' },
-  { word: 'DURATION', field: 'seconds', max: 1_000_000, fault: 'ERR DURATION must be between 1 and 1000000' },
-  { word: 'SAMPLE', field: 'sampleRatio', max: 2 ** 31 - 1, fault: 'ERR SAMPLE ratio must be positive' },
+  { keyword: 'COUNT', field: 'count', max: 64, fault: 'ERR COUNT must be between 1 and 64' },
+  { keyword: 'DURATION', field: 'seconds', max: 1_000_000, fault: 'ERR DURATION must be between 1 and 1000000' },
+  { keyword: 'SAMPLE', field: 'sampleRatio', max: 2 ** 31 - 1, fault: 'ERR SAMPLE ratio must be positive' },
 ] as const;
 
-/** Parses METRICS and its list, which has as many words as argument 3 says. Unknown words are skipped, as in Redis. */
+/** Parses METRICS and its list, which has as many names as argument 3 says. Unknown names are skipped, as in Redis. */
 function parseMetrics(args: Args): Pick<HotKeysOptions, 'byCpu' | 'byNet'> | string {
   if (args.count < 4 || !args.is(2, 'METRICS')) return 'ERR METRICS parameter is required';
   const count = args.integer(3);
   if (count !== 1 && count !== 2) return 'ERR METRICS count must be > 0 and <= 2';
   if (4 + count > args.count) return 'ERR METRICS count does not match number of metric types provided';
-  const [cpu, net] = ['CPU', 'NET'].map((word) => [4, 5].slice(0, count).filter((i) => args.is(i, word)).length);
+  const [cpu, net] = ['CPU', 'NET'].map((keyword) => [4, 5].slice(0, count).filter((i) => args.is(i, keyword)).length);
   if (cpu === 2 || net === 2) return `ERR METRICS ${cpu === 2 ? 'CPU' : 'NET'} defined more than once!`;
   if (cpu === 0 && net === 0) return 'ERR METRICS no valid metrics passed. Supported: CPU|NET';
   return { byCpu: cpu === 1, byNet: net === 1 };
@@ -61,7 +61,7 @@ function parseOptions(args: Args, isCluster: boolean): HotKeysOptions | string {
   let slots: ReadonlySet<number> | undefined;
   for (let i = 4 + args.integer(3); i < args.count; i += 2) {
     if (i + 1 === args.count) return Errors.syntax;
-    const option = NUMBERS.find(({ word }) => args.is(i, word));
+    const option = NUMBERS.find(({ keyword }) => args.is(i, keyword));
     if (option !== undefined) {
       const value = args.integer(i + 1);
       if (!(value >= 1 && value <= option.max)) return option.fault;

@@ -9,7 +9,7 @@ export interface CommandLogEntry {
   /** Microseconds in the slow log, bytes in the others. */
   readonly amount: number;
   /** Arguments as latin1; long ones are cut. */
-  readonly words: readonly string[];
+  readonly args: readonly string[];
   readonly addr: string;
   readonly name: string;
 }

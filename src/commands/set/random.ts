@@ -6,7 +6,7 @@ import { integerClamped } from '../arguments.ts';
 import { drawDistinct, SAMPLE_SIZE_MAX, selectInOrder } from '../common/random-sample.ts';
 import { searchSteps, Steps, visitMatch } from '../common/visits.ts';
 import type { CommandContext } from '../context.ts';
-import type { Word } from '../effects/effects.ts';
+import type { Arg } from '../effects/effects.ts';
 import { eventThenDel } from '../effects/events.ts';
 import { byHandler } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
@@ -30,7 +30,7 @@ const MEMBERS_PER_SREM = 1000;
 class TakenMembers {
   readonly #context: CommandContext;
   readonly #isPropagated: boolean;
-  #words: Word[] = [];
+  #args: Arg[] = [];
 
   /** `isPropagated`: replicas can't derive the members from the command. */
   constructor(context: CommandContext, isPropagated: boolean) {
@@ -40,15 +40,15 @@ class TakenMembers {
 
   add(sets: ReturnType<typeof setsOf>): void {
     if (!this.#isPropagated) return;
-    this.#words.push(memberOf(sets));
-    if (this.#words.length === MEMBERS_PER_SREM) this.end();
+    this.#args.push(memberOf(sets));
+    if (this.#args.length === MEMBERS_PER_SREM) this.end();
   }
 
   end(): void {
-    if (this.#words.length === 0) return;
+    if (this.#args.length === 0) return;
     const { args, effects } = this.#context;
-    effects?.add(this.#context, ['SREM', args.view(1), ...this.#words]);
-    this.#words = [];
+    effects?.add(this.#context, ['SREM', args.view(1), ...this.#args]);
+    this.#args = [];
   }
 }
 

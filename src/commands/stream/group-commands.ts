@@ -7,7 +7,7 @@ import { Steps } from '../common/visits.ts';
 import { replyHelp, replyUnknownSubcommand } from '../connection/commands.ts';
 import type { CommandContext } from '../context.ts';
 import { eventThenDel, noEvents } from '../effects/events.ts';
-import { asSent, byHandler, wordsOf } from '../effects/propagation.ts';
+import { asSent, byHandler, argList } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { claimCommands } from './claim.ts';
@@ -83,8 +83,8 @@ function setGroup(context: CommandContext, group: OpenGroup, id: Id, read: bigin
     setBigint(group.own, group.at + GROUP_READ, isCapped ? added : read);
   });
   if (!isCapped) return;
-  const words = wordsOf(context.args, 0);
-  const capped = words.map((word, i) => (i > 5 && context.args.is(i - 1, 'ENTRIESREAD') ? String(added) : word));
+  const sent = argList(context.args, 0);
+  const capped = sent.map((arg, i) => (i > 5 && context.args.is(i - 1, 'ENTRIESREAD') ? String(added) : arg));
   context.effects?.addFor(context, group.key, capped);
 }
 

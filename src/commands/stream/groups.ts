@@ -2,7 +2,7 @@
 import type { Database, Handle } from '../../store/keyspace/database.ts';
 import { NEWER_COMMANDS_SINCE, printed } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
-import type { Word } from '../effects/effects.ts';
+import type { Arg } from '../effects/effects.ts';
 import type { GroupForm } from './group-form.ts';
 import { bigintAt, CONSUMER_WORDS, GROUP_LAST_ID, GROUP_READ, GROUP_WORDS, NEVER } from './layout.ts';
 import { type Streams } from './streams.ts';
@@ -156,10 +156,10 @@ export interface GroupPlaces {
 }
 
 /** States a subcommand of XGROUP for the group. */
-function propagateOfGroup(context: CommandContext, places: GroupPlaces, name: string, words: readonly Word[]): void {
+function propagateOfGroup(context: CommandContext, places: GroupPlaces, name: string, operands: readonly Arg[]): void {
   const { args, db, effects } = context;
   const key = db.find(args.bytes, args.start(places.key), args.end(places.key));
-  effects?.addFor(context, key, ['XGROUP', name, args.view(places.key), args.view(places.group), ...words]);
+  effects?.addFor(context, key, ['XGROUP', name, args.view(places.key), args.view(places.group), ...operands]);
 }
 
 /** States that the consumer exists. */

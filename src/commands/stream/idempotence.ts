@@ -10,7 +10,7 @@ import { integerClamped, NEWER_COMMANDS_SINCE, spanAt } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
 import { Audience } from '../effects/effects.ts';
 import { noEvents } from '../effects/events.ts';
-import { byHandler, wordsOf } from '../effects/propagation.ts';
+import { byHandler, argList } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { compareIds, type Id } from './ids.ts';
@@ -180,8 +180,8 @@ function handleRecord(context: CommandContext): void {
 }
 
 const LIMITS = [
-  { word: 'IDMP-DURATION', unit: 'seconds', ...REPLICATED_SETTING_RANGES['stream-idmp-duration'] },
-  { word: 'IDMP-MAXSIZE', unit: 'entries', ...REPLICATED_SETTING_RANGES['stream-idmp-maxsize'] },
+  { keyword: 'IDMP-DURATION', unit: 'seconds', ...REPLICATED_SETTING_RANGES['stream-idmp-duration'] },
+  { keyword: 'IDMP-MAXSIZE', unit: 'entries', ...REPLICATED_SETTING_RANGES['stream-idmp-maxsize'] },
 ] as const;
 
 /** Returns the values in the order of LIMITS, undefined where none is given. Returns errors as text. */
@@ -189,13 +189,13 @@ function parseLimits(args: Args): (number | undefined)[] | string {
   if (args.count === 2) return 'ERR At least one parameter must be specified';
   const values = LIMITS.map((): number | undefined => undefined);
   for (let i = 2; i < args.count; i += 2) {
-    const which = LIMITS.findIndex(({ word }) => args.is(i, word));
+    const which = LIMITS.findIndex(({ keyword }) => args.is(i, keyword));
     if (which < 0 || i + 1 === args.count) return Errors.syntax;
-    const { word, unit, min, max } = LIMITS[which]!;
-    if (values[which] !== undefined) return `ERR ${word} specified multiple times`;
+    const { keyword, unit, min, max } = LIMITS[which]!;
+    if (values[which] !== undefined) return `ERR ${keyword} specified multiple times`;
     const value = integerClamped(args, i + 1);
     if (Number.isNaN(value)) return Errors.notInteger;
-    if (value < min || value > max) return `ERR ${word} must be between ${min} and ${max} ${unit}`;
+    if (value < min || value > max) return `ERR ${keyword} must be between ${min} and ${max} ${unit}`;
     values[which] = value;
   }
   return values;
@@ -218,7 +218,7 @@ function handleLimits(context: CommandContext): void {
     producers.dropExpired(words, root, Infinity, Infinity);
     producers.setLimits(words, root, seconds, size);
     streams.endQuietly(db, key);
-    context.effects?.addFor(context, key, wordsOf(args), Audience.holdfast);
+    context.effects?.addFor(context, key, argList(args), Audience.holdfast);
     context.dirty++;
   }
   reply.ok();

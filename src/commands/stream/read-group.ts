@@ -287,7 +287,7 @@ export const streamReadGroupCommands: readonly CommandSpec[] = [
     arity: -7,
     flags: ['write', 'blocking', 'movablekeys'],
     keysFrom: pushStreams,
-    keysBehind: { word: 'STREAMS', from: 4 },
+    keysBehind: { keyword: 'STREAMS', from: 4 },
     keyFlags: ['RO', 'access'],
     since: '5.0.0',
     machineVersion: 3,

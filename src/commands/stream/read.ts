@@ -131,7 +131,7 @@ export const streamReadCommands: readonly CommandSpec[] = [
     arity: -4,
     flags: ['readonly', 'blocking', 'movablekeys'],
     keysFrom: pushStreams,
-    keysBehind: { word: 'STREAMS', from: 1 },
+    keysBehind: { keyword: 'STREAMS', from: 1 },
     keyFlags: ['RO', 'access'],
     since: '5.0.0',
     machineVersion: 3,

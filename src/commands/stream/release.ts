@@ -4,7 +4,7 @@ import { integerClamped, NEWER_COMMANDS_SINCE, printed } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
 import { ALL_BUT_HOLDFAST, Audience } from '../effects/effects.ts';
 import { noEvents } from '../effects/events.ts';
-import { byHandler, wordsOf } from '../effects/propagation.ts';
+import { byHandler, argList } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { groupToWrite, type OpenGroup } from './groups.ts';
@@ -75,7 +75,7 @@ function handleRelease(context: CommandContext): void {
     released++;
   }
   group.end(context);
-  if (released > 0) context.effects?.addFor(context, key, wordsOf(args), Audience.holdfast);
+  if (released > 0) context.effects?.addFor(context, key, argList(args), Audience.holdfast);
   context.dirty += released;
   reply.integer(released);
 }
@@ -85,10 +85,10 @@ function propagateReleased(context: CommandContext, group: OpenGroup, id: Id, de
   const { args, effects } = context;
   const names = [args.view(1), args.view(2), ''];
   // XCLAIM would remove a deleted entry from the group, so that keeps its consumer there.
-  const words = group.streams.has(group.key, id)
+  const propagated = group.streams.has(group.key, id)
     ? ['XCLAIM', ...names, 0, idText(id, 0), 'TIME', 0, 'RETRYCOUNT', String(deliveries), 'FORCE', 'JUSTID']
     : ['XGROUP', 'CREATECONSUMER', ...names];
-  effects?.addFor(context, group.key, words, ALL_BUT_HOLDFAST);
+  effects?.addFor(context, group.key, propagated, ALL_BUT_HOLDFAST);
 }
 
 const command = family({ group: 'stream', categories: ['stream'], keys: ONE_KEY });

@@ -11,7 +11,7 @@
 import type { Handle } from '../../store/keyspace/database.ts';
 import { Steps } from '../common/visits.ts';
 import type { CommandContext } from '../context.ts';
-import { ALL_BUT_HOLDFAST, Audience, type Word } from '../effects/effects.ts';
+import { ALL_BUT_HOLDFAST, Audience, type Arg } from '../effects/effects.ts';
 import { compareIds, ID_MIN, type Id, increment, isZeroId, newId } from './ids.ts';
 import { type Policy, References } from './references.ts';
 import type { Trim } from './streams.ts';
@@ -22,7 +22,7 @@ function raiseTo(highest: Id, id: Id): void {
 }
 
 /** Returns the threshold that reaches this id, and none above it. */
-function thresholdThrough(id: Id): Word[] {
+function thresholdThrough(id: Id): Arg[] {
   const next = id.slice();
   return increment(next) ? ['MINID', idText(next, 0)] : ['MAXLEN', 0];
 }
@@ -30,7 +30,7 @@ function thresholdThrough(id: Id): Word[] {
 /**
  * Trims by KEEPREF, and returns how many entries it deleted. With the id and fields of a new `entry`, propagates XADD.
  */
-export function trimKeepingReferences(context: CommandContext, key: Handle, trim: Trim, entry?: () => Word[]): number {
+export function trimKeepingReferences(context: CommandContext, key: Handle, trim: Trim, entry?: () => Arg[]): number {
   const { args, effects, keyspace } = context;
   const streams = streamsOf(keyspace);
   const dropped = newId();
@@ -38,7 +38,7 @@ export function trimKeepingReferences(context: CommandContext, key: Handle, trim
   // Most entries go with their block.
   context.visit(deleted * Steps.packedEntry);
   if (effects === undefined) return deleted;
-  const add = (threshold: Word[], audience?: number): void =>
+  const add = (threshold: Arg[], audience?: number): void =>
     effects.add(context, [entry ? 'XADD' : 'XTRIM', args.view(1), ...threshold, ...(entry?.() ?? [])], audience);
   const length = streams.count(key);
   const byLength = entry && deleted === 0 ? [] : ['MAXLEN', '=', length];

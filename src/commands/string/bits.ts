@@ -70,7 +70,7 @@ function handleGetbit(context: CommandContext): void {
   context.reply.integer((byteAt(context, key, Math.floor(offset / 8)) >>> (7 - (offset % 8))) & 1);
 }
 
-/** Returns the bits in a unit of the range at argument `i`: 8 for BYTE, 1 for BIT, 0 for other words. */
+/** Returns the bits in a unit of the range at argument `i`: 8 for BYTE, 1 for BIT, 0 for other arguments. */
 function unitAt(args: Args, i: number): number {
   if (args.count <= i + 2 || args.is(i + 2, 'BYTE')) return 8;
   return args.is(i + 2, 'BIT') ? 1 : 0;

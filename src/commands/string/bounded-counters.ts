@@ -21,7 +21,7 @@ import {
   parseLongDouble,
 } from '../common/float.ts';
 import type { CommandContext } from '../context.ts';
-import { eventOrDel, hasWord } from '../effects/events.ts';
+import { eventOrDel, hasKeyword } from '../effects/events.ts';
 import { Errors } from '../errors.ts';
 import { type CommandSpec, family, ONE_KEY } from '../spec.ts';
 import { asString } from './propagation.ts';
@@ -235,7 +235,7 @@ export const boundedCounterCommands: readonly CommandSpec[] = [
     summary: 'Adds to the number at a key within bounds, and sets or removes its deadline',
     validate: validateIncrex,
     propagates: asString,
-    events: eventOrDel('$', (args) => (hasWord(args, 2, 'BYFLOAT') ? 'incrbyfloat' : 'incrby')),
+    events: eventOrDel('$', (args) => (hasKeyword(args, 2, 'BYFLOAT') ? 'incrbyfloat' : 'incrby')),
     handler: handleIncrex,
   }),
 ];

@@ -18,7 +18,7 @@ import type { CommandContext } from '../context.ts';
 import {
   delEvent,
   eventOrDel,
-  hasWord,
+  hasKeyword,
   plainSetEvents,
   setAndExpireEvents,
   setEvents,
@@ -262,7 +262,7 @@ export const stringCommands: readonly CommandSpec[] = [
     summary: 'Returns the string at a key and sets or removes its deadline',
     validate: (args) => (parseStringOptions(args, 2, 'getex') ? undefined : Errors.syntax),
     propagates: asDeadline,
-    events: eventOrDel('g', (args) => (hasWord(args, 2, 'PERSIST') ? 'persist' : 'expire')),
+    events: eventOrDel('g', (args) => (hasKeyword(args, 2, 'PERSIST') ? 'persist' : 'expire')),
     handler: handleGetex,
   }),
 
@@ -361,7 +361,7 @@ export const stringCommands: readonly CommandSpec[] = [
     keyFlagsFrom: setKeyFlags,
     since: '1.0.0',
     summary: 'Sets a key, whatever it held',
-    laterOptions: newerOptions((args) => setComparison(args)?.word),
+    laterOptions: newerOptions((args) => setComparison(args)?.keyword),
     validate: validateSet,
     propagates: asSet,
     events: setEvents,

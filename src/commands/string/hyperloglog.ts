@@ -175,13 +175,13 @@ export class HyperLogLog {
   /** Lists the runs as PFDEBUG DECODE does. */
   describeRuns(): string {
     const { bytes, length } = this;
-    const words: string[] = [];
+    const runs: string[] = [];
     for (let at = HEADER_BYTES; at < length; at += runBytes(bytes, at)) {
       const value = runValue(bytes, at);
       const zeros = runBytes(bytes, at) === 1 ? 'z' : 'Z';
-      words.push(value === 0 ? `${zeros}:${runLength(bytes, at)}` : `v:${value},${runLength(bytes, at)}`);
+      runs.push(value === 0 ? `${zeros}:${runLength(bytes, at)}` : `v:${value},${runLength(bytes, at)}`);
     }
-    return words.join(' ');
+    return runs.join(' ');
   }
 
   /** Marks the whole string as changed. */

@@ -5,7 +5,7 @@ import { NO_EXPIRY } from '../../store/keyspace/record.ts';
 import type { Handle } from '../../store/keyspace/types.ts';
 import { parseStringOptions, stringOptions } from '../arguments.ts';
 import type { ChangedKey } from '../effects/changed-keys.ts';
-import { type Effects, EFFECTS_SINCE, EVERYONE, type Propagation, type Word } from '../effects/effects.ts';
+import { type Effects, EFFECTS_SINCE, EVERYONE, type Propagation, type Arg } from '../effects/effects.ts';
 import { beginFor, outcome } from '../effects/propagation.ts';
 import { copyOf } from '../parts/part.ts';
 import { trailerOf } from './items.ts';
@@ -41,7 +41,7 @@ export const asSet: Propagation = outcome((effects, key, { args }) => {
 });
 
 /** Returns the command that gives another cluster an item's flags, cas and state; below version 7, what it can take. */
-export function trailerCommand(keyspace: Keyspace, h: Handle, machineVersion: number): readonly Word[] {
+export function trailerCommand(keyspace: Keyspace, h: Handle, machineVersion: number): readonly Arg[] {
   const { flags, cas, state } = trailerOf(keyspace, h, false);
   const key = copyOf(keyspace.keySpan(h));
   if (machineVersion >= EFFECTS_SINCE) return ['HOLDFAST', 'EFFECT', 'ITEM', key, flags, cas, state];

@@ -6,7 +6,7 @@ import { ValueType } from '../../store/keyspace/types.ts';
 import { integerClamped, NEWER_COMMANDS_SINCE, newerOptions } from '../arguments.ts';
 import { popFirst } from '../blocking.ts';
 import type { CommandContext } from '../context.ts';
-import { eventByEnd, eventThenDel, hasWord } from '../effects/events.ts';
+import { eventByEnd, eventThenDel, hasKeyword } from '../effects/events.ts';
 import { asSent, byHandler } from '../effects/propagation.ts';
 import { Errors, wrongArity } from '../errors.ts';
 import { countedKeysAreAbsent, firstKeyIsAbsent } from '../no-change.ts';
@@ -301,7 +301,7 @@ export const zsetMemberCommands: readonly CommandSpec[] = [
     complexity: 'O(log(N)) for each member, where N is the number of members in the set',
     validate: (args) => parseAdd(args, false),
     propagates: asSent,
-    events: eventThenDel('z', (args) => (hasWord(args, 2, 'INCR') ? 'zincr' : 'zadd')),
+    events: eventThenDel('z', (args) => (hasKeyword(args, 2, 'INCR') ? 'zincr' : 'zadd')),
     handler: (context) => add(context, false),
   }),
   command('zincrby', {

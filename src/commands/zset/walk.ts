@@ -7,7 +7,7 @@ import { drawDistinct, selectInOrder, SAMPLE_SIZE_MAX } from '../common/random-s
 import { Steps, visitMatch } from '../common/visits.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
-import { invalidCursor, namesOnlyWord, parseCursor, parseScanOptions } from '../keys/scan.ts';
+import { invalidCursor, namesOnlyKeyword, parseCursor, parseScanOptions } from '../keys/scan.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { ScoreText } from './score.ts';
 import { readZset, replyMember, replyPair, replyPairsHead } from './values.ts';
@@ -156,7 +156,7 @@ export const zsetWalkCommands: readonly CommandSpec[] = [
     since: '2.8.0',
     summary: 'Returns members and scores, some at a time',
     complexity: 'O(1) for a call, O(N) for the whole walk',
-    laterOptions: newerOptions((args) => namesOnlyWord(args, 'ZSCAN')),
+    laterOptions: newerOptions((args) => namesOnlyKeyword(args, 'ZSCAN')),
     handler: handleZscan,
   }),
 ];

@@ -6,8 +6,8 @@ import type { CoreValues } from '../../server/config/core-directives.ts';
 
 const ADDRESS = /^(?:\[([0-9A-Fa-f:.]+)\]|([A-Za-z0-9._-]+)):(\d{1,5})$/;
 
-function parseEndpoint(word: string): Endpoint | undefined {
-  const [, bracketed, host = bracketed, digits] = ADDRESS.exec(word) ?? [];
+function parseEndpoint(arg: string): Endpoint | undefined {
+  const [, bracketed, host = bracketed, digits] = ADDRESS.exec(arg) ?? [];
   const port = Number(digits);
   return host !== undefined && port >= 1 && port <= 65_535 ? { host, port } : undefined;
 }
@@ -32,11 +32,11 @@ export const shardDirectives = {
     {
       expected: 'addresses as host:port, separated by commas or spaces',
       multiple: true,
-      parse: (words) => {
+      parse: (args) => {
         const value: Endpoint[] = [];
-        for (const [word] of words.join(' ').matchAll(/[^ ,]+/g)) {
-          const endpoint = parseEndpoint(word);
-          if (endpoint === undefined) return { ok: false, error: `'${word}' is not of the form host:port` };
+        for (const [arg] of args.join(' ').matchAll(/[^ ,]+/g)) {
+          const endpoint = parseEndpoint(arg);
+          if (endpoint === undefined) return { ok: false, error: `'${arg}' is not of the form host:port` };
           value.push(endpoint);
         }
         return { ok: true, value };
@@ -55,8 +55,8 @@ export const shardDirectives = {
     {
       expected: 'slots and ranges of slots from 0 to 16383, such as 0-8191,9000',
       multiple: true,
-      parse: (words) => {
-        const value = parseSlotRanges(words.join(' '));
+      parse: (args) => {
+        const value = parseSlotRanges(args.join(' '));
         return value === undefined
           ? { ok: false, error: 'argument must be slots and ranges of slots from 0 to 16383' }
           : { ok: true, value };

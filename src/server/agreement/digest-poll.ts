@@ -166,8 +166,8 @@ function reportFrom(text: string): Report | undefined {
     if (!(thrown instanceof SyntaxError)) throw thrown;
   }
   if (!Array.isArray(fields)) return undefined;
-  const [id, index, low, high, word, hasNote] = fields as unknown[];
-  const dataStatus = DATA_STATUSES.find((one) => one === word);
+  const [id, index, low, high, status, hasNote] = fields as unknown[];
+  const dataStatus = DATA_STATUSES.find((one) => one === status);
   if (!isCount(id) || !isCount(index) || !isCount(low) || !isCount(high) || dataStatus === undefined) return undefined;
   return { id, index, digest: { low, high }, dataStatus, hasNote: hasNote === true };
 }

@@ -2,10 +2,10 @@
 // directives (environment.ts), then the command line's. Collects all mistakes, so that the operator sees them at once.
 // Nothing starts while there is one.
 //
-// Syntax: words separated by blanks; "…" with \n \r \t \b \a \" \\ \xHH (a byte), '…' with \'; a line that begins with
-// # is a comment. Names may be in upper or lower case. `include <path>` reads another file at this point; a relative
-// path starts at the including file. With * ? [ it includes all matching files, if any, sorted by name. `--include
-// path` works too.
+// Syntax: arguments separated by blanks; "…" with \n \r \t \b \a \" \\ \xHH (a byte), '…' with \'; a line that begins
+// with # is a comment. Names may be in upper or lower case. `include <path>` reads another file at this point; a
+// relative path starts at the including file. With * ? [ it includes all matching files, if any, sorted by name.
+// `--include path` works too.
 // A later line wins. A directive that accumulates adds to earlier lines; its first use in the environment or on the
 // command line starts anew.
 import { unreachable } from '../../base/assert.ts';
@@ -78,25 +78,25 @@ export function hasOwnStore({ values, sources }: Pick<LoadedConfig, 'values' | '
 const INCLUDE_DEPTH_MAX = 16;
 const NOT_SHOWN = '(not shown)';
 
-/** Splits a line into words, or returns its mistake. */
-export function splitWords(line: string): readonly string[] | { readonly error: string } {
-  const words: string[] = [];
+/** Splits a line into arguments, or returns its mistake. */
+export function splitArgs(line: string): readonly string[] | { readonly error: string } {
+  const args: string[] = [];
   let at = 0;
   for (;;) {
     while (at < line.length && /\s/.test(line[at]!)) at++;
-    if (at >= line.length) return words;
+    if (at >= line.length) return args;
     const quote = line[at];
     if (quote === '"' || quote === "'") {
       const quoted = quote === '"' ? readDoubleQuoted(line, at + 1) : readSingleQuoted(line, at + 1);
       if (quoted === undefined) return { error: `the ${quote} at column ${at + 1} is not closed` };
       if (quoted.end < line.length && !/\s/.test(line[quoted.end]!))
         return { error: `a space must follow the closing ${quote} at column ${quoted.end}` };
-      words.push(quoted.text);
+      args.push(quoted.text);
       at = quoted.end;
     } else {
       const start = at;
       while (at < line.length && !/\s/.test(line[at]!)) at++;
-      words.push(line.slice(start, at));
+      args.push(line.slice(start, at));
     }
   }
 }
@@ -144,10 +144,10 @@ function readSingleQuoted(line: string, start: number): Quoted | undefined {
   return undefined;
 }
 
-/** Quotes a word so that reading the file gives the same word. */
-export function quoteWord(word: string): string {
-  if (word !== '' && !/[\s"'\\#\x00-\x1f\x7f]/.test(word)) return word;
-  const escaped = word.replace(/[\\"\x00-\x1f\x7f]/g, (c) => {
+/** Quotes an argument so that reading the file gives the same argument. */
+export function quoteArg(arg: string): string {
+  if (arg !== '' && !/[\s"'\\#\x00-\x1f\x7f]/.test(arg)) return arg;
+  const escaped = arg.replace(/[\\"\x00-\x1f\x7f]/g, (c) => {
     if (c === '\\' || c === '"') return `\\${c}`;
     if (c === '\n') return '\\n';
     if (c === '\r') return '\\r';
@@ -229,19 +229,19 @@ class Loader {
     const trimmed = line.trim();
     if (trimmed === '' || trimmed.startsWith('#')) return;
     const where = `${file}:${number}`;
-    const words = splitWords(trimmed);
+    const args = splitArgs(trimmed);
     // Lines of users have passwords too. Like any name that is no directive's, `user` counts as a secret's.
     const first = /^\S*/.exec(trimmed)![0];
     const isSecret = first.toLowerCase() !== 'include' && mayBeSecret(first);
-    if ('error' in words) {
+    if ('error' in args) {
       this.mistakes.push(
-        `${where}: ${words.error}: ${isSecret ? `${/^[\w-]*/.exec(first)![0]} ${NOT_SHOWN}` : trimmed}`,
+        `${where}: ${args.error}: ${isSecret ? `${/^[\w-]*/.exec(first)![0]} ${NOT_SHOWN}` : trimmed}`,
       );
       return;
     }
-    const [name = '', ...rest] = words;
-    const stray = strayByte(words.join(' '));
-    const comment = rest.findIndex((word, place) => place > 0 && word.startsWith('#'));
+    const [name = '', ...rest] = args;
+    const stray = strayByte(args.join(' '));
+    const comment = rest.findIndex((arg, place) => place > 0 && arg.startsWith('#'));
     if (stray !== undefined) {
       this.mistakes.push(
         `${where}: ${strayByte(name) === undefined ? `${name}: ` : ''}the byte \\x${stray.toString(16)} is not ` +
@@ -256,10 +256,10 @@ class Loader {
   }
 
   /** `file`: the including one; empty: the command line. */
-  include(words: readonly string[], file: string, where: string, chain: readonly string[]): void {
-    const [path] = words;
-    if (path === undefined || words.length > 1) {
-      this.mistakes.push(`${where}: include takes one path, ${words.length} words were given`);
+  include(args: readonly string[], file: string, where: string, chain: readonly string[]): void {
+    const [path] = args;
+    if (path === undefined || args.length > 1) {
+      this.mistakes.push(`${where}: include takes one path, ${args.length} words were given`);
       return;
     }
     const target = this.#files.resolve(file, path);
@@ -300,14 +300,14 @@ class Loader {
   #assign({ variable, name, value, isFromFile }: Assignment): void {
     if (name === 'include') return this.include([value], '', variable, []);
     const known = directiveNamed(name);
-    // A value of one word is taken as it is, so that a password needs no quotes.
-    const takesWords = value !== '' && (known === undefined || directive(known).multiple);
-    const words = takesWords ? splitWords(value) : [value];
-    if ('error' in words) this.mistakes.push(`${variable}: ${words.error}`);
-    else if (!takesWords && LINE_END.test(value)) this.mistakes.push(`${variable}: the value must be a single line`);
-    else if (isFromFile && known !== undefined && !directive(known).parse(words, undefined).ok)
+    // A value of one argument is taken as it is, so that a password needs no quotes.
+    const takesSeveral = value !== '' && (known === undefined || directive(known).multiple);
+    const args = takesSeveral ? splitArgs(value) : [value];
+    if ('error' in args) this.mistakes.push(`${variable}: ${args.error}`);
+    else if (!takesSeveral && LINE_END.test(value)) this.mistakes.push(`${variable}: the value must be a single line`);
+    else if (isFromFile && known !== undefined && !directive(known).parse(args, undefined).ok)
       this.mistakes.push(`${variable}: ${name}: given: ${NOT_SHOWN}; expected: ${directive(known).expected}`);
-    else this.set(name, words, variable, { kind: 'environment', variable }, false);
+    else this.set(name, args, variable, { kind: 'environment', variable }, false);
   }
 
   /** Lets all nodes have the same configuration, if their hosts are named as the members are. */
@@ -318,16 +318,16 @@ class Loader {
     this.sources.set('node-id', { kind: 'host name' });
   }
 
-  set(given: string, words: readonly string[], where: string, source: ConfigSource, included: boolean): void {
+  set(given: string, args: readonly string[], where: string, source: ConfigSource, included: boolean): void {
     const name = directiveNamed(given);
-    if (name === undefined) return this.#setForeign(given, words, where);
+    if (name === undefined) return this.#setForeign(given, args, where);
     const declaration = directive(name);
     const earlier = this.sources.get(name);
     // The environment and the command line replace earlier values instead of adding to them.
     const before = earlier?.kind === source.kind ? this.values[name] : undefined;
-    const parsed = declaration.parse(words, before);
+    const parsed = declaration.parse(args, before);
     if (!parsed.ok && wasOnceIgnored(given)) return void this.passedOver.add(given);
-    if (!parsed.ok && isAlsoTaken(name, words)) {
+    if (!parsed.ok && isAlsoTaken(name, args)) {
       this.passedOver.add(
         `${given} (${declaration.fixed ? 'always ' : ''}${declaration.format(declaration.defaultValue) || '""'})`,
       );
@@ -340,23 +340,23 @@ class Loader {
       (this.values as Record<string, unknown>)[name] = parsed.value;
       return;
     }
-    const shown = declaration.sensitive ? NOT_SHOWN : words.length === 0 ? 'nothing' : words.map(quoteWord).join(' ');
+    const shown = declaration.sensitive ? NOT_SHOWN : args.length === 0 ? 'nothing' : args.map(quoteArg).join(' ');
     this.mistakes.push(`${where}: ${given}: ${parsed.error}; given: ${shown}; expected: ${declaration.expected}`);
   }
 
-  #setForeign(given: string, words: readonly string[], where: string): void {
+  #setForeign(given: string, args: readonly string[], where: string): void {
     if (given.toLowerCase() === 'user') {
-      this.users.push({ where, words: [given, ...words.map((word) => Buffer.from(bytesOf(word)).toString('latin1'))] });
+      this.users.push({ where, args: [given, ...args.map((arg) => Buffer.from(bytesOf(arg)).toString('latin1'))] });
       return;
     }
-    const fate = fateOf(given, words);
+    const fate = fateOf(given, args);
     if (fate.kind === 'passed over') {
       this.passedOver.add(given);
     } else if (fate.kind === 'refused') {
       this.mistakes.push(`${where}: ${given}: Holdfast does not support this Redis directive: ${fate.why}`);
     } else {
       const nearest = nearestDirective(given);
-      // `requirepass=secret` is one word.
+      // `requirepass=secret` is one argument.
       const shown = given.replace(/[=:][^]*/, (rest) => `${rest[0]}${NOT_SHOWN}`);
       this.mistakes.push(
         `${where}: ${shown}: unknown directive${nearest === undefined ? '' : `; did you mean ${nearest}?`}`,
@@ -380,7 +380,7 @@ function withGuess(variable: string): string {
   return guess === undefined ? variable : `${variable} (did you mean ${variableOf(guess)}?)`;
 }
 
-/** Splits `--name value … --name value …` into a list of words for each directive. */
+/** Splits `--name value … --name value …` into a list of arguments for each directive. */
 function commandLineDirectives(args: readonly string[], mistakes: string[]): string[][] {
   const directives: string[][] = [];
   for (const arg of args) {
@@ -412,9 +412,9 @@ export function readConfig(
   const environment = files.environment?.();
   if (environment !== undefined) loader.readEnvironment(environment);
   const ofVariables = new Set([...loader.sources.values()].filter((source) => !ofFile.has(source)));
-  for (const [name = '', ...words] of commandLineDirectives(args, loader.mistakes)) {
-    if (name.toLowerCase() === 'include') loader.include(words, '', 'command line', []);
-    else loader.set(name, words, 'command line', { kind: 'command line' }, false);
+  for (const [name = '', ...rest] of commandLineDirectives(args, loader.mistakes)) {
+    if (name.toLowerCase() === 'include') loader.include(rest, '', 'command line', []);
+    else loader.set(name, rest, 'command line', { kind: 'command line' }, false);
   }
   if (environment !== undefined) loader.nameAfterHost(environment);
   const users = usersOf(loader);
@@ -520,15 +520,15 @@ function rewriteText(
   if (lines[lines.length - 1] === '') lines.pop();
   const placesByName = new Map<DirectiveName, number[]>();
   lines.forEach((line = '', i) => {
-    const words = line.trim().startsWith('#') ? [] : splitWords(line.trim());
-    const name = 'error' in words || words[0] === undefined ? undefined : directiveNamed(words[0]);
+    const args = line.trim().startsWith('#') ? [] : splitArgs(line.trim());
+    const name = 'error' in args || args[0] === undefined ? undefined : directiveNamed(args[0]);
     if (name !== undefined) placesByName.set(name, [...(placesByName.get(name) ?? []), i]);
   });
   const appended: string[] = [];
   for (const name of changed) {
     const wanted = directive(name)
       .lines(currentOf(name))
-      .map((words) => [spelled(name), ...words.map(quoteWord)].join(' '));
+      .map((args) => [spelled(name), ...args.map(quoteArg)].join(' '));
     for (const place of placesByName.get(name) ?? []) lines[place] = included.has(name) ? undefined : wanted.shift();
     for (const line of wanted) appended.push(line);
   }

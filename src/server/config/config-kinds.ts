@@ -28,7 +28,7 @@ export interface Directive<T> {
   readonly sensitive: boolean;
   /** CONFIG GET gives this secret like any other value, as in Redis, whose tools know that they must hide it. */
   readonly shownAsInRedis: boolean;
-  /** Takes several words; CONFIG SET splits its value at spaces. */
+  /** Takes several arguments; CONFIG SET splits its value at spaces. */
   readonly multiple: boolean;
   /** Lines of the file add up instead of replacing each other. */
   readonly accumulates: boolean;
@@ -38,10 +38,10 @@ export interface Directive<T> {
   readonly docs: string;
   readonly expected: string;
   /** `before`: the value so far, for directives that add to it or change a part. */
-  parse(this: void, words: readonly string[], before: T | undefined): Parsed<T>;
+  parse(this: void, args: readonly string[], before: T | undefined): Parsed<T>;
   /** Returns the text for CONFIG GET. */
   format(this: void, value: T): string;
-  /** Returns the words after the name in the file, one list for each line. */
+  /** Returns the arguments after the name in the file, one list for each line. */
   lines(this: void, value: T): ReadonlyArray<readonly string[]>;
 }
 
@@ -118,16 +118,16 @@ export function declare<T>(defaultValue: T, options: Options, codec: Codec<T>): 
   };
 }
 
-/** Parses a value of one word. */
-function single<T>(parse: (word: string) => Parsed<T>): (words: readonly string[]) => Parsed<T> {
-  return ([word, ...more]) => (word === undefined || more.length > 0 ? fail('wrong number of arguments') : parse(word));
+/** Parses a value of one argument. */
+function single<T>(parse: (arg: string) => Parsed<T>): (args: readonly string[]) => Parsed<T> {
+  return ([arg, ...more]) => (arg === undefined || more.length > 0 ? fail('wrong number of arguments') : parse(arg));
 }
 
 export function bool(defaultValue: boolean, options: Options): Directive<boolean> {
   return declare(defaultValue, options, {
     expected: 'yes or no',
-    parse: single((word) => {
-      const lower = word.toLowerCase();
+    parse: single((arg) => {
+      const lower = arg.toLowerCase();
       return lower === 'yes' || lower === 'no' ? done(lower === 'yes') : fail("argument must be 'yes' or 'no'");
     }),
     format: (value) => (value ? 'yes' : 'no'),
@@ -141,9 +141,9 @@ function inRange(value: number, min: number, max: number): Parsed<number> {
 export function int(defaultValue: number, min: number, max: number, options: Options): Directive<number> {
   return declare<number>(defaultValue, options, {
     expected: max === Number.MAX_SAFE_INTEGER ? `a whole number from ${min}` : `a whole number from ${min} to ${max}`,
-    parse: single((word) =>
-      /^(0|-?[1-9][0-9]{0,18})$/.test(word)
-        ? inRange(Number(word), min, max)
+    parse: single((arg) =>
+      /^(0|-?[1-9][0-9]{0,18})$/.test(arg)
+        ? inRange(Number(arg), min, max)
         : fail("argument couldn't be parsed into an integer"),
     ),
     format: String,
@@ -154,9 +154,9 @@ export function octal(defaultValue: number, max: number, options: Options): Dire
   const form = /^[0-7]{1,8}$/;
   return declare<number>(defaultValue, options, {
     expected: `an octal number from 0 to ${max.toString(8)}`,
-    parse: single((word) => {
-      if (!form.test(word)) return fail("argument couldn't be parsed as an octal number");
-      const value = parseInt(word, 8);
+    parse: single((arg) => {
+      if (!form.test(arg)) return fail("argument couldn't be parsed as an octal number");
+      const value = parseInt(arg, 8);
       return value <= max ? done(value) : fail(`argument must be between 0 and ${max.toString(8)} inclusive`);
     }),
     format: (value) => value.toString(8),
@@ -175,8 +175,8 @@ const UNITS: Readonly<Record<string, number>> = {
 };
 
 /** Reads bytes with redis.conf's units. */
-export function parseBytes(word: string): number | undefined {
-  const match = /^([0-9]{1,20})([a-z]{0,2})$/i.exec(word);
+export function parseBytes(arg: string): number | undefined {
+  const match = /^([0-9]{1,20})([a-z]{0,2})$/i.exec(arg);
   const unit = match === null ? undefined : UNITS[match[2]!.toLowerCase()];
   return match === null || unit === undefined ? undefined : Number(match[1]) * unit;
 }
@@ -192,8 +192,8 @@ export function memory(defaultValue: number, min: number, max: number, options: 
   const upTo = max === Number.MAX_SAFE_INTEGER ? '' : ` to ${formatBytes(max)}`;
   return declare<number>(defaultValue, options, {
     expected: `bytes with an optional unit (b, k, kb, m, mb, g, gb), from ${formatBytes(min)}${upTo}`,
-    parse: single((word) => {
-      const bytes = parseBytes(word);
+    parse: single((arg) => {
+      const bytes = parseBytes(arg);
       return bytes === undefined ? fail('argument must be a memory value') : inRange(bytes, min, max);
     }),
     format: String,
@@ -209,13 +209,13 @@ export interface BytesOrPercent {
 export function memoryOrPercent(options: Options): Directive<BytesOrPercent> {
   return declare<BytesOrPercent>({ bytes: 0, percent: 0 }, options, {
     expected: 'bytes with an optional unit (b, k, kb, m, mb, g, gb), or 0% to 100%',
-    parse: single((word) => {
-      const percent = /^([0-9]{1,3})%$/.exec(word)?.[1];
+    parse: single((arg) => {
+      const percent = /^([0-9]{1,3})%$/.exec(arg)?.[1];
       if (percent !== undefined)
         return Number(percent) <= 100
           ? done({ bytes: 0, percent: Number(percent) })
           : fail('percentage argument must be less or equal to 100');
-      const bytes = parseBytes(word);
+      const bytes = parseBytes(arg);
       return bytes === undefined ? fail('argument must be a memory or percent value') : done({ bytes, percent: 0 });
     }),
     format: ({ bytes, percent }) => (percent > 0 ? `${percent}%` : String(bytes)),
@@ -230,8 +230,8 @@ export function oneOf<E extends string>(
 ): Directive<E> {
   return declare<E>(defaultValue, options, {
     expected: `one of ${values.join(', ')}`,
-    parse: single((word) => {
-      const value = values.find((candidate) => candidate === word.toLowerCase());
+    parse: single((arg) => {
+      const value = values.find((candidate) => candidate === arg.toLowerCase());
       return value === undefined ? fail(`argument(s) must be one of the following: ${values.join(', ')}`) : done(value);
     }),
     format: (value) => value,
@@ -248,8 +248,8 @@ export function someOf(
     expected: `one or more of ${values.join(', ')}`,
     multiple: true,
     parse: (given) => {
-      const lower = given.map((word) => word.toLowerCase());
-      return lower.length > 0 && lower.every((word) => values.includes(word))
+      const lower = given.map((arg) => arg.toLowerCase());
+      return lower.length > 0 && lower.every((arg) => values.includes(arg))
         ? done(values.filter((value) => lower.includes(value)))
         : fail(`argument(s) must be one of the following: ${values.join(', ')}`);
     },
@@ -265,15 +265,13 @@ export function text(
   const { form, expected = 'a string', ...rest } = options;
   return declare(defaultValue, rest, {
     expected,
-    parse: single((word) =>
-      form === undefined || form.test(word) ? done(word) : fail(`argument must be ${expected}`),
-    ),
+    parse: single((arg) => (form === undefined || form.test(arg) ? done(arg) : fail(`argument must be ${expected}`))),
     format: (value) => value,
   });
 }
 
-/** Several words, of which the last line wins, as for bind. */
-export function words(defaultValue: readonly string[], options: Options): Directive<readonly string[]> {
+/** Several arguments, of which the last line wins, as for bind. */
+export function textList(defaultValue: readonly string[], options: Options): Directive<readonly string[]> {
   return declare(defaultValue, options, {
     expected: 'one or more words',
     multiple: true,
@@ -287,8 +285,8 @@ export function words(defaultValue: readonly string[], options: Options): Direct
 export function notificationClasses(options: Options): Directive<number> {
   return declare(0, options, {
     expected: 'letters of Ag$lshzxeKEtmdnocaSTIV, or none',
-    parse: single((word) => {
-      const classes = parseNotificationClasses(word);
+    parse: single((arg) => {
+      const classes = parseNotificationClasses(arg);
       return classes === undefined
         ? fail("Invalid event class character. Use 'Ag$lshzxeKEtmdnocaSTIV'.")
         : done(classes);
@@ -377,8 +375,8 @@ export function bufferLimits(options: Options): Directive<BufferLimits> {
 
 const PEER_FORM = /^([A-Za-z0-9_-]{1,32})=(\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9._-]+):([0-9]{1,5})(?:\/([0-9]{1,5}))?$/;
 
-function parsePeer(word: string): Peer | undefined {
-  const match = PEER_FORM.exec(word);
+function parsePeer(arg: string): Peer | undefined {
+  const match = PEER_FORM.exec(arg);
   if (match === null) return undefined;
   const peerPort = Number(match[3]);
   const clientPort = match[4] === undefined ? undefined : Number(match[4]);
@@ -398,7 +396,7 @@ export function peerList(options: Options): Directive<readonly Peer[]> {
     multiple: true,
     accumulates: true,
     parse: (given, before) => {
-      const members = given.flatMap((word) => word.split(',')).filter((word) => word !== '');
+      const members = given.flatMap((arg) => arg.split(',')).filter((arg) => arg !== '');
       if (members.length === 0) return done([]);
       const peers: Peer[] = [...(before ?? [])];
       for (const member of members) {

@@ -9,7 +9,7 @@ import { errorText } from '../../base/errors.ts';
 import { DESCRIPTORS_KEPT } from '../../base/limits.ts';
 import {
   REPLICATED_SETTING_NAMES,
-  REPLICATED_SETTING_WORDS,
+  REPLICATED_SETTING_KEYWORDS,
   ReplicatedSettings,
   settingMachineVersion,
   type MaxmemoryPolicy,
@@ -60,7 +60,7 @@ const NAMES_FILE = /^(tls|token)-.*-(file|dir)$/;
 
 /** Returns the number for the value in records and snapshots. */
 const settingOf = (name: ReplicatedSettingName, value: SettingValue): number =>
-  typeof value === 'number' ? value : must(REPLICATED_SETTING_WORDS[name], `${name} has words`).indexOf(value);
+  typeof value === 'number' ? value : must(REPLICATED_SETTING_KEYWORDS[name], `${name} has words`).indexOf(value);
 
 const MAXMEMORY_SHARED_SINCE = settingMachineVersion('maxmemory');
 
@@ -179,7 +179,7 @@ export class Config {
   #current(name: DirectiveName): unknown {
     if (!this.#isShared(name)) return this.#values[name];
     const value = this.#cluster().settings[name];
-    return REPLICATED_SETTING_WORDS[name]?.[value] ?? value;
+    return REPLICATED_SETTING_KEYWORDS[name]?.[value] ?? value;
   }
 
   /**
@@ -269,12 +269,12 @@ export class Config {
 
   #parse(name: DirectiveName, text: string): Parsed<unknown> {
     const declaration = directive(name);
-    const words = declaration.multiple
-      ? text.split(' ').filter((word, _, all) => word !== '' || all.length === 1)
+    const args = declaration.multiple
+      ? text.split(' ').filter((arg, _, all) => arg !== '' || all.length === 1)
       : [text];
     // CONFIG SET replaces directives that accumulate within a file. Only client-output-buffer-limit keeps the classes
     // that are not named.
-    return declaration.parse(words, name === 'client-output-buffer-limit' ? this.#current(name) : undefined);
+    return declaration.parse(args, name === 'client-output-buffer-limit' ? this.#current(name) : undefined);
   }
 
   /**
@@ -370,8 +370,8 @@ export function exampleConfig(): string {
       if (own !== group || hidden) continue;
       const notes = [...(runtime && own !== 'fixed' ? ['runtime'] : []), ...aliases.map((alias) => `also ${alias}`)];
       out.push('', wrap(`${docs}${notes.length > 0 ? ` (${notes.join(', ')})` : ''}`));
-      for (const words of lines(defaultValue))
-        out.push(`# ${[name, ...words.map((word) => (word === '' ? '""' : word))].join(' ')}`);
+      for (const args of lines(defaultValue))
+        out.push(`# ${[name, ...args.map((arg) => (arg === '' ? '""' : arg))].join(' ')}`);
     }
   }
   return `${out.join('\n')}\n`;
@@ -380,12 +380,12 @@ export function exampleConfig(): string {
 function wrap(text: string): string {
   const lines: string[] = [];
   let line = '#';
-  for (const word of text.split(' ')) {
-    if (line.length + 1 + word.length > 110) {
+  for (const token of text.split(' ')) {
+    if (line.length + 1 + token.length > 110) {
       lines.push(line);
       line = '#';
     }
-    line += ` ${word}`;
+    line += ` ${token}`;
   }
   lines.push(line);
   return lines.join('\n');

@@ -21,7 +21,7 @@ const {
   oneOf,
   someOf,
   text,
-  words,
+  textList,
   fixed,
   list,
   bufferLimits,
@@ -35,7 +35,7 @@ const SAFE_MAX = Number.MAX_SAFE_INTEGER;
 export const LOG_DISK_BYTES_DEFAULT = 64 * GiB;
 
 const network = {
-  bind: words(['*', '-::*'], {
+  bind: textList(['*', '-::*'], {
     group: 'network',
     docs:
       'Addresses to listen on for clients. An address with a leading - is skipped if it is unavailable. * and ' +
@@ -58,11 +58,11 @@ const network = {
       'TCP port for HTTP, unencrypted; 0: none. It serves the console, which requires a login, and /metrics ' +
       '(Prometheus), /health, /ready and /voting, which do not.',
   }),
-  'http-bind': words(['127.0.0.1'], {
+  'http-bind': textList(['127.0.0.1'], {
     group: 'network',
     docs: 'Addresses to listen on for HTTP, written as in bind.',
   }),
-  'http-names': words([], {
+  'http-names': textList([], {
     group: 'network',
     docs:
       'Extra host names by which browsers may reach the console, such as that of a proxy. The names of this ' +
@@ -547,7 +547,7 @@ const cluster = {
     group: 'cluster',
     docs: "TCP port for the other nodes; 0: this node's port in peers, otherwise port + 10000.",
   }),
-  'peer-bind': words(['127.0.0.1'], {
+  'peer-bind': textList(['127.0.0.1'], {
     group: 'cluster',
     docs: 'Address to listen on for the other nodes; *: all of IPv4 and IPv6. Any address but loopback needs a cluster-secret.',
   }),

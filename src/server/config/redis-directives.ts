@@ -110,16 +110,16 @@ export type Fate = { readonly kind: 'passed over' | 'unknown' } | { readonly kin
 /** Names of Redis's directives that Holdfast lacks, and that a file may have all the same. */
 export const passedOverNames = (): string[] => [...MEANINGLESS, ...Object.keys(REFUSED)];
 
-export function fateOf(name: string, words: readonly string[]): Fate {
+export function fateOf(name: string, args: readonly string[]): Fate {
   const lower = name.toLowerCase();
   if (MEANINGLESS.has(lower)) return { kind: 'passed over' };
   const refusal = Object.hasOwn(REFUSED, lower) ? REFUSED[lower] : undefined;
   if (refusal === undefined) return { kind: 'unknown' };
-  return refusal.unless.test(words.join(' ').toLowerCase())
+  return refusal.unless.test(args.join(' ').toLowerCase())
     ? { kind: 'passed over' }
     : { kind: 'refused', why: refusal.why };
 }
 
-export function isAlsoTaken(name: DirectiveName, words: readonly string[]): boolean {
-  return ALSO_TAKEN[name]?.test(words.join(' ').toLowerCase()) === true;
+export function isAlsoTaken(name: DirectiveName, args: readonly string[]): boolean {
+  return ALSO_TAKEN[name]?.test(args.join(' ').toLowerCase()) === true;
 }

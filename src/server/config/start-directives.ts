@@ -1,5 +1,5 @@
 // Directives by which `holdfast start` founds a cluster.
-import { bool, int, text, words } from './config-kinds.ts';
+import { bool, int, text, textList } from './config-kinds.ts';
 
 export const startDirectives = {
   'cluster-name': text('', {
@@ -22,7 +22,7 @@ export const startDirectives = {
       'yes: if all members are empty, holdfast start restores the newest backup. Writes that were not archived are ' +
       'lost. Set it only where no earlier instance of the cluster can still run.',
   }),
-  'restore-to-moment': words([], {
+  'restore-to-moment': textList([], {
     group: 'cluster',
     docs:
       'The id of a cluster, and a time or a log entry: holdfast start replaces that cluster by a new one that begins ' +
@@ -30,7 +30,7 @@ export const startDirectives = {
       'set. It is your word that no other member of the old cluster will run again. With ignore-checkpoints as its ' +
       'last word, the restore goes past checkpoints that its replay does not match.',
   }),
-  'restore-from-survivor': words([], {
+  'restore-from-survivor': textList([], {
     group: 'cluster',
     docs:
       'The id of a cluster, the name of a member, and optionally a time or a log entry: like restore-to-moment, but ' +

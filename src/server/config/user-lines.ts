@@ -8,10 +8,10 @@ import { tooManyRules, tooManyUsers, USERS_MAX } from '../../commands/acl/users.
 import type { CommandTable } from '../../commands/table.ts';
 import { bytesOf, fileText, LINE_END } from './config-text.ts';
 
-/** Words in latin1, and their place. */
+/** Arguments in latin1, and their place. */
 export interface GivenUser {
   readonly where: string;
-  readonly words: readonly string[];
+  readonly args: readonly string[];
 }
 
 export interface ReadUsers {
@@ -25,7 +25,7 @@ export function readUsers(given: readonly GivenUser[], firstRules: readonly stri
   const names = CommandNames.of(table);
   const known = new Set<string>();
   const mistakes: string[] = [];
-  const lines = given.map(({ where, words: [, name = '', ...rules] }) => {
+  const lines = given.map(({ where, args: [, name = '', ...rules] }) => {
     if (name === '' || hasSpaces(name)) mistakes.push(`${where}: username '${name}' contains invalid characters.`);
     else if (known.has(name)) mistakes.push(`${where}: WARNING: Duplicate user '${name}' found.`);
     known.add(name);
@@ -68,12 +68,12 @@ export function readUserFile(
     .toString('latin1')
     .split(LINE_END)
     .forEach((line, i) => {
-      const words = line.split(/[ \t]+/).filter((word) => word !== '');
-      if (words.length === 0 || words[0]!.startsWith('#')) return;
+      const args = line.split(/[ \t]+/).filter((arg) => arg !== '');
+      if (args.length === 0 || args[0]!.startsWith('#')) return;
       const where = `${file}:${i + 1}`;
-      if (words[0] !== 'user' || words.length < 2)
+      if (args[0] !== 'user' || args.length < 2)
         mistakes.push(`${where}: should start with user keyword followed by the username.`);
-      else given.push({ where, words });
+      else given.push({ where, args });
     });
   const read = readUsers(given, firstRules, table);
   return { lines: read.lines, mistakes: [...mistakes, ...read.mistakes] };

@@ -3,7 +3,7 @@ import type { CommandDeclaration } from '../../commands/declaration.ts';
 import type { CommandTable } from '../../commands/table.ts';
 import type { Args } from '../../resp/args.ts';
 import { argsOf } from './json-replies.ts';
-import type { Words } from './local-client.ts';
+import type { ArgList } from './local-client.ts';
 
 /** Commands that change the connection, which all pages of a login share, or don't have one reply in order. */
 const ALONE = new Set([
@@ -22,8 +22,8 @@ const ALONE = new Set([
 ]);
 
 /** Returns why the console refuses a command, if it does. `noWrites` says why it may not write, if it may not. */
-export function commandError(table: CommandTable, words: Words, noWrites: string | undefined): string | undefined {
-  const args = argsOf(words);
+export function commandError(table: CommandTable, command: ArgList, noWrites: string | undefined): string | undefined {
+  const args = argsOf(command);
   const spec = table.lookup(args);
   if (spec === undefined) return undefined;
   const name = table.fullName(spec);

@@ -11,9 +11,9 @@ import { commandError } from './command-guard.ts';
 import { requestError, SAFE_HEADERS } from './guards.ts';
 import { History, type HistoryFile } from './history.ts';
 import { type HotKeysHost, watchHotKeys } from './hot-keys.ts';
-import { jsonOf, wordsOf } from './json-replies.ts';
+import { jsonOf, commandFromJson } from './json-replies.ts';
 import { KeyHistory, type StartReplay } from './key-history.ts';
-import type { Words } from './local-client.ts';
+import type { ArgList } from './local-client.ts';
 import { type Login, Logins, type Seen } from './logins.ts';
 import { SAMPLE_FIELDS } from './samples.ts';
 import { slowCommands } from './slow-commands.ts';
@@ -66,7 +66,7 @@ export interface ConsoleOptions {
 interface Question {
   readonly db: number;
   readonly write: boolean;
-  readonly commands: readonly Words[];
+  readonly commands: readonly ArgList[];
   /** Value shown before: the commands run only if it is unchanged. */
   readonly seen: Seen | undefined;
 }
@@ -275,7 +275,7 @@ export class Console implements HttpApp {
     const { table } = this.#options.server;
     const noWrites = this.#readOnly ?? (write ? undefined : NOT_ALLOWED);
     const errors = [
-      ...commands.map((words) => commandError(table, words, noWrites)),
+      ...commands.map((args) => commandError(table, args, noWrites)),
       seen && commandError(table, seen.read, NOT_ALLOWED),
     ];
     const error = errors.find((one) => one !== undefined);
@@ -297,24 +297,24 @@ function questionOf(body: Readonly<Record<string, unknown>> | undefined): Questi
   const { commands, db = 0, seen, write = false } = body ?? {};
   if (!Array.isArray(commands) || commands.length === 0 || commands.length > COMMANDS_MAX)
     return `A request must have 1 to ${COMMANDS_MAX} commands.`;
-  const words = commands.map(wordsOf);
-  if (!words.every((one) => one !== undefined)) return 'A command must be a list of strings.';
+  const parsed = commands.map(commandFromJson);
+  if (!parsed.every((one) => one !== undefined)) return 'A command must be a list of strings.';
   if (typeof db !== 'number' || !Number.isInteger(db) || db < 0) return 'A database must be a whole number.';
   const known = seen === undefined ? undefined : seenOf(seen);
   return known === null
     ? 'A precondition must be a key, a read command, and its reply.'
-    : { db, write: write === true, commands: words, seen: known };
+    : { db, write: write === true, commands: parsed, seen: known };
 }
 
 /** Returns null for an invalid value. */
 function seenOf(json: unknown): Seen | null {
   const { key, read, reply } = typeof json === 'object' && json !== null ? (json as Record<string, unknown>) : {};
-  const [name] = wordsOf([key]) ?? [];
-  const words = wordsOf(read);
+  const [name] = commandFromJson([key]) ?? [];
+  const args = commandFromJson(read);
   const text = JSON.stringify(reply);
-  return name === undefined || words === undefined || reply === undefined
+  return name === undefined || args === undefined || reply === undefined
     ? null
-    : { key: name, read: words, isSame: (now) => JSON.stringify(jsonOf(now)) === text };
+    : { key: name, read: args, isSame: (now) => JSON.stringify(jsonOf(now)) === text };
 }
 
 function objectOf(body: Uint8Array): Readonly<Record<string, unknown>> | undefined {

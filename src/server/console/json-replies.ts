@@ -5,7 +5,7 @@ import { Args } from '../../resp/args.ts';
 import { commandFrame } from '../../resp/frame.ts';
 import { parseRequestInto } from '../../resp/multibulk.ts';
 import type { RespValue } from '../../resp/reply-parser.ts';
-import type { Words } from './local-client.ts';
+import type { ArgList } from './local-client.ts';
 
 export type JsonReply =
   string | number | boolean | null | { readonly base64: string } | { readonly error: string } | readonly JsonReply[];
@@ -56,23 +56,23 @@ export function jsonOf(reply: RespValue): JsonReply {
 }
 
 /** Returns the command as the node's own decoder would. */
-export function argsOf(words: Words): Args {
+export function argsOf(command: ArgList): Args {
   const args = new Args();
-  const frame = commandFrame(words.map((word) => (typeof word === 'string' ? Buffer.from(word, 'utf8') : word)));
+  const frame = commandFrame(command.map((arg) => (typeof arg === 'string' ? Buffer.from(arg, 'utf8') : arg)));
   assert(parseRequestInto(args, frame, 0, frame.length), 'a command that was just encoded must parse');
   return args;
 }
 
 /** Returns undefined if the value is not a command. */
-export function wordsOf(json: unknown): Words | undefined {
+export function commandFromJson(json: unknown): ArgList | undefined {
   if (!Array.isArray(json) || json.length === 0) return undefined;
-  const words: (string | Uint8Array)[] = [];
-  for (const word of json as readonly unknown[]) {
-    if (typeof word === 'string') words.push(word);
-    else if (typeof word === 'number' && Number.isFinite(word)) words.push(String(word));
-    else if (typeof word === 'object' && word !== null && 'base64' in word && typeof word.base64 === 'string')
-      words.push(Buffer.from(word.base64, 'base64'));
+  const command: (string | Uint8Array)[] = [];
+  for (const arg of json as readonly unknown[]) {
+    if (typeof arg === 'string') command.push(arg);
+    else if (typeof arg === 'number' && Number.isFinite(arg)) command.push(String(arg));
+    else if (typeof arg === 'object' && arg !== null && 'base64' in arg && typeof arg.base64 === 'string')
+      command.push(Buffer.from(arg.base64, 'base64'));
     else return undefined;
   }
-  return words;
+  return command;
 }

@@ -6,8 +6,8 @@ import { isCount } from '../../base/checks.ts';
 import { errorText } from '../../base/errors.ts';
 import { denialOf, scopeIn } from '../../commands/acl/denials.ts';
 import type { ServerHost } from '../host.ts';
-import { argsOf, wordsOf } from './json-replies.ts';
-import type { Words } from './local-client.ts';
+import { argsOf, commandFromJson } from './json-replies.ts';
+import type { ArgList } from './local-client.ts';
 import type { Login } from './logins.ts';
 
 interface PastKey {
@@ -75,8 +75,8 @@ const failure = (status: number, error: string): Answer => [status, { error }];
 const EXISTS = failure(409, 'A key of that name exists now. Nothing was written.');
 
 function bytesOf(json: unknown): Uint8Array | undefined {
-  const [word] = wordsOf([json]) ?? [];
-  return typeof word === 'string' ? Buffer.from(word) : word;
+  const [key] = commandFromJson([json]) ?? [];
+  return typeof key === 'string' ? Buffer.from(key) : key;
 }
 
 export class KeyHistory {
@@ -171,9 +171,9 @@ export class KeyHistory {
     return refused === undefined ? undefined : failure(403, refused);
   }
 
-  #refusal({ account }: Login, words: Words, db: number): string | undefined {
+  #refusal({ account }: Login, command: ArgList, db: number): string | undefined {
     const { engine, table } = this.#server;
-    const args = argsOf(words);
+    const args = argsOf(command);
     return denialOf(account, table, table.lookup(args)!, args, 'toplevel', scopeIn(engine.machine, db))?.text;
   }
 }

@@ -12,7 +12,7 @@ import { ReplyParser, type RespValue } from '../../resp/reply-parser.ts';
 /** Limit for a batch's replies. A page shows some hundred lines. */
 export const ANSWER_BYTES_MAX = 8 * MiB;
 
-export type Words = ReadonlyArray<string | Uint8Array>;
+export type ArgList = ReadonlyArray<string | Uint8Array>;
 
 interface Batch {
   readonly count: number;
@@ -58,12 +58,12 @@ export class LocalClient implements ClientSocket {
   }
 
   /** Returns the replies in order, errors included. Rejects if the connection ends first. */
-  ask(commands: readonly Words[]): Promise<readonly RespValue[]> {
+  ask(commands: readonly ArgList[]): Promise<readonly RespValue[]> {
     return new Promise((resolve, reject) => {
       assert(commands.length > 0, 'at least one command must be given');
       this.#batches.push({ count: commands.length, replies: [], bytes: 0, resolve, reject });
       if (this.closing || this.isDeaf) this.#fail();
-      else this.#send(Buffer.concat(commands.map((words) => commandFrame(words.map(bytesOf)))));
+      else this.#send(Buffer.concat(commands.map((args) => commandFrame(args.map(bytesOf)))));
     });
   }
 
@@ -133,5 +133,4 @@ export class LocalClient implements ClientSocket {
   }
 }
 
-const bytesOf = (word: string | Uint8Array): Uint8Array =>
-  typeof word === 'string' ? Buffer.from(word, 'utf8') : word;
+const bytesOf = (arg: string | Uint8Array): Uint8Array => (typeof arg === 'string' ? Buffer.from(arg, 'utf8') : arg);

@@ -5,7 +5,7 @@ import type { HttpRequest } from '../../base/interfaces/http.ts';
 import type { RespValue } from '../../resp/reply-parser.ts';
 import type { ServerHost } from '../host.ts';
 import type { SessionView } from '../sessions/session-view.ts';
-import { LocalClient, type Words } from './local-client.ts';
+import { LocalClient, type ArgList } from './local-client.ts';
 
 type Host = Pick<ServerHost, 'accounts' | 'monotonicMs' | 'options' | 'sessions'>;
 
@@ -53,14 +53,14 @@ export class Login {
   }
 
   /** Runs commands with no others between them. If the database is refused, none runs, and each gets that error. */
-  ask(commands: readonly Words[], db = 0): Promise<readonly RespValue[]> {
+  ask(commands: readonly ArgList[], db = 0): Promise<readonly RespValue[]> {
     return this.#inTurn(db, commands, (client) => client.ask(commands));
   }
 
   /** Runs commands as one transaction if the value is unchanged; otherwise returns undefined. */
   askIfSeen(
     { key, read, isSame }: Seen,
-    commands: readonly Words[],
+    commands: readonly ArgList[],
     db: number,
   ): Promise<readonly RespValue[] | undefined> {
     return this.#inTurn<readonly RespValue[] | undefined>(db, commands, async (client) => {
@@ -78,7 +78,7 @@ export class Login {
 
   #inTurn<Result>(
     db: number,
-    commands: readonly Words[],
+    commands: readonly ArgList[],
     ask: (client: LocalClient) => Promise<Result>,
   ): Promise<Result | readonly RespValue[]> {
     const answer = this.#turn.then(async () => {
@@ -117,8 +117,8 @@ export class Login {
 }
 
 export interface Seen {
-  readonly key: Words[number];
-  readonly read: Words;
+  readonly key: ArgList[number];
+  readonly read: ArgList;
   readonly isSame: (reply: RespValue) => boolean;
 }
 

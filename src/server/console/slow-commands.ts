@@ -14,18 +14,18 @@ export interface SlowCommand {
 }
 
 /** A login that fails leaves its connection without the name. */
-const isOwnLogin = (words: readonly string[]): boolean => words[0] === 'HELLO' && words.at(-1) === CLIENT_NAME;
+const isOwnLogin = (args: readonly string[]): boolean => args[0] === 'HELLO' && args.at(-1) === CLIENT_NAME;
 
 /** Returns them newest first. */
 export function slowCommands(log: CommandLogApi): SlowCommand[] {
   return log
     .newest(log.length)
-    .filter(({ name, words }) => name !== CLIENT_NAME && !isOwnLogin(words))
+    .filter(({ name, args }) => name !== CLIENT_NAME && !isOwnLogin(args))
     .slice(0, SLOW_COMMANDS_MAX)
-    .map(({ addr, amount, atSeconds, name, words }) => ({
+    .map(({ addr, amount, atSeconds, name, args }) => ({
       atSeconds,
       us: amount,
-      words: words.map((word) => textOrBytes(Buffer.from(word, 'latin1'))),
+      words: args.map((arg) => textOrBytes(Buffer.from(arg, 'latin1'))),
       address: addr,
       name,
     }));

@@ -20,11 +20,9 @@ export function shownText(latin1: string): string {
 }
 
 /** Returns as many names and rules as a line has room for, with passwords masked. */
-function shownWords(words: readonly string[]): string[] {
-  const shown = words
-    .slice(0, SHOWN_COUNT_MAX)
-    .map((word) => (/^[><#!]/.test(word) ? `${word[0]}***` : shownText(word)));
-  return words.length > SHOWN_COUNT_MAX ? [...shown, `... (${words.length - SHOWN_COUNT_MAX} more)`] : shown;
+function shownArgs(args: readonly string[]): string[] {
+  const shown = args.slice(0, SHOWN_COUNT_MAX).map((arg) => (/^[><#!]/.test(arg) ? `${arg[0]}***` : shownText(arg)));
+  return args.length > SHOWN_COUNT_MAX ? [...shown, `... (${args.length - SHOWN_COUNT_MAX} more)`] : shown;
 }
 
 export class Auditor {
@@ -53,15 +51,15 @@ export class Auditor {
     this.record(session, user, { event: 'writer', name: shownText(name), boot, sequence });
   }
 
-  recordUsers(session: SessionApi, user: string, [, subcommand = '', ...words]: readonly string[]): void {
+  recordUsers(session: SessionApi, user: string, [, subcommand = '', ...args]: readonly string[]): void {
     const command = `ACL ${subcommand.toUpperCase()}`;
     const names =
       command === 'ACL LOAD'
-        ? words.map((line) => line.split(' ')[1]!)
+        ? args.map((line) => line.split(' ')[1]!)
         : command === 'ACL SETUSER'
-          ? words.slice(0, 1)
-          : words;
-    const rules = command === 'ACL SETUSER' ? { rules: shownWords(words.slice(1)) } : {};
-    this.record(session, user, { event: 'users', command, names: shownWords(names), ...rules });
+          ? args.slice(0, 1)
+          : args;
+    const rules = command === 'ACL SETUSER' ? { rules: shownArgs(args.slice(1)) } : {};
+    this.record(session, user, { event: 'users', command, names: shownArgs(names), ...rules });
   }
 }

@@ -46,18 +46,18 @@ export class CommandLog implements CommandLogApi {
 }
 
 /** Returns the first arguments in latin1, long ones cut. `hidden`: arguments that no log may show. */
-export function keptWords(args: Args, hidden: ReadonlySet<number>): string[] {
+export function keptArgs(args: Args, hidden: ReadonlySet<number>): string[] {
   const { count } = args;
   const shown = count > ARGUMENTS_MAX ? ARGUMENTS_MAX - 1 : count;
-  const words: string[] = [];
+  const kept: string[] = [];
   for (let i = 0; i < shown; i++) {
     const bytes = args.length(i);
-    if (hidden.has(i)) words.push('(redacted)');
-    else if (bytes <= ARGUMENT_BYTES_MAX) words.push(args.latin1(i));
-    else words.push(`${startOf(args, i)}... (${bytes - ARGUMENT_BYTES_MAX} more bytes)`);
+    if (hidden.has(i)) kept.push('(redacted)');
+    else if (bytes <= ARGUMENT_BYTES_MAX) kept.push(args.latin1(i));
+    else kept.push(`${startOf(args, i)}... (${bytes - ARGUMENT_BYTES_MAX} more bytes)`);
   }
-  if (shown < count) words.push(`... (${count - shown} more arguments)`);
-  return words;
+  if (shown < count) kept.push(`... (${count - shown} more arguments)`);
+  return kept;
 }
 
 function startOf(args: Args, i: number): string {

@@ -13,7 +13,7 @@ import { secretsOf } from '../config/secrets.ts';
 import type { CommandWatcher, ServerHost } from '../host.ts';
 import { push } from '../pubsub/client-feeds.ts';
 import { Monitors } from '../sessions/monitors.ts';
-import { CommandLog, keptWords, requestBytesOf } from './command-log.ts';
+import { CommandLog, keptArgs, requestBytesOf } from './command-log.ts';
 import { HotKeys } from './hot-keys.ts';
 import { LatencyEvents } from './latency-events.ts';
 import { SlotUsage } from './slot-usage.ts';
@@ -139,10 +139,10 @@ export class CommandWatch implements CommandWatcher {
     const isSlow = hasEnded && elapsedMs >= this.leastMs;
     const session = isLargeRequest || isLargeReply || isSlow ? this.#server.sessions.get(sessionId) : undefined;
     if (session === undefined) return;
-    const words = (): readonly string[] => keptWords(args, secretsOf(command, args));
-    if (isSlow && !this.#heldUp.has(session)) this.#noteTime(session, command, words, elapsedMs);
-    if (isLargeRequest) this.#log('large-request', session, command, words, requestBytes);
-    if (isLargeReply) this.#log('large-reply', session, command, words, replyBytes);
+    const kept = (): readonly string[] => keptArgs(args, secretsOf(command, args));
+    if (isSlow && !this.#heldUp.has(session)) this.#noteTime(session, command, kept, elapsedMs);
+    if (isLargeRequest) this.#log('large-request', session, command, kept, requestBytes);
+    if (isLargeReply) this.#log('large-reply', session, command, kept, replyBytes);
   }
 
   #recordUse(context: CommandContext, elapsedMs: number, requestBytes: number, replyBytes: number): void {
@@ -161,36 +161,36 @@ export class CommandWatch implements CommandWatcher {
     });
   }
 
-  #noteTime(session: SessionApi, command: CommandDeclaration, words: () => readonly string[], elapsedMs: number): void {
+  #noteTime(session: SessionApi, command: CommandDeclaration, kept: () => readonly string[], elapsedMs: number): void {
     this.latency.took(command.flags.includes('fast') ? 'fast-command' : 'command', elapsedMs);
     const tookUs = Math.floor(elapsedMs * 1000);
     if (tookUs >= orNever(this.#server.options.config.values['slowlog-log-slower-than']))
-      this.#log('slow', session, command, words, tookUs);
+      this.#log('slow', session, command, kept, tookUs);
   }
 
   #log(
     type: CommandLogType,
     session: SessionApi,
     command: CommandDeclaration,
-    words: () => readonly string[],
+    kept: () => readonly string[],
     amount: number,
   ): void {
     if (command.flags.includes('skip_slowlog')) return;
     if (type === 'slow') this.#server.stats.countSlow(command, amount);
     const atSeconds = Math.floor(this.#server.options.clock.wallMs() / 1000);
-    this.logs[type].add({ atSeconds, amount, words: words(), addr: session.info.addr, name: session.name });
+    this.logs[type].add({ atSeconds, amount, args: kept(), addr: session.info.addr, name: session.name });
   }
 
   // --- WatchApi
 
   holdsUp({ args, command, session }: Parameters<WatchApi['holdsUp']>[0]): () => void {
     assert(command !== undefined, 'a command must be running');
-    const words = keptWords(args, secretsOf(command, args));
+    const kept = keptArgs(args, secretsOf(command, args));
     const startMs = this.#server.monotonicMs();
     this.#heldUp.add(session);
     return () => {
       this.#heldUp.delete(session);
-      this.#noteTime(session, command, () => words, this.#server.monotonicMs() - startMs);
+      this.#noteTime(session, command, () => kept, this.#server.monotonicMs() - startMs);
     };
   }
 

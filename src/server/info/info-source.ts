@@ -227,7 +227,7 @@ export interface InfoSource {
   readonly cpu: InfoCpu;
   readonly raft: InfoRaft;
   readonly replicas: readonly StockReplica[];
-  /** Error replies by their first word. */
+  /** Error replies by their prefix. */
   readonly errors: ReadonlyMap<string, number>;
   readonly commands: readonly InfoCommandStat[];
   /** Includes empty databases. */

@@ -3,11 +3,11 @@ import { SLOTS } from '../../commands/cluster/slots.ts';
 import type { SlotUsageApi } from '../../commands/server/watching.ts';
 import { type CommandUse, slotOfUse, type Usage } from './usage.ts';
 
-/** `word` enables the metric in cluster-slot-stats-enabled. */
+/** `keyword` enables the metric in cluster-slot-stats-enabled. */
 const METRICS = [
-  { name: 'cpu-usec', word: 'cpu', field: 'us' },
-  { name: 'network-bytes-in', word: 'net', field: 'requestBytes' },
-  { name: 'network-bytes-out', word: 'net', field: 'replyBytes' },
+  { name: 'cpu-usec', keyword: 'cpu', field: 'us' },
+  { name: 'network-bytes-in', keyword: 'net', field: 'requestBytes' },
+  { name: 'network-bytes-out', keyword: 'net', field: 'replyBytes' },
 ] as const;
 
 export class SlotUsage implements SlotUsageApi {
@@ -19,9 +19,9 @@ export class SlotUsage implements SlotUsageApi {
     this.#usage = usage;
   }
 
-  /** Takes the words of cluster-slot-stats-enabled. Metrics that stay enabled keep their sums. */
-  enable(words: readonly string[]): void {
-    const enabled = METRICS.filter(({ word }) => words.includes(word) || words.includes('yes'));
+  /** Takes the keywords of cluster-slot-stats-enabled. Metrics that stay enabled keep their sums. */
+  enable(args: readonly string[]): void {
+    const enabled = METRICS.filter(({ keyword }) => args.includes(keyword) || args.includes('yes'));
     this.metrics = new Map(enabled.map(({ name }) => [name, this.metrics.get(name) ?? new Float64Array(SLOTS)]));
     this.#stop?.();
     this.#stop = enabled.length === 0 ? undefined : this.#usage.observe((use) => this.#add(use));

@@ -157,7 +157,7 @@ export class Stats {
   evictions = 0;
   /** Reads that met an expired key and had it deleted. */
   expiredReads = 0;
-  /** Error replies by their first word. Scripts choose their errors freely, so length and number are limited. */
+  /** Error replies by their prefix. Scripts choose their errors freely, so length and number are limited. */
   readonly errorCodes = new Map<string, number>();
   readonly #byCommand = new Map<CommandDeclaration, CommandStat>();
   /** Last answer of `ofCommand`, which is asked several times for each command. */
@@ -179,12 +179,12 @@ export class Stats {
   countError(text: string): void {
     this.errors++;
     const space = text.slice(0, ERROR_CODE_CHARS_MAX + 1).indexOf(' ');
-    const word = space < 0 ? 'ERR' : text.slice(0, space);
-    const known = this.errorCodes.get(word);
-    if (known !== undefined) return void this.errorCodes.set(word, known + 1);
-    // Copy the word: a slice would keep the whole text in memory.
+    const prefix = space < 0 ? 'ERR' : text.slice(0, space);
+    const known = this.errorCodes.get(prefix);
+    if (known !== undefined) return void this.errorCodes.set(prefix, known + 1);
+    // Copy the prefix: a slice would keep the whole text in memory.
     const code =
-      this.errorCodes.size < ERROR_CODES_MAX ? Buffer.from(word, 'latin1').toString('latin1') : MORE_ERROR_CODES;
+      this.errorCodes.size < ERROR_CODES_MAX ? Buffer.from(prefix, 'latin1').toString('latin1') : MORE_ERROR_CODES;
     this.errorCodes.set(code, (this.errorCodes.get(code) ?? 0) + 1);
   }
 

@@ -3,8 +3,8 @@
 import type { OperationalError } from '../../base/errors.ts';
 import type { RespValue } from '../../resp/reply-parser.ts';
 
-/** Word of a command. */
-export type Word = string | number | Uint8Array;
+/** Argument of a command. */
+export type Arg = string | number | Uint8Array;
 
 export interface Connection {
   readonly address: string;
@@ -16,7 +16,7 @@ export interface Connection {
    * Calls back once, later, and in the order of the calls: with the reply, which may be an error reply, or with the
    * reason why the connection could not be made, was lost, or was silent for too long.
    */
-  ask(words: readonly Word[], done: (reply: RespValue | OperationalError) => void): void;
+  ask(args: readonly Arg[], done: (reply: RespValue | OperationalError) => void): void;
   /** Replaces `silenceMsMax` from now on. */
   limitSilence(ms: number): void;
   close(): void;

@@ -96,9 +96,9 @@ export class KeyCopy implements StreamReader {
 
   #cut({ db, parts }: LargeKey): Uint8Array {
     try {
-      const words = parts.next();
-      if (words === undefined) this.#pass();
-      return unitBytes(words === undefined || words === PAUSE ? [] : [{ db, frame: commandFrame(words) }]);
+      const args = parts.next();
+      if (args === undefined) this.#pass();
+      return unitBytes(args === undefined || args === PAUSE ? [] : [{ db, frame: commandFrame(args) }]);
     } catch (thrown) {
       this.close();
       throw thrown;
@@ -143,7 +143,7 @@ export class KeyCopy implements StreamReader {
     const to = { kind: 'holdfast', machineVersion: this.#host.engine.machine.version, id: 'copy' } as const;
     const key = keyAt(keyspace, h);
     if (!goesInParts(keyspace, h, to)) {
-      for (const words of wholeKeyCommands(keyspace, key, to)) this.#put({ db, frame: commandFrame(words) }, isChange);
+      for (const args of wholeKeyCommands(keyspace, key, to)) this.#put({ db, frame: commandFrame(args) }, isChange);
       return;
     }
     if (this.#open.length > 0) this.#endPage();

@@ -6,7 +6,7 @@ export interface Frames {
   of(protocol: 2 | 3): Uint8Array;
 }
 
-export function messageFrames(words: readonly (string | Uint8Array)[]): Frames {
+export function messageFrames(args: readonly (string | Uint8Array)[]): Frames {
   const made: (Uint8Array | undefined)[] = [];
-  return { of: (protocol) => (made[protocol] ??= frameOf(protocol === 3 ? '>' : '*', words)) };
+  return { of: (protocol) => (made[protocol] ??= frameOf(protocol === 3 ? '>' : '*', args)) };
 }

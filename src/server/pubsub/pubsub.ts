@@ -160,9 +160,9 @@ export class PubSub<S extends SessionApi & Subscriber> implements PubSubApi {
    * Publishes a batch of another cluster: channels and messages in turn. An empty batch says that earlier ones were
    * lost; only builds that report can read that.
    */
-  relay(words: readonly Uint8Array[], relayed: Relayed | undefined): void {
-    if (words.length === 0) this.#publish('lost', NO_BYTES, NO_BYTES, relayed);
-    for (let i = 0; i < words.length; i += 2) this.#publish('channel', words[i]!, words[i + 1]!, relayed);
+  relay(args: readonly Uint8Array[], relayed: Relayed | undefined): void {
+    if (args.length === 0) this.#publish('lost', NO_BYTES, NO_BYTES, relayed);
+    for (let i = 0; i < args.length; i += 2) this.#publish('channel', args[i]!, args[i + 1]!, relayed);
   }
 
   /** Calls back once the batch just relayed is delivered, as PUBLISH would answer. */

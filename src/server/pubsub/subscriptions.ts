@@ -133,8 +133,8 @@ export class Subscriptions<S extends Subscriber> {
   /** Sends the message to each subscriber, those of the channel first, as in Redis. Returns the number of messages. */
   deliver(kind: PublicationKind, channel: Uint8Array, message: Uint8Array, to: Delivery<S>): number {
     let sent = 0;
-    const send = (clients: ReadonlySet<S>, words: readonly (string | Uint8Array)[]): void => {
-      const frames = messageFrames(words);
+    const send = (clients: ReadonlySet<S>, args: readonly (string | Uint8Array)[]): void => {
+      const frames = messageFrames(args);
       for (const client of clients) to.push(client, frames.of(client.protocol));
       sent += clients.size;
     };

@@ -4,8 +4,8 @@
 // What must hold: nothing here influences the state. A reported change is valid only until the next one.
 import type { CommandContext } from '../../commands/context.ts';
 import type { ChangedKey, ExpiryJudge } from '../../commands/effects/changed-keys.ts';
-import { Audience, type Effects, isFor, type Word } from '../../commands/effects/effects.ts';
-import { wordsOf } from '../../commands/effects/propagation.ts';
+import { Audience, type Effects, isFor, type Arg } from '../../commands/effects/effects.ts';
+import { argList } from '../../commands/effects/propagation.ts';
 import { Args } from '../../resp/args.ts';
 import { parseMultibulk } from '../../resp/multibulk.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
@@ -19,7 +19,7 @@ export interface KeyChange {
   /** Latin1; undefined: databases were emptied or swapped. */
   readonly name: string | undefined;
   /** Command with the same effect. For a key that was replaced as a whole, the command that did it. */
-  readonly words: readonly Word[];
+  readonly args: readonly Arg[];
   /** Name of the client's command, or EXPIRED, EVICTED, ARRIVED or DEPARTED. */
   readonly cause: string;
   /** Key after the change; 0: deleted. */
@@ -55,25 +55,25 @@ export class KeyChangeListener extends EffectStream {
 
   readonly #onEffects = (effects: Effects, { args, db, slots }: CommandContext): void => {
     const { all, areDatabases, expired } = effects.keys;
-    const notify = (key: ChangedKey, words: readonly Word[], cause: string): void =>
-      this.#notify({ db: key.db, name: key.name, words, cause, after: key.handle });
+    const notify = (key: ChangedKey, command: readonly Arg[], cause: string): void =>
+      this.#notify({ db: key.db, name: key.name, args: command, cause, after: key.handle });
     const cause = effects.cause?.toUpperCase() ?? this.#sent;
     for (const key of expired) notify(key, ['DEL', key.name], slots.isForeign(key.name) ? 'DEPARTED' : 'EXPIRED');
     if (areDatabases) {
       const number = args.is(0, 'FLUSHDB') ? db.number : undefined;
-      return this.#notify({ db: number, name: undefined, words: wordsOf(args), cause, after: 0 });
+      return this.#notify({ db: number, name: undefined, args: argList(args), cause, after: 0 });
     }
     for (const command of effects.commands.slice(0, effects.count)) {
       if (!isFor(command, Audience.feed)) continue;
       parseMultibulk(this.#args, effects.frames.bytes, command.start, command.end, Infinity, Infinity);
-      notify(command.key!, wordsOf(this.#args), cause);
+      notify(command.key!, argList(this.#args), cause);
     }
     for (const key of all) {
       if ((key.wholeFor & Audience.feed) === 0) continue;
       if (slots.isForeign(key.name))
-        for (const words of wholeKeyCommands(effects.keyspace, key, { kind: 'redis' }))
-          notify(key, words, key.isGone ? 'DEPARTED' : 'ARRIVED');
-      else notify(key, effects.cause === undefined ? wordsOf(args) : ['DEL', key.name], cause);
+        for (const command of wholeKeyCommands(effects.keyspace, key, { kind: 'redis' }))
+          notify(key, command, key.isGone ? 'DEPARTED' : 'ARRIVED');
+      else notify(key, effects.cause === undefined ? argList(args) : ['DEL', key.name], cause);
     }
   };
 }

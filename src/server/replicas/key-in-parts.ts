@@ -3,7 +3,7 @@
 // What must hold: the commands create the key as it was when this was made. So its later changes must follow the last.
 import type { OpenSpill } from '../../base/interfaces/spill-file.ts';
 import { MiB } from '../../base/limits.ts';
-import type { Word } from '../../commands/effects/effects.ts';
+import type { Arg } from '../../commands/effects/effects.ts';
 import { PAUSE } from '../../commands/parts/part.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { PinnedKey } from '../../store/rdb/pinned-key.ts';
@@ -12,11 +12,11 @@ import { type HoldfastReceiver, type NamedKey, partCommands, trailerCommands } f
 /** Size of a slice of the check: a few milliseconds, since each slice may cost a round trip. */
 const CHECK_BYTES = MiB;
 
-type Words = readonly Word[];
+type ArgList = readonly Arg[];
 
 export class KeyInParts {
   readonly #pinned: PinnedKey;
-  readonly #commands: Iterator<Words, void>;
+  readonly #commands: Iterator<ArgList, void>;
 
   /** The key must be one that `goesInParts`. */
   constructor(keyspace: Keyspace, { name, handle }: NamedKey, to: HoldfastReceiver, openSpill: OpenSpill | undefined) {
@@ -24,7 +24,7 @@ export class KeyInParts {
     this.#commands = this.#cut(keyspace, { name, handle: this.#pinned.read((h) => h) }, to);
   }
 
-  *#cut(keyspace: Keyspace, key: NamedKey, to: HoldfastReceiver): Generator<Words, void> {
+  *#cut(keyspace: Keyspace, key: NamedKey, to: HoldfastReceiver): Generator<ArgList, void> {
     const install = yield* partCommands(keyspace, key, to.id, to.partBytes);
     for (const slices = this.#pinned.check(key.handle, CHECK_BYTES); slices.next().done !== true;) yield PAUSE;
     yield install;
@@ -32,7 +32,7 @@ export class KeyInParts {
   }
 
   /** Works for a few milliseconds. Returns the next command, or PAUSE if there is none yet; undefined at the end. */
-  next(): Words | undefined {
+  next(): ArgList | undefined {
     const next = this.#pinned.read(() => this.#commands.next());
     if (next.done !== true) return next.value;
     this.close();

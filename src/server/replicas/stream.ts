@@ -165,8 +165,8 @@ export class ReplicaStream implements EffectListener {
         throw new Error('a changed value is too large to be sent to a replica');
       const to: KeyReceiver =
         audience === Audience.redis ? { kind: 'redis' } : { kind: 'holdfast', machineVersion, id: 'change' };
-      for (const words of wholeKeyCommands(keyspace, key, to))
-        this.#gather(subscription, { db: key.db, frame: commandFrame(words) });
+      for (const args of wholeKeyCommands(keyspace, key, to))
+        this.#gather(subscription, { db: key.db, frame: commandFrame(args) });
       endKey();
     };
     const command: EffectSink['command'] = (db, { bytes }, start, end) => {

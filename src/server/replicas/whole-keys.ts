@@ -1,7 +1,7 @@
 // Turns a key into the commands that create it in another server.
 import { MiB } from '../../base/limits.ts';
 import { payloadOf } from '../../commands/dump/payload.ts';
-import { EFFECTS_SINCE, type Word } from '../../commands/effects/effects.ts';
+import { EFFECTS_SINCE, type Arg } from '../../commands/effects/effects.ts';
 import { hashesOf, isDatedHash } from '../../commands/hash/values.ts';
 import { hasParts, partsOf } from '../../commands/parts/cut.ts';
 import { copyOf, PART_BYTES, PARTS_SINCE, PAUSE } from '../../commands/parts/part.ts';
@@ -18,11 +18,11 @@ import type { TypeValues } from '../../store/keyspace/value-type.ts';
 /** Most elements in one of Redis's commands; larger values take several. */
 const PART_ELEMENTS = 256;
 
-type Words = readonly Word[];
+type ArgList = readonly Arg[];
 
 export interface NamedKey {
   /** Text is latin1. */
-  readonly name: Word;
+  readonly name: Arg;
   /** 0: the key does not exist. */
   readonly handle: Handle;
 }
@@ -66,7 +66,7 @@ export const keyAt = (keyspace: Keyspace, handle: Handle): NamedKey => ({
  * with the installs and all other commands, in their order, which moves the position. After a break the record is sent
  * again from its first part.
  */
-export function wholeKeyCommands(keyspace: Keyspace, key: NamedKey, to: KeyReceiver): Iterable<Words> {
+export function wholeKeyCommands(keyspace: Keyspace, key: NamedKey, to: KeyReceiver): Iterable<ArgList> {
   const h = key.handle;
   if (h === 0) return [['DEL', key.name]];
   switch (to.kind) {
@@ -85,7 +85,7 @@ export function wholeKeyCommands(keyspace: Keyspace, key: NamedKey, to: KeyRecei
 
 const isSetWhole = (keyspace: Keyspace, h: Handle): boolean => keyspace.values(keyspace.type(h)).isSetWhole === true;
 
-function forRedis(keyspace: Keyspace, { name, handle: h }: NamedKey): readonly Words[] {
+function forRedis(keyspace: Keyspace, { name, handle: h }: NamedKey): readonly ArgList[] {
   const deadlineMs = keyspace.expiryMs(h);
   if (!isDatedHash(keyspace, h))
     return [
@@ -99,9 +99,9 @@ function forRedis(keyspace: Keyspace, { name, handle: h }: NamedKey): readonly W
 }
 
 /** Serves hashes whose fields have deadlines: Redis and Valkey have different payloads for them. */
-function datedHash(keyspace: Keyspace, name: Word, h: Handle): readonly Words[] {
+function datedHash(keyspace: Keyspace, name: Arg, h: Handle): readonly ArgList[] {
   const hashes = hashesOf(keyspace);
-  const fields: Word[] = [];
+  const fields: Arg[] = [];
   const dated = new Map<number, Uint8Array[]>();
   for (hashes.walk(h); hashes.next();) {
     const deadlineMs = hashes.deadline();
@@ -119,7 +119,7 @@ function datedHash(keyspace: Keyspace, name: Word, h: Handle): readonly Words[] 
 }
 
 /** A value that does not go in parts is one command. A memcached item gets one more. */
-function* forHoldfast(keyspace: Keyspace, key: NamedKey, to: HoldfastReceiver): Generator<Words> {
+function* forHoldfast(keyspace: Keyspace, key: NamedKey, to: HoldfastReceiver): Generator<ArgList> {
   const h = key.handle;
   if (goesInParts(keyspace, h, to)) yield* inParts(keyspace, key, to.id, to.partBytes);
   else if (isSetWhole(keyspace, h)) yield* byTypeCommands(keyspace, key);
@@ -131,11 +131,11 @@ function* forHoldfast(keyspace: Keyspace, key: NamedKey, to: HoldfastReceiver): 
   yield* trailerCommands(keyspace, h);
 }
 
-export const trailerCommands = (keyspace: Keyspace, h: Handle): readonly Words[] =>
+export const trailerCommands = (keyspace: Keyspace, h: Handle): readonly ArgList[] =>
   isItem(keyspace, h) ? [trailerCommand(keyspace, h, EFFECTS_SINCE)] : [];
 
 /** A memcached item keeps only its flags and whether it is stale. */
-function* forOlderHoldfast(keyspace: Keyspace, key: NamedKey): Generator<Words> {
+function* forOlderHoldfast(keyspace: Keyspace, key: NamedKey): Generator<ArgList> {
   const h = key.handle;
   yield* byTypeCommands(keyspace, key);
   if (!isItem(keyspace, h)) return;
@@ -149,7 +149,7 @@ const CUT_BYTES_PER_MS = (4 * MiB) / 1000;
 /** Returns the longest time that cutting values of this memory may take. */
 export const cutMs = (bytes: number): number => Math.floor(bytes / CUT_BYTES_PER_MS);
 
-export const isPart = (words: Words): boolean => words[0] === 'HOLDFAST' && words[1] === 'PART';
+export const isPart = (args: ArgList): boolean => args[0] === 'HOLDFAST' && args[1] === 'PART';
 
 /** Returns whether the value travels in parts. A long key is in every part, so it raises the limit. */
 export const isLarge = (keyspace: Keyspace, h: Handle, partBytes = PART_BYTES): boolean =>
@@ -173,14 +173,14 @@ export function* partCommands(
   { name: key, handle: h }: NamedKey,
   id: PartsId,
   partBytes = PART_BYTES,
-): Generator<Words, Words> {
+): Generator<ArgList, ArgList> {
   let count = 0;
   for (const part of partsOf(keyspace, h, partBytes + keyspace.keyLength(h)))
     yield part === PAUSE ? PAUSE : ['HOLDFAST', 'PART', key, id, count++, ...part];
   return ['HOLDFAST', 'INSTALL', key, id, count, keyspace.expiryMs(h)];
 }
 
-function* inParts(keyspace: Keyspace, key: NamedKey, id: PartsId, partBytes?: number): Generator<Words> {
+function* inParts(keyspace: Keyspace, key: NamedKey, id: PartsId, partBytes?: number): Generator<ArgList> {
   for (const commands = partCommands(keyspace, key, id, partBytes); ;) {
     const { done, value } = commands.next();
     if (value !== PAUSE) yield value;
@@ -192,7 +192,7 @@ function* inParts(keyspace: Keyspace, key: NamedKey, id: PartsId, partBytes?: nu
  * Yields the commands of the value's type, such as SET and HSET; RESTORE only if they cannot create it. A large value
  * is visible before it is whole, or is one command.
  */
-function* byTypeCommands(keyspace: Keyspace, { name: key, handle: h }: NamedKey): Generator<Words> {
+function* byTypeCommands(keyspace: Keyspace, { name: key, handle: h }: NamedKey): Generator<ArgList> {
   const expiryMs = keyspace.expiryMs(h);
   const values = keyspace.values(keyspace.type(h));
   if (values.addedBy !== undefined && values.isSetWhole === true) {
@@ -213,19 +213,19 @@ function* byTypeCommands(keyspace: Keyspace, { name: key, handle: h }: NamedKey)
 }
 
 /** Returns commands that begin with `head`, and add all elements of the value. */
-export function* parts(head: Words, values: TypeValues, h: Handle): Generator<Words> {
-  let words: Word[] = [...head];
+export function* parts(head: ArgList, values: TypeValues, h: Handle): Generator<ArgList> {
+  let args: Arg[] = [...head];
   let bytes = 0;
   let places = 0;
   for (const element of values.elements(h)) {
-    words.push(copyOf(element));
+    args.push(copyOf(element));
     bytes += element.end - element.start;
     places++;
     if (places % values.partsOfElement !== 0) continue;
     if (places < PART_ELEMENTS * values.partsOfElement && bytes < PART_BYTES) continue;
-    yield words;
-    words = [...head];
+    yield args;
+    args = [...head];
     bytes = places = 0;
   }
-  if (places > 0) yield words;
+  if (places > 0) yield args;
 }

@@ -241,8 +241,8 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
     if (file !== '') this.#auditor.recordWriter(session, session.account.name, file, engine.origin.boot, sequence);
   }
 
-  changesUsers(session: SessionApi, words: readonly string[]): void {
-    this.#auditor.recordUsers(session, this.userOf(session).name, words);
+  changesUsers(session: SessionApi, args: readonly string[]): void {
+    this.#auditor.recordUsers(session, this.userOf(session).name, args);
   }
 
   loggedOut(session: SessionView): void {
@@ -464,8 +464,8 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
   }
 
   /** Logs a command of the node itself, which may do everything. */
-  #logCommand(words: readonly string[], done: (error: string | undefined) => void): void {
-    const bytes = commandFrame(words);
+  #logCommand(args: readonly string[], done: (error: string | undefined) => void): void {
+    const bytes = commandFrame(args);
     this.#server.engine.submitInternal(RecordKind.command, 0, (builder) => builder.put(bytes, 0, bytes.length), done);
   }
 }

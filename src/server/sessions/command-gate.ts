@@ -79,7 +79,8 @@ export class CommandGate {
       error ??= transaction.active ? wrapper.inMultiError : wrapper.innerError(spec, table.fullName(spec), args, false);
     else
       transaction.some(
-        (queued, words) => (error ??= wrapper.innerError(queued, table.fullName(queued), words, true)) !== undefined,
+        (queued, queuedArgs) =>
+          (error ??= wrapper.innerError(queued, table.fullName(queued), queuedArgs, true)) !== undefined,
       );
     const refusal = error ?? this.refusal(session, spec, args);
     // A repeated command needs no memory, and may be the very one that used it up.

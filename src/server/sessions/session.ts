@@ -73,7 +73,7 @@ const NO_BYTES = new Uint8Array(0);
 const nullReply = new NullReply();
 
 const wrapsExec = (spec: CommandSpec | undefined, args: Args): boolean =>
-  spec?.wraps !== undefined && args.count > spec.wraps.words && args.is(spec.wraps.words, 'EXEC');
+  spec?.wraps !== undefined && args.count > spec.wraps.argCount && args.is(spec.wraps.argCount, 'EXEC');
 
 export class Session implements SessionApi, SessionWork, ReplyOrderHost, WaitingReadsHost {
   readonly id: number;
@@ -363,9 +363,9 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
   #dispatchInner(wrapper: Wrapper, args: Args, start: number, end: number): boolean {
     const server = this.#server;
     const { transaction } = this;
-    const idStart = args.start(wrapper.words - 1);
-    const idEnd = args.end(wrapper.words - 1);
-    args.shift(wrapper.words);
+    const idStart = args.start(wrapper.argCount - 1);
+    const idEnd = args.end(wrapper.argCount - 1);
+    args.shift(wrapper.argCount);
     const spec = server.table.lookup(args);
     if (this.#runner.stalls(spec)) return false;
     const isExec = spec?.name === 'exec';

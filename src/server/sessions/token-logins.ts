@@ -56,8 +56,8 @@ export class TokenLogins {
   #tokenIn(args: Args): string | undefined {
     const spec = this.#server.table.lookup(args);
     for (const position of spec === undefined ? [] : secretsOf(spec, args)) {
-      const word = args.latin1(position);
-      if (this.isToken(word)) return word;
+      const arg = args.latin1(position);
+      if (this.isToken(arg)) return arg;
     }
     return undefined;
   }

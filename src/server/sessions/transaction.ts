@@ -48,14 +48,14 @@ export function loggedForm(
   session: SessionApi,
   users: Users,
 ): Args | string {
-  const words = forLog!(args, server, users, session);
-  if (typeof words === 'string') return words;
-  const bytes = commandFrame(words);
+  const command = forLog!(args, server, users, session);
+  if (typeof command === 'string') return command;
+  const bytes = commandFrame(command);
   const logged = new Args();
   assert(parseRequestInto(logged, bytes, 0, bytes.length), 'a command that was just encoded must parse');
   const error = recordError(bytes.length);
   if (error !== undefined) return error;
-  if (logged.is(0, 'ACL')) server.accounts.changesUsers(session, words);
+  if (logged.is(0, 'ACL')) server.accounts.changesUsers(session, command);
   return logged;
 }
 

@@ -83,7 +83,7 @@ export interface TypeValues {
    * Adds the `count` words of a part, if `partCommand` itself can't take them. `h` is the value so far, or 0. Returns
    * false if they are no part.
    */
-  addPart?(db: Database, key: ByteSpan, h: Handle, count: number, wordAt: (i: number) => ByteSpan): boolean;
+  addPart?(db: Database, key: ByteSpan, h: Handle, count: number, argAt: (i: number) => ByteSpan): boolean;
   /**
    * Command that adds elements at the end: its arguments are the key and the elements' parts. undefined: there is none,
    * and values are sent whole, by RESTORE.

@@ -6,17 +6,17 @@ import { Ballast } from '../../../src/cli/chaos/ballast.ts';
 import { Bank } from '../../../src/cli/chaos/bank.ts';
 import type { Caller } from '../../../src/cli/chaos/client.ts';
 import type { Answer } from '../../../src/cli/chaos/models.ts';
-import { Asker, type Word } from '../../features/search/asker.ts';
+import { Asker, type Arg } from '../../features/search/asker.ts';
 
 const ignore = (): undefined => undefined;
 
-async function findingsOf(beforeFinish: readonly Word[], dropped = ''): Promise<string[]> {
+async function findingsOf(beforeFinish: readonly Arg[], dropped = ''): Promise<string[]> {
   const asker = new Asker();
   const found = new Set<string>();
   const client: Caller = {
     id: 1,
-    call: (...words) => {
-      const reply = (words[0] === dropped ? 1 : asker.ask(...words)) as Answer;
+    call: (...args) => {
+      const reply = (args[0] === dropped ? 1 : asker.ask(...args)) as Answer;
       return Promise.resolve({ calledMs: 0, returnedMs: 0, node: 0, kind: 'answered', reply, error: undefined });
     },
     onOneConnection: (steps) => steps(client),
@@ -34,8 +34,8 @@ test('a node keeps the promise', async () => {
   expect(await findingsOf(['DBSIZE'])).toEqual([]);
 });
 
-test.each([[['DEL', 'ballast:{1}:200']], [['SETRANGE', 'ballast:{1}:200', 8000, 'x']]])('%j is seen', async (words) => {
-  expect(await findingsOf(words)).toEqual(['ballast:{1}:200 is missing or damaged']);
+test.each([[['DEL', 'ballast:{1}:200']], [['SETRANGE', 'ballast:{1}:200', 8000, 'x']]])('%j is seen', async (args) => {
+  expect(await findingsOf(args)).toEqual(['ballast:{1}:200 is missing or damaged']);
 });
 
 test('lost writes are seen', async () => {

@@ -7,7 +7,7 @@ import type { Answer, KeyCall } from '../../../src/cli/chaos/models.ts';
 
 /** undefined for a return: never answered. */
 const call = (text: string, reply: Answer | undefined, calledMs: number, returnedMs = Infinity): KeyCall => ({
-  words: text.split(' '),
+  args: text.split(' '),
   reply,
   calledMs,
   returnedMs,
@@ -17,7 +17,7 @@ const transaction = (
   reply: Answer | undefined,
   calledMs: number,
   returnedMs = Infinity,
-): KeyCall => ({ words: ['EXEC', ...commands.split('; ')], reply, calledMs, returnedMs });
+): KeyCall => ({ args: ['EXEC', ...commands.split('; ')], reply, calledMs, returnedMs });
 
 const GOOD = 'linearizable';
 const BAD = 'not linearizable';

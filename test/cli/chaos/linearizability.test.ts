@@ -24,12 +24,12 @@ function hasOrder(model: Model<KeyCall, unknown>, calls: readonly KeyCall[], sta
   });
 }
 
-const word = (random: Prng): string => String(random.below(3));
+const value = (random: Prng): string => String(random.below(3));
 const COMMANDS: readonly [
   string,
   AnyModel,
   (random: Prng) => string[],
-  (random: Prng, words: readonly string[]) => Answer,
+  (random: Prng, args: readonly string[]) => Answer,
 ][] = [
   [
     'strings',
@@ -37,10 +37,10 @@ const COMMANDS: readonly [
     (random) =>
       random.pick([
         ['GET', 'k'],
-        ['SET', 'k', word(random)],
-        ['INCRBY', 'k', word(random)],
+        ['SET', 'k', value(random)],
+        ['INCRBY', 'k', value(random)],
       ]),
-    (random, [name]) => (name === 'SET' ? 'OK' : name === 'GET' ? word(random) : random.below(5)),
+    (random, [name]) => (name === 'SET' ? 'OK' : name === 'GET' ? value(random) : random.below(5)),
   ],
   [
     'lists',
@@ -48,10 +48,10 @@ const COMMANDS: readonly [
     (random) =>
       random.pick([
         ['LRANGE', 'k', '0', '-1'],
-        ['RPUSH', 'k', word(random)],
+        ['RPUSH', 'k', value(random)],
       ]),
     (random, [name]) =>
-      name === 'RPUSH' ? 1 + random.below(3) : Array.from({ length: random.below(3) }, () => word(random)),
+      name === 'RPUSH' ? 1 + random.below(3) : Array.from({ length: random.below(3) }, () => value(random)),
   ],
   [
     'hashes',
@@ -59,10 +59,10 @@ const COMMANDS: readonly [
     (random) =>
       random.pick([
         ['HGET', 'k', 'a'],
-        ['HSET', 'k', 'a', word(random)],
+        ['HSET', 'k', 'a', value(random)],
         ['HDEL', 'k', 'a'],
       ]),
-    (random, [name]) => (name === 'HGET' ? random.pick([null, word(random)]) : random.below(2)),
+    (random, [name]) => (name === 'HGET' ? random.pick([null, value(random)]) : random.below(2)),
   ],
   [
     'transactions',
@@ -70,9 +70,9 @@ const COMMANDS: readonly [
     (random) => [
       'EXEC',
       `GET ${random.pick(['a', 'b'])}`,
-      ...(random.chance(0.6) ? [`SET ${random.pick(['a', 'b'])} ${word(random)}`] : []),
+      ...(random.chance(0.6) ? [`SET ${random.pick(['a', 'b'])} ${value(random)}`] : []),
     ],
-    (random) => [random.pick([null, word(random)])],
+    (random) => [random.pick([null, value(random)])],
   ],
 ];
 
@@ -81,12 +81,12 @@ test.each(COMMANDS)('%s: as every order says', (_, modelOf, commandOf, replyOf) 
   const verdicts = { linearizable: 0, 'not linearizable': 0 };
   for (let i = 0; i < 4000; i++) {
     const calls = Array.from({ length: 2 + random.below(5) }, (): KeyCall => {
-      const words = commandOf(random);
+      const args = commandOf(random);
       const calledMs = random.below(12);
-      const isUnanswered = random.chance(0.3) && words.length > 2;
+      const isUnanswered = random.chance(0.3) && args.length > 2;
       // What a transaction read is known even where it was not answered.
-      const reply = isUnanswered && words[0] !== 'EXEC' ? undefined : replyOf(random, words);
-      return { words, calledMs, returnedMs: isUnanswered ? Infinity : calledMs + 1 + random.below(8), reply };
+      const reply = isUnanswered && args[0] !== 'EXEC' ? undefined : replyOf(random, args);
+      return { args, calledMs, returnedMs: isUnanswered ? Infinity : calledMs + 1 + random.below(8), reply };
     });
     const expected = hasOrder(modelOf(calls), calls) ? 'linearizable' : 'not linearizable';
     expect(judge(modelOf(calls), calls, 100_000), JSON.stringify(calls)).toBe(expected);
@@ -119,14 +119,14 @@ test.each(LONG)('%s: 200 calls of ten clients, some unanswered, get a verdict so
     let state = modelOf([]).initial;
     const calls: KeyCall[] = [];
     for (let atMs = 0; atMs < 200; atMs++) {
-      const words = commandOf(random, atMs);
-      const isUnanswered = words.length > 2 && words[0] !== 'LRANGE' && random.chance(0.03);
+      const args = commandOf(random, atMs);
+      const isUnanswered = args.length > 2 && args[0] !== 'LRANGE' && random.chance(0.03);
       const before = state;
       if (!isUnanswered || random.chance(0.5))
-        state = modelOf([]).step(state, { words, reply: undefined, calledMs: 0, returnedMs: 0 })!.state;
+        state = modelOf([]).step(state, { args, reply: undefined, calledMs: 0, returnedMs: 0 })!.state;
       calls.push({
-        words,
-        reply: isUnanswered ? undefined : answerOf(words, before, state),
+        args,
+        reply: isUnanswered ? undefined : answerOf(args, before, state),
         calledMs: atMs - random.below(10),
         returnedMs: isUnanswered ? Infinity : atMs + 1 + random.below(10),
       });

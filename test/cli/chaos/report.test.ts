@@ -173,8 +173,8 @@ test.skipIf(sqliteMissing !== undefined)(
 );
 
 test('a history is shortened to what shows that it cannot be', () => {
-  const call = (at: number, words: readonly string[], reply: string): KeyCall => ({
-    words,
+  const call = (at: number, args: readonly string[], reply: string): KeyCall => ({
+    args,
     reply,
     calledMs: at,
     returnedMs: at + 1,
@@ -184,12 +184,8 @@ test('a history is shortened to what shows that it cannot be', () => {
   );
   const stale = call(200, ['GET', 'k'], '30');
   const cannotBe = (some: readonly KeyCall[]): boolean =>
-    some.includes(stale) && some.some(({ calledMs, words }) => words[0] === 'SET' && calledMs > 60);
+    some.includes(stale) && some.some(({ calledMs, args }) => args[0] === 'SET' && calledMs > 60);
   const short = shorten([...calls, stale], cannotBe);
   expect(cannotBe(short)).toBe(true);
-  expect(short.map(({ words }) => words.join(' '))).toEqual([
-    'SET k 30',
-    expect.stringMatching(/^SET k \d+$/),
-    'GET k',
-  ]);
+  expect(short.map(({ args }) => args.join(' '))).toEqual(['SET k 30', expect.stringMatching(/^SET k \d+$/), 'GET k']);
 });

@@ -14,9 +14,9 @@ export class Store {
 
   readonly caller: Caller = {
     id: 1,
-    call: (...words) => {
+    call: (...args) => {
       const calledMs = ++this.#nowMs;
-      const reply = this.#answer(words.map(String));
+      const reply = this.#answer(args.map(String));
       return Promise.resolve<Outcome>({
         calledMs,
         returnedMs: ++this.#nowMs,
@@ -29,12 +29,12 @@ export class Store {
     onOneConnection: (calls) => calls(this.caller),
   };
 
-  #answer(words: readonly string[]): Answer {
-    switch (words[0]) {
+  #answer(args: readonly string[]): Answer {
+    switch (args[0]) {
       case 'HOLDFAST': {
-        if (words[1] !== 'ONCE') return this.answer(words);
-        const reply = this.#onceReplies.get(words[2]!) ?? this.answer(words.slice(3));
-        this.#onceReplies.set(words[2]!, reply);
+        if (args[1] !== 'ONCE') return this.answer(args);
+        const reply = this.#onceReplies.get(args[2]!) ?? this.answer(args.slice(3));
+        this.#onceReplies.set(args[2]!, reply);
         return reply;
       }
       case 'WATCH':
@@ -48,8 +48,8 @@ export class Store {
         return queued.map((command) => this.answer(command));
       }
       default:
-        if (this.#queued === undefined) return this.answer(words);
-        this.#queued.push(words);
+        if (this.#queued === undefined) return this.answer(args);
+        this.#queued.push(args);
         return 'QUEUED';
     }
   }
@@ -78,8 +78,8 @@ export class Store {
     return next;
   }
 
-  answer(words: readonly string[]): Answer {
-    const [name = '', key = '', value = '', third = '', fourth = ''] = words;
+  answer(args: readonly string[]): Answer {
+    const [name = '', key = '', value = '', third = '', fourth = ''] = args;
     const list = this.lists.get(key) ?? [];
     switch (name) {
       case 'GET':
@@ -98,7 +98,7 @@ export class Store {
         return Number(this.lists.delete(key));
       case 'HOLDFAST': {
         // The change stream of one list that only grows: a position is a number of elements.
-        const pushed = this.lists.get(words[5] ?? '') ?? [];
+        const pushed = this.lists.get(args[5] ?? '') ?? [];
         const changes = pushed.slice(Number(third)).map((element) => ['', 0, 0, '', '', '', ['RPUSH', '', element]]);
         return [String(pushed.length), changes, 0];
       }
@@ -112,12 +112,12 @@ export class Store {
         return first;
       }
       case 'MSET':
-        for (let i = 1; i < words.length; i += 2) this.strings.set(words[i]!, words[i + 1]!);
+        for (let i = 1; i < args.length; i += 2) this.strings.set(args[i]!, args[i + 1]!);
         return 'OK';
       case 'MGET':
-        return words.slice(1).map((each) => this.strings.get(each) ?? null);
+        return args.slice(1).map((each) => this.strings.get(each) ?? null);
       case 'EVAL':
-        return value === '2' && words.length === 8 ? this.#sell(words) : this.#move(words);
+        return value === '2' && args.length === 8 ? this.#sell(args) : this.#move(args);
       case 'SADD':
         return this.#put(key, value, '');
       case 'HSET':

@@ -33,7 +33,7 @@ test.each(names)('%s finds nothing where every promise is kept', async (name) =>
 describe('a write in a hundred is acknowledged and lost:', () => {
   class Forgetful extends Store {
     #writes = 0;
-    override answer(words: readonly string[]): Answer {
+    override answer(args: readonly string[]): Answer {
       const isRead = [
         'GET',
         'MGET',
@@ -45,14 +45,14 @@ describe('a write in a hundred is acknowledged and lost:', () => {
         'HGETALL',
         'ZSCORE',
         'ZRANGE',
-      ].includes(words[0]!);
-      if (isRead || ++this.#writes % 100 !== 0) return super.answer(words);
+      ].includes(args[0]!);
+      if (isRead || ++this.#writes % 100 !== 0) return super.answer(args);
       const strings = new Map(this.strings);
       const lists = new Map(this.lists);
       const maps = new Map([...this.maps].map(([key, map]) => [key, new Map(map)]));
-      const reply = super.answer(words);
+      const reply = super.answer(args);
       // Half of a transfer or an order is lost.
-      const kept = words[0] === 'EVAL' ? words[3]! : undefined;
+      const kept = args[0] === 'EVAL' ? args[3]! : undefined;
       const value = kept === undefined ? undefined : this.strings.get(kept);
       put(this.strings, strings);
       if (value !== undefined) this.strings.set(kept!, value);
@@ -86,9 +86,9 @@ describe('a write in a hundred is acknowledged and lost:', () => {
 test('transactions sees a nil that no write has caused', async () => {
   const store = new Store();
   const call = store.caller.call.bind(store.caller);
-  store.caller.call = async (...words) => {
-    const outcome = await call(...words); // at most 8: a script with two keys
-    return outcome && words[0] === 'EXEC' ? { ...outcome, reply: null } : outcome;
+  store.caller.call = async (...args) => {
+    const outcome = await call(...args); // at most 8: a script with two keys
+    return outcome && args[0] === 'EXEC' ? { ...outcome, reply: null } : outcome;
   };
   const [first] = await findingsOn('transactions', store);
   expect(first?.text).toMatch(/^EXEC got nil, but nobody has written /);
@@ -97,10 +97,10 @@ test('transactions sees a nil that no write has caused', async () => {
 test('queue sees a job that is lost, and one that is given twice', async () => {
   class Careless extends Store {
     #moves = 0;
-    override answer(words: readonly string[]): Answer {
-      const reply = super.answer(words);
-      if (words[0] === 'BLMOVE' && typeof reply === 'string') {
-        const taken = this.lists.get(words[2]!)!;
+    override answer(args: readonly string[]): Answer {
+      const reply = super.answer(args);
+      if (args[0] === 'BLMOVE' && typeof reply === 'string') {
+        const taken = this.lists.get(args[2]!)!;
         if (++this.#moves === 100) taken.pop();
         if (this.#moves === 200) taken.push(reply);
       }
@@ -119,9 +119,9 @@ test.each([
 ])('changes sees a change that is %s', async (_, back) => {
   class Careless extends Store {
     #reads = 0;
-    override answer(words: readonly string[]): Answer {
-      const reply = super.answer(words);
-      if (words[0] !== 'HOLDFAST' || ++this.#reads % 20 !== 0) return reply;
+    override answer(args: readonly string[]): Answer {
+      const reply = super.answer(args);
+      if (args[0] !== 'HOLDFAST' || ++this.#reads % 20 !== 0) return reply;
       const [next, ...rest] = reply as readonly Answer[];
       return [String(Number(next) - back), ...rest];
     }

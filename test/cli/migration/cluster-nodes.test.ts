@@ -18,7 +18,7 @@ test('addresses, names and slots that move are read', () => {
   expect(() => parseNodes('OK', 'node')).toThrow('node answered CLUSTER NODES with the line: OK');
 });
 
-test("a node's own word counts before gossip, and a later epoch before an earlier one", () => {
+test("a node's own report counts before gossip, and a later epoch before an earlier one", () => {
   const other = line('x', 'master', 1, '10-16383');
   expect(masters(other, line('a', 'myself,master', 2, '0-9'), line('a', 'master', 5, '0-8'))).toEqual([
     'a 0-9',

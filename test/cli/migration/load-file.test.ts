@@ -30,8 +30,8 @@ function commands(...lines: string[]): Buffer {
     lines
       .map((line) => {
         if (line.startsWith('#')) return `${line}\r\n`;
-        const words = line.split(' ');
-        return `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join('')}`;
+        const args = line.split(' ');
+        return `*${args.length}\r\n${args.map((arg) => `$${arg.length}\r\n${arg}\r\n`).join('')}`;
       })
       .join(''),
     'latin1',

@@ -71,7 +71,7 @@ test.each([
   const args = new Args();
   for (const command of units.next()!.commands) {
     expect(parseRequestInto(args, command.bytes, 0, command.bytes.length)).toBe(true);
-    expect(harness.wire(...Array.from({ length: args.count }, (_word, i) => args.copy(i)))).not.toMatch(/^-/);
+    expect(harness.wire(...Array.from({ length: args.count }, (_arg, i) => args.copy(i)))).not.toMatch(/^-/);
   }
   expect(harness.run('HGETALL', 'h')).toEqual(fields);
   expect(harness.run('PEXPIRETIME', 'h')).toBe(2_000_000_000_000);

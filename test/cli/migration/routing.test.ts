@@ -62,7 +62,7 @@ test('libraries that have changed are deleted before any is loaded', () => {
     libraries({ kept: 'k', changed: 'c1', gone: 'g' }),
     libraries({ kept: 'k', changed: 'c2', added: 'a' }),
   );
-  expect(changes.map((words) => words.slice(1).join(' '))).toEqual([
+  expect(changes.map((args) => args.slice(1).join(' '))).toEqual([
     'DELETE changed',
     'DELETE gone',
     'LOAD REPLACE c2',

@@ -73,6 +73,6 @@ test.each([
   ['"k"', 'JSON.DEL k $.a[::-2]'],
   ['"k"', 'JSON.MSET k $ 1 other $[?(@.a)] 2'],
 ])('%s may differ from Valkey after %s', (key, command) => {
-  const words = command.split(' ');
-  expect(unportableKey({ name: words[0]!.toLowerCase(), db: 0, bytes: commandFrame(words) })).toBe(key);
+  const args = command.split(' ');
+  expect(unportableKey({ name: args[0]!.toLowerCase(), db: 0, bytes: commandFrame(args) })).toBe(key);
 });

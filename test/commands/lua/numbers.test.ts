@@ -34,7 +34,7 @@ const TIES = [
   1e14,
   99999999999999.5,
 ];
-const WORDS = [
+const TEXTS = [
   '0x10',
   ' 12 ',
   '1e',
@@ -112,19 +112,19 @@ describe.skipIf(luaMissing !== undefined)(
     });
 
     test('from text', () => {
-      const words = WORDS.filter((word) => !/[^\0-\xff]/.test(word));
-      const list = words.map(
-        (word) => `"${[...word].map((c) => `\\${String(c.charCodeAt(0)).padStart(3, '0')}`).join('')}"`,
+      const texts = TEXTS.filter((text) => !/[^\0-\xff]/.test(text));
+      const list = texts.map(
+        (text) => `"${[...text].map((c) => `\\${String(c.charCodeAt(0)).padStart(3, '0')}`).join('')}"`,
       );
       const theirs = runLua(
         `for _, s in ipairs{${list.join(',')}} do local x = tonumber(s) print(x and string.format("%.17g", x)) end`,
       )
         .trimEnd()
         .split('\n');
-      for (const [i, word] of words.entries()) {
-        const x = stringToNumber(word);
+      for (const [i, text] of texts.entries()) {
+        const x = stringToNumber(text);
         const ours = x === undefined ? 'nil' : formatGeneral(x, 17, false);
-        expect(ours.replace('-nan', 'nan'), JSON.stringify(word)).toBe(theirs[i]!.replace('-nan', 'nan'));
+        expect(ours.replace('-nan', 'nan'), JSON.stringify(text)).toBe(theirs[i]!.replace('-nan', 'nan'));
       }
     });
   },

@@ -82,11 +82,11 @@ besideNewer(VALKEY_9, 'databases in ACL rules', ['--databases', '4'], (oracle) =
     const differing: string[] = [];
     for (const spec of DEFINITION.table.specs)
       for (const { name, arity } of spec.subcommands ?? [spec]) {
-        const words = spec.subcommands === undefined ? [name] : [spec.name, name];
-        while (words.length < Math.abs(arity)) words.push('1');
+        const args = spec.subcommands === undefined ? [name] : [spec.name, name];
+        while (args.length < Math.abs(arity)) args.push('1');
         const [got, wanted] = [
-          ours.one('ACL', 'DRYRUN', 'v', ...words),
-          await oracle().one('ACL', 'DRYRUN', 'v', ...words),
+          ours.one('ACL', 'DRYRUN', 'v', ...args),
+          await oracle().one('ACL', 'DRYRUN', 'v', ...args),
         ];
         if (!wanted.startsWith('-') && got !== wanted) differing.push(name);
       }

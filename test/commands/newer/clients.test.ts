@@ -79,8 +79,8 @@ class Crowd {
 
   /** Returns the reply with the sorted numbers of connections in place of their lines. */
   async ask(command: Command, way: 'alone' | 'in MULTI'): Promise<string> {
-    const words = command.map((word) => (/^#\d$/.test(String(word)) ? this.#ids[Number(String(word)[1])]! : word));
-    const reply = await replyTo(this.connections[0]!, words, way);
+    const args = command.map((arg) => (/^#\d$/.test(String(arg)) ? this.#ids[Number(String(arg)[1])]! : arg));
+    const reply = await replyTo(this.connections[0]!, args, way);
     const listed = Array.from(reply.matchAll(/^id=(\d+) /gm), ([, id]) => this.#ids.indexOf(id!));
     return listed.length === 0 ? reply : `connections ${listed.sort().join()}`;
   }

@@ -21,9 +21,9 @@ const TTL_STEP_MS = 1e8;
 
 const some = (random: Prng, min: number, max: number, make: Maker): Command =>
   Array.from({ length: random.between(min, max) }, make).flat();
-const maybe = (random: Prng, chance: number, ...words: Command): Command => (random.chance(chance) ? words : []);
+const maybe = (random: Prng, chance: number, ...args: Command): Command => (random.chance(chance) ? args : []);
 
-/** Returns a source that picks a maker, and now and then adds or drops a last word. */
+/** Returns a source that picks a maker, and now and then adds or drops a last argument. */
 function picking(random: Prng, makers: readonly Maker[]): Maker {
   return () => {
     const command = random.pick(makers)();
@@ -74,8 +74,7 @@ function stringBasics(random: Prng, key: () => string): Maker[] {
 
 /** Redis sends two replies to a SET with GET and a digest of the wrong length. */
 const getsTwoReplies = (command: Command): boolean =>
-  command.includes('GET') &&
-  command.some((word, i) => /^IFD/.test(String(word)) && String(command[i + 1]).length !== 16);
+  command.includes('GET') && command.some((arg, i) => /^IFD/.test(String(arg)) && String(command[i + 1]).length !== 16);
 
 function conditions(random: Prng): Maker {
   const key = (): string => `k${random.below(4)}`;
@@ -173,8 +172,8 @@ function datedFields(random: Prng): Maker {
   const key = (): string => `k${random.below(3)}`;
   const field = (): string => random.pick(['a', 'b', 'c', 'NX', 'FIELDS']);
   const list = (step: number): Command => {
-    const words = some(random, 1, 3, () => [field(), random.pick(VALUES)].slice(0, step));
-    return ['FIELDS', random.chance(0.05) ? random.pick([0, -1, 2, 9, 'x', 2 ** 31]) : words.length / step, ...words];
+    const args = some(random, 1, 3, () => [field(), random.pick(VALUES)].slice(0, step));
+    return ['FIELDS', random.chance(0.05) ? random.pick([0, -1, 2, 9, 'x', 2 ** 31]) : args.length / step, ...args];
   };
   const mixed = (step: number, ...options: Command[]): Command => {
     const lists = Array.from({ length: random.chance(0.05) ? random.below(3) : 1 }, () => list(step));
@@ -283,7 +282,7 @@ function polygons(random: Prng): Maker {
       maybe(random, 0.05, ...other()),
       maybe(random, 0.4, random.pick(['ASC', 'DESC'])),
       maybe(random, 0.3, 'COUNT', random.between(1, 4), ...maybe(random, 0.3, 'ANY')),
-      ...more.map((word) => maybe(random, 0.3, word)),
+      ...more.map((arg) => maybe(random, 0.3, arg)),
     ];
     return random.shuffle(options).flat();
   };

@@ -21,7 +21,7 @@ async function eventsOf(
   const last = '$4\r\nlast\r\n';
   await writer.wire([['FLUSHALL']]);
   await listener.wire([['PSUBSCRIBE', '__*']]);
-  const separator = (word: string): Command => ['PUBLISH', '__keyspace', word];
+  const separator = (arg: string): Command => ['PUBLISH', '__keyspace', arg];
   await writer.wire([...commands.flatMap((command) => [command, separator('next')]), separator('last')]);
   let received = '';
   while (!received.endsWith(last)) received += (await listener.wire([], 1))[0]!;
@@ -30,7 +30,7 @@ async function eventsOf(
 
 /** MSETEX stores keys whose deadline has passed, and each server deletes them at a moment of its own. */
 const expiresLater = (command: Command): boolean =>
-  command[0] === 'MSETEX' && command.some((word, i) => word === 'PXAT' && command[i + 1] === 5);
+  command[0] === 'MSETEX' && command.some((arg, i) => arg === 'PXAT' && command[i + 1] === 5);
 
 for (const family of [...STRING_FAMILIES, FIELD_FAMILY]) {
   const options = ['--notify-keyspace-events', family.server === REDIS_8 ? 'KAnocS' : 'KAn'];
@@ -127,8 +127,8 @@ describe('in a log of the version before', () => {
   const UNKNOWN = 'ERR Unknown Redis command called from script';
   const TRIANGLE = 'BYPOLYGON 3 0 0 0 1 1 0';
   const CASES: ReadonlyArray<readonly [line: string, refusedAs: string, inScript: string]> = [
-    ...['IFEQ', 'IFNE', 'IFDEQ', 'IFDNE'].map((word) => [`SET k v ${word} x`, `set ${word}`, SYNTAX] as const),
-    ...['DIFF', 'DIFF1', 'ANDOR', 'ONE'].map((word) => [`BITOP ${word} k a b`, `bitop ${word}`, SYNTAX] as const),
+    ...['IFEQ', 'IFNE', 'IFDEQ', 'IFDNE'].map((arg) => [`SET k v ${arg} x`, `set ${arg}`, SYNTAX] as const),
+    ...['DIFF', 'DIFF1', 'ANDOR', 'ONE'].map((arg) => [`BITOP ${arg} k a b`, `bitop ${arg}`, SYNTAX] as const),
     ['DIGEST k', 'digest', UNKNOWN],
     ['DELEX k', 'delex', UNKNOWN],
     ['DELIFEQ k v', 'delifeq', UNKNOWN],

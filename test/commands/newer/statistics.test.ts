@@ -290,8 +290,8 @@ test('scripts in a log of version 4 do not know the new commands', () => {
     'CLUSTER MYSHARDID',
     'CLUSTER SLOT-STATS a b',
   ]) {
-    const words = line.split(' ');
-    expect(client.one('EVAL', 'return redis.pcall(unpack(ARGV))', 0, ...words)).toContain('Unknown Redis command');
-    expect(client.one('EVAL', 'return redis.acl_check_cmd(unpack(ARGV))', 0, ...words)).toContain('Invalid command');
+    const args = line.split(' ');
+    expect(client.one('EVAL', 'return redis.pcall(unpack(ARGV))', 0, ...args)).toContain('Unknown Redis command');
+    expect(client.one('EVAL', 'return redis.acl_check_cmd(unpack(ARGV))', 0, ...args)).toContain('Invalid command');
   }
 });

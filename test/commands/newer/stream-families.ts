@@ -21,7 +21,7 @@ class StreamCommands {
   #key = (): string => this.#random.pick(this.#random.chance(0.03) ? ['string', 'none'] : STREAM_KEYS);
   #group = (): string => this.#random.pick(['g1', 'g1', 'g1', 'g2']);
   #consumer = (): string => this.#random.pick(['alice', 'bob', '', `c${this.#random.below(9)}`]);
-  #maybe = (chance: number, ...words: Command): Command => (this.#random.chance(chance) ? words : []);
+  #maybe = (chance: number, ...args: Command): Command => (this.#random.chance(chance) ? args : []);
   #odd = (usual: string | number, ...odd: Command): string | number =>
     this.#random.chance(0.04) ? this.#random.pick(odd) : usual;
 
@@ -64,14 +64,14 @@ class StreamCommands {
     return [...head, ...this.#count(), ...options, ...this.#maybe(0.1, 'NOACK'), 'STREAMS', ...streams];
   }
 
-  /** Joins groups of words in any order, now and then with one twice, one missing or a word cut off. */
+  /** Joins groups of arguments in any order, now and then with one twice, one missing or an argument cut off. */
   #shuffled(...groups: Command[]): Command {
     const random = this.#random;
     if (random.chance(0.04)) groups.push(random.pick([...groups, ['x'], ['ACKED']]));
     if (random.chance(0.02)) groups.splice(random.below(groups.length), 1);
-    const words: Command = [];
-    while (groups.length > 0) words.push(...groups.splice(random.below(groups.length), 1)[0]!);
-    return random.chance(0.03) ? words.slice(0, -1) : words;
+    const args: Command = [];
+    while (groups.length > 0) args.push(...groups.splice(random.below(groups.length), 1)[0]!);
+    return random.chance(0.03) ? args.slice(0, -1) : args;
   }
 
   /** Commands that Redis 8.8 and Valkey 9.1 both have. */

@@ -18,7 +18,7 @@ import { beginNewCluster } from '../../../src/snapshots/restore/restore.ts';
 import { ValueType } from '../../../src/store/keyspace/types.ts';
 import { RdbStrings } from '../../../src/store/rdb/strings.ts';
 import { ManualNode, type ManualSocket } from '../../server/manual-node.ts';
-import { type Word, WRITES } from '../../snapshots/any-command.ts';
+import { type Arg, WRITES } from '../../snapshots/any-command.ts';
 import { contents, load } from '../../snapshots/files.ts';
 import { silentReport } from '../../snapshots/log-model.ts';
 import { restored, snapshotOf } from '../../snapshots/twins.ts';
@@ -34,14 +34,14 @@ class Node {
     return this.node.machine;
   }
 
-  run(command: string | readonly Word[]): string {
+  run(command: string | readonly Arg[]): string {
     this.#client.sendBytes(commandFrame(typeof command === 'string' ? command.split(' ') : command));
     while (this.node.commitAll().length > 0);
     return this.#client.take();
   }
 
   /** Applies commands as a standby does, whatever their deadlines. Returns the error. */
-  step(commands: ReadonlyArray<readonly Word[]>): string | undefined {
+  step(commands: ReadonlyArray<readonly Arg[]>): string | undefined {
     let outcome: string | undefined = 'not settled';
     const bytes = Buffer.concat(commands.map(commandFrame));
     logStep(this.node.engine, ['HOLDFAST', 'IMPORTED'], bytes, (error) => (outcome = error));
@@ -50,7 +50,7 @@ class Node {
     return outcome;
   }
 
-  commandsOf(key: string): Array<readonly Word[]> {
+  commandsOf(key: string): Array<readonly Arg[]> {
     const { keyspace } = this.machine;
     const h = keyspace.database(0).find(Buffer.from(key, 'latin1'), 0, key.length);
     const to = { kind: 'holdfast', machineVersion: PARTS_SINCE, id: 'id', partBytes: TINY_PART_BYTES } as const;
@@ -74,28 +74,32 @@ const STREAM = [
   'XNACK x g FAIL IDS 1 5-1',
   'XNACK x g FATAL IDS 1 2-1',
 ];
-const WORDS = Array.from({ length: 150 }, (_, i) => `word${i}`).join(' ');
+const MANY_ARGS = Array.from({ length: 150 }, (_, i) => `word${i}`).join(' ');
 /** Commands that make a value of each type, and reads that show all of it. */
 const SAMPLES: Readonly<
   Record<keyof typeof ValueType | 'suggestions', readonly [string, readonly string[], readonly string[]]>
 > = {
   string: ['s', [`MEMCACHED STORE s ${'ab'.repeat(200)} F7 T100`], ['GET s']],
-  list: ['l', [`RPUSH l ${WORDS}`], ['LRANGE l 0 -1']],
-  set: ['e', [`SADD e ${WORDS}`], ['SMEMBERS e']],
+  list: ['l', [`RPUSH l ${MANY_ARGS}`], ['LRANGE l 0 -1']],
+  set: ['e', [`SADD e ${MANY_ARGS}`], ['SMEMBERS e']],
   zset: ['z', ['ZADD z 0.1 a -inf b 1e300 c 3 d 0.30000000000000004 e'], ['ZRANGE z 0 -1 WITHSCORES']],
-  hash: ['h', [`HSET h ${WORDS}`, 'HEXPIRE h 90 FIELDS 2 word0 word8', 'HEXPIRE h 70 FIELDS 1 word4'], ['HGETALL h']],
+  hash: [
+    'h',
+    [`HSET h ${MANY_ARGS}`, 'HEXPIRE h 90 FIELDS 2 word0 word8', 'HEXPIRE h 70 FIELDS 1 word4'],
+    ['HGETALL h'],
+  ],
   stream: ['x', ['CONFIG SET stream-node-max-entries 3', ...STREAM], ['XINFO STREAM x FULL']],
   suggestions: [
     'd',
     [
-      ...WORDS.split(' ').map((word, i) => `FT.SUGADD d ${word} ${i}.1 PAYLOAD p${i}`),
+      ...MANY_ARGS.split(' ').map((arg, i) => `FT.SUGADD d ${arg} ${i}.1 PAYLOAD p${i}`),
       'FT.SUGADD d Zero 1',
       'FT.SUGADD d Zero -1 INCR',
       'FT.SUGADD d top inf',
     ],
     ['DUMP d'],
   ],
-  bloom: ['b', ['BF.RESERVE b 0.01 20', `BF.MADD b ${WORDS}`], ['BF.INFO b', 'BF.EXISTS b word7']],
+  bloom: ['b', ['BF.RESERVE b 0.01 20', `BF.MADD b ${MANY_ARGS}`], ['BF.INFO b', 'BF.EXISTS b word7']],
 };
 
 function sampled(type: keyof typeof ValueType): { source: Node; key: string; reads: readonly string[] } {
@@ -118,8 +122,8 @@ test.each(TYPES)('a %s stays hidden until it is installed, and then answers ever
   const visible = contents(target.machine.keyspace);
   const commands = source.commandsOf(key);
   expect(commands.filter(isPart).length).toBeGreaterThan(2);
-  for (const words of commands.filter(isPart)) {
-    expect(target.run(words)).toBe('+OK\r\n');
+  for (const args of commands.filter(isPart)) {
+    expect(target.run(args)).toBe('+OK\r\n');
     expect(target.run('KEYS *') + target.run(['GET', key]) + subscriber.take()).toBe(
       `*1\r\n$1\r\n${key}\r\n$3\r\nold\r\n`,
     );
@@ -128,7 +132,7 @@ test.each(TYPES)('a %s stays hidden until it is installed, and then answers ever
     expect(restored(snapshot).keyspace.hidden.parts.size).toBe(1);
     expect(contents(load(snapshot.rdb, {}).keyspace)).toEqual(visible);
   }
-  for (const words of commands.filter((words) => !isPart(words))) expect(target.run(words)).toBe('+OK\r\n');
+  for (const args of commands.filter((args) => !isPart(args))) expect(target.run(args)).toBe('+OK\r\n');
   for (const read of reads) expect(target.run(read), read).toBe(source.run(read));
   expect(target.machine.keyspace.hidden.isEmpty).toBe(true);
   expect(target.machine.keyspace.digestSlow()).toEqual(target.machine.keyspace.digest());
@@ -141,8 +145,8 @@ test('the values of random writes arrive as they are', () => {
   const makes = Object.entries(WRITES).filter(([name]) => !/^(holdfast|acl|b[lrz].*(pop|move)|flush|swap)/.test(name));
   for (let i = 0; i < 1000; i++) {
     const { timeMs, appliedIndex } = source.machine;
-    const words = random.pick(makes)[1]({ random, timeMs, appliedIndex });
-    if (!words.includes('BLOCK')) source.run(words);
+    const args = random.pick(makes)[1]({ random, timeMs, appliedIndex });
+    if (!args.includes('BLOCK')) source.run(args);
   }
   const [ours, theirs] = [source.machine.keyspace, target.machine.keyspace];
   const db = ours.database(0);
@@ -196,15 +200,15 @@ test.each(TYPES)('damaged parts of a %s leave a state that a snapshot can hold',
   const { source, key } = sampled(type);
   const commands = source.commandsOf(key).filter(isPart).slice(0, 24);
   const target = new Node();
-  const damaged = (words: readonly Word[]): Word[] => {
-    const at = random.between(6, words.length - 1);
-    const word = Buffer.from(typeof words[at] === 'object' ? words[at] : String(words[at]));
-    if (word.length > 0) word[random.below(word.length)]! ^= 1 << random.below(8);
-    return words.toSpliced(at, 1, ...random.pick([[word], [word], [], [''], [-1], [word, word]]));
+  const damaged = (args: readonly Arg[]): Arg[] => {
+    const at = random.between(6, args.length - 1);
+    const arg = Buffer.from(typeof args[at] === 'object' ? args[at] : String(args[at]));
+    if (arg.length > 0) arg[random.below(arg.length)]! ^= 1 << random.below(8);
+    return args.toSpliced(at, 1, ...random.pick([[arg], [arg], [], [''], [-1], [arg, arg]]));
   };
   for (let round = 0; round < 12; round++) {
     const last = random.below(commands.length);
-    commands.slice(0, last + 1).forEach((words, i) => target.run(i === last ? damaged(words) : words));
+    commands.slice(0, last + 1).forEach((args, i) => target.run(i === last ? damaged(args) : args));
     expect(target.node.threw, `seed ${seed}`).toEqual([]);
     const copy = restored(snapshotOf(target.machine));
     expect(digestText(copy.keyspace.digestSlow()), `seed ${seed}`).toBe(digestText(target.machine.keyspace.digest()));

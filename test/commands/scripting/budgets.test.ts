@@ -6,7 +6,7 @@ import { commandFrame } from '../../../src/resp/frame.ts';
 import { metricsSource } from '../../../src/server/info/metrics-source.ts';
 import { metricsText } from '../../../src/server/info/metrics.ts';
 import { ManualNode } from '../../server/manual-node.ts';
-import type { Word } from '../../snapshots/any-command.ts';
+import type { Arg } from '../../snapshots/any-command.ts';
 import { Harness } from '../harness.ts';
 import { moveBullJobs, moveRedissonMessages } from './queue-scripts.ts';
 
@@ -19,14 +19,14 @@ afterEach(() => {
   ManualNode.replayTo = 0;
 });
 
-function ask(node: ManualNode, ...commands: Word[][]): string {
+function ask(node: ManualNode, ...commands: Arg[][]): string {
   const client = node.connect();
-  client.sendBytes(Buffer.concat(commands.map((words) => commandFrame(words))));
+  client.sendBytes(Buffer.concat(commands.map((args) => commandFrame(args))));
   while (node.commitAll().length > 0);
   return client.take();
 }
 
-const exec = (node: ManualNode, ...commands: Word[][]): string =>
+const exec = (node: ManualNode, ...commands: Arg[][]): string =>
   ask(node, ['MULTI'], ...commands, ['EXEC']).replace(/^\+OK\r\n(?:\+QUEUED\r\n)*/, '');
 const cutsOf = (node: ManualNode): number =>
   Number(/cut_records:(\d+)/.exec(node.server.info(undefined, ['stats']))![1]);
@@ -177,7 +177,7 @@ describe('work', () => {
     ask(node, ['JSON.SET', 'j', '$', document(MiB / 4)]);
     // The budget has room for one of the commands, and for some more once that has written.
     node.machine.listener!.starts = (context) => void (context.work.unitsMax = 10_000);
-    const reply = exec(node, ...Array<Word[]>(8).fill(['JSON.ARRAPPEND', 'j', '.', 1]));
+    const reply = exec(node, ...Array<Arg[]>(8).fill(['JSON.ARRAPPEND', 'j', '.', 1]));
     expect(reply).toMatch(/^\*8\r\n(?::\d+\r\n){4,6}-LIMIT too much work on JSON documents .*\(cut after a write/);
     expect(cutsOf(node)).toBe(1);
   });

@@ -13,18 +13,18 @@ afterAll(() => node.stop());
 
 /** With as many arguments as it needs, and one more. */
 function calls(spec: CommandSpec, container: readonly string[] = []): string[][] {
-  const words = [...container, spec.name];
-  const fewest = [...words, ...Array<string>(Math.max(0, Math.abs(spec.arity) - words.length)).fill('1')];
-  return [fewest, [...fewest, '1'], ...(spec.subcommands ?? []).flatMap((sub) => calls(sub, words))];
+  const args = [...container, spec.name];
+  const fewest = [...args, ...Array<string>(Math.max(0, Math.abs(spec.arity) - args.length)).fill('1')];
+  return [fewest, [...fewest, '1'], ...(spec.subcommands ?? []).flatMap((sub) => calls(sub, args))];
 }
 
 test('every command answers a script, or is refused', async () => {
   const connection = node.connect();
   const all = DEFINITION.table.specs.flatMap((spec) => calls(spec));
   expect(all.length).toBeGreaterThan(600);
-  for (const words of all) {
-    const [reply] = await connection.wire([['EVAL', 'redis.pcall(unpack(ARGV)) return "came back"', 0, ...words]]);
-    expect(reply, words.join(' ')).toBe('$9\r\ncame back\r\n');
+  for (const args of all) {
+    const [reply] = await connection.wire([['EVAL', 'redis.pcall(unpack(ARGV)) return "came back"', 0, ...args]]);
+    expect(reply, args.join(' ')).toBe('$9\r\ncame back\r\n');
   }
 });
 
@@ -46,15 +46,15 @@ test('every read of a value may be called', async () => {
     .filter((spec) => spec.class === 'read' && values.has(spec.group))
     .flatMap((spec) => calls(spec));
   expect(reads.length).toBeGreaterThan(100);
-  for (const words of reads) {
+  for (const args of reads) {
     const [reply] = await connection.wire([
       [
         'EVAL',
         'local answer = redis.pcall(unpack(ARGV)) return type(answer) == "table" and answer.err or "no error"',
         0,
-        ...words,
+        ...args,
       ],
     ]);
-    expect(reply, words.join(' ')).not.toContain('not allowed from script');
+    expect(reply, args.join(' ')).not.toContain('not allowed from script');
   }
 });

@@ -5,7 +5,7 @@ import { besideBoth } from '../beside-redis.ts';
 import { OneNode } from '../one-node.ts';
 import { parseReply } from '../recorded-reply.ts';
 
-type Word = string | number | Uint8Array;
+type Arg = string | number | Uint8Array;
 
 const BODY = "redis.register_function('f', function(keys, args) return {keys, args} end)";
 const function_ = (body: string, name = 'f'): string =>
@@ -68,7 +68,7 @@ const LIBRARIES: readonly string[] = [
   function_('return 1', 'F'),
 ];
 
-const COMMANDS: ReadonlyArray<readonly Word[]> = [
+const COMMANDS: ReadonlyArray<readonly Arg[]> = [
   ['FUNCTION', 'LOAD', "#!lua name=one\nredis.register_function('f', function(keys, args) return #keys end)"],
   ['FUNCTION', 'LOAD', "#!lua name=one\nredis.register_function('g', function(keys, args) return #keys end)"],
   ['FUNCTION', 'LOAD', "#!lua name=two\nredis.register_function('f', function(keys, args) return #keys end)"],
@@ -111,8 +111,8 @@ const COMMANDS: ReadonlyArray<readonly Word[]> = [
 
 besideBoth('functions', [], (oracle, dialect) => {
   let node: OneNode;
-  let holdfast: { wire(commands: ReadonlyArray<readonly Word[]>): Promise<string[]> };
-  const both = async (commands: ReadonlyArray<readonly Word[]>): Promise<[string[], string[]]> =>
+  let holdfast: { wire(commands: ReadonlyArray<readonly Arg[]>): Promise<string[]> };
+  const both = async (commands: ReadonlyArray<readonly Arg[]>): Promise<[string[], string[]]> =>
     Promise.all([holdfast.wire(commands), oracle().wire(commands)]);
 
   beforeAll(async () => {

@@ -6,7 +6,7 @@ import { besideBoth, eachSeed } from '../beside-redis.ts';
 import { AS_REDIS_8 } from '../dialects.ts';
 import { OneNode } from '../one-node.ts';
 
-type Word = string | number | Uint8Array;
+type Arg = string | number | Uint8Array;
 
 /** What `tell` in the scripts makes of a value: a text that shows types and numbers in full; tables by sorted keys. */
 const TELL = `
@@ -329,13 +329,13 @@ function literal(random: Prng, depth: number): string {
 besideBoth('libraries of scripts', [], (oracle, dialect) => {
   const seeds = dialect === AS_REDIS_8 ? 3 : 1;
   let node: OneNode;
-  let same: (script: string, ...args: readonly Word[]) => Promise<void>;
+  let same: (script: string, ...args: readonly Arg[]) => Promise<void>;
 
   beforeAll(async () => {
     node = await OneNode.startAs(dialect);
     const holdfast = node.connect();
     same = async (script, ...args) => {
-      const command: Word[] = ['EVAL', script, 0, ...args];
+      const command: Arg[] = ['EVAL', script, 0, ...args];
       const [[ours], [theirs]] = await Promise.all([holdfast.wire([command]), oracle().wire([command])]);
       expect.soft(ours, script.replace(TELL, '')).toBe(theirs);
     };

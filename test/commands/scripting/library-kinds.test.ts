@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { besideBoth } from '../beside-redis.ts';
 import { OneNode } from '../one-node.ts';
 
-type Word = string | number | Uint8Array;
+type Arg = string | number | Uint8Array;
 
 const RELEASE = 'if redis.call("get", KEYS[1]) == ARGV[1] then return redis.call("del", KEYS[1]) else return 0 end';
 const EXTEND = `
@@ -126,7 +126,7 @@ function packed(fields: Readonly<Record<string, string | number>>): Uint8Array {
   return Uint8Array.from([0x80 | Object.keys(fields).length, ...parts]);
 }
 
-const add = (fields: Readonly<Record<string, string | number>>): Word[] => [
+const add = (fields: Readonly<Record<string, string | number>>): Arg[] => [
   'EVAL',
   ADD_JOB,
   1,
@@ -135,7 +135,7 @@ const add = (fields: Readonly<Record<string, string | number>>): Word[] => [
   '{"a":1}',
   1000,
 ];
-const fetch: readonly Word[] = [
+const fetch: readonly Arg[] = [
   'EVAL',
   FETCH,
   3,
@@ -146,7 +146,7 @@ const fetch: readonly Word[] = [
   'token',
 ];
 
-const FLOWS: Readonly<Record<string, ReadonlyArray<readonly Word[]>>> = {
+const FLOWS: Readonly<Record<string, ReadonlyArray<readonly Arg[]>>> = {
   'a lock': [
     ['SET', 'lock', 'mine', 'NX', 'PX', 10000],
     ['EVAL', RELEASE, 1, 'lock', 'theirs'],
@@ -206,7 +206,7 @@ const FLOWS: Readonly<Record<string, ReadonlyArray<readonly Word[]>>> = {
 
 besideBoth('scripts of the kinds that libraries send', [], (oracle, dialect) => {
   let node: OneNode;
-  let holdfast: { wire(commands: ReadonlyArray<readonly Word[]>): Promise<string[]> };
+  let holdfast: { wire(commands: ReadonlyArray<readonly Arg[]>): Promise<string[]> };
 
   beforeAll(async () => {
     node = await OneNode.startAs(dialect);

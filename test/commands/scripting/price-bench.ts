@@ -15,7 +15,7 @@ import { Args } from '../../../src/resp/args.ts';
 import { NullReply } from '../../../src/resp/null-reply.ts';
 import { Keyspace } from '../../../src/store/keyspace/keyspace.ts';
 import type { Operations } from '../../lib/counted-code.ts';
-import type { Word } from '../../snapshots/any-command.ts';
+import type { Arg } from '../../snapshots/any-command.ts';
 import { everyCall, keysIn, type Shape, SHAPES, valuesOf } from './priced-calls.ts';
 
 const NOW_MS = 1_000_000;
@@ -61,16 +61,16 @@ export class Bench {
     return run;
   }
 
-  #must(db: number, words: readonly Word[]): LuaValue {
+  #must(db: number, args: readonly Arg[]): LuaValue {
     const run = this.#begin(db);
-    const reply = run.calls.call(run, words.map(String));
-    assert(!run.failed, () => `${words.slice(0, 4).join(' ')} has failed`);
+    const reply = run.calls.call(run, args.map(String));
+    assert(!run.failed, () => `${args.slice(0, 4).join(' ')} has failed`);
     return reply;
   }
 
   #fill(): void {
     this.#must(0, ['FLUSHALL']);
-    for (const words of valuesOf(this.#shape)) this.#must(ORIGINALS, words);
+    for (const args of valuesOf(this.#shape)) this.#must(ORIGINALS, args);
     this.#must(0, ['MSET', ...Array.from({ length: this.#shape.elements }, (_, i) => [`other:${i}`, i]).flat()]);
   }
 
@@ -82,11 +82,11 @@ export class Bench {
     for (const [key, prefix] of keysIn(call)) this.#must(ORIGINALS, ['COPY', prefix, key, 'DB', 0, 'REPLACE']);
     // Freeing what earlier calls have removed is not this call's work.
     while (keyspace.rehashStep(10_000));
-    const words = call.map((word) => (word === '<dump>' ? this.#dump : word));
+    const args = call.map((arg) => (arg === '<dump>' ? this.#dump : arg));
     const run = this.#begin(0);
     return () => {
       const before = run.budget.stepsSpent;
-      run.calls.call(run, words);
+      run.calls.call(run, args);
       return run.budget.stepsSpent - before;
     };
   }
@@ -103,12 +103,12 @@ export function run(operations: Operations, { seed, samples, machineVersion = MA
   return SHAPES.flatMap((shape, i) => {
     const bench = new Bench(shape, machineVersion);
     // A command's first call builds what later ones find ready.
-    if (i === 0) for (const words of calls) bench.prepare(words)();
-    return calls.map((words) => {
-      const call = bench.prepare(words);
+    if (i === 0) for (const args of calls) bench.prepare(args)();
+    return calls.map((args) => {
+      const call = bench.prepare(args);
       const before = operations();
       const steps = call();
-      return { shape: shape.name, call: words.join(' ').slice(0, 60), steps, operations: operations() - before };
+      return { shape: shape.name, call: args.join(' ').slice(0, 60), steps, operations: operations() - before };
     });
   });
 }

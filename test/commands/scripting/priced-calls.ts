@@ -3,7 +3,7 @@ import { Prng } from '../../../src/base/prng.ts';
 import { CallableCommands } from '../../../src/commands/scripting/callable.ts';
 import type { CommandSpec } from '../../../src/commands/spec.ts';
 import { DEFINITION } from '../../../src/features/all.ts';
-import { LOCAL_READS, READS, type Word, WRITES } from '../../snapshots/any-command.ts';
+import { LOCAL_READS, READS, type Arg, WRITES } from '../../snapshots/any-command.ts';
 
 export interface Shape {
   readonly name: string;
@@ -22,14 +22,14 @@ export const SHAPES: readonly Shape[] = [
 /** First letters of the keys in any-command.ts, and of those with places and with numbers. */
 export const PREFIXES = ['s', 'h', 'z', 'set', 'l', 'x', 'hll', 'bf', 'j', 'sug', 'geo', 'numbers'];
 
-const times = (count: number, make: (i: number) => Word[]): Word[] =>
+const times = (count: number, make: (i: number) => Arg[]): Arg[] =>
   Array.from({ length: count }, (_, i) => make(i)).flat();
 
 /** Returns the commands that make one value of each kind, named by its prefix. */
-export function valuesOf({ elements, padding }: Shape): Word[][] {
+export function valuesOf({ elements, padding }: Shape): Arg[][] {
   // The first elements are those that the calls name.
   const name = (letter: string, i: number): string => `${letter}${i}${i < 7 ? '' : '-'.repeat(padding)}`;
-  const element = (i: number): Word[] => [i % 2 === 0 ? i / 2 : name('e', i >> 1)];
+  const element = (i: number): Arg[] => [i % 2 === 0 ? i / 2 : name('e', i >> 1)];
   const rest = JSON.stringify(times(elements, (i) => [name('v', i)]));
   return [
     ['SET', 's', 'v'.repeat(elements * (10 + padding))],
@@ -85,9 +85,9 @@ const EXTREMES = [
 ];
 
 /** Returns the fewest arguments of a command that works on no data. */
-function plainCall(name: string, { arity }: CommandSpec): Word[] {
-  const words = name.split('|');
-  return [...words, ...Array<string>(Math.max(0, Math.abs(arity) - words.length)).fill('0')];
+function plainCall(name: string, { arity }: CommandSpec): Arg[] {
+  const args = name.split('|');
+  return [...args, ...Array<string>(Math.max(0, Math.abs(arity) - args.length)).fill('0')];
 }
 
 /** Returns calls of all commands that scripts may call: `samples` random ones of each, and the extreme ones. */
@@ -106,15 +106,14 @@ export function everyCall(seed: number, samples: number, timeMs: number): string
       if (spec.keys.first !== 0) throw new Error(`any-command.ts has no call of ${name}`);
       return [plainCall(name, spec)];
     });
-  const textOf = (word: Word): string =>
-    word instanceof Uint8Array ? Buffer.from(word).toString('latin1') : `${word}`;
-  return [...random.map((words) => words.map(textOf)), ...EXTREMES.map((line) => line.split(' '))];
+  const textOf = (arg: Arg): string => (arg instanceof Uint8Array ? Buffer.from(arg).toString('latin1') : `${arg}`);
+  return [...random.map((args) => args.map(textOf)), ...EXTREMES.map((line) => line.split(' '))];
 }
 
-/** Returns the keys among the words, each with the value that it is a copy of. */
-export function keysIn(words: readonly string[]): Array<readonly [key: string, prefix: string]> {
-  return words.flatMap((word) => {
-    const prefix = /^([a-z]+)\d$/.exec(word)?.[1] ?? '';
-    return PREFIXES.includes(prefix) ? [[word, prefix] as const] : [];
+/** Returns the keys among the arguments, each with the value that it is a copy of. */
+export function keysIn(args: readonly string[]): Array<readonly [key: string, prefix: string]> {
+  return args.flatMap((arg) => {
+    const prefix = /^([a-z]+)\d$/.exec(arg)?.[1] ?? '';
+    return PREFIXES.includes(prefix) ? [[arg, prefix] as const] : [];
   });
 }

@@ -19,9 +19,9 @@ test('every call has the same price on a node with listeners and on one from a s
   );
   const priced = 'redis.pcall(unpack(ARGV)) return tostring(os.clock())';
   const calls = everyCall(1, 1, node.machine.timeMs).filter(([name]) => !/^(?:FLUSH|SWAPDB)/.test(name!));
-  for (const words of calls) {
-    const copies = keysIn(words).map(([key, prefix]) => ['COPY', prefix, key, 'REPLACE']);
-    expect(applyAll(machines, [...copies, ['EVAL', priced, 0, ...words]]).at(-1)).toMatch(/^\$/);
+  for (const args of calls) {
+    const copies = keysIn(args).map(([key, prefix]) => ['COPY', prefix, key, 'REPLACE']);
+    expect(applyAll(machines, [...copies, ['EVAL', priced, 0, ...args]]).at(-1)).toMatch(/^\$/);
   }
   backlog.end();
   expect([node.threw, faults]).toEqual([[], []]);

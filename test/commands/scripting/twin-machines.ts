@@ -5,18 +5,18 @@ import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import type { Machine } from '../../../src/engine/machine/machine.ts';
 import { RecordBuilder, RecordKind } from '../../../src/engine/machine/record-codec.ts';
 import type { ManualNode } from '../../server/manual-node.ts';
-import type { Word } from '../../snapshots/any-command.ts';
+import type { Arg } from '../../snapshots/any-command.ts';
 import { put, restored, snapshotOf } from '../../snapshots/twins.ts';
 import { applyTo } from './applied.ts';
 
 const HEADROOM = 40;
 
 /** Applies the commands to all machines, which must agree. Returns the replies. */
-export function applyAll(machines: readonly Machine[], commands: readonly Word[][]): readonly string[] {
+export function applyAll(machines: readonly Machine[], commands: readonly Arg[][]): readonly string[] {
   const builder = new RecordBuilder(HEADROOM, 1024);
-  for (const words of commands) {
+  for (const args of commands) {
     builder.begin(RecordKind.command, 2, 0, { node: 2, boot: 1 }, 1, 1);
-    put(builder, words);
+    put(builder, args);
     builder.end();
   }
   const records = builder.bytes.slice(HEADROOM, builder.length);
@@ -27,7 +27,7 @@ export function applyAll(machines: readonly Machine[], commands: readonly Word[]
 }
 
 /** Returns a machine that has applied the commands, and one that begins from its snapshot. */
-export function twinsOf({ machine }: ManualNode, commands: readonly Word[][]): Machine[] {
+export function twinsOf({ machine }: ManualNode, commands: readonly Arg[][]): Machine[] {
   applyAll([machine], commands);
   const builder = new RecordBuilder(HEADROOM, 64);
   builder.begin(RecordKind.checkpoint, 2, 0, { node: 2, boot: 1 }, 0, 1);

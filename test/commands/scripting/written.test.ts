@@ -4,12 +4,12 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { besideBoth } from '../beside-redis.ts';
 import { OneNode } from '../one-node.ts';
 
-type Word = string | number;
+type Arg = string | number;
 interface Server {
-  wire(commands: ReadonlyArray<readonly Word[]>): Promise<string[]>;
+  wire(commands: ReadonlyArray<readonly Arg[]>): Promise<string[]>;
 }
 
-const BEFORE: ReadonlyArray<readonly Word[]> = [
+const BEFORE: ReadonlyArray<readonly Arg[]> = [
   ['FLUSHALL'],
   ['SET', 's', '1'],
   ['HSET', 'h', 'f', 'v'],
@@ -17,7 +17,7 @@ const BEFORE: ReadonlyArray<readonly Word[]> = [
   ['ZADD', 'z', '1.5', 'm'],
   ['SADD', 'set', '1'],
 ];
-const AFTER: ReadonlyArray<readonly Word[]> = [
+const AFTER: ReadonlyArray<readonly Arg[]> = [
   ['GET', 's'],
   ['GET', 'x'],
   ['LRANGE', 'l', 0, -1],
@@ -317,7 +317,7 @@ const SCRIPTS: Readonly<Record<string, readonly string[]>> = {
 };
 
 /** Whole commands. */
-const COMMANDS: ReadonlyArray<readonly Word[]> = [
+const COMMANDS: ReadonlyArray<readonly Arg[]> = [
   ['EVAL', 'return {KEYS, ARGV, #KEYS, #ARGV}', 2, 'a', 'b', 'c', 'd\0e'],
   ['EVAL', 'return {KEYS[1], KEYS[2], ARGV[1]}', 1, 'a'],
   ['EVAL', 'return 1', 'a'],

@@ -13,17 +13,17 @@ function anyWrite(at: Situation): (string | number)[] {
   for (;;) {
     const make = at.random.pick(makes);
     if (rare.has(make) && !at.random.chance(0.02)) continue;
-    const words = make(at).map((word) => (word instanceof Uint8Array ? Buffer.from(word).toString('latin1') : word));
-    if (words.some((word) => OF_LATER_REDIS.test(String(word)))) continue;
+    const args = make(at).map((arg) => (arg instanceof Uint8Array ? Buffer.from(arg).toString('latin1') : arg));
+    if (args.some((arg) => OF_LATER_REDIS.test(String(arg)))) continue;
     // Whether a zero keeps its sign depends on the encoding.
-    return words.map((word) => (word === '-0' ? '0' : word));
+    return args.map((arg) => (arg === '-0' ? '0' : arg));
   }
 }
 
 /** Returns commands for one connection. Blocking commands appear only in transactions, where they do not block. */
 export function anyWrites(at: Situation): (string | number)[][] {
   const commands = Array.from({ length: at.random.between(1, 5) }, () => anyWrite(at));
-  const mayWait = commands.some((words) => /^B[LRZ].*(POP|MOVE)/.test(String(words[0])) || words.includes('BLOCK'));
+  const mayWait = commands.some((args) => /^B[LRZ].*(POP|MOVE)/.test(String(args[0])) || args.includes('BLOCK'));
   return mayWait || at.random.chance(0.2) ? [['MULTI'], ...commands, ['EXEC']] : commands;
 }
 
@@ -43,5 +43,5 @@ const UNSETTLED =
  */
 export function settledWrites(at: Situation): (string | number)[][] {
   const commands = anyWrites(at);
-  return commands.some((words) => UNSETTLED.test(words.join(' '))) ? [] : commands;
+  return commands.some((args) => UNSETTLED.test(args.join(' '))) ? [] : commands;
 }

@@ -11,15 +11,15 @@ const RECONNECT_MS = 20;
 export const LIBRARIES = ['ioredis', 'node-redis'] as const;
 export type Library = (typeof LIBRARIES)[number];
 
-export type Word = string | number;
+export type Arg = string | number;
 
 /** A connection of one library. Errors of the server and of the library are both thrown. */
 export interface TestClient {
   readonly node: TestNode;
   /** Sends one command through the library's generic command method. */
-  call(...words: readonly Word[]): Promise<unknown>;
+  call(...args: readonly Arg[]): Promise<unknown>;
   /** Runs a transaction through the library's own API. Resolves to null if a watched key had changed. */
-  multi(commands: readonly (readonly Word[])[]): Promise<readonly unknown[] | null>;
+  multi(commands: readonly (readonly Arg[])[]): Promise<readonly unknown[] | null>;
   watch(...keys: readonly string[]): Promise<void>;
   close(): void;
 }
@@ -41,12 +41,12 @@ class IoredisClient implements TestClient {
     this.redis.on('error', () => undefined);
   }
 
-  call(...words: readonly Word[]): Promise<unknown> {
-    const [name, ...args] = words;
+  call(...command: readonly Arg[]): Promise<unknown> {
+    const [name, ...args] = command;
     return this.redis.call(String(name), ...args);
   }
 
-  async multi(commands: readonly (readonly Word[])[]): Promise<readonly unknown[] | null> {
+  async multi(commands: readonly (readonly Arg[])[]): Promise<readonly unknown[] | null> {
     const results = await this.redis
       .multi(commands.map(([name, ...args]) => [String(name).toLowerCase(), ...args]))
       .exec();
@@ -77,13 +77,13 @@ class NodeRedisClient implements TestClient {
     void this.#client.connect().catch(() => undefined);
   }
 
-  call(...words: readonly Word[]): Promise<unknown> {
-    return this.#client.sendCommand(words.map(String));
+  call(...args: readonly Arg[]): Promise<unknown> {
+    return this.#client.sendCommand(args.map(String));
   }
 
-  async multi(commands: readonly (readonly Word[])[]): Promise<readonly unknown[] | null> {
+  async multi(commands: readonly (readonly Arg[])[]): Promise<readonly unknown[] | null> {
     const multi = this.#client.multi();
-    for (const words of commands) multi.addCommand(words.map(String));
+    for (const args of commands) multi.addCommand(args.map(String));
     try {
       return await multi.exec();
     } catch (thrown) {

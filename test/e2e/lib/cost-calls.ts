@@ -4,7 +4,7 @@ import { DEFINITION } from '../../../src/features/all.ts';
 import { READS, WRITES } from '../../snapshots/any-command.ts';
 import type { Reply } from './resp.ts';
 
-export type Words = (string | number)[];
+export type ArgList = (string | number)[];
 
 /** An argument as COMMAND DOCS of redis-server describes it. */
 interface Argument {
@@ -99,7 +99,7 @@ const KEY_PREFIXES: Readonly<Record<string, string>> = {
   bf: 'bf',
 };
 
-const isWhole = (word: string | number | undefined): boolean => /^-?\d{1,9}$/.test(String(word));
+const isWhole = (arg: string | number | undefined): boolean => /^-?\d{1,9}$/.test(String(arg));
 const isPairs = (reply: Reply | undefined): reply is readonly Reply[] => Array.isArray(reply);
 function fieldsOf(reply: Reply | undefined): Map<string, Reply> {
   const pairs = isPairs(reply) ? reply : [];
@@ -173,64 +173,62 @@ function valueOf({ type, name }: Argument, group: string, random: Prng): string 
  * Generates arguments from their description. If `many` is above 0, one repeatable argument appears that many times,
  * and its count argument matches.
  */
-function wordsOf(parts: readonly Argument[], group: string, random: Prng, many: number): Words {
-  const words: Words = [];
+function argsOf(parts: readonly Argument[], group: string, random: Prng, many: number): ArgList {
+  const args: ArgList = [];
   const multiple = parts.filter(({ flags }) => flags.includes('multiple'));
   const long = many > 0 && multiple.length > 0 ? random.pick(multiple) : undefined;
   for (const part of parts) {
     if (part.flags.includes('optional') && part !== long && random.chance(0.5)) continue;
     const times = part === long ? many : part.flags.includes('multiple') ? random.between(1, 3) : 1;
     const isNumbered = part === long && random.chance(0.7);
-    if (times > 1 && isWhole(words.at(-1))) words[words.length - 1] = times;
+    if (times > 1 && isWhole(args.at(-1))) args[args.length - 1] = times;
     for (let i = 0; i < times; i++) {
-      if (part.token !== undefined && (i === 0 || part.flags.includes('multiple_token'))) words.push(part.token);
+      if (part.token !== undefined && (i === 0 || part.flags.includes('multiple_token'))) args.push(part.token);
       if (part.type === 'pure-token') continue;
       const inner = part.type === 'oneof' ? [{ ...random.pick(part.parts), flags: [] }] : part.parts;
       const value =
-        inner.length > 0
-          ? wordsOf(inner, group, random, long === undefined ? many : 0)
-          : [valueOf(part, group, random)];
-      for (const word of value) words.push(isNumbered && typeof word === 'string' ? word + i : word);
+        inner.length > 0 ? argsOf(inner, group, random, long === undefined ? many : 0) : [valueOf(part, group, random)];
+      for (const arg of value) args.push(isNumbered && typeof arg === 'string' ? arg + i : arg);
     }
   }
-  return words;
+  return args;
 }
 
 /** Generates a call from redis-server's description of the command. */
-const documentedCall = (name: string, grammar: Grammar, random: Prng, many = 0): Words => {
+const documentedCall = (name: string, grammar: Grammar, random: Prng, many = 0): ArgList => {
   const { parts, group } = grammar.get(name) ?? { parts: [], group: '' };
-  return [...name.toUpperCase().split('|'), ...wordsOf(parts, group, random, many)];
+  return [...name.toUpperCase().split('|'), ...argsOf(parts, group, random, many)];
 };
 
 /** Generates a short call of this command, usually valid. */
-function shortCall(name: string, grammar: Grammar, random: Prng): Words {
+function shortCall(name: string, grammar: Grammar, random: Prng): ArgList {
   if (name === 'eval' && random.chance(0.7)) return ['EVAL', random.pick(SCRIPTS), 0, 'x', 'x'];
   const make = name.startsWith('acl|') ? undefined : (WRITES[name] ?? READS[name]);
   if (make === undefined || (grammar.has(name) && random.chance(0.4))) return documentedCall(name, grammar, random);
-  return make({ random, timeMs: Date.now(), appliedIndex: 1 }).map((word) =>
-    word instanceof Uint8Array ? Buffer.from(word).toString('latin1') : word,
+  return make({ random, timeMs: Date.now(), appliedIndex: 1 }).map((arg) =>
+    arg instanceof Uint8Array ? Buffer.from(arg).toString('latin1') : arg,
   );
 }
 
 /**
- * Repeats some words in the middle, identical or numbered, until they fill about `bytes`. Adjusts a preceding count.
+ * Repeats some arguments in the middle, identical or numbered, until they fill about `bytes`. Adjusts a preceding
+ * count.
  */
-function repeated(words: Words, from: number, bytes: number, random: Prng): Words {
-  const first = random.between(from, words.length - 1);
-  const slice = words.slice(first, first + random.between(1, 3));
+function repeated(args: ArgList, from: number, bytes: number, random: Prng): ArgList {
+  const first = random.between(from, args.length - 1);
+  const slice = args.slice(first, first + random.between(1, 3));
   const times = Math.ceil(bytes / (8 * slice.length));
   const isNumbered = random.chance(0.5);
-  const many: Words = [];
+  const many: ArgList = [];
   for (let i = 0; i < times; i++)
-    for (const word of slice)
-      many.push(isNumbered && typeof word === 'string' && !/^[A-Z]+$/.test(word) ? word + i : word);
-  const head = words.slice(0, first);
+    for (const arg of slice) many.push(isNumbered && typeof arg === 'string' && !/^[A-Z]+$/.test(arg) ? arg + i : arg);
+  const head = args.slice(0, first);
   if (first > 1 && isWhole(head[first - 1]) && random.chance(0.7)) head[first - 1] = many.length;
-  return [...head, ...many, ...words.slice(first + slice.length)];
+  return [...head, ...many, ...args.slice(first + slice.length)];
 }
 
 /** Generates a call with one part of about `bytes`, and says which part that is. */
-function longCall(name: string, grammar: Grammar, bytes: number, random: Prng): { how: string; words: Words } {
+function longCall(name: string, grammar: Grammar, bytes: number, random: Prng): { how: string; args: ArgList } {
   const takesMany = (arities.get(name) ?? 0) < 0;
   const how = random.pick([
     'short',
@@ -241,24 +239,24 @@ function longCall(name: string, grammar: Grammar, bytes: number, random: Prng): 
     ...(takesMany ? ['many', 'many', 'many', 'more'] : []),
   ]);
   if (how === 'many' && grammar.has(name))
-    return { how, words: documentedCall(name, grammar, random, Math.ceil(bytes / 8)) };
-  const words = shortCall(name, grammar, random);
+    return { how, args: documentedCall(name, grammar, random, Math.ceil(bytes / 8)) };
+  const args = shortCall(name, grammar, random);
   const first = name.includes('|') ? 2 : 1;
-  if (words.length <= first || how === 'short') return { how: 'short', words };
-  if (how === 'many' || how === 'more') return { how, words: repeated(words, first, bytes, random) };
+  if (args.length <= first || how === 'short') return { how: 'short', args };
+  if (how === 'many' || how === 'more') return { how, args: repeated(args, first, bytes, random) };
   if (how === 'number')
     return {
       how,
-      words: words.map((word, i) =>
-        i >= first && isWhole(word) && random.chance(0.5) ? random.pick([bytes, -bytes]) : word,
+      args: args.map((arg, i) =>
+        i >= first && isWhole(arg) && random.chance(0.5) ? random.pick([bytes, -bytes]) : arg,
       ),
     };
   const kind = random.pick(Object.keys(TEXTS));
   const text = TEXTS[kind]!(bytes);
-  const at = random.between(first, words.length - 1);
+  const at = random.between(first, args.length - 1);
   return {
     how: `${how} of ${kind}`,
-    words: words.map((word, i) => (i === at || (how === 'two' && i === at + 1) ? text : word)),
+    args: args.map((arg, i) => (i === at || (how === 'two' && i === at + 1) ? text : arg)),
   };
 }
 
@@ -266,52 +264,52 @@ export interface Call {
   readonly name: string;
   readonly how: string;
   readonly form: 'plain' | 'transaction' | 'script';
-  readonly commands: readonly Words[];
+  readonly commands: readonly ArgList[];
 }
 
-const mayWait = (words: Words): boolean => /^B[LRZ]/.test(String(words[0])) || words.includes('BLOCK');
+const mayWait = (args: ArgList): boolean => /^B[LRZ]/.test(String(args[0])) || args.includes('BLOCK');
 
 /** Generates a random call: once or repeated, and alone, in a transaction or in a script. */
 export function anyCall(names: readonly string[], grammar: Grammar, bytes: number, random: Prng): Call {
   const name = random.pick(names);
-  const { how, words } = longCall(name, grammar, bytes, random);
-  const length = words.reduce<number>((sum, word) => sum + String(word).length + 8, 0);
+  const { how, args } = longCall(name, grammar, bytes, random);
+  const length = args.reduce<number>((sum, arg) => sum + String(arg).length + 8, 0);
   const times = random.chance(0.3) ? Math.min(50, Math.ceil(2 ** 21 / length)) : 1;
   // A blocking command goes into a transaction or script, where it does not block. Subscriptions stay outside, because
   // redis-server refuses them there.
   const form = name.endsWith('subscribe')
     ? 'plain'
     : random.pick(
-        mayWait(words) ? (['transaction', 'script'] as const) : (['plain', 'plain', 'transaction', 'script'] as const),
+        mayWait(args) ? (['transaction', 'script'] as const) : (['plain', 'plain', 'transaction', 'script'] as const),
       );
   if (form === 'script')
     return {
       name,
       how,
       form,
-      commands: [['EVAL', `local r for i = 1, ${times} do r = redis.pcall(unpack(ARGV)) end return r`, 0, ...words]],
+      commands: [['EVAL', `local r for i = 1, ${times} do r = redis.pcall(unpack(ARGV)) end return r`, 0, ...args]],
     };
-  const commands = Array.from({ length: times }, () => words);
+  const commands = Array.from({ length: times }, () => args);
   return { name, how, form, commands: form === 'transaction' ? [['MULTI'], ...commands, ['EXEC']] : commands };
 }
 
-const shown = (word: string | number): string =>
-  String(word).length > 90
-    ? `${JSON.stringify(String(word).slice(0, 16))}…${String(word).length} bytes`
-    : JSON.stringify(word);
+const shown = (arg: string | number): string =>
+  String(arg).length > 90
+    ? `${JSON.stringify(String(arg).slice(0, 16))}…${String(arg).length} bytes`
+    : JSON.stringify(arg);
 
 /** Describes a call in one short line. */
 export function described({ commands, form }: Call): string {
-  const words = commands[form === 'transaction' ? 1 : 0] ?? [];
-  const more = words.length > 14 ? ` … ${words.length} words` : '';
-  return `${commands.length > 1 ? `${commands.length} times ` : ''}${form}: ${words.slice(0, 14).map(shown).join(' ')}${more}`;
+  const args = commands[form === 'transaction' ? 1 : 0] ?? [];
+  const more = args.length > 14 ? ` … ${args.length} words` : '';
+  return `${commands.length > 1 ? `${commands.length} times ` : ''}${form}: ${args.slice(0, 14).map(shown).join(' ')}${more}`;
 }
 
 /** Returns commands that fill the keys used by calls with values of about `bytes`. */
-export function filling(bytes: number): Words[] {
+export function filling(bytes: number): ArgList[] {
   const count = Math.ceil(bytes / 16);
-  const commands: Words[] = [['FLUSHALL']];
-  const fill = (head: Words, element: (i: number) => Words): void => {
+  const commands: ArgList[] = [['FLUSHALL']];
+  const fill = (head: ArgList, element: (i: number) => ArgList): void => {
     for (let from = 0; from < count; from += 10_000) {
       commands.push([
         ...head,
@@ -337,7 +335,11 @@ export function filling(bytes: number): Words[] {
   commands.push([
     'GEOADD',
     'z2',
-    ...Array.from({ length: Math.min(count, 10_000) }, (_, i): Words => [13 + i / 5000, 37 + i / 7000, `m${i}`]).flat(),
+    ...Array.from({ length: Math.min(count, 10_000) }, (_, i): ArgList => [
+      13 + i / 5000,
+      37 + i / 7000,
+      `m${i}`,
+    ]).flat(),
   ]);
   commands.push([
     'EVAL',

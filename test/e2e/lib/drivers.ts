@@ -2,7 +2,7 @@
 // or queued, and `outcomeOfDriverError` tells a command's outcome from its error.
 import { Redis } from 'ioredis';
 import { createClient } from 'redis';
-import { outcomeOfError, type Word } from './clients.ts';
+import { outcomeOfError, type Arg } from './clients.ts';
 import type { Pair, Score } from './leaderboard-model.ts';
 import type { Outcome } from './load.ts';
 import type { TestNode } from './node-process.ts';
@@ -24,7 +24,7 @@ export interface BoardReader {
   zCount(key: string, min: string, max: string): Promise<number>;
   zLexCount(key: string, min: string, max: string): Promise<number>;
   /** MULTI, the commands, EXEC; null if a watched key had changed. An error of one of the commands is thrown. */
-  multi(commands: readonly (readonly Word[])[]): Promise<readonly unknown[] | null>;
+  multi(commands: readonly (readonly Arg[])[]): Promise<readonly unknown[] | null>;
 }
 
 export interface ScanPage {
@@ -35,14 +35,14 @@ export interface ScanPage {
 export interface Driver extends BoardReader {
   /** False once the connection is known to be gone. */
   readonly usable: boolean;
-  call(...words: readonly Word[]): Promise<unknown>;
+  call(...args: readonly Arg[]): Promise<unknown>;
   watch(...keys: readonly string[]): Promise<void>;
   unwatch(): Promise<void>;
   /** With CH: 1 if the score changed. */
   zAdd(key: string, score: number, member: string, mode: 'plain' | 'gt'): Promise<number>;
   zIncrBy(key: string, by: number, member: string): Promise<number>;
   zRem(key: string, member: string): Promise<number>;
-  hSet(key: string, fields: Readonly<Record<string, Word>>): Promise<number>;
+  hSet(key: string, fields: Readonly<Record<string, Arg>>): Promise<number>;
   hIncrBy(key: string, field: string, by: number): Promise<number>;
   hGetAll(key: string): Promise<Readonly<Record<string, string>>>;
   hmGet(key: string, fields: readonly string[]): Promise<(string | null)[]>;
@@ -91,12 +91,12 @@ class IoredisDriver implements Driver {
     return this.#redis.status === 'ready';
   }
 
-  call(...words: readonly Word[]): Promise<unknown> {
-    const [name, ...args] = words;
+  call(...command: readonly Arg[]): Promise<unknown> {
+    const [name, ...args] = command;
     return this.#redis.call(String(name), ...args);
   }
 
-  async multi(commands: readonly (readonly Word[])[]): Promise<readonly unknown[] | null> {
+  async multi(commands: readonly (readonly Arg[])[]): Promise<readonly unknown[] | null> {
     const results = await this.#redis
       .multi(commands.map(([name, ...args]) => [String(name).toLowerCase(), ...args]))
       .exec();
@@ -167,7 +167,7 @@ class IoredisDriver implements Driver {
     return this.#redis.zlexcount(key, min, max);
   }
 
-  hSet(key: string, fields: Readonly<Record<string, Word>>): Promise<number> {
+  hSet(key: string, fields: Readonly<Record<string, Arg>>): Promise<number> {
     return this.#redis.hset(key, fields);
   }
 
@@ -188,10 +188,10 @@ class IoredisDriver implements Driver {
   }
 
   async hScan(key: string, cursor: string, count: number): Promise<ScanPage> {
-    const [next, words] = await this.#redis.hscan(key, cursor, 'COUNT', count);
+    const [next, flat] = await this.#redis.hscan(key, cursor, 'COUNT', count);
     return {
       cursor: next,
-      entries: Array.from({ length: words.length / 2 }, (_, i) => [words[2 * i] ?? '', words[2 * i + 1] ?? '']),
+      entries: Array.from({ length: flat.length / 2 }, (_, i) => [flat[2 * i] ?? '', flat[2 * i + 1] ?? '']),
     };
   }
 
@@ -225,13 +225,13 @@ class NodeRedisDriver implements Driver {
     return this.#client.isReady;
   }
 
-  call(...words: readonly Word[]): Promise<unknown> {
-    return this.#client.sendCommand(words.map(String));
+  call(...args: readonly Arg[]): Promise<unknown> {
+    return this.#client.sendCommand(args.map(String));
   }
 
-  async multi(commands: readonly (readonly Word[])[]): Promise<readonly unknown[] | null> {
+  async multi(commands: readonly (readonly Arg[])[]): Promise<readonly unknown[] | null> {
     const multi = this.#client.multi();
-    for (const words of commands) multi.addCommand(words.map(String));
+    for (const args of commands) multi.addCommand(args.map(String));
     try {
       return await multi.exec();
     } catch (thrown) {
@@ -302,7 +302,7 @@ class NodeRedisDriver implements Driver {
     return this.#client.zLexCount(key, min, max);
   }
 
-  hSet(key: string, fields: Readonly<Record<string, Word>>): Promise<number> {
+  hSet(key: string, fields: Readonly<Record<string, Arg>>): Promise<number> {
     return this.#client.hSet(key, { ...fields });
   }
 
@@ -363,11 +363,11 @@ class RedisPyDriver implements Driver {
     return this.#ask({ op: 'method', name, args, options });
   }
 
-  call(...words: readonly Word[]): Promise<unknown> {
-    return this.#method('execute_command', words);
+  call(...args: readonly Arg[]): Promise<unknown> {
+    return this.#method('execute_command', args);
   }
 
-  async multi(commands: readonly (readonly Word[])[]): Promise<readonly unknown[] | null> {
+  async multi(commands: readonly (readonly Arg[])[]): Promise<readonly unknown[] | null> {
     return (await this.#ask({ op: 'multi', commands })) as readonly unknown[] | null;
   }
 
@@ -427,7 +427,7 @@ class RedisPyDriver implements Driver {
     return Number(await this.#method('zlexcount', [key, min, max]));
   }
 
-  async hSet(key: string, fields: Readonly<Record<string, Word>>): Promise<number> {
+  async hSet(key: string, fields: Readonly<Record<string, Arg>>): Promise<number> {
     return Number(await this.#method('hset', [key], { mapping: fields }));
   }
 

@@ -1,7 +1,7 @@
 // Compares the replies of leaderboard commands with the model. The checks use only a driver's reads, so that they can
 // themselves be tested against a faulty in-memory board (test/e2e-model).
 import type { Prng } from '../../../src/base/prng.ts';
-import type { Word } from './clients.ts';
+import type { Arg } from './clients.ts';
 import { pairsOf, type BoardReader } from './drivers.ts';
 import { Ranking, type BoardModel, type Pair } from './leaderboard-model.ts';
 
@@ -116,32 +116,32 @@ export async function snapshotErrors(
   edges: readonly string[],
 ): Promise<string[]> {
   const questions: {
-    readonly words: readonly Word[];
+    readonly args: readonly Arg[];
     readonly want: (ranking: Ranking) => unknown;
     readonly read: (reply: unknown) => unknown;
   }[] = [];
   const numberOf = (reply: unknown): unknown => (reply === null ? null : Number(reply));
   for (const member of members) {
-    questions.push({ words: ['ZREVRANK', key, member], want: (ranking) => ranking.revRank(member), read: numberOf });
-    questions.push({ words: ['ZRANK', key, member], want: (ranking) => ranking.rank(member), read: numberOf });
-    questions.push({ words: ['ZSCORE', key, member], want: (ranking) => ranking.score(member), read: numberOf });
+    questions.push({ args: ['ZREVRANK', key, member], want: (ranking) => ranking.revRank(member), read: numberOf });
+    questions.push({ args: ['ZRANK', key, member], want: (ranking) => ranking.rank(member), read: numberOf });
+    questions.push({ args: ['ZSCORE', key, member], want: (ranking) => ranking.score(member), read: numberOf });
   }
   for (const [min, max] of buckets(edges))
-    questions.push({ words: ['ZCOUNT', key, min, max], want: (ranking) => ranking.count(min, max), read: numberOf });
-  questions.push({ words: ['ZCARD', key], want: (ranking) => ranking.size, read: numberOf });
+    questions.push({ args: ['ZCOUNT', key, min, max], want: (ranking) => ranking.count(min, max), read: numberOf });
+  questions.push({ args: ['ZCARD', key], want: (ranking) => ranking.size, read: numberOf });
   questions.push({
-    words: ['ZREVRANGE', key, 0, TOP - 1, 'WITHSCORES'],
+    args: ['ZREVRANGE', key, 0, TOP - 1, 'WITHSCORES'],
     want: (ranking) => ranking.range(0, TOP - 1, 'down'),
     read: pairsOf,
   });
-  const replies = await reader.multi([['ZRANGE', key, 0, -1, 'WITHSCORES'], ...questions.map(({ words }) => words)]);
+  const replies = await reader.multi([['ZRANGE', key, 0, -1, 'WITHSCORES'], ...questions.map(({ args }) => args)]);
   if (replies === null) return [`${key}: EXEC without WATCH gave nil`];
   const pairs = pairsOf(replies[0]);
   const ranking = new Ranking(pairs);
   const differences = new Differences();
   differences.compare('order', pairs, ranking.pairs);
-  questions.forEach(({ words, want, read }, i) =>
-    differences.compare(words.join(' '), read(replies[i + 1]), want(ranking)),
+  questions.forEach(({ args, want, read }, i) =>
+    differences.compare(args.join(' '), read(replies[i + 1]), want(ranking)),
   );
   return differences.found.map((text) => `${key} while others write: ${text}`);
 }

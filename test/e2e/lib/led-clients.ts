@@ -141,9 +141,9 @@ async function openPython(name: string, setUp: string, ports: readonly number[])
   });
   const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
   let turn: Promise<unknown> = Promise.resolve();
-  const ask = (...words: string[]): Promise<string> => {
+  const ask = (...args: string[]): Promise<string> => {
     const answer = turn.then(async () => {
-      child.stdin.write(`${words.join(' ')}\n`);
+      child.stdin.write(`${args.join(' ')}\n`);
       const { value } = (await lines.next()) as { value: string | undefined };
       if (value === undefined || value.startsWith('!')) throw new Error(`${name}: ${value}`);
       return value;

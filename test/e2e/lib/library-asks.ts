@@ -103,9 +103,9 @@ export async function choices(
     const ports = new Set<number>();
     for (const { port } of nodes) {
       const client = await RespClient.connect(asksSentinel === true ? sentinelOf.get(port)! : port);
-      for (const words of greeting) await client.ask(...words.split(' '));
+      for (const args of greeting) await client.ask(...args.split(' '));
       const answers: Reply[] = [];
-      for (const words of questions) answers.push(await client.ask(...words.split(' ')));
+      for (const args of questions) answers.push(await client.ask(...args.split(' ')));
       client.close();
       const master = choose(answers, port);
       if (master !== undefined) ports.add(master);

@@ -48,10 +48,10 @@ class Lane {
   }
 
   /** Returns the next write, and a callback that records its outcome. */
-  next(padding: string): { words: readonly (string | number)[]; done: (outcome: Outcome) => void } {
+  next(padding: string): { args: readonly (string | number)[]; done: (outcome: Outcome) => void } {
     if (this.kind === 'counter') {
       return {
-        words: ['INCR', this.key],
+        args: ['INCR', this.key],
         done: (outcome) => {
           if (outcome === 'acked') this.lastAcked++;
           else if (outcome === 'unknown') this.unknown++;
@@ -62,7 +62,7 @@ class Lane {
     const number = this.#next++;
     this.sent = number;
     return {
-      words: ['SET', this.kind === 'unique' ? `${this.key}:${number}` : this.key, `${number}${padding}`],
+      args: ['SET', this.kind === 'unique' ? `${this.key}:${number}` : this.key, `${number}${padding}`],
       done: (outcome) => {
         if (outcome === 'acked') {
           this.lastAcked = number;
@@ -118,11 +118,11 @@ class Writer {
   }
 
   async #write(client: RespClient, lane: Lane): Promise<void> {
-    const { words, done } = lane.next(this.#load.padding);
+    const { args, done } = lane.next(this.#load.padding);
     const sentMs = performance.now();
     let outcome: Outcome;
     try {
-      outcome = outcomeOf(await client.send(...words));
+      outcome = outcomeOf(await client.send(...args));
     } catch (thrown) {
       if (!(thrown instanceof ConnectionLost)) throw thrown;
       outcome = 'unknown';

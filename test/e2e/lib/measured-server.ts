@@ -133,9 +133,9 @@ class Answer {
 export function wireOf(commands: readonly (readonly (string | number)[])[]): Uint8Array {
   const written = new Map<readonly (string | number)[], Buffer>();
   return Buffer.concat(
-    commands.map((words) => {
-      const bytes = written.get(words) ?? Buffer.from(encodeCommand(words), 'latin1');
-      written.set(words, bytes);
+    commands.map((args) => {
+      const bytes = written.get(args) ?? Buffer.from(encodeCommand(args), 'latin1');
+      written.set(args, bytes);
       return bytes;
     }),
   );

@@ -11,7 +11,7 @@ import { PATIENCE_MS, pause, until, within } from './until.ts';
 
 const root = fileURLToPath(new URL('../../..', import.meta.url));
 /** Further directives for every node of the build under test. */
-const DIRECTIVES = (process.env['DIRECTIVES'] ?? '').split(' ').filter((word) => word !== '');
+const DIRECTIVES = (process.env['DIRECTIVES'] ?? '').split(' ').filter((arg) => arg !== '');
 const OTHER_DIST = process.env['HOLDFAST_DIST'];
 export const MAIN = path.resolve(root, OTHER_DIST ?? 'dist', 'cli/main.js');
 
@@ -220,8 +220,8 @@ export class TestNode {
   }
 
   /** Sends one command on a new connection. An error reply throws. */
-  async ask(...words: readonly (string | number)[]): Promise<unknown> {
-    return this.withClient((client) => client.ask(...words));
+  async ask(...args: readonly (string | number)[]): Promise<unknown> {
+    return this.withClient((client) => client.ask(...args));
   }
 
   /** Sends SAVE, again if it meets a scheduled snapshot or the report of one. Any other error throws. */

@@ -153,7 +153,7 @@ async function writeAnything(client: RespClient, random: Prng, rare: boolean): P
     const call = (): Command => {
       const name = random.pick(names);
       if (RARE.has(name) && !(rare && random.chance(0.1))) return ['PERSIST', 's1'];
-      return WRITES[name]!({ random, timeMs: Date.now(), appliedIndex: 1 }).map((word) => word as string | number);
+      return WRITES[name]!({ random, timeMs: Date.now(), appliedIndex: 1 }).map((arg) => arg as string | number);
     };
     if (i % 100 === 0) await client.ask('SELECT', random.below(ANY_DATABASES));
     if (i % 10 > 0) await client.send(...call());

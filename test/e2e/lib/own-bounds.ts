@@ -2,13 +2,13 @@
 // Each has its dearest known call, and the processor time that this may take on a slow, busy machine. The sizes are
 // such that work which grows with the square of the arguments or of the data exceeds the bound.
 // test/tidy/cost-bounds.test.ts demands an entry for every such command.
-import type { Words } from './cost-calls.ts';
+import type { ArgList } from './cost-calls.ts';
 
 export interface Worst {
   readonly msMax: number;
   /** Commands that make the data, in an empty database. */
-  readonly fill?: readonly Words[];
-  readonly calls: readonly Words[];
+  readonly fill?: readonly ArgList[];
+  readonly calls: readonly ArgList[];
   /** Part of the error that the calls must meet; undefined: they meet none. */
   readonly error?: string;
   /** Takes seconds, and runs only with COST_SECONDS. */
@@ -30,16 +30,16 @@ const FAR_SECONDS = 4_000_000_000;
 
 const many = <T>(make: (i: number) => T, count = COUNT): T[] => Array.from({ length: count }, (_, i) => make(i));
 /** Returns one record with all these calls: the write puts it into the log. */
-const inTransaction = (calls: readonly Words[]): Words[] => [['MULTI'], ['SET', 'written', 1], ...calls, ['EXEC']];
+const inTransaction = (calls: readonly ArgList[]): ArgList[] => [['MULTI'], ['SET', 'written', 1], ...calls, ['EXEC']];
 const short =
-  (words: Words, more: Partial<Worst> = {}) =>
-  (): Worst => ({ msMax: SHORT_MS, calls: [words], ...more });
-const linear = (fill: readonly Words[], ...calls: Words[]): Worst => ({ msMax: LINEAR_MS, fill, calls });
+  (args: ArgList, more: Partial<Worst> = {}) =>
+  (): Worst => ({ msMax: SHORT_MS, calls: [args], ...more });
+const linear = (fill: readonly ArgList[], ...calls: ArgList[]): Worst => ({ msMax: LINEAR_MS, fill, calls });
 const LONG_STRING = { fill: [['SET', 's', LONG]] };
 
 /** Calls a command for all fields, from the last to the first, of a hash whose fields have deadlines. */
 const onFields =
-  (name: string, options: Words = [], values: Words = []) =>
+  (name: string, options: ArgList = [], values: ArgList = []) =>
   (): Worst =>
     linear(
       [['HSETEX', 'h', 'EX', 5000, 'FIELDS', COUNT, ...many((i) => [`f${i}`, i]).flat()]],
@@ -47,27 +47,27 @@ const onFields =
     );
 
 /** Makes a stream whose entries are all pending in a group. */
-const PENDING: readonly Words[] = [
+const PENDING: readonly ArgList[] = [
   ['EVAL', `for i = 1, ${COUNT} do redis.call('XADD', KEYS[1], i .. '-0', 'f', i) end`, 1, 'x'],
   ['XGROUP', 'CREATE', 'x', 'g', 0],
   ['XREADGROUP', 'GROUP', 'g', 'alice', 'STREAMS', 'x', '>'],
 ];
-const onEntries = (head: Words) => (): Worst =>
+const onEntries = (head: ArgList) => (): Worst =>
   linear(PENDING, [...head, 'IDS', COUNT, ...many((i) => `${COUNT - i}-0`)]);
 
 /** Makes a filter with about five hundred sub-filters. */
-const LONG_CHAIN: readonly Words[] = [
+const LONG_CHAIN: readonly ArgList[] = [
   ['BF.INSERT', 'b', 'ERROR', '1e-9', 'CAPACITY', 1, 'EXPANSION', 1, 'ITEMS', ...many((i) => `item${i}`, 1000)],
 ];
 /** Spends the whole budget of a record on that filter. */
-const onChain = (calls: () => Words[]) => (): Worst => ({
+const onChain = (calls: () => ArgList[]) => (): Worst => ({
   msMax: BUDGET_MS,
   fill: LONG_CHAIN,
   calls: calls(),
   error: TOO_MUCH,
   isSlow: true,
 });
-const oftenOnChain = (call: (i: number) => Words): (() => Worst) =>
+const oftenOnChain = (call: (i: number) => ArgList): (() => Worst) =>
   onChain(() => inTransaction(many(call, 20 * COUNT)));
 /** Returns the items of that filter that are found last, in its oldest sub-filters. */
 const oldItems = (): string[] => many((i) => `item${i % 10}`, 10 * COUNT);
@@ -75,19 +75,19 @@ const oldItems = (): string[] => many((i) => `item${i % 10}`, 10 * COUNT);
 const LARGE_DOCUMENT = `{"n":1,"s":"","t":true,"o":{},"list":[${many(() => '[1]', 500_000).join()}]}`;
 /** Spends the whole budget of a record on a document with a million values. */
 const oftenOnDocument =
-  (...words: Words) =>
+  (...args: ArgList) =>
   (): Worst => ({
     msMax: BUDGET_MS,
     fill: [['JSON.SET', 'j', '$', LARGE_DOCUMENT]],
-    calls: inTransaction(many(() => words, 1000)),
+    calls: inTransaction(many(() => args, 1000)),
     error: 'too much work on JSON documents',
     isSlow: true,
   });
 
-const WIDE_INDEX: Words = ['FT.CREATE', 'i', 'SCHEMA', ...many((i) => [`f${i}`, 'TEXT'], 1000).flat()];
+const WIDE_INDEX: ArgList = ['FT.CREATE', 'i', 'SCHEMA', ...many((i) => [`f${i}`, 'TEXT'], 1000).flat()];
 /** Spends the whole budget of a record on the definition of an index. */
 const oftenOnIndex =
-  (...calls: Words[]) =>
+  (...calls: ArgList[]) =>
   (): Worst => ({
     msMax: BUDGET_MS,
     fill: [WIDE_INDEX],
@@ -96,19 +96,19 @@ const oftenOnIndex =
     isSlow: true,
   });
 /** Makes an index of COUNT hashes. */
-const INDEXED: readonly Words[] = [
+const INDEXED: readonly ArgList[] = [
   ['FT.CREATE', 'i', 'SCHEMA', 't', 'TAG'],
   ['EVAL', `for i = 1, ${COUNT} do redis.call('HSET', 'h' .. i, 't', i) end`, 0],
 ];
 
-const SUGGESTED: readonly Words[] = [['EVAL', `for i = 1, ${COUNT} do redis.call('FT.SUGADD', 'd', i, i) end`, 0]];
+const SUGGESTED: readonly ArgList[] = [['EVAL', `for i = 1, ${COUNT} do redis.call('FT.SUGADD', 'd', i, i) end`, 0]];
 
 /** Calls a command of memcached's clients on an item of the largest size. */
-const onItem = (name: string, ...rest: Words): (() => Worst) =>
+const onItem = (name: string, ...rest: ArgList): (() => Worst) =>
   short(['MEMCACHED', name, 'm', ...rest], { fill: [['MEMCACHED', 'STORE', 'm', ITEM]] });
 
 /** Returns the parts of a hidden list of COUNT elements. */
-const partsOfList = (): Words[] =>
+const partsOfList = (): ArgList[] =>
   many((i) => ['HOLDFAST', 'PART', 'l', 1, i, 'RPUSH', ...many((n) => n, 20)], COUNT / 20);
 
 const OF_MEMBERS = 'changes members or leadership, with a fixed number of short arguments';

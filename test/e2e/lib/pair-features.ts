@@ -10,7 +10,7 @@ import { Oracle } from '../../commands/oracle.ts';
 import { readFiles } from '../../lib/read-files.ts';
 import type { Cluster } from './cluster.ts';
 import { HoldfastProcess, type TestNode } from './node-process.ts';
-import { addressOf, type Feature, hasData, PASSWORD, type Words, type World } from './pair-world.ts';
+import { addressOf, type Feature, hasData, PASSWORD, type ArgList, type World } from './pair-world.ts';
 import { ErrorReply, type Reply } from './resp.ts';
 import { SHARD_SECRET, slotOfKey } from './shards.ts';
 import { pause, until } from './until.ts';
@@ -63,8 +63,7 @@ function users(world: World): Feature {
     },
     async check() {
       const withId = ['HOLDFAST', 'ONCE', `${Date.now()}-x`, 'SET', 'other', 1];
-      for (const words of [['GET', 'other'], withId])
-        expect(await world.insist(words)).toMatchObject({ code: 'NOPERM' });
+      for (const args of [['GET', 'other'], withId]) expect(await world.insist(args)).toMatchObject({ code: 'NOPERM' });
       for (const node of world.nodes) {
         expect(await world.insist(['FLUSHALL'], () => node)).toMatchObject({ code: 'NOPERM' });
         expect(await world.sendTo(node, ['PING'], ['app', 'guess'])).toMatchObject({ code: 'WRONGPASS' });
@@ -141,15 +140,15 @@ function witness(world: World): Feature {
 const COUNTER = `${TAG}:counter`;
 
 function once(world: World): Feature {
-  const sent: Words[] = [];
+  const sent: ArgList[] = [];
   return {
     async write() {
       // The client's clock is ahead.
-      const words = ['HOLDFAST', 'ONCE', `${Date.now() + 60_000}-${sent.length}`, 'INCR', COUNTER];
-      expect(await world.insist(words)).toBe(sent.push(words));
+      const args = ['HOLDFAST', 'ONCE', `${Date.now() + 60_000}-${sent.length}`, 'INCR', COUNTER];
+      expect(await world.insist(args)).toBe(sent.push(args));
     },
     async check() {
-      expect(await Promise.all(sent.map((words) => world.insist(words)))).toEqual(sent.map((_, i) => i + 1));
+      expect(await Promise.all(sent.map((args) => world.insist(args)))).toEqual(sent.map((_, i) => i + 1));
       expect(await world.insist(['GET', COUNTER])).toBe(String(sent.length));
     },
   };
@@ -352,8 +351,8 @@ function search(world: World): Feature {
       expect(await world.insist(['HSET', key, 'n', keys.push(key)])).not.toBeInstanceOf(ErrorReply);
     },
     async check() {
-      const words = ['FT.SEARCH', 'docs', '@n:[1 +inf]', 'NOCONTENT', 'SORTBY', 'n', 'LIMIT', 0, 10_000];
-      for (const node of world.nodes) expect(await world.insist(words, () => node)).toEqual([keys.length, ...keys]);
+      const args = ['FT.SEARCH', 'docs', '@n:[1 +inf]', 'NOCONTENT', 'SORTBY', 'n', 'LIMIT', 0, 10_000];
+      for (const node of world.nodes) expect(await world.insist(args, () => node)).toEqual([keys.length, ...keys]);
     },
   };
 }

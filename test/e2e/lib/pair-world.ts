@@ -12,7 +12,7 @@ export const PASSWORD = 'of-the-operator';
 /** Errors after which another node, or the same one later, takes the command. Users reach other shards with a delay. */
 const PASSING = /^(CLUSTERDOWN|LOADING|MOVED|OOM|READONLY|TRYAGAIN|UNCERTAIN|WRONGPASS) /;
 
-export type Words = readonly (string | number)[];
+export type ArgList = readonly (string | number)[];
 
 /** Feature as one run uses it. The run calls the hooks of its features in the order of their list. */
 export interface Feature {
@@ -48,7 +48,7 @@ export class World {
   killed: TestNode | undefined;
   /** Rises when the clusters are replaced by restored ones. */
   generation = 0;
-  /** Words of AUTH for the application's clients. */
+  /** Arguments of AUTH for the application's clients. */
   login: readonly string[] = [PASSWORD];
   /** Options that let a command read the object store. */
   readonly storeOptions = ['--from', path.join(this.dir, 'objects')];
@@ -105,20 +105,20 @@ export class World {
   }
 
   /** Sends a command to one node as the application. */
-  async sendTo(node: TestNode, words: Words, login = this.login): Promise<Reply> {
+  async sendTo(node: TestNode, args: ArgList, login = this.login): Promise<Reply> {
     const client = await RespClient.connect(node.port);
     try {
       const loggedIn = await client.send('AUTH', ...login);
-      return loggedIn instanceof ErrorReply ? loggedIn : await client.send(...words);
+      return loggedIn instanceof ErrorReply ? loggedIn : await client.send(...args);
     } finally {
       client.close();
     }
   }
 
   /** Sends a command, which must be safe to repeat, to one node after another until one takes it. */
-  async insist(words: Words, pick = this.inTurn(), login = this.login): Promise<Reply> {
-    const { reply } = await until(`an answer to ${words.join(' ').slice(0, 80)}`, async () => {
-      const reply = await this.sendTo(pick(), words, login);
+  async insist(args: ArgList, pick = this.inTurn(), login = this.login): Promise<Reply> {
+    const { reply } = await until(`an answer to ${args.join(' ').slice(0, 80)}`, async () => {
+      const reply = await this.sendTo(pick(), args, login);
       if (reply instanceof ErrorReply && PASSING.test(reply.text)) throw new Error(reply.text);
       return { reply };
     });
@@ -140,9 +140,9 @@ export class World {
   }
 
   /** Runs a command of holdfast that must succeed, and returns its output. */
-  async run(...words: string[]): Promise<string> {
-    const { exit, output } = await runHoldfast(words);
-    expect(exit.code, `holdfast ${words.join(' ')}\n${output}`).toBe(0);
+  async run(...args: string[]): Promise<string> {
+    const { exit, output } = await runHoldfast(args);
+    expect(exit.code, `holdfast ${args.join(' ')}\n${output}`).toBe(0);
     return output;
   }
 

@@ -12,7 +12,7 @@ import { ErrorReply, type Reply, RespClient } from './resp.ts';
 import { slotOfKey } from './shards.ts';
 import { PATIENCE_MS, until, within } from './until.ts';
 
-type Words = readonly (string | number)[];
+type ArgList = readonly (string | number)[];
 
 export interface HasPort {
   readonly port: number;
@@ -84,16 +84,16 @@ export class RedisCluster {
   }
 
   /** Sends a command to the master of its first key. */
-  ask(...words: Words): Promise<Reply> {
-    return this.masterOf(String(words[1])).client.ask(...words);
+  ask(...args: ArgList): Promise<Reply> {
+    return this.masterOf(String(args[1])).client.ask(...args);
   }
 
-  async onAll(...words: Words): Promise<void> {
-    await Promise.all(this.masters.map(({ client }) => client.ask(...words)));
+  async onAll(...args: ArgList): Promise<void> {
+    await Promise.all(this.masters.map(({ client }) => client.ask(...args)));
   }
 
   async renew(): Promise<void> {
-    for (const words of [['CLIENT', 'UNPAUSE'], ['FLUSHALL'], ['FUNCTION', 'FLUSH']]) await this.onAll(...words);
+    for (const args of [['CLIENT', 'UNPAUSE'], ['FLUSHALL'], ['FUNCTION', 'FLUSH']]) await this.onAll(...args);
   }
 
   async dispose(): Promise<void> {
@@ -115,8 +115,8 @@ export async function startRedisCluster(count: number, program?: string): Promis
   return cluster.start(count);
 }
 
-function startCommand(words: readonly string[]): HoldfastProcess {
-  const run = new HoldfastProcess(words);
+function startCommand(args: readonly string[]): HoldfastProcess {
+  const run = new HoldfastProcess(args);
   onTestFinished(() => run.kill('SIGKILL'));
   return run;
 }

@@ -50,10 +50,10 @@ function plain(value: RespValue): Reply {
   }
 }
 
-export function encodeCommand(words: readonly (string | number)[]): string {
-  let text = `*${words.length}\r\n`;
-  for (const word of words) {
-    const chars = String(word);
+export function encodeCommand(args: readonly (string | number)[]): string {
+  let text = `*${args.length}\r\n`;
+  for (const arg of args) {
+    const chars = String(arg);
     text += `$${Buffer.byteLength(chars, 'latin1')}\r\n${chars}\r\n`;
   }
   return text;
@@ -120,8 +120,8 @@ export class RespClient {
   }
 
   /** Error replies are results here; only a lost connection throws. */
-  send(...words: readonly (string | number)[]): Promise<Reply> {
-    return this.sendRaw(encodeCommand(words));
+  send(...args: readonly (string | number)[]): Promise<Reply> {
+    return this.sendRaw(encodeCommand(args));
   }
 
   sendRaw(bytes: string): Promise<Reply> {
@@ -143,9 +143,9 @@ export class RespClient {
   }
 
   /** Sends a command like `send`, but throws on an error reply. */
-  async ask(...words: readonly (string | number)[]): Promise<Exclude<Reply, ErrorReply>> {
-    const reply = await this.send(...words);
-    if (reply instanceof ErrorReply) throw new Error(`${words.join(' ').slice(0, 80)}: ${reply.text}`);
+  async ask(...args: readonly (string | number)[]): Promise<Exclude<Reply, ErrorReply>> {
+    const reply = await this.send(...args);
+    if (reply instanceof ErrorReply) throw new Error(`${args.join(' ').slice(0, 80)}: ${reply.text}`);
     return reply;
   }
 

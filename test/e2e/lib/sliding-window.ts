@@ -8,7 +8,7 @@
 //   between. So times rise in log order, and a removed entry is in no later window.
 // - `lenient`: entries are removed only when older than the window plus a slack that exceeds any delay. The count is
 //   ZCOUNT from now − window on. A client over the limit removes its own entry (`ZREM`, retried until it succeeds).
-import type { Word } from './clients.ts';
+import type { Arg } from './clients.ts';
 import type { Driver } from './drivers.ts';
 
 export interface Window {
@@ -66,7 +66,7 @@ export async function lenient(
 ): Promise<Decision> {
   const atMs = Date.now();
   sending(atMs);
-  const commands: readonly (readonly Word[])[] = [
+  const commands: readonly (readonly Arg[])[] = [
     ['ZREMRANGEBYSCORE', key, '-inf', `(${atMs - windowMs - SLACK_MS}`],
     ['ZCOUNT', key, atMs - windowMs, '+inf'],
     ['ZADD', key, atMs, id],

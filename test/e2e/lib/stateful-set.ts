@@ -67,7 +67,7 @@ export class StatefulSet {
   }
 
   /** Returns the directives of a pod. */
-  wordsOf(pod: number): string[] {
+  argsOf(pod: number): string[] {
     const peers = this.all.map((one) => `hf-${one}=127.0.0.1:${this.port(one) + PEER_PORT_OFFSET}/${this.port(one)}`);
     return [
       ...['--node-id', `hf-${pod}`, '--dir', this.volume(pod), '--bind', '127.0.0.1'],
@@ -80,7 +80,7 @@ export class StatefulSet {
   start(...pods: readonly number[]): void {
     for (const pod of pods) {
       fs.mkdirSync(path.join(this.volume(pod), 'lost+found'), { recursive: true });
-      this.#run(pod, ['start', ...this.wordsOf(pod)]);
+      this.#run(pod, ['start', ...this.argsOf(pod)]);
     }
   }
 
@@ -129,10 +129,10 @@ export class StatefulSet {
   }
 
   /** Returns the reply, which may be an error. Waits for the port. */
-  async send(pod: number, ...words: readonly string[]): Promise<Reply> {
+  async send(pod: number, ...args: readonly string[]): Promise<Reply> {
     const client = await until(`the port of hf-${pod}`, () => RespClient.connect(this.port(pod), '127.0.0.1'));
     try {
-      return await client.send(...words);
+      return await client.send(...args);
     } finally {
       client.close();
     }
@@ -158,11 +158,8 @@ export class StatefulSet {
   }
 
   /** Runs a command for a pod, and returns its exit code and output. */
-  async holdfast(pod: number, ...words: readonly string[]): Promise<string> {
-    const { exit, output } = await runHoldfast(
-      [...words, '--to', `127.0.0.1:${this.port(pod)}`],
-      START_MS_MAX + 30_000,
-    );
+  async holdfast(pod: number, ...args: readonly string[]): Promise<string> {
+    const { exit, output } = await runHoldfast([...args, '--to', `127.0.0.1:${this.port(pod)}`], START_MS_MAX + 30_000);
     return `${exit.code} ${output.trim()}`;
   }
 }

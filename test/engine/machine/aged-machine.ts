@@ -51,10 +51,10 @@ export function pass(machine: Machine, entries: number): void {
 }
 
 export const command =
-  (...words: readonly (string | number)[]): Fill =>
+  (...args: readonly (string | number)[]): Fill =>
   (builder) => {
     builder.begin(RecordKind.command, 2, 0, ORIGIN, 1, 1);
-    put(builder, words);
+    put(builder, args);
   };
 
 /** Returns an EXEC of one INCR that watches the key from now on, as this machine's node would log it. */

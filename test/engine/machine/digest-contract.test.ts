@@ -28,5 +28,5 @@ test.each([
   }
   expect(client.take()).not.toMatch(/^-/m);
   const { low, high } = node.machine.keyspace.digest();
-  expect([high, low].map((word) => word.toString(16).padStart(8, '0')).join('')).toBe(expected);
+  expect([high, low].map((arg) => arg.toString(16).padStart(8, '0')).join('')).toBe(expected);
 });

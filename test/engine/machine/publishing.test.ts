@@ -26,11 +26,11 @@ function bootstrapped(): Machine {
   return machine;
 }
 
-function run(machine: Machine, timeMs: number, ...words: string[]): void {
+function run(machine: Machine, timeMs: number, ...args: string[]): void {
   const builder = new RecordBuilder(HEADROOM, 256);
   builder.begin(RecordKind.command, 2, 0, { node: 1, boot: 1 }, 1, 1);
   const bytes = Buffer.from(
-    `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join('')}`,
+    `*${args.length}\r\n${args.map((arg) => `$${arg.length}\r\n${arg}\r\n`).join('')}`,
     'latin1',
   );
   builder.put(bytes, 0, bytes.length);

@@ -32,10 +32,10 @@ describe('a refused command changes nothing', () => {
     ['OUTOFBOUNDARIES', 'JSON.ARRINSERT', 'k', '$.a[*]', 1, 0],
     ['must be root', 'JSON.MSET', 'k', '$.s', 1, 'other', '$.s', 1],
     ['WRONGTYPE', 'JSON.MSET', 'k', '$.s', 1, 'string', '$', 1],
-  ])('%s: %s', (error, ...words) => {
+  ])('%s: %s', (error, ...args) => {
     const node = holding(DOCUMENT);
     node.run('SET', 'string', 'x');
-    expect(node.runList(words)).toEqual(errorWith(error));
+    expect(node.runList(args)).toEqual(errorWith(error));
     expect([node.run('JSON.GET', 'k'), node.run('DBSIZE')]).toEqual([DOCUMENT, 2]);
   });
 });

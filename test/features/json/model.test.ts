@@ -104,7 +104,7 @@ function patched(target: Json | undefined, patch: Json): Json {
 }
 
 const node = new Harness();
-const run = (...words: string[]): unknown => node.runList(words.map((word) => Buffer.from(word)));
+const run = (...args: string[]): unknown => node.runList(args.map((arg) => Buffer.from(arg)));
 const get = (key: string, path: string): string =>
   Buffer.from(run('JSON.GET', key, path) as string, 'latin1').toString();
 

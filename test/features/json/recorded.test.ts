@@ -46,7 +46,7 @@ test('at least 95 % of the replies agree, and the others are the known ones', (c
   const all = oracleLines<Recorded>('json-valkey.jsonl').filter((line) => line.do[0] !== 'JSON.MERGE');
   const different = all.filter((line, i) => {
     if (line.group !== all[i - 1]?.group) node.run('FLUSHALL');
-    const ours = node.runList(line.do.map((word) => Buffer.from(word)));
+    const ours = node.runList(line.do.map((arg) => Buffer.from(arg)));
     return isError(line.reply) ? !isError(ours) : !isDeepStrictEqual(decoded(ours), line.reply);
   });
   expect(different.map((line) => `${line.group}: ${line.do.join(' ')}`)).toEqual(DIFFERENT);

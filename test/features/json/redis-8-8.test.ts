@@ -69,8 +69,8 @@ describe('FPHA', () => {
     ['invalid FPHA type', '[1] FPHA FP8'],
     ['syntax', '[1] FPHA'],
     ['syntax', '[1] NX XX'],
-  ])('%s: %s', (error, words) => {
-    expect(new Harness().runList(['JSON.SET', 'k', '$', ...words.split(' ')])).toEqual(errorWith(error));
+  ])('%s: %s', (error, args) => {
+    expect(new Harness().runList(['JSON.SET', 'k', '$', ...args.split(' ')])).toEqual(errorWith(error));
   });
 
   test.each(['FP16', 'BF16'] as const)('every %s survives its text, and a tie goes to the even neighbour', (type) => {

@@ -47,8 +47,8 @@ class TextMaker {
     this.#key = key;
   }
 
-  #or(...words: readonly (string | number)[]): string {
-    return String(this.#random.pick(this.#random.chance(0.03) ? NOT_NUMBERS : words));
+  #or(...tokens: readonly (string | number)[]): string {
+    return String(this.#random.pick(this.#random.chance(0.03) ? NOT_NUMBERS : tokens));
   }
 
   readonly #exptime = (): string => this.#or(...EXPTIMES, -1, '+100000');
@@ -56,14 +56,14 @@ class TextMaker {
   readonly #delta = (): string => this.#or(0, 1, 1, 5, 100, -1, '+2', ...COUNTERS);
   readonly #cas = (): string => this.#or('{cas}', '{cas}', '{cas}', '{more}', '{less}', 0, COUNTERS[0]!);
 
-  /** Returns a line with more blanks, fewer or more words, or another line end, now and then. */
-  #line(...words: readonly string[]): string {
+  /** Returns a line with more blanks, fewer or more tokens, or another line end, now and then. */
+  #line(...tokens: readonly string[]): string {
     const random = this.#random;
-    const all = [...words];
+    const all = [...tokens];
     if (random.chance(0.02)) all.pop();
     if (random.chance(0.02)) all.push('extra');
     const blank = (): string => (random.chance(0.03) ? '  ' : ' ');
-    return all.reduce((line, word) => line + blank() + word) + random.pick(['\r\n', '\r\n', '\r\n', '\n', ' \r\n']);
+    return all.reduce((line, token) => line + blank() + token) + random.pick(['\r\n', '\r\n', '\r\n', '\n', ' \r\n']);
   }
 
   /** Returns a length and the block, which may have another length. */
@@ -105,10 +105,10 @@ class TextMaker {
 
   #store(name: string): string {
     const [length, block] = this.#block();
-    const words = [name, this.#key, this.#flags(), this.#exptime(), length, ...(name === 'cas' ? [this.#cas()] : [])];
-    const isWellFormed = this.#key !== LONG_KEY && words.slice(2).every((word) => /^(\d{1,10}|\{\w+\})$/.test(word));
+    const tokens = [name, this.#key, this.#flags(), this.#exptime(), length, ...(name === 'cas' ? [this.#cas()] : [])];
+    const isWellFormed = this.#key !== LONG_KEY && tokens.slice(2).every((token) => /^(\d{1,10}|\{\w+\})$/.test(token));
     return (
-      (isWellFormed && this.#random.chance(0.15) ? `${words.join(' ')} noreply\r\n` : this.#line(...words)) + block
+      (isWellFormed && this.#random.chance(0.15) ? `${tokens.join(' ')} noreply\r\n` : this.#line(...tokens)) + block
     );
   }
 

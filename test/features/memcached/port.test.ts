@@ -442,11 +442,11 @@ describe('no client harms the node', () => {
   test('noise gets errors or ends its own connection', () => {
     const one = new CacheNode();
     const random = new Prng(5);
-    const words =
+    const args =
       'set ms mg ma md gat get cas k 0 1 -1 2 noreply b I T1 N1 \r\n \r\n \n \0 \x80 \x80\x01\0\x01\x08'.split(' ');
     for (let i = 0; i < 500; i++) {
       const client = one.connect();
-      client.send(Array.from({ length: 60 }, () => random.pick(words)).join(' '));
+      client.send(Array.from({ length: 60 }, () => random.pick(args)).join(' '));
       one.node.server.closed(client.socket);
     }
     expect(one.node.threw).toEqual([]);
@@ -455,8 +455,8 @@ describe('no client harms the node', () => {
 
   test('the commands behind the port refuse bad options, transactions, scripts and ONCE', () => {
     const { node, redis } = new CacheNode();
-    for (const words of ['STORE k v F-1', 'STORE k v MX', 'STORE k v T1e99', 'COUNT k', 'FETCH k N1', 'READ k ""'])
-      expect(redis.ask(`MEMCACHED ${words}`), words).toBe('-ERR syntax error');
+    for (const args of ['STORE k v F-1', 'STORE k v MX', 'STORE k v T1e99', 'COUNT k', 'FETCH k N1', 'READ k ""'])
+      expect(redis.ask(`MEMCACHED ${args}`), args).toBe('-ERR syntax error');
     expect(redis.ask('MULTI', 'MEMCACHED STORE k v', 'DISCARD')).toContain('not allowed inside a transaction');
     expect(redis.ask(`EVAL "return redis.call('MEMCACHED','STORE','k','v')" 0`)).toContain('not allowed from script');
     expect(redis.ask(`HOLDFAST ONCE ${node.clock.wallMs()}-a MEMCACHED FETCH k l`)).toContain(

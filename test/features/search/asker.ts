@@ -1,11 +1,11 @@
-// Client of a manual node that takes commands as lists of words, and gives replies as values.
+// Client of a manual node that takes commands as lists of arguments, and gives replies as values.
 import { expect } from 'vitest';
 import { start } from '../../../src/features/search/server/service.ts';
 import { parseReply, replyEnd, type ReplyValue } from '../../commands/recorded-reply.ts';
 import { SERVICES } from '../../lib/features.ts';
 import { ManualNode, type ManualSocket, resp } from '../../server/manual-node.ts';
 
-export type Word = string | number;
+export type Arg = string | number;
 
 export class Asker {
   readonly node: ManualNode;
@@ -16,9 +16,9 @@ export class Asker {
     this.socket = node.connect();
   }
 
-  /** A single word is split at its spaces. */
-  send(...words: readonly Word[]): void {
-    this.socket.sendBytes(resp(words.length === 1 ? String(words[0]).split(' ') : words.map(String)));
+  /** A single argument is split at its spaces. */
+  send(...args: readonly Arg[]): void {
+    this.socket.sendBytes(resp(args.length === 1 ? String(args[0]).split(' ') : args.map(String)));
   }
 
   get hasReply(): boolean {
@@ -35,13 +35,13 @@ export class Asker {
     return parseReply(this.socket.take());
   }
 
-  ask(...words: readonly Word[]): ReplyValue {
-    this.send(...words);
+  ask(...args: readonly Arg[]): ReplyValue {
+    this.send(...args);
     return this.reply();
   }
 
   /** Returns the keys that a query finds, in the order of the reply. */
-  keys(index: string, query: string, ...options: readonly Word[]): ReplyValue {
+  keys(index: string, query: string, ...options: readonly Arg[]): ReplyValue {
     const reply = this.ask('FT.SEARCH', index, query, 'NOCONTENT', 'LIMIT', 0, 10_000, 'DIALECT', 2, ...options);
     return Array.isArray(reply) ? reply.slice(1) : reply;
   }
@@ -67,7 +67,7 @@ export const vectorOf = (...numbers: number[]): string =>
 export const utf8 = (text: string): string => Buffer.from(text).toString('latin1');
 
 /** Returns a client that has run these commands without an error. */
-export function after(commands: ReadonlyArray<string | readonly Word[]>, node?: ManualNode): Asker {
+export function after(commands: ReadonlyArray<string | readonly Arg[]>, node?: ManualNode): Asker {
   const asker = new Asker(node);
   for (const command of commands)
     expect(asker.ask(...[command].flat()) ?? {}, String(command)).not.toHaveProperty('error');

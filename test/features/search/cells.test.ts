@@ -119,8 +119,8 @@ describe('in an index with cells', () => {
 
   test('a transaction gets the same answers', () => {
     const searches = Array.from({ length: 20 }, () => trial.search(trial.clustered()));
-    const alone = searches.map((words) => trial.ask(...words));
-    for (const words of [['MULTI'], ...searches]) trial.ask(...words);
+    const alone = searches.map((args) => trial.ask(...args));
+    for (const args of [['MULTI'], ...searches]) trial.ask(...args);
     expect(trial.ask('EXEC')).toEqual(alone);
   });
 });

@@ -5,19 +5,19 @@ import type { Caller } from '../../../src/cli/chaos/client.ts';
 import type { Answer } from '../../../src/cli/chaos/models.ts';
 import { Searches } from '../../../src/features/search/cli/chaos-workload.ts';
 import type { ReplyValue } from '../../commands/recorded-reply.ts';
-import { Asker, type Word } from './asker.ts';
+import { Asker, type Arg } from './asker.ts';
 
 const STEPS = 200;
 
 /** Returns the violations of a run in which `answer` stands between the workload and a node. */
-async function findingsOf(answer: (asker: Asker, words: readonly Word[]) => ReplyValue): Promise<string[]> {
+async function findingsOf(answer: (asker: Asker, args: readonly Arg[]) => ReplyValue): Promise<string[]> {
   const asker = new Asker();
   const found: string[] = [];
   let nowMs = 0;
   const client: Caller = {
     id: 1,
-    call: (...words) => {
-      const reply = answer(asker, words);
+    call: (...args) => {
+      const reply = answer(asker, args);
       const times = { calledMs: ++nowMs, returnedMs: ++nowMs, node: 0 };
       return Promise.resolve(
         typeof reply === 'object' && reply !== null && 'error' in reply
@@ -28,9 +28,9 @@ async function findingsOf(answer: (asker: Asker, words: readonly Word[]) => Repl
     onOneConnection: (steps) => steps(client),
   };
   const workload = new Searches({
-    command: (_workload, _client, words, { kind, error }) => {
+    command: (_workload, _client, args, { kind, error }) => {
       // Otherwise `prepare` would repeat it for ever.
-      if (kind === 'wrong' && words[0] === 'EVAL') throw new Error(error);
+      if (kind === 'wrong' && args[0] === 'EVAL') throw new Error(error);
     },
     violated: ({ text }) => found.push(text),
     undecided: () => found.push('undecided'),
@@ -43,10 +43,10 @@ async function findingsOf(answer: (asker: Asker, words: readonly Word[]) => Repl
 }
 
 test('a node keeps the promise', async () => {
-  expect(await findingsOf((asker, words) => asker.ask(...words))).toEqual([]);
+  expect(await findingsOf((asker, args) => asker.ask(...args))).toEqual([]);
 });
 
 test('searches that miss acknowledged deletions are seen', async () => {
-  const found = await findingsOf((asker, words) => (words[0] === 'DEL' ? 1 : asker.ask(...words)));
+  const found = await findingsOf((asker, args) => (args[0] === 'DEL' ? 1 : asker.ask(...args)));
   expect(found[0]).toMatch(/^the history of search:\d+ is not linearizable$/);
 });

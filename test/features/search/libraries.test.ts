@@ -7,11 +7,11 @@ test.each([
   [['FT.DROP', 'i', 'KEEPDOCS'], 1],
   [['FT.DROP', 'i', ''], 0],
   [['FT.DROP', 'i'], 0],
-])('older releases of redis-py drop an index by %j', (words, keys) => {
+])('older releases of redis-py drop an index by %j', (args, keys) => {
   const asker = new Asker();
   asker.ask('FT.CREATE i SCHEMA text TEXT');
   asker.ask('HSET note text dog');
-  expect([asker.ask(...words), asker.ask('FT._LIST'), asker.ask('DBSIZE')]).toEqual(['OK', [], keys]);
+  expect([asker.ask(...args), asker.ask('FT._LIST'), asker.ask('DBSIZE')]).toEqual(['OK', [], keys]);
 });
 
 test('FT.INFO has what redisvl has given, and no stopwords that it has not', () => {

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { Prng } from '../../../src/base/prng.ts';
 import { freshSeed } from '../../lib/seeds.ts';
-import { Asker, slicingLeader, vectorOf, type Word } from './asker.ts';
+import { Asker, slicingLeader, vectorOf, type Arg } from './asker.ts';
 
 interface Document {
   tags?: string[];
@@ -34,8 +34,8 @@ class Trial {
     return Array.from({ length: this.random.between(1, max) }, item);
   }
 
-  /** Rare words come and go, so their terms are freed and used again during searches. */
-  #word(): string {
+  /** Rare terms come and go, so they are freed and used again during searches. */
+  #term(): string {
     return `w${this.random.between(0, this.random.between(0, 1) === 0 ? 4 : 400)}`;
   }
 
@@ -61,9 +61,9 @@ class Trial {
 
   #replace(key: string): void {
     const whole = {
-      tags: this.#some(3, () => this.#word()),
+      tags: this.#some(3, () => this.#term()),
       n: this.random.between(0, 20),
-      words: this.#some(8, () => this.#word()),
+      words: this.#some(8, () => this.#term()),
       v: this.#vector(),
     };
     const document: Document = Object.fromEntries(Object.entries(whole).filter(() => this.random.between(0, 7) > 0));
@@ -82,12 +82,12 @@ class Trial {
       this.#type === 'JSON'
         ? ['JSON.SET', '$', json]
         : ['HSET', ...fields.filter(([, value]) => value !== undefined).flat()];
-    this.writer.ask('EVAL', script, 1, key, ...(rest as Word[]));
+    this.writer.ask('EVAL', script, 1, key, ...(rest as Arg[]));
     this.documents.set(key, document);
   }
 
   #condition(depth: number): Condition {
-    const [a, b, low] = [this.#word(), this.#word(), this.random.between(0, 15)];
+    const [a, b, low] = [this.#term(), this.#term(), this.random.between(0, 15)];
     const kind = this.random.between(0, depth === 0 ? 7 : 13);
     if (kind < 8)
       return (
@@ -97,7 +97,7 @@ class Trial {
           [`@n:[(${low} ${low + 8}]`, ({ n = NaN }) => n > low && n <= low + 8],
           ['ismissing(@n)', ({ n }) => n === undefined],
           [a, ({ words = [] }) => words.includes(a)],
-          [`*${low}`, ({ words = [] }) => words.some((word) => word.endsWith(String(low)))],
+          [`*${low}`, ({ words = [] }) => words.some((term) => term.endsWith(String(low)))],
           [`"${a} ${b}"`, ({ words = [] }) => ` ${words.join(' ')} `.includes(` ${a} ${b} `)],
           ['@v:[VECTOR_RANGE 900 $v]', ({ v }) => v !== undefined && squaresOf(v) <= 900],
         ] satisfies Condition[]
@@ -109,7 +109,7 @@ class Trial {
   }
 
   /** Returns a search, and the function that gives its right answer at any moment. */
-  search(): { words: Word[]; scan: () => unknown[] } {
+  search(): { args: Arg[]; scan: () => unknown[] } {
     const [text, holds] = this.#condition(2);
     const [isNearest, offset, count] = [
       this.random.between(0, 2) === 0,
@@ -129,7 +129,7 @@ class Trial {
       ];
     };
     const options = ['RETURN', 1, 'n', 'LIMIT', offset, count, 'PARAMS', 2, 'v', vectorOf(1, 2, 3), 'DIALECT', 2];
-    return { words: ['FT.SEARCH', 'i', ...order, ...options], scan };
+    return { args: ['FT.SEARCH', 'i', ...order, ...options], scan };
   }
 }
 
@@ -150,7 +150,7 @@ test.each(['HASH', 'JSON'] as const)('a search on %s equals a scan at the moment
       writer.ask(`FT.CREATE i ON ${type} PREFIX 1 d: SCHEMA ${SCHEMAS[type]}`);
     }
     const open = new Map(readers.map((reader) => [reader, trial.search()]));
-    for (const [reader, { words }] of open) reader.send(...words);
+    for (const [reader, { args }] of open) reader.send(...args);
     // A write takes turns of its own, in which a search may end before or after it.
     for (
       let before = new Map([...open.keys()].map((reader) => [reader, open.get(reader)!.scan()]));
@@ -159,9 +159,9 @@ test.each(['HASH', 'JSON'] as const)('a search on %s equals a scan at the moment
     ) {
       if (random.between(0, 2) === 0 && slices % 1000 < 900) trial.write();
       else clock.oneTurn();
-      for (const [reader, { scan, words }] of open) {
+      for (const [reader, { scan, args }] of open) {
         if (reader.hasReply) {
-          expect([before.get(reader), scan()], `seed ${seed}: ${words.join(' ')}`).toContainEqual(reader.reply());
+          expect([before.get(reader), scan()], `seed ${seed}: ${args.join(' ')}`).toContainEqual(reader.reply());
           open.delete(reader);
         }
       }

@@ -11,7 +11,7 @@ import {
 import { Memory } from '../../../src/store/memory/allocator.ts';
 import { SEGMENT_SHIFT, UNIT_MASK } from '../../../src/store/memory/segments.ts';
 import { freshSeed } from '../../lib/seeds.ts';
-import { after, Asker, slicingLeader, type Word } from './asker.ts';
+import { after, Asker, slicingLeader, type Arg } from './asker.ts';
 
 test.each([
   ['full windows', 1, 2 * WINDOW_SIZE + 5],
@@ -42,14 +42,14 @@ test.each([
   expect([lists.count(record), lists.bytes, memory.usedBytes]).toEqual([0, 0, usedBytes]);
 });
 
-/** Returns BM25 for these words, with the statistics of these texts. */
+/** Returns BM25 for these terms, with the statistics of these texts. */
 function scorerOf(asked: readonly string[], texts: readonly string[][]): (text: readonly string[]) => number {
   const meanLength = texts.reduce((sum, { length }) => sum + length, 0) / texts.length;
-  const having = asked.map((word) => texts.filter((text) => text.includes(word)).length);
+  const having = asked.map((term) => texts.filter((text) => text.includes(term)).length);
   const rarities = having.map((count) => Math.log(1 + (texts.length - count + 0.5) / (count + 0.5)));
   return (text) =>
-    asked.reduce((sum, word, i) => {
-      const frequency = text.filter((each) => each === word).length;
+    asked.reduce((sum, term, i) => {
+      const frequency = text.filter((each) => each === term).length;
       return sum + (rarities[i]! * frequency * 2.2) / (frequency + 1.2 * (0.25 + (0.75 * text.length) / meanLength));
     }, 0);
 }
@@ -57,11 +57,11 @@ function scorerOf(asked: readonly string[], texts: readonly string[][]): (text: 
 test('an OR has the best scores of a scan, although documents change while it runs', () => {
   const seed = freshSeed();
   const random = new Prng(seed);
-  const anyWords = (max: number): string[] =>
+  const anyTerms = (max: number): string[] =>
     Array.from({ length: random.between(1, max) }, () => `w${Math.floor(500 ** random.unit())}`);
-  const texts = Array.from({ length: 2 * WINDOW_SIZE + 500 }, () => anyWords(12));
+  const texts = Array.from({ length: 2 * WINDOW_SIZE + 500 }, () => anyTerms(12));
   const script = "for _, pair in ipairs(cjson.decode(ARGV[1])) do redis.call('HSET', pair[1], 't', pair[2]) end";
-  const writeOf = (keys: number[]): Word[] => [
+  const writeOf = (keys: number[]): Arg[] => [
     'EVAL',
     script,
     0,
@@ -72,7 +72,7 @@ test('an OR has the best scores of a scan, although documents change while it ru
   writer.node.clock.holdsTurns = true;
   let writes = 0;
   for (let round = 0; round < 12; round++) {
-    const asked = [...new Set(anyWords(8))];
+    const asked = [...new Set(anyTerms(8))];
     const scoreOf = scorerOf(asked, texts);
     reader.send(`FT.SEARCH i ${asked.join('|')} NOCONTENT WITHSCORES`);
     // The search may end before or after the last write.
@@ -80,7 +80,7 @@ test('an OR has the best scores of a scan, although documents change while it ru
     for (; !reader.hasReply; writes++) {
       before = [...texts];
       const keys = Array.from({ length: 10 }, () => random.below(texts.length));
-      for (const key of keys) texts[key] = random.chance(0.2) ? [...asked, ...anyWords(3)] : anyWords(12);
+      for (const key of keys) texts[key] = random.chance(0.2) ? [...asked, ...anyTerms(3)] : anyTerms(12);
       writer.ask(...writeOf(keys));
     }
     const found = (reader.reply() as unknown[]).map(Number);

@@ -4,7 +4,7 @@ import { Prng } from '../../../src/base/prng.ts';
 import type { ReplyValue } from '../../commands/recorded-reply.ts';
 import { errorWith } from '../../lib/error-with.ts';
 import { freshSeed } from '../../lib/seeds.ts';
-import { Asker, utf8, vectorOf, type Word } from './asker.ts';
+import { Asker, utf8, vectorOf, type Arg } from './asker.ts';
 
 describe('queries', () => {
   let asker: Asker;
@@ -17,7 +17,7 @@ describe('queries', () => {
     asker.ask('HSET', 'unfit', 'body', 'dog', 'n', 'many');
   });
 
-  test.each<[string, string, ...Word[]]>([
+  test.each<[string, string, ...Arg[]]>([
     ['a b c', 'dog'],
     ['a', '@title:run'],
     ['', '@title:run', 'VERBATIM'],
@@ -38,7 +38,7 @@ describe('queries', () => {
     expect((asker.keys('i', query, ...options) as string[]).join(' ')).toBe(keys);
   });
 
-  test.each<[string, string, ...Word[]]>([
+  test.each<[string, string, ...Arg[]]>([
     ['offset 4', '(dog'],
     ["Unknown field at offset 6 near 'none'", '@none:dog'],
     ["No such parameter 'x'", '@tags:{$x}'],

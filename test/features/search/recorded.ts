@@ -45,8 +45,8 @@ function plain(value: ReplyValue): unknown {
 }
 
 function fieldsOf(list: ReplyValue): Record<string, unknown> {
-  const words = list as ReplyValue[];
-  const pairs = words.flatMap((name, i) => (i % 2 === 0 ? [[name as string, plain(words[i + 1]!)] as const] : []));
+  const flat = list as ReplyValue[];
+  const pairs = flat.flatMap((name, i) => (i % 2 === 0 ? [[name as string, plain(flat[i + 1]!)] as const] : []));
   return Object.fromEntries(pairs.sort(([a], [b]) => (a < b ? -1 : 1)));
 }
 
@@ -62,9 +62,9 @@ function rowsOf(reply: ReplyValue[], isSearch: boolean): string[] {
 
 function agree({ cmd, exception, result }: Recorded, ours: ReplyValue): boolean {
   if (exception || !Array.isArray(ours)) return exception && !Array.isArray(ours);
-  const words = cmd.map((word) => String(word).toUpperCase());
-  const [a, b] = [ours, result as ReplyValue[]].map((reply) => rowsOf(reply, words[0] === 'FT.SEARCH'));
-  return words.includes('SORTBY') ? isDeepStrictEqual(a, b) : isDeepStrictEqual(a!.sort(), b!.sort());
+  const args = cmd.map((arg) => String(arg).toUpperCase());
+  const [a, b] = [ours, result as ReplyValue[]].map((reply) => rowsOf(reply, args[0] === 'FT.SEARCH'));
+  return args.includes('SORTBY') ? isDeepStrictEqual(a, b) : isDeepStrictEqual(a!.sort(), b!.sort());
 }
 
 export function outcomesOf(command: 'FT.SEARCH' | 'FT.AGGREGATE'): Outcome[] {

@@ -11,7 +11,7 @@ const INDEX = { name: 'i', text: '[]' };
 
 /** Returns the outcome of a purge on a shard beside one other, which replies these texts in turn. */
 function purgeBeside(replies: string[], timeoutMs: number, own: readonly SlotRange[]): unknown {
-  const ask = (_words: unknown, done: (reply: RespValue) => void): void =>
+  const ask = (_args: unknown, done: (reply: RespValue) => void): void =>
     done(
       replies.length === 0
         ? { kind: 'error', text: 'CLUSTERDOWN no leader' }

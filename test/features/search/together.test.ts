@@ -324,7 +324,7 @@ describe('no step without a pause is long', () => {
       16_001,
       7000,
     ],
-  ])('the documents of %s are read in slices', (_, words, length, lookupsMax) => {
+  ])('the documents of %s are read in slices', (_, args, length, lookupsMax) => {
     const asker = after([CREATE, `FT.ALTER i SCHEMA ADD ${VECTOR}`]);
     const values = "'t', string.format('%05d', i), 'v', struct.pack('<f', i)";
     asker.ask('EVAL', `for i = 1, 20000 do redis.call('HSET', 'd:' .. i, ${values}) end`, 0);
@@ -333,7 +333,7 @@ describe('no step without a pause is long', () => {
     const lookups = vi.spyOn(machine.keyspace.database(0), 'find');
     clock.holdsTurns = true;
     let most = 0;
-    for (asker.send('FT.SEARCH', 'i', ...words); !asker.hasReply; lookups.mockClear()) {
+    for (asker.send('FT.SEARCH', 'i', ...args); !asker.hasReply; lookups.mockClear()) {
       clock.oneTurn();
       most = Math.max(most, lookups.mock.calls.length);
     }

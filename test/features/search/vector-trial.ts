@@ -1,7 +1,7 @@
 // A node with one index of vectors that gets cells early, and the same vectors as plain values.
 import { expect } from 'vitest';
 import { Prng } from '../../../src/base/prng.ts';
-import { Asker, slicingLeader, type Word } from './asker.ts';
+import { Asker, slicingLeader, type Arg } from './asker.ts';
 
 export type Vector = readonly number[];
 
@@ -91,7 +91,7 @@ export class VectorTrial extends Asker {
     return Number(new RegExp(`^${name}:(.*)\r$`, 'm').exec(this.node.server.info(undefined, ['search']))![1]);
   }
 
-  search(vector: Vector, query = '*=>[KNN 10 @v $q]'): Word[] {
+  search(vector: Vector, query = '*=>[KNN 10 @v $q]'): Arg[] {
     return ['FT.SEARCH', 'i', query, 'NOCONTENT', 'LIMIT', 0, 10_000, 'PARAMS', 2, 'q', blobOf(vector), 'DIALECT', 2];
   }
 

@@ -46,8 +46,8 @@ function apply(machine: Machine, node: number, kind: RecordKind, fill: (builder:
   machine.apply(entry, machine.appliedIndex + 1, machine.appliedTerm, machine.timeMs, NO_CLIENTS);
 }
 
-function run(machine: Machine, ...words: readonly (string | number)[]): void {
-  const bytes = commandFrame(words);
+function run(machine: Machine, ...args: readonly (string | number)[]): void {
+  const bytes = commandFrame(args);
   apply(machine, 1, RecordKind.command, (builder) => builder.put(bytes, 0, bytes.length));
 }
 

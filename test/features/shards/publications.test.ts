@@ -5,7 +5,7 @@ import { begun } from '../../../src/base/job.ts';
 import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import { ShardPublications } from '../../../src/features/shards/server/publications.ts';
 import type { RespValue } from '../../../src/resp/reply-parser.ts';
-import type { Word } from '../../../src/server/links/connection.ts';
+import type { Arg } from '../../../src/server/links/connection.ts';
 import { decodePubSubMessage, encodeBatch, encodePublications } from '../../../src/server/pubsub/messages.ts';
 import { type ManualClock, ManualNode, resp } from '../../server/manual-node.ts';
 
@@ -22,15 +22,15 @@ class Sender {
   /** `machineVersion` is that of shard a. */
   constructor(name: string, machineVersion = MACHINE_VERSION) {
     const { clock, server } = ManualNode.leader();
-    const textOf = (word: Word): string => (typeof word === 'object' ? Buffer.from(word).toString() : String(word));
+    const textOf = (arg: Arg): string => (typeof arg === 'object' ? Buffer.from(arg).toString() : String(arg));
     this.clock = clock;
     this.publications = new ShardPublications(server, {
       name,
       knownNames: ['a'],
       report: () => ({ machineVersion }),
       answerWith: () => undefined,
-      ask: (_shard, words) => {
-        this.sent.push(words.map(textOf));
+      ask: (_shard, args) => {
+        this.sent.push(args.map(textOf));
         const answer = this.isAnswered ? { kind: 'bulk' as const, bytes: new Uint8Array(0) } : new Error('no answer');
         return begun<RespValue>((done) => done(answer));
       },
@@ -155,7 +155,7 @@ test('a shard that may have older members gets no batch twice and no empty one; 
     sender.publish(message);
     sender.clock.pass(1000);
   }
-  expect(sender.sent.map((words) => words[4])).toEqual(['first', 'lost', 'third']);
+  expect(sender.sent.map((args) => args[4])).toEqual(['first', 'lost', 'third']);
   const member = new Member();
   member.relay(sender.sent[0]!);
   member.relay(sender.sent[2]!);

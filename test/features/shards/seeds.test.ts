@@ -67,11 +67,11 @@ class Sharing {
       isLed: () => true,
       announce: () => undefined,
       answerWith: (topic, answer) => void topics.set(topic, answer),
-      ask: (other, [, , topic, ...words]) => {
+      ask: (other, [, , topic, ...args]) => {
         const asked = (topic === 'item' ? this.standIn : undefined) ?? (other as string);
         const answer = this.#shards.get(asked)!.topics.get(String(topic))!;
         const text = answer(
-          words.map((word) => Buffer.from(String(word))),
+          args.map((arg) => Buffer.from(String(arg))),
           '',
         ) as string;
         return begun((done) => done({ kind: 'bulk', bytes: Buffer.from(text) }));

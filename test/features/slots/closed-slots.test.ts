@@ -70,7 +70,7 @@ describe('the source deletes no key of a closed slot', () => {
     const shards = closed(...EXPIRING);
     const listener = listen(shards);
     const open = shards.sent.shift()!;
-    expect([shards.ask('to', open.words, true), shards.ask('to', 'PERSIST b')]).toEqual(['OK', 1]);
+    expect([shards.ask('to', open.args, true), shards.ask('to', 'PERSIST b')]).toEqual(['OK', 1]);
     passSeconds(shards, 2);
     const { appliedIndex } = shards.node('from').machine;
     passSeconds(shards, 1);

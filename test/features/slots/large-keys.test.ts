@@ -45,7 +45,7 @@ function runWith(
     const step = shards.sent[0];
     if (giving === undefined || step === undefined) return move === undefined;
     attempts.add(giving.attempt);
-    sizes[giving.isClosed ? 'closed' : 'open'].push(commandFrame(step.words).length);
+    sizes[giving.isClosed ? 'closed' : 'open'].push(commandFrame(step.args).length);
     if (giving.isClosed) return false;
     for (const write of writes(sizes.open.length)) shards.ask('from', write);
     expected = readAll(shards, 'from');
@@ -132,7 +132,7 @@ test.each([
 ])('a source reads the code of an error, and the sentence only without one: %s', (error, fault) => {
   const shards = moving();
   const ownership = ownershipOf(shards.node('from').machine);
-  shards.runUntil(() => shards.sent[0]?.words.includes('LARGE') === true);
+  shards.runUntil(() => shards.sent[0]?.args.includes('LARGE') === true);
   shards.sent.shift()!.done(`-${error}`);
   shards.runUntil(() => ownership.fault !== undefined);
   expect(ownership.fault).toBe(fault);
@@ -142,11 +142,11 @@ test('a receiver sends a code with a step that it cannot read, and with its refu
   const shards = new ManualShards({ from: '0-8191', other: '8192-16383', to: '' });
   for (const source of ['from', 'other']) shards.ask(source, `SET ${source === 'from' ? 'b' : 'a'} 1`);
   shards.ask('from', `HOLDFAST MOVESLOTS to ${slotOfName('b')}`);
-  const { words } = shards.runToStep('RECEIVE');
+  const { args } = shards.runToStep('RECEIVE');
   shards.sent.length = 0;
   shards.ask('other', `HOLDFAST MOVESLOTS to ${slotOfName('a')}`);
-  expect(shards.ask('to', shards.runToStep('TAKE').words, true)).toMatch(/^-TRYAGAIN \[taking\] /);
-  expect(shards.ask('to', [...words.slice(0, 6), 'NEWER'], true)).toMatch(/^-ERR \[unsupported\] /);
+  expect(shards.ask('to', shards.runToStep('TAKE').args, true)).toMatch(/^-TRYAGAIN \[taking\] /);
+  expect(shards.ask('to', [...args.slice(0, 6), 'NEWER'], true)).toMatch(/^-ERR \[unsupported\] /);
 });
 
 test('a step that takes half a minute to arrive, and whose reply is lost, does not end its attempt', () => {
@@ -157,7 +157,7 @@ test('a step that takes half a minute to arrive, and whose reply is lost, does n
   const node = shards.node('to');
   const socket = node.connect();
   node.server.accounts.logInLink([...node.server.sessions.values()].at(-1)!, true);
-  const frame = commandFrame(step.words);
+  const frame = commandFrame(step.args);
   for (let second = 0; second < 30; second++) {
     socket.sendBytes(frame.subarray(second, second + 1));
     shards.pass(1000);
@@ -183,7 +183,7 @@ test('on a slow link the slots close only once few changes are left', () => {
   let closedMs = 0;
   shards.runUntil(() => {
     // The link carries 20 keys a second, and clients write 8.
-    const transferMs = Math.floor(commandFrame(shards.sent[0]?.words ?? []).length / 20);
+    const transferMs = Math.floor(commandFrame(shards.sent[0]?.args ?? []).length / 20);
     if (ownership.giving?.isClosed === true) closedMs += transferMs;
     else if (shards.sent.length > 0) write(Math.floor(transferMs / 125));
     shards.pass(transferMs);

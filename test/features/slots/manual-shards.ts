@@ -9,13 +9,13 @@ import { ROSTER_SINCE } from '../../../src/features/shards/machine/roster.ts';
 import type { ShardNetwork } from '../../../src/features/shards/server/slots/shard-options.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
 import { parseReplies, plain } from '../../../src/resp/reply-parser.ts';
-import type { Word } from '../../../src/server/links/connection.ts';
+import type { Arg } from '../../../src/server/links/connection.ts';
 import { SnapshotRestore, SnapshotWriter } from '../../../src/snapshots/format/machine-snapshot.ts';
 import { ManualNode, type ManualSocket } from '../../server/manual-node.ts';
 
 export interface Sent {
   readonly to: string;
-  readonly words: readonly Word[];
+  readonly args: readonly Arg[];
   readonly done: (reply: string) => void;
 }
 
@@ -54,13 +54,13 @@ export class ManualShards {
     for (const [name, text] of Object.entries(slots)) {
       const network = {
         names: () => Object.keys(slots).filter((other) => other !== name),
-        ask: (to: string, words: readonly Word[], done: Sent['done']) => void this.sent.push({ to, words, done }),
+        ask: (to: string, args: readonly Arg[], done: Sent['done']) => void this.sent.push({ to, args, done }),
         clusters: () =>
           Array.from(this.nodes, ([other, { server }]) => ({ name: other, id: server.options.clusterId })).filter(
             (other) => other.name !== name,
           ),
-        askCluster: (to: ShardId, words: readonly Word[], done: Sent['done']) =>
-          void this.#polls.push({ to: to.name, words, done }),
+        askCluster: (to: ShardId, args: readonly Arg[], done: Sent['done']) =>
+          void this.#polls.push({ to: to.name, args, done }),
         hasAllSeeds: () => true,
       };
       ManualNode.shard = { name, firstSlots: SlotSet.ofText(text), hasSeeds: seeded.includes(name), network };
@@ -84,7 +84,7 @@ export class ManualShards {
   }
 
   /** Runs a command on a new connection. Text is split at spaces. */
-  ask(name: string, command: string | readonly Word[], isFromLink = false): unknown {
+  ask(name: string, command: string | readonly Arg[], isFromLink = false): unknown {
     const node = this.node(name);
     const socket = node.connect();
     if (isFromLink) node.server.accounts.logInLink([...node.server.sessions.values()].at(-1)!, true);
@@ -104,8 +104,8 @@ export class ManualShards {
       node.commitAll();
     }
     if (ms > 0)
-      for (const { to, words, done } of this.#polls.splice(0))
-        done(this.nodes.has(to) ? String(this.ask(to, words, true)) : '-IOERR no such shard');
+      for (const { to, args, done } of this.#polls.splice(0))
+        done(this.nodes.has(to) ? String(this.ask(to, args, true)) : '-IOERR no such shard');
   }
 
   /** Delivers commands until the condition holds, for at most a minute of the nodes' time. */
@@ -113,14 +113,14 @@ export class ManualShards {
     for (let rounds = 0; !condition(); rounds++) {
       if (rounds > 3000) throw new Error('the shards do not get there');
       const next = this.sent.shift();
-      next?.done(this.nodes.has(next.to) ? String(this.ask(next.to, next.words, true)) : '-IOERR no such shard');
+      next?.done(this.nodes.has(next.to) ? String(this.ask(next.to, next.args, true)) : '-IOERR no such shard');
       this.pass(next === undefined ? 20 : 0);
     }
   }
 
   /** Runs until this step of HANDOVER, or RECEIVE, is on its way. */
   runToStep(step: string): Sent {
-    this.runUntil(() => this.sent[0]?.words.slice(1, 3).includes(step) === true);
+    this.runUntil(() => this.sent[0]?.args.slice(1, 3).includes(step) === true);
     return this.sent[0]!;
   }
 

@@ -80,8 +80,8 @@ test('the receiver ends with the data of the source, whatever is written between
   keeperOf(server).source.stepSize = { bytes: 2 ** 30, keys: 20, keysExamined: 1 };
   shards.ask('from', 'HOLDFAST MOVESLOTS to 0-16383');
   shards.runUntil(() => {
-    if (shards.sent[0]?.words[1] === 'RECEIVE') write(10);
-    return shards.sent[0]?.words[2] === 'OPEN';
+    if (shards.sent[0]?.args[1] === 'RECEIVE') write(10);
+    return shards.sent[0]?.args[2] === 'OPEN';
   });
   const [sent, received] = Array.from(shards.nodes.values(), ({ machine: { keyspace } }) => {
     const [db, digest] = [keyspace.database(0), new DatasetDigest(keyspace)];
@@ -200,7 +200,7 @@ describe('an attempt that fails', () => {
     shards.runUntil(() => ownershipOf(shards.node('from').machine).open.has(SLOT));
     shards.ask('from', 'SET b 2');
     shards.runToStep('RECEIVE');
-    expect(shards.ask('to', open.words, true)).toMatch(/^-STALE/);
+    expect(shards.ask('to', open.args, true)).toMatch(/^-STALE/);
     shards.runToEnd();
     expect(shards.ask('to', 'GET b')).toBe('2');
   });
@@ -210,7 +210,7 @@ describe('an attempt that fails', () => {
     shards.ask('from', MOVE);
     shards.runToStep('OPEN');
     const open = shards.sent.shift()!;
-    shards.ask('to', open.words, true);
+    shards.ask('to', open.args, true);
     open.done('-IOERR no answer');
     shards.runToEnd();
     expect([ownerships(shards), ownershipOf(shards.node('from').machine).fault]).toEqual([MOVED, undefined]);
@@ -283,7 +283,7 @@ test('no client can forge a step, whatever its rights', () => {
   shards.ask('from', 'SET b 1');
   shards.ask('from', MOVE);
   for (const step of ['TAKE', 'RECEIVE', 'OPEN'])
-    expect(shards.ask('to', shards.runToStep(step).words)).toMatch(/^-NOPERM/);
+    expect(shards.ask('to', shards.runToStep(step).args)).toMatch(/^-NOPERM/);
   expect(shards.ask('to', `HOLDFAST HANDOVER REFUSE to from ${2 ** 50}`)).toMatch(/^-NOPERM/);
 });
 
@@ -296,8 +296,8 @@ test('a large key that changes all the time is not sent in every step', () => {
   let sent = 0;
   let length = 0;
   shards.runUntil(() => {
-    for (const word of shards.sent[0]?.words ?? []) if (typeof word === 'object') sent += word.length;
-    if (shards.sent[0]?.words[1] === 'RECEIVE' && ownershipOf(shards.node('from').machine).giving?.isClosed === false)
+    for (const arg of shards.sent[0]?.args ?? []) if (typeof arg === 'object') sent += arg.length;
+    if (shards.sent[0]?.args[1] === 'RECEIVE' && ownershipOf(shards.node('from').machine).giving?.isClosed === false)
       length = shards.ask('from', 'APPEND b x') as number;
     return ownershipOf(shards.node('to').machine).open.has(SLOT);
   });

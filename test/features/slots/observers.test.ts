@@ -27,9 +27,9 @@ test('the replicas of both shards end with the keys of their shard', () => {
     const replica = new Harness();
     const onFrame = (frame: Uint8Array): void => {
       for (const command of parseReplies(frame)) {
-        const words =
+        const args =
           command.kind === 'array' ? command.items.flatMap((item) => ('bytes' in item ? item.bytes : [])) : [];
-        if (!/^(SELECT|MULTI|EXEC)$/.test(String(plain(command)).split(',')[0]!)) replica.runList(words);
+        if (!/^(SELECT|MULTI|EXEC)$/.test(String(plain(command)).split(',')[0]!)) replica.runList(args);
       }
     };
     const { server } = shards.node(name);
@@ -67,7 +67,7 @@ test('the history of a key names its arrival', () => {
   machine.listener = new KeyChangeListener(
     machine,
     () => true,
-    ({ name, cause, words }) => void reported.push(`${cause} ${name} ${String(words?.[0])}`),
+    ({ name, cause, args }) => void reported.push(`${cause} ${name} ${String(args?.[0])}`),
   );
   moveKeys(shards);
   expect(reported).toEqual(expect.arrayContaining(['ARRIVED {b}list RESTORE', 'DEPARTED {b}deleted DEL']));

@@ -59,12 +59,12 @@ test('changes that were made during the wait are sent before the slots close', (
     shards.ask('from', `SET {b}${value} ${value}`);
     shards.runToStep('RECEIVE');
     setRoom(Infinity);
-    const { words, done } = shards.sent.shift()!;
-    done(String(shards.ask('to', words, true)));
+    const { args, done } = shards.sent.shift()!;
+    done(String(shards.ask('to', args, true)));
   }
   shards.runUntil(() => ownershipOf(source.machine).giving!.isClosed);
   shards.runUntil(() => shards.sent.length > 0);
-  expect(shards.sent[0]!.words.slice(1, 3)).toEqual(['HANDOVER', 'OPEN']);
+  expect(shards.sent[0]!.args.slice(1, 3)).toEqual(['HANDOVER', 'OPEN']);
 });
 
 test("a receiver that refuses its own clients' writes still gives up a silent source", () => {
@@ -88,10 +88,10 @@ test('a source asks slowly for its turn at a receiver that was short of room', (
 
 test('a step that fails for another reason whenever there is room is given up', () => {
   const { shards } = begin();
-  for (let tries = 0; shards.sent[0]!.words[1] === 'RECEIVE'; tries++) {
+  for (let tries = 0; shards.sent[0]!.args[1] === 'RECEIVE'; tries++) {
     expect(tries).toBeLessThan(20);
     shards.sent.shift()!.done(`-${tries % 2 === 0 ? Errors.disksFull : Errors.clusterDown}`);
     shards.runUntil(() => shards.sent.length > 0);
   }
-  expect(shards.sent[0]!.words.slice(1, 3)).toEqual(['HANDOVER', 'REFUSE']);
+  expect(shards.sent[0]!.args.slice(1, 3)).toEqual(['HANDOVER', 'REFUSE']);
 });

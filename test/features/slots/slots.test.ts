@@ -16,8 +16,8 @@ const MOVED_A = `-MOVED ${slotOfName('a')} ?`;
 const MOVED_B = `-MOVED ${slotOfName('b')} ?`;
 
 /** Adds a record of the node's own to its batch. */
-function submit({ clock, engine }: ManualNode, ...words: string[]): void {
-  const command = commandFrame(['HOLDFAST', 'HANDOVER', ...words]);
+function submit({ clock, engine }: ManualNode, ...args: string[]): void {
+  const command = commandFrame(['HOLDFAST', 'HANDOVER', ...args]);
   engine.submitInternal(
     RecordKind.command,
     0,

@@ -19,8 +19,8 @@ function expectOnePrimaryAtMost({ all }: Regions): void {
 
 /** Has A yield to B, and cuts both off before B hears of it. */
 async function yieldUnnoticed(regions: Regions, a: Region, b: Region): Promise<void> {
-  regions.breaksAt = (words, before) => {
-    if (!words.includes('YIELD') || before !== 'reply') return false;
+  regions.breaksAt = (args, before) => {
+    if (!args.includes('YIELD') || before !== 'reply') return false;
     regions.unreachable.add(a.address).add(b.address);
     return true;
   };
@@ -162,7 +162,7 @@ describe('a forced failover', () => {
 
   test('is over once the old primary has taken over again, even if its answer to the fence was lost', async () => {
     const { regions, a, b } = await pair();
-    regions.breaksAt = (words, before) => words.includes('FENCE') && before === 'reply';
+    regions.breaksAt = (args, before) => args.includes('FENCE') && before === 'reply';
     b.ask('HOLDFAST PROMOTE FORCE');
     await regions.until('the fence', () => a.role === 'fenced');
     await regions.becomeStandby(a, b, ' FLUSH');

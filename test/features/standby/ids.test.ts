@@ -150,8 +150,7 @@ test('a standby refuses what its primary has forgotten, although the retention w
   const { regions, a, b } = await pair();
   const c = regions.add('c');
   const command = withId(a, -60_000, 'INCR n');
-  for (const words of [command, 'CONFIG SET once-retention 10', 'SET k 2', 'CONFIG SET once-retention 600'])
-    a.ask(words);
+  for (const args of [command, 'CONFIG SET once-retention 10', 'SET k 2', 'CONFIG SET once-retention 600']) a.ask(args);
   await regions.becomeStandby(c, a);
   await regions.caughtUp(b, a);
   expect(a.ask(command)).toMatch(EXPIRED);
@@ -256,7 +255,7 @@ describe('a primary of machine version 6 sends no ids', () => {
 
   test('after its upgrade the earlier ids stay refused until that copy is whole', async () => {
     const { regions, a, b, command } = await oldPair();
-    regions.breaksAt = (words) => words.endsWith('MORE');
+    regions.breaksAt = (args) => args.endsWith('MORE');
     upgrade(a);
     await regions.until('a copy to begin', () => b.info('follow_copies') !== '1');
     force(regions, b, a);

@@ -9,7 +9,7 @@ import { parseReplies, plain, type RespValue } from '../../../src/resp/reply-par
 import type { Connection } from '../../../src/server/links/connection.ts';
 import { standbyOf } from '../../lib/features.ts';
 import { ManualNode, type ManualSocket } from '../../server/manual-node.ts';
-import type { Word } from '../../snapshots/any-command.ts';
+import type { Arg } from '../../snapshots/any-command.ts';
 
 const TICK_MS = 10;
 const lost = (): OperationalError => new OperationalError('PEER', 'the connection is lost');
@@ -52,7 +52,7 @@ export class Region {
   }
 
   /** Returns the reply, an error as its text; undefined if it has not come yet. */
-  ask(command: string | readonly Word[]): unknown {
+  ask(command: string | readonly Arg[]): unknown {
     this.#client.sendBytes(commandFrame(typeof command === 'string' ? command.split(' ') : command));
     this.commit();
     return this.reply();
@@ -81,7 +81,7 @@ class MemoryConnection implements Connection {
   readonly #socket: ManualSocket;
   readonly #regions: Regions;
   readonly #replies: RespValue[] = [];
-  readonly #waiting: Array<{ words: string; done(reply: RespValue | OperationalError): void }> = [];
+  readonly #waiting: Array<{ args: string; done(reply: RespValue | OperationalError): void }> = [];
 
   constructor(regions: Regions, region: Region) {
     this.#regions = regions;
@@ -89,11 +89,11 @@ class MemoryConnection implements Connection {
     this.#socket = region.node.connect();
   }
 
-  ask(words: readonly Word[], done: (reply: RespValue | OperationalError) => void): void {
-    if (this.#regions.breaksAt(words.join(' '), 'request')) this.close();
+  ask(args: readonly Arg[], done: (reply: RespValue | OperationalError) => void): void {
+    if (this.#regions.breaksAt(args.join(' '), 'request')) this.close();
     if (this.#socket.closing) return done(lost());
-    this.#socket.sendBytes(commandFrame(words));
-    this.#waiting.push({ words: words.join(' '), done });
+    this.#socket.sendBytes(commandFrame(args));
+    this.#waiting.push({ args: args.join(' '), done });
   }
 
   /** Delivers one reply, so that a test can stop a copy between two pages. */
@@ -101,7 +101,7 @@ class MemoryConnection implements Connection {
     for (const reply of repliesOf(this.#socket)) this.#replies.push(reply);
     const reply = this.#replies.shift();
     if (reply === undefined || this.#waiting[0] === undefined) return;
-    if (this.#regions.breaksAt(this.#waiting[0].words, 'reply')) this.close();
+    if (this.#regions.breaksAt(this.#waiting[0].args, 'reply')) this.close();
     this.#waiting.shift()?.done(reply);
   }
 
@@ -124,7 +124,7 @@ export class Regions {
   /** Addresses that cannot be dialled. */
   readonly unreachable = new Set<string>();
   /** Returns whether the connection breaks before this request arrives, or before its reply does. */
-  breaksAt: (words: string, before: 'request' | 'reply') => boolean = () => false;
+  breaksAt: (args: string, before: 'request' | 'reply') => boolean = () => false;
   /** Runs after each tick. */
   check: () => void = () => undefined;
 

@@ -243,7 +243,7 @@ test('HOLDFAST FOLLOW changes nothing unless the cluster can be a standby of the
   const c = regions.add('c');
   regions.add('small', '--databases', '2');
   c.ask('SET own 1');
-  for (const [words, error] of [
+  for (const [args, error] of [
     ['a', /host:port/],
     ['a:6379 NOW', /syntax/],
     ['nowhere:6379', /^ERR no connection to nowhere:6379/],
@@ -252,7 +252,7 @@ test('HOLDFAST FOLLOW changes nothing unless the cluster can be a standby of the
     ['small:6379', /has 2 databases/],
     [a.address, /has keys/],
   ] as const)
-    expect(await regions.ask(c, `HOLDFAST FOLLOW ${words}`), words).toMatch(error);
+    expect(await regions.ask(c, `HOLDFAST FOLLOW ${args}`), args).toMatch(error);
   expect([c.role, c.ask('GET own')]).toEqual(['primary', '1']);
   expect(await regions.ask(b, 'HOLDFAST FOLLOW c:6379'), 'its copy may be the last').toMatch(/has keys/);
   await regions.becomeStandby(c, a, ' FLUSH');
@@ -300,14 +300,14 @@ test('users with @read and @write can neither pull nor stop the writes', async (
   const { a } = await pair();
   a.ask('ACL SETUSER app on nopass ~* +@read +@write');
   a.ask('AUTH app x');
-  for (const words of ['PULL COPY', 'LINK FENCE x PLAIN x:1 9', 'PROMOTE', 'FOLLOW b:6379'])
-    expect(a.ask(`HOLDFAST ${words}`), words).toMatch(/^NOPERM /);
+  for (const args of ['PULL COPY', 'LINK FENCE x PLAIN x:1 9', 'PROMOTE', 'FOLLOW b:6379'])
+    expect(a.ask(`HOLDFAST ${args}`), args).toMatch(/^NOPERM /);
 });
 
 test('malformed requests of another cluster get errors', async () => {
   const { a } = await pair();
   const before = a.state;
-  for (const words of [
+  for (const args of [
     'PULL FROM x 0',
     'PULL MORE',
     'PULL FROM 1 0',
@@ -321,6 +321,6 @@ test('malformed requests of another cluster get errors', async () => {
     'PROMOTE TIMEOUT -1',
     'PROMOTE INCOMPLETE',
   ])
-    expect(a.ask(`HOLDFAST ${words}`), words).toMatch(/^(ERR|GONE) /);
+    expect(a.ask(`HOLDFAST ${args}`), args).toMatch(/^(ERR|GONE) /);
   expect([a.state, a.node.threw]).toEqual([before, []]);
 });

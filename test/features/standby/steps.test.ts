@@ -44,8 +44,8 @@ test('SET with KEEPTTL keeps the deadline of a collection that the copy has not 
   const [a, b] = [regions.add('a'), regions.add('b')];
   for (const write of ['XADD k * f v', 'EXPIRE k 5000']) a.ask(write);
   let hasWritten = false;
-  regions.breaksAt = (words, before) => {
-    if (words.endsWith('MORE') && before === 'request' && !hasWritten) hasWritten = a.ask('SET k v KEEPTTL') === 'OK';
+  regions.breaksAt = (args, before) => {
+    if (args.endsWith('MORE') && before === 'request' && !hasWritten) hasWritten = a.ask('SET k v KEEPTTL') === 'OK';
     return false;
   };
   await regions.becomeStandby(b, a);

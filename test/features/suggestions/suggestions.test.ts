@@ -24,7 +24,7 @@ function filled(): Harness {
     [utf8('Ärger'), 300],
     ['yellow', 40],
   ];
-  expect(added.map((words) => node.runList(['FT.SUGADD', 'd', ...words]))).toEqual([1, 2, 3, 4, 5]);
+  expect(added.map((args) => node.runList(['FT.SUGADD', 'd', ...args]))).toEqual([1, 2, 3, 4, 5]);
   return node;
 }
 
@@ -33,8 +33,8 @@ test.each([
   ['är WITHSCORES', 'Ärger,173.205078125'],
   ['hello FUZZY WITHSCORES', 'yellow,3.82785964012146,hello world,0.37796446681022644'],
   ['he TRIM', 'Help,hello world'],
-])('FT.SUGGET %s', (words, reply) => {
-  expect((filled().runList(['FT.SUGGET', 'd', ...utf8(words).split(' ')]) as string[]).join()).toBe(utf8(reply));
+])('FT.SUGGET %s', (args, reply) => {
+  expect((filled().runList(['FT.SUGGET', 'd', ...utf8(args).split(' ')]) as string[]).join()).toBe(utf8(reply));
 });
 
 test('payloads of both versions of RediSearch are restored, and version 1 is written', () => {
@@ -73,23 +73,23 @@ test.each<[string, ...Array<string | number>]>([
   ['200 bytes', 'FT.SUGGET', 'd', 'a'.repeat(201)],
   ['WRONGTYPE', 'FT.SUGLEN', 'string'],
   ['WRONGTYPE', 'ZCARD', 'd'],
-])('%s: %s changes nothing', (error, ...words) => {
+])('%s: %s changes nothing', (error, ...args) => {
   const node = filled();
   node.run('SET', 'string', 1);
   node.run('FT.SUGADD', 'd', 'top', 'inf');
   const before = node.run('DUMP', 'd');
-  expect(node.runList(words)).toEqual(errorWith(error));
+  expect(node.runList(args)).toEqual(errorWith(error));
   expect(node.run('DUMP', 'd')).toBe(before);
 });
 
 test('a key exists only while it has a suggestion', () => {
   const node = new Harness();
-  for (const words of [
+  for (const args of [
     ['a', 0],
     ['', 1],
     ['a'.repeat(256), 1],
   ])
-    expect(node.runList(['FT.SUGADD', 'd', ...words])).toBe(0);
+    expect(node.runList(['FT.SUGADD', 'd', ...args])).toBe(0);
   expect([node.run('EXISTS', 'd'), node.run('FT.SUGGET', 'd', 'a')]).toEqual([0, []]);
   node.run('FT.SUGADD', 'd', 'a', 1);
   expect([node.run('FT.SUGDEL', 'd', 'A'), node.run('FT.SUGDEL', 'd', 'a'), node.run('EXISTS', 'd')]).toEqual([
@@ -117,11 +117,11 @@ const edits = (prefix: string, text: string): number =>
 test('after random writes, the completions are the best of all suggestions', () => {
   const seed = freshSeed();
   const random = new Prng(seed);
-  const word = (length: number): string => Array.from({ length }, () => random.pick([...'aabAяЯю中'])).join('');
+  const sample = (length: number): string => Array.from({ length }, () => random.pick([...'aabAяЯю中'])).join('');
   const node = new Harness();
   const model = new Map<string, { weight: number; payload: string | null }>();
   for (let step = 0; step < 1500; step++) {
-    const [text, score] = [word(random.between(1, 4)), random.pick([1, 1, -1, 0.25, 31, 32, 5000])];
+    const [text, score] = [sample(random.between(1, 4)), random.pick([1, 1, -1, 0.25, 31, 32, 5000])];
     const [old, increments, payload] = [model.get(text), random.chance(0.5), random.pick(['', `p${step}`])];
     if (random.chance(0.3)) expect(node.run('FT.SUGDEL', 'd', utf8(text))).toBe(Number(model.delete(text)));
     else {
@@ -129,11 +129,11 @@ test('after random writes, the completions are the best of all suggestions', () 
         weight: score + (increments ? (old?.weight ?? 0) : 0),
         payload: payload || (old?.payload ?? null),
       });
-      const words = ['FT.SUGADD', 'd', utf8(text), score, 'PAYLOAD', payload, ...(increments ? ['INCR'] : [])];
-      expect(node.runList(words), `seed ${seed}`).toBe(model.size);
+      const args = ['FT.SUGADD', 'd', utf8(text), score, 'PAYLOAD', payload, ...(increments ? ['INCR'] : [])];
+      expect(node.runList(args), `seed ${seed}`).toBe(model.size);
     }
     if (step % 10 > 0) continue;
-    const [prefix, isFuzzy, count] = [word(random.below(5)), random.chance(0.5), random.pick([1, 5, 1000])];
+    const [prefix, isFuzzy, count] = [sample(random.below(5)), random.chance(0.5), random.pick([1, 5, 1000])];
     const all = new Map<unknown, readonly [number, string | null]>();
     for (const [each, kept] of model) {
       const errors = edits(prefix.toLowerCase(), each.toLowerCase());

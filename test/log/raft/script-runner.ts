@@ -85,11 +85,11 @@ export class ScriptRunner {
   }
 
   #command(line: string): void {
-    const words = line.split(' ').filter((word) => word !== '');
+    const tokens = line.split(' ').filter((token) => token !== '');
     const options = new Map(
-      words.filter((word) => word.includes('=')).map((word) => word.split('=') as [string, string]),
+      tokens.filter((token) => token.includes('=')).map((token) => token.split('=') as [string, string]),
     );
-    const [name = '', ...args] = words.filter((word) => !word.includes('='));
+    const [name = '', ...args] = tokens.filter((token) => !token.includes('='));
     const handler = this.#handlers[name];
     assert(handler !== undefined, `no command ${name}`);
     handler(args, options);

@@ -5,8 +5,8 @@ import { loadConfig } from '../../../src/node/load-config.ts';
 import {
   editDistance,
   nearestDirective,
-  quoteWord,
-  splitWords,
+  quoteArg,
+  splitArgs,
   type LoadedConfig,
 } from '../../../src/server/config/config-file.ts';
 import { Config } from '../../../src/server/config/config.ts';
@@ -32,7 +32,7 @@ function mistakes(text: string, args: readonly string[] = [], more: Readonly<Rec
   throw new Error('there was no mistake');
 }
 
-describe('words of a line', () => {
+describe('arguments of a line', () => {
   test.each([
     ['a b  c\t d ', ['a', 'b', 'c', 'd']],
     ['', []],
@@ -41,22 +41,22 @@ describe('words of a line', () => {
     [String.raw`x "a\n\t\x41\"\\"`, ['x', 'a\n\tA"\\']],
     [String.raw`x 'it\'s \n'`, ['x', String.raw`it's \n`]],
     ['a"b c', ['a"b', 'c']],
-  ])('%j', (line, words) => {
-    expect(splitWords(line)).toEqual(words);
+  ])('%j', (line, args) => {
+    expect(splitArgs(line)).toEqual(args);
   });
 
   test.each(['"open', "'open", '"a"b', String.raw`"ends with \"`])('refuses %j', (line) => {
-    expect(splitWords(line)).toHaveProperty('error');
+    expect(splitArgs(line)).toHaveProperty('error');
   });
 
-  test('a quoted word reads as itself, whatever is in it', () => {
+  test('a quoted argument reads as itself, whatever is in it', () => {
     const seed = freshSeed(2 ** 31);
     const prng = new Prng(seed);
     for (let round = 0; round < 500; round++) {
-      let word = '';
+      let arg = '';
       for (let length = prng.below(8); length > 0; length--)
-        word += String.fromCharCode(prng.below(2) === 0 ? prng.below(128) : prng.below(0x2000));
-      expect(splitWords(`x ${quoteWord(word)} y`), `seed ${seed}`).toEqual(['x', word, 'y']);
+        arg += String.fromCharCode(prng.below(2) === 0 ? prng.below(128) : prng.below(0x2000));
+      expect(splitArgs(`x ${quoteArg(arg)} y`), `seed ${seed}`).toEqual(['x', arg, 'y']);
     }
   });
 });
@@ -166,7 +166,7 @@ describe('mistakes', () => {
     ]);
   });
 
-  test('quotes, includes that are missing or go round, stray words on the command line', () => {
+  test('quotes, includes that are missing or go round, stray arguments on the command line', () => {
     const found = mistakes('port "1\ninclude a.conf\ninclude\ninclude none.conf', ['stray', '--timeout'], {
       '/etc/a.conf': 'include holdfast.conf\nport',
     });

@@ -10,7 +10,7 @@ import {
   replicatedSettingOf,
 } from '../../../src/base/replicated-settings.ts';
 import { loadConfig } from '../../../src/node/load-config.ts';
-import { splitWords } from '../../../src/server/config/config-file.ts';
+import { splitArgs } from '../../../src/server/config/config-file.ts';
 import { Config, exampleConfig } from '../../../src/server/config/config.ts';
 import {
   DIRECTIVE_NAMES,
@@ -32,7 +32,7 @@ interface Node {
   readonly files: MemoryFiles;
   readonly settings: ReplicatedSettings;
   /** CONFIG SET, replicated part included. */
-  readonly set: (...words: string[]) => string | undefined;
+  readonly set: (...pairs: string[]) => string | undefined;
   readonly get: (...patterns: string[]) => Record<string, string>;
 }
 
@@ -45,9 +45,9 @@ function node(text = '', args: readonly string[] = [], more: Readonly<Record<str
     config,
     files,
     settings,
-    set: (...words) => {
+    set: (...flat) => {
       const pairs: Array<readonly [string, string]> = [];
-      for (let i = 0; i < words.length; i += 2) pairs.push([words[i]!, words[i + 1]!]);
+      for (let i = 0; i < flat.length; i += 2) pairs.push([flat[i]!, flat[i + 1]!]);
       const change = config.check(pairs);
       if (typeof change === 'string') return change;
       config.apply(change);
@@ -66,8 +66,8 @@ describe('declarations', () => {
     for (const name of DIRECTIVE_NAMES) {
       const { parse, lines, format, defaultValue, multiple } = directive(name);
       let value: unknown;
-      for (const words of lines(defaultValue)) {
-        const parsed = parse(words, value);
+      for (const args of lines(defaultValue)) {
+        const parsed = parse(args, value);
         if (!parsed.ok) throw new Error(`${name}: ${parsed.error}`);
         value = parsed.value;
       }
@@ -390,11 +390,11 @@ describe('the example', () => {
     const lines = exampleConfig()
       .split('\n')
       .filter((line) => {
-        const words = splitWords(line.slice(2));
+        const args = splitArgs(line.slice(2));
         return (
           line.startsWith('# ') &&
-          !('error' in words) &&
-          DIRECTIVE_NAMES.includes(words[0] as never) &&
+          !('error' in args) &&
+          DIRECTIVE_NAMES.includes(args[0] as never) &&
           !/[.:]$/.test(line)
         );
       })
@@ -459,16 +459,16 @@ besideBoth('CONFIG', [], (redis, dialect) => {
     ['list-max-listpack-size', '3000000000'],
     ['loglevel', 'x'],
   ];
-  test.each(same.map((words) => [words.join(' '), words] as const))('CONFIG SET %s', async (_name, words) => {
+  test.each(same.map((args) => [args.join(' '), args] as const))('CONFIG SET %s', async (_name, args) => {
     // The level `nothing` came after Redis 7.0.
     const ours =
       dialect === AS_REDIS_8
-        ? node().set(...words)
+        ? node().set(...args)
         : node()
-            .set(...words)
+            .set(...args)
             ?.replace(', nothing', '');
     // Holdfast has no LRM policies, and still takes more than 64 samples.
-    const theirs = (await redis().one('config', 'set', ...words))
+    const theirs = (await redis().one('config', 'set', ...args))
       .replace(/ (?:volatile|allkeys)-lrm,/g, '')
       .replace('1 and 64 ', '1 and 2147483647 ');
     // Our whole numbers end at 2^53 − 1, Redis's at 2^63 − 1.

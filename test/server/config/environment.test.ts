@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { describe, expect, it } from 'vitest';
 import { errorText } from '../../../src/base/errors.ts';
 import { loadConfig } from '../../../src/node/load-config.ts';
-import { quoteWord, type LoadedConfig } from '../../../src/server/config/config-file.ts';
+import { quoteArg, type LoadedConfig } from '../../../src/server/config/config-file.ts';
 import { Config } from '../../../src/server/config/config.ts';
 import { defaultValues, directive, DIRECTIVE_NAMES } from '../../../src/server/config/directives.ts';
 import { directivesIn, variableOf, withoutDirectives, type Variables } from '../../../src/server/config/environment.ts';
@@ -34,8 +34,8 @@ describe('directives from the environment', () => {
   it('has a variable for every directive, which no rule for other variables hides', () => {
     for (const name of DIRECTIVE_NAMES) {
       const { lines, defaultValue, multiple, format } = directive(name);
-      const words = lines(defaultValue).flat();
-      const value = (multiple ? words.map(quoteWord).join(' ') : words[0]) || '""';
+      const args = lines(defaultValue).flat();
+      const value = (multiple ? args.map(quoteArg).join(' ') : args[0]) || '""';
       const { values, sources } = load({ [variableOf(name)]: value });
       expect(sources.get(name), name).toEqual({ kind: 'environment', variable: variableOf(name) });
       expect(format(values[name]), name).toBe(format(defaultValue));

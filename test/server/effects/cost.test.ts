@@ -13,7 +13,7 @@ import { Backlog } from '../../../src/features/standby/server/backlog.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
 import { EffectStream } from '../../../src/server/effects/effect-stream.ts';
 import { ASSERTS_DURATIONS } from '../../lib/tiers.ts';
-import type { Word } from '../../snapshots/any-command.ts';
+import type { Arg } from '../../snapshots/any-command.ts';
 import { ManualNode } from '../manual-node.ts';
 import { DATA_WRITES, KEY_PREFIXES, valueOf, writeOf } from './values.ts';
 
@@ -26,10 +26,10 @@ const SLACK_SHARE = 1.25;
 /** Writes of which the change stream shows the whole new key, up to its limit: its commands never name a second key. */
 const NEW_KEY_IN_CHANGES = ['copy', 'move', 'rename', 'renamenx'];
 /** Redis has no command that prepends to a string. */
-const isPrepend = (words: readonly Word[]): boolean => words[0] === 'MEMCACHED' && words.includes('MP');
+const isPrepend = (args: readonly Arg[]): boolean => args[0] === 'MEMCACHED' && args.includes('MP');
 /** Other servers get the key whole after a write that is not. */
-const isPortable = (words: readonly Word[]): boolean =>
-  unportableKey({ name: String(words[0]).toLowerCase(), db: 0, bytes: commandFrame(words) }) === undefined;
+const isPortable = (args: readonly Arg[]): boolean =>
+  unportableKey({ name: String(args[0]).toLowerCase(), db: 0, bytes: commandFrame(args) }) === undefined;
 
 interface Cost {
   readonly changes: number;
@@ -46,22 +46,22 @@ class Sized {
   constructor(size: number) {
     this.#run(['SELECT', 9]);
     for (const prefix of KEY_PREFIXES)
-      for (const words of valueOf(prefix, size, this.node.machine.timeMs)) this.#run(words);
+      for (const args of valueOf(prefix, size, this.node.machine.timeMs)) this.#run(args);
   }
 
-  #run(words: readonly Word[], client = this.#client): string {
-    client.sendBytes(commandFrame(words));
+  #run(args: readonly Arg[], client = this.#client): string {
+    client.sendBytes(commandFrame(args));
     while (this.node.commitAll().length > 0);
     return client.take();
   }
 
   /** Gives the write fresh values, and runs it with a replica, a standby's backlog and the change stream listening. */
-  cost(words: readonly Word[]): Cost {
+  cost(args: readonly Arg[]): Cost {
     const { machine, server } = this.node;
     const { effects, replicas } = server;
-    for (const word of words) {
-      const prefix = /^([a-z]+)\d$/.exec(String(word))?.[1] ?? '';
-      if (KEY_PREFIXES.includes(prefix)) this.#run(['COPY', prefix, word, 'DB', 0, 'REPLACE']);
+    for (const arg of args) {
+      const prefix = /^([a-z]+)\d$/.exec(String(arg))?.[1] ?? '';
+      if (KEY_PREFIXES.includes(prefix)) this.#run(['COPY', prefix, arg, 'DB', 0, 'REPLACE']);
     }
     const fail = (thrown: unknown): never => {
       throw thrown;
@@ -81,13 +81,13 @@ class Sized {
     };
     const { dirty } = machine;
     const client = this.node.connect();
-    const replyBytes = this.#run(words, client).length;
+    const replyBytes = this.#run(args, client).length;
     backlog.seal();
     const { commands, parts } = backlog.page(from, machine.place)!;
     const holdfast = parts.reduce((sum, { length }) => sum + length, Buffer.concat(commands).length);
     const feed = recorder.buffer.page(from, machine.place).bytes.length;
     const changes = machine.dirty - dirty;
-    expect(effects.effects!.unstated, words.join(' ')).toBe(0);
+    expect(effects.effects!.unstated, args.join(' ')).toBe(0);
     client.destroy();
     backlog.end();
     replicas.stream.remove(replica);
@@ -110,21 +110,21 @@ test('a write that changes as much of a value 100 times as large costs no more',
     if (table.lookupName(name)!.propagates === wholeKeys || /^(flush|swap)/.test(name)) continue;
     const pairs: Array<[Cost, Cost]> = [];
     for (let i = 0; i < SAMPLES; i++) {
-      const words = writeOf(name, random, small.node.machine);
-      const [a, b] = [small.cost(words), large.cost(words)];
+      const args = writeOf(name, random, small.node.machine);
+      const [a, b] = [small.cost(args), large.cost(args)];
       // Entries that are read, and members that are popped, are changes that only the reply shows.
       const isAlike = a.changes === b.changes && (!/^(x|spop)/.test(name) || b.replyBytes < 1.2 * a.replyBytes + 16);
       if (!isAlike || a.changes === 0) continue;
       compared.add(name);
-      if (!NEW_KEY_IN_CHANGES.includes(name) && !isPrepend(words) && isPortable(words)) pairs.push([a, b]);
+      if (!NEW_KEY_IN_CHANGES.includes(name) && !isPrepend(args) && isPortable(args)) pairs.push([a, b]);
       for (const audience of ['redis', 'holdfast', 'feed'] as const) {
-        const isRefusedCopy = name === 'copy' && /^(bf|sug)/.test(String(words[1]));
+        const isRefusedCopy = name === 'copy' && /^(bf|sug)/.test(String(args[1]));
         if (audience === 'feed' ? NEW_KEY_IN_CHANGES.includes(name) : audience === 'redis' && isRefusedCopy) continue;
-        if (audience !== 'holdfast' && isPrepend(words)) continue;
-        if (audience === 'redis' && !isPortable(words)) continue;
+        if (audience !== 'holdfast' && isPrepend(args)) continue;
+        if (audience === 'redis' && !isPortable(args)) continue;
         if (b.bytes[audience] > SLACK_SHARE * a.bytes[audience] + SLACK_BYTES)
           faults.push(
-            `${words.join(' ').slice(0, 200)}: ${a.bytes[audience]} and ${b.bytes[audience]} bytes for ${audience}`,
+            `${args.join(' ').slice(0, 200)}: ${a.bytes[audience]} and ${b.bytes[audience]} bytes for ${audience}`,
           );
       }
     }

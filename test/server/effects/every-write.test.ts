@@ -10,7 +10,7 @@ import { ManualShards } from '../../features/slots/manual-shards.ts';
 import { Regions } from '../../features/standby/regions.ts';
 import { keeperOf } from '../../lib/features.ts';
 import { freshSeed } from '../../lib/seeds.ts';
-import type { Word } from '../../snapshots/any-command.ts';
+import type { Arg } from '../../snapshots/any-command.ts';
 import type { ManualNode, ManualSocket } from '../manual-node.ts';
 import { differenceOf, observed } from './observed.ts';
 import { anyWrite, KEY_PREFIXES, valueOf } from './values.ts';
@@ -40,11 +40,11 @@ class Writer {
     return this.#sent.slice(-40).join('\n');
   }
 
-  #send(commands: readonly Word[][]): void {
+  #send(commands: readonly Arg[][]): void {
     const socket = this.#node.connect();
-    for (const words of commands) {
-      this.#sent.push(words.slice(0, 30).map(String).join(' ').slice(0, 200));
-      socket.sendBytes(commandFrame(words));
+    for (const args of commands) {
+      this.#sent.push(args.slice(0, 30).map(String).join(' ').slice(0, 200));
+      socket.sendBytes(commandFrame(args));
     }
     while (this.#node.commitAll().length > 0);
     // A blocking command may wait for one of the next writes.
@@ -53,7 +53,7 @@ class Writer {
 
   write(count: number, databases: number): void {
     const [random, { machine }] = [this.#random, this.#node];
-    const any = (): Word[] => anyWrite(random, machine, this.#family);
+    const any = (): Arg[] => anyWrite(random, machine, this.#family);
     for (let i = 0; i < count; i++) {
       const select = ['SELECT', random.chance(0.9) ? 0 : random.below(databases)];
       const key = random.pick(KEY_PREFIXES) + random.below(8);
@@ -98,8 +98,8 @@ async function toStandbys(seed: number): Promise<void> {
   }
   // These keys fill the first pages of the copy, so that the others change before and after it has reached them.
   for (let i = 0; i < 30; i++) primary!.ask(['SET', `filler${i}`, 'x'.repeat(300_000)]);
-  regions.breaksAt = (words, before) => {
-    if (words.endsWith('MORE') && before === 'request') writer.write(15, 3);
+  regions.breaksAt = (args, before) => {
+    if (args.endsWith('MORE') && before === 'request') writer.write(15, 3);
     return false;
   };
   await regions.becomeStandby(late!, primary!);
@@ -124,10 +124,10 @@ function toShard(seed: number): void {
   let steps = 0;
   shards.runUntil(() => {
     const isOpen = ownershipOf(source.machine).giving?.isClosed !== true;
-    if (shards.sent[0]?.words[1] === 'RECEIVE' && isOpen && steps++ < 40) writer.write(10, 1);
+    if (shards.sent[0]?.args[1] === 'RECEIVE' && isOpen && steps++ < 40) writer.write(10, 1);
     // What expires after the last step is the receiver's to delete.
     if (!isOpen) source.server.expiry.active = false;
-    return shards.sent[0]?.words[2] === 'OPEN';
+    return shards.sent[0]?.args[2] === 'OPEN';
   });
   writer.stop();
   const sent = dataOf(source.machine);

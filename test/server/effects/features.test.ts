@@ -5,12 +5,12 @@ import { logStep } from '../../../src/server/links/steps.ts';
 import { ManualShards } from '../../features/slots/manual-shards.ts';
 import { pair, type Region } from '../../features/standby/regions.ts';
 import { standbyOf } from '../../lib/features.ts';
-import type { Word } from '../../snapshots/any-command.ts';
+import type { Arg } from '../../snapshots/any-command.ts';
 import { differenceOf, observed } from './observed.ts';
 
 afterEach(() => vi.restoreAllMocks());
 
-const fieldsOf = (count: number): Word[] => Array.from({ length: count }, (_, i) => [`f${i}`, 'v'.repeat(40)]).flat();
+const fieldsOf = (count: number): Arg[] => Array.from({ length: count }, (_, i) => [`f${i}`, 'v'.repeat(40)]).flat();
 const difference = (a: Region, b: Region): string | undefined =>
   differenceOf(observed(a.node.machine), observed(b.node.machine));
 

@@ -7,7 +7,7 @@ import { Args } from '../../../src/resp/args.ts';
 import { frameInto } from '../../../src/resp/frame.ts';
 import { parseReply, RecordedReply } from '../../commands/recorded-reply.ts';
 
-type Read = (...words: string[]) => unknown;
+type Read = (...args: string[]) => unknown;
 
 const sorted = (reply: unknown): string[] => (reply as string[]).sort();
 
@@ -36,12 +36,12 @@ export function observed(machine: Machine): Map<string, string> {
   const context = new CommandContext(keyspace, settings, args, reply, new Prng(1));
   context.machineVersion = machine.version;
   context.touch = false;
-  const read: Read = (...words) => {
-    frameInto(args, words);
+  const read: Read = (...command) => {
+    frameInto(args, command);
     context.command = table.lookup(args);
     table.lookup(args)!.handler(context);
     const text = reply.take();
-    if (text.startsWith('-')) throw new Error(`${words.join(' ')}: ${text}`);
+    if (text.startsWith('-')) throw new Error(`${command.join(' ')}: ${text}`);
     return parseReply(text);
   };
   const all = new Map<string, string>();

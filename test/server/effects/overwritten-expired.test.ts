@@ -5,7 +5,7 @@ import { MACHINE_VERSION, QUEUES_MACHINE_VERSION } from '../../../src/base/machi
 import { Prng } from '../../../src/base/prng.ts';
 import { Audience } from '../../../src/commands/effects/effects.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
-import type { Word } from '../../snapshots/any-command.ts';
+import type { Arg } from '../../snapshots/any-command.ts';
 import { ManualNode, type ManualSocket } from '../manual-node.ts';
 import { DATA_WRITES, KEY_PREFIXES, valueOf, writeOf } from './values.ts';
 
@@ -45,11 +45,11 @@ class Observed {
   }
 
   /** Runs the commands on a new connection. Returns the events that they cause, each behind its key. */
-  run(commands: ReadonlyArray<readonly Word[] | string>): string[] {
+  run(commands: ReadonlyArray<readonly Arg[] | string>): string[] {
     const client = this.node.connect();
     this.#subscriber.take();
     this.deleted.length = 0;
-    const frames = commands.map((words) => commandFrame(typeof words === 'string' ? words.split(' ') : words));
+    const frames = commands.map((args) => commandFrame(typeof args === 'string' ? args.split(' ') : args));
     client.sendBytes(Buffer.concat(frames));
     while (this.node.commitAll().length > 0);
     const events = this.#subscriber.take().matchAll(/@0__:(\w+)\r\n\$\d+\r\n(.*)/g);
@@ -78,15 +78,15 @@ test('no write replaces an expired key without the event and the deletion', () =
   let met = 0;
   for (const name of DATA_WRITES.filter((each) => !OF_DATABASES.test(each))) {
     for (let sample = 0; sample < SAMPLES; sample++) {
-      const words = writeOf(name, random, machine);
-      const keys = [...new Set(words.map(String).filter((word) => KEY.test(word)))];
+      const args = writeOf(name, random, machine);
+      const keys = [...new Set(args.map(String).filter((arg) => KEY.test(arg)))];
       if (keys.length === 0 || (keys.length === 1 && sample >= SAMPLES / 2)) continue;
       // A command with a source reaches its destination only while the source lives.
       const expired = keys.length === 1 || sample === 0 ? keys : [keys[sample % keys.length]!];
       const values = keys.flatMap((key) => [...valueOf(key, 4, machine.timeMs), ['SET', key, 'v', 'NX']]);
       observed.run(values);
       observed.expire(expired);
-      const events = observed.run([words]);
+      const events = observed.run([args]);
       for (const key of expired.filter((each) => !observed.isLeft(each))) {
         met++;
         const count = events.filter((event) => event === `${key} expired`).length;

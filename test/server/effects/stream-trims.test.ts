@@ -87,8 +87,8 @@ test.each([
       }
       await regions.caughtUp(standby!, primary!);
       for (const { key, sent } of streams) {
-        const words = read.map((word) => (word === 'KEY' ? key : word));
-        expect(standby!.ask(words), sent.join('\n')).toEqual(primary!.ask(words));
+        const args = read.map((arg) => (arg === 'KEY' ? key : arg));
+        expect(standby!.ask(args), sent.join('\n')).toEqual(primary!.ask(args));
       }
     }
     const { keyspace } = primary!.node.machine;

@@ -1,31 +1,31 @@
 // Random writes of the whole command table, and values of any size for them to work on.
 import type { Prng } from '../../../src/base/prng.ts';
 import type { Machine } from '../../../src/engine/machine/machine.ts';
-import { RARE, type Word, WRITES } from '../../snapshots/any-command.ts';
+import { RARE, type Arg, WRITES } from '../../snapshots/any-command.ts';
 
 /** Writes that would change who is whose standby, who has which slots, or who may write. */
 const OF_OPERATORS = /^(holdfast|acl|debug)/;
 export const DATA_WRITES = Object.keys(WRITES).filter((name) => !OF_OPERATORS.test(name));
 
-export const writeOf = (name: string, random: Prng, { timeMs, appliedIndex }: Machine): Word[] =>
+export const writeOf = (name: string, random: Prng, { timeMs, appliedIndex }: Machine): Arg[] =>
   WRITES[name]!({ random, timeMs, appliedIndex });
 
 /** Picks a write. Those whose names match `favoured` come more often, so that their states get deep. */
-export function anyWrite(random: Prng, machine: Machine, favoured: RegExp): Word[] {
+export function anyWrite(random: Prng, machine: Machine, favoured: RegExp): Arg[] {
   const names = random.chance(0.6) ? DATA_WRITES.filter((name) => favoured.test(name)) : DATA_WRITES;
   const name = random.pick(names);
   return RARE.has(name) && !random.chance(0.1) ? anyWrite(random, machine, favoured) : writeOf(name, random, machine);
 }
 
-const times = (count: number, make: (i: number) => Word[]): Word[] =>
+const times = (count: number, make: (i: number) => Arg[]): Arg[] =>
   Array.from({ length: count }, (_, i) => make(i)).flat();
 
 /**
  * Returns commands that make a key of any-command.ts a value of about this many elements. It has the elements that the
  * random writes name, and the others lie where they do not reach.
  */
-export function valueOf(key: string, size: number, nowMs: number): Word[][] {
-  const fill = ((): Word[][] => {
+export function valueOf(key: string, size: number, nowMs: number): Arg[][] {
+  const fill = ((): Arg[][] => {
     switch (/^[a-z]+/.exec(key)?.[0]) {
       case 's':
         return [['MEMCACHED', 'STORE', key, 'v'.repeat(10 * size), 'F3']];

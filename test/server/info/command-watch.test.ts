@@ -32,8 +32,8 @@ const lines = (client: ManualSocket): string[] =>
       return line.replace(LINE, '').replace('127.0.0.1:50000', 'us');
     });
 
-const value = (client: ManualSocket, ...words: string[]): unknown => {
-  client.sendBytes(resp(words));
+const value = (client: ManualSocket, ...args: string[]): unknown => {
+  client.sendBytes(resp(args));
   return parseReply(client.take());
 };
 
@@ -167,10 +167,7 @@ describe('with commands that take their time', () => {
   });
 
   const slow = (client: ManualSocket): unknown[] =>
-    (value(client, 'SLOWLOG', 'GET', '-1') as unknown[][]).map(([, , us, words]) => [
-      us,
-      (words as string[]).join(' '),
-    ]);
+    (value(client, 'SLOWLOG', 'GET', '-1') as unknown[][]).map(([, , us, args]) => [us, (args as string[]).join(' ')]);
 
   test('SLOWLOG has reads, writes and what a transaction runs; not EXEC, nor how long a write waited for its turn', () => {
     node = ManualNode.leader();

@@ -14,8 +14,8 @@ const makes = Object.entries(WRITES).filter(
   ([name]) => !/^(holdfast|acl|b[lrz].*(pop|move)|xread|flush|swap|function)/.test(name),
 );
 
-function run(node: ManualNode, client: ManualSocket, words: ReadonlyArray<string | number | Uint8Array>): string {
-  client.sendBytes(commandFrame(words));
+function run(node: ManualNode, client: ManualSocket, args: ReadonlyArray<string | number | Uint8Array>): string {
+  client.sendBytes(commandFrame(args));
   while (node.commitAll().length > 0);
   return client.take();
 }

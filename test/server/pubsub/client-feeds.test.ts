@@ -16,7 +16,7 @@ import { ManualNode, type ManualSocket, resp } from '../manual-node.ts';
 
 const message = (channel: string, text: string): string =>
   Buffer.from(resp(['message', channel, text])).toString('latin1');
-const push = (...words: string[]): string => Buffer.from(resp(words)).toString('latin1').replace('*', '>');
+const push = (...args: string[]): string => Buffer.from(resp(args)).toString('latin1').replace('*', '>');
 
 function subscriber(node: ManualNode, ...commands: string[]): ManualSocket {
   const client = node.connect();

@@ -8,7 +8,7 @@ import { ManualNode, resp, type ManualSocket } from '../manual-node.ts';
 const wire = (...commands: string[]): string =>
   commands
     .map((command) => command.split(' '))
-    .map((words) => `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join('')}`)
+    .map((args) => `*${args.length}\r\n${args.map((arg) => `$${arg.length}\r\n${arg}\r\n`).join('')}`)
     .join('');
 
 function write(node: ManualNode, ...commands: string[]): void {

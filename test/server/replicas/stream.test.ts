@@ -29,7 +29,7 @@ class Source extends Harness {
   readonly stream = new ReplicaStream(this.#effects, (thrown) => {
     throw thrown;
   });
-  readonly #words: string[] = [];
+  readonly #args: string[] = [];
   readonly isImported = false;
 
   constructor() {
@@ -41,15 +41,15 @@ class Source extends Harness {
     return this.nowMs;
   }
 
-  write(words: readonly (string | number | Uint8Array)[]): void {
-    this.#words.push(words.map(String).join(' ').slice(0, 100));
-    this.wire(...words);
+  write(args: readonly (string | number | Uint8Array)[]): void {
+    this.#args.push(args.map(String).join(' ').slice(0, 100));
+    this.wire(...args);
     this.#effects.ran(this.context);
     this.#effects.recordEnded();
   }
 
   get last(): string {
-    return this.#words.slice(-15).join('\n');
+    return this.#args.slice(-15).join('\n');
   }
 }
 
@@ -87,14 +87,14 @@ class Replica extends Harness implements StreamReader {
     for (let at = 0; at < frame.length;) {
       at = parseMultibulk(args, frame, at, frame.length, 0x7fff_ffff, 0x7fff_ffff);
       expect(at, 'what is told can be parsed').toBeGreaterThan(0);
-      const words = Array.from({ length: args.count }, (_, i) => args.copy(i));
+      const command = Array.from({ length: args.count }, (_, i) => args.copy(i));
       const name = args.latin1(0).toUpperCase();
       if (name === 'SELECT') this.db = args.integer(1);
       else if (name !== 'MULTI' && name !== 'EXEC')
         expect(
-          this.wire(...words),
-          `${words
-            .map((word) => Buffer.from(word).toString('latin1'))
+          this.wire(...command),
+          `${command
+            .map((arg) => Buffer.from(arg).toString('latin1'))
             .join(' ')
             .slice(0, 300)}`,
         ).not.toMatch(/^-/);
@@ -138,12 +138,12 @@ test('a hash whose fields have deadlines goes to replicas in words that Redis an
     takes: () => true,
   };
   source.stream.add(reader, source.keyspace);
-  for (const words of [
+  for (const args of [
     ['HSET', 'h', 'a', 1, 'b', 2],
     ['HPEXPIREAT', 'h', 5_000_000, 'FIELDS', 1, 'a'],
     ['HINCRBY', 'h', 'b', 1],
   ])
-    source.write(words);
+    source.write(args);
   expect(propagated.join('')).not.toContain('RESTORE');
   const dump = new Dump(source.keyspace, { aux: [], hasKeys: true, isForValkey: true });
   while (!dump.isEnded) dump.writeSome(9);
@@ -213,9 +213,9 @@ test.each([freshSeed()])(
       const replica = new Replica(source, false);
       replica.context.machineVersion = NEWER_COMMANDS_SINCE - 1;
       const wire = replica.wire.bind(replica);
-      replica.wire = (...words) => {
-        expect(Buffer.from(words[0] as Uint8Array).toString()).not.toMatch(/^X(DELEX|ACKDEL|NACK|CFGSET|IDMP)/);
-        return wire(...words);
+      replica.wire = (...args) => {
+        expect(Buffer.from(args[0] as Uint8Array).toString()).not.toMatch(/^X(DELEX|ACKDEL|NACK|CFGSET|IDMP)/);
+        return wire(...args);
       };
       while (replica.dump !== undefined) replica.goOn(source, 1);
       for (let i = 0; i < 200; i++) {

@@ -5,7 +5,7 @@ import { sha1Hex } from '../../../src/base/sha.ts';
 import { DEFINITION } from '../../../src/features/all.ts';
 import { KEY_BYTES_MAX } from '../../../src/store/keyspace/record.ts';
 import { freshSeed } from '../../lib/seeds.ts';
-import { type Make, READS, UNORDERED_READS, type Word, WRITES } from '../../snapshots/any-command.ts';
+import { type Make, READS, UNORDERED_READS, type Arg, WRITES } from '../../snapshots/any-command.ts';
 import { anyScript } from '../../snapshots/any-script.ts';
 import { ManualNode, type ManualSocket, resp } from '../manual-node.ts';
 
@@ -20,9 +20,9 @@ for i, key in ipairs(keys) do all[i] = {key, redis.call('DUMP', key), redis.call
 return all`;
 const NIL = '$-1\r\n';
 
-const latin1 = (word: Word): string => (word instanceof Uint8Array ? Buffer.from(word).toString('latin1') : `${word}`);
-const frame = (words: readonly Word[]): Uint8Array => resp(words.map(latin1));
-const script = (source: string, key = 'k'): Word[] => ['EVAL', source, 1, key];
+const latin1 = (arg: Arg): string => (arg instanceof Uint8Array ? Buffer.from(arg).toString('latin1') : `${arg}`);
+const frame = (args: readonly Arg[]): Uint8Array => resp(args.map(latin1));
+const script = (source: string, key = 'k'): Arg[] => ['EVAL', source, 1, key];
 const stat = (node: ManualNode, name: string): string | undefined =>
   new RegExp(`^${name}:(.*)\r`, 'm').exec(node.server.info(undefined, ['everything']))?.[1];
 
@@ -35,7 +35,7 @@ class Caller {
     this.socket = node.connect();
   }
 
-  send(...commands: (readonly Word[])[]): void {
+  send(...commands: (readonly Arg[])[]): void {
     this.socket.sendBytes(...commands.map(frame));
   }
 
@@ -51,16 +51,16 @@ class Caller {
   }
 
   /** Returns the reply, and whether the command was logged. */
-  ask(...words: readonly Word[]): [reply: string, way: 'logged' | 'tried'] {
-    this.send(words);
+  ask(...args: readonly Arg[]): [reply: string, way: 'logged' | 'tried'] {
+    this.send(args);
     if (this.waitsForIndex) this.node.answerRead();
     const records = this.commit();
     return [this.socket.take(), records > 0 ? 'logged' : 'tried'];
   }
 
   /** Runs a script often enough for the longest wait that a try may take. */
-  teach(words: readonly Word[]): this {
-    for (let i = 0; i < 32; i++) this.ask(...words);
+  teach(args: readonly Arg[]): this {
+    for (let i = 0; i < 32; i++) this.ask(...args);
     return this;
   }
 
@@ -131,10 +131,10 @@ describe('on the leader', () => {
     "redis.call('RANDOMKEY')",
     "redis.call('PUBLISH', 'news', 1)",
   ])('no script gets past the stop at %s', (call) => {
-    const words = script(`if redis.call('EXISTS', KEYS[1]) == 1 then ${call} end return 1`);
-    const caller = new Caller().teach(words);
+    const args = script(`if redis.call('EXISTS', KEYS[1]) == 1 then ${call} end return 1`);
+    const caller = new Caller().teach(args);
     caller.ask('SET', 'k', 1);
-    expect(caller.ask(...words)).toEqual([':1\r\n', 'logged']);
+    expect(caller.ask(...args)).toEqual([':1\r\n', 'logged']);
   });
 
   test.for(['math.random() < 0.25', "redis.call('SRANDMEMBER', 'four') == 'a'"])(
@@ -148,11 +148,11 @@ describe('on the leader', () => {
   );
 
   test('a key that is too long gets the same error in a try', () => {
-    const words = script(`return redis.pcall('DEL', string.rep('k', ${KEY_BYTES_MAX + 1}))`);
+    const args = script(`return redis.pcall('DEL', string.rep('k', ${KEY_BYTES_MAX + 1}))`);
     const caller = new Caller();
-    const [reply] = caller.ask(...words);
+    const [reply] = caller.ask(...args);
     expect(reply).toMatch(/^-ERR .*key/);
-    expect([caller.ask(...words), caller.node.threw]).toEqual([[reply, 'tried'], []]);
+    expect([caller.ask(...args), caller.node.threw]).toEqual([[reply, 'tried'], []]);
   });
 
   test('a script that meets an expired key is logged, so that the key never comes back', () => {
@@ -186,12 +186,12 @@ describe('on the leader', () => {
 
   test('a denial inside a script is in ACL LOG once', () => {
     const admin = new Caller();
-    const words = script("redis.pcall('GET', 'secret') return 1");
+    const args = script("redis.pcall('GET', 'secret') return 1");
     admin.ask('ACL', 'SETUSER', 'app', 'on', 'nopass', '~k', '+@all');
-    admin.teach(words);
+    admin.teach(args);
     const app = new Caller(admin.node);
     app.ask('AUTH', 'app', 'any');
-    expect(app.ask(...words)).toEqual([':1\r\n', 'logged']);
+    expect(app.ask(...args)).toEqual([':1\r\n', 'logged']);
     expect(admin.ask('ACL', 'LOG')[0]).toContain('count\r\n:1\r\n');
   });
 
@@ -293,12 +293,12 @@ test('any command or script gets the reply of a node that logs everything, and l
   const fills = makes(WRITES, ['set', 'rpush', 'zadd', 'sadd', 'hset', 'pexpire', 'hpexpire', 'del', 'del']);
   const writes = makes(WRITES, declared);
   const passed = new Set<string>();
-  const both = (words: readonly Word[]): void => {
+  const both = (args: readonly Arg[]): void => {
     const nextMs = Math.max(trying.node.clock.nowMs, logging.node.clock.nowMs) + 5;
     for (const { node } of [trying, logging]) node.clock.pass(nextMs - node.clock.nowMs);
-    const [[reply, way], [expected]] = [trying.ask(...words), logging.ask(...words)];
-    if (way === 'tried') passed.add(latin1(words[0]!).toLowerCase());
-    expect(reply, `seed ${seed}: ${words.map(latin1).join(' ')}`).toBe(expected);
+    const [[reply, way], [expected]] = [trying.ask(...args), logging.ask(...args)];
+    if (way === 'tried') passed.add(latin1(args[0]!).toLowerCase());
+    expect(reply, `seed ${seed}: ${args.map(latin1).join(' ')}`).toBe(expected);
   };
   for (let i = 0; i < 1000; i++) {
     const at = { random, timeMs: trying.node.clock.wallMs(), appliedIndex: 1 };

@@ -4,7 +4,7 @@ import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import { ManualNode, type ManualSocket, sentBy } from '../manual-node.ts';
 
 const bulk = (text: string): string => `$${text.length}\r\n${text}\r\n`;
-const array = (...words: string[]): string => `*${words.length}\r\n${words.map(bulk).join('')}`;
+const array = (...args: string[]): string => `*${args.length}\r\n${args.map(bulk).join('')}`;
 const LOST = 'elements that were popped for a closed connection may be lost';
 
 const BOOT = ManualNode.boot;

@@ -318,7 +318,7 @@ export class History implements ApplySink {
     switch (record.kind) {
       case RecordKind.command:
         if (record.session !== 0) this.#command(record, reply!);
-        else this.putBacks.ownCommand(record, this.#words(record.bytes, record.payload, record.end).words, reply!);
+        else this.putBacks.ownCommand(record, this.#commandAt(record.bytes, record.payload, record.end).args, reply!);
         return;
       case RecordKind.exec:
         this.#exec(record, reply!);
@@ -352,15 +352,14 @@ export class History implements ApplySink {
 
   #command(record: RecordView, reply: Plain): void {
     const payload = latin1(record.bytes, record.payload, record.end);
-    const words = this.#words(record.bytes, record.payload, record.end).words;
+    const args = this.#commandAt(record.bytes, record.payload, record.end).args;
     // A script is checked at apply, by the memory and replica flags in its record: its first write fails.
-    const isRefused = words[0] === 'EVAL' && typeof reply === 'string' && /^-(OOM|NOREPLICAS)/.test(reply);
+    const isRefused = args[0] === 'EVAL' && typeof reply === 'string' && /^-(OOM|NOREPLICAS)/.test(reply);
     const retentionMs = this.#machine.settings['once-retention'] * 1000;
-    if (record.hasId)
-      this.once.applied(latin1(record.bytes, record.idStart, record.payload), words, reply, retentionMs);
-    else if (!isRefused) this.#same(this.model.run(words), reply, words);
+    if (record.hasId) this.once.applied(latin1(record.bytes, record.idStart, record.payload), args, reply, retentionMs);
+    else if (!isRefused) this.#same(this.model.run(args), reply, args);
     const operation = this.#found(record, payload, reply);
-    if (words[0] === 'BLPOP' && Array.isArray(reply)) this.putBacks.popped(operation, reply);
+    if (args[0] === 'BLPOP' && Array.isArray(reply)) this.putBacks.popped(operation, reply);
   }
 
   #exec(record: RecordView, reply: Plain): void {
@@ -395,9 +394,9 @@ export class History implements ApplySink {
     }
     const expected: (Plain | undefined)[] = [];
     for (let i = 0, at = reader.position; i < count; i++) {
-      const { words, end } = this.#words(record.bytes, at, record.end);
+      const { args, end } = this.#commandAt(record.bytes, at, record.end);
       at = end;
-      expected.push(this.model.run(words));
+      expected.push(this.model.run(args));
     }
     this.#same(expected as Plain[], reply, ['EXEC']);
   }
@@ -424,19 +423,19 @@ export class History implements ApplySink {
     }
   }
 
-  #words(bytes: Uint8Array, start: number, limit: number): { words: string[]; end: number } {
+  #commandAt(bytes: Uint8Array, start: number, limit: number): { args: string[]; end: number } {
     const end = parseMultibulk(this.#args, bytes, start, limit, 1 << 20, 1 << 28);
     if (end < 0) throw new Violation('records', 'a committed command cannot be parsed');
-    const words: string[] = [];
-    for (let i = 0; i < this.#args.count; i++) words.push(this.#args.latin1(i));
-    return { words, end };
+    const args: string[] = [];
+    for (let i = 0; i < this.#args.count; i++) args.push(this.#args.latin1(i));
+    return { args, end };
   }
 
-  #same(expected: Plain | undefined, reply: Plain, words: readonly string[]): void {
+  #same(expected: Plain | undefined, reply: Plain, args: readonly string[]): void {
     if (expected === undefined || JSON.stringify(expected) === JSON.stringify(reply)) return;
     throw new Violation(
       'machine',
-      `${words.join(' ').slice(0, 100)} answered ${text(reply)}, the model says ${text(expected)}`,
+      `${args.join(' ').slice(0, 100)} answered ${text(reply)}, the model says ${text(expected)}`,
     );
   }
 
@@ -582,10 +581,10 @@ export class History implements ApplySink {
     const isWrite = operation.kind === 'write';
     const isLinearizable = isWrite || session.level === 'linearizable';
     const answer = (
-      words: readonly string[],
+      args: readonly string[],
       position: number,
       timeMs = this.model.timeMs(position),
-    ): Plain | undefined => this.model[isWrite ? 'unchanging' : 'read'](words, position, timeMs);
+    ): Plain | undefined => this.model[isWrite ? 'unchanging' : 'read'](args, position, timeMs);
     const low = Math.max(session.lastPosition, operation.received, isLinearizable ? operation.after : 0);
     let high = this.model.position;
     for (const other of session.operations) {
@@ -594,7 +593,7 @@ export class History implements ApplySink {
     }
     const wanted = JSON.stringify(reply);
     const sees = (position: number, timeMs: number): boolean => {
-      const answers = operation.commands.map((words) => answer(words, position, timeMs));
+      const answers = operation.commands.map((args) => answer(args, position, timeMs));
       return JSON.stringify(operation.kind === 'read-exec' ? answers : answers[0]) === wanted;
     };
     for (let position = low; position <= high; position++) {
@@ -605,7 +604,7 @@ export class History implements ApplySink {
       this.#answeredAt(operation, position);
       return;
     }
-    const at = (position: number): string => text(operation.commands.map((words) => answer(words, position) ?? null));
+    const at = (position: number): string => text(operation.commands.map((args) => answer(args, position) ?? null));
     throw new Violation(
       isLinearizable ? 'linearizability' : 'monotonic reads',
       `${describe(operation)} answered ${text(reply)}; positions ${low} to ${high} allow ${at(low)} to ${at(high)}` +
@@ -638,15 +637,15 @@ export class History implements ApplySink {
 }
 
 function describe(operation: Operation): string {
-  const commands = operation.commands.map((words) => words.join(' ').slice(0, 60)).join('; ');
+  const commands = operation.commands.map((args) => args.join(' ').slice(0, 60)).join('; ');
   return `${operation.kind} ${operation.id} (${commands}; session ${operation.session.origin}, sent at ${operation.invokedMs.toFixed(1)})`;
 }
 
 const originOf = ({ node, boot, session }: Omit<WaitingSession, 'sequence'>): string => `${node}:${boot}:${session}`;
 
 /**
- * Returns the part of a payload that identifies it within its session. ACL SETUSER and DEBUG RECORD have more words in
- * the log than the client sent, and HOLDFAST ONCE has fewer.
+ * Returns the part of a payload that identifies it within its session. ACL SETUSER and DEBUG RECORD have more arguments
+ * in the log than the client sent, and HOLDFAST ONCE has fewer.
  */
 function nameInLog(payload: string): string {
   const onceAt = payload.indexOf(`\r\n${ONCE_KEY}\r\n`);

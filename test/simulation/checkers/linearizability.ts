@@ -28,11 +28,11 @@ export function callsByKey(operations: readonly Operation[]): ReadonlyMap<string
     if (isRead && (!isKnown || operation.session.level !== 'linearizable')) continue;
     const isExec = kind === 'exec' || kind === 'read-exec';
     if (isExec && isKnown && reply === null) continue; // stopped by its WATCH
-    operation.commands.forEach((words, i) => {
+    operation.commands.forEach((args, i) => {
       const own = !isKnown ? undefined : isExec ? (reply as Plain[])[i] : reply;
-      if (words.includes('PX') || words[0] === 'PEXPIRE') withDeadlines.add(words[1]!);
-      for (const single of singles(words, own)) {
-        const key = single.words[1]!;
+      if (args.includes('PX') || args[0] === 'PEXPIRE') withDeadlines.add(args[1]!);
+      for (const single of singles(args, own)) {
+        const key = single.args[1]!;
         if (!JUDGED.test(key)) continue;
         const call: Call = {
           id: operation.id,
@@ -52,29 +52,29 @@ export function callsByKey(operations: readonly Operation[]): ReadonlyMap<string
 
 /** Splits a command into commands on one key each. */
 function singles(
-  words: readonly string[],
+  args: readonly string[],
   reply: Plain | undefined,
-): { words: readonly string[]; reply: Plain | undefined }[] {
-  switch (words[0]) {
+): { args: readonly string[]; reply: Plain | undefined }[] {
+  switch (args[0]) {
     case 'MGET':
-      return words.slice(1).map((key, i) => ({ words: ['GET', key], reply: (reply as Plain[])[i] }));
+      return args.slice(1).map((key, i) => ({ args: ['GET', key], reply: (reply as Plain[])[i] }));
     case 'MSET': {
       const pairs = new Map<string, string>();
-      for (let i = 1; i + 1 < words.length; i += 2) pairs.set(words[i]!, words[i + 1]!);
-      return [...pairs].map(([key, value]) => ({ words: ['SET', key, value], reply }));
+      for (let i = 1; i + 1 < args.length; i += 2) pairs.set(args[i]!, args[i + 1]!);
+      return [...pairs].map(([key, value]) => ({ args: ['SET', key, value], reply }));
     }
     case 'DEL':
       // The keys after the first only make each DEL unique, and never exist.
-      return [{ words: words.slice(0, 2), reply }];
+      return [{ args: args.slice(0, 2), reply }];
     case 'EVAL':
-      if (words[1] === SCRIPTS.peek) return reply === undefined ? [] : [{ words: ['GET', words[3]!], reply }];
+      if (args[1] === SCRIPTS.peek) return reply === undefined ? [] : [{ args: ['GET', args[3]!], reply }];
       // A claim has written if it replies its own value, and may have if there is no reply.
-      if (words[1] === SCRIPTS.claim)
-        return reply === undefined || reply === words[4]
-          ? [{ words: ['SET', ...words.slice(3)], reply: reply && 'OK' }]
-          : [{ words: ['GET', words[3]!], reply }];
-      return words[1] === SCRIPTS.add ? [{ words: ['INCRBY', ...words.slice(3)], reply }] : [];
+      if (args[1] === SCRIPTS.claim)
+        return reply === undefined || reply === args[4]
+          ? [{ args: ['SET', ...args.slice(3)], reply: reply && 'OK' }]
+          : [{ args: ['GET', args[3]!], reply }];
+      return args[1] === SCRIPTS.add ? [{ args: ['INCRBY', ...args.slice(3)], reply }] : [];
     default:
-      return [{ words, reply }];
+      return [{ args, reply }];
   }
 }

@@ -20,11 +20,8 @@ const fieldKey = (hash: string, field: string): string => `${hash}.${field}`;
 const isString = (key: string): boolean => !key.startsWith('q') && !key.includes('.');
 
 /** Returns whether `unchanging` knows the write. */
-export const mayChangeNothing = (words: readonly string[]): boolean =>
-  ['DEL', 'PEXPIRE'].includes(words[0]!) ||
-  words[5] === 'NX' ||
-  words[1] === SCRIPTS.peek ||
-  words[1] === SCRIPTS.claim;
+export const mayChangeNothing = (args: readonly string[]): boolean =>
+  ['DEL', 'PEXPIRE'].includes(args[0]!) || args[5] === 'NX' || args[1] === SCRIPTS.peek || args[1] === SCRIPTS.claim;
 
 export class Model {
   readonly #keys = new Map<string, Version[]>();
@@ -153,22 +150,22 @@ export class Model {
   }
 
   /** Runs a write at the newest position. Returns its expected reply, or undefined if that cannot be known. */
-  run(words: readonly string[]): Plain | undefined {
-    const [name = '', key = '', argument = ''] = words;
+  run(args: readonly string[]): Plain | undefined {
+    const [name = '', key = '', argument = ''] = args;
     const nowMs = this.#timeMs[this.position]!;
     const live = this.#liveNow(key);
     switch (name.toUpperCase()) {
       case 'SET':
-        if (words[5] === 'NX' && live !== undefined) return null;
-        this.#put(key, argument, words[3] === 'PX' ? nowMs + Number(words[4]) : -1);
+        if (args[5] === 'NX' && live !== undefined) return null;
+        this.#put(key, argument, args[3] === 'PX' ? nowMs + Number(args[4]) : -1);
         return 'OK';
       case 'MSET':
-        for (let i = 1; i + 1 < words.length; i += 2) this.#put(words[i]!, words[i + 1]!, -1);
+        for (let i = 1; i + 1 < args.length; i += 2) this.#put(args[i]!, args[i + 1]!, -1);
         return 'OK';
       case 'INCRBY':
         return this.#add(key, Number(argument));
       case 'EVAL':
-        return this.#script(words);
+        return this.#script(args);
       case 'ACL':
       case 'DEBUG':
         return 'OK';
@@ -182,11 +179,11 @@ export class Model {
       case 'HSET': {
         const field = fieldKey(key, argument);
         const isNew = this.#liveNow(field) === undefined;
-        this.#put(field, words[3]!, -1);
+        this.#put(field, args[3]!, -1);
         return isNew ? 1 : 0;
       }
       case 'HPEXPIRE':
-        return words.slice(5).map((name) => {
+        return args.slice(5).map((name) => {
           const field = fieldKey(key, name);
           const version = this.#liveNow(field);
           if (version === undefined) return -2;
@@ -204,7 +201,7 @@ export class Model {
         return 1;
       case 'DEL': {
         let count = 0;
-        for (const each of words.slice(1)) {
+        for (const each of args.slice(1)) {
           if (this.#liveNow(each) === undefined) continue;
           this.#put(each, null, -1);
           count++;
@@ -219,31 +216,31 @@ export class Model {
   }
 
   /** Returns the reply of a write that changes nothing at `position`; undefined if it would. */
-  unchanging(words: readonly string[], position: number, timeMs: number): Plain | undefined {
-    const [name, script] = words;
-    const value = this.value(words[name === 'EVAL' ? 3 : 1]!, position, timeMs);
+  unchanging(args: readonly string[], position: number, timeMs: number): Plain | undefined {
+    const [name, script] = args;
+    const value = this.value(args[name === 'EVAL' ? 3 : 1]!, position, timeMs);
     if (name === 'DEL' || name === 'PEXPIRE') return value === null ? 0 : undefined;
-    if (name === 'SET') return words[5] === 'NX' && value !== null ? null : undefined;
+    if (name === 'SET') return args[5] === 'NX' && value !== null ? null : undefined;
     return script === SCRIPTS.peek || (script === SCRIPTS.claim && value !== null) ? value : undefined;
   }
 
   /** Returns the expected reply of a read at `position`. */
-  read(words: readonly string[], position: number, timeMs = this.timeMs(position)): Plain {
-    switch (words[0]) {
+  read(args: readonly string[], position: number, timeMs = this.timeMs(position)): Plain {
+    switch (args[0]) {
       case 'GET':
-        return this.value(words[1]!, position, timeMs);
+        return this.value(args[1]!, position, timeMs);
       case 'HGET':
-        return this.value(fieldKey(words[1]!, words[2]!), position, timeMs);
+        return this.value(fieldKey(args[1]!, args[2]!), position, timeMs);
       case 'LRANGE':
-        return this.value(words[1]!, position, timeMs)?.split(',') ?? [];
+        return this.value(args[1]!, position, timeMs)?.split(',') ?? [];
       case 'MGET':
-        return words.slice(1).map((key) => this.value(key, position, timeMs));
+        return args.slice(1).map((key) => this.value(key, position, timeMs));
       case 'STRLEN':
-        return this.value(words[1]!, position, timeMs)?.length ?? 0;
+        return this.value(args[1]!, position, timeMs)?.length ?? 0;
       case 'EXISTS':
-        return words.slice(1).filter((key) => this.value(key, position, timeMs) !== null).length;
+        return args.slice(1).filter((key) => this.value(key, position, timeMs) !== null).length;
       default:
-        throw new Error(`the model does not know ${words[0]}`);
+        throw new Error(`the model does not know ${args[0]}`);
     }
   }
 }

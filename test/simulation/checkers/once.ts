@@ -12,7 +12,7 @@ export const ONCE_KEY = 'once';
 const RECENT_MAX = 30;
 
 interface Sent {
-  readonly words: string[];
+  readonly args: string[];
   /** Sessions that have sent it. Within a session each record must be unique. */
   readonly sessions: Set<string>;
 }
@@ -32,19 +32,19 @@ export class OnceChecker {
     const others = this.#sent.slice(-RECENT_MAX).filter(({ sessions }) => !sessions.has(session));
     const sent = others.length > 0 && prng.chance(0.6) ? prng.pick(others) : this.#another();
     sent.sessions.add(session);
-    return sent.words;
+    return sent.args;
   }
 
   #another(): Sent {
     const amount = String(this.#sent.length + 1);
     const id = `${this.#model.timeMs(this.#model.position)}-${amount}`;
-    const sent = { words: ['HOLDFAST', 'ONCE', id, 'INCRBY', ONCE_KEY, amount], sessions: new Set<string>() };
+    const sent = { args: ['HOLDFAST', 'ONCE', id, 'INCRBY', ONCE_KEY, amount], sessions: new Set<string>() };
     this.#sent.push(sent);
     return sent;
   }
 
   /** Checks the reply to a committed record with this id and inner command. */
-  applied(id: string, words: readonly string[], reply: Plain, retentionMs: number): void {
+  applied(id: string, args: readonly string[], reply: Plain, retentionMs: number): void {
     const model = this.#model;
     let expected: Plain | undefined;
     if (parseInt(id) < model.timeMs(model.position) - retentionMs) {
@@ -54,7 +54,7 @@ export class OnceChecker {
     } else {
       const isRepeated = this.#replies.has(id);
       this.counts[isRepeated ? 'once repeated' : 'once applied']++;
-      if (!isRepeated) this.#replies.set(id, model.run(words));
+      if (!isRepeated) this.#replies.set(id, model.run(args));
       expected = this.#replies.get(id);
     }
     if (reply !== expected)

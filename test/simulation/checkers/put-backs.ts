@@ -41,8 +41,8 @@ export class PutBackChecker {
   }
 
   /** Follows a node's own command. All but the script change nothing that clients see. */
-  ownCommand({ node, boot }: Origin, words: readonly string[], reply: Plain): void {
-    const [, script, , key = '', , , element = ''] = words;
+  ownCommand({ node, boot }: Origin, args: readonly string[], reply: Plain): void {
+    const [, script, , key = '', , , element = ''] = args;
     if (script !== PUT_BACK_SCRIPT) return;
     if (reply !== null) throw new Violation('machine', `putting ${element} back answered ${JSON.stringify(reply)}`);
     const call = this.#taken.get(element);

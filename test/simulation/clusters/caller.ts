@@ -1,6 +1,6 @@
 // Base of the simulated clients of several clusters. It sends one operation at a time, often to a node that does not lead.
 import type { Prng } from '../../../src/base/prng.ts';
-import type { Word } from '../../../src/server/links/connection.ts';
+import type { Arg } from '../../../src/server/links/connection.ts';
 import type { Plain } from '../checkers/model.ts';
 import type { Scheduler } from '../scheduler.ts';
 import type { Simulator } from '../simulator.ts';
@@ -23,7 +23,7 @@ export type Routine<Result = void> = Generator<
   readonly Plain[] | undefined
 >;
 
-export type Commands = ReadonlyArray<readonly Word[]>;
+export type Commands = ReadonlyArray<readonly Arg[]>;
 
 export interface Outcome {
   readonly fate: Fate;
@@ -103,7 +103,7 @@ export abstract class Caller<W extends World> {
     const replies = yield (resume) => connection.ask(commands, resume);
     this.world.trace(
       `${this.#name} → ${name} ${commands
-        .map((words) => words.map((word) => String(word).slice(0, 160)).join(' '))
+        .map((args) => args.map((arg) => String(arg).slice(0, 160)).join(' '))
         .join('; ')
         .slice(0, 160)} ← ${JSON.stringify(replies)?.slice(0, 120)}`,
     );

@@ -1,5 +1,5 @@
 // Simulated client of several clusters. It tells the ledger what it was answered; ledger.ts describes the keys.
-import type { Word } from '../../../src/server/links/connection.ts';
+import type { Arg } from '../../../src/server/links/connection.ts';
 import type { Plain } from '../checkers/model.ts';
 import { Violation } from '../trace.ts';
 import { Caller, type Commands, type Outcome, type Routine, type World } from './caller.ts';
@@ -30,10 +30,10 @@ export abstract class Client<W extends World> extends Caller<W> {
 
   *#useRegister(tag: string): Routine {
     const verb = this.prng.pick(['GET', 'GET', 'GET', 'SET', 'APPEND', 'DEL']);
-    const words = [verb, `${tag}r`, ...(verb === 'SET' || verb === 'APPEND' ? [this.value()] : [])];
+    const args = [verb, `${tag}r`, ...(verb === 'SET' || verb === 'APPEND' ? [this.value()] : [])];
     const calledMs = this.nowMs;
-    const { fate, reply } = yield* this.ask(tag, [words]);
-    this.ledgerOf(tag).call(words, fate, reply, calledMs, this.nowMs);
+    const { fate, reply } = yield* this.ask(tag, [args]);
+    this.ledgerOf(tag).call(args, fate, reply, calledMs, this.nowMs);
   }
 
   *#useCounters(tag: string): Routine {
@@ -41,8 +41,8 @@ export abstract class Client<W extends World> extends Caller<W> {
     const [x, y] = [`${tag}x`, `${tag}y`];
     const script = ['EVAL', ADD_SCRIPT, 1, x, y];
     const calledMs = this.nowMs;
-    const note = (words: readonly string[], { fate, reply }: Outcome): void =>
-      ledger.call(words, fate, fate === 'done' ? ledger.pair(tag, reply) : null, calledMs, this.nowMs);
+    const note = (args: readonly string[], { fate, reply }: Outcome): void =>
+      ledger.call(args, fate, fate === 'done' ? ledger.pair(tag, reply) : null, calledMs, this.nowMs);
     const [read, add] = [
       ['GET', x],
       ['INCRBY', x, '1'],
@@ -73,7 +73,7 @@ export abstract class Client<W extends World> extends Caller<W> {
   }
 
   /** Sends a write with an id until it is answered, and tells `note`. */
-  protected *addOnce(tag: string, write: readonly Word[], note: (outcome: Outcome) => void): Routine {
+  protected *addOnce(tag: string, write: readonly Arg[], note: (outcome: Outcome) => void): Routine {
     const id = this.newId();
     const once = [['HOLDFAST', 'ONCE', id, ...write]];
     const reply = yield* this.insist(tag, once);

@@ -2,7 +2,7 @@
 import type { Prng } from '../../../src/base/prng.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
 import { plain, ReplyParser } from '../../../src/resp/reply-parser.ts';
-import type { Word } from '../../../src/server/links/connection.ts';
+import type { Arg } from '../../../src/server/links/connection.ts';
 import type { Plain } from '../checkers/model.ts';
 import type { Life } from '../node.ts';
 import type { Scheduler } from '../scheduler.ts';
@@ -54,7 +54,7 @@ export class Connection implements SocketPeer {
     return 0.05 + this.#prng.unit() * (this.#prng.chance(0.05) ? 20 : 0.5);
   }
 
-  ask(commands: ReadonlyArray<readonly Word[]>, done: Done): void {
+  ask(commands: ReadonlyArray<readonly Arg[]>, done: Done): void {
     const asked = (this.#asked = { count: commands.length, replies: [], done });
     const bytes = new Uint8Array(Buffer.concat(commands.map(commandFrame)));
     const { engineThread, server } = this.#life;

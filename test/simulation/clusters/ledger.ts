@@ -34,14 +34,14 @@ export class Ledger {
   readonly written = new Map<string, Written>();
   readonly counts = { done: 0, refused: 0, unknown: 0, popped: 0, 'seen expired': 0, linearizable: 0, undecided: 0 };
 
-  /** Notes an operation on the key `words[1]`. */
-  call(words: readonly string[], fate: Fate, reply: Answer, calledMs: number, nowMs: number): void {
+  /** Notes an operation on the key `args[1]`. */
+  call(args: readonly string[], fate: Fate, reply: Answer, calledMs: number, nowMs: number): void {
     this.counts[fate]++;
-    if (fate === 'refused' || (fate === 'unknown' && words[0] === 'GET')) return;
-    const calls = this.#calls.get(words[1]!) ?? [];
+    if (fate === 'refused' || (fate === 'unknown' && args[0] === 'GET')) return;
+    const calls = this.#calls.get(args[1]!) ?? [];
     const isDone = fate === 'done';
-    calls.push({ words, calledMs, reply: isDone ? reply : undefined, returnedMs: isDone ? nowMs : Infinity });
-    this.#calls.set(words[1]!, calls);
+    calls.push({ args, calledMs, reply: isDone ? reply : undefined, returnedMs: isDone ? nowMs : Infinity });
+    this.#calls.set(args[1]!, calls);
   }
 
   /** Notes an EXEC that got nil, with the time from its WATCH to its reply. */
@@ -101,8 +101,8 @@ export class Ledger {
         throw new Violation('once', `${key} has lost ${missing.join()}, with ${unknownPops} unanswered pops`);
     }
     for (const { key, fromMs, toMs } of this.#aborts) {
-      const isBeside = ({ words, calledMs, returnedMs }: KeyCall): boolean =>
-        words[0] !== 'GET' && calledMs <= toMs && returnedMs >= fromMs;
+      const isBeside = ({ args, calledMs, returnedMs }: KeyCall): boolean =>
+        args[0] !== 'GET' && calledMs <= toMs && returnedMs >= fromMs;
       if (this.#calls.get(key)?.some(isBeside) !== true)
         throw new Violation('WATCH', `an EXEC got nil at ${toMs}, but nobody has written ${key} since ${fromMs}`);
     }

@@ -7,7 +7,7 @@ import {
   pageOf,
   type Query,
   scan,
-  wordsOf,
+  searchArgs,
 } from '../../../src/features/search/cli/scan.ts';
 
 export interface View {
@@ -17,7 +17,11 @@ export interface View {
   readonly scan: (query: Query, documents: Documents) => Page;
 }
 
-export const HITS: View = { commandOf: (index, query) => ['FT.SEARCH', index, ...wordsOf(query)], read: pageOf, scan };
+export const HITS: View = {
+  commandOf: (index, query) => ['FT.SEARCH', index, ...searchArgs(query)],
+  read: pageOf,
+  scan,
+};
 
 const GROUPING = 'GROUPBY 1 @tag REDUCE COUNT 0 AS count REDUCE SUM 1 @n AS sum REDUCE MIN 1 @n AS least DIALECT 2';
 

@@ -1,6 +1,6 @@
 // Simulated administrator, who changes users, passwords, libraries and settings on any shard. Only the agreement of the
 // shards is judged (agreement.ts), so a change may fail in any way.
-import type { Word } from '../../../src/server/links/connection.ts';
+import type { Arg } from '../../../src/server/links/connection.ts';
 import { Caller, RETRY_MS, type Routine, type World } from '../clusters/caller.ts';
 
 export class Administrator extends Caller<World> {
@@ -25,10 +25,10 @@ export class Administrator extends Caller<World> {
   }
 
   /** There are few items, so that shards change the same one at once. */
-  #anyChange(): readonly Word[] {
+  #anyChange(): readonly Arg[] {
     const { prng } = this;
     const [user, value] = [prng.pick(['app', 'ann']), this.value()];
-    return prng.pick<readonly Word[]>([
+    return prng.pick<readonly Arg[]>([
       ['ACL', 'SETUSER', user, 'on', 'resetpass', `>${value}`],
       ['ACL', 'SETUSER', user, prng.pick(['+get', '-get'])],
       ['ACL', 'DELUSER', user],

@@ -4,7 +4,7 @@ import { OperationalError } from '../../../src/base/errors.ts';
 import type { Prng } from '../../../src/base/prng.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
 import { ReplyParser, type RespValue } from '../../../src/resp/reply-parser.ts';
-import type { Connection, Word } from '../../../src/server/links/connection.ts';
+import type { Connection, Arg } from '../../../src/server/links/connection.ts';
 import type { Life } from '../node.ts';
 import type { Scheduler } from '../scheduler.ts';
 import { Violation } from '../trace.ts';
@@ -26,7 +26,7 @@ export interface Ends {
   /** Longest limit on silence. It is shorter than those of the product, as runs are. */
   readonly silenceMsMax: number;
   /** Decides which half of a command's round trip is lost, if any. A loss ends the connection. */
-  lossOf(words: readonly Word[]): Loss;
+  lossOf(args: readonly Arg[]): Loss;
 }
 
 export class LinkConnection implements Connection, SocketPeer {
@@ -80,10 +80,10 @@ export class LinkConnection implements Connection, SocketPeer {
     this.#ends.dialler.engineThread.post(0, () => done(reply));
   }
 
-  ask(words: readonly Word[], done: Done): void {
+  ask(args: readonly Arg[], done: Done): void {
     if (this.#failure !== undefined) return this.#answer(done, this.#failure);
-    const loss = this.#ends.lossOf(words);
-    this.#waiting.push({ text: commandText(words), loss, done });
+    const loss = this.#ends.lossOf(args);
+    this.#waiting.push({ text: commandText(args), loss, done });
     this.#lastContactMs = this.scheduler.nowMs;
     this.#watch();
     if (loss === 'request') {
@@ -91,7 +91,7 @@ export class LinkConnection implements Connection, SocketPeer {
       this.scheduler.after(this.#prng.unit() * NOTICE_MS_MAX, () => this.#fail('the request is lost'));
     }
     if (this.#isBroken) return;
-    const bytes = new Uint8Array(commandFrame(words));
+    const bytes = new Uint8Array(commandFrame(args));
     this.#send(() => {
       if (this.#socket?.closing === false) this.#ends.life!.server.data(this.#socket, bytes);
     });
@@ -153,9 +153,9 @@ export class LinkConnection implements Connection, SocketPeer {
   }
 }
 
-/** Returns the short words of a subcommand of HOLDFAST, for the trace. */
-export const commandText = (words: readonly Word[]): string =>
-  words
+/** Returns the short arguments of a subcommand of HOLDFAST, for the trace. */
+export const commandText = (args: readonly Arg[]): string =>
+  args
     .slice(1, 8)
-    .filter((word) => typeof word === 'number' || (typeof word === 'string' && word.length <= 30))
+    .filter((arg) => typeof arg === 'number' || (typeof arg === 'string' && arg.length <= 30))
     .join(' ');

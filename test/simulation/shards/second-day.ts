@@ -6,7 +6,7 @@ import { disputedName, NOBODY } from '../../../src/features/shards/machine/lines
 import { ownershipOf } from '../../../src/features/shards/machine/part.ts';
 import type { OwnershipRecord } from '../../../src/features/shards/machine/record.ts';
 import { Ownership } from '../../../src/features/shards/machine/state.ts';
-import type { Word } from '../../../src/server/links/connection.ts';
+import type { Arg } from '../../../src/server/links/connection.ts';
 import type { Routine } from '../clusters/caller.ts';
 import { Client } from '../clusters/client.ts';
 import type { Ledger } from '../clusters/ledger.ts';
@@ -77,8 +77,8 @@ export class SecondDay extends Client<ShardSimulator> {
     return [...this.world.production.values()];
   }
 
-  *#send({ id }: Shard, ...words: readonly Word[]): Routine<boolean> {
-    return (yield* this.ask(id, [['HOLDFAST', ...words]])).fate === 'done';
+  *#send({ id }: Shard, ...args: readonly Arg[]): Routine<boolean> {
+    return (yield* this.ask(id, [['HOLDFAST', ...args]])).fate === 'done';
   }
 
   *#until(condition: () => boolean): Routine {

@@ -4,7 +4,7 @@
 //   once           a retry of an id gets its first reply, unless a forced failover has lost the first attempt;
 //                  no id is refused
 import type { Prng } from '../../../src/base/prng.ts';
-import type { Word } from '../../../src/server/links/connection.ts';
+import type { Arg } from '../../../src/server/links/connection.ts';
 import type { Plain } from '../checkers/model.ts';
 import { type Commands, type Outcome, RETRY_MS, type Routine, type World } from '../clusters/caller.ts';
 import { Client } from '../clusters/client.ts';
@@ -151,7 +151,7 @@ export class StandbyClient extends Client<StandbyWorld> {
     const { prng } = this;
     const field = ['FIELDS', 1, prng.pick(FIELDS)];
     const ttlMs = 1 + prng.below(prng.pick([30, 500]));
-    const write = prng.pick<readonly Word[]>([
+    const write = prng.pick<readonly Arg[]>([
       ['HSETEX', 'session', 'PX', ttlMs, ...field, 1],
       ['HSETEX', 'session', 'KEEPTTL', ...field, 2],
       ['HINCRBY', 'session', prng.pick(FIELDS), 1],
@@ -180,7 +180,7 @@ export class StandbyClient extends Client<StandbyWorld> {
   /** Sends a write with an id until it is answered, or `goesOn` is false. */
   *#askOnce(
     id: string,
-    write: readonly Word[],
+    write: readonly Arg[],
     goesOn: () => boolean,
   ): Routine<Outcome & { readonly region: RegionLog }> {
     for (;;) {
@@ -192,7 +192,7 @@ export class StandbyClient extends Client<StandbyWorld> {
     }
   }
 
-  protected override *addOnce(tag: string, write: readonly Word[], note: (outcome: Outcome) => void): Routine {
+  protected override *addOnce(tag: string, write: readonly Arg[], note: (outcome: Outcome) => void): Routine {
     const era = this.#eraOf(tag);
     const outcome = yield* this.#askOnce(this.newId(this.#aheadMs), write, () => !era.isOver);
     note(era.isOver ? { fate: 'unknown', reply: null } : outcome);

@@ -5,7 +5,7 @@ import { OperationalError } from '../../../src/base/errors.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
 import { ReplyParser, type RespValue } from '../../../src/resp/reply-parser.ts';
-import type { Connection, Word } from '../../../src/server/links/connection.ts';
+import type { Connection, Arg } from '../../../src/server/links/connection.ts';
 import type { Clusters } from '../clusters/clusters.ts';
 import type { Life } from '../node.ts';
 import type { Scheduler } from '../scheduler.ts';
@@ -189,11 +189,11 @@ class LinkConnection implements Connection, SocketPeer {
     this.#ends.dialler.engineThread.post(0, () => done(reply));
   }
 
-  ask(words: readonly Word[], done: Done): void {
+  ask(args: readonly Arg[], done: Done): void {
     if (this.#failure !== undefined) return this.#answer(done, this.#failure);
     const link = this.#link;
     if (this.#waiting.length === 0) this.#lastContactMs = this.scheduler.nowMs;
-    const text = words.slice(1).join(' ');
+    const text = args.slice(1).join(' ');
     this.#waiting.push({ text, done });
     const decides = /^LINK (YIELD|FENCE)/.test(text);
     if (link.breaks(decides ? 5 : 1)) return this.fail('the request is lost');
@@ -204,7 +204,7 @@ class LinkConnection implements Connection, SocketPeer {
     }
     const socket = this.#socket;
     this.#there(() => {
-      if (socket?.closing === false) this.#ends.life!.server.data(socket, new Uint8Array(commandFrame(words)));
+      if (socket?.closing === false) this.#ends.life!.server.data(socket, new Uint8Array(commandFrame(args)));
     });
     if (isLate) this.fail('the request hangs');
   }

@@ -1,7 +1,7 @@
 // Operator of two regions: makes one a standby of the other, orders switchovers and forced failovers, and makes a
 // fenced region a standby again. It sees the committed logs, but its orders take the way of any client's, so they may
 // be lost or late.
-import type { Word } from '../../../src/server/links/connection.ts';
+import type { Arg } from '../../../src/server/links/connection.ts';
 import type { Routine } from '../clusters/caller.ts';
 import { StandbyClient } from './clients.ts';
 import type { RegionLog } from './region-log.ts';
@@ -32,8 +32,8 @@ export class Operator extends StandbyClient {
     return this.world.logs.find((each) => each !== region)!;
   }
 
-  *#order(region: RegionLog, words: readonly Word[]): Routine {
-    yield* this.askCluster(region.name, [['HOLDFAST', ...words]]);
+  *#order(region: RegionLog, args: readonly Arg[]): Routine {
+    yield* this.askCluster(region.name, [['HOLDFAST', ...args]]);
   }
 
   /** Names one member of the other region, whose others are then learned, or all. */

@@ -1,7 +1,7 @@
 // Calls beyond those of any-command.ts, which names a few small values and keeps to what redis-server specifies: values
 // of every size, arguments that reach into them, and the misuses that Redis tolerates.
 import type { Prng } from '../../../src/base/prng.ts';
-import type { Make, Situation, Word } from '../any-command.ts';
+import type { Make, Situation, Arg } from '../any-command.ts';
 
 /** Most elements that one call adds. A tree of 2,051 has three levels even if all its nodes are full. */
 const MANY = 3000;
@@ -21,7 +21,7 @@ export const LIMITS = {
   'hll-sparse-max-bytes': [50, 3000],
 } as const;
 
-const times = (count: number, make: (i: number) => Word[]): Word[] =>
+const times = (count: number, make: (i: number) => Arg[]): Arg[] =>
   Array.from({ length: count }, (_, i) => make(i)).flat();
 /** Returns the key of a type that grows, or now and then the one with an earlier large value. */
 const key = (prefix: string, { random }: Pick<Situation, 'random'>): string => prefix + (random.chance(0.8) ? 0 : 1);
@@ -51,13 +51,13 @@ function texts({ random }: Situation, letter: string): (n: number) => string {
 }
 
 /** Returns a script that calls a command for each of the numbers, which it has as `n`. */
-const forEach = (call: string, name: string, all: readonly number[], after = ''): Word[] => [
+const forEach = (call: string, name: string, all: readonly number[], after = ''): Arg[] => [
   ...['EVAL', `for _, n in ipairs(ARGV) do redis.pcall(${call}) end ${after}`, 1, name],
   ...all,
 ];
 
-const scoreMaker = ({ random }: Situation): ((n: number) => Word) =>
-  random.pick<(n: number) => Word>([
+const scoreMaker = ({ random }: Situation): ((n: number) => Arg) =>
+  random.pick<(n: number) => Arg>([
     () => random.below(100_000),
     () => random.below(3),
     () => random.pick(['0', '-0']),
@@ -65,24 +65,24 @@ const scoreMaker = ({ random }: Situation): ((n: number) => Word) =>
     (n) => n,
   ]);
 
-function zadd(at: Target): Word[] {
+function zadd(at: Target): Arg[] {
   const [score, member] = [scoreMaker(at), texts(at, 'm')];
   return ['ZADD', at.key, ...numbers(at).flatMap((n) => [score(n), member(n)])];
 }
 
-function hset(at: Target): Word[] {
+function hset(at: Target): Arg[] {
   const value = texts(at, 'v');
   return ['HSET', at.key, ...numbers(at).flatMap((n) => [`f${n}`, n % 3 === 0 ? n : value(n)])];
 }
 
-function hpexpire(at: Target): Word[] {
+function hpexpire(at: Target): Arg[] {
   const call = `'HPEXPIRE', KEYS[1], ${at.random.pick(['n % 7 * 3000 + 1', '1e7 - n'])}, 'FIELDS', 1, 'f' .. n`;
   return forEach(call, at.key, numbers(at));
 }
 
-function members(at: Target): Word[] {
+function members(at: Target): Arg[] {
   const factor = at.random.pick([1, 1, 70_000, 2 ** 33]);
-  return numbers(at).map<Word>(at.random.chance(0.5) ? texts(at, 'e') : (n) => n * factor);
+  return numbers(at).map<Arg>(at.random.chance(0.5) ? texts(at, 'e') : (n) => n * factor);
 }
 
 function document(at: Target): string {
@@ -92,27 +92,27 @@ function document(at: Target): string {
   return JSON.stringify({ n: 1, s: 'x', list, o: Object.fromEntries(all.slice(0, 200).map((n) => [`k${n}`, n])) });
 }
 
-function xadd(at: Target): Word[] {
+function xadd(at: Target): Arg[] {
   const id = at.random.pick(["n .. '-0'", "n .. '-0'", "n .. '-*'", "'IDMP', 'p' .. n % 70, n, '*'"]);
   const rising = numbers(at).sort((a, b) => a - b);
   const groups = "for i = 1, 2 do redis.pcall('XGROUP', 'CREATE', KEYS[1], 'g' .. i, 0) end";
   return forEach(`'XADD', KEYS[1], ${id}, 'f' .. n % 2, n`, at.key, rising, groups);
 }
 
-function xreadgroup(at: Target): Word[] {
+function xreadgroup(at: Target): Arg[] {
   const consumer = at.random.pick(["'alice'", "'c' .. n"]);
   const call = `'XREADGROUP', 'GROUP', 'g1', ${consumer}, 'COUNT', 1, 'STREAMS', KEYS[1], '>'`;
   return forEach(call, at.key, numbers(at));
 }
 
 /** Returns ids of entries, with runs of neighbours so that whole blocks go. */
-function ids(at: Target): Word[] {
+function ids(at: Target): Arg[] {
   const run = at.random.pick([1, 25]);
   return numbers(at).map((n) => `${n + Math.floor(n / run) * run}-0`);
 }
 
-const xdel = (at: Target): Word[] => ['XDEL', at.key, ...ids(at)];
-const place = ({ random }: Situation): Word[] => [13 + random.below(200) / 100, 37 + random.below(140) / 100];
+const xdel = (at: Target): Arg[] => ['XDEL', at.key, ...ids(at)];
+const place = ({ random }: Situation): Arg[] => [13 + random.below(200) / 100, 37 + random.below(140) / 100];
 const stringBytes = ({ random }: Situation): number => random.pick([44, 256, 4096, 70_000]) + random.between(-1, 1);
 
 /** Values of one type. */
@@ -123,8 +123,8 @@ export interface Family {
   readonly prefix: string;
   readonly limits: ReadonlyArray<keyof typeof LIMITS>;
   /** Calls that add many elements, and calls that then remove or change many. */
-  readonly grow: ReadonlyArray<(at: Target) => Word[]>;
-  readonly churn: ReadonlyArray<(at: Target) => Word[]>;
+  readonly grow: ReadonlyArray<(at: Target) => Arg[]>;
+  readonly churn: ReadonlyArray<(at: Target) => Arg[]>;
 }
 
 export const FAMILIES: readonly Family[] = [
@@ -220,7 +220,7 @@ export const FAMILIES: readonly Family[] = [
 const z = (at: Situation): string => key('z', at);
 const lexEnd = ({ random }: Situation): string =>
   random.chance(0.15) ? random.pick(['-', '+']) : `${random.pick(['[', '('])}m${random.below(MANY)}`;
-const limit = ({ random }: Situation): Word[] => (random.chance(0.5) ? [] : ['LIMIT', random.between(-1, 9), 20]);
+const limit = ({ random }: Situation): Arg[] => (random.chance(0.5) ? [] : ['LIMIT', random.between(-1, 9), 20]);
 const stop = ({ random }: Situation): number => random.pick([1, 50, 600]);
 const sortable = (at: Situation): string => key(at.random.pick(['z', 'set', 'l']), at);
 const RESTORE_DUMP = "return redis.pcall('RESTORE', KEYS[2], 0, redis.call('DUMP', KEYS[1]) or '', 'REPLACE')";
@@ -268,24 +268,24 @@ export const MISUSES: readonly Make[] = [
 ];
 
 const NUMBERS = [0, 1, -1, 2, 41, 42, 128, 129, 700, -700, MANY, 2 ** 31, 2 ** 32 + 1, '9223372036854775807'];
-const OTHER_WORDS = ['', '-0', 'inf', '-inf', '1e3', '0x10', ' 1', '+', '-', '*', '$'];
+const OTHER_ARGS = ['', '-0', 'inf', '-inf', '1e3', '0x10', ' 1', '+', '-', '*', '$'];
 const KEY = /^(?:s|h|z|set|l|x|hll|bf|j|sug)\d$/;
 
-/** Returns the word, or one of its kind that names a key that grows, or any element of a large value. */
-function widenedWord(random: Prng, word: Word): Word {
-  if (typeof word !== 'string' || random.chance(0.05)) return word;
-  if (KEY.test(word)) return key(word.slice(0, -1), { random });
-  if (random.chance(0.3)) return word;
-  if (/^[[(]?[mfe]\d+$/.test(word)) return word.replace(/\d+/, String(random.below(random.pick([140, MANY]))));
-  return /^\d{1,2}-[01]$/.test(word) ? `${random.below(random.pick([140, MANY]))}-0` : word;
+/** Returns the argument, or one of its kind that names a key that grows, or any element of a large value. */
+function widenedArg(random: Prng, arg: Arg): Arg {
+  if (typeof arg !== 'string' || random.chance(0.05)) return arg;
+  if (KEY.test(arg)) return key(arg.slice(0, -1), { random });
+  if (random.chance(0.3)) return arg;
+  if (/^[[(]?[mfe]\d+$/.test(arg)) return arg.replace(/\d+/, String(random.below(random.pick([140, MANY]))));
+  return /^\d{1,2}-[01]$/.test(arg) ? `${random.below(random.pick([140, MANY]))}-0` : arg;
 }
 
 /** Aims a call of any-command.ts at the large values. Commands for any type get keys with this prefix too. */
-export function widened(random: Prng, words: readonly Word[], prefix: string | undefined): Word[] {
-  return words.map((word) =>
-    prefix !== undefined && typeof word === 'string' && KEY.test(word) && random.chance(0.7)
+export function widened(random: Prng, args: readonly Arg[], prefix: string | undefined): Arg[] {
+  return args.map((arg) =>
+    prefix !== undefined && typeof arg === 'string' && KEY.test(arg) && random.chance(0.7)
       ? key(prefix, { random })
-      : widenedWord(random, word),
+      : widenedArg(random, arg),
   );
 }
 
@@ -293,20 +293,20 @@ export function widened(random: Prng, words: readonly Word[], prefix: string | u
  * Changes one argument as a careless client might, or adds any option of the command's `usage`. Many results are errors,
  * which must be alike too.
  */
-export function misused(random: Prng, words: readonly Word[], usage: string): Word[] {
+export function misused(random: Prng, args: readonly Arg[], usage: string): Arg[] {
   const options = [...usage.matchAll(/\b([A-Z]{2,20})\b( [a-z])?/g)];
   if (options.length > 0 && random.chance(0.4)) {
     const [, option, value] = random.pick(options);
-    return [...words, option!, ...(value === undefined ? [] : [random.pick(NUMBERS)])];
+    return [...args, option!, ...(value === undefined ? [] : [random.pick(NUMBERS)])];
   }
-  if (words.length < 2) return [...words];
-  const i = random.between(1, words.length - 1);
-  const numeric = words.flatMap((word, at) => (Number.isFinite(Number(word)) ? [at] : []));
-  if (numeric.length > 0 && random.chance(0.6)) return words.with(random.pick(numeric), random.pick(NUMBERS));
+  if (args.length < 2) return [...args];
+  const i = random.between(1, args.length - 1);
+  const numeric = args.flatMap((arg, at) => (Number.isFinite(Number(arg)) ? [at] : []));
+  if (numeric.length > 0 && random.chance(0.6)) return args.with(random.pick(numeric), random.pick(NUMBERS));
   return random.pick([
-    () => words.with(i, random.pick(OTHER_WORDS)),
-    () => words.with(i, words[random.between(1, words.length - 1)]!),
-    () => [...words, ...words.slice(i)],
-    () => words.slice(0, i),
+    () => args.with(i, random.pick(OTHER_ARGS)),
+    () => args.with(i, args[random.between(1, args.length - 1)]!),
+    () => [...args, ...args.slice(i)],
+    () => args.slice(0, i),
   ])();
 }

@@ -9,7 +9,7 @@ import type { Machine } from '../../../src/engine/machine/machine.ts';
 import { NO_WATCH, RecordBuilder, RecordKind } from '../../../src/engine/machine/record-codec.ts';
 import { onceCommand } from '../../../src/features/once/machine/command.ts';
 import { Args } from '../../../src/resp/args.ts';
-import { type Make, ONLY_IN_SCRIPTS, RARE, READS, type Situation, type Word, WRITES } from '../any-command.ts';
+import { type Make, ONLY_IN_SCRIPTS, RARE, READS, type Situation, type Arg, WRITES } from '../any-command.ts';
 import { table } from '../log-model.ts';
 import { put } from '../twins.ts';
 import { FAMILIES, type Family, LIMITS, misused, MISUSES, widened } from './odd-calls.ts';
@@ -48,14 +48,14 @@ export interface PlannedEntry {
   readonly kind: 'everywhere' | 'local reads' | 'checkpoint';
 }
 
-const described = (words: readonly Word[]): string =>
-  words
+const described = (args: readonly Arg[]): string =>
+  args
     .slice(0, 24)
-    .map((word) => JSON.stringify(String(word).slice(0, 1000)))
+    .map((arg) => JSON.stringify(String(arg).slice(0, 1000)))
     .join(' ');
 
-function argsOf(words: readonly Word[]): Args {
-  const parts = words.map((word) => (word instanceof Uint8Array ? word : Buffer.from(String(word), 'latin1')));
+function argsOf(command: readonly Arg[]): Args {
+  const parts = command.map((arg) => (arg instanceof Uint8Array ? arg : Buffer.from(String(arg), 'latin1')));
   const args = new Args();
   args.reset(Buffer.concat(parts));
   let end = 0;
@@ -109,8 +109,8 @@ export class RandomLog {
       // Reads come first, since most writes soon leave little of a large value.
       for (const name of this.#reads) yield this.#anyWay(this.#call(name));
       for (const make of random.shuffle([...MISUSES])) {
-        const words = make(this.#situation);
-        if (words.includes(`${this.#family.prefix}0`) || random.chance(0.1)) yield this.#anyWay(words);
+        const args = make(this.#situation);
+        if (args.includes(`${this.#family.prefix}0`) || random.chance(0.1)) yield this.#anyWay(args);
       }
       const others = all.filter((_, i) => i % ROUNDS === round);
       for (const name of random.shuffle([...this.#writes, ...others])) {
@@ -148,45 +148,45 @@ export class RandomLog {
     return { random: this.#random, timeMs: this.timeMs, appliedIndex: this.#leader.appliedIndex };
   }
 
-  #call(name: string): Word[] {
+  #call(name: string): Arg[] {
     const random = this.#random;
     const { group, forLog, usage } = SPECS.get(name)!;
-    const words = widened(random, MAKES[name]!(this.#situation), isForAnyType(name) ? this.#family.prefix : undefined);
+    const args = widened(random, MAKES[name]!(this.#situation), isForAnyType(name) ? this.#family.prefix : undefined);
     // Apply trusts the arguments of a command that the node has rewritten for the log.
-    return forLog === undefined && group !== 'holdfast' && random.chance(0.2) ? misused(random, words, usage) : words;
+    return forLog === undefined && group !== 'holdfast' && random.chance(0.2) ? misused(random, args, usage) : args;
   }
 
   /** Sends a command in one of the ways in which it can come into a log. */
-  #anyWay(words: readonly Word[]): PlannedEntry {
+  #anyWay(command: readonly Arg[]): PlannedEntry {
     const random = this.#random;
-    const args = argsOf(words);
+    const args = argsOf(command);
     const spec = table.lookup(args);
     if (spec !== undefined && table.argumentsError(spec, args) === undefined) {
       const name = table.fullName(spec);
-      if (spec.class === 'write' && (!CALLABLE.includes(name) || random.chance(0.3))) return this.#command(words);
+      if (spec.class === 'write' && (!CALLABLE.includes(name) || random.chance(0.3))) return this.#command(command);
       const isTaken = onceCommand.wraps!.innerError(spec, name, args, true) === undefined;
-      if (isTaken && random.chance(0.2)) return this.#transaction(words, true);
-      if (name in READS && random.chance(0.1)) return this.#transaction(words, false);
+      if (isTaken && random.chance(0.2)) return this.#transaction(command, true);
+      if (name in READS && random.chance(0.1)) return this.#transaction(command, false);
     }
-    return this.#command(['EVAL', CALL, 0, random.pick([2, 3]), ...words]);
+    return this.#command(['EVAL', CALL, 0, random.pick([2, 3]), ...command]);
   }
 
-  #command(words: readonly Word[], db = this.#random.chance(0.05) ? 1 : 0): PlannedEntry {
+  #command(args: readonly Arg[], db = this.#random.chance(0.05) ? 1 : 0): PlannedEntry {
     const builder = this.#begin(RecordKind.command, this.#random.between(1, 8), db);
-    put(builder, words);
-    return this.#step(builder, described(words), 'everywhere');
+    put(builder, args);
+    return this.#step(builder, described(args), 'everywhere');
   }
 
   /** With an id, a transaction's reads run on every node, and their replies become state. */
-  #transaction(words: readonly Word[], hasId: boolean): PlannedEntry {
+  #transaction(args: readonly Arg[], hasId: boolean): PlannedEntry {
     const builder = this.#begin(RecordKind.exec, 1);
     const id = Buffer.from(`${this.timeMs}-${this.#leader.appliedIndex}`);
     if (hasId) builder.putId(id, 0, id.length);
     builder.uint53(NO_WATCH);
     builder.uint32(0);
     builder.uint32(1);
-    put(builder, words);
-    const what = `a transaction ${hasId ? 'with an id ' : ''}of ${described(words)}`;
+    put(builder, args);
+    const what = `a transaction ${hasId ? 'with an id ' : ''}of ${described(args)}`;
     return this.#step(builder, what, hasId ? 'everywhere' : 'local reads');
   }
 

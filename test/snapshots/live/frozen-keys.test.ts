@@ -130,7 +130,7 @@ function filled(random: Prng): LogModel {
   for (const db of [0, 1]) {
     for (const [key, { make }] of Object.entries(LARGE)) {
       log.run(db, ['MSET', ...many(300, (i) => [`${key}${i}`, PAD + i])]);
-      for (const words of make(key)) log.run(db, words);
+      for (const args of make(key)) log.run(db, args);
     }
   }
   return log;
@@ -172,7 +172,7 @@ test.each(Object.entries(LARGE))(
   'a half-written %s is finished as it was, with a copy of its changed blocks only',
   (key, { make, change }) => {
     const log = new LogModel(new Prng(1));
-    for (const words of make(key)) log.run(0, words);
+    for (const args of make(key)) log.run(0, args);
     const comparison = new Comparison(log.machine);
     comparison.step();
     comparison.step();

@@ -9,9 +9,9 @@ const seed = freshSeed();
 
 function fillZset(harness: Harness, key: string, members: number): void {
   for (let from = 0; from < members; from += 1000) {
-    const words: (string | number)[] = ['zadd', key];
-    for (let i = from; i < Math.min(members, from + 1000); i++) words.push((i * 7919) % 1000, `member:${i}`);
-    harness.run(...words);
+    const args: (string | number)[] = ['zadd', key];
+    for (let i = from; i < Math.min(members, from + 1000); i++) args.push((i * 7919) % 1000, `member:${i}`);
+    harness.run(...args);
   }
 }
 

@@ -11,7 +11,7 @@ import { MemorySpill } from '../../snapshots/live/memory-spill.ts';
 import { LogModel, silentReport } from '../../snapshots/log-model.ts';
 import { Witness } from './witness.ts';
 
-type Words = readonly unknown[];
+type ArgList = readonly unknown[];
 
 const SIZE = 3000;
 const PAD = 'x'.repeat(20);
@@ -22,13 +22,13 @@ const some = (random: Prng, one: (i: number) => unknown[]): unknown[] => {
   const first = random.below(SIZE + 500);
   return many(random.pick([1, 3, 100]), (i) => one(first + i));
 };
-const counted = (words: unknown[]): unknown[] => [words.length, ...words];
+const counted = (args: unknown[]): unknown[] => [args.length, ...args];
 const id = (i: number): unknown[] => [`${i + 1}-1`];
 
 interface Kind {
-  readonly make: readonly Words[];
+  readonly make: readonly ArgList[];
   /** The first is in the middle of the value. */
-  readonly writes: (random: Prng, step: number) => readonly Words[];
+  readonly writes: (random: Prng, step: number) => readonly ArgList[];
 }
 
 const stringOf = (bytes: number): Kind => ({
@@ -142,7 +142,7 @@ const KINDS: Record<string, Kind> = {
   },
 };
 
-const MOVES: readonly (readonly Words[])[] = [
+const MOVES: readonly (readonly ArgList[])[] = [
   [['PEXPIRE', 'k', 1e9]],
   [['PERSIST', 'k']],
   [
@@ -154,14 +154,14 @@ const MOVES: readonly (readonly Words[])[] = [
     ['SWAPDB', 0, 1],
   ],
 ];
-const ENDS: readonly Words[] = [['DEL', 'k'], ['FLUSHALL'], ['SET', 'k', 'small'], ['FLUSHDB', 'ASYNC']];
+const ENDS: readonly ArgList[] = [['DEL', 'k'], ['FLUSHALL'], ['SET', 'k', 'small'], ['FLUSHDB', 'ASYNC']];
 
 const KEY = Buffer.from('k');
 const find = ({ machine }: LogModel): number => machine.keyspace.database(0).find(KEY, 0, KEY.length);
 
 function made({ make }: Kind): LogModel {
   const log = new LogModel(new Prng(1));
-  for (const words of make) log.run(0, words);
+  for (const args of make) log.run(0, args);
   return log;
 }
 
@@ -176,10 +176,10 @@ test.each(Object.entries(KINDS))('each reader finds its own %s, and nothing is l
   const random = new Prng(seed);
   const [log, twin] = [made(kind), made(kind)];
   const { keyspace } = log.machine;
-  const run = (words: Words): void => {
+  const run = (args: ArgList): void => {
     for (const one of [log, twin]) {
       one.timeMs++;
-      one.run(0, words);
+      one.run(0, args);
     }
   };
   let witnesses: Witness[] = [];
@@ -229,10 +229,10 @@ describe.each([
 test.each([
   ['DEL', 'k'],
   ['SET', 'k', 'small'],
-])('a string of one block is copied, not held, after %s', (...words) => {
+])('a string of one block is copied, not held, after %s', (...args) => {
   const log = made(stringOf(3 * MiB));
   const witness = new Witness(log.machine.keyspace, find(log));
-  log.run(0, words);
+  log.run(0, args);
   expect(log.machine.keyspace.usedBytes).toBeLessThan(MiB);
   witness.finish();
 });

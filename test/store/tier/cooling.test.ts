@@ -39,13 +39,13 @@ function writtenFetchingAhead(node: TieredMachine, writer: SnapshotWriter, step:
 }
 
 /** Returns the number of blocking reads that a command causes while a snapshot, which must stay whole, holds its key. */
-function readsDuringSnapshot(node: TieredMachine, words: readonly (string | number)[]): number {
+function readsDuringSnapshot(node: TieredMachine, args: readonly (string | number)[]): number {
   const wanted = snapshotOf(node.machine).rdb;
   node.coolAll();
   expect(node.keyspace.cold!.count).toBe(1);
   node.tier.counts.readAtOnce = 0;
   const writer = new SnapshotWriter(node.machine, 1_700_000_000_000, { spill: new MemorySpill() });
-  node.run(...words);
+  node.run(...args);
   const { readAtOnce } = node.tier.counts;
   expect(node.keyspace.digestSlow()).toEqual(node.keyspace.digest());
   expect(Buffer.concat([...writer.chunks()]).equals(wanted)).toBe(true);
@@ -170,8 +170,8 @@ test.each(
     ['PEXPIREAT', 'k', 1],
     ['MOVE', 'k', 1],
     ['FLUSHDB'],
-  ].map((words) => [words.join(' ').slice(0, 20), words] as const),
-)('%s reads nothing, also during a snapshot', (_, words) => {
+  ].map((args) => [args.join(' ').slice(0, 20), args] as const),
+)('%s reads nothing, also during a snapshot', (_, args) => {
   const makers = [
     ['SET', 'k', valueOf(1, 500)],
     ['SET', 'k', valueOf(1, 2 * MiB)],
@@ -184,7 +184,7 @@ test.each(
   for (const make of makers) {
     const node = new TieredMachine(MEMORY_BYTES);
     node.run(...make);
-    expect(readsDuringSnapshot(node, words), String(make[0])).toBe(0);
+    expect(readsDuringSnapshot(node, args), String(make[0])).toBe(0);
     node.run('FLUSHALL');
     expect([node.keyspace.usedBytes, node.keyspace.cold!.count, node.disk.usedBytes]).toEqual([0, 0, 0]);
   }
@@ -255,11 +255,11 @@ test.each([
   ['JSON.SET', 'k', '.', JSON.stringify(valueOf(2, 9000)), 'XX'],
   ['JSON.MSET', 'k', '$', JSON.stringify(valueOf(2))],
   ['JSON.DEL', 'k'],
-])('%s of a whole document reads nothing, also during a snapshot (%#)', (...words) => {
+])('%s of a whole document reads nothing, also during a snapshot (%#)', (...args) => {
   for (const length of [500, 5000]) {
     const node = new TieredMachine(MEMORY_BYTES);
     node.run('JSON.SET', 'k', '$', JSON.stringify(valueOf(1, length)));
-    expect(readsDuringSnapshot(node, words)).toBe(0);
+    expect(readsDuringSnapshot(node, args)).toBe(0);
     node.run('DEL', 'k');
     expect([node.keyspace.usedBytes, node.keyspace.cold!.count]).toEqual([0, 0]);
   }
@@ -315,14 +315,14 @@ test('no value is written twice, however often reads make it hot', () => {
 });
 
 test('a fetch that arrives after its key was overwritten, or flushed, changes nothing', () => {
-  for (const words of [['SET', 'k0', 'new'], ['FLUSHALL']]) {
+  for (const args of [['SET', 'k0', 'new'], ['FLUSHALL']]) {
     const node = crowded();
     let arrivals = 0;
     expect(node.keyspace.cold!.fetch([node.keyspace.missingStub(node.find('k0'))], () => arrivals++)).toBe(true);
-    node.apply(words);
+    node.apply(args);
     for (const i of range(1000)) node.apply(['SET', `k${i + 1}`, valueOf(-i, 4000)]);
     node.disk.settle();
-    expect([arrivals, node.run('GETEX', 'k0')]).toEqual([1, words[0] === 'SET' ? '$3\r\nnew\r\n' : '$-1\r\n']);
+    expect([arrivals, node.run('GETEX', 'k0')]).toEqual([1, args[0] === 'SET' ? '$3\r\nnew\r\n' : '$-1\r\n']);
     expect(node.keyspace.digestSlow()).toEqual(node.keyspace.digest());
   }
 });

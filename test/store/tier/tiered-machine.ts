@@ -24,10 +24,10 @@ export class TieredMachine {
   }
 
   /** Returns the reply, as wire text. The disk's calls stay pending. */
-  apply(words: readonly (string | number)[]): string {
+  apply(args: readonly (string | number)[]): string {
     const builder = new RecordBuilder(0, KiB);
     builder.begin(RecordKind.command, 2, 0, { node: 1, boot: 1 }, 1, 1);
-    put(builder, words);
+    put(builder, args);
     builder.end();
     const entry = makeEntry(EntryKind.commands, MACHINE_VERSION, 1, 1000, builder.take());
     const replies: string[] = [];
@@ -36,8 +36,8 @@ export class TieredMachine {
     return replies[0]!;
   }
 
-  run(...words: (string | number)[]): string {
-    const reply = this.apply(words);
+  run(...args: (string | number)[]): string {
+    const reply = this.apply(args);
     this.disk.settle();
     return reply;
   }

@@ -1,5 +1,5 @@
 // Reads the indexes that RediSearch 2.0 to 8.10 keep in an RDB file, as data of the module type ft_index0 that belong to
-// no key. An option that Holdfast lacks is given its word all the same, so that FT.CREATE names it in its refusal.
+// no key. An option that Holdfast lacks is given its keyword all the same, so that FT.CREATE names it in its refusal.
 import type { ModuleDataTaker, ModuleDatum } from '../../../store/rdb/report.ts';
 import { nameText, type SourceIndexes } from './source-indexes.ts';
 
@@ -17,7 +17,7 @@ const LANGUAGES =
   `english arabic basque catalan chinese danish dutch finnish french german greek hindi hungarian italian
   indonesian irish lithuanian nepali norwegian portuguese romanian russian spanish swedish tamil turkish armenian serbian
   yiddish tagalog`.split(/\s+/);
-const FIELD_OPTIONS: ReadonlyArray<readonly [bit: number, ...words: string[]]> = [
+const FIELD_OPTIONS: ReadonlyArray<readonly [bit: number, ...args: string[]]> = [
   [0x2, 'NOSTEM'],
   [0x8, 'PHONETIC', 'dm:en'],
   [0x40, 'WITHSUFFIXTRIE'],
@@ -36,7 +36,7 @@ export const TEXT_OPTIONS = [
   ['PAYLOAD_FIELD', '__payload'],
 ] as const;
 
-export const counted = (words: readonly string[]): string[] => [String(words.length), ...words];
+export const counted = (args: readonly string[]): string[] => [String(args.length), ...args];
 
 class UnknownLayout extends Error {}
 
@@ -84,7 +84,7 @@ class Items {
 }
 
 /** Skips the settings of Redis's graphs, except EF_RUNTIME. */
-function vectorWords(items: Items): string[] {
+function vectorArgs(items: Items): string[] {
   const { version } = items;
   items.skip(version >= Since.blobSize);
   let algorithm = items.nameIn(ALGORITHMS);
@@ -92,7 +92,7 @@ function vectorWords(items: Items): string[] {
     algorithm = items.nameIn(ALGORITHMS);
     items.skip(1);
   }
-  const words = [
+  const args = [
     'TYPE',
     items.nameIn(VECTOR_TYPES),
     'DIM',
@@ -103,16 +103,16 @@ function vectorWords(items: Items): string[] {
   items.skip(version >= Since.multi);
   if (algorithm === 'HNSW') {
     items.skip(version >= Since.svs ? 2 : 3);
-    words.push('EF_RUNTIME', String(items.number()));
+    args.push('EF_RUNTIME', String(items.number()));
     items.skip(version >= Since.svs);
     items.skip(version >= Since.rerank);
   } else if (algorithm === 'FLAT') items.skip(version >= Since.svs ? 0 : 2);
   else items.skip(6);
-  return [algorithm, ...counted(words)];
+  return [algorithm, ...counted(args)];
 }
 
-function wordsOfType(items: Items, type: string): string[] {
-  if (type === 'VECTOR') return vectorWords(items);
+function argsOfType(items: Items, type: string): string[] {
+  if (type === 'VECTOR') return vectorArgs(items);
   if (type === 'TAG') {
     const [flags, separator] = [items.number(), items.text()];
     return [
@@ -124,19 +124,19 @@ function wordsOfType(items: Items, type: string): string[] {
   return type === 'TEXT' ? ['WEIGHT', String(items.number())] : [];
 }
 
-function fieldWords(items: Items): string[] {
+function fieldArgs(items: Items): string[] {
   const name = items.text();
   const path = items.version >= Since.paths && items.number() === 1 ? [items.text(), 'AS'] : [];
   const [type, options] = [FIELD_TYPES[Math.log2(items.number())], items.number()];
   if (type === undefined) throw new UnknownLayout();
   items.skip(1);
-  const flags = FIELD_OPTIONS.flatMap(([bit, ...words]) => (options & bit ? words : []));
-  return [...path, name, type, ...wordsOfType(items, type), ...flags];
+  const flags = FIELD_OPTIONS.flatMap(([bit, ...args]) => (options & bit ? args : []));
+  return [...path, name, type, ...argsOfType(items, type), ...flags];
 }
 
 function readIndex(items: Items, name: string, into: SourceIndexes): void {
   const flags = items.number();
-  const fields = items.list(() => fieldWords(items));
+  const fields = items.list(() => fieldArgs(items));
   const options = [['ON', items.text(), 'PREFIX'], counted(items.texts())];
   for (const [option, unset] of TEXT_OPTIONS) {
     const text = items.number() === 0 ? unset : items.text();

@@ -3,7 +3,7 @@
 // What must hold: an index that the target refuses never ends the import, since it can be made from the keys at any
 // time. Every step may be repeated, since none is part of the import's position.
 import { isReply } from '../../../base/refusals/frozen-replies.ts';
-import { errorOf, type RespAddress, type Word } from '../../../client/resp-client.ts';
+import { errorOf, type RespAddress, type Arg } from '../../../client/resp-client.ts';
 import type { RespValue } from '../../../resp/reply-parser.ts';
 import { listedIndexes } from './listed.ts';
 import { type IndexChange, nameText, type SourceIndexes } from './source-indexes.ts';
@@ -12,22 +12,22 @@ import { type IndexChange, nameText, type SourceIndexes } from './source-indexes
 const DONE_BEFORE = ['field-exists', 'no-such-index', 'no-such-alias'] as const;
 
 export class IndexCopier {
-  readonly #ask: (words: readonly Word[]) => Promise<RespValue>;
+  readonly #ask: (args: readonly Arg[]) => Promise<RespValue>;
   readonly #says: (line: string) => void;
   /** Source's definitions of the indexes that this import has created, as JSON. */
   readonly #created = new Map<string, string>();
   readonly #said = new Set<string>();
 
-  constructor(ask: (words: readonly Word[]) => Promise<RespValue>, says: (line: string) => void) {
+  constructor(ask: (args: readonly Arg[]) => Promise<RespValue>, says: (line: string) => void) {
     this.#ask = ask;
     this.#says = says;
   }
 
   /** An index that the target had before the import stays, so that an operator can adapt a definition. */
   async copy({ aliases, definitions, losses }: SourceIndexes): Promise<void> {
-    for (const [name, words] of definitions) {
+    for (const [name, args] of definitions) {
       const before = this.#created.get(name);
-      await this.#create(name, words, before !== undefined && before !== JSON.stringify(words));
+      await this.#create(name, args, before !== undefined && before !== JSON.stringify(args));
     }
     for (const [alias, index] of aliases) await this.follow(['aliasupdate', alias, index]);
     for (const loss of losses) this.#say(`warning: ${loss}`);
@@ -47,32 +47,32 @@ export class IndexCopier {
 
   /** Makes a change that has succeeded at the source. */
   async follow(change: IndexChange): Promise<void> {
-    const [verb, name, ...words] = change;
-    if (verb === 'create') return this.#create(name, words, true);
+    const [verb, name, ...args] = change;
+    if (verb === 'create') return this.#create(name, args, true);
     if (verb === 'dropindex') this.#created.delete(name);
     const error = await this.#send(change);
     if (error !== undefined && (verb === 'aliasupdate' || !isReply(error, DONE_BEFORE)))
       this.#say(`warning: FT.${verb.toUpperCase()} ${nameText(name)} was left out: ${error}`);
   }
 
-  async #create(name: string, words: readonly string[], replaces: boolean): Promise<void> {
+  async #create(name: string, args: readonly string[], replaces: boolean): Promise<void> {
     if (replaces) await this.follow(['dropindex', name]);
-    const error = await this.#send(['create', name, ...words]);
+    const error = await this.#send(['create', name, ...args]);
     const index = `the index ${nameText(name)}`;
     if (error === undefined) {
-      this.#created.set(name, JSON.stringify(words));
+      this.#created.set(name, JSON.stringify(args));
       this.#say(`recreated ${index}`);
-      if (words.some((word) => word.toUpperCase() === 'TEXT'))
+      if (args.some((arg) => arg.toUpperCase() === 'TEXT'))
         this.#say('a recreated index may split and score words differently than its source: see docs/text-search.md');
     } else if (!isReply(error, ['index-exists'])) {
-      const shown = [name, ...words].map((word) => (/^[\w$.:-]+$/.test(word) ? word : nameText(word)));
+      const shown = [name, ...args].map((arg) => (/^[\w$.:-]+$/.test(arg) ? arg : nameText(arg)));
       this.#say(`warning: ${index} was not recreated: ${error}\n  FT.CREATE ${shown.join(' ')}`);
     } else if (!this.#created.has(name)) this.#say(`kept ${index}, which the target has already`);
   }
 
   /** Returns the error, if any. */
-  async #send([verb, ...words]: IndexChange): Promise<string | undefined> {
-    return errorOf(await this.#ask([`FT.${verb.toUpperCase()}`, ...words.map((word) => Buffer.from(word, 'latin1'))]));
+  async #send([verb, ...args]: IndexChange): Promise<string | undefined> {
+    return errorOf(await this.#ask([`FT.${verb.toUpperCase()}`, ...args.map((arg) => Buffer.from(arg, 'latin1'))]));
   }
 
   #say(line: string): void {

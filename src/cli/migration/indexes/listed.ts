@@ -1,5 +1,6 @@
 // Asks a server for its indexes, where no RDB file has them: with --scan, and from Holdfast or Valkey. FT.INFO shows
-// no aliases. A word that is unknown here goes into the definition, so that FT.CREATE refuses it instead of differing.
+// no aliases. A keyword that is unknown here goes into the definition, so that FT.CREATE refuses it instead of
+// differing.
 import { errorText, OperationalError } from '../../../base/errors.ts';
 import { isReply } from '../../../base/refusals/frozen-replies.ts';
 import { errorOf, type RespAddress, RespClient } from '../../../client/resp-client.ts';
@@ -18,21 +19,21 @@ const VECTOR_OPTIONS = {
 };
 
 const listOf = (reply: unknown): unknown[] => (Array.isArray(reply) ? reply : []);
-const wordsOf = (reply: unknown): string[] => listOf(reply).map(String);
+const textsOf = (reply: unknown): string[] => listOf(reply).map(String);
 
 function pairsOf<Value>(list: readonly Value[]): Map<unknown, Value | undefined> {
   return new Map(list.flatMap((name, i) => (i % 2 === 0 ? [[name, list[i + 1]] as const] : [])));
 }
 
-function fieldWords(attribute: unknown): string[] {
-  const [, identifier = '', , name = '', , type = '', ...rest] = wordsOf(attribute);
+function fieldArgs(attribute: unknown): string[] {
+  const [, identifier = '', , name = '', , type = '', ...rest] = textsOf(attribute);
   const head = [identifier, 'AS', name, type];
   if (type !== 'VECTOR') return [...head, ...rest.slice(rest[0] === 'SEPARATOR' && rest[1] === '' ? 2 : 0)];
   const shown = pairsOf(rest);
-  const options = Object.entries(VECTOR_OPTIONS).flatMap(([key, word]) =>
-    shown.has(key) ? [word, shown.get(key)!] : [],
+  const options = Object.entries(VECTOR_OPTIONS).flatMap(([key, keyword]) =>
+    shown.has(key) ? [keyword, shown.get(key)!] : [],
   );
-  const flags = rest.filter((word) => word === 'INDEXMISSING');
+  const flags = rest.filter((keyword) => keyword === 'INDEXMISSING');
   return [...head, shown.get('algorithm') ?? 'not shown by FT.INFO', ...counted(options), ...flags];
 }
 
@@ -40,16 +41,16 @@ function fieldWords(attribute: unknown): string[] {
 export function definitionIn(reply: unknown): string[] {
   const info = pairsOf(listOf(reply));
   const rule = pairsOf(listOf(info.get('index_definition')));
-  const option = (word: string, key: string, unset: string): string[] =>
-    rule.has(key) && String(rule.get(key)) !== unset ? [word, String(rule.get(key))] : [];
+  const option = (keyword: string, key: string, unset: string): string[] =>
+    rule.has(key) && String(rule.get(key)) !== unset ? [keyword, String(rule.get(key))] : [];
   return [
     option('ON', 'key_type', ''),
-    ['PREFIX', ...counted(wordsOf(rule.get('prefixes')))],
-    TEXT_OPTIONS.flatMap(([word, unset]) => option(word, word.toLowerCase(), unset)),
+    ['PREFIX', ...counted(textsOf(rule.get('prefixes')))],
+    TEXT_OPTIONS.flatMap(([keyword, unset]) => option(keyword, keyword.toLowerCase(), unset)),
     option('SCORE', 'default_score', '1'),
     option('LANGUAGE', 'default_language', 'english'),
-    info.has('stopwords_list') ? ['STOPWORDS', ...counted(wordsOf(info.get('stopwords_list')))] : [],
-    ['SCHEMA', ...listOf(info.get('attributes')).flatMap(fieldWords)],
+    info.has('stopwords_list') ? ['STOPWORDS', ...counted(textsOf(info.get('stopwords_list')))] : [],
+    ['SCHEMA', ...listOf(info.get('attributes')).flatMap(fieldArgs)],
   ].flat();
 }
 
@@ -58,7 +59,7 @@ async function list(client: RespClient, into: SourceIndexes): Promise<void> {
   const refusal = errorOf(names);
   if (refusal !== undefined && !isReply(refusal, ['unknown-command', 'needs-version']))
     throw new OperationalError('PEER', refusal);
-  for (const name of wordsOf(plain(names))) {
+  for (const name of textsOf(plain(names))) {
     const info = await client.sendNow(['FT.INFO', Buffer.from(name, 'latin1')]);
     const error = errorOf(info);
     if (error === undefined) into.definitions.set(name, definitionIn(plain(info)));

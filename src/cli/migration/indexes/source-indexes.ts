@@ -12,7 +12,7 @@ interface Command {
 const VERBS = ['create', 'alter', 'dropindex', 'aliasupdate', 'aliasdel'] as const;
 
 /** Command that changes an index or an alias: its name behind "FT.", and its arguments. */
-export type IndexChange = readonly [verb: (typeof VERBS)[number], name: string, ...words: string[]];
+export type IndexChange = readonly [verb: (typeof VERBS)[number], name: string, ...args: string[]];
 
 /** Takes a command's name in lower case. Redis replicates FT.CREATE as FT._CREATEIFNX or _FT._CREATEIFNX, and so on. */
 export function verbOf(name: string): IndexChange[0] | undefined {
@@ -26,9 +26,9 @@ export function changeIn({ name, bytes }: Command): IndexChange | undefined {
   if (verb === undefined) return undefined;
   const args = new Args();
   parseRequestInto(args, bytes, 0, bytes.length);
-  const [, subject = '', ...words] = Array.from({ length: args.count }, (_, i) => args.latin1(i));
+  const [, subject = '', ...rest] = Array.from({ length: args.count }, (_, i) => args.latin1(i));
   // A source replicates the deletion of an index's documents key by key.
-  return verb === 'dropindex' ? [verb, subject] : [verb, subject, ...words];
+  return verb === 'dropindex' ? [verb, subject] : [verb, subject, ...rest];
 }
 
 export const dropsAll = ({ name, db }: Command): boolean => name === 'flushall' || (name === 'flushdb' && db === 0);
@@ -49,13 +49,13 @@ export class SourceIndexes {
     if (dropsAll(command)) for (const map of [aliases, definitions]) map.clear();
     const change = changeIn(command);
     if (change === undefined) return false;
-    const [verb, name, ...words] = change;
+    const [verb, name, ...args] = change;
     const index = definitions.has(name) ? name : (aliases.get(name) ?? name);
-    if (verb === 'create') definitions.set(name, words);
-    else if (verb === 'aliasupdate') aliases.set(name, words[0] ?? '');
+    if (verb === 'create') definitions.set(name, args);
+    else if (verb === 'aliasupdate') aliases.set(name, args[0] ?? '');
     else if (verb === 'aliasdel') aliases.delete(name);
     else if (verb === 'alter') {
-      const added = words.slice(words.findIndex((word) => word.toUpperCase() === 'ADD') + 1);
+      const added = args.slice(args.findIndex((arg) => arg.toUpperCase() === 'ADD') + 1);
       definitions.set(index, [...(definitions.get(index) ?? []), ...added]);
     } else {
       definitions.delete(index);

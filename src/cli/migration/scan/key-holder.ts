@@ -1,6 +1,6 @@
 // What an import by SCAN reads from both of its sides, and the walk over all keys of one server.
 import { createHash } from 'node:crypto';
-import type { Word } from '../../../client/resp-client.ts';
+import type { Arg } from '../../../client/resp-client.ts';
 import type { RespValue } from '../../../resp/reply-parser.ts';
 import type { KeyPage } from '../key-page.ts';
 
@@ -78,7 +78,7 @@ export const integerOf = (reply: RespValue | undefined): number | undefined =>
   reply?.kind === 'integer' ? Number(reply.value) : undefined;
 
 /** Returns the commands whose replies `dumpedOf` reads, two for each key. */
-export const dumpCommands = (keys: readonly Uint8Array[]): Word[][] =>
+export const dumpCommands = (keys: readonly Uint8Array[]): Arg[][] =>
   keys.flatMap((key) => [
     ['DUMP', key],
     ['PEXPIRETIME', key],

@@ -41,7 +41,7 @@ export interface ScanOptions extends Omit<LaneOptions, 'waits'> {
 export async function importByScan(options: ScanOptions): Promise<void> {
   const { line, says, waits } = options.operator;
   const { lanes, databases } = await openLanes({ ...options, waits });
-  const indexes = new IndexCopier((words) => lanes[0]!.cluster.ask(words), says);
+  const indexes = new IndexCopier((args) => lanes[0]!.cluster.ask(args), says);
   const run = new ScanImport(options, new ScanTarget(lanes, databases, { ...options, waits }), indexes);
   try {
     await run.begin();

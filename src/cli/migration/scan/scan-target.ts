@@ -5,7 +5,7 @@
 // - A position names only places before which all lanes have all keys. So any lane's position can be resumed.
 import { OperationalError } from '../../../base/errors.ts';
 import { latin1Of } from '../../../base/latin1.ts';
-import { errorOf, type Word } from '../../../client/resp-client.ts';
+import { errorOf, type Arg } from '../../../client/resp-client.ts';
 import { keySlot } from '../../../commands/cluster/slots.ts';
 import { IMPORT_MS_MAX } from '../../../commands/keys/importing.ts';
 import { commandFrame } from '../../../resp/frame.ts';
@@ -168,7 +168,7 @@ export class ScanTarget {
   async #read(
     db: number,
     keys: readonly Uint8Array[],
-    commandsOf: (keys: readonly Uint8Array[]) => Word[][],
+    commandsOf: (keys: readonly Uint8Array[]) => Arg[][],
   ): Promise<ReadonlyArray<readonly RespValue[]>> {
     const shares = this.#lanes.map((): number[] => []);
     for (const [i, key] of keys.entries()) shares[this.#laneOf(key)]!.push(i);
@@ -203,11 +203,11 @@ export class ScanTarget {
 
   async #writeLane(lane: Lane, db: number, keys: readonly Uint8Array[], values: LoadedKeys | undefined): Promise<void> {
     const batch = new Batch();
-    const commands = values && new KeyCommands(values.keyspace, (words) => lane.cluster.ask(words), this.#lanes.length);
+    const commands = values && new KeyCommands(values.keyspace, (args) => lane.cluster.ask(args), this.#lanes.length);
     for (const key of keys) {
       const h = values?.find(key) ?? 0;
-      for (const words of h === 0 ? [['UNLINK', key]] : await commands!.of(h)) {
-        batch.add(db, commandFrame(words));
+      for (const args of h === 0 ? [['UNLINK', key]] : await commands!.of(h)) {
+        batch.add(db, commandFrame(args));
         if (batch.isFull) await this.#apply(lane, batch.take());
       }
     }
@@ -218,8 +218,8 @@ export class ScanTarget {
 
   async #librariesOf({ cluster }: Lane): Promise<Libraries> {
     const address = this.#options.target.name;
-    const ask = async (...words: readonly Word[]): Promise<RespValue> => {
-      const reply = await cluster.ask(words);
+    const ask = async (...args: readonly Arg[]): Promise<RespValue> => {
+      const reply = await cluster.ask(args);
       const error = errorOf(reply);
       if (error !== undefined) throw new OperationalError('PEER', `${address} answered FUNCTION LIST with: ${error}`);
       return reply;
@@ -243,7 +243,7 @@ export class ScanTarget {
   /** Leaves every lane with exactly these libraries. */
   async setLibraries(libraries: Libraries): Promise<void> {
     for (const lane of this.#lanes)
-      for (const words of libraryChanges(await this.#librariesOf(lane), libraries))
-        await changeLibraries(this.#lanes, words, this.#options.target);
+      for (const args of libraryChanges(await this.#librariesOf(lane), libraries))
+        await changeLibraries(this.#lanes, args, this.#options.target);
   }
 }

@@ -6,7 +6,7 @@
 import { errorText, OperationalError } from '../../../base/errors.ts';
 import { KiB } from '../../../base/limits.ts';
 import { isReply } from '../../../base/refusals/frozen-replies.ts';
-import { errorOf, RespClient, textOf, type Word } from '../../../client/resp-client.ts';
+import { errorOf, RespClient, textOf, type Arg } from '../../../client/resp-client.ts';
 import { keySlot } from '../../../commands/cluster/slots.ts';
 import { commandFrame } from '../../../resp/frame.ts';
 import type { RespValue } from '../../../resp/reply-parser.ts';
@@ -80,7 +80,7 @@ export class SourceServer implements KeyHolder {
       const replies = await this.#askIn(db, dumpCommands(keys));
       return keys.map((_, i) => dumpedOf(replies[2 * i]!, integerOf(replies[2 * i + 1])));
     }
-    const commands = keys.flatMap((key): Word[][] => [['DUMP', key], ['PTTL', key], ['TIME']]);
+    const commands = keys.flatMap((key): Arg[][] => [['DUMP', key], ['PTTL', key], ['TIME']]);
     const replies = await this.#askIn(db, commands);
     return keys.map((_, i) => {
       const ttlMs = integerOf(replies[3 * i + 1]) ?? NO_KEY;
@@ -97,8 +97,8 @@ export class SourceServer implements KeyHolder {
   }
 
   /** Sends a command that does not depend on the database. */
-  async ask(...words: readonly Word[]): Promise<RespValue> {
-    return (await this.#askAll(await this.#connected(), [words]))[0]!;
+  async ask(...args: readonly Arg[]): Promise<RespValue> {
+    return (await this.#askAll(await this.#connected(), [args]))[0]!;
   }
 
   close(): void {
@@ -107,7 +107,7 @@ export class SourceServer implements KeyHolder {
   }
 
   /** Returns no replies if the server has no such database. */
-  async #askIn(db: number, commands: ReadonlyArray<readonly Word[]>): Promise<RespValue[]> {
+  async #askIn(db: number, commands: ReadonlyArray<readonly Arg[]>): Promise<RespValue[]> {
     return (await this.#select(db)) ? this.#askAll(this.#client!, commands) : [];
   }
 
@@ -121,21 +121,21 @@ export class SourceServer implements KeyHolder {
     return error === undefined;
   }
 
-  async #askAll(client: RespClient, commands: ReadonlyArray<readonly Word[]>): Promise<RespValue[]> {
+  async #askAll(client: RespClient, commands: ReadonlyArray<readonly Arg[]>): Promise<RespValue[]> {
     const replies = await this.#send(client, commands);
     const at = replies.findIndex((reply) => errorOf(reply) !== undefined);
     if (at >= 0) throw this.#refusal(commands[at]!, errorOf(replies[at]!)!);
     return replies;
   }
 
-  #refusal(words: readonly Word[], error: string): OperationalError {
-    const text = `${this.address} answered ${printed(commandFrame(words))} with: ${error}`;
+  #refusal(args: readonly Arg[], error: string): OperationalError {
+    const text = `${this.address} answered ${printed(commandFrame(args))} with: ${error}`;
     if (PASSING.test(error)) return new SourceAway(text);
     return new OperationalError('PEER', `${text}. Fix the cause, and run the same command to resume`);
   }
 
-  async #send(client: RespClient, commands: ReadonlyArray<readonly Word[]>): Promise<RespValue[]> {
-    const asked = commands.map((words) => client.sendParts([commandFrame(words)]));
+  async #send(client: RespClient, commands: ReadonlyArray<readonly Arg[]>): Promise<RespValue[]> {
+    const asked = commands.map((args) => client.sendParts([commandFrame(args)]));
     client.limitSilence(SILENCE_MS_MAX);
     client.flush();
     try {

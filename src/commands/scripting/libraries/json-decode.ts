@@ -96,7 +96,7 @@ class Tokens {
       case '"':
         return this.#string();
       default:
-        return this.#word(char, code);
+        return this.#literal(char, code);
     }
   }
 
@@ -113,7 +113,7 @@ class Tokens {
     return 'value';
   }
 
-  #word(char: string, code: number): Token {
+  #literal(char: string, code: number): Token {
     const text = this.#text;
     const { decodeInvalid } = this.#settings;
     if (char === '-' || isDigit(code))

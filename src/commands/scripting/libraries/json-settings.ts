@@ -58,20 +58,20 @@ function whole(
 
 const ON_OFF = ['off', 'on'] as const;
 
-/** Parses a word. A boolean means one of the first two. */
-function choice<Word extends string>(
+/** Parses a keyword. A boolean means one of the first two. */
+function choice<Keyword extends string>(
   state: LuaState,
-  now: Word,
+  now: Keyword,
   args: readonly LuaValue[],
   i: number,
-  words: readonly Word[],
-): Word {
+  keywords: readonly Keyword[],
+): Keyword {
   const given = args[i];
   if (given === undefined) return now;
-  if (typeof given === 'boolean') return words[given ? 1 : 0]!;
-  const word = stringArgument(state, args, i);
-  const found = words.find((each) => each === word);
-  if (found === undefined) throw argumentError(state, i, `invalid option '${word}'`);
+  if (typeof given === 'boolean') return keywords[given ? 1 : 0]!;
+  const keyword = stringArgument(state, args, i);
+  const found = keywords.find((each) => each === keyword);
+  if (found === undefined) throw argumentError(state, i, `invalid option '${keyword}'`);
   return found;
 }
 

@@ -1,5 +1,5 @@
 // Arguments of BF.RESERVE and BF.INSERT. The parsers are as lax as those of Redis 8: replicas and live imports get
-// these commands propagated word for word, so the same words must make the same filter. Errors are returned as text.
+// these commands propagated verbatim, so the same arguments must make the same filter. Errors are returned as text.
 import { exactStrtod } from '../../../base/strtod.ts';
 import { integerClamped } from '../../../commands/arguments.ts';
 import { wrongArity } from '../../../commands/errors.ts';
@@ -13,21 +13,21 @@ export const DEFAULT_RESERVATION: Reservation = { errorRate: 0.01, capacity: 100
 const ERROR_RATE_MAX = 0.25;
 const CAPACITY_MAX = 2 ** 30;
 const EXPANSION_MAX = 32_768;
-const RESERVE_WORDS_MAX = 7;
+const RESERVE_ARGS_MAX = 7;
 
 const rateAt = (args: Args, i: number): number => exactStrtod(args.bytes, args.start(i), args.end(i));
 const isErrorRate = (value: number): boolean => value > 0 && value < 1;
 const isCapacity = (value: number): boolean => value >= 1 && value <= CAPACITY_MAX;
 const isExpansion = (value: number): boolean => value >= 0 && value <= EXPANSION_MAX;
 
-/** Returns the first position of the word, or 0. A key of that name counts too, as in Redis. */
-function positionOf(args: Args, word: string): number {
-  for (let i = 1; i < args.count; i++) if (args.is(i, word)) return i;
+/** Returns the first position of the keyword, or 0. A key of that name counts too, as in Redis. */
+function positionOf(args: Args, keyword: string): number {
+  for (let i = 1; i < args.count; i++) if (args.is(i, keyword)) return i;
   return 0;
 }
 
 export function parseReserve(args: Args): Reservation | string {
-  if (args.count > RESERVE_WORDS_MAX) return wrongArity('bf.reserve');
+  if (args.count > RESERVE_ARGS_MAX) return wrongArity('bf.reserve');
   const errorRate = rateAt(args, 2);
   if (Number.isNaN(errorRate)) return 'ERR bad error rate';
   if (!isErrorRate(errorRate)) return 'ERR error rate must be in the range (0.000000, 1.000000)';

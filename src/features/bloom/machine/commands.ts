@@ -5,7 +5,7 @@ import { cutError } from '../../../commands/common/cuts.ts';
 import { replyOutcome } from '../../../commands/common/reply-forms.ts';
 import type { CommandContext } from '../../../commands/context.ts';
 import { onlyNewEvent } from '../../../commands/effects/events.ts';
-import { asSent, wordsOf } from '../../../commands/effects/propagation.ts';
+import { asSent, argList } from '../../../commands/effects/propagation.ts';
 import { Errors, wrongArity } from '../../../commands/errors.ts';
 import { formatGeneral } from '../../../commands/lua/numbers.ts';
 import { type CommandSpec, family, ONE_KEY } from '../../../commands/spec.ts';
@@ -168,7 +168,7 @@ function addItems(context: CommandContext, key: Handle, chain: Chain, first: num
   db.endChange(key);
   context.dirty++;
   // Replicas get no refused item: they have no limit of size, and they count an error as a lost change.
-  if (refusal !== undefined) context.effects?.addFor(context, key, wordsOf(args, 0, added + 1));
+  if (refusal !== undefined) context.effects?.addFor(context, key, argList(args, 0, added + 1));
   return i - first;
 }
 

@@ -52,13 +52,13 @@ class Consumer {
   /** Returns whether there may be more to read. */
   async read(given: Caller, options: readonly string[] = []): Promise<boolean> {
     const client = this.#own ?? given;
-    const words = ['HOLDFAST', 'CHANGES', 'FROM', this.#position, 'MATCH', LIST, 'VALUES', ...options];
-    const outcome = await client.call(...words); // at most 11: the command and two options
+    const args = ['HOLDFAST', 'CHANGES', 'FROM', this.#position, 'MATCH', LIST, 'VALUES', ...options];
+    const outcome = await client.call(...args); // at most 11: the command and two options
     if (outcome === undefined) return false;
     const isLater = LATER.test(outcome.error ?? '');
-    this.#notes.command(NAME, client, words, isLater ? { ...outcome, kind: 'refused' } : outcome);
+    this.#notes.command(NAME, client, args, isLater ? { ...outcome, kind: 'refused' } : outcome);
     if (outcome.kind === 'wrong' && !isLater) {
-      this.#violated(`${words.join(' ')} was answered with: ${outcome.error}`);
+      this.#violated(`${args.join(' ')} was answered with: ${outcome.error}`);
       return false;
     }
     if (outcome.kind !== 'answered') return true;

@@ -43,20 +43,20 @@ interface Order {
   readonly options: readonly string[];
 }
 
-async function orderOf(words: string[]): Promise<Order> {
-  const follows = takeFlag(words, 'follow');
-  const from = takeOption(words, 'from') ?? (follows ? '$' : undefined);
+async function orderOf(args: string[]): Promise<Order> {
+  const follows = takeFlag(args, 'follow');
+  const from = takeOption(args, 'from') ?? (follows ? '$' : undefined);
   if (from === undefined) throw wrong('changes needs --from POSITION or TIME, or --follow for the changes from now on');
-  const [match, db, others] = ['match', 'db', 'or'].map((name) => takeOption(words, name));
+  const [match, db, others] = ['match', 'db', 'or'].map((name) => takeOption(args, name));
   const options = [
     ...(match === undefined ? [] : ['MATCH', match]),
     ...(db === undefined ? [] : ['DB', db]),
-    ...(takeFlag(words, 'values') ? ['VALUES'] : []),
+    ...(takeFlag(args, 'values') ? ['VALUES'] : []),
     ...(follows ? ['BLOCK', String(BLOCK_MS)] : []),
   ];
-  const target = await takeTarget(words);
+  const target = await takeTarget(args);
   if (target === undefined) throw wrong('changes needs --to HOST:PORT or --config FILE');
-  if (words.length > 0) throw wrong(`changes does not take '${words.join(' ')}'`);
+  if (args.length > 0) throw wrong(`changes does not take '${args.join(' ')}'`);
   const { user, password, passwordFrom, tls } = target;
   const login = { user, password, tls, ...(passwordFrom === undefined ? {} : { passwordFrom }) };
   const nodes = [target, ...(others?.split(',') ?? []).map((text) => ({ ...parseAddress(text, ''), ...login }))];

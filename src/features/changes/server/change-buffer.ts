@@ -10,7 +10,7 @@
 //   32  i32  database; -1: all
 //   36  u32  length of the key
 //   40  u32  offset of the command in the change
-//   44  u32  offset of the type's word in the change
+//   44  u32  offset of the type's name in the change
 //   48  u32  bits of `Has`
 //   52  in RESP, as a consumer gets them: user, event, key, command, type, value. A null takes no bytes, since its form
 //       depends on the consumer's protocol.
@@ -33,9 +33,9 @@ export const At = {
   commandAt: 40,
   typeAt: 44,
   has: 48,
-  words: 52,
+  fields: 52,
 } as const;
-/** Words that a change has. `valueInSet`: its value is the third word of its command. */
+/** Fields that a change has. `valueInSet`: its value is the third argument of its command. */
 export const Has = { user: 1, key: 2, command: 4, value: 8, valueInSet: 16 } as const;
 
 const BLOCK_BYTES = 64 * KiB;
@@ -139,10 +139,10 @@ export class ChangeBuffer {
     return restOf({ from, to: blocks[low + 1]?.from ?? end, bytes: frames.bytes.subarray(0, length) }, start);
   }
 
-  /** Begins a change. The caller writes its words to the returned buffer, and calls `endChange`. */
+  /** Begins a change. The caller writes its fields to the returned buffer, and calls `endChange`. */
   beginChange(index: number, record: number, timeMs: number, db: number, size: number): FrameBuffer {
     const { frames } = this.#last;
-    const at = (this.#changeAt = frames.skip(At.words));
+    const at = (this.#changeAt = frames.skip(At.fields));
     const { view } = frames;
     view.setUint32(at + At.record, record, true);
     view.setFloat64(at + At.index, index, true);

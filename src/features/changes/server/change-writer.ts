@@ -62,7 +62,7 @@ export class ChangeWriter {
     const out = this.#out;
     const has = view.getUint32(at + At.has, true);
     const typeAt = at + view.getUint32(at + At.typeAt, true);
-    let from = at + At.words;
+    let from = at + At.fields;
     this.#writeHead(view, at);
     if ((has & Has.user) === 0) out.rawText(this.#null);
     if ((has & Has.key) === 0) {

@@ -111,8 +111,8 @@ export class ChangeRecorder implements EffectListener {
     const own = this.#own;
     if (this.buffer.openBytes >= COMMANDS_BYTES_MAX || isTooLarge(this.keyspace, key.handle))
       return this.#write(event, key, own, 0, 0);
-    for (const words of wholeKeyCommands(this.keyspace, key, { kind: 'consumer' })) {
-      own.command(words);
+    for (const args of wholeKeyCommands(this.keyspace, key, { kind: 'consumer' })) {
+      own.command(args);
       this.#write(event, key, own, 0, own.length);
       own.clear();
     }

@@ -18,11 +18,21 @@ import {
   putText,
   setContainerHead,
 } from './packed.ts';
-import { BACKSLASH, CLOSE_ARRAY, CLOSE_OBJECT, COLON, COMMA, OPEN_ARRAY, OPEN_OBJECT, QUOTE, WORDS } from './tokens.ts';
+import {
+  BACKSLASH,
+  CLOSE_ARRAY,
+  CLOSE_OBJECT,
+  COLON,
+  COMMA,
+  OPEN_ARRAY,
+  OPEN_OBJECT,
+  QUOTE,
+  LITERALS,
+} from './tokens.ts';
 
 const [MINUS, PLUS, POINT, ZERO] = [0x2d, 0x2b, 0x2e, 0x30];
 const END = -1;
-const WORD_BYTES = WORDS.map((word) => Buffer.from(word));
+const LITERAL_BYTES = LITERALS.map((literal) => Buffer.from(literal));
 const ESCAPED = new Map([...Buffer.from('"\\/bfnrt')].map((letter, i) => [letter, '"\\/\b\f\n\r\t'.charCodeAt(i)]));
 /** Most digits of a number without an exponent that is sure to be finite. */
 const FINITE_DIGITS_MAX = 308;
@@ -73,7 +83,7 @@ export class Parser {
       if (this.#next() !== END) throw this.#error('the end');
     } finally {
       // The text may lie in a large buffer of the log.
-      this.#text = WORD_BYTES[0]!;
+      this.#text = LITERAL_BYTES[0]!;
       this.#scratch.clear();
     }
   }
@@ -95,7 +105,7 @@ export class Parser {
         isAtItem = this.#next() !== (c === OPEN_ARRAY ? CLOSE_ARRAY : CLOSE_OBJECT);
       } else if (c === QUOTE) this.#string(out);
       else if (c === MINUS || isDigit(c)) this.#number(out, meter);
-      else this.#word(out);
+      else this.#literal(out);
       if (out.length > DOCUMENT_BYTES_MAX) throw new JsonError(JsonErrors.tooLarge);
       while (!isAtItem) {
         if (level === 0) return;
@@ -138,12 +148,12 @@ export class Parser {
     setContainerHead(out.bytes, object, out.length, members.size);
   }
 
-  #word(out: ByteWriter): void {
+  #literal(out: ByteWriter): void {
     const first = this.#peek(0);
     const kind = first === 0x66 ? Kind.false : first === 0x74 ? Kind.true : Kind.null;
-    const word = WORD_BYTES[kind]!;
-    for (let i = 0; i < word.length; i++) if (this.#peek(i) !== word[i]) throw this.#error('a value');
-    this.#at += word.length;
+    const literal = LITERAL_BYTES[kind]!;
+    for (let i = 0; i < literal.length; i++) if (this.#peek(i) !== literal[i]) throw this.#error('a value');
+    this.#at += literal.length;
     out.byte(kind);
   }
 

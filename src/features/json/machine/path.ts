@@ -8,7 +8,7 @@ import { ByteWriter } from '../../../base/byte-writer.ts';
 import { KiB } from '../../../base/limits.ts';
 import { JsonError } from './errors.ts';
 import { Kind, putTextHead } from './packed.ts';
-import { WORDS } from './tokens.ts';
+import { LITERALS } from './tokens.ts';
 
 export const PATH_BYTES_MAX = 64 * KiB;
 /** Deepest nesting of parentheses and filters, which are parsed and evaluated by recursion. */
@@ -164,7 +164,7 @@ class PathParser {
     if (this.#isAtQuote) return { kind: 'constant', at: this.#quoted() };
     const number = this.#match(NUMBER);
     if (number !== undefined) return { kind: 'constant', at: constant(Kind.number, number) };
-    const kind = WORDS.findIndex((word) => this.#takes(word));
+    const kind = LITERALS.findIndex((literal) => this.#takes(literal));
     if (kind < 0) throw this.#error("'@', '$' or a constant");
     return { kind: 'constant', at: constant(kind as Kind, '') };
   }
@@ -200,19 +200,19 @@ class PathParser {
     while (this.#text[this.#at] === ' ') this.#at++;
   }
 
-  #takes(word: string): boolean {
-    if (!this.#text.startsWith(word, this.#at)) return false;
-    this.#at += word.length;
+  #takes(token: string): boolean {
+    if (!this.#text.startsWith(token, this.#at)) return false;
+    this.#at += token.length;
     return true;
   }
 
-  #takesToken(word: string): boolean {
+  #takesToken(token: string): boolean {
     this.#skipSpace();
-    return this.#takes(word);
+    return this.#takes(token);
   }
 
-  #expect(word: string): void {
-    if (!this.#takesToken(word)) throw this.#error(`'${word}'`);
+  #expect(token: string): void {
+    if (!this.#takesToken(token)) throw this.#error(`'${token}'`);
   }
 
   #error(expected: string): JsonError {

@@ -5,7 +5,7 @@
 import type { ByteWriter } from '../../../base/byte-writer.ts';
 import { CONTAINER_HEAD_BYTES, countAt, DEPTH_MAX, endOf, Kind, kindAt, textAt, type Value } from './packed.ts';
 import { escapedBytes, putEscaped } from './print.ts';
-import { CLOSE_ARRAY, CLOSE_OBJECT, COLON, COMMA, OPEN_ARRAY, OPEN_OBJECT, QUOTE, WORDS } from './tokens.ts';
+import { CLOSE_ARRAY, CLOSE_OBJECT, COLON, COMMA, OPEN_ARRAY, OPEN_OBJECT, QUOTE, LITERALS } from './tokens.ts';
 
 /** Most text for one packed byte: `false,` or `\u0001`. */
 export const TEXT_BYTES_PER_BYTE = 6;
@@ -27,7 +27,7 @@ export function textBytesOf({ bytes, at: root }: Value): number {
     }
     const next = endOf(bytes, at);
     if (kind === Kind.string) length += 2 + escapedBytes(bytes, textAt(bytes, at), next);
-    else length += kind === Kind.number ? next - textAt(bytes, at) : WORDS[kind]!.length;
+    else length += kind === Kind.number ? next - textAt(bytes, at) : LITERALS[kind]!.length;
     at = next;
   }
   return length;
@@ -76,7 +76,7 @@ function firstItemAt(bytes: Uint8Array, container: number, from: number): number
 
 function printScalar(out: ByteWriter, bytes: Uint8Array, at: number, from: number, to: number): void {
   const kind = kindAt(bytes, at);
-  if (kind < Kind.number) return out.latin1(WORDS[kind]!);
+  if (kind < Kind.number) return out.latin1(LITERALS[kind]!);
   const end = endOf(bytes, at);
   if (kind === Kind.string && at >= from) out.byte(QUOTE);
   const start = Math.max(from, textAt(bytes, at));

@@ -5,7 +5,17 @@ import { JsonError } from './errors.ts';
 import type { Matches } from './matches.ts';
 import { type Meter, Ticks } from './meter.ts';
 import { CONTAINER_HEAD_BYTES, DEPTH_MAX, endOf, Kind, kindAt, textAt } from './packed.ts';
-import { BACKSLASH, CLOSE_ARRAY, CLOSE_OBJECT, COLON, COMMA, OPEN_ARRAY, OPEN_OBJECT, QUOTE, WORDS } from './tokens.ts';
+import {
+  BACKSLASH,
+  CLOSE_ARRAY,
+  CLOSE_OBJECT,
+  COLON,
+  COMMA,
+  OPEN_ARRAY,
+  OPEN_OBJECT,
+  QUOTE,
+  LITERALS,
+} from './tokens.ts';
 
 /** Longest text. The largest document fits, even if all its bytes need the longest escape. */
 export const TEXT_BYTES_MAX = 128 * MiB;
@@ -114,7 +124,7 @@ export class Printer {
         const end = endOf(bytes, at);
         if (kind === Kind.string) this.#string(bytes, textAt(bytes, at), end);
         else if (kind === Kind.number) this.#out.put(bytes, textAt(bytes, at), end);
-        else this.#out.latin1(WORDS[kind]!);
+        else this.#out.latin1(LITERALS[kind]!);
         at = end;
       }
       this.#pay();

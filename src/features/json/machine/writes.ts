@@ -4,8 +4,8 @@ import { formatDouble17 } from '../../../base/double.ts';
 import { latin1Of } from '../../../base/latin1.ts';
 import { MiB } from '../../../base/limits.ts';
 import { WIDER_SEARCH_MACHINE_VERSION } from '../../../base/machine-version.ts';
-import { eventThenDel, hasWord } from '../../../commands/effects/events.ts';
-import { asSent, byHandler, wordsOf } from '../../../commands/effects/propagation.ts';
+import { eventThenDel, hasKeyword } from '../../../commands/effects/events.ts';
+import { asSent, byHandler, argList } from '../../../commands/effects/propagation.ts';
 import { Errors, wrongArity } from '../../../commands/errors.ts';
 import { type CommandSpec, family } from '../../../commands/spec.ts';
 import { type Args, parseInteger64 } from '../../../resp/args.ts';
@@ -134,7 +134,7 @@ function setMany(call: Call): void {
   const { effects } = context;
   if (effects !== undefined)
     for (let i = 1; i < args.count; i += 3)
-      effects.add(context, ['JSON.SET', args.view(i), ...wordsOf(args, i + 1, i + 3)]);
+      effects.add(context, ['JSON.SET', args.view(i), ...argList(args, i + 1, i + 3)]);
   context.reply.ok();
 }
 
@@ -397,7 +397,7 @@ export const jsonWrites: readonly CommandSpec[] = [
       ignoresValues: namesOnlyRoots,
       laterOptions: {
         machineVersion: WIDER_SEARCH_MACHINE_VERSION,
-        find: (args) => (hasWord(args, 4, 'FPHA') ? 'FPHA' : undefined),
+        find: (args) => (hasKeyword(args, 4, 'FPHA') ? 'FPHA' : undefined),
       },
     },
     summary: 'Sets the values at a path, or the whole document',

@@ -21,7 +21,7 @@ import { FAILED, type Outcome } from './outcome.ts';
 import {
   type Answer,
   DISCOVERY_KEY,
-  flushWords,
+  flushArgs,
   inTurn,
   KEY_BYTES_MAX,
   LOGIN_BYTES_MAX,
@@ -30,8 +30,8 @@ import {
   QUIT,
   type Request,
   type RequestHost,
-  statsWords,
-  storeWords,
+  statsArgs,
+  storeArgs,
   tooLarge,
 } from './request.ts';
 
@@ -122,7 +122,7 @@ const get = (returnsKey: boolean): Operation => ({
   request: (packet, host) => {
     const key = returnsKey ? packet.key : '';
     if (packet.key === DISCOVERY_KEY) return discovered(packet.header, key, host);
-    return { kind: 'get', words: ['MEMCACHED', 'READ', packet.key, 'v', 'c'], answer: got(packet, key) };
+    return { kind: 'get', args: ['MEMCACHED', 'READ', packet.key, 'v', 'c'], answer: got(packet, key) };
   },
 });
 
@@ -131,7 +131,7 @@ const touch = (options: readonly string[], returnsKey: boolean): Operation => ({
   extras: [4],
   request: (packet) => ({
     kind: 'touch',
-    words: ['MEMCACHED', 'FETCH', packet.key, `T${packet.extras.readUInt32BE(0)}`, ...options],
+    args: ['MEMCACHED', 'FETCH', packet.key, `T${packet.extras.readUInt32BE(0)}`, ...options],
     answer: got(packet, returnsKey ? packet.key : ''),
   }),
 });
@@ -143,8 +143,8 @@ const store = (given: string, notStored: Failure): Operation => ({
   request: (packet) => {
     const { header, extras, key, value } = packet;
     const mode = header.cas === 0n ? given : 'C';
-    const words = storeWords(key, value, mode, extras.readUInt32BE(0), extras.readUInt32BE(4), header.cas);
-    return { kind: mode === 'C' ? 'cas' : 'set', words, answer: changed(packet, notStored) };
+    const args = storeArgs(key, value, mode, extras.readUInt32BE(0), extras.readUInt32BE(4), header.cas);
+    return { kind: mode === 'C' ? 'cas' : 'set', args, answer: changed(packet, notStored) };
   },
 });
 
@@ -153,7 +153,7 @@ const extend = (mode: string): Operation => ({
   valueMax: ITEM_BYTES_MAX,
   request: (packet) => ({
     kind: 'set',
-    words: storeWords(packet.key, packet.value, mode, 0, 0, packet.header.cas),
+    args: storeArgs(packet.key, packet.value, mode, 0, 0, packet.header.cas),
     answer: changed(packet),
   }),
 });
@@ -169,11 +169,11 @@ const count = (kind: 'incr' | 'decr'): Operation => ({
   extras: [20],
   request: (packet) => {
     const { header, extras, key } = packet;
-    const words = ['MEMCACHED', 'COUNT', key, kind === 'incr' ? 'MI' : 'MD', `D${extras.readBigUInt64BE(0)}`];
+    const args = ['MEMCACHED', 'COUNT', key, kind === 'incr' ? 'MI' : 'MD', `D${extras.readBigUInt64BE(0)}`];
     const exptime = extras.readUInt32BE(16);
-    if (exptime !== NOT_CREATED) words.push(`N${exptime}`, `J${extras.readBigUInt64BE(8)}`);
-    if (header.cas !== 0n) words.push(`C${header.cas}`);
-    return { kind, words, answer: changed(packet, Failures.notStored, counterOf) };
+    if (exptime !== NOT_CREATED) args.push(`N${exptime}`, `J${extras.readBigUInt64BE(8)}`);
+    if (header.cas !== 0n) args.push(`C${header.cas}`);
+    return { kind, args, answer: changed(packet, Failures.notStored, counterOf) };
   },
 });
 
@@ -181,8 +181,8 @@ const remove: Operation = {
   ...OF_KEY,
   request: (packet) => {
     const { cas } = packet.header;
-    const words = ['MEMCACHED', 'REMOVE', packet.key, ...(cas === 0n ? [] : [`C${cas}`])];
-    return { kind: 'delete', words, answer: changed(packet) };
+    const args = ['MEMCACHED', 'REMOVE', packet.key, ...(cas === 0n ? [] : [`C${cas}`])];
+    return { kind: 'delete', args, answer: changed(packet) };
   },
 };
 
@@ -191,7 +191,7 @@ const flush: Operation = {
   extras: [0, 4],
   request: (packet, host) => {
     const exptime = packet.extras.length === 0 ? 0 : packet.extras.readUInt32BE(0);
-    return { kind: 'flush', words: flushWords(exptime, host), answer: changed(packet) };
+    return { kind: 'flush', args: flushArgs(exptime, host), answer: changed(packet) };
   },
 };
 
@@ -216,7 +216,7 @@ const stats: Operation = {
       if (status === FAILED) return respondFailure(output, header, failureOf(error));
       for (const [key, value] of fields()) respond(output, header, { key, value: String(value) });
       respond(output, header, {});
-    }, statsWords(group));
+    }, statsArgs(group));
   },
 };
 
@@ -238,8 +238,8 @@ const logIn: Operation = {
     const user = value.indexOf(0) + 1;
     const password = value.indexOf(0, user) + 1;
     if (key !== 'PLAIN' || password === 0) return inTurn(fails(header, Failures.auth));
-    const words = ['AUTH', value.subarray(user, password - 1), value.subarray(password)];
-    return { kind: 'auth', words, answer: changed(packet, Failures.auth, AUTHENTICATED) };
+    const args = ['AUTH', value.subarray(user, password - 1), value.subarray(password)];
+    return { kind: 'auth', args, answer: changed(packet, Failures.auth, AUTHENTICATED) };
   },
 };
 

@@ -6,7 +6,7 @@ import { Status } from '../machine/outcomes.ts';
 import { FAILED } from './outcome.ts';
 import {
   type Answer,
-  flushWords,
+  flushArgs,
   inTurn,
   KEY_BYTES_MAX,
   LOGIN_BYTES_MAX,
@@ -14,8 +14,8 @@ import {
   QUIT,
   type Request,
   type RequestHost,
-  statsWords,
-  storeWords,
+  statsArgs,
+  storeArgs,
   tooLarge,
 } from './request.ts';
 import {
@@ -53,7 +53,7 @@ const STORE_MODES: ReadonlyMap<string, string> = new Map([
   ['cas', 'C'],
 ]);
 
-/** Returns an answer with this word for success. The other statuses are memcached's own words. */
+/** Returns an answer with this text for success. The other statuses have memcached's own texts. */
 const statusLine = (success: string): Answer =>
   unlessFailed(({ status }, output) => output.rawText(`${status === Status.ok ? success : status}\r\n`));
 
@@ -98,7 +98,7 @@ function store(tokens: Tokens, mode: string): Parsed {
     finish: (value) =>
       value === undefined
         ? refuse(tokens, BAD_CHUNK)
-        : { kind, words: storeWords(key, value, mode, flags, exptime, cas), answer: orSilence(tokens, stored) },
+        : { kind, args: storeArgs(key, value, mode, flags, exptime, cas), answer: orSilence(tokens, stored) },
   };
 }
 
@@ -107,8 +107,8 @@ function count(tokens: Tokens, kind: 'incr' | 'decr'): Request {
   if (tokens[1]!.length > KEY_BYTES_MAX) return refuse(tokens, BAD_FORMAT);
   const delta = parseUnsigned(tokens[2]!);
   if (delta === undefined) return refuse(tokens, 'CLIENT_ERROR invalid numeric delta argument');
-  const words = ['MEMCACHED', 'COUNT', tokens[1]!, kind === 'incr' ? 'MI' : 'MD', `D${delta}`];
-  return { kind, words, answer: orSilence(tokens, counted) };
+  const args = ['MEMCACHED', 'COUNT', tokens[1]!, kind === 'incr' ? 'MI' : 'MD', `D${delta}`];
+  return { kind, args, answer: orSilence(tokens, counted) };
 }
 
 function touch(tokens: Tokens): Request {
@@ -116,8 +116,8 @@ function touch(tokens: Tokens): Request {
   if (tokens[1]!.length > KEY_BYTES_MAX) return refuse(tokens, BAD_FORMAT);
   const exptime = parseExptime(tokens[2]!);
   if (exptime === undefined) return refuse(tokens, BAD_EXPTIME);
-  const words = ['MEMCACHED', 'FETCH', tokens[1]!, `T${exptime}`];
-  return { kind: 'touch', words, answer: orSilence(tokens, touched) };
+  const args = ['MEMCACHED', 'FETCH', tokens[1]!, `T${exptime}`];
+  return { kind: 'touch', args, answer: orSilence(tokens, touched) };
 }
 
 function remove(tokens: Tokens): Request {
@@ -127,14 +127,14 @@ function remove(tokens: Tokens): Request {
   if (!['', '0', 'noreply', '0 noreply'].includes(options.join(' ')))
     return refuse(options, `${BAD_FORMAT}.  Usage: delete <key> [noreply]`);
   if (tokens[1]!.length > KEY_BYTES_MAX) return refuse(options, BAD_FORMAT);
-  return { kind: 'delete', words: ['MEMCACHED', 'REMOVE', tokens[1]!], answer: orSilence(options, deleted) };
+  return { kind: 'delete', args: ['MEMCACHED', 'REMOVE', tokens[1]!], answer: orSilence(options, deleted) };
 }
 
 function flush(tokens: Tokens, host: RequestHost): Request {
   if (tokens.length > 3) return says(ERROR);
   const exptime = tokens.length === (isSilent(tokens) ? 2 : 1) ? 0 : parseExptime(tokens[1]!);
   if (exptime === undefined) return refuse(tokens, BAD_EXPTIME);
-  return { kind: 'flush', words: flushWords(exptime, host), answer: orSilence(tokens, flushed) };
+  return { kind: 'flush', args: flushArgs(exptime, host), answer: orSilence(tokens, flushed) };
 }
 
 function stats(group: string, host: RequestHost): Request {
@@ -144,7 +144,7 @@ function stats(group: string, host: RequestHost): Request {
     for (const [name, value] of fields()) output.rawText(`STAT ${name} ${value}\r\n`);
     output.rawText(group === 'reset' ? 'RESET\r\n' : 'END\r\n');
   });
-  return inTurn(answer, statsWords(group));
+  return inTurn(answer, statsArgs(group));
 }
 
 /** Returns the request for auto discovery, whose reply begins with `head`. */
@@ -207,8 +207,8 @@ export function parseLogin(tokens: Tokens, { noUsersError }: RequestHost): Parse
 }
 
 function logIn(tokens: Tokens, value: Uint8Array, space: number): Request {
-  const words = ['AUTH', value.subarray(0, space), value.subarray(space + 1)];
-  return { kind: 'auth', words, answer: orSilence(tokens, loggedIn) };
+  const args = ['AUTH', value.subarray(0, space), value.subarray(space + 1)];
+  return { kind: 'auth', args, answer: orSilence(tokens, loggedIn) };
 }
 
 /**

@@ -108,12 +108,12 @@ export class MemcachedConnection implements CommandSource, ReplySocket, RequestH
     this.#giveUser();
     const request = this.#protocol.next();
     if (request === undefined) return 'incomplete';
-    const { kind, words, answer } = request;
+    const { kind, args: command, answer } = request;
     const missing = this.#port.refusal;
     const refusal = kind === 'none' || kind === 'auth' ? undefined : (missing ?? this.#userRefusal);
     if (missing === undefined) this.#session.db = this.#server.options.config.values['memcached-database'];
-    if (words === QUIT) this.#state = 'quit';
-    this.commandEnd = frameInto(args, refusal === undefined ? words : NOOP);
+    if (command === QUIT) this.#state = 'quit';
+    this.commandEnd = frameInto(args, refusal === undefined ? command : NOOP);
     const unanswered = { kind, answer, refusal, next: undefined };
     if (this.#newest === undefined) this.#oldest = unanswered;
     else this.#newest.next = unanswered;

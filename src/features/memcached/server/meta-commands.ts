@@ -13,7 +13,7 @@ import {
   type Output,
   type Request,
   type RequestHost,
-  storeWords,
+  storeArgs,
   tooLarge,
 } from './request.ts';
 import {
@@ -31,7 +31,7 @@ import {
 
 type Tokens = readonly string[];
 
-/** Most words of a line. */
+/** Most tokens of a line. */
 const TOKENS_MAX = 19;
 const TOO_MANY_FLAGS = 'CLIENT_ERROR options flags too long';
 const BAD_FLAG = 'CLIENT_ERROR invalid or duplicate flag';
@@ -106,15 +106,15 @@ function count(tokens: Tokens): Request {
   const kind = ['', 'I', '+'].includes(flags.mode) ? 'incr' : ['D', '-'].includes(flags.mode) ? 'decr' : undefined;
   if (kind === undefined) return says('CLIENT_ERROR invalid mode for ma M token');
   if (flags.lateError !== undefined) return says(flags.lateError);
-  const words = ['MEMCACHED', 'COUNT', flags.key, kind === 'incr' ? 'MI' : 'MD', ...flags.options('DJCNTt')];
-  return { kind, words, answer: counted(flags) };
+  const args = ['MEMCACHED', 'COUNT', flags.key, kind === 'incr' ? 'MI' : 'MD', ...flags.options('DJCNTt')];
+  return { kind, args, answer: counted(flags) };
 }
 
 function examine(tokens: Tokens): Request {
   if (keyError(tokens) !== undefined) return says(BAD_FORMAT);
   const flags = new MetaFlags(tokens.slice(0, tokens[2] === 'b' ? 3 : 2), 2);
   if (flags.error !== undefined) return says(BAD_FORMAT);
-  return { kind: 'get', words: ['MEMCACHED', 'READ', flags.key, 'c', 'l', 'u'], answer: examined(flags) };
+  return { kind: 'get', args: ['MEMCACHED', 'READ', flags.key, 'c', 'l', 'u'], answer: examined(flags) };
 }
 
 export class MetaCommands {
@@ -153,13 +153,13 @@ export class MetaCommands {
     const flags = new MetaFlags(tokens, 2);
     const error = flags.error ?? flags.lateError;
     if (error !== undefined) return says(error);
-    const words = ['MEMCACHED', 'READ', flags.key];
-    for (const letter of 'vclu') if (flags.has(letter)) words.push(letter);
+    const args = ['MEMCACHED', 'READ', flags.key];
+    for (const letter of 'vclu') if (flags.has(letter)) args.push(letter);
     if (this.#mayChange(flags)) {
-      words[1] = flags.has('N') ? 'VIVIFY' : 'FETCH';
-      words.push('W', ...flags.options('NRTt')); // at most 4: each flag comes once
+      args[1] = flags.has('N') ? 'VIVIFY' : 'FETCH';
+      args.push('W', ...flags.options('NRTt')); // at most 4: each flag comes once
     }
-    return { kind: flags.has('T') ? 'touch' : 'get', words, answer: got(flags) };
+    return { kind: flags.has('T') ? 'touch' : 'get', args, answer: got(flags) };
   }
 
   #mayChange(flags: MetaFlags): boolean {
@@ -188,17 +188,17 @@ export class MetaCommands {
   #store(flags: MetaFlags, value: Uint8Array): Request {
     const given = flags.mode === '' ? 'S' : flags.mode;
     const mode = flags.cas !== undefined && (given === 'S' || given === 'R') ? 'C' : given;
-    const words = storeWords(flags.key, value, mode, flags.flags, flags.exptime, flags.cas ?? 0n);
-    if (flags.has('I')) words.push('I');
-    return { kind: mode === 'C' ? 'cas' : 'set', words, answer: this.#noting(flags, changed(flags, 'c')) };
+    const args = storeArgs(flags.key, value, mode, flags.flags, flags.exptime, flags.cas ?? 0n);
+    if (flags.has('I')) args.push('I');
+    return { kind: mode === 'C' ? 'cas' : 'set', args, answer: this.#noting(flags, changed(flags, 'c')) };
   }
 
   #delete(tokens: Tokens): Request {
     const flags = flagsOfChange(tokens);
     if (typeof flags === 'string') return says(flags);
     if (flags.lateError !== undefined) return says(flags.lateError);
-    const words = ['MEMCACHED', 'REMOVE', flags.key, ...flags.options('CT'), ...(flags.has('I') ? ['I'] : [])];
-    return { kind: 'delete', words, answer: this.#noting(flags, changed(flags, '')) };
+    const args = ['MEMCACHED', 'REMOVE', flags.key, ...flags.options('CT'), ...(flags.has('I') ? ['I'] : [])];
+    return { kind: 'delete', args, answer: this.#noting(flags, changed(flags, '')) };
   }
 
   /** Counts a command with the flag I until it is answered: this node's copy does not show its effect before. */

@@ -14,7 +14,7 @@ export const LOGIN_BYTES_MAX = 16 * KiB;
 /** Key by which older clients of ElastiCache ask for the nodes. */
 export const DISCOVERY_KEY = 'AmazonElastiCache:cluster';
 
-export type Words = ReadonlyArray<string | Uint8Array>;
+export type ArgList = ReadonlyArray<string | Uint8Array>;
 export type Fields = ReadonlyArray<readonly [string, string | number]>;
 
 export interface Output {
@@ -31,7 +31,7 @@ export type RequestKind = 'get' | 'touch' | 'set' | 'cas' | 'incr' | 'decr' | 'd
 export interface Request {
   readonly kind: RequestKind;
   /** Command; text is latin1. */
-  readonly words: Words;
+  readonly args: ArgList;
   readonly answer: Answer;
 }
 
@@ -67,23 +67,23 @@ export interface RequestHost {
   nodes(): string;
 }
 
-export const NOOP: Words = ['MEMCACHED', 'NOOP'];
-export const QUIT: Words = ['QUIT'];
+export const NOOP: ArgList = ['MEMCACHED', 'NOOP'];
+export const QUIT: ArgList = ['QUIT'];
 
 /** Returns a request whose answer needs no command. It still takes its turn among the replies. */
-export const inTurn = (answer: Answer, words: Words = NOOP): Request => ({ kind: 'none', words, answer });
+export const inTurn = (answer: Answer, args: ArgList = NOOP): Request => ({ kind: 'none', args, answer });
 
 /** Returns the command that checks the right to a group of `stats`. */
-export const statsWords = (group: string): Words => ['MEMCACHED', group === 'reset' ? 'RESETSTAT' : 'STATS'];
+export const statsArgs = (group: string): ArgList => ['MEMCACHED', group === 'reset' ? 'RESETSTAT' : 'STATS'];
 
 /** Returns the command for `flush_all`. */
-export function flushWords(exptime: number, host: RequestHost): Words {
+export function flushArgs(exptime: number, host: RequestHost): ArgList {
   const isNow = exptime <= 0 || (exptime > RELATIVE_SECONDS_MAX && exptime * 1000 <= host.wallMs());
   return isNow ? ['FLUSHDB'] : ['MEMCACHED', 'FLUSH', String(exptime)];
 }
 
 /** Returns the command that stores a value. Options that have their default are left out of the log. */
-export function storeWords(
+export function storeArgs(
   key: string,
   value: Uint8Array,
   mode: string,
@@ -91,15 +91,15 @@ export function storeWords(
   exptime: number,
   cas: bigint,
 ): Array<string | Uint8Array> {
-  const words = ['MEMCACHED', 'STORE', key, value];
-  if (mode !== 'S') words.push(`M${mode}`);
-  if (flags !== 0) words.push(`F${flags}`);
-  if (exptime !== 0) words.push(`T${exptime}`);
-  if (cas !== 0n) words.push(`C${cas}`);
-  return words;
+  const args = ['MEMCACHED', 'STORE', key, value];
+  if (mode !== 'S') args.push(`M${mode}`);
+  if (flags !== 0) args.push(`F${flags}`);
+  if (exptime !== 0) args.push(`T${exptime}`);
+  if (cas !== 0n) args.push(`C${cas}`);
+  return args;
 }
 
 /** Returns the request for a value that is too large. A plain set deletes the old value, which is outdated now. */
 export function tooLarge(key: string, deletes: boolean, answer: Answer): Request {
-  return deletes ? { kind: 'delete', words: ['MEMCACHED', 'REMOVE', key], answer } : inTurn(answer);
+  return deletes ? { kind: 'delete', args: ['MEMCACHED', 'REMOVE', key], answer } : inTurn(answer);
 }

@@ -64,13 +64,13 @@ const retrieved =
     if (isLast) output.rawText('END\r\n');
   };
 
-function wordStart(bytes: Uint8Array, from: number, end: number): number {
+function tokenStart(bytes: Uint8Array, from: number, end: number): number {
   let at = from;
   while (at < end && bytes[at] === SPACE) at++;
   return at;
 }
 
-function wordEnd(bytes: Uint8Array, from: number, end: number): number {
+function tokenEnd(bytes: Uint8Array, from: number, end: number): number {
   let at = from;
   while (at < end && bytes[at] !== SPACE) at++;
   return at;
@@ -115,8 +115,8 @@ export class TextProtocol implements Protocol {
 
   #mayBeLong(length: number): boolean {
     const { bytes, at } = this.#input;
-    const start = wordStart(bytes, at, at + NAME_WITHIN_BYTES);
-    const name = bytes.toString('latin1', start, wordEnd(bytes, start, start + NAME_WITHIN_BYTES));
+    const start = tokenStart(bytes, at, at + NAME_WITHIN_BYTES);
+    const name = bytes.toString('latin1', start, tokenEnd(bytes, start, start + NAME_WITHIN_BYTES));
     return length <= RETRIEVAL_BYTES_MAX && this.#host.isLoggedIn && isRetrieval(name);
   }
 
@@ -126,10 +126,10 @@ export class TextProtocol implements Protocol {
     const { bytes } = input;
     const { isLoggedIn } = this.#host;
     const tokens: string[] = [];
-    for (let start = wordStart(bytes, input.at, end); start < end;) {
-      const stop = wordEnd(bytes, start, end);
+    for (let start = tokenStart(bytes, input.at, end); start < end;) {
+      const stop = tokenEnd(bytes, start, end);
       tokens.push(bytes.toString('latin1', start, stop));
-      start = wordStart(bytes, stop, end);
+      start = tokenStart(bytes, stop, end);
       if (tokens.length === 1 && isLoggedIn && isRetrieval(tokens[0]!))
         return this.#retrieve(tokens[0]!, start, end, next);
     }
@@ -137,7 +137,7 @@ export class TextProtocol implements Protocol {
     const parsed = isLoggedIn
       ? (this.#meta.parse(tokens) ?? parseClassic(tokens, this.#host))
       : parseLogin(tokens, this.#host);
-    if ('words' in parsed) return parsed;
+    if ('args' in parsed) return parsed;
     if ('finish' in parsed) {
       const mayBeLogin = this.#mayLogIn && isLoggedIn && tokens[0] === 'set' && !this.#host.hasChosenUser;
       return this.#block(mayBeLogin ? this.#orLogin(tokens, parsed) : parsed);
@@ -177,16 +177,16 @@ export class TextProtocol implements Protocol {
     let first = start;
     let touch: string | undefined;
     if (name === 'gat' || name === 'gats') {
-      const stop = wordEnd(bytes, start, end);
+      const stop = tokenEnd(bytes, start, end);
       const exptime = stop - start > KEY_BYTES_MAX ? undefined : parseExptime(bytes.toString('latin1', start, stop));
       if (exptime === undefined) return says(BAD_EXPTIME);
       touch = `T${exptime}`;
-      first = wordStart(bytes, stop, end);
+      first = tokenStart(bytes, stop, end);
       if (first === end) return says('END');
     }
     let last = first;
-    for (let at = first; at < end; at = wordStart(bytes, last, end)) {
-      last = wordEnd(bytes, at, end);
+    for (let at = first; at < end; at = tokenStart(bytes, last, end)) {
+      last = tokenEnd(bytes, at, end);
       if (last - at > KEY_BYTES_MAX) return says(BAD_FORMAT);
     }
     if (
@@ -204,15 +204,15 @@ export class TextProtocol implements Protocol {
     const input = this.#input;
     const { bytes, at } = input;
     const end = at + retrieval.keyBytes;
-    const stop = wordEnd(bytes, at, end);
+    const stop = tokenEnd(bytes, at, end);
     const key = bytes.toString('latin1', at, stop);
     const isLast = stop === end;
-    input.at = isLast ? end + retrieval.tailBytes : wordStart(bytes, stop, end);
+    input.at = isLast ? end + retrieval.tailBytes : tokenStart(bytes, stop, end);
     retrieval.keyBytes = end - input.at;
     this.#retrieval = isLast ? undefined : retrieval;
     const { touch } = retrieval;
-    const words = touch === undefined ? ['MEMCACHED', 'READ', key, 'v'] : ['MEMCACHED', 'FETCH', key, 'v', touch];
-    if (retrieval.wantsCas) words.push('c');
-    return { kind: touch === undefined ? 'get' : 'touch', words, answer: retrieved(retrieval, key, isLast) };
+    const args = touch === undefined ? ['MEMCACHED', 'READ', key, 'v'] : ['MEMCACHED', 'FETCH', key, 'v', touch];
+    if (retrieval.wantsCas) args.push('c');
+    return { kind: touch === undefined ? 'get' : 'touch', args, answer: retrieved(retrieval, key, isLast) };
   }
 }

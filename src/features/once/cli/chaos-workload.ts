@@ -29,7 +29,7 @@ export class Once implements Workload {
 
   async act(client: Caller, random: Prng): Promise<void> {
     const id = this.#open.shift() ?? this.#nextId(random);
-    const outcome = await ask(this.#notes, this.name, client, ...increment(id)); // at most 6: the words of the command
+    const outcome = await ask(this.#notes, this.name, client, ...increment(id)); // at most 6: the arguments of the command
     if (outcome?.kind === 'answered') this.#answered(id, outcome);
     else if (outcome?.kind !== 'wrong') this.#open.push(id);
   }
@@ -56,7 +56,7 @@ export class Once implements Workload {
   }
 
   async finish(client: Caller): Promise<void> {
-    for (const id of this.#open) this.#answered(id, await insist(this.#notes, this.name, client, ...increment(id))); // at most 6: the words of the command
+    for (const id of this.#open) this.#answered(id, await insist(this.#notes, this.name, client, ...increment(id))); // at most 6: the arguments of the command
     const count = Number((await insist(this.#notes, this.name, client, 'GET', KEY)).reply);
     if (count !== this.#ids.length) this.#violated(`the counter is ${count} after ${this.#ids.length} ids`);
   }

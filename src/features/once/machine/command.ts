@@ -1,5 +1,5 @@
 // HOLDFAST ONCE <id> <command>: its declaration, the form of an id, and the commands that it takes. The session removes
-// the first three words and puts the id into the record's envelope, so everything else sees only the inner command.
+// the first three arguments and puts the id into the record's envelope, so everything else sees only the inner command.
 // src/features/once/machine/records.ts applies such records.
 //
 // What must hold: every node makes the reply, so a command is taken only if its reply follows from machine state and
@@ -9,8 +9,8 @@ import { repliesAlikeEverywhere } from '../../../commands/scripting/callable.ts'
 import { family, type CommandSpec } from '../../../commands/spec.ts';
 import { type Args, parseSafeInteger } from '../../../resp/args.ts';
 
-/** Number of words before the inner command. */
-const WORDS = 3;
+/** Number of arguments before the inner command. */
+const PREFIX_ARGS = 3;
 const DASH = 0x2d;
 
 const INVALID_ID = `ERR an id is <Unix time in ms>-<anything>, with at most ${ONCE_ID_BYTES_MAX} bytes`;
@@ -24,7 +24,7 @@ export const ONCE_HELP = [
 
 export const onceCommand: CommandSpec = family({ group: 'holdfast' })('once', {
   usage: 'id command [arg...]',
-  arity: -(WORDS + 1),
+  arity: -(PREFIX_ARGS + 1),
   insideExec: 'now',
   // Cluster clients ask COMMAND GETKEYS for commands with movable keys.
   flags: ['noscript', 'movablekeys'],
@@ -34,7 +34,7 @@ export const onceCommand: CommandSpec = family({ group: 'holdfast' })('once', {
   summary: 'Runs a write once, however often it is sent with this id',
   complexity: 'Depends on the command',
   wraps: {
-    words: WORDS,
+    argCount: PREFIX_ARGS,
     inMultiError: ONCE_IN_MULTI,
     idError: (bytes, start, end) => (Number.isNaN(idTimeMs(bytes, start, end)) ? INVALID_ID : undefined),
     innerError: (spec, fullName, args, isQueued) => {

@@ -7,15 +7,15 @@ import { type Documents, type Fields, fieldsOfJson, fieldsOfPairs } from './scan
 type Group = ReadonlyMap<string, Fields>;
 
 /** Returns whether a search may have got this reply while the group had these documents. */
-export type Fits = (words: readonly string[], reply: Answer, documents: Documents) => boolean;
+export type Fits = (args: readonly string[], reply: Answer, documents: Documents) => boolean;
 
 function written(group: Group, call: KeyCall): Group {
-  const [name, key = '', argument = '', json = ''] = call.words;
+  const [name, key = '', argument = '', json = ''] = call.args;
   const after = new Map(group);
   const fields = group.get(key);
   switch (name) {
     case 'HSET':
-      return after.set(key, { ...fields, ...fieldsOfPairs(call.words.slice(2)) });
+      return after.set(key, { ...fields, ...fieldsOfPairs(call.args.slice(2)) });
     case 'JSON.MERGE':
       return after.set(key, { ...fields, ...fieldsOfJson(json) });
     case 'JSON.SET':
@@ -41,6 +41,6 @@ export const groupModel = (fits: Fits): Model<KeyCall, Group> => ({
     String([...group].map(([key, fields]) => JSON.stringify([key, Object.entries(fields).sort()])).sort()),
   step(group, call) {
     if (!isRead(call)) return { state: written(group, call) };
-    return call.reply === undefined || fits(call.words, call.reply, group) ? { state: group } : undefined;
+    return call.reply === undefined || fits(call.args, call.reply, group) ? { state: group } : undefined;
   },
 });

@@ -30,7 +30,7 @@ import {
   scan,
   tagged,
   updateOf,
-  wordsOf,
+  searchArgs,
 } from './scan.ts';
 
 const NAME = 'search';
@@ -54,8 +54,8 @@ const indexOf = (format: Format, isSecond: boolean): string =>
 const excusing = (client: Caller, ...kinds: readonly ErrorKind[]): Caller => ({
   id: client.id,
   onOneConnection: (calls) => client.onOneConnection(calls),
-  async call(...words) {
-    const outcome = await client.call(...words); // at most 64: the longest is FT.CREATE
+  async call(...args) {
+    const outcome = await client.call(...args); // at most 64: the longest is FT.CREATE
     const isExcused = outcome?.kind === 'wrong' && kinds.some((isOfKind) => isOfKind(outcome.error!));
     return isExcused ? { ...outcome, kind: 'refused' } : outcome;
   },
@@ -73,12 +73,12 @@ export class Searches implements Workload {
   readonly #notes: Notes;
   readonly #groups: Workload;
   readonly #fixed: Record<Format, Array<readonly [string, Fields]>> = { HASH: [], JSON: [] };
-  /** Searches by their words, which the model then need not parse. */
+  /** Searches by their arguments, which the model then need not parse. */
   readonly #asked = new WeakMap<readonly string[], Asked>();
 
   constructor(notes: Notes) {
     this.#notes = notes;
-    const model = groupModel((words, reply, group) => this.#fits(words, reply, group));
+    const model = groupModel((args, reply, group) => this.#fits(args, reply, group));
     this.#groups = new KeyWorkload(
       { name: NAME, model: () => model, act: (_notes, client, key, random) => this.#actOn(client, key, random) },
       notes,
@@ -126,15 +126,15 @@ export class Searches implements Workload {
     if (random.chance(0.4)) return this.#search(client, format, group, random);
     const [key, other] = [0, 1].map(() => `${PREFIX}{${group}}:${random.below(GROUP_KEYS)}`) as [string, string];
     const whole = { ...anyFields(random, 0.9), group };
-    const words = random.pick([
+    const args = random.pick([
       updateOf(format, key, whole),
       format === 'JSON' ? ['JSON.SET', key, '$', jsonOf(whole)] : updateOf(format, key, whole),
       updateOf(format, key, { ...anyFields(random, 0), group }),
       removalOf(format, key, random.pick(FIELD_NAMES)),
       random.chance(0.5) ? ['DEL', key] : ['RENAME', key, other],
     ]);
-    const outcome = await ask(this.#notes, NAME, client, ...words); // at most 12: five fields
-    return outcome && { words, outcome };
+    const outcome = await ask(this.#notes, NAME, client, ...args); // at most 12: five fields
+    return outcome && { args, outcome };
   }
 
   async #search(client: Caller, format: Format, group: string, random: Prng): Promise<Done | undefined> {
@@ -142,17 +142,17 @@ export class Searches implements Workload {
     const groups = tagged('group', isFew ? [group] : [group, FIXED.group]);
     const query = anyQuery(random, random.chance(0.3) ? groups : both(groups, anyFilter(random)), isFew);
     const index = indexOf(format, isSecond);
-    const words = ['FT.SEARCH', index, ...wordsOf(query)];
+    const args = ['FT.SEARCH', index, ...searchArgs(query)];
     const matches = matchesOf(query, this.#fixed[format]);
     const fixed = matches.slice(0, query.offset + query.count).map(({ key, fields }) => [key, fields] as const);
-    this.#asked.set(words, { query, fixed, omitted: matches.length - fixed.length });
-    const outcome = await ask(this.#notes, NAME, isSecond ? excusing(client, lacksIndex) : client, ...words); // at most 32: one query
+    this.#asked.set(args, { query, fixed, omitted: matches.length - fixed.length });
+    const outcome = await ask(this.#notes, NAME, isSecond ? excusing(client, lacksIndex) : client, ...args); // at most 32: one query
     if (isSecond && lacksIndex(outcome?.error ?? '')) await this.#create(client, index, format);
-    return outcome && { words, outcome };
+    return outcome && { args, outcome };
   }
 
-  #fits(words: readonly string[], reply: Answer, group: Documents): boolean {
-    const { query, fixed, omitted } = this.#asked.get(words)!;
+  #fits(args: readonly string[], reply: Answer, group: Documents): boolean {
+    const { query, fixed, omitted } = this.#asked.get(args)!;
     return isSamePage(pageOf(query, reply), scan(query, [...fixed, ...group], omitted));
   }
 }

@@ -30,7 +30,7 @@ export interface Page {
 export const FORMATS: readonly Format[] = ['HASH', 'JSON'];
 export const FIELD_NAMES = ['tag', 'n', 'text', 'v'] as const;
 const TAGS = ['red', 'green', 'blue'];
-const WORDS = ['apple', 'apricot', 'berry', 'cherry', 'melon'];
+const TERMS = ['apple', 'apricot', 'berry', 'cherry', 'melon'];
 const NUMBERS = 100;
 /** The bytes of these floats are ASCII, so a vector can be sent as text. Their distances are exact. */
 const COORDINATES = [0, 2, 3, 8, 9, 10, 11, 12, 13, 14, 15];
@@ -55,8 +55,8 @@ export function anyFields(random: Prng, chance: number): Fields {
   const all = {
     tag: random.pick(TAGS),
     n: String(random.below(NUMBERS)),
-    // The rare word makes terms come and go.
-    text: `${random.pick(WORDS)} ${random.pick(WORDS)} ${random.pick(WORDS)}${random.below(NUMBERS)}`,
+    // The rare token makes terms come and go.
+    text: `${random.pick(TERMS)} ${random.pick(TERMS)} ${random.pick(TERMS)}${random.below(NUMBERS)}`,
     v: anyVector(random),
   };
   const certain = random.pick(FIELD_NAMES);
@@ -113,20 +113,20 @@ export const both = (a: Filter, b: Filter): Filter => ({
 });
 
 function anyCondition(random: Prng): Filter {
-  const [low, word] = [random.below(NUMBERS), random.pick(WORDS)];
-  const [high, prefix] = [low + random.below(NUMBERS), word.slice(0, 2)];
-  const [next, rare] = [random.pick(WORDS), `${random.pick(WORDS)}${low}`];
-  const wordsOf = ({ text = '' }: Fields): string[] => text.split(' ');
+  const [low, term] = [random.below(NUMBERS), random.pick(TERMS)];
+  const [high, prefix] = [low + random.below(NUMBERS), term.slice(0, 2)];
+  const [next, rare] = [random.pick(TERMS), `${random.pick(TERMS)}${low}`];
+  const termsOf = ({ text = '' }: Fields): string[] => text.split(' ');
   return random.pick<Filter>([
     tagged('tag', [random.pick(TAGS), random.pick(TAGS)]),
     { text: `@n:[${low} ${high}]`, matches: ({ n }) => Number(n) >= low && Number(n) <= high },
-    { text: `@text:${word}`, matches: (fields) => wordsOf(fields).includes(word) },
+    { text: `@text:${term}`, matches: (fields) => termsOf(fields).includes(term) },
     {
-      text: `@text:(${word}|${next}|${rare})`,
-      matches: (fields) => wordsOf(fields).some((each) => [word, next, rare].includes(each)),
+      text: `@text:(${term}|${next}|${rare})`,
+      matches: (fields) => termsOf(fields).some((each) => [term, next, rare].includes(each)),
     },
-    { text: `@text:"${word} ${next}"`, matches: ({ text }) => ` ${text} `.includes(` ${word} ${next} `) },
-    { text: `@text:${prefix}*`, matches: (fields) => wordsOf(fields).some((each) => each.startsWith(prefix)) },
+    { text: `@text:"${term} ${next}"`, matches: ({ text }) => ` ${text} `.includes(` ${term} ${next} `) },
+    { text: `@text:${prefix}*`, matches: (fields) => termsOf(fields).some((each) => each.startsWith(prefix)) },
   ]);
 }
 
@@ -148,8 +148,8 @@ export function anyQuery(random: Prng, filter: Filter, isFew: boolean): Query {
   return { filter, order: random.pick(['ASC', 'DESC'] as const), offset: random.pick([0, 0, 3]), count };
 }
 
-/** Returns the words of FT.SEARCH behind the index. */
-export function wordsOf({ filter, order, offset, count }: Query): string[] {
+/** Returns the arguments of FT.SEARCH behind the index. */
+export function searchArgs({ filter, order, offset, count }: Query): string[] {
   const returned = typeof order === 'object' ? RETURNED : RETURNED.slice(0, -1);
   const rest = `RETURN ${returned.length} ${returned.join(' ')} LIMIT ${offset} ${count} DIALECT 2`.split(' ');
   if (typeof order === 'string') return [filter.text, ...(order === 'any' ? [] : ['SORTBY', 'n', order]), ...rest];

@@ -1,5 +1,5 @@
 // Indexes and aliases among the machine's definitions. These names and texts are stored:
-//   "index NAME"   the words of its schema, as a JSON array
+//   "index NAME"   the arguments of its schema, as a JSON array
 //   "alias NAME"   "index NAME" of its index
 import type { Access } from '../../../commands/acl/rights.ts';
 import type { CommandContext } from '../../../commands/context.ts';
@@ -7,7 +7,7 @@ import { DEFINITIONS, type Definitions } from '../../../commands/definitions.ts'
 import { ValueType } from '../../../store/keyspace/types.ts';
 import { JSON_TYPE } from '../../json/machine/documents.ts';
 import { parseSchema, type Schema } from './schema.ts';
-import { SearchError, shown } from './words.ts';
+import { SearchError, shown } from './arg-reader.ts';
 
 const INDEX = 'index ';
 
@@ -33,8 +33,9 @@ export function indexNamed({ texts }: Definitions, name: string): IndexDefinitio
   return { name: entry!.slice(INDEX.length), text };
 }
 
-export const wordsIn = (text: string): string[] => JSON.parse(text) as string[];
-export const schemaIn = (text: string, machineVersion?: number): Schema => parseSchema(wordsIn(text), machineVersion);
+export const storedArgs = (text: string): string[] => JSON.parse(text) as string[];
+export const schemaIn = (text: string, machineVersion?: number): Schema =>
+  parseSchema(storedArgs(text), machineVersion);
 
 export const typeOf = ({ isJson }: Schema): ValueType => (isJson ? JSON_TYPE : ValueType.hash);
 

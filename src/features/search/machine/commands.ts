@@ -1,6 +1,6 @@
 // Declares the FT commands, and those by which shards serve each other's searches.
 import { WIDER_SEARCH_MACHINE_VERSION } from '../../../base/machine-version.ts';
-import { hasWord } from '../../../commands/effects/events.ts';
+import { hasKeyword } from '../../../commands/effects/events.ts';
 import { replyUnknownSubcommand } from '../../../commands/connection/commands.ts';
 import type { CommandContext } from '../../../commands/context.ts';
 import { always, type LaterOptions } from '../../../commands/declaration.ts';
@@ -13,7 +13,7 @@ import type { Args } from '../../../resp/args.ts';
 import { SEARCH_API, type SearchApi } from './api.ts';
 import { definitionsOf, indexesIn } from './catalog.ts';
 import { parseSchema } from './schema.ts';
-import { SearchError, wordsFrom } from './words.ts';
+import { SearchError, textArgs } from './arg-reader.ts';
 import { alter, create, deleteAlias, drop, dropsDocuments, hasEmptyOption, purge, putAlias } from './writes.ts';
 
 export const SEARCH_HELP = [
@@ -67,9 +67,9 @@ const read = family({ ...shared, flags: ['readonly', 'noscript'], waitsWhen: alw
 const cursor = family({ ...shared, machineVersion: WIDER_SEARCH_MACHINE_VERSION, flags: ['readonly', 'noscript'] });
 const own = family({ group: 'holdfast', since: '0.1.0', machineVersion: DEFINITIONS_SINCE, insideExec: 'refuse' });
 
-function isSchemaOf(machineVersion: number, words: () => string[]): boolean {
+function isSchemaOf(machineVersion: number, args: () => string[]): boolean {
   try {
-    parseSchema(words(), machineVersion);
+    parseSchema(args(), machineVersion);
     return true;
   } catch (thrown) {
     if (thrown instanceof SearchError) return false;
@@ -78,11 +78,11 @@ function isSchemaOf(machineVersion: number, words: () => string[]): boolean {
 }
 
 /** `wordsOf` returns the definition that a command's arguments make. */
-const widerSchemas = (wordsOf: (args: Args) => string[]): LaterOptions => ({
+const widerSchemas = (argsOf: (args: Args) => string[]): LaterOptions => ({
   machineVersion: WIDER_SEARCH_MACHINE_VERSION,
   find: (args) =>
-    !isSchemaOf(WIDER_SEARCH_MACHINE_VERSION - 1, () => wordsOf(args)) &&
-    isSchemaOf(WIDER_SEARCH_MACHINE_VERSION, () => wordsOf(args))
+    !isSchemaOf(WIDER_SEARCH_MACHINE_VERSION - 1, () => argsOf(args)) &&
+    isSchemaOf(WIDER_SEARCH_MACHINE_VERSION, () => argsOf(args))
       ? 'with a language or SVS-VAMANA'
       : undefined,
 });
@@ -130,7 +130,7 @@ export const searchCommands: readonly CommandSpec[] = [
     arity: -2,
     flags: ['write', 'denyoom', 'noscript'],
     summary: 'Creates an index, which each node then fills',
-    laterOptions: widerSchemas((args) => wordsFrom(args, 2)),
+    laterOptions: widerSchemas((args) => textArgs(args, 2)),
     handler: writing(create),
   }),
   write('ft.alter', {
@@ -138,7 +138,7 @@ export const searchCommands: readonly CommandSpec[] = [
     arity: -4,
     flags: ['write', 'denyoom', 'noscript'],
     summary: 'Adds fields to an index, which each node then fills anew',
-    laterOptions: widerSchemas((args) => ['SCHEMA', ...wordsFrom(args, args.is(2, 'SCHEMA') ? 4 : 5)]),
+    laterOptions: widerSchemas((args) => ['SCHEMA', ...textArgs(args, args.is(2, 'SCHEMA') ? 4 : 5)]),
     handler: writing(alter),
   }),
   write('ft.dropindex', {
@@ -175,7 +175,7 @@ export const searchCommands: readonly CommandSpec[] = [
     arity: -3,
     laterOptions: {
       machineVersion: WIDER_SEARCH_MACHINE_VERSION,
-      find: (args) => (hasWord(args, 3, 'WITHCURSOR') ? 'WITHCURSOR' : undefined),
+      find: (args) => (hasKeyword(args, 3, 'WITHCURSOR') ? 'WITHCURSOR' : undefined),
     },
     summary: 'Groups, computes and sorts the documents that match a query',
     complexity: QUERY_COMPLEXITY,

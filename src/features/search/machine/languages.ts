@@ -1,5 +1,5 @@
 // Languages that have a stemmer. Definitions name them, so a new one needs a machine version.
-import { SearchError, shown, type Words } from './words.ts';
+import { SearchError, shown, type ArgReader } from './arg-reader.ts';
 
 export const LANGUAGES = (
   'english arabic armenian danish dutch finnish french german greek hindi hungarian indonesian irish italian ' +
@@ -16,8 +16,8 @@ export function languageNamed(name: string): Language | undefined {
 }
 
 /** Reads the value of LANGUAGE. */
-export function languageFrom(words: Words, hasOnlyEnglish = false): Language {
-  const name = words.next('LANGUAGE');
+export function languageFrom(args: ArgReader, hasOnlyEnglish = false): Language {
+  const name = args.next('LANGUAGE');
   const language = languageNamed(name);
   if (language === ENGLISH || (language !== undefined && !hasOnlyEnglish)) return language;
   const known = hasOnlyEnglish ? 'english' : LANGUAGES.join(', ');

@@ -1,15 +1,15 @@
-// Definition of an index: the arguments of FT.CREATE behind its name. Definitions are stored as these words, so all that
+// Definition of an index: the arguments of FT.CREATE behind its name. Definitions are stored in this form, so all that
 // is accepted here must stay accepted.
 import { WIDER_SEARCH_MACHINE_VERSION } from '../../../base/machine-version.ts';
 import { KiB } from '../../../base/limits.ts';
 import { JsonError } from '../../json/machine/errors.ts';
 import { parsePath, type Path } from '../../json/machine/path.ts';
 import { ENGLISH, type Language, languageFrom } from './languages.ts';
-import { SearchError, shown, Words } from './words.ts';
+import { SearchError, shown, ArgReader } from './arg-reader.ts';
 
 /**
- * First words of a stored definition whose texts are also split at Unicode's punctuation. They have the form of prefixes
- * that are taken back, so that a shard or standby of an older release can still use the definition.
+ * First arguments of a stored definition whose texts are also split at Unicode's punctuation. They have the form of
+ * prefixes that are taken back, so that a shard or standby of an older release can still use the definition.
  */
 export const UNICODE_TOKENISER = ['PREFIX', '1', 'tokeniser 2', 'PREFIX', '0'];
 
@@ -105,16 +105,16 @@ export function sourceOf(identifier: string, isJson: boolean): Source {
   }
 }
 
-function compressionFrom(words: Words): string {
+function compressionFrom(args: ArgReader): string {
   const names = COMPRESSIONS.map((name) => name.toUpperCase());
-  return COMPRESSIONS[names.indexOf(words.oneOf('COMPRESSION', names))]!;
+  return COMPRESSIONS[names.indexOf(args.oneOf('COMPRESSION', names))]!;
 }
 
-function vectorFrom(words: Words, isWider: boolean): VectorSchema {
-  const algorithm = words.oneOf('the algorithm of a vector', isWider ? ALGORITHMS : ALGORITHMS.slice(0, 2));
+function vectorFrom(args: ArgReader, isWider: boolean): VectorSchema {
+  const algorithm = args.oneOf('the algorithm of a vector', isWider ? ALGORITHMS : ALGORITHMS.slice(0, 2));
   const isVamana = algorithm === 'SVS-VAMANA';
   const tuning = new Map<string, number | string>();
-  const own = new Words(words.list(algorithm));
+  const own = new ArgReader(args.list(algorithm));
   let [type, dimensions, metric]: Partial<[VectorType, number, VectorSchema['metric']]> = [];
   while (!own.isOver) {
     if (own.takes('TYPE')) type = own.oneOf('TYPE', VECTOR_TYPES);
@@ -134,20 +134,20 @@ function vectorFrom(words: Words, isWider: boolean): VectorSchema {
   return { algorithm, type, dimensions, metric, tuning };
 }
 
-function fieldFrom(words: Words, isJson: boolean, isWider: boolean): FieldSchema {
-  const identifier = words.next('SCHEMA');
-  const name = words.takes('AS') ? words.next('AS') : identifier;
-  const type = words.oneOf(`the type of field ${shown(name)}`, FIELD_TYPES);
-  const vector = type === 'VECTOR' ? vectorFrom(words, isWider) : undefined;
+function fieldFrom(args: ArgReader, isJson: boolean, isWider: boolean): FieldSchema {
+  const identifier = args.next('SCHEMA');
+  const name = args.takes('AS') ? args.next('AS') : identifier;
+  const type = args.oneOf(`the type of field ${shown(name)}`, FIELD_TYPES);
+  const vector = type === 'VECTOR' ? vectorFrom(args, isWider) : undefined;
   const flags = new Set<Flag>();
   let [weight, separator] = [1, isJson ? '' : ','];
   for (;;) {
-    const flag = words.takesOneOf<Flag>(FLAGS[type]);
+    const flag = args.takesOneOf<Flag>(FLAGS[type]);
     if (flag !== undefined) flags.add(flag);
-    else if (type === 'TEXT' && words.takes('WEIGHT')) weight = words.number('WEIGHT', 0, 1e9);
-    else if (type === 'TEXT' && words.takes('PHONETIC')) throw new SearchError('ERR PHONETIC is not supported');
-    else if (type === 'TAG' && words.takes('SEPARATOR')) {
-      separator = words.next('SEPARATOR');
+    else if (type === 'TEXT' && args.takes('WEIGHT')) weight = args.number('WEIGHT', 0, 1e9);
+    else if (type === 'TEXT' && args.takes('PHONETIC')) throw new SearchError('ERR PHONETIC is not supported');
+    else if (type === 'TAG' && args.takes('SEPARATOR')) {
+      separator = args.next('SEPARATOR');
       if (separator.length !== 1) throw new SearchError('ERR Tag separator must be a single character');
     } else return { ...sourceOf(identifier, isJson), name, type, flags, weight, separator, vector };
   }
@@ -156,37 +156,37 @@ function fieldFrom(words: Words, isJson: boolean, isWider: boolean): FieldSchema
 /** Throws a SearchError. Apply passes the log's version, to refuse what older releases refuse. */
 export function parseSchema(given: readonly string[], machineVersion = Infinity): Schema {
   const isWider = machineVersion >= WIDER_SEARCH_MACHINE_VERSION;
-  const words = new Words(given);
+  const args = new ArgReader(given);
   let [isJson, prefixes, score, stopwords] = [false, [] as string[], 1, STOPWORDS];
   let [language, mayHighlight] = [ENGLISH, true];
   let languageField: string | undefined;
-  while (!words.takes('SCHEMA')) {
-    if (words.isOver) throw new SearchError('ERR No schema found');
-    if (words.takes('ON')) isJson = words.oneOf('ON', ['HASH', 'JSON']) === 'JSON';
-    else if (words.takes('PREFIX')) prefixes = words.list('PREFIX');
-    else if (words.takes('SCORE')) score = words.number('SCORE', 0, 1);
-    else if (words.takes('STOPWORDS')) stopwords = words.list('STOPWORDS');
-    else if (words.takes('LANGUAGE')) language = languageFrom(words, !isWider);
-    else if (isWider && words.takes('LANGUAGE_FIELD')) languageField = words.next('LANGUAGE_FIELD');
-    else if (words.takes('NOHL') || words.takes('NOOFFSETS')) mayHighlight = false;
-    else if (words.takesOneOf(IGNORED_FLAGS) === undefined) throw words.unknown(ABSENT_OPTIONS);
+  while (!args.takes('SCHEMA')) {
+    if (args.isOver) throw new SearchError('ERR No schema found');
+    if (args.takes('ON')) isJson = args.oneOf('ON', ['HASH', 'JSON']) === 'JSON';
+    else if (args.takes('PREFIX')) prefixes = args.list('PREFIX');
+    else if (args.takes('SCORE')) score = args.number('SCORE', 0, 1);
+    else if (args.takes('STOPWORDS')) stopwords = args.list('STOPWORDS');
+    else if (args.takes('LANGUAGE')) language = languageFrom(args, !isWider);
+    else if (isWider && args.takes('LANGUAGE_FIELD')) languageField = args.next('LANGUAGE_FIELD');
+    else if (args.takes('NOHL') || args.takes('NOOFFSETS')) mayHighlight = false;
+    else if (args.takesOneOf(IGNORED_FLAGS) === undefined) throw args.unknown(ABSENT_OPTIONS);
   }
   if (prefixes.reduce((bytes, { length }) => bytes + length + 1, 0) > PREFIX_BYTES_MAX)
     throw new SearchError(`ERR the prefixes of an index may have ${PREFIX_BYTES_MAX / KiB} KiB`);
   const fields = new Map<string, FieldSchema>();
   do {
     if (fields.size === FIELDS_MAX) throw new SearchError(`ERR Schema is limited to ${FIELDS_MAX} fields`);
-    const field = fieldFrom(words, isJson, isWider);
+    const field = fieldFrom(args, isJson, isWider);
     if (fields.has(field.name)) throw new SearchError(`ERR Duplicate field in schema - ${shown(field.name)}`);
     fields.set(field.name, field);
-  } while (!words.isOver);
+  } while (!args.isOver);
   return {
     isJson,
     prefixes: prefixes.length === 0 ? [''] : prefixes,
     score,
     stopwords,
     hasOwnStopwords: stopwords !== STOPWORDS,
-    splitsAtUnicode: UNICODE_TOKENISER.every((word, i) => given[i] === word),
+    splitsAtUnicode: UNICODE_TOKENISER.every((arg, i) => given[i] === arg),
     language,
     languageSource: languageField === undefined ? undefined : sourceOf(languageField, isJson),
     mayHighlight,

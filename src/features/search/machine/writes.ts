@@ -16,11 +16,11 @@ import {
   indexNamed,
   schemaIn,
   typeOf,
-  wordsIn,
+  storedArgs,
 } from './catalog.ts';
 import { Prefixes } from './prefixes.ts';
 import { type Schema, UNICODE_TOKENISER } from './schema.ts';
-import { SearchError, Words, wordsFrom } from './words.ts';
+import { SearchError, ArgReader, textArgs } from './arg-reader.ts';
 
 const NAME_BYTES_MAX = 1 * KiB;
 export const DEFINITION_BYTES_MAX = 256 * KiB;
@@ -41,10 +41,10 @@ function nameAt({ args }: CommandContext, i: number): string {
   return args.latin1(i);
 }
 
-function wordsAt(context: CommandContext, from: number): string[] {
+function textsAt(context: CommandContext, from: number): string[] {
   const { args } = context;
   spend(context, args.count + (args.end(args.count - 1) - args.start(0)) / COMPARED_BYTES_PER_UNIT);
-  return wordsFrom(args, from);
+  return textArgs(args, from);
 }
 
 /** Parses a definition, and checks that the user may read its keys. */
@@ -76,20 +76,20 @@ export function create(context: CommandContext): void {
   if (texts.has(indexEntry(name))) throw new SearchError('Index already exists');
   if (texts.has(aliasEntry(name))) throw new SearchError('ERR an alias has this name');
   const tokeniser = context.machineVersion >= WIDER_SEARCH_MACHINE_VERSION ? UNICODE_TOKENISER : [];
-  const text = JSON.stringify([...tokeniser, ...wordsAt(context, 2)]);
+  const text = JSON.stringify([...tokeniser, ...textsAt(context, 2)]);
   schemaFor(context, text);
   define(context, indexEntry(name), text);
 }
 
 export function alter(context: CommandContext): void {
   const { name, text } = indexAt(context, 1);
-  const given = wordsAt(context, 2);
-  const words = new Words(given);
-  const skips = words.takes('SKIPINITIALSCAN');
-  if (!words.takes('SCHEMA') || !words.takes('ADD') || words.isOver) throw new SearchError(Errors.syntax);
+  const given = textsAt(context, 2);
+  const args = new ArgReader(given);
+  const skips = args.takes('SKIPINITIALSCAN');
+  if (!args.takes('SCHEMA') || !args.takes('ADD') || args.isOver) throw new SearchError(Errors.syntax);
   const added = given.slice(skips ? 3 : 2);
-  const altered = JSON.stringify([...wordsIn(text), ...added]);
-  // A first word that is a flag would change the last of the old fields instead.
+  const altered = JSON.stringify([...storedArgs(text), ...added]);
+  // A first argument that is a flag would change the last of the old fields instead.
   if (schemaFor(context, altered).fields[schemaIn(text).fields.length]?.identifier !== added[0])
     throw new SearchError('ERR FT.ALTER can only add fields, and the first may not have the name of a flag');
   define(context, indexEntry(name), altered);
@@ -126,7 +126,7 @@ function deleteDocuments(context: CommandContext, schema: Schema): void {
   if (doomed > 0) context.slots.flushed();
 }
 
-/** redis-py before 6 sends an empty word in place of the option. */
+/** redis-py before 6 sends an empty argument in place of the option. */
 export const hasEmptyOption = (args: Args): boolean => args.count === 3 && args.length(2) === 0;
 
 /** Returns whether FT.DROPINDEX, or the older FT.DROP with its opposite default, deletes the documents. */

@@ -6,7 +6,7 @@ import type { ServerHost } from '../../../server/host.ts';
 import { runJob } from '../../../server/links/jobs.ts';
 import { QUESTIONS, type QuestionName, type SearchApi } from '../machine/api.ts';
 import { definitionsOf, type IndexDefinition } from '../machine/catalog.ts';
-import { SearchError, Words, wordsFrom } from '../machine/words.ts';
+import { SearchError, ArgReader, textArgs } from '../machine/arg-reader.ts';
 import type { IndexCursors } from './cursors.ts';
 import { type Outcome, replyOutcome } from './outcome.ts';
 import type { Work } from './pace.ts';
@@ -19,11 +19,11 @@ import type { Transactions } from './transactions.ts';
 
 type OwnPart = Part<unknown> & Pick<PackedPart, 'slots'>;
 
-/** Returns the words by which other shards are asked. Older releases know only SEARCHPART. */
-function requestOf(name: QuestionName, index: IndexDefinition, words: readonly string[]): string[] {
+/** Returns the arguments by which other shards are asked. Older releases know only SEARCHPART. */
+function requestOf(name: QuestionName, index: IndexDefinition, args: readonly string[]): string[] {
   const place = [sha1Hex(index.text), index.name];
   if (name === 'ft.info') return ['SEARCHPART', ...place, ...COUNT_ALL];
-  return name === 'ft.search' ? ['SEARCHPART', ...place, ...words] : ['SEARCHROWS', ...place, name, ...words];
+  return name === 'ft.search' ? ['SEARCHPART', ...place, ...args] : ['SEARCHROWS', ...place, name, ...args];
 }
 
 export class Calls implements SearchApi {
@@ -69,9 +69,9 @@ export class Calls implements SearchApi {
     if (!mayWait && slots.isPartial)
       throw new SearchError('ERR an index cannot be read in a transaction in a cluster with shards');
     if (!mayWait) return this.#transactions.reply(reply, args, index);
-    const words = wordsFrom(args, 2);
-    const question = this.#questions.of(name, index, words);
-    if (slots.isPartial) return this.#askAll(context, index, question, requestOf(name, index, words));
+    const texts = textArgs(args, 2);
+    const question = this.#questions.of(name, index, texts);
+    if (slots.isPartial) return this.#askAll(context, index, question, requestOf(name, index, texts));
     const work = function* (scope: Scope): Work<Answer> {
       const part = yield* resultOf(question.inquire(scope.sites[0]!));
       scope.detach();
@@ -125,11 +125,11 @@ export class Calls implements SearchApi {
     const index = this.#questions.indexAt(context, definitionsOf(context), 3);
     if (sha1Hex(index.text) !== args.latin1(2))
       throw new SearchError('TRYAGAIN it has another definition of the index');
-    const words = wordsFrom(args, 4);
-    const asked = args.is(1, 'SEARCHPART') ? 'ft.search' : words.shift();
+    const texts = textArgs(args, 4);
+    const asked = args.is(1, 'SEARCHPART') ? 'ft.search' : texts.shift();
     const name = QUESTIONS.find((each) => each === asked);
     if (name === undefined) throw new SearchError('ERR this release lacks the command');
-    const question = this.#questions.of(name, index, words);
+    const question = this.#questions.of(name, index, texts);
     this.#answer(
       context,
       this.#taskOf(context, index, question, (scope) => this.#packedPart(question, scope)),
@@ -151,20 +151,20 @@ export class Calls implements SearchApi {
 
   readCursor(context: CommandContext): void {
     const cursors = this.#cursorsOf(context);
-    const words = new Words(wordsFrom(context.args, 3));
-    const id = words.integer('the cursor');
+    const args = new ArgReader(textArgs(context.args, 3));
+    const id = args.integer('the cursor');
     let count = 0;
-    while (!words.isOver) {
-      if (words.takes('COUNT')) count = words.integer('COUNT');
+    while (!args.isOver) {
+      if (args.takes('COUNT')) count = args.integer('COUNT');
       // redis-py may send MAXIDLE here, which Redis ignores too.
-      else if (words.takes('MAXIDLE')) words.number('MAXIDLE');
-      else throw words.unknown();
+      else if (args.takes('MAXIDLE')) args.number('MAXIDLE');
+      else throw args.unknown();
     }
     cursors.read(context.reply, id, count || undefined);
   }
 
   deleteCursor(context: CommandContext): void {
-    this.#cursorsOf(context).delete(new Words(wordsFrom(context.args, 3)).integer('the cursor'));
+    this.#cursorsOf(context).delete(new ArgReader(textArgs(context.args, 3)).integer('the cursor'));
     context.reply.ok();
   }
 

@@ -9,7 +9,7 @@ import { type Meter, UNMETERED } from '../../json/machine/meter.ts';
 import { endOf, Kind, kindAt, textAt } from '../../json/machine/packed.ts';
 import { Printer } from '../../json/machine/print.ts';
 import { type Source, sourceOf } from '../machine/schema.ts';
-import { SearchError, shown } from '../machine/words.ts';
+import { SearchError, shown } from '../machine/arg-reader.ts';
 import type { Index } from './index/index.ts';
 import { documentMeter, fieldOf, matchesOf, Unfit } from './index/values.ts';
 

@@ -4,7 +4,7 @@ import { MiB } from '../../../base/limits.ts';
 import type { Reply } from '../../../resp/reply.ts';
 import type { ServerHost } from '../../../server/host.ts';
 import type { IndexDefinition } from '../machine/catalog.ts';
-import { SearchError } from '../machine/words.ts';
+import { SearchError } from '../machine/arg-reader.ts';
 import { replyRows } from './aggregate/replies.ts';
 import type { CursorOptions } from './aggregate/request.ts';
 import { rowBytesOf, type Table } from './aggregate/steps.ts';

@@ -1,4 +1,5 @@
-// HIGHLIGHT and SUMMARIZE: finds the query's words in the texts of a finished page. It needs no index, so it can pause.
+// HIGHLIGHT and SUMMARIZE: finds the query's tokens in the texts of a finished page. It needs no index, so it can
+// pause.
 import { ByteWriter } from '../../../base/byte-writer.ts';
 import { latin1Of } from '../../../base/latin1.ts';
 import { readUint32, writeUint32 } from '../../../base/uint.ts';
@@ -15,14 +16,14 @@ import type { Surroundings } from './question.ts';
 import type { Highlight, SearchRequest, Summary } from './request.ts';
 import { sorted } from './sorted.ts';
 
-/** Matches belong to one fragment if they are at most this many words apart, not counting stopwords. */
+/** Matches belong to one fragment if they are at most this many tokens apart, not counting stopwords. */
 const FRAGMENT_GAP_MAX = 8;
-/** Bytes that count as a word of context, as in Redis. */
-const WORD_BYTES = 6;
+/** Bytes that count as a token of context, as in Redis. */
+const TOKEN_BYTES = 6;
 /** Heap of a match, with its share of a fragment. */
 const MATCH_BYTES = 100;
 
-/** Words that a query seeks in one field. */
+/** Tokens that a query seeks in one field. */
 class Sought {
   readonly #texts = new Map<string, Pattern>();
   readonly #stems = new Map<string, Pattern>();
@@ -49,9 +50,9 @@ class Sought {
       }
   }
 
-  #stemOf(word: string): string {
+  #stemOf(token: string): string {
     this.#pace.spend(stemUnits(this.#language));
-    return stemOf(word, this.#language);
+    return stemOf(token, this.#language);
   }
 
   /** Returns a pattern that the term fits. */
@@ -74,11 +75,11 @@ interface Span {
 }
 
 interface Match extends Span {
-  /** Number of the word in its text, not counting stopwords. */
+  /** Number of the token in its text, not counting stopwords. */
   readonly position: number;
 }
 
-/** Matches that are close together, and how many different words of the query they are. */
+/** Matches that are close together, and how many different tokens of the query they are. */
 interface Fragment {
   readonly matches: Match[];
   variety: number;
@@ -146,8 +147,8 @@ export class Highlighter {
       return yield* this.#putHighlighted(text, { start: 0, end: text.length }, fragments, highlight);
     const { length } = this.#out;
     if (fragments.length > 0) return yield* this.#putSummary(text, fragments, summary, highlight);
-    const limit = WORD_BYTES * (summary.words * summary.fragments + 1);
-    this.#put(text, 0, text.length <= limit ? text.length : ((yield* this.#wordsIn(text, 0, limit)).end ?? 0));
+    const limit = TOKEN_BYTES * (summary.tokens * summary.fragments + 1);
+    this.#put(text, 0, text.length <= limit ? text.length : ((yield* this.#tokensIn(text, 0, limit)).end ?? 0));
     yield* this.#squeeze(length);
   }
 
@@ -160,8 +161,8 @@ export class Highlighter {
     const fragments: Fragment[] = [];
     const patterns = new Set<Pattern>();
     let [position, lastPosition] = [0, -Infinity];
-    for (const words = new Tokeniser(text, this.#schema.splitsAtUnicode); words.next();) {
-      const term = words.term();
+    for (const tokens = new Tokeniser(text, this.#schema.splitsAtUnicode); tokens.next();) {
+      const term = tokens.term();
       if (pace.spend(30 + term.length)) yield;
       if (stopwords.has(term)) continue;
       position++;
@@ -172,13 +173,13 @@ export class Highlighter {
         patterns.clear();
       }
       hold(MATCH_BYTES);
-      fragments.at(-1)!.matches.push({ start: words.start, end: words.end, position: (lastPosition = position) });
+      fragments.at(-1)!.matches.push({ start: tokens.start, end: tokens.end, position: (lastPosition = position) });
       fragments.at(-1)!.variety = patterns.add(pattern).size;
     }
     return fragments;
   }
 
-  /** Writes the fragments with the most different words, in the order of the text. */
+  /** Writes the fragments with the most different tokens, in the order of the text. */
   *#putSummary(text: Uint8Array, all: Fragment[], summary: Summary, highlight: Highlight | undefined): Work {
     const { pace } = this.#surroundings;
     const best = (yield* sorted(all, (a, b) => b.variety - a.variety, pace)).slice(0, summary.fragments);
@@ -186,7 +187,7 @@ export class Highlighter {
     for (const [i, fragment] of fragments.entries()) {
       const { matches } = fragment;
       const between = matches.at(-1)!.position - matches[0]!.position + 1 - matches.length;
-      const reach = WORD_BYTES * Math.floor(Math.max(0, summary.words - between) / 2);
+      const reach = TOKEN_BYTES * Math.floor(Math.max(0, summary.tokens - between) / 2);
       const from = Math.max(startOf(fragment) - reach, i === 0 ? 0 : endOf(fragments[i - 1]!));
       const to = Math.min(
         endOf(fragment) + reach + 1,
@@ -195,10 +196,10 @@ export class Highlighter {
       const start =
         from === 0 && !isBlank(text[0])
           ? 0
-          : ((yield* this.#wordsIn(text, from, startOf(fragment))).start ?? startOf(fragment));
-      // Without a word behind the last match, the character that ends that match is shown.
+          : ((yield* this.#tokensIn(text, from, startOf(fragment))).start ?? startOf(fragment));
+      // Without a token behind the last match, the character that ends that match is shown.
       const bare = endOf(fragment) + Number(reach > 0 && text[endOf(fragment)]! < 0x80);
-      const end = (yield* this.#wordsIn(text, endOf(fragment), to)).end ?? bare;
+      const end = (yield* this.#tokensIn(text, endOf(fragment), to)).end ?? bare;
       const { length } = this.#out;
       yield* this.#putHighlighted(text, { start, end }, [fragment], highlight);
       yield* this.#squeeze(length);
@@ -206,12 +207,12 @@ export class Highlighter {
     }
   }
 
-  /** Returns where the whole words in text[from, to) begin and end. A word that touches an edge may be cut off. */
-  *#wordsIn(text: Uint8Array, from: number, to: number): Work<{ start: number | undefined; end: number | undefined }> {
+  /** Returns where the whole tokens in text[from, to) begin and end. A token that touches an edge may be cut off. */
+  *#tokensIn(text: Uint8Array, from: number, to: number): Work<{ start: number | undefined; end: number | undefined }> {
     let [start, end]: Array<number | undefined> = [];
-    for (const words = new Tokeniser(text, this.#schema.splitsAtUnicode, from, to); words.next();) {
-      if (words.start > from) start ??= words.start;
-      if (words.end < to) end = words.end;
+    for (const tokens = new Tokeniser(text, this.#schema.splitsAtUnicode, from, to); tokens.next();) {
+      if (tokens.start > from) start ??= tokens.start;
+      if (tokens.end < to) end = tokens.end;
       if (this.#surroundings.pace.spend(4)) yield;
     }
     return { start, end };

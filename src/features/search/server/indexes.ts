@@ -14,7 +14,7 @@ import type { Handle } from '../../../store/keyspace/types.ts';
 import { type IndexDefinition, indexesIn, schemaIn } from '../machine/catalog.ts';
 import { Prefixes } from '../machine/prefixes.ts';
 import type { Schema } from '../machine/schema.ts';
-import { SearchError } from '../machine/words.ts';
+import { SearchError } from '../machine/arg-reader.ts';
 import { EXACT_VECTORS_MAX } from './cells/trainer.ts';
 import { heapBytesOf, Index } from './index/index.ts';
 import { type CellPolicy, Store } from './index/store.ts';

@@ -2,7 +2,7 @@
 import { errorText } from '../../../base/errors.ts';
 import type { Reply } from '../../../resp/reply.ts';
 import type { ServerHost } from '../../../server/host.ts';
-import { SearchError } from '../machine/words.ts';
+import { SearchError } from '../machine/arg-reader.ts';
 import type { Answer } from './question.ts';
 
 export type Outcome = Answer | Error;

@@ -10,7 +10,7 @@ import type { CommandCheck } from '../../../server/service.ts';
 import type { SessionView } from '../../../server/sessions/session-view.ts';
 import { checkRights, type IndexDefinition, indexNamed, schemaIn } from '../machine/catalog.ts';
 import { deletesDocuments } from '../machine/commands.ts';
-import { SearchError } from '../machine/words.ts';
+import { SearchError } from '../machine/arg-reader.ts';
 import { TIMEOUT_MS_DEFAULT } from './request.ts';
 import type { OtherShards } from './shards.ts';
 

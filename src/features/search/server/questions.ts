@@ -4,7 +4,7 @@ import type { Definitions } from '../../../commands/definitions.ts';
 import type { QuestionName } from '../machine/api.ts';
 import { type Asker, checkRights, type IndexDefinition, indexNamed } from '../machine/catalog.ts';
 import type { Schema } from '../machine/schema.ts';
-import { SearchError, shown } from '../machine/words.ts';
+import { SearchError, shown } from '../machine/arg-reader.ts';
 import { aggregateQuestion } from './aggregate/run.ts';
 import type { Cursors } from './cursors.ts';
 import { hybridQuestion } from './hybrid/run.ts';
@@ -49,20 +49,20 @@ export class Questions {
     return { name: definition.name, text: definition.text, schema };
   }
 
-  /** `words` are the arguments behind the index. */
-  of(name: QuestionName, index: Readable, words: readonly string[]): Question {
+  /** `args` begin behind the index. */
+  of(name: QuestionName, index: Readable, args: readonly string[]): Question {
     const { schema } = index;
     switch (name) {
       case 'ft.search':
-        return searchQuestion(words, schema);
+        return searchQuestion(args, schema);
       case 'ft.info':
         return infoQuestion(index.name, schema, this.cursors.of(index));
       case 'ft.aggregate':
-        return aggregateQuestion(words, schema, this.cursors.of(index));
+        return aggregateQuestion(args, schema, this.cursors.of(index));
       case 'ft.hybrid':
-        return hybridQuestion(words, schema, this.cursors.of(index), this.#monotonicMs);
+        return hybridQuestion(args, schema, this.cursors.of(index), this.#monotonicMs);
       case 'ft.tagvals':
-        return tagsQuestion(words, schema);
+        return tagsQuestion(args, schema);
     }
   }
 }

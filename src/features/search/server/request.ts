@@ -2,7 +2,7 @@
 import { KiB } from '../../../base/limits.ts';
 import { type Language, languageFrom } from '../machine/languages.ts';
 import { type FieldSchema, type Schema, type Source, sourceOf } from '../machine/schema.ts';
-import { SearchError, shown, Words } from '../machine/words.ts';
+import { SearchError, shown, ArgReader } from '../machine/arg-reader.ts';
 import { stopwordsOf } from './index/text.ts';
 import { areaFrom, boundOf, parseQuery, type QueryOptions } from './query/parse.ts';
 import { type Condition, type Nearness, type Query, SCORERS, type Scoring } from './query/tree.ts';
@@ -43,25 +43,25 @@ export class CommonOptions implements QueryOptions {
   }
 
   /** Reads the next option, or throws. */
-  take(words: Words): void {
-    if (words.takes('DIALECT')) this.dialect = words.integer('DIALECT', 1, 4);
-    else if (words.takes('PARAMS')) {
-      const pairs = words.list('PARAMS');
+  take(args: ArgReader): void {
+    if (args.takes('DIALECT')) this.dialect = args.integer('DIALECT', 1, 4);
+    else if (args.takes('PARAMS')) {
+      const pairs = args.list('PARAMS');
       if (pairs.length % 2 !== 0) throw new SearchError('ERR Parameters must be specified in PARAM VALUE pairs');
       for (let i = 0; i < pairs.length; i += 2) this.parameters.set(pairs[i]!, pairs[i + 1]!);
-    } else if (words.takes('TIMEOUT')) this.timeoutMs = words.integer('TIMEOUT') || Infinity;
-    else if (words.takes('VERBATIM')) this.isVerbatim = true;
-    else if (words.takes('NOSTOPWORDS')) this.stopwords = new Set();
-    else if (words.takes('INFIELDS')) this.inFields = words.list('INFIELDS');
-    else if (words.takes('INORDER')) this.isInOrder = true;
-    else if (words.takes('SLOP')) {
-      const slop = words.integer('SLOP', -1);
+    } else if (args.takes('TIMEOUT')) this.timeoutMs = args.integer('TIMEOUT') || Infinity;
+    else if (args.takes('VERBATIM')) this.isVerbatim = true;
+    else if (args.takes('NOSTOPWORDS')) this.stopwords = new Set();
+    else if (args.takes('INFIELDS')) this.inFields = args.list('INFIELDS');
+    else if (args.takes('INORDER')) this.isInOrder = true;
+    else if (args.takes('SLOP')) {
+      const slop = args.integer('SLOP', -1);
       this.slop = slop < 0 ? Infinity : slop;
-    } else if (words.takes('LANGUAGE')) this.language = languageFrom(words);
-    else if (words.takes('SCORER')) this.scoring = { ...this.scoring, name: words.oneOf('SCORER', SCORERS) };
-    else if (words.takes('BM25STD_TANH_FACTOR'))
-      this.scoring = { ...this.scoring, tanhFactor: words.integer('BM25STD_TANH_FACTOR', 1, 10_000) };
-    else if (words.takesOneOf(['WITHCOUNT', 'WITHOUTCOUNT']) === undefined) throw words.unknown(ABSENT_OPTIONS);
+    } else if (args.takes('LANGUAGE')) this.language = languageFrom(args);
+    else if (args.takes('SCORER')) this.scoring = { ...this.scoring, name: args.oneOf('SCORER', SCORERS) };
+    else if (args.takes('BM25STD_TANH_FACTOR'))
+      this.scoring = { ...this.scoring, tanhFactor: args.integer('BM25STD_TANH_FACTOR', 1, 10_000) };
+    else if (args.takesOneOf(['WITHCOUNT', 'WITHOUTCOUNT']) === undefined) throw args.unknown(ABSENT_OPTIONS);
   }
 
   query(text: string, schema: Schema): Query {
@@ -88,10 +88,10 @@ export function propertyOf(
 
 /** Reads a list of identifiers, each of which may have AS and a name behind it. */
 export function namesFrom(
-  words: Words,
+  args: ArgReader,
   option: string,
 ): Array<readonly [identifier: string, name: string | undefined]> {
-  const list = new Words(words.list(option));
+  const list = new ArgReader(args.list(option));
   const names: Array<readonly [string, string | undefined]> = [];
   while (!list.isOver) names.push([list.next(option), list.takes('AS') ? list.next('AS') : undefined]);
   if (names.length > RETURNED_MAX) throw new SearchError(`ERR ${option} may name ${RETURNED_MAX} fields`);
@@ -108,33 +108,33 @@ export interface Highlight {
 export interface Summary {
   readonly fields: readonly string[] | undefined;
   readonly fragments: number;
-  /** Words around the matches in a fragment. */
-  readonly words: number;
+  /** Tokens around the matches in a fragment. */
+  readonly tokens: number;
   readonly separator: string;
 }
 
-function textFieldsFrom(words: Words, option: string, schema: Schema): string[] | undefined {
+function textFieldsFrom(args: ArgReader, option: string, schema: Schema): string[] | undefined {
   if (!schema.mayHighlight) throw new SearchError(`ERR Cannot use ${option} on an index with NOHL or NOOFFSETS`);
-  const names = words.takes('FIELDS') ? words.list('FIELDS') : [];
+  const names = args.takes('FIELDS') ? args.list('FIELDS') : [];
   const known = new Set(schema.fields.map(({ name }) => name));
   const unknown = names.find((name) => !known.has(name));
   if (unknown !== undefined) throw new SearchError(`ERR Property ${shown(unknown)} of ${option} is not in schema`);
   return names.length === 0 ? undefined : [...new Set(names)];
 }
 
-function highlightFrom(words: Words, schema: Schema): Highlight {
-  const fields = textFieldsFrom(words, 'HIGHLIGHT', schema);
-  return words.takes('TAGS')
-    ? { fields, open: words.next('TAGS'), close: words.next('TAGS') }
+function highlightFrom(args: ArgReader, schema: Schema): Highlight {
+  const fields = textFieldsFrom(args, 'HIGHLIGHT', schema);
+  return args.takes('TAGS')
+    ? { fields, open: args.next('TAGS'), close: args.next('TAGS') }
     : { fields, open: '<b>', close: '</b>' };
 }
 
-function summaryFrom(words: Words, schema: Schema): Summary {
-  const summary = { fields: textFieldsFrom(words, 'SUMMARIZE', schema), fragments: 3, words: 20, separator: '... ' };
+function summaryFrom(args: ArgReader, schema: Schema): Summary {
+  const summary = { fields: textFieldsFrom(args, 'SUMMARIZE', schema), fragments: 3, tokens: 20, separator: '... ' };
   for (;;) {
-    if (words.takes('FRAGS')) summary.fragments = words.integer('FRAGS');
-    else if (words.takes('LEN')) summary.words = words.integer('LEN');
-    else if (words.takes('SEPARATOR')) summary.separator = words.next('SEPARATOR');
+    if (args.takes('FRAGS')) summary.fragments = args.integer('FRAGS');
+    else if (args.takes('LEN')) summary.tokens = args.integer('LEN');
+    else if (args.takes('SEPARATOR')) summary.separator = args.next('SEPARATOR');
     else return summary;
   }
 }
@@ -159,12 +159,12 @@ export interface SearchRequest {
   readonly summary: Summary | undefined;
 }
 
-function filterFrom(words: Words, schema: Schema, type: 'NUMERIC' | 'GEO'): Condition {
-  const name = words.next('FILTER');
+function filterFrom(args: ArgReader, schema: Schema, type: 'NUMERIC' | 'GEO'): Condition {
+  const name = args.next('FILTER');
   const field = schema.fields.find((each) => each.name === name && each.type === type);
   if (field === undefined) throw new SearchError(`ERR Unknown ${type} field ${shown(name)}`);
-  if (type === 'GEO') return { kind: 'area', field, area: areaFrom(words) };
-  return { kind: 'numbers', field, min: boundOf(words.next('FILTER')), max: boundOf(words.next('FILTER')) };
+  if (type === 'GEO') return { kind: 'area', field, area: areaFrom(args) };
+  return { kind: 'numbers', field, min: boundOf(args.next('FILTER')), max: boundOf(args.next('FILTER')) };
 }
 
 function sortOf(given: string, schema: Schema, query: Query): Property {
@@ -176,8 +176,8 @@ function sortOf(given: string, schema: Schema, query: Query): Property {
 
 /** `given` begins with the query. Throws a SearchError. */
 export function searchRequestOf(given: readonly string[], schema: Schema): SearchRequest {
-  const words = new Words(given);
-  const text = words.next('the query');
+  const args = new ArgReader(given);
+  const text = args.next('the query');
   const options = new CommonOptions(schema);
   const flags = new Set<string>();
   const filters: Condition[] = [];
@@ -186,19 +186,19 @@ export function searchRequestOf(given: readonly string[], schema: Schema): Searc
   let summary: Summary | undefined;
   let sortedBy: string | undefined;
   let returned: ReturnType<typeof namesFrom> | undefined;
-  while (!words.isOver) {
-    const flag = words.takesOneOf(['NOCONTENT', 'WITHSCORES', 'WITHSORTKEYS']);
+  while (!args.isOver) {
+    const flag = args.takesOneOf(['NOCONTENT', 'WITHSCORES', 'WITHSORTKEYS']);
     if (flag !== undefined) flags.add(flag);
-    else if (words.takes('LIMIT')) [offset, count] = [words.integer('LIMIT'), words.integer('LIMIT')];
-    else if (words.takes('RETURN')) returned = namesFrom(words, 'RETURN');
-    else if (words.takes('SORTBY'))
-      [sortedBy, isDescending] = [words.next('SORTBY'), words.takesOneOf(['ASC', 'DESC']) === 'DESC'];
-    else if (words.takes('FILTER')) filters.push(filterFrom(words, schema, 'NUMERIC'));
-    else if (words.takes('GEOFILTER')) filters.push(filterFrom(words, schema, 'GEO'));
-    else if (words.takes('INKEYS')) filters.push({ kind: 'keys', keys: new Set(words.list('INKEYS')) });
-    else if (words.takes('HIGHLIGHT')) highlight = highlightFrom(words, schema);
-    else if (words.takes('SUMMARIZE')) summary = summaryFrom(words, schema);
-    else options.take(words);
+    else if (args.takes('LIMIT')) [offset, count] = [args.integer('LIMIT'), args.integer('LIMIT')];
+    else if (args.takes('RETURN')) returned = namesFrom(args, 'RETURN');
+    else if (args.takes('SORTBY'))
+      [sortedBy, isDescending] = [args.next('SORTBY'), args.takesOneOf(['ASC', 'DESC']) === 'DESC'];
+    else if (args.takes('FILTER')) filters.push(filterFrom(args, schema, 'NUMERIC'));
+    else if (args.takes('GEOFILTER')) filters.push(filterFrom(args, schema, 'GEO'));
+    else if (args.takes('INKEYS')) filters.push({ kind: 'keys', keys: new Set(args.list('INKEYS')) });
+    else if (args.takes('HIGHLIGHT')) highlight = highlightFrom(args, schema);
+    else if (args.takes('SUMMARIZE')) summary = summaryFrom(args, schema);
+    else options.take(args);
   }
   if (offset > RESULTS_MAX || count > RESULTS_MAX) throw new SearchError(`ERR LIMIT exceeds maximum of ${RESULTS_MAX}`);
   if ((highlight ?? summary) !== undefined && schema.isJson && (returned === undefined || options.dialect >= 3))

@@ -7,7 +7,7 @@ import { expiredKey } from '../../../server/expiry.ts';
 import type { ServerHost } from '../../../server/host.ts';
 import type { Handle } from '../../../store/keyspace/types.ts';
 import type { IndexDefinition } from '../machine/catalog.ts';
-import { SearchError, shown } from '../machine/words.ts';
+import { SearchError, shown } from '../machine/arg-reader.ts';
 import type { Index } from './index/index.ts';
 import { Indexes } from './indexes.ts';
 import { Pace, type Work } from './pace.ts';

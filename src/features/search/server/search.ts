@@ -51,9 +51,9 @@ function* merged(parts: readonly Page[], request: SearchRequest, pace: Pace): Wo
   return { total: Math.min(totalOf(parts), nearest?.count ?? Infinity), items: hits.slice(offset, offset + count) };
 }
 
-/** `words` begin with the query. Throws a SearchError. */
-export function searchQuestion(words: readonly string[], schema: Schema): Question<Hit> {
-  const request = searchRequestOf(words, schema);
+/** `args` begin with the query. Throws a SearchError. */
+export function searchQuestion(args: readonly string[], schema: Schema): Question<Hit> {
+  const request = searchRequestOf(args, schema);
   let hasShards = false;
   return {
     timeoutMs: request.timeoutMs,

@@ -3,7 +3,7 @@ import { Probe } from './cells/probe.ts';
 import type { Ordinal } from './index/store.ts';
 import type { VectorField } from './index/vector-field.ts';
 import { ready, type Work } from './pace.ts';
-import { Compiler, hasWords } from './query/matchers.ts';
+import { Compiler, hasTokens } from './query/matchers.ts';
 import { type Entry, type HeldBytes, Ranking } from './query/ranking.ts';
 import { Scorer } from './query/scorers.ts';
 import { spreadFor } from './query/spread.ts';
@@ -16,7 +16,7 @@ import type { Property } from './request.ts';
 const SPARE_MIN = 16;
 /** The same for a search in cells, which is short, and probes further for each. */
 const PROBED_SPARE_MIN = 1;
-/** Heap of a compiled query, and of each of its words and their terms. */
+/** Heap of a compiled query, and of each of its tokens and their terms. */
 const [QUERY_BYTES, TERM_BYTES] = [4096, 300];
 
 /** Gives a collector the documents of this shard that match, with their scores. Its result is their number. */
@@ -35,7 +35,7 @@ export class Matching implements Inquiry<number> {
 
   constructor(site: Site, query: Query, needsScores: boolean, collector: Collector) {
     const { index } = site;
-    this.compiler = new Compiler(index, new Scorer(query.scoring, index), needsScores && hasWords(query.condition));
+    this.compiler = new Compiler(index, new Scorer(query.scoring, index), needsScores && hasTokens(query.condition));
     this.#site = site;
     this.#query = query;
     this.#needsScores = needsScores;

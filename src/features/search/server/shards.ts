@@ -9,10 +9,10 @@ import { parseSlotRanges, SLOTS, type SlotRange, slotRangesText } from '../../..
 import { plain, type RespValue } from '../../../resp/reply-parser.ts';
 import type { Reply } from '../../../resp/reply.ts';
 import type { ServerHost } from '../../../server/host.ts';
-import type { Connection, Word } from '../../../server/links/connection.ts';
+import type { Connection, Arg } from '../../../server/links/connection.ts';
 import { allResults, runJob, sleep, type TaskHost } from '../../../server/links/jobs.ts';
 import type { IndexDefinition } from '../machine/catalog.ts';
-import { SearchError } from '../machine/words.ts';
+import { SearchError } from '../machine/arg-reader.ts';
 import { TIMED_OUT } from './runs.ts';
 
 type Host = TaskHost & Pick<ServerHost, 'monotonicMs' | 'topology'>;
@@ -122,18 +122,18 @@ export class OtherShards {
     line.connection.close();
   }
 
-  #ask(shard: string, term: number, words: readonly Word[], untilMs: number): Job<RespValue> {
+  #ask(shard: string, term: number, args: readonly Arg[], untilMs: number): Job<RespValue> {
     return begun<RespValue>((done) => {
       const asked = { shard, term, untilMs, fail: done, ledMs: this.#server.monotonicMs() };
       this.#asked.add(asked);
-      runJob(this.#server, this.#send(asked, words), (outcome) => {
+      runJob(this.#server, this.#send(asked, args), (outcome) => {
         this.#asked.delete(asked);
         done(outcome);
       });
     });
   }
 
-  *#send(asked: Asked, words: readonly Word[]): Job<RespValue> {
+  *#send(asked: Asked, args: readonly Arg[]): Job<RespValue> {
     const { shard, term, untilMs } = asked;
     const idle = (): Line[] =>
       [...this.#lines].filter((each) => each.shard === shard && each.untilMs === undefined && !each.connection.closed);
@@ -146,7 +146,7 @@ export class OtherShards {
       throw new Passing(`shard ${shard} was reached too late`);
     }
     // A connection that fails is closed, and `tick` drops its line.
-    const reply = yield* begun<RespValue>((done) => line.connection.ask(words, done));
+    const reply = yield* begun<RespValue>((done) => line.connection.ask(args, done));
     const isPassing = reply.kind === 'error' && !reply.text.startsWith('ERR ');
     if (isPassing || idle().length >= IDLE_CONNECTIONS_MAX) this.#close(line);
     line.untilMs = undefined;
@@ -157,11 +157,11 @@ export class OtherShards {
   }
 
   /** Returns a job for each shard, which asks it and reads its reply. */
-  #questions<Result>(words: readonly Word[], untilMs: number, read: (reply: RespValue) => Result): Job<Result>[] {
+  #questions<Result>(args: readonly Arg[], untilMs: number, read: (reply: RespValue) => Result): Job<Result>[] {
     function* reading(question: Job<RespValue>): Job<Result> {
       return read(yield* question);
     }
-    return Array.from(this.#terms, ([shard, term]) => reading(this.#ask(shard, term, words, untilMs)));
+    return Array.from(this.#terms, ([shard, term]) => reading(this.#ask(shard, term, args, untilMs)));
   }
 
   *#patiently<Result>(untilMs: number, attempt: () => Job<Result>): Job<Result> {
@@ -181,18 +181,18 @@ export class OtherShards {
     }
   }
 
-  /** `words` are those of HOLDFAST, as latin1. `own` runs this shard's part, which comes first in the result. */
+  /** `args` are those of HOLDFAST, as latin1. `own` runs this shard's part, which comes first in the result. */
   search<Own extends Covering>(
-    words: readonly string[],
+    args: readonly string[],
     untilMs: number,
     own: () => Job<Own>,
   ): Job<[Own, ...PackedPart<Buffer>[]]> {
-    const question = ['HOLDFAST', ...words].map((word) => Buffer.from(word, 'latin1'));
+    const question = ['HOLDFAST', ...args].map((arg) => Buffer.from(arg, 'latin1'));
     return this.#patiently(untilMs, () => this.#searchOnce(question, untilMs, own()));
   }
 
   *#searchOnce<Own extends Covering>(
-    question: readonly Word[],
+    question: readonly Arg[],
     untilMs: number,
     own: Job<Own>,
   ): Job<[Own, ...PackedPart<Buffer>[]]> {
@@ -208,7 +208,7 @@ export class OtherShards {
     yield* this.#patiently(untilMs, () => this.#purgeOnce(question, untilMs, own));
   }
 
-  *#purgeOnce(question: readonly Word[], untilMs: number, own: () => readonly SlotRange[]): Job {
+  *#purgeOnce(question: readonly Arg[], untilMs: number, own: () => readonly SlotRange[]): Job {
     const purges = this.#questions(question, untilMs, (reply) => parseSlotRanges(String(plain(reply))) ?? []);
     const purged = yield* allResults(this.#server, purges);
     if (!coversAll([own(), ...purged].map((slots) => ({ slots }))))

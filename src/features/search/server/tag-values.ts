@@ -1,7 +1,7 @@
 // FT.TAGVALS as a question. It goes through a field's vocabulary, so its time grows with the tags, not the documents.
 import { replyLatin1 } from '../../../commands/common/reply-forms.ts';
 import type { Schema } from '../machine/schema.ts';
-import { SearchError, shown } from '../machine/words.ts';
+import { SearchError, shown } from '../machine/arg-reader.ts';
 import { FREQUENCY_BITS, WINDOW_SHIFT } from './index/posting-lists.ts';
 import type { TermField } from './index/term-field.ts';
 import { TERM_BYTES_MAX } from './index/text.ts';

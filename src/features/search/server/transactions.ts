@@ -13,7 +13,7 @@ import type { SessionView } from '../../../server/sessions/session-view.ts';
 import type { QueuedCommands } from '../../../server/sessions/transaction.ts';
 import { QUESTIONS, type QuestionName } from '../machine/api.ts';
 import type { IndexDefinition } from '../machine/catalog.ts';
-import { SearchError, shown, wordsFrom } from '../machine/words.ts';
+import { SearchError, shown, textArgs } from '../machine/arg-reader.ts';
 import { type Outcome, replyOutcome } from './outcome.ts';
 import { ready, type Work } from './pace.ts';
 import { catchUp, type Inquiry, type Part, type Question, type Site, type Surroundings } from './question.ts';
@@ -238,7 +238,7 @@ export class Transactions implements ExecPreparer {
       for (const { at, index, name } of searches) {
         const length = parseAt(args, bytes, at) - at;
         hold(HEAP_PER_BYTE * length);
-        const inquiry = new Guarded(siteOf.get(index.name)!, () => this.#questions.of(name, index, wordsFrom(args, 2)));
+        const inquiry = new Guarded(siteOf.get(index.name)!, () => this.#questions.of(name, index, textArgs(args, 2)));
         inquiries.push(inquiry);
         // Each search gets time of its own, so that their number is no reason to fail.
         task.untilMs = this.#server.monotonicMs() + Math.max(TIMEOUT_MS_DEFAULT, inquiry.timeoutMs);

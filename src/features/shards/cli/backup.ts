@@ -124,9 +124,9 @@ async function untilArchived(
 }
 
 export async function backUpShards(args: readonly string[]): Promise<void> {
-  const words = [...args];
-  const out = takeOption(words, 'out');
-  const target = await takeOnlyTarget(words, 'backup');
+  const rest = [...args];
+  const out = takeOption(rest, 'out');
+  const target = await takeOnlyTarget(rest, 'backup');
   if (out === undefined) throw wrongUse('shards backup needs --out FILE');
   const reports = await askShardsAgain(target);
   const copy = reports.find(({ standing }) => standing !== undefined);
@@ -176,9 +176,9 @@ function readBackupPoints(file: string): readonly BackupPoint[] {
 }
 
 export async function restoreShards(args: readonly string[]): Promise<void> {
-  const [file, ...words] = args;
+  const [file, ...rest] = args;
   if (file === undefined || file.startsWith('--')) throw wrongUse('shards restore needs the FILE of a backup');
-  const [dir, only] = [takeOption(words, 'dir'), takeOption(words, 'shard')];
+  const [dir, only] = [takeOption(rest, 'dir'), takeOption(rest, 'shard')];
   if (dir === undefined) throw wrongUse('shards restore needs --dir NEW, a directory that does not exist yet');
   const all = readBackupPoints(file);
   const points = all.filter(({ name }) => name === (only ?? name));
@@ -187,9 +187,9 @@ export async function restoreShards(args: readonly string[]): Promise<void> {
   for (const { name, clusterId, index, isSingle } of points) {
     print(`shard ${name}:`);
     const moment = ['--cluster', clusterId, '--at', String(index)];
-    if (isSingle === true && !words.includes('--nodes')) moment.push('--nodes', '1');
+    if (isSingle === true && !rest.includes('--nodes')) moment.push('--nodes', '1');
     await restore(
-      [...words, ...moment, '--dir', path.join(dir, name)],
+      [...rest, ...moment, '--dir', path.join(dir, name)],
       all.map((point) => point.name),
     );
   }

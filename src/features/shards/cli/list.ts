@@ -59,9 +59,9 @@ function memberText(member: ReportedMember, leader: number): string {
 }
 
 export async function listShards(args: readonly string[]): Promise<void> {
-  const words = [...args];
-  const isJson = takeFlag(words, 'json');
-  const target = await takeOnlyTarget(words, 'list');
+  const rest = [...args];
+  const isJson = takeFlag(rest, 'json');
+  const target = await takeOnlyTarget(rest, 'list');
   const shards = await askShardsAgain(target);
   const problems = shardProblems(shards);
   if (problems.length > 0) process.exitCode = 1;

@@ -93,10 +93,10 @@ async function cancelMoves(target: RespAddress): Promise<void> {
 }
 
 export async function moveCommand(args: readonly string[]): Promise<void> {
-  const words = [...args];
-  const cancels = takeFlag(words, 'cancel');
-  const [into, text] = [takeOption(words, 'into'), takeOption(words, 'slots')];
-  const target = await takeOnlyTarget(words, 'move');
+  const rest = [...args];
+  const cancels = takeFlag(rest, 'cancel');
+  const [into, text] = [takeOption(rest, 'into'), takeOption(rest, 'slots')];
+  const target = await takeOnlyTarget(rest, 'move');
   if (cancels && into === undefined && text === undefined) return cancelMoves(target);
   if (cancels || into === undefined || text === undefined)
     throw wrongUse('shards move needs --slots and --into, or --cancel alone');

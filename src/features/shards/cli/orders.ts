@@ -20,7 +20,7 @@ const ANSWER_MS_MAX = 10_000;
 const SILENCE_MS_MAX = 60_000;
 
 /** Sends a subcommand of HOLDFAST to the named shard. Errors begin with "-". */
-export type Ask = (shard: string, ...words: string[]) => Promise<string>;
+export type Ask = (shard: string, ...args: string[]) => Promise<string>;
 
 /** Is called with how many slots of an order have left, and what holds up the rest. */
 export type Progress = (order: Order, moved: number, hindrance: string | undefined) => void;
@@ -36,7 +36,7 @@ export async function shardsInService(target: RespAddress): Promise<ShardReport[
 /** Asks the members of a shard in turn, until one answers. */
 export const askingMembers =
   (target: RespAddress, shards: readonly ShardReport[]): Ask =>
-  async (name, ...words) => {
+  async (name, ...args) => {
     const shard = shards.find((each) => each.name === name)!;
     const members = shard.members.toSorted((a, b) => Number(b.id === shard.leader) - Number(a.id === shard.leader));
     const untilMs = performance.now() + SILENCE_MS_MAX;
@@ -45,7 +45,7 @@ export const askingMembers =
       try {
         const address = addressOfMember(target, members[tries % members.length]!);
         const reply = await RespClient.during(address, ANSWER_MS_MAX, (client) =>
-          client.sendNow(['HOLDFAST', ...words]),
+          client.sendNow(['HOLDFAST', ...args]),
         );
         error = errorOf(reply) ?? '';
         if (!isPassingError(error, ['MOVED', 'READONLY'])) return error === '' ? textOf(reply) : `-${error}`;

@@ -14,10 +14,10 @@ export const unknownShard = (name: string, shards: readonly ShardReport[]): Oper
   wrongUse(`no shard is named '${name}'; the shards are ${shards.map((shard) => shard.name).join(', ')}`);
 
 /** Reads the options that name a node. Call it last: it refuses any other option. */
-export async function takeOnlyTarget(words: string[], verb: string): Promise<RespAddress> {
-  const target = await takeTarget(words);
+export async function takeOnlyTarget(args: string[], verb: string): Promise<RespAddress> {
+  const target = await takeTarget(args);
   if (target === undefined) throw wrongUse(`shards ${verb} needs --to host:port, a member of any shard`);
-  if (words.length > 0) throw wrongUse(`shards ${verb} does not take '${words[0]}'`);
+  if (args.length > 0) throw wrongUse(`shards ${verb} does not take '${args[0]}'`);
   return target;
 }
 

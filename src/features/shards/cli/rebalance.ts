@@ -139,13 +139,13 @@ async function reshard(request: Request): Promise<boolean> {
 }
 
 async function requestOf(args: readonly string[], verb: 'rebalance' | 'drain'): Promise<Request> {
-  const words = [...args];
-  const firstOption = words.findIndex((word) => word.startsWith('--'));
-  const leaving = verb === 'drain' ? words.splice(0, firstOption < 0 ? words.length : firstOption) : [];
+  const rest = [...args];
+  const firstOption = rest.findIndex((arg) => arg.startsWith('--'));
+  const leaving = verb === 'drain' ? rest.splice(0, firstOption < 0 ? rest.length : firstOption) : [];
   if (verb === 'drain' && leaving.length === 0) throw wrongUse('shards drain needs the NAME of a shard');
-  const [isApplied, by = 'slots'] = [takeFlag(words, 'apply'), takeOption(words, 'by')];
+  const [isApplied, by = 'slots'] = [takeFlag(rest, 'apply'), takeOption(rest, 'by')];
   if (by !== 'slots' && by !== 'memory') throw wrongUse(`--by ${by}: expected slots or memory`);
-  return { target: await takeOnlyTarget(words, verb), isByMemory: by === 'memory', isApplied, leaving };
+  return { target: await takeOnlyTarget(rest, verb), isByMemory: by === 'memory', isApplied, leaving };
 }
 
 export async function rebalanceShards(args: readonly string[]): Promise<void> {

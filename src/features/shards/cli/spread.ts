@@ -65,10 +65,10 @@ class Watch {
   }
 
   /** Sends the command to the leader until `isDone`: a reply may be lost, or another change under way. */
-  change(shard: string, words: readonly string[], isDone: (report: ShardReport) => boolean): Promise<ShardReport> {
+  change(shard: string, args: readonly string[], isDone: (report: ShardReport) => boolean): Promise<ShardReport> {
     return this.until(shard, async (report) => {
       if (isDone(report)) return true;
-      await this.atLeader(report, (leader) => leader.ask('HOLDFAST', ...words)); // at most 3: subcommand, name and address
+      await this.atLeader(report, (leader) => leader.ask('HOLDFAST', ...args)); // at most 3: subcommand, name and address
       return false;
     });
   }
@@ -161,14 +161,14 @@ async function witnesses(watch: Watch, reports: readonly ShardReport[]): Promise
 }
 
 export async function spreadShards(args: readonly string[]): Promise<void> {
-  const words = [...args];
-  const firstOption = words.findIndex((word) => word.startsWith('--'));
-  const hosts = words.splice(0, firstOption < 0 ? words.length : firstOption);
+  const rest = [...args];
+  const firstOption = rest.findIndex((arg) => arg.startsWith('--'));
+  const hosts = rest.splice(0, firstOption < 0 ? rest.length : firstOption);
   const wrong = hosts.find((host) => !HOST.test(host) || /^[^:]*:\d+$/.test(host));
   if (wrong !== undefined) throw wrongUse(`'${wrong}' is not a machine's name or address; give it without a port`);
-  const [isApplied, start] = [takeFlag(words, 'apply'), takeOption(words, 'start')];
+  const [isApplied, start] = [takeFlag(rest, 'apply'), takeOption(rest, 'start')];
   if (start !== undefined && !isApplied) throw wrongUse('--start needs --apply');
-  const watch = new Watch(await takeOnlyTarget(words, 'spread'));
+  const watch = new Watch(await takeOnlyTarget(rest, 'spread'));
   const reports = await watch.reports();
   demandHealth(reports);
   const actions = planSpread(reports, hosts, await witnesses(watch, reports));

@@ -16,8 +16,8 @@ const WAIT_SECONDS_DEFAULT = 60;
 
 const failure = (text: string): OperationalError => new OperationalError('PEER', text);
 
-async function order(target: RespAddress, shard: ShardReport, ...words: string[]): Promise<void> {
-  const reply = await askingMembers(target, [shard])(shard.name, ...words);
+async function order(target: RespAddress, shard: ShardReport, ...args: string[]): Promise<void> {
+  const reply = await askingMembers(target, [shard])(shard.name, ...args);
   if (reply !== 'OK') throw refusal(shard.name, reply);
 }
 
@@ -50,9 +50,9 @@ async function predecessorOf(target: RespAddress, waitMs: number): Promise<strin
 }
 
 export async function replaceShard(args: readonly string[]): Promise<void> {
-  const words = [...args];
-  const [isForced, waitMs] = [takeFlag(words, 'force'), takeWaitMs(words, WAIT_SECONDS_DEFAULT)];
-  const target = await takeOnlyTarget(words, 'replace');
+  const rest = [...args];
+  const [isForced, waitMs] = [takeFlag(rest, 'force'), takeWaitMs(rest, WAIT_SECONDS_DEFAULT)];
+  const target = await takeOnlyTarget(rest, 'replace');
   const ownReport = async (): Promise<ShardReport> => (await askReports(target))[0]!;
   const own = await ownReport();
   const { name } = own;
@@ -93,10 +93,10 @@ async function oldClusterText(target: RespAddress, id: string): Promise<string> 
     : `the cluster ${id} is not known to be fenced: if it runs, it takes writes until it learns of this, and those are lost. Keep clients away from there.`;
 }
 
-function takeName(args: readonly string[], verb: string): [name: string, words: string[]] {
-  const [name, ...words] = args;
+function takeName(args: readonly string[], verb: string): [name: string, args: string[]] {
+  const [name, ...rest] = args;
   if (name === undefined || name.startsWith('--')) throw wrongUse(`shards ${verb} needs the NAME of a shard`);
-  return [name, words];
+  return [name, rest];
 }
 
 const isRemovedIn = ({ lines = [] }: ShardReport, name: string): boolean => holderOf(lines, name) === NOBODY;
@@ -117,9 +117,9 @@ async function untilAllKnow(target: RespAddress, name: string, waitMs: number): 
 }
 
 export async function removeShard(args: readonly string[]): Promise<void> {
-  const [name, words] = takeName(args, 'remove');
-  const waitMs = takeWaitMs(words, WAIT_SECONDS_DEFAULT);
-  const target = await takeOnlyTarget(words, 'remove');
+  const [name, rest] = takeName(args, 'remove');
+  const waitMs = takeWaitMs(rest, WAIT_SECONDS_DEFAULT);
+  const target = await takeOnlyTarget(rest, 'remove');
   const shards = await askShards(target);
   const shard = shardNamed(shards, name);
   if (!shards.some((each) => isRemovedIn(each, name))) {
@@ -142,13 +142,13 @@ async function notOpenIn(target: RespAddress, shards: readonly ShardReport[]): P
 }
 
 export async function forgetShard(args: readonly string[]): Promise<void> {
-  const [name, words] = takeName(args, 'forget');
+  const [name, rest] = takeName(args, 'forget');
   const [isForced, into, waitMs] = [
-    takeFlag(words, 'force'),
-    takeOption(words, 'into'),
-    takeWaitMs(words, WAIT_SECONDS_DEFAULT),
+    takeFlag(rest, 'force'),
+    takeOption(rest, 'into'),
+    takeWaitMs(rest, WAIT_SECONDS_DEFAULT),
   ];
-  const target = await takeOnlyTarget(words, 'forget');
+  const target = await takeOnlyTarget(rest, 'forget');
   const shards = await askShards(target);
   if ((shardNamed(shards, name)?.leader ?? 0) !== 0)
     throw failure(`shard ${name} answers; use holdfast shards drain and holdfast shards remove`);

@@ -12,7 +12,7 @@ export interface OtherShardsApi {
     verify(session: object, nonce: string, proof: string): string | undefined;
   };
   /** Answers HOLDFAST SHARDASK. */
-  answer(topic: string, words: readonly Buffer[], session: number, done: Done): void;
+  answer(topic: string, args: readonly Buffer[], session: number, done: Done): void;
   /** Answers HOLDFAST SHARDS. */
   describe(done: Done): void;
 }

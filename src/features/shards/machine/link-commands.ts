@@ -55,13 +55,13 @@ function ask(context: CommandContext): void {
   const { args, reply, server, session } = context;
   if (!session.isLink) return reply.error(SHARDS_ONLY);
   const topic = args.latin1(2);
-  const words = Array.from({ length: args.count - 3 }, (_, i) => Buffer.from(args.copy(3 + i)));
-  replyLater(context, (done) => linksOf(server)!.others.answer(topic, words, session.id, done));
+  const operands = Array.from({ length: args.count - 3 }, (_, i) => Buffer.from(args.copy(3 + i)));
+  replyLater(context, (done) => linksOf(server)!.others.answer(topic, operands, session.id, done));
 }
 
 function backupBarrier(context: CommandContext): void {
   const { args, reply, server, session } = context;
-  const verb = (['hold', 'release'] as const).find((word) => args.is(2, word.toUpperCase()));
+  const verb = (['hold', 'release'] as const).find((keyword) => args.is(2, keyword.toUpperCase()));
   if (verb === undefined) return reply.error(Errors.syntax);
   replyLater(context, (done) => linksOf(server)!.backupBarrier[verb](session.id, done));
 }

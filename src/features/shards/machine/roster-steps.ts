@@ -64,7 +64,7 @@ function regroup(context: CommandContext): string | void {
   if (copy !== undefined && replacing === undefined && holderOf(lines, ownership.name) === id) ownership.regroup(lines);
 }
 
-export const ROSTER_STEPS: ReadonlyMap<string, readonly [words: number, step: StepHandler]> = new Map([
+export const ROSTER_STEPS: ReadonlyMap<string, readonly [argCount: number, step: StepHandler]> = new Map([
   ['IDENTIFY', [4, identify]],
   ['LEARN', [4, learn]],
   ['ABSENT', [6, absent]],

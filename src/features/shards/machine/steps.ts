@@ -99,7 +99,7 @@ function begin(context: CommandContext): string | void {
 function end(context: CommandContext): void {
   const { args, logTimeMs } = context;
   const ownership = ownershipOf(context);
-  const outcome = OUTCOMES.find((word) => word === args.latin1(4));
+  const outcome = OUTCOMES.find((keyword) => keyword === args.latin1(4));
   const failure = { text: args.latin1(6).slice(0, REASON_BYTES_MAX), isFinal: args.is(5, 'STOP') };
   ownership.end(args.integer(3), outcome, failure, logTimeMs);
 }
@@ -168,7 +168,7 @@ function open(context: CommandContext): string | void {
   ownership.openTaking();
 }
 
-const OWN_STEPS: ReadonlyMap<string, readonly [words: number, step: StepHandler]> = new Map([
+const OWN_STEPS: ReadonlyMap<string, readonly [argCount: number, step: StepHandler]> = new Map([
   ['SHARD', [5, becomeShard]],
   ['JOIN', [5, becomeShard]],
   ['BEGIN', [6, begin]],
@@ -202,7 +202,7 @@ function addressError(context: CommandContext, at: number): string | undefined {
     : `TRYAGAIN shards ${to} and ${from} do not agree yet which clusters they are`;
 }
 
-/** Returns the words that name another shard and this one in the steps between them. */
+/** Returns the arguments that name another shard and this one in the steps between them. */
 export function addressesOf({ name, roster }: Ownership, other: string): [other: string, own: string] {
   const holder = roster.holderOf(other);
   return holder === undefined ? [other, name] : [`${other}@${holder}`, `${name}@${roster.id}`];
@@ -214,9 +214,9 @@ export function handover(context: CommandContext): void {
   const verb = args.latin1(2);
   const hasRoster = context.machineVersion >= ROSTER_SINCE && ownership.isSharded;
   if (hasRoster && verb === 'FENCE' && args.count === 6) return replyOutcome(reply, fence(context));
-  const [words, step] = OWN_STEPS.get(verb) ?? (hasRoster ? ROSTER_STEPS.get(verb) : undefined) ?? [];
+  const [argCount, step] = OWN_STEPS.get(verb) ?? (hasRoster ? ROSTER_STEPS.get(verb) : undefined) ?? [];
   if (step !== undefined && !context.isOwnRecord) return reply.error(`ERR only a shard's leader logs HANDOVER ${verb}`);
-  if (step !== undefined && args.count === words) return replyOutcome(reply, step(context) ?? undefined);
+  if (step !== undefined && args.count === argCount) return replyOutcome(reply, step(context) ?? undefined);
   const wanted = verb === 'TAKE' ? 8 : verb === 'OPEN' ? 9 : verb === 'REFUSE' ? 6 : 0;
   const error = args.count === wanted ? addressError(context, TO) : Errors.syntax;
   if (error !== undefined) reply.error(error);

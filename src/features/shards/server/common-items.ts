@@ -29,7 +29,7 @@ import {
 import { RecordKind } from '../../../engine/machine/record-codec.ts';
 import { commandFrame } from '../../../resp/frame.ts';
 import type { ServerHost } from '../../../server/host.ts';
-import type { Word } from '../../../server/links/connection.ts';
+import type { Arg } from '../../../server/links/connection.ts';
 import { Task } from '../../../server/links/jobs.ts';
 import { itemNames, itemText } from '../machine/common-items.ts';
 import { ownershipOf } from '../machine/part.ts';
@@ -250,8 +250,8 @@ export class CommonItems {
     }
   }
 
-  *#ask(shard: string, ...words: readonly string[]): Job<unknown> {
-    const reply = yield* this.#others.ask(shard, ['HOLDFAST', 'SHARDASK', ...words]);
+  *#ask(shard: string, ...args: readonly string[]): Job<unknown> {
+    const reply = yield* this.#others.ask(shard, ['HOLDFAST', 'SHARDASK', ...args]);
     return JSON.parse(bulkTextOf(reply, `shard ${shard}`)) as unknown;
   }
 
@@ -348,8 +348,8 @@ export class CommonItems {
   }
 
   /** Logs HOLDFAST SHARDTAKE. Returns its error text, if any. */
-  #log(...words: readonly Word[]): Job<string | undefined> {
-    const bytes = commandFrame(['HOLDFAST', 'SHARDTAKE', ...words]);
+  #log(...args: readonly Arg[]): Job<string | undefined> {
+    const bytes = commandFrame(['HOLDFAST', 'SHARDTAKE', ...args]);
     return begun((done) =>
       this.#server.engine.submitInternal(RecordKind.command, 0, (builder) => builder.put(bytes, 0, bytes.length), done),
     );

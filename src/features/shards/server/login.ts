@@ -62,8 +62,7 @@ export class ShardLogins {
   /** Logs in as a client. Returns the name of the server's shard. */
   *logIn(connection: Connection, secrets = this.#secrets): Job<string> {
     const { address } = connection;
-    const ask = (...words: readonly string[]): Job<RespValue> =>
-      askNow(connection, ['HOLDFAST', 'SHARDLOGIN', ...words]);
+    const ask = (...args: readonly string[]): Job<RespValue> => askNow(connection, ['HOLDFAST', 'SHARDLOGIN', ...args]);
     const [secret] = secrets;
     const challenge = bulkTextOf(yield* ask(), address);
     const nonce = randomHex(this.#entropy, NONCE_DIGITS);

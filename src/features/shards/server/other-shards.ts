@@ -20,7 +20,7 @@ import { endpointOf, shownAddress } from '../../../server/announced.ts';
 import { seenAt } from '../../../server/cluster-report.ts';
 import type { Config } from '../../../server/config/config.ts';
 import { isKnownByTlsPort } from '../../../server/config/directives.ts';
-import type { Connection, Dial, Word } from '../../../server/links/connection.ts';
+import type { Connection, Dial, Arg } from '../../../server/links/connection.ts';
 import { runJob, type TaskHost } from '../../../server/links/jobs.ts';
 import type { OtherShardsApi, TextOrError } from '../machine/api.ts';
 import { areRelated, clusterKey, holdersOf, type ShardId } from '../machine/lines.ts';
@@ -58,10 +58,10 @@ export interface OwnShard {
 }
 
 /** Answers another shard's node, which runs on the host `from`. An error that it throws becomes the reply. */
-export type ShardAnswer = (words: readonly Buffer[], from: string) => string | Job<string>;
+export type ShardAnswer = (args: readonly Buffer[], from: string) => string | Job<string>;
 
-function* answering(answer: ShardAnswer, words: readonly Buffer[], from: string): Job<string> {
-  const given = answer(words, from);
+function* answering(answer: ShardAnswer, args: readonly Buffer[], from: string): Job<string> {
+  const given = answer(args, from);
   return typeof given === 'string' ? given : yield* given;
 }
 
@@ -114,7 +114,7 @@ export class OtherShards implements OtherShardsApi {
     this.#startedMs = clock.monotonicMs();
     this.#file = new ShardsFile(options);
     for (const report of this.#file.load()) this.#take(report, false);
-    this.answerWith('report', (words, from) => this.#answerReport(words, from));
+    this.answerWith('report', (args, from) => this.#answerReport(args, from));
     this.answerWith('cluster', () => own.id());
   }
 
@@ -263,8 +263,8 @@ export class OtherShards implements OtherShardsApi {
 
   // --- asking
 
-  *ask(name: string | ShardId, words: readonly Word[]): Job<RespValue> {
-    return (yield* this.#link(name).ask(words)).reply;
+  *ask(name: string | ShardId, args: readonly Arg[]): Job<RespValue> {
+    return (yield* this.#link(name).ask(args)).reply;
   }
 
   *connect(name: string | ShardId): Job<Connection> {
@@ -305,14 +305,14 @@ export class OtherShards implements OtherShardsApi {
     this.#topics.set(topic, answer);
   }
 
-  answer(topic: string, words: readonly Buffer[], session: number, done: (answer: TextOrError) => void): void {
+  answer(topic: string, args: readonly Buffer[], session: number, done: (answer: TextOrError) => void): void {
     const answer = this.#topics.get(topic);
     if (answer === undefined) done({ error: `${UNKNOWN_TOPIC} '${topic.slice(0, 128)}'` });
-    else this.#deliver(answering(answer, words, this.#own.hostOf(session)), done);
+    else this.#deliver(answering(answer, args, this.#own.hostOf(session)), done);
   }
 
-  *#answerReport(words: readonly Buffer[], from: string): Job<string> {
-    for (const report of parseReports(words.at(-1)?.toString('utf8') ?? '', from))
+  *#answerReport(args: readonly Buffer[], from: string): Job<string> {
+    for (const report of parseReports(args.at(-1)?.toString('utf8') ?? '', from))
       this.#take(seenAt(report, from), true);
     return JSON.stringify([yield* this.#own.report(), ...this.#reportsToShare]);
   }
@@ -372,7 +372,7 @@ export class OtherShards implements OtherShardsApi {
     for (const seed of seeds) this.#turns.run(endpointText(seed), this.#greet(seed));
   }
 
-  *#question(): Job<Word[]> {
+  *#question(): Job<Arg[]> {
     const report = yield* this.#own.report();
     // Older releases take any caller for its shard, and read only the first list.
     const lists = report.standing === undefined ? [[report]] : [[], [report]];

@@ -3,8 +3,9 @@
 //
 // What must hold:
 // - A shard gets a node's publications in order and at most once: one batch is on its way at a time.
-// - The order also holds when the link moves to another node. For that a batch ends with the word "NUMBER SENDER", by
-//   which nodes drop it if it comes too late or twice (relay-order.ts). Older releases neither send nor read that word.
+// - The order also holds when the link moves to another node. For that a batch ends with the argument "NUMBER SENDER",
+//   by which nodes drop it if it comes too late or twice (relay-order.ts). Older releases neither send nor read that
+//   argument.
 // - From QUEUES_MACHINE_VERSION on, a shard answers once its nodes have delivered the batch. A batch without an answer
 //   is sent again for BATCH_MS_MAX, so a failover loses none. Before that version nodes would deliver it twice.
 // - A shard learns of dropped batches, and closes its subscribers: by an empty batch, or before that version by the
@@ -37,13 +38,13 @@ const RETRY_MS = 250;
 
 interface Batch {
   /** Channels and messages in turn. */
-  readonly words: Uint8Array[];
+  readonly args: Uint8Array[];
   bytes: number;
   readonly dueMs: number;
 }
 
 /** Notice of dropped batches, which is sent until the shard has it. */
-const LOSS: Batch = { words: [], bytes: 0, dueMs: Infinity };
+const LOSS: Batch = { args: [], bytes: 0, dueMs: Infinity };
 
 interface Queue {
   readonly batches: Batch[];
@@ -65,7 +66,7 @@ export class ShardPublications {
   constructor(server: Host, others: Others) {
     this.#server = server;
     this.#others = others;
-    others.answerWith('publish', (words) => this.#receive(words));
+    others.answerWith('publish', (args) => this.#receive(args));
   }
 
   /** Publications between shards that this node could not send, or has got too late. */
@@ -73,10 +74,10 @@ export class ShardPublications {
     return this.#unsent + this.#server.pubsub.relayOrder.overtaken;
   }
 
-  *#receive(words: readonly Buffer[]): Job<string> {
+  *#receive(args: readonly Buffer[]): Job<string> {
     const { engine, pubsub } = this.#server;
-    const relayed = words.length % 2 === 1 ? relayedOf(words.at(-1)!) : undefined;
-    const pairs = words.slice(0, words.length - (words.length % 2));
+    const relayed = args.length % 2 === 1 ? relayedOf(args.at(-1)!) : undefined;
+    const pairs = args.slice(0, args.length - (args.length % 2));
     const isGapless = relayed?.sender.endsWith(GAPLESS_SENDER) === true;
     if (isGapless && (engine.loading || engine.gracefulStop.refusesWrites))
       throw new OperationalError('PEER', 'this node starts or stops, and may not reach the other members');
@@ -93,9 +94,9 @@ export class ShardPublications {
       const queue = running ?? { batches: [], bytes: 0, hasLoss: false };
       while (queue.bytes > QUEUE_BYTES_MAX) this.#drop(queue, next(queue)!);
       if ((queue.batches.at(-1)?.bytes ?? Infinity) >= BATCH_BYTES)
-        queue.batches.push({ words: [], bytes: 0, dueMs: this.#server.monotonicMs() + BATCH_MS_MAX });
+        queue.batches.push({ args: [], bytes: 0, dueMs: this.#server.monotonicMs() + BATCH_MS_MAX });
       const batch = queue.batches.at(-1)!;
-      batch.words.push(channel, message);
+      batch.args.push(channel, message);
       batch.bytes += bytes;
       queue.bytes += bytes;
       if (running !== undefined) continue;
@@ -105,7 +106,7 @@ export class ShardPublications {
   }
 
   #drop(queue: Queue, batch: Batch): void {
-    this.#unsent += batch.words.length / 2;
+    this.#unsent += batch.args.length / 2;
     queue.hasLoss = true;
   }
 
@@ -134,11 +135,11 @@ export class ShardPublications {
   }
 
   /** Returns whether the shard has answered that it has the batch. */
-  *#send(shard: string, { words }: Batch, number: number): Job<boolean> {
+  *#send(shard: string, { args }: Batch, number: number): Job<boolean> {
     const { node, boot } = this.#server.engine.origin;
     const last = `${number} ${this.#others.name}/${node}/${boot}${GAPLESS_SENDER}`;
     try {
-      bulkTextOf(yield* this.#others.ask(shard, ['HOLDFAST', 'SHARDASK', 'publish', ...words, last]), shard);
+      bulkTextOf(yield* this.#others.ask(shard, ['HOLDFAST', 'SHARDASK', 'publish', ...args, last]), shard);
       return true;
     } catch (thrown) {
       this.#server.log.debug({ shard, error: errorText(thrown) }, 'publications did not reach another shard');
@@ -147,8 +148,8 @@ export class ShardPublications {
   }
 }
 
-function relayedOf(word: Buffer): Relayed | undefined {
-  const [, batch, sender] = /^(\d{1,15}) (\S{1,200})$/.exec(word.toString('latin1')) ?? [];
+function relayedOf(arg: Buffer): Relayed | undefined {
+  const [, batch, sender] = /^(\d{1,15}) (\S{1,200})$/.exec(arg.toString('latin1')) ?? [];
   return sender === undefined ? undefined : { sender, batch: Number(batch) };
 }
 

@@ -2,11 +2,11 @@
 import { OperationalError } from '../../../base/errors.ts';
 import { begun, type Job } from '../../../base/job.ts';
 import type { RespValue } from '../../../resp/reply-parser.ts';
-import type { Connection, Word } from '../../../server/links/connection.ts';
+import type { Connection, Arg } from '../../../server/links/connection.ts';
 
 /** Sends a command at once. The job throws if the connection ends first; the reply may be an error. */
-export function askNow(connection: Connection, words: readonly Word[]): Job<RespValue> {
-  return begun((done) => connection.ask(words, done));
+export function askNow(connection: Connection, args: readonly Arg[]): Job<RespValue> {
+  return begun((done) => connection.ask(args, done));
 }
 
 /** Returns the text of a bulk reply. Throws for any other. */

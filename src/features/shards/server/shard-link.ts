@@ -7,7 +7,7 @@ import { errorText, OperationalError } from '../../../base/errors.ts';
 import { begun, type Job } from '../../../base/job.ts';
 import type { RespValue } from '../../../resp/reply-parser.ts';
 import { endpointOf } from '../../../server/announced.ts';
-import type { Connection, Word } from '../../../server/links/connection.ts';
+import type { Connection, Arg } from '../../../server/links/connection.ts';
 import { runJob, type TaskHost } from '../../../server/links/jobs.ts';
 import { askNow } from './replies.ts';
 import { idOf, leaderOf, type ShardReport } from './report.ts';
@@ -116,11 +116,11 @@ export class ShardLink {
   }
 
   /** Sends a command on the shared connection. Returns the reply and the address that gave it. */
-  *ask(words: readonly Word[]): Job<{ readonly reply: RespValue; readonly at: Endpoint }> {
+  *ask(args: readonly Arg[]): Job<{ readonly reply: RespValue; readonly at: Endpoint }> {
     const shared = yield* this.#share();
     this.#askedAt = endpointText(shared.at);
     try {
-      return { reply: yield* askNow(shared.connection, words), at: shared.at };
+      return { reply: yield* askNow(shared.connection, args), at: shared.at };
     } finally {
       if (--shared.asked === 0 && shared.isRetired) shared.connection.close();
     }

@@ -5,7 +5,7 @@ import { NOT_SERVED } from '../../../commands/cluster/slots.ts';
 import type { RespValue } from '../../../resp/reply-parser.ts';
 import { endpointOf, shownAddress } from '../../../server/announced.ts';
 import type { ServerHost } from '../../../server/host.ts';
-import type { Word } from '../../../server/links/connection.ts';
+import type { Arg } from '../../../server/links/connection.ts';
 import { runJob } from '../../../server/links/jobs.ts';
 import type { SessionView } from '../../../server/sessions/session-view.ts';
 import type { ShardId } from '../machine/lines.ts';
@@ -18,8 +18,8 @@ import { StepSender } from './step-sender.ts';
 export function shardOptionsOf(server: ServerHost, others: OtherShards): ShardOptions {
   const { options } = server;
   const steps = new StepSender(server, others);
-  const ask = (shard: string | ShardId, words: readonly Word[], done: (reply: string) => void): void =>
-    runJob(server, steps.send(shard, words), (reply) =>
+  const ask = (shard: string | ShardId, args: readonly Arg[], done: (reply: string) => void): void =>
+    runJob(server, steps.send(shard, args), (reply) =>
       done(reply instanceof Error ? `-IOERR ${reply.message}` : textOf(reply)),
     );
   return {

@@ -7,7 +7,7 @@ import type { Clock, Timer } from '../../../base/interfaces/clock.ts';
 import type { Job } from '../../../base/job.ts';
 import { KiB, MiB } from '../../../base/limits.ts';
 import type { RespValue } from '../../../resp/reply-parser.ts';
-import type { Connection, Word } from '../../../server/links/connection.ts';
+import type { Connection, Arg } from '../../../server/links/connection.ts';
 import { Task, type TaskHost } from '../../../server/links/jobs.ts';
 import type { ShardId } from '../machine/lines.ts';
 import type { OtherShards } from './other-shards.ts';
@@ -44,14 +44,14 @@ export class StepSender {
     this.#clock = server.options.clock;
   }
 
-  *send(shard: string | ShardId, words: readonly Word[]): Job<RespValue> {
-    const bytes = words.reduce((sum: number, word) => sum + (typeof word === 'number' ? 0 : word.length), 0);
+  *send(shard: string | ShardId, args: readonly Arg[]): Job<RespValue> {
+    const bytes = args.reduce((sum: number, arg) => sum + (typeof arg === 'number' ? 0 : arg.length), 0);
     // Only questions go to a certain cluster, and they are short.
-    if (bytes <= SHARED_BYTES_MAX || typeof shard !== 'string') return yield* this.#others.ask(shard, words);
+    if (bytes <= SHARED_BYTES_MAX || typeof shard !== 'string') return yield* this.#others.ask(shard, args);
     const channel = this.#takeIdle(shard) ?? (yield* this.#open(shard));
     const watch = this.#watch(shard, channel, STILL_CHECKS_MAX + Math.floor(bytes / BYTES_PER_CHECK));
     try {
-      const reply = yield* askNow(channel.connection, words);
+      const reply = yield* askNow(channel.connection, args);
       // After an error another member may lead.
       if (reply.kind === 'error') channel.connection.close();
       else this.#keepIdle(shard, channel);

@@ -4,7 +4,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { errorText, OperationalError } from '../../../base/errors.ts';
 import { clientAddresses } from '../../../cli/members-command.ts';
 import { takeTarget } from '../../../cli/target.ts';
-import { CommandRefused, errorOf, RespClient, type RespAddress, type Word } from '../../../client/resp-client.ts';
+import { CommandRefused, errorOf, RespClient, type RespAddress, type Arg } from '../../../client/resp-client.ts';
 import { isPassingError } from '../../../commands/errors.ts';
 import { takeFlag, takeOption } from '../../../platform/options.ts';
 import { print } from '../../../platform/terminal.ts';
@@ -47,13 +47,13 @@ class AnyMember {
     this.#client = client;
   }
 
-  static async during(words: string[], verb: string, use: (cluster: AnyMember) => Promise<void>): Promise<void> {
-    const target = await takeTarget(words);
+  static async during(args: string[], verb: string, use: (cluster: AnyMember) => Promise<void>): Promise<void> {
+    const target = await takeTarget(args);
     if (target === undefined)
       throw wrong(
         `${verb} needs --to host:port, a member of the cluster that is to become the ${verb === 'standby' ? 'standby' : 'primary'}`,
       );
-    if (words.length > 0) throw wrong(`${verb} does not take '${words[0]}'`);
+    if (args.length > 0) throw wrong(`${verb} does not take '${args[0]}'`);
     const client = await RespClient.connect(target);
     let cluster: AnyMember | undefined;
     try {
@@ -66,14 +66,14 @@ class AnyMember {
   }
 
   /** Sends a subcommand of HOLDFAST until a member takes or refuses it. */
-  async ask(words: readonly Word[]): Promise<RespValue> {
+  async ask(args: readonly Arg[]): Promise<RespValue> {
     const untilMs = performance.now() + PATIENCE_MS;
     for (;;) {
       let reply: RespValue | undefined;
       let error: string | undefined;
       let isLoginRefused = false;
       try {
-        reply = await this.#send(words);
+        reply = await this.#send(args);
         error = errorOf(reply);
         if (error === undefined) return reply;
       } catch (thrown) {
@@ -88,12 +88,12 @@ class AnyMember {
     }
   }
 
-  async #send(words: readonly Word[]): Promise<RespValue> {
+  async #send(args: readonly Arg[]): Promise<RespValue> {
     if (this.#client.closed) {
       this.#client = await RespClient.connect(this.#addresses[++this.#tries % this.#addresses.length]!);
       this.#client.limitSilence(PATIENCE_MS);
     }
-    return this.#client.sendNow(['HOLDFAST', ...words]);
+    return this.#client.sendNow(['HOLDFAST', ...args]);
   }
 
   async report(): Promise<StandbyReport> {
@@ -113,12 +113,12 @@ class AnyMember {
 }
 
 export async function standbyCommand(args: readonly string[]): Promise<void> {
-  const [primary = '', ...words] = args;
+  const [primary = '', ...rest] = args;
   // The text is not repeated, since it may be a URL with a password.
   if (!addressesFrom(primary)?.length)
     throw wrong("standby needs the primary's address first: standby host:port[,host:port ...] --to host:port");
-  const options = [...(takeFlag(words, 'primary-tls') ? ['TLS'] : []), ...(takeFlag(words, 'flush') ? ['FLUSH'] : [])];
-  await AnyMember.during(words, 'standby', async (cluster) => {
+  const options = [...(takeFlag(rest, 'primary-tls') ? ['TLS'] : []), ...(takeFlag(rest, 'flush') ? ['FLUSH'] : [])];
+  await AnyMember.during(rest, 'standby', async (cluster) => {
     await cluster.ask(['FOLLOW', primary, ...options]);
     print(
       `this cluster is now a standby of ${primary}, and stays one if you interrupt this command. Waiting until it has all data.`,
@@ -137,8 +137,8 @@ export async function standbyCommand(args: readonly string[]): Promise<void> {
   });
 }
 
-function takeTimeoutMs(words: string[]): number | undefined {
-  const text = takeOption(words, 'timeout');
+function takeTimeoutMs(args: string[]): number | undefined {
+  const text = takeOption(args, 'timeout');
   if (text === undefined) return undefined;
   const ms = Math.round(Number(text) * 1000);
   if (ms > 0 && ms <= PROMOTE_MS_MAX) return ms;
@@ -149,15 +149,15 @@ const NO_IDS =
   'that primary sends no ids of HOLDFAST ONCE, so this cluster will answer IDEXPIRED to all ids for once-retention.';
 
 export async function promote(args: readonly string[]): Promise<void> {
-  const words = [...args];
-  const ways = ['force', 'detach'].filter((name) => takeFlag(words, name));
-  const mayBeIncomplete = takeFlag(words, 'incomplete');
-  const timeoutMs = takeTimeoutMs(words);
+  const rest = [...args];
+  const ways = ['force', 'detach'].filter((name) => takeFlag(rest, name));
+  const mayBeIncomplete = takeFlag(rest, 'incomplete');
+  const timeoutMs = takeTimeoutMs(rest);
   if (ways.length + Number(timeoutMs !== undefined) > 1)
     throw wrong('give only one of --force, --detach and --timeout');
   if (mayBeIncomplete && ways.length === 0) throw wrong('--incomplete needs --force or --detach');
   const way = ways.length === 0 ? ['TIMEOUT', timeoutMs ?? PROMOTE_MS_DEFAULT] : ways;
-  await AnyMember.during(words, 'promote', async (cluster) => {
+  await AnyMember.during(rest, 'promote', async (cluster) => {
     // A cluster that has just yielded can be promoted again once it is a standby.
     const untilMs = performance.now() + (ways.length === 0 ? OTHER_SIDE_MS : 0);
     const { state, machineVersion } = await cluster.watch(

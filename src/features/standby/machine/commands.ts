@@ -27,8 +27,8 @@ export const PROMOTE_MS_DEFAULT = 30_000;
 export const PROMOTE_MS_MAX = 86_400_000;
 /** Highest epoch that another cluster may name: later promotions must still give exact numbers. */
 const EPOCH_MAX = 2 ** 48;
-/** Longest word that is read as text. */
-const WORD_BYTES_MAX = 8192;
+/** Longest argument that is read as text. */
+const TEXT_BYTES_MAX = 8192;
 const BAD_ADDRESSES = `ERR the addresses are up to ${ADDRESSES_MAX} of the form host:port, with commas between them`;
 
 export const STANDBY_HELP = [
@@ -42,7 +42,7 @@ export const STANDBY_HELP = [
   '    Make this cluster a primary (for holdfast promote).',
 ];
 
-const wordAt = (args: Args, i: number): string => (args.length(i) > WORD_BYTES_MAX ? ' ' : args.latin1(i));
+const textAt = (args: Args, i: number): string => (args.length(i) > TEXT_BYTES_MAX ? ' ' : args.latin1(i));
 
 function hasFlush(args: Args): boolean {
   for (let i = 3; i < args.count; i++) if (args.is(i, 'FLUSH')) return true;
@@ -50,7 +50,7 @@ function hasFlush(args: Args): boolean {
 }
 
 function handleFollow({ args, reply, server, session }: CommandContext): void {
-  const addresses = addressesFrom(wordAt(args, 2));
+  const addresses = addressesFrom(textAt(args, 2));
   if (addresses === undefined || addresses.length === 0) return reply.error(BAD_ADDRESSES);
   let [isTls, mayDelete] = [false, false];
   for (let i = 3; i < args.count; i++) {
@@ -101,8 +101,8 @@ function replyJoined(reply: Reply, chunks: readonly Uint8Array[]): void {
   for (const bytes of [head, ...chunks, end]) reply.raw(bytes, 0, bytes.length);
 }
 
-/** Returns the words by which LINK names a cluster. */
-export const clusterWords = ({ id, isTls, addresses }: OtherCluster): string[] => [
+/** Returns the arguments by which LINK names a cluster. */
+export const clusterArgs = ({ id, isTls, addresses }: OtherCluster): string[] => [
   id,
   isTls ? 'TLS' : 'PLAIN',
   addresses.join(),
@@ -112,10 +112,10 @@ export const clusterWords = ({ id, isTls, addresses }: OtherCluster): string[] =
 function link(context: CommandContext): string | undefined {
   const { args } = context;
   const clusterRole = clusterRoleOf(context);
-  const id = wordAt(args, 3);
+  const id = textAt(args, 3);
   if (args.count === 4 && args.is(2, 'FORGET')) return clusterRole.forget(id);
   if (args.count < 6 || !isClusterId(id) || !(args.is(4, 'TLS') || args.is(4, 'PLAIN'))) return Errors.syntax;
-  const addresses = addressesFrom(wordAt(args, 5));
+  const addresses = addressesFrom(textAt(args, 5));
   if (addresses === undefined) return BAD_ADDRESSES;
   const cluster = { id, addresses, isTls: args.is(4, 'TLS'), learns: true };
   if (args.count === 6) return args.is(2, 'JOIN') ? clusterRole.join(cluster) : Errors.syntax;

@@ -155,7 +155,7 @@ const textThat =
   (holds: (text: string) => boolean): Check =>
   (value) =>
     typeof value === 'string' && holds(value);
-const oneOf = (...words: readonly string[]): Check => textThat((text) => words.includes(text));
+const oneOf = (...keywords: readonly string[]): Check => textThat((text) => keywords.includes(text));
 const isFlag: Check = (value) => typeof value === 'boolean';
 
 const CLUSTER = { id: textThat(isClusterId), addresses: listOf(textThat(isAddress)), isTls: isFlag, learns: isFlag };

@@ -184,9 +184,9 @@ export class Backlog implements EffectListener, EffectSink {
     this.#select(key.db);
     if (key.handle === 0) return block.frames.command(['DEL', key.name]);
     const to = { kind: 'holdfast', machineVersion: this.#machine.version, id: this.#wholeKeys++ } as const;
-    for (const words of wholeKeyCommands(this.#keyspace, key, to)) {
-      if (!isPart(words)) block.frames.command(words);
-      else this.#addPart(commandFrame(words));
+    for (const args of wholeKeyCommands(this.#keyspace, key, to)) {
+      if (!isPart(args)) block.frames.command(args);
+      else this.#addPart(commandFrame(args));
     }
     this.#takes(0);
   }

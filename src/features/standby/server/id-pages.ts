@@ -9,8 +9,8 @@ import { IDS_TRAVEL_SINCE, type SpanPart } from '../../once/machine/ids.ts';
 import { onceOf } from '../../once/machine/records.ts';
 import type { IdsHead } from '../machine/state.ts';
 
-const idsFrame = (words: ReadonlyArray<string | number | Uint8Array>): Uint8Array =>
-  commandFrame(['HOLDFAST', 'STEP', 'IDS', ...words]);
+const idsFrame = (args: ReadonlyArray<string | number | Uint8Array>): Uint8Array =>
+  commandFrame(['HOLDFAST', 'STEP', 'IDS', ...args]);
 
 const addFrame = ({ number, entries }: SpanPart): Uint8Array => idsFrame(['ADD', number, entries]);
 

@@ -16,7 +16,7 @@ import { type JobHost, sleep } from '../../../server/links/jobs.ts';
 import { submitStep } from '../../../server/links/steps.ts';
 import type { PulledPage } from '../machine/api.ts';
 import type { StandbyStep } from '../machine/cluster-role.ts';
-import { clusterWords } from '../machine/commands.ts';
+import { clusterArgs } from '../machine/commands.ts';
 import { clusterRoleOf } from '../machine/part.ts';
 import {
   ADDRESSES_MAX,
@@ -69,7 +69,7 @@ function* unlessGone(asked: Job<PulledPage[]>): Job<PulledPage[]> {
   try {
     return yield* asked;
   } catch (thrown) {
-    if (thrown instanceof Refusal && thrown.word === 'GONE') return [];
+    if (thrown instanceof Refusal && thrown.errorPrefix === 'GONE') return [];
     throw thrown;
   }
 }
@@ -163,7 +163,7 @@ class Visit implements CopyLink {
   /** Notifies the primary of this standby, so that it keeps a backlog, and learns its members and version. */
   *#report({ addresses: members, machineVersion }: StandbyReport): Job {
     const primary = this.primary;
-    yield* send(this.remote, ['LINK', 'JOIN', ...this.#ownWords]);
+    yield* send(this.remote, ['LINK', 'JOIN', ...this.#ownArgs]);
     this.#reportedMs = this.#server.monotonicMs();
     const learned = [...new Set([...primary.addresses.slice(0, 1), ...members])].slice(0, ADDRESSES_MAX);
     const addresses = primary.learns ? learned : primary.addresses;
@@ -176,8 +176,8 @@ class Visit implements CopyLink {
       yield* this.#report(yield* reportOf(this.remote, this.primary.id));
   }
 
-  get #ownWords(): string[] {
-    return clusterWords(ownCluster(this.#server, this.remote.localHost, this.primary.isTls));
+  get #ownArgs(): string[] {
+    return clusterArgs(ownCluster(this.#server, this.remote.localHost, this.primary.isTls));
   }
 
   /** Applies changes until the primary has yielded. Returns false if the node lacks them from the start. */
@@ -235,7 +235,7 @@ class Visit implements CopyLink {
 
   *#askToYield(): Job {
     const nowMs = this.#server.engine.logClock.nowMs();
-    if (this.#wantsPromotion) yield* send(this.remote, ['LINK', 'YIELD', ...this.#ownWords, this.#state.epoch, nowMs]);
+    if (this.#wantsPromotion) yield* send(this.remote, ['LINK', 'YIELD', ...this.#ownArgs, this.#state.epoch, nowMs]);
   }
 
   /** Takes over from a primary that has yielded, or turns to the cluster that does. */

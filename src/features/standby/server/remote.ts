@@ -59,22 +59,22 @@ export function* withAnyNode<Result>(
 
 /** Error reply of the other cluster. */
 export class Refusal extends OperationalError {
-  /** First word of the reply. */
-  readonly word: string;
+  /** Error prefix of the reply, such as NOAUTH. */
+  readonly errorPrefix: string;
 
   constructor(address: string, subcommand: string, text: string) {
     const hint = /^(NOAUTH|NOPERM) /.test(text) ? ' (see the directives follow-user and follow-password)' : '';
     super('PEER', `${address} answered HOLDFAST ${subcommand} with: ${text}${hint}`);
-    this.word = text.split(' ', 1)[0]!;
+    this.errorPrefix = text.split(' ', 1)[0]!;
   }
 }
 
 /** Sends a subcommand of HOLDFAST at once. The job waits for the reply, and throws if that is an error. */
-export function send(remote: Connection, words: ReadonlyArray<string | number>): Job<RespValue> {
+export function send(remote: Connection, args: ReadonlyArray<string | number>): Job<RespValue> {
   return begun((done) =>
-    remote.ask(['HOLDFAST', ...words], (reply) => {
+    remote.ask(['HOLDFAST', ...args], (reply) => {
       const isRefused = !(reply instanceof OperationalError) && reply.kind === 'error';
-      done(isRefused ? new Refusal(remote.address, String(words[0]), reply.text) : reply);
+      done(isRefused ? new Refusal(remote.address, String(args[0]), reply.text) : reply);
     }),
   );
 }

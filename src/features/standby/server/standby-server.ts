@@ -15,7 +15,7 @@ import type { CommandCheck } from '../../../server/service.ts';
 import type { SessionView } from '../../../server/sessions/session-view.ts';
 import type { StandbyApi, StandbyRequest, OfferedPage, PullRequest } from '../machine/api.ts';
 import { problemText } from '../machine/cluster-role.ts';
-import { clusterWords } from '../machine/commands.ts';
+import { clusterArgs } from '../machine/commands.ts';
 import { clusterRoleOf } from '../machine/part.ts';
 import { ALONE, type StandbyReport, type StandbyState, nameOf, type OtherCluster } from '../machine/state.ts';
 import { replicateFromPrimary } from './link.ts';
@@ -204,7 +204,7 @@ export class StandbyServer implements CommandCheck, StandbyApi {
     const { id, addresses, isTls } = fencing.cluster;
     yield* withAnyNode(server.options, addresses, isTls, function* (remote): Job {
       yield* reportOf(remote, id);
-      const own = clusterWords(ownCluster(server, remote.localHost, isTls));
+      const own = clusterArgs(ownCluster(server, remote.localHost, isTls));
       yield* send(remote, ['LINK', 'FENCE', ...own, fencing.epoch]);
       server.log.info({ cluster: remote.address }, 'the replaced primary takes no more writes');
     });
@@ -220,8 +220,8 @@ export class StandbyServer implements CommandCheck, StandbyApi {
     this.#start(this.#log(['STEP', 'PROBLEM', problem]));
   }
 
-  #log(words: ReadonlyArray<string | number>): Job {
-    return submitStep(this.#server.engine, ['HOLDFAST', ...words]);
+  #log(args: ReadonlyArray<string | number>): Job {
+    return submitStep(this.#server.engine, ['HOLDFAST', ...args]);
   }
 
   // --- After the start
@@ -265,7 +265,7 @@ export class StandbyServer implements CommandCheck, StandbyApi {
       const fencing = (yield* asked[i]!)?.state.fencing;
       if (fencing?.cluster.id !== options.clusterId) continue;
       while (this.#state.role.kind === 'primary' && this.#state.epoch < fencing.epoch) {
-        const fence = this.#log(['LINK', 'FENCE', ...clusterWords(standby), fencing.epoch]);
+        const fence = this.#log(['LINK', 'FENCE', ...clusterArgs(standby), fencing.epoch]);
         if ((yield* failureOf(server, fence)) !== undefined) yield* sleep(server, FENCE_RETRY_MS);
       }
     }

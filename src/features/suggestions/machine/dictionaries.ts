@@ -70,22 +70,22 @@ export class Dictionaries implements TypeValues {
 
   *parts(h: Handle, partBytes: number): Iterable<ReadonlyArray<string | Uint8Array>> {
     for (let position = 0; position < this.count(h);) {
-      const words: Array<string | Uint8Array> = [];
+      const args: Array<string | Uint8Array> = [];
       let bytes = 0;
       for (const { text, weight, payload } of this.open(h).from(position)) {
-        words.push(Buffer.from(text, 'latin1'), shortestText(weight), copyOf(payload));
+        args.push(Buffer.from(text, 'latin1'), shortestText(weight), copyOf(payload));
         position++;
         bytes += SUGGESTION_BYTES + text.length + payload.end - payload.start;
         if (bytes >= partBytes) break;
       }
-      yield words;
+      yield args;
     }
   }
 
-  addPart(db: Database, key: ByteSpan, h: Handle, count: number, wordAt: (i: number) => ByteSpan): boolean {
+  addPart(db: Database, key: ByteSpan, h: Handle, count: number, argAt: (i: number) => ByteSpan): boolean {
     if (count === 0 || count % this.partsOfElement !== 0) return false;
     for (let i = 0, changed = h; i < count; i += this.partsOfElement) {
-      const [text, { bytes, start, end }, payload] = [textIn(wordAt(i)), wordAt(i + 1), wordAt(i + 2)];
+      const [text, { bytes, start, end }, payload] = [textIn(argAt(i)), argAt(i + 1), argAt(i + 2)];
       const weight = strtod(bytes, start, end);
       if (text === undefined || Number.isNaN(weight) || payload.end - payload.start > PAYLOAD_BYTES_MAX) return false;
       changed = this.putAll(db, key, changed, [{ text, weight, payload }]);

@@ -1,7 +1,7 @@
 // Compiles the expressions of APPLY and FILTER into functions of a row.
 import { power } from '../../../../base/exponential.ts';
 import { KiB, MiB } from '../../../../base/limits.ts';
-import { SearchError, shown } from '../../machine/words.ts';
+import { SearchError, shown } from '../../machine/arg-reader.ts';
 import { unescaped } from '../index/text.ts';
 import {
   bytesOf,

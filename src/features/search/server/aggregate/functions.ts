@@ -2,7 +2,7 @@
 import { exponential, logarithm } from '../../../../base/exponential.ts';
 import { MiB } from '../../../../base/limits.ts';
 import { distance } from '../../../../commands/geo/area.ts';
-import { numberOf, SearchError, shown } from '../../machine/words.ts';
+import { numberOf, SearchError, shown } from '../../machine/arg-reader.ts';
 import { numberText } from '../content.ts';
 import { decoded, lowered, trimmed } from '../index/text.ts';
 import { compare } from '../query/ranking.ts';

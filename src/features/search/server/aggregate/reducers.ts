@@ -1,5 +1,5 @@
 // Reducers of GROUPBY. Each takes the rows of a group one by one, and keeps no more than its result needs.
-import { SearchError, shown, Words } from '../../machine/words.ts';
+import { SearchError, shown, ArgReader } from '../../machine/arg-reader.ts';
 import { type Pace, ready, type Work } from '../pace.ts';
 import { compare } from '../query/ranking.ts';
 import type { Surroundings } from '../question.ts';
@@ -214,27 +214,27 @@ const OF_COLUMN = new Map(
   }),
 );
 
-function reducerFrom(name: string, words: Words, columnOf: (name: string) => number): Reducer {
+function reducerFrom(name: string, args: ArgReader, columnOf: (name: string) => number): Reducer {
   if (name === 'COUNT') return { column: -1, needsOrder: false, begin: () => new Count() };
-  const column = columnOf(words.next(name));
+  const column = columnOf(args.next(name));
   const Kind = OF_COLUMN.get(name);
   if (Kind !== undefined)
     return { column, needsOrder: name === 'TOLIST', begin: (hold) => new Kind(name, column, hold) };
   if (name === 'QUANTILE') {
-    const share = words.number(name, 0, 1);
+    const share = args.number(name, 0, 1);
     return { column, needsOrder: false, begin: (hold) => new Quantile(column, hold, share) };
   }
   if (name !== 'FIRST_VALUE') throw new SearchError(`ERR No such reducer ${shown(name)}`);
-  const keys = words.takes('BY')
-    ? [{ column: columnOf(words.next('BY')), isDescending: words.takesOneOf(['ASC', 'DESC']) === 'DESC' }]
+  const keys = args.takes('BY')
+    ? [{ column: columnOf(args.next('BY')), isDescending: args.takesOneOf(['ASC', 'DESC']) === 'DESC' }]
     : [];
   return { column, needsOrder: true, begin: () => firstValue(column, keys) };
 }
 
 /** `name` is in upper case. Throws a SearchError. */
 export function reducerOf(name: string, given: readonly string[], columnOf: (name: string) => number): Reducer {
-  const words = new Words(given);
-  const reducer = reducerFrom(name, words, columnOf);
-  if (!words.isOver) throw words.unknown();
+  const args = new ArgReader(given);
+  const reducer = reducerFrom(name, args, columnOf);
+  if (!args.isOver) throw args.unknown();
   return reducer;
 }

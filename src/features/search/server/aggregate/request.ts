@@ -1,6 +1,6 @@
 // Arguments of FT.AGGREGATE, most of which FT.HYBRID shares: the values that are loaded, the steps, and the cursor.
 import type { Schema } from '../../machine/schema.ts';
-import { SearchError, shown, Words } from '../../machine/words.ts';
+import { SearchError, shown, ArgReader } from '../../machine/arg-reader.ts';
 import type { Query } from '../query/tree.ts';
 import { type CommonOptions, namesFrom, type Property, propertyOf } from '../request.ts';
 import { compileExpression, type Names } from './expression.ts';
@@ -115,36 +115,36 @@ export class Plan implements Names {
 /** Adds to the plan, once the query is known: its options may come last. */
 type Planner = (plan: Plan) => void;
 
-function groupFrom(words: Words): Planner {
-  const names = words.list('GROUPBY');
+function groupFrom(args: ArgReader): Planner {
+  const names = args.list('GROUPBY');
   const reductions: Array<readonly [string, string[], string]> = [];
-  while (words.takes('REDUCE')) {
-    const [name, given] = [words.next('REDUCE'), words.list('REDUCE')];
-    const alias = words.takes('AS')
-      ? words.next('AS')
+  while (args.takes('REDUCE')) {
+    const [name, given] = [args.next('REDUCE'), args.list('REDUCE')];
+    const alias = args.takes('AS')
+      ? args.next('AS')
       : `__generated_alias${name}${given.map(bare).join()}`.toLowerCase();
     reductions.push([name.toUpperCase(), given, alias]);
   }
   return (plan) => plan.group(names, reductions);
 }
 
-function sortFrom(words: Words): Planner {
-  const list = new Words(words.list('SORTBY'));
+function sortFrom(args: ArgReader): Planner {
+  const list = new ArgReader(args.list('SORTBY'));
   const keys: Array<readonly [name: string, isDescending: boolean]> = [];
   while (!list.isOver) keys.push([list.next('SORTBY'), list.takesOneOf(['ASC', 'DESC']) === 'DESC']);
   if (keys.length > COLUMNS_MAX) throw new SearchError(`ERR SORTBY may name ${COLUMNS_MAX} properties`);
   return (plan) => plan.sort(keys.map(([name, isDescending]) => ({ column: plan.columnOf(name), isDescending })));
 }
 
-function loadFrom(words: Words): Planner {
-  if (words.takes('*')) return (plan) => plan.load(undefined, undefined);
-  const names = namesFrom(words, 'LOAD');
+function loadFrom(args: ArgReader): Planner {
+  if (args.takes('*')) return (plan) => plan.load(undefined, undefined);
+  const names = namesFrom(args, 'LOAD');
   return (plan) => names.forEach(([identifier, name]) => plan.load(bare(identifier), name ?? bare(identifier)));
 }
 
-function rowStepFrom(words: Words, option: 'APPLY' | 'FILTER'): Planner {
-  const text = words.next(option);
-  const name = option === 'FILTER' ? undefined : words.takes('AS') ? words.next('AS') : text;
+function rowStepFrom(args: ArgReader, option: 'APPLY' | 'FILTER'): Planner {
+  const text = args.next(option);
+  const name = option === 'FILTER' ? undefined : args.takes('AS') ? args.next('AS') : text;
   return (plan) => {
     const expression = compileExpression(text, plan);
     const column = name === undefined ? undefined : plan.use(plan.place(name));
@@ -152,11 +152,11 @@ function rowStepFrom(words: Words, option: 'APPLY' | 'FILTER'): Planner {
   };
 }
 
-function cursorFrom(words: Words): CursorOptions {
+function cursorFrom(args: ArgReader): CursorOptions {
   const cursor = { count: PAGE_ROWS_DEFAULT, idleMs: IDLE_MS_MAX };
   for (;;) {
-    if (words.takes('COUNT')) cursor.count = words.integer('COUNT', 1);
-    else if (words.takes('MAXIDLE')) cursor.idleMs = Math.min(IDLE_MS_MAX, words.integer('MAXIDLE', 1));
+    if (args.takes('COUNT')) cursor.count = args.integer('COUNT', 1);
+    else if (args.takes('MAXIDLE')) cursor.idleMs = Math.min(IDLE_MS_MAX, args.integer('MAXIDLE', 1));
     else return cursor;
   }
 }
@@ -169,21 +169,21 @@ export class Pipeline {
   readonly #planners: Planner[] = [];
 
   /** Returns false if the next option is none of a pipeline. */
-  takes(words: Words): boolean {
+  takes(args: ArgReader): boolean {
     const planners = this.#planners;
     if (planners.length > STEPS_MAX) throw new SearchError(`ERR FT.AGGREGATE may have ${STEPS_MAX} steps`);
-    if (words.takes('LOAD')) {
-      planners.push(loadFrom(words));
+    if (args.takes('LOAD')) {
+      planners.push(loadFrom(args));
       this.hasLoad = true;
-    } else if (words.takes('ADDSCORES')) planners.push((plan) => plan.load('__score', '__score'));
-    else if (words.takes('APPLY')) planners.push(rowStepFrom(words, 'APPLY'));
-    else if (words.takes('FILTER')) planners.push(rowStepFrom(words, 'FILTER'));
-    else if (words.takes('GROUPBY')) planners.push(groupFrom(words));
-    else if (words.takes('SORTBY')) {
-      planners.push(sortFrom(words));
-      if (words.takes('MAX')) this.limit(0, words.integer('MAX'));
-    } else if (words.takes('LIMIT')) this.limit(words.integer('LIMIT'), words.integer('LIMIT'));
-    else if (words.takes('WITHCURSOR')) this.cursor = cursorFrom(words);
+    } else if (args.takes('ADDSCORES')) planners.push((plan) => plan.load('__score', '__score'));
+    else if (args.takes('APPLY')) planners.push(rowStepFrom(args, 'APPLY'));
+    else if (args.takes('FILTER')) planners.push(rowStepFrom(args, 'FILTER'));
+    else if (args.takes('GROUPBY')) planners.push(groupFrom(args));
+    else if (args.takes('SORTBY')) {
+      planners.push(sortFrom(args));
+      if (args.takes('MAX')) this.limit(0, args.integer('MAX'));
+    } else if (args.takes('LIMIT')) this.limit(args.integer('LIMIT'), args.integer('LIMIT'));
+    else if (args.takes('WITHCURSOR')) this.cursor = cursorFrom(args);
     else return false;
     return true;
   }

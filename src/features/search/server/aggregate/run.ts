@@ -4,7 +4,7 @@
 // What must hold: every node gives the same result. Rows begin in the order of their keys, or of their distances for KNN,
 // and the groups of a sweep in that of their values.
 import type { Schema } from '../../machine/schema.ts';
-import { Words } from '../../machine/words.ts';
+import { ArgReader } from '../../machine/arg-reader.ts';
 import type { IndexCursors } from '../cursors.ts';
 import type { Work } from '../pace.ts';
 import { asJson } from '../packing.ts';
@@ -80,10 +80,10 @@ export function aggregateQuestion(
   schema: Schema,
   cursors: IndexCursors,
 ): Question<RankedRow | SavedGroup> {
-  const words = new Words(given);
-  const text = words.next('the query');
+  const args = new ArgReader(given);
+  const text = args.next('the query');
   const [options, pipeline] = [new CommonOptions(schema), new Pipeline()];
-  while (!words.isOver) if (!pipeline.takes(words)) options.take(words);
+  while (!args.isOver) if (!pipeline.takes(args)) options.take(args);
   const query = options.query(text, schema);
   const plan = pipeline.addTo(new Plan(schema, query, options));
   const head: Head = headOf(query, plan);

@@ -1,6 +1,6 @@
-// Arguments of FT.HYBRID: a search by words, a search by a vector, the way to fuse their results, and a pipeline.
+// Arguments of FT.HYBRID: a search by text, a search by a vector, the way to fuse their results, and a pipeline.
 import type { Schema } from '../../machine/schema.ts';
-import { SearchError, shown, Words } from '../../machine/words.ts';
+import { SearchError, shown, ArgReader } from '../../machine/arg-reader.ts';
 import { type CursorOptions, Pipeline, Plan } from '../aggregate/request.ts';
 import { effortOf } from '../query/effort.ts';
 import { NEAREST_MAX } from '../query/parse.ts';
@@ -33,7 +33,7 @@ export interface Side {
 }
 
 export interface HybridRequest {
-  readonly sides: readonly [words: Side, vector: Side];
+  readonly sides: readonly [text: Side, vector: Side];
   readonly fusion: Readonly<Fusion>;
   readonly plan: Plan;
   readonly cursor: CursorOptions | undefined;
@@ -50,10 +50,10 @@ interface VectorClause {
   alias?: string;
 }
 
-function methodFrom(words: Words, method: 'KNN' | 'RANGE', clause: VectorClause): void {
+function methodFrom(args: ArgReader, method: 'KNN' | 'RANGE', clause: VectorClause): void {
   const needed = method === 'KNN' ? 'K' : 'RADIUS';
   let hasNeeded = false;
-  for (const own = new Words(words.list(method)); !own.isOver;) {
+  for (const own = new ArgReader(args.list(method)); !own.isOver;) {
     const option = own.oneOf(method, [needed, ALIAS, ...TUNING]);
     hasNeeded ||= option === needed;
     if (option === 'K') clause.count = own.integer(option, 1);
@@ -64,11 +64,11 @@ function methodFrom(words: Words, method: 'KNN' | 'RANGE', clause: VectorClause)
   if (!hasNeeded) throw new SearchError(`ERR Missing required argument ${needed} of ${method}`);
 }
 
-/** Reads a query, or a count and that many words: a query and its options. */
-function filterFrom(words: Words, { tuning }: VectorClause): string {
-  const first = words.next('FILTER');
+/** Reads a query, or a count and that many arguments: a query and its options. */
+function filterFrom(args: ArgReader, { tuning }: VectorClause): string {
+  const first = args.next('FILTER');
   if (!/^[1-9]$/.test(first)) return first;
-  const own = new Words(Array.from({ length: Number(first) }, () => words.next('FILTER')));
+  const own = new ArgReader(Array.from({ length: Number(first) }, () => args.next('FILTER')));
   const filter = own.next('FILTER');
   while (!own.isOver) {
     const option = own.oneOf('FILTER', TUNING);
@@ -77,27 +77,27 @@ function filterFrom(words: Words, { tuning }: VectorClause): string {
   return filter;
 }
 
-function vectorClauseFrom(words: Words): VectorClause {
+function vectorClauseFrom(args: ArgReader): VectorClause {
   const clause: VectorClause = {
-    field: words.next('VSIM').replace(/^@/, ''),
-    vector: words.next('VSIM'),
+    field: args.next('VSIM').replace(/^@/, ''),
+    vector: args.next('VSIM'),
     count: NEAREST_DEFAULT,
     filter: '*',
     tuning: new Map(),
   };
-  const method = words.takesOneOf(['KNN', 'RANGE']);
-  if (method !== undefined) methodFrom(words, method, clause);
-  if (words.takes('FILTER')) clause.filter = filterFrom(words, clause);
-  if (words.takes(ALIAS)) clause.alias = words.next(ALIAS);
+  const method = args.takesOneOf(['KNN', 'RANGE']);
+  if (method !== undefined) methodFrom(args, method, clause);
+  if (args.takes('FILTER')) clause.filter = filterFrom(args, clause);
+  if (args.takes(ALIAS)) clause.alias = args.next(ALIAS);
   return clause;
 }
 
-function fusionFrom(words: Words): Fusion {
-  const method = words.oneOf('COMBINE', ['RRF', 'LINEAR']);
+function fusionFrom(args: ArgReader): Fusion {
+  const method = args.oneOf('COMBINE', ['RRF', 'LINEAR']);
   const fusion: Fusion = { ...FUSION_DEFAULT, method };
   const given = new Set<string>();
   // redis-py sends no count for a method without options.
-  for (const own = new Words(words.isAtCount ? words.list(method) : []); !own.isOver;) {
+  for (const own = new ArgReader(args.isAtCount ? args.list(method) : []); !own.isOver;) {
     const option = own.oneOf(method, ['WINDOW', ALIAS, ...(method === 'RRF' ? ['CONSTANT'] : ['ALPHA', 'BETA'])]);
     given.add(option);
     if (option === 'WINDOW') fusion.window = own.integer(option, 1, NEAREST_MAX);
@@ -106,7 +106,7 @@ function fusionFrom(words: Words): Fusion {
     else fusion[option === 'ALPHA' ? 'alpha' : 'beta'] = own.number(option, -1e6, 1e6);
   }
   if (given.has('ALPHA') !== given.has('BETA')) throw new SearchError('ERR LINEAR takes ALPHA and BETA together');
-  if (words.takes(ALIAS)) fusion.alias = words.next(ALIAS);
+  if (args.takes(ALIAS)) fusion.alias = args.next(ALIAS);
   return fusion;
 }
 
@@ -137,20 +137,20 @@ function vectorQuery(clause: VectorClause, count: number, schema: Schema, option
 
 /** `given` begins with SEARCH. Throws a SearchError. */
 export function hybridRequestOf(given: readonly string[], schema: Schema): HybridRequest {
-  const words = new Words(given);
+  const args = new ArgReader(given);
   const [options, pipeline] = [new CommonOptions(schema), new Pipeline()];
   options.dialect = 2;
-  const text = words.next(words.oneOf('FT.HYBRID', ['SEARCH']));
+  const text = args.next(args.oneOf('FT.HYBRID', ['SEARCH']));
   let alias: string | undefined;
-  for (let option; (option = words.oneOf('SEARCH', ['SCORER', ALIAS, 'VSIM'])) !== 'VSIM';) {
-    if (option === ALIAS) alias = words.next(ALIAS);
-    else options.scoring = { ...options.scoring, name: words.oneOf(option, SCORERS) };
+  for (let option; (option = args.oneOf('SEARCH', ['SCORER', ALIAS, 'VSIM'])) !== 'VSIM';) {
+    if (option === ALIAS) alias = args.next(ALIAS);
+    else options.scoring = { ...options.scoring, name: args.oneOf(option, SCORERS) };
   }
-  const clause = vectorClauseFrom(words);
+  const clause = vectorClauseFrom(args);
   let fusion: Fusion = FUSION_DEFAULT;
-  while (!words.isOver) {
-    if (words.takes('COMBINE')) fusion = fusionFrom(words);
-    else if (!words.takes('NOSORT') && !pipeline.takes(words)) options.take(words);
+  while (!args.isOver) {
+    if (args.takes('COMBINE')) fusion = fusionFrom(args);
+    else if (!args.takes('NOSORT') && !pipeline.takes(args)) options.take(args);
   }
   const query = plainQuery(text, 'SEARCH', schema, options);
   const plan = new Plan(schema, query, options, ['__key', '__score']);

@@ -14,7 +14,7 @@ import type { IndexCursors } from '../cursors.ts';
 import type { Ordinal } from '../index/store.ts';
 import type { Pace, Work } from '../pace.ts';
 import { asJson } from '../packing.ts';
-import { hasWords } from '../query/matchers.ts';
+import { hasTokens } from '../query/matchers.ts';
 import {
   type Answer,
   catchUp,
@@ -45,15 +45,15 @@ function inquire(site: Site, { plan, sides }: HybridRequest): Inquiry<Part<Found
     const { start, end } = site.index.keys.spanOf(ordinal);
     return String.fromCharCode(Math.min(end - start, 0xff));
   };
-  const [words, vector] = sides;
+  const [text, vector] = sides;
   // A search that only filters adds no score.
-  const needsScores = hasWords(words.query.condition) || words.query.condition.kind === 'all';
+  const needsScores = hasTokens(text.query.condition) || text.query.condition.kind === 'all';
   const byScore: Offer<number> = (ranking, ordinal, score) => {
     const rank = needsScores ? -score : 0;
     if (rank <= ranking.rankMax) ranking.offer(ordinal, rank, lengthOf(ordinal), score);
   };
   const both = [
-    bestRows(site, plan, { ...words, needsScores, offer: byScore, isByScore: true }),
+    bestRows(site, plan, { ...text, needsScores, offer: byScore, isByScore: true }),
     bestRows(site, plan, { ...vector, needsScores: false, offer: byDistance(vector.query, lengthOf) }),
   ];
   function* joined(ends: ReadonlyArray<Work<Part<RankedRow>>>): Work<Part<Found>> {
@@ -137,13 +137,13 @@ function* withCursors(
 
 /** Throws a SearchError. */
 export function hybridQuestion(
-  words: readonly string[],
+  args: readonly string[],
   schema: Schema,
   cursors: IndexCursors,
   monotonicMs: () => number,
 ): Question<Found> {
   const beganMs = monotonicMs();
-  const request = hybridRequestOf(words, schema);
+  const request = hybridRequestOf(args, schema);
   const { columns, steps } = request.plan;
   return {
     timeoutMs: request.timeoutMs + GRACE_MS,

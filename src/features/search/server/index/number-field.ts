@@ -5,7 +5,7 @@ import { strtod } from '../../../../base/strtod.ts';
 import { LATITUDE_MAX, LONGITUDE_MAX, scoreAt } from '../../../../commands/geo/cells.ts';
 import { parseSafeInteger } from '../../../../resp/args.ts';
 import { endOf, Kind, kindAt, textAt } from '../../../json/machine/packed.ts';
-import { numberOf } from '../../machine/words.ts';
+import { numberOf } from '../../machine/arg-reader.ts';
 import type { Work } from '../pace.ts';
 import { Field, LIST_BYTES_MAX } from './field.ts';
 import { type Ordinal, Postings, TREE_UNITS } from './store.ts';

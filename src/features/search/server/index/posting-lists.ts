@@ -15,7 +15,7 @@ import type { Ordinal } from './store.ts';
 export const WINDOW_SHIFT = 12;
 export const WINDOW_SIZE = 1 << WINDOW_SHIFT;
 export const WINDOW_MASK = WINDOW_SIZE - 1;
-/** A posting has 31 bits, so that V8 keeps it a small integer. A word counts up to half a million times in a field. */
+/** A posting has 31 bits, so that V8 keeps it a small integer. A term counts up to half a million times in a field. */
 export const FREQUENCY_BITS = 31 - WINDOW_SHIFT;
 export const FREQUENCY_MAX = (1 << FREQUENCY_BITS) - 1;
 export const LIST_WORDS = 4;

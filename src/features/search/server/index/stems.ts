@@ -5,7 +5,7 @@ import { stem } from 'porter2';
 import { ENGLISH, type Language, LANGUAGES } from '../../machine/languages.ts';
 import { decoded } from './text.ts';
 
-type Stemmer = (word: string) => string;
+type Stemmer = (token: string) => string;
 
 const STEMMED_IN_ENGLISH = /^[a-z]{3,64}$/;
 const STEMMED_BYTES_MAX = 192;
@@ -21,12 +21,12 @@ function stemmerOf(language: Language): Stemmer {
   return stemmers.get(language)!;
 }
 
-/** `word` is in lower case. */
-export function stemOf(word: string, language: Language): string {
-  if (language === ENGLISH) return STEMMED_IN_ENGLISH.test(word) ? stem(word) : word;
-  const characters = decoded(word);
-  if (word.length > STEMMED_BYTES_MAX || characters.includes('\ufffd')) return word;
-  return Buffer.from(stemmerOf(language)(characters)).toString('latin1') || word;
+/** `token` is in lower case. */
+export function stemOf(token: string, language: Language): string {
+  if (language === ENGLISH) return STEMMED_IN_ENGLISH.test(token) ? stem(token) : token;
+  const characters = decoded(token);
+  if (token.length > STEMMED_BYTES_MAX || characters.includes('\ufffd')) return token;
+  return Buffer.from(stemmerOf(language)(characters)).toString('latin1') || token;
 }
 
 /** Returns the work of `stemOf`, in units of Pace. */

@@ -1,5 +1,5 @@
 // Fields of the types TEXT and TAG. A document's list has its terms in their order, with a 0 between two values, so that
-// no phrase spans them. A list of words ends with the highest frequency among them.
+// no phrase spans them. A list of tokens ends with the highest frequency among them.
 import { ByteWriter } from '../../../../base/byte-writer.ts';
 import { readUint32, writeUint32 } from '../../../../base/uint.ts';
 import type { KeyedHash } from '../../../../store/memory/hash.ts';
@@ -55,7 +55,7 @@ export class TermField extends Field {
     return this.#isText && words > 0 ? words - 1 : words;
   }
 
-  /** Returns how often a text has its most frequent word. */
+  /** Returns how often a text has its most frequent term. */
   peakOf(ordinal: Ordinal): number {
     const count = this.openTerms(ordinal);
     return count === 0 ? 0 : this.words[2 * this.unit + count]!;
@@ -67,7 +67,7 @@ export class TermField extends Field {
     this.#peak = 0;
     try {
       for (let at = scalarFrom(bytes, start, end); at < end; at = scalarFrom(bytes, endOf(bytes, at), end))
-        yield* this.#isText ? this.#listWords(bytes, at) : this.#listTags(scalarText(bytes, at));
+        yield* this.#isText ? this.#listTokens(bytes, at) : this.#listTags(scalarText(bytes, at));
     } catch (thrown) {
       if (!(thrown instanceof Unfit)) throw thrown;
       // The terms so far still get their postings, which `remove` expects.
@@ -92,27 +92,27 @@ export class TermField extends Field {
     }
   }
 
-  *#listWords(bytes: Uint8Array, at: number): Work {
+  *#listTokens(bytes: Uint8Array, at: number): Work {
     const list = this.#list;
     const { splitsAtUnicode } = this.#analysis;
     const isBoolean = kindAt(bytes, at) < Kind.number;
-    const words = isBoolean
+    const tokens = isBoolean
       ? new Tokeniser(Buffer.from(scalarText(bytes, at)), splitsAtUnicode)
       : new Tokeniser(bytes, splitsAtUnicode, textAt(bytes, at), endOf(bytes, at));
     if (list.length > 0 && readUint32(list.bytes, list.length - 4) !== 0) list.uint32(0);
-    if (!isBoolean && words.start === endOf(bytes, at) && this.schema.flags.has('INDEXEMPTY'))
+    if (!isBoolean && tokens.start === endOf(bytes, at) && this.schema.flags.has('INDEXEMPTY'))
       this.#append(this.vocabulary.ofText('', ENGLISH));
-    while (this.#listSome(words)) yield;
+    while (this.#listSome(tokens)) yield;
     if (this.store.pace.spend(10)) yield;
   }
 
   /** Returns true if the slice has ended before the text. */
-  #listSome(words: Tokeniser): boolean {
+  #listSome(tokens: Tokeniser): boolean {
     const { language, stopwords } = this.#analysis;
-    while (words.next()) {
-      const term = this.vocabulary.ofWord(words, language, stopwords);
+    while (tokens.next()) {
+      const term = this.vocabulary.ofToken(tokens, language, stopwords);
       if (term !== 0) this.#append(term);
-      if (this.store.pace.spend(TERM_UNITS + words.end - words.start)) return true;
+      if (this.store.pace.spend(TERM_UNITS + tokens.end - tokens.start)) return true;
     }
     return false;
   }

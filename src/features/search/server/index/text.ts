@@ -1,4 +1,4 @@
-// Words and tags, as documents and queries both see them. All text is UTF-8, held as latin1.
+// Tokens and tags, as documents and queries both see them. All text is UTF-8, held as latin1.
 import { sha1Hex } from '../../../../base/sha.ts';
 import type { Schema } from '../../machine/schema.ts';
 
@@ -7,7 +7,7 @@ export const TERM_BYTES_MAX = 4096;
 const ASCII = /^[\0-\x7f]*$/;
 const BACKSLASH = 0x5c;
 
-/** Marks the characters between words: ASCII other than letters, digits, `_` and the backslash. */
+/** Marks the characters between tokens: ASCII other than letters, digits, `_` and the backslash. */
 const SEPARATES = Uint8Array.from({ length: 256 }, (_, c) =>
   Number(c < 0x80 && !/[\w\\]/.test(String.fromCharCode(c))),
 );
@@ -36,8 +36,8 @@ export function stopwordsOf(schema: Schema): ReadonlySet<string> {
   return stopwordSets.get(schema)!;
 }
 
-/** Returns the end of the word that begins at `at`. A backslash makes the next character a part of it. */
-export function wordEnd(text: string, from: number): number {
+/** Returns the end of the token that begins at `at`. A backslash makes the next character a part of it. */
+export function tokenEnd(text: string, from: number): number {
   let at = from;
   for (; at < text.length; at++) {
     const c = text.charCodeAt(at);
@@ -47,7 +47,7 @@ export function wordEnd(text: string, from: number): number {
   return at;
 }
 
-export const unescaped = (word: string): string => (word.includes('\\') ? word.replace(/\\([^])/g, '$1') : word);
+export const unescaped = (token: string): string => (token.includes('\\') ? token.replace(/\\([^])/g, '$1') : token);
 
 /** `trim` would also take the byte 0xa0, in which many characters end. */
 export function trimmed(text: string): string {

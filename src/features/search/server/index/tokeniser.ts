@@ -1,6 +1,6 @@
-// Splits UTF-8 into words. Every index splits at ASCII other than letters, digits and `_`, as Redis does. Those whose
-// definition says so also split at Unicode's punctuation and spaces. A backslash makes the next character part of a word.
-// Hot: indexes typed arrays directly.
+// Splits UTF-8 into tokens. Every index splits at ASCII other than letters, digits and `_`, as Redis does. Those whose
+// definition says so also split at Unicode's punctuation and spaces. A backslash makes the next character part of a
+// token. Hot: indexes typed arrays directly.
 import { latin1Of } from '../../../../base/latin1.ts';
 import { separates, termOf, unescaped } from './text.ts';
 
@@ -48,11 +48,11 @@ function unicodeSeparatorAt(bytes: Uint8Array, at: number, end: number): number 
 }
 
 export class Tokeniser {
-  /** The present word is bytes[start, end). */
+  /** The present token is bytes[start, end). */
   readonly bytes: Uint8Array;
   start: number;
   end: number;
-  /** The present word has only ASCII, and no backslash. */
+  /** The present token has only ASCII, and no backslash. */
   isPlain = true;
   readonly #limit: number;
   readonly #splitsAtUnicode: boolean;
@@ -64,7 +64,7 @@ export class Tokeniser {
     this.#splitsAtUnicode = splitsAtUnicode;
   }
 
-  /** Goes to the next word. Returns false at the end. */
+  /** Goes to the next token. Returns false at the end. */
   next(): boolean {
     const { bytes } = this;
     const limit = this.#limit;
@@ -85,25 +85,25 @@ export class Tokeniser {
     return at > start;
   }
 
-  /** Returns the present word as an index has it. */
+  /** Returns the present token as an index has it. */
   term(): string {
     return termOf(unescaped(latin1Of(this.bytes, this.start, this.end)), false);
   }
 }
 
-/** Splits a word of a query, in latin1, at the separators beyond ASCII. Escapes stay. */
-export function piecesOf(word: string): string[] {
-  if (!/[\x80-\xff]/.test(word)) return [word];
-  const bytes = Buffer.from(word, 'latin1');
+/** Splits a token of a query, in latin1, at the separators beyond ASCII. Escapes stay. */
+export function piecesOf(token: string): string[] {
+  if (!/[\x80-\xff]/.test(token)) return [token];
+  const bytes = Buffer.from(token, 'latin1');
   const pieces: string[] = [];
   let start = 0;
   for (let at = 0; at < bytes.length;) {
     const gap = unicodeSeparatorAt(bytes, at, bytes.length);
     if (gap === 0) at += bytes[at] === BACKSLASH ? 2 : 1;
     else {
-      pieces.push(word.slice(start, at));
+      pieces.push(token.slice(start, at));
       start = at += gap;
     }
   }
-  return [...pieces, word.slice(start)].filter((piece) => piece !== '');
+  return [...pieces, token.slice(start)].filter((piece) => piece !== '');
 }

@@ -96,7 +96,7 @@ export function scalarFrom(bytes: Uint8Array, from: number, end: number): number
   return at;
 }
 
-/** Returns a string's or a number's bytes as latin1, or the word for a boolean. */
+/** Returns a string's or a number's bytes as latin1, or the literal of a boolean. */
 export function scalarText(bytes: Uint8Array, at: number): string {
   const kind = kindAt(bytes, at);
   return kind >= Kind.number ? latin1Of(bytes, textAt(bytes, at), endOf(bytes, at)) : String(kind === Kind.true);

@@ -48,20 +48,21 @@ function hashOf(text: string): number {
   return hash >>> 0;
 }
 
-/** Words that an index leaves out. They are a third of a text, so they are recognised without making a string. */
+/** Tokens that an index leaves out. They are a third of a text, so they are recognised without making a string. */
 export class Stopwords {
   readonly #byHash = new Map<number, string[]>();
 
-  constructor(words: Iterable<string>, hasher: KeyedHash) {
-    for (const word of words) {
-      const hash = hasher.hash(Buffer.from(word, 'latin1'), 0, word.length);
-      this.#byHash.set(hash, [word, ...(this.#byHash.get(hash) ?? [])]);
+  constructor(stopwords: Iterable<string>, hasher: KeyedHash) {
+    for (const stopword of stopwords) {
+      const hash = hasher.hash(Buffer.from(stopword, 'latin1'), 0, stopword.length);
+      this.#byHash.set(hash, [stopword, ...(this.#byHash.get(hash) ?? [])]);
     }
   }
 
   has(hash: number, bytes: Uint8Array, length: number): boolean {
-    const words = this.#byHash.get(hash);
-    if (words !== undefined) for (const word of words) if (compareWithText(bytes, 0, length, word) === 0) return true;
+    const stopwords = this.#byHash.get(hash);
+    if (stopwords !== undefined)
+      for (const stopword of stopwords) if (compareWithText(bytes, 0, length, stopword) === 0) return true;
     return false;
   }
 }
@@ -158,10 +159,10 @@ export class Vocabulary {
     return this.#ofKey(text.length, language, stopwords);
   }
 
-  /** Does the same for a tokeniser's present word. */
-  ofWord(word: Tokeniser, language: Language, stopwords: Stopwords): Term {
-    const { bytes, start, end } = word;
-    if (!word.isPlain || end - start > TERM_BYTES_MAX) return this.ofText(word.term(), language, stopwords);
+  /** Does the same for a tokeniser's present token. */
+  ofToken(tokens: Tokeniser, language: Language, stopwords: Stopwords): Term {
+    const { bytes, start, end } = tokens;
+    if (!tokens.isPlain || end - start > TERM_BYTES_MAX) return this.ofText(tokens.term(), language, stopwords);
     for (let at = start; at < end; at++) {
       const c = bytes[at]!;
       key[at - start] = c >= 0x41 && c <= 0x5a ? c + 0x20 : c;

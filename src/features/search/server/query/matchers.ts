@@ -1,5 +1,5 @@
 // Turns a query into objects that judge the documents of one index, and combines their results.
-import { SearchError } from '../../machine/words.ts';
+import { SearchError } from '../../machine/arg-reader.ts';
 import type { Index } from '../index/index.ts';
 import type { NumberField } from '../index/number-field.ts';
 import { stemOf, stemUnits } from '../index/stems.ts';
@@ -26,7 +26,7 @@ import type { Scorer } from './scorers.ts';
 import { addTo, type TermSet, TermSets } from './term-sets.ts';
 import type { Condition, Nearness } from './tree.ts';
 import { Windows } from './windows.ts';
-import { PhraseLeaf, type Word, WordsLeaf } from './words.ts';
+import { PhraseLeaf, type QueryToken, TokensLeaf } from './token-leaves.ts';
 
 /** Without parts it matches all. Only the documents of its narrowest part are judged. */
 class All implements Matcher {
@@ -118,10 +118,10 @@ export interface Measure {
   readonly vector: QueryVector;
 }
 
-/** Returns whether any words of the condition add to scores. */
-export function hasWords(condition: Condition): boolean {
-  if (condition.kind === 'and' || condition.kind === 'or') return condition.parts.some(hasWords);
-  if (condition.kind === 'optional' || condition.kind === 'weighted') return hasWords(condition.part);
+/** Returns whether any tokens of the condition add to scores. */
+export function hasTokens(condition: Condition): boolean {
+  if (condition.kind === 'and' || condition.kind === 'or') return condition.parts.some(hasTokens);
+  if (condition.kind === 'optional' || condition.kind === 'weighted') return hasTokens(condition.part);
   return condition.kind === 'phrase';
 }
 
@@ -130,7 +130,7 @@ export class Compiler {
   readonly judging: Judging;
   readonly #index: Index;
   readonly #measures = new Map<Nearness, Measure>();
-  #phraseWords = 0;
+  #phraseTokens = 0;
 
   /** `sets` must be closed in the end. */
   constructor(index: Index, scorer: Scorer, needsScores: boolean) {
@@ -162,13 +162,13 @@ export class Compiler {
   }
 
   #setOf(field: TermField, pattern: Pattern): TermSet {
-    if (++this.#phraseWords > 4 * PARTS_MAX)
+    if (++this.#phraseTokens > 4 * PARTS_MAX)
       throw new SearchError('ERR this query has too many words for so many fields');
     this.judging.pace.spend(50);
     return this.sets.add(field, [pattern]);
   }
 
-  /** Returns the patterns that each add a share for a word of the query. */
+  /** Returns the patterns that each add a share for a token of the query. */
   #sharesOf({ hasStems }: TermField, pattern: Pattern): Pattern[] {
     const { needsScores, pace, scorer } = this.judging;
     if (!needsScores || !scorer.favoursExact || !hasStems || pattern.kind !== 'stem') return [pattern];
@@ -177,10 +177,10 @@ export class Compiler {
     return stemOf(text, language) === text ? [pattern] : [pattern, { kind: 'exact', text }];
   }
 
-  /** Takes an OR apart: its single words by field, since those are judged together, and its other conditions. */
-  *#gather(condition: Condition, words: Map<TermField, Word[]>, others: Matcher[]): Work {
+  /** Takes an OR apart: its single tokens by field, since those are judged together, and its other conditions. */
+  *#gather(condition: Condition, tokens: Map<TermField, QueryToken[]>, others: Matcher[]): Work {
     const { part, weight } = condition.kind === 'weighted' ? condition : { part: condition, weight: 1 };
-    if (condition.kind === 'or') for (const each of condition.parts) yield* this.#gather(each, words, others);
+    if (condition.kind === 'or') for (const each of condition.parts) yield* this.#gather(each, tokens, others);
     else if (part.kind !== 'phrase' || (part !== condition && part.patterns.length > 1))
       others.push(yield* this.compile(condition));
     else
@@ -191,7 +191,7 @@ export class Compiler {
           others.push(new PhraseLeaf(this.judging, sets, part));
         } else
           for (const pattern of this.#sharesOf(field, part.patterns[0]!))
-            addTo(words, field, { set: this.#setOf(field, pattern), weight });
+            addTo(tokens, field, { set: this.#setOf(field, pattern), weight });
         if (this.judging.pace.isDue) yield;
       }
   }
@@ -218,9 +218,9 @@ export class Compiler {
         );
       case 'or':
       case 'phrase': {
-        const [words, parts] = [new Map<TermField, Word[]>(), new Array<Matcher>()];
-        yield* this.#gather(condition, words, parts);
-        for (const ofField of words.values()) parts.push(new WordsLeaf(judging, ofField));
+        const [tokens, parts] = [new Map<TermField, QueryToken[]>(), new Array<Matcher>()];
+        yield* this.#gather(condition, tokens, parts);
+        for (const ofField of tokens.values()) parts.push(new TokensLeaf(judging, ofField));
         return parts.length === 1 ? parts[0]! : new Any(parts, judging);
       }
       case 'tags':

@@ -1,9 +1,9 @@
 // Parses queries in Redis's dialects. From dialect 2 on, AND binds tighter than |, and a field or - applies to one
-// operand. In dialect 1 it is the other way round, and words in a row are one operand.
+// operand. In dialect 1 it is the other way round, and tokens in a row are one operand.
 import { Area } from '../../../../commands/geo/area.ts';
 import type { Language } from '../../machine/languages.ts';
 import type { FieldSchema, Schema } from '../../machine/schema.ts';
-import { numberOf, SearchError, shown, Words } from '../../machine/words.ts';
+import { numberOf, SearchError, shown, ArgReader } from '../../machine/arg-reader.ts';
 import { isPlace } from '../index/number-field.ts';
 import { unescaped } from '../index/text.ts';
 import { Tokeniser } from '../index/tokeniser.ts';
@@ -24,7 +24,7 @@ import {
 /** Libraries put each further condition into another pair of parentheses. */
 export const QUERY_DEPTH_MAX = 512;
 export const NEAREST_MAX = 100_000;
-const PHRASE_WORDS_MAX = 256;
+const PHRASE_TOKENS_MAX = 256;
 const UNITS_M = { M: 1, KM: 1000, MI: 1609.34, FT: 0.3048 };
 const OPERATORS = ['==', '!=', '>=', '<=', '>', '<'] as const;
 /** Options of searches that are not exact. Only those that effort.ts reads change anything here. */
@@ -48,7 +48,7 @@ export interface QueryOptions {
   language: Language;
   scoring: Scoring;
   stopwords: ReadonlySet<string>;
-  /** Fields for words that name none; undefined: all of the type TEXT. */
+  /** Fields for tokens that name none; undefined: all of the type TEXT. */
   inFields: readonly string[] | undefined;
   slop: number;
   isInOrder: boolean;
@@ -65,13 +65,13 @@ export function boundOf(text: string): Bound {
 }
 
 /** Reads longitude, latitude, radius and unit. */
-export function areaFrom(words: Words): Area {
+export function areaFrom(args: ArgReader): Area {
   const area = new Area();
-  area.center.longitude = words.number('the longitude');
-  area.center.latitude = words.number('the latitude');
+  area.center.longitude = args.number('the longitude');
+  area.center.latitude = args.number('the latitude');
   if (!isPlace(area.center.longitude, area.center.latitude)) throw new SearchError('ERR Invalid longitude or latitude');
-  area.radius = words.number('the radius', 0, Number.MAX_VALUE);
-  area.unitM = UNITS_M[words.oneOf('the unit', ['M', 'KM', 'MI', 'FT'])];
+  area.radius = args.number('the radius', 0, Number.MAX_VALUE);
+  area.unitM = UNITS_M[args.oneOf('the unit', ['M', 'KM', 'MI', 'FT'])];
   return area;
 }
 
@@ -80,20 +80,20 @@ function joined(kind: 'and' | 'or', all: readonly Parsed[]): Parsed {
   return parts.length <= 1 ? parts[0] : { kind, parts };
 }
 
-const isWord = (part: Condition): part is Phrase => part.kind === 'phrase' && part.patterns.length === 1;
+const isToken = (part: Condition): part is Phrase => part.kind === 'phrase' && part.patterns.length === 1;
 
-/** Makes the words of an AND stand together. */
+/** Makes the tokens of an AND stand together. */
 function together(condition: Condition, slop: number, isInOrder: boolean): Condition {
   if (slop === Infinity && !isInOrder) return condition;
   if (condition.kind === 'phrase' && condition.slop > 0) return { ...condition, slop, isInOrder };
   if (condition.kind !== 'and') return condition;
-  const [first] = condition.parts.filter(isWord);
-  const words = condition.parts.filter(isWord).filter(({ fields }) => fields === first!.fields);
-  if (first === undefined || words.length < 2) return condition;
-  const others = new Set<Condition>(words);
+  const [first] = condition.parts.filter(isToken);
+  const tokens = condition.parts.filter(isToken).filter(({ fields }) => fields === first!.fields);
+  if (first === undefined || tokens.length < 2) return condition;
+  const others = new Set<Condition>(tokens);
   const phrase = phraseOf(
     first.fields,
-    words.flatMap(({ patterns }) => patterns),
+    tokens.flatMap(({ patterns }) => patterns),
     slop,
     isInOrder,
   );
@@ -101,7 +101,7 @@ function together(condition: Condition, slop: number, isInOrder: boolean): Condi
 }
 
 function phraseOf(fields: readonly FieldSchema[], patterns: readonly Pattern[], slop = 0, isInOrder = true): Phrase {
-  if (patterns.length > PHRASE_WORDS_MAX) throw new SearchError(`ERR a phrase may have ${PHRASE_WORDS_MAX} words`);
+  if (patterns.length > PHRASE_TOKENS_MAX) throw new SearchError(`ERR a phrase may have ${PHRASE_TOKENS_MAX} words`);
   return { kind: 'phrase', fields, patterns, slop, isInOrder };
 }
 
@@ -110,7 +110,7 @@ class Parser {
   readonly #schema: Schema;
   readonly #options: QueryOptions;
   readonly #distances = new Map<string, Nearness>();
-  /** ANDs of the words between Unicode's punctuation, which SLOP counts like words between blanks. */
+  /** ANDs of the tokens between Unicode's punctuation, which SLOP counts like tokens between blanks. */
   readonly #split = new Set<Parsed>();
   #fields: readonly FieldSchema[];
   #depth = 0;
@@ -175,7 +175,7 @@ class Parser {
     if (scanner.takes('@')) return this.#ofFields();
     if (scanner.takes('ismissing(')) {
       scanner.expect('@');
-      const field = this.#fieldNamed(scanner.word('a field'));
+      const field = this.#fieldNamed(scanner.token('a field'));
       scanner.expect(')');
       if (field?.flags.has('INDEXMISSING') === false)
         throw new SearchError(`ERR ismissing needs INDEXMISSING on ${shown(field.name)}`);
@@ -183,24 +183,24 @@ class Parser {
     }
     const quote = ['"', "'"].find((each) => scanner.takes(each));
     if (quote !== undefined) return this.#phrase(scanner.enclosed(quote));
-    if (this.#options.dialect > 1) return this.#word();
+    if (this.#options.dialect > 1) return this.#token();
     return this.#all(
-      () => this.#word(),
-      () => scanner.next() !== '' && scanner.isAtWord,
+      () => this.#token(),
+      () => scanner.next() !== '' && scanner.isAtToken,
     );
   }
 
   #phrase(text: string): Parsed {
     const patterns: Pattern[] = text === '' ? [{ kind: 'exact', text }] : [];
-    for (const words = new Tokeniser(Buffer.from(text, 'latin1'), this.#schema.splitsAtUnicode); words.next();) {
-      const word = words.term();
+    for (const tokens = new Tokeniser(Buffer.from(text, 'latin1'), this.#schema.splitsAtUnicode); tokens.next();) {
+      const term = tokens.term();
       this.#scanner.countPart();
-      if (!this.#options.stopwords.has(word)) patterns.push({ kind: 'exact', text: word });
+      if (!this.#options.stopwords.has(term)) patterns.push({ kind: 'exact', text: term });
     }
     return patterns.length === 0 ? undefined : phraseOf(this.#fields, patterns);
   }
 
-  #word(): Parsed {
+  #token(): Parsed {
     const scanner = this.#scanner;
     scanner.countPart();
     if (scanner.takes("w'")) return phraseOf(this.#fields, [scanner.wildcard()]);
@@ -212,7 +212,7 @@ class Parser {
       return this.#allOf(texts.map((text) => ({ kind: 'fuzzy', text, edits })));
     }
     const hasStarBefore = scanner.takes('*');
-    if (hasStarBefore && !scanner.isAtWord && scanner.text[scanner.at] !== '$') return ALL;
+    if (hasStarBefore && !scanner.isAtToken && scanner.text[scanner.at] !== '$') return ALL;
     const pieces = this.#pieces('a word or a condition');
     const starred = scanner.takesHere('*') ? pieces.length - 1 : -1;
     return this.#allOf(pieces.map((piece, i) => scanner.pattern(piece, hasStarBefore && i === 0, i === starred)));
@@ -227,13 +227,13 @@ class Parser {
   #allOf(patterns: readonly Pattern[]): Parsed {
     const all = joined(
       'and',
-      patterns.map((pattern) => this.#wordOf(pattern)),
+      patterns.map((pattern) => this.#tokenOf(pattern)),
     );
     if (all?.kind === 'and') this.#split.add(all);
     return all;
   }
 
-  #wordOf(pattern: Pattern): Parsed {
+  #tokenOf(pattern: Pattern): Parsed {
     const { isVerbatim, language, stopwords } = this.#options;
     if (pattern.kind !== 'exact') return phraseOf(this.#fields, [pattern]);
     if (stopwords.has(pattern.text)) return undefined;
@@ -256,11 +256,11 @@ class Parser {
 
   #ofFields(): Parsed {
     const scanner = this.#scanner;
-    const name = scanner.word('a field');
+    const name = scanner.token('a field');
     const names = [name];
     while (scanner.takesHere('|')) {
       scanner.countPart();
-      names.push(scanner.word('a field'));
+      names.push(scanner.token('a field'));
     }
     scanner.skipBlanks();
     const operator = OPERATORS.find((each) => scanner.takesHere(each));
@@ -280,9 +280,9 @@ class Parser {
   }
 
   /** Replaces a parameter, which may have a sign and a parenthesis before it. */
-  #resolved(word: string): string {
-    const [, before, name] = /^(\(?[+-]?)\$(.+)$/.exec(word) ?? [];
-    return name === undefined ? word : before! + this.#scanner.parameter(name);
+  #resolved(arg: string): string {
+    const [, before, name] = /^(\(?[+-]?)\$(.+)$/.exec(arg) ?? [];
+    return name === undefined ? arg : before! + this.#scanner.parameter(name);
   }
 
   #comparison(name: string, operator: (typeof OPERATORS)[number]): Condition {
@@ -299,29 +299,29 @@ class Parser {
   }
 
   /** Reads from behind [ on. */
-  #bracketWords(): string[] {
+  #bracketArgs(): string[] {
     const text = this.#scanner.enclosed(']');
     if (text.length > 1024) throw this.#scanner.error('fewer words in brackets');
     return text
       .replace(/\(\s+/g, '(')
       .split(/[\s,]+/)
-      .filter((word) => word !== '');
+      .filter((arg) => arg !== '');
   }
 
   #bracketed(name: string): Condition {
-    const given = this.#bracketWords();
-    const words = new Words(given.map((word) => this.#resolved(word)));
-    if (given.length === 3 && words.takes('VECTOR_RANGE')) {
-      const radius = words.number('VECTOR_RANGE');
-      return { kind: 'radius', radius, nearness: this.#nearness(name, words.next('VECTOR_RANGE')) };
+    const given = this.#bracketArgs();
+    const args = new ArgReader(given.map((arg) => this.#resolved(arg)));
+    if (given.length === 3 && args.takes('VECTOR_RANGE')) {
+      const radius = args.number('VECTOR_RANGE');
+      return { kind: 'radius', radius, nearness: this.#nearness(name, args.next('VECTOR_RANGE')) };
     }
     if (given.length !== 1 && given.length !== 2 && given.length !== 4)
       throw this.#scanner.error('a range or an area before this');
     const field = this.#fieldNamed(name, given.length === 4 ? 'GEO' : 'NUMERIC');
     if (field === undefined) return NOTHING;
-    if (given.length === 4) return { kind: 'area', field, area: areaFrom(words) };
-    const min = boundOf(words.next('a range'));
-    return { kind: 'numbers', field, min, max: words.isOver ? min : boundOf(words.next('a range')) };
+    if (given.length === 4) return { kind: 'area', field, area: areaFrom(args) };
+    const min = boundOf(args.next('a range'));
+    return { kind: 'numbers', field, min, max: args.isOver ? min : boundOf(args.next('a range')) };
   }
 
   #nearness(name: string, blob: string): Nearness {
@@ -331,14 +331,14 @@ class Parser {
   /** Reads [KNN count @field $vector option…] and its attributes. */
   #nearest(): Query['nearest'] {
     this.#scanner.expect('[');
-    const words = new Words(this.#bracketWords().map((word) => this.#resolved(word)));
-    words.oneOf('a query behind =>', ['KNN']);
-    const count = words.integer('KNN', 0, NEAREST_MAX);
-    const nearness = this.#nearness(unescaped(words.next('KNN')).replace(/^@/, ''), words.next('KNN'));
+    const args = new ArgReader(this.#bracketArgs().map((arg) => this.#resolved(arg)));
+    args.oneOf('a query behind =>', ['KNN']);
+    const count = args.integer('KNN', 0, NEAREST_MAX);
+    const nearness = this.#nearness(unescaped(args.next('KNN')).replace(/^@/, ''), args.next('KNN'));
     const options = new Map<string, string>();
-    while (!words.isOver) {
-      const option = words.oneOf('KNN', ['AS', ...TUNING]);
-      options.set(option, words.next(option));
+    while (!args.isOver) {
+      const option = args.oneOf('KNN', ['AS', ...TUNING]);
+      options.set(option, args.next(option));
     }
     for (const [option, value] of this.#attributes(['YIELD_DISTANCE_AS']) ?? []) options.set(option, value);
     const { field } = nearness;
@@ -361,7 +361,7 @@ class Parser {
     while (!scanner.takes('}')) {
       scanner.countPart();
       scanner.expect('$');
-      const name = new Words([scanner.word('an attribute')]).oneOf('an attribute', [...known, ...TUNING]);
+      const name = new ArgReader([scanner.token('an attribute')]).oneOf('an attribute', [...known, ...TUNING]);
       scanner.expect(':');
       attributes.set(name, this.#resolved(scanner.upTo(';}').trim()));
       scanner.takes(';');
@@ -372,7 +372,7 @@ class Parser {
   #withAttributes(part: Parsed): Parsed {
     const attributes = this.#attributes(['WEIGHT', 'SLOP', 'INORDER', 'YIELD_DISTANCE_AS']);
     if (attributes === undefined || part === undefined) return part;
-    const valueOf = (name: string, otherwise: string): Words => new Words([attributes.get(name) ?? otherwise]);
+    const valueOf = (name: string, otherwise: string): ArgReader => new ArgReader([attributes.get(name) ?? otherwise]);
     const alias = attributes.get('YIELD_DISTANCE_AS');
     if (alias !== undefined && part.kind === 'radius') this.#nameDistance(alias, part.nearness);
     const slop = valueOf('SLOP', '-1').integer('$slop', -1);

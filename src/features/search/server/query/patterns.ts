@@ -10,7 +10,7 @@ const [FINAL_SIGMA, SIGMA] = ['\xcf\x82', '\xcf\x83'];
 export type Pattern =
   /** wildcard: `*` is any text, and `?` one character. */
   | { readonly kind: 'exact' | 'prefix' | 'suffix' | 'infix' | 'wildcard'; readonly text: string }
-  /** A word, its stem, and all terms that have this stem. */
+  /** A token, its stem, and all terms that have this stem. */
   | { readonly kind: 'stem'; readonly text: string; readonly language: Language }
   | { readonly kind: 'fuzzy'; readonly text: string; readonly edits: number };
 
@@ -49,7 +49,7 @@ function fitsWildcard(pattern: string, text: string): boolean {
 /** Returns the test of a term's text. It leaves stems to the caller. */
 export function testOf(pattern: Pattern): (term: string) => boolean {
   const { text } = pattern;
-  // Lower case gives a last sigma its final form, although the word may go on. The two forms sort side by side.
+  // Lower case gives a last sigma its final form, although the token may go on. The two forms sort side by side.
   const inner = text.endsWith(FINAL_SIGMA) ? text.slice(0, -2) + SIGMA : undefined;
   switch (pattern.kind) {
     case 'exact':

@@ -4,7 +4,7 @@
 import { MiB } from '../../../../base/limits.ts';
 import { BTreeCursor } from '../../../../store/memory/btree-cursor.ts';
 import { BTree } from '../../../../store/memory/btree.ts';
-import { SearchError } from '../../machine/words.ts';
+import { SearchError } from '../../machine/arg-reader.ts';
 import type { Index } from '../index/index.ts';
 import { NO_BYTES, type Ordinal, TREE_UNITS } from '../index/store.ts';
 

@@ -1,14 +1,14 @@
-// Reads the characters of a query: blanks, words, parameters, and the lists of tags. All text is latin1.
+// Reads the characters of a query: blanks, tokens, parameters, and the lists of tags. All text is latin1.
 import { MiB } from '../../../../base/limits.ts';
-import { SearchError, shown } from '../../machine/words.ts';
-import { separates, termOf, trimmed, unescaped, wordEnd } from '../index/text.ts';
+import { SearchError, shown } from '../../machine/arg-reader.ts';
+import { separates, termOf, trimmed, unescaped, tokenEnd } from '../index/text.ts';
 import { piecesOf } from '../index/tokeniser.ts';
 import { type Pattern, SLOW_PATTERN_BYTES_MAX } from './patterns.ts';
 
-/** Most words, tags and conditions in a query. */
+/** Most tokens, tags and conditions in a query. */
 export const PARTS_MAX = 16_384;
 const PARAMETER_BYTES_MAX = 1 * MiB;
-/** Punctuation with a meaning. All other stands between words, like a blank. */
+/** Punctuation with a meaning. All other stands between tokens, like a blank. */
 const OPERATORS = '"$%()*-:;@[]{|}~';
 const ARROW = /=>\s*[[{]/y;
 
@@ -47,14 +47,14 @@ export class Scanner {
     return ARROW.test(this.text);
   }
 
-  /** An apostrophe inside a word begins no phrase. */
+  /** An apostrophe inside a token begins no phrase. */
   get #isAtSingleQuote(): boolean {
     const { at, text } = this;
-    const isInWord = at > 0 && !separates(text.charCodeAt(at - 1));
-    return this.#hasSingleQuotes && text[at] === "'" && !isInWord && text.includes("'", at + 1);
+    const isInToken = at > 0 && !separates(text.charCodeAt(at - 1));
+    return this.#hasSingleQuotes && text[at] === "'" && !isInToken && text.includes("'", at + 1);
   }
 
-  /** Skips to the next word or operator, and returns its first character; '' at the end. */
+  /** Skips to the next token or operator, and returns its first character; '' at the end. */
   next(): string {
     for (; ; this.at++) {
       const c = this.text.charAt(this.at);
@@ -83,19 +83,19 @@ export class Scanner {
     if (!this.takes(text)) throw this.error(`'${text}'`);
   }
 
-  get isAtWord(): boolean {
+  get isAtToken(): boolean {
     return this.at < this.text.length && !separates(this.text.charCodeAt(this.at));
   }
 
-  /** Reads a word that begins right now. */
-  word(expected: string): string {
-    if (!this.isAtWord) throw this.error(expected);
-    return unescaped(this.text.slice(this.at, (this.at = wordEnd(this.text, this.at))));
+  /** Reads a token that begins right now. */
+  token(expected: string): string {
+    if (!this.isAtToken) throw this.error(expected);
+    return unescaped(this.text.slice(this.at, (this.at = tokenEnd(this.text, this.at))));
   }
 
-  /** Reads a word, or a parameter in its place. */
+  /** Reads a token, or a parameter in its place. */
   value(expected: string): string {
-    return this.takesHere('$') ? this.parameter(this.word('the name of a parameter')) : this.word(expected);
+    return this.takesHere('$') ? this.parameter(this.token('the name of a parameter')) : this.token(expected);
   }
 
   /** Reads what `value` reads, and splits it where the tokeniser for Unicode would. */
@@ -133,7 +133,7 @@ export class Scanner {
     return text;
   }
 
-  /** Makes the pattern of a word or tag with or without stars around it. */
+  /** Makes the pattern of a token or tag with or without stars around it. */
   pattern(text: string, hasStarBefore: boolean, hasStarBehind: boolean, keepsCase = false): Pattern {
     const kind = hasStarBefore ? (hasStarBehind ? 'infix' : 'suffix') : hasStarBehind ? 'prefix' : 'exact';
     return { kind, text: termOf(text, keepsCase) };

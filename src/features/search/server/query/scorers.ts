@@ -1,5 +1,5 @@
-// Formulas of SCORER. Each word or phrase of a query adds a share for each field that has it, and the sum is then scaled
-// for the whole document. Statistics are those of the search's beginning.
+// Formulas of SCORER. Each token or phrase of a query adds a share for each field that has it, and the sum is then
+// scaled for the whole document. Statistics are those of the search's beginning.
 import { hyperbolicTangent, logarithm } from '../../../../base/exponential.ts';
 import type { Index } from '../index/index.ts';
 import type { Ordinal } from '../index/store.ts';
@@ -11,31 +11,31 @@ const [K1, B] = [1.2, 0.75];
 /** Redis's older scorer BM25 has k1 in single precision. */
 const OLDER_K1 = Math.fround(K1);
 
-/** Turns the frequency of a word in a field into its share. Without `half` that is `weight` × frequency. */
+/** Turns the frequency of a token in a field into its share. Without `half` that is `weight` × frequency. */
 export class Curve {
   readonly #weight: number;
   /** The share reaches half of its limit, `weight`, at a frequency of half + halfPerWord × the field's length. */
   readonly #half: number;
-  readonly #halfPerWord: number;
+  readonly #halfPerToken: number;
 
-  constructor(weight: number, half = 0, halfPerWord = 0) {
+  constructor(weight: number, half = 0, halfPerToken = 0) {
     this.#weight = weight;
     this.#half = half;
-    this.#halfPerWord = halfPerWord;
+    this.#halfPerToken = halfPerToken;
   }
 
   at(frequency: number, length: number): number {
     const share = this.#weight * frequency;
-    return this.#half === 0 ? share : share / (frequency + this.#half + this.#halfPerWord * length);
+    return this.#half === 0 ? share : share / (frequency + this.#half + this.#halfPerToken * length);
   }
 }
 
 export class Scorer {
   /** An OR has the score of its best part, not the sum. */
   readonly takesBest: boolean;
-  /** A word that differs from its stem counts once more where it stands as it was asked for, as in Redis. */
+  /** A token that differs from its stem counts once more where it stands as it was asked for, as in Redis. */
   readonly favoursExact: boolean;
-  /** Scores are divided by the spread of the query's words (spread.ts). */
+  /** Scores are divided by the spread of the query's tokens (spread.ts). */
   readonly favoursClose: boolean;
   /** Score that BM25STD.NORM turns into 1; 0 while that is being sought. */
   best = 0;
@@ -53,7 +53,7 @@ export class Scorer {
     this.favoursExact = this.favoursClose = scoring.name === 'BM25' || scoring.name.startsWith('TFIDF');
   }
 
-  /** `counts` has the number of documents with each word of a phrase, or with the one word. */
+  /** `counts` has the number of documents with each token of a phrase, or with the one token. */
   curveOf({ documents, schema: { weight }, terms }: TermField, counts: readonly number[]): Curve {
     const { name } = this.#scoring;
     const { size } = this.#index;
@@ -97,7 +97,7 @@ export class Scorer {
     }
   }
 
-  /** Returns the weighted frequency of a document's most frequent word, or of all; Infinity if it has none. */
+  /** Returns the weighted frequency of a document's most frequent token, or of all; Infinity if it has none. */
   #sizeOf(ordinal: Ordinal, isPeak: boolean): number {
     let size = 0;
     for (const field of this.#texts) {

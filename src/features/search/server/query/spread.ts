@@ -8,8 +8,8 @@ import type { Work } from '../pace.ts';
 import { addTo, type TermSets } from './term-sets.ts';
 import type { Condition, Phrase } from './tree.ts';
 
-/** Most words of a document that are read, and most positions that are noted, since this cannot pause. */
-const WORDS_MAX = 50_000;
+/** Most tokens of a document that are read, and most positions that are noted, since this cannot pause. */
+const TOKENS_MAX = 50_000;
 
 /** Returns the operands of the outermost AND, OR or phrase. */
 function partsOf(condition: Condition): readonly Condition[] {
@@ -69,8 +69,8 @@ export function* spreadFor(
     const positionsByPart = new Map<number, number[]>();
     let [position, noted] = [0, 0];
     for (const { field, partsByTerm } of texts.values()) {
-      const count = Math.min(field.openTerms(ordinal), WORDS_MAX - position);
-      for (let i = 0; i < count && noted < WORDS_MAX; i++) {
+      const count = Math.min(field.openTerms(ordinal), TOKENS_MAX - position);
+      for (let i = 0; i < count && noted < TOKENS_MAX; i++) {
         const found = partsByTerm.get(field.words[2 * field.unit + i]!);
         if (found === undefined) continue;
         for (const part of found) addTo(positionsByPart, part, position + i);

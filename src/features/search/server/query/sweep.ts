@@ -83,7 +83,7 @@ export class Sweep implements IndexWatcher {
     if (shortcut !== undefined && (yield* shortcut.run(this, planned?.count ?? size))) return yield* this.catchUp();
     const isNarrow = planned !== undefined && planned.count < size;
     if (isNarrow) yield* this.#addCandidates(planned);
-    // Going through the ordinals reads memory in order, and lets conditions on words merge their postings.
+    // Going through the ordinals reads memory in order, and lets conditions on tokens merge their postings.
     for (let ordinal = 1; ordinal < limit;) {
       judging.density = (isNarrow ? planned.count : size) / judging.windows.count;
       ordinal = this.#judgeSome(ordinal, limit, isNarrow);

@@ -1,6 +1,6 @@
 // Resolves the patterns of a search to the terms of their fields, and keeps that current while terms come and go. So
 // judging a document compares only numbers.
-import { SearchError } from '../../machine/words.ts';
+import { SearchError } from '../../machine/arg-reader.ts';
 import { stemOf, stemUnits } from '../index/stems.ts';
 import { RangeReader } from '../index/store.ts';
 import type { TermField } from '../index/term-field.ts';

@@ -14,12 +14,12 @@ export interface Bound {
   readonly isExcluded: boolean;
 }
 
-/** Words that stand together in one of the fields; with one pattern, a single word. */
+/** Tokens that stand together in one of the fields; with one pattern, a single token. */
 export interface Phrase {
   readonly kind: 'phrase';
   readonly fields: readonly FieldSchema[];
   readonly patterns: readonly Pattern[];
-  /** Most other words between the first and the last. */
+  /** Most other tokens between the first and the last. */
   readonly slop: number;
   readonly isInOrder: boolean;
 }

@@ -120,8 +120,8 @@ export class LargeKeys implements EffectListener {
   /** Returns undefined if the step has done enough work without a frame, and an empty one at the end of a key. */
   #nextFrame(): Uint8Array | undefined {
     const waiting = this.#waiting[this.#next]!;
-    const words = waiting instanceof KeyInParts ? waiting.next() : undefined;
-    if (words !== undefined) return words === PAUSE ? undefined : commandFrame(words);
+    const args = waiting instanceof KeyInParts ? waiting.next() : undefined;
+    if (args !== undefined) return args === PAUSE ? undefined : commandFrame(args);
     this.#waiting[this.#next++] = undefined;
     if (waiting instanceof KeyInParts) {
       this.#pinned.delete(waiting);
@@ -148,8 +148,8 @@ export class LargeKeys implements EffectListener {
       this.#pinned.add(parts);
       this.#waiting.push(parts);
     } else
-      for (const words of wholeKeyCommands(this.#keyspace, { name: key, handle: h }, to)) {
-        const frame = commandFrame(words);
+      for (const args of wholeKeyCommands(this.#keyspace, { name: key, handle: h }, to)) {
+        const frame = commandFrame(args);
         this.#waiting.push({ frame, isEffect: false });
         this.#partBytes += frame.length;
       }

@@ -11,7 +11,7 @@ import { linkCodeOf, receiverFault } from '../../../../base/refusals/frozen-link
 import type { SlotSet } from '../../../../base/slot-set.ts';
 import { PARTS_SINCE } from '../../../../commands/parts/part.ts';
 import type { ServerHost } from '../../../../server/host.ts';
-import type { Word } from '../../../../server/links/connection.ts';
+import type { Arg } from '../../../../server/links/connection.ts';
 import { type JobHost, REST_MS, sleep } from '../../../../server/links/jobs.ts';
 import { onceOf } from '../../../once/machine/records.ts';
 import { ownershipOf } from '../../machine/part.ts';
@@ -42,7 +42,7 @@ const FINAL = /^-(?:ERR|OOM|IDSFULL|NOPERM|REFUSED) /;
 /** Errors after which the same step may succeed. */
 const PASSING = /^-(?!STALE )/;
 
-const INSTALL: CopyStep = { words: ['INSTALL'], isEmpty: false, isLast: true };
+const INSTALL: CopyStep = { args: ['INSTALL'], isEmpty: false, isLast: true };
 
 const INTERRUPTED: Failure = { text: 'the leader changed during an attempt', isFinal: false };
 const NOT_CLOSED: Failure = { text: 'the attempt was ended before its slots were closed', isFinal: false };
@@ -116,8 +116,8 @@ export class MoveSource {
     const address = [...addressesOf(this.#ownership, to), attempt];
     let steps = 0;
     const send = (step: CopyStep): Job<Failure | undefined> => {
-      const words = ['RECEIVE', ...address, ++steps, ...step.words];
-      return this.#insist(giving, copy, () => words);
+      const args = ['RECEIVE', ...address, ++steps, ...step.args];
+      return this.#insist(giving, copy, () => args);
     };
     let failure =
       (yield* this.#insist(giving, copy, () => [
@@ -176,14 +176,14 @@ export class MoveSource {
   }
 
   /** Sends a step until the receiver has acknowledged it. Steps are numbered, so one may arrive twice. */
-  *#insist({ attempt, to }: Giving<SlotSet>, copy: SlotCopy, words: () => readonly Word[]): Job<Failure | undefined> {
+  *#insist({ attempt, to }: Giving<SlotSet>, copy: SlotCopy, args: () => readonly Arg[]): Job<Failure | undefined> {
     // Each kind of failure has its own patience, so that neither renews that of the other.
     const failingMs = { room: 0, other: 0 };
     for (let lastMs: number | undefined, hasWaited = false; ;) {
       const { giving, move } = this.#ownership;
       if (giving?.attempt !== attempt || (move === undefined && !giving.isClosed)) return NOT_CLOSED;
       if (copy.failure !== undefined) return copy.failure;
-      const reply = yield* askShard(this.#network, to, words());
+      const reply = yield* askShard(this.#network, to, args());
       if (reply === 'OK') return undefined;
       const error = reply.slice(1);
       const code = linkCodeOf(error);

@@ -153,9 +153,9 @@ export class RosterKeeper {
   /** The fence changes the old cluster's line, which this one then learns like any other. */
   *#replace(id: string, isForced: boolean): Job {
     const { name, roster } = this.#ownership;
-    const words = ['HOLDFAST', 'HANDOVER', 'FENCE', name, id, roster.id!];
+    const args = ['HOLDFAST', 'HANDOVER', 'FENCE', name, id, roster.id!];
     const reply =
-      id === NOBODY ? '' : yield* begun<string>((done) => this.#network.askCluster({ name, id }, words, done));
+      id === NOBODY ? '' : yield* begun<string>((done) => this.#network.askCluster({ name, id }, args, done));
     this.obstacle = reply.startsWith('-')
       ? `the cluster ${id} has not logged its fence: ${reply.slice(1, 200)}`
       : undefined;

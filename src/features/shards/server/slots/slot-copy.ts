@@ -12,7 +12,7 @@ import { keySlot } from '../../../../commands/cluster/slots.ts';
 import { hasMinusZero } from '../../../../commands/zset/values.ts';
 import type { Machine } from '../../../../engine/machine/machine.ts';
 import type { EffectStream } from '../../../../server/effects/effect-stream.ts';
-import type { Word } from '../../../../server/links/connection.ts';
+import type { Arg } from '../../../../server/links/connection.ts';
 import type { Handle } from '../../../../store/keyspace/database.ts';
 import { GuardedChanges } from '../../../../store/keyspace/guarded-changes.ts';
 import type { KeyChanges } from '../../../../store/keyspace/keyspace-context.ts';
@@ -36,7 +36,7 @@ const NAME_BYTES = 64;
 
 export interface CopyStep {
   /** Arguments of HOLDFAST RECEIVE from the kind on. */
-  readonly words: readonly Word[];
+  readonly args: readonly Arg[];
   readonly isEmpty: boolean;
   /** Nothing was left to send when this step was cut. */
   readonly isLast: boolean;
@@ -161,7 +161,7 @@ export class SlotCopy implements KeyChanges {
     const hasLarge = staged.length > 0 || !large.isIdle;
     const keys = [deleted.length, ...deleted, ...file.end()];
     return {
-      words: hasLarge ? ['LARGE', large.nextTakeMs, staged, ...keys] : ['KEYS', ...keys],
+      args: hasLarge ? ['LARGE', large.nextTakeMs, staged, ...keys] : ['KEYS', ...keys],
       isEmpty: file.keys + deleted.length === 0 && !hasLarge,
       isLast: this.hasPassed && this.#changed.size === postponed && large.isIdle,
       isGaining: large.isGaining,
@@ -194,8 +194,8 @@ export class SlotCopy implements KeyChanges {
   /** Returns the next ids of HOLDFAST ONCE. */
   nextIds(): CopyStep {
     const { spans, isAll } = onceOf(this.#machine).ids.entriesIn(this.#slots, this.#idsExamined, this.#size.bytes);
-    const words = ['IDS', ...spans.flatMap(({ number, entries }) => [number, entries])];
-    return { words, isEmpty: spans.length === 0, isLast: isAll };
+    const args = ['IDS', ...spans.flatMap(({ number, entries }) => [number, entries])];
+    return { args, isEmpty: spans.length === 0, isLast: isAll };
   }
 
   #moves(key: Handle): boolean {

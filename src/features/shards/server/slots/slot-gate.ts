@@ -171,6 +171,6 @@ function slotOfCommand({ transaction }: SessionView, spec: CommandSpec, args: Ar
   if (spec.name !== 'exec') return slotOfKeys(spec, args);
   let slot = NO_SLOT;
   if (!transaction.aborted)
-    transaction.some((queued, words) => (slot = slotOfKeys(queued, words, slot)) === SEVERAL_SLOTS);
+    transaction.some((queued, queuedArgs) => (slot = slotOfKeys(queued, queuedArgs, slot)) === SEVERAL_SLOTS);
   return slot;
 }

@@ -1,4 +1,4 @@
-// How texts become words, and what searches make of them: separators, languages, scorers and highlights.
+// How texts become tokens, and what searches make of them: separators, languages, scorers and highlights.
 import { describe, expect, test } from 'vitest';
 import { LANGUAGES } from '../../../src/features/search/machine/languages.ts';
 import { WIDER_SEARCH_MACHINE_VERSION } from '../../../src/base/machine-version.ts';
@@ -33,7 +33,7 @@ test.each(['ΚΟΣ*', '*ΚΟΣ*'])('%s finds both forms of the sigma', (query) =
   expect(asker.keys('i', utf8(query))).toEqual(['a', 'b']);
 });
 
-test('an index of an older machine version keeps its words, and new options wait for the upgrade', () => {
+test('an index of an older machine version keeps its tokens, and new options wait for the upgrade', () => {
   const node = new ManualNode();
   node.othersRun(WIDER_SEARCH_MACHINE_VERSION - 1);
   node.state('leader', 1, 1);
@@ -72,7 +72,7 @@ describe('languages', () => {
     expect([asker.keys('own', utf8(query)), asker.keys('i', utf8(query))]).toEqual([['k'], []]);
   });
 
-  test('each stemmer takes odd words, and another language is refused', () => {
+  test('each stemmer takes odd tokens, and another language is refused', () => {
     const asker = after([['HSET', 'k', 't', `${TEXT} \xff\xfe 1 ${'e'.repeat(5000)} ${utf8('😀 İ ß')}`]]);
     for (const language of LANGUAGES) {
       asker.ask(`FT.CREATE ${language} LANGUAGE ${language} SCHEMA t TEXT`);

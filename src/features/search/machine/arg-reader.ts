@@ -6,7 +6,7 @@ import type { Args } from '../../../resp/args.ts';
 /** Ends a command that has changed nothing so far. The message is the reply. */
 export class SearchError extends Error {}
 
-const WORDS_MAX = 65_536;
+const ARGS_MAX = 65_536;
 const BYTES_MAX = 4 * MiB;
 
 /** Returns a client's text for an error. */
@@ -15,32 +15,32 @@ export const shown = (text: string): string => `'${text.slice(0, 128)}'`;
 /** Returns NaN unless all of the text is a number. */
 export const numberOf = (text: string): number => strtod(Buffer.from(text, 'latin1'), 0, text.length);
 
-export function wordsFrom(args: Args, from: number): string[] {
-  if (args.count > WORDS_MAX || args.end(args.count - 1) - args.start(0) > BYTES_MAX)
-    throw new SearchError(`ERR a search command may have ${WORDS_MAX} arguments and ${BYTES_MAX / MiB} MiB`);
+export function textArgs(args: Args, from: number): string[] {
+  if (args.count > ARGS_MAX || args.end(args.count - 1) - args.start(0) > BYTES_MAX)
+    throw new SearchError(`ERR a search command may have ${ARGS_MAX} arguments and ${BYTES_MAX / MiB} MiB`);
   return Array.from({ length: args.count - from }, (_, i) => args.latin1(from + i));
 }
 
-export class Words {
-  readonly #words: readonly string[];
+export class ArgReader {
+  readonly #args: readonly string[];
   #at = 0;
 
-  constructor(words: readonly string[]) {
-    this.#words = words;
+  constructor(args: readonly string[]) {
+    this.#args = args;
   }
 
   get isOver(): boolean {
-    return this.#at === this.#words.length;
+    return this.#at === this.#args.length;
   }
 
   get isAtCount(): boolean {
-    return /^\d{1,18}$/.test(this.#words[this.#at] ?? '');
+    return /^\d{1,18}$/.test(this.#args[this.#at] ?? '');
   }
 
-  /** Skips the next word if it is this option, in any case. */
+  /** Skips the next argument if it is this option, in any case. */
   takes(option: string): boolean {
-    const word = this.#words[this.#at];
-    if (word?.length !== option.length || word.toUpperCase() !== option) return false;
+    const arg = this.#args[this.#at];
+    if (arg?.length !== option.length || arg.toUpperCase() !== option) return false;
     this.#at++;
     return true;
   }
@@ -52,7 +52,7 @@ export class Words {
   /** `option` names the place in errors, here and below. */
   next(option: string): string {
     if (this.isOver) throw new SearchError(`ERR Bad arguments for ${option}: expected an argument, but none provided`);
-    return this.#words[this.#at++]!;
+    return this.#args[this.#at++]!;
   }
 
   oneOf<Option extends string>(option: string, choices: readonly Option[]): Option {
@@ -60,30 +60,30 @@ export class Words {
   }
 
   integer(option: string, min = 0, max = Number.MAX_SAFE_INTEGER): number {
-    const word = this.next(option);
-    const value = /^-?\d{1,18}$/.test(word) ? Number(word) : NaN;
-    return value >= min && value <= max ? value : this.#refuse(option, word, `a whole number from ${min} to ${max}`);
+    const arg = this.next(option);
+    const value = /^-?\d{1,18}$/.test(arg) ? Number(arg) : NaN;
+    return value >= min && value <= max ? value : this.#refuse(option, arg, `a whole number from ${min} to ${max}`);
   }
 
   number(option: string, min = -Infinity, max = Infinity): number {
-    const word = this.next(option);
-    const value = numberOf(word);
-    return value >= min && value <= max ? value : this.#refuse(option, word, `a number from ${min} to ${max}`);
+    const arg = this.next(option);
+    const value = numberOf(arg);
+    return value >= min && value <= max ? value : this.#refuse(option, arg, `a number from ${min} to ${max}`);
   }
 
-  /** Reads a count, and that many words. */
+  /** Reads a count, and that many arguments. */
   list(option: string): string[] {
-    return Array.from({ length: this.integer(option, 0, this.#words.length - this.#at - 1) }, () => this.next(option));
+    return Array.from({ length: this.integer(option, 0, this.#args.length - this.#at - 1) }, () => this.next(option));
   }
 
-  /** Returns the error for the next word. `absent` has Redis's options that Holdfast lacks. */
+  /** Returns the error for the next argument. `absent` has Redis's options that Holdfast lacks. */
   unknown(absent: readonly string[] = []): SearchError {
     const option = this.takesOneOf(absent);
     if (option !== undefined) return new SearchError(`ERR ${option} is not supported`);
     return new SearchError(`ERR Unknown argument ${shown(this.next('the command'))}`);
   }
 
-  #refuse(option: string, word: string, expected: string): never {
-    throw new SearchError(`ERR Bad arguments for ${option}: expected ${expected}, not ${shown(word)}`);
+  #refuse(option: string, arg: string, expected: string): never {
+    throw new SearchError(`ERR Bad arguments for ${option}: expected ${expected}, not ${shown(arg)}`);
   }
 }

@@ -1,6 +1,6 @@
-// Conditions on the words of one TEXT field. While a sweep goes through many documents in order, they merge the postings
-// of a whole window at once. Otherwise they read a document's list, once for all their words. Hot: indexes typed arrays
-// directly.
+// Conditions on the tokens of one TEXT field. While a sweep goes through many documents in order, they merge the
+// postings of a whole window at once. Otherwise they read a document's list, once for all their tokens. Hot: indexes
+// typed arrays directly.
 //
 // What must hold: both ways add the same shares in the same order, so a score has the same bits on every node.
 import { FREQUENCY_BITS, FREQUENCY_MAX, WINDOW_MASK, WINDOW_SHIFT, WINDOW_SIZE } from '../index/posting-lists.ts';
@@ -20,26 +20,26 @@ const MERGE_UNITS_MAX = 400_000;
 /** Price of reaching a document's list, which is seldom in the cache. */
 const LIST_UNITS = 10;
 
-/** By offset in the window that is being merged: the frequency of one word, all zeros between two; and the length. */
+/** By offset in the window that is being merged: the frequency of one token, all zeros between two; and the length. */
 const frequencies = new Int32Array(WINDOW_SIZE);
 const lengths = new Int32Array(WINDOW_SIZE);
 /** Offsets whose frequency is not 0. */
 const offsets = new Int32Array(WINDOW_SIZE);
 
-/** Word of a query, with all terms that it stands for. */
-export interface Word {
+/** Token of a query, with all terms that it stands for. */
+export interface QueryToken {
   readonly set: TermSet;
   readonly weight: number;
 }
 
-/** Matches documents that have any of the words. */
-export class WordsLeaf extends Leaf {
+/** Matches documents that have any of the tokens. */
+export class TokensLeaf extends Leaf {
   readonly #field: TermField;
-  readonly #words: readonly Word[];
+  readonly #tokens: readonly QueryToken[];
   readonly #curves: Curve[] = [];
-  /** Positions in `#words` for each term. */
+  /** Positions in `#tokens` for each term. */
   readonly #positions = new Map<Term, number[]>();
-  /** Frequency of each word in the list that is being read. */
+  /** Frequency of each token in the list that is being read. */
   readonly #counts: number[];
   /** Least `Judging.density` at which merging is cheaper than reading lists. */
   #densityMin = Infinity;
@@ -47,12 +47,12 @@ export class WordsLeaf extends Leaf {
   #window = -1;
   #scores: Float64Array | undefined;
 
-  constructor(judging: Judging, words: readonly Word[]) {
+  constructor(judging: Judging, tokens: readonly QueryToken[]) {
     super(judging, 1);
-    this.#field = words[0]!.set.field;
-    this.#words = words;
-    this.#counts = words.map(() => 0);
-    for (const [position, { set }] of words.entries())
+    this.#field = tokens[0]!.set.field;
+    this.#tokens = tokens;
+    this.#counts = tokens.map(() => 0);
+    for (const [position, { set }] of tokens.entries())
       set.watcher = {
         added: (term) => addTo(this.#positions, term, position),
         removed: (term) => void this.#positions.delete(term),
@@ -63,7 +63,7 @@ export class WordsLeaf extends Leaf {
     const { needsScores, pace, scorer, windows } = this.judging;
     const field = this.#field;
     let [count, seeks] = [0, 0];
-    for (const { set } of this.#words) {
+    for (const { set } of this.#tokens) {
       count += set.postings;
       seeks += set.terms.size;
       if (needsScores) this.#curves.push(scorer.curveOf(field, [set.postings]));
@@ -72,7 +72,7 @@ export class WordsLeaf extends Leaf {
     const mergeUnits = WINDOW_UNITS + seeks * SEEK_UNITS + (count / windows.count) * POSTING_UNITS;
     const listUnits = LIST_UNITS + field.terms / Math.max(1, field.documents);
     if (mergeUnits <= MERGE_UNITS_MAX) this.#densityMin = mergeUnits / listUnits;
-    return { ranges: [], sets: this.#words.map(({ set }) => set), count };
+    return { ranges: [], sets: this.#tokens.map(({ set }) => set), count };
   }
 
   override judge(ordinal: Ordinal): number {
@@ -92,7 +92,7 @@ export class WordsLeaf extends Leaf {
     if (pace.isDue || (this.#scores ??= windows.lend()) === undefined) return false;
     this.#scores.fill(NO);
     let units = WINDOW_UNITS;
-    for (let i = 0; i < this.#words.length && units <= MERGE_UNITS_MAX; i++)
+    for (let i = 0; i < this.#tokens.length && units <= MERGE_UNITS_MAX; i++)
       units += this.#merge(i, ordinal >>> WINDOW_SHIFT, this.#scores);
     pace.spend(units);
     // The postings may crowd in one window, far above the planned mean.
@@ -101,13 +101,13 @@ export class WordsLeaf extends Leaf {
     return units <= MERGE_UNITS_MAX;
   }
 
-  /** Adds the shares of one word. Returns the work. */
+  /** Adds the shares of one token. Returns the work. */
   #merge(position: number, window: number, scores: Float64Array): number {
     const field = this.#field;
     const { postings } = field;
     const { needsScores } = this.judging;
     let [found, units] = [0, 0];
-    for (const term of this.#words[position]!.set.terms) {
+    for (const term of this.#tokens[position]!.set.terms) {
       if ((units += SEEK_UNITS) > MERGE_UNITS_MAX) break;
       if (postings.seek(term, window) !== window) continue;
       const { from, to, words } = postings;
@@ -132,7 +132,7 @@ export class WordsLeaf extends Leaf {
 
   #plus(sum: number, position: number, frequency: number, length: number): number {
     const share =
-      this.#words[position]!.weight * this.#curves[position]!.at(Math.min(frequency, FREQUENCY_MAX), length);
+      this.#tokens[position]!.weight * this.#curves[position]!.at(Math.min(frequency, FREQUENCY_MAX), length);
     return this.judging.scorer.takesBest ? Math.max(sum, share) : sum + share;
   }
 
@@ -163,23 +163,23 @@ export class WordsLeaf extends Leaf {
   }
 }
 
-/** Matches documents in which several words stand together. */
+/** Matches documents in which several tokens stand together. */
 export class PhraseLeaf extends Leaf {
   readonly #field: TermField;
   readonly #sets: readonly TermSet[];
-  /** Each word alone: only the lists of documents that have all of them are read. */
-  readonly #words: readonly WordsLeaf[];
+  /** Each token alone: only the lists of documents that have all of them are read. */
+  readonly #tokens: readonly TokensLeaf[];
   readonly #slop: number;
   readonly #isInOrder: boolean;
   #curve: Curve | undefined;
 
   constructor(judging: Judging, sets: readonly TermSet[], { slop, isInOrder }: Phrase) {
-    // A slop that has no end still looks only this far for the next word.
+    // A slop that has no end still looks only this far for the next token.
     const reach = Math.min(slop, 4096);
     super(judging, (sets.length + reach) * (isInOrder ? 1 : sets.length));
     this.#field = sets[0]!.field;
     this.#sets = sets;
-    this.#words = sets.map((set) => new WordsLeaf(judging, [{ set, weight: 1 }]));
+    this.#tokens = sets.map((set) => new TokensLeaf(judging, [{ set, weight: 1 }]));
     this.#slop = reach;
     this.#isInOrder = isInOrder;
   }
@@ -187,7 +187,7 @@ export class PhraseLeaf extends Leaf {
   *plan(): Work<Candidates> {
     const { needsScores, scorer } = this.judging;
     const all: Candidates[] = [];
-    for (const word of this.#words) all.push(yield* word.plan());
+    for (const token of this.#tokens) all.push(yield* token.plan());
     if (needsScores)
       this.#curve = scorer.curveOf(
         this.#field,
@@ -197,7 +197,7 @@ export class PhraseLeaf extends Leaf {
   }
 
   override judge(ordinal: Ordinal): number {
-    for (const word of this.#words) if (word.excludes(ordinal)) return NO;
+    for (const token of this.#tokens) if (token.excludes(ordinal)) return NO;
     return super.judge(ordinal);
   }
 
