@@ -132,6 +132,19 @@ describe('a leader', () => {
     expect(proposed(node)).toMatchObject([{ basis: 'undecided', previous: 0 }]);
   });
 
+  test('keeps its data after an undecided verdict, although the next leader has not yet said that it dropped out', () => {
+    const node = leaderAfterCheckpoint((member, [, index]) => [member, index, member, 0, 'serves']);
+    node.clock.pass(500);
+    node.commitAll();
+    node.state('follower', 2, 2);
+    node.answerStatus(true);
+    const operator = node.connect();
+    operator.send('HOLDFAST DIVERGENCE REJOIN');
+    node.clock.pass(200);
+    expect(operator.take()).toMatch(/^-ERR no leader serves/);
+    expect(node.outbox).not.toContainEqual({ type: 'unload' });
+  });
+
   test('beside a witness confirms nothing while the member that differs restarts', () => {
     const node = leaderAfterCheckpoint((member, [, index]) => [member, index, 1, 2, 'doubted']);
     const meet = (machineVersion: number): void =>

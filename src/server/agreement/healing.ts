@@ -237,7 +237,8 @@ export class Healing implements DivergenceApi {
   rejoin(): string | undefined {
     const { engine, group } = this.#server;
     if (!engine.isOut) return 'ERR this node has not dropped out';
-    if (!group.leaderServes)
+    // An undecided verdict takes the leader out too, but its report of that may still be on its way.
+    if (!group.leaderServes || engine.machine.divergence?.kind === 'undecided')
       return 'ERR no leader serves, so no member could give this node its data: use restore-from-survivor';
     const error = this.#staysOut ? this.#change({ staysOut: false }) : undefined;
     if (error !== undefined) return error;
