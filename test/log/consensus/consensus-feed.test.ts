@@ -22,7 +22,7 @@ test('the engine is told that a snapshot is in place when its index is the commi
   node.append(2, 1, 0, 0, [entry(1, 1, 'a')], 1);
   node.fromEngine({ type: 'restored', base: { index: 40, term: 1, timeMs: 1040 }, configuration: undefined });
   const installed = node.reported.find(({ message }) => message.type === 'installed');
-  expect(installed).toEqual({ message: { type: 'installed', index: 40, accepted: true }, cellCommit: 40 });
+  expect(installed).toMatchObject({ message: { type: 'installed', index: 40, accepted: true }, cell: { commit: 40 } });
   node.clock.pass(5);
   node.append(2, 1, 40, 1, [entry(41, 1, 'b')], 41);
   expect(node.fetch(41)).toEqual(['b']);

@@ -3,6 +3,7 @@ import { expect, test } from 'vitest';
 import { encodeMember } from '../../../src/log/consensus/peer-message.ts';
 import { MessageType } from '../../../src/log/raft/types.ts';
 import { entry, Follower } from './one-consensus.ts';
+import { delivered } from './situations.ts';
 
 const INCARNATION = '01'.repeat(16);
 
@@ -11,11 +12,6 @@ function rejoining(): Follower {
   node.connect(2);
   return node;
 }
-
-const delivered = (node: Follower): number[] =>
-  node.reported.flatMap(({ message }) =>
-    message.type === 'committed' ? message.entries.map(({ index }) => index) : [],
-  );
 
 test('a node installs a snapshot that includes its own readmission', () => {
   const node = rejoining();

@@ -142,7 +142,7 @@ describe('a member comes', () => {
     expect(new Leader('the port is closed').add(4)).toBe('the port is closed');
   });
 
-  test('and votes once it has received, within an election timeout, all that was there at its beginning', () => {
+  test('[learner-caught-up] and votes once it has received, within an election timeout, all that was there at its beginning', () => {
     const leader = new Leader();
     leader.add(4);
     leader.commits();
@@ -208,7 +208,7 @@ describe('a member goes', () => {
     expect(leader.answers).toEqual([[7, undefined]]);
   });
 
-  test('not one that is none, not the last that votes, not where no majority would be left', () => {
+  test('[change-keeps-majority] not one that is none, not the last that votes, not where no majority would be left', () => {
     const leader = new Leader();
     expect(leader.remove('n9')).toMatch(/no member is named 'n9'; the members are n1, n2, n3/);
     leader.away.add(3);
@@ -275,7 +275,7 @@ describe('beside a witness', () => {
     expect(leaderOf(2, []).remove('n2')).toBeUndefined();
   });
 
-  test('the last one that can be reached stays, even against force', () => {
+  test('[change-keeps-majority] the last one that can be reached stays, even against force', () => {
     expect(leaderOf(2, [2]).remove('n1', true)).toMatch(/no member with data could be reached/);
     const leader = leaderOf(4, [3, 4]);
     leader.away.add(2);

@@ -15,6 +15,7 @@ import type { RoomReport } from '../../../src/log/consensus/own-disk.ts';
 import {
   decodePeerMessage,
   encodeRaftHead,
+  encodeSelfReport,
   raftBody,
   type PeerMessage,
 } from '../../../src/log/consensus/peer-message.ts';
@@ -160,8 +161,8 @@ export class Follower {
   readonly answers: FeedAnswer[] = [];
   /** What goes to peers. */
   readonly sent: (PeerMessage | string)[] = [];
-  /** What the engine is told, and the commit index in the shared cell at that moment. */
-  readonly reported: { readonly message: ConsensusMessage; readonly cellCommit: number }[] = [];
+  /** What the engine is told, and the shared cell at that moment. */
+  readonly reported: { readonly message: ConsensusMessage; readonly cell: Follower['cell'] }[] = [];
   fromEngine!: (message: EngineMessage) => void;
   /** Warnings and errors. */
   readonly lines: string[] = [];
@@ -176,7 +177,7 @@ export class Follower {
   isTransportClosed = false;
   readonly consensus: Consensus;
   #events!: TransportEvents;
-  #observers!: ObserverEvents;
+  observers!: ObserverEvents;
 
   constructor(
     names: readonly string[] = ['n1', 'n2', 'n3'],
@@ -187,6 +188,7 @@ export class Follower {
     const silent = (): void => undefined;
     this.consensus = new Consensus({
       discard: silent,
+      readConsistency: 'lease',
       rejoining: false,
       onRejoined: silent,
       configuration: initialConfiguration(
@@ -208,13 +210,13 @@ export class Follower {
         close: () => (this.isTransportClosed = true),
       },
       observers: {
-        observe: (events) => (this.#observers = events),
+        observe: (events) => (this.observers = events),
         answer: (_observer, answer) => void this.answers.push(answer),
         answerChunk: silent,
         dropObserver: (_observer, reason) => expect.fail(reason),
       },
       link: {
-        send: (message) => void this.reported.push({ message, cellCommit: this.cell.commit }),
+        send: (message) => void this.reported.push({ message, cell: this.cell }),
         onMessage: (handler) => (this.fromEngine = handler),
       },
       clock: this.clock,
@@ -228,7 +230,6 @@ export class Follower {
       electionTicks: 10,
       heartbeatTicks: 1,
       leaseDriftMs: 10,
-      readConsistency: 'lease',
       rejoin: () => '0a'.repeat(16),
     });
     this.consensus.start();
@@ -241,9 +242,14 @@ export class Follower {
   }
 
   receive(type: MessageType, from: number, fields: Partial<Message>, room?: RoomReport): void {
+    this.arrive(type, from, fields, room);
+    this.clock.pass(5);
+  }
+
+  /** Hands a message over, and lets no time pass. */
+  arrive(type: MessageType, from: number, fields: Partial<Message>, room?: RoomReport): void {
     const message = makeMessage(type, from, 1, 0, fields);
     this.#events.message(from, encodeRaftHead(message, room), raftBody(message));
-    this.clock.pass(5);
   }
 
   /** A whole peer message, as it comes. */
@@ -264,6 +270,10 @@ export class Follower {
     if (refusal === undefined) this.#events.connected(peer);
     this.clock.pass(5);
     return refusal;
+  }
+
+  sayReady(from: number): void {
+    this.receiveBytes(from, encodeSelfReport(this.clock.nowMs, true, { through: 0, namings: [] }), []);
   }
 
   refusedBy(nodeId: number, refusal: HandshakeRefusal): void {
@@ -290,7 +300,7 @@ export class Follower {
   /** What an observer is given that asks for `from`, within 100 ms; undefined if it waits on. */
   fetch(from: number): string[] | undefined {
     this.answers.length = 0;
-    this.#observers.fetch(1, from);
+    this.observers.fetch(1, from);
     this.clock.pass(100);
     return this.texts();
   }

@@ -45,7 +45,7 @@ const refusals = ({ reported }: Follower): unknown[] =>
 const texts = ({ store }: Follower): string[] =>
   store.entries.map((bytes) => Buffer.from(bytes.subarray(40)).toString()).filter((text) => text.startsWith('entry'));
 
-test('a handover that comes to nothing costs them its time, and no more', () => {
+test('[refused-is-unlogged] a handover that comes to nothing costs them its time, and no more', () => {
   const node = leader();
   node.fromEngine({ type: 'transfer', id: 1, target: 2 });
   propose(node, 1);

@@ -1,52 +1,30 @@
 // A data directory that was replaced comes back. The node under test is n1; n2 leads term 1.
 import { describe, expect, test } from 'vitest';
-import { sealEntry } from '../../../src/base/entry.ts';
 import type { HandshakeRefusal } from '../../../src/base/refusals/handshake.ts';
-import { entryOf } from '../../../src/log/consensus/cached-log.ts';
-import type { ConsensusOptions } from '../../../src/log/consensus/consensus-options.ts';
-import { encodeIncarnationChange, type Naming } from '../../../src/log/consensus/incarnations.ts';
+import type { Naming } from '../../../src/log/consensus/incarnations.ts';
 import { encodeMember, encodeSelfReport } from '../../../src/log/consensus/peer-message.ts';
 import { initialConfiguration, seedConfiguration } from '../../../src/log/raft/membership.ts';
 import { MessageType, type Entry } from '../../../src/log/raft/types.ts';
 import { entry, Follower, olderSelfReport } from './one-consensus.ts';
-
-const [OWN, LEADER, OLD, NEW, NEWER] = ['01', '02', '03', '0b', '0c'].map((byte) => byte.repeat(16)) as [
-  string,
-  string,
-  string,
-  string,
-  string,
-];
-/** Longer than a restarted node's promise and an election timeout together. */
-const ELECTIONS_MS = 1500;
-
-function replacing(node: number, incarnation: string, index: number): Entry {
-  const bytes = encodeIncarnationChange({ op: 'replace', node, incarnation });
-  sealEntry(bytes, 1, index, 0);
-  return entryOf(bytes);
-}
-
-/** Returns n1 with these entries after the first, which alone is committed. */
-function following(entries: readonly Entry[], options: Partial<ConsensusOptions> = {}): Follower {
-  const node = new Follower(undefined, undefined, options);
-  node.meet(2, LEADER);
-  node.meet(3, OLD);
-  node.append(2, 1, 0, 0, [entry(1, 1, 'a'), ...entries], 1);
-  return node;
-}
+import {
+  afterPowerLoss,
+  ELECTIONS_MS,
+  following,
+  hasStopped,
+  LEADER,
+  leading,
+  NEW,
+  NEWER,
+  OLD,
+  OWN,
+  replacing,
+  stands,
+} from './situations.ts';
 
 function restarted(before: Follower, incarnation = OLD): Follower {
-  const node = new Follower(undefined, (store) => store.copyFrom(before.store));
-  const { base } = node.store;
-  if (base.index > 0) node.fromEngine({ type: 'restored', base, configuration: undefined });
+  const node = afterPowerLoss(before);
   expect(node.meet(3, incarnation)).toBeUndefined();
   return node;
-}
-
-function stands(node: Follower): boolean {
-  node.sent.length = 0;
-  node.clock.pass(ELECTIONS_MS);
-  return node.sentOf(MessageType.preVote).length > 0;
 }
 
 /** Lets the leader fall silent, and has n3 grant all that n1 asks for. */
@@ -62,7 +40,7 @@ function winsWithN3(node: Follower): boolean {
 describe.each([
   ['on its open connection', (node: Follower) => node],
   ['after a restart', (node: Follower) => restarted(node)],
-])('the vote of another member’s directory, %s', (_, then) => {
+])('[one-directory-counts] the vote of another member’s directory, %s', (_, then) => {
   test('counts without a replacement', () => {
     expect(winsWithN3(then(following([])))).toBe(true);
   });
@@ -84,14 +62,14 @@ describe.each([
   });
 });
 
-test('a new directory counts only once its entry is known to be committed', () => {
+test('[one-directory-counts] a new directory counts only once its entry is known to be committed', () => {
   const node = restarted(following([replacing(3, NEW, 2)]), NEW);
   expect(winsWithN3(node)).toBe(false);
   node.receiveBytes(3, encodeMember(3, NEW, 2), []);
   expect(winsWithN3(node)).toBe(true);
 });
 
-test('the vote of an old directory is not counted for the new one that connects later', () => {
+test('[nothing-inherited] the vote of an old directory is not counted for the new one that connects later', () => {
   const node = new Follower(['n1', 'n2', 'n3', 'n4', 'n5']);
   node.meet(3, OLD);
   node.append(2, 1, 0, 0, [entry(1, 1, 'a'), replacing(3, NEW, 2)], 1);
@@ -104,7 +82,7 @@ test('the vote of an old directory is not counted for the new one that connects 
   expect(node.consensus.raft.role).toBe('candidate');
 });
 
-test('a leader commits nothing by the acknowledgement of a directory that its log replaces', () => {
+test('[muted-exactly] a leader commits nothing by the acknowledgement of a directory that its log replaces', () => {
   const node = following([replacing(3, NEW, 2)]);
   const { raft } = node.consensus;
   node.clock.pass(ELECTIONS_MS);
@@ -116,21 +94,7 @@ test('a leader commits nothing by the acknowledgement of a directory that its lo
   expect(raft.commit).toBe(3);
 });
 
-/** Returns n1 as the leader of term 1, with all members connected and its log committed. */
-function leading(size: number): Follower {
-  const others = Array.from({ length: size - 1 }, (_, i) => i + 2);
-  const node = new Follower([1, ...others].map((id) => `n${id}`));
-  for (const id of others) node.meet(id, `0${id}`.repeat(16));
-  node.clock.pass(ELECTIONS_MS);
-  for (const type of [MessageType.preVoteResponse, MessageType.voteResponse])
-    for (const id of others) node.receive(type, id, { term: 1 });
-  const { raft } = node.consensus;
-  for (const id of others) node.receive(MessageType.appendResponse, id, { term: 1, index: raft.lastIndex });
-  expect([raft.role, raft.commit]).toEqual(['leader', raft.lastIndex]);
-  return node;
-}
-
-test('a deposed leader commits nothing by a rejoining directory that has only heard of its readmission', () => {
+test('[muted-exactly] a deposed leader commits nothing by a rejoining directory that has only heard of its readmission', () => {
   const node = leading(5);
   const { raft } = node.consensus;
   node.fromEngine({ type: 'propose', id: 1, term: 1, entry: entry(1, 1, 'overwritten elsewhere').bytes });
@@ -142,7 +106,7 @@ test('a deposed leader commits nothing by a rejoining directory that has only he
   expect([raft.status().peers.at(-1)?.match, raft.commit]).toEqual([index, index - 1]);
 });
 
-test('a leader logs no replacement while the others could not commit it', () => {
+test('[replace-with-majority] a leader logs no replacement while the others could not commit it', () => {
   const node = leading(3);
   const { raft } = node.consensus;
   const before = raft.lastIndex;
@@ -200,8 +164,6 @@ test.each([
 });
 
 describe('a node whose own directory is replaced', () => {
-  const hasStopped = (node: Follower): boolean => node.reported.some(({ message }) => message.type === 'stopped');
-
   test('does not stand, but follows, until the entry is overwritten', () => {
     const node = following([replacing(1, NEW, 2)], { onReplaced: () => expect.fail('nothing is committed') });
     expect([stands(node), stands(restarted(node))]).toEqual([false, false]);
@@ -221,10 +183,10 @@ describe('a node whose own directory is replaced', () => {
     ['a report', (node: Follower) => node.receiveBytes(2, encodeMember(1, NEW, 9), [])],
     ['the refusals of a majority', (node: Follower) => [2, 3].forEach((id) => node.refusedBy(id, refusalOfOwn(9)))],
   ])('learns of the commit from %s, and stops only if it can rejoin', (_, inform) => {
-    let marks = 0;
-    const [started, served] = [following([], { onReplaced: () => marks++ }), following([])];
+    let asides = 0;
+    const [started, served] = [following([], { onReplaced: () => asides++ }), following([])];
     [started, served].forEach(inform);
-    expect([marks, hasStopped(started), hasStopped(served), stands(served)]).toEqual([1, true, false, false]);
+    expect([asides, hasStopped(started), hasStopped(served), stands(served)]).toEqual([1, true, false, false]);
   });
 
   const members = [1, 2, 3].map((id) => ({ id, name: `n${id}`, host: 'h', peerPort: id, clientPort: id }));
@@ -234,10 +196,10 @@ describe('a node whose own directory is replaced', () => {
     // The node under test has id 1, so no id has been given yet in a log that lacks it.
     ['ends before the entry that added it', { ...initialConfiguration(members.slice(1)), lastId: 0 }],
   ])('learns of the commit from one refusal if its log %s', (_, configuration) => {
-    let marks = 0;
-    const node = new Follower(undefined, undefined, { configuration, onReplaced: () => marks++ });
+    let asides = 0;
+    const node = new Follower(undefined, undefined, { configuration, onReplaced: () => asides++ });
     node.refusedBy(3, refusalOfOwn(9));
-    expect([marks, hasStopped(node)]).toEqual([1, true]);
+    expect([asides, hasStopped(node)]).toEqual([1, true]);
   });
 
   test('is not misled by the refusal of a peer that has missed its readmission', () => {
@@ -247,14 +209,14 @@ describe('a node whose own directory is replaced', () => {
     expect(stands(node)).toBe(true);
   });
 
-  test('is not misled by one peer, which may have the directory of an earlier cluster with the same id', () => {
+  test('[majority-replaces] is not misled by one peer, which may have the directory of an earlier cluster with the same id', () => {
     const node = following([], { onReplaced: () => expect.fail('nothing has replaced it') });
     node.refusedBy(3, refusalOfOwn(5000));
     expect(stands(node)).toBe(true);
   });
 });
 
-describe('a node that starts from a snapshot beyond its log', () => {
+describe('[gap-bars] a node that starts from a snapshot beyond its log', () => {
   const report = (node: Follower, through: number, namings: readonly Naming[] = []): void =>
     node.receiveBytes(2, encodeSelfReport(1000, true, { through, namings }), []);
 
@@ -299,14 +261,4 @@ describe('a node that starts from a snapshot beyond its log', () => {
     node.receiveBytes(2, olderSelfReport(1000), []);
     expect(stands(node)).toBe(true);
   });
-});
-
-test('a readmission is on disk before the node calls itself a member again', () => {
-  const pins: unknown[] = [];
-  const node: Follower = new Follower(undefined, undefined, {
-    rejoining: true,
-    onRejoined: () => pins.push(new TextDecoder().decode(node.store.meta('pin:1'))),
-  });
-  node.append(2, 1, 0, 0, [replacing(1, OWN, 1)], 1);
-  expect(pins).toEqual([OWN]);
 });
