@@ -1,13 +1,11 @@
-// Parts of a recovery order that the simulation does not have: its spelling, the choice of an archive, and the files.
+// Parts of a recovery order that the simulation does not have: its spelling, and the files.
 import fs from 'node:fs';
 import path from 'node:path';
 import { describe, expect, test } from 'vitest';
-import type { StoredCluster } from '../../../src/base/cluster-record.ts';
 import { initDataDir, openDataDir } from '../../../src/log/disk/data-dir.ts';
 import { EmptyDir } from '../../../src/log/disk/empty-dir.ts';
 import { readIdentity } from '../../../src/log/disk/identity-file.ts';
 import { installSuccessor, successorIn } from '../../../src/log/disk/successor-dir.ts';
-import { descentOf, servingAt, wasReplaced } from '../../../src/log/founding/descent.ts';
 import { loadConfig } from '../../../src/node/load-config.ts';
 import { demandNoRecovery, recoveryOrderOf } from '../../../src/node/recovery-order.ts';
 import { tempDir } from '../../lib/temp-dir.ts';
@@ -44,36 +42,6 @@ describe('the setting', () => {
     ['--restore-from-survivor a1 n2 --restore-to-moment a1 5', /set only one/],
     ['--restore-from-survivor a1 n2 --shard s1 --cluster-secret s', /cannot be used on a shard/],
   ])('%s is refused', (line, error) => expect(() => read(line)).toThrow(error));
-});
-
-describe('the store', () => {
-  const cluster = (id: string, recordedMs: number, modifiedMs: number, predecessor?: string): StoredCluster => ({
-    id,
-    record: { clusterId: id, name: '', shard: '', predecessor, founders: [id], isOrdered: predecessor !== undefined },
-    recordedMs,
-    hasData: modifiedMs > 0,
-    isRestorable: modifiedMs > 0,
-    lastIndex: modifiedMs,
-    modifiedMs,
-  });
-
-  test('a time means the cluster that served then, and an entry the named one', () => {
-    const line = [cluster('a', 100, 190), cluster('b', 200, 290, 'a'), cluster('c', 300, 390, 'b')];
-    const at = (timeMs: number): unknown => servingAt({ kind: 'time', timeMs }, 'c', line)?.id;
-    expect([50, 150, 250, 350].map(at)).toEqual(['a', 'a', 'b', 'c']);
-    expect(servingAt({ kind: 'index', index: 1 }, 'c', line)?.id).toBe('c');
-    expect(servingAt({ kind: 'index', index: 1 }, 'd', line)).toBeUndefined();
-  });
-
-  test('restore-if-empty does not undo an order whose cluster has left no backup', () => {
-    const stored = [cluster('a', 100, 190), cluster('b', 200, 0, 'a')];
-    expect([wasReplaced('a', stored, []), descentOf(stored, [])]).toMatchObject([true, { source: { id: 'b' } }]);
-  });
-
-  test('an order that was called off leaves the old cluster restorable, and can be given again', () => {
-    const stored = [cluster('a', 100, 250), cluster('b', 200, 0, 'a')];
-    expect([wasReplaced('a', stored, []), descentOf(stored, [])]).toMatchObject([false, { source: { id: 'a' } }]);
-  });
 });
 
 test.each(['parts out', 'rename', 'aside', 'parts in', 'identity in', 'remove'])(

@@ -1,235 +1,237 @@
-// What an empty node decides in cases that the simulation does not make: mistakes in the configuration, and what other
-// clusters have left in the object store.
+// An empty node founds a cluster with other empty nodes.
 import { describe, expect, test } from 'vitest';
-import type { StoredCluster } from '../../../src/base/cluster-record.ts';
-import { byName, type Founding, type InquiryAnswer } from '../../../src/base/inquiry.ts';
-import { Prng } from '../../../src/base/prng.ts';
-import { descentOf } from '../../../src/log/founding/descent.ts';
-import type { NewMember, StartOptions } from '../../../src/log/founding/start-options.ts';
-import { Starter } from '../../../src/log/founding/starter.ts';
-import { initialConfiguration } from '../../../src/log/raft/membership.ts';
-import { NodeTime, SimThread } from '../../simulation/clock.ts';
-import { ARCHIVE_MS, SimStore } from '../../simulation/founding/store.ts';
-import { Scheduler } from '../../simulation/scheduler.ts';
+import type { EmptyAnswer } from '../../../src/base/inquiry.ts';
+import {
+  archived,
+  backupOf,
+  emptyAnswer,
+  follower,
+  foundingOf,
+  incarnation,
+  incarnations,
+  LABEL,
+  leader,
+  NAMES,
+  node,
+  recorded,
+  SILENT,
+} from './answers.ts';
+import { EmptyNode, made, outcomeOf, type Script } from './empty-node.ts';
 
-const node = (name: string) => ({ name, host: name, peerPort: 1, clientPort: 2 });
+const FOUNDS = { way: 'founds' };
+const OVERTAKEN = 'another member is founding the cluster';
+const WITH_N4 = [...NAMES, 'n4'];
+const WITNESS = incarnation('w');
 
-function world() {
-  const scheduler = new Scheduler();
-  const prng = new Prng(1, 1);
-  const thread = new SimThread('main', scheduler, prng, new NodeTime(scheduler, 1, 0, 0));
-  const store = new SimStore(scheduler, prng);
-  const starters = new Map<string, Starter>();
-  const outcomes = new Map<string, NewMember | string>();
-  const start = (name: string, options: Partial<StartOptions> = {}): void => {
-    const starter = new Starter({
-      self: node(name),
-      peers: ['n10', 'n1', 'n2'].map(node),
-      size: 3,
-      label: { name: 'shop', shard: '' },
-      clusterId: '',
-      mayRestore: false,
-      restored: undefined,
-      incarnation: name.slice(1).padStart(32, 'a'),
-      objection: () => '',
-      backups: store.backupsFor(thread),
-      clock: thread.clock,
-      ask: (to, inquiry, done) => void thread.post(1, () => done(starters.get(to.host)?.answer(inquiry) ?? 'down')),
-      create: (member) => outcomes.set(name, member),
-      waits: (reason) => outcomes.set(name, reason),
-      ...options,
-    });
-    starters.set(name, starter);
-    starter.start();
-  };
-  const after = (ms: number): NewMember | string | undefined => {
-    for (const untilMs = scheduler.nowMs + ms; scheduler.step(untilMs););
-    return outcomes.get('n1');
-  };
-  return { store, start, after, starters };
-}
-
-describe('an empty node', () => {
-  test('founds with the first of peers by their names, whether the others answer or not', () => {
-    const { start, after } = world();
-    for (const name of ['n1', 'n2']) start(name, { size: 2 });
-    expect(after(5000)).toMatchObject({ way: 'founds', members: [{ name: 'n1' }, { name: 'n2' }] });
-    expect(['n10', 'n9', 'm'].map(node).sort(byName)).toEqual(['m', 'n9', 'n10'].map(node));
+describe('[empty-twice] a cluster is founded only after all founders have answered twice that they are empty', () => {
+  test('the first founder reads the store between the questions, and records the cluster before it has a directory', () => {
+    const n1 = new EmptyNode();
+    const member = made(n1.round());
+    expect(n1.events).toEqual(['look n2', 'look n3', 'list', 'found n2', 'found n3', 'record', 'create']);
+    const founding = foundingOf(member.clusterId, '123');
+    const { clusterId, founders } = founding;
+    expect(member).toEqual({ way: 'founds', clusterId, members: founders, isLate: false, founding });
+    expect(n1.records).toEqual([{ ...LABEL, clusterId, founders: incarnations('123') }]);
+    expect(n1.inquiries[2]).toEqual({ from: node('n1'), incarnation: incarnation('1'), wish: 'found' });
   });
 
-  test.each<[Partial<StartOptions>, RegExp]>([
-    [{ size: 2 }, /n2: its founders are n1, n2, not n1, n2, n10/],
-    [{ label: { name: '', shard: '' } }, /n2: it has another cluster-name or shard/],
-    [{ self: node('n10') }, /n2: n10 answers at its address/],
-    [{ backups: undefined }, /n2: it has another object-store/],
-    [
-      { restored: { clusterId: 'new', backup: { clusterId: '', index: 1, term: 1, timeMs: 0, digest: '' } } },
-      /n1 lacks the restore/,
-    ],
-    [{ clusterId: 'old' }, /n2: it has cluster-id old/],
-    [{ objection: () => 'it was removed' }, /n2: it was removed/],
-  ])('does not found with a member that has %o', (options, reason) => {
-    const { start, after } = world();
-    for (const name of ['n1', 'n10']) start(name);
-    start('n2', options);
-    expect(after(600_000)).toMatch(reason);
+  test('the founders are asked twice without a store too', () => {
+    const n1 = new EmptyNode({ hasStore: false });
+    expect(n1.round()).toMatchObject(FOUNDS);
+    expect(n1.events).toEqual(['look n2', 'look n3', 'found n2', 'found n3', 'create']);
+  });
+
+  describe.each(['look', 'found'] as const)('the answer to "%s"', (wish) => {
+    const outcomeIf = (name: string, answer: EmptyAnswer | string, script?: Script): unknown => {
+      const n1 = new EmptyNode(script);
+      const outcome = n1.at(`${wish} ${name}`, () => (n1.answers[name] = answer)).round();
+      return n1.records.length > 0 ? 'the cluster is recorded' : outcome;
+    };
+
+    test.each(['n2', 'n3'])('silence of %s is no yes', (name) => {
+      expect(outcomeIf(name, SILENT)).toMatch(`this node is empty, and gets no answer from ${name} (${SILENT}).`);
+    });
+
+    test.each<[Partial<EmptyAnswer>, string]>([
+      [{ name: 'n3' }, 'n3 answers at its address'],
+      [{ founders: ['n1', 'n2'] }, 'its founders are n1, n2, not n1, n2, n3'],
+      [{ founders: ['n1', 'n2', 'n4'] }, 'its founders are n1, n2, n4, not n1, n2, n3'],
+      [{ label: { name: '', shard: '' } }, 'it has another cluster-name or shard'],
+      [{ label: { name: 'shop', shard: 's2' } }, 'it has another cluster-name or shard'],
+      [{ store: 'another' }, 'it has another object-store'],
+      [{ store: '' }, 'it has another object-store'],
+      [{ objection: 'it was removed' }, 'it was removed'],
+    ])('a founder with %j prevents the founding', (fields, reason) => {
+      expect(outcomeIf('n2', emptyAnswer('n2', fields))).toMatch(`no cluster is founded because of n2: ${reason}`);
+    });
+
+    test('a node that is no founder prevents the founding by an objection', () => {
+      const n4 = emptyAnswer('n4', { objection: 'it was removed' });
+      expect(outcomeIf('n4', n4, { peers: WITH_N4 })).toMatch('because of n4: it was removed');
+    });
+  });
+
+  test.each(['n2', 'n3', 'n4'])('a directory that %s has at the second question prevents the founding', (name) => {
+    const n1 = new EmptyNode({ peers: WITH_N4 });
+    n1.at('list', () => (n1.answers[name] = follower(name, 'old')));
+    expect(n1.round()).toBe(OVERTAKEN);
+    expect(n1.records).toEqual([]);
   });
 
   test.each([
-    ['look', { way: 'founds', clusterId: 'old' }],
-    ['found', 'another member is founding the cluster'],
-  ] as const)('is asked with the wish "%s" while word of an earlier founding is on its way', (wish, outcome) => {
-    const { start, after, starters } = world();
-    const incarnation = '1'.padStart(32, 'a');
-    const founders = [{ ...node('n1'), id: 1, incarnation }];
-    const committed = { index: 0, configuration: initialConfiguration(founders) };
-    const late: ((answer: InquiryAnswer | string) => void)[] = [];
-    start('n1', { backups: undefined, ask: (_to, _inquiry, done) => late.push(done) });
-    after(10);
-    starters.get('n1')!.answer({ from: node('n2'), incarnation: 'b'.repeat(32), wish });
-    const view = { leads: false, committed, askerIncarnation: '', refusal: '' };
-    const [clusterId, label] = ['old', { name: 'shop', shard: '' }];
-    for (const done of late)
-      done({ kind: 'member', name: 'n2', label, clusterId, founding: { clusterId, founders }, ...view });
-    expect({ outcome: after(10) }).toMatchObject({ outcome });
+    ['n2', '1a3'],
+    ['n3', '12a'],
+  ])('the founding begins again if %s has a new incarnation, since it may have had data', (name, founders) => {
+    const n1 = new EmptyNode();
+    n1.at('list', () => (n1.answers[name] = emptyAnswer(name, { incarnation: incarnation('a') })));
+    expect(n1.round()).toMatch('a founder has lost its directory during the founding');
+    expect(n1.records).toEqual([]);
+    expect(made(n1.round()).members).toEqual(foundingOf('', founders).founders);
   });
 
-  test.each([false, true])('refuses an archive that grows, even after that has stopped (successor: %s)', (has) => {
-    const { store, start, after } = world();
-    store.archive('old', 1, false);
-    const record = { clusterId: 'next', name: '', shard: '', predecessor: 'old', founders: ['f'] };
-    if (has) store.clusters.set('next', { ...store.clusters.get('old')!, id: 'next', record, isRestorable: false });
-    for (const name of ['n1', 'n2', 'n10']) start(name, { mayRestore: true });
-    for (let index = 2; index < 20; index++) {
-      after(ARCHIVE_MS);
-      store.archive('old', index, false);
-    }
-    expect(after(600_000)).toMatch(/the archive of cluster old in the store still grows/);
+  test('a node heeds its own objection, also one that arises between the questions', () => {
+    let objection = '';
+    const n1 = new EmptyNode({ objection: () => objection }).at('list', () => (objection = 'a member connects'));
+    expect(n1.round()).toMatch('because of n1: a member connects');
+  });
+
+  test('a node without a store does not found with a node that has one', () => {
+    expect(outcomeOf({ hasStore: false, answers: { n2: emptyAnswer('n2') } })).toMatch('it has another object-store');
+  });
+
+  test.each(['list', 'record', 'create'] as const)('a failure of "%s" ends the round without a directory', (step) => {
+    const n1 = new EmptyNode().fails(step);
+    expect(n1.round()).toBe(`${step} failed`);
+    expect(n1.events.at(-1)).toBe(step);
+    expect(n1.roundAfter(10_000)).toMatchObject(FOUNDS);
+    expect(n1.events).toEqual(['look n2', 'look n3', 'list', 'found n2', 'found n3', 'record', 'create']);
   });
 });
 
-describe('a founder that is still empty when it hears of its founding', () => {
-  const OWN = '1'.padStart(32, 'a');
-  /** Returns a founding by n2, of n2, n1 and n10. Each letter stands for an incarnation; "1" is that of n1. */
-  const foundingOf = (clusterId: string, letters: string): Founding => ({
-    clusterId,
-    founders: ['n2', 'n1', 'n10'].map((name, i) => ({
-      ...node(name),
-      id: i + 1,
-      incarnation: letters[i]!.padStart(32, 'a'),
-    })),
-  });
-  const MINE = foundingOf('mine', 'b1c');
-  const label = { name: 'shop', shard: '' };
-  const member = (name: string, founding: Founding, leads = false): InquiryAnswer => ({
-    kind: 'member',
-    name,
-    label,
-    clusterId: founding.clusterId,
-    founding,
-    leads,
-    committed: { index: 0, configuration: initialConfiguration(founding.founders) },
-    askerIncarnation: '',
-    refusal: '',
+describe('the rounds', () => {
+  test('a node that waits pauses between its rounds, so that it does not flood the others', () => {
+    const n1 = new EmptyNode({ answers: { n2: SILENT } });
+    n1.round();
+    expect(n1.clock.nowMs).toBeGreaterThan(50);
   });
 
-  /** Returns what n1 does if n2 has the founding MINE. `recorded`: the store's records, oldest first. */
-  function outcome(n10: InquiryAnswer | string, recorded?: readonly Founding[], n2 = member('n2', MINE)) {
-    const { store, start, after } = world();
-    for (const [recordedMs, { clusterId: id, founders }] of (recorded ?? []).entries()) {
-      const record = { ...label, clusterId: id, founders: founders.map(({ incarnation }) => incarnation) };
-      store.clusters.set(id, {
-        id,
-        record,
-        recordedMs,
-        hasData: false,
-        isRestorable: false,
-        lastIndex: 0,
-        modifiedMs: 0,
-      });
-    }
-    start('n1', {
-      incarnation: OWN,
-      ask: (to, _inquiry, done) => done(to.name === 'n2' ? n2 : n10),
-      ...(recorded === undefined ? { backups: undefined } : {}),
-    });
-    return after(5000);
-  }
-
-  test.each([
-    ['other founders', foundingOf('later', 'def')],
-    ['this node among its founders', foundingOf('later', 'd1c')],
-    ['the same id, by an operator’s restore', foundingOf('mine', 'd1c')],
-  ])('does not revive it beside a later cluster with %s', (_, later) => {
-    expect(outcome('down', [MINE, later])).toMatch(/the store shows that cluster \w+ was founded later/);
-    expect(outcome(member('n10', later))).toMatch(/n10 has a directory from another founding/);
-    expect(outcome('down')).toMatch(/gets no answer from n10/);
-  });
-
-  test('enters the cluster that has a leader', () => {
-    const later = foundingOf('later', 'def');
-    expect(outcome(member('n10', later, true), [MINE])).toMatchObject({ way: 'rejoins', clusterId: 'later' });
-    expect(outcome('down', undefined, member('n2', MINE, true))).toMatchObject({ way: 'founds', clusterId: 'mine' });
-  });
-
-  test('finishes the newest founding in the store, whoever else answers', () => {
-    const earlier = foundingOf('earlier', 'def');
-    for (const n10 of ['down', member('n10', earlier)])
-      expect(outcome(n10, [earlier, MINE])).toMatchObject({ way: 'founds', clusterId: 'mine' });
-  });
-
-  test('ignores the record of an earlier attempt that has reached the store late', () => {
-    expect(outcome('down', [MINE, foundingOf('attempt', 'bde')])).toMatchObject({ way: 'founds' });
+  test('the rounds end once the node has its directory', () => {
+    const n1 = new EmptyNode();
+    n1.round();
+    expect(n1.clock.timers).toEqual([]);
   });
 });
 
-describe('the line of descent', () => {
-  const stored = (
-    id: string,
-    atMs: number,
-    predecessor?: string,
-    more: Partial<StoredCluster> = {},
-  ): StoredCluster => ({
-    id,
-    record: predecessor === undefined ? undefined : { clusterId: id, name: '', shard: '', predecessor },
-    recordedMs: atMs,
-    hasData: true,
-    isRestorable: true,
-    lastIndex: 9,
-    modifiedMs: atMs + 5,
-    ...more,
+describe('[overtaken-drops-round] a node that answers the second question drops its round', () => {
+  const founding = foundingOf('old', '123');
+  const ROUNDS: [string, Script][] = [
+    ['founds a cluster', {}],
+    ['finishes a founding', { answers: { n2: follower('n2', 'old', { founding }) } }],
+    ['rejoins', { answers: { n2: leader('n2', 'old') } }],
+  ];
+
+  test.each(ROUNDS)('a node that %s makes its directory only in the next round', (_, script) => {
+    const n1 = new EmptyNode(script);
+    expect(n1.at('look n3', () => n1.asked('found')).round()).toBe(OVERTAKEN);
+    expect(n1.round()).toHaveProperty('way');
   });
 
-  test('ends at the cluster that nothing has replaced', () => {
-    expect(descentOf([stored('b', 10, 'a'), stored('c', 20, 'b'), stored('a', 0)], [])).toMatchObject({
-      source: { id: 'c' },
-    });
+  test.each(ROUNDS)('a node that %s goes on after other questions', (_, script) => {
+    const n1 = new EmptyNode(script);
+    expect(n1.at('look n3', () => [n1.asked('look'), n1.asked('join')]).round()).toHaveProperty('way');
+  });
+
+  test('the question counts although a later one only looks', () => {
+    const n1 = new EmptyNode();
+    expect(n1.at('look n3', () => [n1.asked('found'), n1.asked('look')]).round()).toBe(OVERTAKEN);
+  });
+
+  test('the question counts until the last moment', () => {
+    const n1 = new EmptyNode();
+    expect(n1.at('record', () => n1.asked('found')).round()).toBe(OVERTAKEN);
   });
 
   test.each([
-    ['two unnamed backups', [stored('a', 0), stored('b', 10)]],
-    ['two restores of one cluster', [stored('z', 0), stored('a', 10, 'z'), stored('b', 20, 'z')]],
-    [
-      'a cluster that went on after a trial restore',
-      [stored('a', 0, undefined, { modifiedMs: 99 }), stored('b', 10, 'a')],
-    ],
-  ])('is not chosen between %s', (_, clusters) => {
-    expect(descentOf(clusters, [])).toEqual({ kind: 'several', ids: ['a', 'b'] });
+    ['look n3', 0],
+    ['restore', 1],
+  ] as const)('a founder with a backup to restore is asked at "%s", after %i restores', (step, restores) => {
+    const n2 = leader('n2', 'new', { founding: foundingOf('new', '123', { backup: backupOf('old') }) });
+    const n1 = new EmptyNode({ answers: { n2 } });
+    expect(n1.at(step, () => n1.asked('found')).round()).toBe(OVERTAKEN);
+    expect(n1.restores).toHaveLength(restores);
+  });
+});
+
+describe('the founders', () => {
+  test('the founders are the first peers as people count, and the other peers need not answer or agree', () => {
+    for (const n10 of [SILENT, emptyAnswer('n10', { founders: ['n10'], store: '' })]) {
+      const { members } = made(outcomeOf({ peers: ['n10', 'n2', 'n1'], size: 2, answers: { n10 } }));
+      expect(members).toEqual(foundingOf('', '123').founders.slice(0, 2));
+    }
   });
 
-  test('goes on through a successor without a backup, although a returned volume has added to the archive', () => {
-    const record = { clusterId: 'b', name: '', shard: '', predecessor: 'a', founders: ['f'] };
-    const clusters = [
-      stored('a', 0, undefined, { modifiedMs: 50 }),
-      stored('b', 10, 'a', { record, isRestorable: false }),
+  test('a single node founds alone', () => {
+    expect(outcomeOf({ peers: ['n1'], size: 1 })).toMatchObject({ way: 'founds', members: [{ name: 'n1' }] });
+  });
+
+  test.each(['n2', 'n4'])('%s leaves the founding to the first founder, and passes its obstacle on', (name) => {
+    const other = new EmptyNode({ name, peers: WITH_N4 });
+    expect(other.round()).toBe('n1 is founding the cluster');
+    expect(other.events.filter((event) => !event.startsWith('look'))).toEqual([]);
+    other.answers['n1'] = emptyAnswer('n1', { obstacle: 'the store is down' });
+    expect(other.round()).toBe('the store is down');
+  });
+
+  test('a witness needs no store, and leaves the founding to the first founder with data', () => {
+    const n1 = emptyAnswer('n1', { incarnation: WITNESS, store: '' });
+    expect(made(outcomeOf({ name: 'n2', answers: { n1 } })).members).toEqual(foundingOf('', 'w23').founders);
+    const answers = { n2: emptyAnswer('n2'), n3: emptyAnswer('n3') };
+    expect(outcomeOf({ incarnation: WITNESS, hasStore: false, answers })).toBe('n2 is founding the cluster');
+  });
+
+  test('witnesses alone found no cluster', () => {
+    const answers = { n2: emptyAnswer('n2', { incarnation: WITNESS, founders: ['n1', 'n2'] }) };
+    expect(outcomeOf({ size: 2, incarnation: WITNESS, answers })).toMatch('all founders have member-data no');
+  });
+});
+
+describe('the id of a new cluster', () => {
+  const idOf = (script: Script): string => made(outcomeOf({ mayRestore: true, ...script })).clusterId;
+
+  test('a repeated founding has the same id, so that its record replaces the earlier one', () => {
+    const id = idOf({});
+    expect(id).toMatch(/^[0-9a-f]{16}$/);
+    expect(idOf({ stored: [recorded(id, 1, { founders: '123' })] })).toBe(id);
+  });
+
+  test('other incarnations, another predecessor or another backup give another id', () => {
+    const old = recorded('old', 1, { founders: 'abc' });
+    const scripts: Script[] = [
+      {},
+      { answers: { n3: emptyAnswer('n3', { incarnation: incarnation('d') }) } },
+      { stored: [old] },
+      { stored: [archived('old', 1, 2, { founders: 'abc' })] },
     ];
-    expect(descentOf(clusters, [])).toMatchObject({ last: { id: 'b' }, source: { id: 'a' } });
-    expect(descentOf([...clusters, stored('c', 60, 'b')], [])).toMatchObject({ source: { id: 'c' } });
-    expect(descentOf([...clusters, stored('c', 40, 'b')], [])).toEqual({ kind: 'several', ids: ['a', 'c'] });
+    expect(new Set(scripts.map(idOf)).size).toBe(scripts.length);
+  });
+});
+
+describe('the answer of an empty node', () => {
+  test('the answer has all that the founders compare', () => {
+    expect(new EmptyNode({ name: 'n2' }).asked('look')).toEqual(emptyAnswer('n2'));
+    const restored = { clusterId: 'new', backup: backupOf('old') };
+    const n1 = new EmptyNode({ size: 2, hasStore: false, mayRestore: true, restored, objection: () => 'no' });
+    expect(n1.asked('found')).toEqual(
+      emptyAnswer('n1', { founders: ['n1', 'n2'], store: '', mayRestore: true, restoredAs: 'new', objection: 'no' }),
+    );
   });
 
-  test("does not go behind an operator's restore, which may have undone writes", () => {
-    const clusters = [stored('a', 0), stored('b', 10, 'a', { isRestorable: false })];
-    expect(descentOf(clusters, [])).toMatchObject({ source: { id: 'b' } });
+  test('a node with a cluster-id objects to a founding, unless its restore has that id', () => {
+    const objectionOf = (script: Script): string =>
+      new EmptyNode({ clusterId: 'mine', ...script }).asked('look').objection;
+    const restoredAs = (clusterId: string): Script => ({ restored: { clusterId, backup: backupOf('old') } });
+    expect(objectionOf({})).toMatch('it has cluster-id mine');
+    expect(objectionOf(restoredAs('other'))).toMatch('it has cluster-id mine');
+    expect(objectionOf(restoredAs('mine'))).toBe('');
   });
 });

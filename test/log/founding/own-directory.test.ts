@@ -1,0 +1,86 @@
+// A node with a data directory finds out whether that directory has a future. The node is n1 of cluster "own".
+import { describe, expect, test } from 'vitest';
+import type { ConfigurationAt } from '../../../src/base/configuration.ts';
+import type { InquiryAnswer } from '../../../src/base/inquiry.ts';
+import { begun, type Job } from '../../../src/base/job.ts';
+import { type Fate, fateAtStart, fateByPeers, type OwnDirectory } from '../../../src/log/founding/own-directory.ts';
+import { committed, emptyAnswer, follower, leader, NAMES, orderFor, SILENT } from './answers.ts';
+
+type Answers = ReadonlyArray<InquiryAnswer | string>;
+
+const atOnce = <Result>(result: Result): Job<Result> => begun((done) => done(result));
+
+const directory = (answers: Answers, nodeId = 1): OwnDirectory => ({
+  clusterId: 'own',
+  nodeId,
+  askAll: () => atOnce(answers),
+});
+
+const resultOf = (job: Job<Fate>): unknown => job.next().value;
+
+function withoutN1(index: number): { committed: ConfigurationAt } {
+  const { configuration } = committed(index, NAMES);
+  return { committed: { index, configuration: { ...configuration, members: configuration.members.slice(1) } } };
+}
+
+const SUCCESSOR = leader('n3', 'next', { replaces: 'own' });
+
+describe('[successor-has-begun] a node gives up its cluster only on an order, or for a successor that has begun', () => {
+  test.each<[string, Answers, Fate]>([
+    ['silence and empty nodes tell nothing', [SILENT, emptyAnswer('n3', { order: orderFor('own').text })], 'unknown'],
+    ['a follower tells nothing', [follower('n2', 'own')], 'unknown'],
+    ['a leader shows that the cluster is current', [follower('n2', 'own'), leader('n3', 'own')], 'current'],
+    ['the leader of another cluster tells nothing', [leader('n2', 'other')], 'unknown'],
+    ['the successor of another cluster tells nothing', [leader('n2', 'next', { replaces: 'other' })], 'unknown'],
+    ['a successor with a leader replaces the cluster', [SILENT, SUCCESSOR], 'replaced'],
+    ['a successor with a leader replaces a cluster that still has one', [leader('n2', 'own'), SUCCESSOR], 'replaced'],
+    ['a successor with a leader counts before a removal', [leader('n2', 'own', withoutN1(5)), SUCCESSOR], 'replaced'],
+    ['a successor without a leader may have been called off', [{ ...SUCCESSOR, leads: false }], 'unknown'],
+  ])('%s', (_, answers, fate) => {
+    expect(resultOf(fateByPeers(directory(answers)))).toBe(fate);
+    expect(resultOf(fateAtStart(directory(answers), undefined, undefined))).toBe(fate);
+  });
+
+  test.each([
+    ['own', 'replaced'],
+    ['other', 'current'],
+  ])('an order for cluster "%s" leaves a running cluster %s', (clusterId, fate) => {
+    expect(resultOf(fateAtStart(directory([leader('n2', 'own')]), orderFor(clusterId), undefined))).toBe(fate);
+  });
+
+  test.each<[string, Answers, string, Fate]>([
+    ['the store shows the successor if no node answers', [SILENT], 'own', 'replaced'],
+    [
+      'the store shows the successor if old directories have returned together',
+      [follower('n2', 'own')],
+      'own',
+      'replaced',
+    ],
+    ['the successor of another cluster in the store tells nothing', [SILENT], 'other', 'unknown'],
+    ['the store is not asked if a leader answers', [leader('n2', 'own')], 'own', 'current'],
+    ['the store is not asked about a removed member', [follower('n2', 'own', withoutN1(5))], 'own', 'removed'],
+  ])('%s', (_, answers, replaced, fate) => {
+    const backups = { hasSuccessor: (clusterId: string) => atOnce(clusterId === replaced) };
+    expect(resultOf(fateAtStart(directory(answers), undefined, backups))).toBe(fate);
+  });
+});
+
+describe('a node gives up its directory only for a removal that its own cluster has committed', () => {
+  test.each<[string, Answers, Fate]>([
+    ['any member can tell of the removal', [leader('n2', 'own'), follower('n3', 'own', withoutN1(1))], 'removed'],
+    [
+      'a configuration that has the node is no removal',
+      [leader('n2', 'own', { committed: committed(5, NAMES) })],
+      'current',
+    ],
+    ['the members that a node was created with are no removal', [follower('n2', 'own', withoutN1(0))], 'unknown'],
+    ['the configuration of another cluster is no removal', [leader('n2', 'other', withoutN1(5))], 'unknown'],
+  ])('%s', (_, answers, fate) => {
+    expect(resultOf(fateByPeers(directory(answers)))).toBe(fate);
+  });
+
+  test('a configuration from before the node joined is no removal', () => {
+    const lagging = follower('n2', 'own', { committed: committed(5, NAMES) });
+    expect(resultOf(fateByPeers(directory([lagging], 4)))).toBe('unknown');
+  });
+});
