@@ -18,6 +18,7 @@
 // - [order-unanimous] A recovery order acts only if all founders have it, and only once if there is a store to remember
 //   that. A node with a directory of the cluster that is replaced counts as empty, and does not serve from it
 //   meanwhile.
+import { assert } from '../../base/assert.ts';
 import type { StoredCluster } from '../../base/cluster-record.ts';
 import { OperationalError } from '../../base/errors.ts';
 import { isWitness } from '../../base/incarnation.ts';
@@ -55,9 +56,21 @@ interface Origin {
   /** Set if an operator's restore has chosen the id. */
   readonly clusterId?: string;
   readonly predecessor?: string | undefined;
-  readonly backup?: BackupPoint;
+  readonly backup?: BackupPoint | undefined;
   /** Set if the new cluster comes from a recovery order. */
   readonly order?: RecoveryOrder;
+}
+
+/** Way in which a new cluster takes the place of an earlier one, which must have stopped. */
+interface Takeover {
+  /** Reason for waiting that the node gives meanwhile. */
+  readonly progress: string;
+  /** Undefined if the earlier cluster has left no backup. */
+  readonly restore: (() => Job<BackupPoint>) | undefined;
+  /** Returns the cluster that still runs, judging by a second look at the store. */
+  readonly grownIn: (stored: readonly StoredCluster[]) => StoredCluster | undefined;
+  /** End of the message about such a cluster. */
+  readonly refusal: string;
 }
 
 /** Ends a round without a directory. */
@@ -133,6 +146,7 @@ export class Starter {
         const members = this.#withFuture([...answers.values()].filter(isMemberAnswer));
         const member = members.length > 0 ? yield* this.#enter(members, answers) : yield* this.#found(answers);
         this.#mayGoOn();
+        if (member.way === 'founds') this.#assertNamedIn(member);
         return this.#options.create(member);
       } catch (thrown) {
         if (!(thrown instanceof OperationalError)) throw thrown;
@@ -158,6 +172,14 @@ export class Starter {
 
   #mayGoOn(): void {
     if (this.#isOvertaken) throw waiting(OVERTAKEN);
+  }
+
+  #assertNamedIn({ clusterId, founding }: NewMember): void {
+    const { self, incarnation } = this.#options;
+    assert(
+      founding?.founders.some((named) => named.name === self.name && named.incarnation === incarnation),
+      `[founder-named] the founding of cluster ${clusterId} does not name ${self.name} with incarnation ${incarnation}`,
+    );
   }
 
   #ask(to: NodeAddress, wish: Pick<Inquiry, 'wish' | 'clusterId'>): Job<InquiryAnswer | string> {
@@ -238,18 +260,14 @@ export class Starter {
   /** Returns false if the store has no record of the founding, and so can't tell. Waits if it shows a later one. */
   *#isNewestIn(backups: Backups, founding: Founding, empty: readonly string[]): Job<boolean> {
     this.#demandNoObstacle(false);
-    try {
-      const stored = yield* backups.list();
-      const own = stored.find(({ id, record }) => id === founding.clusterId && record !== undefined);
-      if (own === undefined) return false;
-      const first = firstOf(founding.founders, founding.by)?.incarnation ?? '';
-      const later = foundedAfter(own, first, stored, empty);
-      if (later === undefined) return true;
-      throw waiting(staleText(founding, `${backups.location} shows that cluster ${later.id} was founded later`));
-    } catch (thrown) {
-      if (thrown instanceof OperationalError) this.#waitFor(thrown.message, STORE_PAUSE_MS, false);
-      throw thrown;
-    }
+    const stored = yield* this.#list(false);
+    const own = stored.find(({ id, record }) => id === founding.clusterId && record !== undefined);
+    if (own === undefined) return false;
+    const first = firstOf(founding.founders, founding.by)?.incarnation ?? '';
+    const later = foundedAfter(own, first, stored, empty);
+    if (later === undefined) return true;
+    const reason = staleText(founding, `${backups.location} shows that cluster ${later.id} was founded later`);
+    throw this.#blocked(reason, STORE_PAUSE_MS, false);
   }
 
   *#finish(founding: Founding): Job<NewMember> {
@@ -266,15 +284,10 @@ export class Starter {
       this.#waitFor(restoringText(backup.clusterId), 0, false);
       // An order that has stayed set since an earlier recovery does not apply to this backup.
       const ignoresCheckpoints = order !== undefined && order.clusterId === replaces && order.ignoresCheckpoints;
-      try {
-        const moment = { kind: 'index', index: backup.index } as const;
-        const { digest } = yield* backups.restore(backup.clusterId, moment, ignoresCheckpoints);
-        if (digest !== backup.digest)
-          throw waiting(`the backup in ${backups.location} differs from the one that the other members have restored`);
-      } catch (thrown) {
-        if (thrown instanceof OperationalError) this.#waitFor(thrown.message, RESTORE_PAUSE_MS, false);
-        throw thrown;
-      }
+      const moment = { kind: 'index', index: backup.index } as const;
+      const restore = (): Job<BackupPoint> => backups.restore(backup.clusterId, moment, ignoresCheckpoints);
+      const { digest } = yield* this.#attempt(restore, RESTORE_PAUSE_MS, false);
+      if (digest !== backup.digest) throw this.#blocked(otherBackupText(backups), RESTORE_PAUSE_MS, false);
     }
     return { way: 'founds', clusterId, members: founders, isLate: false, founding, replaces };
   }
@@ -320,7 +333,7 @@ export class Starter {
     const origin = replies.some(({ restoredAs }) => restoredAs !== '')
       ? yield* this.#restoredOrigin(replies)
       : ((order && (yield* this.#orderedOrigin(order, incarnations, mayRestore))) ??
-        (backups && (yield* this.#origin(backups, incarnations, mayRestore))));
+        (backups && (yield* this.#storedOrigin(backups, incarnations, mayRestore))));
     const { predecessor, backup, order: obeyed } = origin ?? {};
     const again = this.#agreed(yield* this.#askAll('found'));
     if (again.some(({ incarnation }, i) => incarnation !== incarnations[i]))
@@ -397,47 +410,31 @@ export class Starter {
     const origin = { clusterId, predecessor: backup.clusterId || undefined, backup };
     if (backups === undefined) return origin;
     this.#demandNoObstacle(false);
-    try {
-      const stored = yield* backups.list();
-      const empty = replies.map(({ incarnation }) => incarnation);
-      if (!stored.some((cluster) => cluster.id === clusterId && !isAbandoned(cluster, stored, empty))) return origin;
-      throw waiting(
-        `cluster ${clusterId} has run already, and this restore lacks its writes: remove the folder restore on all members, or run holdfast restore again`,
-      );
-    } catch (thrown) {
-      if (thrown instanceof OperationalError) this.#waitFor(thrown.message, STORE_PAUSE_MS, false);
-      throw thrown;
-    }
+    const stored = yield* this.#list(false);
+    const empty = replies.map(({ incarnation }) => incarnation);
+    if (!stored.some((cluster) => cluster.id === clusterId && !isAbandoned(cluster, stored, empty))) return origin;
+    throw this.#blocked(
+      `cluster ${clusterId} has run already, and this restore lacks its writes: remove the folder restore on all members, or run holdfast restore again`,
+      STORE_PAUSE_MS,
+      false,
+    );
   }
 
   /** Carries out a recovery order. Returns undefined if the store shows that this was done before. */
   *#orderedOrigin(order: RecoveryOrder, empty: readonly string[], mayRestore: boolean): Job<Origin | undefined> {
-    const { backups, clock, self } = this.#options;
+    const { self } = this.#options;
     const { clusterId } = order;
     this.#demandNoObstacle(mayRestore);
-    let pauseMs = STORE_PAUSE_MS;
-    try {
-      const stored = backups === undefined ? [] : yield* backups.list();
-      if (wasReplaced(clusterId, stored, empty)) return undefined;
-      const quietAtMs = clock.monotonicMs() + (backups?.quietMs ?? 0);
-      this.#waitFor(`${self.name} is carrying out ${order.text}`, 0, mayRestore);
-      pauseMs = RESTORE_PAUSE_MS;
-      const origin = { predecessor: clusterId, backup: yield* this.#restoreFor(order, stored), order };
-      if (backups === undefined) return origin;
-      pauseMs = STORE_PAUSE_MS;
-      yield* sleepOn(clock, Math.max(0, quietAtMs - clock.monotonicMs()));
-      const named = (all: readonly StoredCluster[]): StoredCluster | undefined =>
-        all.find(({ id }) => id === clusterId);
-      if (ifChanged(named(stored), named(yield* backups.list())) === undefined) return origin;
-      pauseMs = Infinity;
-      throw waiting(
-        `the archive of cluster ${clusterId} in ${backups.location} still grows, so that cluster runs elsewhere, and is not replaced. ` +
-          `Stop its members and snapshotters, and restart ${self.name}`,
-      );
-    } catch (thrown) {
-      if (thrown instanceof OperationalError) this.#waitFor(thrown.message, pauseMs, mayRestore);
-      throw thrown;
-    }
+    const stored = yield* this.#list(mayRestore);
+    if (wasReplaced(clusterId, stored, empty)) return undefined;
+    const named = (all: readonly StoredCluster[]): StoredCluster | undefined => all.find(({ id }) => id === clusterId);
+    const backup = yield* this.#takeOver(mayRestore, {
+      progress: `${self.name} is carrying out ${order.text}`,
+      restore: () => this.#restoreFor(order, stored),
+      grownIn: (later) => ifChanged(named(stored), named(later)),
+      refusal: `is not replaced. Stop its members and snapshotters, and restart ${self.name}`,
+    });
+    return { predecessor: clusterId, backup, order };
   }
 
   #restoreFor(order: RecoveryOrder, stored: readonly StoredCluster[]): Job<BackupPoint> {
@@ -454,37 +451,66 @@ export class Starter {
     );
   }
 
-  /** Returns what the new cluster begins with. */
-  *#origin(backups: Backups, empty: readonly string[], mayRestore: boolean): Job<Origin> {
-    const { clock } = this.#options;
+  /** Returns the origin that the store shows, if no operator has chosen one. */
+  *#storedOrigin(backups: Backups, empty: readonly string[], mayRestore: boolean): Job<Origin> {
     this.#demandNoObstacle(mayRestore);
-    let pauseMs = STORE_PAUSE_MS;
+    const descent = descentOf(yield* this.#list(mayRestore), empty);
+    if (descent.kind === 'none') return {};
+    if (descent.kind === 'several') throw this.#blocked(severalText(backups, descent.ids), STORE_PAUSE_MS, mayRestore);
+    const { last, source } = descent;
+    if (!mayRestore) throw this.#blocked(unwantedText(backups, last, source), STORE_PAUSE_MS, mayRestore);
+    const backup = yield* this.#takeOver(mayRestore, {
+      progress: restoringText((source ?? last).id),
+      restore: source && (() => backups.restore(source.id, undefined)),
+      grownIn: (later) => {
+        const now = descentOf(later, empty);
+        return now.kind === 'one' ? (ifChanged(last, now.last) ?? ifChanged(source, now.source)) : (source ?? last);
+      },
+      refusal: `is not restored. Stop it and restart ${this.#options.self.name}, or ${ELSEWHERE}`,
+    });
+    return { predecessor: last.id, backup };
+  }
+
+  /** Restores an earlier cluster. Waits for good unless its archive stays as it is for the store's quiet time. */
+  *#takeOver(mayRestore: boolean, { progress, restore, grownIn, refusal }: Takeover): Job<BackupPoint | undefined> {
+    const { backups, clock } = this.#options;
+    const beganMs = clock.monotonicMs();
+    this.#waitFor(progress, 0, mayRestore);
+    const backup = restore && (yield* this.#attempt(restore, RESTORE_PAUSE_MS, mayRestore));
+    if (backups === undefined) return backup;
+    yield* sleepOn(clock, Math.max(0, beganMs + backups.quietMs - clock.monotonicMs()));
+    const grown = grownIn(yield* this.#list(mayRestore));
+    if (grown === undefined) return backup;
+    // An instance that runs may fall idle, so a later quiet time would prove nothing.
+    throw this.#blocked(
+      `the archive of cluster ${grown.id} in ${backups.location} still grows, so that cluster runs elsewhere, and ${refusal}`,
+      Infinity,
+      mayRestore,
+    );
+  }
+
+  // --- Obstacles
+
+  /** Returns the clusters in the store; none without a store. */
+  *#list(mayRestore: boolean): Job<readonly StoredCluster[]> {
+    const { backups } = this.#options;
+    return backups === undefined ? [] : yield* this.#attempt(() => backups.list(), STORE_PAUSE_MS, mayRestore);
+  }
+
+  /** Runs a job whose failure becomes the obstacle. */
+  *#attempt<Result>(job: () => Job<Result>, pauseMs: number, mayRestore: boolean): Job<Result> {
     try {
-      const descent = descentOf(yield* backups.list(), empty);
-      if (descent.kind === 'none') return {};
-      if (descent.kind === 'several') throw waiting(severalText(backups, descent.ids));
-      const { last, source } = descent;
-      if (!mayRestore) throw waiting(unwantedText(backups, last, source));
-      const quietAtMs = clock.monotonicMs() + backups.quietMs;
-      this.#waitFor(restoringText((source ?? last).id), 0, mayRestore);
-      pauseMs = RESTORE_PAUSE_MS;
-      const backup = source && (yield* backups.restore(source.id, undefined));
-      pauseMs = STORE_PAUSE_MS;
-      yield* sleepOn(this.#options.clock, Math.max(0, quietAtMs - clock.monotonicMs()));
-      const now = descentOf(yield* backups.list(), empty);
-      const grown =
-        now.kind === 'one' ? (ifChanged(last, now.last) ?? ifChanged(source, now.source)) : (source ?? last);
-      if (grown === undefined) return { predecessor: last.id, ...(backup === undefined ? {} : { backup }) };
-      // An instance that runs may fall idle, so a later quiet time would prove nothing.
-      pauseMs = Infinity;
-      throw waiting(
-        `the archive of cluster ${grown.id} in ${backups.location} still grows, so that cluster runs elsewhere, and is not restored. ` +
-          `Stop it and restart ${this.#options.self.name}, or ${ELSEWHERE}`,
-      );
+      return yield* job();
     } catch (thrown) {
       if (thrown instanceof OperationalError) this.#waitFor(thrown.message, pauseMs, mayRestore);
       throw thrown;
     }
+  }
+
+  /** Sets the obstacle, and returns the error that ends the round. */
+  #blocked(reason: string, pauseMs: number, mayRestore: boolean): OperationalError {
+    this.#waitFor(reason, pauseMs, mayRestore);
+    return waiting(reason);
   }
 
   /** An obstacle stands for a while, since reading the store costs; but not once restore-if-empty has changed. */
@@ -521,6 +547,9 @@ const staleText = ({ clusterId }: Founding, reason: string): string =>
 const ELSEWHERE = 'use another prefix in object-store';
 
 const restoringText = (clusterId: string): string => `the backup of cluster ${clusterId} is being restored`;
+
+const otherBackupText = ({ location }: Backups): string =>
+  `the backup in ${location} differs from the one that the other members have restored`;
 
 const severalText = ({ location }: Backups, ids: readonly string[]): string =>
   `all members are empty, and ${location} has backups of several clusters that may be this one (${ids.join(', ')}). ` +
