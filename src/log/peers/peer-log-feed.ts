@@ -218,7 +218,8 @@ export class PeerLogFeed implements LogFeed {
     const { logger } = this.#options;
     this.#drop(failure);
     const { member } = connection;
-    const level = failure.kind === 'lost' ? 'debug' : 'warn';
+    // Members compact their logs at different times, and the reader gets LOG_CUT if none has its entry.
+    const level = ({ lost: 'debug', cut: 'info', refused: 'warn' } as const)[failure.kind];
     logger[level](
       { member: member.name, address: `${member.host}:${member.port}`, reason: failure.text },
       'stopped tailing the log of this member',

@@ -306,6 +306,15 @@ describe('a log feed over the peer port', () => {
     await reader.reaches(3);
   });
 
+  test('leaves the warning of a cut log to the reader, which may expect it', async () => {
+    const cut = new MemoryFeedLog().grow(20);
+    cut.firstIndex = 11;
+    const warnings: string[] = [];
+    const logger: Logger = { ...silent, warn: (_, message) => void warnings.push(message) };
+    const error = await new Reader(feedOf([await new Member(cut, 1).start()], { logger }), 10).fails();
+    expect([error.code, warnings]).toEqual(['LOG_CUT', []]);
+  });
+
   test('a log that is cut everywhere is LOG_CUT, with where it begins; elsewhere it is found', async () => {
     const cut = new MemoryFeedLog().grow(20);
     cut.firstIndex = 11;
@@ -332,7 +341,8 @@ describe('a log feed over the peer port', () => {
     const failures: string[] = [];
     const logger: Logger = {
       ...silent,
-      warn: (fields) => {
+      info: (fields, message) => {
+        if (!message.startsWith('stopped tailing')) return;
         failures.push(JSON.stringify(fields));
         members = [{ port }];
       },
