@@ -91,7 +91,7 @@ export interface KeyFacts {
   note(database: number, position: number, facts: Float64Array): void;
 }
 
-interface PinnedKey {
+interface PinnedEntry {
   readonly pin: Pin;
   readonly facts: Float64Array;
 }
@@ -100,7 +100,7 @@ class Table {
   readonly frozen: FrozenTable;
   /** First position that the file has not begun. */
   next = 0;
-  readonly pinned = new Map<number, PinnedKey>();
+  readonly pinned = new Map<number, PinnedEntry>();
   /** Places of the spilled keys' trailers, in units of PLACE_BYTES. */
   readonly trailers: SparseNumbers;
   /** Records of the cold keys that have changed (`Pins.holdCold`). */
