@@ -155,7 +155,7 @@ export const memberSubcommands: readonly CommandSpec[] = [
     handler: (context) => changeAddress(context, 'add'),
   }),
   command('divergence', {
-    usage: 'REJOIN|CLEAR',
+    usage: '(REJOIN|CLEAR)',
     arity: 3,
     since: '0.13.0',
     summary: 'Lets a member whose data differ rejoin, or ends its warnings',

@@ -138,6 +138,8 @@ const FIRES: Readonly<Record<string, { readonly series: Readonly<Record<string, 
   HoldfastNotReady: { series: { holdfast_ready: '0x20' }, at: '12m' },
   HoldfastMemberRejoining: { series: { holdfast_raft_members_rejoining: '1x20' }, at: '12m' },
   HoldfastRecordHeld: { series: { holdfast_record_held: '1x9' }, at: '3m' },
+  HoldfastDiverged: { series: { holdfast_diverged: '1x9' }, at: '1m' },
+  HoldfastDroppedOut: { series: { holdfast_dropped_out: '1x9' }, at: '7m' },
   HoldfastRecordRefused: { series: { holdfast_refused_records: '0 1x9' }, at: '5m' },
   HoldfastRecordCut: { series: { holdfast_cut_records_total: '0 1x9' }, at: '5m' },
   HoldfastFollowerMissing: {
