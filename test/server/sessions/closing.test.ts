@@ -108,15 +108,14 @@ const WAYS = {
   'a hang-up': (client) => client.session.hangUp(true),
 } satisfies Record<string, Act>;
 
-/** Returns a new node, and a function that lists its errors: the node logs a failed assertion of a session as one. */
+/** Returns a new node, and a function that lists what its sessions have thrown: the node catches failed assertions. */
 function start(): { node: ManualNode; errors: () => unknown[] } {
   const node = ManualNode.leader(
     ...['--timeout', '100', '--client-query-buffer-limit', '1mb', '--maxmemory-clients', '8mb'],
     ...['--client-output-buffer-limit', 'normal', '1mb', '0', '0', '--enable-debug-command', 'yes'],
   );
-  const error = vi.spyOn(node.server.log, 'error');
-  error.mockClear();
-  return { node, errors: () => error.mock.calls };
+  const failed = vi.spyOn(node.server, 'failed');
+  return { node, errors: () => failed.mock.calls.map(([, thrown]) => thrown) };
 }
 
 /** Ends all that a connection can wait for. */
