@@ -1,6 +1,6 @@
 // Simulates snapshots: an object store in memory, a snapshotter that stores a node's state and publishes it through the
 // log, and the loading of snapshots. Logs are compacted soon after a publication, so that nodes that were down or
-// replaced need a snapshot.
+// replaced need a snapshot. The real snapshotter and installer wait for promises, and do not run here.
 //
 // Invariant, so that a fault found is the product's: a stored snapshot is of a state that the log has had.
 import { must } from '../../src/base/assert.ts';

@@ -3,7 +3,7 @@
 // cut their logs for it.
 //
 // What must hold: nothing is archived, published or deleted until the last archived entry was found in the log, with
-// its term and log time.
+// its term and log time. A log that was cut behind that entry cannot be compared, and is trusted.
 import { must } from '../../base/assert.ts';
 import { entryIndex, entryTerm, entryTimeMs } from '../../base/entry.ts';
 import { OperationalError } from '../../base/errors.ts';

@@ -17,6 +17,8 @@
 //   missing segments, and leaves incomplete snapshots to retention.
 // - The archive is of this log (same-log.ts): otherwise nothing is archived, published or deleted.
 // - A failing store or unreachable cluster is tried again for ever, with bounded memory.
+//
+// The simulation has a stand-in for this code. test/snapshots/snapshotter-faults.test.ts runs it under faults.
 import { OperationalError, errorText } from '../../base/errors.ts';
 import type { SnapshotterProgress } from '../../base/interfaces/publisher.ts';
 import { backoffMs } from '../archive/backoff.ts';
