@@ -61,7 +61,7 @@ export function leading(size = 3, options: Partial<ConsensusOptions> = {}): Foll
 /** Lets the leader fall silent, and has these members elect n1 and acknowledge its log. */
 export function elect(node: Follower, voters: readonly number[] = [2, 3]): void {
   const { raft } = node.consensus;
-  while (raft.role === 'follower') node.clock.pass(50);
+  for (let ticks = 0; raft.role === 'follower' && ticks < 200; ticks++) node.clock.pass(50);
   const term = raft.term + 1;
   for (const type of [MessageType.preVoteResponse, MessageType.voteResponse])
     for (const id of voters) node.receive(type, id, { term });
