@@ -108,10 +108,13 @@ test('the options of kept seeds are options of the simulation', () => {
     'logOnly',
     'membership',
     'nodes',
+    'oddMember',
     'orders',
     'snapshots',
     'standby',
+    'startIndex',
     'tier',
+    'versionBits',
     'without',
     'workload',
   ] satisfies Array<keyof RunOptions>;

@@ -81,16 +81,6 @@ const USES: Readonly<Record<string, Readonly<Record<string, Use>>>> = {
   },
 };
 
-/** Places whose names are not checked yet. */
-const NOT_RENAMED_YET = [
-  'log/consensus/',
-  'log/founding/',
-  'log/peers/',
-  'log/raft/',
-  'base/inquiry.ts',
-  'base/incarnation.ts',
-];
-
 const FORMS = /^(?:un)?(standing|pin|mark|word|step)(?:s|[np]?ed|[np]?ing)?$/;
 /** Most files have none of the words outside their comments, and need not be parsed. */
 const MAY_HAVE_ONE = /^(?! *(?:\/\/|\/\*|\* )).*(?:standing|pin|mark|(?<!pass|key|stop)word|step)/im;
@@ -138,7 +128,6 @@ const ALL = fs
   .readdirSync(src, { recursive: true, encoding: 'utf8' })
   .filter((file) => file.endsWith('.ts'))
   .flatMap((file) => namesIn(file, fs.readFileSync(path.join(src, file), 'utf8')));
-const CHECKED = ALL.filter(({ file }) => !NOT_RENAMED_YET.some((place) => file.startsWith(place)));
 
 test('the check finds each word in any part of a name, and nowhere else', () => {
   const code = `// A word in a comment.
@@ -149,7 +138,7 @@ test('the check finds each word in any part of a name, and nowhere else', () => 
 });
 
 test('standing, pin, mark, word and step are in names only where they have their meaning', () => {
-  expect(strays(CHECKED)).toEqual([]);
+  expect(strays(ALL)).toEqual([]);
 });
 
 test('each listed place still has its word', () => {
@@ -164,8 +153,8 @@ test('each listed place still has its word', () => {
 });
 
 test('no type is called just Step, and no two exported types with one of the words share a name', () => {
-  expect(CHECKED.filter(({ name, type }) => type !== undefined && /^Steps?$/.test(name))).toEqual([]);
-  const exported = CHECKED.filter(({ type }) => type === 'exported');
+  expect(ALL.filter(({ name, type }) => type !== undefined && /^Steps?$/.test(name))).toEqual([]);
+  const exported = ALL.filter(({ type }) => type === 'exported');
   expect(exported.map(({ name }) => name)).toContain('Standing');
   const twins = exported.filter((one) => exported.some(({ file, name }) => name === one.name && file !== one.file));
   expect(twins).toEqual([]);

@@ -102,7 +102,7 @@ describe('[refusal-settled] a refusal', () => {
   test('counts only once it is committed, although it is on this disk', () => {
     const node = refusing();
     node.store.resume();
-    node.clock.pass(300);
+    node.receive(MessageType.heartbeat, 2, { term: 1, commit: 2 });
     expect(delivered(node)).toEqual([1]);
     node.append(3, 2, 2, 1, [entry(3, 2, 'c')], 3);
     expect([delivered(node), isRefused(node, 2)]).toEqual([[1, 2, 3], false]);

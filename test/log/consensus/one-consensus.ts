@@ -176,7 +176,7 @@ export class Follower {
   queuedBytes = 0;
   isTransportClosed = false;
   readonly consensus: Consensus;
-  #events!: TransportEvents;
+  events!: TransportEvents;
   observers!: ObserverEvents;
 
   constructor(
@@ -199,7 +199,7 @@ export class Follower {
       id: 1,
       store: this.store,
       transport: {
-        start: (events) => (this.#events = events),
+        start: (events) => (this.events = events),
         setPeers: (peers) => (this.peers = [...peers.keys()]),
         send: (to, head, body) => {
           const message = decodePeerMessage(1, to, head, body);
@@ -249,25 +249,25 @@ export class Follower {
   /** Hands a message over, and lets no time pass. */
   arrive(type: MessageType, from: number, fields: Partial<Message>, room?: RoomReport): void {
     const message = makeMessage(type, from, 1, 0, fields);
-    this.#events.message(from, encodeRaftHead(message, room), raftBody(message));
+    this.events.message(from, encodeRaftHead(message, room), raftBody(message));
   }
 
   /** A whole peer message, as it comes. */
   receiveBytes(from: number, head: Uint8Array, body: readonly Uint8Array[]): void {
-    this.#events.message(from, head, body);
+    this.events.message(from, head, body);
     this.clock.pass(5);
   }
 
   connect(id: number, rejoining = false, machineVersion = 1): void {
-    this.#events.connected({ nodeId: id, incarnation: `0${id}`.repeat(16), rejoining, machineVersion });
+    this.events.connected({ nodeId: id, incarnation: `0${id}`.repeat(16), rejoining, machineVersion });
     this.clock.pass(5);
   }
 
   /** Runs the handshake of a peer with this data directory. Returns the refusal, if any. */
   meet(nodeId: number, incarnation: string, rejoining = false, machineVersion = 2): HandshakeRefusal | undefined {
     const peer = { nodeId, incarnation, rejoining, machineVersion };
-    const refusal = this.#events.admit(peer);
-    if (refusal === undefined) this.#events.connected(peer);
+    const refusal = this.events.admit(peer);
+    if (refusal === undefined) this.events.connected(peer);
     this.clock.pass(5);
     return refusal;
   }
@@ -277,13 +277,13 @@ export class Follower {
   }
 
   refusedBy(nodeId: number, refusal: HandshakeRefusal): void {
-    this.#events.refused(nodeId, refusal);
+    this.events.refused(nodeId, refusal);
     this.clock.pass(5);
   }
 
   /** Reports a lost connection, and lets no time pass. */
   lose(id: number): void {
-    this.#events.disconnected(id);
+    this.events.disconnected(id);
   }
 
   disconnect(id: number): void {

@@ -82,6 +82,22 @@ describe('a peer is refused', () => {
   });
 });
 
+test('a message that cannot be read is logged, and changes nothing', () => {
+  const node = following();
+  node.receiveBytes(2, Uint8Array.of(0xc1), []);
+  expect([node.lines.at(-1), node.consensus.raft.leader]).toEqual([expect.stringMatching(/cannot be read/), 2]);
+});
+
+test('the engine hears that a member holds the machine version back', () => {
+  const node = following();
+  node.events.connected({ nodeId: 3, incarnation: OLD, rejoining: false, machineVersion: VERSION, holdsVersion: true });
+  expect(
+    told(node, 'versions')
+      .at(-1)
+      ?.others.map(({ holdsVersion }) => holdsVersion),
+  ).toEqual([undefined, true]);
+});
+
 test('a witness that is not connected is still known as one', () => {
   const node = new Follower();
   node.meet(3, witness(OLD), false, VERSION);
@@ -258,6 +274,12 @@ describe('[pending-stored] entries that are not known to be committed', () => {
     expect(afterPowerLoss(node).meet(3, OLD)?.code).toBe('replaced');
   });
 
+  test('go if an earlier release has shortened the log since', () => {
+    const node = following([replacing(3, NEW, 2)]);
+    node.store.entries.pop();
+    expect(afterPowerLoss(node).meet(3, NEW)?.code).toBe('other-directory');
+  });
+
   test('stay although a snapshot’s gap before them is closed', () => {
     const node = following();
     jump(node, 90);
@@ -305,6 +327,7 @@ test('a report covers removed members, which an older log may still count, and m
   node.append(2, 1, 3, 1, [], 3);
   const next = afterPowerLoss(node);
   next.append(2, 1, 3, 1, [], 3);
+  next.clock.pass(3100);
   next.receiveBytes(2, encodeMember(7, NEWER, 9), []);
   expect(lastReport(next).namings.map(({ node: id }) => id)).toEqual([3, 7]);
 });
