@@ -525,6 +525,7 @@ export class Consensus {
     if (ready.reset !== undefined) {
       this.#peers.reset(ready.reset.index);
       this.#writer.rememberAll(this.#log.refusals.reset());
+      this.#writer.rememberAll(this.#departures.writtenFrom(0));
       this.#writer.reset(ready.reset, must(ready.hardState));
     }
     if (ready.hardState !== undefined || ready.entries.length > 0 || this.#writer.hasValues) this.#append(ready);
@@ -539,6 +540,7 @@ export class Consensus {
   #append({ entries, hardState, messagesAfterPersist }: Ready): void {
     const writer = this.#writer;
     this.#peers.appended(entries);
+    writer.rememberAll(this.#departures.writtenFrom(entries[0]?.index ?? Infinity));
     for (const entry of entries)
       if (entry.kind === EntryKind.membership) writer.rememberAll(this.#departures.appended(entry));
     const refusals = this.#log.refusals.appended(entries, this.#log.base.index);

@@ -22,16 +22,20 @@ export function removesMember({ kind, bytes }: Entry, id: number): boolean {
 }
 
 export class Departures {
+  /**
+   * Number of removals that #index covers and that the log still has. A configuration with more is a departure, so a
+   * number that is too low errs on the safe side.
+   */
   #gone: number;
   /** Index of the newest entry by which a member left or came back without its data. */
   #index: number;
 
   constructor(store: Pick<LogStore, 'meta' | 'lastIndex'>, configuration: Configuration) {
     const stored = store.meta(DEPARTURES);
-    const gone = goneOf(configuration);
+    // A new member's first configuration may be newer than its log, so the removals in it are still to come.
     [this.#gone, this.#index] =
       stored === undefined
-        ? [gone, gone === 0 ? 0 : store.lastIndex]
+        ? [0, goneOf(configuration) === 0 ? 0 : store.lastIndex]
         : (JSON.parse(new TextDecoder().decode(stored)) as [number, number]);
   }
 
@@ -47,6 +51,20 @@ export class Departures {
     if (gone <= this.#gone && (change?.op !== 'replace' || change.wasLogOnly === true)) return [];
     this.#gone = Math.max(gone, this.#gone);
     this.#index = Math.max(index, this.#index);
+    return this.#values();
+  }
+
+  /**
+   * Notes that the log is written from this index on. A removal that it loses thereby must not hide the next one, which
+   * has the same count. Returns the values to store.
+   */
+  writtenFrom(index: number): Iterable<readonly [string, Uint8Array]> {
+    if (this.#gone === 0 || index > this.#index) return [];
+    this.#gone = 0;
+    return this.#values();
+  }
+
+  #values(): Iterable<readonly [string, Uint8Array]> {
     return [[DEPARTURES, new TextEncoder().encode(JSON.stringify([this.#gone, this.#index]))]];
   }
 }
