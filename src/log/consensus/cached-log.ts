@@ -5,7 +5,7 @@
 // - [cache-is-suffix] The cache is a suffix of the log [first cached, lastIndex], without gaps.
 // - [recycled-when-unused] An entry's memory is recycled (`discard`) only once the entry is on disk, out of the cache,
 //   and was never given to a peer or an observer.
-import { must } from '../../base/assert.ts';
+import { assert, must } from '../../base/assert.ts';
 import { copyBytes } from '../../base/bytes.ts';
 import { EntryKind, entryIndex, entryKind, entryTerm } from '../../base/entry.ts';
 import type { HardState, LogAppend, LogStore } from '../../base/interfaces/log-store.ts';
@@ -124,7 +124,10 @@ export class CachedLog implements RaftStorage {
 
   append(append: LogAppend, entries: readonly Entry[], done: (error?: Error) => void): void {
     if (entries.length > 0) {
-      this.#cut(must(entries[0]).index);
+      const { index } = must(entries[0]);
+      this.#cut(index);
+      const before = this.#cache.at(-1)?.index ?? index - 1;
+      assert(before === index - 1, () => `[cache-is-suffix] entry ${index} is cached after entry ${before}`);
       for (const entry of entries) {
         this.#cache.push(entry);
         this.#cacheBytes += entry.bytes.length;

@@ -13,6 +13,7 @@
 //   a snapshot is published: writes would stay refused.
 // - [not-kept-for-full] No entry is kept for a follower whose disk can't take it. That follower is sent the snapshot,
 //   which frees its log.
+import { assert } from '../../base/assert.ts';
 import { greatest } from '../../base/extremes.ts';
 import { LOG_DISK_BYTES_MIN, MiB } from '../../base/limits.ts';
 import type { LogState } from '../../base/interfaces/link.ts';
@@ -171,9 +172,14 @@ export class LogCompactor {
   }
 
   #cut(): void {
-    const { log, logger } = this.#options;
+    const { log, raft, logger } = this.#options;
     const to = this.#cutTo();
     if (to <= log.base.index) return;
+    assert(
+      to <= raft.commit && to <= raft.persistedIndex,
+      () =>
+        `[cut-behind-snapshot] cut up to ${to} of a log with commit ${raft.commit}, on disk to ${raft.persistedIndex}`,
+    );
     const entries = to - log.base.index;
     log.cut(to);
     logger.info(

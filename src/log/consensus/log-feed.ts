@@ -6,6 +6,7 @@
 // - [feed-share] Answers are read one at a time, and the reads for all observers together take a fixed share of this
 //   thread (FEED_SHARE). Raft never waits for an observer.
 // - [feed-one-answer] An observer that does not read costs no more than one answer; the transport ends its connection.
+import { assert } from '../../base/assert.ts';
 import { errorText } from '../../base/errors.ts';
 import type { Clock, Timer } from '../../base/interfaces/clock.ts';
 import type { ConsensusLink } from '../../base/interfaces/link.ts';
@@ -176,6 +177,10 @@ export class LogFeedServer {
       }
     }
     const last = entries.at(-1)?.index ?? from - 1;
+    assert(
+      entries.length === 0 || last <= commit,
+      () => `[feed-committed] entry ${last} is read for an observer, and only ${commit} is committed`,
+    );
     if (last >= commit && entries.length > 0) {
       const entryBytes = entries.reduce((sum, { bytes }) => sum + bytes.length, 0) / entries.length;
       const untilIndex = last + Math.ceil(GATHER_BYTES / entryBytes);

@@ -21,6 +21,7 @@
 // - [stopped-delivers-nothing] A node that has stopped before an entry gives its engine nothing from that entry on.
 // - [retry-unbound] A node tries again only while no promise binds it, and from then on reports that it is applying the
 //   entry.
+import { assert } from '../../base/assert.ts';
 import type { ApplyHistory, EndedRecord } from '../../base/interfaces/apply-marks.ts';
 import type { Clock } from '../../base/interfaces/clock.ts';
 import type { PoisonState } from '../../base/interfaces/link.ts';
@@ -579,6 +580,10 @@ export class PoisonRecords {
   /** Proposes the entry that refuses the record. Returns why that is not possible, or ''. */
   #refuse(place: LogPlace, byOperator: boolean): string {
     const { raft, refusals, clock, logger } = this.#options;
+    assert(
+      raft.committedInTerm && refusals.unsettled === undefined,
+      () => `[decides-after-commit] entry ${place.index} is refused before the leader knows all earlier decisions`,
+    );
     if (refusals.of(place) !== undefined) return '';
     const wallMs = Math.max(0, Math.round(clock.wallMs()));
     const result = raft.propose(encodeRefusal(place, wallMs), clock.monotonicMs());

@@ -25,11 +25,13 @@
 // Valid: 224 bytes and FORMAT, or the first 216 and FORMAT_2. Any other file counts as missing.
 //
 // What must hold:
-// - reached ≤ furthest. `reached` is lower while a restarted process replays the log.
-// - If clients may know of the record at a place p, then p < furthest or p.index < unsure. The engine therefore moves
-//   `reached` and `furthest` before any reply leaves.
-// - If a start in the same boot finds 0 < trying and reached ≤ trying, the previous process is taken to have ended in
-//   that record, and `trying` becomes `ended`. If trying < reached, the record was applied, and is not to blame.
+// - [furthest-stays] reached ≤ furthest. `reached` is lower while a restarted process replays the log.
+// - [known-is-marked] If clients may know of the record at a place p, then p < furthest or p.index < unsure. The engine
+//   therefore moves `reached` and `furthest` before any reply leaves.
+// - [trying-is-blamed] If a start in the same boot finds 0 < trying and reached ≤ trying, the previous process is taken
+//   to have ended in that record, and `trying` becomes `ended`. If trying < reached, the record was applied, and is not
+//   to blame.
+// - [marks-synced] A call that changes one of the words 10 to 27 returns only once they are on disk.
 //
 // Noting `trying` costs a write, so it is done in two cases only. A record that throws or takes too long is noted at
 // that moment (`nameCurrent`). A process can also end without a trace (V8 out of memory, kill -9), so after a restart

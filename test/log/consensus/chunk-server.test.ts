@@ -42,8 +42,9 @@ function make() {
   return { clock, asked, answered, server, state };
 }
 
-test('all who ask together get no more than the pace allows, in turn', () => {
+test('[chunks-paced] all who ask together get no more than the pace allows, also after an idle time', () => {
   const { clock, asked, server } = make();
+  clock.pass(10_000);
   let given = 0;
   for (const observer of [1, 2, 3]) server.ask(observer, request);
   for (let ms = 0; ms < 1000; ms++) {

@@ -2,10 +2,12 @@
 // follower that declines entries.
 import { describe, expect, test } from 'vitest';
 import { EntryKind, makeEntry } from '../../../src/base/entry.ts';
+import { incarnationFrom } from '../../../src/base/incarnation.ts';
 import { KiB, MiB } from '../../../src/base/limits.ts';
 import type { RoomReport } from '../../../src/log/consensus/own-disk.ts';
 import { MessageType } from '../../../src/log/raft/types.ts';
 import { entry, Follower } from './one-consensus.ts';
+import { statusOf } from './situations.ts';
 
 const TICK_MS = 50;
 /** The reserve of this disk is 1 MiB, and a log of 8 KiB is worth a snapshot. */
@@ -21,9 +23,10 @@ function told(node: Follower) {
   return message?.type === 'disk-room' ? message : undefined;
 }
 
-function leader(roomBytes: number): Follower {
+function leader(roomBytes: number, thirdDirectory = '03'.repeat(16)): Follower {
   const node = withRoom(roomBytes);
-  for (const id of [2, 3]) node.connect(id);
+  node.connect(2);
+  node.meet(3, thirdDirectory, false, 1);
   node.clock.pass(500);
   node.receive(MessageType.preVoteResponse, 2, { term: 1 });
   node.receive(MessageType.voteResponse, 2, { term: 1 });
@@ -60,7 +63,7 @@ function write(node: Follower, bytes: number): void {
   node.clock.pass(5);
 }
 
-describe('the room for writes', () => {
+describe('[room-for-writes] the room for writes', () => {
   test('is not mentioned while the disks are ample', () => {
     const node = leader(2 ** 40);
     answer(node, undefined, undefined);
@@ -88,6 +91,38 @@ describe('the room for writes', () => {
     for (let ticks = 0; ticks < 12; ticks++)
       answer(node, { roomBytes: 5000, lastIndex }, ticks === 0 ? undefined : null);
     expect(told(node)!.bytes).toBe(5000 - node.store.behind(lastIndex));
+  });
+
+  test('is not limited for good by a snapshotter whose member has fallen silent', () => {
+    const node = leader(2 * MiB);
+    answer(node, { hasSnapshotter: true }, undefined);
+    expect(told(node)!.bytes).toBe(0);
+    for (let ticks = 0; ticks < 12; ticks++) answer(node, null, undefined);
+    expect(told(node)!.bytes).toBeGreaterThan(MiB);
+  });
+
+  test('counts no member that is rejoining, since its acknowledgements commit nothing', () => {
+    const node = leader(2 * MiB);
+    node.meet(3, '0b'.repeat(16), true);
+    answer(node, { roomBytes: 5000 }, { roomBytes: MiB, hasSnapshotter: true });
+    expect(told(node)!.bytes).toBe(5000);
+  });
+
+  test('is that of the leader if the followers have more, and is told before the first tick', () => {
+    expect(told(withRoom(5000, ['n1']))!.bytes).toBe(5000);
+    const node = leader(100 * KiB);
+    answer(node, undefined, undefined);
+    expect(told(node)!.bytes).toBe(100 * KiB - node.store.behind(0));
+  });
+
+  test('stays as it was while no quorum answers', () => {
+    const node = leader(2 * MiB);
+    answer(node, { roomBytes: 5000 }, { roomBytes: 5000 });
+    for (let ticks = 0; ticks < 12; ticks++) {
+      acknowledge(node, 2, 3);
+      answer(node, null, null);
+    }
+    expect([node.consensus.raft.role, told(node)!.bytes]).toEqual(['leader', 5000]);
   });
 
   test('ends with a log line that names the members, and returns with the space', () => {
@@ -120,7 +155,7 @@ describe('a disk that holds the snapshots too', () => {
     };
   }
 
-  test('keeps space for the next one and its archive, and does not count one twice while it is stored', () => {
+  test('[reserve-left] keeps space for the next one and its archive, and does not count one twice while it is stored', () => {
     const after = keeping(SNAPSHOT + DISK.segmentBytes + 90 * KiB);
     const rooms = [after(0, false), after(SNAPSHOT, true), after(SNAPSHOT + 30 * KiB, true), after(SNAPSHOT, false)];
     expect(rooms.map((report) => report?.roomBytes)).toEqual([30 * KiB, 30 * KiB, 20 * KiB, 0]);
@@ -158,15 +193,32 @@ describe('a snapshot', () => {
     expect(told(node)!.wish).toBeUndefined();
   });
 
+  test('is wanted, without haste, for a follower that runs short while the others have ample room', () => {
+    const node = leader(2 ** 40);
+    write(node, 100 * KiB);
+    answer(node, { roomBytes: 50 * KiB }, undefined);
+    expect(told(node)).toMatchObject({ bytes: Infinity, wish: { isUrgent: false } });
+  });
+
+  test('is wanted at once when the room ends before the log has filled a segment', () => {
+    const node = withRoom(20 * KiB, ['n1']);
+    node.clock.pass(TICK_MS);
+    write(node, 20 * KiB);
+    node.clock.pass(TICK_MS);
+    expect(told(node)).toMatchObject({ bytes: 0, wish: { isUrgent: true } });
+  });
+
   test('is not wanted for a disk that other files have filled', () => {
     const node = withRoom(-KiB, ['n1']);
     node.clock.pass(TICK_MS);
     expect(told(node)).toMatchObject({ bytes: 0, wish: undefined });
+    expect([node, withRoom(MiB)].map((each) => statusOf(each).log.isFull)).toEqual([true, false]);
   });
 
-  test('is offered to a follower that can take no more entries, although the log could be kept for it', () => {
+  test('[not-kept-for-full] [minority-without-room] is offered to a follower that can take no more entries, although the log could be kept for it', () => {
     const node = leader(2 * MiB);
     const { lastIndex } = node.store;
+    node.store.cutKeeping = () => node.store.base.index;
     write(node, 100);
     acknowledge(node, 3);
     answer(node, { lastIndex, needsSnapshot: true }, undefined);
@@ -179,12 +231,21 @@ describe('a snapshot', () => {
   });
 });
 
-test('a leader without room hands over to the member with the most, but only if a quorum has room', () => {
+test('[minority-without-room] a leader without room hands over to the member with the most, but only if a quorum has room', () => {
   const node = leader(0);
   answer(node, {}, { roomBytes: MiB });
   expect(node.sentOf(MessageType.timeoutNow)).toEqual([]);
   answer(node, { roomBytes: 5 * KiB }, undefined);
   expect(node.sentOf(MessageType.timeoutNow).map(({ to }) => to)).toEqual([3]);
+});
+
+test('[minority-without-room] a leader with room stays, and one without hands over to no witness', () => {
+  const roomy = leader(MiB);
+  answer(roomy, undefined, undefined);
+  expect(roomy.sentOf(MessageType.timeoutNow)).toEqual([]);
+  const full = leader(0, incarnationFrom('03'.repeat(16), false));
+  answer(full, { roomBytes: MiB }, undefined);
+  expect(full.sentOf(MessageType.timeoutNow).map(({ to }) => to)).toEqual([2]);
 });
 
 test('a leader logs why a handover for room has failed', () => {
@@ -193,7 +254,7 @@ test('a leader logs why a handover for room has failed', () => {
   expect(node.lines.join('\n')).toMatch(/leadership was not handed over .*did not take over in time/);
 });
 
-test('deletions have room while the log is too short to be worth a snapshot, and half of the reserve is left', () => {
+test('[room-for-deletions] deletions have room while the log is too short to be worth a snapshot, and half of the reserve is left', () => {
   const deletionBytes = (roomBytes: number, logBytes: number): number | undefined => {
     const node = withRoom(roomBytes, ['n1']);
     node.clock.pass(TICK_MS);
@@ -205,7 +266,7 @@ test('deletions have room while the log is too short to be worth a snapshot, and
   expect([deletionBytes(0, 16 * KiB), deletionBytes(-600 * KiB, 0)]).toEqual([0, 0]);
 });
 
-test("deletions have no room once a quorum, or the snapshotter's member, lacks its reserve", () => {
+test("[room-for-deletions] deletions have no room once a quorum, or the snapshotter's member, lacks its reserve", () => {
   const node = leader(MiB);
   const hasRoom = (...rooms: Partial<RoomReport>[]): boolean => {
     answer(node, ...rooms);
@@ -214,6 +275,8 @@ test("deletions have no room once a quorum, or the snapshotter's member, lacks i
   expect(hasRoom({ lacksReserve: true }, {})).toBe(true);
   expect(hasRoom({ lacksReserve: true }, { lacksReserve: true })).toBe(false);
   expect(hasRoom({ lacksReserve: true, hasSnapshotter: true }, {})).toBe(false);
+  node.store.disk = { ...DISK, freeBytes: RESERVE / 4 };
+  expect(hasRoom({}, {})).toBe(false);
 });
 
 describe('a follower', () => {
@@ -229,17 +292,23 @@ describe('a follower', () => {
     return node;
   }
 
-  test('uses the reserve, declines the entry that would fill its disk, and tells its leader and its engine', () => {
+  test('[declines-early] uses the reserve, declines the entry that would fill its disk, and tells its leader and its engine', () => {
     const node = declining();
     expect([node.store.lastIndex, failures(node)]).toEqual([2, ['log-failed']]);
     node.receive(MessageType.heartbeat, 2, { term: 1 });
     expect(node.sent.at(-1)).toMatchObject({ room: { roomBytes: 0, lastIndex: 2, needsSnapshot: true } });
   });
 
-  test('still tells a leader that probes further on where its log ends', () => {
+  test('[declining-takes-part] still tells a leader that probes further on where its log ends', () => {
     const node = declining();
     node.append(2, 1, 7, 1, [large(8)], 0);
     expect(node.sentOf(MessageType.appendResponse).at(-1)).toMatchObject({ reject: true, hint: 2 });
+  });
+
+  test('[declining-takes-part] still votes', () => {
+    const node = declining();
+    node.receive(MessageType.vote, 3, { term: 2, index: 9, logTerm: 1, transfer: true });
+    expect(node.sentOf(MessageType.voteResponse)).toMatchObject([{ to: 3, reject: false }]);
   });
 
   test('sends a snapshotter that tails its log on to another member', () => {
@@ -252,7 +321,7 @@ describe('a follower', () => {
     expect([node.consensus.raft.leader, node.answers[0]?.hasLeader]).toEqual([2, false]);
   });
 
-  test('takes entries again after a snapshot', () => {
+  test('[declining-takes-part] takes entries again after a snapshot', () => {
     const node = declining();
     node.receive(MessageType.snapshot, 2, { ...OFFER, index: 9, logTerm: 1 });
     node.fromEngine({

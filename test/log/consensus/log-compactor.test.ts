@@ -28,6 +28,8 @@ function make(options: {
   keep?: number;
   keepMax?: number;
   diskMax?: number;
+  room?: number;
+  stuck?: number[];
 }) {
   const cuts: number[] = [];
   const offers: number[] = [];
@@ -36,6 +38,7 @@ function make(options: {
   const state = {
     base: 0,
     last: 1000,
+    loading: false,
     peers: options.peers ?? [],
     persisted: options.persisted ?? 1000,
     connected: options.connected ?? [2, 3],
@@ -60,6 +63,15 @@ function make(options: {
       behind: (index: number) => state.last - index,
     } as unknown as CachedLog,
     raft: {
+      get loading() {
+        return state.loading;
+      },
+      get commit() {
+        return state.last;
+      },
+      get persistedIndex() {
+        return state.persisted;
+      },
       status: () => ({ peers: state.peers, persistedIndex: state.persisted }),
       offerSnapshot: ({ index }: { index: number }) => offers.push(index),
     } as unknown as RaftNode,
@@ -69,8 +81,8 @@ function make(options: {
     keepBytesMax: options.keepMax ?? 400,
     memberName: (id) => `n${id}`,
     diskBytesMax: () => options.diskMax ?? 0,
-    roomBytes: () => Infinity,
-    stuckIndexes: () => [],
+    roomBytes: () => options.room ?? Infinity,
+    stuckIndexes: () => options.stuck ?? [],
   });
   const published = (index: number, term = 1): void => keeper.published({ index, term, reference: new Uint8Array(1) });
   const check = (): void => {
@@ -80,7 +92,7 @@ function make(options: {
 }
 
 describe('the log is cut', () => {
-  test('not without a published snapshot, and never beyond the newest', () => {
+  test('[cut-behind-snapshot] not without a published snapshot, and never beyond the newest', () => {
     const { cuts, offers, published, check } = make({});
     check();
     expect(cuts).toEqual([]);
@@ -93,7 +105,7 @@ describe('the log is cut', () => {
     expect(cuts).toEqual([500, 900]);
   });
 
-  test('not for a snapshot that was only loaded, which is offered until the log continues a published one', () => {
+  test('[cut-behind-snapshot] not for a snapshot that was only loaded, which is offered until the log continues a published one', () => {
     const { cuts, offers, state, published, check, keeper } = make({});
     state.base = 300;
     keeper.loaded({ index: 500, term: 1, reference: new Uint8Array(1) });
@@ -104,7 +116,7 @@ describe('the log is cut', () => {
     expect(offers.at(-1)).toBe(400);
   });
 
-  test('not beyond what is on this disk', () => {
+  test('[cut-behind-snapshot] not beyond what is on this disk', () => {
     const { cuts, state, published, check } = make({ persisted: 300 });
     published(500);
     expect(cuts).toEqual([300]);
@@ -125,7 +137,7 @@ describe('the log is cut', () => {
     expect(far.cuts).toEqual([600]);
   });
 
-  test('to within half of the limit on disk, where more than that was to be kept: else a full log would stay full', () => {
+  test('[kept-within-limit] to within half of the limit on disk, where more than that was to be kept: else a full log would stay full', () => {
     const { cuts, published } = make({
       peers: [peer(2, 10)],
       keep: 900,
@@ -137,6 +149,46 @@ describe('the log is cut', () => {
     const least = make({ keep: 900, keepMax: 900, diskMax: LOG_DISK_BYTES_MIN });
     least.published(950);
     expect(least.cuts).toEqual([950]);
+  });
+
+  test('[no-cut-while-loading] not while this node has no data', () => {
+    const { cuts, state, published, check } = make({});
+    state.loading = true;
+    published(500);
+    check();
+    expect(cuts).toEqual([]);
+    state.loading = false;
+    check();
+    expect(cuts).toEqual([500]);
+  });
+
+  test('up to the newest snapshot, even if an older one is published after it', () => {
+    const { cuts, offers, state, published, check } = make({ persisted: 300 });
+    published(500);
+    published(400);
+    state.persisted = 1000;
+    check();
+    expect([cuts, offers]).toEqual([[300, 500], [500]]);
+  });
+
+  test.each([
+    [5000, 700],
+    [50, 800],
+    [0, 950],
+  ])('[kept-within-limit] so that followers get half of the space at most: room %i, up to entry %i', (room, to) => {
+    const { state, published } = make({ peers: [peer(2, 700)], room });
+    state.base = 700;
+    published(950);
+    expect(state.base).toBe(to);
+  });
+
+  test('[not-kept-for-full] beyond the last entry of each follower whose disk is full, but not beyond the snapshot', () => {
+    const cutsFor = (stuck: number[]): number[] => {
+      const { cuts, published } = make({ peers: [peer(2, 700), peer(3, 750)], stuck });
+      published(950);
+      return cuts;
+    };
+    expect([cutsFor([700, 750]), cutsFor([990])]).toEqual([[751], [950]]);
   });
 
   test('without regard to a follower that is not connected or not known', () => {
@@ -154,7 +206,7 @@ describe('the log is cut', () => {
     expect(cuts).toEqual([750]);
   });
 
-  test('not behind a snapshot of another log', () => {
+  test('[cut-behind-snapshot] not behind a snapshot of another log', () => {
     const { cuts, offers, lines, published } = make({});
     published(500, 2);
     expect([cuts, offers]).toEqual([[], []]);
@@ -186,7 +238,7 @@ test('a log that grows is told of each time that it has doubled, and anew once i
   expect(reported()).toBe(1);
 });
 
-describe('the log for a follower that starts from a snapshot', () => {
+describe('[kept-for-starter] the log for a follower that starts from a snapshot', () => {
   const loading = (at: number): PeerStatus => peer(2, 10, { state: 'snapshot', pendingSnapshot: at });
   const grown = (state: { last: number; persisted: number }, last: number): void =>
     void Object.assign(state, { last, persisted: last });
@@ -227,6 +279,17 @@ describe('the log for a follower that starts from a snapshot', () => {
       published(8900);
       expect(state.base).toBe(9000 - kept);
     }
+  });
+
+  test('is no longer kept for one that has lost its connection and comes back', () => {
+    const { state, published, check } = make({ peers: [loading(900), peer(3, 1000)] });
+    published(900);
+    state.connected = [3];
+    check();
+    Object.assign(state, { connected: [2, 3], peers: [peer(2, 900), peer(3, 3000)] });
+    grown(state, 3000);
+    published(2900);
+    expect(state.base).toBe(2600);
   });
 
   test('is not kept for one that could not use it, or is gone', () => {

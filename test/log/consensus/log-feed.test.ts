@@ -2,9 +2,11 @@
 // the thread it takes.
 import { describe, expect, test } from 'vitest';
 import { entryIndex } from '../../../src/base/entry.ts';
+import type { ConsensusMessage } from '../../../src/base/interfaces/link.ts';
 import { MiB } from '../../../src/base/limits.ts';
 import type { FeedAnswer, ObserverEvents, ObserverTransport } from '../../../src/base/interfaces/observers.ts';
 import { Prng } from '../../../src/base/prng.ts';
+import { NO_DATA } from '../../../src/base/refusals/frozen-handshake.ts';
 import {
   FEED_ANSWER_BYTES_MAX,
   FEED_GATHER_MS,
@@ -21,6 +23,9 @@ class Served implements ObserverTransport {
   readonly log = new MemoryFeedLog();
   readonly answers: { observer: number; atMs: number; indexes: number[]; answer: FeedAnswer }[] = [];
   readonly dropped: string[] = [];
+  readonly toEngine: ConsensusMessage[] = [];
+  /** Observers that were sent a chunk. */
+  readonly chunks: number[] = [];
   readonly server: LogFeedServer;
   events!: ObserverEvents;
   commit = 0;
@@ -30,7 +35,7 @@ class Served implements ObserverTransport {
   readMs = 0;
   onAnswer: (observer: number, answer: FeedAnswer) => void = () => undefined;
 
-  constructor() {
+  constructor(hasData = true) {
     const { log, clock } = this;
     const silent = (): void => undefined;
     this.server = new LogFeedServer({
@@ -44,12 +49,13 @@ class Served implements ObserverTransport {
         },
       },
       observers: this,
-      link: { send: silent, onMessage: silent },
+      link: { send: (message) => void this.toEngine.push(message), onMessage: silent },
       clock,
       logger: { debug: silent, info: silent, warn: silent, error: silent },
       commit: () => this.commit,
       leadership: () => this.leadership,
       isHalted: () => this.halted,
+      hasData,
     });
     this.server.start();
   }
@@ -61,8 +67,8 @@ class Served implements ObserverTransport {
     this.answers.push({ observer, atMs: this.clock.nowMs, indexes: answer.entries.map(entryIndex), answer });
     this.onAnswer(observer, answer);
   }
-  answerChunk(): void {
-    expect.unreachable();
+  answerChunk(observer: number): void {
+    this.chunks.push(observer);
   }
   dropObserver(observer: number, reason: string): void {
     this.dropped.push(`${observer} ${reason}`);
@@ -75,7 +81,7 @@ class Served implements ObserverTransport {
 }
 
 describe('the serving side of a log feed', () => {
-  test('gives committed entries only, and new ones as they are committed', () => {
+  test('[feed-committed] gives committed entries only, and new ones as they are committed', () => {
     const node = new Served();
     node.log.grow(5);
     node.commit = 3;
@@ -123,7 +129,7 @@ describe('the serving side of a log feed', () => {
     }
   });
 
-  test('an answer has at most its bytes, but for an entry that is larger alone', () => {
+  test('[feed-committed] an answer has at most its bytes, but for an entry that is larger alone', () => {
     const node = new Served();
     node.log
       .grow(3, 400 * 1024)
@@ -181,7 +187,7 @@ describe('the serving side of a log feed', () => {
     expect(node.answers).toMatchObject([{ indexes: [], answer: { firstIndex: 8 } }]);
   });
 
-  test('many observers share what one may take of the thread, and none of them starves', () => {
+  test('[feed-share] many observers share what one may take of the thread, and none of them starves', () => {
     const seed = freshSeed();
     const random = new Prng(seed);
     const node = new Served();
@@ -215,6 +221,43 @@ describe('the serving side of a log feed', () => {
     node.clock.pass(FEED_GATHER_MS);
     expect(node.dropped).toEqual(['1 the log cannot be read here']);
     expect(node.answers).toMatchObject([{ observer: 2, indexes: [5, 6, 7, 8, 9] }]);
+  });
+
+  test('[feed-one-answer] a fetch is answered once, however much is committed later', () => {
+    const node = new Served();
+    node.log.grow(9);
+    node.events.fetch(1, 1);
+    for (let index = 1; index <= 9; index++) {
+      node.commitTo(index);
+      node.clock.pass(FEED_WAIT_MS);
+    }
+    expect([node.answers.length, node.log.reads]).toEqual([1, 1]);
+  });
+
+  test('an observer that waits for a later entry does not get the turn of one whose entry is committed', () => {
+    const node = new Served();
+    node.log.grow(9);
+    node.events.fetch(1, 2);
+    node.events.fetch(2, 1);
+    node.events.fetch(3, 5);
+    node.commitTo(1);
+    node.clock.pass(1);
+    expect(node.answers).toMatchObject([{ observer: 2, indexes: [1] }]);
+  });
+
+  test('a witness admits no observer, since it cannot know that an entry can be applied', () => {
+    expect(new Served(false).events.admit()).toBe(NO_DATA);
+  });
+
+  test("a request for a chunk goes to the engine, and the engine's answer to an observer that is still there", () => {
+    const node = new Served();
+    const request = { manifestKey: 'k', manifestSha256: '', part: 'data', from: 0, bytesMax: 1 } as const;
+    for (const observer of [1, 2]) node.events.chunk(observer, request);
+    node.clock.pass(1);
+    expect(node.toEngine).toEqual([1, 2].map((id) => ({ type: 'chunk-asked', id, request })));
+    node.events.gone(1);
+    for (const observer of [1, 2, 2]) node.server.chunkRead(observer, { absent: 'deleted' });
+    expect(node.chunks).toEqual([2]);
   });
 
   test('an observer that goes is forgotten; a node that stops answers nothing', () => {

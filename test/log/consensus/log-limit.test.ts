@@ -1,7 +1,9 @@
 // The limit of the log on disk, in consensus: what is said, and when the engine is told to refuse writes.
 import { expect, test } from 'vitest';
 import { EntryKind, makeEntry } from '../../../src/base/entry.ts';
+import type { ConsensusMessage, EngineMessage } from '../../../src/base/interfaces/link.ts';
 import { MiB } from '../../../src/base/limits.ts';
+import { MessageType } from '../../../src/log/raft/types.ts';
 import { entry, Follower } from './one-consensus.ts';
 
 const LIMIT = 100 * MiB;
@@ -21,7 +23,7 @@ const rooms = (node: Follower): boolean[] =>
 const said = (node: Follower): string[] =>
   node.lines.splice(0).flatMap((line) => /^the log [^{]*log-disk-bytes-max[^{]*(?= )/.exec(line) ?? []);
 
-test('warned of at 75 %, reached, and left again by itself', () => {
+test('[limit-lifts] warned of at 75 %, reached, and left again by itself', () => {
   const node = alone(LIMIT);
   size(node, 74 * MiB);
   expect([rooms(node), said(node)]).toEqual([[], []]);
@@ -47,7 +49,7 @@ test('warned of at 75 %, reached, and left again by itself', () => {
   expect(said(node)).toEqual(['the log is close to log-disk-bytes-max, at which writes are refused']);
 });
 
-test('the limit can be raised, lowered and taken away while the node runs', () => {
+test('[limit-lifts] the limit can be raised, lowered and taken away while the node runs', () => {
   const node = alone(0);
   size(node, 500 * MiB);
   expect(rooms(node)).toEqual([]);
@@ -60,15 +62,14 @@ test('the limit can be raised, lowered and taken away while the node runs', () =
   expect(rooms(node)).toEqual([true, false, true, false]);
 });
 
-test('a follower goes on taking what its leader sends, and says so', () => {
+test('[follower-ignores-limit] a follower goes on taking what its leader sends, and says so', () => {
   const node = new Follower(['n1', 'n2', 'n3'], () => undefined, { logDiskBytesMax: LIMIT });
   size(node, 150 * MiB);
   expect(said(node)).toEqual([
     'the log of this follower has reached log-disk-bytes-max: it keeps replicating, but would refuse writes as leader',
   ]);
-  node.append(2, 1, 0, 0, [], 0);
-  expect(node.store.lastIndex).toBe(0);
-  expect(node.consensus.raft.role).toBe('follower');
+  node.append(2, 1, 0, 0, [entry(1, 1, 'a')], 0);
+  expect(node.sentOf(MessageType.appendResponse)).toMatchObject([{ index: 1, reject: false }]);
 });
 
 test('the state of the log tells what it waits for', () => {
@@ -81,7 +82,7 @@ test('the state of the log tells what it waits for', () => {
   });
 });
 
-test('a node whose disk is full is away until there is room, then goes on by itself', () => {
+test('[full-is-paused] a node whose disk is full is away until there is room, then goes on by itself', () => {
   const node = alone(0);
   const news = (): unknown[] =>
     node.reported.splice(0).flatMap(({ message }): unknown[] => {
@@ -118,7 +119,7 @@ test('a node whose disk is full is away until there is room, then goes on by its
   expect([news(), node.store.lastIndex]).toEqual([[], lastIndex + 1]);
 });
 
-test('a follower whose disk is full hears nothing of its leader, and votes for nobody', () => {
+test('[full-is-paused] a follower whose disk is full hears nothing of its leader, and votes for nobody', () => {
   const node = new Follower();
   node.append(2, 1, 0, 0, [], 0);
   node.store.waitsForRoom = 'ENOSPC';
@@ -131,4 +132,20 @@ test('a follower whose disk is full hears nothing of its leader, and votes for n
   node.clock.pass(100);
   node.append(2, 1, 0, 0, [entry(1, 1, 'a')], 0);
   expect(node.store.lastIndex).toBe(1);
+});
+
+test.each<[EngineMessage, ConsensusMessage['type']]>([
+  [{ type: 'forward', id: 7, leader: 2, term: 1, count: 1, records: new Uint8Array(1) }, 'forward-failed'],
+  [{ type: 'read-index', id: 7 }, 'read-failed'],
+  [{ type: 'transfer', id: 7, target: 2 }, 'transferred'],
+  [{ type: 'change-members', id: 7, change: { kind: 'remove', name: 'n3' } }, 'members-changed'],
+])('[full-is-paused] a node whose disk is full fails request %# at once, and asks no peer', (request, type) => {
+  const node = new Follower();
+  node.connect(2);
+  node.append(2, 1, 0, 0, [], 0);
+  node.store.waitsForRoom = 'ENOSPC';
+  node.clock.pass(100);
+  node.sent.length = node.reported.length = 0;
+  node.fromEngine(request);
+  expect([node.reported, node.sent]).toMatchObject([[{ message: { type, id: 7 } }], []]);
 });

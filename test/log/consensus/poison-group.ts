@@ -14,6 +14,8 @@ import { MarksFile } from '../../lib/marks-file.ts';
 
 const LAST_INDEX = 100;
 const CHECKS_MS = 1000;
+/** Time between two checks of a member. */
+export const POLL_MS = 250;
 
 export interface Sent {
   readonly from: number;
@@ -26,6 +28,8 @@ export class Member {
   readonly #group: Group;
   #boot = 1;
   delivered = 0;
+  /** Number of times that consensus was told to deliver more. */
+  releases = 0;
   /** It can't be reached. */
   isAway = false;
   isRejoining = false;
@@ -66,6 +70,7 @@ export class Member {
       readIndex: (done) => done(this.#group.readIndex),
       delivered: () => this.delivered,
       released: () => {
+        this.releases++;
         // Consensus delivers at once; the tests need that only of an engine that waits right before a record.
         const { ended } = this.marks;
         if (ended !== undefined && this.delivered === ended.index - 1 && this.poison.deliverTo >= ended.index)
@@ -93,11 +98,18 @@ export class Member {
     nameCurrent(this.marks.forEngine(0), this.#store);
     this.start();
   }
+
+  /** Lets time pass in which only this member runs, and hears nothing. */
+  runsAlone(ms: number): void {
+    for (let passed = 0; passed < ms; passed += POLL_MS) {
+      this.#group.clock.pass(POLL_MS);
+      this.poison.tick();
+    }
+  }
 }
 
 /** The core of Raft, as one member sees it. */
 class GroupRaft {
-  readonly committedInTerm = true;
   readonly configuration: Configuration;
   readonly #group: Group;
   readonly #id: number;
@@ -124,6 +136,10 @@ class GroupRaft {
     return this.#group.commit;
   }
 
+  get committedInTerm(): boolean {
+    return this.#group.committedInTerm;
+  }
+
   hasData(id: number): boolean {
     return !this.#group.witnesses.includes(id);
   }
@@ -143,6 +159,9 @@ export class Group {
   readIndex: number | undefined = LAST_INDEX;
   /** What is proposed is committed at once. */
   commits = true;
+  committedInTerm = true;
+  /** Returns true for messages that the network loses. */
+  loses: (sent: Sent) => boolean = () => false;
   leader = 1;
   term = 1;
   lostMemberAt = 0;
@@ -183,7 +202,7 @@ export class Group {
     for (let passed = 0; passed < ms; passed += 50) {
       this.clock.pass(50);
       for (const member of this.members) if (!member.isAway) member.poison.tick();
-      for (const { from, to, message } of this.sent.splice(0)) {
+      for (const { from, to, message } of this.sent.splice(0).filter((sent) => !this.loses(sent))) {
         if (!this.member(from).isAway && !this.member(to).isAway) this.member(to).poison.receive(from, message);
       }
     }

@@ -10,6 +10,7 @@ import {
 import { Group, type Member } from './poison-group.ts';
 
 const FATAL = { index: 50, record: 1 };
+const HOUR_MS = 3_600_000;
 
 /** The first two members end at the record; the others have not come there. */
 function ended(count = 3): Group {
@@ -20,7 +21,7 @@ function ended(count = 3): Group {
 }
 
 describe('a record that ended processes', () => {
-  test('is refused once it ended two members, and the others promised to wait', () => {
+  test('[all-have-promised] is refused once it ended two members, and the others promised to wait', () => {
     const group = ended();
     group.commits = false;
     group.talk();
@@ -81,13 +82,31 @@ describe('a record that ended processes', () => {
     group.talk();
     member.endsAt(FATAL);
     expect([fatalIndex(member.marks), fatalIndex(group.member(3).marks)]).toEqual([50, 0]);
+    const startsAfter = (base: number, lastIndex: number): number =>
+      engineBase(member.marks, { base: { index: base, term: 1, timeMs: 0 }, lastIndex, term: () => 1 }).index;
+    expect(startsAfter(0, 100)).toBe(50);
     member.poison.restored(55);
     member.applies(56);
     member.endsAt({ index: 58, record: 0 });
-    const startsAfter = (base: number, lastIndex: number): number =>
-      engineBase(member.marks, { base: { index: base, term: 1, timeMs: 0 }, lastIndex, term: () => 1 }).index;
-    expect([startsAfter(0, 100), startsAfter(53, 100), startsAfter(0, 0)]).toEqual([50, 53, 0]);
+    expect([startsAfter(0, 100), startsAfter(0, 50), startsAfter(53, 100), startsAfter(0, 0)]).toEqual([50, 50, 53, 0]);
     expect(fatalIndex(member.marks)).toBe(50);
+  });
+
+  test('a snapshot counts as a way past it only if it contains the entry, and the retry has failed', () => {
+    const member = ended().member(2);
+    const skippedAfter = (index: number): number => {
+      member.poison.restored(index);
+      return member.marks.skippedIndex;
+    };
+    member.marks.retry();
+    expect([PoisonRecords.needsSnapshot(member.marks), skippedAfter(50)]).toEqual([false, 0]);
+    member.endsAt(FATAL);
+    expect([skippedAfter(49), skippedAfter(50)]).toEqual([0, 50]);
+  });
+
+  test('a log that begins after it is replayed from its own base, with the time of that base', () => {
+    const base = { index: 53, term: 1, timeMs: 1053 };
+    expect(engineBase(ended().member(2).marks, { base, lastIndex: 100, term: () => 1 })).toEqual(base);
   });
 
   test('a second record of a retried entry is tried again too', () => {
@@ -319,7 +338,7 @@ describe('a member whose computer has rebooted', () => {
   });
 });
 
-describe('an operator decides', () => {
+describe('[all-have-promised] an operator decides', () => {
   test.each<[string, RegExp, (group: Group) => void]>([
     ['a member can’t be asked', /n3 cannot be asked/, (group) => (group.member(3).isAway = true)],
     [
@@ -327,6 +346,7 @@ describe('an operator decides', () => {
       /has lost its data/,
       (group) => Object.assign(group.member(3), { isAway: true, isRejoining: true }),
     ],
+    ['a connected member is still rejoining', /has lost its data/, (group) => (group.member(3).isRejoining = true)],
     ['a member has left that may have applied it', /has left the cluster/, (group) => (group.lostMemberAt = 60)],
     [
       'a client may know of it',
@@ -361,8 +381,12 @@ describe('an operator decides', () => {
     expect(group.refused).toEqual(['50 1']);
   });
 
-  test('after three refusals in an hour', () => {
+  test.each<[string, (group: Group) => void]>([
+    ['the operator does', (group) => void group.member(1).poison.refuseByOperator({ index: 50, record: 4 })],
+    ['the hour has passed', (group) => group.clock.pass(HOUR_MS)],
+  ])('after three refusals in an hour, until %s', (_what, end) => {
     const group = ended();
+    group.clock.pass(HOUR_MS);
     for (const record of [1, 2, 3, 4]) {
       for (const member of group.members.slice(0, 2)) member.endsAt({ index: 50, record });
       group.talk();
@@ -370,10 +394,13 @@ describe('an operator decides', () => {
     expect(group.refused).toEqual(['50 1', '50 2', '50 3']);
     expect(group.member(1).poison.state.reason).toMatch(/within an hour/);
     expect(isReply(group.member(1).poison.state.reason, ['too-many-refusals'])).toBe(true);
+    end(group);
+    group.talk();
+    expect(group.refused).toHaveLength(4);
   });
 });
 
-describe('a promise', () => {
+describe('[promise-on-disk] a promise', () => {
   test('outlives its process, and another record that ends that', () => {
     const group = ended();
     group.commits = false;
@@ -424,7 +451,7 @@ describe('a promise', () => {
   });
 });
 
-test('a refusal that the log loses again refuses nothing', () => {
+test('[refusal-settled] a refusal that the log loses again refuses nothing', () => {
   const group = ended();
   group.commits = false;
   group.talk();
@@ -437,7 +464,7 @@ test('a refusal that the log loses again refuses nothing', () => {
   expect(poison.deliverTo).toBe(49);
 });
 
-describe('beside a witness', () => {
+describe('[witness-not-asked] beside a witness', () => {
   test('the members with data refuse a record, even while that member is away', () => {
     const group = new Group(3, [3]);
     group.member(3).isAway = true;
@@ -523,6 +550,17 @@ describe('a node that nobody can help', () => {
     expect(tries(member)).toBe(true);
   });
 
+  test('does not try in the moment after the operator has decided', () => {
+    const group = new Group(3);
+    group.member(3).isAway = true;
+    const member = group.member(1);
+    kill(member);
+    group.talk(5000 - POLL_MS / 2);
+    expect(member.poison.refuseByOperator(FATAL)).toBeUndefined();
+    group.talk();
+    expect(group.refused).toEqual(['50 1']);
+  });
+
   test('can be overruled by the operator between two tries', () => {
     const { group, member } = alone();
     group.talk(6000);
@@ -533,7 +571,7 @@ describe('a node that nobody can help', () => {
     expect(group.refused).toEqual(['50 1']);
   });
 
-  test('has nothing refused while it tries', () => {
+  test('[retry-unbound] has nothing refused while it tries', () => {
     const group = new Group(3);
     group.member(3).isAway = true;
     for (const member of group.members) member.endsAt(FATAL);
@@ -548,17 +586,15 @@ describe('a node that nobody can help', () => {
     expect(group.refused).toEqual(['50 1']);
   });
 
-  test('does not try while it has promised to wait', () => {
+  test('[retry-unbound] does not try while it has promised to wait', () => {
     const group = new Group(3);
     const member = group.member(2);
     for (const each of group.members.slice(0, 2)) kill(each);
     while (member.marks.promises.length === 0) group.talk(50);
     // The leader is cut off from it, and may have refused the record.
-    for (let ms = 0; ms < 600_000; ms += 250) {
-      group.clock.pass(250);
-      member.poison.tick();
-    }
+    member.runsAlone(600_000);
     expect(tries(member)).toBe(false);
+    expect(group.sent.at(-1)).toMatchObject({ from: 2, message: { status: RecordStatus.ended } });
   });
 
   test.each([1, 2])('is released from its promise by the leader of term %i if the refusal fails', (term) => {

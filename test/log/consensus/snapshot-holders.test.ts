@@ -26,7 +26,7 @@ class LogMember {
   }
 }
 
-test('snapshots on their own disks count once every member with data has them', () => {
+test('[all-hold-snapshot] snapshots on their own disks count once every member with data has them', () => {
   const member = new LogMember();
   expect([member.receives(1, 10, false), member.holders.laggard]).toEqual([undefined, 2]);
   expect([member.receives(2, 10, false), member.holders.laggard]).toEqual([10, 0]);
@@ -34,7 +34,7 @@ test('snapshots on their own disks count once every member with data has them', 
   expect(member.receives(2, 20, false)).toBe(20);
 });
 
-test('a member that is away holds the log after a restart too, until it is removed', () => {
+test('[chosen-stored] a member that is away holds the log after a restart too, until it is removed', () => {
   const member = new LogMember();
   for (const from of [1, 2]) member.receives(from, 10, false);
   member.restart();
@@ -44,7 +44,7 @@ test('a member that is away holds the log after a restart too, until it is remov
   expect(member.receives(1, 20, false)).toBe(20);
 });
 
-test('a single report suffices once all have found the same snapshot in their store', () => {
+test('[store-proved-shared] a single report suffices once all have found the same snapshot in their store', () => {
   const member = new LogMember();
   for (const from of [1, 2]) member.receives(from, 10, true);
   member.restart();
@@ -55,7 +55,7 @@ test('a single report suffices once all have found the same snapshot in their st
   expect(member.receives(1, 40, true)).toBe(20);
 });
 
-test('stores that each hold only their own snapshots are not shared', () => {
+test('[store-proved-shared] stores that each hold only their own snapshots are not shared', () => {
   const member = new LogMember();
   member.receives(1, 10, true);
   member.receives(2, 10, false);
@@ -79,4 +79,17 @@ test('members of two releases, whose references to one snapshot differ, still sh
   );
   member.receives(2, 10, true);
   expect(member.receives(1, 20, true)).toBe(20);
+});
+
+test('[store-proved-shared] stores in which the members have found different snapshots are not shared', () => {
+  const member = new LogMember();
+  member.receives(1, 10, true);
+  member.receives(2, 20, true);
+  expect(member.receives(2, 30, true)).toBe(10);
+});
+
+test('[chosen-stored] an older snapshot does not replace the chosen one, up to which the log may be cut', () => {
+  const member = new LogMember();
+  for (const from of [1, 2]) member.receives(from, 20, false);
+  expect(member.receives(2, 10, false)).toBe(20);
 });

@@ -24,7 +24,7 @@ function besideWitness(): Follower {
   return node;
 }
 
-test('a loaded snapshot is reported only once the reset of the log is on disk', () => {
+test('[reported-on-disk] a loaded snapshot is reported only once the reset of the log is on disk', () => {
   const node = besideWitness();
   const reset = node.store.reset.bind(node.store);
   const unfinished: Array<() => void> = [];
@@ -39,11 +39,31 @@ test('a loaded snapshot is reported only once the reset of the log is on disk', 
   expect(reported(node)).toContain(SNAPSHOT.index);
 });
 
-test('a snapshot is not reported while the disk has an entry of another term at its index', () => {
+test('[reported-on-disk] a snapshot is not reported while the disk has an entry of another term at its index', () => {
   const node = besideWitness();
   node.fromEngine({ type: 'published', snapshot: { ...SNAPSHOT, index: 2, term: 2 } });
   expect(reported(node)).toEqual([]);
 
   node.append(2, 2, 1, 1, [entry(2, 2, 'c')], 2);
   expect(reported(node)).toContain(2);
+});
+
+test('[reported-on-disk] a snapshot is not reported while its last entry is still being written', () => {
+  const node = besideWitness();
+  node.store.stall();
+  node.append(2, 1, 2, 1, [entry(3, 1, 'c')], 3);
+  node.fromEngine({ type: 'published', snapshot: { ...SNAPSHOT, index: 3 } });
+  expect(reported(node)).toEqual([]);
+
+  node.store.resume();
+  expect(reported(node)).toContain(3);
+});
+
+test('a snapshot from before the start of the log is reported too, and only to witnesses', () => {
+  const node = besideWitness();
+  node.append(2, 1, 2, 1, [], 2);
+  node.store.cut(2);
+  node.fromEngine({ type: 'published', snapshot: { ...SNAPSHOT, index: 1 } });
+  expect(reported(node)).toContain(1);
+  expect(node.wire.filter(({ to, message }) => message.kind === 'snapshot' && to !== 3)).toEqual([]);
 });

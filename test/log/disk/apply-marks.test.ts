@@ -1,25 +1,35 @@
-import * as fs from 'node:fs';
+import fs from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { beforeEach, describe, expect, test } from 'vitest';
-import { ApplyMarks, EngineMarks, nameCurrent, openApplyMarks } from '../../../src/log/disk/apply-marks.ts';
+import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
+import type { LogPlace } from '../../../src/base/log-place.ts';
+import { ApplyMarks, blameNone, EngineMarks, nameCurrent, openApplyMarks } from '../../../src/log/disk/apply-marks.ts';
 import { MarksFile } from '../../lib/marks-file.ts';
 
 /** The file of one data directory, and the computer that it is on. */
 class Computer {
   readonly file = new MarksFile();
-  #boot = 1;
+  /** Each byte of the kernel's boot id; 0 on a system that has none. */
+  boot = 1;
 
   losePower(): void {
     this.file.losePower();
-    this.#boot++;
+    this.boot++;
   }
 
   /** A process starts; what it did is over once another one has. */
   start(lastIndex = 100): { history: ApplyMarks; engine: EngineMarks; name: () => void } {
-    const history = new ApplyMarks(this.file, this.file.bytes, new Uint8Array(16).fill(this.#boot), lastIndex);
+    const history = new ApplyMarks(this.file, this.file.bytes, new Uint8Array(16).fill(this.boot), lastIndex);
     const shared = history.forEngine(0);
     return { history, engine: new EngineMarks(shared, this.file), name: () => void nameCurrent(shared, this.file) };
+  }
+
+  /** Starts a process that this record ends. */
+  endAt({ index, record }: LogPlace): void {
+    const { engine, name } = this.start();
+    engine.begins(index, record);
+    name();
   }
 }
 
@@ -43,7 +53,7 @@ describe('the marks that a process leaves behind', () => {
     expect(unanswered()).toEqual(at(21));
   });
 
-  test('a node is certain of what earlier processes have shown, and nothing else', () => {
+  test('[known-is-marked] a node is certain of what earlier processes have shown, and nothing else', () => {
     const { engine, history } = computer.start();
     engine.begins(7, 0);
     engine.shown(7, 2);
@@ -58,7 +68,7 @@ describe('the marks that a process leaves behind', () => {
     expect([next.mayBeKnown(at(7, 1)), next.mayBeKnown(at(7, 2)), next.ended]).toEqual([true, false, undefined]);
   });
 
-  test('a record that was named is known by its deaths', () => {
+  test('[trying-is-blamed] a record that was named is known by its deaths', () => {
     for (const deaths of [1, 2]) {
       const { engine, name } = computer.start();
       engine.shown(7, 0);
@@ -76,6 +86,63 @@ describe('the marks that a process leaves behind', () => {
     second.engine.begins(7, 2);
     second.engine.begins(7, 3);
     expect(computer.start().history.ended).toMatchObject({ index: 7, record: 3, deaths: 1 });
+  });
+
+  test.each<[string, (process: ReturnType<Computer['start']>) => void]>([
+    ['it was applied', ({ engine }) => engine.shown(7, 4)],
+    ['the node has named another cause', ({ history }) => blameNone(history.forEngine(0), computer.file)],
+    ['the computer has lost power', () => computer.losePower()],
+  ])('[trying-is-blamed] a record that was being applied is not blamed if %s', (_if, happen) => {
+    const process = computer.start();
+    process.engine.begins(7, 3);
+    computer.file.sync();
+    happen(process);
+    expect(computer.start().history.ended).toBeUndefined();
+  });
+
+  test('[trying-is-blamed] a process that ends between two records names none', () => {
+    const { engine, history } = computer.start();
+    engine.begins(7, 3);
+    engine.shown(7, 3);
+    expect(nameCurrent(history.forEngine(0), computer.file)).toBeUndefined();
+  });
+
+  test('[trying-is-blamed] a process that is killed while it replays what was applied before blames no record', () => {
+    computer.start().engine.shown(50, 0);
+    computer.start().engine.begins(7, 0);
+    expect(computer.start().history.ended).toBeUndefined();
+  });
+
+  test.each([at(7, 4), at(8, 3)])('[trying-is-blamed] another record, %j, inherits nothing from the last', (other) => {
+    computer.endAt(at(7, 3));
+    computer.endAt(at(7, 3));
+    computer.losePower();
+    const { history } = computer.start();
+    history.noteReadIndex(6);
+    history.retry();
+    computer.endAt(at(7, 3));
+    computer.endAt(other);
+    const next = computer.start().history;
+    expect([next.ended, next.retriedIndex]).toEqual([{ ...other, deaths: 1, mayBeKnown: false }, 0]);
+  });
+
+  test('[furthest-stays] the furthest place moves forward within an entry, and never back', () => {
+    const furthestAfter = (index: number, record: number): unknown => {
+      computer.start().engine.shown(index, record);
+      return computer.start().history.forEngine(0).furthest;
+    };
+    expect([furthestAfter(7, 2), furthestAfter(7, 4), furthestAfter(7, 3), furthestAfter(6, 9)]).toEqual([
+      at(7, 2),
+      at(7, 4),
+      at(7, 4),
+      at(7, 4),
+    ]);
+  });
+
+  test('[known-is-marked] clients may know of a record as soon as this process has shown it', () => {
+    const { engine, history } = computer.start();
+    engine.shown(7, 2);
+    expect([history.mayBeKnown(at(7, 1)), history.mayBeKnown(at(7, 2))]).toEqual([true, false]);
   });
 
   test('a record before the furthest place ends a process that applies its log again', () => {
@@ -102,7 +169,7 @@ describe('the marks that a process leaves behind', () => {
   });
 });
 
-describe('after the computer has rebooted', () => {
+describe('[known-is-marked] after the computer has rebooted', () => {
   test.each([0, 40])('clients may know of any entry, also beyond the %i that the log has', (lastIndex) => {
     computer.start().engine.shown(50, 0);
     computer.losePower();
@@ -127,6 +194,26 @@ describe('after the computer has rebooted', () => {
     expect(computer.start().history.mayBeKnown(at(101))).toBe(true);
   });
 
+  test('a record that may be known stays so when it ends another process', () => {
+    computer.endAt(at(7));
+    computer.start();
+    computer.losePower();
+    computer.start().history.noteReadIndex(6);
+    computer.endAt(at(7));
+    expect(computer.start().history.ended).toMatchObject({ deaths: 2, mayBeKnown: true });
+  });
+
+  test('a system without a boot id takes every start for one', () => {
+    computer.boot = 0;
+    computer.start().history.noteReadIndex(20);
+    expect(computer.start().history.mayBeKnown(at(101))).toBe(true);
+  });
+
+  test('a directory that had no log yet is unsure too, since it may have applied entries before it synced them', () => {
+    computer.losePower();
+    expect(computer.start(0).history.needsReadIndex).toBe(true);
+  });
+
   test('poison records and promises still count, but a later try may have applied the record', () => {
     const { engine, name } = computer.start();
     engine.begins(7, 0);
@@ -137,6 +224,48 @@ describe('after the computer has rebooted', () => {
     expect(history.ended).toMatchObject({ index: 7, mayBeKnown: true });
     expect(history.promises).toEqual([{ index: 7, record: 0, round: 3 }]);
   });
+});
+
+describe('[marks-synced] a power loss right after the call keeps', () => {
+  const PROMISE = { ...at(9, 1), round: 5 };
+
+  test.each<[string, (marks: ApplyMarks) => void, Partial<ApplyMarks>]>([
+    ['[promise-on-disk] a promise', (marks) => marks.promise(PROMISE), { promises: [PROMISE] }],
+    [
+      'the end of a promise',
+      (marks) => {
+        marks.promise(PROMISE);
+        marks.release(() => true);
+      },
+      { promises: [] },
+    ],
+    ['the record that a start has blamed', () => undefined, { ended: { ...at(7), deaths: 1, mayBeKnown: true } }],
+    ['a retry', (marks) => marks.retry(), { retriedIndex: 7 }],
+    [
+      'that a record and its retry are forgotten',
+      (marks) => {
+        marks.retry();
+        marks.forgetEnded();
+      },
+      { ended: undefined, retriedIndex: 0 },
+    ],
+    ['the highest skipped entry', (marks) => [8, 7].forEach((index) => marks.skip(index)), { skippedIndex: 8 }],
+  ])('%s', (_what, change, expected) => {
+    computer.endAt(at(7));
+    change(computer.start().history);
+    computer.losePower();
+    const { promises, ended, retriedIndex, skippedIndex } = computer.start().history;
+    const unchanged = { promises: [], ended: expect.anything() as unknown, retriedIndex: 0, skippedIndex: 0 };
+    expect({ promises, ended, retriedIndex, skippedIndex }).toEqual({ ...unchanged, ...expected });
+  });
+});
+
+test('promises for two records of one entry are both kept, and leave the skipped entry alone', () => {
+  const { history } = computer.start();
+  history.skip(3);
+  for (const record of [0, 1]) history.promise({ ...at(9, record), round: 1 });
+  const next = computer.start().history;
+  expect([next.promises.map(({ record }) => record), next.skippedIndex]).toEqual([[0, 1], 3]);
 });
 
 test('promises are kept one by one, up to four', () => {
@@ -151,15 +280,16 @@ test('promises are kept one by one, up to four', () => {
   ]);
 });
 
-test('a file of format 2 keeps its promises', () => {
+test('a file of format 2 keeps its promises and its places', () => {
+  computer.start().engine.shown(7, 0);
   computer.start().history.promise({ ...at(9, 1), round: 5 });
   computer.file.bytes = computer.file.bytes.slice(0, 216);
   new DataView(computer.file.bytes.buffer).setFloat64(0, 0x4846_0002, true);
   const { history } = computer.start();
-  expect([history.promises, history.skippedIndex]).toEqual([[{ ...at(9, 1), round: 5 }], 0]);
+  expect([history.promises, history.skippedIndex, history.appliedIndex]).toEqual([[{ ...at(9, 1), round: 5 }], 0, 6]);
 });
 
-test('a file that is torn or of another format counts as none', () => {
+test('[known-is-marked] a file that is torn or of another format counts as none', () => {
   const dir = fs.mkdtempSync(join(tmpdir(), 'holdfast-marks-'));
   const file = join(dir, 'applying');
   openApplyMarks(dir, 0).marks.promise({ index: 7, record: 0, round: 1 });
@@ -177,4 +307,22 @@ test('a file that is torn or of another format counts as none', () => {
     expect(fs.statSync(file).size).toBe(whole.length);
   }
   fs.rmSync(dir, { recursive: true });
+});
+
+test('[marks-synced] the real file is synced with each promise, and its name when it is made', () => {
+  const dir = fs.mkdtempSync(join(tmpdir(), 'holdfast-marks-'));
+  const synced: string[] = [];
+  const spy = vi
+    .spyOn(fs, 'fsyncSync')
+    .mockImplementation((fd) => void synced.push(fs.fstatSync(fd).isDirectory() ? 'directory' : 'file'));
+  syncBuiltinESMExports();
+  onTestFinished(() => {
+    spy.mockRestore();
+    syncBuiltinESMExports();
+    fs.rmSync(dir, { recursive: true });
+  });
+  const { marks, forEngine } = openApplyMarks(dir, 0);
+  marks.promise({ index: 7, record: 0, round: 1 });
+  fs.closeSync(forEngine.fd);
+  expect(synced).toEqual(['file', 'directory', 'file']);
 });

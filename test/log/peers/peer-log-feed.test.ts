@@ -520,7 +520,7 @@ describe('a member’s peer port', () => {
     await waiting.reaches(5);
   });
 
-  test('an observer that does not read costs one answer, is let go, and holds nobody up', async () => {
+  test('[feed-one-answer] an observer that does not read costs one answer, is let go, and holds nobody up', async () => {
     const log = new MemoryFeedLog().grow(30, 900_000).grow(1, 60 * MiB);
     const member = await new Member(log, 1).start();
     const stuck = await rawObserver(member.port);
