@@ -112,10 +112,7 @@ export class Consensus {
       disk,
       state,
       leads: () => raft.role === 'leader',
-      changed: () => {
-        this.#publish();
-        this.#leaderNotifier.notify();
-      },
+      changed: () => this.#stateChanged(),
     });
     this.#maintenance = new LogMaintenance(options, {
       disk,
@@ -386,7 +383,7 @@ export class Consensus {
       case 'unload':
         this.#raft.giveUpState();
         this.#state.transitionToUnloaded();
-        this.#leaderNotifier.notify();
+        this.#stateChanged();
         link.send({ type: 'unloaded' });
         return;
       case 'read-again': {
@@ -570,7 +567,7 @@ export class Consensus {
       this.#poison?.restored(base.index);
     }
     this.#options.link.send({ type: 'installed', index: base.index, accepted });
-    this.#leaderNotifier.notify();
+    this.#stateChanged();
     // A single node gets no other event that would deliver the next entries.
     this.#deliver();
     if (wasWaiting && this.#raft.isSingleVoter) this.#raft.campaign();
@@ -619,6 +616,12 @@ export class Consensus {
       state.isAway || !this.#raft.hasData(leader) ? 0 : leader,
       leading && state.mayServe,
     );
+  }
+
+  /** Shows a change of what this node may do: in the shared cell, and only then to the engine. */
+  #stateChanged(): void {
+    this.#publish();
+    this.#leaderNotifier.notify();
   }
 
   #roleChanged(state: NonNullable<Ready['softState']>): void {

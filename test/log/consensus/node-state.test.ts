@@ -172,7 +172,11 @@ describe('a leader', () => {
   ])('serves no client, and feeds no observer as the leader, once %s', (_, happens) => {
     const node = after(leading(), happens);
     expect(shown(node)).toEqual({ hasLease: false, leads: false, engineKnows: 0 });
-    expect(told(node, 'state').at(-1)?.role).toBe('follower');
+    const news = node.reported.findLast(({ message }) => message.type === 'state');
+    expect(news, '[cell-first]').toMatchObject({
+      message: { role: 'follower' },
+      cell: { leaseUntilMs: 0, leads: false },
+    });
     node.fetch(1);
     expect(node.answers.filter(({ leads, hasLeader }) => leads || hasLeader)).toEqual([]);
   });
