@@ -36,7 +36,9 @@ test('each rule begins with a name of its own', () => {
 });
 
 test('a test that runs in CI cites each rule, and no test or assertion cites a rule that is gone', () => {
-  const tests = testFiles('test/log').flatMap((file) => (tierOf(file, read(file)) === 'all' ? [] : read(file)));
+  const tests = testFiles()
+    .filter((file) => /^test\/log\/(?:consensus\/|founding\/|disk\/apply-marks)/.test(file))
+    .flatMap((file) => (tierOf(file, read(file)) === 'all' ? [] : read(file)));
   const cited = tests.flatMap((text) => namesIn(text.replace(/^\s*(?:\/\/|\/?\*).*$/gm, '')));
   expect(names.filter((name) => !cited.includes(name))).toEqual([]);
   expect([...cited, ...sources.map(read).flatMap(namesIn)].filter((name) => !names.includes(name))).toEqual([]);

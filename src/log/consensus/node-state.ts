@@ -1,5 +1,5 @@
 // Named states of this node, and what each allows it to do: vote, stand for election, lead and serve. The rest of
-// consensus asks here, and combines no flags of its own. docs/architecture.md has the table.
+// consensus asks here, and adds only the node's role in Raft. docs/architecture.md has the table.
 //
 // A node is in three states at once, which change independently:
 //
@@ -35,7 +35,10 @@ export type Membership =
   | 'member'
   /** An entry may have replaced this directory or another member's, so the node can't trust its count of votes. */
   | 'barred'
-  /** A committed entry has replaced the directory. The node stops, and its next start sets the directory aside. */
+  /**
+   * A committed entry has replaced the directory. The node stops, and its next start sets the directory aside. Only
+   * `holdfast start` can do that, so a node under `holdfast serve` stays barred.
+   */
   | 'replaced';
 
 /** State of the engine's data. */
@@ -126,7 +129,10 @@ export class NodeState {
     return this.isHalted || this.disk !== 'ok';
   }
 
-  /** True if this node may feed observers, and serve clients when it leads. Otherwise it leads only to hand over. */
+  /**
+   * True if observers and the engine may take this node for the leader when it is one. A witness, or an engine that
+   * still loads, then turns them away by itself.
+   */
   get mayServe(): boolean {
     return !this.isAway && this.#data !== 'unloaded';
   }

@@ -16,9 +16,8 @@
 //                                machine version 4 on), and its DirectoryReport as JSON (from release 0.10.1 on); only to
 //                                machine version 2 or later
 //  [11]                          from engine to engine; body: one part, opaque here; only to machine version 3 or later
-//  [12, 1, round, index, record, status]   status of the sender to a poison record (poison-records.ts);
-//                                            like the
-//                                next two, only to machine version 4 or later
+//  [12, 1, round, index, record, status]   status of the sender at a poison record (poison-records.ts); like the next
+//                                two, only to machine version 4 or later
 //  [12, 2, round, index, record, promises]   the leader asks for the status
 //  [12, 3, round, index, record, retries]    the leader says that the entry is to be applied
 //  [13, index, term, isInStore]  newest snapshot from which the sender could start (snapshot-holders.ts); body: one part,
