@@ -51,12 +51,13 @@ describe('[recycled-when-unused] entries that the cache has no room for', () => 
   });
 
   test('entries that the store still needs are not', () => {
-    append(entry(1));
+    write(1, 1);
     append(entry(2));
-    expect(discarded).toEqual([]);
+    append(entry(3));
+    expect(discarded).toEqual([1]);
     clock.pass(1);
-    write(3, 4);
-    expect(discarded).toEqual([2, 3]);
+    write(4, 5);
+    expect(discarded).toEqual([1, 3, 4]);
   });
 
   test('entries that somebody was given are not; a peek leaves nothing behind', () => {

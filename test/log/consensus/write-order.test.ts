@@ -242,11 +242,12 @@ describe('[readmission-on-disk] a node that rejoins', () => {
     expect([calls, stands(node), votes(node)]).toEqual([['rejoined'], true, true]);
   });
 
-  test('waits until its own log is committed up to an entry that a peer reports', () => {
+  test('waits until its own log is committed up to an entry that a peer reports, however long that log is', () => {
     const { node, calls } = rejoining();
-    node.receiveBytes(2, encodeMember(1, OWN, 2), []);
+    node.append(2, 1, 1, 1, [entry(2, 1, 'stale'), entry(3, 1, 'stale')], 1);
+    node.receiveBytes(3, encodeMember(1, OWN, 2), []);
     expect(calls).toEqual([]);
-    node.append(2, 1, 1, 1, [replacing(1, OWN, 2)], 2);
+    node.append(3, 2, 1, 1, [entry(2, 2, 'b')], 2);
     expect(calls).toEqual(['rejoined']);
   });
 
