@@ -197,6 +197,19 @@ describe('a client that waits', () => {
     expect(client.take()).toBe(answer === 0 ? array('full', 'x') : TIMEOUT);
   });
 
+  test('a read that blocks behind a write is answered before a later protocol error', () => {
+    const node = ManualNode.leader();
+    const client = node.connect();
+    client.sendBytes(resp(['SET', 'a', '1']), resp('XREAD BLOCK 100 STREAMS s $'.split(' ')), Buffer.from('*x\r\n'));
+    commitAll(node);
+    expect(client.take()).toBe(OK);
+    node.clock.pass(200);
+    expect([client.take(), client.closing]).toEqual([
+      `${TIMEOUT}-ERR Protocol error: invalid multibulk length\r\n`,
+      true,
+    ]);
+  });
+
   test('waits a millisecond where it asks for less', () => {
     const node = ManualNode.leader();
     const client = node.connect();

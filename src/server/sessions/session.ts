@@ -116,6 +116,8 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
   /** RESP bytes of a command that cannot run yet. */
   #stalled: Uint8Array | undefined;
   #deferred = false;
+  /** True while a protocol error waits for the turn of an earlier read, which may block. */
+  #isErrorStalled = false;
   #protocol: 2 | 3 = 2;
   /** Writer of the running session command; whether its reply is unwanted; the same for the deferred command. */
   #reply: Reply = nullReply;
@@ -250,7 +252,7 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
 
   /** Commands may wait for something other than bytes. */
   get #stallsInput(): boolean {
-    return this.#stalled !== undefined || this.#deferred || this.#heldOver;
+    return this.#stalled !== undefined || this.#isErrorStalled || this.#deferred || this.#heldOver;
   }
 
   /** Pauses or resumes the socket, by what is buffered in both directions. */
@@ -276,7 +278,7 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
     if (this.#isOutputStalled) this.process();
   }
 
-  /** Runs once at most: it leaves the session in a state that reads no further command. */
+  /** Answers once at most: it leaves the session in a state that reads no further command. */
   #protocolError(): void {
     const { decoder } = this;
     if (decoder.errorKind === 'queryBufferLimit') {
@@ -288,6 +290,8 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
       this.close();
       return;
     }
+    this.#isErrorStalled = this.lastSpec?.class === 'read' && this.#runner.stalls(undefined);
+    if (this.#isErrorStalled) return;
     // The client may need no login, or may have sent one that this node could not judge yet. So it should try again.
     const { accounts } = this.#server;
     const isEarly = decoder.errorKind === 'unauthenticated' && !accounts.knowsUsers;
@@ -532,7 +536,7 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
   /** Called when a reply was written or may be now. */
   progressed(): void {
     this.#server.markDirty(this);
-    if (this.#stalled !== undefined || this.#deferred) this.#server.resumeSoon(this);
+    if (this.#stalled !== undefined || this.#isErrorStalled || this.#deferred) this.#server.resumeSoon(this);
   }
 
   monotonicMs(): number {
