@@ -59,6 +59,7 @@ interface LostDirectory {
   readonly incarnation: string;
   readonly rejoining: boolean;
   readonly marks: MarksFile;
+  readonly lastBoot: number | undefined;
 }
 
 export class SimNode {
@@ -192,20 +193,20 @@ export class SimNode {
 
   #loseDirectory(): void {
     this.crash();
-    const { disk, incarnation, rejoining, marks } = this;
-    if (!disk.isDamaged) this.#lost.push({ putBack: disk.copy(), incarnation, rejoining, marks });
+    const { disk, incarnation, rejoining, marks, lastBoot } = this;
+    if (!disk.isDamaged) this.#lost.push({ putBack: disk.copy(), incarnation, rejoining, marks, lastBoot });
     this.isReplaced = false;
   }
 
   /** Exchanges the data directory for one that was lost earlier, if there is any. */
   returnDirectory(prng: Prng): void {
     if (this.#lost.length === 0) return;
-    const { putBack, incarnation, rejoining, marks } = this.#lost.splice(prng.below(this.#lost.length), 1)[0]!;
+    const { putBack, ...files } = this.#lost.splice(prng.below(this.#lost.length), 1)[0]!;
     this.#loseDirectory();
     putBack();
-    Object.assign(this, { incarnation, rejoining, marks, hasOldDirectory: true });
+    Object.assign(this, { ...files, hasOldDirectory: true });
     this.sim.faults.returned++;
-    this.sim.note(`node ${this.id} has its directory ${incarnation.slice(0, 8)} again`);
+    this.sim.note(`node ${this.id} has its directory ${files.incarnation.slice(0, 8)} again`);
   }
 }
 
