@@ -213,7 +213,9 @@ export class Snapshots {
     if (stored === undefined || stored.index <= this.coveredIndex) return;
     this.coveredIndex = stored.index;
     if (!this.profile.tidy) return;
-    const old = [...this.stored].filter(([, { index }]) => index < stored.index).map(([key]) => key);
+    // The nodes of a restored cluster have its first snapshot on their own disks, which retention does not touch.
+    const isOld = (index: number): boolean => index < stored.index && index !== this.#sim.origin.base.index;
+    const old = [...this.stored].filter(([, { index }]) => isOld(index)).map(([key]) => key);
     this.#sim.scheduler.after(RETAINED_MS, () => {
       for (const key of old) this.stored.delete(key);
     });

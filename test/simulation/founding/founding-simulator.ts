@@ -483,12 +483,16 @@ export class FoundingSimulator {
     );
   }
 
-  /** True if a late put, a late archive or an operator's restore has left no line of descent that is the one. */
+  /**
+   * True if no line of descent is the one, because of a late put, a late archive, an operator's restore, or an order
+   * for a cluster that had a successor already.
+   */
   get #hasSeveralLines(): boolean {
     const ids = [...(this.store?.clusters.keys() ?? [])];
     const descent = descentOf([...(this.store?.clusters.values() ?? [])], []);
     if (descent.kind !== 'several') return false;
-    return this.store!.hasLatePuts || this.store!.hasLateArchives || ids.some((id) => id.startsWith('restored-'));
+    const { hasLatePuts, hasLateArchives, hasLateOrder } = this.store!;
+    return hasLatePuts || hasLateArchives || hasLateOrder || ids.some((id) => id.startsWith('restored-'));
   }
 
   #hasMajority(clusterId: string, configuration: Configuration): boolean {

@@ -47,6 +47,17 @@ export class SimStore {
     return [...this.clusters.values()].some(({ recordedMs }) => recordedMs > ownMs);
   }
 
+  /** True if an order has replaced a cluster after which another one had been founded. */
+  get hasLateOrder(): boolean {
+    const all = [...this.clusters.values()];
+    return all.some(({ record, recordedMs }) => {
+      const replaced = record?.isOrdered === true ? this.clusters.get(record.predecessor ?? '') : undefined;
+      return (
+        replaced !== undefined && all.some((one) => one.recordedMs > replaced.recordedMs && one.recordedMs < recordedMs)
+      );
+    });
+  }
+
   /** Archives a cluster's log. One that began with a backup can be restored only once it has a snapshot. */
   archive(id: string, lastIndex: number, needsSnapshot: boolean): void {
     const before = this.clusters.get(id);
