@@ -75,7 +75,8 @@ export class SimStore {
       this.#scheduler.after(delayMs(), () => {
         const isLost = this.#isDown;
         if (isLost && prng.chance(0.5)) this.#scheduler.after(prng.unit() * 3000, () => void act());
-        this.hasLatePuts ||= isLost;
+        // The request of a process that has ended meanwhile may arrive after the next founder has read the store.
+        this.hasLatePuts ||= isLost || !thread.alive;
         const outcome = isLost ? new OperationalError('OBJECT_STORE_UNREACHABLE', 'the store is down') : act();
         thread.post(delayMs(), () => done(outcome));
       }),
