@@ -71,7 +71,7 @@ describe('[in-order] the engine', () => {
   test.each([
     ['a member with data', OWN, APPLY_WINDOW_BYTES],
     ['a witness', incarnationFrom(OWN, false), COMMITTED_MESSAGE_BYTES_MAX],
-  ])('of %s gets no more than its window until it has applied some', (_, incarnation, windowBytes) => {
+  ])('gets no more than the window of %s until it has applied some', (_, incarnation, windowBytes) => {
     const node = following([], { incarnation });
     // A negative number leaves one byte of the window, without entries of many megabytes.
     const { length } = entry(1, 1, 'a').bytes;

@@ -145,7 +145,7 @@ describe('[removal-committed] a removal', () => {
     expect([reportAt(1), reportAt(2), reportAt(3)]).toEqual([false, false, true]);
   });
 
-  test('of another member is told to it once it is committed, and ends its connection a moment later', () => {
+  test('is told to the removed member once it is committed, and ends its connection a moment later', () => {
     const calls: number[][] = [];
     const node = following([members(2, [1, 2], 3)], { onMembers: ({ voters }) => calls.push([...voters]) });
     expect([node.meet(3, OLD), sentKind(node, 'configuration'), calls]).toEqual([undefined, [], []]);

@@ -210,7 +210,7 @@ describe('a leader', () => {
     expect(hasStopped(node)).toBe(true);
   });
 
-  test('that is alone leaves no lease behind when it stops', () => {
+  test('leaves no lease behind when it stops as the only member', () => {
     const node = leading(1);
     expect(shown(node).hasLease).toBe(true);
     node.fromEngine({ type: 'shutdown' });
