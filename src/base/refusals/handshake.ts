@@ -6,6 +6,7 @@
 //
 // A code never changes its meaning. Builds up to 0.13.0 send no code, and read none (frozen-handshake.ts).
 import { isCount, isRecord, parsedJson } from '../checks.ts';
+import { isIncarnation } from '../inquiry.ts';
 
 /** Codes without fields. docs/protocols.md says what the refused side does about each. */
 export const PLAIN_HANDSHAKE_CODES = [
@@ -42,6 +43,6 @@ export function decodeHandshakeCode(json: string): HandshakeCode {
   if (!isRecord(parsed)) return { code: 'unknown' };
   const { code, incarnation, index } = parsed;
   if (code !== 'replaced') return { code: PLAIN_HANDSHAKE_CODES.find((known) => known === code) ?? 'unknown' };
-  const isValid = typeof incarnation === 'string' && /^\w{32}$/.test(incarnation) && isCount(index) && index > 0;
+  const isValid = isIncarnation(incarnation) && isCount(index) && index > 0;
   return isValid ? { code, incarnation, index } : { code: 'unknown' };
 }

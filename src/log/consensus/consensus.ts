@@ -657,13 +657,12 @@ export class Consensus {
 
   #logFailed(reason: string): void {
     this.#state.transitionToFailed();
-    this.#publish();
+    this.#stateChanged();
     this.#options.logger.error(
       { reason },
       'the log cannot be written: this node stops acknowledging writes and gives up leadership; repair the ' +
         'disk or free some space, then restart the node',
     );
-    this.#options.link.send({ type: 'state', role: 'follower', leader: 0, term: this.#raft.term });
     this.#options.link.send({ type: 'log-failed', reason, isLasting: true });
     this.#changes.giveUp();
     this.#options.transport.close();

@@ -11,6 +11,7 @@ import { decodeIncarnationChange } from './incarnations.ts';
 
 /** Name in the log store of #gone and #index, as JSON. */
 const DEPARTURES = 'departures';
+const NO_VALUES: readonly never[] = [];
 
 /** Returns how many members were removed since the group began: ids are given once. */
 const goneOf = ({ lastId, members }: Configuration): number => lastId - members.length;
@@ -48,7 +49,7 @@ export class Departures {
     const configuration = decodeConfiguration(kind, bytes);
     const gone = configuration === undefined ? this.#gone : goneOf(configuration);
     const change = decodeIncarnationChange(bytes);
-    if (gone <= this.#gone && (change?.op !== 'replace' || change.wasLogOnly === true)) return [];
+    if (gone <= this.#gone && (change?.op !== 'replace' || change.wasLogOnly === true)) return NO_VALUES;
     this.#gone = Math.max(gone, this.#gone);
     this.#index = Math.max(index, this.#index);
     return this.#values();
@@ -59,7 +60,7 @@ export class Departures {
    * has the same count. Returns the values to store.
    */
   writtenFrom(index: number): Iterable<readonly [string, Uint8Array]> {
-    if (this.#gone === 0 || index > this.#index) return [];
+    if (this.#gone === 0 || index > this.#index) return NO_VALUES;
     this.#gone = 0;
     return this.#values();
   }

@@ -21,16 +21,7 @@ export interface LogWriterHost {
   readonly failed: (reason: string) => void;
 }
 
-/** Highest term and highest index that the log has ever had. */
-interface Reach {
-  readonly term: number;
-  readonly index: number;
-}
-
-const furthest = (a: Reach, b: Reach): Reach => ({
-  term: Math.max(a.term, b.term),
-  index: Math.max(a.index, b.index),
-});
+const NO_MESSAGES: readonly Message[] = [];
 
 export class LogWriter {
   readonly #host: LogWriterHost;
@@ -39,14 +30,17 @@ export class LogWriter {
   /** Writes that the store has been given, and has not completed. */
   #inFlight = 0;
   /** Messages that wait for the writes in flight. They leave after the next append, or once no write is left. */
-  #held: Message[] = [];
-  /** Reach of all writes so far, and of those that are on disk. They serve only the assertion in `#release`. */
-  #written: Reach;
-  #synced: Reach;
+  readonly #held: Message[] = [];
+  // Highest term and index of all writes so far, and of those on disk. They serve only the assertion in `#release`.
+  #writtenTerm: number;
+  #writtenIndex: number;
+  #syncedTerm: number;
+  #syncedIndex: number;
 
   constructor(host: LogWriterHost) {
     this.#host = host;
-    this.#written = this.#synced = { term: host.log.hardState.term, index: host.log.lastIndex };
+    this.#writtenTerm = this.#syncedTerm = host.log.hardState.term;
+    this.#writtenIndex = this.#syncedIndex = host.log.lastIndex;
   }
 
   get isIdle(): boolean {
@@ -81,8 +75,7 @@ export class LogWriter {
   ): void {
     const meta = this.hasValues ? this.#values : undefined;
     if (meta !== undefined) this.#values = new Map();
-    const held = this.#held;
-    this.#held = [];
+    const held = this.#takeHeld();
     const done = this.#begin(hardState, entries.at(-1)?.index ?? 0, () => {
       then?.();
       this.#release(messages);
@@ -107,30 +100,36 @@ export class LogWriter {
     const { state, guard, failed } = this.#host;
     assert(!state.isHalted, '[halted-is-silent] a node that has halted writes nothing');
     this.#inFlight++;
-    const reach = (this.#written = furthest(this.#written, { term: hardState?.term ?? 0, index: lastIndex }));
+    const term = (this.#writtenTerm = Math.max(this.#writtenTerm, hardState?.term ?? 0));
+    const index = (this.#writtenIndex = Math.max(this.#writtenIndex, lastIndex));
     return (error) => {
       if (state.isHalted) return;
       if (error !== undefined) return failed(errorText(error));
       guard(() => {
         this.#inFlight--;
         // Writes reach the disk in order, but the store may report them in another.
-        this.#synced = furthest(this.#synced, reach);
+        this.#syncedTerm = Math.max(this.#syncedTerm, term);
+        this.#syncedIndex = Math.max(this.#syncedIndex, index);
         then?.();
-        if (this.isIdle) this.#release(this.#held.splice(0));
+        if (this.isIdle) this.#release(this.#takeHeld());
       });
     };
+  }
+
+  #takeHeld(): readonly Message[] {
+    return this.#held.length === 0 ? NO_MESSAGES : this.#held.splice(0);
   }
 
   #release(messages: readonly Message[]): void {
     for (const message of messages) {
       const { type, term, index, reject } = message;
       // An acknowledgement of an earlier term may speak of entries that a later leader replaced before they were written.
-      const isAcknowledgement = type === MessageType.appendResponse && !reject && term === this.#synced.term;
+      const isAcknowledgement = type === MessageType.appendResponse && !reject && term === this.#syncedTerm;
       assert(
-        term <= this.#synced.term && (!isAcknowledgement || index <= this.#synced.index),
+        term <= this.#syncedTerm && (!isAcknowledgement || index <= this.#syncedIndex),
         () =>
           `[persist-before-send] a message of type ${type} speaks of term ${term} and entry ${index}, but the disk ` +
-          `has term ${this.#synced.term} and entry ${this.#synced.index}`,
+          `has term ${this.#syncedTerm} and entry ${this.#syncedIndex}`,
       );
       this.#host.send(message);
     }
