@@ -124,6 +124,10 @@ async function run(argv: readonly string[]): Promise<void> {
 // Must run before code that an old release of Node.js can't load.
 demandNodeVersion();
 routeLookups();
+// A reader such as `head` may end early. The command then loses its output, but still finishes its work.
+process.stdout.on('error', (error: NodeJS.ErrnoException) => {
+  if (error.code !== 'EPIPE') throw error;
+});
 run(process.argv.slice(2)).catch((thrown: unknown) => {
   const text =
     thrown instanceof OperationalError

@@ -1,13 +1,16 @@
 // The command line: mistakes are named where they are, nothing starts by accident, and nothing shares a directory.
 // Tier: all
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import fs from 'node:fs';
 import net from 'node:net';
 import path from 'node:path';
+import { text as textOf } from 'node:stream/consumers';
 import { expect, onTestFinished, test } from 'vitest';
 import { removeWhole } from '../../src/platform/remove-whole.ts';
 import { startCluster, tempDir } from './lib/cluster.ts';
 import { doctorSays } from './lib/doctor.ts';
-import { HoldfastProcess, runHoldfast } from './lib/node-process.ts';
+import { HoldfastProcess, MAIN, runHoldfast } from './lib/node-process.ts';
 import { freePort } from './lib/ports.ts';
 import { RespClient } from './lib/resp.ts';
 
@@ -193,4 +196,10 @@ test('a file as redis.conf has it: quotes, units, include; the command line wins
   const shutdown = second.send('SHUTDOWN').catch(() => 'closed');
   expect(await again.exited).toEqual({ code: 0, signal: null });
   expect(await shutdown).toBe('closed');
+});
+
+test('a command whose reader has gone, as `head` does, ends without a stack trace', async () => {
+  const child = spawn(process.execPath, [MAIN, 'help'], { stdio: ['ignore', 'pipe', 'pipe'] });
+  child.stdout.destroy();
+  expect(await Promise.all([textOf(child.stderr), once(child, 'exit')])).toEqual(['', [0, null]]);
 });

@@ -249,7 +249,7 @@ test('a forced failover fences the old primary when it returns; the link has TLS
   const at = ({ node }: typeof east): string[] => ['--to', addressOf(node), '--password', node.password!];
   const standbyArgs = ['standby', east.tls, '--primary-tls', ...at(west)];
   const refused = await runHoldfast(standbyArgs);
-  expect([refused.exit.code, refused.output]).toEqual([1, expect.stringMatching(/WRONGPASS.*follow-password/)]);
+  expect([refused.exit.code, refused.output]).toEqual([1, expect.stringMatching(/WRONGPASS.*standby-password/)]);
   await east.node.ask(
     'ACL',
     'SETUSER',
@@ -271,7 +271,9 @@ test('a forced failover fences the old primary when it returns; the link has TLS
     expect.stringMatching(/has not taken over in time.*--force/),
   ]);
   outputs.push(await holdfast('promote', '--force', ...at(west))); // at most 4
-  expect(outputs.at(-1)).toMatch(/It has everything that .* acknowledged before 2\d{3}-[^]*is not fenced yet/);
+  expect(outputs.at(-1)).toMatch(
+    /It has everything that .* acknowledged before 2\d{3}-[^]*is not fenced yet.* --flush --primary-tls\n/,
+  );
   await west.node.ask('SET', 'k', 1);
   east.node.start();
   await until('the fence', async () => (await fieldOf(east.node, 'follow_role')) === 'fenced');

@@ -42,7 +42,8 @@ async function predecessorOf(target: RespAddress, waitMs: number): Promise<strin
     const namesake = running.find((other) => other.name === name);
     id = holderOf(lines, name) ?? (namesake && idOf(namesake)) ?? own!.predecessor;
     const behind = running.find((other) => (holderOf(other.lines ?? [], name) ?? id) !== id);
-    if (behind !== undefined) return `shard ${behind.name} names another cluster as shard ${name}`;
+    if (behind !== undefined)
+      return `shard ${behind.name} names another cluster as shard ${name}; if all shards were restored since this copy's backup, use a later backup`;
     return id === undefined ? `this cluster has reached no shard that knows ${name}; check shard-seeds` : undefined;
   });
   if (obstacle !== undefined) throw failure(`nothing was changed: ${obstacle}`);

@@ -235,7 +235,7 @@ async function otherSideText(cluster: AnyMember, { kind, of }: Takeover): Promis
     return isSettled(report)
       ? `${name} is a standby of this cluster.`
       : `${name} refuses writes, but has not reached this cluster yet: INFO following there says why.`;
-  const next = `To make it a standby${older === undefined ? '' : ', upgrade it first'}: holdfast standby ${report.addresses[0] ?? 'HOST:PORT'} --to ${name} --flush`;
+  const next = `To make it a standby${older === undefined ? '' : ', upgrade it first'}: holdfast standby ${report.addresses[0] ?? 'HOST:PORT'} --to ${name} --flush${of.isTls ? ' --primary-tls' : ''}`;
   return isSettled(report)
     ? `${name} is fenced, and keeps its data. ${next}`
     : `${name} is not fenced yet: ${report.state.problem ?? 'no answer'}. This cluster keeps trying; until then keep clients away from there. ${next}`;

@@ -26,7 +26,7 @@ export function* withNode<Result>(
 ): Job<Result> {
   if (dial === undefined) throw new OperationalError('CONFIG', 'this node cannot connect to other clusters');
   const { 'standby-user': user, 'standby-password': password } = config.values;
-  const login = { user: user === '' ? undefined : user, password, passwordFrom: 'the directive follow-password' };
+  const login = { user: user === '' ? undefined : user, password, passwordFrom: 'the directive standby-password' };
   const remote = dial(address, { isTls, login, connectMsMax: CONNECT_MS_MAX, silenceMsMax: SILENCE_MS_MAX });
   try {
     return yield* use(remote);
@@ -63,7 +63,7 @@ export class Refusal extends OperationalError {
   readonly errorPrefix: string;
 
   constructor(address: string, subcommand: string, text: string) {
-    const hint = /^(NOAUTH|NOPERM) /.test(text) ? ' (see the directives follow-user and follow-password)' : '';
+    const hint = /^(NOAUTH|NOPERM) /.test(text) ? ' (see the directives standby-user and standby-password)' : '';
     super('PEER', `${address} answered HOLDFAST ${subcommand} with: ${text}${hint}`);
     this.errorPrefix = text.split(' ', 1)[0]!;
   }
