@@ -132,10 +132,12 @@ export class Engine implements ApplyHost {
   /** Callbacks of the node's own records, which have session 0. */
   readonly #internal = new InternalRecords();
   readonly sink: RecordReplies;
+  #replayTo: number;
   #stopped = false;
 
   constructor(options: EngineOptions) {
     this.#options = options;
+    this.#replayTo = options.replayTo ?? 0;
     this.#nextProposal = options.origin.boot * 2 ** 20 + 1;
     this.machine = options.machine;
     this.machine.marker = options.marker;
@@ -191,10 +193,10 @@ export class Engine implements ApplyHost {
 
   /**
    * True while this node's data are given to nobody: it has none, has dropped out, or still applies entries that were
-   * committed before its start.
+   * committed before its start, or before it got the other members' data.
    */
   get loading(): boolean {
-    return !this.machine.bootstrapped || this.isOut || this.machine.appliedIndex < (this.#options.replayTo ?? 0);
+    return !this.machine.bootstrapped || this.isOut || this.machine.appliedIndex < this.#replayTo;
   }
 
   /** Drops out, or comes back. A member that is out counts as loading, and leads only if no other one can. */
@@ -693,6 +695,7 @@ export class Engine implements ApplyHost {
     if (machine === undefined) return;
     this.machine.adopt(machine);
     this.takeovers++;
+    if (this.isOut) this.#replayTo = this.commitIndex;
     this.#noteShown();
     this.#options.host.compared();
     this.logClock.observe(machine.timeMs);

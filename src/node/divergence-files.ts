@@ -41,7 +41,10 @@ export class DivergenceFiles implements DivergenceStore {
     this.#options = options;
     this.#file = path.join(options.dir, NOTE);
     this.note = this.#read();
-    fs.rmSync(path.join(options.dir, `${FOLDER}.new`), { recursive: true, force: true });
+    const unfinished = path.join(options.dir, `${FOLDER}.new`);
+    if (!fs.existsSync(unfinished)) return;
+    options.logger.warn({ reason: 'the last process ended while it wrote them' }, 'the data that differ are not saved');
+    fs.rmSync(unfinished, { recursive: true, force: true });
   }
 
   /** Refuses a damaged note, since it may be the one that keeps this member out. */
@@ -128,6 +131,7 @@ function isNote(value: unknown): value is DivergenceNote {
   return (
     isRecord(value) &&
     ['index', 'outvotedMs'].every((name) => isCount(value[name])) &&
+    isCount(value['agreedIndex'] ?? 0) &&
     ['own', 'logged'].every((name) => typeof value[name] === 'string') &&
     ['staysOut', 'isCleared'].every((name) => typeof value[name] === 'boolean')
   );

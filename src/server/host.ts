@@ -221,7 +221,10 @@ export interface ServerHost extends ServerApi {
     readonly whyOut: string | undefined;
     readonly note: DivergenceNote | undefined;
   };
-  readonly digests: { readonly diverged: ReadonlyArray<{ readonly name: string }>; isOut(member: number): boolean };
+  readonly digests: {
+    readonly diverged: ReadonlyArray<{ readonly name: string; readonly wasOutvoted: boolean }>;
+    isOut(member: number): boolean;
+  };
   readonly topology: TopologyApi & { others: OtherClusters | undefined; ownShare: () => SlotShare };
   readonly services: readonly Service[];
   readonly checks: ActiveList<CommandCheck>;

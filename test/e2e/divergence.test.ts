@@ -113,10 +113,12 @@ test('a leader that differs hands over, installs a snapshot of the majority, and
 
   // A replay of its log would make it differ again.
   await odd.kill9();
+  fs.mkdirSync(path.join(odd.dir, 'diverged.new'));
   odd.start();
   await odd.waitReady();
   expect(await odd.ask('GET', 'lost')).toBe('kept');
   expect(odd.running.output).not.toContain('has dropped out');
+  expect(odd.running.output).toMatch(/are not saved.*the last process ended/);
   for (const node of cluster.nodes) await shows(node, 'raft_members_diverged', odd.name);
   expect(await (await page(odd, '/metrics')).text()).toMatch(/^holdfast_diverged\S* 1$/m);
   expect(await odd.ask('HOLDFAST', 'DIVERGENCE', 'CLEAR')).toBe('OK');
@@ -193,6 +195,7 @@ test('two of three that differ both wait, until the third member decides', async
   await cluster.waitReady();
   expect((await cluster.agree()).dump.get('0/lost')).toBe('-1 kept');
   expect(await field(sound, 'raft_diverged_at')).toBe('0');
+  await shows(sound, 'raft_members_outvoted', odd.name);
 });
 
 test('beside a witness the leader goes on, publishes no snapshot, and an operator lets the other rejoin', async () => {

@@ -1,5 +1,5 @@
 // The leader's verdict on the members' digests, and what a verdict means for the member that applies it.
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { ENTRY_HEADER_BYTES } from '../../src/base/entry.ts';
 import { MACHINE_VERSION } from '../../src/base/machine-version.ts';
 import { divergenceAfter, verdictOf } from '../../src/engine/machine/checkpoints.ts';
@@ -158,13 +158,16 @@ describe('a leader', () => {
     meet(MACHINE_VERSION);
     node.clock.pass(500);
     expect(proposed(node)).toMatchObject([{ basis: 'disputed', previous: 0 }]);
+    const warn = vi.spyOn(node.server.log, 'warn');
+    onTestFinished(() => warn.mockRestore());
     meet(0);
     node.commitAll();
     askForCheckpoint(node);
     node.clock.pass(DISSENT_PATIENCE_MS - 1000);
-    expect(proposed(node)).toEqual([]);
+    expect([proposed(node), warn.mock.calls]).toEqual([[], []]);
     node.clock.pass(2000);
     expect(proposed(node)).toMatchObject([{ basis: 'unopposed' }]);
+    expect(warn.mock.calls).toEqual([[{ member: 'n2' }, expect.stringContaining('confirmed without it')]]);
   });
 
   test('confirms its own digest at once beside an older release', () => {
@@ -189,5 +192,38 @@ describe('a leader', () => {
     node.deliver({ type: 'unloaded' });
     node.clock.pass(200);
     expect(node.restores).toMatchObject([{ index: node.machine.appliedIndex }]);
+  });
+
+  test('that is outvoted after a tie names the last checkpoint before the tie', () => {
+    const node = leaderAfterCheckpoint((member, [, ...own]) => [member, ...own]);
+    const next = (reportOf: ManualNode['reportOf']): number => {
+      const index = node.machine.lastCheckpointIndex;
+      node.reportOf = reportOf;
+      askForCheckpoint(node);
+      node.clock.pass(DIGEST_PATIENCE_MS + 1500);
+      node.commitAll();
+      return index;
+    };
+    const agreedIndex = next((member, [, ...own]) => [member, ...own]);
+    next((member, [, index]) => (member === 2 ? [member, index, 1, 2, 'doubted'] : ''));
+    const index = next((member, [, at]) => [member, at, 1, 2, 'serves']);
+    expect(node.server.divergence.note).toMatchObject({ agreedIndex, index, isOutvoted: true });
+  });
+
+  test("that has got the others' data counts as loading until it has applied what was committed meanwhile", () => {
+    const node = leaderAfterCheckpoint((member, [, index]) => [member, index, 1, 2, 'serves']);
+    node.clock.pass(500);
+    node.commitAll();
+    node.clock.pass(200);
+    node.deliver({ type: 'unloaded' });
+    node.clock.pass(200);
+    const sound = leaderAfterCheckpoint((member, [, ...own]) => [member, ...own]);
+    sound.clock.pass(500);
+    sound.commitAll();
+    const index = sound.machine.appliedIndex;
+    node.restores[0].done(sound.machine);
+    node.cell.commit = index + 1;
+    node.install(index);
+    expect([node.engine.isOut, node.engine.loading]).toEqual([false, true]);
   });
 });

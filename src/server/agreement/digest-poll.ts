@@ -3,7 +3,7 @@
 // report is missing, or its member is out. Releases before 0.13 give empty answers.
 //
 // A report is a JSON list: [member, checkpoint's index, digest's low half, high half, data status, has an uncleared
-// note].
+// note, that note says that it was outvoted].
 import { isCount } from '../../base/checks.ts';
 import type { MemberVersion } from '../../base/interfaces/link.ts';
 import { AGREEMENT_MACHINE_VERSION } from '../../base/machine-version.ts';
@@ -12,7 +12,7 @@ import type { ServerHost } from '../host.ts';
 import type { Healing } from './healing.ts';
 import { type Ballot, type Participant, DATA_STATUSES, type Tally, tally } from './tally.ts';
 
-type Host = Pick<ServerHost, 'engine' | 'monotonicMs' | 'options' | 'questions'>;
+type Host = Pick<ServerHost, 'engine' | 'log' | 'monotonicMs' | 'options' | 'questions'>;
 
 const TOPIC = 'digest';
 /**
@@ -29,6 +29,7 @@ interface Report extends Ballot {
   readonly id: number;
   readonly index: number;
   readonly hasNote: boolean;
+  readonly wasOutvoted: boolean;
 }
 
 export class DigestPoll {
@@ -38,7 +39,10 @@ export class DigestPoll {
   readonly #reports = new Map<number, Report>();
   #others: readonly MemberVersion[] = [];
   readonly #connectedAtMs = new Map<number, number>();
-  /** Members that were in doubt at their last report of a current checkpoint, and when each was last connected. */
+  /**
+   * Members that were in doubt at their last report of a current checkpoint, and when each was last connected;
+   * −Infinity once it is no longer awaited.
+   */
   readonly #dissenters = new Map<number, number>();
   /** Own report as it was last sent, and the time of that. */
   #sent = '';
@@ -56,8 +60,11 @@ export class DigestPoll {
   }
 
   /** Other members whose divergence no operator has cleared yet. */
-  get diverged(): readonly MemberVersion[] {
-    return this.#others.filter(({ id }) => this.#reports.get(id)?.hasNote === true);
+  get diverged(): ReadonlyArray<{ readonly name: string; readonly wasOutvoted: boolean }> {
+    return this.#others.flatMap(({ id, name }) => {
+      const report = this.#reports.get(id);
+      return report?.hasNote === true ? { name, wasOutvoted: report.wasOutvoted } : [];
+    });
   }
 
   /** Returns whether this member, or another one that is connected, has dropped out. */
@@ -104,7 +111,21 @@ export class DigestPoll {
         its === index ? dataStatus === 'doubted' || dataStatus === 'contradicted' : this.#dissenters.has(id);
       if (!dissents) this.#dissenters.delete(id);
       else if (this.#connectedAtMs.has(id)) this.#dissenters.set(id, nowMs);
+      else if (its !== index) this.#giveUpIfLate(id, nowMs);
     }
+  }
+
+  /** Warns once when the wait for a dissenter ends. Beside a witness the leader's data then become final. */
+  #giveUpIfLate(member: number, nowMs: number): void {
+    const { engine, log } = this.#server;
+    const goneMs = nowMs - (this.#dissenters.get(member) ?? -Infinity);
+    if (goneMs < DISSENT_PATIENCE_MS || goneMs === Infinity) return;
+    this.#dissenters.set(member, -Infinity);
+    if (!engine.isLeader) return;
+    log.warn(
+      { member: this.#others.find(({ id }) => id === member)?.name },
+      'a member whose data differed has stayed away: snapshots are confirmed without it, and it will load them',
+    );
   }
 
   /** Returns what a checkpoint would carry now; undefined while this leader should log none. Call it after `cron`. */
@@ -148,7 +169,8 @@ export class DigestPoll {
     const { engine, options } = this.#server;
     const { index, digest } = engine.machine.checkpoint;
     const { dataStatus, note } = this.#healing;
-    return JSON.stringify([options.nodeId, index, digest.low, digest.high, dataStatus, note !== undefined]);
+    const noted = [note !== undefined, note?.isOutvoted === true];
+    return JSON.stringify([options.nodeId, index, digest.low, digest.high, dataStatus, ...noted]);
   }
 
   #receive(text: string): void {
@@ -166,8 +188,8 @@ function reportFrom(text: string): Report | undefined {
     if (!(thrown instanceof SyntaxError)) throw thrown;
   }
   if (!Array.isArray(fields)) return undefined;
-  const [id, index, low, high, status, hasNote] = fields as unknown[];
+  const [id, index, low, high, status, hasNote, wasOutvoted] = fields as unknown[];
   const dataStatus = DATA_STATUSES.find((one) => one === status);
   if (!isCount(id) || !isCount(index) || !isCount(low) || !isCount(high) || dataStatus === undefined) return undefined;
-  return { id, index, digest: { low, high }, dataStatus, hasNote: hasNote === true };
+  return { id, index, digest: { low, high }, dataStatus, hasNote: hasNote === true, wasOutvoted: wasOutvoted === true };
 }

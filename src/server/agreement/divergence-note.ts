@@ -5,6 +5,13 @@ import type { Machine } from '../../engine/machine/machine.ts';
 export interface DivergenceNote {
   /** Index of the checkpoint at which the data differed. A replay that differs there or earlier is the same event. */
   readonly index: number;
+  /**
+   * Index of the last confirmed checkpoint that the data matched. After a tie it lies many checkpoints before `index`.
+   * Absent or 0 if it is not known.
+   */
+  readonly agreedIndex?: number;
+  /** True if a majority has outvoted the data at `index`. In a tie the sound member makes a note too. */
+  readonly isOutvoted?: boolean;
   /** Digests at that checkpoint, as text: this member's, and the one in the log. */
   readonly own: string;
   readonly logged: string;

@@ -85,7 +85,7 @@ export class Healing implements DivergenceApi {
     const { divergence } = this.#server.engine.machine;
     const at = `at entry ${(this.#staysOut ? this.#note : (divergence ?? this.#note))?.index}`;
     if (this.#replacement !== undefined)
-      return `this node's data differed ${at}, and it waits for those of the other members; ${IF_NONE_SERVES}`;
+      return `this node's data differed ${at}, and it will load those of the other members by itself; only ${IF_NONE_SERVES}`;
     if (this.#staysOut)
       return `this node's data differed from the majority's ${at}, for the second time within a day: check its machine, then send it ${REJOIN}`;
     if (divergence === undefined) return undefined;
@@ -120,7 +120,9 @@ export class Healing implements DivergenceApi {
     const isOutvoted = kind === 'outvoted';
     const digests = { own: digestText(own), logged: digestText(logged) };
     const staysOut = this.#staysOut || (isOutvoted && this.#replacement === undefined && nowMs - lastMs < DAY_MS);
-    this.#note = { index, ...digests, outvotedMs: isOutvoted ? nowMs : lastMs, staysOut, isCleared: false };
+    const agreedIndex = this.#server.engine.machine.confirmedIndex;
+    const outvotedMs = isOutvoted ? nowMs : lastMs;
+    this.#note = { index, agreedIndex, isOutvoted, ...digests, outvotedMs, staysOut, isCleared: false };
     this.#remindedMs = this.#server.monotonicMs();
     this.#server.log.error({ index, ...digests }, "this node's data differ from the other members': please report it");
     const error = this.#write(this.#note);
@@ -143,7 +145,8 @@ export class Healing implements DivergenceApi {
     const reason = this.whyOut;
     if (reason === this.#loggedReason) return;
     this.#loggedReason = reason;
-    if (reason === undefined) log.info({}, "this node's data agree with the other members' again: it serves");
+    if (reason === undefined)
+      log.info({}, "this node's data agree with the other members' again: it serves once it has caught up");
     else log.error({ reason }, 'this node has dropped out');
     if (engine.isOut === (reason !== undefined)) return;
     if (reason === undefined) this.#gaps.missed('this node had dropped out');

@@ -177,8 +177,12 @@ export interface InfoRaft {
   readonly poison: PoisonState;
   /** Checkpoint at which this node's data have differed, until an operator clears that; else 0. */
   readonly divergedAt: number;
+  /** Last checkpoint before that at which they were confirmed; 0 if that is not known. */
+  readonly divergedAfter: number;
   /** Names of the members with such a note, this one included. */
   readonly diverged: readonly string[];
+  /** Names of those of them that a majority has outvoted. */
+  readonly outvoted: readonly string[];
   readonly isOut: boolean;
   /** Command of the poison record before which this node has stopped, with user and size; '' if none. */
   readonly poisonCommand: string;
@@ -387,6 +391,9 @@ function statsOf(server: ServerHost): InfoStats {
 
 function raftOf({ digests, divergence, engine, group, services }: ServerHost): InfoRaft {
   const raft = group.status();
+  const { note } = divergence;
+  const own = note === undefined ? [] : [{ name: raft.nodeName, wasOutvoted: note.isOutvoted === true }];
+  const diverged = [...own, ...digests.diverged];
   return {
     nodeId: raft.nodeName,
     clusterId: raft.clusterId,
@@ -405,8 +412,10 @@ function raftOf({ digests, divergence, engine, group, services }: ServerHost): I
     changing: raft.changing,
     poison: group.poison,
     poisonCommand: poisonCommand(group.poison, engine.machine.users),
-    divergedAt: divergence.note?.index ?? 0,
-    diverged: [...(divergence.note === undefined ? [] : [raft.nodeName]), ...digests.diverged.map(({ name }) => name)],
+    divergedAt: note?.index ?? 0,
+    divergedAfter: note?.agreedIndex ?? 0,
+    diverged: diverged.map(({ name }) => name),
+    outvoted: diverged.filter(({ wasOutvoted }) => wasOutvoted).map(({ name }) => name),
     isOut: engine.isOut,
     waitingReason: divergence.whyOut ?? group.waitingReason,
     clockAheadMs: engine.logClock.aheadMs,
