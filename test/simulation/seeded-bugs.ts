@@ -328,7 +328,7 @@ export const SEEDED_BUGS: readonly SeededBug[] = [
       timing: { readConsistency: 'lease', electionTicks: 12 },
       chaosMs: 8000,
     },
-    rules: ['lease'],
+    rules: ['cell first'],
     isQuick: true,
   },
   {
