@@ -126,7 +126,9 @@ demandNodeVersion();
 routeLookups();
 // A reader such as `head` may end early. The command then loses its output, but still finishes its work.
 process.stdout.on('error', (error: NodeJS.ErrnoException) => {
-  if (error.code !== 'EPIPE') throw error;
+  if (error.code === 'EPIPE') return;
+  process.stderr.write(`holdfast: the output cannot be written: ${errorText(error)}\n`);
+  process.exit(1);
 });
 run(process.argv.slice(2)).catch((thrown: unknown) => {
   const text =

@@ -272,7 +272,7 @@ test('a forced failover fences the old primary when it returns; the link has TLS
   ]);
   outputs.push(await holdfast('promote', '--force', ...at(west))); // at most 4
   expect(outputs.at(-1)).toMatch(
-    /It has everything that .* acknowledged before 2\d{3}-[^]*is not fenced yet.* --flush --primary-tls\n/,
+    /It has everything that .* acknowledged before 2\d{3}-[^]*is not fenced yet.* HOST:TLS-PORT .* --flush --primary-tls\n/,
   );
   await west.node.ask('SET', 'k', 1);
   east.node.start();

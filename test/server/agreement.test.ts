@@ -6,6 +6,7 @@ import { divergenceAfter, verdictOf } from '../../src/engine/machine/checkpoints
 import { PayloadReader, RecordKind, RecordView } from '../../src/engine/machine/record-codec.ts';
 import { DIGEST_PATIENCE_MS, DISSENT_PATIENCE_MS } from '../../src/server/agreement/digest-poll.ts';
 import { type Ballot, type Participant, tally } from '../../src/server/agreement/tally.ts';
+import { infoSource } from '../../src/server/info/info-source.ts';
 import { ManualNode } from './manual-node.ts';
 
 const digestOf = (letter: string) => ({ low: letter.charCodeAt(0), high: 7 });
@@ -167,7 +168,7 @@ describe('a leader', () => {
     expect([proposed(node), warn.mock.calls]).toEqual([[], []]);
     node.clock.pass(2000);
     expect(proposed(node)).toMatchObject([{ basis: 'unopposed' }]);
-    expect(warn.mock.calls).toEqual([[{ member: 'n2' }, expect.stringContaining('confirmed without it')]]);
+    expect(warn.mock.calls).toEqual([[{ member: 'n2' }, expect.stringContaining('has stayed away')]]);
   });
 
   test('confirms its own digest at once beside an older release', () => {
@@ -194,7 +195,7 @@ describe('a leader', () => {
     expect(node.restores).toMatchObject([{ index: node.machine.appliedIndex }]);
   });
 
-  test('that is outvoted after a tie names the last checkpoint before the tie', () => {
+  test('that is outvoted after a tie names only itself, and the last checkpoint at which a majority agreed', () => {
     const node = leaderAfterCheckpoint((member, [, ...own]) => [member, ...own]);
     const next = (reportOf: ManualNode['reportOf']): number => {
       const index = node.machine.lastCheckpointIndex;
@@ -205,14 +206,21 @@ describe('a leader', () => {
       return index;
     };
     const agreedIndex = next((member, [, ...own]) => [member, ...own]);
+    next(() => '');
     next((member, [, index]) => (member === 2 ? [member, index, 1, 2, 'doubted'] : ''));
-    const index = next((member, [, at]) => [member, at, 1, 2, 'serves']);
-    expect(node.server.divergence.note).toMatchObject({ agreedIndex, index, isOutvoted: true });
+    const index = next((member, [, at]) => [member, at, 1, 2, 'serves', member === 2, false]);
+    expect(infoSource(node.server).raft).toMatchObject({
+      divergedAfter: agreedIndex,
+      divergedAt: index,
+      diverged: ['n1', 'n2'],
+      outvoted: ['n1'],
+    });
   });
 
   test("that has got the others' data counts as loading until it has applied what was committed meanwhile", () => {
     const node = leaderAfterCheckpoint((member, [, index]) => [member, index, 1, 2, 'serves']);
     node.clock.pass(500);
+    node.reportOf = (member, [, ...own]) => [member, ...own];
     node.commitAll();
     node.clock.pass(200);
     node.deliver({ type: 'unloaded' });
@@ -221,9 +229,13 @@ describe('a leader', () => {
     sound.clock.pass(500);
     sound.commitAll();
     const index = sound.machine.appliedIndex;
-    node.restores[0].done(sound.machine);
+    node.restores[0]!.done(sound.machine);
     node.cell.commit = index + 1;
     node.install(index);
     expect([node.engine.isOut, node.engine.loading]).toEqual([false, true]);
+    askForCheckpoint(node);
+    node.clock.pass(DIGEST_PATIENCE_MS + 1500);
+    node.commitAll();
+    expect(node.engine.loading).toBe(false);
   });
 });

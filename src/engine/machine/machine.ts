@@ -135,6 +135,8 @@ export class Machine implements MachineHost {
   lastCheckpointIndex = 0;
   /** Newest checkpoint whose digest here equals the one in the log; 0: none. Apply does not depend on it. */
   confirmedIndex = 0;
+  /** Newest of those checkpoints whose digest a majority shared: a leader may also confirm its own. */
+  agreedIndex = 0;
   /** Reason not to trust these data, from the checkpoints so far. Apply does not depend on it. */
   divergence: Divergence | undefined;
   #checkpointDigest: Digest = { low: 0, high: 0 };
@@ -718,6 +720,7 @@ export class Machine implements MachineHost {
       if (confirms(verdict)) {
         if (isSameDigest(own, verdict.digest)) this.confirmedIndex = verdict.index;
         else this.#report.diverged(verdict.index, digestText(own), digestText(verdict.digest));
+        if (verdict.basis === 'majority' && this.confirmedIndex === verdict.index) this.agreedIndex = verdict.index;
       }
     }
     dropIdleParts(this.keyspace, this.timeMs);

@@ -117,14 +117,12 @@ export class DigestPoll {
 
   /** Warns once when the wait for a dissenter ends. Beside a witness the leader's data then become final. */
   #giveUpIfLate(member: number, nowMs: number): void {
-    const { engine, log } = this.#server;
     const goneMs = nowMs - (this.#dissenters.get(member) ?? -Infinity);
     if (goneMs < DISSENT_PATIENCE_MS || goneMs === Infinity) return;
     this.#dissenters.set(member, -Infinity);
-    if (!engine.isLeader) return;
-    log.warn(
+    this.#server.log.warn(
       { member: this.#others.find(({ id }) => id === member)?.name },
-      'a member whose data differed has stayed away: snapshots are confirmed without it, and it will load them',
+      'a member whose data differed has stayed away: it no longer keeps the others from confirming their data',
     );
   }
 

@@ -6,7 +6,7 @@ export interface DivergenceNote {
   /** Index of the checkpoint at which the data differed. A replay that differs there or earlier is the same event. */
   readonly index: number;
   /**
-   * Index of the last confirmed checkpoint that the data matched. After a tie it lies many checkpoints before `index`.
+   * Index of the last checkpoint at which the data matched a majority's. After a tie it lies many checkpoints before `index`.
    * Absent or 0 if it is not known.
    */
   readonly agreedIndex?: number;

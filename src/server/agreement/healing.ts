@@ -120,7 +120,7 @@ export class Healing implements DivergenceApi {
     const isOutvoted = kind === 'outvoted';
     const digests = { own: digestText(own), logged: digestText(logged) };
     const staysOut = this.#staysOut || (isOutvoted && this.#replacement === undefined && nowMs - lastMs < DAY_MS);
-    const agreedIndex = this.#server.engine.machine.confirmedIndex;
+    const { agreedIndex } = this.#server.engine.machine;
     const outvotedMs = isOutvoted ? nowMs : lastMs;
     this.#note = { index, agreedIndex, isOutvoted, ...digests, outvotedMs, staysOut, isCleared: false };
     this.#remindedMs = this.#server.monotonicMs();

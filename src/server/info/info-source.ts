@@ -177,7 +177,7 @@ export interface InfoRaft {
   readonly poison: PoisonState;
   /** Checkpoint at which this node's data have differed, until an operator clears that; else 0. */
   readonly divergedAt: number;
-  /** Last checkpoint before that at which they were confirmed; 0 if that is not known. */
+  /** Last checkpoint before that at which they matched a majority's; 0 if that is not known. */
   readonly divergedAfter: number;
   /** Names of the members with such a note, this one included. */
   readonly diverged: readonly string[];

@@ -52,7 +52,8 @@ export class Gaps {
     const { engine } = this.#server;
     if (engine.takeovers === this.#takeovers) return;
     this.#takeovers = engine.takeovers;
-    // A node that still loads has skipped only entries from before its start.
+    // A node that still loads has skipped only entries from before its start, or has dropped out, and so has no
+    // subscribers.
     if (!engine.loading) this.missed('a snapshot was installed');
   }
 

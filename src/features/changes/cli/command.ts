@@ -65,8 +65,8 @@ async function orderOf(args: string[]): Promise<Order> {
 
 export async function changesCommand(args: readonly string[]): Promise<void> {
   const { nodes, from, follows, options } = await orderOf([...args]);
-  // The reader has ended, as `head` does.
-  process.stdout.on('error', (error: NodeJS.ErrnoException) => process.exit(error.code === 'EPIPE' ? 0 : 1));
+  // The reader has ended, as `head` does. Other errors end the process before this (src/cli/main.ts).
+  process.stdout.on('error', () => process.exit(0));
   let position = from;
   let hasBegun = false;
   /** Returns the error of the node, or undefined once all changes are printed. */

@@ -65,6 +65,10 @@ class AnyMember {
     }
   }
 
+  get isTls(): boolean {
+    return this.#addresses.some(({ tls }) => tls !== undefined);
+  }
+
   /** Sends a subcommand of HOLDFAST until a member takes or refuses it. */
   async ask(args: readonly Arg[]): Promise<RespValue> {
     const untilMs = performance.now() + PATIENCE_MS;
@@ -235,7 +239,10 @@ async function otherSideText(cluster: AnyMember, { kind, of }: Takeover): Promis
     return isSettled(report)
       ? `${name} is a standby of this cluster.`
       : `${name} refuses writes, but has not reached this cluster yet: INFO following there says why.`;
-  const next = `To make it a standby${older === undefined ? '' : ', upgrade it first'}: holdfast standby ${report.addresses[0] ?? 'HOST:PORT'} --to ${name} --flush${of.isTls ? ' --primary-tls' : ''}`;
+  // The report lists the ports of the kind by which this command is connected. A link with TLS should keep it.
+  const isTls = of.isTls || cluster.isTls;
+  const address = isTls === cluster.isTls ? (report.addresses[0] ?? 'HOST:PORT') : 'HOST:TLS-PORT';
+  const next = `To make it a standby${older === undefined ? '' : ', upgrade it first'}: holdfast standby ${address} --to ${name} --flush${isTls ? ' --primary-tls' : ''}`;
   return isSettled(report)
     ? `${name} is fenced, and keeps its data. ${next}`
     : `${name} is not fenced yet: ${report.state.problem ?? 'no answer'}. This cluster keeps trying; until then keep clients away from there. ${next}`;
