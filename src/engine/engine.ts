@@ -132,12 +132,12 @@ export class Engine implements ApplyHost {
   /** Callbacks of the node's own records, which have session 0. */
   readonly #internal = new InternalRecords();
   readonly sink: RecordReplies;
-  #replayTo: number;
+  /** Commit index at the moment when this member last got the other members' data. */
+  #healedAt = 0;
   #stopped = false;
 
   constructor(options: EngineOptions) {
     this.#options = options;
-    this.#replayTo = options.replayTo ?? 0;
     this.#nextProposal = options.origin.boot * 2 ** 20 + 1;
     this.machine = options.machine;
     this.machine.marker = options.marker;
@@ -196,7 +196,8 @@ export class Engine implements ApplyHost {
    * committed before its start, or before it got the other members' data.
    */
   get loading(): boolean {
-    return !this.machine.bootstrapped || this.isOut || this.machine.appliedIndex < this.#replayTo;
+    const replayTo = Math.max(this.#options.replayTo ?? 0, this.#healedAt);
+    return !this.machine.bootstrapped || this.isOut || this.machine.appliedIndex < replayTo;
   }
 
   /** Drops out, or comes back. A member that is out counts as loading, and leads only if no other one can. */
@@ -695,7 +696,7 @@ export class Engine implements ApplyHost {
     if (machine === undefined) return;
     this.machine.adopt(machine);
     this.takeovers++;
-    if (this.isOut) this.#replayTo = this.commitIndex;
+    if (this.isOut) this.#healedAt = this.commitIndex;
     this.#noteShown();
     this.#options.host.compared();
     this.logClock.observe(machine.timeMs);
