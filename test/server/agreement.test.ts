@@ -195,7 +195,7 @@ describe('a leader', () => {
     expect(node.restores).toMatchObject([{ index: node.machine.appliedIndex }]);
   });
 
-  test('that is outvoted after a tie names only itself, and the last checkpoint at which a majority agreed', () => {
+  test('names only itself as outvoted after a tie, and the last checkpoint at which a majority agreed', () => {
     const node = leaderAfterCheckpoint((member, [, ...own]) => [member, ...own]);
     const next = (reportOf: ManualNode['reportOf']): number => {
       const index = node.machine.lastCheckpointIndex;
@@ -217,7 +217,7 @@ describe('a leader', () => {
     });
   });
 
-  test("that has got the others' data counts as loading until it has applied what was committed meanwhile", () => {
+  test("counts as loading with the others' data, until it has applied what was committed meanwhile", () => {
     const node = leaderAfterCheckpoint((member, [, index]) => [member, index, 1, 2, 'serves']);
     node.clock.pass(500);
     node.reportOf = (member, [, ...own]) => [member, ...own];
