@@ -1,8 +1,9 @@
 // Runs `holdfast doctor`: checks what a node with this configuration needs, before the first start or beside a running
-// node.
+// node. Beside `holdfast local` it checks all nodes of that cluster.
 import { OperationalError } from '../base/errors.ts';
 import { LogKeys } from '../log/disk/log-keys.ts';
 import { nodeConfigFiles } from '../node/config-files.ts';
+import { environmentConfig } from '../node/environment-config.ts';
 import { loadConfig } from '../node/load-config.ts';
 import { nodeStoreOf } from '../node/store-options.ts';
 import { readTlsIdentity } from '../node/tls-identity.ts';
@@ -15,27 +16,72 @@ import { usesTls } from '../server/config/directives.ts';
 import { findingsOf, type Facts, type Finding } from './doctor-checks.ts';
 import { directoryFacts, keyFacts, syncTimes, systemFacts } from './doctor-machine.ts';
 import { askMembers, askOwnNode, portFacts, storeFacts, type NodeAnswer } from './doctor-network.ts';
+import { nodeIn } from './embedded/nodes.ts';
+import { findLocalCluster, type LocalCluster } from './local-cluster.ts';
+import { demandNoTypos } from './typos.ts';
 
 /** Exit codes. `usage`: no configuration file could make the command line right. */
 export const DoctorExit = { well: 0, problem: 1, usage: 2 } as const;
 
 export async function doctor(args: readonly string[]): Promise<number> {
   const rest = [...args];
-  const isJson = takeFlag(rest, 'json');
+  let isJson: boolean;
+  try {
+    demandNoTypos('doctor', args);
+    isJson = takeFlag(rest, 'json');
+  } catch (thrown) {
+    if (!(thrown instanceof OperationalError)) throw thrown;
+    return wrongUsage(thrown);
+  }
   const file = rest[0]?.startsWith('--') === false ? rest[0] : undefined;
   const directives = file === undefined ? rest : rest.slice(1);
   let loaded: LoadedConfig;
+  let local: LocalCluster | undefined;
   try {
     loaded = loadConfig(nodeConfigFiles, file, directives);
+    // A node that the arguments, the environment or the current folder name comes first.
+    if (rest.length === 0 && environmentConfig() === undefined && nodeIn(loaded.values.dir) === undefined)
+      local = findLocalCluster();
   } catch (thrown) {
     if (!(thrown instanceof OperationalError)) throw thrown;
-    if (directives.length > 0 && isSound(file)) {
-      process.stderr.write(`holdfast: ${thrown.message}\n`);
-      return DoctorExit.usage;
-    }
+    if (directives.length > 0 && isSound(file)) return wrongUsage(thrown);
     return report([{ check: 'configuration', level: 'problem', text: thrown.message }], isJson);
   }
-  return report(findingsOf(await factsOf(loaded)), isJson);
+  return report(local === undefined ? findingsOf(await factsOf(loaded)) : await localFindings(local), isJson);
+}
+
+function wrongUsage({ message }: OperationalError): number {
+  process.stderr.write(`holdfast: ${message}\n`);
+  return DoctorExit.usage;
+}
+
+interface NodeFindings {
+  readonly name: string;
+  readonly findings: readonly Finding[];
+}
+
+async function localFindings({ dir, pid, nodes }: LocalCluster): Promise<Finding[]> {
+  const checked: NodeFindings[] = [];
+  // The nodes share a disk, so their measurements must not overlap.
+  for (const { name, config } of nodes) checked.push({ name, findings: findingsOf(await factsOf(config)) });
+  const text = `holdfast local runs ${nodes.map(({ name }) => name).join(', ')} in ${dir}, as process ${pid}`;
+  return [{ check: 'cluster', level: 'ok', text }, ...mergedFindings(checked)];
+}
+
+/** Groups the findings by their check. Each appears once, after the names of its nodes unless all nodes have it. */
+export function mergedFindings(nodes: readonly NodeFindings[]): Finding[] {
+  const merged = new Map<string, { readonly finding: Finding; readonly names: Set<string> }>();
+  for (const { name, findings } of nodes) {
+    for (const finding of findings) {
+      const key = JSON.stringify([finding.check, finding.level, finding.text]);
+      merged.set(key, { finding, names: (merged.get(key)?.names ?? new Set<string>()).add(name) });
+    }
+  }
+  const all = [...merged.values()].map(({ finding, names }) =>
+    names.size === nodes.length ? finding : { ...finding, text: `${[...names].join(', ')}: ${finding.text}` },
+  );
+  const checks = all.map(({ check }) => check);
+  return all.sort((a, b) => checks.indexOf(a.check) - checks.indexOf(b.check));
 }
 
 function isSound(file: string | undefined): boolean {

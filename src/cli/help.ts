@@ -1,4 +1,7 @@
-// Help texts: the overview of all commands, and the details for `holdfast COMMAND --help`.
+// Help texts: the overview of all commands, and the details for `holdfast COMMAND --help`. A command's text must
+// name all its subcommands and options, since typos.ts takes its suggestions from there.
+import { OperationalError } from '../base/errors.ts';
+import { nearestName } from '../base/nearest-name.ts';
 import { featureCommandNamed, featureCommands } from '../features/all-cli.ts';
 import { VERSION } from '../node/version.ts';
 import { type Help, TARGET } from './command.ts';
@@ -95,6 +98,9 @@ ${FILE}`,
     text: `Checks the configuration, the data directory and its disk, the clock, memory and limits, ports, the other members, the
 object store and certificates. Run it as the user that the node runs as, before the first start or next to the running
 node. It writes a little test data to the disk and the object store, removes it, and changes nothing else.
+
+Without FILE and directives, in the folder where \`npm start\` or \`holdfast local\` is running with its data in ./data, it
+checks every node of that cluster.
 
 Each line begins with ok, note (worth knowing) or problem. Exits with 1 if there is a problem, with 2 if the command line is wrong.
 
@@ -369,7 +375,7 @@ guarantee was violated. Writes report.html and run.sqlite; for the second, Node.
 } as const satisfies Record<string, Help>;
 
 /** All commands that have help, in the order of the overview. */
-const COMMANDS: ReadonlyMap<string, Help> = new Map(
+export const COMMANDS: ReadonlyMap<string, Help> = new Map(
   Object.entries(CORE_COMMANDS).flatMap((core): Array<[string, Help]> => [
     core,
     ...featureCommands.flatMap(({ name, help }): Array<[string, Help]> =>
@@ -383,10 +389,21 @@ export function overview(): string {
   return (
     `holdfast ${VERSION}: a primary database that speaks Redis\n` +
     '\nusage: holdfast COMMAND [options]\n' +
-    `\n${lines.join('\n')}\n\nholdfast COMMAND --help describes a command. To try it out: holdfast local, then ` +
-    'redis-cli.\n'
+    `\n${lines.join('\n')}\n\nholdfast COMMAND --help describes a command. --name=value is the same as --name value.\n` +
+    'To try it out: holdfast local, then redis-cli.\n'
   );
 }
+
+export function unknownCommand(given: string): OperationalError {
+  const meant = nearestName(
+    given,
+    [...COMMANDS.keys(), 'help', '--help', '--version'].filter((name) => name !== given),
+  );
+  const advice = meant === undefined ? `\n\n${overview()}` : `; did you mean ${meant}?`;
+  return new OperationalError('CONFIG', `command line: unknown command '${given}'${advice}`);
+}
+
+export const helpNamed = (given: string): Help | undefined => COMMANDS.get(featureCommandNamed(given)?.name ?? given);
 
 export function helpOf(given: string): string | undefined {
   const name = featureCommandNamed(given)?.name ?? given;

@@ -14,6 +14,7 @@ import { optionName, takeFlag, takeOption } from '../platform/options.ts';
 import { busyPorts, freePorts, HTTP_PORT_OFFSET, PEER_PORT_OFFSET, takenOf } from './embedded/free-ports.ts';
 import { localTlsIn, makeLocalTls, type LocalTls } from './embedded/local-tls.ts';
 import { witnessesMax, planNodes, startNode, STOPPED, type NodePlan, type RunningNode } from './embedded/nodes.ts';
+import { LOCAL_DIR_DEFAULT, recordLocalCluster } from './local-cluster.ts';
 
 const READY_MS_MAX = 60_000;
 /** Pause before a restart, to see how the others go on. */
@@ -39,10 +40,10 @@ export async function local(argv: readonly string[]): Promise<void> {
   const shards = wholeNumber(takeOption(args, 'shards'), 0, 'shards', 1, LOCAL_SHARDS_MAX);
   const all = nodes * Math.max(shards, 1);
   const wanted = wholeNumber(takeOption(args, 'port'), 6379, 'port', 0, 65_535 - PEER_PORT_OFFSET - all);
-  const dir = path.resolve(takeOption(args, 'dir') ?? './data');
+  const dir = path.resolve(takeOption(args, 'dir') ?? LOCAL_DIR_DEFAULT);
   const port = wanted === 0 ? await freePorts(all) : wanted;
   const tls = takeFlag(args, 'tls') ? localTlsIn(dir) : undefined;
-  const tlsPort = args.includes('--tls-port') ? Number(args[args.indexOf('--tls-port') + 1]) : port;
+  const tlsPort = Number(takeOption([...args], 'tls-port') ?? port);
   const directives = [
     '--http-port',
     String(port + HTTP_PORT_OFFSET),
@@ -76,6 +77,8 @@ export async function local(argv: readonly string[]): Promise<void> {
   const late = await lateNodes(started);
   if (shards > 0 && late.length === 0) await untilShardsMeet(plans);
   if (running.isStopping) return;
+  // A second start in the same directory has ended by now, so it never replaces the record of the first.
+  keepRecord(dir, plans);
   if (late.length > 0) {
     process.stderr.write(`holdfast: not ready: ${late.join('; ')}; see the log above\n`);
     return;
@@ -93,6 +96,15 @@ export async function local(argv: readonly string[]): Promise<void> {
           `Metrics for Prometheus are at http://127.0.0.1:${httpPorts[0]}/metrics${httpPorts.length === 1 ? '' : ` and ports ${httpPorts.slice(1).join(', ')}`}.\n`) +
       `Data are in ${dir}. Ctrl-C stops ${all === 1 ? 'it' : 'all'} cleanly.\n\n`,
   );
+}
+
+/** Records the cluster until this process ends. The nodes serve without the record too. */
+function keepRecord(dir: string, plans: readonly NodePlan[]): void {
+  try {
+    process.once('exit', recordLocalCluster(dir, process.pid, plans));
+  } catch (thrown) {
+    process.stderr.write(`holdfast: doctor will not find this cluster: ${errorText(thrown)}\n`);
+  }
 }
 
 function nodesText(plans: readonly NodePlan[], shards: number): string {

@@ -6,16 +6,13 @@ import { featureCommandNamed } from '../features/all-cli.ts';
 import { VERSION } from '../node/version.ts';
 import { routeLookups } from '../platform/names/lookups.ts';
 import { split, takeOption } from '../platform/options.ts';
-import { helpAsked, helpOf, overview } from './help.ts';
+import { helpAsked, helpOf, overview, unknownCommand } from './help.ts';
 
 function explain(name: string): void {
   const text = name === '' ? overview() : helpOf(name);
-  if (text === undefined) throw noCommand(name);
+  if (text === undefined) throw unknownCommand(name);
   process.stdout.write(text);
 }
-
-const noCommand = (name: string): OperationalError =>
-  new OperationalError('CONFIG', `command line: unknown command '${name}'\n\n${overview()}`);
 
 async function makeDirectory(args: readonly string[]): Promise<void> {
   const { file, directives } = split(args);
@@ -42,6 +39,8 @@ async function run(argv: readonly string[]): Promise<void> {
     return;
   }
   const [command = '', ...args] = argv;
+  // Doctor checks for typos by itself, since it has an exit code of its own for a wrong command line.
+  if (command !== 'doctor') (await import('./typos.ts')).demandNoTypos(command, args);
   switch (command) {
     case 'start':
     case 'serve': {
@@ -115,7 +114,7 @@ async function run(argv: readonly string[]): Promise<void> {
       return;
     default: {
       const ofFeature = featureCommandNamed(command);
-      if (ofFeature === undefined) throw noCommand(command);
+      if (ofFeature === undefined) throw unknownCommand(command);
       await ofFeature.run(args);
     }
   }

@@ -7,7 +7,7 @@ import type { ObjectStore } from '../base/interfaces/object-store.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
 import type { DataDirMember } from '../log/disk/identity-file.ts';
 import { readEncryptionKeys } from '../platform/encryption-keys.ts';
-import { optionName, takeOption } from '../platform/options.ts';
+import { hasOption, optionName, takeOption } from '../platform/options.ts';
 import { hasOwnStore, type LoadedConfig } from '../server/config/config-file.ts';
 import type { ConfigValues } from '../server/config/directives.ts';
 import type { RestoredMember } from '../snapshots/format/restore-files.ts';
@@ -148,7 +148,7 @@ export async function storeBeside(
   const givenKeyFile = takeOption(others, 'key-file');
   const ofEnvironment = others.length === 0 ? environmentConfig()?.values : undefined;
   if (others.length > 0 || (ofEnvironment?.['object-store'] ?? '') !== '')
-    return chooseStore([...args, ...(args.includes('--cluster') ? [] : ['--cluster', clusterId])]);
+    return chooseStore([...args, ...(hasOption(args, 'cluster') ? [] : ['--cluster', clusterId])]);
   const keyFile = givenKeyFile ?? ofEnvironment?.['object-store-key-file'] ?? '';
   const own = path.join(nodeDir, 'objects');
   return { store: fs.existsSync(own) ? await openStore(own, keyFile, { isOwn: true }) : undefined, keyFile };

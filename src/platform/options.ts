@@ -1,6 +1,7 @@
 // Takes options that are not directives from the command line.
 import { OperationalError } from '../base/errors.ts';
 import type { Moment } from '../base/moment.ts';
+import { optionArgOf } from '../base/option-arg.ts';
 
 /** FILE is the first argument if it is no directive. */
 export function split(args: readonly string[]): { file: string | undefined; directives: string[] } {
@@ -9,10 +10,20 @@ export function split(args: readonly string[]): { file: string | undefined; dire
   return { file: first, directives: rest };
 }
 
-/** Takes `--name value` out of the arguments; the directives stay. */
+const placeOf = (args: readonly string[], name: string): number =>
+  args.findIndex((arg) => optionArgOf(arg)?.name === name);
+
+export const hasOption = (args: readonly string[], name: string): boolean => placeOf(args, name) >= 0;
+
+/** Takes `--name value` or `--name=value` out of the arguments; the directives stay. */
 export function takeOption(args: string[], name: string): string | undefined {
-  const at = args.indexOf(`--${name}`);
+  const at = placeOf(args, name);
   if (at < 0) return undefined;
+  const attached = optionArgOf(args[at]!)?.value;
+  if (attached !== undefined) {
+    args.splice(at, 1);
+    return attached;
+  }
   const value = args[at + 1];
   if (value === undefined || value.startsWith('--')) {
     throw new OperationalError('CONFIG', `command line: --${name} needs a value`);
@@ -23,8 +34,8 @@ export function takeOption(args: string[], name: string): string | undefined {
 
 /** Returns the name by which the arguments give an option that earlier releases called `formerName`. */
 export function optionName(args: readonly string[], name: string, formerName: string): string {
-  if (!args.includes(`--${formerName}`)) return name;
-  if (args.includes(`--${name}`))
+  if (!hasOption(args, formerName)) return name;
+  if (hasOption(args, name))
     throw new OperationalError(
       'CONFIG',
       `command line: --${formerName} is the former name of --${name}; give only one`,
@@ -42,8 +53,9 @@ export function takeWaitMs(args: string[], defaultSeconds: number): number {
 
 /** Takes `--name`, without a value, out of the arguments. */
 export function takeFlag(args: string[], name: string): boolean {
-  const at = args.indexOf(`--${name}`);
+  const at = placeOf(args, name);
   if (at < 0) return false;
+  if (args[at] !== `--${name}`) throw new OperationalError('CONFIG', `command line: --${name} takes no value`);
   args.splice(at, 1);
   return true;
 }

@@ -686,4 +686,8 @@ test("a mistake in the file is a problem in serve's words, one on the command li
   const usage = await run(undefined, '--port', 'seven');
   expect(usage.code).toBe(2);
   expect(usage.output).toMatch(/^holdfast: .*error[\s\S]*command line: port: /);
+  expect(await run(undefined, '--jsno')).toEqual({
+    code: 2,
+    output: 'holdfast: command line: unknown option --jsno; did you mean --json?\n',
+  });
 });

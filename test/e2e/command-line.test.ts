@@ -80,8 +80,9 @@ test('a mistake on the command line names the directive', async () => {
   );
   expect(await fails('init', '--peers', 'n2=127.0.0.1:1,n3=127.0.0.1:2', '--dir', scratch())).toMatch(/n1.*n2, n3/);
   expect(await fails('serve', '--peer-bind', '0.0.0.0')).toMatch(/cluster-secret/);
-  expect(await fails('local', '--nodes', '12')).toMatch(/--nodes must be a whole number from 1 to 7, not '12'/);
-  expect(await fails('srve')).toMatch(/unknown command 'srve'/);
+  expect(await fails('local', '--nodes=12')).toMatch(/--nodes must be a whole number from 1 to 7, not '12'/);
+  expect(await fails('srve')).toMatch(/unknown command 'srve'; did you mean serve\?/);
+  expect(await fails('local', '--node=3')).toMatch(/unknown option --node; did you mean --nodes\?/);
   expect(await fails('serve', path.join(scratch(), 'missing.conf'))).toMatch(/missing\.conf/);
 });
 

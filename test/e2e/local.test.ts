@@ -7,6 +7,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { removeWhole } from '../../src/platform/remove-whole.ts';
 import { has, needs } from '../lib/needs.ts';
 import { tempDir } from './lib/cluster.ts';
+import { doctorSaysIn } from './lib/doctor.ts';
 import { HoldfastProcess, runHoldfast } from './lib/node-process.ts';
 import { freePorts } from './lib/ports.ts';
 import { RespClient } from './lib/resp.ts';
@@ -98,6 +99,24 @@ test('port 0 takes free ones; kill -9 takes nodes and snapshotter along; the dat
   again.close();
   second.kill('SIGTERM');
   expect(await second.exited).toEqual({ code: 0, signal: null });
+});
+
+test('doctor without arguments checks the cluster that runs in its folder', async () => {
+  const cwd = scratch();
+  const local = new HoldfastProcess(['local', '--nodes=2', '--port=0', '--requirepass=--a=b'], { cwd });
+  onTestFinished(() => local.kill('SIGKILL'));
+  await local.says(/ready\. 2 nodes/);
+  await doctorSaysIn(
+    cwd,
+    [],
+    /^ok +cluster +holdfast local runs n1, n2 in /m,
+    /^ok +ports +n1: this node is running as process /m,
+    /^ok +ports +n2: this node is running as process /m,
+    /^ok +members +n2: n1 answered/m,
+  );
+  local.kill('SIGTERM');
+  await local.exited;
+  expect(fs.existsSync(path.join(cwd, 'data/local.json'))).toBe(false);
 });
 
 test('serve on port 0 says which one it took, and tells systemd once it serves', async () => {

@@ -2,7 +2,7 @@
 import { OperationalError } from '../../base/errors.ts';
 import type { Moment } from '../../base/moment.ts';
 import type { RespAddress } from '../../client/resp-client.ts';
-import { takeFlag, takeOption, takeWaitMs } from '../../platform/options.ts';
+import { hasOption, takeFlag, takeOption, takeWaitMs } from '../../platform/options.ts';
 import { environmentConfig } from '../../node/environment-config.ts';
 import { parseMoment } from '../moment.ts';
 import { takeIgnoreCheckpoints } from '../second-copy.ts';
@@ -80,13 +80,13 @@ async function takePlaces(args: string[], verb: string): Promise<Pick<KeyOrder, 
     return value === undefined ? [] : [`--${name}`, value];
   });
   const isValue = (i: number): boolean =>
-    args[i - 1]?.startsWith('--') === true && !TARGET_FLAGS.includes(args[i - 1]!);
+    args[i - 1]?.startsWith('--') === true && !args[i - 1]!.includes('=') && !TARGET_FLAGS.includes(args[i - 1]!);
   const alone = args.findIndex((arg, i) => !arg.startsWith('--') && !isValue(i));
   const file = takeOption([...args], 'config') ?? args[alone];
-  if (file !== undefined && !args.includes('--config')) args.splice(alone, 0, '--config');
+  if (file !== undefined && !hasOption(args, 'config')) args.splice(alone, 0, '--config');
   const node = await takeTarget(args);
   if (args[0] !== undefined) throw wrong(`key ${verb} does not accept '${args[0]}' here; see holdfast key --help`);
-  if (store.includes('--store') || store.includes('--from')) return { node, store };
+  if (hasOption(store, 'store') || hasOption(store, 'from')) return { node, store };
   if (file !== undefined) return { node, store: [file, ...store] };
   if (environmentConfig() === undefined) throw wrong(`key ${verb} needs --store URL, or a node's configuration file`);
   return { node, store };

@@ -10,6 +10,8 @@
 // command line starts anew.
 import { unreachable } from '../../base/assert.ts';
 import { OperationalError, errorText } from '../../base/errors.ts';
+import { editDistance, nearestName } from '../../base/nearest-name.ts';
+import { optionArgOf } from '../../base/option-arg.ts';
 import { globMatchText } from '../../commands/common/glob.ts';
 import { byteAsText, bytesOf, fileText, joined, LINE_END, strayByte } from './config-text.ts';
 import {
@@ -157,40 +159,13 @@ export function quoteArg(arg: string): string {
   return `"${escaped}"`;
 }
 
-/** Counts the letters to insert, remove, replace or swap with the next to turn one name into the other. */
-export function editDistance(a: string, b: string): number {
-  let beforeLast: number[] = [];
-  let last = Array.from({ length: b.length + 1 }, (_, j) => j);
-  for (let i = 1; i <= a.length; i++) {
-    const row = [i];
-    for (let j = 1; j <= b.length; j++) {
-      const same = a[i - 1] === b[j - 1];
-      let cost = Math.min(last[j]! + 1, row[j - 1]! + 1, last[j - 1]! + (same ? 0 : 1));
-      if (i > 1 && j > 1 && a[i - 1] === b[j - 2] && a[i - 2] === b[j - 1])
-        cost = Math.min(cost, beforeLast[j - 2]! + 1);
-      row.push(cost);
-    }
-    beforeLast = last;
-    last = row;
-  }
-  return last[b.length]!;
-}
-
 /** Guesses which directive a misspelled name means. */
 export function nearestDirective(name: string): string | undefined {
-  const lower = name.toLowerCase();
-  let best: string | undefined;
-  let bestDistance = Math.max(2, Math.floor(lower.length / 4)) + 1;
-  for (const [known, canonical] of directiveNamesAndAliases()) {
-    // Names differ at least by their lengths, so long garbage is never compared.
-    if (directive(canonical).hidden || Math.abs(known.length - lower.length) >= bestDistance) continue;
-    const distance = editDistance(lower, known);
-    if (distance < bestDistance) {
-      best = known;
-      bestDistance = distance;
-    }
-  }
-  return best;
+  const shown = [...directiveNamesAndAliases()].filter(([, canonical]) => !directive(canonical).hidden);
+  return nearestName(
+    name,
+    shown.map(([known]) => known),
+  );
 }
 
 class Loader {
@@ -380,11 +355,12 @@ function withGuess(variable: string): string {
   return guess === undefined ? variable : `${variable} (did you mean ${variableOf(guess)}?)`;
 }
 
-/** Splits `--name value … --name value …` into a list of arguments for each directive. */
+/** Splits `--name value … --name=value …` into a list of arguments for each directive. */
 function commandLineDirectives(args: readonly string[], mistakes: string[]): string[][] {
   const directives: string[][] = [];
   for (const arg of args) {
-    if (arg.startsWith('--') && arg.length > 2) directives.push([arg.slice(2)]);
+    const option = optionArgOf(arg);
+    if (option !== undefined) directives.push(option.value === undefined ? [option.name] : [option.name, option.value]);
     else if (directives.length > 0) directives[directives.length - 1]!.push(arg);
     else mistakes.push(`command line: ${arg}: expected --directive before it`);
   }

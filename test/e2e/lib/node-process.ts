@@ -83,8 +83,9 @@ export async function runHoldfast(
   args: readonly string[],
   timeoutMs = PATIENCE_MS,
   main?: string,
+  cwd = process.cwd(),
 ): Promise<{ exit: Exit; output: string }> {
-  const run = new HoldfastProcess(args, { main });
+  const run = new HoldfastProcess(args, { main, cwd });
   try {
     const exit = await within(() => `holdfast ${args.join(' ')} to end; so far:\n${run.output}`, timeoutMs, run.exited);
     return { exit, output: run.output };

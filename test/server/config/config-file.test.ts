@@ -1,14 +1,9 @@
 import { describe, expect, test } from 'vitest';
+import { editDistance } from '../../../src/base/nearest-name.ts';
 import { OperationalError } from '../../../src/base/errors.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { loadConfig } from '../../../src/node/load-config.ts';
-import {
-  editDistance,
-  nearestDirective,
-  quoteArg,
-  splitArgs,
-  type LoadedConfig,
-} from '../../../src/server/config/config-file.ts';
+import { nearestDirective, quoteArg, splitArgs, type LoadedConfig } from '../../../src/server/config/config-file.ts';
 import { Config } from '../../../src/server/config/config.ts';
 import { freshSeed } from '../../lib/seeds.ts';
 import { MemoryFiles } from '../memory-files.ts';

@@ -9,7 +9,7 @@ import { fieldsOf } from '../../../cli/members-command.ts';
 import { restore } from '../../../cli/restore.ts';
 import { RespClient, type RespAddress, textOf } from '../../../client/resp-client.ts';
 import { replaceSynced } from '../../../platform/fsync.ts';
-import { takeOption } from '../../../platform/options.ts';
+import { hasOption, takeOption } from '../../../platform/options.ts';
 import { print } from '../../../platform/terminal.ts';
 import { SHARD_NAME } from '../machine/record.ts';
 import type { ShardReport } from '../server/report.ts';
@@ -187,7 +187,7 @@ export async function restoreShards(args: readonly string[]): Promise<void> {
   for (const { name, clusterId, index, isSingle } of points) {
     print(`shard ${name}:`);
     const moment = ['--cluster', clusterId, '--at', String(index)];
-    if (isSingle === true && !rest.includes('--nodes')) moment.push('--nodes', '1');
+    if (isSingle === true && !hasOption(rest, 'nodes')) moment.push('--nodes', '1');
     await restore(
       [...rest, ...moment, '--dir', path.join(dir, name)],
       all.map((point) => point.name),
