@@ -6,6 +6,7 @@ import * as fs from 'node:fs';
 import type { ApplyHistory } from '../base/interfaces/apply-marks.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
 import { currentPlace, nameCurrent, type SharedMarks } from '../log/disk/apply-marks.ts';
+import { flushLog } from '../platform/log-output.ts';
 
 const POLL_MS = 500;
 const NS_PER_SECOND = 1e9;
@@ -42,6 +43,7 @@ export function watchApply(marks: SharedMarks, history: ApplyHistory, secondsMax
       'a record takes longer than record-seconds-max: this node exits, and asks the other members about the ' +
         'record when it restarts',
     );
+    flushLog();
     process.kill(process.pid, 'SIGKILL');
   }, POLL_MS);
 }

@@ -26,6 +26,7 @@ import { LogKeys } from '../log/disk/log-keys.ts';
 import { PeerChunks } from '../log/peers/peer-chunks.ts';
 import { groupMemoryReader } from '../platform/control-group.ts';
 import { discard } from '../platform/discard.ts';
+import { droppedLogLines } from '../platform/log-output.ts';
 import { PinoLogger } from '../platform/logger.ts';
 import { machineBytes } from '../platform/machine-bytes.ts';
 import { addressesOf } from '../platform/names/lookups.ts';
@@ -586,6 +587,7 @@ function processFacts(): ProcessFacts {
     userCpuSeconds: cpu.user / 1e6,
     systemCpuSeconds: cpu.system / 1e6,
     busySeconds: performance.eventLoopUtilization().active / 1000,
+    droppedLogLines: droppedLogLines(),
     pid: process.pid,
     os: `${os.type()} ${os.release()} ${os.machine()}`,
     executable: process.execPath,

@@ -5,6 +5,7 @@
 // - Subcommands and messages stay as they are: after an upgrade in place, a running older node starts this build.
 import { type ChildProcess, spawn } from 'node:child_process';
 import { OperationalError } from '../base/errors.ts';
+import { unblockStdio } from '../platform/log-output.ts';
 import type { OpenReplayer, Replayer, ReplayFailure } from '../server/replayer.ts';
 import { MAIN } from './parent.ts';
 
@@ -48,6 +49,7 @@ export class ReplayProcess<Request, Answer, Progress = never> {
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
       serialization: 'advanced',
     }));
+    unblockStdio();
     let error: string | undefined;
     child.on('error', ({ message }) => {
       error ??= message;

@@ -13,6 +13,7 @@ import { DataFiles } from '../log/disk/data-files.ts';
 import { readIdentity } from '../log/disk/identity-file.ts';
 import { LogKeys } from '../log/disk/log-keys.ts';
 import { syncPath, writeSynced } from '../platform/fsync.ts';
+import { flushLog } from '../platform/log-output.ts';
 import { type LoggerOptions, PinoLogger } from '../platform/logger.ts';
 import { routeLookups } from '../platform/names/lookups.ts';
 import { timeText } from '../platform/terminal.ts';
@@ -110,4 +111,6 @@ async function restore(order: RestoreOrder): Promise<BackupPoint> {
 routeLookups();
 void restore(workerData as RestoreOrder)
   .catch(errorText)
+  // The parent terminates this thread, and its queued log lines, when it has the outcome.
+  .finally(flushLog)
   .then((outcome) => must(parentPort).postMessage(outcome));

@@ -1,5 +1,7 @@
-// Starts the worker threads of a node. All start here, so that all share the process's queue of look-ups.
+// Starts the worker threads of a node. All start here, so that all share the process's queue of look-ups and
+// its counters of log lines.
 import { Worker, type WorkerOptions } from 'node:worker_threads';
+import { logThreadData } from '../platform/log-output.ts';
 import { lookupThreadData } from '../platform/names/lookups.ts';
 
 /** Finds the module of a thread. The build joins modules into files in the folders `cli` and `node`. */
@@ -14,7 +16,7 @@ export function startThread(
   const lookups = lookupThreadData();
   return new Worker(threadEntry(name), {
     ...options,
-    workerData: { ...data, ...lookups },
+    workerData: { ...data, ...lookups, ...logThreadData() },
     transferList: [...transferList, lookups.lookupPort],
   });
 }

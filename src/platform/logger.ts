@@ -1,5 +1,5 @@
-// Logger of a real node: pino, written synchronously, so that the reason for a process's end is never lost. Each thread
-// has its own; a line is one write to a descriptor opened for appending, so lines do not mix.
+// Logger of a real node: pino, with an output that never blocks (log-output.ts). Each thread has its own; a line is one
+// write to a descriptor opened for appending, so lines do not mix.
 //
 // text:  2026-11-20T15:00:00.000Z n1 WARN consensus: message key=value key="two words"
 // json:  {"level":"warn","time":"2026-11-20T15:00:00.000Z","node":"n1","thread":"consensus","key":"value","msg":"message"}
@@ -8,6 +8,7 @@
 import { pino } from 'pino';
 import { OperationalError, errorText } from '../base/errors.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
+import { LogOutput, logOutputOf } from './log-output.ts';
 
 /** Redis's names for `loglevel`. We have fewer levels, so verbose equals notice. */
 export const LOG_LEVELS = {
@@ -36,6 +37,7 @@ export interface LineSink {
 
 export class PinoLogger implements Logger {
   readonly #pino: pino.Logger;
+  readonly #output: LogOutput | undefined;
 
   constructor(options: LoggerOptions, sink: LineSink = openSink(options.logfile)) {
     const text = options.format === 'text';
@@ -50,6 +52,9 @@ export class PinoLogger implements Logger {
       },
       text ? new TextLines(options.node, options.thread, sink) : sink,
     );
+    if (!(sink instanceof LogOutput)) return;
+    this.#output = sink;
+    sink.onDropped = (lines) => this.warn({ lines }, 'log lines were dropped: the log output did not take them');
   }
 
   setLevel(level: LogLevel): void {
@@ -69,16 +74,14 @@ export class PinoLogger implements Logger {
   }
 
   error(fields: object, message: string): void {
-    this.#pino.error(fields, message);
+    if (this.#output === undefined) this.#pino.error(fields, message);
+    else this.#output.withReserve(() => this.#pino.error(fields, message));
   }
 }
 
 function openSink(logfile: string): LineSink {
   try {
-    const destination = pino.destination({ dest: logfile === '' ? 1 : logfile, append: true, sync: true });
-    // A log that can't be written (disk full, reader gone) loses lines, but must not end the database.
-    destination.on('error', () => {});
-    return destination;
+    return logOutputOf(logfile);
   } catch (cause) {
     throw new OperationalError('CONFIG', `logfile ${logfile} cannot be written: ${errorText(cause)}`, { cause });
   }

@@ -208,6 +208,7 @@ export class OneNode {
       userCpuSeconds: 0,
       systemCpuSeconds: 0,
       busySeconds: 0,
+      droppedLogLines: 0,
       pid: 1,
       os: 'test',
       executable: 'test',

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { OperationalError } from '../../src/base/errors.ts';
+import { flushLog } from '../../src/platform/log-output.ts';
 import { LogLimiter, PinoLogger, type LogLevel, type LoggerOptions } from '../../src/platform/logger.ts';
 
 function capture(overrides: Partial<LoggerOptions> = {}): { logger: PinoLogger; lines: string[] } {
@@ -80,7 +81,7 @@ describe('the logger', () => {
     }
   });
 
-  test('appends to its file at once, beside another thread’s logger', () => {
+  test('appends to its file in order, beside another logger', () => {
     const directory = mkdtempSync(join(tmpdir(), 'holdfast-log-'));
     try {
       const options: LoggerOptions = {
@@ -95,6 +96,7 @@ describe('the logger', () => {
       one.info({}, 'first');
       two.info({}, 'second');
       one.info({}, 'third');
+      flushLog();
       const lines = readFileSync(options.logfile, 'utf8').trimEnd().split('\n');
       expect(lines.map((line) => line.split(' ').slice(3).join(' '))).toEqual([
         'engine: first',

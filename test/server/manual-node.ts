@@ -225,6 +225,7 @@ const facts = {
   userCpuSeconds: 0,
   systemCpuSeconds: 0,
   busySeconds: 0,
+  droppedLogLines: 0,
   pid: 1,
   os: 'test',
   executable: 'test',

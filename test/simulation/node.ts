@@ -378,6 +378,7 @@ export class Life {
         userCpuSeconds: 0,
         systemCpuSeconds: 0,
         busySeconds: 0,
+        droppedLogLines: 0,
         pid: 1,
         os: 'simulation',
         executable: 'none',

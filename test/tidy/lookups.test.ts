@@ -21,7 +21,8 @@ test('every entry point of the build routes its look-ups, except the library', (
 });
 
 test('threads start only through startThread, which connects them to the queue of look-ups', () => {
-  expect(filesWith(/\bnew (\w+\.)?Worker\(/)).toEqual(['node/workers.ts']);
+  // The writer of log lines loads only node:fs.
+  expect(filesWith(/\bnew (\w+\.)?Worker\(/)).toEqual(['node/workers.ts', 'platform/log-writer.ts']);
 });
 
 test('only the routing uses node:dns, whose promises and named imports would pass it by', () => {

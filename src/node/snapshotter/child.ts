@@ -3,6 +3,7 @@
 // JSON on it carry logins and TLS directives changed by CONFIG SET: on a command line, everyone could read a password.
 import { spawn, type ChildProcess } from 'node:child_process';
 import type { Logger } from '../../base/interfaces/logger.ts';
+import { unblockStdio } from '../../platform/log-output.ts';
 import { MiB } from '../../base/limits.ts';
 import type { ConfigValues } from '../../server/config/directives.ts';
 import { MAIN } from '../parent.ts';
@@ -50,6 +51,7 @@ export class SnapshotterChild {
       stdio: ['pipe', 'inherit', 'inherit'],
       env: { ...MALLOC, ...process.env, [CHILD_VARIABLE]: String(process.pid) },
     });
+    unblockStdio();
     this.#child = child;
     child.stdin.on('error', () => {});
     this.send();

@@ -3,7 +3,8 @@
 import type { MemberState } from '../../base/interfaces/link.ts';
 import { MACHINE_VERSION } from '../../base/machine-version.ts';
 import type { ConsensusStatus, WitnessEngine } from '../../log/consensus/witness-engine.ts';
-import { writeBuildInfo, writeConsensusMetrics } from '../../server/info/consensus-metrics.ts';
+import { droppedLogLines } from '../../platform/log-output.ts';
+import { writeBuildInfo, writeConsensusMetrics, writeDroppedLogLines } from '../../server/info/consensus-metrics.ts';
 import { MetricsText } from '../../server/info/metrics-text.ts';
 import type { TlsFacts } from '../../server/info/process-facts.ts';
 import { NO_LEADER, whyNoMajority, whyNoVote } from '../../server/info/waiting.ts';
@@ -56,6 +57,7 @@ function serverSection({ runId, uptimeMs }: WitnessState): Field[] {
     ['holdfast_version', VERSION],
     ['node_version', process.version],
     ['member_data', 'no'],
+    ['dropped_log_lines', droppedLogLines()],
   ];
 }
 
@@ -139,6 +141,7 @@ export function metricsText({ name, tls, engine, status }: WitnessState): string
     isLogWritable: engine.logFailure === undefined,
     log: status.log,
   });
+  writeDroppedLogLines(text, droppedLogLines());
   text.one('redis_memory_used_rss_bytes', 'gauge', 'Resident memory of this process', process.memoryUsage.rss());
   return text.toString();
 }

@@ -29,6 +29,10 @@ export function writeBuildInfo(text: MetricsText, labels: Labels, tls: TlsFacts 
   );
 }
 
+export function writeDroppedLogLines(text: MetricsText, lines: number): void {
+  text.one('holdfast_dropped_log_lines_total', 'counter', 'Log lines that the log output did not take', lines);
+}
+
 export function writeConsensusMetrics(text: MetricsText, raft: ConsensusMetrics): void {
   const gauge = (name: string, help: string, value: number | boolean): void =>
     text.one(name, 'gauge', help, Number(value));

@@ -1,7 +1,7 @@
 // Writes the metrics that only Holdfast has: Raft, the log, snapshots, the archive, and where time is spent. Names and
 // units follow Prometheus's conventions.
 import { GiB } from '../../base/limits.ts';
-import { writeBuildInfo, writeConsensusMetrics } from './consensus-metrics.ts';
+import { writeBuildInfo, writeConsensusMetrics, writeDroppedLogLines } from './consensus-metrics.ts';
 import type { InfoSource } from './info-source.ts';
 import type { CommandLatency, MetricsSource } from './metrics-source.ts';
 import { histogramSamples, type MetricsText, type Sample } from './metrics-text.ts';
@@ -55,6 +55,7 @@ export function writeHoldfastMetrics(text: MetricsText, source: MetricsSource): 
     { labels: { thread: 'engine' }, value: stats.engineStallMsMax / 1000 },
     { labels: { thread: 'consensus' }, value: stats.consensusStallMsMax / 1000 },
   ]);
+  writeDroppedLogLines(text, server.droppedLogLines);
   writeConsensusMetrics(text, {
     ...raft,
     knowsLeader: raft.leaderId !== '',

@@ -37,6 +37,7 @@ export interface InfoServer {
   readonly executable: string;
   readonly configFile: string;
   readonly nodeVersion: string;
+  readonly droppedLogLines: number;
   readonly ioThreads: number;
   /** Addresses for clients. A port of 0 and an empty path mean none. */
   readonly listeners: {
@@ -277,6 +278,7 @@ export function infoSource(server: ServerHost, session?: SessionApi): InfoSource
       executable: facts.executable,
       configFile: options.config.file,
       nodeVersion: facts.nodeVersion,
+      droppedLogLines: facts.droppedLogLines,
     },
     clients: clientsOf(server),
     threads: threadsOf(server),

@@ -55,6 +55,7 @@ function serverSection({ server }: InfoSource): InfoField[] {
     ['holdfast_version', server.holdfastVersion],
     ['node_version', server.nodeVersion],
     ['member_data', 'yes'],
+    ['dropped_log_lines', server.droppedLogLines],
     ...tlsFields(server),
   ];
 }

@@ -5,6 +5,8 @@ export interface ProcessFacts {
   readonly systemCpuSeconds: number;
   /** Time that the engine thread was busy. */
   readonly busySeconds: number;
+  /** Log lines that the process has dropped since its start. */
+  readonly droppedLogLines: number;
   readonly pid: number;
   readonly os: string;
   readonly executable: string;

@@ -1,5 +1,5 @@
 // Runs one `holdfast serve` as a real process, and collects its output. The cluster owns its directory and ports.
-import { spawn, type ChildProcess } from 'node:child_process';
+import { spawn, type ChildProcess, type StdioOptions } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -27,6 +27,8 @@ export interface Exit {
 
 export interface ProcessOptions {
   readonly cwd?: string;
+  /** Replaces the pipes from which the output is collected. */
+  readonly stdio?: StdioOptions;
   readonly openFilesMax?: number | undefined;
   readonly runtime?: readonly string[];
   readonly main?: string | undefined;

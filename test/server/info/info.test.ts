@@ -49,6 +49,7 @@ const source: InfoSource = {
     executable: '/usr/bin/node',
     configFile: '/etc/holdfast.conf',
     nodeVersion: '20.20.0',
+    droppedLogLines: 0,
   },
   clients: {
     connected: 2,
