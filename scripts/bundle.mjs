@@ -17,6 +17,7 @@ const ENTRIES = {
   'node/snapshot-sums-thread': 'node/snapshot-sums-thread',
   'node/restore-thread': 'node/restore-thread',
   'node/io-thread': 'node/io-thread',
+  'node/log-write-thread': 'node/log-write-thread',
   'embedded/index': 'cli/embedded/index',
 };
 

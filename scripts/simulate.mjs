@@ -1,7 +1,7 @@
 // Runs the deterministic simulation (test/simulation).
 //
 //   npm run simulate -- [--seed N [--count N]] [--seconds N] [--operations N --faults N] [--nodes 3|5]
-//                       [--shards | --standby | --founding] [--documents] [--tier] [--odd-member]
+//                       [--shards | --standby | --founding] [--documents] [--tier] [--odd-member | --sick]
 //                       [--options JSON] [--trace] [--commit-check]
 //   npm run simulate -- --kept
 //   npm run simulate -- --bugs [TEXT]
@@ -16,6 +16,7 @@
 // --documents runs documents and searches: on one cluster, or with --shards or --standby.
 // --tier gives most nodes a tier with a faulty disk, in any of these layouts.
 // --odd-member makes one member of a single cluster apply a write differently.
+// --sick makes one node of a single cluster sick, and checks the service meanwhile.
 // --bugs injects each seeded bug (with TEXT in its name) in turn, and allows a minute of fresh seeds to find it.
 // --trace prints every event of one seed. --commit-check refuses to run with uncommitted changes, so that anybody can
 // reproduce a failing seed.
@@ -43,6 +44,7 @@ const { values, positionals } = parseArgs({
     documents: { type: 'boolean', default: false },
     tier: { type: 'boolean', default: false },
     'odd-member': { type: 'boolean', default: false },
+    sick: { type: 'boolean', default: false },
     kept: { type: 'boolean', default: false },
     bugs: { type: 'boolean', default: false },
     tail: { type: 'string', default: '120' },
@@ -78,12 +80,16 @@ if (values.founding) options.founding = true;
 if (values.documents) options.documents = true;
 if (values.tier) options.tier = true;
 if (values['odd-member']) options.oddMember = true;
+if (values.sick) options.sick = true;
 if ((options.documents || options.tier) && options.founding) {
   console.error('--documents and --tier cannot be used with --founding, whose nodes have no engine');
   process.exit(2);
 }
-if (options.oddMember && (options.shards || options.standby || options.founding || options.documents)) {
-  console.error('--odd-member goes only with --tier');
+if (
+  (options.oddMember || options.sick) &&
+  (options.shards || options.standby || options.founding || options.documents)
+) {
+  console.error('--odd-member and --sick go only with --tier');
   process.exit(2);
 }
 if ([options.shards, options.standby, options.founding].filter(Boolean).length > 1) {

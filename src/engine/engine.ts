@@ -741,6 +741,7 @@ export class Engine implements ApplyHost {
 
   #cron(): void {
     const now = this.#options.clock.monotonicMs();
+    this.#options.marker?.beat();
     this.#options.link.poll();
     this.#readiness.tick(this.loading, now);
     const isBehind = !this.#readiness.isReady && !this.isLeader;

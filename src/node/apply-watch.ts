@@ -2,35 +2,22 @@
 // consensus thread.
 //
 // Counts only processor time, not the clock: a paused or starved node does not hang.
-import * as fs from 'node:fs';
 import type { ApplyHistory } from '../base/interfaces/apply-marks.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
 import { currentPlace, nameCurrent, type SharedMarks } from '../log/disk/apply-marks.ts';
 import { flushLog } from '../platform/log-output.ts';
+import { engineCpuMs } from './engine-activity.ts';
 
 const POLL_MS = 500;
-const NS_PER_SECOND = 1e9;
 
-/**
- * Returns the processor time of the process's first thread; undefined if the system doesn't tell (macOS): then there is
- * no limit.
- */
-function engineSeconds(): number | undefined {
-  try {
-    return parseInt(fs.readFileSync(`/proc/self/task/${process.pid}/schedstat`, 'latin1'), 10) / NS_PER_SECOND;
-  } catch {
-    return undefined;
-  }
-}
-
-/** `secondsMax`: processor time for one record; 0: no limit. */
+/** `secondsMax`: processor time for one record; 0: no limit. There is none where the system doesn't tell that time. */
 export function watchApply(marks: SharedMarks, history: ApplyHistory, secondsMax: number, logger: Logger): void {
-  if (secondsMax === 0 || engineSeconds() === undefined) return;
+  if (secondsMax === 0 || engineCpuMs() === undefined) return;
   let at = '';
   let since = 0;
   setInterval(() => {
     const place = currentPlace(marks.shared);
-    const seconds = engineSeconds() ?? 0;
+    const seconds = (engineCpuMs() ?? 0) / 1000;
     const text = place === undefined ? '' : `${place.index} ${place.record}`;
     if (text !== at) since = seconds;
     at = text;

@@ -21,7 +21,8 @@ import {
 import { markReplaced } from '../log/disk/empty-dir.ts';
 import { logIdentityOf, type DataDirIdentity } from '../log/disk/identity-file.ts';
 import { LogKeys } from '../log/disk/log-keys.ts';
-import { delaySyncs, failAfterSyncs, openWalLog, type WalLog } from '../log/disk/wal-log.ts';
+import { writeOnPool, writeOnThread } from '../log/disk/synced-writes.ts';
+import { failAfterSyncs, openWalLog, type WalLog } from '../log/disk/wal-log.ts';
 import { memberAnswer } from '../log/founding/member-answer.ts';
 import type { PeerTls } from '../log/peers/peer-dial.ts';
 import { TcpPeers, timingsFor } from '../log/peers/tcp-peers.ts';
@@ -31,6 +32,7 @@ import { NodeClock } from '../platform/node-clock.ts';
 import { NodeEntropy } from '../platform/node-entropy.ts';
 import type { Peer } from '../server/config/config-kinds.ts';
 import { storedMembers } from './cluster-layout.ts';
+import { startThread } from './workers.ts';
 
 /** Transport of a cluster with one node: opens no port and sends nothing. */
 const noPeers: Transport = {
@@ -83,6 +85,7 @@ export interface ConsensusSettings extends Launch {
   /** '' if none. */
   readonly keyFile: string;
   readonly encryptsDisk: boolean;
+  readonly hasTier: boolean;
   readonly failpoints: readonly string[];
 }
 
@@ -93,7 +96,10 @@ export interface OpenMember {
 }
 
 /** Parts that depend on the thread on which consensus runs. */
-export interface ConsensusParts extends Pick<ConsensusOptions, 'cell' | 'link' | 'logger' | 'marks'> {
+export interface ConsensusParts extends Pick<
+  ConsensusOptions,
+  'cell' | 'link' | 'logger' | 'marks' | 'engineActivity'
+> {
   /** Undefined: no TLS between nodes. */
   readonly tls: PeerTls | undefined;
 }
@@ -121,12 +127,13 @@ function openLog(
   dataDir: DataDir,
   singleVoter: boolean,
   logger: Logger,
-  { failpoints, keyFile, encryptsDisk }: ConsensusSettings,
+  { failpoints, keyFile, encryptsDisk, hasTier }: ConsensusSettings,
 ): WalLog {
   const identity = (): { clusterId: string; incarnation: string } => logIdentityOf(dataDir.identity);
   const options = {
     path: dataDir.logPath,
     keys: LogKeys.of(keyFile, encryptsDisk),
+    aside: hasTier ? writeOnThread(startThread('log-write-thread', {})) : writeOnPool,
     onTrouble: (trouble: string) => logger.warn({ trouble }, 'maintenance of the log on disk failed; no data is lost'),
     ...(failpoints.length === 0 ? {} : { failpoints: failpointsOf(failpoints) }),
   };
@@ -165,7 +172,7 @@ function failpointsOf(texts: readonly string[]): ReturnType<typeof failAfterSync
       'CONFIG',
       `failpoint: '${texts.join(' ')}' is unknown; known: log-fsync-error-after N, log-fsync-ms N`,
     );
-  return name === 'log-fsync-ms' ? delaySyncs(Number(number)) : failAfterSyncs(Number(number));
+  return name === 'log-fsync-ms' ? { syncDelayMs: Number(number) } : failAfterSyncs(Number(number));
 }
 
 /** Returns the members that the directory was made with, at their present addresses. */
@@ -278,7 +285,7 @@ export async function setUpConsensus(
   { dataDir, store }: OpenMember,
   parts: ConsensusParts,
 ): Promise<{ consensus: Consensus; facts: ConsensusFacts }> {
-  const { logger, marks, link, cell } = parts;
+  const { logger, marks, engineActivity, link, cell } = parts;
   const members = membersOf(data, dataDir.identity);
   const singleVoter = members.length === 1;
   const { nodeId, clusterId, incarnation, rejoining } = dataDir.identity;
@@ -308,6 +315,7 @@ export async function setUpConsensus(
   const consensus: Consensus = new Consensus({
     id: nodeId,
     marks,
+    engineActivity,
     incarnation,
     rejoining: rejoining !== null,
     configuration: dataDir.identity.joined === true ? seedConfiguration(members) : initialConfiguration(members),

@@ -137,6 +137,7 @@ export function consensusSettingsOf(
     logDiskBytesMax: values['log-disk-bytes-max'],
     keyFile: values['object-store-key-file'],
     encryptsDisk: values['disk-encryption'],
+    hasTier: values['tier-dir'] !== '',
     failpoints: values.failpoint,
   };
 }

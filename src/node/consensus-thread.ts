@@ -16,6 +16,7 @@ import { PortConsensusLink, type LinkEnd } from '../platform/thread-link.ts';
 import type { TlsIdentity } from '../platform/tls-acceptor.ts';
 import { watchApply } from './apply-watch.ts';
 import { openMember, setUpConsensus, type ConsensusFacts, type ConsensusSettings } from './consensus-setup.ts';
+import { watchEngineActivity } from './engine-activity.ts';
 
 export interface ConsensusThreadData extends ConsensusSettings {
   /** First identity for TLS between nodes; later ones come as messages. Undefined: no TLS. */
@@ -64,6 +65,7 @@ async function main(): Promise<void> {
   const { consensus, facts } = await setUpConsensus(data, member, {
     logger,
     marks,
+    engineActivity: watchEngineActivity(),
     tls: peerTls(data),
     link: new PortConsensusLink(data.link),
     cell: new SharedCellWriter(data.cell),

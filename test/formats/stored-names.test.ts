@@ -110,6 +110,7 @@ test('the options of kept seeds are options of the simulation', () => {
     'nodes',
     'oddMember',
     'orders',
+    'sick',
     'snapshots',
     'standby',
     'startIndex',

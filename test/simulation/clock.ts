@@ -2,6 +2,7 @@
 // as by a long garbage collection: events that arrive meanwhile run afterwards, in order.
 //
 // Invariant: a timer never fires before its delay has passed on the node's own monotonic clock.
+import type { EngineActivity } from '../../src/base/interfaces/apply-marks.ts';
 import type { Clock, Timer } from '../../src/base/interfaces/clock.ts';
 import type { Prng } from '../../src/base/prng.ts';
 import type { Scheduler } from './scheduler.ts';
@@ -48,6 +49,8 @@ export class SimThread {
   readonly #prng: Prng;
   readonly #time: NodeTime;
   alive = true;
+  /** What the thread does during its latest stall. */
+  activity: EngineActivity = 'blocked';
   /** Tells whether a thrown value is a simulated crash of this thread, rather than a failure of the run. */
   endsBy: (thrown: unknown) => boolean = () => false;
   #stalledUntilMs = 0;
@@ -74,10 +77,11 @@ export class SimThread {
     return { cancel: () => (event.cancelled = true) };
   }
 
-  stall(durationMs: number): void {
+  stall(durationMs: number, activity: EngineActivity = 'blocked'): void {
     const untilMs = this.#scheduler.nowMs + durationMs;
     if (untilMs <= this.#stalledUntilMs) return;
     this.#stalledUntilMs = untilMs;
+    this.activity = activity;
     this.#scheduler.at(untilMs, () => this.#drain());
   }
 

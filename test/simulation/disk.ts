@@ -150,6 +150,8 @@ export class SimDisk {
   torn = 0;
   /** Until this time every operation is slow. */
   slowUntilMs = 0;
+  /** Time that each sync takes in addition. */
+  extraMs = 0;
   readonly profile: DiskProfile;
   readonly bugs: DiskBugs;
   store: SimLogStore | undefined;
@@ -247,9 +249,11 @@ export class SimDisk {
 interface Pending {
   readonly append: Write;
   readonly done: (error?: Error) => void;
+  readonly sinceMs: number;
 }
 
 export class SimLogStore implements LogStore {
+  readonly syncs = { ended: 0, delayMs: 0, isPending: false };
   readonly #disk: SimDisk;
   readonly #view: Contents;
   readonly #scheduler: Scheduler;
@@ -366,12 +370,13 @@ export class SimLogStore implements LogStore {
 
   #write(own: Write, done: (error?: Error) => void): void {
     this.#view.apply(own, this.#disk.bugs);
-    this.#pending.push({ append: own, done });
+    this.#pending.push({ append: own, done, sinceMs: this.#scheduler.nowMs });
+    this.syncs.isPending = this.waitsForRoom === undefined;
     const { meanMs, slowChance, slowMs } = this.#disk.profile;
     const now = this.#scheduler.nowMs;
     const ordinaryMs = meanMs * (0.5 + this.#prng.unit());
     const durationMs = this.#prng.chance(slowChance) ? this.#prng.unit() * slowMs : ordinaryMs;
-    this.#lastEndMs = Math.max(this.#lastEndMs, now + durationMs, this.#disk.slowUntilMs);
+    this.#lastEndMs = Math.max(this.#lastEndMs, now + durationMs + this.#disk.extraMs, this.#disk.slowUntilMs);
     if (this.#disk.bugs.reportEarly) {
       this.#thread.post(0.01, () => done());
       this.#scheduler.at(this.#lastEndMs + 50, () => this.#end(false));
@@ -395,11 +400,15 @@ export class SimLogStore implements LogStore {
   #end(report: boolean): void {
     if (this.#pending.length > 0 && (this.#disk.isFull || this.#isOutOfSpace) && !this.#failed) {
       this.waitsForRoom = 'simulated: the disk is full';
+      this.syncs.isPending = false;
       this.#scheduler.after(ROOM_WAIT_MS, () => this.#end(report));
       return;
     }
     const next = this.#pending.shift();
     if (next === undefined) return; // the node crashed meanwhile
+    this.syncs.ended++;
+    if (this.waitsForRoom === undefined) this.syncs.delayMs += this.#scheduler.nowMs - next.sinceMs;
+    this.syncs.isPending = this.#pending.length > 0;
     this.waitsForRoom = undefined;
     if (this.#disk.failNext) this.#failed = true;
     if (this.#failed) {

@@ -5,6 +5,7 @@ export { hunt } from './hunt.ts';
 export { runSeed } from './run-seed.ts';
 export { SEEDED_BUGS } from './seeded-bugs.ts';
 export { shrink } from './shrink.ts';
+export { ILLNESS_NAMES } from './sick-node.ts';
 
 export interface Totals {
   seeds: number;

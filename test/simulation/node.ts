@@ -302,6 +302,7 @@ export class Life {
       logger,
       store,
       marks: node.hasData ? this.marks : undefined,
+      engineActivity: () => this.engineThread.activity,
       retryPauseMs: sim.fatal.retryPauseMs,
       logKeepBytes: keepBytes,
       logKeepBytesMax: keepBytesMax,
@@ -511,6 +512,7 @@ export class Life {
     const marks = new EngineMarks(this.marks.forEngine(0), this.#marksStore);
     return {
       begins: (index, record) => marks.begins(index, record),
+      beat: () => marks.beat(),
       shown: (index, record) => {
         marks.shown(index, record);
         sim.history.shown({ index, record });

@@ -26,6 +26,7 @@ import { type Life, SimNode, type NodeBugs } from './node.ts';
 import { Origin } from './origin.ts';
 import { OddMember, withOddMember } from './odd-member.ts';
 import { Scheduler } from './scheduler.ts';
+import { scheduleSickNode, type SickChoice, withSickNode } from './sick-node.ts';
 import { SnapshotDamage } from './snapshot-damage.ts';
 import { Snapshots, type SnapshotProfile } from './snapshots.ts';
 import { Subscribers } from './subscribers.ts';
@@ -89,6 +90,8 @@ export interface RunOptions {
   readonly tier?: boolean;
   /** If true, one member applies a write differently. Only for a single cluster. */
   readonly oddMember?: boolean;
+  /** If set, one node of three is sick, and the others must serve meanwhile. With true the seed chooses how. */
+  readonly sick?: true | SickChoice;
   /** Whether the operator of a standby also promotes by force; chosen by the seed if absent. */
   readonly forces?: boolean;
   readonly part?: ClusterPart;
@@ -229,7 +232,7 @@ export class Simulator {
   readonly #onTrace: ((line: string) => void) | undefined;
 
   constructor(given: RunOptions) {
-    const options = withOddMember(given);
+    const options = withSickNode(withOddMember(given));
     const { seed, bugs } = options;
     this.seed = seed;
     this.part = options.part;
@@ -328,6 +331,7 @@ export class Simulator {
       },
       new Prng(seed, 4),
     );
+    if (options.sick !== undefined) scheduleSickNode(this, options.sick);
     options.script?.(this);
   }
 

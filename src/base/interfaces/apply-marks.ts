@@ -12,7 +12,19 @@ export interface ApplyMarker {
   begins(index: number, record: number): void;
   /** Notes that replies are about to leave: clients may now know of everything before this place. */
   shown(index: number, record: number): void;
+  /** Notes that the engine's event loop turns. Called at a fixed interval. */
+  beat(): void;
 }
+
+/** Signs of life of the engine in this process. The place is the last one that was noted by `shown`. */
+export interface EnginePulse extends LogPlace {
+  /** Number of calls of `beat`. */
+  readonly beats: number;
+  readonly isApplying: boolean;
+}
+
+/** What a silent engine does: it uses the processor, waits for the processor, or waits for something else. */
+export type EngineActivity = 'computing' | 'starved' | 'blocked';
 
 /** Record that ended this node's process. */
 export interface EndedRecord extends LogPlace {
@@ -30,6 +42,7 @@ export interface ApplyPromise extends LogPlace {
 
 /** Marks as consensus reads and writes them. */
 export interface ApplyHistory {
+  readonly engine: EnginePulse;
   /** Last entry that this node has certainly applied completely, in this process or an earlier one. */
   readonly appliedIndex: number;
   /** Returns true if this node has certainly applied the record, in this process or an earlier one. */

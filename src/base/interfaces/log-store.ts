@@ -42,7 +42,18 @@ export interface DiskSpace {
   readonly segmentBytes: number;
 }
 
+/** Syncs of a log store since it was opened. A large append needs several, and appends may share one. */
+export interface SyncCounts {
+  readonly ended: number;
+  /** Sum of the times of the ended syncs, less the time that a sound disk needs for their bytes. */
+  readonly delayMs: number;
+  /** True while a sync is under way; false while appends wait for something else, such as room. */
+  readonly isPending: boolean;
+}
+
 export interface LogStore {
+  /** Absent if the store does not measure them. */
+  readonly syncs?: SyncCounts;
   readonly hardState: HardState;
   readonly base: LogBase;
   /** First index in the log, also if it is empty: base.index + 1. */

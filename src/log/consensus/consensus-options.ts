@@ -1,6 +1,6 @@
 // Options of consensus: this node's identity, its interfaces, and the times.
 import type { Configuration, MemberAddress } from '../../base/configuration.ts';
-import type { ApplyHistory } from '../../base/interfaces/apply-marks.ts';
+import type { ApplyHistory, EngineActivity } from '../../base/interfaces/apply-marks.ts';
 import type { Founder } from '../../base/inquiry.ts';
 import type { Clock } from '../../base/interfaces/clock.ts';
 import type { LeaseCellWriter } from '../../base/interfaces/lease-cell.ts';
@@ -37,6 +37,8 @@ export interface ConsensusOptions {
    * poison record, and none is refused.
    */
   readonly marks?: ApplyHistory | undefined;
+  /** Returns what the engine has done since the last call. Without it a silent engine counts as computing. */
+  readonly engineActivity?: (() => EngineActivity) | undefined;
   /** PoisonRecordsOptions.retryPauseMs; only the simulation shortens it. */
   readonly retryPauseMs?: number;
   /** Recycles at once the memory of an entry that nothing refers to any more. */

@@ -53,6 +53,7 @@ import { ProposalIndex } from './proposal-index.ts';
 import { ProposalQueue } from './proposal-queue.ts';
 import { initialState, raftConfig } from './raft-config.ts';
 import { ReadRequests } from './read-requests.ts';
+import { Sickness, type Trouble } from './sickness.ts';
 
 /** First machine version whose members exchange messages about records that ended a process. */
 const POISON_MACHINE_VERSION = 4;
@@ -80,6 +81,7 @@ export class Consensus {
   #described: { readonly at: LogPlace; readonly command: RecordDescription | undefined } | undefined;
   readonly #departures: Departures;
   readonly #absence: Absence;
+  readonly #sickness: Sickness;
   /** Commit index in the shared cell. Only `#publish` raises it. */
   #commit = 0;
   #draining = false;
@@ -151,7 +153,24 @@ export class Consensus {
       clock,
       timeoutMs: 2 * options.electionTicks * options.tickMs,
       isConnected,
+      isWell: (node) => this.#sickness.isWell(node),
       isHalted: () => state.isHalted,
+    });
+    this.#sickness = this.#makeSickness();
+  }
+
+  #makeSickness(): Sickness {
+    const { electionTicks, tickMs } = this.#options;
+    const peers = this.#peers;
+    const raft = this.#raft;
+    // A follower whose consensus thread hangs reports nothing. Only its leader can tell, by the unanswered heartbeats.
+    const isSilent = (node: number): boolean => raft.role === 'leader' && peers.silentMs(node) > electionTicks * tickMs;
+    return new Sickness(this.#options, {
+      raft,
+      handover: this.#handover,
+      healthOf: (node) => (isSilent(node) ? undefined : peers.healthOf(node)),
+      report: (health, isUrgent) => peers.reportHealth(health, isUrgent),
+      memberName: (node) => peers.name(node),
     });
   }
 
@@ -272,6 +291,11 @@ export class Consensus {
     return this.#state;
   }
 
+  /** Trouble of this node, read only by tests and the simulation. */
+  get trouble(): Trouble {
+    return this.#sickness.trouble;
+  }
+
   /** Decisions on records that end nodes, read only by the simulation. */
   get poison(): PoisonRecords | undefined {
     return this.#poison;
@@ -289,6 +313,7 @@ export class Consensus {
           this.#changes.tick();
           this.#maintenance.tick();
           this.#poison?.tick();
+          if (this.#state.phase === 'running') this.#sickness.tick(this.#state.mayDeliver ? this.#delivery.index : 0);
           this.#feed?.committed();
         });
       this.#scheduleTick();
@@ -450,8 +475,10 @@ export class Consensus {
       case 'configuration':
         this.#memberNews.update(decoded.at);
         return;
-      case 'member':
       case 'self':
+        if (decoded.health !== undefined) this.#sickness.received(decoded.health);
+        return this.#peers.receive(from, decoded);
+      case 'member':
         this.#peers.receive(from, decoded);
         return;
       case 'poison':

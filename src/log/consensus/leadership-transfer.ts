@@ -14,6 +14,7 @@ export interface LeadershipTransferOptions {
   /** Longest time for a handover. */
   readonly timeoutMs: number;
   readonly isConnected: (node: number) => boolean;
+  readonly isWell: (node: number) => boolean;
   readonly isHalted: () => boolean;
 }
 
@@ -24,17 +25,21 @@ export class LeadershipTransfer {
     this.#options = options;
   }
 
-  /** Returns the best connected peer to lead next: ready ones first, then the longest log; 0 without any. */
-  bestTarget(): number {
-    const { raft, id, isConnected } = this.#options;
+  /**
+   * Returns the best connected peer to lead next, of those that `isFit` accepts: ready ones first, then those that are
+   * well, then the longest log; 0 without any.
+   */
+  bestTarget(isFit: (node: number) => boolean = () => true): number {
+    const { raft, id, isConnected, isWell } = this.#options;
     const isReady = (peer: PeerStatus): boolean => peer.state === 'replicate' && raft.isReady(peer.id);
     const peers = raft
       .status()
       .peers.filter(
         (peer) => peer.voter && isConnected(peer.id) && !peer.muted && peer.id !== id && raft.hasData(peer.id),
       );
-    peers.sort((a, b) => Number(isReady(b)) - Number(isReady(a)) || b.match - a.match);
-    return peers[0]?.id ?? 0;
+    const rank = (peer: PeerStatus): number => 2 * Number(isReady(peer)) + Number(isWell(peer.id));
+    peers.sort((a, b) => rank(b) - rank(a) || b.match - a.match);
+    return peers.find((peer) => isFit(peer.id))?.id ?? 0;
   }
 
   /**

@@ -43,6 +43,7 @@ import type { NodeState } from './node-state.ts';
 import { OwnMembership, type OwnMembershipOptions } from './own-membership.ts';
 import { ClockWatch } from './peer-clocks.ts';
 import { encodeMember, encodeSelfReport, type NamingReport, type SelfReport } from './peer-message.ts';
+import { type Health, WELL } from './sickness.ts';
 
 export interface PeerAdmissionOptions extends OwnMembershipOptions, Pick<IncarnationsOptions, 'founders'> {
   readonly incarnation: string;
@@ -85,6 +86,9 @@ export class PeerAdmission {
   readonly #readsReports = new Set<number>();
   /** Peers whose registration is being written to disk: their messages are dropped until then. */
   readonly #registering = new Set<number>();
+  /** Health of this node, and of the connected peers as they have last reported it. */
+  #ownHealth = WELL;
+  readonly #health = new Map<number, Health>();
   readonly #lastContactMs = new Map<number, number>();
   readonly #refusalsQuietUntilMs = new Map<string, number>();
   #ticks = 0;
@@ -154,6 +158,17 @@ export class PeerAdmission {
   silentMs(node: number): number {
     const lastContactMs = this.#lastContactMs.get(node);
     return lastContactMs === undefined ? -1 : Math.round(this.#now() - lastContactMs);
+  }
+
+  /** Returns undefined unless the peer is connected, and counts. */
+  healthOf(node: number): Health | undefined {
+    return this.isConnected(node) && this.#counts(node) ? (this.#health.get(node) ?? WELL) : undefined;
+  }
+
+  /** Sets the health that the next reports carry. With `isUrgent` they leave now. */
+  reportHealth(health: Health, isUrgent: boolean): void {
+    this.#ownHealth = health;
+    if (isUrgent) for (const peer of this.#connected.values()) this.#report(peer);
   }
 
   name(id: number): string {
@@ -424,6 +439,7 @@ export class PeerAdmission {
       if (news.directories !== undefined) this.#readsReports.add(from);
       this.#learn(news.directories);
       this.clocks.update(from, news.wallMs);
+      this.#health.set(from, news.health ?? WELL);
       if (this.#reportsReadiness(from)) this.#host.raft.setReady(from, news.isReady);
     }
     this.#recount();
@@ -446,6 +462,7 @@ export class PeerAdmission {
   connected(peer: PeerIdentity): void {
     this.#connected.set(peer.nodeId, peer);
     this.#readsReports.delete(peer.nodeId);
+    this.#health.delete(peer.nodeId);
     this.#own.admittedBy(peer.nodeId);
     this.#host.raft.setReady(peer.nodeId, !this.#reportsReadiness(peer.nodeId));
     this.heardFrom(peer.nodeId);
@@ -468,7 +485,11 @@ export class PeerAdmission {
     const { hasGap, gapTo: index } = this.#incarnations;
     const term = hasGap ? this.#host.raft.entryTerm(index) : undefined;
     const directories = { ...this.#incarnations.report(), ...(term === undefined ? {} : { gap: { index, term } }) };
-    transport.send(to, encodeSelfReport(clock.wallMs(), this.#host.state.isSuccessor, directories), NO_BODY);
+    transport.send(
+      to,
+      encodeSelfReport(clock.wallMs(), this.#host.state.isSuccessor, directories, this.#ownHealth),
+      NO_BODY,
+    );
   }
 
   disconnected(nodeId: number): void {

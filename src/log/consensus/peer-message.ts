@@ -12,9 +12,10 @@
 //  [4, node, incarnation, index] the committed entry `index` names this data directory for member `node`
 //  [7, index, configuration]     the committed entry `index` holds this configuration (src/base/configuration.ts), as
 //                                JSON
-//  [10, wallMs, isReady, directories]   wall clock of the sender, whether it could serve clients if it led (from
-//                                machine version 4 on), and its DirectoryReport as JSON (from release 0.10.1 on); only to
-//                                machine version 2 or later
+//  [10, wallMs, isReady, directories, syncMs, engineMs, trouble]   wall clock of the sender, whether it could serve
+//                                clients if it led (from machine version 4 on), its DirectoryReport as JSON (from release
+//                                0.10.1 on), and its Health (from 0.13.3 on; earlier builds ignore it); only to machine
+//                                version 2 or later
 //  [11]                          from engine to engine; body: one part, opaque here; only to machine version 3 or later
 //  [12, 1, round, index, record, status]   status of the sender at a poison record (poison-records.ts); like the next
 //                                two, only to machine version 4 or later
@@ -39,6 +40,7 @@ import type { DirectoryReport, Naming } from './incarnations.ts';
 import type { RoomReport } from './own-disk.ts';
 import { packPlain, unpackPlain } from './plain-list.ts';
 import { isRecordStatus, type PoisonMessage } from './poison-records.ts';
+import { type Health, TROUBLES, WELL } from './sickness.ts';
 import type { HeldSnapshot } from './snapshot-holders.ts';
 
 export type PeerMessage =
@@ -69,8 +71,9 @@ export interface SelfReport {
   readonly wallMs: number;
   /** True when the member could serve clients if it led. */
   readonly isReady: boolean;
-  /** Absent if the member runs an older release. */
+  /** These two are absent if the member runs an older release. */
   readonly directories?: DirectoryReport;
+  readonly health?: Health;
 }
 
 const packr = new Packr({ useRecords: false, int64AsType: 'number' });
@@ -105,8 +108,13 @@ export function encodeMember(node: number, incarnation: string, index: number): 
   return packr.pack([4, node, incarnation, index]);
 }
 
-export function encodeSelfReport(wallMs: number, isReady: boolean, directories: DirectoryReport): Uint8Array {
-  return packr.pack([10, wallMs, isReady, JSON.stringify(directories)]);
+export function encodeSelfReport(
+  wallMs: number,
+  isReady: boolean,
+  directories: DirectoryReport,
+  { syncMs, engineMs, trouble }: Health = WELL,
+): Uint8Array {
+  return packr.pack([10, wallMs, isReady, JSON.stringify(directories), syncMs, engineMs, trouble]);
 }
 
 const isNaming = (value: unknown): value is Naming =>
@@ -119,9 +127,12 @@ function isDirectoryReport(value: unknown): value is DirectoryReport {
   return isGap && isCount(through) && Array.isArray(namings) && namings.every(isNaming);
 }
 
-function decodeSelfReport([, wallMs, isReady, text]: readonly unknown[]): SelfReport | string {
+function decodeSelfReport([, wallMs, isReady, text, syncMs, engineMs, sent]: readonly unknown[]): SelfReport | string {
   if (!isCount(wallMs)) return 'clock message is malformed';
-  const report = { kind: 'self', wallMs, isReady: isReady !== false } as const;
+  // A later release may know further troubles.
+  const trouble = TROUBLES.find((known) => known === sent) ?? 'stuck-engine';
+  const health = isCount(syncMs) && isCount(engineMs) ? { health: { syncMs, engineMs, trouble } } : {};
+  const report = { kind: 'self', wallMs, isReady: isReady !== false, ...health } as const;
   if (text === undefined) return report;
   const parsed = parsedJson(text);
   return isDirectoryReport(parsed) ? { ...report, directories: parsed } : 'report of data directories is malformed';

@@ -42,7 +42,13 @@
 import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { isBefore, type LogPlace } from '../../base/log-place.ts';
-import type { ApplyHistory, ApplyMarker, ApplyPromise, EndedRecord } from '../../base/interfaces/apply-marks.ts';
+import type {
+  ApplyHistory,
+  ApplyMarker,
+  ApplyPromise,
+  EndedRecord,
+  EnginePulse,
+} from '../../base/interfaces/apply-marks.ts';
 import { syncPath } from '../../platform/fsync.ts';
 
 const FILE = 'applying';
@@ -66,12 +72,14 @@ const BOOT_ID = '/proc/sys/kernel/random/boot_id';
 const START: LogPlace = { index: 0, record: 0 };
 
 /**
- * Words shared by both threads: the record being applied, whether there is one, and the last place noted by `shown`.
+ * Words shared by both threads: the record being applied, whether there is one, the last place noted by `shown`, and the
+ * engine's beats.
  */
 const CURRENT = 0;
 const IS_APPLYING = 2;
 const SHOWN = 3;
-const SHARED_WORDS = 5;
+const BEATS = 5;
+const SHARED_WORDS = 6;
 
 /** File that keeps the words; tests have one in memory. */
 export interface MarksStore {
@@ -174,6 +182,10 @@ export class EngineMarks implements ApplyMarker {
     shared[SHOWN] = index;
     shared[SHOWN + 1] = record;
   }
+
+  beat(): void {
+    this.#shared[BEATS]!++;
+  }
 }
 
 /** Returns the words of a file in today's format; zeros if the file is not valid. */
@@ -254,6 +266,10 @@ export class ApplyMarks implements ApplyHistory {
 
   get #shown(): LogPlace {
     return { index: this.#shared[SHOWN]!, record: this.#shared[SHOWN + 1]! };
+  }
+
+  get engine(): EnginePulse {
+    return { ...this.#shown, beats: this.#shared[BEATS]!, isApplying: this.#shared[IS_APPLYING] === 1 };
   }
 
   get appliedIndex(): number {

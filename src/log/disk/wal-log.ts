@@ -3,8 +3,7 @@
 // segments: segment-pool.ts.
 //
 // What must hold:
-// - An append is one frame, written after the last one and synced before it is reported. The next append begins after
-//   that.
+// - An append lies within one frame, which is synced before the append is reported. The next frame begins after that.
 // - After the first failure of a write or sync, nothing is written or reported persisted again. Later appends stay
 //   readable from memory until the process ends.
 // - A write to a full disk does not count as a failure: all appends wait until there is room. A sync without room does.
@@ -13,14 +12,18 @@
 //   that the log knows (hard state, base, named values), so earlier segments may go once their entries are cut.
 // - The base of a cut is synced before a segment is removed for it; the oldest goes first.
 //
-// An append holds its thread for one write past the page cache (wal-direct.ts), or for a write and an fdatasync. The
-// consensus driver sends to its peers before it appends, so their syncs run at the same time. `done` comes in the
-// next tick: after append() and its caller have returned, before any other event, in order, and without the turn of the
-// event loop that setImmediate would cost. The thread pool writes a big append in slices, each synced, so that
-// heartbeats pass between them; later appends queue, and are read from memory meanwhile.
+// Appends are written in the next tick: after append() and its caller have returned, and before any other event. So all
+// that one read of a socket has brought shares a frame (append-queue.ts), without the turn of the event loop that
+// setImmediate would cost. The frame holds its thread for one write past the page cache (wal-direct.ts), or for a write
+// and an fdatasync. The consensus driver sends to its peers before it appends, so their syncs run at the same time.
+//
+// Another thread writes large frames, in slices, and all frames while the disk is slow (sync-meter.ts). Later appends
+// wait meanwhile, and are read from memory.
 import * as fs from 'node:fs';
+import { performance } from 'node:perf_hooks';
+import { setTimeout as after } from 'node:timers/promises';
 import { assert, must } from '../../base/assert.ts';
-import { copyBytes } from '../../base/bytes.ts';
+import { arbitraryBytes, copyBytes } from '../../base/bytes.ts';
 import { freeBytesOf } from '../../base/disk-reserve.ts';
 import { ENTRY_HEADER_BYTES, entryIndex, entryTimeMs } from '../../base/entry.ts';
 import { OperationalError, errorText } from '../../base/errors.ts';
@@ -30,11 +33,14 @@ import { LogShape } from '../../base/log-shape.ts';
 import type { DiskSpace, HardState, LogAppend, LogStore } from '../../base/interfaces/log-store.ts';
 import { isOutOfDescriptors } from '../../platform/open-files.ts';
 import { writeAll } from '../../platform/write-all.ts';
+import { AppendQueue, type Batch, bytesOf, describeBatch, type Done } from './append-queue.ts';
 import { encoded, type EntryForm } from './entry-form.ts';
 import type { EntryPlaces } from './entry-places.ts';
 import { LogKeys } from './log-keys.ts';
 import { SegmentPool } from './segment-pool.ts';
 import { readEntry, SegmentReader, type SealedFile } from './segment-reader.ts';
+import { SyncMeter } from './sync-meter.ts';
+import { writeOnPool, type WriteSynced } from './synced-writes.ts';
 import { DIRECT_BLOCK_BYTES, DirectWriter } from './wal-direct.ts';
 import { FRAME_HEADER_BYTES, FrameFlag, NO_VALUES, aligned, bareFrame, headBytesOf, writeHead } from './wal-frame.ts';
 import type { FrameState } from './wal-frame.ts';
@@ -45,7 +51,7 @@ import type { LogIdentity, Segment } from './wal-segment.ts';
 
 /** Size of a log's first segment, which is made at once. */
 const FIRST_SEGMENT_BYTES = 1 * MiB;
-/** Largest append that is written at once; the thread pool writes larger ones in slices. */
+/** Most waiting bytes that this thread writes itself. */
 const UNSLICED_BYTES_MAX = 8 * MiB;
 const SLICE_BYTES = 4 * MiB;
 const READ_BYTES = 256 * KiB;
@@ -53,11 +59,14 @@ const READ_BYTES = 256 * KiB;
 const DESCRIPTOR_WAIT_MS = 100;
 /** Interval between checks for room on a full disk. */
 const ROOM_WAIT_MS = 250;
+const FLAGS = { append: 0, cut: 0, reset: FrameFlag.emptied, seal: FrameFlag.seal } as const;
 
 /** Functions called where a test may inject a fault, by throwing. Empty in production. */
 export interface LogFailpoints {
   readonly beforeSync?: () => void;
   readonly beforeSeal?: () => void;
+  /** Failpoint `log-fsync-ms N`: every sync takes so much longer, as on a disk that is busy or about to fail. */
+  readonly syncDelayMs?: number;
 }
 
 export interface WalLogOptions {
@@ -71,6 +80,8 @@ export interface WalLogOptions {
   readonly onTrouble?: (text: string) => void;
   readonly failpoints?: LogFailpoints;
   readonly segmentBytes?: number;
+  /** Writer for slow syncs and large frames. Without it only large frames leave the thread, for the thread pool. */
+  readonly aside?: WriteSynced;
 }
 
 export interface WalLog extends LogStore {
@@ -78,17 +89,6 @@ export interface WalLog extends LogStore {
   readonly tornTail: string | undefined;
   /** True when all segments of past cuts and resets are removed. */
   readonly isTrimmed: boolean;
-}
-
-/** Append on its way to disk. */
-interface Job {
-  readonly entries: readonly Uint8Array[];
-  readonly values: ReadonlyMap<string, Uint8Array>;
-  readonly flags: number;
-  readonly done: (error?: Error) => void;
-  /** State of the log once this is written. */
-  readonly state: FrameState;
-  readonly what: string;
 }
 
 /** Failpoint `log-fsync-error-after N`: the first `count` appends succeed, all later ones fail like a failed sync. */
@@ -99,12 +99,6 @@ export function failAfterSyncs(count: number): LogFailpoints {
       if (left-- <= 0) throw new Error(`failpoint: log fsync error after ${count}`);
     },
   };
-}
-
-/** Failpoint `log-fsync-ms N`: every sync takes so much longer, as on a disk that is busy or about to fail. */
-export function delaySyncs(ms: number): LogFailpoints {
-  const never = new Int32Array(new SharedArrayBuffer(4));
-  return { beforeSync: () => void Atomics.wait(never, 0, 0, ms) };
 }
 
 /**
@@ -126,6 +120,8 @@ export function openWalLog(options: WalLogOptions): WalLog {
 
 class SegmentedLog implements WalLog {
   readonly tornTail: string | undefined;
+  readonly syncs = new SyncMeter();
+  readonly #aside: WriteSynced | undefined;
   readonly #path: string;
   readonly #onFatal: ((error: OperationalError) => void) | undefined;
   readonly #onTrouble: ((text: string) => void) | undefined;
@@ -146,10 +142,10 @@ class SegmentedLog implements WalLog {
   readonly #writtenValues: Map<string, Uint8Array>;
   /** First failure; never unset. */
   #failure: OperationalError | undefined;
-  /** Waiting appends; the first is being written in slices. */
-  readonly #queue: Job[] = [];
-  /** Entries that are not on disk yet (or, after a failure, never will be), by index. */
-  readonly #pending = new Map<number, Uint8Array>();
+  /** Writes that are not on disk yet or, after a failure, never will be. */
+  readonly #queue = new AppendQueue();
+  /** due: the queue is written in the next tick, or right now. aside: another thread writes its first batch. */
+  #writing: 'no' | 'due' | 'aside' = 'no';
   #head = new Uint8Array(4 * KiB);
   /** Writer past the page cache; undefined if the file system has no such writes. */
   readonly #direct: DirectWriter | undefined;
@@ -161,6 +157,7 @@ class SegmentedLog implements WalLog {
   constructor(found: RecoveredLog, options: WalLogOptions & { readonly keys: LogKeys }) {
     this.tornTail = found.tornTail;
     this.#path = options.path;
+    this.#aside = options.aside;
     this.#onFatal = options.onFatal;
     this.#onTrouble = options.onTrouble;
     this.#failpoints = options.failpoints ?? {};
@@ -193,7 +190,7 @@ class SegmentedLog implements WalLog {
     return this.#shape.lastIndex;
   }
   get isTrimmed(): boolean {
-    return this.#pool.isTrimmed;
+    return this.#writing === 'no' && this.#pool.isTrimmed;
   }
   get waitsForRoom(): string | undefined {
     return this.#waitsForRoom;
@@ -215,7 +212,7 @@ class SegmentedLog implements WalLog {
     const reader = new SegmentReader(this.#sealed, from === to ? ENTRY_HEADER_BYTES : Math.min(bytesMax, READ_BYTES));
     for (let index = from; index <= to; index++) {
       const bytesLeft = entries.length === 0 ? ENTRY_BYTES_MAX : bytesMax - bytes;
-      const entry = this.#pending.get(index) ?? readEntry(reader, this.#places.find(index), index, bytesLeft);
+      const entry = this.#queue.entry(index) ?? readEntry(reader, this.#places.find(index), index, bytesLeft);
       if (entry === undefined || entry.length > bytesLeft) break;
       bytes += entry.length;
       entries.push(entry);
@@ -230,9 +227,7 @@ class SegmentedLog implements WalLog {
     if (append.hardState !== undefined) this.#hardState = append.hardState;
     const values = this.#remember(append.meta);
     for (const entry of entries) this.#shape.appended(entry);
-    const what =
-      entries.length === 0 ? 'an append' : `the append of entries ${entryIndex(entries[0]!)} to ${this.lastIndex}`;
-    this.#take({ entries, values, flags: 0, done, state: this.#state(), what });
+    this.#take('append', entries, values, done);
   }
 
   cut(to: number): void {
@@ -243,14 +238,7 @@ class SegmentedLog implements WalLog {
     if (to === this.base.index) return;
     this.#shape.cut({ index: to, term: this.term(to)!, timeMs: entryTimeMs(this.read(to, to, 0)[0]!) });
     // Segments may go once the frame with the new base is synced.
-    this.#take({
-      entries: [],
-      values: NO_VALUES,
-      flags: 0,
-      done: () => undefined,
-      state: this.#state(),
-      what: `compaction up to ${to}`,
-    });
+    this.#take('cut', [], NO_VALUES, () => undefined);
   }
 
   reset(
@@ -262,15 +250,7 @@ class SegmentedLog implements WalLog {
     assert(!this.#closed, 'reset of a closed log');
     this.#hardState = hardState;
     this.#shape = new LogShape(base);
-    const what = `the reset to a snapshot at ${base.index}`;
-    this.#take({
-      entries: [],
-      values: this.#remember(meta),
-      flags: FrameFlag.emptied,
-      done,
-      state: this.#state(),
-      what,
-    });
+    this.#take('reset', [], this.#remember(meta), done);
   }
 
   cutKeeping(bytes: number): number {
@@ -293,48 +273,54 @@ class SegmentedLog implements WalLog {
     return { hardState: this.#hardState, lastIndex: this.lastIndex, lastTerm: this.#shape.lastTerm, base: this.base };
   }
 
-  /** Writes the job now if it is small and none waits; otherwise queues it. */
-  #take(job: Job): void {
-    if (this.#failure === undefined && (this.#queue.length > 0 || bytesOf(job.entries) > UNSLICED_BYTES_MAX)) {
-      this.#queueUp(job);
-      return;
-    }
-    let failedNow = false;
-    if (this.#failure === undefined) {
-      try {
-        this.#write(job);
-      } catch (thrown) {
-        if (isOutOfDescriptors(thrown) || isOutOfRoom(thrown)) return this.#queueUp(job);
-        this.#fail(thrown, job.what);
-        failedNow = true;
-      }
-    }
-    const failure = this.#failure;
-    if (failure !== undefined) this.#keepPending(job);
+  #take(kind: Batch['kind'], entries: readonly Uint8Array[], values: Batch['values'], done: Done): void {
+    this.#queue.add(kind, entries, values, this.#state(), done);
+    if (this.#writing !== 'no') return;
+    this.#writing = 'due';
     // Node.js makes an AsyncResource for each queueMicrotask, and none for this.
-    process.nextTick(() => {
-      if (failedNow) this.#reportFatal();
-      job.done(failure);
-    });
+    process.nextTick(this.#writeQueue);
   }
 
-  #queueUp(job: Job): void {
-    this.#keepPending(job);
-    this.#queue.push(job);
-    if (this.#queue.length === 1) void this.#writeQueue();
+  readonly #writeQueue = (): void => {
+    const queue = this.#queue;
+    while (!this.#closed && this.#failure === undefined) {
+      const batch = queue.begin();
+      if (batch === undefined) break;
+      const isLong = queue.bytes > UNSLICED_BYTES_MAX || (this.syncs.isSlow && this.#aside !== undefined);
+      if (isLong || !this.#tryToWrite(batch)) return void this.#writeAside(batch);
+      if (this.#failure === undefined) this.#report(batch);
+    }
+    // Failed batches stay in the queue, to be read. Their waiters may append more.
+    if (!this.#closed && this.#failure !== undefined)
+      for (const batch of queue.all) while (batch.waiters.length > 0) batch.waiters.shift()!(this.#failure);
+    this.#writing = 'no';
+  };
+
+  /** Returns false if the batch must wait for room or for a descriptor. */
+  #tryToWrite(batch: Batch): boolean {
+    try {
+      this.#write(batch);
+    } catch (thrown) {
+      this.syncs.isPending = false;
+      if (isOutOfDescriptors(thrown) || isOutOfRoom(thrown)) return false;
+      this.#fail(thrown, batch);
+    }
+    return true;
   }
 
-  #keepPending({ entries }: Job): void {
-    for (const entry of entries) this.#pending.set(entryIndex(entry), entry);
+  #report({ waiters }: Batch): void {
+    this.#queue.end();
+    for (const done of waiters) done();
   }
 
-  /** Writes and syncs the job's frame. */
-  #write(job: Job): void {
-    this.#makeRoom(job);
+  /** Writes and syncs the batch's frame. */
+  #write(batch: Batch): void {
+    if (!this.#fits(batch)) this.#roll();
     const { fd, path, end: at, form } = this.#active;
-    const stored = job.entries.map((entry) => encoded(form, entry));
-    const buffers = [this.#headOf(job, stored), ...stored];
+    const stored = batch.entries.map((entry) => encoded(form, entry));
+    const buffers = [this.#headOf(batch, stored), ...stored];
     const bytes = bytesOf(buffers);
+    this.syncs.begin(performance.now());
     // Direct writes must not extend the file; the page cache handles that.
     const fits = at + bytes + DIRECT_BLOCK_BYTES <= this.#active.bytes;
     const isDone = fits && this.#direct?.write(path, buffers, at, aligned(at + bytes)) === true;
@@ -342,47 +328,75 @@ class SegmentedLog implements WalLog {
       const written = fs.writevSync(fd, buffers, at);
       if (written < bytes) writeAll(fd, Buffer.concat(buffers).subarray(written), at + written);
     }
-    this.#failpoints.beforeSync?.();
+    const { beforeSync, syncDelayMs } = this.#failpoints;
+    beforeSync?.();
+    if (syncDelayMs !== undefined) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, syncDelayMs);
     if (!isDone) fs.fdatasyncSync(fd);
-    this.#wrote(job, stored, at + bytes);
+    this.syncs.end(performance.now(), bytes);
+    this.#wrote(batch, stored, at + bytes);
   }
 
-  /** Writes the frame of a big job in slices, on the thread pool. */
-  async #writeSlowly(job: Job): Promise<void> {
-    this.#makeRoom(job);
-    const { fd, end: at, form } = this.#active;
-    const stored: Uint8Array[] = [];
-    for (const entry of job.entries) stored.push(await encodedSlowly(form, entry));
-    let end = at;
-    for (const buffer of [copyBytes(this.#headOf(job, stored)), ...stored]) {
-      for (let start = 0; start < buffer.length;) {
-        const slice = buffer.subarray(start, start + SLICE_BYTES);
-        const written = await onPool<number>((done) => fs.write(fd, slice, 0, slice.length, end, done));
-        start += written;
-        end += written;
-        if (slice.length === SLICE_BYTES) await onPool<void>((done) => fs.fdatasync(fd, done));
+  /** Has another thread write the batch, as often as it must wait for room or a descriptor, and then goes on. */
+  async #writeAside(batch: Batch): Promise<void> {
+    this.#writing = 'aside';
+    let isWritten = false;
+    while (!isWritten && !this.#closed && this.#failure === undefined) {
+      try {
+        await this.#writeInSlices(batch);
+        isWritten = true;
+      } catch (thrown) {
+        this.syncs.isPending = false;
+        if (isOutOfRoom(thrown)) await this.#room(thrown);
+        else if (isOutOfDescriptors(thrown)) await this.#descriptors(thrown);
+        else this.#fail(thrown, batch);
       }
     }
-    this.#failpoints.beforeSync?.();
-    await onPool<void>((done) => fs.fdatasync(fd, done));
-    this.#wrote(job, stored, end);
+    this.#writing = 'due';
+    if (this.#closed) return this.#pool.close();
+    if (isWritten) this.#report(batch);
+    this.#writeQueue();
   }
 
-  /** Starts the next segment if the frame does not fit into the active one, or that has an old key. */
-  #makeRoom({ entries, values }: Job): void {
+  async #writeInSlices(batch: Batch): Promise<void> {
+    if (!this.#fits(batch)) await this.#rollAside();
+    const { end: at, form } = this.#active;
+    const stored: Uint8Array[] = [];
+    for (const entry of batch.entries) stored.push(await encodedSlowly(form, entry));
+    let end = at;
+    for (const slice of slicesOf([copyBytes(this.#headOf(batch, stored)), ...stored])) {
+      const { length } = slice;
+      await this.#syncAside(slice, end);
+      end += length;
+    }
+    this.#failpoints.beforeSync?.();
+    this.#wrote(batch, stored, end);
+  }
+
+  async #syncAside(bytes: Uint8Array<ArrayBuffer>, at: number): Promise<void> {
+    const { length } = bytes;
+    const { syncDelayMs } = this.#failpoints;
+    this.syncs.begin(performance.now());
+    if (syncDelayMs !== undefined) await after(syncDelayMs);
+    await (this.#aside ?? writeOnPool)(this.#active.fd, bytes, at);
+    this.syncs.end(performance.now(), length);
+  }
+
+  /** Returns false if the frame does not fit into the active segment, or that has an old key. */
+  #fits({ entries, values, bytes: entryBytes }: Batch): boolean {
     const { form, end, bytes } = this.#active;
-    const frameBytes = aligned(
-      headBytesOf(entries.length, values) + bytesOf(entries) + entries.length * form.extraBytes,
-    );
+    const frameBytes = aligned(headBytesOf(entries.length, values) + entryBytes + entries.length * form.extraBytes);
     const hasRoom = end + frameBytes + FRAME_HEADER_BYTES <= bytes || end === SEGMENT_HEADER_BYTES;
-    if (!hasRoom || !this.#keys.isCurrent(form)) this.#roll();
+    return hasRoom && this.#keys.isCurrent(form);
   }
 
   /** Returns the head of the next frame, valid until the one after it. */
-  #headOf(job: Pick<Job, 'flags' | 'state' | 'values'>, stored: readonly Uint8Array[]): Uint8Array {
+  #headOf(
+    frame: Pick<Batch, 'state' | 'values'> & { readonly kind: keyof typeof FLAGS },
+    stored: readonly Uint8Array[],
+  ): Uint8Array {
     const { salt, end } = this.#active;
     const isFirst = end === SEGMENT_HEADER_BYTES;
-    const values = isFirst ? new Map([...this.#writtenValues, ...job.values]) : job.values;
+    const values = isFirst ? new Map([...this.#writtenValues, ...frame.values]) : frame.values;
     const headBytes = headBytesOf(stored.length, values);
     if (headBytes > this.#head.length) this.#head = new Uint8Array(2 * headBytes);
     const head = this.#head.subarray(0, headBytes);
@@ -390,8 +404,8 @@ class SegmentedLog implements WalLog {
       head,
       salt,
       this.#frameNumber + 1,
-      job.flags | (isFirst ? FrameFlag.complete : 0),
-      job.state,
+      FLAGS[frame.kind] | (isFirst ? FrameFlag.complete : 0),
+      frame.state,
       stored,
       values,
     );
@@ -403,32 +417,54 @@ class SegmentedLog implements WalLog {
     const next = this.#pool.next();
     const { fd, end } = this.#active;
     try {
-      this.#failpoints.beforeSeal?.();
-      writeAll(fd, this.#headOf({ flags: FrameFlag.seal, state: this.#written, values: NO_VALUES }, []), end);
+      writeAll(fd, this.#seal(), end);
       fs.fdatasyncSync(fd);
     } catch (thrown) {
-      this.#pool.halt();
-      // The next segment exists already, so this can't be tried again: the new error has no code that would allow it.
-      throw new Error(errorText(thrown), { cause: thrown });
+      throw this.#sealFailed(thrown);
     }
+    this.#turnTo(next);
+  }
+
+  async #rollAside(): Promise<void> {
+    const next = this.#pool.next();
+    try {
+      await this.#syncAside(copyBytes(this.#seal()), this.#active.end);
+    } catch (thrown) {
+      throw this.#sealFailed(thrown);
+    }
+    this.#turnTo(next);
+  }
+
+  #seal(): Uint8Array {
+    this.#failpoints.beforeSeal?.();
+    return this.#headOf({ kind: 'seal', state: this.#written, values: NO_VALUES }, []);
+  }
+
+  /** The next segment exists already, so a seal can't be tried again: the new error has no code that would allow it. */
+  #sealFailed(thrown: unknown): Error {
+    this.#pool.halt();
+    return new Error(errorText(thrown), { cause: thrown });
+  }
+
+  #turnTo(next: Segment): void {
     this.#frameNumber++;
     this.#sealed.seal(this.#active);
     this.#active = next;
   }
 
-  #wrote(job: Job, stored: readonly Uint8Array[], end: number): void {
+  #wrote(batch: Batch, stored: readonly Uint8Array[], end: number): void {
     const active = this.#active;
     this.#wantsDescriptor = false;
     this.#waitsForRoom = undefined;
     this.#frameNumber++;
-    this.#written = job.state;
-    for (const [name, value] of job.values) this.#writtenValues.set(name, value);
+    this.#written = batch.state;
+    for (const [name, value] of batch.values) this.#writtenValues.set(name, value);
     active.end = aligned(end);
     active.bytes = Math.max(active.bytes, active.end);
-    if ((job.flags & FrameFlag.emptied) !== 0) this.#places.clear();
+    if (batch.kind === 'reset') this.#places.clear();
     let offset = end - bytesOf(stored);
     for (let i = 0; i < stored.length; i++) {
-      this.#places.add(entryIndex(job.entries[i]!), active, offset);
+      this.#places.add(entryIndex(batch.entries[i]!), active, offset);
       offset += stored[i]!.length;
     }
     this.#pool.used(active);
@@ -443,37 +479,6 @@ class SegmentedLog implements WalLog {
       this.#places.drop(oldest);
       this.#pool.removeOldest();
     }
-  }
-
-  async #writeQueue(): Promise<void> {
-    for (let job = this.#queue[0]; job !== undefined; job = this.#queue[0]) {
-      try {
-        await this.#writeSlowly(job);
-      } catch (thrown) {
-        if (isOutOfDescriptors(thrown) || isOutOfRoom(thrown)) {
-          await (isOutOfRoom(thrown) ? this.#room(thrown) : this.#descriptors(thrown));
-          if (this.#closed) break;
-          continue;
-        }
-        this.#fail(thrown, job.what);
-        break;
-      }
-      if (this.#closed) break;
-      for (const entry of job.entries) {
-        if (this.#pending.get(entryIndex(entry)) === entry) this.#pending.delete(entryIndex(entry));
-      }
-      // Stays in the queue until `done` returns, so that appends from there go to its end.
-      job.done();
-      this.#queue.shift();
-    }
-    const jobs = this.#queue.splice(0);
-    if (this.#closed) {
-      this.#pool.close();
-      return;
-    }
-    if (this.#failure === undefined) return;
-    this.#reportFatal();
-    for (const job of jobs) job.done(this.#failure);
   }
 
   /** Waits for a file descriptor. Files are opened before any write to them, so the append can start over. */
@@ -504,15 +509,12 @@ class SegmentedLog implements WalLog {
     }
   }
 
-  #fail(thrown: unknown, what: string): void {
+  #fail(thrown: unknown, batch: Batch): void {
     const text =
-      `${this.#path}: ${what} failed: ${errorText(thrown)}. This node stops acknowledging writes; repair the ` +
-      'disk or free space on it, then restart';
+      `${this.#path}: ${describeBatch(batch)} failed: ${errorText(thrown)}. This node stops acknowledging writes; ` +
+      'repair the disk or free space on it, then restart';
     this.#failure = new OperationalError('LOG_WRITE', text, { cause: thrown });
-  }
-
-  #reportFatal(): void {
-    if (this.#failure !== undefined) this.#onFatal?.(this.#failure);
+    this.#onFatal?.(this.#failure);
   }
 
   sizeBytes(): number {
@@ -522,17 +524,44 @@ class SegmentedLog implements WalLog {
   space(): DiskSpace | undefined {
     const disk = this.#pool.space();
     if (disk === undefined) return undefined;
-    const waitingBytes = this.#queue.reduce((sum, { entries }) => sum + bytesOf(entries), 0);
-    return { ...disk, freeBytes: disk.freeBytes - waitingBytes };
+    return { ...disk, freeBytes: disk.freeBytes - this.#queue.bytes };
   }
 
-  /** Closes the log. A job being written in slices is finished first, without a call of its `done`. */
+  /**
+   * Closes the log, and reports no write any more. A frame that another thread is writing is finished first. Writes
+   * behind that one are dropped; otherwise those of this tick are still made.
+   */
   close(): void {
     if (this.#closed) return;
     this.#closed = true;
+    const queue = this.#queue;
+    while (this.#writing === 'due' && this.#failure === undefined && queue.bytes <= UNSLICED_BYTES_MAX) {
+      const batch = queue.begin();
+      if (batch === undefined || !this.#tryToWrite(batch)) break;
+      queue.end();
+    }
     this.#direct?.close();
-    if (this.#queue.length === 0) this.#pool.close();
+    if (this.#writing !== 'aside') this.#pool.close();
   }
+}
+
+/** Copies the buffers, one after another, into slices that have memory of their own. */
+function* slicesOf(buffers: readonly Uint8Array[]): Generator<Uint8Array<ArrayBuffer>> {
+  let left = bytesOf(buffers);
+  let slice = arbitraryBytes(Math.min(left, SLICE_BYTES));
+  let filled = 0;
+  for (const buffer of buffers)
+    for (let from = 0; from < buffer.length;) {
+      const part = buffer.subarray(from, from + slice.length - filled);
+      slice.set(part, filled);
+      from += part.length;
+      filled += part.length;
+      if (filled < slice.length) continue;
+      left -= filled;
+      filled = 0;
+      yield slice;
+      slice = arbitraryBytes(Math.min(left, SLICE_BYTES));
+    }
 }
 
 /** Encodes an entry, letting other events run between the steps. */
@@ -540,16 +569,4 @@ async function encodedSlowly(form: EntryForm, entry: Uint8Array): Promise<Uint8A
   let stored: Uint8Array | undefined;
   for (stored of form.encode(entry)) if (stored === undefined) await new Promise((resolve) => setImmediate(resolve));
   return must(stored);
-}
-
-function onPool<T>(start: (done: (error: Error | null, result?: T) => void) => void): Promise<T> {
-  return new Promise((resolve, reject) =>
-    start((error, result) => (error === null ? resolve(result as T) : reject(error))),
-  );
-}
-
-function bytesOf(entries: readonly Uint8Array[]): number {
-  let bytes = 0;
-  for (const entry of entries) bytes += entry.length;
-  return bytes;
 }

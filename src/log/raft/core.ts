@@ -55,6 +55,8 @@ export class RaftCore {
   loading: boolean;
   /** True while this node's data may differ from the others'. It leads only if no other member can win. */
   isOut = false;
+  /** True while this node is sick, or was lately. Other members with data lead before it. */
+  standsLast = false;
   /** Members, perhaps this node too, that could not serve clients yet. Ready members lead before them. */
   readonly unready = new Set<NodeId>();
   /** Election timeouts that this node, not being ready, has let pass for others. */

@@ -7,13 +7,17 @@ import { MessageType } from './types.ts';
 
 /** Election timeouts that a node which is not ready lets pass for ready ones. */
 const TIMEOUTS_LEFT_MAX = 2;
+/** Election timeouts that a sick node lets pass. It may still serve, so it comes before a witness. */
+const SICK_TIMEOUTS_LEFT_MAX = 4;
 /** Election timeouts that a witness, or a member that is out, lets pass: the others come first, ready or not. */
 const WITNESS_TIMEOUTS_LEFT_MAX = 6;
 
-const comesLast = (core: RaftCore): boolean => core.isOut || !core.hasData(core.id);
+const cannotServe = (core: RaftCore): boolean => core.isOut || !core.hasData(core.id);
+const comesLast = (core: RaftCore): boolean => core.standsLast || cannotServe(core);
 
 function timeoutsLeftMax(core: RaftCore): number {
-  if (comesLast(core)) return WITNESS_TIMEOUTS_LEFT_MAX;
+  if (cannotServe(core)) return WITNESS_TIMEOUTS_LEFT_MAX;
+  if (core.standsLast) return SICK_TIMEOUTS_LEFT_MAX;
   return core.unready.has(core.id) ? TIMEOUTS_LEFT_MAX : 0;
 }
 

@@ -241,6 +241,15 @@ export class RaftNode {
     this.#core.isOut = isOut;
   }
 
+  /** Sets whether this node lets the other members with data stand for election first. */
+  setStandsLast(standsLast: boolean): void {
+    this.#core.standsLast = standsLast;
+  }
+
+  get isTransferring(): boolean {
+    return (this.#core.leadership?.transferee ?? 0) !== 0;
+  }
+
   /** Records that a member that is out has given its data up. It is `loading` until the next `restored`. */
   giveUpState(): void {
     assert(this.#core.isOut, 'only a member that is out gives up its state in any role');

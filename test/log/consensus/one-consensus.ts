@@ -25,6 +25,8 @@ import { MessageType, type Entry, type Message } from '../../../src/log/raft/typ
 import { StepClock } from '../../engine/step-clock.ts';
 
 export class MemoryStore implements LogStore {
+  /** Only the test changes these. */
+  readonly syncs = { ended: 0, delayMs: 0, isPending: false };
   hardState: HardState = { term: 0, vote: 0, commit: 0 };
   base: LogBase = LOG_START;
   entries: Uint8Array[] = [];

@@ -90,7 +90,7 @@ test('encryption on, off, and with newer keys, at random and with torn ends: all
       seen.add(keyOf(active));
       if (prng.chance(0.3)) await new Promise((resolve) => setImmediate(resolve));
     }
-    log.append({ entries: [sealed(log.lastIndex + 1, 1, 5000)] }, () => undefined);
+    await appended(log, { entries: [sealed(log.lastIndex + 1, 1, 5000)] });
     // One with nothing but a torn append may be gone; that no entry is, the next round finds.
     for (const [segment, bytes] of before)
       if (fs.existsSync(segment)) expect(fs.readFileSync(segment).equals(bytes), `${note}: ${segment}`).toBe(true);

@@ -442,7 +442,7 @@ describe.each(FORMS)('a crash, %s', (form) => {
       const appends = prng.below(20);
       for (let i = 0; i < appends; i++) await appended(log, { entries: [sealed(++expected, 1, prng.below(9000))] });
       // An append that reached the file only in part.
-      log.append({ entries: [sealed(expected + 1, 1, 20_000)] }, () => {});
+      await appended(log, { entries: [sealed(expected + 1, 1, 20_000)] });
       path = copyLog(path, tempDir());
       log.close();
       const frames = framesIn(segmentsOf(path).at(-1)!).length;
@@ -610,7 +610,7 @@ describe.each(FORMS)('damage, %s', (form) => {
     await appended(other.log, { entries: [sealed(1, 1, 10)] });
     const entry = sealed(2, 1, 8000);
     entry.set(frame, 40 + 8 * 20);
-    other.log.append({ entries: [entry] }, () => undefined);
+    await appended(other.log, { entries: [entry] });
     const copy = copyLog(other.path, tempDir());
     const [segment = ''] = segmentsOf(copy);
     wipe(segment, framesIn(segment).at(-1)!, framesIn(segment).at(-1)! + 8);

@@ -1,0 +1,96 @@
+// Measures this node's disk and its engine thread, at each tick of consensus. sickness.ts acts on the results.
+//
+// What must hold:
+// - [pause-is-no-hang] Durations are counted in ticks, so a pause of the whole process adds nothing to them.
+// - [records-may-take-long] An engine that computes a logged record is not stuck: every member must compute it too.
+import type { ApplyHistory, EngineActivity } from '../../base/interfaces/apply-marks.ts';
+import type { SyncCounts } from '../../base/interfaces/log-store.ts';
+
+/** Time without a sync after which the last ones no longer say anything about the disk. */
+const SYNCS_KNOWN_MS = 10_000;
+/** Silence of the engine up to which the system is not asked about it. The engine beats every 50 ms. */
+const SILENCE_MS_USUAL = 150;
+
+export class DiskHealth {
+  readonly #syncs: SyncCounts | undefined;
+  readonly #tickMs: number;
+  #ended = 0;
+  #delayMs = 0;
+  #meanMs = 0;
+  #idleMs = 0;
+  #wasPending = false;
+  /** Age of the sync that is under way. */
+  pendingMs = 0;
+
+  constructor(syncs: SyncCounts | undefined, tickMs: number) {
+    this.#syncs = syncs;
+    this.#tickMs = tickMs;
+  }
+
+  /** Time of the latest syncs. A pending one counts with its age. */
+  get syncMs(): number {
+    return Math.round(Math.max(this.#meanMs, this.pendingMs));
+  }
+
+  /** Returns the number of syncs that have ended since the last tick. */
+  tick(): number {
+    if (this.#syncs === undefined) return 0;
+    const { ended, delayMs, isPending } = this.#syncs;
+    const count = ended - this.#ended;
+    this.pendingMs = count === 0 && isPending && this.#wasPending ? this.pendingMs + this.#tickMs : 0;
+    this.#idleMs = count === 0 ? this.#idleMs + this.#tickMs : 0;
+    if (count > 0) this.#meanMs = (delayMs - this.#delayMs) / count;
+    else if (this.#idleMs >= SYNCS_KNOWN_MS) this.#meanMs = 0;
+    this.#ended = ended;
+    this.#delayMs = delayMs;
+    this.#wasPending = isPending;
+    return count;
+  }
+}
+
+export interface EngineHealthOptions {
+  readonly marks?: Pick<ApplyHistory, 'engine'> | undefined;
+  readonly engineActivity?: (() => EngineActivity) | undefined;
+  readonly tickMs: number;
+}
+
+export class EngineHealth {
+  readonly #options: EngineHealthOptions;
+  #seen: ApplyHistory['engine'] | undefined;
+  #silentMs = 0;
+  #blockedMs = 0;
+  /** Time for which the engine's loop has turned without applying the entries that it has. */
+  #standingMs = 0;
+  /** Time for which the engine has computed something other than a logged record, such as a read. */
+  readingMs = 0;
+
+  constructor(options: EngineHealthOptions) {
+    this.#options = options;
+  }
+
+  /** Time for which the engine has waited for something, most likely a disk. */
+  get stuckMs(): number {
+    return Math.max(this.#blockedMs, this.#standingMs);
+  }
+
+  /** `delivered`: last entry that the engine should apply by itself; 0 while it waits for a snapshot. */
+  tick(delivered: number): void {
+    const { marks, engineActivity, tickMs } = this.#options;
+    const now = marks?.engine;
+    const seen = this.#seen;
+    this.#seen = now;
+    // An engine that has not started yet is merely not ready.
+    if (now === undefined || seen === undefined || now.beats === 0) return;
+    const hasApplied = now.index !== seen.index || now.record !== seen.record;
+    this.#silentMs = hasApplied || now.beats !== seen.beats ? 0 : this.#silentMs + tickMs;
+    if (this.#silentMs === 0) this.#blockedMs = this.readingMs = 0;
+    if (hasApplied || now.index > delivered || delivered === 0) this.#standingMs = 0;
+    else if (this.#silentMs <= SILENCE_MS_USUAL) this.#standingMs += tickMs;
+    if (this.#silentMs <= SILENCE_MS_USUAL) return;
+    const activity = engineActivity?.() ?? 'computing';
+    if (activity === 'blocked') this.#blockedMs += tickMs;
+    if (activity !== 'computing') return;
+    this.#blockedMs = 0;
+    if (!now.isApplying) this.readingMs += tickMs;
+  }
+}

@@ -1,0 +1,186 @@
+// Decides whether this node is sick, and keeps a sick node from leading. The members report their health to each other.
+// Sickness only chooses among possible leaders: it changes no vote, commit or lease.
+//
+// What must hold:
+// - [sick-leader-hands-over] A leader hands over if its engine is stuck, or if its disk hangs or stays slow while those
+//   of a majority are much faster. The node then stands last in elections for a while.
+// - [successor-is-well] The successor has spoken lately, is ready, and has no trouble of its own. So the leadership
+//   stays where it is if all members are slow alike.
+// - [one-long-read] Long reads cause one handover in five minutes, since the same read would stall the next leader too.
+import type { Clock } from '../../base/interfaces/clock.ts';
+import type { LogStore } from '../../base/interfaces/log-store.ts';
+import type { Logger } from '../../base/interfaces/logger.ts';
+import { quorumOf } from '../raft/membership.ts';
+import { quorumHas } from '../raft/quorum.ts';
+import type { RaftNode } from '../raft/raft.ts';
+import type { LeadershipTransfer } from './leadership-transfer.ts';
+import { DiskHealth, EngineHealth, type EngineHealthOptions } from './own-health.ts';
+
+export const TROUBLES = ['none', 'slow-disk', 'hung-disk', 'stuck-engine', 'long-read'] as const;
+export type Trouble = (typeof TROUBLES)[number];
+
+export interface Health {
+  readonly syncMs: number;
+  /** Time for which the engine has served nobody, unless it computes a logged record. */
+  readonly engineMs: number;
+  readonly trouble: Trouble;
+}
+
+/** Health of a member that reports none, as builds up to 0.13.2 do. */
+export const WELL: Health = { syncMs: 0, engineMs: 0, trouble: 'none' };
+
+/** Time after which a sync or the engine counts as hung. Longer election timeouts ask for more patience. */
+const HUNG_MS = 2000;
+const HUNG_ELECTIONS = 2;
+/** A disk is slow if each of SLOW_SYNCS syncs, over SLOW_MS, takes SLOW_SYNC_MS and SLOW_RATIO times a majority's. */
+const SLOW_SYNCS = 3;
+const SLOW_MS = 3000;
+const SLOW_SYNC_MS = 100;
+const SLOW_RATIO = 5;
+/**
+ * Delay from which a member reports its health, and then at this interval. The leader thus learns of a trouble that
+ * all members share long before it would act on its own.
+ */
+const NEWS_MS = 250;
+const STANDS_LAST_MS = 60_000;
+const LONG_READ_MS = 300_000;
+/** Pause after a handover has failed. Writes wait during each attempt, and a slow leader still serves without one. */
+const RETRY_MS = { hung: 1000, slow: 30_000 };
+
+export interface SicknessOptions extends EngineHealthOptions {
+  readonly store: Pick<LogStore, 'syncs'>;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly electionTicks: number;
+}
+
+export interface SicknessHost {
+  readonly raft: RaftNode;
+  readonly handover: LeadershipTransfer;
+  /** Returns the last report of a member that is connected, and has spoken within an election timeout if it should. */
+  readonly healthOf: (node: number) => Health | undefined;
+  readonly report: (health: Health, isUrgent: boolean) => void;
+  readonly memberName: (node: number) => string;
+}
+
+export class Sickness {
+  readonly #options: SicknessOptions;
+  readonly #host: SicknessHost;
+  readonly #disk: DiskHealth;
+  readonly #engine: EngineHealth;
+  readonly #hungMs: number;
+  #health = WELL;
+  #reported = { isNotable: false, atMs: -Infinity };
+  /** Time for which this disk has been much slower than a majority's, and its syncs meanwhile. */
+  #slowMs = 0;
+  #slowSyncs = 0;
+  #standsLastUntilMs = -Infinity;
+  #longReadMs = -Infinity;
+  #nextHandoverMs = -Infinity;
+
+  constructor(options: SicknessOptions, host: SicknessHost) {
+    this.#options = options;
+    this.#host = host;
+    this.#disk = new DiskHealth(options.store.syncs, options.tickMs);
+    this.#engine = new EngineHealth(options);
+    this.#hungMs = Math.max(HUNG_MS, HUNG_ELECTIONS * options.electionTicks * options.tickMs);
+  }
+
+  /** Read only by tests and the simulation. */
+  get trouble(): Trouble {
+    return this.#health.trouble;
+  }
+
+  /** Notes a peer's report. Only a leader that hands over for a long read reports that. */
+  received({ trouble }: Health): void {
+    if (trouble === 'long-read') this.#longReadMs = this.#options.clock.monotonicMs();
+  }
+
+  /** `delivered`: see EngineHealth.tick. */
+  tick(delivered: number): void {
+    const nowMs = this.#options.clock.monotonicMs();
+    const syncs = this.#disk.tick();
+    this.#engine.tick(delivered);
+    const isOutpaced = this.#isOutpaced;
+    this.#slowMs = isOutpaced ? this.#slowMs + this.#options.tickMs : 0;
+    this.#slowSyncs = isOutpaced ? this.#slowSyncs + syncs : 0;
+    const before = this.#health.trouble;
+    const trouble = this.#diagnose(nowMs);
+    const engineMs = Math.max(this.#engine.stuckMs, this.#engine.readingMs);
+    this.#health = { syncMs: this.#disk.syncMs, engineMs, trouble };
+    this.#report(nowMs, trouble !== before);
+    const isOfDisk = trouble === 'slow-disk' || trouble === 'hung-disk';
+    if (trouble !== 'none' && (isOutpaced || !isOfDisk)) this.#giveWay(nowMs, isOfDisk);
+    this.#host.raft.setStandsLast(nowMs < this.#standsLastUntilMs);
+    if (trouble !== before) this.#log(before);
+  }
+
+  get #isOutpaced(): boolean {
+    if (this.#disk.syncMs < SLOW_SYNC_MS) return false;
+    return quorumHas(quorumOf(this.#host.raft.configuration), (node) => this.#isFaster(node));
+  }
+
+  #isFaster(node: number): boolean {
+    return SLOW_RATIO * (this.#host.healthOf(node)?.syncMs ?? Infinity) <= this.#disk.syncMs;
+  }
+
+  #diagnose(nowMs: number): Trouble {
+    if (this.#engine.stuckMs >= this.#hungMs) return 'stuck-engine';
+    if (this.#disk.pendingMs >= this.#hungMs) return 'hung-disk';
+    if (this.#slowMs >= SLOW_MS && this.#slowSyncs >= SLOW_SYNCS) return 'slow-disk';
+    if (this.#engine.readingMs < this.#hungMs) return 'none';
+    if (this.#health.trouble === 'long-read') return 'long-read';
+    const { raft } = this.#host;
+    if (raft.role !== 'leader' || nowMs - this.#longReadMs < LONG_READ_MS || this.#successor(false) === 0)
+      return 'none';
+    this.#longReadMs = nowMs;
+    return 'long-read';
+  }
+
+  #report(nowMs: number, hasChanged: boolean): void {
+    const { syncMs, engineMs } = this.#health;
+    const isNotable = Math.max(syncMs, engineMs) >= NEWS_MS;
+    const last = this.#reported;
+    const isUrgent = hasChanged || isNotable !== last.isNotable || (isNotable && nowMs - last.atMs >= NEWS_MS);
+    if (isUrgent) this.#reported = { isNotable, atMs: nowMs };
+    this.#host.report(this.#health, isUrgent);
+  }
+
+  /** Returns whether the member would serve clients better than a sick one. */
+  isWell(node: number): boolean {
+    const health = this.#host.healthOf(node);
+    return health?.trouble === 'none' && health.engineMs < 2 * NEWS_MS;
+  }
+
+  #successor(isOfDisk: boolean): number {
+    const { raft, handover } = this.#host;
+    return handover.bestTarget(
+      (node) => raft.isReady(node) && this.isWell(node) && (!isOfDisk || this.#isFaster(node)),
+    );
+  }
+
+  #giveWay(nowMs: number, isOfDisk: boolean): void {
+    const { raft, handover, memberName } = this.#host;
+    const { trouble } = this.#health;
+    const successor = this.#successor(isOfDisk);
+    if (successor === 0) return;
+    if (trouble !== 'long-read') this.#standsLastUntilMs = nowMs + STANDS_LAST_MS;
+    if (raft.role !== 'leader' || raft.isTransferring || nowMs < this.#nextHandoverMs) return;
+    const { logger, clock } = this.#options;
+    this.#nextHandoverMs = Infinity;
+    handover.handOver(successor, (error) => {
+      const pauseMs = trouble === 'slow-disk' ? RETRY_MS.slow : RETRY_MS.hung;
+      this.#nextHandoverMs = error === undefined ? -Infinity : clock.monotonicMs() + pauseMs;
+      const fields = { trouble, to: memberName(successor) };
+      if (error === undefined) logger.warn(fields, 'this leader has handed over, since it could not serve well');
+      else logger.warn({ ...fields, error }, 'this leader cannot serve well, and has failed to hand over');
+    });
+  }
+
+  #log(before: Trouble): void {
+    const { logger } = this.#options;
+    const isSickness = (trouble: Trouble): boolean => trouble !== 'none' && trouble !== 'long-read';
+    if (isSickness(this.#health.trouble)) logger.warn(this.#health, 'this node is sick: check its disks');
+    else if (isSickness(before)) logger.info({ was: before }, 'this node is well again');
+  }
+}

@@ -1,0 +1,177 @@
+// A sick leader hands over to a member that is well, and only then.
+import { pack } from 'msgpackr';
+import { describe, expect, test } from 'vitest';
+import type { EngineActivity } from '../../../src/base/interfaces/apply-marks.ts';
+import { DiskHealth } from '../../../src/log/consensus/own-health.ts';
+import { encodeSelfReport } from '../../../src/log/consensus/peer-message.ts';
+import { type Health, WELL } from '../../../src/log/consensus/sickness.ts';
+import { ApplyMarks, EngineMarks } from '../../../src/log/disk/apply-marks.ts';
+import { MessageType } from '../../../src/log/raft/types.ts';
+import { MarksFile } from '../../lib/marks-file.ts';
+import { acknowledge, elect, ELECTIONS_MS, keepLeading, leading, sentKind, stands } from './situations.ts';
+
+/** Leader n1, whose engine and disk the test plays. */
+class Leader {
+  activity: EngineActivity = 'blocked';
+  readonly #file = new MarksFile();
+  readonly #marks = new ApplyMarks(this.#file, this.#file.bytes, new Uint8Array(16).fill(1), 0);
+  readonly engine = new EngineMarks(this.#marks.forEngine(0), this.#file);
+  readonly node = leading(3, { marks: this.#marks, engineActivity: () => this.activity });
+  readonly raft = this.node.consensus.raft;
+
+  constructor() {
+    for (const id of [2, 3]) this.report(id, {});
+    this.work(200);
+  }
+
+  report(from: number, health: Partial<Health>): void {
+    const bytes = encodeSelfReport(this.node.clock.nowMs, true, { through: 0, namings: [] }, { ...WELL, ...health });
+    this.node.receiveBytes(from, bytes, []);
+  }
+
+  /** Lets time pass in which the followers answer, and `each` runs before every tick. */
+  pass(ms: number, each: () => void = () => undefined, followers = [2, 3]): void {
+    for (const untilMs = this.node.clock.nowMs + ms; this.node.clock.nowMs < untilMs;) {
+      each();
+      keepLeading(this.node, 1, followers);
+    }
+  }
+
+  readonly live = (): void => {
+    this.engine.beat();
+    this.engine.shown(this.raft.commit + 1, 0);
+  };
+
+  work(ms: number): void {
+    this.pass(ms, this.live);
+  }
+
+  /** Lets each sync take so long. */
+  sync(ms: number, delayMs: number): void {
+    const { syncs } = this.node.store;
+    this.pass(ms, () => {
+      this.live();
+      Object.assign(syncs, { ended: syncs.ended + 1, delayMs: syncs.delayMs + delayMs });
+    });
+  }
+
+  get successors(): number[] {
+    return [...new Set(this.node.sentOf(MessageType.timeoutNow).map(({ to }) => to))];
+  }
+}
+
+describe('[sick-leader-hands-over] a leader hands over', () => {
+  test('after its engine has waited for two seconds, tells the others, and then stands last', () => {
+    const leader = new Leader();
+    const { node } = leader;
+    leader.pass(1900);
+    expect(leader.successors).toEqual([]);
+    leader.pass(400);
+    expect(leader.successors).toEqual([2]);
+    expect(sentKind(node, 'self').at(-1)?.health?.trouble).toBe('stuck-engine');
+    node.receive(MessageType.heartbeat, 2, { term: leader.raft.term + 1 });
+    leader.live();
+    expect([stands(node), node.consensus.trouble]).toEqual([false, 'none']);
+    node.clock.pass(ELECTIONS_MS);
+    expect(node.sentOf(MessageType.preVote)).not.toEqual([]);
+    expect(node.lines.join()).toMatch(/this node is sick.*stuck-engine.*has handed over/);
+  });
+
+  test('if its engine runs, but applies none of the entries that it has', () => {
+    const leader = new Leader();
+    leader.engine.shown(leader.raft.commit, 0);
+    leader.pass(2300, () => leader.engine.beat());
+    expect(leader.successors).toEqual([2]);
+  });
+
+  test('if a sync is pending for two seconds', () => {
+    const leader = new Leader();
+    leader.node.store.syncs.isPending = true;
+    leader.work(1900);
+    expect(leader.successors).toEqual([]);
+    leader.work(400);
+    expect(leader.successors).toEqual([2]);
+  });
+
+  test('if its syncs stay slow, but not after one slow sync', () => {
+    const leader = new Leader();
+    leader.sync(1, 900);
+    leader.work(11_000);
+    leader.sync(2800, 300);
+    expect(leader.successors).toEqual([]);
+    leader.sync(400, 300);
+    expect(leader.successors).toEqual([2]);
+  });
+});
+
+describe('[successor-is-well]', () => {
+  test.each([[{ engineMs: 600 }], [{ trouble: 'hung-disk' as const }]])('a member with %j is passed over', (health) => {
+    const leader = new Leader();
+    leader.report(2, health);
+    leader.pass(2300);
+    expect(leader.successors).toEqual([3]);
+  });
+
+  test('a member that answers no heartbeat is passed over', () => {
+    const leader = new Leader();
+    leader.pass(2300, undefined, [3]);
+    expect(leader.successors).toEqual([3]);
+  });
+
+  test('a member of an older release, which reports no health, can take over', () => {
+    const leader = new Leader();
+    leader.report(3, { engineMs: 600 });
+    leader.node.receiveBytes(2, pack([10, leader.node.clock.nowMs, true]), []);
+    leader.pass(2300);
+    expect(leader.successors).toEqual([2]);
+  });
+
+  test('a slow leader stays unless a majority is much faster', () => {
+    const leader = new Leader();
+    leader.report(2, { syncMs: 100 });
+    leader.sync(5000, 300);
+    expect([leader.successors, leader.node.consensus.trouble]).toEqual([[], 'none']);
+  });
+});
+
+test('[records-may-take-long] a leader that computes a logged record, or waits for the processor, stays', () => {
+  const leader = new Leader();
+  leader.activity = 'starved';
+  leader.pass(5000);
+  leader.activity = 'computing';
+  leader.engine.begins(leader.raft.commit, 0);
+  leader.pass(5000);
+  expect([leader.successors, leader.node.consensus.trouble]).toEqual([[], 'none']);
+});
+
+describe('[one-long-read]', () => {
+  test('a second long read within five minutes causes no handover', () => {
+    const leader = new Leader();
+    leader.activity = 'computing';
+    leader.pass(2300);
+    expect(leader.successors).toEqual([2]);
+    leader.node.receive(MessageType.heartbeat, 2, { term: leader.raft.term + 1 });
+    leader.live();
+    elect(leader.node);
+    acknowledge(leader.node);
+    leader.work(200);
+    leader.node.sent.length = 0;
+    leader.pass(3000);
+    expect(leader.successors).toEqual([]);
+  });
+
+  test("the former leader's handover counts too", () => {
+    const leader = new Leader();
+    leader.report(2, { trouble: 'long-read' });
+    leader.report(2, {});
+    leader.activity = 'computing';
+    leader.pass(3000);
+    expect(leader.successors).toEqual([]);
+  });
+});
+
+test('[pause-is-no-hang] the age of a pending sync grows only with the ticks', () => {
+  const disk = new DiskHealth({ ended: 0, delayMs: 0, isPending: true }, 50);
+  for (let ticks = 0; ticks < 3; ticks++) disk.tick();
+  expect([disk.pendingMs, disk.syncMs]).toEqual([100, 100]);
+});
