@@ -1,11 +1,12 @@
 // A member's disk becomes slow: the cluster leaves it behind.
 import { expect, test } from 'vitest';
+import { tempDir } from '../lib/temp-dir.ts';
 import { startCluster } from './lib/cluster.ts';
 import { Load } from './lib/load.ts';
 import { until } from './lib/until.ts';
 
 test('a leader whose syncs take half a second hands over, and keeps up as a follower', async () => {
-  const cluster = await startCluster();
+  const cluster = await startCluster({ directives: ['--object-store', tempDir(), '--snapshotter', 'no'] });
   const slow = (await cluster.followers())[0]!;
   await slow.stop();
   // With a tier, the log's slow syncs run on a thread of their own.

@@ -60,7 +60,7 @@ export class EngineHealth {
   #silentMs = 0;
   #blockedMs = 0;
   /** Time for which the engine's loop has turned without applying the entries that it has. */
-  #standingMs = 0;
+  #unappliedMs = 0;
   /** Time for which the engine has computed something other than a logged record, such as a read. */
   readingMs = 0;
 
@@ -70,7 +70,7 @@ export class EngineHealth {
 
   /** Time for which the engine has waited for something, most likely a disk. */
   get stuckMs(): number {
-    return Math.max(this.#blockedMs, this.#standingMs);
+    return Math.max(this.#blockedMs, this.#unappliedMs);
   }
 
   /** `delivered`: last entry that the engine should apply by itself; 0 while it waits for a snapshot. */
@@ -84,8 +84,8 @@ export class EngineHealth {
     const hasApplied = now.index !== seen.index || now.record !== seen.record;
     this.#silentMs = hasApplied || now.beats !== seen.beats ? 0 : this.#silentMs + tickMs;
     if (this.#silentMs === 0) this.#blockedMs = this.readingMs = 0;
-    if (hasApplied || now.index > delivered || delivered === 0) this.#standingMs = 0;
-    else if (this.#silentMs <= SILENCE_MS_USUAL) this.#standingMs += tickMs;
+    if (hasApplied || now.index > delivered || delivered === 0) this.#unappliedMs = 0;
+    else if (this.#silentMs <= SILENCE_MS_USUAL) this.#unappliedMs += tickMs;
     if (this.#silentMs <= SILENCE_MS_USUAL) return;
     const activity = engineActivity?.() ?? 'computing';
     if (activity === 'blocked') this.#blockedMs += tickMs;
