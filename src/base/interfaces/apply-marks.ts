@@ -23,7 +23,7 @@ export interface EnginePulse extends LogPlace {
   readonly isApplying: boolean;
 }
 
-/** What a silent engine does: it uses the processor, waits for the processor, or waits for something else. */
+/** Activity of a silent engine: it uses the processor, waits for the processor, or waits for something else. */
 export type EngineActivity = 'computing' | 'starved' | 'blocked';
 
 /** Record that ended this node's process. */
