@@ -358,7 +358,7 @@ class SegmentedLog implements WalLog {
   }
 
   async #writeInSlices(batch: Batch): Promise<void> {
-    if (!this.#fits(batch)) await this.#rollAside();
+    if (!this.#fits(batch)) this.#roll();
     const { end: at, form } = this.#active;
     const stored: Uint8Array[] = [];
     for (const entry of batch.entries) stored.push(await encodedSlowly(form, entry));
@@ -412,41 +412,22 @@ class SegmentedLog implements WalLog {
     return head;
   }
 
-  /** Seals the active segment and switches to the next. */
+  /**
+   * Seals the active segment and switches to the next. It holds the thread even on a slow disk: the pool begins the
+   * segment after the next at once, and recovery accepts only one empty segment behind an unsealed one.
+   */
   #roll(): void {
     const next = this.#pool.next();
     const { fd, end } = this.#active;
     try {
-      writeAll(fd, this.#seal(), end);
+      this.#failpoints.beforeSeal?.();
+      writeAll(fd, this.#headOf({ kind: 'seal', state: this.#written, values: NO_VALUES }, []), end);
       fs.fdatasyncSync(fd);
     } catch (thrown) {
-      throw this.#sealFailed(thrown);
+      this.#pool.halt();
+      // The next segment exists already, so this can't be tried again: the new error has no code that would allow it.
+      throw new Error(errorText(thrown), { cause: thrown });
     }
-    this.#turnTo(next);
-  }
-
-  async #rollAside(): Promise<void> {
-    const next = this.#pool.next();
-    try {
-      await this.#syncAside(copyBytes(this.#seal()), this.#active.end);
-    } catch (thrown) {
-      throw this.#sealFailed(thrown);
-    }
-    this.#turnTo(next);
-  }
-
-  #seal(): Uint8Array {
-    this.#failpoints.beforeSeal?.();
-    return this.#headOf({ kind: 'seal', state: this.#written, values: NO_VALUES }, []);
-  }
-
-  /** The next segment exists already, so a seal can't be tried again: the new error has no code that would allow it. */
-  #sealFailed(thrown: unknown): Error {
-    this.#pool.halt();
-    return new Error(errorText(thrown), { cause: thrown });
-  }
-
-  #turnTo(next: Segment): void {
     this.#frameNumber++;
     this.#sealed.seal(this.#active);
     this.#active = next;
@@ -528,7 +509,7 @@ class SegmentedLog implements WalLog {
   }
 
   /**
-   * Closes the log, and reports no write any more. A frame that another thread is writing is finished first. Writes
+   * Closes the log, and reports no further frame. A frame that another thread is writing is finished first. Writes
    * behind that one are dropped; otherwise those of this tick are still made.
    */
   close(): void {

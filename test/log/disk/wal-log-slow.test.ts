@@ -80,7 +80,7 @@ describe('a slow disk', () => {
     expect([log.syncs!.ended, all(reopened())]).toEqual([3, entries]);
   });
 
-  test('a thread of its own writes frames, slices and seals, and passes on the code of an error', async () => {
+  test('a thread of its own writes frames and slices, and passes on the code of an error', async () => {
     const { port1, port2 } = new MessageChannel();
     onTestFinished(() => port1.close());
     serveWrites(port2);
@@ -93,6 +93,26 @@ describe('a slow disk', () => {
     const readOnly = fs.openSync(segmentsOf(path)[0]!, 'r');
     onTestFinished(() => fs.closeSync(readOnly));
     await expect(aside(readOnly, new Uint8Array(1), 0)).rejects.toMatchObject({ code: 'EBADF', syscall: 'write' });
+  });
+
+  test('leaves a log that opens, if the process ends before any of the writes on the other thread', async () => {
+    let crashes = 0;
+    const { path, log, reopened } = fresh({
+      failpoints: { syncDelayMs: 20 },
+      segmentBytes: 64 * KiB,
+      aside: async (...request) => {
+        // The pool may prepare segments meanwhile.
+        await expect.poll(() => fs.readdirSync(path).filter((name) => name.endsWith('.new'))).toEqual([]);
+        expect(reopened().lastIndex).toBeGreaterThanOrEqual(log.lastIndex - 1);
+        crashes++;
+        await writeOnPool(...request);
+      },
+    });
+    await appended(log, { entries: [sealed(1, 1, 1000 * KiB)] });
+    await appended(log, { entries: [sealed(2, 1, 10)] });
+    for (let index = 3; index <= 14; index++) await appended(log, { entries: [sealed(index, 1, 40 * KiB)] });
+    expect(crashes).toBeGreaterThanOrEqual(10);
+    expect(segmentsOf(path).length).toBeGreaterThan(2);
   });
 
   test('counts as fast again after a fast sync, once ten times the delay has passed', () => {
