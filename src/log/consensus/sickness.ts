@@ -37,6 +37,8 @@ const SLOW_SYNCS = 3;
 const SLOW_MS = 3000;
 const SLOW_SYNC_MS = 100;
 const SLOW_RATIO = 5;
+/** Least ticks for that, so that the members' regular reports have come meanwhile. */
+const SLOW_TICKS = 40;
 /**
  * Delay from which a member reports its health, and then at this interval. The leader thus learns of a trouble that
  * all members share long before it would act on its own.
@@ -105,7 +107,7 @@ export class Sickness {
     this.#slowMs = isOutpaced ? this.#slowMs + this.#options.tickMs : 0;
     this.#slowSyncs = isOutpaced ? this.#slowSyncs + syncs : 0;
     const before = this.#health.trouble;
-    const trouble = this.#diagnose(nowMs);
+    const trouble = this.#diagnose(nowMs, syncs);
     const engineMs = Math.max(this.#engine.stuckMs, this.#engine.readingMs);
     this.#health = { syncMs: this.#disk.syncMs, engineMs, trouble };
     this.#report(nowMs, trouble !== before);
@@ -124,10 +126,13 @@ export class Sickness {
     return SLOW_RATIO * (this.#host.healthOf(node)?.syncMs ?? Infinity) <= this.#disk.syncMs;
   }
 
-  #diagnose(nowMs: number): Trouble {
+  #diagnose(nowMs: number, syncs: number): Trouble {
     if (this.#engine.stuckMs >= this.#hungMs) return 'stuck-engine';
     if (this.#disk.pendingMs >= this.#hungMs) return 'hung-disk';
-    if (this.#slowMs >= SLOW_MS && this.#slowSyncs >= SLOW_SYNCS) return 'slow-disk';
+    // The time of the last syncs outlasts them, so a quiet time after a few slow ones proves nothing.
+    const isStillSlow = syncs > 0 || this.#health.trouble === 'slow-disk';
+    const slowMsMin = Math.max(SLOW_MS, SLOW_TICKS * this.#options.tickMs);
+    if (isStillSlow && this.#slowMs >= slowMsMin && this.#slowSyncs >= SLOW_SYNCS) return 'slow-disk';
     if (this.#engine.readingMs < this.#hungMs) return 'none';
     if (this.#health.trouble === 'long-read') return 'long-read';
     const { raft } = this.#host;

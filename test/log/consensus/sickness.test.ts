@@ -93,9 +93,9 @@ describe('[sick-leader-hands-over] a leader hands over', () => {
     expect(leader.successors).toEqual([2]);
   });
 
-  test('if its syncs stay slow, but not after one slow sync', () => {
+  test('if its syncs stay slow, but not after a few slow syncs', () => {
     const leader = new Leader();
-    leader.sync(1, 900);
+    leader.sync(300, 900);
     leader.work(11_000);
     leader.sync(2800, 300);
     expect(leader.successors).toEqual([]);
