@@ -6,20 +6,18 @@ import { Load } from './lib/load.ts';
 import { until } from './lib/until.ts';
 
 test('a leader whose syncs take half a second hands over, and keeps up as a follower', async () => {
-  const cluster = await startCluster({ directives: ['--object-store', tempDir(), '--snapshotter', 'no'] });
+  // A transfer to the slow member takes it several syncs, which must fit into an election timeout.
+  const directives = ['--election-timeout-ms', '2000', '--object-store', tempDir(), '--snapshotter', 'no'];
+  const cluster = await startCluster({ directives });
   const slow = (await cluster.followers())[0]!;
   await slow.stop();
   // With a tier, the log's slow syncs run on a thread of their own.
   slow.start('--failpoint', 'log-fsync-ms 500', '--tier-dir', `${slow.dir}-tier`, '--tier-memory', '64mb');
   await slow.waitReady();
+  await cluster.lead(slow);
   const load = new Load(cluster.nodes);
   load.start();
-  await until('the slow member to hand over', async () => {
-    if (slow.output.includes('this leader has handed over')) return true;
-    const leader = await cluster.leader();
-    if (leader !== slow) await leader.withClient((client) => client.send('HOLDFAST', 'TRANSFER', slow.name));
-    return false;
-  });
+  await until('the slow member to hand over', () => slow.output.includes('this leader has handed over'));
   expect(slow.output).toMatch(/this node is sick.*trouble=slow-disk/);
   await load.more(500);
   await load.stop();
