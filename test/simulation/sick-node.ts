@@ -1,7 +1,7 @@
 // Makes one node of three sick, and checks the service during that fault: clients of the other two are served within
 // five seconds, and then with a median write within twice the usual one. These runs have no other faults.
 import { Prng } from '../../src/base/prng.ts';
-import type { Trouble } from '../../src/log/consensus/sickness.ts';
+import type { Trouble } from '../../src/base/health.ts';
 import type { Operation } from './checkers/history.ts';
 import type { SimNode } from './node.ts';
 import type { RunOptions, Simulator } from './simulator.ts';

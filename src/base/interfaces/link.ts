@@ -7,6 +7,7 @@
 // - A Uint8Array that was given to `send` is not touched again.
 
 import type { ConfigurationAt, MemberAddress } from '../configuration.ts';
+import type { Health } from '../health.ts';
 import type { LogBase } from '../log-base.ts';
 import type { MajorityClocks } from '../log-clock.ts';
 import type { LogPlace } from '../log-place.ts';
@@ -155,6 +156,8 @@ export interface MemberState extends MemberAddress {
   readonly hasData: boolean;
   /** Milliseconds since the last message from it; −1 if there was none. */
   readonly silentMs: number;
+  /** Last report of a connected member. Builds up to 0.13.2 send none. */
+  readonly health?: Health | undefined;
 }
 
 export interface MemberVersion {

@@ -11,6 +11,7 @@ import { assert, must } from '../../base/assert.ts';
 import { copyBytes } from '../../base/bytes.ts';
 import type { ConfigurationAt } from '../../base/configuration.ts';
 import { EntryKind } from '../../base/entry.ts';
+import type { Trouble } from '../../base/health.ts';
 import type { Inquiry, MemberView } from '../../base/inquiry.ts';
 import type { ApplyHistory } from '../../base/interfaces/apply-marks.ts';
 import type { EngineMessage, PoisonState } from '../../base/interfaces/link.ts';
@@ -53,7 +54,7 @@ import { ProposalIndex } from './proposal-index.ts';
 import { ProposalQueue } from './proposal-queue.ts';
 import { initialState, raftConfig } from './raft-config.ts';
 import { ReadRequests } from './read-requests.ts';
-import { Sickness, type Trouble } from './sickness.ts';
+import { Sickness } from './sickness.ts';
 
 /** First machine version whose members exchange messages about records that ended a process. */
 const POISON_MACHINE_VERSION = 4;
@@ -103,7 +104,13 @@ export class Consensus {
     log.refusals.settledIndex = () => Math.min(raft.commit, raft.persistedIndex);
     this.#departures = new Departures(options.store, raft.configuration);
     this.#memberNews = new MemberNews({ localAddress: (member) => member, ...options, raft });
-    this.#peers = new PeerAdmission(options, { raft, state, writer, memberNews: this.#memberNews });
+    this.#peers = new PeerAdmission(options, {
+      raft,
+      state,
+      writer,
+      memberNews: this.#memberNews,
+      healthOf: (node) => this.#sickness.reportOf(node),
+    });
     const { id, link, clock, logger } = options;
     const isConnected = (node: number): boolean => this.#peers.isConnected(node);
     const proposals = (this.#proposals = new ProposalIndex(link));
@@ -156,22 +163,7 @@ export class Consensus {
       isWell: (node) => this.#sickness.isWell(node),
       isHalted: () => state.isHalted,
     });
-    this.#sickness = this.#makeSickness();
-  }
-
-  #makeSickness(): Sickness {
-    const { electionTicks, tickMs } = this.#options;
-    const peers = this.#peers;
-    const raft = this.#raft;
-    // A follower whose consensus thread hangs reports nothing. Only its leader can tell, by the unanswered heartbeats.
-    const isSilent = (node: number): boolean => raft.role === 'leader' && peers.silentMs(node) > electionTicks * tickMs;
-    return new Sickness(this.#options, {
-      raft,
-      handover: this.#handover,
-      healthOf: (node) => (isSilent(node) ? undefined : peers.healthOf(node)),
-      report: (health, isUrgent) => peers.reportHealth(health, isUrgent),
-      memberName: (node) => peers.name(node),
-    });
+    this.#sickness = new Sickness(options, { raft, handover: this.#handover, peers: this.#peers });
   }
 
   #makeFeed(observers: ObserverTransport): LogFeedServer {
@@ -249,7 +241,7 @@ export class Consensus {
     transport.start({
       admit: (peer) => this.#admit(peer),
       connected: (peer) => this.#connections(() => this.#peers.connected(peer)),
-      disconnected: (nodeId) => this.#connections(() => this.#peers.disconnected(nodeId)),
+      disconnected: (nodeId) => this.#connections(() => this.#disconnected(nodeId)),
       message: (from, head, body) => this.#guard(() => this.#fromPeer(from, head, body)),
       refused: (nodeId, refusal) => this.#guard(() => this.#peers.refused(nodeId, refusal)),
     });
@@ -348,6 +340,11 @@ export class Consensus {
       change();
       this.#leaderNotifier.notify();
     });
+  }
+
+  #disconnected(node: number): void {
+    this.#sickness.received(node, undefined);
+    this.#peers.disconnected(node);
   }
 
   #fromEngine(message: EngineMessage): void {
@@ -476,7 +473,7 @@ export class Consensus {
         this.#memberNews.update(decoded.at);
         return;
       case 'self':
-        if (decoded.health !== undefined) this.#sickness.received(decoded.health);
+        this.#sickness.received(from, decoded.health);
         return this.#peers.receive(from, decoded);
       case 'member':
         this.#peers.receive(from, decoded);

@@ -10,6 +10,7 @@
 // - [nothing-inherited] A member's votes and acknowledgements never count for another of its directories.
 // - [replace-with-majority] A leader logs a replacement only while the other members could commit it.
 import { least } from '../../base/extremes.ts';
+import type { Health } from '../../base/health.ts';
 import { isWitness } from '../../base/incarnation.ts';
 import { INFLIGHT_BYTES_MAX } from '../../base/limits.ts';
 import type { Clock } from '../../base/interfaces/clock.ts';
@@ -43,7 +44,6 @@ import type { NodeState } from './node-state.ts';
 import { OwnMembership, type OwnMembershipOptions } from './own-membership.ts';
 import { ClockWatch } from './peer-clocks.ts';
 import { encodeMember, encodeSelfReport, type NamingReport, type SelfReport } from './peer-message.ts';
-import { type Health, WELL } from './sickness.ts';
 
 export interface PeerAdmissionOptions extends OwnMembershipOptions, Pick<IncarnationsOptions, 'founders'> {
   readonly incarnation: string;
@@ -58,6 +58,7 @@ export interface PeerAdmissionHost {
   readonly state: NodeState;
   readonly memberNews: MemberNews;
   readonly writer: Pick<LogWriter, 'remember' | 'persist'>;
+  readonly healthOf: (node: number) => Health | undefined;
 }
 
 /** Bytes queued for the leader above which nothing more is forwarded to it. */
@@ -86,9 +87,6 @@ export class PeerAdmission {
   readonly #readsReports = new Set<number>();
   /** Peers whose registration is being written to disk: their messages are dropped until then. */
   readonly #registering = new Set<number>();
-  /** Health of this node, and of the connected peers as they have last reported it. */
-  #ownHealth = WELL;
-  readonly #health = new Map<number, Health>();
   readonly #lastContactMs = new Map<number, number>();
   readonly #refusalsQuietUntilMs = new Map<string, number>();
   #ticks = 0;
@@ -160,15 +158,14 @@ export class PeerAdmission {
     return lastContactMs === undefined ? -1 : Math.round(this.#now() - lastContactMs);
   }
 
-  /** Returns undefined unless the peer is connected, and counts. */
-  healthOf(node: number): Health | undefined {
-    return this.isConnected(node) && this.#counts(node) ? (this.#health.get(node) ?? WELL) : undefined;
+  /** Returns whether the peer is connected, and its acknowledgements count. */
+  canHelp(node: number): boolean {
+    return this.isConnected(node) && this.#counts(node);
   }
 
-  /** Sets the health that the next reports carry. With `isUrgent` they leave now. */
-  reportHealth(health: Health, isUrgent: boolean): void {
-    this.#ownHealth = health;
-    if (isUrgent) for (const peer of this.#connected.values()) this.#report(peer);
+  /** Sends this node's report on itself to all peers. */
+  reportToAll(): void {
+    for (const peer of this.#connected.values()) this.#report(peer);
   }
 
   name(id: number): string {
@@ -178,7 +175,7 @@ export class PeerAdmission {
   status(id: number, commitIndex: number, log: LogState, poison: PoisonState): ConsensusMessage {
     const { store, id: self } = this.#options;
     const incarnation = this.#incarnations.ownIncarnation;
-    const { raft, state, memberNews } = this.#host;
+    const { raft, state, memberNews, healthOf } = this.#host;
     const {
       role,
       lastIndex,
@@ -199,6 +196,7 @@ export class PeerAdmission {
           ready: state.isReady,
           hasData: this.hasData(self),
           silentMs: 0,
+          health: healthOf(self),
         };
       const peer = peers.find(({ id: other }) => other === member.id);
       const match = role === 'leader' ? (peer?.match ?? -1) : -1;
@@ -215,6 +213,7 @@ export class PeerAdmission {
         ready: this.isConnected(member.id) && raft.isReady(member.id),
         hasData: this.hasData(member.id),
         silentMs: this.silentMs(member.id),
+        health: healthOf(member.id),
       };
     });
     return {
@@ -342,7 +341,7 @@ export class PeerAdmission {
     const hasChanged = this.#own.review();
     const uncounted = [...this.#welcomed.keys()].filter((node) => !this.#counts(node));
     raft.setMuted([...uncounted, ...(state.mayLead ? [] : [this.#options.id])]);
-    if (hasChanged) for (const peer of this.#connected.values()) this.#report(peer);
+    if (hasChanged) this.reportToAll();
   }
 
   /**
@@ -428,7 +427,7 @@ export class PeerAdmission {
     const { isReady } = message;
     this.#host.state.isReady = isReady;
     this.#host.raft.setReady(this.#options.id, isReady);
-    for (const peer of this.#connected.values()) this.#report(peer);
+    this.reportToAll();
   }
 
   /** Handles a peer's report on itself, or on a member's data directory. */
@@ -439,7 +438,6 @@ export class PeerAdmission {
       if (news.directories !== undefined) this.#readsReports.add(from);
       this.#learn(news.directories);
       this.clocks.update(from, news.wallMs);
-      this.#health.set(from, news.health ?? WELL);
       if (this.#reportsReadiness(from)) this.#host.raft.setReady(from, news.isReady);
     }
     this.#recount();
@@ -462,7 +460,6 @@ export class PeerAdmission {
   connected(peer: PeerIdentity): void {
     this.#connected.set(peer.nodeId, peer);
     this.#readsReports.delete(peer.nodeId);
-    this.#health.delete(peer.nodeId);
     this.#own.admittedBy(peer.nodeId);
     this.#host.raft.setReady(peer.nodeId, !this.#reportsReadiness(peer.nodeId));
     this.heardFrom(peer.nodeId);
@@ -481,15 +478,12 @@ export class PeerAdmission {
   #report({ nodeId: to, machineVersion }: PeerIdentity): void {
     // Builds of machine version 1 do not know the message and would log each.
     if (machineVersion <= 1) return;
-    const { transport, clock } = this.#options;
+    const { id, transport, clock } = this.#options;
     const { hasGap, gapTo: index } = this.#incarnations;
     const term = hasGap ? this.#host.raft.entryTerm(index) : undefined;
     const directories = { ...this.#incarnations.report(), ...(term === undefined ? {} : { gap: { index, term } }) };
-    transport.send(
-      to,
-      encodeSelfReport(clock.wallMs(), this.#host.state.isSuccessor, directories, this.#ownHealth),
-      NO_BODY,
-    );
+    const { state, healthOf } = this.#host;
+    transport.send(to, encodeSelfReport(clock.wallMs(), state.isSuccessor, directories, healthOf(id)), NO_BODY);
   }
 
   disconnected(nodeId: number): void {
@@ -533,7 +527,7 @@ export class PeerAdmission {
    * mute the old directory, which may yet return and complete the majority.
    */
   #mayCommitWithout(node: number): boolean {
-    const helps = (id: number): boolean => id === this.#options.id || (this.isConnected(id) && this.#counts(id));
+    const helps = (id: number): boolean => id === this.#options.id || this.canHelp(id);
     return quorumHas(quorumOf(this.#host.raft.configuration), (id) => id !== node && helps(id));
   }
 

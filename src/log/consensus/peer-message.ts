@@ -29,6 +29,7 @@ import { isCount, isRecord, parsedJson } from '../../base/checks.ts';
 import { configurationAtFrom, type ConfigurationAt } from '../../base/configuration.ts';
 import { entryError, entryIndex, entryKind, entryTerm } from '../../base/entry.ts';
 import { greatest } from '../../base/extremes.ts';
+import { type Health, TROUBLES, WELL } from '../../base/health.ts';
 import type { ConsensusMessage, EngineMessage } from '../../base/interfaces/link.ts';
 import { honestMsgpack } from '../../base/msgpack-claims.ts';
 import { isPlaceOfRecord } from '../../base/record-envelope.ts';
@@ -40,7 +41,6 @@ import type { DirectoryReport, Naming } from './incarnations.ts';
 import type { RoomReport } from './own-disk.ts';
 import { packPlain, unpackPlain } from './plain-list.ts';
 import { isRecordStatus, type PoisonMessage } from './poison-records.ts';
-import { type Health, TROUBLES, WELL } from './sickness.ts';
 import type { HeldSnapshot } from './snapshot-holders.ts';
 
 export type PeerMessage =

@@ -7,6 +7,7 @@
 // - [successor-is-well] The successor has spoken lately, is ready, and has no trouble of its own. So the leadership
 //   stays where it is if all members are slow alike.
 // - [one-long-read] Long reads cause one handover in five minutes, since the same read would stall the next leader too.
+import { type Health, type Trouble, WELL } from '../../base/health.ts';
 import type { Clock } from '../../base/interfaces/clock.ts';
 import type { LogStore } from '../../base/interfaces/log-store.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
@@ -15,19 +16,7 @@ import { quorumHas } from '../raft/quorum.ts';
 import type { RaftNode } from '../raft/raft.ts';
 import type { LeadershipTransfer } from './leadership-transfer.ts';
 import { DiskHealth, EngineHealth, type EngineHealthOptions } from './own-health.ts';
-
-export const TROUBLES = ['none', 'slow-disk', 'hung-disk', 'stuck-engine', 'long-read'] as const;
-export type Trouble = (typeof TROUBLES)[number];
-
-export interface Health {
-  readonly syncMs: number;
-  /** Time for which the engine has served nobody, unless it computes a logged record. */
-  readonly engineMs: number;
-  readonly trouble: Trouble;
-}
-
-/** Health of a member that reports none, as builds up to 0.13.2 do. */
-export const WELL: Health = { syncMs: 0, engineMs: 0, trouble: 'none' };
+import type { PeerAdmission } from './peer-admission.ts';
 
 /** Time after which a sync or the engine counts as hung. Longer election timeouts ask for more patience. */
 const HUNG_MS = 2000;
@@ -50,6 +39,7 @@ const LONG_READ_MS = 300_000;
 const RETRY_MS = { hung: 1000, slow: 30_000 };
 
 export interface SicknessOptions extends EngineHealthOptions {
+  readonly id: number;
   readonly store: Pick<LogStore, 'syncs'>;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -59,10 +49,7 @@ export interface SicknessOptions extends EngineHealthOptions {
 export interface SicknessHost {
   readonly raft: RaftNode;
   readonly handover: LeadershipTransfer;
-  /** Returns the last report of a member that is connected, and has spoken within an election timeout if it should. */
-  readonly healthOf: (node: number) => Health | undefined;
-  readonly report: (health: Health, isUrgent: boolean) => void;
-  readonly memberName: (node: number) => string;
+  readonly peers: Pick<PeerAdmission, 'canHelp' | 'name' | 'reportToAll' | 'silentMs'>;
 }
 
 export class Sickness {
@@ -72,6 +59,7 @@ export class Sickness {
   readonly #engine: EngineHealth;
   readonly #hungMs: number;
   #health = WELL;
+  readonly #reports = new Map<number, Health | undefined>();
   #reported = { isNotable: false, atMs: -Infinity };
   /** Time for which this disk has been much slower than a majority's, and its syncs meanwhile. */
   #slowMs = 0;
@@ -93,9 +81,26 @@ export class Sickness {
     return this.#health.trouble;
   }
 
-  /** Notes a peer's report. Only a leader that hands over for a long read reports that. */
-  received({ trouble }: Health): void {
-    if (trouble === 'long-read') this.#longReadMs = this.#options.clock.monotonicMs();
+  /** Notes a peer's report; undefined if its build sends none, or if its connection has ended. */
+  received(node: number, health: Health | undefined): void {
+    this.#reports.set(node, health);
+    // Only a leader that hands over for a long read reports that.
+    if (health?.trouble === 'long-read') this.#longReadMs = this.#options.clock.monotonicMs();
+  }
+
+  /** Returns this node's health, or a peer's last report. */
+  reportOf(node: number): Health | undefined {
+    return node === this.#options.id ? this.#health : this.#reports.get(node);
+  }
+
+  /**
+   * Returns whether a peer takes part. A follower whose consensus thread hangs reports nothing, and only its leader can
+   * tell, by the unanswered heartbeats.
+   */
+  #isPresent(node: number): boolean {
+    const { raft, peers } = this.#host;
+    const { electionTicks, tickMs } = this.#options;
+    return peers.canHelp(node) && (raft.role !== 'leader' || peers.silentMs(node) <= electionTicks * tickMs);
   }
 
   /** `delivered`: see EngineHealth.tick. */
@@ -122,8 +127,11 @@ export class Sickness {
     return quorumHas(quorumOf(this.#host.raft.configuration), (node) => this.#isFaster(node));
   }
 
+  /** A member that reports no health may be just as slow, so it counts only against a disk that hangs. */
   #isFaster(node: number): boolean {
-    return SLOW_RATIO * (this.#host.healthOf(node)?.syncMs ?? Infinity) <= this.#disk.syncMs;
+    if (!this.#isPresent(node)) return false;
+    const syncMs = this.#reports.get(node)?.syncMs;
+    return syncMs === undefined ? this.#disk.pendingMs >= this.#hungMs : SLOW_RATIO * syncMs <= this.#disk.syncMs;
   }
 
   #diagnose(nowMs: number, syncs: number): Trouble {
@@ -147,14 +155,15 @@ export class Sickness {
     const isNotable = Math.max(syncMs, engineMs) >= NEWS_MS;
     const last = this.#reported;
     const isUrgent = hasChanged || isNotable !== last.isNotable || (isNotable && nowMs - last.atMs >= NEWS_MS);
-    if (isUrgent) this.#reported = { isNotable, atMs: nowMs };
-    this.#host.report(this.#health, isUrgent);
+    if (!isUrgent) return;
+    this.#reported = { isNotable, atMs: nowMs };
+    this.#host.peers.reportToAll();
   }
 
   /** Returns whether the member would serve clients better than a sick one. */
   isWell(node: number): boolean {
-    const health = this.#host.healthOf(node);
-    return health?.trouble === 'none' && health.engineMs < 2 * NEWS_MS;
+    const { trouble, engineMs } = this.#reports.get(node) ?? WELL;
+    return this.#isPresent(node) && trouble === 'none' && engineMs < 2 * NEWS_MS;
   }
 
   #successor(isOfDisk: boolean): number {
@@ -165,7 +174,7 @@ export class Sickness {
   }
 
   #giveWay(nowMs: number, isOfDisk: boolean): void {
-    const { raft, handover, memberName } = this.#host;
+    const { raft, handover, peers } = this.#host;
     const { trouble } = this.#health;
     const successor = this.#successor(isOfDisk);
     if (successor === 0) return;
@@ -176,7 +185,7 @@ export class Sickness {
     handover.handOver(successor, (error) => {
       const pauseMs = trouble === 'slow-disk' ? RETRY_MS.slow : RETRY_MS.hung;
       this.#nextHandoverMs = error === undefined ? -Infinity : clock.monotonicMs() + pauseMs;
-      const fields = { trouble, to: memberName(successor) };
+      const fields = { trouble, to: peers.name(successor) };
       if (error === undefined) logger.warn(fields, 'this leader has handed over, since it could not serve well');
       else logger.warn({ ...fields, error }, 'this leader cannot serve well, and has failed to hand over');
     });

@@ -1,10 +1,10 @@
 // A sick leader hands over to a member that is well, and only then.
 import { pack } from 'msgpackr';
 import { describe, expect, test } from 'vitest';
+import { type Health, WELL } from '../../../src/base/health.ts';
 import type { EngineActivity } from '../../../src/base/interfaces/apply-marks.ts';
 import { DiskHealth } from '../../../src/log/consensus/own-health.ts';
 import { encodeSelfReport } from '../../../src/log/consensus/peer-message.ts';
-import { type Health, WELL } from '../../../src/log/consensus/sickness.ts';
 import { ApplyMarks, EngineMarks } from '../../../src/log/disk/apply-marks.ts';
 import { MessageType } from '../../../src/log/raft/types.ts';
 import { MarksFile } from '../../lib/marks-file.ts';
@@ -123,6 +123,16 @@ describe('[successor-is-well]', () => {
     leader.report(3, { engineMs: 600 });
     leader.node.receiveBytes(2, pack([10, leader.node.clock.nowMs, true]), []);
     leader.pass(2300);
+    expect(leader.successors).toEqual([2]);
+  });
+
+  test('a slow leader stays among members of an older release, whose disks may be just as slow', () => {
+    const leader = new Leader();
+    for (const id of [2, 3]) leader.node.receiveBytes(id, pack([10, leader.node.clock.nowMs, true]), []);
+    leader.sync(5000, 300);
+    expect(leader.successors).toEqual([]);
+    leader.node.store.syncs.isPending = true;
+    leader.work(2300);
     expect(leader.successors).toEqual([2]);
   });
 
