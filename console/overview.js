@@ -37,13 +37,23 @@ const ownCharts = () => [
     ],
   }),
   new Chart({
-    title: 'Command latency',
+    title: 'Latency, from request to reply',
     text: micros,
     log: true,
     lines: [
-      { label: 'average', colour: 'one', pick: present('meanUs') },
-      { label: 'p99', colour: 'three', pick: present('p99Us') },
-      { label: 'write acknowledged', colour: 'two', pick: present('writeUs') },
+      { label: 'reads', colour: 'one', pick: present('readReplyUs') },
+      { label: 'writes', colour: 'two', pick: present('writeReplyUs') },
+      { label: 'p99', colour: 'three', pick: present('replyP99Us') },
+    ],
+  }),
+  new Chart({
+    title: 'Time within the node',
+    text: micros,
+    log: true,
+    lines: [
+      { label: 'command', colour: 'one', pick: present('meanUs') },
+      { label: 'its p99', colour: 'three', pick: present('p99Us') },
+      { label: 'log entry', colour: 'two', pick: present('writeUs') },
       { label: 'fsync', colour: 'four', pick: present('fsyncUs') },
     ],
   }),
@@ -84,7 +94,7 @@ function chartsOfAll(nodes) {
     nodes.map((name, i) => ({ label: name, colour: COLOURS[i % COLOURS.length] ?? 'one', pick, node: name }));
   return [
     new Chart({ title: 'Commands per second', text: count, lines: lines(commands) }),
-    new Chart({ title: 'Command latency, p99', text: micros, log: true, lines: lines(present('p99Us')) }),
+    new Chart({ title: 'Latency, p99', text: micros, log: true, lines: lines(present('replyP99Us')) }),
     new Chart({ title: 'Load', text: percent, top: 1, lines: lines(field('busy')) }),
     new Chart({ title: 'Memory', text: bytes, binary: true, lines: lines(field('memoryBytes')) }),
     new Chart({ title: 'Log on disk', text: bytes, binary: true, lines: lines(field('logBytes')) }),
@@ -266,7 +276,7 @@ function showTiles(place, fields, shard) {
     place,
     tilesOf([
       ['commands / s', count(last('reads') + last('writes'))],
-      ['p99 latency', micros(last('p99Us'))],
+      ['p99 latency', micros(last('replyP99Us'))],
       [`keys${where}`, count(last('keys'))],
       [`memory${where}`, bytes(last('memoryBytes'))],
       ['clients', count(last('clients'))],

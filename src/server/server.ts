@@ -596,9 +596,10 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     const dirty = this.#dirty;
     if (dirty.length === 0) return;
     this.#dirty = [];
+    const nowMs = this.monotonicMs();
     for (const session of dirty) {
       session.dirty = false;
-      this.guard(session, () => session.flush());
+      this.guard(session, () => session.flush(nowMs));
     }
   }
 

@@ -3,6 +3,7 @@
 import { assert } from '../../base/assert.ts';
 import { greatest } from '../../base/extremes.ts';
 import type { ServerHost } from '../host.ts';
+import { REQUEST_BUCKETS_US } from '../info/request-latency.ts';
 
 type Host = Pick<ServerHost, 'engine' | 'group' | 'options' | 'sessions' | 'stats'>;
 
@@ -27,6 +28,10 @@ export const SAMPLE_FIELDS = [
   /** Average wait of an entry for the leader's own disk, µs; 0: none was led here. */
   'fsyncUs',
   'logBytes',
+  /** Time from request to reply, µs: averages of reads and of writes, and the 99th percentile of both. 0: none came. */
+  'readReplyUs',
+  'writeReplyUs',
+  'replyP99Us',
 ] as const;
 
 export type Sample = readonly number[];
@@ -38,6 +43,12 @@ interface Counters {
   readonly usec: number;
   /** Calls by the upper limit of their duration, µs. */
   readonly buckets: ReadonlyMap<number, number>;
+  readonly readReplies: number;
+  readonly readReplyUs: number;
+  readonly writeReplies: number;
+  readonly writeReplyUs: number;
+  /** Requests in each bucket of REQUEST_BUCKETS_US. */
+  readonly replyCounts: Float64Array;
   readonly ledEntries: number;
   readonly ledUs: number;
   readonly fsyncUs: number;
@@ -60,12 +71,18 @@ function countersOf({ engine, options, stats }: Host): Counters {
     }
   }
   const led = engine.timings.total;
+  const { read, write } = stats.requests;
   return {
     monotonicMs: options.clock.monotonicMs(),
     reads,
     writes,
     usec,
     buckets,
+    readReplies: read.count,
+    readReplyUs: read.sumUs,
+    writeReplies: write.count,
+    writeReplyUs: write.sumUs,
+    replyCounts: read.counts.map((count, i) => count + write.counts[i]!),
     ledEntries: led.count,
     ledUs: led.sumUs,
     fsyncUs: engine.timings.fsync.sumUs,
@@ -90,6 +107,19 @@ function p99Of(now: ReadonlyMap<number, number>, before: ReadonlyMap<number, num
   return calls.at(-1)?.[0] ?? 0;
 }
 
+/** Returns the 99th percentile of the requests between two samples, placed within its bucket as Prometheus does. */
+function replyP99Of(now: Float64Array, before: Float64Array): number {
+  const counts = now.map((count, i) => Math.max(0, count - before[i]!));
+  let left = 0.99 * counts.reduce((sum, count) => sum + count, 0);
+  if (left === 0) return 0;
+  for (const [i, us] of REQUEST_BUCKETS_US.entries()) {
+    const fromUs = REQUEST_BUCKETS_US[i - 1] ?? 0;
+    if (counts[i]! >= left) return fromUs + ((us - fromUs) * left) / counts[i]!;
+    left -= counts[i]!;
+  }
+  return REQUEST_BUCKETS_US.at(-1)!;
+}
+
 export class Sampler {
   readonly #server: Host;
   #before: Counters;
@@ -105,7 +135,7 @@ export class Sampler {
     this.#before = now;
     const seconds = Math.max(0.001, (now.monotonicMs - before.monotonicMs) / 1000);
     // CONFIG RESETSTAT resets the counters.
-    const grown = (name: Exclude<keyof Counters, 'buckets'>): number =>
+    const grown = (name: Exclude<keyof Counters, 'buckets' | 'replyCounts'>): number =>
       now[name] >= before[name] ? now[name] - before[name] : now[name];
     const { machine } = server.engine;
     const keyspace = machine.bootstrapped ? machine.keyspace : undefined;
@@ -128,6 +158,9 @@ export class Sampler {
       keys,
       grown('ledEntries') === 0 ? 0 : grown('fsyncUs') / grown('ledEntries'),
       server.group.log.bytes,
+      grown('readReplies') === 0 ? 0 : grown('readReplyUs') / grown('readReplies'),
+      grown('writeReplies') === 0 ? 0 : grown('writeReplyUs') / grown('writeReplies'),
+      replyP99Of(now.replyCounts, before.replyCounts),
     ];
     assert(sample.length === SAMPLE_FIELDS.length, 'a sample must have all fields');
     return sample;
@@ -135,7 +168,7 @@ export class Sampler {
 }
 
 /** Fields whose highest value represents merged samples; others are averaged. */
-const BY_HIGHEST = new Set(['p99Us', 'time']);
+const BY_HIGHEST = new Set(['p99Us', 'replyP99Us', 'time']);
 
 export class Samples {
   readonly #numbers: Float64Array;

@@ -5,6 +5,7 @@ import { writeBuildInfo, writeConsensusMetrics, writeDroppedLogLines } from './c
 import type { InfoSource } from './info-source.ts';
 import type { CommandLatency, MetricsSource } from './metrics-source.ts';
 import { histogramSamples, type MetricsText, type Sample } from './metrics-text.ts';
+import { REQUEST_BUCKETS_US, type RequestLatency } from './request-latency.ts';
 import { LATENCY_BUCKETS_US } from './stats.ts';
 
 /** Data that a node can hold, unless maxmemory is lower: docs/limits.md. */
@@ -77,8 +78,14 @@ export function writeHoldfastMetrics(text: MetricsText, source: MetricsSource): 
   text.family(
     'holdfast_family_duration_seconds',
     'histogram',
-    'Command latency, by command family',
+    'Time for which a command runs, without any wait, by command family',
     families(source.latencies),
+  );
+  text.family(
+    'holdfast_request_duration_seconds',
+    'histogram',
+    'Time from a request to its reply, with the wait for the commit or the read index',
+    requests(source.requests),
   );
 }
 
@@ -211,6 +218,14 @@ function* writeSteps({ writes }: InfoSource): Iterable<Sample> {
     yield { labels: { step, quantile: '0.99' }, value: entries === 0 ? NaN : p99Us / 1e6 };
     yield { labels: { step }, value: (meanUs * entries) / 1e6, suffix: '_sum' };
     yield { labels: { step }, value: entries, suffix: '_count' };
+  }
+}
+
+function* requests(latency: RequestLatency): Iterable<Sample> {
+  for (const [kind, { counts, count, sumUs }] of Object.entries(latency)) {
+    let upTo = 0;
+    const buckets = REQUEST_BUCKETS_US.map((us, i) => [us / 1e6, (upTo += counts[i]!)] as const);
+    yield* histogramSamples({ kind }, buckets, sumUs / 1e6, count);
   }
 }
 

@@ -3,6 +3,7 @@ import type { PoisonState } from '../../base/interfaces/link.ts';
 import type { ServerHost } from '../host.ts';
 import type { Service } from '../service.ts';
 import { infoSource, type InfoSource } from './info-source.ts';
+import type { RequestLatency } from './request-latency.ts';
 import { NO_LEADER } from './waiting.ts';
 
 export interface CommandLatency {
@@ -19,6 +20,7 @@ export interface CommandLatency {
 export interface MetricsSource {
   readonly info: InfoSource;
   readonly latencies: readonly CommandLatency[];
+  readonly requests: RequestLatency;
   readonly slowLog: { readonly length: number; readonly lastId: number; readonly lastUs: number };
   /** Last sample of each event. */
   readonly spikes: ReadonlyArray<{ readonly name: string; readonly atSeconds: number; readonly ms: number }>;
@@ -41,6 +43,7 @@ export function metricsSource(server: ServerHost): MetricsSource {
       usec,
       buckets: histogram?.buckets(calls) ?? [],
     })).filter(({ buckets }) => buckets.length > 0),
+    requests: server.stats.requests,
     slowLog: { length: slowLog.length, lastId: newest?.id ?? 0, lastUs: newest?.amount ?? 0 },
     spikes: latency.events.flatMap(({ name, samples }) => samples.slice(-1).map((sample) => ({ name, ...sample }))),
     busySeconds: server.options.process().busySeconds,

@@ -1,6 +1,7 @@
 // Counters for INFO, for this node only. CONFIG RESETSTAT resets them.
 import type { CommandDeclaration } from '../../commands/declaration.ts';
 import { CrossSlotCounts } from './cross-slot.ts';
+import { RequestHistogram, type RequestLatency } from './request-latency.ts';
 
 /** Error codes counted separately, as in Redis 7.2. */
 const ERROR_CODES_MAX = 128;
@@ -166,6 +167,7 @@ export class Stats {
   events = new EventCounts();
   readonly #byThread = new Map<number, ThreadTraffic>();
   readonly crossSlot = new CrossSlotCounts();
+  readonly requests: RequestLatency = { read: new RequestHistogram(), write: new RequestHistogram() };
   readonly commandRate = new Rate();
   readonly inputRate = new Rate();
   readonly outputRate = new Rate();
@@ -253,6 +255,7 @@ export class Stats {
     this.errorCodes.clear();
     this.crossSlot.counts.clear();
     for (const stat of this.#byCommand.values()) stat.reset();
+    for (const histogram of Object.values(this.requests)) histogram.reset();
     for (const rate of [this.commandRate, this.inputRate, this.outputRate]) rate.reset();
   }
 }

@@ -94,13 +94,13 @@ export class Gaps {
    * first, since nobody would put back an element that one of them carries.
    */
   sendAway(sessions: Iterable<SessionView>): void {
-    const { blocked, pubsub } = this.#server;
+    const { blocked, options, pubsub } = this.#server;
     for (const session of sessions) {
       if (this.#asksSentinel(session)) continue;
       pubsub.local.removeAll(session);
       // Only `close` ends a wait at once.
       if (!blocked.has(session.id)) session.hangUp();
-      session.flush();
+      session.flush(options.clock.monotonicMs());
       session.close();
     }
   }

@@ -108,6 +108,10 @@ export class ReplyOrder {
     return this.#sent;
   }
 
+  get answered(): number {
+    return this.#answered;
+  }
+
   get pendingWrites(): number {
     return this.#sent - this.#answered;
   }

@@ -59,7 +59,7 @@ export interface SessionView extends SessionApi, HasModes {
   /** Drops unsent replies. */
   close(): void;
   /** Sends the replies written so far. */
-  flush(): void;
+  flush(nowMs: number): void;
 }
 
 /** A client's blocked command. */

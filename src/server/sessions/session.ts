@@ -37,6 +37,7 @@ import { type ReplySocket, ReplyWriter } from '../../resp/reply-writer.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { ServerHost } from '../host.ts';
 import { mayCrossSlots } from '../info/cross-slot.ts';
+import { RequestTimer } from '../info/request-latency.ts';
 import type { ThreadTraffic } from '../info/stats.ts';
 import { clientIdOf } from './client-ids.ts';
 import { clientInfo } from './client-info.ts';
@@ -139,6 +140,7 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
 
   readonly order: ReplyOrder = new ReplyOrder(this);
   readonly #reads: WaitingReads = new WaitingReads(this, this.order);
+  readonly #timer: RequestTimer;
   readonly transaction = new Transaction();
   readonly #runner: TransactionRunner;
   /** Undefined for another protocol, whose commands have no place in the bytes of the input. */
@@ -147,6 +149,7 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
   constructor(server: ServerHost, id: number, socket: ClientSocket) {
     this.#server = server;
     this.#runner = new TransactionRunner(this, server, this.order, this.#reads);
+    this.#timer = new RequestTimer(server.stats.requests, this.#reads, this.order);
     this.id = id;
     this.clientId = clientIdOf(server.engine.origin, id);
     this.socket = socket;
@@ -177,6 +180,7 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
   data(chunk: Uint8Array): void {
     if (this.closing) return;
     this.lastActiveMs = this.#server.monotonicMs();
+    if (!this.#stallsInput || !this.hasUnrunInput) this.#timer.arrivedMs = this.lastActiveMs;
     this.traffic.inputBytes += chunk.length;
     this.traffic.reads++;
     this.#threadTraffic.reads++;
@@ -234,6 +238,7 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
       this.#processing = false;
     }
     if (this.traffic.commands > acceptedBefore) {
+      this.#timer.dispatched(this.lastActiveMs);
       this.traffic.pipelines++;
       this.#server.stats.events.pipelines++;
     }
@@ -475,7 +480,7 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
     this.#count(spec, args);
     const silent = this.#takeSilence();
     if (timeMs !== TO_LOG && this.#server.local.runTry(this, spec, args, this.writerFor(silent), timeMs))
-      this.sawState();
+      this.#reads.ranAtOnce();
     else this.#sendWrite(spec, args, start, end, silent);
     return true;
   }
@@ -484,6 +489,7 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
     const sequence = this.order.next(this.#server.stats.ofCommand(spec), silent);
     if (spec.flags.includes('blocking') && spec.waitsWhen?.(args) !== false) {
       this.#blockingSequence = sequence;
+      this.#timer.skipLastWrite();
       this.#runner.waitForAll();
     }
     const engine = this.#server.engine;
@@ -553,7 +559,7 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
       const { admittedMs } = this.#reads;
       const expired = this.#server.local.runRead(this, spec, args, this.writerFor(silent), admittedMs, this.db);
       if (expired) this.#readLater(spec, copyBytes(args.bytes, start, end), silent, this.db, admittedMs);
-      else this.sawState();
+      else this.#reads.ranAtOnce();
       return;
     }
     const bytes = copyBytes(args.bytes, start, end);
@@ -717,8 +723,9 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
     this.#server.markDirty(this);
   }
 
-  flush(): void {
+  flush(nowMs: number): void {
     if (this.closing) return;
+    this.#timer.flushed(nowMs);
     this.order.writePushes();
     this.order.late?.release();
     if (this.writer.pendingBytes > 0) {

@@ -185,6 +185,6 @@ export class TransactionRunner {
     }
     const { timeMs } = reads;
     if (attempt(reply, timeMs)) this.#reads.run(timeMs, silent, attempt, failed);
-    else this.#session.sawState();
+    else this.#reads.ranAtOnce();
   }
 }

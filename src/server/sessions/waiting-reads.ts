@@ -39,6 +39,9 @@ export class WaitingReads {
   #unresolved = 0;
   /** Time by which admitted reads are judged; −1: none is admitted. */
   admittedMs = -1;
+  /** Reads of this connection so far, queued or not, and those of them that are answered. */
+  sent = 0;
+  answered = 0;
 
   constructor(host: WaitingReadsHost, order: ReplyOrder) {
     this.#host = host;
@@ -64,6 +67,13 @@ export class WaitingReads {
     if (!reads.admit(level)) return false;
     this.admittedMs = reads.timeMs;
     return true;
+  }
+
+  /** Notes a read that was answered without the queue. */
+  ranAtOnce(): void {
+    this.sent++;
+    this.answered++;
+    this.#host.sawState();
   }
 
   /** The ticket counts as unresolved until its index is known. */
@@ -104,6 +114,7 @@ export class WaitingReads {
     let deleting = false;
     let failure: string | undefined;
     const giveUp = (error: string): void => {
+      this.answered++;
       failed?.();
       host.writerFor(silent, protocol).error(error);
     };
@@ -142,9 +153,11 @@ export class WaitingReads {
         waitForDeletion();
         return false;
       }
+      this.answered++;
       host.sawState();
       return true;
     };
+    this.sent++;
     order.wait({ after, run, giveUp, isDeleting: () => deleting });
   }
 }
