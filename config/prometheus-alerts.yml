@@ -12,6 +12,11 @@ groups:
         for: 15s
         labels: { severity: critical }
         annotations: { summary: "{{ $labels.instance }} has no leader: a majority may be unreachable" }
+      - alert: HoldfastCannotServe
+        expr: holdfast_can_serve == 0 and holdfast_raft_leader_known == 1 unless redis_loading_dump_file == 1
+        for: 30s
+        labels: { severity: critical }
+        annotations: { summary: "{{ $labels.instance }} knows a leader, but cannot serve: it is behind, or its disk hangs. Its /ready page gives the reason" }
       - alert: HoldfastNotReady
         expr: holdfast_ready == 0
         for: 10m

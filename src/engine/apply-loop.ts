@@ -42,6 +42,9 @@ const STRIDE_BYTES = 2 * KiB;
  */
 const STRIDE_MS_MAX = 0.25;
 
+/** Time of a run from which it counts as held up by a long record. */
+const LONG_RUN_MS = 25;
+
 /** Most time for `catchUp`: enough for a ring of entries, and short if they are slow to apply. */
 const CATCH_UP_MS_MAX = 100;
 
@@ -91,6 +94,8 @@ export class ApplyLoop {
   #strideBytes = 1;
   #turnEnds = false;
   #unpacedUntilMs = -Infinity;
+  /** Sum of the long runs. */
+  longMs = 0;
 
   constructor(machine: Machine, clock: Clock, host: ApplyHost, pace: ApplyPace = NODE_PACE) {
     this.#machine = machine;
@@ -146,6 +151,7 @@ export class ApplyLoop {
     this.#isRunning = false;
     const ranMs = this.#clock.monotonicMs() - this.#sinceMs;
     this.#spentMs += ranMs;
+    if (ranMs >= LONG_RUN_MS) this.longMs += ranMs;
     this.#host.backlog.ran(ranMs);
     if (!isDone) this.#host.paused();
     this.#isPaused = !isDone || this.#pace.isOver(this.#spentMs);

@@ -18,6 +18,7 @@ import type { ForwardFailure } from '../base/refusals/forward.ts';
 import { readUint32 } from '../base/uint.ts';
 import { Errors } from '../commands/errors.ts';
 import { ApplyLoop, type ApplyHost, type OtherMessage } from './apply-loop.ts';
+import { Backpressure } from './backpressure.ts';
 import {
   areWhole,
   entryOfNobody,
@@ -187,8 +188,19 @@ export class Engine implements ApplyHost {
   stop(): void {
     this.#stopped = true;
     this.gracefulStop.refusesWrites = true;
+    this.giveUpWrites(Errors.stopping);
+  }
+
+  /** Answers the writes under way with UNCERTAIN, and those that have not left this node with `error`. */
+  giveUpWrites(error: string): void {
+    // The batch goes first, since the end of a forward would send it.
+    if (this.#batch.count > 0) this.#refuseBatch(error);
     this.#failLate(Infinity);
-    if (this.#batch.count > 0) this.#refuseBatch(Errors.stopping);
+  }
+
+  /** Time that apply has spent on long records. */
+  get longApplyMs(): number {
+    return this.#applyLoop.longMs;
   }
 
   /**
@@ -234,6 +246,12 @@ export class Engine implements ApplyHost {
     const { cell } = this.#options;
     cell.load();
     return cell.selfIsLeader;
+  }
+
+  /** Error for a command that has waited in vain. A node that knows another leader must not say that there is none. */
+  get lateError(): string {
+    const hasOtherLeader = !this.loading && !this.isElected && this.#options.cell.leaderId !== 0;
+    return hasOtherLeader ? Errors.behind : Errors.clusterDown;
   }
 
   /** True while forwards of an earlier term may have to be sent again: nothing may overtake them. */
@@ -745,41 +763,14 @@ export class Engine implements ApplyHost {
     this.#options.link.poll();
     this.#readiness.tick(this.loading, now);
     const isBehind = !this.#readiness.isReady && !this.isLeader;
-    const hasOtherLeader = !this.loading && !this.isElected && this.#options.cell.leaderId !== 0;
-    if (isBehind || !this.#applyLoop.isPaused) this.reads.expire(isBehind, hasOtherLeader ? Errors.behind : undefined);
+    if (isBehind || !this.#applyLoop.isPaused) this.reads.expire(isBehind, this.lateError);
     this.#failLate(now);
     // The open batch is in no log, so its records can be refused with certainty.
     const hasNoMajority = this.leader === 0 || this.#proposals.areStuck;
     const waitMs = hasNoMajority ? this.#options.leaderWaitMs : patienceMs(this.#options);
-    if (this.#batch.count > 0 && now - this.#batchOpenedMs > waitMs) this.#refuseBatch(Errors.clusterDown);
+    if (this.#batch.count > 0 && now - this.#batchOpenedMs > waitMs) this.#refuseBatch(this.lateError);
     this.logVersion.tick();
     this.backpressure.check();
     this.#options.host.flush();
-  }
-}
-
-/**
- * Back pressure: notes that sockets are not read because too much is on its way to the log, and calls back when that is
- * over.
- */
-class Backpressure {
-  readonly #holds: () => boolean;
-  readonly #onEnd: () => void;
-  #noted = false;
-
-  constructor(holds: () => boolean, onEnd: () => void) {
-    this.#holds = holds;
-    this.#onEnd = onEnd;
-  }
-
-  /** Records that sockets are no longer read because of it. */
-  note(): void {
-    this.#noted = true;
-  }
-
-  check(): void {
-    if (!this.#noted || this.#holds()) return;
-    this.#noted = false;
-    this.#onEnd();
   }
 }

@@ -8,7 +8,6 @@ import type { LogClock } from '../base/log-clock.ts';
 import type { Clock } from '../base/interfaces/clock.ts';
 import type { LeaseCellReader } from '../base/interfaces/lease-cell.ts';
 import type { EngineLink } from '../base/interfaces/link.ts';
-import { Errors } from '../commands/errors.ts';
 import type { ReadConsistency } from '../commands/api.ts';
 import type { EngineOptions } from './engine-options.ts';
 
@@ -41,7 +40,6 @@ export function makeReads(
     state: machine,
     timeoutMs: leaderWaitMs,
     useLease: readConsistency === 'lease',
-    failureText: Errors.clusterDown,
   });
 }
 
@@ -68,7 +66,6 @@ export class Reads {
   #appliedBefore = 0;
   /** Log time for the read that `admit` just allowed. */
   timeMs = 0;
-  failureText: string;
 
   constructor(options: {
     cell: LeaseCellReader;
@@ -78,7 +75,6 @@ export class Reads {
     state: ReadsState;
     timeoutMs: number;
     useLease: boolean;
-    failureText: string;
   }) {
     this.#cell = options.cell;
     this.#link = options.link;
@@ -87,7 +83,6 @@ export class Reads {
     this.#state = options.state;
     this.#timeoutMs = options.timeoutMs;
     this.#useLease = options.useLease;
-    this.failureText = options.failureText;
   }
 
   /** Returns true if a read at this level may be served from the present state; sets `timeMs`. Allocates nothing. */
@@ -213,17 +208,14 @@ export class Reads {
    *
    * `isBehind`: this node catches up while others serve. Then this may be called at any time, and no read waits longer:
    * the client had better ask another node. The round goes on, as its answer may be queued behind entries to apply.
-   * `behindError`: for those reads, and for any whose index the leader has confirmed.
    */
-  expire(isBehind: boolean, behindError = this.failureText): void {
+  expire(isBehind: boolean, error: string): void {
     const now = this.#clock.monotonicMs();
     if (!isBehind && this.#round !== 0 && now - this.#roundStartedMs > this.#timeoutMs / 4)
       this.onReadFailed(this.#round);
     const { appliedIndex } = this.#state;
-    if (isBehind || appliedIndex === this.#appliedBefore)
-      this.#waiting = this.#failLate(this.#waiting, now, behindError);
+    if (isBehind || appliedIndex === this.#appliedBefore) this.#waiting = this.#failLate(this.#waiting, now, error);
     this.#appliedBefore = appliedIndex;
-    const error = isBehind ? behindError : this.failureText;
     this.#inRound = this.#failLate(this.#inRound, now, error);
     this.#nextRound = this.#failLate(this.#nextRound, now, error);
   }

@@ -184,6 +184,7 @@ export class Node {
     process.on('SIGINT', () => this.#stop('SIGINT'));
     process.on('SIGTERM', () => this.#delayStop(server));
     engine.start();
+    server.availability.start();
     logWaiting(this.#clock, this.#logger, () => server.group.waitingReason);
     const httpPort = await openHttpPort(this.#loaded, server, this.#clock, () => this.#phase);
     this.#tls?.watch(this.#logger);
@@ -241,6 +242,14 @@ export class Node {
     this.#phase = 'serving';
     server.moves.opened();
     this.#surplusChanged(this.#isSurplus);
+  }
+
+  #portsChanged(areOpen: boolean): void {
+    if (this.#stopping) return;
+    this.#listener!.setPortsOpen(areOpen);
+    if (this.#phase === 'starting') return;
+    if (areOpen) this.#logger.info({}, 'the client ports are open again');
+    else this.#logger.warn({}, 'the client ports are closed until this node can serve (close-when-unavailable)');
   }
 
   #limitClients(config: Config): void {
@@ -350,6 +359,7 @@ export class Node {
       startsEmpty: ready.lastIndex === 0,
       onShutdown: () => this.#stop('SHUTDOWN'),
       onSurplus: (isSurplus) => this.#surplusChanged(isSurplus),
+      onPorts: (areOpen) => this.#portsChanged(areOpen),
       onStopped: () => this.#finish(),
     });
   }

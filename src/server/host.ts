@@ -16,6 +16,7 @@ import type {
   BlockedApi,
   DivergenceApi,
   GroupApi,
+  GroupMember,
   PauseApi,
   ServerApi,
   SessionApi,
@@ -113,6 +114,8 @@ export interface ServerOptions {
   readonly onShutdown: () => void;
   /** The cluster has more members than its size, and will remove this one; or that no longer holds. */
   readonly onSurplus?: (isSurplus: boolean) => void;
+  /** The TCP ports for clients should open or close, under close-when-unavailable. They are open at first. */
+  readonly onPorts?: (areOpen: boolean) => void;
   /** Consensus has stopped: on request if the reason is empty, else because this member was removed. */
   readonly onStopped: (reason: string) => void;
 }
@@ -208,6 +211,9 @@ export interface ServerHost extends ServerApi {
     readonly previousSecretUsers: readonly string[];
     readonly log: LogState & { readonly firstIndex: number };
     readonly others: readonly MemberAddress[];
+    readonly isAlone: boolean;
+    /** Members as of the last status. */
+    readonly lastMembers: readonly GroupMember[];
     readonly hasReplicasToWrite: boolean;
     readonly waitingReason: string | undefined;
     readonly leaderServes: boolean;
@@ -215,6 +221,19 @@ export interface ServerHost extends ServerApi {
     isLost(id: number, silentMs: number): boolean;
     renew(then: () => void): void;
     member(id: number): MemberAddress | undefined;
+  };
+  readonly availability: {
+    readonly canServe: boolean;
+    readonly hasServed: boolean;
+    readonly unavailableMs: number;
+    readonly shouldBeAvoided: boolean;
+    readonly isStalled: boolean;
+    readonly leader: number;
+    readonly whyUnavailable: string | undefined;
+  };
+  readonly turnAway: {
+    gaveError(session: SessionView, text: string): void;
+    closesFor(session: SessionView, error: string): boolean;
   };
   readonly snapshots: Snapshots;
   readonly divergence: DivergenceApi & {
@@ -239,6 +258,7 @@ export interface ServerHost extends ServerApi {
     readonly size: number;
     has(session: number): boolean;
     closed(session: number): void;
+    dismiss(session: number): void;
     endForbidden(isForbidden: (blocked: Blocked) => boolean): void;
     readonly unclaimed: { run: NonNullable<ApplyListener['pops']> };
     readonly reads: {

@@ -9,7 +9,7 @@ import type { RoleApi, ServerMode } from '../commands/cluster/topology.ts';
 import type { ServerHost } from './host.ts';
 import type { SessionView } from './sessions/session-view.ts';
 
-type Host = Pick<ServerHost, 'engine' | 'options' | 'sessions'>;
+type Host = Pick<ServerHost, 'availability' | 'engine' | 'options' | 'sessions'>;
 
 type SessionId = Pick<SessionView, 'id'>;
 
@@ -24,9 +24,13 @@ export class Roles implements RoleApi {
     this.#server = server;
   }
 
+  get #leads(): boolean {
+    const { availability, engine } = this.#server;
+    return engine.isLeader && !availability.shouldBeAvoided;
+  }
+
   get isMaster(): boolean {
-    const { engine, options } = this.#server;
-    return engine.isLeader || options.config.values['follower-role'] === 'master';
+    return this.#leads || this.#server.options.config.values['follower-role'] === 'master';
   }
 
   roleFor(session: SessionId): boolean {
@@ -47,9 +51,9 @@ export class Roles implements RoleApi {
   }
 
   stateChanged(): void {
-    const { engine, sessions } = this.#server;
-    if (engine.isLeader === this.#led) return;
-    this.#led = engine.isLeader;
+    const { sessions } = this.#server;
+    if (this.#leads === this.#led) return;
+    this.#led = this.#leads;
     this.#misled = this.#led
       ? Array.from(sessions.values()).filter((session) => this.#shownAsReplica.has(session))
       : [];

@@ -28,6 +28,7 @@ import type { Keyspace } from '../store/keyspace/keyspace.ts';
 import { DigestPoll } from './agreement/digest-poll.ts';
 import { Healing } from './agreement/healing.ts';
 import { guarded, listenerFaultsOf, type ListenerFaults, ServerListener } from './apply-listener.ts';
+import { Availability } from './availability.ts';
 import { ClientMoves } from './client-moves.ts';
 import { logRoomOf } from './config/relations.ts';
 import { RunningConfig } from './config/running-config.ts';
@@ -69,6 +70,7 @@ import { SessionMode } from './sessions/session-modes.ts';
 import type { SessionView } from './sessions/session-view.ts';
 import { Session } from './sessions/session.ts';
 import { StalledWriters } from './sessions/stalled-writers.ts';
+import { TurnAway } from './sessions/turn-away.ts';
 import { WatchTurns } from './sessions/watch-turns.ts';
 import { Shutdown } from './shutdown.ts';
 import { REPLACE_TOPIC, Snapshots } from './snapshots.ts';
@@ -123,6 +125,8 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   services: readonly Service[] = [];
   readonly checks = new ActiveList<CommandCheck>();
   readonly observers = new ActiveList<ApplyObserver>();
+  readonly availability: Availability;
+  readonly turnAway: TurnAway = new TurnAway(this);
   readonly roles: Roles;
   readonly moves: ClientMoves;
   readonly snapshots: Snapshots;
@@ -165,6 +169,10 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.shutdown = new Shutdown(options);
     this.group = new ClusterStatus(this, options.members);
     this.profiles = new MemberProfiles(this);
+    this.availability = new Availability(this, {
+      confirmed: () => this.turnAway.confirmed(),
+      review: () => this.#reviewAvailability(),
+    });
     this.roles = new Roles(this);
     this.moves = new ClientMoves(this);
     this.snapshots = new Snapshots({
@@ -269,6 +277,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
 
   stop(): void {
     this.#stopped = true;
+    this.availability.stop();
     this.blocked.unclaimed.stop();
     for (const service of this.services) service.stop?.();
   }
@@ -542,10 +551,22 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.blocked.processes.stateChanged();
     this.blocked.compare(this.monotonicMs());
     this.blocked.reads.stateChanged();
+    this.availability.stateChanged();
     this.topology.stateChanged();
     for (const service of this.services) service.stateChanged?.();
     this.roles.stateChanged();
     for (const session of this.sessions.values()) this.resumeSoon(session);
+    this.flush();
+  }
+
+  #reviewAvailability(): void {
+    const { availability, engine } = this;
+    if (availability.isStalled) {
+      engine.giveUpWrites(engine.lateError);
+      engine.reads.expire(true, engine.lateError);
+    }
+    this.roles.stateChanged();
+    this.turnAway.review();
     this.flush();
   }
 

@@ -3,6 +3,7 @@
 //
 // Invariants:
 // - The master is the leader. An answer that needs the next one waits as long as a write would.
+// - A node that cannot serve answers at once, and names another leader or none.
 // - Witnesses are left out.
 // - The state of the others is current: a client that is sent to a dead node would wait for it.
 // - Members with loopback addresses run on this machine, so others reach them where they reached this node.
@@ -27,7 +28,10 @@ import type { ServerHost } from './host.ts';
 import { Task, type TaskHost } from './links/jobs.ts';
 
 type Host = TaskHost &
-  Pick<ServerHost, 'engine' | 'group' | 'monotonicMs' | 'options' | 'profiles' | 'pubsub' | 'sessions'>;
+  Pick<
+    ServerHost,
+    'availability' | 'engine' | 'group' | 'monotonicMs' | 'options' | 'profiles' | 'pubsub' | 'sessions'
+  >;
 
 interface Waiter {
   readonly deadlineMs: number;
@@ -80,7 +84,7 @@ export class Topology implements TopologyApi {
   readonly #server: Host;
   others: OtherClusters | undefined;
   ownShare = (): SlotShare => ({ slots: ALL_SLOTS, closedSlots: 0 });
-  #waiters: Waiter[] = [];
+  readonly #waiters = new Set<Waiter>();
   /** Last known leader. */
   #leader: MemberAddress | undefined;
 
@@ -118,25 +122,41 @@ export class Topology implements TopologyApi {
   }
 
   #describe(session: SessionApi, leader: 'next' | 'last', audience: Audience, done: (shard: Shard) => void): void {
-    const { engine, group, options, sessions } = this.#server;
+    const { availability, engine, options, sessions } = this.#server;
     const socket = sessions.get(session.id)?.socket;
     this.#when(
-      () => engine.leader !== 0 || leader === 'last',
+      () => engine.leader !== 0 || leader === 'last' || availability.shouldBeAvoided,
       () =>
-        group.members((members) => {
+        this.#withMembers((members) => {
+          const { shouldBeAvoided } = availability;
           const report = {
             name: this.name,
             clusterId: options.clusterId,
             reporter: options.nodeId,
-            leader: engine.leader,
+            leader: availability.leader,
             term: engine.term,
-            members: reportedMembers(this.#server, members, addressOf(socket?.localAddr ?? '').port),
+            members: reportedMembers(this.#server, members, addressOf(socket?.localAddr ?? '').port).map(
+              (member): ReportedMember =>
+                shouldBeAvoided && member.id === options.nodeId ? { ...member, health: 'fail' } : member,
+            ),
           };
-          done(
-            this.#shardOf(report, this.ownShare(), socket, audience, leader === 'last' ? this.#leader?.id : undefined),
-          );
+          const standIn = leader === 'last' ? this.#leader?.id : undefined;
+          const shard = this.#shardOf(report, this.ownShare(), socket, audience, standIn);
+          done({ ...shard, isDeadEnd: shouldBeAvoided && !shard.isLed });
         }),
     );
+  }
+
+  /** Uses the last status once this node cannot serve, since its consensus thread may never send another. */
+  #withMembers(use: (members: readonly GroupMember[]) => void): void {
+    const { availability, group } = this.#server;
+    const isStale = (): boolean => availability.shouldBeAvoided && group.lastMembers.length > 0;
+    if (isStale()) return use(group.lastMembers);
+    const waiter = { deadlineMs: Infinity, isReady: isStale, notify: () => use(group.lastMembers) };
+    this.#waiters.add(waiter);
+    group.members((members) => {
+      if (this.#waiters.delete(waiter)) use(members);
+    });
   }
 
   describeAll(session: SessionApi, done: (shards: readonly Shard[]) => void): void {
@@ -153,7 +173,7 @@ export class Topology implements TopologyApi {
       ]);
     new Task(this.#server, others.refresh(), undefined, () =>
       this.#when(
-        () => !others.isSeeking(),
+        () => !others.isSeeking() || this.#server.availability.shouldBeAvoided,
         () => this.#describe(session, 'next', 'cluster', notify),
       ),
     );
@@ -163,7 +183,7 @@ export class Topology implements TopologyApi {
   #when(isReady: () => boolean, notify: () => void): void {
     if (isReady()) return notify();
     const waitMs = WAIT_ELECTIONS * this.#server.options.config.values['election-timeout-ms'];
-    this.#waiters.push({ deadlineMs: this.#server.monotonicMs() + waitMs, isReady, notify });
+    this.#waiters.add({ deadlineMs: this.#server.monotonicMs() + waitMs, isReady, notify });
   }
 
   stateChanged(): void {
@@ -192,13 +212,11 @@ export class Topology implements TopologyApi {
   }
 
   cron(nowMs: number): void {
-    if (this.#waiters.length > 0) this.#notify(({ deadlineMs, isReady }) => nowMs >= deadlineMs || isReady());
+    if (this.#waiters.size > 0) this.#notify(({ deadlineMs, isReady }) => nowMs >= deadlineMs || isReady());
   }
 
   #notify(isDue: (waiter: Waiter) => boolean): void {
-    const due = this.#waiters.filter(isDue);
-    this.#waiters = this.#waiters.filter((waiter) => !due.includes(waiter));
-    for (const { notify } of due) notify();
+    for (const waiter of [...this.#waiters].filter(isDue)) if (this.#waiters.delete(waiter)) waiter.notify();
   }
 
   /**

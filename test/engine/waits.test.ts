@@ -92,7 +92,7 @@ const WAITS: readonly Wait[] = [
     name: 'a read on a follower',
     begin: () => asks(ManualNode.follower(), 'GET a'),
     withinMs: LEADER_WAIT_MS,
-    reply: Errors.clusterDown,
+    reply: Errors.behind,
   },
   {
     name: 'a read that met an expired key',

@@ -24,6 +24,8 @@ export interface ClientSocket {
   /** True if the client is on this machine (127.0.0.0/8, ::1 or a unix socket), so that protected mode admits it. */
   readonly isLoopback: boolean;
   readonly isTls: boolean;
+  /** True for the console's connections, which come through no port. */
+  readonly isInProcess?: boolean;
   /** Number of the I/O thread that owns the socket, from 1; absent on the engine thread. */
   readonly ioThread?: number;
   /** Bytes given to `write` that the kernel has not taken yet. */
@@ -99,6 +101,8 @@ export interface ClientListener {
   check(): Promise<void>;
   /** Binds all addresses or none. Rejects with OperationalError LISTEN, which names the address. */
   listen(): Promise<void>;
+  /** Closes the TCP ports or opens them again, also before `listen`. Connections and the unix socket stay. */
+  setPortsOpen(areOpen: boolean): void;
   /** Stops accepting; existing connections stay. */
   stopAccepting(): Promise<void>;
   /** Stops accepting and destroys every connection. Resolves when all are closed. */

@@ -8,6 +8,7 @@ import type { Reply } from '../../resp/reply.ts';
 import { replyFields } from '../common/reply-forms.ts';
 import { replyHelp, replyUnknownSubcommand, integerOrReply } from '../connection/commands.ts';
 import type { CommandContext } from '../context.ts';
+import { Errors } from '../errors.ts';
 import { family, type CommandFlag, type CommandSpec, type Handler } from '../spec.ts';
 import { slotStats } from './slot-stats.ts';
 import { keySlot, SLOTS } from './slots.ts';
@@ -65,6 +66,7 @@ const ofShards = (write: (reply: Reply, shards: readonly Shard[], argument: stri
 const nodesOf = ({ master, replicas }: Shard): ShardNode[] => [master, ...replicas];
 
 function slots(reply: Reply, all: readonly Shard[]): void {
+  if (all[0]!.isDeadEnd === true) return reply.error(Errors.clusterDown);
   const ranges = all.flatMap((shard) => shard.slots.map(([first, last]) => ({ first, last, shard })));
   reply.array(ranges.length);
   for (const { first, last, shard } of ranges.sort((a, b) => a.first - b.first)) {

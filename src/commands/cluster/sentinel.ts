@@ -2,7 +2,8 @@
 // master. The other members appear both as replicas and as Sentinels, at their client ports.
 //
 // What must hold: a client that asks while there is no leader gets the last one at once, and the next by
-// +switch-master, as from a Sentinel. ioredis gives up for good if that message comes while it waits for an address.
+// +switch-master, as from a Sentinel. ioredis gives up for good if that message comes while it waits for an address. A
+// node that cannot serve and knows no other leader answers nil, so that the client asks the next Sentinel.
 import type { Reply } from '../../resp/reply.ts';
 import { replyOutcomeLater } from '../common/reply-forms.ts';
 import { replyHelp, replyUnknownSubcommand } from '../connection/commands.ts';
@@ -150,7 +151,8 @@ function masters(context: CommandContext): void {
 
 function masterAddress(context: CommandContext): void {
   if (context.args.latin1(2) !== context.server.topology.masterName) return context.reply.nullArray();
-  replyLater(context, (reply, { master: { host, port } }) => {
+  replyLater(context, (reply, { isDeadEnd, master: { host, port } }) => {
+    if (isDeadEnd === true) return reply.nullArray();
     reply.array(2);
     reply.bulkText(host);
     reply.bulkInteger(port);

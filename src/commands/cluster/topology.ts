@@ -32,6 +32,8 @@ export interface Shard {
   readonly epoch: number;
   /** False while there is no leader: `master` is then a substitute (TopologyApi.describe). */
   readonly isLed: boolean;
+  /** True if, moreover, the answering node cannot serve: no client should be sent to the substitute. */
+  readonly isDeadEnd?: boolean;
   readonly master: ShardNode;
   readonly replicas: readonly ShardNode[];
   readonly slots: readonly SlotRange[];

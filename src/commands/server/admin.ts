@@ -17,9 +17,12 @@ function info({ args, reply, server, session }: CommandContext): void {
   reply.verbatim(server.info(session, sections.length === 0 ? ['default'] : sections), 'txt');
 }
 
-/** Returns the leader's address for ROLE and INFO replication; '' and 0 if there is no leader. */
-export const masterOf = ({ leaderName, members }: RaftStatus): { host: string; port: number } =>
-  members.find(({ name }) => name === leaderName)?.shown ?? { host: '', port: 0 };
+/**
+ * Returns the leader's address for ROLE and INFO replication; '' and 0 if no other member leads. A leader calls itself
+ * a replica while it cannot serve.
+ */
+export const masterOf = ({ leaderName, members, nodeName }: RaftStatus): { host: string; port: number } =>
+  members.find(({ name }) => name === leaderName && name !== nodeName)?.shown ?? { host: '', port: 0 };
 
 /** Converts a member's log index to a replication offset. */
 export const offsetOf = ({ lastIndex, offset }: Pick<RaftStatus, 'lastIndex' | 'offset'>, matchIndex: number): number =>
@@ -33,7 +36,7 @@ function role({ reply, server, session }: CommandContext): void {
     reply.bulkText('slave');
     reply.bulkText(leader.host);
     reply.integer(leader.port);
-    reply.bulkText(raft.leaderName === '' ? 'connect' : 'connected');
+    reply.bulkText(raft.leaderName === '' || raft.role === 'leader' ? 'connect' : 'connected');
     reply.integer(raft.appliedIndex);
     return;
   }

@@ -638,6 +638,13 @@ const cluster = {
     runtime: true,
     docs: 'Time after which a logged write whose outcome is still unknown is answered with UNCERTAIN.',
   }),
+  'close-when-unavailable': bool(false, {
+    group: 'cluster',
+    runtime: true,
+    docs:
+      'Whether a member that cannot serve behaves as a Redis that is down: it closes its client ports, and closes ' +
+      'connections instead of answering CLUSTERDOWN or UNCERTAIN. A write that a library then resends may count twice.',
+  }),
 };
 
 const fixedTruths = {

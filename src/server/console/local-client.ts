@@ -35,6 +35,7 @@ export class LocalClient implements ClientSocket {
   readonly id = 0;
   readonly fd = -1;
   readonly isUnix = false;
+  readonly isInProcess = true;
   readonly isTls = false;
   readonly bufferedBytes = 0;
   readonly sendingBytes = 0;

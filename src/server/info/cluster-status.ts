@@ -31,6 +31,8 @@ export interface ClusterLog extends LogState {
 const STATUS_IDLE_MS = 1000;
 const STATUS_WAITING_MS = 10;
 
+export const LOG_UNWRITABLE = 'MISCONF the log of this node cannot be written';
+
 /** A node whose log can't be written knows no leader, but that is not what its clients need to hear. */
 function explainByDisk(error: string, { reason, isLasting }: LogFailure): string {
   // Not protocol: this node has made the error.
@@ -39,7 +41,7 @@ function explainByDisk(error: string, { reason, isLasting }: LogFailure): string
   // Not protocol: this node has made the error.
   if (error !== Errors.clusterDown && error !== Errors.loading) return error;
   const until = isLasting ? 'its disk is repaired and it is restarted' : 'there is space on its disk';
-  return `MISCONF the log of this node cannot be written (${reason}); it accepts no writes until ${until}`;
+  return `${LOG_UNWRITABLE} (${reason}); it accepts no writes until ${until}`;
 }
 
 export class ClusterStatus {
@@ -108,6 +110,10 @@ export class ClusterStatus {
   get leaderServes(): boolean {
     const { engine } = this.#server;
     return !engine.isLeader && this.#states.some(({ id, ready }) => id === engine.leader && ready);
+  }
+
+  get isAlone(): boolean {
+    return this.#members.length === 1;
   }
 
   get hasWitness(): boolean {
@@ -185,12 +191,18 @@ export class ClusterStatus {
   /** Asks consensus for the present members. */
   members(done: (members: readonly GroupMember[]) => void): void {
     this.#server.engine.requests.status(({ members }) => {
-      const { digests } = this.#server;
-      done(
-        members.map((one) => ({ ...one, matchIndex: one.match, lagMs: one.silentMs, isOut: digests.isOut(one.id) })),
-      );
+      done(this.#shown(members));
       this.#server.flush();
     });
+  }
+
+  get lastMembers(): readonly GroupMember[] {
+    return this.#shown(this.#states);
+  }
+
+  #shown(members: readonly MemberState[]): GroupMember[] {
+    const { digests } = this.#server;
+    return members.map((one) => ({ ...one, matchIndex: one.match, lagMs: one.silentMs, isOut: digests.isOut(one.id) }));
   }
 
   transfer(target: string | undefined, done: (error: string | undefined) => void): void {

@@ -23,6 +23,12 @@ export function writeHoldfastMetrics(text: MetricsText, source: MetricsSource): 
   );
   text.one('holdfast_ready', 'gauge', '1 if this node serves reads and writes', flag(notReady === undefined));
   text.one(
+    'holdfast_can_serve',
+    'gauge',
+    '0 while a linearizable read would wait for two seconds',
+    flag(raft.canServe),
+  );
+  text.one(
     'holdfast_engine_busy_seconds_total',
     'counter',
     'Busy time of the thread that runs commands; a rate of 1 means saturated',

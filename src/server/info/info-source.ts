@@ -187,6 +187,7 @@ export interface InfoRaft {
   readonly isOut: boolean;
   /** Command of the poison record before which this node has stopped, with user and size; '' if none. */
   readonly poisonCommand: string;
+  readonly canServe: boolean;
   /** Reason why this node has no majority. */
   readonly waitingReason?: string | undefined;
   /** Lead of this node's clock over those of a majority; negative: behind. */
@@ -391,7 +392,7 @@ function statsOf(server: ServerHost): InfoStats {
   };
 }
 
-function raftOf({ digests, divergence, engine, group, services }: ServerHost): InfoRaft {
+function raftOf({ availability, digests, divergence, engine, group, services }: ServerHost): InfoRaft {
   const raft = group.status();
   const { note } = divergence;
   const own = note === undefined ? [] : [{ name: raft.nodeName, wasOutvoted: note.isOutvoted === true }];
@@ -419,6 +420,7 @@ function raftOf({ digests, divergence, engine, group, services }: ServerHost): I
     diverged: diverged.map(({ name }) => name),
     outvoted: diverged.filter(({ wasOutvoted }) => wasOutvoted).map(({ name }) => name),
     isOut: engine.isOut,
+    canServe: availability.canServe,
     waitingReason: divergence.whyOut ?? group.waitingReason,
     clockAheadMs: engine.logClock.aheadMs,
     machineVersion: engine.machine.version,

@@ -309,7 +309,7 @@ function replicationSection({ replicas: connected, raft, server }: InfoSource): 
     fields.push(
       ['master_host', raft.master.host],
       ['master_port', raft.master.port],
-      ['master_link_status', raft.leaderId === '' ? 'down' : 'up'],
+      ['master_link_status', raft.leaderId === '' || raft.state === 'leader' ? 'down' : 'up'],
       ['master_sync_in_progress', 0],
       ['slave_read_repl_offset', raft.lastIndex],
       ['slave_repl_offset', raft.appliedIndex],
@@ -375,6 +375,7 @@ function raftSection({ raft }: InfoSource): InfoField[] {
     ['raft_diverged_after', raft.divergedAfter],
     ['raft_members_diverged', raft.diverged.map(safeName).toSorted().join(',')],
     ['raft_members_outvoted', raft.outvoted.map(safeName).toSorted().join(',')],
+    ['can_serve', raft.canServe ? 1 : 0],
     ['waiting_reason', raft.waitingReason ?? ''],
     ['clock_ahead_ms', raft.clockAheadMs],
     ['machine_version', raft.machineVersion],

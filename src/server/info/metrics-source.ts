@@ -61,7 +61,8 @@ export const stopsBefore = ({ at, isStopped }: PoisonState): string | undefined 
 
 /** Returns why clients should use another node; undefined: this one serves reads and writes. */
 export function whyNotReady(server: ServerHost): string | undefined {
-  return server.services.reduce((reason, service) => reason ?? service.whyNotReady?.(), whyNotInSync(server));
+  const own = whyNotInSync(server) ?? server.availability.whyUnavailable;
+  return server.services.reduce((reason, service) => reason ?? service.whyNotReady?.(), own);
 }
 
 /** Returns why this node does not follow a leader and apply its log. */

@@ -96,6 +96,13 @@ export class BlockedClients {
     for (const [session, slot] of this.#slots) this.#end(session, slot, UnblockReason.lost);
   }
 
+  /** Ends one client's wait, if it has one, and disconnects it. */
+  dismiss(session: number): void {
+    this.reads.dismiss(session);
+    const slot = this.#slots.get(session);
+    if (slot !== undefined) this.#end(session, slot, UnblockReason.lost);
+  }
+
   /** Lets clients wait again after `leave`. */
   stay(): void {
     this.#isLeaving = false;

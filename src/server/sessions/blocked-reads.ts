@@ -2,7 +2,7 @@
 // applies, so the log has nothing about them. Owns the waiting reads and their timeouts.
 //
 // What must hold: a waiting read has the only unanswered place in its client's replies. It gets one answer: the data,
-// or the reason why the wait ended. Only a stop closes its connection instead.
+// or the reason why the wait ended. Only a node that stops, or cannot serve, closes its connection instead.
 import { keyId } from '../../base/key-id.ts';
 import { LocalFault } from '../../base/assert.ts';
 import type { Timer } from '../../base/interfaces/clock.ts';
@@ -157,6 +157,11 @@ export class BlockedReads implements KeyChanges {
   leave(): void {
     this.#isLeaving = true;
     for (const read of this.#all.values()) this.#hangUp(read);
+  }
+
+  dismiss(session: number): void {
+    const read = this.#all.get(session);
+    if (read !== undefined) this.#hangUp(read);
   }
 
   #hangUp(read: BlockedRead): void {

@@ -16,7 +16,17 @@ import type { SessionView } from './session-view.ts';
 
 type Host = Pick<
   ServerHost,
-  'accounts' | 'checks' | 'divergence' | 'engine' | 'group' | 'memory' | 'options' | 'profiles' | 'table' | 'topology'
+  | 'accounts'
+  | 'availability'
+  | 'checks'
+  | 'divergence'
+  | 'engine'
+  | 'group'
+  | 'memory'
+  | 'options'
+  | 'profiles'
+  | 'table'
+  | 'topology'
 >;
 
 export class CommandGate {
@@ -170,6 +180,7 @@ export class CommandGate {
       },
     } = this.#server;
     if (engine.logFailure !== undefined && engine.leader === 0) return this.#server.group.explain(Errors.clusterDown);
+    if (this.#server.availability.isStalled) return engine.lateError;
     // Only clients in cluster mode send READONLY, to a supposed replica. One that writes here doesn't know the new
     // leader yet.
     const redirects =

@@ -171,7 +171,10 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
 
   newWriter(): ReplyWriter {
     const writer = new ReplyWriter(this.#server.replyPool);
-    writer.onError = (text) => this.#server.stats.countError(text);
+    writer.onError = (text) => {
+      this.#server.stats.countError(text);
+      this.#server.turnAway.gaveError(this, text);
+    };
     return writer;
   }
 
@@ -437,7 +440,7 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
   /** Stalls the command instead while its refusal may rest on outdated users. */
   #refuse(spec: CommandSpec | undefined, text: string): boolean {
     // Not protocol: this node has made the error.
-    if (text === Errors.stopping) {
+    if (text === Errors.stopping || this.#server.turnAway.closesFor(this, text)) {
       this.drain();
       this.closeAfterReply();
       return true;
@@ -534,6 +537,7 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
 
   /** `sequence` is undefined for a read. */
   hangsUpFor(error: string, sequence?: number): boolean {
+    if (this.#server.turnAway.closesFor(this, error)) return true;
     const { refusesWrites } = this.#server.engine.gracefulStop;
     if (isUncertainError(error)) return refusesWrites || sequence === this.#blockingSequence;
     return refusesWrites && error.startsWith('CLUSTERDOWN ');

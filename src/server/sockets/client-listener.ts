@@ -11,7 +11,7 @@ import type { AddressInfo } from 'node:net';
 import type { Server } from 'node:net';
 import { createServer } from 'node:net';
 import { getSystemErrorName } from 'node:util';
-import { OperationalError } from '../../base/errors.ts';
+import { errorText, OperationalError } from '../../base/errors.ts';
 import { DESCRIPTORS_KEPT } from '../../base/limits.ts';
 import type { ClientEvents, ClientListener, ClientListenerOptions } from '../../base/interfaces/client-listener.ts';
 import { bindAddress, isMissingAddress } from '../../platform/bind-address.ts';
@@ -23,6 +23,7 @@ import { IoThreads, type IoThreadsOptions } from './io-threads.ts';
 
 /** Shortest interval between reports of trouble: a full file table would fill the log. */
 const TROUBLE_INTERVAL_MS = 1000;
+const REBIND_MS = 1000;
 /** Part of Node's internal server handle. */
 interface ServerHandle {
   onconnection: (this: unknown, error: number, handle: object | undefined) => void;
@@ -36,6 +37,11 @@ class NodeClientListener implements ClientListener {
   readonly #connections: ClientSockets;
   #threads: IoThreads | undefined;
   #servers: Server[] = [];
+  #unixServer: Server | undefined;
+  #isListening = false;
+  #wantsPorts = true;
+  /** Last change of the TCP ports. Each waits for the one before it. */
+  #portChange = Promise.resolve();
   #port: number | undefined;
   #tlsPort: number | undefined;
   readonly #acceptor: TlsAcceptor | undefined;
@@ -112,14 +118,48 @@ class NodeClientListener implements ClientListener {
         ioThreads,
       );
     await this.#bindAll();
+    this.#isListening = true;
+    if (!this.#wantsPorts) this.#closePorts();
+  }
+
+  setPortsOpen(areOpen: boolean): void {
+    this.#wantsPorts = areOpen;
+    this.#portChange = this.#portChange.then(() => this.#adjustPorts());
+  }
+
+  async #adjustPorts(): Promise<void> {
+    if (!this.#isListening) return;
+    if (this.#wantsPorts && this.#servers.length === 0)
+      try {
+        await this.#bindPorts(this.#port, this.#tlsPort);
+      } catch (thrown) {
+        // Another socket may have taken a port meanwhile.
+        this.#closePorts();
+        this.#trouble(errorText(thrown));
+        setTimeout(() => this.setPortsOpen(this.#wantsPorts), REBIND_MS).unref();
+      }
+    if (!this.#accepts) this.#closePorts();
+  }
+
+  get #accepts(): boolean {
+    return this.#isListening && this.#wantsPorts;
+  }
+
+  #closePorts(): void {
+    for (const server of this.#servers.splice(0)) server.close();
+  }
+
+  async #bindPorts(port: number | undefined, tlsPort: number | undefined): Promise<void> {
+    if (port !== undefined) this.#port = await this.#bindPort(port);
+    if (tlsPort !== undefined) this.#tlsPort = await this.#bindPort(tlsPort, this.#acceptor);
+    for (const other of this.#options.morePorts ?? [])
+      await this.#bindPort(other, port === undefined ? this.#acceptor : undefined);
   }
 
   async #bindAll(): Promise<void> {
-    const { port, morePorts = [], unixSocket } = this.#options;
+    const { port, unixSocket } = this.#options;
     try {
-      if (port !== undefined) this.#port = await this.#bindPort(port);
-      if (this.#ways.tls !== undefined) this.#tlsPort = await this.#bindPort(this.#ways.tls.port, this.#acceptor);
-      for (const other of morePorts) await this.#bindPort(other, port === undefined ? this.#acceptor : undefined);
+      await this.#bindPorts(port, this.#ways.tls?.port);
       if (unixSocket !== undefined) await this.#bindUnix(unixSocket);
     } catch (thrown) {
       await this.close();
@@ -185,7 +225,8 @@ class NodeClientListener implements ClientListener {
         resolve();
       });
     });
-    this.#servers.push(server);
+    if (unixPath === undefined) this.#servers.push(server);
+    else this.#unixServer = server;
     return server;
   }
 
@@ -222,8 +263,10 @@ class NodeClientListener implements ClientListener {
 
   async stopAccepting(): Promise<void> {
     clearTimeout(this.#troubleTimer);
-    const servers = this.#servers.splice(0);
-    for (const server of servers) server.close();
+    this.#isListening = false;
+    this.#closePorts();
+    this.#unixServer?.close();
+    this.#unixServer = undefined;
     // Don't await the servers' 'close' event, which waits for connections; handles close within a turn of the event
     // loop.
     await new Promise<void>((resolve) => setImmediate(resolve));

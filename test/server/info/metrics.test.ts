@@ -135,6 +135,7 @@ test('the dashboard and the alerts ask for metrics that are there', () => {
 const FIRES: Readonly<Record<string, { readonly series: Readonly<Record<string, string>>; readonly at: string }>> = {
   HoldfastNodeDown: { series: { up: '1 0x9', holdfast_build_info: '1 _x9' }, at: '5m' },
   HoldfastNoLeader: { series: { holdfast_raft_leader_known: '1 0x9' }, at: '3m' },
+  HoldfastCannotServe: { series: { holdfast_can_serve: '1 0x9', holdfast_raft_leader_known: '1x9' }, at: '3m' },
   HoldfastNotReady: { series: { holdfast_ready: '0x20' }, at: '12m' },
   HoldfastMemberRejoining: { series: { holdfast_raft_members_rejoining: '1x20' }, at: '12m' },
   HoldfastRecordHeld: { series: { holdfast_record_held: '1x9' }, at: '3m' },

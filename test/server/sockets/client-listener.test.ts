@@ -20,6 +20,7 @@ import { defaultValues } from '../../../src/server/config/directives.ts';
 import { createClientListener, type ListenerWays } from '../../../src/server/sockets/client-listener.ts';
 import type { IoThreadData } from '../../../src/server/sockets/io-frames.ts';
 import { has, needs } from '../../lib/needs.ts';
+import { tempDir } from '../../lib/temp-dir.ts';
 import { ThrowawayCa } from '../../lib/throwaway-ca.ts';
 import { importInWorker } from '../../lib/native-sources.ts';
 
@@ -112,6 +113,35 @@ test('a burst of 2,000 connections is waited for by the system while the node is
     expect(ms).toBeGreaterThan(0);
     await until(() => events.connectedCount === burst, 'all to be accepted');
   } finally {
+    await listener.close();
+  }
+});
+
+test('the TCP port closes and opens again, even if it was taken meanwhile; connections and the unix socket stay', async () => {
+  const events = new Recorder();
+  const unixSocket = join(tempDir(), 's');
+  const listener = createClientListener(
+    { bind: ['127.0.0.1'], port: 0, unixSocket, backlog: 511, keepAliveSeconds: 0 },
+    events,
+  );
+  await listener.listen();
+  const port = listener.port!;
+  const clients = [connect(port, '127.0.0.1')];
+  const squatter = createServer();
+  try {
+    await until(() => events.connectedCount === 1, 'a connection');
+    listener.setPortsOpen(false);
+    clients.push(connect(unixSocket));
+    await until(() => events.connectedCount === 2, 'a connection to the unix socket');
+    await once(squatter.listen(port, '127.0.0.1'), 'listening');
+    listener.setPortsOpen(true);
+    await until(() => events.troubles.some((text) => text.includes('EADDRINUSE')), 'a report of the taken port');
+    squatter.close();
+    await vi.waitFor(() => once(clients[clients.push(connect(port, '127.0.0.1')) - 1]!, 'connect'), 60_000);
+    await until(() => events.open.size === 3, 'a connection to the reopened port');
+  } finally {
+    squatter.close();
+    for (const client of clients) client.destroy();
     await listener.close();
   }
 });

@@ -1,0 +1,179 @@
+// Decides whether this node can serve. It asks for a read index a few times a second, as a linearizable read does, and
+// waits until that is applied. One such question covers the leader, the network, the log's disk and apply, and writes
+// nothing. The probes, the node's role, its answers as a Sentinel and turn-away.ts all use this verdict.
+//
+// What must hold:
+// - Waiting is counted in ticks, without the time of long records. So neither a pause of the process nor a record that
+//   every member must compute turns the verdict.
+// - The verdict returns only after a prompt answer, so that a node which stays seconds behind does not flap.
+// - A node names itself as the leader only while it can serve, unless it is the only member.
+import type { ReadTicket } from '../engine/reads.ts';
+import type { ServerHost } from './host.ts';
+import { NO_LEADER } from './info/waiting.ts';
+import { LINEARIZABLE } from './sessions/waiting-reads.ts';
+
+type Host = Pick<ServerHost, 'engine' | 'group' | 'log' | 'monotonicMs' | 'options'>;
+
+const TICK_MS = 100;
+const TICKS_BETWEEN_QUESTIONS = 2;
+/** Wait after which the verdict turns false. With long election timeouts, a failover must still fit into it. */
+const WAIT_MS = 2000;
+const WAIT_ELECTIONS = 4;
+
+export interface AvailabilityEvents {
+  /** Called when a question has been answered in time, also if the verdict was true already. */
+  confirmed(): void;
+  /** Called when the verdict has changed, and after each tick. */
+  review(): void;
+}
+
+interface Question {
+  ticket?: ReadTicket;
+  ageMs: number;
+}
+
+export class Availability {
+  readonly #server: Host;
+  readonly #events: AvailabilityEvents;
+  readonly #waitMsMax: number;
+  #question: Question | undefined;
+  /** Highest index that an answer has named. */
+  #readIndex = 0;
+  #restTicks = 0;
+  /** Time since the first question after the last confirmation, and the part of it since apply has last moved. */
+  #waitedMs = 0;
+  #unmovedMs = 0;
+  #last = { atMs: 0, longApplyMs: 0, index: 0, record: 0 };
+  #ledTerm = 0;
+  #isRunning = false;
+  /** False until the first question is answered. */
+  hasServed = false;
+
+  constructor(server: Host, events: AvailabilityEvents) {
+    this.#server = server;
+    this.#events = events;
+    this.#waitMsMax = Math.max(WAIT_MS, WAIT_ELECTIONS * server.options.config.values['election-timeout-ms']);
+  }
+
+  /** Begins to ask. Until then the verdict is true. */
+  start(): void {
+    this.#isRunning = true;
+    this.#last.atMs = this.#server.monotonicMs();
+    this.#ask();
+    this.#scheduleTick();
+  }
+
+  stop(): void {
+    this.#isRunning = false;
+  }
+
+  get canServe(): boolean {
+    return this.#waitedMs < this.#waitMsMax;
+  }
+
+  /** Time for which the verdict has been false. */
+  get unavailableMs(): number {
+    return Math.max(0, this.#waitedMs - this.#waitMsMax);
+  }
+
+  /** True if this node cannot serve, and has other members to which clients could turn. */
+  get shouldBeAvoided(): boolean {
+    return !this.canServe && !this.#server.group.isAlone;
+  }
+
+  /** Leader to name to clients; 0: none. */
+  get leader(): number {
+    const { engine } = this.#server;
+    return engine.isLeader && this.shouldBeAvoided ? 0 : engine.leader;
+  }
+
+  /**
+   * True if this node believes in a leader, but has applied nothing for so long that its writes are UNCERTAIN. Its disk
+   * hangs, or its consensus thread, which would otherwise report the loss of the leader.
+   */
+  get isStalled(): boolean {
+    if (!this.shouldBeAvoided) return false;
+    const { engine, options } = this.#server;
+    return engine.leader !== 0 && this.#unmovedMs >= options.config.values['uncertain-after-ms'];
+  }
+
+  /** Reason why this node cannot serve: one line of ASCII without "=". */
+  get whyUnavailable(): string | undefined {
+    if (this.canServe) return undefined;
+    const { engine } = this.#server;
+    const wanted = Math.max(this.#readIndex, engine.commitIndex);
+    const { appliedIndex } = engine.machine;
+    if (engine.leader === 0) return NO_LEADER;
+    if (appliedIndex < wanted) return `this node is behind: it has applied ${appliedIndex} of ${wanted} entries`;
+    const other = engine.isLeader ? 'a majority' : 'its leader';
+    return `this node gets no timely answer from ${other}: check the network, and the disk of its log`;
+  }
+
+  /** Call it when the leader or the term has changed. */
+  stateChanged(): void {
+    const { engine } = this.#server;
+    const isElected = engine.isLeader && engine.term !== this.#ledTerm;
+    if (isElected) this.#ledTerm = engine.term;
+    if (!this.#isRunning || engine.leader === 0 || (this.canServe && this.hasServed)) return;
+    // A majority has just voted for this node, and clients that ask for the new leader should find it at once.
+    if (isElected && !engine.loading && engine.machine.appliedIndex >= engine.commitIndex) this.#confirm();
+    else this.#ask();
+  }
+
+  #ask(): void {
+    const { reads } = this.#server.engine;
+    if (reads.admit(LINEARIZABLE)) return this.#confirm();
+    const question: Question = { ageMs: 0 };
+    this.#question = question;
+    question.ticket = reads.take(LINEARIZABLE, (error) => {
+      if (this.#question !== question) return;
+      this.#question = undefined;
+      if (error !== undefined) return;
+      if (this.canServe || question.ageMs <= this.#waitMsMax / 2) this.#confirm();
+      else this.#server.options.clock.endOfTurn(() => this.#ask());
+    });
+  }
+
+  #confirm(): void {
+    const { canServe, hasServed } = this;
+    this.#question = undefined;
+    this.#restTicks = TICKS_BETWEEN_QUESTIONS;
+    this.#waitedMs = this.#unmovedMs = 0;
+    this.hasServed = true;
+    this.#events.confirmed();
+    if (!canServe && hasServed) this.#server.log.info({}, 'this node can serve again');
+    // The answer may come inside apply.
+    if (!canServe || !hasServed) this.#server.options.clock.endOfTurn(() => this.#events.review());
+  }
+
+  #scheduleTick(): void {
+    this.#server.options.clock.after(TICK_MS, () => {
+      if (!this.#isRunning) return;
+      this.#tick();
+      this.#events.review();
+      this.#scheduleTick();
+    });
+  }
+
+  #tick(): void {
+    const { engine, log } = this.#server;
+    const { index, record } = engine.machine.place;
+    const now = { atMs: this.#server.monotonicMs(), longApplyMs: engine.longApplyMs, index, record };
+    const last = this.#last;
+    this.#last = now;
+    if (this.#restTicks > 0) {
+      if (--this.#restTicks === 0) this.#ask();
+      return;
+    }
+    const { canServe } = this;
+    this.#readIndex = Math.max(this.#readIndex, this.#question?.ticket?.index ?? 0);
+    const ms = Math.min(TICK_MS, Math.max(0, now.atMs - last.atMs - (now.longApplyMs - last.longApplyMs)));
+    this.#waitedMs += ms;
+    this.#unmovedMs = index === last.index && record === last.record ? this.#unmovedMs + ms : 0;
+    if (this.#question === undefined) this.#ask();
+    else this.#question.ageMs += ms;
+    // A node that starts has lines of its own for what it waits for.
+    if (canServe && !this.canServe && this.hasServed)
+      log.warn({ reason: this.whyUnavailable }, 'this node cannot serve');
+  }
+}
