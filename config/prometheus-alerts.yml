@@ -54,6 +54,22 @@ groups:
         for: 2m
         labels: { severity: warning }
         annotations: { summary: "{{ $labels.instance }} is the leader, and only {{ $value }} members are connected, itself included" }
+      - alert: HoldfastMemberSick
+        # Every node reports all members, since one whose engine is stuck serves no metrics.
+        expr: max by (job, shard, member, trouble) (holdfast_member_trouble{trouble!="long-read"}) == 1
+        for: 15s
+        labels: { severity: critical }
+        annotations: { summary: "Member {{ $labels.member }} of {{ $labels.job }} is sick ({{ $labels.trouble }}): check its disks" }
+      - alert: HoldfastSlowSyncs
+        expr: max by (job, shard, member) (holdfast_member_sync_seconds) >= 0.1
+        for: 2m
+        labels: { severity: warning }
+        annotations: { summary: "The syncs of member {{ $labels.member }} of {{ $labels.job }} take {{ $value | humanizeDuration }}" }
+      - alert: HoldfastMemberLags
+        expr: max by (job, shard, member) (holdfast_member_lag_entries) > 1000
+        for: 2m
+        labels: { severity: warning }
+        annotations: { summary: "Member {{ $labels.member }} of {{ $labels.job }} lacks {{ $value }} committed log entries" }
       - alert: HoldfastFollowLinkDown
         expr: holdfast_follow_link_up == 0
         for: 2m

@@ -4,7 +4,6 @@ import { ask, fieldsOf, Forbidden, infoOf, LoggedOut, Refused, runAll, errorOf, 
 import { h, icon, put, toast } from './dom.js';
 import { some, span } from './format.js';
 import { activity } from './activity.js';
-import { alarmsOf } from './alarms.js';
 import { clients } from './clients.js';
 import { commands } from './commands.js';
 import { indexes } from './indexes.js';
@@ -13,7 +12,7 @@ import { members } from './members.js';
 import { overview } from './overview.js';
 import { roleTitle, shardNote, standbyNote } from './scope.js';
 import { settings } from './settings.js';
-import { inService, shardAlarms } from './shard-facts.js';
+import { inService } from './shard-facts.js';
 import { shards } from './shards.js';
 import { snapshots } from './snapshots.js';
 import { users } from './users.js';
@@ -21,8 +20,7 @@ import { users } from './users.js';
 const EVERY_MS = 2000;
 /** Interval for retrying a forbidden request. It is long, because each refusal adds an entry to ACL LOG. */
 const REFUSED_EVERY_MS = 60_000;
-const OTHERS_EVERY_MS = 10_000;
-/** Sections of INFO that the alarms need. */
+/** Sections of INFO that the pages need. */
 const SECTIONS = ['server', 'persistence', 'replication', 'memory', 'tier', 'raft', 'following'];
 
 /**
@@ -34,6 +32,7 @@ const SECTIONS = ['server', 'persistence', 'replication', 'memory', 'tier', 'raf
  * @typedef {{ node: string, state: string, leader: string, cluster: string, term: number, members: Record<string,
  * any>[] }} Status
  */
+/** As in src/base/alert.ts. @typedef {{ name: string, severity: string, text: string, advice: string }} Alert */
 /** @typedef {{ node: HTMLElement, update?: () => Promise<void> | void, close?: () => void }} Page */
 
 const PAGES = /** @type {const} */ ({
@@ -64,13 +63,8 @@ export class App {
   /** @type {string | undefined} why a shard has none */
   shardsError;
   #shardsRefusedMs = -Infinity;
-  /** @type {import('./alarms.js').Alarm[]} */
-  #alarmsOfShards = [];
-  /** @type {import('./alarms.js').Alarm[]} those that are on, of this node first */
-  alarms = [];
-  /** @type {(import('./alarms.js').Alarm & { node: string })[]} */
-  #alarmsOfOthers = [];
-  #othersAskedMs = -Infinity;
+  /** @type {(Alert & { kind: 'bad' | 'warn' })[]} of the whole cluster, the worst first */
+  alerts = [];
   /** @type {Page | undefined} */
   page;
   #main = h('main');
@@ -286,7 +280,6 @@ export class App {
     /** @type {import('./shard-facts.js').Report[]} */
     const reports = this.shardsError === undefined ? JSON.parse(reply) : [];
     reports.sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }));
-    this.#alarmsOfShards = reports.length === 0 ? [] : shardAlarms(reports, this.who.shard, this.shards);
     this.shards = reports;
   }
 
@@ -304,29 +297,15 @@ export class App {
     const { members: list, ...fields } = fieldsOf(status);
     this.status = /** @type {Status} */ (/** @type {unknown} */ ({ ...fields, members: list.map(fieldsOf) }));
     this.info = infoOf(info);
-    if (this.status.members.length > 1 && Date.now() - this.#othersAskedMs > OTHERS_EVERY_MS) await this.#askOthers();
-    const own = alarmsOf(this.status, this.info);
-    // Show an alarm about the whole cluster only once.
-    const others = this.#alarmsOfOthers.filter(({ text }) => !own.some((alarm) => alarm.text === text));
-    const ofShard = [...own, ...others.map(({ kind, node, text }) => ({ kind, text: `${node}: ${text}` }))];
-    /** @param {string} kind */
-    const those = (kind) => this.#alarmsOfShards.filter((alarm) => alarm.kind === kind);
-    this.alarms = [...those('bad'), ...ofShard, ...those('warn')];
+    /** @type {Alert[]} */
+    const alerts = await ask('alerts');
+    this.alerts = alerts.map((alert) => ({ ...alert, kind: alert.severity === 'critical' ? 'bad' : 'warn' }));
     this.#showHealth(this.status);
-  }
-
-  async #askOthers() {
-    this.#othersAskedMs = Date.now();
-    /** @type {Record<string, string>} */
-    const infos = await ask(`others?${new URLSearchParams({ info: SECTIONS.join(' ') })}`);
-    this.#alarmsOfOthers = Object.entries(infos)
-      .sort()
-      .flatMap(([name, info]) => alarmsOf(undefined, infoOf(info)).map((alarm) => ({ ...alarm, node: name })));
   }
 
   /** @param {Status} status */
   #showHealth(status) {
-    const [worst, ...others] = this.alarms;
+    const [worst, ...others] = this.alerts;
     const { kind, text } = worst ?? { kind: 'good', text: this.#healthyText(status) };
     put(
       this.#health,
@@ -349,19 +328,12 @@ export class App {
     const isUp = member['name'] === this.status?.node || Number(member['connected']) === 1;
     const catchesUp = member['role'] === 'learner' || member['role'] === 'rejoining';
     const hasData = Number(member['data']) !== 0;
-    return {
-      isUp,
-      hasData,
-      text: !isUp
-        ? 'does not answer'
-        : member['name'] === this.status?.leader
-          ? 'leads'
-          : catchesUp
-            ? 'catching up'
-            : hasData
-              ? 'follows'
-              : 'witness',
-    };
+    const leads = member['name'] === this.status?.leader;
+    const role = leads ? 'leads' : catchesUp ? 'catching up' : hasData ? 'follows' : 'witness';
+    const trouble = String(member['trouble'] ?? 'none');
+    const isSick = trouble !== 'none';
+    const text = !isUp ? 'does not answer' : isSick ? `${role}, ${trouble.replace('-', ' ')}` : role;
+    return { isUp, isSick, hasData, text };
   }
 
   /**

@@ -26,11 +26,11 @@ export function members(app) {
     put(
       list,
       table(
-        ['Member', 'Address', 'State', 'Behind', ''],
+        ['Member', 'Address', 'State', 'Behind', 'Sync', ''],
         all.map((/** @type {any} */ one) => {
           const name = String(one.name);
           const isLeader = name === status?.leader;
-          const { isUp, hasData, text } = app.stateOf(one);
+          const { isUp, isSick, hasData, text } = app.stateOf(one);
           const missing = last - Number(one['match-index']);
           // Only the leader knows the lag. It reports 0 for a member that has not answered yet.
           const behind =
@@ -38,8 +38,9 @@ export function members(app) {
           return [
             h('b', name),
             h('span.mono', `${one.host}:${one['client-port']}`),
-            h('span.state', h(`i.dot.${isUp ? 'good' : 'bad'}`), text),
+            h('span.state', h(`i.dot.${isUp && !isSick ? 'good' : 'bad'}`), text),
             behind,
+            one['sync-ms'] === undefined ? 'unknown' : `${one['sync-ms']} ms`,
             h(
               'div.actions',
               !leads || isLeader || !isUp || !hasData || one.role === 'learner'

@@ -1,4 +1,4 @@
-// The overview page: members, leader, alarms, and charts of this node or all nodes for up to a week.
+// The overview page: members, leader, alerts, and charts of this node or all nodes for up to a week.
 import { ask } from './api.js';
 import { Chart } from './charts.js';
 import { h, put, tiles as tilesOf } from './dom.js';
@@ -134,7 +134,7 @@ export function overview(app) {
   const { shard } = app.who;
   const database = h('div.page');
   const nodes = h('div.nodes');
-  const alarms = h('div.alarms');
+  const alerts = h('div.alerts');
   const standby = h('p.dim.note');
   const tier = h('p.dim.note');
   const tiles = h('div.tiles');
@@ -206,7 +206,7 @@ export function overview(app) {
   return {
     node: h(
       'div.page',
-      alarms,
+      alerts,
       shard === '' ? null : [database, h('h1.part', `Shard ${shard}`)],
       nodes,
       standby,
@@ -239,8 +239,10 @@ export function overview(app) {
       if (shard !== '') put(database, allShards(app));
       standby.textContent = standbyText(app.info);
       tier.textContent = tierText(app.info);
-      // A single alarm is already shown above the page.
-      put(alarms, app.alarms.length < 2 ? null : app.alarms.map(({ kind, text }) => h('p', h(`i.dot.${kind}`), text)));
+      put(
+        alerts,
+        app.alerts.map(({ kind, text, advice }) => h('p', h(`i.dot.${kind}`), `${text}. ${advice}.`)),
+      );
       // The long ranges change only once a minute.
       if (hours === 0 || Date.now() - loadedMs > 30_000) await load();
     },
@@ -297,12 +299,12 @@ function showNodes(place, app) {
     status.members.map((member) => {
       const isHere = member['name'] === status.node;
       const leads = member['name'] === status.leader;
-      const { isUp, hasData, text } = app.stateOf(member);
+      const { isUp, isSick, hasData, text } = app.stateOf(member);
       return h(
         isHere ? 'a.node.here' : 'a.node',
         // A witness has no console.
         { href: isHere || !hasData ? '#members' : app.consoleOf(member) },
-        h(`i.dot.${isUp ? 'good' : 'bad'}`),
+        h(`i.dot.${isUp && !isSick ? 'good' : 'bad'}`),
         h('span', h('b', member['name']), h('small', `${member['host']}:${member['client-port']}`)),
         h(leads ? 'em.leads' : 'em', isHere ? `${text} · this node` : text),
       );

@@ -66,61 +66,18 @@ export function servedSlots(reports) {
 }
 
 /**
- * Returns a shard's state: a word or two, and a sentence about anything wrong.
- * @param {Report} report @returns {{ kind: 'good' | 'warn' | 'bad', word: string, fault?: string }}
+ * Returns a shard's state in a word or two. The node's alerts say more.
+ * @param {Report} report @returns {{ kind: 'good' | 'warn' | 'bad', word: string }}
  */
-export function stateOfShard(report) {
-  const { name, standing, leader, closed = [], waiting, members, slots } = report;
-  const why = waiting === undefined ? '' : `: ${waiting}`;
-  if (standing !== undefined)
-    return {
-      kind: 'bad',
-      word: standing,
-      fault: `This cluster of shard ${name} ${outsiderText(report)}${why}`,
-    };
-  if (leader === 0)
-    return {
-      kind: slots.length > 0 ? 'bad' : 'warn',
-      word: 'no leader',
-      fault: `Shard ${name} has no leader that answers`,
-    };
-  if (closed.length > 0)
-    return { kind: 'bad', word: 'closed', fault: `Shard ${name} keeps ${slotsText(slotCount(closed))} closed${why}` };
-  if (waiting !== undefined) return { kind: 'warn', word: 'waiting', fault: `Shard ${name} waits${why}` };
-  const down = members.filter(({ health }) => health === 'fail').map((member) => member.name);
-  if (down.length === 0) return { kind: 'good', word: slots.length > 0 ? 'serving' : 'no slots' };
-  const verb = down.length === 1 ? 'does' : 'do';
-  return { kind: 'warn', word: 'degraded', fault: `In shard ${name}, ${down.join(', ')} ${verb} not answer` };
+export function stateOfShard({ standing, leader, closed = [], waiting, members, slots }) {
+  if (standing !== undefined) return { kind: 'bad', word: standing };
+  if (leader === 0) return { kind: slots.length > 0 ? 'bad' : 'warn', word: 'no leader' };
+  if (closed.length > 0) return { kind: 'bad', word: 'closed' };
+  if (waiting !== undefined) return { kind: 'warn', word: 'waiting' };
+  if (members.some(({ health }) => health === 'fail')) return { kind: 'warn', word: 'degraded' };
+  return { kind: 'good', word: slots.length > 0 ? 'serving' : 'no slots' };
 }
 
 /** Says why a cluster with a shard's name is none of the shards. @param {Report} report */
 export const outsiderText = ({ standing }) =>
   standing === undefined ? 'is not accepted as this shard' : (STANDINGS[standing] ?? `is ${standing}`);
-
-/**
- * Returns the alarms about all shards. The node has its own alarms for the members of `own`.
- * @param {readonly Report[]} reports @param {string} own @param {readonly Report[]} [before] the previous reports
- * @returns {import('./alarms.js').Alarm[]}
- */
-export function shardAlarms(reports, own, before = []) {
-  const ofShards = reports.flatMap((report) => {
-    const { kind, word, fault } = stateOfShard(report);
-    const isKnown = report.name === own && (word === 'no leader' || word === 'degraded');
-    return kind === 'good' || fault === undefined || isKnown ? [] : [{ kind, text: fault }];
-  });
-  // A cluster that only has a shard's name does not see all that serve.
-  if (inService(reports).length < reports.length) return ofShards;
-  const owners = cover(reports.flatMap(({ slots }) => slots));
-  // Reports are of different moments, so a moving slot may be in none or two.
-  const moving = cover([...before, ...reports].flatMap(({ moves = [] }) => moves.flatMap(({ slots }) => slots)));
-  const unowned = rangesWhere((slot) => owners[slot] === 0 && moving[slot] === 0);
-  const contested = rangesWhere((slot) => owners[slot] > 1 && moving[slot] === 0);
-  /** @param {string} text @param {Range[]} ranges */
-  const about = (text, ranges) =>
-    ranges.length === 0 ? [] : [{ kind: /** @type {const} */ ('bad'), text: `${text} ${rangesText(ranges)}` }];
-  return [
-    ...ofShards,
-    ...about('No shard has the slots', unowned),
-    ...about('Several shards have the slots', contested),
-  ];
-}

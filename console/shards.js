@@ -144,7 +144,7 @@ export function shards(app) {
   const update = () => {
     const reports = app.shards;
     const mostBytes = reports.reduce((most, { usedBytes }) => Math.max(most, usedBytes), 1);
-    const faults = reports.map(stateOfShard).filter(({ fault }) => fault !== undefined);
+    const faults = app.alerts.filter(({ name }) => /^s(hard|lot)/.test(name));
     const moves = moveRows(reports);
     put(node, h('h1', 'Shards'), allShards(app));
     if (reports.length === 0) return;
@@ -153,7 +153,7 @@ export function shards(app) {
       card(
         'Each shard',
         h('div', { id: 'shards' }, table(['Shard', 'State', 'Slots', 'Keys', 'Memory', 'Members'], rows)),
-        faults.map(({ kind, fault }) => h(kind === 'bad' ? 'p.fault' : 'p.warn', `${fault}.`)),
+        faults.map(({ kind, text }) => h(kind === 'bad' ? 'p.fault' : 'p.warn', `${text}.`)),
       ),
       card(
         'Moves',

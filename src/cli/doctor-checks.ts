@@ -1,5 +1,6 @@
 // Judges the facts that `holdfast doctor` has collected. A problem keeps a node from starting or working, now or later;
 // a note is worth knowing and may be intended.
+import { alertLine } from '../base/alert.ts';
 import { LEFT_BY_WRITES, reserveOn } from '../base/disk-reserve.ts';
 import { DESCRIPTORS_KEPT, LOG_DISK_BYTES_MIN, MiB } from '../base/limits.ts';
 import {
@@ -95,10 +96,7 @@ export function findingsOf(facts: Facts): Finding[] {
     clients,
     memory,
     tier,
-    indexes,
     vectors,
-    loading,
-    snapshots,
     kernel,
     processors,
     ports,
@@ -108,6 +106,7 @@ export function findingsOf(facts: Facts): Finding[] {
     objectStore,
     certificates,
     tokens,
+    alerts,
   ].flatMap((check) => check(facts));
 }
 
@@ -401,16 +400,6 @@ function clients({ values, system, running }: Facts): Finding[] {
   return [ok(check, `enough for maxclients (${wanted}), if the node starts with the limits of this shell`)];
 }
 
-function indexes({ running }: Facts): Finding[] {
-  if (typeof running === 'string' || running.failedIndexes === 0) return [];
-  return [
-    problem(
-      'indexes',
-      `${running.failedIndexes} failed on this node, most likely for lack of memory; the log says why. Add memory, or drop an index`,
-    ),
-  ];
-}
-
 function vectors({ running }: Facts): Finding[] {
   if (typeof running === 'string' || running.slowVectorFields === 0) return [];
   return [
@@ -421,22 +410,17 @@ function vectors({ running }: Facts): Finding[] {
   ];
 }
 
-function loading({ running }: Facts): Finding[] {
-  if (typeof running === 'string') return [];
-  const { diverged, isLoading, whyOut } = running;
-  if (whyOut !== undefined) return [problem('data', `the node has dropped out: ${whyOut}`)];
-  if (diverged !== '')
-    return [
-      problem('data', `the data of ${diverged} have differed; report it, and send HOLDFAST DIVERGENCE CLEAR there`),
-    ];
-  if (!isLoading) return [];
-  return [note('data', 'the node answers LOADING; if that lasts, its log says what it waits for')];
-}
-
-/** Reports the node's own view: a store that takes doctor's small probe may still be too full for a snapshot. */
-function snapshots({ running }: Facts): Finding[] {
-  if (typeof running === 'string' || !running.areSnapshotsFailing) return [];
-  return [problem('snapshots', 'the last snapshot or upload of the log has failed; HOLDFAST SNAPSHOTS says why')];
+/** Shows the cluster's own view: a store that takes doctor's small probe may still be too full for a snapshot. */
+function alerts({ running, directory: { holder }, members: others }: Facts): Finding[] {
+  const check = 'alerts';
+  const [list] = [running, ...others.map(({ answer }) => answer)].flatMap((answer) =>
+    typeof answer === 'string' || answer.alerts === undefined ? [] : [answer.alerts],
+  );
+  if (list === undefined) return [];
+  // Before this node starts, an alert must not fail the check: the start may be what the others wait for.
+  const isUp = typeof running !== 'string' || holder !== undefined;
+  const found = list.map((alert) => (isUp && alert.severity === 'critical' ? problem : note)(check, alertLine(alert)));
+  return orOk(found, check, 'the cluster has none');
 }
 
 function memory({ values, system, running, configuredStore }: Facts): Finding[] {

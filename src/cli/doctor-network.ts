@@ -4,11 +4,12 @@ import { randomBytes } from 'node:crypto';
 import fs from 'node:fs';
 import net from 'node:net';
 import path from 'node:path';
+import type { Alert } from '../base/alert.ts';
 import { clusterSecretsOf } from '../base/cluster-secrets.ts';
 import type { MemberAddress } from '../base/configuration.ts';
 import { errorText } from '../base/errors.ts';
 import type { ObjectStore } from '../base/interfaces/object-store.ts';
-import { RespClient, textOf, type RespAddress } from '../client/resp-client.ts';
+import { CommandRefused, RespClient, textOf, type RespAddress } from '../client/resp-client.ts';
 import { type ShardFacts, shardFactsOf } from '../features/shards/cli/doctor.ts';
 import { ObserverConnection, type ConnectionFailure, type FeedMember } from '../log/peers/observer-connection.ts';
 import type { PeerTls } from '../log/peers/peer-dial.ts';
@@ -19,6 +20,7 @@ import { peerTlsFrom } from '../node/tls-identity.ts';
 import { bindAddress, isMissingAddress } from '../platform/bind-address.ts';
 import { readEncryptionKeys } from '../platform/encryption-keys.ts';
 import { peerPortOf, type ConfigValues, type DirectiveName } from '../server/config/directives.ts';
+import { infoAlerts } from '../server/info/alert-rules.ts';
 import { readCatalog } from '../snapshots/archive/catalog.ts';
 import { soundSnapshots } from '../snapshots/archive/stored-snapshot.ts';
 import { DirectoryStore } from '../snapshots/stores/directory-store.ts';
@@ -28,6 +30,7 @@ import { isWritable } from './doctor-machine.ts';
 import { type TierAnswer, tierAnswerOf } from './doctor-tier.ts';
 import { infoOf } from './live-server.ts';
 import { fieldsOf, membersAt } from './members-command.ts';
+import { alertsAt } from './status.ts';
 
 const ANSWER_MS = 2000;
 const STORE_MS = 6000;
@@ -48,15 +51,10 @@ export interface NodeAnswer {
   readonly maxMemoryBytes: number;
   /** Lowest memory ceiling of the members; 0: none. */
   readonly ceilingBytes: number;
-  readonly failedIndexes: number;
   /** Vector fields that search-approximate would speed up. */
   readonly slowVectorFields: number;
-  readonly isLoading: boolean;
-  /** Reason why the node has dropped out, if it has. */
-  readonly whyOut: string | undefined;
-  /** Names of the members whose data have differed, until an operator clears that; empty: none. */
-  readonly diverged: string;
-  readonly areSnapshotsFailing: boolean;
+  /** Alerts of the whole cluster; a witness has no list. */
+  readonly alerts: readonly Alert[] | undefined;
   /** Lead of the node's clock over ours, and its largest error. */
   readonly aheadMs: number;
   readonly aheadErrorMs: number;
@@ -123,16 +121,22 @@ async function answerOf(client: RespClient): Promise<NodeAnswer> {
     tier: tierAnswerOf(info),
     maxMemoryBytes: number('maxmemory'),
     ceilingBytes: number('memory_ceiling_lowest'),
-    failedIndexes: number('search_indexes_failed'),
     slowVectorFields: number('search_approximate_suggested'),
-    isLoading: info.get('loading') === '1',
-    whyOut: info.get('raft_dropped_out') === '1' ? info.get('waiting_reason') : undefined,
-    diverged: info.get('raft_members_diverged') ?? '',
-    areSnapshotsFailing: info.get('rdb_last_bgsave_status') === 'err',
+    alerts: hasData ? await alertsOf(client, info) : undefined,
     aheadMs: timeUs / 1000 - (beforeMs + afterMs) / 2,
     aheadErrorMs: (afterMs - beforeMs) / 2 + 1,
     shards: shardFactsOf(info),
   };
+}
+
+/** An older release, or a user without the right to HOLDFAST ALERTS, still gets what this node's INFO shows. */
+async function alertsOf(client: RespClient, info: ReadonlyMap<string, string>): Promise<readonly Alert[]> {
+  try {
+    return await alertsAt(client);
+  } catch (thrown) {
+    if (!(thrown instanceof CommandRefused)) throw thrown;
+    return infoAlerts(info);
+  }
 }
 
 type Place = Pick<NodeAnswer, 'clusterId' | 'members' | 'name'>;

@@ -96,8 +96,9 @@ ${FILE}`,
     usage: ['[FILE] [--json] [--directive value ...]'],
     summary: "check a node's configuration and machine, and suggest fixes",
     text: `Checks the configuration, the data directory and its disk, the clock, memory and limits, ports, the other members, the
-object store and certificates. Run it as the user that the node runs as, before the first start or next to the running
-node. It writes a little test data to the disk and the object store, removes it, and changes nothing else.
+object store and certificates, and lists the cluster's alerts. Run it as the user that the node runs as, before the first
+start or next to the running node. It writes a little test data to the disk and the object store, removes it, and
+changes nothing else.
 
 Without FILE and directives, in the folder where \`npm start\` or \`holdfast local\` is running with its data in ./data, it
 checks every node of that cluster.
@@ -107,6 +108,18 @@ Each line begins with ok, note (worth knowing) or problem. Exits with 1 if there
   --json                print JSON: {"problems": N, "findings": [{"check", "level", "text"}, ...]}
 
 ${FILE}`,
+  },
+  status: {
+    usage: ['[--to HOST:PORT] [--json] [--user U] [--askpass] [--tls ...]'],
+    summary: "show the cluster's members and alerts",
+    text: `Any member with data answers for the whole cluster. Without --to and --config, in the folder where \`npm start\` or
+\`holdfast local\` is running with its data in ./data, it asks that cluster.
+
+Exits with 0 if there is no alert, with 1 if there is one, and with 2 if no member answers or the command line is wrong.
+
+${TARGET}
+  --json                print a line of JSON for each cluster: {"node", "leader", "cluster", "term", "members": [...],
+                        "alerts": [{"name", "severity", "member", "text", "advice"}, ...]}`,
   },
   health: {
     usage: ['[alive | ready | voting] [FILE] [--directive value ...]'],
@@ -170,7 +183,7 @@ ${TARGET}`,
   },
   members: {
     usage: ['--to HOST:PORT [--user U] [--askpass] [--tls ...]'],
-    summary: 'list the members and their replication progress',
+    summary: 'list the members, their replication progress and their health',
     text: TARGET,
   },
   upgrade: {

@@ -39,8 +39,8 @@ async function run(argv: readonly string[]): Promise<void> {
     return;
   }
   const [command = '', ...args] = argv;
-  // Doctor checks for typos by itself, since it has an exit code of its own for a wrong command line.
-  if (command !== 'doctor') (await import('./typos.ts')).demandNoTypos(command, args);
+  // These two check for typos by themselves, since they have an exit code of their own for a wrong command line.
+  if (command !== 'doctor' && command !== 'status') (await import('./typos.ts')).demandNoTypos(command, args);
   switch (command) {
     case 'start':
     case 'serve': {
@@ -104,6 +104,9 @@ async function run(argv: readonly string[]): Promise<void> {
     case 'doctor':
       // Don't wait for nodes that have not answered.
       process.exit(await (await import('./doctor.ts')).doctor(args));
+      return;
+    case 'status':
+      process.exitCode = await (await import('./status.ts')).status(args);
       return;
     case 'chaos':
       process.exitCode = (await (await import('./chaos.ts')).chaos(args)) ? 0 : 1;

@@ -8,7 +8,25 @@ import type { RespValue } from '../resp/reply-parser.ts';
 import { tlsPortOf } from '../server/config/directives.ts';
 import { takeTarget } from './target.ts';
 
-export interface KnownMember extends MemberAddress {
+/** Health of a member. All fields are missing if it is not connected, or if its release reports none. */
+export interface HealthFields {
+  readonly trouble?: string;
+  readonly syncMs?: number;
+  readonly engineMs?: number;
+}
+
+export const healthFrom = (text: (field: string) => string): HealthFields =>
+  text('trouble') === ''
+    ? {}
+    : { trouble: text('trouble'), syncMs: Number(text('sync-ms')), engineMs: Number(text('engine-ms')) };
+
+/** Returns the columns "sync" and "trouble". */
+export const healthCells = ({ syncMs, trouble = '' }: HealthFields): string[] => [
+  syncMs === undefined ? '' : `${syncMs} ms`,
+  trouble,
+];
+
+export interface KnownMember extends MemberAddress, HealthFields {
   readonly role: string;
   /** Incarnation of the data directory; empty if the member never connected. */
   readonly incarnation: string;
@@ -48,6 +66,7 @@ function memberFrom(reply: RespValue): KnownMember {
     isOut: text('dropped-out') === '1',
     // Earlier releases have no such field.
     hasData: text('data') !== '0',
+    ...healthFrom(text),
   };
 }
 
@@ -138,9 +157,12 @@ export async function members(args: readonly string[]): Promise<void> {
       String(member.matchIndex),
       member.isOut ? 'dropped out' : member.connected ? 'connected' : 'not connected',
       member.incarnation,
+      ...healthCells(member),
       leader !== undefined && member.name === textOf(leader) ? 'yes' : '',
     ]);
-    print(tableText([['name', 'role', 'address', 'match', 'state', 'directory', 'leader'], ...rows]));
+    print(
+      tableText([['name', 'role', 'address', 'match', 'state', 'directory', 'sync', 'trouble', 'leader'], ...rows]),
+    );
   } finally {
     client.close();
   }

@@ -1,5 +1,7 @@
 // Interfaces to the connection and the node, for session and read commands, never for write handlers. Declared here
 // because commands may not import src/server, which implements them.
+import type { Alert } from '../base/alert.ts';
+import type { Health } from '../base/health.ts';
 import type { MemberChange } from '../base/interfaces/link.ts';
 import type { LogPlace } from '../base/log-place.ts';
 import type { Registry } from '../base/registry.ts';
@@ -279,6 +281,8 @@ export interface RaftMemberStatus {
   readonly lagMs: number;
   /** False for a witness: no client may be sent there. */
   readonly hasData: boolean;
+  /** Undefined if the member is not connected, or its release reports none. */
+  readonly health?: Health | undefined;
 }
 
 export interface SnapshotApi {
@@ -347,6 +351,11 @@ export interface GroupApi {
   finishUpgrade(done: (error: string | undefined) => void): void;
 }
 
+export interface AlertsApi {
+  /** Calls back with the alerts of the whole cluster, the critical ones first. Waits about a second at most. */
+  gather(done: (alerts: readonly Alert[]) => void): void;
+}
+
 /** Orders of an operator to a member whose data have differed from the others'. Each returns its error, if any. */
 export interface DivergenceApi {
   /** Has a member that has dropped out give up its data, and take those of the members that serve. */
@@ -399,6 +408,7 @@ export interface ServerApi {
   /** Objects that features offer to their own commands. */
   readonly apis: Registry<object>;
   readonly accounts: AccountApi<SessionApi>;
+  readonly alerts: AlertsApi;
   readonly blocked: BlockedApi;
   readonly clients: ClientsApi;
   readonly config: ConfigApi;

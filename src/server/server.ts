@@ -36,6 +36,7 @@ import { EffectStream } from './effects/effect-stream.ts';
 import { Eviction } from './eviction.ts';
 import { Expiry } from './expiry.ts';
 import type { ServerHost, ServerOptions } from './host.ts';
+import { Alerts } from './info/alerts.ts';
 import { ClusterStatus } from './info/cluster-status.ts';
 import { CommandWatch } from './info/command-watch.ts';
 import { infoSource, memoryOf } from './info/info-source.ts';
@@ -133,6 +134,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   readonly divergence: Healing;
   readonly digests: DigestPoll;
   readonly accounts: Accounts;
+  readonly alerts: Alerts;
   readonly local: LocalCommands;
   readonly watching: CommandWatch;
   readonly effects: EffectStream;
@@ -193,6 +195,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.divergence = new Healing(this, this.#gaps, (index) => this.replaceSnapshot(index));
     this.digests = new DigestPoll(this, this.divergence);
     this.accounts = new Accounts(this);
+    this.alerts = new Alerts(this);
     this.clientMemory = new ClientMemory(this, options.machineBytes ?? Infinity);
     this.inputScheduler = new InputScheduler(
       options.clock,
@@ -654,6 +657,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     if (this.options.config.keepsSnapshots && this.engine.machine.bootstrapped)
       this.engine.requests.keepRoomFor(this.snapshots.needs);
     this.group.cron(now);
+    this.alerts.cron(now);
     this.ceiling.cron(now);
     this.profiles.cron(now);
     this.scriptCeiling.cron();

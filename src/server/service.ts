@@ -1,5 +1,6 @@
 // Interfaces by which a feature adds to a running node. Checks and observers run for each command, so a feature lists
 // them only once the node uses it. The hooks of a service run less often, and are always there.
+import type { Alert } from '../base/alert.ts';
 import type { ClientSocket } from '../base/interfaces/client-listener.ts';
 import type { CommandContext } from '../commands/context.ts';
 import type { CommandSpec } from '../commands/spec.ts';
@@ -91,6 +92,8 @@ export interface Service {
   readonly info?: readonly InfoPart[];
   /** Labels for all metrics of the node. */
   readonly labels?: Readonly<Record<string, string>> | undefined;
+  /** Calls back with alerts that no INFO field shows. Only the node that gathers the list is asked. */
+  readonly gatherAlerts?: ((done: (alerts: readonly Alert[]) => void) => void) | undefined;
   writeMetrics?(text: MetricsText): void;
   /** Returns fields for the console's description of the node. With `primary`, the console offers no writes. */
   describe?(): { readonly primary?: string; readonly [field: string]: unknown };

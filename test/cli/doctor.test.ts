@@ -4,6 +4,7 @@ import net from 'node:net';
 import os from 'node:os';
 import path from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import type { Alert } from '../../src/base/alert.ts';
 import { GiB, KiB, MiB } from '../../src/base/limits.ts';
 import { findingsOf, type Facts, type Finding } from '../../src/cli/doctor-checks.ts';
 import { directoryFacts, type NodeFile, ownershipOf } from '../../src/cli/doctor-machine.ts';
@@ -37,17 +38,17 @@ const answer: NodeAnswer = {
   usedBytes: GiB,
   maxMemoryBytes: 2 * GiB,
   ceilingBytes: 0,
-  failedIndexes: 0,
   slowVectorFields: 0,
-  isLoading: false,
-  whyOut: undefined,
-  diverged: '',
-  areSnapshotsFailing: false,
+  alerts: [],
   aheadMs: 3,
   aheadErrorMs: 1,
   members: [],
   shards: { name: '', known: 1, silent: '', crossSlot: [], databases: [] },
 };
+const alerted = (severity: Alert['severity']): NodeAnswer => ({
+  ...answer,
+  alerts: [{ name: 'verification-failed', severity, member: '', text: 'It failed', advice: 'Repeat it' }],
+});
 const member: MemberFacts = {
   name: 'n2',
   peerAddress: 'b:16379',
@@ -476,15 +477,21 @@ const CASES: ReadonlyArray<readonly [string, Facts, Finding['level'], string, Re
     'memory',
     /are at the memory ceiling of 1.00 GiB, where writes get OOM/,
   ],
-  ['a node that is out', { ...well, running: { ...answer, whyOut: 'why' } }, 'problem', 'data', /dropped out: why/],
-  ['a member that has differed', { ...well, running: { ...answer, diverged: 'n2' } }, 'problem', 'data', /of n2 have/],
-  ['a node without its data', { ...well, running: { ...answer, isLoading: true } }, 'note', 'data', /answers LOADING/],
+  ['a critical alert', { ...well, running: alerted('critical') }, 'problem', 'alerts', /^It failed\. Repeat it\.$/],
+  ['a warning', { ...well, running: alerted('warning') }, 'note', 'alerts', /^It failed/],
   [
-    'failing snapshots',
-    { ...well, running: { ...answer, areSnapshotsFailing: true } },
+    "a witness, which shows another member's alerts",
+    { ...well, running: { ...answer, alerts: undefined }, members: [{ ...member, answer: alerted('critical') }] },
     'problem',
-    'snapshots',
-    /HOLDFAST SNAPSHOTS/,
+    'alerts',
+    /^It failed/,
+  ],
+  [
+    'an alert before the start',
+    { ...stopped, members: [{ ...member, answer: alerted('critical') }] },
+    'note',
+    'alerts',
+    /^It failed/,
   ],
   [
     'many vectors',
@@ -493,7 +500,6 @@ const CASES: ReadonlyArray<readonly [string, Facts, Finding['level'], string, Re
     'vectors',
     /search-approximate yes/,
   ],
-  ['a failed index', { ...well, running: { ...answer, failedIndexes: 2 } }, 'problem', 'indexes', /^2 failed on this/],
   ['snapshots beside the data', { ...well, ...ownStore }, 'note', 'object store', /not a backup/],
   ['tokens for any service', { ...well, tokenKeys: [{}] }, 'note', 'tokens', /set token-audience$/],
   [

@@ -8,6 +8,7 @@ const COMMANDS = [
   'init',
   'serve',
   'doctor',
+  'status',
   'rescue',
   'snapshotter',
   'standby',

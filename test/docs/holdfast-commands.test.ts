@@ -28,7 +28,7 @@ const SECTIONS: readonly Section[] = [
   },
   {
     title: 'State of the cluster',
-    names: ['status', 'members', 'snapshots', 'help'],
+    names: ['status', 'alerts', 'members', 'snapshots', 'help'],
     notes: '[Monitoring](monitoring.md) shows the same in the console and as metrics.',
   },
   {

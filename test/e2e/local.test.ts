@@ -101,7 +101,7 @@ test('port 0 takes free ones; kill -9 takes nodes and snapshotter along; the dat
   expect(await second.exited).toEqual({ code: 0, signal: null });
 });
 
-test('doctor without arguments checks the cluster that runs in its folder', async () => {
+test('doctor and status without arguments check the cluster that runs in its folder', async () => {
   const cwd = scratch();
   const local = new HoldfastProcess(['local', '--nodes=2', '--port=0', '--requirepass=--a=b'], { cwd });
   onTestFinished(() => local.kill('SIGKILL'));
@@ -114,6 +114,10 @@ test('doctor without arguments checks the cluster that runs in its folder', asyn
     /^ok +ports +n2: this node is running as process /m,
     /^ok +members +n2: n1 answered/m,
   );
+  await until('a status without alerts', async () => {
+    const { exit, output } = await runHoldfast(['status'], undefined, undefined, cwd);
+    return exit.code === 0 && /^n1 .*\n^n2 /m.test(output);
+  });
   local.kill('SIGTERM');
   await local.exited;
   expect(fs.existsSync(path.join(cwd, 'data/local.json'))).toBe(false);

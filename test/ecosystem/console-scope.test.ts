@@ -106,11 +106,10 @@ test('the console of a shard shows all shards and their moves, and says which pa
     waiting: 'shard s4 does not answer',
     outsiders: [{ ...report, standing: 'copy' }],
   });
-  await browser.sees('Shard s2 keeps 1,000 slots closed: shard s4 does not answer', '.health');
+  await browser.sees('closed', '#shards');
   await browser.sees('is a restored copy', 'td');
   await picture('shards-closed');
   await pretend({ standing: 'copy', outsiders: [report] });
-  await browser.sees('This cluster of shard s2 is a restored copy', '.health');
   await browser.sees('runs beside this copy', 'td');
   await picture('shards-copy');
   expect(browser.complaints).toEqual([]);

@@ -348,7 +348,7 @@ test.skipIf(browserMissing !== undefined)(
     await picture('killed');
     await browser.click('.banner a', next!.name);
     await logIn('secret');
-    await browser.sees(`${leader.name} does not answer; the other nodes keep serving`);
+    await browser.sees(`${leader.name} does not answer`, '.health');
     await browser.click('nav a', 'Overview');
     await browser.sees('leads', '.nodes');
     await browser.resize(390, 844);

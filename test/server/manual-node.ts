@@ -9,10 +9,17 @@ import {
   makeEntry,
   sealEntry,
 } from '../../src/base/entry.ts';
+import { WELL } from '../../src/base/health.ts';
 import type { ClientSocket } from '../../src/base/interfaces/client-listener.ts';
 import type { Clock, Timer } from '../../src/base/interfaces/clock.ts';
 import type { LeaseCellReader } from '../../src/base/interfaces/lease-cell.ts';
-import type { ConsensusMessage, EngineLink, EngineMessage, SnapshotReference } from '../../src/base/interfaces/link.ts';
+import type {
+  ConsensusMessage,
+  EngineLink,
+  EngineMessage,
+  MemberState,
+  SnapshotReference,
+} from '../../src/base/interfaces/link.ts';
 import type { Logger } from '../../src/base/interfaces/logger.ts';
 import type { TokenVerifier } from '../../src/base/interfaces/tokens.ts';
 import { Prng } from '../../src/base/prng.ts';
@@ -249,6 +256,8 @@ export class ManualNode {
   othersDeliver = true;
   /** Members that `answerStatus` calls witnesses. */
   witnesses: readonly number[] = [];
+  /** Fields that `answerStatus` changes, by member. */
+  states: Readonly<Record<number, Partial<MemberState>>> = {};
   /** What the audit log would have. */
   readonly audited: object[] = [];
   /** Snapshots that the engine wants a machine of. */
@@ -572,6 +581,8 @@ export class ManualNode {
       ready: connected,
       silentMs: connected ? 1 : 60_000,
       hasData: !this.witnesses.includes(id),
+      health: connected ? WELL : undefined,
+      ...this.states[id],
     }));
     const log = { bytes: 0, bytesMax: 0, isFull: false, heldBy: 0, heldAt: 0, heldEntries: 0, heldBytes: 0 };
     const poison = { at: poisonAt, isStopped, reason: '', refused: 0 };

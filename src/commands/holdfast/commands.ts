@@ -9,7 +9,7 @@ import { Errors, wrongArity } from '../errors.ts';
 import { importSubcommands } from '../keys/importing.ts';
 import { PARTS_HELP, partSubcommands } from '../parts/commands.ts';
 import { family, type CommandFlag, type CommandSpec } from '../spec.ts';
-import { MEMBERS_HELP, memberSubcommands } from './members.ts';
+import { healthReplyFields, MEMBERS_HELP, memberSubcommands } from './members.ts';
 import { snapshotSubcommands } from './snapshots.ts';
 
 const HELP = [
@@ -113,6 +113,7 @@ function status({ reply, server }: CommandContext): void {
       ['connected', member.connected],
       ['lag-ms', Math.round(member.lagMs)],
       ['data', member.hasData],
+      ...healthReplyFields(member.health),
     ]);
   }
 }

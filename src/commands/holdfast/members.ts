@@ -1,7 +1,9 @@
-// HOLDFAST MEMBERS, ADDNODE, MOVENODE, REMOVENODE and RESIZE; REFUSE, for a record that no member can apply; and
-// FINISHUPGRADE.
+// HOLDFAST MEMBERS, ALERTS, ADDNODE, MOVENODE, REMOVENODE and RESIZE; REFUSE, for a record that no member can apply;
+// and FINISHUPGRADE.
+import { ALERT_FIELDS } from '../../base/alert.ts';
+import type { Health } from '../../base/health.ts';
 import type { MemberChange } from '../../base/interfaces/link.ts';
-import { replyFields, replyOutcomeLater } from '../common/reply-forms.ts';
+import { type ReplyField, replyFields, replyOutcomeLater } from '../common/reply-forms.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors, wrongArity } from '../errors.ts';
 import { family, type CommandSpec } from '../spec.ts';
@@ -14,6 +16,8 @@ const CLIENT_PORT_OFFSET = 10_000;
 export const MEMBERS_HELP = [
   'ADDNODE <node> <host>:<peer port>[/<client port>]',
   '    Take a new member in. It learns first, and votes as soon as it has caught up.',
+  'ALERTS',
+  '    What is wrong in the whole cluster: each alert with its member, and what to do.',
   'MOVENODE <node> <host>:<peer port>[/<client port>]',
   '    Tell all where a member is from now on.',
   'REMOVENODE <node> [FORCE]',
@@ -27,7 +31,7 @@ export const MEMBERS_HELP = [
   'FINISHUPGRADE',
   '    Raise the machine version although members have machine-version-hold. There is no way back to the earlier release.',
   'MEMBERS',
-  '    The members, with their roles and log indexes.',
+  '    The members, with their roles, log indexes and health.',
 ];
 
 function portOf(text: string | undefined): number {
@@ -84,6 +88,30 @@ function resize(context: CommandContext): void {
   else change(context, { kind: 'resize', size });
 }
 
+export const healthReplyFields = (health: Health | undefined): ReplyField[] =>
+  health === undefined
+    ? []
+    : [
+        ['trouble', health.trouble],
+        ['sync-ms', Math.round(health.syncMs)],
+        ['engine-ms', Math.round(health.engineMs)],
+      ];
+
+function alerts({ server, session }: CommandContext): void {
+  session.defer((finish) => {
+    server.alerts.gather((all) => {
+      const later = session.deferredReply;
+      later.array(all.length);
+      for (const alert of all)
+        replyFields(
+          later,
+          ALERT_FIELDS.map((field) => [field, alert[field]]),
+        );
+      finish();
+    });
+  });
+}
+
 function members(context: CommandContext): void {
   const { server, session } = context;
   if (context.args.count !== 2) return context.reply.error(wrongArity('holdfast|members'));
@@ -105,6 +133,7 @@ function members(context: CommandContext): void {
           ['connected', member.connected],
           ...(member.isOut === true ? [['dropped-out', true] as const] : []),
           ['data', member.hasData],
+          ...healthReplyFields(member.health),
         ]);
       }
       finish();
@@ -154,6 +183,13 @@ export const memberSubcommands: readonly CommandSpec[] = [
     summary: 'Adds a member, which votes once it has caught up',
     handler: (context) => changeAddress(context, 'add'),
   }),
+  command('alerts', {
+    arity: 2,
+    categories: ['connection'],
+    since: '0.13.3',
+    summary: "Lists the whole cluster's alerts, each with its member and advice",
+    handler: alerts,
+  }),
   command('divergence', {
     usage: '(REJOIN|CLEAR)',
     arity: 3,
@@ -182,7 +218,7 @@ export const memberSubcommands: readonly CommandSpec[] = [
   command('members', {
     arity: 2,
     categories: ['connection'],
-    summary: 'Lists the members, with their roles and log indexes',
+    summary: 'Lists the members, with their roles, log indexes and health',
     handler: members,
   }),
   command('resize', {

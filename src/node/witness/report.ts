@@ -5,6 +5,7 @@ import { MACHINE_VERSION } from '../../base/machine-version.ts';
 import type { ConsensusStatus, WitnessEngine } from '../../log/consensus/witness-engine.ts';
 import { droppedLogLines } from '../../platform/log-output.ts';
 import { writeBuildInfo, writeConsensusMetrics, writeDroppedLogLines } from '../../server/info/consensus-metrics.ts';
+import { healthFields, healthOfMembers } from '../../server/info/member-health.ts';
 import { MetricsText } from '../../server/info/metrics-text.ts';
 import type { TlsFacts } from '../../server/info/process-facts.ts';
 import { NO_LEADER, whyNoMajority, whyNoVote } from '../../server/info/waiting.ts';
@@ -95,6 +96,7 @@ function raftSection(state: WitnessState): Field[] {
     ['waiting_reason', waitingReasonOf(state) ?? ''],
     ['machine_version_max', MACHINE_VERSION],
     ['previous_secret_users', status.previousSecretUsers.join(',')],
+    ...healthFields(healthOfMembers(status.members, status.commitIndex)),
     ...status.members.map(({ name: member, id, host, peerPort, clientPort }, i): Field => [
       `raft_member${i}`,
       `name=${member},id=${id},host=${host},peer_port=${peerPort},port=${clientPort}`,
@@ -137,6 +139,7 @@ export function metricsText({ name, tls, engine, status }: WitnessState): string
     learners: countOf(status, 'learner'),
     connected: connectedOf(status),
     rejoining: status.members.filter(({ rejoining }) => rejoining).length,
+    health: healthOfMembers(status.members, status.commitIndex),
     hasData: false,
     isLogWritable: engine.logFailure === undefined,
     log: status.log,

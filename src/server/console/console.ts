@@ -22,6 +22,7 @@ type Host = HotKeysHost &
   Pick<
     ServerHost,
     | 'accounts'
+    | 'alerts'
     | 'services'
     | 'engine'
     | 'group'
@@ -39,7 +40,7 @@ type Host = HotKeysHost &
 const ROOT = '/console/';
 /** Topic of questions between nodes, for the charts of all. The question is a page's query. */
 const SAMPLES = 'samples';
-/** Topic of the questions for sections of INFO. Pages find the other nodes' alarms there. */
+/** Topic of the questions for sections of INFO. Pages of releases up to 0.13.3 derive their alerts from them. */
 const INFO = 'info';
 /** Topic of the questions for slow commands. */
 const SLOW = 'slow';
@@ -224,12 +225,12 @@ export class Console implements HttpApp {
       case 'GET slow':
         return this.#slowOfAll(login);
       case 'GET samples':
-      case 'GET others': {
-        // Charts and alarms show data of INFO, so they need its permission.
+      case 'GET alerts': {
+        // Charts and alerts show data of INFO, so they need its permission.
         const [info] = await login.ask([['INFO', 'server']]);
         if (info?.kind === 'error') return json(403, { error: info.text });
         const { query } = request;
-        if (name === 'others') return json(200, await this.#askOthers(INFO, query.get('info') ?? '', (text) => text));
+        if (name === 'alerts') return json(200, await new Promise((resolve) => server.alerts.gather(resolve)));
         const others = query.has('others')
           ? { others: await this.#askOthers(SAMPLES, query.toString(), (text) => objectOf(Buffer.from(text))) }
           : {};

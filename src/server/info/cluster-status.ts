@@ -7,6 +7,7 @@ import type { GroupMember, RaftStatus, SessionApi } from '../../commands/api.ts'
 import { Errors } from '../../commands/errors.ts';
 import { acknowledged, isOnOwnDisk } from '../../commands/server/admin.ts';
 import type { ServerHost } from '../host.ts';
+import { healthOfMembers, type MemberHealth } from './member-health.ts';
 import { whyNoMajority } from './waiting.ts';
 
 type Host = Pick<
@@ -48,6 +49,8 @@ export class ClusterStatus {
   readonly #server: Host;
   #members: readonly MemberAddress[];
   #states: readonly MemberState[] = [];
+  /** Health of the connected members, as of the last status. */
+  health: readonly MemberHealth[] = [];
   #whyNoMajority: string | undefined;
   #changing = false;
   #lastIndex = 0;
@@ -77,6 +80,11 @@ export class ClusterStatus {
 
   get log(): ClusterLog {
     return this.#log;
+  }
+
+  /** All members, as of the last status. */
+  get states(): readonly MemberState[] {
+    return this.#states;
   }
 
   /** This node among the members, as of the last status. */
@@ -159,6 +167,7 @@ export class ClusterStatus {
           isOut: this.#server.digests.isOut(member.id),
           lagMs: state?.silentMs ?? -1,
           hasData: state?.hasData ?? true,
+          health: state?.health,
         };
       }),
     };
@@ -282,6 +291,7 @@ export class ClusterStatus {
   renew(then: () => void): void {
     this.#server.engine.requests.status((status) => {
       this.#states = status.members;
+      this.health = healthOfMembers(status.members, status.commitIndex);
       this.#whyNoMajority = whyNoMajority(status.members);
       this.#changing = status.changing;
       this.poison = status.poison;

@@ -1,6 +1,7 @@
 // Writes the metrics that every member has, with data or as a witness: its build, Raft, and the log's size.
 import type { LogState } from '../../base/interfaces/link.ts';
 import { MACHINE_VERSION } from '../../base/machine-version.ts';
+import { type MemberHealth, writeHealthMetrics } from './member-health.ts';
 import type { Labels, MetricsText } from './metrics-text.ts';
 import type { TlsFacts } from './process-facts.ts';
 
@@ -13,6 +14,7 @@ export interface ConsensusMetrics {
   readonly learners: number;
   readonly connected: number;
   readonly rejoining: number;
+  readonly health: readonly MemberHealth[];
   readonly hasData: boolean;
   readonly isLogWritable: boolean;
   readonly log: Pick<LogState, 'bytes' | 'bytesMax' | 'isFull'>;
@@ -47,6 +49,7 @@ export function writeConsensusMetrics(text: MetricsText, raft: ConsensusMetrics)
   ]);
   gauge('holdfast_raft_members_connected', 'Members that this node reaches, itself included', raft.connected);
   gauge('holdfast_raft_members_rejoining', 'Members that lost their log and have not rejoined yet', raft.rejoining);
+  writeHealthMetrics(text, raft.health);
   gauge('holdfast_log_writable', "1 if this node's log can be written", raft.isLogWritable);
   gauge('holdfast_log_bytes', "Size of this node's log on disk", raft.log.bytes);
   gauge('holdfast_log_limit_bytes', 'log-disk-bytes-max; 0: no limit', raft.log.bytesMax);

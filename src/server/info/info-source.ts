@@ -13,6 +13,7 @@ import type { ServerHost } from '../host.ts';
 import type { InfoPart } from '../service.ts';
 import type { SnapshotInfo } from '../snapshots.ts';
 import { clientsOf, type InfoClients } from './client-figures.ts';
+import type { MemberHealth } from './member-health.ts';
 import type { ProcessFacts, TlsFacts } from './process-facts.ts';
 import type { EventCounts, SlowCalls, ThreadTraffic } from './stats.ts';
 
@@ -200,6 +201,7 @@ export interface InfoRaft {
   readonly connected: number;
   /** Names of the witnesses. */
   readonly witnesses: readonly string[];
+  readonly health: readonly MemberHealth[];
 }
 
 export interface InfoCommandStat {
@@ -439,6 +441,7 @@ function raftOf({ availability, digests, divergence, engine, group, services }: 
         lagMs: m.lagMs,
       })),
     connected: raft.members.filter((m) => m.connected || m.name === raft.nodeName).length,
+    health: group.health,
     witnesses: raft.members.filter((m) => !m.hasData).map((m) => m.name),
     rejoining: raft.members.filter((m) => m.rejoining).map((m) => m.name),
   };

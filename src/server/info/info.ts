@@ -8,6 +8,7 @@ import { MACHINE_VERSION } from '../../engine/machine/machine.ts';
 import { ValueType } from '../../store/keyspace/types.ts';
 import type { InfoField } from '../service.ts';
 import type { InfoSource } from './info-source.ts';
+import { healthFields } from './member-health.ts';
 
 /** Formats bytes as Redis's bytesToHuman does. */
 export function humanBytes(bytes: number): string {
@@ -383,6 +384,7 @@ function raftSection({ raft }: InfoSource): InfoField[] {
     ['machine_version_waits_for', raft.waitsFor.map(safeName).join(',')],
     ['machine_version_held_by', raft.heldBy.map(safeName).join(',')],
     ['previous_secret_users', raft.previousSecretUsers.join(',')],
+    ...healthFields(raft.health),
   ];
 }
 

@@ -271,6 +271,7 @@ export const OWN_BOUNDS: Readonly<Record<string, (() => Worst) | string>> = {
   'holdfast|index': short(['HOLDFAST', 'INDEX']),
   'holdfast|read': short(['HOLDFAST', 'READ', 'BOUNDED', LONG], { error: 'ERR' }),
   'holdfast|status': short(['HOLDFAST', 'STATUS']),
+  'holdfast|alerts': short(['HOLDFAST', 'ALERTS']),
   'holdfast|members': short(['HOLDFAST', 'MEMBERS']),
   'holdfast|snapshots': short(['HOLDFAST', 'SNAPSHOTS']),
   'holdfast|following': short(['HOLDFAST', 'FOLLOWING']),

@@ -464,7 +464,7 @@ test("the samples of the other nodes come with this one's, where they are asked 
   other.answerWith('samples', (query) => JSON.stringify({ query }));
   other.receive(1, asked.payload);
   expect((await answer).json['others']).toEqual({ n2: { query: 'since=0&others=' } });
-  // The others' pages look for alarms in this node's INFO.
+  // The pages of earlier releases derive their alerts from this node's INFO.
   node.server.fromEngine(2, Buffer.from('["ask",9,"info","raft"]'));
   const answered = node.outbox.findLast((message) => message.type === 'to-engine')!;
   expect(JSON.parse(Buffer.from(answered.payload).toString())).toEqual([

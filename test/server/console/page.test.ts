@@ -34,9 +34,6 @@ const { wordsOf, replyText } = await load<{
   wordsOf: (line: string) => Bytes[] | undefined;
   replyText: (reply: unknown) => string;
 }>('words');
-const { alarmsOf } = await load<{
-  alarmsOf: (status: object | undefined, info: Readonly<Record<string, string>>) => { kind: string; text: string }[];
-}>('alarms');
 type Answer = { fields: string[]; columns: number[][] };
 const { aligned, Samples } = await load<{
   aligned: (times: number[], otherTimes: number[], values: (number | null)[]) => (number | null)[];
@@ -117,58 +114,6 @@ test('a command line has words and quotes as redis-cli has them', () => {
   );
 });
 
-test('alarms are those that the fields of a node tell of, the worst first', () => {
-  const member = (name: string, connected: number): object => ({ name, connected });
-  const status = { node: 'n1', leader: 'n1', members: [member('n1', 1), member('n2', 1), member('n3', 1)] };
-  const calm = {
-    raft_leader_id: 'n1',
-    aof_last_write_status: 'ok',
-    log_disk_bytes: '10',
-    log_disk_bytes_max: '100',
-    used_memory: '5',
-    maxmemory: '0',
-    clock_ahead_ms: '-3',
-    snapshotter_state: 'following',
-  };
-  expect(alarmsOf(status, calm)).toEqual([]);
-  const reported = alarmsOf(
-    { ...status, leader: '', members: [member('n1', 1), member('n2', 0), member('n3', 0)] },
-    {
-      ...calm,
-      raft_leader_id: '',
-      log_disk_bytes: '80',
-      log_waits_for: 'n2',
-      clock_ahead_ms: '-5000',
-      tls_server_cert_expires_in_seconds: '86400',
-    },
-  );
-  expect(reported.map(({ text }) => text)).toEqual([
-    'No leader: writes wait until a majority of the nodes is up',
-    'n2, n3 do not answer; the other nodes keep serving',
-    'The log uses 80 B of 100 B: it waits for n2',
-    'The TLS certificate expires in 1 day',
-    'The clock of this machine is 5 s behind',
-  ]);
-  expect(alarmsOf(undefined, calm)).toEqual([]);
-  for (const maxmemory of ['0', '900'])
-    expect(alarmsOf(status, { ...calm, used_memory: '95', maxmemory, memory_ceiling_lowest: '100' })).toEqual([
-      { kind: 'warn', text: 'The data use 95 B of 100 B' },
-    ]);
-  expect(alarmsOf(status, { ...calm, log_full: '1', log_disk_bytes: '100' })).toHaveLength(1);
-});
-
-test('a verification that has failed or is overdue is an alarm, and one that never ran is not', () => {
-  const alarms = (status: string, ageSeconds: number): string[] =>
-    alarmsOf(undefined, {
-      raft_leader_id: 'n1',
-      backup_verification_status: status,
-      backup_verification_time: String(Date.now() / 1000 - ageSeconds),
-    }).map(({ text }) => text);
-  expect([alarms('ok', 90_000), alarms('none', 1e9)]).toEqual([[], []]);
-  expect(alarms('ok', 300_000)).toEqual(['The backup has not been verified for 3 days']);
-  expect(alarms('err', 300_000)).toEqual([expect.stringContaining('verification of the backup failed')]);
-});
-
 test('a search hit shows all matches of a path, and a single one as itself', () => {
   const cells = ['["a","b,c"]', '["say \\"hi\\""]', '[12345678901234567890]', '[["a","b"]]', '[true]', ''];
   expect(cells.map(matchesText)).toEqual(['["a","b,c"]', 'say "hi"', '12345678901234567890', '["a","b"]', 'true', '']);
@@ -211,16 +156,4 @@ test('samples of several nodes are put together, each once, and drawn over the s
   });
   expect(aligned([2, 4, 6, 8, 10], [1, 3, 5], [10, null, 50])).toEqual([null, 50, 50, 50, null]);
   expect(aligned([2, 4], [], [])).toEqual([null, null]);
-});
-
-test.each([
-  [{ follow_role: 'follower', follow_link: 'up', follow_lag_seconds: '0' }, undefined],
-  [{ follow_link: 'down', follow_primary: 'east:6379', follow_problem: 'refused' }, /east:6379 is down: refused/],
-  [{ follow_link: 'up', follow_lag_seconds: '90' }, /behind its primary/],
-  [{ follow_link: 'copying' }, /loading a copy/],
-  [{ follow_role: 'fenced', follow_primary: 'west:6379' }, /replaced by west:6379/],
-  [{ follow_fencing: 'east:6379' }, /east:6379 has not been reached/],
-])('the alarms of a cluster that follows: %j', (fields, text) => {
-  const alarms = alarmsOf(undefined, { raft_leader_id: 'n1', ...fields });
-  expect(alarms.map((alarm) => alarm.text)).toEqual(text === undefined ? [] : [expect.stringMatching(text)]);
 });

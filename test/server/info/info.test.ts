@@ -160,6 +160,7 @@ const source: InfoSource = {
     rejoining: [],
     connected: 2,
     witnesses: [],
+    health: [],
   },
   features: [
     {

@@ -23,7 +23,8 @@ function busyNode(): ManualNode {
   const client = node.connect();
   client.send('SET a 1', 'GET a', 'GET missing', 'CONFIG GET port', 'NOSUCH "x"', 'SET a');
   node.commitAll();
-  node.clock.endTurn();
+  node.clock.pass(100);
+  node.answerStatus(true);
   return node;
 }
 
@@ -151,6 +152,9 @@ const FIRES: Readonly<Record<string, { readonly series: Readonly<Record<string, 
     },
     at: '5m',
   },
+  HoldfastMemberSick: { series: { 'holdfast_member_trouble{member="n2",trouble="stuck-engine"}': '1x9' }, at: '2m' },
+  HoldfastSlowSyncs: { series: { 'holdfast_member_sync_seconds{member="n2"}': '0.3x9' }, at: '4m' },
+  HoldfastMemberLags: { series: { 'holdfast_member_lag_entries{member="n2"}': '5000x9' }, at: '4m' },
   HoldfastFollowLinkDown: { series: { holdfast_follow_link_up: '0x9' }, at: '4m' },
   HoldfastFollowBehind: { series: { holdfast_follow_lag_seconds: '60x9' }, at: '4m' },
   HoldfastFollowNoWholeCopy: { series: { holdfast_follow_restorable_timestamp_seconds: '1700000000x9' }, at: '1m' },

@@ -315,7 +315,7 @@ test('no order of four requests to close fails an assertion, or closes a socket 
     closeAfterReply: ({ session }) => session.closeAfterReply(),
     hangUp: ({ session }) => session.hangUp(),
     close: ({ session }) => session.close(),
-    flush: ({ session }) => session.flush(),
+    flush: ({ session }) => session.flush(0),
     endInput: (client) => client.endInput(),
     reset: (client) => client.reset(),
   };

@@ -2,6 +2,7 @@
 import type { ServerHost } from '../../../server/host.ts';
 import type { Service } from '../../../server/service.ts';
 import { SHARDS_API } from '../machine/api.ts';
+import { gatherShardAlerts } from './alerts.ts';
 import { shardsFields, shardsOf, writeShardMetrics } from './info.ts';
 import { Shards } from './shards.ts';
 import type { ShardOptions } from './slots/shard-options.ts';
@@ -29,6 +30,7 @@ export function start(server: ServerHost, given?: ShardOptions): Service {
       },
     ],
     labels: links && { shard: links.others.name },
+    gatherAlerts: links && ((done) => gatherShardAlerts(links.others, done)),
     writeMetrics: (text) => writeShardMetrics(text, shardsOf(server, node)),
     describe: () => ({ shard: server.topology.name }),
   };

@@ -1,0 +1,170 @@
+// Gathers the alerts of the whole cluster. Each member derives those that it knows of (alert-rules.ts), and answers a
+// question for them with a JSON list. Releases up to 0.13.3 give an empty answer, and a witness is not asked.
+//
+// What must hold:
+// - The list comes within GATHER_MS_MAX, even if this node's own consensus thread hangs.
+// - A member that does not answer is an alert itself.
+// - An alert that several members report appears once, in the leader's words: every node gives the same list.
+import { type Alert, isAlert, sortedAlerts } from '../../base/alert.ts';
+import type { AlertsApi } from '../../commands/api.ts';
+import type { ServerHost } from '../host.ts';
+import { ANSWER_MS_MAX } from '../peer-questions.ts';
+import { ALERT_SECTIONS, healthAlerts, infoAlerts } from './alert-rules.ts';
+import { infoSource } from './info-source.ts';
+import { infoFields } from './info.ts';
+
+const TOPIC = 'alerts';
+export const GATHER_MS_MAX = ANSWER_MS_MAX + 200;
+/** Syncs are slow from this time on, once that has lasted: a single slow sync is usual on a shared disk. */
+const SLOW_SYNC_MS = 100;
+const SLOW_SYNCS_LAST_MS = 30_000;
+const DISCONNECTED = 'disconnected';
+
+export class Alerts implements AlertsApi {
+  readonly #server: ServerHost;
+  /** Time since which this node's syncs have been slow. */
+  #slowSinceMs = Infinity;
+
+  constructor(server: ServerHost) {
+    this.#server = server;
+    server.questions.answerWith(TOPIC, () => JSON.stringify(this.#known()));
+  }
+
+  cron(nowMs: number): void {
+    const isSlow = (this.#server.group.self?.health?.syncMs ?? 0) >= SLOW_SYNC_MS;
+    this.#slowSinceMs = isSlow ? Math.min(this.#slowSinceMs, nowMs) : Infinity;
+  }
+
+  gather(done: (alerts: readonly Alert[]) => void): void {
+    const { group, options, questions, services } = this.#server;
+    const answers = new Map<number, readonly Alert[] | undefined>();
+    const ofFeatures: Alert[] = [];
+    const features = services.filter((service) => service.gatherAlerts !== undefined);
+    let hasStatus = false;
+    let awaited = 2 + features.length;
+    const finish = (): void => {
+      awaited = 0;
+      timer.cancel();
+      done(sortedAlerts([...(hasStatus ? this.#merged(answers) : this.#withoutConsensus()), ...ofFeatures]));
+      this.#server.flush();
+    };
+    const timer = options.clock.after(GATHER_MS_MAX, finish);
+    const arrived = (): void => void (--awaited === 0 && finish());
+    group.renew(() => {
+      hasStatus = true;
+      arrived();
+    });
+    questions.askEach(TOPIC, '', (from, answer) => answers.set(from, alertsFrom(answer)), arrived);
+    for (const feature of features)
+      feature.gatherAlerts?.((alerts) => {
+        for (const alert of alerts) ofFeatures.push(alert);
+        arrived();
+      });
+  }
+
+  /** Returns the alerts that this node knows of without asking: its own, and what it sees of the others. */
+  #known(): Alert[] {
+    const { group } = this.#server;
+    const { nodeName } = group.status();
+    return [
+      ...this.#own(),
+      ...group.health.flatMap(healthAlerts),
+      ...group.states
+        .filter(({ connected }) => !connected)
+        .map(({ name }): Alert => ({
+          name: DISCONNECTED,
+          severity: 'warning',
+          member: name,
+          text: `${nodeName} has no connection to ${name}`,
+          advice: 'Check the network between them',
+        })),
+    ];
+  }
+
+  #own(): Alert[] {
+    const server = this.#server;
+    const alerts = infoAlerts(infoFields(infoSource(server), ALERT_SECTIONS), undefined);
+    const { name = '', health } = server.group.self ?? {};
+    // Sickness compares disks, so it misses a single node's, and those that are all slow alike.
+    if (health?.trouble === 'none' && server.monotonicMs() - this.#slowSinceMs >= SLOW_SYNCS_LAST_MS)
+      alerts.push({
+        name: 'slow-syncs',
+        severity: 'warning',
+        member: name,
+        text: `The syncs of ${name} take ${health.syncMs} ms`,
+        advice: 'Find out what keeps its disk busy, or use a faster one',
+      });
+    return alerts;
+  }
+
+  /** `answers`: undefined for a member that has answered without a list. */
+  #merged(answers: ReadonlyMap<number, readonly Alert[] | undefined>): Alert[] {
+    const { engine, group, options } = this.#server;
+    const lists = [...answers, [options.nodeId, this.#known()] as const].sort(
+      ([a], [b]) => Number(b === engine.leader) - Number(a === engine.leader) || a - b,
+    );
+    const merged = new Map<string, Alert>();
+    for (const alert of lists.flatMap(([, list = []]) => list)) {
+      const key = `${alert.name} ${alert.member}`;
+      if (!merged.has(key)) merged.set(key, alert);
+    }
+    for (const { id, name, connected, hasData, absence, health } of group.states) {
+      if (id === options.nodeId || answers.get(id) !== undefined || (connected && !hasData)) continue;
+      merged.delete(`${DISCONNECTED} ${name}`);
+      if (answers.has(id)) merged.set(name, olderRelease(name));
+      else if (!connected) merged.set(name, down(name, absence));
+      else if (health?.trouble !== 'stuck-engine') merged.set(name, silent(name));
+    }
+    return [...merged.values()];
+  }
+
+  /** Questions and the members' states pass through the consensus thread, so nothing is known of the others. */
+  #withoutConsensus(): Alert[] {
+    const { nodeName } = this.#server.group.status();
+    return [
+      {
+        name: 'stuck-consensus',
+        severity: 'critical',
+        member: nodeName,
+        text: `The thread that runs Raft on ${nodeName} does not answer, most likely because a sync hangs`,
+        advice: 'Check its disk, and ask another member about the others',
+      },
+      ...this.#own(),
+    ];
+  }
+}
+
+const down = (member: string, absence: string | undefined): Alert => ({
+  name: 'member-down',
+  severity: 'warning',
+  member,
+  text: `${member} does not answer${absence === undefined ? '' : ` (${absence})`}`,
+  advice: 'Start it, or read its log and check the network',
+});
+
+const silent = (member: string): Alert => ({
+  name: 'member-silent',
+  severity: 'warning',
+  member,
+  text: `${member} is connected, but does not answer within a second`,
+  advice: 'Check its disks and its CPU, and look for a slow command',
+});
+
+const olderRelease = (member: string): Alert => ({
+  name: 'older-release',
+  severity: 'warning',
+  member,
+  text: `${member} runs an older release, which reports no alerts`,
+  advice: 'Upgrade it',
+});
+
+/** Returns undefined for the empty answer of an older release, and for anything else that is no list. */
+function alertsFrom(answer: string): Alert[] | undefined {
+  let list: unknown;
+  try {
+    list = JSON.parse(answer);
+  } catch (thrown) {
+    if (!(thrown instanceof SyntaxError)) throw thrown;
+  }
+  return Array.isArray(list) ? list.filter(isAlert) : undefined;
+}
