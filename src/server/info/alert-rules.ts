@@ -45,7 +45,7 @@ export function infoAlerts(info: ReadonlyMap<string, string | number>, whyUnavai
   const service = serviceRules(node, fields);
   // The rules for service name a cause, which says more than the verdict.
   const isUnexplained = whyUnavailable !== undefined && !service.some(([isOn]) => isOn);
-  const advice = 'Send its clients to another member, and check its disks and its network';
+  const advice = 'Send its clients to another member meanwhile';
   return [
     ...alertsOf(node, [
       ...service,

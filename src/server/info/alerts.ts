@@ -83,7 +83,7 @@ export class Alerts implements AlertsApi {
 
   #own(): Alert[] {
     const server = this.#server;
-    const alerts = infoAlerts(infoFields(infoSource(server), ALERT_SECTIONS), undefined);
+    const alerts = infoAlerts(infoFields(infoSource(server), ALERT_SECTIONS), server.availability.whyUnavailable);
     const { name = '', health } = server.group.self ?? {};
     // Sickness compares disks, so it misses a single node's, and those that are all slow alike.
     if (health?.trouble === 'none' && server.monotonicMs() - this.#slowSinceMs >= SLOW_SYNCS_LAST_MS)
@@ -139,7 +139,7 @@ const down = (member: string, absence: string | undefined): Alert => ({
   severity: 'warning',
   member,
   text: `${member} does not answer${absence === undefined ? '' : ` (${absence})`}`,
-  advice: 'Start it, or read its log and check the network',
+  advice: 'Start it; if it runs, check its log, its disk and the network',
 });
 
 const silent = (member: string): Alert => ({
