@@ -13,6 +13,7 @@ const root = fileURLToPath(new URL('..', import.meta.url));
 /** Entry points: the name under DIST, and the name under src. */
 const ENTRIES = {
   'cli/main': 'cli/main',
+  'cli/sick-disk': 'cli/chaos/sick-disk',
   'node/consensus-thread': 'node/consensus-thread',
   'node/snapshot-sums-thread': 'node/snapshot-sums-thread',
   'node/restore-thread': 'node/restore-thread',

@@ -3,6 +3,7 @@ import { randomInt } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
 import { errorText, OperationalError } from '../base/errors.ts';
+import { greatest } from '../base/extremes.ts';
 import { ChaosShards } from '../features/shards/cli/chaos.ts';
 import { LOCAL_SHARDS_MAX } from '../features/shards/cli/local.ts';
 import { ChaosPair } from '../features/standby/cli/chaos.ts';
@@ -11,6 +12,8 @@ import { optionName, takeFlag, takeOption } from '../platform/options.ts';
 import { removeWhole } from '../platform/remove-whole.ts';
 import { whyNoSqlite } from '../platform/sqlite.ts';
 import { bar, ProgressLine } from '../platform/terminal.ts';
+import { parseObjectStoreUrl } from '../snapshots/stores/object-store-url.ts';
+import type { SharedDirs } from './chaos/fault-controls.ts';
 import { FAULT_NAMES, type FaultName } from './chaos/faults.ts';
 import { type BeginLine, type EndLine, HistoryFile, readHistory } from './chaos/history-file.ts';
 import { isLinkFault, LINK_FAULT_NAMES } from './chaos/link-faults.ts';
@@ -27,8 +30,9 @@ import {
   type Tested,
   type WorkloadName,
 } from './chaos/run.ts';
+import { dirNeededBy, isSickFault, SICK_FAULT_NAMES } from './chaos/sick-faults.ts';
 import { Target, type TargetCommands } from './chaos/target.ts';
-import { freePorts } from './embedded/free-ports.ts';
+import { freePorts, HTTP_PORT_OFFSET } from './embedded/free-ports.ts';
 import { type ClusterPlan, witnessesMax, SECRET_FILE } from './embedded/nodes.ts';
 import { takeSize } from './size-option.ts';
 
@@ -108,12 +112,43 @@ function workloadsOf(named: string | undefined, isTarget: boolean, hasShards: bo
   return names.filter((name) => named !== undefined || !unfit.includes(name));
 }
 
-function faultsOf(named: string | undefined, hasLinks: boolean): readonly AnyFaultName[] {
+/** Returns the folders that the nodes' directives name. A store in a bucket has none. */
+function sharedDirsOf(directives: readonly string[]): SharedDirs {
+  const [tier, url] = ['tier-dir', 'object-store'].map((name) => takeOption([...directives], name) || undefined);
+  const store = url === undefined ? undefined : parseObjectStoreUrl(url);
+  return {
+    tier: tier && path.resolve(tier),
+    store: store?.kind === 'directory' ? path.resolve(store.path) : undefined,
+  };
+}
+
+interface Layout {
+  readonly hasLinks: boolean;
+  /** Undefined if no node can be made sick. */
+  readonly sickDirs: SharedDirs | undefined;
+}
+
+/** Returns what the run lacks for this fault, if anything. */
+function lackOf(name: AnyFaultName, { hasLinks, sickDirs }: Layout): string | undefined {
+  if (isLinkFault(name) && !hasLinks) return `--standby, or --shards and the local address ${SECOND_HOST}`;
+  if (!isSickFault(name)) return undefined;
+  if (sickDirs === undefined) return 'Linux, and one cluster of at least three nodes';
+  const dir = dirNeededBy(name);
+  if (dir === undefined || sickDirs[dir] !== undefined) return undefined;
+  return dir === 'tier' ? '--tier-dir' : '--object-store with a folder';
+}
+
+/** The default, and the name `sick`, leave out the faults that the run cannot have. */
+function faultsOf(named: string | undefined, layout: Layout): readonly AnyFaultName[] {
   if (named === 'none') return [];
-  const linkFault = named?.split(',').find((item) => isLinkFault(item.trim().toLowerCase()));
-  if (linkFault !== undefined && !hasLinks)
-    throw wrong(`the fault ${linkFault.trim()} needs --standby, or --shards and the local address ${SECOND_HOST}`);
-  return listOf<AnyFaultName>('faults', named, hasLinks ? [...FAULT_NAMES, ...LINK_FAULT_NAMES] : FAULT_NAMES);
+  const isPossible = (name: AnyFaultName): boolean => lackOf(name, layout) === undefined;
+  const all = [...FAULT_NAMES, ...SICK_FAULT_NAMES, ...LINK_FAULT_NAMES];
+  if (named === undefined) return all.filter(isPossible);
+  return listOf('faults', named, [...all, 'sick']).flatMap((name) => {
+    const lack = lackOf(name === 'sick' ? 'cut-off' : name, layout);
+    if (lack !== undefined) throw wrong(`the fault ${name} needs ${lack}`);
+    return name === 'sick' ? SICK_FAULT_NAMES.filter(isPossible) : [name];
+  });
 }
 
 /**
@@ -130,11 +165,15 @@ async function startNodes(
   given: Omit<ClusterPlan, 'port'>,
   shards: number,
   linkHost: string | undefined,
+  sickDirs: SharedDirs | undefined,
 ): Promise<Tested> {
   const hasStandby = linkHost !== undefined && shards === 0;
   const plan = { ...given, port: await freePorts(given.nodes * (hasStandby ? 2 : Math.max(shards, 1))) };
   if (hasStandby) return ChaosPair.start(plan, linkHost);
-  return shards > 0 ? ChaosShards.start(plan, shards, linkHost) : ChaosNodes.start(plan);
+  if (shards > 0) return ChaosShards.start(plan, shards, linkHost);
+  if (sickDirs === undefined) return ChaosNodes.start(plan);
+  const directives = ['--http-port', String(plan.port + HTTP_PORT_OFFSET), ...plan.directives];
+  return ChaosNodes.start({ ...plan, directives }, undefined, sickDirs);
 }
 
 /** Returns whether nothing was violated. */
@@ -162,10 +201,12 @@ export async function chaos(argv: readonly string[]): Promise<boolean> {
   if (hasStandby && shards > 0) throw wrong('--standby cannot be used with --shards: a shard cannot have a standby');
   const linkHost = await linkHostOf(hasStandby, shards);
   const workloads = workloadsOf(named, target !== undefined, shards > 0);
+  const canSicken = process.platform === 'linux' && nodeCount >= 3 && shards === 0 && !hasStandby;
+  const sickDirs = canSicken ? sharedDirsOf(args) : undefined;
   const options: RunOptions = {
     seed,
     durationMs,
-    faults: target !== undefined ? target.faults : faultsOf(faults, linkHost !== undefined),
+    faults: target !== undefined ? target.faults : faultsOf(faults, { hasLinks: linkHost !== undefined, sickDirs }),
     workloads,
     ballastBytes,
   };
@@ -176,6 +217,7 @@ export async function chaos(argv: readonly string[]): Promise<boolean> {
           { dir: folder, nodes: nodeCount, witnesses, snapshots: false, directives: args },
           shards,
           linkHost,
+          options.faults.some(isSickFault) ? sickDirs : undefined,
         )
       : await Target.of(target.addresses, target.commands);
   const stop = (): void => void nodes.end().then(() => process.exit(1));
@@ -219,6 +261,17 @@ function summary({ counts: { answered, refused, unknown }, faults, findings }: C
   return `${answered} answered, ${refused} refused, ${unknown} unknown, ${times} faults, ${findings.count} violations`;
 }
 
+function serviceLines({ services }: ChaosRun): string[] {
+  if (services.length === 0) return [];
+  const counts = (['kept', 'broken', 'undecided'] as const).map(
+    (verdict) => `${services.filter((service) => service.verdict === verdict).length} ${verdict}`,
+  );
+  const gapMs = greatest(services.map((service) => service.gapMs));
+  return [
+    `service during the fault: ${counts.join(', ')}; longest gap of a healthy node: ${(gapMs / 1000).toFixed(1)} s`,
+  ];
+}
+
 function report(run: ChaosRun, files: readonly string[]): string {
   const { faults, findings, longestGapMs, counts } = run;
   const lines = [
@@ -227,6 +280,7 @@ function report(run: ChaosRun, files: readonly string[]): string {
     ...(run.moves === 0 ? [] : [`moves of slots: ${run.moves}`]),
     ...(run.switchovers === 0 ? [] : [`switchovers: ${run.switchovers}`]),
     `longest time without an answer: ${(longestGapMs / 1000).toFixed(1)} s`,
+    ...serviceLines(run),
     ...(counts.undecided === 0 ? [] : [`histories too long to check: ${counts.undecided}`]),
     ...findings.lines(),
     findings.count === 0

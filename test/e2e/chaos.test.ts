@@ -4,7 +4,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
-import { FAULT_NAMES, FAULTS } from '../../src/cli/chaos/faults.ts';
+import { FAULTS } from '../../src/cli/chaos/faults.ts';
 import { ChaosNodes } from '../../src/cli/chaos/nodes.ts';
 import { WORKLOAD_NAMES } from '../../src/cli/chaos/run.ts';
 import { removeWhole } from '../../src/platform/remove-whole.ts';
@@ -41,6 +41,22 @@ test(
     expect(lines.filter(({ fault }) => fault !== undefined).length).toBeGreaterThan(0);
   },
   PATIENCE_MS + 10_000,
+);
+
+test.for(['log-slow', 'volume-freezes', 'output-unread'])(
+  'the others serve during %s of the leader, which shows that it is sick',
+  { timeout: PATIENCE_MS + 10_000 },
+  async (fault, context) => {
+    needs(context, 'procfs');
+    const dir = tempDir();
+    onTestFinished(() => removeWhole(dir));
+    const options = ['--faults', fault, '--workloads', 'counter', '--duration', '5s', '--dir', dir];
+    const { exit, output } = await runHoldfast(['chaos', ...options], PATIENCE_MS);
+    expect(exit.code, output).toBe(0);
+    expect(output).toMatch(/\nservice during the fault: (1 kept, 0 broken|0 kept, 0 broken, 1 undecided)/);
+    const page = fs.readFileSync(path.join(dir, fs.readdirSync(dir)[0]!, 'report.html'), 'utf8');
+    expect(page).toMatch(new RegExp(`id="service".*${fault} n\\d \\(leader\\).*(log line|/ready|undecided)`));
+  },
 );
 
 test('two shards break no promise while their slots move and their link is cut', async () => {
@@ -87,7 +103,9 @@ test('a disk that fails before its node serves ends no run', async () => {
 
 test.each([
   [['--duration', 'soon'], "--duration must be a time such as 90s, 30m or 2h, not 'soon'"],
-  [['--faults', 'kill,flood'], `--faults must be a list of ${FAULT_NAMES.join(', ')}; 'flood' is unknown`],
+  [['--faults', 'kill,flood'], `, sick; 'flood' is unknown`],
+  [['--faults', 'sick', '--nodes', '2'], 'the fault sick needs Linux, and one cluster of at least three nodes'],
+  [['--faults', 'tier-hangs'], 'the fault tier-hangs needs '],
   [['--faults', 'kill,link-cut'], 'the fault link-cut needs --standby'],
   [['--standby', '--shards', '2'], '--standby cannot be used with --shards'],
   [['--workloads', 'work'], "'work' is unknown"],

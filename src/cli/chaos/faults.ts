@@ -78,7 +78,7 @@ export async function killLeader(
 const all = (nodes: Cluster): number[] => nodes.members.map((_, node) => node);
 
 /** Disturbs the connections from one node to all others, or from them to it. */
-function roads(nodes: ChaosNodes, node: number, way: 'out' | 'in', trouble: Trouble): void {
+export function roads(nodes: ChaosNodes, node: number, way: 'out' | 'in', trouble: Trouble): void {
   for (const other of all(nodes))
     if (other !== node) nodes.network.trouble(way === 'out' ? node : other, way === 'out' ? other : node, trouble);
 }

@@ -30,6 +30,23 @@ export interface FaultLine {
   readonly leader?: string;
   readonly from: number;
   readonly to: number;
+  /** Only the faults of a sick node have it. */
+  readonly service?: ServiceLine;
+}
+
+/** Service during a fault (service-check.ts). The first three times are those of the healthy node that fared worst. */
+export interface ServiceLine {
+  /** `undecided`: the machine itself was slow enough to explain the breaches. */
+  readonly verdict: 'kept' | 'broken' | 'undecided';
+  readonly breaches: readonly string[];
+  /** Longest time without an acknowledged write. */
+  readonly gapMs: number;
+  /** Median write at the end of the fault; undefined: none was acknowledged. */
+  readonly medianMs?: number;
+  readonly usualMs: number;
+  readonly sickGapMs: number;
+  /** Way in which the sick node has shown that it is sick, if any. */
+  readonly said?: 'log line' | '/ready fails' | '/ready is silent' | undefined;
 }
 
 export interface FindingLine {

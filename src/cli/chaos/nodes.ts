@@ -6,6 +6,7 @@ import { RespClient } from '../../client/resp-client.ts';
 import { PEER_PORT_OFFSET } from '../embedded/free-ports.ts';
 import { planNodes, startNode, type ClusterPlan, type NodePlan, type RunningNode } from '../embedded/nodes.ts';
 import type { Member } from './client.ts';
+import { FaultControls, type SharedDirs } from './fault-controls.ts';
 import { HOST, Network } from './network.ts';
 
 const LEADER_MS_MAX = 500;
@@ -44,6 +45,8 @@ export class ChaosNodes implements Cluster {
   readonly #announcedPorts: readonly number[];
   /** Time that a node may need to load its data. A wait for a node's start is that much longer. */
   loadingMs = 0;
+  /** Controls by node; empty unless the nodes were started to be made sick. */
+  readonly controls: FaultControls[] = [];
   readonly #dir: string;
   readonly #plans: NodePlan[];
   readonly #running: RunningNode[] = [];
@@ -58,8 +61,11 @@ export class ChaosNodes implements Cluster {
     this.serving = this.members.filter((_, node) => this.hasData(node));
   }
 
-  /** Resolves when all nodes serve. With `linkHost`, other clusters reach the client ports by proxies there. */
-  static async start(plan: ClusterPlan, linkHost?: string): Promise<ChaosNodes> {
+  /**
+   * Resolves when all nodes serve. With `linkHost`, other clusters reach the client ports by proxies there. With
+   * `sickDirs` the nodes get their `controls`.
+   */
+  static async start(plan: ClusterPlan, linkHost?: string, sickDirs?: SharedDirs): Promise<ChaosNodes> {
     const { dir, nodes: count, port, directives } = plan;
     fs.mkdirSync(dir, { recursive: true, mode: 0o700 });
     const [host, isLinked] = [linkHost ?? HOST, linkHost !== undefined];
@@ -86,8 +92,11 @@ export class ChaosNodes implements Cluster {
       ],
     });
     const nodes = new ChaosNodes(dir, plans, addresses, network);
-    plans.forEach((_, node) => nodes.start(node));
     try {
+      for (const node of plans.keys()) {
+        if (sickDirs) nodes.controls.push(new FaultControls(nodes.dirOf(node), nodes.#logFileOf(node), sickDirs));
+        nodes.start(node);
+      }
       await Promise.all(nodes.#running.map(({ ready }) => ready));
     } catch (thrown) {
       await nodes.end();
@@ -98,10 +107,12 @@ export class ChaosNodes implements Cluster {
 
   start(node: number, { directives = [], env = {} }: Changed = {}): void {
     const plan = must(this.#plans[node]);
-    const log = fs.openSync(path.join(this.#dir, `${plan.name}.log`), 'a', 0o600);
+    const controls = this.controls[node];
+    const log = fs.openSync(controls?.outputPath ?? this.#logFileOf(node), 'a', 0o600);
     try {
       this.#running[node] = startNode({ ...plan, args: [...plan.args, ...directives] }, log, {
         ...process.env,
+        ...controls?.env,
         ...env,
       });
     } finally {
@@ -129,6 +140,14 @@ export class ChaosNodes implements Cluster {
 
   dirOf(node: number): string {
     return path.join(this.#dir, this.nameOf(node));
+  }
+
+  #logFileOf(node: number): string {
+    return `${this.dirOf(node)}.log`;
+  }
+
+  httpPortOf(node: number): number {
+    return must(this.#plans[node]).httpPort;
   }
 
   signal(node: number, signal: NodeJS.Signals): void {
@@ -173,6 +192,7 @@ export class ChaosNodes implements Cluster {
   async end(): Promise<void> {
     for (const { process: child } of this.#running) child.kill('SIGKILL');
     await Promise.all(this.#running.map(({ ended }) => ended));
+    for (const controls of this.controls.splice(0)) controls.close();
     this.network.close();
   }
 }

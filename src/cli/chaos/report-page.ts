@@ -190,6 +190,21 @@ function byFault(recoveries: RunSummary['recoveries']): string {
   );
 }
 
+function serviceTable({ faults }: RunSummary): string {
+  const rows = faults.flatMap((fault) => {
+    if (fault.service === undefined) return [];
+    const { verdict, breaches, gapMs, medianMs, usualMs, sickGapMs, said } = fault.service;
+    const times = [gapMs, medianMs, usualMs, sickGapMs].map((ms) => `<td class="number">${duration(ms)}</td>`);
+    const style = verdict === 'kept' ? 'good' : verdict === 'broken' ? 'bad' : 'dim';
+    return `<tr><td>${titleOf(fault)}</td>${times.join('')}<td>${escaped(said ?? '–')}</td><td class="${style}">${escaped([verdict, ...breaches].join('; '))}</td></tr>`;
+  });
+  if (rows.length === 0) return '';
+  const heads = ['longest gap', 'median write', 'usual', "sick node's gap"];
+  return `<h2>Service during the fault</h2>
+<p class="dim">Clients of the healthy nodes must be served within five seconds, and then with a median write within twice the usual one. A breach is undecided if delays of this machine explain it.</p>
+<div class="scroll"><table id="service"><tr><th>fault</th>${heads.map((head) => `<th class="number">${head}</th>`).join('')}<th>sign of sickness</th><th>verdict</th></tr>${rows.join('')}</table></div>`;
+}
+
 const clipped = (text: string): string =>
   text.length > VALUE_CHARS_MAX ? `${text.slice(0, VALUE_CHARS_MAX)}… (${text.length} characters)` : text;
 const valueText = (value: unknown): string =>
@@ -248,6 +263,7 @@ export function reportPage(summary: RunSummary): string {
 <ul class="facts">${facts.map(([value, name]) => `<li><b>${value}</b>${name}</li>`).join('')}</ul>
 ${findings.length === 0 ? '' : `<h2>Violations</h2>${findings.map(finding).join('')}`}
 ${lastMs === 0 ? '' : overTime(summary)}
+${serviceTable(summary)}
 ${failovers(summary)}
 </body></html>
 `;

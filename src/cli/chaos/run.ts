@@ -15,13 +15,14 @@ import { ChaosClient, type Outcome } from './client.ts';
 import { Expiry } from './expiry.ts';
 import { FAULTS, killLeader, type FaultName } from './faults.ts';
 import { Findings } from './findings.ts';
-import type { HistoryFile } from './history-file.ts';
+import type { HistoryFile, ServiceLine } from './history-file.ts';
 import { Inventory } from './inventory.ts';
 import { append, counter, hash, leaderboard, register, set, transactions } from './key-workloads.ts';
 import { disturbLinks, isLinkFault, type LinkFaultName } from './link-faults.ts';
 import { NotDone } from './member-faults.ts';
 import { ChaosNodes, type Cluster } from './nodes.ts';
 import { Queue } from './queue.ts';
+import { isSickFault, sicken, type SickFaultName } from './sick-faults.ts';
 import type { Finding, Notes, Workload } from './workload.ts';
 
 export const WORKLOADS = {
@@ -52,15 +53,19 @@ const RECOVERY_MS_MAX = 30_000;
 const POLL_MS = 20;
 const TICK_MS = 1000;
 
-export type AnyFaultName = FaultName | LinkFaultName;
+export type AnyFaultName = FaultName | LinkFaultName | SickFaultName;
 /** System under test: one cluster, several shards, or a primary with its standby. */
 export type Tested = Cluster | ChaosShards | ChaosPair;
 
-/** Fault that is about to begin. `shard` must serve again after it. */
-interface Strike {
+/** Fault that has ended. `shard` must serve again after it. */
+interface Struck {
   readonly shard: number;
   readonly leader: number | undefined;
-  run(begins: (victims: readonly number[]) => void): Promise<void>;
+  /** Empty if the fault did not apply to this cluster. */
+  readonly victims: readonly number[];
+  readonly fromMs: number;
+  readonly toMs: number;
+  readonly service?: ServiceLine;
 }
 
 export interface RunOptions {
@@ -82,6 +87,8 @@ export class ChaosRun implements Notes {
   readonly findings = new Findings();
   readonly counts = { answered: 0, refused: 0, unknown: 0, wrong: 0, undecided: 0 };
   readonly faults = new Map<AnyFaultName, number>();
+  /** Service during each fault of a sick node. */
+  readonly services: ServiceLine[] = [];
   /** Moves of slots that have ended well. */
   moves = 0;
   switchovers = 0;
@@ -193,30 +200,57 @@ export class ChaosRun implements Notes {
     await this.#demand(pair.settle(ended));
   }
 
-  /** Picks the cluster that a fault strikes. Nodes are numbered through all clusters. */
-  async #aim(name: AnyFaultName, random: Prng): Promise<Strike> {
+  /** Picks the cluster that a fault strikes, and runs the fault. Nodes are numbered through all clusters. */
+  async #strike(name: AnyFaultName, random: Prng): Promise<Struck> {
     const nodes = this.#nodes;
+    if (isSickFault(name)) {
+      assert(nodes instanceof ChaosNodes, 'only a run with one cluster of its own makes nodes sick');
+      const { node, ...outcome } = await sicken(nodes, name, this.faults.get(name) ?? 0);
+      return { shard: 0, victims: [node], ...outcome };
+    }
+    let fromMs = performance.now();
     if (isLinkFault(name)) {
       assert('groups' in nodes, 'only a run with several clusters has faults of the link');
-      const run: Strike['run'] = (begins) => {
-        begins([...nodes.members.keys()]);
-        return disturbLinks(nodes.groups, name, random);
-      };
-      return { shard: nodes instanceof ChaosShards ? random.below(nodes.groups.length) : 0, leader: undefined, run };
+      const shard = nodes instanceof ChaosShards ? random.below(nodes.groups.length) : 0;
+      await disturbLinks(nodes.groups, name, random);
+      return { shard, leader: undefined, victims: [...nodes.members.keys()], fromMs, toMs: performance.now() };
     }
     const groups = 'groups' in nodes ? nodes.groups : [nodes];
     const place = groups.length === 1 ? 0 : random.below(groups.length);
     const group = groups[place]!;
     const first = place * group.members.length;
     const leader = await group.leader();
+    let victims: readonly number[] = [];
+    const begins = (struck: readonly number[]): void => {
+      victims = struck.map((node) => first + node);
+      fromMs = performance.now();
+    };
+    await (group instanceof ChaosNodes ? FAULTS[name](group, random, begins) : killLeader(group, random, begins));
     return {
       shard: nodes instanceof ChaosShards ? place : 0,
       leader: leader === undefined ? undefined : first + leader,
-      run: (begins) => {
-        const struck = (victims: readonly number[]): void => begins(victims.map((node) => first + node));
-        return group instanceof ChaosNodes ? FAULTS[name](group, random, struck) : killLeader(group, random, struck);
-      },
+      victims,
+      fromMs,
+      toMs: performance.now(),
     };
+  }
+
+  #record(name: AnyFaultName, { leader, victims, fromMs, toMs, service }: Struck): void {
+    const nameOf = (node: number): string => this.#nodes.nameOf(node);
+    this.faults.set(name, (this.faults.get(name) ?? 0) + 1);
+    this.#history.write({
+      fault: name,
+      nodes: victims.map(nameOf),
+      ...(leader === undefined ? {} : { leader: nameOf(leader) }),
+      from: this.#history.at(fromMs),
+      to: this.#history.at(toMs),
+      service,
+    });
+    if (service === undefined) return;
+    this.services.push(service);
+    if (service.verdict !== 'broken') return;
+    const victim = `${victims[0] === leader ? 'the leader' : 'the follower'} ${nameOf(victims[0]!)}`;
+    this.violated({ workload: 'service', text: `during ${name} of ${victim}, ${service.breaches.join('; ')}` });
   }
 
   async #faults(random: Prng): Promise<void> {
@@ -225,32 +259,17 @@ export class ChaosRun implements Notes {
       await pause(Math.min(random.between(BETWEEN_FAULTS_MS.min, BETWEEN_FAULTS_MS.max), durationMs - this.elapsedMs));
       if (faults.length === 0 || this.elapsedMs >= durationMs) continue;
       const name = random.pick(faults);
-      const strike = await this.#aim(name, random);
-      const { shard, leader } = strike;
-      const nameOf = (node: number): string => this.#nodes.nameOf(node);
-      let beginMs = performance.now();
-      let victims: readonly number[] = [];
+      let struck: Struck;
       try {
-        await strike.run((nodes) => {
-          victims = nodes;
-          beginMs = performance.now();
-        });
+        struck = await this.#strike(name, random);
       } catch (thrown) {
         this.#history.write({ fault: name, error: errorText(thrown) });
         if (thrown instanceof NotDone) return this.violated({ workload: 'all', text: `${name}: ${thrown.message}` });
         continue;
       }
-      if (victims.length === 0) continue;
-      this.faults.set(name, (this.faults.get(name) ?? 0) + 1);
-      const endMs = performance.now();
-      this.#history.write({
-        fault: name,
-        nodes: victims.map(nameOf),
-        ...(leader === undefined ? {} : { leader: nameOf(leader) }),
-        from: this.#history.at(beginMs),
-        to: this.#history.at(endMs),
-      });
-      if (!(await this.#servesAfter(shard, endMs)))
+      if (struck.victims.length === 0) continue;
+      this.#record(name, struck);
+      if (!(await this.#servesAfter(struck.shard, performance.now())))
         return this.violated({
           workload: 'all',
           text: `${this.#recoveryMsMax / 1000} s after ${name} ended, the cluster still does not serve`,
