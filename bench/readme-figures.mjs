@@ -1,6 +1,6 @@
 // `node bench/readme-figures.mjs`: writes the newest run of each bench in bench/results.ndjson into bench/figures.md,
-// and the headline ratios into docs/performance.md, between their figures markers. A bench that was never run has no
-// table.
+// the headline ratios into docs/performance.md, and the table of sick nodes into docs/consistency.md, between their
+// figures markers. A bench that was never run has no table.
 import fs from 'node:fs';
 import path from 'node:path';
 import { root } from '../scripts/prepare.mjs';
@@ -9,6 +9,7 @@ import { LEADERBOARD_FLOORS } from './lib/floors.mjs';
 import { markdownTable, share, when } from './lib/markdown.mjs';
 import { CHOOSABLE_PEERS, titleOf } from './lib/peers.mjs';
 import { newest, parseResults } from './lib/points.mjs';
+import { sickFigures } from './sick/figures.mjs';
 import { workloadDetails, workloadHeadlines } from './workloads/figures.mjs';
 
 const MiB = 2 ** 20;
@@ -140,3 +141,5 @@ const parts = Object.entries({ writes, throughput, cost, leaderboard, memory }).
 });
 writeBetweenMarkers(option('to', 'bench/figures.md'), [...workloadDetails(runs), ...parts]);
 writeBetweenMarkers(option('headlines-to', 'docs/performance.md'), workloadHeadlines(runs));
+const sick = newest(runs, 'sick');
+if (sick !== undefined) writeBetweenMarkers(option('sick-to', 'docs/consistency.md'), sickFigures(sick));

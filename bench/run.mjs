@@ -31,6 +31,7 @@ import { benchPublish } from './publish.mjs';
 import { benchResident } from './resident.mjs';
 import { benchRestart } from './restart.mjs';
 import { benchSearch } from './search.mjs';
+import { benchSick } from './sick.mjs';
 import { benchSnapshot } from './snapshot.mjs';
 import { benchSnapshotTime } from './snapshot-time.mjs';
 import { benchSnapshotWaits } from './snapshot-waits.mjs';
@@ -80,6 +81,7 @@ const RUN = {
   key: benchKey,
   join: benchJoin,
   move: benchMove,
+  sick: benchSick,
   soak: benchSoak,
 };
 

@@ -95,6 +95,19 @@ export function ensureCompiler() {
   return works(compiler.check);
 }
 
+/** Installs etcd, and the tools that make the disks of the benchmark sick. Returns what is still missing, if anything. */
+export function ensureSickBench() {
+  if (process.getuid?.() !== 0 || !works(['test', ['-c', '/dev/fuse']])) return 'root and /dev/fuse';
+  if (!ensureCompiler()) return 'cc';
+  const tools = [
+    { name: 'etcd', package: 'etcd-server', check: ['etcd', ['--version']] },
+    { name: 'libfuse3', package: 'libfuse3-dev', check: ['test', ['-f', '/usr/include/fuse3/fuse.h']] },
+    { name: 'mkfs.ext4', package: 'e2fsprogs', check: ['mkfs.ext4', ['-V']] },
+  ];
+  ensure(tools);
+  return tools.find(({ check }) => !works(check))?.name;
+}
+
 function ensure(tools) {
   const missing = tools.filter(({ check }) => !works(check));
   if (missing.length === 0) return;
@@ -117,7 +130,7 @@ function ensure(tools) {
     { stdio: 'ignore', env },
   );
   for (const { name } of missing)
-    if (name === 'redis-server' || name === 'memcached')
+    if (['redis-server', 'memcached', 'etcd'].includes(name))
       spawnSync('sh', ['-c', `systemctl stop ${name} || service ${name} stop`], { stdio: 'ignore' });
   const still = tools.filter(({ check }) => !works(check)).map(({ name }) => name);
   if (result.status !== 0 || still.length > 0) {

@@ -38,6 +38,7 @@ export const BENCHES = [
   'key',
   'join',
   'move',
+  'sick',
   'soak',
 ];
 /** Benches that `all` leaves out: they run only when named. */
@@ -96,7 +97,7 @@ export function parseOptions(words) {
     dist: undefined,
     base: undefined,
     from: SOURCES[0],
-    /** Filter for the benches workloads, memory, free, long and types: only cases whose names contain this run. */
+    /** Filter for the benches workloads, memory, free, long, types and sick: only cases whose names contain this run. */
     case: '',
     ...Object.fromEntries(Object.entries(NUMBERS).map(([name, { fallback }]) => [name, fallback])),
   };

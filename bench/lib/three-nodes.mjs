@@ -12,6 +12,8 @@ const SNAPSHOT_MS_MAX = 900_000;
  *
  * @typedef {object} Holdfast
  * @property {(options: { snapshotter: boolean }) => Promise<unknown>} start
+ * @property {() => Promise<void>} kill
+ * @property {string} dir
  * @property {(text: string) => Record<string, number> | undefined} logged
  *
  * @typedef {Server & Holdfast} Member
