@@ -1,5 +1,5 @@
 // Writes log lines without blocking. A pipe, socket or terminal that has room takes a line at once. All other lines,
-// and so all lines for a file, go through a bounded queue to a writer thread (log-writer.ts).
+// and so all lines for a file, go through a bounded queue to a writer thread (line-writer.ts).
 //
 // What must hold:
 // - The lines of a thread stay in order: a thread has one queue for a destination, and writes directly only while that
@@ -8,7 +8,7 @@
 // - A process that exits waits for the queues of all its threads, but only for FLUSH_MS.
 import * as fs from 'node:fs';
 import { isMainThread, workerData, type Worker } from 'node:worker_threads';
-import { newCounters, Queue, startWriter, Total } from './log-writer.ts';
+import { newCounters, Queue, startWriter, Total } from './line-writer.ts';
 
 /** Limit of one queue. Errors may fill it to twice that, so that the reason for an exit still finds room. */
 export const QUEUE_BYTES_MAX = 1024 * 1024;

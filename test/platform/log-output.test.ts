@@ -7,7 +7,7 @@ import path from 'node:path';
 import { text } from 'node:stream/consumers';
 import { expect, onTestFinished, test } from 'vitest';
 import { QUEUE_BYTES_MAX } from '../../src/platform/log-output.ts';
-import { Total } from '../../src/platform/log-writer.ts';
+import { Total } from '../../src/platform/line-writer.ts';
 import { importInWorker } from '../lib/native-sources.ts';
 
 const PAD_BYTES = 5000;

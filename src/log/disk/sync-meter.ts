@@ -1,5 +1,6 @@
 // Times the log's syncs, and decides whether the next one may hold the consensus thread. On a fast disk that saves two
 // switches between threads. On a slow one it would delay heartbeats, read indexes and the commit of other entries.
+import { must } from '../../base/assert.ts';
 import { KiB } from '../../base/limits.ts';
 import type { SyncCounts } from '../../base/interfaces/log-store.ts';
 
@@ -17,23 +18,31 @@ const WARY_MS_MAX = 60_000;
 export class SyncMeter implements SyncCounts {
   ended = 0;
   delayMs = 0;
-  isPending = false;
-  #begunMs = 0;
+  /** Start of the sync that is under way. */
+  #begunMs: number | undefined;
   /** Set from a slow sync until a fast one ends after this time. */
   #waryUntilMs: number | undefined;
+
+  get isPending(): boolean {
+    return this.#begunMs !== undefined;
+  }
 
   get isSlow(): boolean {
     return this.#waryUntilMs !== undefined;
   }
 
   begin(nowMs: number): void {
-    this.isPending = true;
     this.#begunMs = nowMs;
   }
 
+  /** Forgets the sync that is under way, if any. The time until an error says nothing about the disk's speed. */
+  fail(): void {
+    this.#begunMs = undefined;
+  }
+
   end(nowMs: number, bytes: number): void {
-    const delayMs = Math.max(0, nowMs - this.#begunMs - bytes / BYTES_PER_MS);
-    this.isPending = false;
+    const delayMs = Math.max(0, nowMs - must(this.#begunMs) - bytes / BYTES_PER_MS);
+    this.#begunMs = undefined;
     this.ended++;
     this.delayMs += delayMs;
     const untilMs = this.#waryUntilMs ?? 0;

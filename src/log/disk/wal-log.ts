@@ -301,7 +301,7 @@ class SegmentedLog implements WalLog {
     try {
       this.#write(batch);
     } catch (thrown) {
-      this.syncs.isPending = false;
+      this.syncs.fail();
       if (isOutOfDescriptors(thrown) || isOutOfRoom(thrown)) return false;
       this.#fail(thrown, batch);
     }
@@ -318,8 +318,9 @@ class SegmentedLog implements WalLog {
     if (!this.#fits(batch)) this.#roll();
     const { fd, path, end: at, form } = this.#active;
     const stored = batch.entries.map((entry) => encoded(form, entry));
-    const buffers = [this.#headOf(batch, stored), ...stored];
-    const bytes = bytesOf(buffers);
+    const head = this.#headOf(batch, stored);
+    const buffers = [head, ...stored];
+    const bytes = head.length + storedBytes(batch, form);
     this.syncs.begin(performance.now());
     // Direct writes must not extend the file; the page cache handles that.
     const fits = at + bytes + DIRECT_BLOCK_BYTES <= this.#active.bytes;
@@ -345,7 +346,7 @@ class SegmentedLog implements WalLog {
         await this.#writeInSlices(batch);
         isWritten = true;
       } catch (thrown) {
-        this.syncs.isPending = false;
+        this.syncs.fail();
         if (isOutOfRoom(thrown)) await this.#room(thrown);
         else if (isOutOfDescriptors(thrown)) await this.#descriptors(thrown);
         else this.#fail(thrown, batch);
@@ -363,7 +364,7 @@ class SegmentedLog implements WalLog {
     const stored: Uint8Array[] = [];
     for (const entry of batch.entries) stored.push(await encodedSlowly(form, entry));
     let end = at;
-    for (const slice of slicesOf([copyBytes(this.#headOf(batch, stored)), ...stored])) {
+    for (const slice of slicesOf([this.#headOf(batch, stored), ...stored])) {
       const { length } = slice;
       await this.#syncAside(slice, end);
       end += length;
@@ -382,9 +383,9 @@ class SegmentedLog implements WalLog {
   }
 
   /** Returns false if the frame does not fit into the active segment, or that has an old key. */
-  #fits({ entries, values, bytes: entryBytes }: Batch): boolean {
+  #fits(batch: Batch): boolean {
     const { form, end, bytes } = this.#active;
-    const frameBytes = aligned(headBytesOf(entries.length, values) + entryBytes + entries.length * form.extraBytes);
+    const frameBytes = aligned(headBytesOf(batch.entries.length, batch.values) + storedBytes(batch, form));
     const hasRoom = end + frameBytes + FRAME_HEADER_BYTES <= bytes || end === SEGMENT_HEADER_BYTES;
     return hasRoom && this.#keys.isCurrent(form);
   }
@@ -443,7 +444,7 @@ class SegmentedLog implements WalLog {
     active.end = aligned(end);
     active.bytes = Math.max(active.bytes, active.end);
     if (batch.kind === 'reset') this.#places.clear();
-    let offset = end - bytesOf(stored);
+    let offset = end - storedBytes(batch, active.form);
     for (let i = 0; i < stored.length; i++) {
       this.#places.add(entryIndex(batch.entries[i]!), active, offset);
       offset += stored[i]!.length;
@@ -469,7 +470,7 @@ class SegmentedLog implements WalLog {
         `${this.#path}: ${errorText(error)}. Writes wait until this process may open a file again: raise ulimit -n, or lower maxclients`,
       );
     this.#wantsDescriptor = true;
-    await new Promise((resolve) => setTimeout(resolve, DESCRIPTOR_WAIT_MS));
+    await after(DESCRIPTOR_WAIT_MS);
   }
 
   /**
@@ -480,7 +481,7 @@ class SegmentedLog implements WalLog {
     this.#waitsForRoom ??= `${this.#path}: ${errorText(error)}`;
     const wasBusy = this.#pool.isBusy;
     for (let hasRoom = false; !hasRoom && !this.#closed;) {
-      await new Promise((resolve) => setTimeout(resolve, ROOM_WAIT_MS));
+      await after(ROOM_WAIT_MS);
       if (wasBusy && !this.#pool.isBusy) return;
       // If the disk can't report its room, let the append try: its error gives the reason.
       hasRoom = await fs.promises.statfs(this.#path).then(
@@ -525,6 +526,9 @@ class SegmentedLog implements WalLog {
     if (this.#writing !== 'aside') this.#pool.close();
   }
 }
+
+/** Returns the size of the batch's entries on disk. */
+const storedBytes = ({ entries, bytes }: Batch, form: EntryForm): number => bytes + entries.length * form.extraBytes;
 
 /** Copies the buffers, one after another, into slices that have memory of their own. */
 function* slicesOf(buffers: readonly Uint8Array[]): Generator<Uint8Array<ArrayBuffer>> {

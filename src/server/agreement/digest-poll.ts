@@ -39,11 +39,8 @@ export class DigestPoll {
   readonly #reports = new Map<number, Report>();
   #others: readonly MemberVersion[] = [];
   readonly #connectedAtMs = new Map<number, number>();
-  /**
-   * Members that were in doubt at their last report of a current checkpoint, and when each was last connected;
-   * −Infinity once it is no longer awaited.
-   */
-  readonly #dissenters = new Map<number, number>();
+  /** Members that were in doubt at their last report of a current checkpoint, and when each was last connected. */
+  readonly #dissenters = new Map<number, { readonly seenMs: number; isGivenUp: boolean }>();
   /** Own report as it was last sent, and the time of that. */
   #sent = '';
   #sentMs = -Infinity;
@@ -110,16 +107,16 @@ export class DigestPoll {
       const dissents =
         its === index ? dataStatus === 'doubted' || dataStatus === 'contradicted' : this.#dissenters.has(id);
       if (!dissents) this.#dissenters.delete(id);
-      else if (this.#connectedAtMs.has(id)) this.#dissenters.set(id, nowMs);
+      else if (this.#connectedAtMs.has(id)) this.#dissenters.set(id, { seenMs: nowMs, isGivenUp: false });
       else if (its !== index) this.#giveUpIfLate(id, nowMs);
     }
   }
 
   /** Warns once when the wait for a dissenter ends. Beside a witness the leader's data then become final. */
   #giveUpIfLate(member: number, nowMs: number): void {
-    const goneMs = nowMs - (this.#dissenters.get(member) ?? -Infinity);
-    if (goneMs < DISSENT_PATIENCE_MS || goneMs === Infinity) return;
-    this.#dissenters.set(member, -Infinity);
+    const dissenter = this.#dissenters.get(member);
+    if (dissenter === undefined || dissenter.isGivenUp || nowMs - dissenter.seenMs < DISSENT_PATIENCE_MS) return;
+    dissenter.isGivenUp = true;
     this.#server.log.warn(
       { member: this.#others.find(({ id }) => id === member)?.name },
       'a member whose data differed has stayed away: it no longer keeps the others from confirming their data',
@@ -144,13 +141,14 @@ export class DigestPoll {
     const report = this.#reports.get(id);
     const connectedAtMs = this.#connectedAtMs.get(id);
     const isConnected = connectedAtMs !== undefined;
+    const dissenter = this.#dissenters.get(id);
     return {
       isVoter: isLearner !== true,
       hasData: hasData !== false,
       isConnected,
       isAwaited:
         (isConnected && nowMs - Math.max(connectedAtMs, this.#round.sinceMs) < DIGEST_PATIENCE_MS) ||
-        nowMs - (this.#dissenters.get(id) ?? -Infinity) < DISSENT_PATIENCE_MS,
+        (dissenter !== undefined && nowMs - dissenter.seenMs < DISSENT_PATIENCE_MS),
       // A member that has given its data up reaches no further checkpoint.
       ballot: report?.index === index || (isConnected && report?.dataStatus === 'abstains') ? report : undefined,
     };
