@@ -43,7 +43,7 @@ export function members(app) {
             one['sync-ms'] === undefined ? 'unknown' : `${one['sync-ms']} ms`,
             h(
               'div.actions',
-              !leads || isLeader || !isUp || !hasData || one.role === 'learner'
+              isLeader || !isUp || !hasData || one.role === 'learner'
                 ? null
                 : h(
                     'button.small',

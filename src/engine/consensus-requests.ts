@@ -5,19 +5,22 @@ import type { EngineHost } from './engine-options.ts';
 
 export type ConsensusStatus = Extract<ConsensusMessage, { type: 'status' }>;
 
+type Host = Pick<EngineHost, 'membersChanged' | 'handingOver'>;
+type Handled = 'status' | 'transferred' | 'hold-for-transfer' | 'members-changed' | 'members';
+
 export class ConsensusRequests {
   readonly #link: EngineLink;
-  readonly #host: Pick<EngineHost, 'membersChanged'>;
+  readonly #host: Host;
   readonly #status = new Map<number, (status: ConsensusStatus) => void>();
   /** Last SnapshotNeeds that were sent, as JSON. An idle node does not wake consensus with the same again. */
   #needs = '';
   /** Callbacks of transfers, changes of members and refusals. */
   readonly #ends = new Map<number, (error: string | undefined) => void>();
   #next = 1;
-  /** True from `transfer` until that fails, or until the engine learns of a change of leader and clears it. */
+  /** True from the start of a transfer until that fails, or until the engine learns of a change of leader and clears it. */
   isTransferring = false;
 
-  constructor(link: EngineLink, host: Pick<EngineHost, 'membersChanged'>) {
+  constructor(link: EngineLink, host: Host) {
     this.#link = link;
     this.#host = host;
   }
@@ -46,14 +49,27 @@ export class ConsensusRequests {
     this.#link.send({ type: 'to-engine', to, payload });
   }
 
+  /** Hands over if this node leads. */
   transfer(target: number, done: (error: string | undefined) => void): void {
+    this.#link.send({ type: 'transfer', id: this.#hold(done), target });
+  }
+
+  /** Has the leader hand over. This node's writes go on meanwhile. */
+  askTransfer(target: number, done: (error: string | undefined) => void): void {
+    const id = this.#next++;
+    this.#ends.set(id, done);
+    this.#link.send({ type: 'ask-transfer', id, target });
+  }
+
+  /** Holds this leader's batches until a transfer has ended. Returns the id for the request to consensus. */
+  #hold(done: (error: string | undefined) => void): number {
     const id = this.#next++;
     this.isTransferring = true;
     this.#ends.set(id, (error) => {
       if (error !== undefined) this.isTransferring = false;
       done(error);
     });
-    this.#link.send({ type: 'transfer', id, target });
+    return id;
   }
 
   changeMembers(change: MemberChange, done: (error: string | undefined) => void): void {
@@ -68,11 +84,11 @@ export class ConsensusRequests {
     this.#link.send({ type: 'refuse-record', id, at });
   }
 
-  onMessage(
-    message: Extract<ConsensusMessage, { type: 'status' | 'transferred' | 'members-changed' | 'members' }>,
-  ): void {
+  onMessage(message: Extract<ConsensusMessage, { type: Handled }>): void {
     if (message.type === 'members') {
       this.#host.membersChanged(message.members);
+    } else if (message.type === 'hold-for-transfer') {
+      this.#link.send({ type: 'holding', id: this.#hold(this.#host.handingOver()), ticket: message.ticket });
     } else if (message.type === 'status') {
       const done = this.#status.get(message.id);
       this.#status.delete(message.id);

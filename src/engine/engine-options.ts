@@ -37,6 +37,8 @@ export interface EngineHost {
   uncongested(): void;
   /** Takes the members and their addresses: before any other call, and after every change. */
   membersChanged(members: readonly MemberAddress[]): void;
+  /** Announces a transfer that another member has asked for. Returns the function that announces its end. */
+  handingOver(): () => void;
   /** Called when this member is found to be beyond the cluster's size, or no longer. */
   surplusChanged(isSurplus: boolean): void;
   /** Takes the machine versions of the other members that are connected, after every change. */

@@ -569,6 +569,7 @@ export class Engine implements ApplyHost {
       case 'transferred':
         this.requests.onMessage(message);
         return this.flush();
+      case 'hold-for-transfer':
       case 'status':
       case 'members-changed':
       case 'members':

@@ -503,6 +503,15 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     return this;
   }
 
+  handingOver(): () => void {
+    const announceEnd = this.moves.handingOver();
+    this.flush();
+    return () => {
+      announceEnd();
+      this.flush();
+    };
+  }
+
   membersChanged(members: readonly MemberAddress[]): void {
     this.group.membersChanged(members);
     this.ceiling.findLowest();

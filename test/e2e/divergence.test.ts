@@ -69,7 +69,7 @@ async function healed(node: TestNode, times = 1): Promise<void> {
 
 async function leaderAndFollower(cluster: Cluster): Promise<[TestNode, TestNode]> {
   await until('n1 to lead', async () => {
-    for (const node of cluster.nodes.slice(0, 2)) await send(node, 'HOLDFAST', 'TRANSFER', 'n1');
+    await send(cluster.node(0), 'HOLDFAST', 'TRANSFER', 'n1');
     return (await field(cluster.node(0), 'raft_state')) === 'leader';
   });
   return [cluster.node(0), cluster.node(1)];

@@ -84,6 +84,23 @@ test('HOLDFAST TRANSFER under load: the named node leads, and no write is lost o
   expect(load.unknown).toBe(0);
 });
 
+test('HOLDFAST TRANSFER through a follower: the named node leads, and no write is lost or in doubt', async () => {
+  const cluster = shared();
+  const load = new Load(cluster.nodes);
+  load.start();
+  await load.more(300);
+  const [asked, target] = (await cluster.followers()) as [TestNode, TestNode];
+  await until(`${target.name} to lead`, async () => {
+    if ((await cluster.leader()) === target) return true;
+    await asked.ask('HOLDFAST', 'TRANSFER', target.name);
+    return undefined;
+  });
+  await load.more(300);
+  await load.stop();
+  expect(load.faults((await cluster.agree()).dump)).toEqual([]);
+  expect(load.unknown).toBe(0);
+});
+
 test('all nodes stopped cleanly and started again hold the same as before', async () => {
   const cluster = shared();
   const load = new Load(cluster.nodes);

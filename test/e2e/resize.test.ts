@@ -24,7 +24,7 @@ test('3 → 5 → 3 → 4 replicas keep one cluster, which survives the restart 
 
   // One of those that go is the leader, and the other is down meanwhile.
   await until('hf-4 to lead', async () => {
-    await Promise.all([0, 1, 2, 3].map((pod) => set.send(pod, 'HOLDFAST', 'TRANSFER', 'hf-4')));
+    await set.send(0, 'HOLDFAST', 'TRANSFER', 'hf-4');
     return (await set.info(4, 'raft_state')) === 'leader';
   });
   await set.kill(3);

@@ -314,3 +314,20 @@ test('a handover is announced before and after, to those who have asked and will
   expect(outputs()).toEqual([end, '', '', '', '']);
   expect([idle, writing, later].map(pushesBeforeReply).map(withoutIds)).toEqual(['', end, end]);
 });
+
+test('a leader announces a handover that another member has asked for, and holds its writes until that fails', () => {
+  const node = ManualNode.leader();
+  const reading = greeted(node, LETTUCE);
+  node.deliver({ type: 'hold-for-transfer', ticket: 5 });
+  const holding = node.outbox.find((message) => message.type === 'holding');
+  expect(holding?.ticket).toBe(5);
+  expect(reading.take()).toContain('FAILING_OVER');
+  const writing = node.connect();
+  writing.send('SET k v');
+  node.commitAll();
+  expect(writing.take()).toBe('');
+  node.deliver({ type: 'transferred', id: holding!.id, error: 'the target did not take over in time' });
+  node.commitAll();
+  expect(reading.take()).toContain('FAILED_OVER');
+  expect(writing.take()).toBe('+OK\r\n');
+});

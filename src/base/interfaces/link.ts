@@ -62,7 +62,12 @@ export type EngineMessage =
    * delivered, and later starts begin from a snapshot of the last delivered entry or a later one.
    */
   | { readonly type: 'unload' }
+  /** Hands over to `target`, or with 0 to any member, if this node leads. Answered by `transferred`, like the next two. */
   | { readonly type: 'transfer'; readonly id: number; readonly target: number }
+  /** Has the leader hand over, whichever member that is. */
+  | { readonly type: 'ask-transfer'; readonly id: number; readonly target: number }
+  /** Answers `hold-for-transfer`: the engine proposes nothing until that transfer has ended. */
+  | { readonly type: 'holding'; readonly id: number; readonly ticket: number }
   /**
    * Reports that a record publishing this snapshot was applied: the log may be cut up to there. `isInStore`: this node
    * found it in a configured object store, and not only on its own disk.
@@ -276,6 +281,8 @@ export type ConsensusMessage =
     }
   | { readonly type: 'read-state'; readonly id: number; readonly index: number; readonly timeMs: number }
   | { readonly type: 'read-failed'; readonly id: number }
+  /** Announces a transfer that another member has asked for. Answered by `holding`. */
+  | { readonly type: 'hold-for-transfer'; readonly ticket: number }
   | { readonly type: 'transferred'; readonly id: number; readonly error: string | undefined }
   | {
       readonly type: 'status';

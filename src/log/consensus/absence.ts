@@ -76,6 +76,8 @@ export function refuseIfLogIsNeeded(link: ConsensusLink, message: EngineMessage)
       link.send({ type: 'read-failed', id: message.id });
       return true;
     case 'transfer':
+    case 'ask-transfer':
+    case 'holding':
       link.send({ type: 'transferred', id: message.id, error: LOG_UNWRITABLE });
       return true;
     case 'change-members':

@@ -55,6 +55,7 @@ import { ProposalQueue } from './proposal-queue.ts';
 import { initialState, raftConfig } from './raft-config.ts';
 import { ReadRequests } from './read-requests.ts';
 import { Sickness } from './sickness.ts';
+import { TransferRequests } from './transfer-requests.ts';
 
 /** First machine version whose members exchange messages about records that ended a process. */
 const POISON_MACHINE_VERSION = 4;
@@ -68,6 +69,7 @@ export class Consensus {
   readonly #delivery: Delivery;
   readonly #peers: PeerAdmission;
   readonly #handover: LeadershipTransfer;
+  readonly #transfers: TransferRequests;
   readonly #memberNews: MemberNews;
   readonly #changes: MembershipChanges;
   readonly #commitNotifier: CommitNotifier;
@@ -164,6 +166,18 @@ export class Consensus {
       isHalted: () => state.isHalted,
     });
     this.#sickness = new Sickness(options, { raft, handover: this.#handover, peers: this.#peers });
+    this.#transfers = this.#makeTransferRequests();
+  }
+
+  #makeTransferRequests(): TransferRequests {
+    return new TransferRequests(this.#options, {
+      raft: this.#raft,
+      handover: this.#handover,
+      guard: (input) => this.#guard(input),
+      connectedMember: (node) => this.#memberNews.members.find(({ id }) => id === node && this.#peers.isConnected(id)),
+      // Reports of health and these requests came with the same release.
+      readsRequests: (node) => this.#sickness.reportOf(node) !== undefined,
+    });
   }
 
   #makeFeed(observers: ObserverTransport): LogFeedServer {
@@ -419,8 +433,9 @@ export class Consensus {
         this.#feed?.committed();
         return;
       case 'transfer':
-        this.#handover.transfer(message.target, (error) => link.send({ type: 'transferred', id: message.id, error }));
-        return;
+      case 'ask-transfer':
+      case 'holding':
+        return this.#transfers.fromEngine(message);
       case 'change-members':
         this.#changes.request(message.id, message.change);
         return;
@@ -481,6 +496,8 @@ export class Consensus {
       case 'poison':
         this.#poison?.receive(from, decoded.message);
         return;
+      case 'transfer':
+        return this.#transfers.receive(from, decoded.message);
       case 'snapshot':
         this.#maintenance.receive(from, decoded.snapshot);
         return;

@@ -23,6 +23,9 @@
 //  [12, 3, round, index, record, retries]    the leader says that the entry is to be applied
 //  [13, index, term, isInStore]  newest snapshot from which the sender could start (snapshot-holders.ts); body: one part,
 //                                its reference; only to witnesses
+//  [14, id, term, target]        the sender's client asks the leader of `term` for a transfer (transfer-requests.ts);
+//                                only to builds that report their Health
+//  [15, id, error]               outcome of that request; '' if the transfer has succeeded
 import { Packr } from 'msgpackr';
 import { copyBytes } from '../../base/bytes.ts';
 import { isCount, isRecord, parsedJson } from '../../base/checks.ts';
@@ -57,8 +60,13 @@ export type PeerMessage =
   | { readonly kind: 'configuration'; readonly at: ConfigurationAt }
   | { readonly kind: 'poison'; readonly message: PoisonMessage }
   | { readonly kind: 'snapshot'; readonly snapshot: HeldSnapshot }
+  | { readonly kind: 'transfer'; readonly message: TransferMessage }
   | SelfReport
   | NamingReport;
+
+export type TransferMessage =
+  | { readonly what: 'request'; readonly id: number; readonly term: number; readonly target: number }
+  | { readonly what: 'outcome'; readonly id: number; readonly error: string | undefined };
 
 /** Naming by a committed entry. */
 export interface NamingReport extends Naming {
@@ -163,6 +171,20 @@ function decodePoisonMessage([, what, round, index, detail, last]: readonly unkn
   return undefined;
 }
 
+export function encodeTransferMessage(message: TransferMessage): Uint8Array {
+  const { id } = message;
+  return packr.pack(
+    message.what === 'request' ? [14, id, message.term, message.target] : [15, id, message.error ?? ''],
+  );
+}
+
+function decodeTransferMessage([kind, id, detail, target]: readonly unknown[]): TransferMessage | undefined {
+  if (!isCount(id)) return undefined;
+  if (kind === 14 && isCount(detail) && isCount(target)) return { what: 'request', id, term: detail, target };
+  if (kind === 15 && typeof detail === 'string') return { what: 'outcome', id, error: detail || undefined };
+  return undefined;
+}
+
 export function encodeConfigurationNews({ index, configuration }: ConfigurationAt): Uint8Array {
   return packr.pack([7, index, JSON.stringify(configuration)]);
 }
@@ -220,6 +242,11 @@ export function decodePeerMessage(
       if (!isCount(index) || !isCount(term) || typeof isInStore !== 'boolean' || reference === undefined)
         return 'snapshot message is malformed';
       return { kind: 'snapshot', snapshot: { index, term, isInStore, reference: copyBytes(reference) } };
+    }
+    case 14:
+    case 15: {
+      const message = decodeTransferMessage(list);
+      return message === undefined ? 'transfer message is malformed' : { kind: 'transfer', message };
     }
     case 11:
       return body.length === 1

@@ -222,8 +222,10 @@ export class ClusterStatus {
     }
     if (member !== undefined && this.#server.digests.isOut(member.id))
       return done('ERR that member has dropped out, since its data may differ');
-    const announceEnd = this.#server.moves.handingOver();
-    this.#server.engine.requests.transfer(member?.id ?? 0, (error) => {
+    const { engine, moves } = this.#server;
+    if (!engine.isLeader) return engine.requests.askTransfer(member?.id ?? 0, (error) => this.#answer(error, done));
+    const announceEnd = moves.handingOver();
+    engine.requests.transfer(member?.id ?? 0, (error) => {
       announceEnd();
       this.#answer(error, done);
     });
