@@ -19,6 +19,7 @@ const ENTRIES = {
   'node/restore-thread': 'node/restore-thread',
   'node/io-thread': 'node/io-thread',
   'node/log-write-thread': 'node/log-write-thread',
+  'node/hang-watch-thread': 'node/hang-watch-thread',
   'embedded/index': 'cli/embedded/index',
 };
 

@@ -5,19 +5,20 @@
 import type { ApplyHistory } from '../base/interfaces/apply-marks.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
 import { currentPlace, nameCurrent, type SharedMarks } from '../log/disk/apply-marks.ts';
+import { killSelf } from '../platform/kill-self.ts';
 import { flushLog } from '../platform/log-output.ts';
-import { engineCpuMs } from './engine-activity.ts';
+import { threadCpuMs } from './thread-activity.ts';
 
 const POLL_MS = 500;
 
 /** `secondsMax`: processor time for one record; 0: no limit. There is none where the system doesn't tell that time. */
 export function watchApply(marks: SharedMarks, history: ApplyHistory, secondsMax: number, logger: Logger): void {
-  if (secondsMax === 0 || engineCpuMs() === undefined) return;
+  if (secondsMax === 0 || threadCpuMs(process.pid) === undefined) return;
   let at = '';
   let since = 0;
   setInterval(() => {
     const place = currentPlace(marks.shared);
-    const seconds = (engineCpuMs() ?? 0) / 1000;
+    const seconds = (threadCpuMs(process.pid) ?? 0) / 1000;
     const text = place === undefined ? '' : `${place.index} ${place.record}`;
     if (text !== at) since = seconds;
     at = text;
@@ -31,6 +32,6 @@ export function watchApply(marks: SharedMarks, history: ApplyHistory, secondsMax
         'record when it restarts',
     );
     flushLog();
-    process.kill(process.pid, 'SIGKILL');
+    killSelf();
   }, POLL_MS);
 }

@@ -284,7 +284,7 @@ export async function setUpConsensus(
   data: ConsensusSettings,
   { dataDir, store }: OpenMember,
   parts: ConsensusParts,
-): Promise<{ consensus: Consensus; facts: ConsensusFacts }> {
+): Promise<{ consensus: Consensus; facts: ConsensusFacts; members: () => MemberAddress[] }> {
   const { logger, marks, engineActivity, link, cell } = parts;
   const members = membersOf(data, dataDir.identity);
   const singleVoter = members.length === 1;
@@ -355,10 +355,12 @@ export async function setUpConsensus(
     ...rejoiningIn(dataDir, peers),
     onReplaced: data.isByStart ? () => markReplaced(dataDir.path, dataDir.identity.incarnation) : undefined,
   });
+  const presentMembers = (): MemberAddress[] =>
+    consensus.raft.configuration.members.map(localAddress(data, dataDir.identity.members));
   const facts: ConsensusFacts = {
     nodeId,
     incarnation,
-    members: consensus.raft.configuration.members.map(localAddress(data, dataDir.identity.members)),
+    members: presentMembers(),
     observerPort: alone ? listening?.port : undefined,
     servesLog: listening !== undefined,
     hasRedis8Forms: dataDir.identity.bootstrap['hasRedis8Forms'] === true,
@@ -366,5 +368,5 @@ export async function setUpConsensus(
     lastIndex: store.lastIndex,
     commit: store.hardState.commit,
   };
-  return { consensus, facts };
+  return { consensus, facts, members: presentMembers };
 }

@@ -5,6 +5,7 @@ import type { Worker } from 'node:worker_threads';
 import { clusterSecretsOf } from '../base/cluster-secrets.ts';
 import { OperationalError } from '../base/errors.ts';
 import type { PeerTls } from '../log/peers/peer-dial.ts';
+import { newPulse, startPulse } from '../platform/pulse.ts';
 import { createSharedCell } from '../platform/shared-cell.ts';
 import { createLink, type LinkEnd } from '../platform/thread-link.ts';
 import type { TlsIdentity } from '../platform/tls-acceptor.ts';
@@ -54,11 +55,14 @@ export class ConsensusThread {
       ...consensusSettingsOf(values, observers, launch),
       stallResolutionMs: values['stall-resolution-ms'],
       recordSecondsMax: values['record-seconds-max'],
+      hangSecondsMax: values['disk-hang-seconds-max'],
+      enginePulse: newPulse(),
       cell: this.cell,
       link: consensus,
       logger: loggerOptionsOf(values),
       tls: tls && { isOptional: tls.isOptional, identity: tls.identity() },
     };
+    startPulse(data.enginePulse);
     const worker = startThread('consensus-thread', data, {
       transferList: [consensus.port],
       ...(values.peers.length === 0 ? { resourceLimits: { maxYoungGenerationSizeMb: YOUNG_MIB_ALONE } } : {}),

@@ -8,7 +8,7 @@ import type { LogBase } from '../base/log-base.ts';
 import { engineBase, fatalIndex } from '../log/consensus/poison-records.ts';
 import { openApplyMarks, type SharedMarks } from '../log/disk/apply-marks.ts';
 import type { PeerTls } from '../log/peers/peer-dial.ts';
-import { PinoLogger, type LoggerOptions } from '../platform/logger.ts';
+import { PinoLogger } from '../platform/logger.ts';
 import { routeLookups } from '../platform/names/lookups.ts';
 import { SharedCellWriter } from '../platform/shared-cell.ts';
 import { watchStalls } from '../platform/stall-watch.ts';
@@ -16,9 +16,10 @@ import { PortConsensusLink, type LinkEnd } from '../platform/thread-link.ts';
 import type { TlsIdentity } from '../platform/tls-acceptor.ts';
 import { watchApply } from './apply-watch.ts';
 import { openMember, setUpConsensus, type ConsensusFacts, type ConsensusSettings } from './consensus-setup.ts';
-import { watchEngineActivity } from './engine-activity.ts';
+import { type HangWatchSettings, watchHangs } from './hang-watch.ts';
+import { watchThreadActivity } from './thread-activity.ts';
 
-export interface ConsensusThreadData extends ConsensusSettings {
+export interface ConsensusThreadData extends ConsensusSettings, HangWatchSettings {
   /** First identity for TLS between nodes; later ones come as messages. Undefined: no TLS. */
   readonly tls: { readonly isOptional: boolean; readonly identity: TlsIdentity } | undefined;
   readonly stallResolutionMs: number;
@@ -26,7 +27,6 @@ export interface ConsensusThreadData extends ConsensusSettings {
   readonly recordSecondsMax: number;
   readonly cell: SharedArrayBuffer;
   readonly link: LinkEnd;
-  readonly logger: Omit<LoggerOptions, 'thread'>;
 }
 
 /** Messages to the main thread besides the link. */
@@ -62,11 +62,12 @@ async function main(): Promise<void> {
   const logger = new PinoLogger({ ...data.logger, thread: 'consensus' });
   const member = openMember(data, logger);
   const { marks, forEngine } = openApplyMarks(member.dataDir.path, member.store.lastIndex);
-  const { consensus, facts } = await setUpConsensus(data, member, {
+  const tls = peerTls(data);
+  const { consensus, facts, members } = await setUpConsensus(data, member, {
     logger,
     marks,
-    engineActivity: watchEngineActivity(),
-    tls: peerTls(data),
+    engineActivity: watchThreadActivity(process.pid),
+    tls,
     link: new PortConsensusLink(data.link),
     cell: new SharedCellWriter(data.cell),
   });
@@ -79,6 +80,7 @@ async function main(): Promise<void> {
     stalls: stallHistogram,
   } satisfies ConsensusThreadMessage);
   watchApply(forEngine, marks, data.recordSecondsMax, logger);
+  watchHangs(data, { facts, members, syncs: member.store.syncs, marks: forEngine, tls, logger });
   consensus.start();
 }
 

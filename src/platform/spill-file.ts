@@ -9,6 +9,7 @@ import type { SpillFile } from '../base/interfaces/spill-file.ts';
 import { MiB } from '../base/limits.ts';
 import { freeGradually } from './free-gradually.ts';
 import { FreeSpace } from './free-space.ts';
+import { pulse } from './pulse.ts';
 import { writeAll } from './write-all.ts';
 
 const NAME = 'snapshot.spill';
@@ -48,6 +49,7 @@ export class DiskSpill implements SpillFile {
     if (shortage !== undefined) throw new RangeError(`${this.#dir} ${shortage}; free some space`);
     const stored = this.#crypt(bytes, this.#length);
     writeAll(this.#fd, stored, this.#length);
+    pulse();
     this.#length += stored.length;
     this.#sync();
   }
@@ -68,6 +70,7 @@ export class DiskSpill implements SpillFile {
     if (this.#syncFailure !== null) throw this.#syncFailure;
     for (let at = 0; at < target.length;) {
       const read = fs.readSync(this.#fd, target, at, target.length - at, from + at);
+      pulse();
       if (read === 0) throw new RangeError(`it ends at byte ${from + at}, before ${from + target.length}`);
       at += read;
     }

@@ -12,6 +12,7 @@ import { errorText, OperationalError } from '../base/errors.ts';
 import type { TierDisk, TierFile } from '../base/interfaces/tier-disk.ts';
 import { KiB, MiB } from '../base/limits.ts';
 import { freeGradually } from './free-gradually.ts';
+import { pulse } from './pulse.ts';
 
 const EXTENT_BYTES = MiB;
 /** Alignment of offsets and lengths that every disk in use accepts. */
@@ -173,6 +174,7 @@ class LocalTierFile implements TierFile {
   writeNow(offset: number, bytes: Uint8Array): void {
     this.#stage(offset, bytes, this.#writeBuffer);
     const failure = shortfall(fs.writeSync(this.#fd, this.#writeBuffer, 0, bytes.length, offset), bytes.length);
+    pulse();
     if (failure !== undefined) throw failure;
   }
 
@@ -199,6 +201,7 @@ class LocalTierFile implements TierFile {
   readNow(offset: number, length: number): Uint8Array {
     const { from, bytes } = blocksOf(offset, length);
     const failure = shortfall(fs.readSync(this.#fd, this.#readBuffer, 0, bytes, from), bytes);
+    pulse();
     if (failure !== undefined) throw failure;
     return this.#crypt(this.#readBuffer.subarray(offset - from, offset - from + length), offset);
   }

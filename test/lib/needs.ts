@@ -24,6 +24,11 @@ const CHECKS = {
   'executable files': () =>
     runsPrograms(tempRoot()) || `${tempRoot()} runs no programs; TMPDIR may name a directory that does`,
   'loopback range': () => isLinux || 'only Linux has loopback addresses beyond 127.0.0.1 by default',
+  'loop mounts': () =>
+    (process.getuid?.() === 0 &&
+      fs.existsSync('/dev/loop-control') &&
+      ['mkfs.ext4', 'fsfreeze'].every((name) => findProgram(name) !== undefined)) ||
+    'this test needs root, loop devices, mkfs.ext4 and fsfreeze',
   flock: program('flock'),
   perl: program('perl'),
   prlimit: program('prlimit'),

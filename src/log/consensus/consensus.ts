@@ -269,7 +269,7 @@ export class Consensus {
     this.#scheduleTick();
   }
 
-  /** Answers a node that starts, and adds it if it `joins`. Returns undefined once this node has stopped. */
+  /** Answers a node that starts or hangs, and adds it if it `joins`. Returns undefined once this node has stopped. */
   inquire({ from, incarnation }: Inquiry, joins: boolean): MemberView | undefined {
     if (this.#state.isHalted) return undefined;
     const leads = this.#raft.role === 'leader' && !this.#state.isAway;
@@ -284,7 +284,9 @@ export class Consensus {
     const members = configuration.members.map(this.#options.localAddress ?? ((member) => member));
     const asker = members.find(({ name }) => name === from.name);
     const askerIncarnation = (asker && this.#peers.logged(asker.id)) ?? '';
-    return { leads, committed: { index, configuration: { ...configuration, members } }, askerIncarnation, refusal };
+    const isHealthyWithoutAsker = leads && this.#sickness.isHealthyWithout(asker?.id ?? 0);
+    const committed = { index, configuration: { ...configuration, members } };
+    return { leads, committed, askerIncarnation, refusal, isHealthyWithoutAsker };
   }
 
   /** Raft core, read only by tests and the simulation. */

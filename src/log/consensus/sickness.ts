@@ -166,6 +166,16 @@ export class Sickness {
     return this.#isPresent(node) && trouble === 'none' && engineMs < 2 * NEWS_MS;
   }
 
+  /** Returns whether the members other than `node` include a healthy majority. Only the leader can tell. */
+  isHealthyWithout(node: number): boolean {
+    const isHealthy = (other: number): boolean => {
+      const { trouble, syncMs, engineMs } = this.reportOf(other) ?? WELL;
+      const isThere = other === this.#options.id || this.#isPresent(other);
+      return isThere && trouble === 'none' && Math.max(syncMs, engineMs) < this.#hungMs;
+    };
+    return quorumHas(quorumOf(this.#host.raft.configuration), (other) => other !== node && isHealthy(other));
+  }
+
   #successor(isOfDisk: boolean): number {
     const { raft, handover } = this.#host;
     return handover.bestTarget(

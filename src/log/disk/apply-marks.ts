@@ -72,14 +72,15 @@ const BOOT_ID = '/proc/sys/kernel/random/boot_id';
 const START: LogPlace = { index: 0, record: 0 };
 
 /**
- * Words shared by both threads: the record being applied, whether there is one, the last place noted by `shown`, and the
- * engine's beats.
+ * Words shared by both threads: the record being applied, whether there is one, the last place noted by `shown`, the
+ * engine's beats, and whether `blameNone` was called.
  */
 const CURRENT = 0;
 const IS_APPLYING = 2;
 const SHOWN = 3;
 const BEATS = 5;
-const SHARED_WORDS = 6;
+const IS_BLAMELESS = 6;
+const SHARED_WORDS = 7;
 
 /** File that keeps the words; tests have one in memory. */
 export interface MarksStore {
@@ -123,8 +124,9 @@ export function nameCurrent(
   return place;
 }
 
-/** Notes that no record is to blame for the end of this process, although one may be in `trying`. */
-export function blameNone({ fd }: Pick<SharedMarks, 'fd'>, store: MarksStore = storeOf(fd)): void {
+/** Notes that no record is to blame for the end of this process, although one may be in `trying`. Called on either thread. */
+export function blameNone({ fd, shared }: Pick<SharedMarks, 'fd' | 'shared'>, store: MarksStore = storeOf(fd)): void {
+  new Float64Array(shared)[IS_BLAMELESS] = 1;
   store.write(new Uint8Array(2 * 8), 8 * TRYING_WORD);
 }
 
@@ -159,7 +161,7 @@ export class EngineMarks implements ApplyMarker {
     shared[CURRENT] = index;
     shared[CURRENT + 1] = record;
     shared[IS_APPLYING] = 1;
-    if (this.#carefulLeft === 0 || isBefore({ index, record }, this.#carefulFrom)) return;
+    if (this.#carefulLeft === 0 || shared[IS_BLAMELESS] === 1 || isBefore({ index, record }, this.#carefulFrom)) return;
     this.#carefulLeft--;
     this.#trying[0] = index;
     this.#trying[1] = record;

@@ -633,6 +633,12 @@ const cluster = {
       'decide whether to refuse the command. 0: no limit. The same on every node. Keep it at 40 or more, plus 16 for ' +
       'each 100 million of script-steps-max.',
   }),
+  'disk-hang-seconds-max': int(30, 0, 86_400, {
+    group: 'cluster',
+    docs:
+      'Maximum seconds for one disk call. When they are exceeded, the node closes its connections and exits, but only ' +
+      'if the leader reports that a majority is healthy without it. 0: no limit.',
+  }),
   'uncertain-after-ms': int(5000, 100, 3_600_000, {
     group: 'cluster',
     runtime: true,

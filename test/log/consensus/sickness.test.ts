@@ -185,3 +185,34 @@ test('[pause-is-no-hang] the age of a pending sync grows only with the ticks', (
   for (let ticks = 0; ticks < 3; ticks++) disk.tick();
   expect([disk.pendingMs, disk.syncMs]).toEqual([100, 100]);
 });
+
+describe('[leader-permits] the leader reports a healthy majority without a member that hangs', () => {
+  const permits = ({ node }: Pick<Leader, 'node'>): boolean | undefined =>
+    node.consensus.inquire(
+      { from: { name: 'n3', host: 'h', peerPort: 3, clientPort: 3 }, incarnation: '03'.repeat(16), wish: 'look' },
+      false,
+    )?.isHealthyWithoutAsker;
+
+  test.each<[Partial<Health>, boolean]>([
+    [{}, true],
+    [{ trouble: 'hung-disk' }, false],
+    [{ trouble: 'stuck-engine' }, false],
+    [{ syncMs: 35_000 }, false],
+  ])('if the third member reports %j: %s', (health, isHealthy) => {
+    const leader = new Leader();
+    leader.report(2, health);
+    expect(permits(leader)).toBe(isHealthy);
+  });
+
+  test('not if the third member is silent, or if the leader is stuck itself', () => {
+    const lonely = new Leader();
+    lonely.pass(700, lonely.live, [3]);
+    const stuck = new Leader();
+    for (const id of [2, 3]) stuck.report(id, { engineMs: 600 });
+    stuck.pass(2300);
+    expect([lonely, stuck].map((one) => [one.raft.role, permits(one)])).toEqual([
+      ['leader', false],
+      ['leader', false],
+    ]);
+  });
+});

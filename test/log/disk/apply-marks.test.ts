@@ -100,6 +100,14 @@ describe('the marks that a process leaves behind', () => {
     expect(computer.start().history.ended).toBeUndefined();
   });
 
+  test('[trying-is-blamed] an engine that goes on after the node has named another cause notes no record', () => {
+    computer.start();
+    const { engine, history } = computer.start();
+    blameNone(history.forEngine(0), computer.file);
+    engine.begins(7, 3);
+    expect(computer.start().history.ended).toBeUndefined();
+  });
+
   test('[trying-is-blamed] a process that ends between two records names none', () => {
     const { engine, history } = computer.start();
     engine.begins(7, 3);
