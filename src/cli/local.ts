@@ -10,6 +10,7 @@ import {
   shardName,
   untilShardsMeet,
 } from '../features/shards/cli/local.ts';
+import { writeToStderr, writeToStdout } from '../platform/log-output.ts';
 import { optionName, takeFlag, takeOption } from '../platform/options.ts';
 import { busyPorts, freePorts, HTTP_PORT_OFFSET, PEER_PORT_OFFSET, takenOf } from './embedded/free-ports.ts';
 import { localTlsIn, makeLocalTls, type LocalTls } from './embedded/local-tls.ts';
@@ -80,11 +81,11 @@ export async function local(argv: readonly string[]): Promise<void> {
   // A second start in the same directory has ended by now, so it never replaces the record of the first.
   keepRecord(dir, plans);
   if (late.length > 0) {
-    process.stderr.write(`holdfast: not ready: ${late.join('; ')}; see the log above\n`);
+    writeToStderr(`holdfast: not ready: ${late.join('; ')}; see the log above\n`);
     return;
   }
   const cli = shards === 0 ? 'redis-cli' : 'redis-cli -c';
-  process.stdout.write(
+  writeToStdout(
     `\nholdfast: ready. ${nodesText(
       plans.filter(({ hasData }) => hasData),
       shards,
@@ -103,7 +104,7 @@ function keepRecord(dir: string, plans: readonly NodePlan[]): void {
   try {
     process.once('exit', recordLocalCluster(dir, process.pid, plans));
   } catch (thrown) {
-    process.stderr.write(`holdfast: doctor will not find this cluster: ${errorText(thrown)}\n`);
+    writeToStderr(`holdfast: doctor will not find this cluster: ${errorText(thrown)}\n`);
   }
 }
 
@@ -144,7 +145,7 @@ class LocalNodes {
     const { name } = plan;
     this.#running.delete(name);
     if (!this.isStopping) {
-      process.stderr.write(
+      writeToStderr(
         `holdfast: node ${name} exited (${how}); ` +
           `${again ? `restarting it in ${RESTART_MS / 1000} s` : 'it stays down until you restart the cluster'}\n`,
       );
@@ -161,7 +162,7 @@ class LocalNodes {
     this.#restarts.delete(plan.name);
     const { ready } = this.start({ ...plan, create: undefined });
     void ready.then(
-      () => process.stderr.write(`holdfast: node ${plan.name} is back\n`),
+      () => writeToStderr(`holdfast: node ${plan.name} is back\n`),
       () => {},
     );
   }
@@ -171,7 +172,7 @@ class LocalNodes {
     this.isStopping = true;
     for (const timer of this.#restarts.values()) clearTimeout(timer);
     this.#restarts.clear();
-    process.stdout.write(`\nholdfast: stopping ${this.#running.size} node${this.#running.size === 1 ? '' : 's'}\n`);
+    writeToStdout(`\nholdfast: stopping ${this.#running.size} node${this.#running.size === 1 ? '' : 's'}\n`);
     for (const node of this.#running.values()) node.process.kill('SIGTERM');
     this.#exitOnceEmpty();
   }

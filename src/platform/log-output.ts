@@ -31,6 +31,7 @@ export interface LogThreadData {
 const totals = (workerData as Partial<LogThreadData> | null)?.logTotals ?? newCounters(Total);
 /** This thread's outputs, by `logfile`. */
 const outputs = new Map<string, LogOutput>();
+let stderr: LogOutput | undefined;
 
 export function logThreadData(): LogThreadData {
   finishAtExit();
@@ -55,10 +56,13 @@ export function logOutputOf(logfile: string): LogOutput {
   return output;
 }
 
-/** Writes the reason for an exit to stderr, without blocking. */
+/** Writes to stderr without blocking. */
 export function writeToStderr(text: string): void {
-  new LogOutput(STDERR).write(text);
+  (stderr ??= new LogOutput(STDERR)).write(text);
 }
+
+/** Writes to stdout without blocking. */
+export const writeToStdout = (text: string): void => logOutputOf('').write(text);
 
 /**
  * Sets O_NONBLOCK again on a stdout or stderr that is a pipe or socket. Node.js sets it at first, but clears it when it

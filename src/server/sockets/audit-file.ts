@@ -1,17 +1,23 @@
 // Audit log: a file with one line of JSON per event.
 //
 // What must hold:
-// - A line is in the file before its event takes effect, and is one line of printable characters, whatever clients have
-//   sent.
+// - A line is in the file before its event takes effect, unless the disk hangs. Lines then wait in a bounded queue, in
+//   order, and the node's own log says so.
+// - A line consists of printable characters, whatever clients have sent.
 // - The file is opened for each line: if it was moved or deleted, the next line creates a new one.
 // - If it can't be written, the node continues, and its own log says so, and how many lines are missing.
-import { appendFileSync, closeSync, openSync, statSync } from 'node:fs';
+import { closeSync, openSync, statSync } from 'node:fs';
 import { errorText } from '../../base/errors.ts';
 import type { Clock } from '../../base/interfaces/clock.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
+import { MiB } from '../../base/limits.ts';
+import { FileAppender } from '../../platform/file-appender.ts';
 
 /** Mode for operators, and for log collectors in the file's group. */
 const MODE = 0o640;
+/** Longest wait for a line. It is shorter than the time after which a leader with a stuck engine hands over. */
+const WAIT_MS = 1000;
+const WAITING_LENGTH_MAX = 8 * MiB;
 
 /** Returns why the file can't be written; undefined if it can. */
 export function auditFileError(file: string): string | undefined {
@@ -26,35 +32,56 @@ export function auditFileError(file: string): string | undefined {
 }
 
 export class AuditFile {
-  /** Path of the file; empty: no audit log. */
-  path = '';
   readonly #clock: Clock;
   readonly #node: string;
-  /** Lines lost since the last successful write. */
+  readonly #waitMs: number;
+  #path = '';
+  #appender: FileAppender | undefined;
+  /** True from a line that was not written in time until no line waits any more. */
+  #isLate = false;
+  /** Lines lost since that was last logged. */
   #lost = 0;
 
-  constructor(node: string, clock: Clock) {
+  constructor(node: string, clock: Clock, waitMs = WAIT_MS) {
+    this.#waitMs = waitMs;
     this.#node = node;
     this.#clock = clock;
   }
 
+  /** Path of the file; empty: no audit log. */
+  get path(): string {
+    return this.#path;
+  }
+
+  set path(path: string) {
+    this.#path = path;
+    if (path !== '') this.#appender ??= new FileAppender(MODE);
+  }
+
   write(event: object, logger: Logger): void {
-    if (this.path === '') return;
+    const appender = this.#appender;
+    const file = this.#path;
+    if (appender === undefined || file === '') return;
+    if (appender.waitingLength >= WAITING_LENGTH_MAX)
+      return this.#lose('its disk hangs, and the queue is full', logger);
     const line = auditLine({ time: new Date(this.#clock.wallMs()).toISOString(), node: this.#node, ...event });
-    try {
-      // Begin a new line: the last write may have been cut short.
-      appendFileSync(this.path, this.#lost > 0 ? `\n${line}` : line, { mode: MODE });
-    } catch (thrown) {
-      if (this.#lost++ === 0)
-        logger.error(
-          { file: this.path, error: errorText(thrown) },
-          'the audit log cannot be written: events are lost until it can',
-        );
-      return;
-    }
-    if (this.#lost === 0) return;
-    logger.warn({ file: this.path, missing: this.#lost }, 'the audit log can be written again');
-    this.#lost = 0;
+    appender.append(file, line, this.#waitMs, (error) => {
+      if (error !== undefined) this.#lose(error, logger);
+      if (appender.waitingLength > 0) return;
+      if (error === undefined && (this.#isLate || this.#lost > 0)) {
+        logger.warn({ file, missing: this.#lost }, 'the audit log can be written again');
+        this.#lost = 0;
+      }
+      this.#isLate = false;
+    });
+    if (appender.waitingLength === 0 || this.#isLate) return;
+    this.#isLate = true;
+    logger.error({ file }, 'the disk of the audit log hangs: events wait in memory, and are lost if this node exits');
+  }
+
+  #lose(error: string, logger: Logger): void {
+    if (this.#lost++ === 0)
+      logger.error({ file: this.#path, error }, 'the audit log cannot be written: events are lost until it can');
   }
 }
 

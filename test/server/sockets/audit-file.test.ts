@@ -8,6 +8,7 @@ import { AuditFile, auditFileError } from '../../../src/server/sockets/audit-fil
 import { StepClock } from '../../engine/step-clock.ts';
 import { tempDir } from '../../lib/temp-dir.ts';
 
+const PATIENCE_MS = 30_000;
 const said: string[] = [];
 const note = (fields: object, message: string): void => void said.push(`${message} ${JSON.stringify(fields)}`);
 const logger: Logger = { debug: note, info: note, warn: note, error: note };
@@ -19,7 +20,7 @@ const linesOf = (path: string): unknown[] =>
 
 test('a line an event, whatever is in it; a file that was moved away is followed by a new one', () => {
   const path = join(tempDir(), 'audit.json');
-  const audit = new AuditFile('n1', new StepClock());
+  const audit = new AuditFile('n1', new StepClock(), PATIENCE_MS);
   audit.write({ event: 'none' }, logger);
   audit.path = path;
   const names = ['Zoë', 'a\r\n"b"', 'esc \x1b[2J \x7f \x9b', 'turned \u202e around \u2028 \u{e0041}', '\ud800'];
@@ -38,7 +39,7 @@ test('a line an event, whatever is in it; a file that was moved away is followed
 test('if the file cannot be written the node goes on, and says so once, and how much is missing', () => {
   const dir = join(tempDir(), 'logs');
   mkdirSync(dir);
-  const audit = new AuditFile('n1', new StepClock());
+  const audit = new AuditFile('n1', new StepClock(), PATIENCE_MS);
   audit.path = join(dir, 'audit.json');
   removeWhole(dir);
   for (let i = 0; i < 3; i++) audit.write({ i }, logger);
@@ -48,6 +49,25 @@ test('if the file cannot be written the node goes on, and says so once, and how 
   expect(said.splice(0)).toEqual([
     expect.stringMatching(/^the audit log cannot be written: events are lost until it can .*ENOENT/),
     expect.stringMatching(/^the audit log can be written again .*"missing":3/),
+  ]);
+});
+
+test('lines wait in order while the disk hangs, and those beyond the queue are counted', async () => {
+  const audit = new AuditFile('n1', new StepClock(), 20);
+  // Opening a pipe hangs until it has a reader.
+  audit.path = join(tempDir(), 'pipe');
+  execFileSync('mkfifo', [audit.path]);
+  const pipe = audit.path;
+  audit.write({ event: 'first' }, logger);
+  audit.path = join(tempDir(), 'audit.json');
+  for (let i = 0; i < 10; i++) audit.write({ i, user: 'x'.repeat(2 ** 20) }, logger);
+  expect(linesOf(pipe)).toMatchObject([{ event: 'first' }]);
+  await expect.poll(() => said.length, { timeout: PATIENCE_MS }).toBe(3);
+  expect(linesOf(audit.path)).toMatchObject(Array.from({ length: 8 }, (_, i) => ({ i })));
+  expect(said.splice(0)).toEqual([
+    expect.stringMatching(/^the disk of the audit log hangs/),
+    expect.stringMatching(/^the audit log cannot be written: .*the queue is full/),
+    expect.stringMatching(/^the audit log can be written again .*"missing":2/),
   ]);
 });
 
