@@ -1,31 +1,32 @@
-// Words by which a thread shows a watching one that it gets on: its event loop turns, or its blocking disk calls return.
-// The watching thread can halt it by the same words.
+// Counters by which a thread shows a watching one that it gets on: its event loop turns, or its blocking disk calls return.
+// The watching thread can halt it by the same counters.
 
 export const PULSE_MS = 250;
 const COUNT = 0;
 const IS_HALTED = 1;
-const WORDS = 2;
+const COUNTERS = 2;
 
-/** Words of this thread. A thread that is not watched keeps some that are not shared. */
-let own: Int32Array = new Int32Array(WORDS);
+/** Counters of this thread. A thread that is not watched keeps some that are not shared. */
+let own: Int32Array = new Int32Array(COUNTERS);
 
-export const newPulse = (): Int32Array => new Int32Array(new SharedArrayBuffer(WORDS * Int32Array.BYTES_PER_ELEMENT));
+export const newPulse = (): Int32Array =>
+  new Int32Array(new SharedArrayBuffer(COUNTERS * Int32Array.BYTES_PER_ELEMENT));
 
-export const countOf = (words: Int32Array): number => Atomics.load(words, COUNT);
+export const countOf = (counters: Int32Array): number => Atomics.load(counters, COUNT);
 
 /** Makes the thread stand still for good, from its next pulse on. */
-export const halt = (words: Int32Array): void => void Atomics.store(words, IS_HALTED, 1);
+export const halt = (counters: Int32Array): void => void Atomics.store(counters, IS_HALTED, 1);
 
 /** Counts a blocking disk call that has returned. Needed where one turn of the event loop may make many. */
 export function pulse(): void {
   own[COUNT]!++;
 }
 
-export function startPulse(words: Int32Array, beforeHalt?: () => void): void {
-  own = words;
+export function startPulse(counters: Int32Array, beforeHalt?: () => void): void {
+  own = counters;
   setInterval(() => {
-    if (Atomics.load(words, IS_HALTED) === 0) return pulse();
+    if (Atomics.load(counters, IS_HALTED) === 0) return pulse();
     beforeHalt?.();
-    Atomics.wait(words, IS_HALTED, 1);
+    Atomics.wait(counters, IS_HALTED, 1);
   }, PULSE_MS).unref();
 }

@@ -16,7 +16,7 @@ import { until } from './lib/until.ts';
 const LIMIT_SECONDS = 3;
 const EXITS = 'a disk call takes longer than disk-hang-seconds-max';
 
-beforeEach((context) => needs(context, 'loop mounts'));
+beforeEach((context) => needs(context, 'loop mounts', 'flock'));
 
 class Volume {
   readonly path = path.join(tempDir(), 'volume');
