@@ -35,7 +35,8 @@ const SECTIONS: readonly Section[] = [
     title: 'Members and recovery',
     names: ['transfer', 'resize', 'addnode', 'movenode', 'removenode', 'refuse', 'finishupgrade', 'divergence'],
     notes:
-      'Send these subcommands to the leader, except `DIVERGENCE`: send that to the member ' +
+      'Send these subcommands to the leader, except `TRANSFER`, which any node takes, and `DIVERGENCE`: send that to ' +
+      'the member ' +
       '[whose data differ](divergence.md). A `node` is the name of a member. An `address` is `host:peer-port`, or ' +
       '`host:peer-port/client-port`.\n\n' +
       '`REMOVENODE` needs `FORCE` in two cases: if the removal would lower the fault tolerance while a new member is ' +
