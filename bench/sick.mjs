@@ -133,12 +133,17 @@ export async function benchSick(options) {
   /** @type {import('./sick/figures.mjs').Row[]} */
   const rows = [];
   for (const trial of CASES.filter(({ name }) => name.includes(options.case))) {
-    console.error(trial.name);
     const holdfast = await measure(options, trial, startHoldfast);
     const etcd = trial.strike && (await measure(options, trial, startEtcd));
     rows.push({ trouble: trial.trouble, holdfast, ...(etcd && { etcd }) });
+    console.log(
+      sickTable(rows)
+        .split('\n')
+        .slice(rows.length === 1 ? 0 : -1)
+        .join('\n'),
+    );
   }
-  console.log(`Longest gap, median write (usual median)\n\n${sickTable(rows)}\n`);
+  console.log('\nEach cell: longest gap, median write (usual median)\n');
   // The manual shows the newest run, which must have all rows.
   if (rows.length === CASES.length) record(options, 'sick', { etcd: etcdVersion(), rows });
 }

@@ -81,13 +81,14 @@ export class Workplace {
   }
 
   /**
-   * Creates the nodes of one cluster, which share an object store. `own` has more directives by id.
+   * Creates the nodes of one cluster, which share an object store. `own` has more directives by id. `addressAt`
+   * returns the address under which the others know the node with that client port.
    * @param {string[]} ids
    * @returns {import('./three-nodes.mjs').Member[]}
    */
-  cluster(ids, directives, own = {}) {
+  cluster(ids, directives, own = {}, addressAt = addressOf) {
     const ports = ids.map((_, i) => this.#nextPort + i);
-    const peers = ids.map((id, i) => `${id}=${addressOf(ports[i])}`).join(',');
+    const peers = ids.map((id, i) => `${id}=${addressAt(ports[i])}`).join(',');
     return ids.map((id) => this.#member(id, this.#objects, ['--peers', peers, ...directives, ...(own[id] ?? [])]));
   }
 

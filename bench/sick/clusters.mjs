@@ -122,20 +122,20 @@ export async function startHoldfast(place, firstPort, equipment) {
   const inFolder = (/** @type {string} */ name) => path.join(place.folder, name);
   // The workplace gives its servers the ports from 30 on.
   const ports = IDS.map((_, i) => firstPort + 30 + i).map((client) => ({
-    client,
     peer: client + PEER_PORT_OFFSET,
     proxy: client + IDS.length,
   }));
-  const peers = ports.map(({ client, proxy }, i) => `${IDS[i]}=${HOST}:${proxy}/${client}`).join(',');
+  const atProxy = (/** @type {number} */ client) => `${HOST}:${client + IDS.length}/${client}`;
   const directivesOf = (/** @type {string} */ id, /** @type {number} */ i) =>
     ({
       tier: ['--tier-dir', inFolder(`${id}-tier`), '--tier-memory', COLD.memory],
-      proxies: ['--peers', peers, '--peer-port', String(ports[i]?.peer)],
+      proxies: ['--peer-port', String(ports[i]?.peer)],
       pipes: ['--logfile', inFolder(`${id}-output`)],
       store: [],
       none: [],
     })[equipment ?? 'none'];
-  const nodes = place.cluster(IDS, [], Object.fromEntries(IDS.map((id, i) => [id, directivesOf(id, i)])));
+  const own = Object.fromEntries(IDS.map((id, i) => [id, directivesOf(id, i)]));
+  const nodes = place.cluster(IDS, [], own, equipment === 'proxies' ? atProxy : undefined);
   place.stops.push(...nodes.map((node) => () => node.kill()));
   const cut = equipment === 'proxies' ? openProxies(place, ports) : undefined;
   const fills = equipment === 'pipes' ? IDS.map((id) => openPipe(place, inFolder(`${id}-output`))) : [];
