@@ -58,6 +58,7 @@ import { VerifiedSnapshot } from './verified-snapshot.ts';
 const SLICE_MS = 4;
 const CHUNK_BYTES = 32 * KiB;
 const REPORT_MS = 5000;
+const STORE_SILENCE_MS = 10_000;
 /** Failed searches for a published snapshot that are all logged, and interval for later ones. */
 const CONFIRM_FAILURES_LOGGED = 3;
 const CONFIRM_LOG_EVERY = 20;
@@ -450,6 +451,10 @@ export class StoredSnapshots implements SnapshotInstaller {
   /** Returns the newest first; of two at one index, the one on this disk. */
   async #candidates(indexMin: number, errors: string[]): Promise<Candidate[]> {
     const found = this.#local(indexMin);
+    // A call to a mount that hangs never fails, and the node would only say that it applies its log.
+    const warning = this.#options.clock.after(STORE_SILENCE_MS, () =>
+      this.#options.logger.warn({}, 'the object store does not answer, and this node waits for a snapshot from it'),
+    );
     try {
       const store = await this.#openStore();
       const catalog = store === undefined ? undefined : await readCatalog(store, this.#options.clusterId);
@@ -459,6 +464,7 @@ export class StoredSnapshots implements SnapshotInstaller {
     } catch (thrown) {
       errors.push(errorText(thrown));
     }
+    warning.cancel();
     return found.sort((a, b) => b.facts.index - a.facts.index);
   }
 

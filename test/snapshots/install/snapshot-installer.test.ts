@@ -251,6 +251,25 @@ describe('a node starts', () => {
     expect(holding()).not.toContain(true);
   });
 
+  test('and says that it waits for a store that hangs', async () => {
+    const world = new World();
+    world.log.write(10);
+    const { index } = await world.snapshot();
+    let answer = (_: ObjectStore): void => {};
+    const timers = new Set<() => void>();
+    const after = (_: number, fire: () => void) => (timers.add(fire), { cancel: () => void timers.delete(fire) });
+    const clock = Object.assign(new NodeClock(), { after });
+    const started = world.started(
+      at(index),
+      world.make(() => new Promise((resolve) => (answer = resolve)), { clock }),
+    );
+    for (const fire of timers) fire();
+    expect(world.lines.join()).toContain('the object store does not answer');
+    answer(world.store);
+    await started;
+    expect(timers.size).toBe(0);
+  });
+
   test('and gives peers the snapshot that it found, before the log has published it', async () => {
     const world = new World();
     world.log.write(40);
