@@ -15,12 +15,17 @@ import type { Stall } from './stall.ts';
 const WINDOWS_MAX = 4;
 /** Time after which a probe of Kubernetes fails by default. */
 const PAGE_MS_MAX = 1000;
-const SICK_LINE = 'this node is sick';
+const SICK_LINES = /this node (is sick|cannot serve)/;
+const EXIT_LINE = 'a disk call takes longer than disk-hang-seconds-max';
+/** Time of a hang that outlasts the default of `disk-hang-seconds-max`. */
+const LONG_HANG_MS = 33_000;
 
 interface Illness {
   readonly strike: (nodes: ChaosNodes, node: number) => void;
   /** True if the node must say that it is sick even while it serves its own clients. */
   readonly mustSay?: boolean;
+  /** True if the fault lasts LONG_HANG_MS. */
+  readonly isLong?: boolean;
   readonly needs?: keyof SharedDirs;
   /** True if every turn counts as a fault of the leader. */
   readonly strikesOnlyLeader?: boolean;
@@ -40,6 +45,7 @@ const ILLNESSES = {
   'log-lags': { strike: stall('syncs', 10) },
   'log-slow': { strike: stall('syncs', 300), mustSay: true },
   'log-hangs': { strike: stall('syncs', 'hangs'), mustSay: true },
+  'log-hangs-long': { strike: stall('syncs', 'hangs'), mustSay: true, isLong: true },
   'volume-freezes': { strike: stall('volume', 'hangs'), mustSay: true },
   'engine-hangs': { strike: stall('engine', 'hangs'), mustSay: true },
   'tier-slow': { strike: stall('tier', 300), needs: 'tier' },
@@ -96,7 +102,7 @@ async function baseline(nodes: ChaosNodes): Promise<Interval> {
 
 /** `loggedBefore`: length of the node's log when the fault began. */
 async function howItSays(nodes: ChaosNodes, node: number, loggedBefore: number): Promise<ServiceLine['said']> {
-  if (nodes.controls[node]!.logged().includes(SICK_LINE, loggedBefore)) return 'log line';
+  if (SICK_LINES.test(nodes.controls[node]!.logged().slice(loggedBefore))) return 'log line';
   const status = await statusOf(nodes, node, '/ready');
   return status === 200 ? undefined : status === undefined ? '/ready is silent' : '/ready fails';
 }
@@ -139,7 +145,7 @@ async function trial(nodes: ChaosNodes, illness: Illness, turn: number, probes: 
     });
   try {
     illness.strike(nodes, node);
-    await pause(GAP_MS_MAX);
+    await pause(illness.isLong === true ? LONG_HANG_MS : GAP_MS_MAX);
     for (let windows = 0; windows < WINDOWS_MAX; windows++) {
       await pause(WINDOW_MS);
       said = await howItSays(nodes, node, loggedBefore);
@@ -150,6 +156,11 @@ async function trial(nodes: ChaosNodes, illness: Illness, turn: number, probes: 
     for (const controls of nodes.controls) controls.heal();
     nodes.network.heal();
     nodes.signal(node, 'SIGCONT');
+  }
+  // After a long hang the node may be about to end itself, and not have said so yet.
+  if (illness.isLong === true || nodes.controls[node]!.logged().includes(EXIT_LINE, loggedBefore)) {
+    await nodes.stop(node, 'SIGKILL');
+    nodes.start(node);
   }
   // The machine may have become slower for good since the first baseline.
   if (judge().verdict !== 'kept') baselines.push(await baseline(nodes));
