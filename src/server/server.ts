@@ -572,14 +572,19 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   }
 
   #reviewAvailability(): void {
-    const { availability, engine } = this;
-    if (availability.isStalled) {
-      engine.giveUpWrites(engine.lateError);
-      engine.reads.expire(true, engine.lateError);
-    }
+    if (this.availability.isStalled) this.#giveUpCommands();
     this.roles.stateChanged();
     this.turnAway.review();
     this.flush();
+  }
+
+  #giveUpCommands(): void {
+    const { engine } = this;
+    engine.giveUpWrites(engine.lateError);
+    engine.reads.expire(true, engine.lateError);
+    // Only the sessions still know the writes of an open entry, which may be waiting for the tier.
+    for (const { id, order } of this.sessions.values())
+      for (const sequence of order.owed) this.fail(id, sequence, Errors.uncertain);
   }
 
   uncongested(): void {

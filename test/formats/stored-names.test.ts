@@ -115,6 +115,7 @@ test('the options of kept seeds are options of the simulation', () => {
     'standby',
     'startIndex',
     'tier',
+    'verdict',
     'versionBits',
     'without',
     'workload',

@@ -350,6 +350,8 @@ export class Life {
         sim.filling.keepsSnapshots ? 'yes' : 'no',
         '--min-replicas-to-write',
         String(sim.settings.replicas),
+        '--close-when-unavailable',
+        sim.verdict === 'closes' ? 'yes' : 'no',
       ]),
       NO_FILES,
       this.machine,
@@ -443,9 +445,14 @@ export class Life {
 
   start(): void {
     if (this.number > 1) this.engineThread.stall(this.node.sim.faults.loadingMs(this.node));
-    if (this.node.hasData) this.engineThread.post(0, () => this.engine.start());
+    if (this.node.hasData) this.engineThread.post(0, () => this.#startEngine());
     this.node.sim.fatal.started(this);
     this.consensusThread.post(this.node.prng.unit() * 5, () => this.consensus.start());
+  }
+
+  #startEngine(): void {
+    this.engine.start();
+    if (this.node.sim.verdict !== false) this.server.availability.start();
   }
 
   kill(): void {

@@ -12,11 +12,17 @@ const BEGINS_MS = 3000;
 const LASTS_MS = 7500;
 const GAP_MS_MAX = 5000;
 const PROBE_MS = 20;
+/** With a tier, each write reads a value that has reached the disk since it was written. */
+const COLD_KEYS = 8;
+const COLD_BYTES = 600;
 
 interface Illness {
   readonly strike: (node: SimNode, sim: Simulator) => void;
   /** Trouble that the sick node must find in itself. */
   readonly trouble?: Trouble;
+  /** True if the sick node must find that it cannot serve, and have closed its client's connection. */
+  readonly turnsAway?: boolean;
+  readonly needs?: Pick<RunOptions, 'snapshots' | 'tier'>;
   /** True if the leader must stay. With `strikesAll` no node is healthy, so only that is checked. */
   readonly keepsLeader?: boolean;
   readonly strikesAll?: boolean;
@@ -25,6 +31,9 @@ interface Illness {
 const slowLog = (ms: number) => (node: SimNode) => void (node.disk.extraMs = ms);
 const hangLog = ({ disk, sim }: SimNode): void => void (disk.slowUntilMs = sim.scheduler.nowMs + LASTS_MS);
 const hangEngine = ({ life }: SimNode): void => life!.engineThread.stall(LASTS_MS);
+const untilEnd = ({ scheduler }: Simulator): number => Math.max(0, BEGINS_MS + LASTS_MS - scheduler.nowMs);
+const delay = (disk: 'tiers' | 'snapshots', ms: number) => (node: SimNode, sim: Simulator) =>
+  void sim[disk].extraMs.set(node.id, () => Math.min(ms, untilEnd(sim)));
 const cut =
   (inwards: boolean, outwards: boolean) =>
   (node: SimNode, { nodes, network }: Simulator) => {
@@ -38,15 +47,25 @@ const ILLNESSES = {
   'log 10 ms slower': { strike: slowLog(10), keepsLeader: true },
   'log 300 ms slower': { strike: slowLog(300), trouble: 'slow-disk' },
   'log hangs': { strike: hangLog, trouble: 'hung-disk' },
-  'log holds its thread': { strike: ({ life }) => life!.consensusThread.stall(LASTS_MS) },
+  'log holds its thread': { strike: ({ life }) => life!.consensusThread.stall(LASTS_MS), turnsAway: true },
   'engine hangs': { strike: hangEngine, trouble: 'stuck-engine' },
   'volume frozen': { strike: (node) => [hangLog, hangEngine].forEach((hang) => hang(node)), trouble: 'stuck-engine' },
+  'tier 300 ms slower': { strike: delay('tiers', 300), trouble: 'stuck-engine', needs: { tier: true } },
+  'tier hangs': { strike: delay('tiers', LASTS_MS), trouble: 'stuck-engine', turnsAway: true, needs: { tier: true } },
+  'store 300 ms slower': { strike: delay('snapshots', 300), keepsLeader: true, needs: { snapshots: true } },
+  'store hangs': { strike: delay('snapshots', LASTS_MS), keepsLeader: true, needs: { snapshots: true } },
   'long read': { strike: ({ life }) => life!.engineThread.stall(LASTS_MS, 'computing') },
-  'cut off': { strike: cut(true, true) },
-  'cut inwards': { strike: cut(true, false) },
-  'cut outwards': { strike: cut(false, true) },
+  'cut off': { strike: cut(true, true), turnsAway: true },
+  'cut inwards': { strike: cut(true, false), turnsAway: true },
+  'cut outwards': { strike: cut(false, true), turnsAway: true },
   'all logs 300 ms slower': { strike: slowLog(300), keepsLeader: true, strikesAll: true },
   'all logs 2.5 s slower': { strike: slowLog(2500), keepsLeader: true, strikesAll: true },
+  'all tiers 300 ms slower': {
+    strike: delay('tiers', 300),
+    keepsLeader: true,
+    strikesAll: true,
+    needs: { tier: true },
+  },
   'all engines hang': { strike: hangEngine, keepsLeader: true, strikesAll: true },
 } satisfies Record<string, Illness>;
 
@@ -58,10 +77,20 @@ export interface SickChoice {
   readonly role: 'leader' | 'follower';
 }
 
+/** With `true` the seed chooses. */
+function choose(seed: number, wish: true | SickChoice): SickChoice {
+  if (wish !== true) return wish;
+  const prng = new Prng(seed, 1081);
+  return { illness: prng.pick(ILLNESS_NAMES), role: prng.chance(0.7) ? 'leader' : 'follower' };
+}
+
 /** Returns the options of a run whose only fault is the sick node. */
 export function withSickNode(options: RunOptions): RunOptions {
   if (options.sick === undefined) return options;
+  const illness: Illness = ILLNESSES[choose(options.seed, options.sick).illness];
   return {
+    ...illness.needs,
+    verdict: true,
     nodes: 3,
     faults: [],
     chaosMs: BEGINS_MS + LASTS_MS + 10,
@@ -80,6 +109,8 @@ export function withSickNode(options: RunOptions): RunOptions {
 class Probe {
   readonly node: SimNode;
   readonly acknowledged: Operation[] = [];
+  /** Connections that the node has closed during the illness. */
+  closes = 0;
   readonly #client: Client;
   #operation: Operation | undefined;
 
@@ -94,10 +125,18 @@ class Probe {
     const { sim, life, id } = this.node;
     if (sim.workload.stopped) return this.#client.close();
     sim.scheduler.after(PROBE_MS, () => this.#turn());
-    if (!this.#client.isConnected) this.#client.connect(life);
+    if (!this.#client.isConnected) {
+      if (sim.scheduler.nowMs >= BEGINS_MS) this.closes++;
+      this.#client.connect(life);
+    }
     if (!this.#client.idle) return;
-    if (this.#operation?.reply === 'OK') this.acknowledged.push(this.#operation);
-    this.#operation = this.#client.ask('write', ['SET', `probe${id}`, sim.workload.uniqueValue()]);
+    const reply = this.#operation?.reply;
+    const isRefused = reply === undefined || (typeof reply === 'string' && reply.startsWith('-'));
+    if (!isRefused) this.acknowledged.push(this.#operation!);
+    const value = sim.workload.uniqueValue();
+    const key = `probe${id}-${this.acknowledged.length % COLD_KEYS}`;
+    const cold = ['APPEND', key, this.acknowledged.length < COLD_KEYS ? value.padEnd(COLD_BYTES, '.') : value];
+    this.#operation = this.#client.ask('write', sim.tiers.enabled ? cold : ['SET', `probe${id}`, value]);
   }
 
   medianMs(fromMs: number, toMs: number): number {
@@ -116,11 +155,10 @@ class Probe {
   }
 }
 
-/** Schedules the illness and its check. With `true` the seed chooses. */
+/** Schedules the illness and its check. */
 export function scheduleSickNode(sim: Simulator, wish: true | SickChoice): void {
-  const prng = new Prng(sim.seed, 1081);
-  const choice =
-    wish === true ? { illness: prng.pick(ILLNESS_NAMES), role: prng.chance(0.7) ? 'leader' : 'follower' } : wish;
+  const prng = new Prng(sim.seed, 1083);
+  const choice = choose(sim.seed, wish);
   const illness: Illness = ILLNESSES[choice.illness];
   // With unequal disks, the loss of the fastest one alone could double the median.
   for (const { disk } of sim.nodes) Object.assign(disk.profile, { meanMs: 1, slowChance: 0 });
@@ -139,12 +177,22 @@ export function scheduleSickNode(sim: Simulator, wish: true | SickChoice): void 
       const { trouble } = sick.life!.consensus;
       if (trouble !== (illness.trouble ?? trouble))
         throw new Violation('service', `node ${sick.id} reports ${trouble}, not ${illness.trouble}`);
+      if (illness.turnsAway === true) checkTurnedAway(probes.find(({ node }) => node === sick)!);
       for (const { disk } of sim.nodes) disk.extraMs = 0;
     });
   });
 }
 
+function checkTurnedAway({ node, closes }: Probe): void {
+  const { availability, roles } = node.life!.server;
+  if (availability.canServe || roles.isMaster)
+    throw new Violation('service', `node ${node.id} does not say that it cannot serve`);
+  if (closes === 0) throw new Violation('service', `node ${node.id} has kept its client`);
+}
+
 function checkService(probe: Probe): void {
+  if (probe.closes > 0 || !probe.node.life!.server.availability.canServe)
+    throw new Violation('service', `healthy node ${probe.node.id} has sent its client away, or cannot serve`);
   const endMs = BEGINS_MS + LASTS_MS;
   const gapMs = probe.longestGapMs(BEGINS_MS, endMs);
   const [usualMs, medianMs] = [probe.medianMs(0, BEGINS_MS), probe.medianMs(BEGINS_MS + GAP_MS_MAX, endMs)];

@@ -92,6 +92,11 @@ export interface RunOptions {
   readonly oddMember?: boolean;
   /** If set, one node of three is sick, and the others must serve meanwhile. With true the seed chooses how. */
   readonly sick?: true | SickChoice;
+  /**
+   * Whether nodes that cannot serve send their clients away; `closes`: under close-when-unavailable. If absent, the seed
+   * chooses; off in runs with seeded bugs, a script or several clusters.
+   */
+  readonly verdict?: boolean | 'closes';
   /** Whether the operator of a standby also promotes by force; chosen by the seed if absent. */
   readonly forces?: boolean;
   readonly part?: ClusterPart;
@@ -221,6 +226,7 @@ export class Simulator {
   readonly odd: OddMember;
   readonly events = new Trace();
   readonly settings: Settings;
+  readonly verdict: boolean | 'closes';
   /** Times that an engine stopped between two records of an entry. */
   pausedEntries = 0;
   /** Number of keys by the verdict of the linearizability check. */
@@ -255,6 +261,8 @@ export class Simulator {
       ...options.timing,
     };
     this.settings = options.settings ?? (bugs === undefined ? anySettings(new Prng(seed, 7)) : DEFAULT_SETTINGS);
+    const isPlain = [bugs, options.script, options.part].every((one) => one === undefined);
+    this.verdict = options.verdict ?? (isPlain && new Prng(seed, 1082).pick([false, true, true, 'closes'] as const));
     const snapshotPrng = new Prng(seed, 5);
     const hasSnapshots =
       (options.startIndex ?? 0) > 0 || (options.snapshots ?? (bugs === undefined && snapshotPrng.chance(0.6)));
@@ -320,7 +328,7 @@ export class Simulator {
       options.consumer ?? (bugs === undefined && consumerPrng.chance(0.3)),
     );
     this.subscribers = new Subscribers(this, options);
-    this.tiers = new Tiers(this, options.tier === true);
+    this.tiers = new Tiers(this, options.tier === true, options.sick !== undefined);
     this.workload = new Workload(
       this,
       {

@@ -65,6 +65,8 @@ export class Snapshots {
   readonly stored = new Map<string, Stored>();
   /** The object store is unavailable until this time. */
   outageUntilMs = 0;
+  /** Time that each of a node's requests takes in addition, by the node's id. */
+  readonly extraMs = new Map<number, () => number>();
   readonly counts = {
     snapshots: 0,
     published: 0,
@@ -238,8 +240,9 @@ export class Snapshots {
 
   installer(life: Life): SnapshotInstaller | undefined {
     if (!this.enabled) return undefined;
+    const extraMs = (): number => this.extraMs.get(life.node.id)?.() ?? 0;
     const later = (task: () => void): void =>
-      void life.engineThread.post(1 + this.#prng.unit() * this.profile.slowMs, task);
+      void life.engineThread.post(1 + this.#prng.unit() * this.profile.slowMs + extraMs(), task);
     return {
       start: (base, done) => this.#start(life, base, done, later),
       restore: (snapshot, done, makeRoom) =>

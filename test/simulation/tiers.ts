@@ -17,13 +17,18 @@ const FAULTS = ['full', 'full', 'write error', 'lost writes', 'read error', 'dam
 
 export class Tiers {
   readonly enabled: boolean;
+  /** Time that each call to a node's disk takes in addition, by the node's id. */
+  readonly extraMs = new Map<number, () => number>();
   readonly #sim: Simulator;
+  readonly #areAlike: boolean;
   readonly #all: Tier[] = [];
   readonly #failed = new WeakSet<Life>();
   readonly #own = { 'tier faults': 0, 'ends by a tier': 0 };
 
-  constructor(sim: Simulator, enabled: boolean) {
+  /** With `areAlike`, every life has a tier, and all disks are sound and equally fast. */
+  constructor(sim: Simulator, enabled: boolean, areAlike: boolean) {
     this.#sim = sim;
+    this.#areAlike = areAlike;
     this.enabled = enabled;
   }
 
@@ -41,13 +46,14 @@ export class Tiers {
   definitionOf(life: Life): MachineDefinition {
     const prng = new Prng(this.#sim.seed, 8900 + life.node.id * 100_000 + life.number);
     const { definition } = this.#sim.origin;
-    if (!this.enabled || !life.node.hasData || !prng.chance(LIVES_SHARE)) return definition;
+    if (!this.enabled || !life.node.hasData || !(this.#areAlike || prng.chance(LIVES_SHARE))) return definition;
     // With extents this small, most values are on the disk, and many lie in several pieces.
-    const disk = new MemoryDisk(prng.pick([512, 512, 2048]));
-    const meanMs = prng.pick([0.1, 1, 10]);
-    disk.later = (complete) => void life.engineThread.post(2 * meanMs * prng.unit(), complete);
+    const disk = new MemoryDisk(this.#areAlike ? 512 : prng.pick([512, 512, 2048]));
+    const meanMs = this.#areAlike ? 0.1 : prng.pick([0.1, 1, 10]);
+    const extraMs = (): number => this.extraMs.get(life.node.id)?.() ?? 0;
+    disk.later = (complete) => void life.engineThread.post(2 * meanMs * prng.unit() + extraMs(), complete);
     disk.exit = (reason) => this.#exit(life, reason, prng);
-    this.#strikeLater(life, disk, prng);
+    if (!this.#areAlike) this.#strikeLater(life, disk, prng);
     const tier = eagerTier(disk);
     this.#all.push(tier);
     // The server would take the memory from its directives, and refuse writes at the disk's ceiling.

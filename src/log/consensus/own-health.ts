@@ -10,6 +10,11 @@ import type { SyncCounts } from '../../base/interfaces/log-store.ts';
 const SYNCS_KNOWN_MS = 10_000;
 /** Silence of the engine up to which the system is not asked about it. The engine beats every 50 ms. */
 const SILENCE_MS_USUAL = 150;
+/**
+ * Work after a wait of the engine from which the sum of its waits shrinks. It does so gradually, so that members with
+ * equally slow tiers report similar sums.
+ */
+const CALM_MS = 300;
 
 export class DiskHealth {
   readonly #syncs: SyncCounts | undefined;
@@ -56,21 +61,27 @@ export interface EngineHealthOptions {
 
 export class EngineHealth {
   readonly #options: EngineHealthOptions;
+  readonly #hungMs: number;
   #seen: ApplyHistory['engine'] | undefined;
   #silentMs = 0;
   #blockedMs = 0;
   /** Time for which the engine's loop has turned without applying the entries that it has. */
   #unappliedMs = 0;
+  /** Sum of the waits that have come one after the other, as with a slow tier, and the time since the last. */
+  #waitsMs = 0;
+  #calmMs = 0;
   /** Time for which the engine has computed something other than a logged record, such as a read. */
   readingMs = 0;
 
-  constructor(options: EngineHealthOptions) {
+  /** `hungMs`: time from which the engine counts as stuck. */
+  constructor(options: EngineHealthOptions, hungMs: number) {
     this.#options = options;
+    this.#hungMs = hungMs;
   }
 
   /** Time for which the engine has waited for something, most likely a disk. */
   get stuckMs(): number {
-    return Math.max(this.#blockedMs, this.#unappliedMs);
+    return Math.max(this.#blockedMs, this.#unappliedMs, this.#waitsMs);
   }
 
   /** `delivered`: last entry that the engine should apply by itself; 0 while it waits for a snapshot. */
@@ -86,11 +97,24 @@ export class EngineHealth {
     if (this.#silentMs === 0) this.#blockedMs = this.readingMs = 0;
     if (hasApplied || now.index > delivered || delivered === 0) this.#unappliedMs = 0;
     else if (this.#silentMs <= SILENCE_MS_USUAL) this.#unappliedMs += tickMs;
-    if (this.#silentMs <= SILENCE_MS_USUAL) return;
-    const activity = engineActivity?.() ?? 'computing';
-    if (activity === 'blocked') this.#blockedMs += tickMs;
+    const activity = this.#silentMs <= SILENCE_MS_USUAL ? undefined : (engineActivity?.() ?? 'computing');
+    if (activity === 'blocked') {
+      this.#waited(this.#blockedMs === 0 ? SILENCE_MS_USUAL : tickMs);
+      this.#blockedMs += tickMs;
+    } else {
+      // A follower that nobody uses lets entries lie for one tick.
+      this.#waited(this.#silentMs === 0 && this.#unappliedMs > tickMs ? tickMs : 0);
+    }
     if (activity !== 'computing') return;
     this.#blockedMs = 0;
     if (!now.isApplying) this.readingMs += tickMs;
+  }
+
+  #waited(ms: number): void {
+    const { tickMs } = this.#options;
+    this.#calmMs = ms > 0 ? 0 : this.#calmMs + tickMs;
+    const sumMs = this.#waitsMs + (this.#calmMs >= CALM_MS ? -2 * tickMs : ms);
+    // The room above the limit keeps the trouble from coming and going with each short calm.
+    this.#waitsMs = Math.max(0, Math.min(sumMs, 1.25 * this.#hungMs));
   }
 }

@@ -72,8 +72,8 @@ export class Sickness {
     this.#options = options;
     this.#host = host;
     this.#disk = new DiskHealth(options.store.syncs, options.tickMs);
-    this.#engine = new EngineHealth(options);
     this.#hungMs = Math.max(HUNG_MS, HUNG_ELECTIONS * options.electionTicks * options.tickMs);
+    this.#engine = new EngineHealth(options, this.#hungMs);
   }
 
   /** Read only by tests and the simulation. */

@@ -246,6 +246,12 @@ export class ReplyOrder {
     return sequence > this.#answered && this.#failures?.has(sequence) !== true;
   }
 
+  /** Writes that still need an answer and have no error waiting, by their numbers in the log. */
+  get owed(): number[] {
+    const all = Array.from({ length: this.pendingWrites }, (_, i) => (this.#answered + 1 + i) >>> 0);
+    return all.filter((sequence32) => this.owes(sequence32));
+  }
+
   /** Returns the writer for the reply of a write that is being applied; undefined: it was answered already. */
   begin(sequence32: number, protocol: 2 | 3): Reply | undefined {
     const sequence = fullSequence(this.#answered + 1, sequence32);

@@ -71,6 +71,7 @@ describe('[sick-leader-hands-over] a leader hands over', () => {
     expect(sentKind(node, 'self').at(-1)?.health?.trouble).toBe('stuck-engine');
     node.receive(MessageType.heartbeat, 2, { term: leader.raft.term + 1 });
     leader.live();
+    leader.activity = 'starved';
     expect([stands(node), node.consensus.trouble]).toEqual([false, 'none']);
     node.clock.pass(ELECTIONS_MS);
     expect(node.sentOf(MessageType.preVote)).not.toEqual([]);
@@ -81,6 +82,20 @@ describe('[sick-leader-hands-over] a leader hands over', () => {
     const leader = new Leader();
     leader.engine.shown(leader.raft.commit, 0);
     leader.pass(2300, () => leader.engine.beat());
+    expect(leader.successors).toEqual([2]);
+  });
+
+  test.each(['beside', 'on'])('if its engine waits for a slow tier again and again, %s its thread', (where) => {
+    const leader = new Leader();
+    let records = 0;
+    const wait = (calmMs: number): void => {
+      leader.engine.shown(leader.raft.commit, ++records);
+      leader.pass(300, () => where === 'beside' && leader.engine.beat());
+      leader.work(calmMs);
+    };
+    for (let times = 0; times < 20; times++) wait(500);
+    expect(leader.successors).toEqual([]);
+    for (let times = 0; times < 14; times++) wait(0);
     expect(leader.successors).toEqual([2]);
   });
 
