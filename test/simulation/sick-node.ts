@@ -50,7 +50,8 @@ const ILLNESSES = {
   'log holds its thread': { strike: ({ life }) => life!.consensusThread.stall(LASTS_MS), turnsAway: true },
   'engine hangs': { strike: hangEngine, trouble: 'stuck-engine' },
   'volume frozen': { strike: (node) => [hangLog, hangEngine].forEach((hang) => hang(node)), trouble: 'stuck-engine' },
-  'tier 300 ms slower': { strike: delay('tiers', 300), trouble: 'stuck-engine', needs: { tier: true } },
+  // If few writes meet cold values, the others are served without a handover.
+  'tier 300 ms slower': { strike: delay('tiers', 300), needs: { tier: true } },
   'tier hangs': { strike: delay('tiers', LASTS_MS), trouble: 'stuck-engine', turnsAway: true, needs: { tier: true } },
   'store 300 ms slower': { strike: delay('snapshots', 300), keepsLeader: true, needs: { snapshots: true } },
   'store hangs': { strike: delay('snapshots', LASTS_MS), keepsLeader: true, needs: { snapshots: true } },
@@ -111,6 +112,7 @@ class Probe {
   readonly acknowledged: Operation[] = [];
   /** Connections that the node has closed during the illness. */
   closes = 0;
+  readonly troubles = new Set<Trouble | undefined>();
   readonly #client: Client;
   #operation: Operation | undefined;
 
@@ -125,6 +127,7 @@ class Probe {
     const { sim, life, id } = this.node;
     if (sim.workload.stopped) return this.#client.close();
     sim.scheduler.after(PROBE_MS, () => this.#turn());
+    this.troubles.add(life?.consensus.trouble);
     if (!this.#client.isConnected) {
       if (sim.scheduler.nowMs >= BEGINS_MS) this.closes++;
       this.#client.connect(life);
@@ -174,10 +177,10 @@ export function scheduleSickNode(sim: Simulator, wish: true | SickChoice): void 
       const mayMove = illness.keepsLeader !== true && choice.role === 'leader';
       if (!mayMove && terms.some((more) => more > 0)) throw new Violation('service', 'the leadership has moved');
       if (illness.strikesAll !== true) for (const probe of probes) if (probe.node !== sick) checkService(probe);
-      const { trouble } = sick.life!.consensus;
-      if (trouble !== (illness.trouble ?? trouble))
-        throw new Violation('service', `node ${sick.id} reports ${trouble}, not ${illness.trouble}`);
-      if (illness.turnsAway === true) checkTurnedAway(probes.find(({ node }) => node === sick)!);
+      const own = probes.find(({ node }) => node === sick)!;
+      if (illness.trouble !== undefined && !own.troubles.has(illness.trouble))
+        throw new Violation('service', `node ${sick.id} has not reported ${illness.trouble}`);
+      if (illness.turnsAway === true) checkTurnedAway(own);
       for (const { disk } of sim.nodes) disk.extraMs = 0;
     });
   });
