@@ -199,7 +199,7 @@ test.skipIf(browserMissing !== undefined)(
     expect(await browser.sees('leads · this node', '.nodes')).toMatch(/n1[^]*n2[^]*n3/);
     await browser.sees('commands / s', '.tiles');
     expect(await until('charts', () => browser.eval<number>("document.querySelectorAll('.chart canvas').length"))).toBe(
-      7,
+      8,
     );
     await picture('overview');
     const axisOf = (times: readonly number[]): Promise<number[]> =>

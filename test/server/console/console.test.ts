@@ -143,6 +143,7 @@ test('commands run as the user who has logged in, and their replies come as JSON
     null,
   ]);
   expect((await ask('samples', undefined, ada)).status).toBe(403);
+  expect((await ask('alerts', undefined, ada)).status).toBe(403);
   expect(await ask('hot-keys', {}, ada)).toMatchObject({
     status: 403,
     json: { error: expect.stringContaining('NOPERM') as string },
@@ -298,7 +299,7 @@ test('an answer that is too long costs no more than itself', async () => {
 test('without a login nothing is told; a login ends with its user, by idleness and by logging out', async () => {
   expect((await ask('/')).headers['content-security-policy']).toMatch(/^default-src 'none'; script-src 'self';/);
   expect((await ask('who')).json).toEqual({ needsPassword: false });
-  for (const path of ['samples', 'directives', 'nothing']) expect((await ask(path)).status).toBe(401);
+  for (const path of ['samples', 'alerts', 'directives', 'nothing']) expect((await ask(path)).status).toBe(401);
   expect((await ask('run', { commands: [['PING']] }, { cookie: `holdfast-8379=${'0'.repeat(64)}` })).status).toBe(401);
   admin('ACL SETUSER ada on >secret +@all ~*');
   const ada = await logIn('ada', 'secret');
