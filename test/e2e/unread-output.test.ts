@@ -2,6 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import { expect, onTestFinished, test } from 'vitest';
+import { tempDir } from '../lib/temp-dir.ts';
 import { startCluster } from './lib/cluster.ts';
 import { HoldfastProcess } from './lib/node-process.ts';
 import { until } from './lib/until.ts';
@@ -32,4 +33,15 @@ test('three nodes whose output is not read elect a new leader, and take a write'
   await until('a write to succeed', async () => (await leader.ask('SET', 'key', 'value')) === 'OK');
   // The queues still have room.
   expect((await leader.info('server')).get('dropped_log_lines')).toBe('0');
+});
+
+test('holdfast local stops on SIGTERM although its output is not read', { tags: ['long'] }, async () => {
+  const dir = tempDir();
+  const pipe = fullPipe(`${dir}/output`);
+  const args = ['local', '--nodes', '1', '--port', '0', '--dir', dir];
+  const local = new HoldfastProcess(args, { stdio: ['ignore', pipe, pipe] });
+  onTestFinished(() => local.kill('SIGKILL'));
+  await until('the cluster to be ready', () => fs.existsSync(`${dir}/local.json`));
+  local.kill('SIGTERM');
+  expect(await until('local to exit', () => local.exit)).toEqual({ code: 0, signal: null });
 });
