@@ -87,6 +87,8 @@ export class Topology implements TopologyApi {
   readonly #waiters = new Set<Waiter>();
   /** Last known leader. */
   #leader: MemberAddress | undefined;
+  /** Subscribers have been told that the last known leader is down. */
+  #hasReportedDown = false;
 
   constructor(server: Host) {
     this.#server = server;
@@ -199,19 +201,35 @@ export class Topology implements TopologyApi {
 
   /** Notifies subscribers of a new leader, as a Sentinel does. Each library listens for one of the two messages. */
   #notifySwitch(former: MemberAddress, leader: MemberAddress): void {
-    const { profiles, pubsub } = this.#server;
+    const { profiles } = this.#server;
     const before = profiles.endpoint(former, 'replication', false);
     const now = profiles.endpoint(leader, 'replication', false);
-    const notify = (channel: string, message: string): void =>
-      void pubsub.publishLocally('channel', Buffer.from(channel), Buffer.from(message));
-    notify('+switch-master', `${this.masterName} ${before.host} ${before.port} ${now.host} ${now.port}`);
-    notify(
+    this.#publish('+switch-master', `${this.masterName} ${before.host} ${before.port} ${now.host} ${now.port}`);
+    this.#publish(
       '+slave',
       `slave ${before.host}:${before.port} ${before.host} ${before.port} @ ${this.masterName} ${now.host} ${now.port}`,
     );
   }
 
+  /**
+   * Tells subscribers when this node cannot serve and knows no other leader, and when that ends. node-redis looks for
+   * another master only after such a message: a connection that closes between two commands is merely opened again.
+   */
+  #reportDown(): void {
+    const { availability, profiles } = this.#server;
+    const isDown = availability.shouldBeAvoided && availability.leader === 0;
+    if (isDown === this.#hasReportedDown || this.#leader === undefined) return;
+    this.#hasReportedDown = isDown;
+    const { host, port } = profiles.endpoint(this.#leader, 'replication', false);
+    this.#publish(isDown ? '+sdown' : '-sdown', `master ${this.masterName} ${host} ${port}`);
+  }
+
+  #publish(channel: string, message: string): void {
+    this.#server.pubsub.publishLocally('channel', Buffer.from(channel), Buffer.from(message));
+  }
+
   cron(nowMs: number): void {
+    this.#reportDown();
     if (this.#waiters.size > 0) this.#notify(({ deadlineMs, isReady }) => nowMs >= deadlineMs || isReady());
   }
 

@@ -147,6 +147,20 @@ describe('a node that cannot serve', () => {
     expect(answer(node, 'CLUSTER INFO')).toContain('cluster_state:fail');
   });
 
+  test('makes node-redis ask another Sentinel: it publishes +sdown once, and refuses SENTINEL MASTER', () => {
+    const node = frozenLeader();
+    const subscriber = sent(node, 'PSUBSCRIBE [-+]sdown');
+    subscriber.take();
+    const events = (): string[] => subscriber.take().match(/[-+]sdown\r\n\$\d+\r\nmaster .*/g) ?? [];
+    node.clock.pass(1900);
+    expect(events()).toEqual([]);
+    node.clock.pass(4000);
+    expect(events()).toEqual([expect.stringMatching(/^\+sdown\s+\S+\s+master mymaster \S+ 6379$/)]);
+    expect(answer(node, 'SENTINEL MASTER mymaster')).toMatch(/^-CLUSTERDOWN/);
+    serve(node, 500);
+    expect(events()).toEqual([expect.stringMatching(/^-sdown/)]);
+  });
+
   test('names another leader if it knows one, and not itself as a replica', () => {
     const node = serving(ManualNode.follower('--cluster-enabled', 'yes'));
     node.clock.pass(2400);

@@ -3,11 +3,14 @@
 //
 // What must hold: a client that asks while there is no leader gets the last one at once, and the next by
 // +switch-master, as from a Sentinel. ioredis gives up for good if that message comes while it waits for an address. A
-// node that cannot serve and knows no other leader answers nil, so that the client asks the next Sentinel.
+// node that cannot serve and knows no other leader answers nil, so that the client asks the next Sentinel. It
+// refuses MASTER, since node-redis tries the next Sentinel only after an error. MASTERS has the flag s_down instead,
+// since redis-py tries the next one only without an error.
 import type { Reply } from '../../resp/reply.ts';
 import { replyOutcomeLater } from '../common/reply-forms.ts';
 import { replyHelp, replyUnknownSubcommand } from '../connection/commands.ts';
 import type { CommandContext } from '../context.ts';
+import { Errors } from '../errors.ts';
 import { family, type CommandSpec, type Handler } from '../spec.ts';
 import type { Shard, ShardNode } from './topology.ts';
 
@@ -80,6 +83,11 @@ function replyMaster(reply: Reply, shard: Shard, name: string): void {
     ['failover-timeout', 180_000],
     ['parallel-syncs', 1],
   ]);
+}
+
+function replyMasterOrRefuse(reply: Reply, shard: Shard, name: string): void {
+  if (shard.isDeadEnd === true) reply.error(Errors.clusterDown);
+  else replyMaster(reply, shard, name);
 }
 
 function replyReplicas(reply: Reply, { master, replicas }: Shard): void {
@@ -208,7 +216,7 @@ export const sentinelCommands: readonly CommandSpec[] = [
         usage: 'master-name',
         arity: 3,
         summary: 'What is known of the leader',
-        handler: ofMaster(replyMaster),
+        handler: ofMaster(replyMasterOrRefuse),
       }),
       command('masters', {
         arity: 2,
