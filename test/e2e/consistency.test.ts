@@ -81,17 +81,18 @@ test('with the majority lost: linearizable and bounded reads and writes are refu
   await leftOver.ask('SET', 'k', 'v');
   await Promise.all(lost.map((node) => node.kill9()));
   const client = await leftOver.connect();
-  const refusal = async (...args: string[]): Promise<string> => {
-    const reply = await until(`${args.join(' ')} to be refused`, async () => {
-      const one = await client.send(...args);
-      return one instanceof ErrorReply && one;
-    });
-    return reply.text;
-  };
-  expect(await refusal('GET', 'k')).toMatch(/^CLUSTERDOWN /);
-  expect(await refusal('SET', 'k', 'w')).toMatch(/^(CLUSTERDOWN|UNCERTAIN) /);
-  await client.ask('HOLDFAST', 'READ', 'bounded', 200);
-  expect(await refusal('GET', 'k')).toMatch(/^CLUSTERDOWN /);
+  // Each try has its own connection, since the node closes those on which it has refused a command.
+  const refusal = (args: readonly string[], level: readonly string[] = ['linearizable']): Promise<string> =>
+    until(`${args.join(' ')} to be refused`, () =>
+      leftOver.withClient(async (refused) => {
+        await refused.ask('HOLDFAST', 'READ', ...level);
+        const reply = await refused.send(...args);
+        return reply instanceof ErrorReply && reply.text;
+      }),
+    );
+  expect(await refusal(['GET', 'k'])).toMatch(/^CLUSTERDOWN /);
+  expect(await refusal(['SET', 'k', 'w'])).toMatch(/^(CLUSTERDOWN|UNCERTAIN) /);
+  expect(await refusal(['GET', 'k'], ['bounded', '200'])).toMatch(/^CLUSTERDOWN /);
   await client.ask('READONLY');
   expect(await client.ask('GET', 'k')).toBe('v');
   expect(await client.ask('DBSIZE')).toBe(1);

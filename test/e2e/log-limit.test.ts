@@ -21,15 +21,14 @@ const KEYS = 40;
  * expected.
  */
 async function fill(node: TestNode, acked: Map<string, string>, round: string): Promise<string> {
-  return node.withClient(async (client) => {
-    for (let i = 0; ; i++) {
-      const [key, value] = [`key:${i % KEYS}`, `${round}:${i}:${'x'.repeat(100_000)}`];
-      const reply = await client.send('SET', key, value);
-      if (reply instanceof ErrorReply && reply.text.startsWith('MISCONF')) return reply.text;
-      if (reply instanceof ErrorReply) acked.delete(key);
-      else acked.set(key, value);
-    }
-  });
+  for (let i = 0; ; i++) {
+    const [key, value] = [`key:${i % KEYS}`, `${round}:${i}:${'x'.repeat(100_000)}`];
+    // A node that cannot serve would close a connection on which it has refused a write.
+    const reply = await node.withClient((client) => client.send('SET', key, value));
+    if (reply instanceof ErrorReply && reply.text.startsWith('MISCONF')) return reply.text;
+    if (reply instanceof ErrorReply) acked.delete(key);
+    else acked.set(key, value);
+  }
 }
 
 test('a store that fails: writes are refused at the limit, and come back when it is fixed', async () => {
@@ -96,17 +95,15 @@ test('a store that fails: writes are refused at the limit, and come back when it
     timeoutMs: 120_000,
     everyMs: 200,
   });
-  await leader.withClient(async (client) => {
-    for (let i = 0; i < 400; i++) {
-      const [key, value] = [`key:${i % KEYS}`, `e:${i}:${'x'.repeat(100_000)}`];
-      // The log may fill up faster than it is cut.
-      await until('writes to come back', async () => (await client.send('SET', key, value)) === 'OK', {
-        timeoutMs: 120_000,
-        everyMs: 200,
-      });
-      acked.set(key, value);
-    }
-  });
+  for (let i = 0; i < 400; i++) {
+    const [key, value] = [`key:${i % KEYS}`, `e:${i}:${'x'.repeat(100_000)}`];
+    // The log may fill up faster than it is cut.
+    await until('writes to come back', async () => (await leader.ask('SET', key, value)) === 'OK', {
+      timeoutMs: 120_000,
+      everyMs: 200,
+    });
+    acked.set(key, value);
+  }
   expect(follower!.output).toMatch(/the log was compacted/);
   expect(acked.size).toBe(KEYS);
   const { dump } = await cluster.agree();

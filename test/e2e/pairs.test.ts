@@ -117,7 +117,17 @@ async function run(cluster: Cluster, pair: readonly Setting[], random: Prng): Pr
       await node.waitReady();
       clients[killed] = await node.connect();
     }
-    const replies = await Promise.all(clients.map((client) => client.pipeline(batch(random))));
+    const replies = await Promise.all(
+      cluster.nodes.map(async (node, place) => {
+        const commands = batch(random);
+        return clients[place]!.pipeline(commands).catch(async (thrown: unknown) => {
+          // After a failover of five seconds, a node closes the connections that it has refused.
+          if (!node.alive || !node.output.includes('this node cannot serve')) throw thrown;
+          clients[place] = await node.connect();
+          return [];
+        });
+      }),
+    );
     const internal = replies
       .flat()
       .filter((reply) => reply instanceof ErrorReply && reply.text.includes('internal error'));

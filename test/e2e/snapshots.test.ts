@@ -49,9 +49,12 @@ async function local(dir: string, nodes: number, ...more: readonly string[]): Pr
     await run.exited;
   });
   await run.says(READY);
-  const client = await RespClient.connect(port);
-  onTestFinished(() => client.close());
-  await until('writes', async () => ((await client.send('SET', 'first', '1')) === 'OK' ? true : undefined));
+  // A node that cannot serve yet would close a connection on which it has refused a write.
+  const client = await until('writes', async () => {
+    const tried = await RespClient.connect(port);
+    onTestFinished(() => tried.close());
+    return (await tried.send('SET', 'first', '1')) === 'OK' && tried;
+  });
   return { port, process: run, client };
 }
 

@@ -161,7 +161,14 @@ class Application {
         acked(reply);
         this.gapMsMax = Math.max(this.gapMsMax, performance.now() - this.#ackedMs);
         this.#ackedMs = performance.now();
-      } else if (reply.code === 'UNCERTAIN') this.unknown++;
+        continue;
+      }
+      // A node that cannot serve closes the connections that have had these errors.
+      if (['UNCERTAIN', 'CLUSTERDOWN'].includes(reply.code)) {
+        clients[side]!.close();
+        clients[side] = await this.#clusters[side]!.node(place).connect();
+      }
+      if (reply.code === 'UNCERTAIN') this.unknown++;
       else if (['READONLY', 'UNBLOCKED', 'CLUSTERDOWN'].includes(reply.code)) {
         side = 1 - side;
         await pause(1);
