@@ -100,6 +100,7 @@ export class Node {
   readonly #startedMs = this.#clock.monotonicMs();
   #phase: Phase = 'starting';
   #isSurplus = false;
+  #arePortsOpen = true;
   /** End of shutdown-delay for a member that the cluster will remove. */
   #leaving: Timer | undefined;
   /** Set by `start`. */
@@ -218,6 +219,7 @@ export class Node {
       },
       'accepting clients',
     );
+    if (!this.#arePortsOpen) this.#logPorts();
     adviseIoThreads(config.values['io-threads'], this.#logger);
     this.#startSnapshotter(config, server, engine, ready);
     // Members of a new cluster start one after the other: the first must count as started before there is a majority.
@@ -247,8 +249,12 @@ export class Node {
   #portsChanged(areOpen: boolean): void {
     if (this.#stopping) return;
     this.#listener!.setPortsOpen(areOpen);
-    if (this.#phase === 'starting') return;
-    if (areOpen) this.#logger.info({}, 'the client ports are open again');
+    this.#arePortsOpen = areOpen;
+    if (this.#phase !== 'starting') this.#logPorts();
+  }
+
+  #logPorts(): void {
+    if (this.#arePortsOpen) this.#logger.info({}, 'the client ports are open again');
     else this.#logger.warn({}, 'the client ports are closed until this node can serve (close-when-unavailable)');
   }
 

@@ -40,10 +40,12 @@ export class Availability {
   /** Highest index that an answer has named. */
   #readIndex = 0;
   #restTicks = 0;
-  /** Time since the first question after the last confirmation, and the part of it since apply has last moved. */
+  /** Time since the first question after the last confirmation. */
   #waitedMs = 0;
+  /** Parts of that time: since apply has last moved, and since the leader has last answered. */
   #unmovedMs = 0;
-  #last = { atMs: 0, longApplyMs: 0, index: 0, record: 0 };
+  #unansweredMs = 0;
+  #last = { atMs: 0, longApplyMs: 0, index: 0, record: 0, commit: 0 };
   #ledTerm = 0;
   #isRunning = false;
   /** False until the first question is answered. */
@@ -88,13 +90,17 @@ export class Availability {
   }
 
   /**
-   * True if this node believes in a leader, but has applied nothing for so long that its writes are UNCERTAIN. Its disk
-   * hangs, or its consensus thread, which would otherwise report the loss of the leader.
+   * True if this node believes in a leader, but has applied nothing or got no answer for so long that its writes are
+   * UNCERTAIN. Its disk or its consensus thread may hang, or its messages may not reach the leader. A node that merely
+   * lags will still learn the outcomes.
    */
   get isStalled(): boolean {
     if (!this.shouldBeAvoided) return false;
     const { engine, options } = this.#server;
-    return engine.leader !== 0 && this.#unmovedMs >= options.config.values['uncertain-after-ms'];
+    return (
+      engine.leader !== 0 &&
+      Math.max(this.#unmovedMs, this.#unansweredMs) >= options.config.values['uncertain-after-ms']
+    );
   }
 
   /** Reason why this node cannot serve: one line of ASCII without "=". */
@@ -129,6 +135,7 @@ export class Availability {
       if (this.#question !== question) return;
       this.#question = undefined;
       if (error !== undefined) return;
+      this.#unansweredMs = 0;
       if (this.canServe || question.ageMs <= this.#waitMsMax / 2) this.#confirm();
       else this.#server.options.clock.endOfTurn(() => this.#ask());
     });
@@ -138,7 +145,7 @@ export class Availability {
     const { canServe, hasServed } = this;
     this.#question = undefined;
     this.#restTicks = TICKS_BETWEEN_QUESTIONS;
-    this.#waitedMs = this.#unmovedMs = 0;
+    this.#waitedMs = this.#unmovedMs = this.#unansweredMs = 0;
     this.hasServed = true;
     this.#events.confirmed();
     if (!canServe && hasServed) this.#server.log.info({}, 'this node can serve again');
@@ -158,7 +165,8 @@ export class Availability {
   #tick(): void {
     const { engine, log } = this.#server;
     const { index, record } = engine.machine.place;
-    const now = { atMs: this.#server.monotonicMs(), longApplyMs: engine.longApplyMs, index, record };
+    const commit = engine.commitIndex;
+    const now = { atMs: this.#server.monotonicMs(), longApplyMs: engine.longApplyMs, index, record, commit };
     const last = this.#last;
     this.#last = now;
     if (this.#restTicks > 0) {
@@ -166,10 +174,18 @@ export class Availability {
       return;
     }
     const { canServe } = this;
-    this.#readIndex = Math.max(this.#readIndex, this.#question?.ticket?.index ?? 0);
-    const ms = Math.min(TICK_MS, Math.max(0, now.atMs - last.atMs - (now.longApplyMs - last.longApplyMs)));
+    const readIndex = this.#question?.ticket?.index ?? -1;
+    this.#readIndex = Math.max(this.#readIndex, readIndex);
+    // A node that refuses reads for its backlog has no excuse: its records may be long only because its tier is slow.
+    const excusedMs = engine.isBehind ? 0 : now.longApplyMs - last.longApplyMs;
+    const ms = Math.min(TICK_MS, Math.max(0, now.atMs - last.atMs - excusedMs));
     this.#waitedMs += ms;
     this.#unmovedMs = index === last.index && record === last.record ? this.#unmovedMs + ms : 0;
+    if (readIndex >= 0) this.#unansweredMs = 0;
+    // The answer may be queued behind entries that are still to be applied.
+    else if (engine.machine.appliedIndex >= last.commit) this.#unansweredMs += ms;
+    // The next leader gets the whole time to commit the writes that have waited for it.
+    if (engine.leader === 0) this.#unmovedMs = this.#unansweredMs = 0;
     if (this.#question === undefined) this.#ask();
     else this.#question.ageMs += ms;
     // A node that starts has lines of its own for what it waits for.

@@ -27,6 +27,7 @@ import type { SessionView } from './sessions/session-view.ts';
 
 type Host = Pick<
   ServerHost,
+  | 'availability'
   | 'clientMemory'
   | 'engine'
   | 'failed'
@@ -165,13 +166,14 @@ export class ClientMoves {
   }
 
   #offer(): Offer {
-    const { engine, group, options, profiles } = this.#server;
+    const { availability, engine, group, options, profiles } = this.#server;
     const { values } = options.config;
+    const isUnfit = engine.loading || !availability.canServe;
     const self = group.member(options.nodeId);
     const host = self === undefined ? '' : profiles.endpoint(self, 'replication', true).host;
     return {
       name: self?.name ?? '',
-      upMs: this.#openedMs === undefined || engine.loading ? -1 : this.#server.monotonicMs() - this.#openedMs,
+      upMs: this.#openedMs === undefined || isUnfit ? -1 : this.#server.monotonicMs() - this.#openedMs,
       hasPlainPort: values.port !== 0,
       takesWrites: this.#takesWrites,
       tlsHost: values['tls-port'] !== 0 && options.certifies?.(host) === true ? host : undefined,

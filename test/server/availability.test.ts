@@ -101,6 +101,18 @@ describe('the verdict', () => {
     expect([node.engine.longApplyMs, node.server.availability.canServe]).toEqual([5000, true]);
   });
 
+  test('counts that time once the node is so far behind that it refuses reads', () => {
+    const node = serving(ManualNode.follower());
+    const apply = node.machine.proceed.bind(node.machine);
+    node.machine.proceed = (...args) => ((node.clock.nowMs += 100), apply(...args));
+    for (let records = 0; records < 90; records++) {
+      node.noop();
+      node.cell.commit += 1000;
+      node.clock.pass(1);
+    }
+    expect(node.server.availability.whyUnavailable).toMatch(/behind/);
+  });
+
   test('returns at once when the node is elected', () => {
     const node = cutOff();
     node.clock.pass(2400);
@@ -217,6 +229,33 @@ describe('a node that cannot serve', () => {
       '-CLUSTERDOWN',
     ]);
     expect([first.closing, second.closing, node.proposals.length]).toEqual([true, true, 1]);
+  });
+
+  test('gives up its writes if it gets entries, but none of its messages reaches the leader', () => {
+    const node = serving(ManualNode.follower());
+    const client = sent(node, 'INCR n');
+    for (let ms = 0; ms < 5500; ms += 100) {
+      node.noop();
+      node.clock.pass(100);
+    }
+    expect([client.take(), client.closing]).toEqual([expect.stringMatching(/^-UNCERTAIN/), true]);
+  });
+
+  test('gives a new leader time for the writes that have waited for one', () => {
+    const node = cutOff();
+    node.clock.pass(9000);
+    const client = sent(node, 'INCR n');
+    node.state('follower', 2, 3);
+    node.clock.pass(300);
+    node.commitForward(node.forwards[0]!);
+    expect(client.take()).toBe(':1\r\n');
+  });
+
+  test('takes no further command after a refusal, once the three seconds are over', () => {
+    const node = frozenLeader();
+    node.clock.pass(5500);
+    const client = sent(node, 'INCR n', 'PING');
+    expect([client.take(), client.closing]).toEqual([expect.stringMatching(/^-CLUSTERDOWN.*\r\n$/), true]);
   });
 
   test('disconnects blocked clients, except readers at a weaker level', () => {

@@ -120,6 +120,7 @@ class Probe {
     this.node = node;
     this.#client = new Client(node.sim.workload, 100 + node.id, prng);
     this.#client.calm = true;
+    this.#client.reconnects = false;
     this.#turn();
   }
 

@@ -163,6 +163,9 @@ export class Client {
     return this.workload.sim.scheduler;
   }
 
+  /** False if the client's owner connects it again. */
+  reconnects = true;
+
   get isConnected(): boolean {
     return this.#socket !== undefined;
   }
@@ -226,7 +229,7 @@ export class Client {
 
   #reconnectLater(delayMs: number): void {
     this.workload.sim.scheduler.after(delayMs, () => {
-      if (!this.workload.stopped && this.#socket === undefined) this.connect();
+      if (this.reconnects && !this.workload.stopped && this.#socket === undefined) this.connect();
     });
   }
 

@@ -37,7 +37,10 @@ export class TurnAway {
 
   /** Notes an error that a client gets. */
   gaveError(session: SessionView, text: string): void {
-    if (isOwnFailure(text)) this.#refused.set(session, this.#outage);
+    if (!isOwnFailure(text) || session.socket.isInProcess === true) return;
+    this.#refused.set(session, this.#outage);
+    // The client's next command could come before the next review, and wait for seconds.
+    if (this.#isDue) session.drain();
   }
 
   /** Forgets the refusals so far: the node serves. */
@@ -50,6 +53,11 @@ export class TurnAway {
     return this.#actsAsDown && !socket.isUnix && socket.isInProcess !== true && isOwnFailure(error);
   }
 
+  get #isDue(): boolean {
+    const { availability } = this.#server;
+    return availability.shouldBeAvoided && availability.unavailableMs >= GRACE_MS;
+  }
+
   get #actsAsDown(): boolean {
     const { divergence, group, options } = this.#server;
     if (!options.config.values['close-when-unavailable'] || group.isAlone) return false;
@@ -58,7 +66,7 @@ export class TurnAway {
 
   review(): void {
     const { availability, options, sessions } = this.#server;
-    const isDue = availability.shouldBeAvoided && availability.unavailableMs >= GRACE_MS;
+    const isDue = this.#isDue;
     const isShut = this.#actsAsDown && (isDue || !availability.hasServed);
     if (isShut !== this.#arePortsShut) options.onPorts?.(!isShut);
     this.#arePortsShut = isShut;
