@@ -12,7 +12,7 @@ import { errorText, OperationalError } from '../base/errors.ts';
 import type { TierDisk, TierFile } from '../base/interfaces/tier-disk.ts';
 import { KiB, MiB } from '../base/limits.ts';
 import { freeGradually } from './free-gradually.ts';
-import { pulse } from './pulse.ts';
+import { beginCall, pulse } from './pulse.ts';
 
 const EXTENT_BYTES = MiB;
 /** Alignment of offsets and lengths that every disk in use accepts. */
@@ -163,7 +163,9 @@ class LocalTierFile implements TierFile {
     this.#calls++;
     large.take((buffer) => {
       this.#stage(offset, bytes, buffer);
+      const endCall = beginCall();
       fs.write(this.#fd, buffer, 0, bytes.length, offset, (failure, written) => {
+        endCall();
         large.giveBack(buffer);
         this.#ended();
         done(failure ?? shortfall(written, bytes.length));
@@ -188,14 +190,16 @@ class LocalTierFile implements TierFile {
     const { from, bytes } = blocksOf(offset, length);
     const buffers = bytes <= SMALL.bytes ? this.#buffers.small : this.#buffers.large;
     this.#calls++;
-    buffers.take((buffer) =>
+    buffers.take((buffer) => {
+      const endCall = beginCall();
       fs.read(this.#fd, buffer, 0, bytes, from, (failure, read) => {
+        endCall();
         const wanted = buffer.subarray(offset - from, offset - from + length);
         done(failure ?? shortfall(read, bytes) ?? this.#crypt(wanted, offset));
         buffers.giveBack(buffer);
         this.#ended();
-      }),
-    );
+      });
+    });
   }
 
   readNow(offset: number, length: number): Uint8Array {

@@ -9,7 +9,7 @@
 //   it is healthy. So a single node never ends, and neither do nodes whose disks all hang.
 // - [still-hung] A call that has returned by the tick after that report ends nothing.
 
-export const HANGING_PARTS = ['log-sync', 'consensus-thread', 'engine-thread'] as const;
+export const HANGING_PARTS = ['log-sync', 'consensus-thread', 'engine-thread', 'tier-call'] as const;
 export type HangingPart = (typeof HANGING_PARTS)[number];
 
 /** State of a part at a tick. */

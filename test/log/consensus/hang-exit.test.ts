@@ -14,7 +14,13 @@ class Watch {
   pass(ms: number, sign: (tick: number) => Sign, part: HangingPart = 'engine-thread'): HangingPart | undefined {
     for (let left = ms; left > 0; left -= TICK_MS) {
       const well = { progress: ++this.#ticks, isWaiting: false };
-      const signs = { 'log-sync': well, 'consensus-thread': well, 'engine-thread': well, [part]: sign(this.#ticks) };
+      const signs = {
+        'log-sync': well,
+        'consensus-thread': well,
+        'engine-thread': well,
+        'tier-call': well,
+        [part]: sign(this.#ticks),
+      };
       const hangs = this.#exit.tick(signs);
       if (hangs !== undefined) return hangs;
     }
