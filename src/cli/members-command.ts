@@ -157,11 +157,11 @@ export async function members(args: readonly string[]): Promise<void> {
       String(member.matchIndex),
       member.isOut ? 'dropped out' : member.connected ? 'connected' : 'not connected',
       member.incarnation,
-      ...healthCells(member),
       leader !== undefined && member.name === textOf(leader) ? 'yes' : '',
+      ...healthCells(member),
     ]);
     print(
-      tableText([['name', 'role', 'address', 'match', 'state', 'directory', 'sync', 'trouble', 'leader'], ...rows]),
+      tableText([['name', 'role', 'address', 'match', 'state', 'directory', 'leader', 'sync', 'trouble'], ...rows]),
     );
   } finally {
     client.close();

@@ -79,7 +79,7 @@ async function firstStatus(members: readonly RespAddress[]): Promise<Status> {
   for (const member of members) {
     try {
       const answer = await RespClient.during(member, ANSWER_MS_MAX, statusAt);
-      if (!answer.alerts.some(({ name }) => name === 'stuck-consensus')) return answer;
+      if (!answer.alerts.some(({ name }) => name === 'stuck-consensus' || name === 'apply-waits')) return answer;
       partial ??= answer;
     } catch (thrown) {
       failures.push(errorText(thrown));

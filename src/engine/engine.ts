@@ -198,6 +198,11 @@ export class Engine implements ApplyHost {
     this.#failLate(Infinity);
   }
 
+  /** True while messages from consensus wait behind entries, or behind the tier. */
+  get hasBacklog(): boolean {
+    return this.#applyLoop.isPaused;
+  }
+
   /** Time that apply has spent on long records. */
   get longApplyMs(): number {
     return this.#applyLoop.longMs;

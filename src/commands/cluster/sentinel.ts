@@ -18,7 +18,7 @@ const HELP = [
   'CKQUORUM <master-name>',
   '    Whether a majority of the nodes can be reached.',
   'FAILOVER <master-name>',
-  '    Hand the leadership to another node: asked of the leader.',
+  '    Hand the leadership to another node.',
   'GET-MASTER-ADDR-BY-NAME <master-name>',
   '    The address of the leader.',
   'MASTER <master-name>',

@@ -185,7 +185,6 @@ export const memberSubcommands: readonly CommandSpec[] = [
   }),
   command('alerts', {
     arity: 2,
-    categories: ['connection'],
     since: '0.13.3',
     summary: "Lists the whole cluster's alerts, each with its member and advice",
     handler: alerts,

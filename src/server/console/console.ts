@@ -40,7 +40,7 @@ type Host = HotKeysHost &
 const ROOT = '/console/';
 /** Topic of questions between nodes, for the charts of all. The question is a page's query. */
 const SAMPLES = 'samples';
-/** Topic of the questions for sections of INFO. Pages of releases up to 0.13.3 derive their alerts from them. */
+/** Topic of the questions for sections of INFO. Pages of releases up to 0.13.2 derive their alerts from them. */
 const INFO = 'info';
 /** Topic of the questions for slow commands. */
 const SLOW = 'slow';

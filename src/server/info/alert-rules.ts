@@ -283,7 +283,9 @@ function standbyRules({ text, number }: Fields): Rule[] {
 }
 
 function clusterRules({ text, number, size }: Fields): Rule[] {
-  const memoryBytesMax = Math.min(number('maxmemory') || Infinity, number('memory_ceiling_lowest') || Infinity);
+  // A cache that may evict any key is meant to be full.
+  const refusesAt = text('maxmemory_policy').startsWith('allkeys-') ? 0 : number('maxmemory');
+  const memoryBytesMax = Math.min(refusesAt || Infinity, number('memory_ceiling_lowest') || Infinity);
   return [
     [
       number('used_memory') > 0.9 * memoryBytesMax,

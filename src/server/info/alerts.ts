@@ -1,5 +1,5 @@
 // Gathers the alerts of the whole cluster. Each member derives those that it knows of (alert-rules.ts), and answers a
-// question for them with a JSON list. Releases up to 0.13.3 give an empty answer, and a witness is not asked.
+// question for them with a JSON list. Releases up to 0.13.2 give an empty answer, and a witness is not asked.
 //
 // What must hold:
 // - The list comes within GATHER_MS_MAX, even if this node's own consensus thread hangs.
@@ -120,19 +120,26 @@ export class Alerts implements AlertsApi {
 
   /** Questions and the members' states pass through the consensus thread, so nothing is known of the others. */
   #withoutConsensus(): Alert[] {
-    const { nodeName } = this.#server.group.status();
-    return [
-      {
-        name: 'stuck-consensus',
-        severity: 'critical',
-        member: nodeName,
-        text: `The thread that runs Raft on ${nodeName} does not answer, most likely because a sync hangs`,
-        advice: 'Check its disk, and ask another member about the others',
-      },
-      ...this.#own(),
-    ];
+    const { engine, group } = this.#server;
+    return [(engine.hasBacklog ? applyWaits : stuckConsensus)(group.status().nodeName), ...this.#own()];
   }
 }
+
+const stuckConsensus = (member: string): Alert => ({
+  name: 'stuck-consensus',
+  severity: 'critical',
+  member,
+  text: `The thread that runs Raft on ${member} does not answer, most likely because a sync hangs`,
+  advice: 'Check its disk, and ask another member about the others',
+});
+
+const applyWaits = (member: string): Alert => ({
+  name: 'apply-waits',
+  severity: 'warning',
+  member,
+  text: `${member} has entries to apply before it can ask the other members`,
+  advice: 'If that lasts, check its CPU and the disk of its tier. Ask another member about the others',
+});
 
 const down = (member: string, absence: string | undefined): Alert => ({
   name: 'member-down',

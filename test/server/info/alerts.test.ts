@@ -1,5 +1,5 @@
 // The alerts of a cluster: which a node derives, and how it gathers those of members that answer, or do not.
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import type { Alert } from '../../../src/base/alert.ts';
 import type { Health } from '../../../src/base/health.ts';
 import { infoAlerts } from '../../../src/server/info/alert-rules.ts';
@@ -171,6 +171,19 @@ test('a node whose consensus thread hangs says so in time, and blames no other m
   node.clock.pass(GATHER_MS_MAX);
   expect(brief(list()!)).toEqual(['stuck-consensus n1']);
   node.answerStatus(true);
+});
+
+test('a node whose messages wait behind entries does not blame its consensus thread', () => {
+  const node = ManualNode.leader();
+  vi.spyOn(node.engine, 'hasBacklog', 'get').mockReturnValue(true);
+  const list = gather(node, {}, false);
+  node.clock.pass(GATHER_MS_MAX);
+  expect(brief(list()!)).toEqual(['apply-waits n1']);
+});
+
+test('a full cache is no alert, unless its policy may refuse writes', () => {
+  const full = (policy: string): Alert[] => derived({ used_memory: 99, maxmemory: 100, maxmemory_policy: policy });
+  expect(['allkeys-lru', 'volatile-lru'].map((policy) => brief(full(policy)))).toEqual([[], ['memory']]);
 });
 
 test('syncs that are slow on all members alike are an alert once they have lasted', () => {
