@@ -195,6 +195,10 @@ export class Engine implements ApplyHost {
   giveUpWrites(error: string): void {
     // The batch goes first, since the end of a forward would send it.
     if (this.#batch.count > 0) this.#refuseBatch(error);
+    this.giveUpSentWrites();
+  }
+
+  giveUpSentWrites(): void {
     this.#failLate(Infinity);
   }
 

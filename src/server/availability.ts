@@ -15,6 +15,11 @@ import { LINEARIZABLE } from './sessions/waiting-reads.ts';
 type Host = Pick<ServerHost, 'engine' | 'group' | 'log' | 'monotonicMs' | 'options'>;
 
 const TICK_MS = 100;
+/**
+ * Most time that one late tick counts for, once the verdict is false. A busy machine must not turn the verdict, but
+ * neither should it keep clients waiting for twice as long afterwards.
+ */
+const LATE_TICK_MS_MAX = 500;
 const TICKS_BETWEEN_QUESTIONS = 2;
 /** Wait after which the verdict turns false. With long election timeouts, a failover must still fit into it. */
 const WAIT_MS = 2000;
@@ -103,6 +108,15 @@ export class Availability {
     );
   }
 
+  /**
+   * True if this node has no leader, and has waited so long that the writes it has sent are UNCERTAIN. A node that can
+   * receive but not send learns of the loss seconds after its writes have stopped.
+   */
+  get isCutOff(): boolean {
+    const { engine, options } = this.#server;
+    return this.shouldBeAvoided && engine.leader === 0 && this.#waitedMs >= options.config.values['uncertain-after-ms'];
+  }
+
   /** Reason why this node cannot serve: one line of ASCII without "=". */
   get whyUnavailable(): string | undefined {
     if (this.canServe) return undefined;
@@ -178,7 +192,7 @@ export class Availability {
     this.#readIndex = Math.max(this.#readIndex, readIndex);
     // A node that refuses reads for its backlog has no excuse: its records may be long only because its tier is slow.
     const excusedMs = engine.isBehind ? 0 : now.longApplyMs - last.longApplyMs;
-    const ms = Math.min(TICK_MS, Math.max(0, now.atMs - last.atMs - excusedMs));
+    const ms = Math.min(canServe ? TICK_MS : LATE_TICK_MS_MAX, Math.max(0, now.atMs - last.atMs - excusedMs));
     this.#waitedMs += ms;
     this.#unmovedMs = index === last.index && record === last.record ? this.#unmovedMs + ms : 0;
     if (readIndex >= 0) this.#unansweredMs = 0;
@@ -187,7 +201,7 @@ export class Availability {
     // The next leader gets the whole time to commit the writes that have waited for it.
     if (engine.leader === 0) this.#unmovedMs = this.#unansweredMs = 0;
     if (this.#question === undefined) this.#ask();
-    else this.#question.ageMs += ms;
+    else this.#question.ageMs += Math.min(ms, TICK_MS);
     // A node that starts has lines of its own for what it waits for.
     if (canServe && !this.canServe && this.hasServed)
       log.warn({ reason: this.whyUnavailable }, 'this node cannot serve');

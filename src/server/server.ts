@@ -573,6 +573,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
 
   #reviewAvailability(): void {
     if (this.availability.isStalled) this.#giveUpCommands();
+    else if (this.availability.isCutOff) this.engine.giveUpSentWrites();
     this.roles.stateChanged();
     this.turnAway.review();
     this.flush();

@@ -47,7 +47,7 @@ function sent(node: ManualNode, ...commands: string[]): ManualSocket {
 const answer = (node: ManualNode, command: string): string => sent(node, command).take();
 
 describe('the verdict', () => {
-  test('of an idle follower turns false after two seconds without a read index, and nothing is written', () => {
+  test('turns false on an idle follower after two seconds without a read index, and nothing is written', () => {
     const node = serving(ManualNode.follower());
     node.clock.pass(1900);
     expect(whyNotReady(node.server)).toBeUndefined();
@@ -192,6 +192,17 @@ describe('a node that cannot serve', () => {
     expect([...refused, ...others].map(({ closing }) => closing)).toEqual([true, true, false, false, false, false]);
   });
 
+  test('closes them no later on a busy machine, whose timers are late', () => {
+    const node = cutOff();
+    const client = sent(node, 'GET k');
+    node.clock.pass(2400);
+    for (let ticks = 0; ticks < 8; ticks++) {
+      node.clock.nowMs += 300;
+      node.clock.pass(100);
+    }
+    expect(client.closing).toBe(true);
+  });
+
   test('forgets the refusals of an earlier outage', () => {
     const node = cutOff();
     const client = sent(node, 'GET k');
@@ -256,6 +267,17 @@ describe('a node that cannot serve', () => {
     node.clock.pass(5500);
     const client = sent(node, 'INCR n', 'PING');
     expect([client.take(), client.closing]).toEqual([expect.stringMatching(/^-CLUSTERDOWN.*\r\n$/), true]);
+  });
+
+  test('counts the wait of its writes from the start of the trouble, if it notices the loss of its leader late', () => {
+    const node = serving(ManualNode.follower('--uncertain-after-ms', '3000'));
+    const client = sent(node, 'INCR n');
+    node.clock.pass(2800);
+    node.state('follower', 0, 2);
+    node.clock.pass(100);
+    expect(client.take()).toBe('');
+    node.clock.pass(500);
+    expect(client.take()).toMatch(/^-UNCERTAIN/);
   });
 
   test('disconnects blocked clients, except readers at a weaker level', () => {
