@@ -31,6 +31,32 @@ describe.for(LIBRARIES)('the ledger of $name', (library) => {
   });
 });
 
+// A busy worker of RQ exits when its connection breaks, on both sides. The verdict excuses only that reason.
+test.for([
+  { name: 'celery', workers: 'busy', mayExit: false },
+  { name: 'rq', workers: 'idle', mayExit: false },
+  { name: 'rq-simple', workers: 'busy', mayExit: true },
+])(
+  '$workers workers of $name bear 30 s without a majority under close-when-unavailable like a redis-server that is down',
+  { timeout: RUN_MS_MAX },
+  async ({ name, workers, mayExit }, context) => {
+    const library = LIBRARIES.find((each) => each.name === name)!;
+    if ('missing' in findLibrary(library) || redisVersion() === undefined)
+      context.skip(`npm run test:ecosystem installs redis-server and ${name}`);
+    const dir = tempDir();
+    const sizes = { ...SIZES, jobs: 30, producers: 3 };
+    for (const side of ['closing', 'redis'] as const) {
+      const plan = { library, side, fault: 'no-majority', sizes, isIdle: workers === 'idle' } as const;
+      const { problems, fates, exits } = await runPlan(plan, path.join(dir, side));
+      const counts = `${fates.done.length} done, ${fates.parked.length} parked, ${fates.excused.length} dropped`;
+      console.log(`${name} on ${side}: ${counts}, ${exits.excused + exits.failed} exits of workers`);
+      expect(problems, `the evidence is in ${dir}`).toEqual([]);
+      if (!mayExit) expect(exits.excused, `the evidence is in ${dir}`).toBe(0);
+    }
+    removeWhole(dir);
+  },
+);
+
 const ledger = (...args: string[]): Promise<{ stdout: string }> =>
   promisify(execFile)(process.execPath, [COMMAND, ...args]);
 

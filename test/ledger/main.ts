@@ -119,7 +119,7 @@ export async function main(args: readonly string[], installLibraries: () => void
     return 2;
   }
   installLibraries();
-  if (options.sides.includes('holdfast')) build();
+  if (options.sides.some((side) => side !== 'redis')) build();
   console.error(`ledger: writing to ${dir}`);
   return runAll(options, dir);
 }

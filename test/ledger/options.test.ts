@@ -21,7 +21,7 @@ test.each([
     '--libraries bull,resque',
     "--libraries takes a list of bullmq, bull, sidekiq, celery, rq, rq-simple, arq, not 'resque'",
   ],
-  ['--sides=', "--sides takes a list of holdfast, redis, not ''"],
+  ['--sides=', "--sides takes a list of holdfast, closing, redis, not ''"],
   ['--faults fire', "not 'fire'"],
   ['--jobs 1e3', "--jobs takes a whole number from 10 to 1000000, not '1e3'"],
   ['--workers 0', "--workers takes a whole number from 1 to 100, not '0'"],

@@ -3,7 +3,7 @@ import { parseArgs } from 'node:util';
 import { LIBRARIES, type Library } from './libraries.ts';
 import { BACKLOG_MAX } from './stored.ts';
 
-const SIDE_NAMES = ['holdfast', 'redis'] as const;
+const SIDE_NAMES = ['holdfast', 'closing', 'redis'] as const;
 const FAULT_NAMES = ['none', 'rolling-restart', 'killed-leader', 'no-majority'] as const;
 
 export type SideName = (typeof SIDE_NAMES)[number];
@@ -29,7 +29,7 @@ const LIBRARY_NAMES = LIBRARIES.map(({ name }) => name);
 
 const OPTIONS = {
   libraries: { type: 'string', default: 'bullmq,bull,sidekiq,celery,rq-simple,arq' },
-  sides: { type: 'string', default: SIDE_NAMES.join(',') },
+  sides: { type: 'string', default: 'holdfast,redis' },
   faults: { type: 'string', default: 'none,rolling-restart,killed-leader' },
   jobs: { type: 'string', default: '20000' },
   backlog: { type: 'string', default: '300000' },
@@ -44,7 +44,7 @@ export const USAGE = `npm run ledger -- [OPTION]...
 Runs job queues on three nodes of Holdfast and on redis-server, and checks that no job is lost.
 
   --libraries LIST  default: ${OPTIONS.libraries.default}; there is also rq, which forks for each job
-  --sides LIST      default: ${OPTIONS.sides.default}
+  --sides LIST      default: ${OPTIONS.sides.default}; there is also closing: Holdfast with close-when-unavailable
   --faults LIST     default: ${OPTIONS.faults.default}; there is also no-majority, which lasts 30 s
   --jobs N          jobs to work off; default: ${OPTIONS.jobs.default}
   --backlog N       jobs that stay in the database meanwhile; default: ${OPTIONS.backlog.default}

@@ -21,6 +21,8 @@ const AUDIT_EVERY_MS = 2000;
 const QUIET_MS_MAX = 180_000;
 /** Wait beyond the longest delay before a job that waits in no queue is given up: a worker may still have it. */
 const SETTLE_MS = 25_000;
+/** Time after its last job by which a worker has stored the result, and waits for the next job. */
+const IDLE_MS = 5000;
 /** Share of the remaining jobs that is offered at each poll during a fault, so that they never run out. */
 const FLOW_SHARE = 1 / 1200;
 
@@ -29,6 +31,8 @@ export interface Plan {
   readonly side: SideName;
   readonly fault: FaultName;
   readonly sizes: Sizes;
+  /** Runs the fault while all workers wait for a job, and offers none meanwhile. */
+  readonly isIdle?: boolean;
 }
 
 class Run {
@@ -104,6 +108,10 @@ class Run {
     const { length } = this.#jobs;
     const third = Math.ceil(length / 3);
     this.#offerUpTo(third);
+    if (this.#plan.isIdle === true) {
+      await this.#until(() => ledger.done.size === third && ledger.quietMs > IDLE_MS);
+      return this.#runFault(fault);
+    }
     const prompt = this.#jobs.slice(0, third).filter(({ isDelayed, failsOnce }) => !isDelayed && !failsOnce);
     await this.#until(() => prompt.filter(({ name }) => ledger.done.has(name)).length >= 0.9 * prompt.length);
     let left = length - third;
@@ -113,11 +121,16 @@ class Run {
     }, POLL_MS);
     try {
       await this.#until(() => ledger.acknowledged.size > third);
-      ledger.note('ledger', 'fault', fault);
-      await FAULTS[fault]({ side: this.#side, ledger, onWhole: () => this.#crew.supervise() });
+      await this.#runFault(fault);
     } finally {
       clearInterval(flow);
     }
+  }
+
+  #runFault(fault: Exclude<FaultName, 'none'>): Promise<void> {
+    const ledger = this.#ledger;
+    ledger.note('ledger', 'fault', fault);
+    return FAULTS[fault]({ side: this.#side, ledger, onWhole: () => this.#crew.supervise() });
   }
 
   /** Waits until more time would not change the verdict. */

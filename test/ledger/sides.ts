@@ -1,4 +1,4 @@
-// The two sides of the ledger: three nodes of Holdfast, and one redis-server that syncs each write before its reply.
+// The sides of the ledger: three nodes of Holdfast, and one redis-server that syncs each write before its reply.
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
@@ -38,9 +38,9 @@ export const dataDirOf = (dir: string): string => path.join(dir, 'data');
 export const redisVersion = (): string | undefined =>
   /v=(\S+)/.exec(spawnSync(REDIS, ['--version'], { encoding: 'utf8' }).stdout ?? '')?.[1];
 
-async function holdfastSide(dir: string): Promise<Side> {
+async function holdfastSide(dir: string, directives: readonly string[]): Promise<Side> {
   const nodeDir = (place: number): string => path.join(dataDirOf(dir), `n${place + 1}`);
-  const cluster = await Cluster.make({ ownStores: true, nodeDir });
+  const cluster = await Cluster.make({ ownStores: true, nodeDir, directives });
   return {
     servers: cluster.nodes,
     async start() {
@@ -121,5 +121,6 @@ async function redisSide(dir: string): Promise<Side> {
 /** Returns the servers of a side, which are not started yet. */
 export function makeSide(name: SideName, dir: string): Promise<Side> {
   fs.mkdirSync(dataDirOf(dir));
-  return name === 'holdfast' ? holdfastSide(dir) : redisSide(dir);
+  if (name === 'redis') return redisSide(dir);
+  return holdfastSide(dir, name === 'closing' ? ['--close-when-unavailable', 'yes'] : []);
 }
