@@ -1,47 +1,21 @@
 // File systems are frozen under running nodes. A thread that writes to one can't be killed until the thaw.
 // Tier: all
-import { execFileSync, spawnSync } from 'node:child_process';
-import fs from 'node:fs';
+import { spawnSync } from 'node:child_process';
 import net from 'node:net';
 import path from 'node:path';
 import { setTimeout as after } from 'node:timers/promises';
 import { beforeEach, expect, onTestFinished, test } from 'vitest';
-import { removeWhole } from '../../src/platform/remove-whole.ts';
 import { needs } from '../lib/needs.ts';
-import { type Cluster, type ClusterOptions, startCluster, tempDir } from './lib/cluster.ts';
+import { type Cluster, type ClusterOptions, startCluster } from './lib/cluster.ts';
 import { Load } from './lib/load.ts';
 import type { TestNode } from './lib/node-process.ts';
 import { until } from './lib/until.ts';
+import { Volume } from './lib/volume.ts';
 
 const LIMIT_SECONDS = 3;
 const EXITS = 'a disk call takes longer than disk-hang-seconds-max';
 
 beforeEach((context) => needs(context, 'loop mounts', 'flock'));
-
-class Volume {
-  readonly path = path.join(tempDir(), 'volume');
-
-  constructor() {
-    onTestFinished(() => removeWhole(path.dirname(this.path)));
-    const image = `${this.path}.img`;
-    fs.mkdirSync(this.path);
-    fs.writeFileSync(image, '');
-    fs.truncateSync(image, 4 * 2 ** 30);
-    execFileSync('mkfs.ext4', ['-q', image]);
-    execFileSync('mount', ['-o', 'loop', image, this.path]);
-    onTestFinished(() => void execFileSync('umount', ['--lazy', this.path]));
-  }
-
-  freeze(): void {
-    execFileSync('fsfreeze', ['--freeze', this.path]);
-    // The last hook runs first, so the nodes can be killed. It fails if the test has thawed the volume.
-    onTestFinished(() => void spawnSync('fsfreeze', ['--unfreeze', this.path]));
-  }
-
-  thaw(): void {
-    execFileSync('fsfreeze', ['--unfreeze', this.path]);
-  }
-}
 
 const start = ({ directives = [], ...options }: ClusterOptions): Promise<Cluster> =>
   startCluster({ ...options, directives: ['--disk-hang-seconds-max', String(LIMIT_SECONDS), ...directives] });
