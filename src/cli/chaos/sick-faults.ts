@@ -15,6 +15,7 @@ import type { Stall } from './stall.ts';
 const WINDOWS_MAX = 4;
 /** Time after which a probe of Kubernetes fails by default. */
 const PAGE_MS_MAX = 1000;
+// Not protocol: the check reads the node's log, as an operator would.
 const SICK_LINES = /this node (is sick|cannot serve)/;
 const EXIT_LINE = 'a disk call takes longer than disk-hang-seconds-max';
 /** Time of a hang that outlasts the default of `disk-hang-seconds-max`. */
