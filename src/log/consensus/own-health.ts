@@ -79,9 +79,14 @@ export class EngineHealth {
     this.#hungMs = hungMs;
   }
 
-  /** Time for which the engine has waited for something, most likely a disk. */
+  /** Age of the engine's present wait for something, most likely a disk. */
+  get waitMs(): number {
+    return Math.max(this.#blockedMs, this.#unappliedMs);
+  }
+
+  /** Time for which the engine has waited, in one piece or again and again. */
   get stuckMs(): number {
-    return Math.max(this.#blockedMs, this.#unappliedMs, this.#waitsMs);
+    return Math.max(this.waitMs, this.#waitsMs);
   }
 
   /** `delivered`: last entry that the engine should apply by itself; 0 while it waits for a snapshot. */

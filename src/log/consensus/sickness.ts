@@ -33,6 +33,11 @@ const SLOW_TICKS = 40;
  * all members share long before it would act on its own.
  */
 const NEWS_MS = 250;
+/**
+ * Time for which a member's engine must have reported no wait, to replace one that is merely slow. Tiers hold different
+ * values, so equally slow ones keep their engines waiting at different moments.
+ */
+const WAITS_KNOWN_MS = 10_000;
 const STANDS_LAST_MS = 60_000;
 const LONG_READ_MS = 300_000;
 /** Pause after a handover has failed. Writes wait during each attempt, and a slow leader still serves without one. */
@@ -60,6 +65,8 @@ export class Sickness {
   readonly #hungMs: number;
   #health = WELL;
   readonly #reports = new Map<number, Health | undefined>();
+  /** Time of each peer's last report of a notable wait of its engine. */
+  readonly #waitReportedMs = new Map<number, number>();
   #reported = { isNotable: false, atMs: -Infinity };
   /** Time for which this disk has been much slower than a majority's, and its syncs meanwhile. */
   #slowMs = 0;
@@ -84,8 +91,10 @@ export class Sickness {
   /** Notes a peer's report; undefined if its build sends none, or if its connection has ended. */
   received(node: number, health: Health | undefined): void {
     this.#reports.set(node, health);
+    const nowMs = this.#options.clock.monotonicMs();
+    if ((health?.engineMs ?? 0) >= NEWS_MS) this.#waitReportedMs.set(node, nowMs);
     // Only a leader that hands over for a long read reports that.
-    if (health?.trouble === 'long-read') this.#longReadMs = this.#options.clock.monotonicMs();
+    if (health?.trouble === 'long-read') this.#longReadMs = nowMs;
   }
 
   /** Returns this node's health, or a peer's last report. */
@@ -178,9 +187,14 @@ export class Sickness {
 
   #successor(isOfDisk: boolean): number {
     const { raft, handover } = this.#host;
-    return handover.bestTarget(
-      (node) => raft.isReady(node) && this.isWell(node) && (!isOfDisk || this.#isFaster(node)),
-    );
+    const isBetter = (node: number): boolean => (isOfDisk ? this.#isFaster(node) : this.#waitsLess(node));
+    return handover.bestTarget((node) => raft.isReady(node) && this.isWell(node) && isBetter(node));
+  }
+
+  #waitsLess(node: number): boolean {
+    const isHung = Math.max(this.#engine.waitMs, this.#engine.readingMs) >= this.#hungMs;
+    const sinceMs = this.#options.clock.monotonicMs() - (this.#waitReportedMs.get(node) ?? -Infinity);
+    return isHung || sinceMs >= WAITS_KNOWN_MS;
   }
 
   #giveWay(nowMs: number, isOfDisk: boolean): void {

@@ -8,10 +8,10 @@
 //   hangingUp  no                 the replies written so far are sent    yes      any state above
 //   closed     no                 -                                      -        any state above
 //
-// A node that stops, or cannot serve, drains sessions. QUIT, a protocol error and the like finish one. A session to which both have
-// happened is dismissed, as is one whose write a stopping node refuses. A node hangs up if it cannot answer a command.
-// A socket that lingers gives its client time to read the last replies (ClientSocket.end). A kill, a limit or a failed
-// socket closes a session at once, in any state.
+// A node that stops, or cannot serve, drains sessions. QUIT, a protocol error and the like finish one. A session to
+// which both have happened is dismissed, as is one whose write a stopping node refuses. A node hangs up if it cannot
+// answer a command. A socket that lingers gives its client time to read the last replies (ClientSocket.end). A kill, a
+// limit or a failed socket closes a session at once, in any state.
 //
 // The end of the client's input is no state: it can come in each of them, and the commands before it still run.
 //

@@ -127,6 +127,16 @@ describe('[successor-is-well]', () => {
     expect(leader.successors).toEqual([3]);
   });
 
+  test('a leader with a slow tier passes over a member whose engine has waited lately', () => {
+    const leader = new Leader();
+    for (const engineMs of [300, 0]) leader.report(2, { engineMs });
+    for (let records = 1; records <= 14; records++) {
+      leader.engine.shown(leader.raft.commit, records);
+      leader.pass(300, () => leader.engine.beat());
+    }
+    expect(leader.successors).toEqual([3]);
+  });
+
   test('a member that answers no heartbeat is passed over', () => {
     const leader = new Leader();
     leader.pass(2300, undefined, [3]);
