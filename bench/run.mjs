@@ -113,8 +113,9 @@ if (hasPageMonitor())
   );
 
 const peers = new Peers(options);
-for (const signal of ['SIGINT', 'SIGTERM']) {
-  process.once(signal, () => {
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
+  // A second signal must not end the cleanup, which thaws and unmounts disks.
+  process.on(signal, () => {
     void Promise.all([peers.stopAll(), Workplace.closeAll()]).finally(() => process.exit(130));
   });
 }

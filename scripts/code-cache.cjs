@@ -143,7 +143,8 @@ class Loader {
 }
 
 if (require.main === module) compile(fs.realpathSync(process.argv[2] ?? 'dist'));
-else if (process.execArgv.length === 0) {
+// Node.js 20 runs the modules of --import only inside its own runMain.
+else if (process.execArgv.length === 0 && process.env['NODE_OPTIONS']?.includes('--import') !== true) {
   const runMain = Module.runMain.bind(Module);
   // Node.js calls this for the main thread and for each worker, whose entry files stand one folder below the build.
   Module.runMain = (main = process.argv[1] ?? '') => {

@@ -114,6 +114,7 @@ export class DiskPlace extends Workplace {
   async #unmount() {
     for (const disk of this.#disks) await disk.heal();
     await Promise.all(this.stops.map((stop) => stop()));
-    for (const disk of this.#disks) await disk.unmount();
+    for (const result of await Promise.allSettled(this.#disks.map((disk) => disk.unmount())))
+      if (result.status === 'rejected') throw result.reason;
   }
 }

@@ -112,9 +112,18 @@ function workloadsOf(named: string | undefined, isTarget: boolean, hasShards: bo
   return names.filter((name) => named !== undefined || !unfit.includes(name));
 }
 
-/** Returns the folders that the nodes' directives name. A store in a bucket has none. */
-function sharedDirsOf(directives: readonly string[]): SharedDirs {
-  const [tier, url] = ['tier-dir', 'object-store'].map((name) => takeOption([...directives], name) || undefined);
+/** Directives whose defaults the check of the service assumes. */
+const SERVICE_DIRECTIVES = ['follower-writes', 'election-timeout-ms', 'http-port'];
+
+/**
+ * Returns the folders that the nodes' directives name, if the run keeps them busy. A store in a bucket has none. Returns
+ * undefined if the service during a fault cannot be checked.
+ */
+function sharedDirsOf(directives: readonly string[], hasBallast: boolean): SharedDirs | undefined {
+  const valueOf = (name: string): string | undefined => takeOption([...directives], name) || undefined;
+  if (SERVICE_DIRECTIVES.some((name) => valueOf(name) !== undefined)) return undefined;
+  const tier = hasBallast ? valueOf('tier-dir') : undefined;
+  const url = valueOf('snapshotter') === 'yes' ? valueOf('object-store') : undefined;
   const store = url === undefined ? undefined : parseObjectStoreUrl(url);
   return {
     tier: tier && path.resolve(tier),
@@ -132,10 +141,11 @@ interface Layout {
 function lackOf(name: AnyFaultName, { hasLinks, sickDirs }: Layout): string | undefined {
   if (isLinkFault(name) && !hasLinks) return `--standby, or --shards and the local address ${SECOND_HOST}`;
   if (!isSickFault(name)) return undefined;
-  if (sickDirs === undefined) return 'Linux, and one cluster of at least three nodes';
+  if (sickDirs === undefined)
+    return `Linux, and one cluster of at least three nodes with the defaults of ${SERVICE_DIRECTIVES.join(', ')}`;
   const dir = dirNeededBy(name);
   if (dir === undefined || sickDirs[dir] !== undefined) return undefined;
-  return dir === 'tier' ? '--tier-dir' : '--object-store with a folder';
+  return dir === 'tier' ? '--tier-dir and --ballast' : '--object-store with a folder, and --snapshotter yes';
 }
 
 /** The default, and the name `sick`, leave out the faults that the run cannot have. */
@@ -202,7 +212,7 @@ export async function chaos(argv: readonly string[]): Promise<boolean> {
   const linkHost = await linkHostOf(hasStandby, shards);
   const workloads = workloadsOf(named, target !== undefined, shards > 0);
   const canSicken = process.platform === 'linux' && nodeCount >= 3 && shards === 0 && !hasStandby;
-  const sickDirs = canSicken ? sharedDirsOf(args) : undefined;
+  const sickDirs = canSicken ? sharedDirsOf(args, ballastBytes > 0) : undefined;
   const options: RunOptions = {
     seed,
     durationMs,

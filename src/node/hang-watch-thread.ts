@@ -13,7 +13,7 @@ import { closeSocketsAndKillSelf } from '../platform/kill-self.ts';
 import { flushLog, LogOutput } from '../platform/log-output.ts';
 import { PinoLogger } from '../platform/logger.ts';
 import { routeLookups } from '../platform/names/lookups.ts';
-import { countOf, halt, oldestCallOf, PULSE_MS } from '../platform/pulse.ts';
+import { countOf, halt, oldestCallOf, PULSE_MS, turnsOf } from '../platform/pulse.ts';
 import { watchThreadActivity } from './thread-activity.ts';
 import type { Briefing, HangWatchData } from './hang-watch.ts';
 
@@ -70,17 +70,17 @@ parent.on('message', (later: Briefing) => (briefing = later));
 const exit = new HangExit({ limitMs: 1000 * data.hangSecondsMax, tickMs: TICK_MS, ask });
 const engine = signsOf(data.enginePulse, process.pid);
 const consensus = signsOf(data.consensusPulse, data.consensusThreadId);
-let engineProgress = 0;
+let engineTurns = 0;
 setInterval(() => {
   const sync = Atomics.load(data.pendingSync, 0);
-  const [ofEngine, tierCall] = [engine(), oldestCallOf(data.enginePulse)];
-  // An engine that computes does not learn that a call has returned.
-  const hasEngineTurned = ofEngine.progress !== engineProgress;
-  engineProgress = ofEngine.progress;
+  const [turns, tierCall] = [turnsOf(data.enginePulse), oldestCallOf(data.enginePulse)];
+  // An engine in one long turn does not learn that a call has returned.
+  const hasEngineTurned = turns !== engineTurns;
+  engineTurns = turns;
   const part = exit.tick({
     'log-sync': { progress: sync, isWaiting: sync !== 0 },
     'consensus-thread': consensus(),
-    'engine-thread': ofEngine,
+    'engine-thread': engine(),
     'tier-call': { progress: tierCall, isWaiting: tierCall !== 0 && hasEngineTurned },
   });
   if (part !== undefined) end(part);

@@ -6,7 +6,8 @@ const CALL_NUMBERS = 2 ** 30;
 const COUNT = 0;
 const IS_HALTED = 1;
 const OLDEST_CALL = 2;
-const COUNTERS = 3;
+const TURNS = 3;
+const COUNTERS = 4;
 
 /** Counters of this thread. A thread that is not watched keeps some that are not shared. */
 let own: Int32Array = new Int32Array(COUNTERS);
@@ -19,6 +20,9 @@ export const newPulse = (): Int32Array =>
   new Int32Array(new SharedArrayBuffer(COUNTERS * Int32Array.BYTES_PER_ELEMENT));
 
 export const countOf = (counters: Int32Array): number => Atomics.load(counters, COUNT);
+
+/** Returns a number that changes only while the thread's event loop turns. */
+export const turnsOf = (counters: Int32Array): number => Atomics.load(counters, TURNS);
 
 /** Returns the number of the oldest call that ran beside the thread at its last pulse; 0: none. */
 export const oldestCallOf = (counters: Int32Array): number => Atomics.load(counters, OLDEST_CALL);
@@ -43,6 +47,7 @@ export function startPulse(counters: Int32Array, beforeHalt?: () => void): void 
   setInterval(() => {
     const [oldest = 0] = calls;
     Atomics.store(counters, OLDEST_CALL, oldest);
+    Atomics.add(counters, TURNS, 1);
     if (Atomics.load(counters, IS_HALTED) === 0) return pulse();
     beforeHalt?.();
     Atomics.wait(counters, IS_HALTED, 1);

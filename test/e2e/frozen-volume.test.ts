@@ -86,6 +86,22 @@ test('a node whose engine hangs in its tier ends, and blames no record', async (
   expect(run.output).not.toMatch(/record/);
 });
 
+test('a node whose write to the tier hangs beside its engine ends too', async () => {
+  const volume = new Volume();
+  const cluster = await start({
+    directives: ['--object-store', `${volume.path}.store`, '--snapshotter', 'no'],
+    nodeDirectives: (place) => (place === 0 ? ['--tier-dir', volume.path, '--tier-memory', '16mb'] : []),
+  });
+  const sick = cluster.node(0);
+  const fill = async (count: number): Promise<void> => {
+    for (let i = 0; i < count; i++) await cluster.node(1).ask('SET', `k${count}-${i}`, 'x'.repeat(100_000));
+  };
+  await cluster.lead(cluster.node(1));
+  await fill(200);
+  await expectExit(sick, volume, () => fill(15));
+  expect(sick.output).toContain('hangs=tier-call');
+});
+
 test.each([1, 3])('a cluster of %i whose disks all hang waits for the thaw', async (nodes) => {
   const volume = new Volume();
   const cluster = await start({ nodes, nodeDir: (place) => path.join(volume.path, `n${place + 1}`) });

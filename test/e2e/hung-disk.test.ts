@@ -12,9 +12,7 @@ test('a member that hangs in a sync is killed by itself, and serves again after 
   await (await cluster.leader()).ask('SET', 'k', 'v');
   const run = sick.start('--failpoint', 'log-fsync-ms 600000', '--disk-hang-seconds-max', '1');
   expect(await until('the member to end', () => run.exit)).toEqual({ code: null, signal: 'SIGKILL' });
-  expect(run.output).toMatch(
-    /ERROR watch: a disk call takes longer than disk-hang-seconds-max.*hangs=consensus-thread/,
-  );
+  expect(run.output).toMatch(/ERROR watch: a disk call takes longer than disk-hang-seconds-max.*hangs=\S+/);
   sick.start();
   await sick.waitReady();
   expect(String(await sick.ask('GET', 'k'))).toBe('v');

@@ -14,10 +14,17 @@ test('a leader whose syncs take half a second hands over, and keeps up as a foll
   // With a tier, the log's slow syncs run on a thread of their own.
   slow.start('--failpoint', 'log-fsync-ms 500', '--tier-dir', `${slow.dir}-tier`, '--tier-memory', '64mb');
   await slow.waitReady();
-  await cluster.lead(slow);
+  const lead = async (): Promise<unknown> =>
+    (await cluster.leader()) === slow || slow.ask('HOLDFAST', 'TRANSFER', slow.name);
+  await until('a transfer to the slow member', lead);
   const load = new Load(cluster.nodes);
   load.start();
-  await until('the slow member to hand over', () => slow.output.includes('this leader has handed over'));
+  await until('the slow member to hand over', async () => {
+    if (slow.output.includes('this leader has handed over')) return true;
+    // An election on a starved machine may have deposed it first.
+    await lead();
+    return false;
+  });
   expect(slow.output).toMatch(/this node is sick.*trouble=slow-disk/);
   await load.more(500);
   await load.stop();

@@ -7,7 +7,7 @@ import { type Cluster, dumpOf, startCluster } from './lib/cluster.ts';
 import { Load } from './lib/load.ts';
 import { HoldfastProcess, runHoldfast, type TestNode } from './lib/node-process.ts';
 import { freePort } from './lib/ports.ts';
-import { ErrorReply, type Reply, type RespClient } from './lib/resp.ts';
+import { ConnectionLost, ErrorReply, type Reply, type RespClient } from './lib/resp.ts';
 import { addressOf, caughtUp, DEBUG, fieldOf, holdfast, sameDigests } from './lib/standby.ts';
 import { pause, spreadText, until } from './lib/until.ts';
 
@@ -106,6 +106,12 @@ test(
   },
 );
 
+/** A node that cannot serve disconnects blocked clients without an error. */
+function lostAsUncertain(thrown: unknown): ErrorReply {
+  if (thrown instanceof ConnectionLost) return new ErrorReply('UNCERTAIN the connection has closed');
+  throw thrown;
+}
+
 /** Clients of a counter and a queue, which turn to the other cluster when one refuses writes. */
 class Application {
   readonly #clusters: readonly Cluster[];
@@ -156,7 +162,7 @@ class Application {
   async #run(place: number, next: () => (string | number)[], acked: (reply: Reply) => unknown): Promise<void> {
     const clients: RespClient[] = await Promise.all(this.#clusters.map((cluster) => cluster.node(place).connect()));
     for (let side = 0; !this.#isStopping;) {
-      const reply = await clients[side]!.send(...next()); // at most 6: the arguments of one command
+      const reply = await clients[side]!.send(...next()).catch(lostAsUncertain); // at most 6: one command
       if (!(reply instanceof ErrorReply)) {
         acked(reply);
         this.gapMsMax = Math.max(this.gapMsMax, performance.now() - this.#ackedMs);

@@ -1,6 +1,6 @@
 // The engine's pulse names the oldest call to the tier that has not returned.
 import { afterEach, expect, test, vi } from 'vitest';
-import { newPulse, oldestCallOf, PULSE_MS, startPulse } from '../../src/platform/pulse.ts';
+import { newPulse, oldestCallOf, PULSE_MS, startPulse, turnsOf } from '../../src/platform/pulse.ts';
 import { LocalTierDisk } from '../../src/platform/tier-disk.ts';
 import { tempDir } from '../lib/temp-dir.ts';
 
@@ -19,5 +19,9 @@ test('a call to the tier stays the oldest while later ones begin, until it retur
   expect([first > 0, oldest()]).toEqual([true, first]);
   await Promise.all([written, read]);
   expect(oldest()).toBe(0);
+  // Blocking calls do not renew that number, so they must not pass for turns of the loop.
+  const turns = turnsOf(counters);
+  file.readNow(0, 4096);
+  expect(turnsOf(counters)).toBe(turns);
   file.close();
 });

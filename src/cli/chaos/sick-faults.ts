@@ -77,13 +77,13 @@ export const isSickFault = (name: string): name is SickFaultName => Object.hasOw
 /** Returns the folder without which the fault has nothing to strike. */
 export const dirNeededBy = (name: SickFaultName): keyof SharedDirs | undefined => (ILLNESSES[name] as Illness).needs;
 
-/** Returns the status of a node's page; undefined if it gives no answer in time. */
-function statusOf(nodes: ChaosNodes, node: number, path: string): Promise<number | undefined> {
+/** Returns the status of a node's page. silent: no answer has come in time. gone: the connection has failed. */
+function statusOf(nodes: ChaosNodes, node: number, path: string): Promise<number | 'silent' | 'gone'> {
   return new Promise((resolve) => {
     const options = { host: HOST, port: nodes.httpPortOf(node), path, agent: false };
     http
-      .get({ ...options, signal: AbortSignal.timeout(PAGE_MS_MAX) }, (reply) => resolve(reply.resume().statusCode))
-      .on('error', () => resolve(undefined));
+      .get({ ...options, signal: AbortSignal.timeout(PAGE_MS_MAX) }, (reply) => resolve(reply.resume().statusCode!))
+      .on('error', ({ name }) => resolve(name === 'AbortError' ? 'silent' : 'gone'));
   });
 }
 
@@ -103,9 +103,12 @@ async function baseline(nodes: ChaosNodes): Promise<Interval> {
 
 /** `loggedBefore`: length of the node's log when the fault began. */
 async function howItSays(nodes: ChaosNodes, node: number, loggedBefore: number): Promise<ServiceLine['said']> {
-  if (SICK_LINES.test(nodes.controls[node]!.logged().slice(loggedBefore))) return 'log line';
+  const logged = nodes.controls[node]!.logged().slice(loggedBefore);
+  if (SICK_LINES.test(logged) || logged.includes(EXIT_LINE)) return 'log line';
   const status = await statusOf(nodes, node, '/ready');
-  return status === 200 ? undefined : status === undefined ? '/ready is silent' : '/ready fails';
+  // A node that has crashed has not said that it is sick.
+  if (status === 200 || status === 'gone') return undefined;
+  return status === 'silent' ? '/ready is silent' : '/ready fails';
 }
 
 export interface SickOutcome extends Interval {

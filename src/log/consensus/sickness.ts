@@ -118,8 +118,7 @@ export class Sickness {
     const syncs = this.#disk.tick();
     this.#engine.tick(delivered);
     const isOutpaced = this.#isOutpaced;
-    this.#slowMs = isOutpaced ? this.#slowMs + this.#options.tickMs : 0;
-    this.#slowSyncs = isOutpaced ? this.#slowSyncs + syncs : 0;
+    this.#countSlowness(isOutpaced, syncs);
     const before = this.#health.trouble;
     const trouble = this.#diagnose(nowMs, syncs);
     const engineMs = Math.max(this.#engine.stuckMs, this.#engine.readingMs);
@@ -129,6 +128,18 @@ export class Sickness {
     if (trouble !== 'none' && (isOutpaced || !isOfDisk)) this.#giveWay(nowMs, isOfDisk);
     this.#host.raft.setStandsLast(nowMs < this.#standsLastUntilMs);
     if (trouble !== before) this.#log(before);
+  }
+
+  /** A slow sync on another member only takes its own time off, or noisy neighbours would keep a slow leader. */
+  #countSlowness(isOutpaced: boolean, syncs: number): void {
+    const { tickMs } = this.#options;
+    const slowMs = isOutpaced ? this.#slowMs + tickMs : Math.min(this.#slowMs, this.#slowMsMin) - tickMs;
+    this.#slowMs = this.#disk.syncMs < SLOW_SYNC_MS ? 0 : Math.max(0, slowMs);
+    this.#slowSyncs = this.#slowMs > 0 ? this.#slowSyncs + syncs : 0;
+  }
+
+  get #slowMsMin(): number {
+    return Math.max(SLOW_MS, SLOW_TICKS * this.#options.tickMs);
   }
 
   get #isOutpaced(): boolean {
@@ -148,8 +159,7 @@ export class Sickness {
     if (this.#disk.pendingMs >= this.#hungMs) return 'hung-disk';
     // The time of the last syncs outlasts them, so a quiet time after a few slow ones proves nothing.
     const isStillSlow = syncs > 0 || this.#health.trouble === 'slow-disk';
-    const slowMsMin = Math.max(SLOW_MS, SLOW_TICKS * this.#options.tickMs);
-    if (isStillSlow && this.#slowMs >= slowMsMin && this.#slowSyncs >= SLOW_SYNCS) return 'slow-disk';
+    if (isStillSlow && this.#slowMs >= this.#slowMsMin && this.#slowSyncs >= SLOW_SYNCS) return 'slow-disk';
     if (this.#engine.readingMs < this.#hungMs) return 'none';
     if (this.#health.trouble === 'long-read') return 'long-read';
     const { raft } = this.#host;

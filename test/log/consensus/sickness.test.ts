@@ -108,6 +108,17 @@ describe('[sick-leader-hands-over] a leader hands over', () => {
     expect(leader.successors).toEqual([2]);
   });
 
+  test('if its syncs stay slow, although another disk has a slow moment now and then', () => {
+    const leader = new Leader();
+    for (let times = 0; times < 4; times++) {
+      leader.sync(1500, 300);
+      leader.report(2, { syncMs: 200 });
+      leader.sync(300, 300);
+      leader.report(2, {});
+    }
+    expect(leader.successors).toEqual([2]);
+  });
+
   test('if its syncs stay slow, but not after a few slow syncs', () => {
     const leader = new Leader();
     leader.sync(300, 900);
