@@ -562,7 +562,7 @@ function processors({ values, system: { cpus } }: Facts): Finding[] {
   ];
 }
 
-function ports({ running, directory: { holder }, ports: tried }: Facts): Finding[] {
+function ports({ values, running, directory: { holder }, ports: tried }: Facts): Finding[] {
   const check = 'ports';
   if (typeof running !== 'string')
     return [ok(check, `this node is running as process ${running.pid} and listens on them`)];
@@ -585,6 +585,7 @@ function ports({ running, directory: { holder }, ports: tried }: Facts): Finding
       problem(
         check,
         `process ${holder} is running in the data directory, but does not answer: ${running}; check its log, ` +
+          (values['close-when-unavailable'] ? 'as its ports are closed while it cannot serve, and ' : '') +
           "as it may still be starting, or set requirepass (or masteruser and masterauth) to the cluster's login",
       ),
     );

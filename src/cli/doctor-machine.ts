@@ -1,6 +1,6 @@
 // Collects facts about this machine for `holdfast doctor`: the data directory, its disk, and a process's limits. Most
 // come from Linux; unknown ones are undefined. Changes nothing: the file that tests the disk is unlinked first.
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
@@ -250,6 +250,28 @@ function holderOf(dir: string): number | undefined {
     }
   });
   return isOpen ? pid : undefined;
+}
+
+export const HUNG_SECONDS = 10;
+const SYNC_ONCE = `
+  const name = path.join(process.argv[1], '.doctor-' + process.pid);
+  const fd = fs.openSync(name, 'wx', 0o600);
+  fs.unlinkSync(name);
+  fs.writeSync(fd, 'x');
+  fs.fsyncSync(fd);`;
+
+/**
+ * Returns whether one synced write takes over HUNG_SECONDS. Another process makes it, and is left behind: a process with
+ * a thread inside a frozen file system cannot exit.
+ */
+export function hangs(place: string): Promise<boolean> {
+  return new Promise((resolve, reject) => {
+    const timer = setTimeout(() => resolve(true), 1000 * HUNG_SECONDS);
+    spawn(process.execPath, ['-e', SYNC_ONCE, '--', place], { stdio: 'ignore' })
+      .on('error', reject)
+      .on('exit', () => resolve(false))
+      .on('close', () => clearTimeout(timer));
+  });
 }
 
 /** Measures small writes into existing space, like the log's. */

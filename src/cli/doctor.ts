@@ -14,7 +14,7 @@ import { tableText } from '../platform/terminal.ts';
 import type { LoadedConfig } from '../server/config/config-file.ts';
 import { usesTls } from '../server/config/directives.ts';
 import { findingsOf, type Facts, type Finding } from './doctor-checks.ts';
-import { directoryFacts, keyFacts, syncTimes, systemFacts } from './doctor-machine.ts';
+import { directoryFacts, hangs, HUNG_SECONDS, keyFacts, syncTimes, systemFacts } from './doctor-machine.ts';
 import { askMembers, askOwnNode, portFacts, storeFacts, type NodeAnswer } from './doctor-network.ts';
 import { nodeIn } from './embedded/nodes.ts';
 import { findLocalCluster, type LocalCluster } from './local-cluster.ts';
@@ -47,7 +47,7 @@ export async function doctor(args: readonly string[]): Promise<number> {
     if (directives.length > 0 && isSound(file)) return wrongUsage(thrown);
     return report([{ check: 'configuration', level: 'problem', text: thrown.message }], isJson);
   }
-  return report(local === undefined ? findingsOf(await factsOf(loaded)) : await localFindings(local), isJson);
+  return report(local === undefined ? await nodeFindings(loaded) : await localFindings(local), isJson);
 }
 
 function wrongUsage({ message }: OperationalError): number {
@@ -63,7 +63,7 @@ interface NodeFindings {
 async function localFindings({ dir, pid, nodes }: LocalCluster): Promise<Finding[]> {
   const checked: NodeFindings[] = [];
   // The nodes share a disk, so their measurements must not overlap.
-  for (const { name, config } of nodes) checked.push({ name, findings: findingsOf(await factsOf(config)) });
+  for (const { name, config } of nodes) checked.push({ name, findings: await nodeFindings(config) });
   const text = `holdfast local runs ${nodes.map(({ name }) => name).join(', ')} in ${dir}, as process ${pid}`;
   return [{ check: 'cluster', level: 'ok', text }, ...mergedFindings(checked)];
 }
@@ -101,6 +101,16 @@ function report(findings: readonly Finding[], isJson: boolean): number {
       : `${tableText(findings.map(({ check, level, text }) => [level, check, text]))}\n`,
   );
   return problems > 0 ? DoctorExit.problem : DoctorExit.well;
+}
+
+/** Leaves out all other checks if the node's disk hangs, since they would hang too. */
+async function nodeFindings(loaded: LoadedConfig): Promise<Finding[]> {
+  const { place } = directoryFacts(loaded.values.dir);
+  if (!(await hangs(place))) return findingsOf(await factsOf(loaded));
+  const text =
+    `a synced write in ${place} has not ended within ${HUNG_SECONDS} s: its disk hangs, or its file system is ` +
+    'frozen. Nothing else was checked; holdfast status on another member shows the rest of the cluster';
+  return [{ check: 'disk speed', level: 'problem', text }];
 }
 
 async function factsOf(loaded: LoadedConfig): Promise<Facts> {

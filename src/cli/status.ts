@@ -2,8 +2,11 @@
 import { type Alert, ALERT_FIELDS, alertLine, isAlert } from '../base/alert.ts';
 import { errorText, OperationalError } from '../base/errors.ts';
 import { RespClient, textOf, type RespAddress } from '../client/resp-client.ts';
+import { nodeConfigFiles } from '../node/config-files.ts';
+import { environmentConfig } from '../node/environment-config.ts';
+import { loadConfig } from '../node/load-config.ts';
 import { ownClientAddress } from '../node/snapshotter/members.ts';
-import { takeFlag } from '../platform/options.ts';
+import { takeFlag, takeOption } from '../platform/options.ts';
 import { print, tableText } from '../platform/terminal.ts';
 import type { RespValue } from '../resp/reply-parser.ts';
 import { findLocalCluster } from './local-cluster.ts';
@@ -41,9 +44,10 @@ export async function status(args: readonly string[]): Promise<number> {
     demandNoTypos('status', args);
     const rest = [...args];
     const isJson = takeFlag(rest, 'json');
+    const socket = unixSocketOf(rest);
     const target = await takeTarget(rest);
     if (rest.length > 0) throw new OperationalError('CONFIG', `command line: status ${refusalOf(rest[0]!, target)}`);
-    const clusters = target === undefined ? localClusters() : [[target]];
+    const clusters = target === undefined ? localClusters() : [waysTo(target, socket)];
     const all = await Promise.all(clusters.map(firstStatus));
     print(isJson ? all.map((one) => JSON.stringify(one)).join('\n') : all.map(statusText).join('\n\n'));
     return all.some(({ alerts }) => alerts.length > 0) ? StatusExit.alerts : StatusExit.well;
@@ -56,6 +60,17 @@ export async function status(args: readonly string[]): Promise<number> {
 
 const refusalOf = (arg: string, target: RespAddress | undefined): string =>
   `does not take '${arg.split('=')[0]}'${target === undefined ? ' without --to or --config' : ''}`;
+
+/** Returns the Unix socket of the node that only its configuration names; '': none. */
+function unixSocketOf(args: readonly string[]): string {
+  const [to, file] = ['to', 'config'].map((name) => takeOption([...args], name));
+  if (to !== undefined) return '';
+  return (file === undefined ? environmentConfig() : loadConfig(nodeConfigFiles, file, []))?.values.unixsocket ?? '';
+}
+
+/** Under close-when-unavailable, a node that cannot serve has only its Unix socket. */
+const waysTo = (target: RespAddress, socket: string): RespAddress[] =>
+  socket === '' || target.path !== undefined ? [target] : [target, { ...target, path: socket, tls: undefined }];
 
 /** Returns the addresses of the members that `holdfast local` runs here, for each of its shards. */
 function localClusters(): RespAddress[][] {
@@ -72,6 +87,10 @@ function localClusters(): RespAddress[][] {
   return [...byShard.values()];
 }
 
+/** Returns whether the answering node has no news from its consensus thread. */
+const isOutdated = (alerts: readonly Alert[]): boolean =>
+  alerts.some(({ name }) => name === 'stuck-consensus' || name === 'apply-waits');
+
 /** Asks the members in turn, until one answers that can speak for the others. */
 async function firstStatus(members: readonly RespAddress[]): Promise<Status> {
   const failures: string[] = [];
@@ -79,7 +98,7 @@ async function firstStatus(members: readonly RespAddress[]): Promise<Status> {
   for (const member of members) {
     try {
       const answer = await RespClient.during(member, ANSWER_MS_MAX, statusAt);
-      if (!answer.alerts.some(({ name }) => name === 'stuck-consensus' || name === 'apply-waits')) return answer;
+      if (!isOutdated(answer.alerts)) return answer;
       partial ??= answer;
     } catch (thrown) {
       failures.push(errorText(thrown));
@@ -138,7 +157,7 @@ function statusText({ node, leader, cluster, term, members, alerts }: Status): s
   ]);
   const alertRows = alerts.map((alert) => [alert.severity, alert.member || 'cluster', alertLine(alert)]);
   return [
-    `Cluster ${cluster} in term ${term}, as ${node} sees it:`,
+    `Cluster ${cluster} in term ${term}, as ${node} ${isOutdated(alerts) ? 'last saw it, which may be out of date' : 'sees it'}:`,
     tableText([['name', 'role', 'address', 'state', 'sync', 'trouble'], ...memberRows]),
     alerts.length === 0 ? 'No alerts.' : tableText(alertRows),
   ].join('\n\n');

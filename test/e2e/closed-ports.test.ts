@@ -7,6 +7,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { tempDir } from '../lib/temp-dir.ts';
 import { ThrowawayCa } from '../lib/throwaway-ca.ts';
 import { startCluster } from './lib/cluster.ts';
+import { runHoldfast } from './lib/node-process.ts';
 import { freePort } from './lib/ports.ts';
 import { until } from './lib/until.ts';
 
@@ -55,6 +56,11 @@ test('the plain, TLS and Sentinel ports close and reopen beside I/O threads, and
   await allAnswer('PING', 'ECONNREFUSED');
   expect(await answer(operator, 'PING')).toBe('+PONG');
   expect(await answer(net.connect(unixSocket), 'GET k')).toMatch(/^-CLUSTERDOWN /);
+  const config = path.join(tempDir(), 'holdfast.conf');
+  fs.writeFileSync(config, `port ${node.port}\nunixsocket ${unixSocket}\n`);
+  await until('a status through the Unix socket', async () =>
+    (await runHoldfast(['status', '--config', config])).output.includes('n2 does not answer'),
+  );
 
   other.start();
   await allAnswer('SET k v', '+OK');

@@ -8,7 +8,7 @@ import { beforeEach, expect, onTestFinished, test } from 'vitest';
 import { needs } from '../lib/needs.ts';
 import { type Cluster, type ClusterOptions, startCluster } from './lib/cluster.ts';
 import { Load } from './lib/load.ts';
-import type { TestNode } from './lib/node-process.ts';
+import { runHoldfast, type TestNode } from './lib/node-process.ts';
 import { until } from './lib/until.ts';
 import { Volume } from './lib/volume.ts';
 
@@ -100,6 +100,13 @@ test('a node whose write to the tier hangs beside its engine ends too', async ()
   await fill(200);
   await expectExit(sick, volume, () => fill(15));
   expect(sick.output).toContain('hangs=tier-call');
+});
+
+test('doctor names a frozen data directory, and exits before the thaw', async () => {
+  const volume = new Volume();
+  volume.freeze();
+  const { exit, output } = await runHoldfast(['doctor', '--dir', volume.path]);
+  expect([exit.code, output]).toEqual([1, expect.stringMatching(/^problem +disk speed .* is frozen/)]);
 });
 
 test.each([1, 3])('a cluster of %i whose disks all hang waits for the thaw', async (nodes) => {

@@ -340,7 +340,7 @@ export function healthAlerts({ name, health, lagEntries = 0 }: MemberHealth): Al
       'stuck-engine',
       'critical',
       `The thread that runs commands on ${name} has been stuck for ${spanText(engineMs / 1000)}`,
-      'Check its disks, that of the tier too, and restart it if they are well',
+      'Check whether a disk of its data or its tier hangs, or is frozen; if none is, restart it',
     ],
     [
       trouble === 'long-read',
