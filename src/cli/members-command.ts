@@ -8,25 +8,7 @@ import type { RespValue } from '../resp/reply-parser.ts';
 import { tlsPortOf } from '../server/config/directives.ts';
 import { takeTarget } from './target.ts';
 
-/** Health of a member. All fields are missing if it is not connected, or if its release reports none. */
-export interface HealthFields {
-  readonly trouble?: string;
-  readonly syncMs?: number;
-  readonly engineMs?: number;
-}
-
-export const healthFrom = (text: (field: string) => string): HealthFields =>
-  text('trouble') === ''
-    ? {}
-    : { trouble: text('trouble'), syncMs: Number(text('sync-ms')), engineMs: Number(text('engine-ms')) };
-
-/** Returns the columns "sync" and "trouble". */
-export const healthCells = ({ syncMs, trouble = '' }: HealthFields): string[] => [
-  syncMs === undefined ? '' : `${syncMs} ms`,
-  trouble,
-];
-
-export interface KnownMember extends MemberAddress, HealthFields {
+export interface KnownMember extends MemberAddress {
   readonly role: string;
   /** Incarnation of the data directory; empty if the member never connected. */
   readonly incarnation: string;
@@ -66,7 +48,6 @@ function memberFrom(reply: RespValue): KnownMember {
     isOut: text('dropped-out') === '1',
     // Earlier releases have no such field.
     hasData: text('data') !== '0',
-    ...healthFrom(text),
   };
 }
 
@@ -158,11 +139,8 @@ export async function members(args: readonly string[]): Promise<void> {
       member.isOut ? 'dropped out' : member.connected ? 'connected' : 'not connected',
       member.incarnation,
       leader !== undefined && member.name === textOf(leader) ? 'yes' : '',
-      ...healthCells(member),
     ]);
-    print(
-      tableText([['name', 'role', 'address', 'match', 'state', 'directory', 'leader', 'sync', 'trouble'], ...rows]),
-    );
+    print(tableText([['name', 'role', 'address', 'match', 'state', 'directory', 'leader'], ...rows]));
   } finally {
     client.close();
   }

@@ -10,7 +10,7 @@ import { takeFlag, takeOption } from '../platform/options.ts';
 import { print, tableText } from '../platform/terminal.ts';
 import type { RespValue } from '../resp/reply-parser.ts';
 import { findLocalCluster } from './local-cluster.ts';
-import { fieldsOf, type HealthFields, healthCells, healthFrom } from './members-command.ts';
+import { fieldsOf } from './members-command.ts';
 import { takeTarget } from './target.ts';
 import { demandNoTypos } from './typos.ts';
 
@@ -19,6 +19,24 @@ export const StatusExit = { well: 0, alerts: 1, unknown: 2 } as const;
 
 /** Longest wait for a node, which itself waits a second for the other members. */
 const ANSWER_MS_MAX = 3000;
+
+/** Health of a member. All fields are missing if it is not connected, or if its release reports none. */
+interface HealthFields {
+  readonly trouble?: string;
+  readonly syncMs?: number;
+  readonly engineMs?: number;
+}
+
+const healthFrom = (text: (field: string) => string): HealthFields =>
+  text('trouble') === ''
+    ? {}
+    : { trouble: text('trouble'), syncMs: Number(text('sync-ms')), engineMs: Number(text('engine-ms')) };
+
+/** Returns the columns "sync" and "trouble". */
+const healthCells = ({ syncMs, trouble = '' }: HealthFields): string[] => [
+  syncMs === undefined ? '' : `${syncMs} ms`,
+  trouble,
+];
 
 interface MemberStatus extends HealthFields {
   readonly name: string;
