@@ -410,6 +410,16 @@ function vectors({ running }: Facts): Finding[] {
   ];
 }
 
+/** Alerts that scripts know by the name of another check. */
+const CHECKS_OF_ALERTS = new Map([
+  ['dropped-out', 'data'],
+  ['diverged', 'data'],
+  ['outvoted', 'data'],
+  ['loading', 'data'],
+  ['snapshot-failed', 'snapshots'],
+  ['index-failed', 'indexes'],
+]);
+
 /** Shows the cluster's own view: a store that takes doctor's small probe may still be too full for a snapshot. */
 function alerts({ running, directory: { holder }, members: others }: Facts): Finding[] {
   const check = 'alerts';
@@ -419,7 +429,12 @@ function alerts({ running, directory: { holder }, members: others }: Facts): Fin
   if (list === undefined) return [];
   // Before this node starts, an alert must not fail the check: the start may be what the others wait for.
   const isUp = typeof running !== 'string' || holder !== undefined;
-  const found = list.map((alert) => (isUp && alert.severity === 'critical' ? problem : note)(check, alertLine(alert)));
+  const found = list.map((alert) =>
+    (isUp && alert.severity === 'critical' ? problem : note)(
+      CHECKS_OF_ALERTS.get(alert.name) ?? check,
+      alertLine(alert),
+    ),
+  );
   return orOk(found, check, 'the cluster has none');
 }
 

@@ -45,9 +45,9 @@ const answer: NodeAnswer = {
   members: [],
   shards: { name: '', known: 1, silent: '', crossSlot: [], databases: [] },
 };
-const alerted = (severity: Alert['severity']): NodeAnswer => ({
+const alerted = (severity: Alert['severity'], name = 'verification-failed'): NodeAnswer => ({
   ...answer,
-  alerts: [{ name: 'verification-failed', severity, member: '', text: 'It failed', advice: 'Repeat it' }],
+  alerts: [{ name, severity, member: '', text: 'It failed', advice: 'Repeat it' }],
 });
 const member: MemberFacts = {
   name: 'n2',
@@ -478,6 +478,7 @@ const CASES: ReadonlyArray<readonly [string, Facts, Finding['level'], string, Re
     /are at the memory ceiling of 1.00 GiB, where writes get OOM/,
   ],
   ['a critical alert', { ...well, running: alerted('critical') }, 'problem', 'alerts', /^It failed\. Repeat it\.$/],
+  ['a failed snapshot', { ...well, running: alerted('critical', 'snapshot-failed') }, 'problem', 'snapshots', /^It/],
   ['a warning', { ...well, running: alerted('warning') }, 'note', 'alerts', /^It failed/],
   [
     "a witness, which shows another member's alerts",
