@@ -16,7 +16,7 @@ export interface NetworkProfile {
   /** Chance that a message takes up to `slowMs`. */
   readonly slowChance: number;
   readonly slowMs: number;
-  /** Each message has a delay of its own; else those of one direction keep their order. */
+  /** While faults apply, each message has a delay of its own. Otherwise those of one direction keep their order. */
   readonly reorder: boolean;
 }
 
@@ -206,7 +206,7 @@ export class SimNetwork {
     const { profile, prng, scheduler } = this;
     const slow = this.faulty && prng.chance(profile.slowChance);
     const delayMs = addedMs + (slow ? prng.unit() * profile.slowMs : profile.meanMs * (0.2 + 1.6 * prng.unit()));
-    if (profile.reorder) return scheduler.nowMs + delayMs;
+    if (profile.reorder && this.faulty) return scheduler.nowMs + delayMs;
     const key = `${from}>${to}`;
     const arrivalMs = Math.max(scheduler.nowMs + delayMs, this.#lastArrivalMs.get(key) ?? 0);
     this.#lastArrivalMs.set(key, arrivalMs);

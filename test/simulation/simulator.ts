@@ -559,13 +559,7 @@ export class Simulator {
     this.#everyNodeServes();
     this.#await('elements that no client got are back', HEAL_LIMIT_MS, () => this.history.putBacks.isSettled);
     this.#await('the consumer has read all changes', HEAL_LIMIT_MS, () => this.consumer.hasCaughtUp());
-    // A network that goes on reordering lets only a few batches through for each repetition, so the limit holds for
-    // each message, and not for the whole backlog. That may begin with many messages from before a subscription.
-    while (!subscribers.areServed) {
-      const { heard } = subscribers;
-      const goesOn = (): boolean => subscribers.areServed || subscribers.heard > heard;
-      this.#await('each subscriber has all messages, or is closed', HEAL_LIMIT_MS, goesOn);
-    }
+    this.#await('each subscriber has all messages, or is closed', HEAL_LIMIT_MS, () => subscribers.areServed);
     this.#await('no snapshot is wanted to free a disk', HEAL_LIMIT_MS, () => this.filling.isCalm);
     this.#await('all nodes have applied everything', HEAL_LIMIT_MS, () =>
       this.#present.every((node) => this.#isCurrent(node)),

@@ -109,8 +109,6 @@ interface Contact {
 export class Subscribers {
   readonly enabled: boolean;
   readonly counts = { 'publishes answered': 0, 'heard late': 0, 'subscribers closed': 0 };
-  /** Number of messages that subscribers have got, owed or not. */
-  heard = 0;
   readonly #sim: Simulator;
   readonly #prng: Prng;
   readonly #messages = new Map<string, Message>();
@@ -204,7 +202,6 @@ export class Subscribers {
     this.#sim.trace(`${who} hears ${message.text}`);
     if (heard.has(message)) throw new Violation('messages', `${who} gets ${message.text} twice`);
     heard.add(message);
-    this.heard++;
     message.heardOn.push(line.life);
     if (owed.delete(message)) this.counts['heard late']++;
     for (const earlier of owed) {
