@@ -1,11 +1,13 @@
 // Runs `holdfast serve` and `start`: one node in this process. Loads the engine's code while the consensus thread opens the log.
 import { setFlagsFromString } from 'node:v8';
 import { OperationalError } from '../base/errors.ts';
+import { GiB } from '../base/limits.ts';
 import { nodeConfigFiles } from '../node/config-files.ts';
 import { ConsensusThread } from '../node/consensus-start.ts';
 import type { NodeTls } from '../node/node-tls.ts';
 import { watchParent } from '../node/parent.ts';
 import { demandNoRecovery } from '../node/recovery-order.ts';
+import { groupMemoryReader } from '../platform/control-group.ts';
 import { NodeClock } from '../platform/node-clock.ts';
 import { hasOwnStore, readConfig, type LoadedConfig } from '../server/config/config-file.ts';
 import { clientPortOf, usesTls, type ConfigValues } from '../server/config/directives.ts';
@@ -22,6 +24,12 @@ const V8_FLAGS = ['--no-parallel-scavenge', '--heap-growing-percent=200'];
  */
 const V8_FLAGS_AMONG_PEERS = ['--heap-growing-percent=500'];
 /**
+ * Under a small memory limit, the memory ceiling leaves no room for that trade (src/base/memory-needs.ts). Under a larger
+ * one, its margin of a tenth of the data does.
+ */
+const V8_FLAGS_SMALL_LIMIT = ['--heap-growing-percent=100'];
+const SMALL_LIMIT_BYTES = 2 * GiB;
+/**
  * Flags for a witness. A small heap frees the buffers of passing entries early. Doing without the optimizing compiler
  * saves 12 MiB, for a third more of the little CPU time that such a member takes.
  */
@@ -31,6 +39,12 @@ const V8_FLAGS_WITNESS = [
   '--optimize-for-size',
   '--no-opt',
 ];
+
+function v8FlagsOf(values: ConfigValues): string[] {
+  if (values.peers.length === 0) return V8_FLAGS;
+  const limitBytes = values['memory-limit'] || groupMemoryReader()() || Infinity;
+  return [...V8_FLAGS, ...(limitBytes < SMALL_LIMIT_BYTES ? V8_FLAGS_SMALL_LIMIT : V8_FLAGS_AMONG_PEERS)];
+}
 
 /** Returns which snapshotters may tail the log: any, one on this machine, or none. */
 function observersOf(loaded: LoadedConfig): 'anywhere' | 'here' | 'none' {
@@ -85,8 +99,7 @@ export async function serve(file: string | undefined, directives: readonly strin
     args.push('--port', String(await freePorts(1)));
     loaded = loadConfig(nodeConfigFiles, file, args);
   }
-  for (const flag of [...V8_FLAGS, ...(loaded.values.peers.length > 0 ? V8_FLAGS_AMONG_PEERS : [])])
-    setFlagsFromString(flag);
+  for (const flag of v8FlagsOf(loaded.values)) setFlagsFromString(flag);
   // Check the files before starting anything that would have to be stopped again.
   const access = new Access(loaded.values, new NodeClock());
   const tls = await tlsOf(loaded.values);
