@@ -1,8 +1,8 @@
 // Appends lines to files on a thread of its own. The caller waits for each line, but gives up on a disk that hangs, which
 // a call of its own could not do. A process that exits waits for these lines as for those of its log (log-output.ts).
-import { MessageChannel, receiveMessageOnPort, Worker, type MessagePort } from 'node:worker_threads';
+import { MessageChannel, receiveMessageOnPort, type MessagePort } from 'node:worker_threads';
 import { errorText } from '../base/errors.ts';
-import { Total } from './line-writer.ts';
+import { startSmallThread, Total } from './line-writer.ts';
 import { logThreadData } from './log-output.ts';
 
 /** Takes the text of the error, or undefined once the line is in the file. */
@@ -88,16 +88,8 @@ export class FileAppender {
 
   #start(): MessagePort {
     const { port1: port, port2: far } = new MessageChannel();
-    const thread = new Worker(PROGRAM, {
-      eval: true,
-      workerData: { port: far, mode: this.#mode, ended: this.#ended, totals: this.#totals },
-      transferList: [far],
-      execArgv: [],
-      env: {},
-      resourceLimits: { maxYoungGenerationSizeMb: 1 },
-    });
-    thread.on('error', (error) => this.#loseThread(error));
-    thread.unref();
+    const data = { port: far, mode: this.#mode, ended: this.#ended, totals: this.#totals };
+    startSmallThread(PROGRAM, data, [far]).on('error', (error) => this.#loseThread(error));
     port.on('message', (error: string | undefined) => this.#end(error));
     port.unref();
     return port;

@@ -2,7 +2,7 @@
 //
 // A write in libuv's pool would not do: it waits behind hung calls of other disks, and only the event loop learns of
 // its end, so a thread that is about to exit could not wait for it.
-import { Worker } from 'node:worker_threads';
+import { type MessagePort, Worker } from 'node:worker_threads';
 
 /** Indexes of the counters that all threads of a process share. */
 export const Total = {
@@ -67,16 +67,21 @@ parentPort.on('message', (bytes) => {
 });
 `;
 
-/** Starts a writer, which takes each line as a message of bytes. The writer does not keep the process alive. */
-export function startWriter(fd: number, totals: Int32Array, queue: Int32Array): Worker {
-  const writer = new Worker(PROGRAM, {
+/** Starts a writer, which takes each line as a message of bytes. */
+export const startWriter = (fd: number, totals: Int32Array, queue: Int32Array): Worker =>
+  startSmallThread(PROGRAM, { fd, totals, queue });
+
+/** Starts a thread that runs this text, takes little memory, and does not keep the process alive. */
+export function startSmallThread(program: string, workerData: object, transferList: MessagePort[] = []): Worker {
+  const thread = new Worker(program, {
     eval: true,
-    workerData: { fd, totals, queue },
-    // The writer needs none of the modules that the process preloads.
+    workerData,
+    transferList,
+    // The thread needs none of the modules that the process preloads.
     execArgv: [],
     env: {},
     resourceLimits: { maxYoungGenerationSizeMb: 1 },
   });
-  writer.unref();
-  return writer;
+  thread.unref();
+  return thread;
 }

@@ -21,7 +21,10 @@ import type { PeerAdmission } from './peer-admission.ts';
 /** Time after which a sync or the engine counts as hung. Longer election timeouts ask for more patience. */
 const HUNG_MS = 2000;
 const HUNG_ELECTIONS = 2;
-/** A disk is slow if each of SLOW_SYNCS syncs, over SLOW_MS, takes SLOW_SYNC_MS and SLOW_RATIO times a majority's. */
+/**
+ * A disk is slow once its syncs have taken at least SLOW_SYNC_MS, and SLOW_RATIO times as long as a majority's, for
+ * SLOW_MS and over SLOW_SYNCS syncs.
+ */
 const SLOW_SYNCS = 3;
 const SLOW_MS = 3000;
 const SLOW_SYNC_MS = 100;
@@ -92,6 +95,8 @@ export class Sickness {
   received(node: number, health: Health | undefined): void {
     this.#reports.set(node, health);
     const nowMs = this.#options.clock.monotonicMs();
+    for (const [peer, atMs] of this.#waitReportedMs)
+      if (nowMs - atMs >= WAITS_KNOWN_MS) this.#waitReportedMs.delete(peer);
     if ((health?.engineMs ?? 0) >= NEWS_MS) this.#waitReportedMs.set(node, nowMs);
     // Only a leader that hands over for a long read reports that.
     if (health?.trouble === 'long-read') this.#longReadMs = nowMs;
