@@ -542,6 +542,7 @@ export class Life {
     const proceed = machine.proceed.bind(machine);
     machine.begin = (entry, index, term, timeMs) => {
       this.#unseen.push({ entry: entry.slice(), index, term, timeMs, state: '' });
+      sim.history.begun(timeMs);
       begin(node.bugs.entry?.(entry, index, this.number) ?? sim.odd.entryFor(this, entry, index), index, term, timeMs);
     };
     machine.proceed = (sink, bytes) => {

@@ -121,6 +121,7 @@ export class History implements ApplySink {
   #nextId = 1;
   #shown: LogPlace = { index: 0, record: 0 };
   #entryTimeMs = 0;
+  #begunMs = 0;
   /** Highest position of anything that a client has been told by a linearizable answer. */
   #reportedPosition = 0;
   readonly counts = {
@@ -241,6 +242,11 @@ export class History implements ApplySink {
     const hasRecords = entryKind(entry) === EntryKind.commands && entryRecordCount(entry) > 0;
     if (!hasRecords) this.model.advance(this.#entryTimeMs);
     this.#machine.apply(entry, index, term, this.#entryTimeMs, this);
+  }
+
+  /** Notes the time of an entry that a node has begun. Its records may all wait for the tier. */
+  begun(timeMs: number): void {
+    this.#begunMs = Math.max(this.#begunMs, timeMs);
   }
 
   begin(record: RecordView): ReplyWriter {
@@ -598,7 +604,7 @@ export class History implements ApplySink {
     };
     for (let position = low; position <= high; position++) {
       // Log time moves when a node begins an entry, which may be a while before it applies the first record.
-      const begunMs = this.model.timeMs(Math.min(position + 1, this.model.position));
+      const begunMs = position < this.model.position ? this.model.timeMs(position + 1) : this.#begunMs;
       if (!sees(position, this.model.timeMs(position)) && !sees(position, begunMs)) continue;
       operation.position = position;
       this.#answeredAt(operation, position);
