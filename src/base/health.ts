@@ -4,6 +4,9 @@
 export const TROUBLES = ['none', 'slow-disk', 'hung-disk', 'stuck-engine', 'long-read'] as const;
 export type Trouble = (typeof TROUBLES)[number];
 
+/** A long read is the client's doing, and would be as long on any member. */
+export const isSickness = (trouble: Trouble): boolean => trouble !== 'none' && trouble !== 'long-read';
+
 export interface Health {
   /** Time of the log's latest syncs. A pending one counts with its age. */
   readonly syncMs: number;

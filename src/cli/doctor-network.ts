@@ -91,8 +91,14 @@ export interface StoreFacts {
 }
 
 /** Returns the reason if the node doesn't answer. */
-export const askOwnNode = (values: Readonly<ConfigValues>): Promise<NodeAnswer | string> =>
-  askNode(ownClientAddress(values));
+export async function askOwnNode(values: Readonly<ConfigValues>): Promise<NodeAnswer | string> {
+  const address = ownClientAddress(values);
+  const answer = await askNode(address);
+  if (typeof answer !== 'string' || values.unixsocket === '' || address.path !== undefined) return answer;
+  // Under close-when-unavailable, a node that cannot serve has only its Unix socket.
+  const overSocket = await askNode({ ...address, path: values.unixsocket, tls: undefined });
+  return typeof overSocket === 'string' ? answer : overSocket;
+}
 
 async function askNode(address: RespAddress): Promise<NodeAnswer | string> {
   if (address.port === 0 && address.path === undefined) return 'it has no client port';

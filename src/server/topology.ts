@@ -8,6 +8,7 @@
 // - The state of the others is current: a client that is sent to a dead node would wait for it.
 // - Members with loopback addresses run on this machine, so others reach them where they reached this node.
 //   An announced address is given as it is.
+import { isSickness } from '../base/health.ts';
 import { must } from '../base/assert.ts';
 import type { MemberAddress } from '../base/configuration.ts';
 import { addressOf } from '../base/endpoint.ts';
@@ -76,6 +77,7 @@ export function reportedMembers(
         health,
         silentMs: member.lagMs,
         ...(announced && { announced }),
+        ...(isSickness(member.health?.trouble ?? 'none') && { isSick: true }),
       };
     });
 }

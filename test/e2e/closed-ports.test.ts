@@ -61,6 +61,11 @@ test('the plain, TLS and Sentinel ports close and reopen beside I/O threads, and
   await until('a status through the Unix socket', async () =>
     (await runHoldfast(['status', '--config', config])).output.includes('n2 does not answer'),
   );
+  await until("doctor's alerts through the Unix socket", async () =>
+    (await runHoldfast(['doctor', config, '--dir', node.dir, '--node-id', node.name])).output.includes(
+      'n2 does not answer',
+    ),
+  );
 
   other.start();
   await allAnswer('SET k v', '+OK');

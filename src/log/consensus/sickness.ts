@@ -7,7 +7,7 @@
 // - [successor-is-well] The successor has spoken lately, is ready, and has no trouble of its own. So the leadership
 //   stays where it is if all members are slow alike.
 // - [one-long-read] Long reads cause one handover in five minutes, since the same read would stall the next leader too.
-import { type Health, type Trouble, WELL } from '../../base/health.ts';
+import { type Health, isSickness, type Trouble, WELL } from '../../base/health.ts';
 import type { Clock } from '../../base/interfaces/clock.ts';
 import type { LogStore } from '../../base/interfaces/log-store.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
@@ -232,7 +232,6 @@ export class Sickness {
 
   #log(before: Trouble): void {
     const { logger } = this.#options;
-    const isSickness = (trouble: Trouble): boolean => trouble !== 'none' && trouble !== 'long-read';
     if (isSickness(this.#health.trouble)) logger.warn(this.#health, 'this node is sick: check its disks');
     else if (isSickness(before)) logger.info({ was: before }, 'this node is well again');
   }

@@ -26,6 +26,7 @@ test.for([
   ['all is well', {}, {}, []],
   ['another shard is lost', {}, { leader: 0 }, ['critical Shard b has no leader that answers']],
   ['its member is down', {}, { members: members('fail') }, ['warning In shard b, n2 does not answer']],
+  ['its member is sick', {}, { members: [{ name: 'n1', isSick: true }] }, ['warning In shard b, n1 is sick']],
   ['an own member is down, which has an alert of its own', { members: members('fail') }, {}, []],
   [
     'slots are closed',

@@ -1,10 +1,12 @@
 // One node's part in shards: its configuration, its metrics, and the times by which changes are ordered.
 import { expect, test } from 'vitest';
 import { ENTRY_HEADER_BYTES, EntryKind, writeEntryHeader } from '../../../src/base/entry.ts';
+import { SlotSet } from '../../../src/base/slot-set.ts';
 import { DELETED_BYTES_MAX } from '../../../src/commands/stamps.ts';
 import { NO_CLIENTS } from '../../../src/engine/machine/apply-sink.ts';
 import type { Machine } from '../../../src/engine/machine/machine.ts';
 import { putSettings, RecordBuilder, RecordKind } from '../../../src/engine/machine/record-codec.ts';
+import { ownershipOf } from '../../../src/features/shards/machine/part.ts';
 import { loadConfig } from '../../../src/node/load-config.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
 import { metricsSource } from '../../../src/server/info/metrics-source.ts';
@@ -33,6 +35,20 @@ test('every series of a shard names it, and none does without shards', () => {
   expect(ofShard).toContain('holdfast_shard_slots{shard="a"} 0');
   expect(ofShard.filter((line) => !line.includes('{shard="a"'))).toEqual([]);
   expect(samples(ManualNode.leader()).filter((line) => line.includes('shard='))).toEqual([]);
+});
+
+test('the slots that a move has closed count as closed', () => {
+  const { machine, server } = ManualNode.leader('--shard', 'a', '--cluster-secret', 's');
+  const ownership = ownershipOf(machine);
+  const closed = (): string | undefined =>
+    /^holdfast_shard_closed_slots\S* (.*)/m.exec(metricsText(metricsSource(server)))?.[1];
+  const moving = SlotSet.of([[0, 4]]);
+  ownership.becomeShard('a', SlotSet.of([[0, 9]]));
+  ownership.order('b', moving, false);
+  ownership.begin(1, moving, 'n1');
+  expect(closed()).toBe('0');
+  ownership.close(1);
+  expect(closed()).toBe('5');
 });
 
 /** Applies one record without a client. Node 0 stands for the leader that raises the machine version. */

@@ -55,10 +55,15 @@ function stateAlerts(report: ShardReport, isOwn: boolean): Alert[] {
       SEE_SHARDS,
     );
   if (waiting !== undefined) return alert('shard-waiting', 'warning', `Shard ${name} waits${why}`, SEE_SHARDS);
-  const down = members.filter(({ health }) => health === 'fail').map((member) => member.name);
-  if (isOwn || down.length === 0) return [];
-  const text = `In shard ${name}, ${down.join(', ')} ${down.length === 1 ? 'does' : 'do'} not answer`;
-  return alert('shard-degraded', 'warning', text, askThere);
+  const faults = members.flatMap((member) =>
+    member.health === 'fail'
+      ? `${member.name} does not answer`
+      : member.isSick === true
+        ? `${member.name} is sick`
+        : [],
+  );
+  if (isOwn || faults.length === 0) return [];
+  return alert('shard-degraded', 'warning', `In shard ${name}, ${faults.join(', and ')}`, askThere);
 }
 
 /** Counts how many of the ranges have each slot. */

@@ -27,12 +27,12 @@ export interface InfoShards {
 }
 
 export function shardsOf(server: ServerHost, { keeper, links }: Shards): InfoShards {
-  const { unconfirmed, owned } = ownershipOf(server.engine.machine);
+  const { open, owned } = ownershipOf(server.engine.machine);
   return {
     own: links && {
       name: links.others.name,
       slots: slotCount(ownSlots(server)),
-      closedSlots: unconfirmed?.slots.common(owned).size ?? 0,
+      closedSlots: owned.without(open).size,
       waitingReason: keeper?.waitingReason ?? '',
       others: links.others.reports.map(({ name }) => [name, links.others.isLed(name)]),
       loginGaps: loginGaps([{ name: links.others.name, isOpen: server.accounts.isOpen }, ...links.others.reports]),
