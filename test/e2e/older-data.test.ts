@@ -9,7 +9,7 @@ import { keptCommits, makeOlderData, unpackOlderData, type OlderData } from './l
 
 const DIRECTIVES = ['--enable-debug-command', 'yes', '--snapshot-retention', '0'];
 /** Kept commits that CI opens: the oldest, the release that every later one must follow, and the newest. */
-const IN_CI = [FIRST_VERSION_COMMIT, VERSION_10_COMMIT, '963d9a4f'];
+const IN_CI = [FIRST_VERSION_COMMIT, VERSION_10_COMMIT, '5afeeaca'];
 
 const made = process.env['MAKE_OLDER_DATA'];
 if (made !== undefined) test(`the data of ${made} are made`, () => makeOlderData(made));
