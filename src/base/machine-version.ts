@@ -4,7 +4,7 @@
  * Newest version that this build can run; an entry that needs a later one stops the node. It is also the N of the
  * package's version 0.N.P (docs/development.md).
  */
-export const MACHINE_VERSION = 13;
+export const MACHINE_VERSION = 14;
 
 /** First version in which commands have the results of Redis 8.8 where those of 7.0 differ. */
 export const REDIS_8_MACHINE_VERSION = 9;
@@ -17,6 +17,9 @@ export const WIDER_SEARCH_MACHINE_VERSION = 12;
 
 /** First version in which no result depends on the shape of a tree, and the members compare their digests. */
 export const AGREEMENT_MACHINE_VERSION = 13;
+
+/** First version with the setting `admin-scope`. */
+export const ADMIN_SCOPE_MACHINE_VERSION = 14;
 
 /** First machine version whose releases are numbered by it. All earlier builds call themselves 0.1.0. */
 const NUMBERED_SINCE = 10;

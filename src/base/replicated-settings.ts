@@ -10,7 +10,12 @@
 //   so only `stateNamesAt` lists it.
 import { BULK_BYTES_DEFAULT, MiB, ONCE_BYTES_MAX, ONCE_REPLY_BYTES_MAX, RECORD_BYTES_MAX } from './limits.ts';
 import { SCRIPT_STEPS_DEFAULT } from './record-budgets.ts';
-import { QUEUES_MACHINE_VERSION, REDIS_8_MACHINE_VERSION, WIDER_SEARCH_MACHINE_VERSION } from './machine-version.ts';
+import {
+  ADMIN_SCOPE_MACHINE_VERSION,
+  QUEUES_MACHINE_VERSION,
+  REDIS_8_MACHINE_VERSION,
+  WIDER_SEARCH_MACHINE_VERSION,
+} from './machine-version.ts';
 import { NOTIFICATION_CLASSES_MAX, olderClassesOf } from './notification-classes.ts';
 
 /** Default of both stream-idmp settings. Streams store it as 0, so it must never change. */
@@ -61,6 +66,8 @@ export class ReplicatedSettings {
   'set-max-listpack-value' = 64;
   /** Index in NO_OR_YES. Apply does not read it, but all nodes must keep the same promise. */
   'search-approximate' = 0;
+  /** Index in ADMIN_SCOPES. Apply does not read it, but all nodes must give a command the same reach. */
+  'admin-scope' = 0;
   /** Bytes that a script may allocate until its record's first write; 0: no limit of its own. The leader sets it. */
   'script-bytes-ceiling' = 0;
 }
@@ -87,6 +94,10 @@ const REDIS_8_FORMS = REPLY_FORMS.indexOf('redis-8');
 export const hasRedis8Forms = (settings: Pick<ReplicatedSettings, 'reply-forms'>): boolean =>
   settings['reply-forms'] === REDIS_8_FORMS;
 
+/** Members on which CLIENT LIST, CLIENT KILL and CONFIG SET requirepass act. Records and snapshots store an index. */
+export const ADMIN_SCOPES = ['node', 'cluster'] as const;
+export type AdminScope = (typeof ADMIN_SCOPES)[number];
+
 export const NO_OR_YES = ['no', 'yes'] as const;
 
 export type ReplicatedSettingName = Exclude<keyof ReplicatedSettings, typeof SCRIPT_CEILING>;
@@ -96,6 +107,7 @@ export const REPLICATED_SETTING_KEYWORDS: Readonly<Partial<Record<ReplicatedSett
   'maxmemory-policy': MAXMEMORY_POLICIES,
   'reply-forms': REPLY_FORMS,
   'search-approximate': NO_OR_YES,
+  'admin-scope': ADMIN_SCOPES,
 };
 
 export const REPLICATED_SETTING_NAMES: readonly ReplicatedSettingName[] = [
@@ -125,6 +137,7 @@ export const REPLICATED_SETTING_NAMES: readonly ReplicatedSettingName[] = [
   'set-max-listpack-entries',
   'set-max-listpack-value',
   'search-approximate',
+  'admin-scope',
 ];
 
 export interface ReplicatedSettingRange {
@@ -163,6 +176,7 @@ export const REPLICATED_SETTING_RANGES: Readonly<Record<ReplicatedSettingName, R
   'set-max-listpack-entries': ANY_COUNT,
   'set-max-listpack-value': ANY_COUNT,
   'search-approximate': { min: 0, max: 1 },
+  'admin-scope': { min: 0, max: ADMIN_SCOPES.length - 1 },
 };
 
 /** Older names that Redis accepts. */
@@ -191,6 +205,7 @@ const SETTING_MACHINE_VERSIONS: Readonly<Partial<Record<ReplicatedSettingName, n
   'set-max-listpack-entries': REDIS_8_MACHINE_VERSION,
   'set-max-listpack-value': REDIS_8_MACHINE_VERSION,
   'search-approximate': WIDER_SEARCH_MACHINE_VERSION,
+  'admin-scope': ADMIN_SCOPE_MACHINE_VERSION,
 };
 
 export const settingMachineVersion = (name: ReplicatedSettingName): number => SETTING_MACHINE_VERSIONS[name] ?? 1;

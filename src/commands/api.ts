@@ -3,6 +3,7 @@
 import type { Alert } from '../base/alert.ts';
 import type { Health } from '../base/health.ts';
 import type { MemberChange } from '../base/interfaces/link.ts';
+import type { AdminScope } from '../base/replicated-settings.ts';
 import type { LogPlace } from '../base/log-place.ts';
 import type { Registry } from '../base/registry.ts';
 import type { Args } from '../resp/args.ts';
@@ -365,6 +366,8 @@ export interface DivergenceApi {
 }
 
 export interface ConfigApi {
+  /** Scope in force: `node` in cluster mode, and until the log has the setting. */
+  readonly adminScope: AdminScope;
   get(patterns: readonly string[], hasAllRights?: boolean): ReadonlyArray<readonly [string, string]>;
   /**
    * Checks all pairs, then applies the local ones and has the replicated ones logged. Calls back once all are in force,

@@ -121,6 +121,8 @@ export interface ConsensusFacts {
    * the log gets the setting only once all founders are connected, which may be restarts later.
    */
   readonly hasRedis8Forms: boolean;
+  /** The same for cluster as the default of `admin-scope`, which a cluster that an older release founded lacks. */
+  readonly hasClusterScope: boolean;
 }
 
 function openLog(
@@ -364,6 +366,7 @@ export async function setUpConsensus(
     observerPort: alone ? listening?.port : undefined,
     servesLog: listening !== undefined,
     hasRedis8Forms: dataDir.identity.bootstrap['hasRedis8Forms'] === true,
+    hasClusterScope: dataDir.identity.bootstrap['hasClusterScope'] === true,
     clusterId,
     lastIndex: store.lastIndex,
     commit: store.hardState.commit,

@@ -81,9 +81,11 @@ const GOODBYE_MS = 200;
 const IO_THREADS_USEFUL = 4;
 
 /** Returns the configuration with the defaults that the cluster was founded with. */
-function asFounded(loaded: LoadedConfig, { hasRedis8Forms }: ConsensusReady): LoadedConfig {
-  if (!hasRedis8Forms || loaded.sources.has('reply-forms')) return loaded;
-  return { ...loaded, values: { ...loaded.values, 'reply-forms': 'redis-8' } };
+function asFounded(loaded: LoadedConfig, { hasRedis8Forms, hasClusterScope }: ConsensusReady): LoadedConfig {
+  const values = { ...loaded.values };
+  if (hasRedis8Forms && !loaded.sources.has('reply-forms')) values['reply-forms'] = 'redis-8';
+  if (hasClusterScope && !loaded.sources.has('admin-scope')) values['admin-scope'] = 'cluster';
+  return { ...loaded, values };
 }
 
 export class Node {

@@ -3,6 +3,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { expect, test } from 'vitest';
+import { MACHINE_VERSION } from '../../src/base/machine-version.ts';
 import { HTTP_PORT_OFFSET } from '../../src/cli/embedded/free-ports.ts';
 import { type Cluster, type ClusterOptions, startCluster } from './lib/cluster.ts';
 import { Load } from './lib/load.ts';
@@ -179,7 +180,7 @@ test('two of three that differ both wait, until the third member decides', async
   const cluster = await clusterWith('own');
   const [odd, sound] = await leaderAndFollower(cluster);
   await odd.ask('SET', 'lost', 'kept');
-  await shows(odd, 'machine_version', '13');
+  await shows(odd, 'machine_version', String(MACHINE_VERSION));
   await cluster.node(2).kill9();
   await spoil(odd, odd);
   for (const node of [odd, sound]) {

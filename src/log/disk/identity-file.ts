@@ -48,6 +48,7 @@ export interface DataDirIdentity {
   /**
    * Opaque here. `founding`: the decision by which holdfast start made this directory (src/base/inquiry.ts).
    * `hasRedis8Forms`: that founding began an empty cluster, whose `reply-forms` is redis-8 unless configured.
+   * `hasClusterScope`: the same for `admin-scope cluster`, outside cluster mode and from release 0.14 on.
    * `replaces`: the id of the cluster that this one has replaced on an operator's order.
    */
   readonly bootstrap: Readonly<Record<string, unknown>>;

@@ -214,6 +214,7 @@ function directoryOf(
     joined: isLate,
     bootstrap: {
       ...(founding && { founding, hasRedis8Forms: backup === undefined }),
+      ...(founding && { hasClusterScope: backup === undefined && !values['cluster-enabled'] }),
       ...(replaces === undefined ? {} : { replaces }),
     },
     ...(way === 'rejoins' ? { rejoinReason: 'holdfast start found its directory empty' } : {}),

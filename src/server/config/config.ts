@@ -8,10 +8,12 @@ import { must } from '../../base/assert.ts';
 import { errorText } from '../../base/errors.ts';
 import { DESCRIPTORS_KEPT } from '../../base/limits.ts';
 import {
+  ADMIN_SCOPES,
   REPLICATED_SETTING_NAMES,
   REPLICATED_SETTING_KEYWORDS,
   ReplicatedSettings,
   settingMachineVersion,
+  type AdminScope,
   type MaxmemoryPolicy,
   type ReplicatedSettingName,
 } from '../../base/replicated-settings.ts';
@@ -151,6 +153,15 @@ export class Config {
     return this.#current('maxmemory-samples') as number;
   }
 
+  /**
+   * Returns the scope in force. That is `node` until the log has the setting, whatever the file says, and always in
+   * cluster mode, whose tools visit each node.
+   */
+  get adminScope(): AdminScope {
+    if (this.#values['cluster-enabled'] || !this.#isShared('admin-scope')) return 'node';
+    return must(ADMIN_SCOPES[this.#cluster().settings['admin-scope']], 'admin-scope is in its range');
+  }
+
   /** Returns the directives whose given value differs from the cluster's. */
   overruled(): Array<{ readonly directive: string; readonly given: string; readonly inForce: string }> {
     return [...this.#given]
@@ -249,8 +260,8 @@ export class Config {
         passedOver.set(name, text);
         continue;
       }
-      // These two have no effect on one node alone, so an older log refuses them.
-      if (name === 'reply-forms' || name === 'search-approximate' || this.#isShared(name))
+      // These three have no effect on one node alone, so an older log refuses them.
+      if (name === 'reply-forms' || name === 'search-approximate' || name === 'admin-scope' || this.#isShared(name))
         replicated.push([name, settingOf(name, parsed.value as SettingValue)]);
       else (local as Record<string, unknown>)[name] = parsed.value;
     }

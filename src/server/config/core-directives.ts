@@ -2,7 +2,7 @@
 import { SNAPSHOT_BYTES_PER_SECOND } from '../../base/interfaces/snapshot-chunks.ts';
 import { DATABASES_MAX, GiB, MiB } from '../../base/limits.ts';
 import { RECORD_SECONDS_DEFAULT, SCRIPT_STEPS_DEFAULT } from '../../base/record-budgets.ts';
-import { REPLY_FORMS } from '../../base/replicated-settings.ts';
+import { ADMIN_SCOPES, REPLY_FORMS } from '../../base/replicated-settings.ts';
 import { accessDirectives, auditDirectives } from './access-directives.ts';
 import { announceDirectives } from './announce-directives.ts';
 import * as kinds from './config-kinds.ts';
@@ -459,6 +459,15 @@ const operation = {
     docs:
       'Wording of replies that Redis has changed since 7.0, such as the digits of scores and the names of ' +
       'encodings. A cluster that holdfast start founds has redis-8.',
+  }),
+  'admin-scope': oneOf('node', ADMIN_SCOPES, {
+    group: 'operation',
+    runtime: true,
+    replicated: true,
+    docs:
+      'Members on which CLIENT LIST, CLIENT KILL by a filter and CONFIG SET requirepass act: the node that gets the ' +
+      'command, or the whole cluster. An empty cluster that holdfast start founds has cluster. In cluster mode they ' +
+      'always act on one node.',
   }),
   'tracking-table-max-keys': int(1_000_000, 0, SAFE_MAX, {
     group: 'operation',

@@ -1,5 +1,5 @@
 // Serves CONFIG on a running node: replicated settings go through the log, local ones take effect at once.
-import { valueMachineVersion } from '../../base/replicated-settings.ts';
+import { valueMachineVersion, type AdminScope } from '../../base/replicated-settings.ts';
 import type { ConfigApi } from '../../commands/api.ts';
 import { putSettings, RecordKind } from '../../engine/machine/record-codec.ts';
 import type { ServerHost } from '../host.ts';
@@ -16,6 +16,10 @@ export class RunningConfig implements ConfigApi {
 
   constructor(server: Host) {
     this.#server = server;
+  }
+
+  get adminScope(): AdminScope {
+    return this.#server.options.config.adminScope;
   }
 
   get(patterns: readonly string[], hasAllRights?: boolean): ReadonlyArray<readonly [string, string]> {

@@ -3,6 +3,7 @@ import { Prng } from '../../../src/base/prng.ts';
 import {
   ReplicatedSettings,
   REPLICATED_SETTING_NAMES,
+  ADMIN_SCOPES,
   NO_OR_YES,
   REPLY_FORMS,
   SCRIPT_CEILING,
@@ -354,6 +355,7 @@ describe('CONFIG REWRITE', () => {
         maxmemory: config.maxmemory,
         'reply-forms': REPLY_FORMS[settings['reply-forms']],
         'search-approximate': NO_OR_YES[settings['search-approximate']],
+        'admin-scope': ADMIN_SCOPES[settings['admin-scope']],
         'maxmemory-policy': config.maxmemoryPolicy,
         'maxmemory-samples': config.maxmemorySamples,
       });
