@@ -62,6 +62,8 @@ export interface ApplyHost {
   beginEntry(committed: CommittedEntry): Uint8Array;
   endEntry(committed: CommittedEntry): void;
   endEntries(): void;
+  /** Called before the next record, which could remove what a blocked read has waited for. */
+  serveWokenReads(): void;
   /** Called when the rest waits for the next turn: replies written so far may leave. */
   paused(): void;
   /** Called when nothing is left from an earlier turn. */
@@ -210,13 +212,19 @@ export class ApplyLoop {
         this.#isFetching = this.#fetches?.fetch(entry, this.#fetched) === true;
         if (this.#isFetching) return false;
       }
-      while (!machine.proceed(this.#host.sink, this.#strideBytes)) if (this.#isOver) return false;
+      while (!machine.proceed(this.#host.sink, this.#strideBytes)) if (this.#stopsHere()) return false;
       this.#done++;
       if (committed.proposal !== 0) this.#host.backlog.committed(committed.committedMs - committed.takenMs);
       this.#host.endEntry(committed);
-      if (this.#done < entries.length && this.#isOver) return false;
+      if (this.#done < entries.length && this.#stopsHere()) return false;
     }
     return true;
+  }
+
+  /** Runs between two records. Returns true if the next one waits for another turn. */
+  #stopsHere(): boolean {
+    if (this.#machine.listener?.hasWokenReads === true) this.#host.serveWokenReads();
+    return this.#isOver;
   }
 
   get #isOver(): boolean {

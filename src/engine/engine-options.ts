@@ -31,6 +31,8 @@ export interface EngineHost {
   server(): ServerApi | undefined;
   /** Sends the replies written so far. */
   flush(): void;
+  /** Writes the replies of blocked reads whose keys have changed. They leave with the next `flush`. */
+  serveWokenReads(): void;
   /** Called when role, leader or readiness changed. */
   stateChanged(): void;
   /** Called when there is room again after `congested`. */

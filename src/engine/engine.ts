@@ -706,6 +706,12 @@ export class Engine implements ApplyHost {
     this.#options.marker?.shown(place.index, place.record);
   }
 
+  serveWokenReads(): void {
+    // The mark also ends the last record, which is not to blame for the time or the faults of these reads.
+    this.#noteShown();
+    this.#options.host.serveWokenReads();
+  }
+
   paused(): void {
     this.#noteShown();
     this.#options.host.flush();

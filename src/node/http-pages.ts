@@ -43,6 +43,7 @@ function probesOf(server: Server, clock: Clock, phase: () => Phase): Probes {
       whyNotInSync(server) ??
       whyNoVote(group.self) ??
       catchUp.whyBehind,
+    leads: () => engine.isLeader,
   };
 }
 

@@ -5,6 +5,7 @@ import { textPage, type HttpPage } from '../server/sockets/http-port.ts';
 export interface Probes {
   readonly whyNotReady: () => string | undefined;
   readonly whyNotVoting: () => string | undefined;
+  readonly leads: () => boolean;
 }
 
 export const STOPPING = 'this node is stopping';
@@ -12,10 +13,11 @@ export const STOPPING = 'this node is stopping';
 const pageOf = (good: string, reason: string | undefined): HttpPage =>
   reason === undefined ? textPage(200, good) : textPage(503, reason);
 
-export function probePages({ whyNotReady, whyNotVoting }: Probes): Array<[string, () => HttpPage]> {
+export function probePages({ whyNotReady, whyNotVoting, leads }: Probes): Array<[string, () => HttpPage]> {
   return [
     ['/health', () => textPage(200, 'ok')],
     ['/ready', () => pageOf('ready', whyNotReady())],
+    ['/leader', () => pageOf('leader', whyNotReady() ?? (leads() ? undefined : 'this node is not the leader'))],
     ['/voting', () => pageOf('voting', whyNotVoting())],
   ];
 }

@@ -45,7 +45,7 @@ class ReadNotes {
   }
 
   /** Notes the keys of a finished command, and ends the choice of CLIENT CACHING, which holds for one command. */
-  ran({ args, sessionId, command, hasRedis8Forms, isInScript, mayWait }: CommandContext): void {
+  ran({ args, sessionId, command, hasRedis8Forms, isInScript, mayWait, waitsHere }: CommandContext): void {
     const { sessions, tracking } = this.#server;
     const session = sessions.get(sessionId);
     if (session === undefined || command === undefined || tracking.of(session) === undefined) return;
@@ -56,7 +56,8 @@ class ReadNotes {
       tracking.read(session, keys, mayWait && !isScript);
     }
     this.#scriptHasRead = isInScript && (this.#scriptHasRead || command.class === 'read');
-    if (mayWait) tracking.choose(session, false);
+    // The choice for a read that blocks holds until that is answered.
+    if (mayWait && waitsHere === undefined) tracking.choose(session, false);
   }
 }
 
@@ -123,6 +124,10 @@ export class ServerListener implements ApplyListener {
 
   get effects(): Effects | undefined {
     return this.#server.effects.effects;
+  }
+
+  get hasWokenReads(): boolean {
+    return this.#server.blocked.reads.areWoken;
   }
 
   watch(keyspace: Keyspace): void {

@@ -268,6 +268,7 @@ export interface ServerHost extends ServerApi {
     readonly reads: {
       /** Waiting reads by "database:key". */
       readonly byKey: ReadonlyMap<string, unknown>;
+      readonly areWoken: boolean;
       begin(blocked: Blocked, wait: LocalWait, writer: () => Reply): void;
       wake(session: number): void;
       slotsChanged(): void;

@@ -612,14 +612,18 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.#resuming.push(session);
   }
 
+  serveWokenReads(): void {
+    this.accounts.judgeBlocked();
+    this.blocked.reads.serve();
+  }
+
   /** Resumes waiting sessions, then sends all replies. */
   flush(): void {
     // No client may see half a record. The engine flushes when apply ends or pauses.
     if (this.engine.machine.isApplying) return;
     this.memory.open();
     for (const service of this.services) service.beforeFlush?.();
-    this.accounts.judgeBlocked();
-    this.blocked.reads.serve();
+    this.serveWokenReads();
     this.blocked.settle();
     this.blocked.unclaimed.send();
     if (this.#resuming.length > 0) this.inputScheduler.open();

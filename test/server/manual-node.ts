@@ -250,6 +250,8 @@ export class ManualNode {
   /** What the engine has sent and nobody has dealt with. */
   readonly outbox: EngineMessage[] = [];
   readonly threw: string[] = [];
+  /** Place before which the engine has marked all records as shown. */
+  shown = { index: 0, record: 0 };
   /** The other members commit while this node's own appends are not synced. */
   isDiskBehind = false;
   /** The other members report at once that they have delivered each publication, to nobody. */
@@ -365,6 +367,7 @@ export class ManualNode {
         return ManualNode.replayTo;
       },
       pace: ManualNode.pace,
+      marker: { begins: () => {}, beat: () => {}, shown: (index, record) => (this.shown = { index, record }) },
       makeSnapshotWriter: ManualNode.makeSnapshotWriter?.bind(undefined, this),
       ...(ManualNode.discard === undefined ? {} : { discard: ManualNode.discard }),
       installer: {
@@ -534,6 +537,13 @@ export class ManualNode {
     this.#held = true;
     this.commitAll();
     this.#held = false;
+  }
+
+  /** Commits what is proposed, and tells the engine in one message. */
+  commitTogether(): void {
+    this.arriveCommitted();
+    const entries = this.#arrived.splice(0).flatMap((message) => (message.type === 'committed' ? message.entries : []));
+    this.deliver({ type: 'committed', entries });
   }
 
   /** The leader commits a forwarded batch; the engine learns of it only if it polls. */

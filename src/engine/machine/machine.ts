@@ -229,7 +229,8 @@ export class Machine implements MachineHost {
   }
 
   /**
-   * Applies the next records of the open entry until they have `bytes` or more. Returns true once the entry is applied.
+   * Applies the next records of the open entry until they have `bytes` or more, or one wakes a blocked read; with
+   * Infinity, all of them. Returns true once the entry is applied.
    */
   proceed(sink: ApplySink, bytes: number): boolean {
     const entry = this.#open;
@@ -422,7 +423,7 @@ export class Machine implements MachineHost {
     assert(context !== undefined, () => `entry ${index} has records before the bootstrap entry`);
     const record = this.#record;
     const count = entryRecordCount(entry);
-    const stopAt = this.#openAt + bytes;
+    let stopAt = this.#openAt + bytes;
     const term = this.#openTerm;
     let at = this.#openAt;
     let number = this.#openNumber;
@@ -497,6 +498,7 @@ export class Machine implements MachineHost {
       this.listener?.recordEnded();
       if (waits !== undefined) sink.waits(record, waits.timeoutMs);
       else if (writer !== undefined) sink.end(record);
+      if (bytes !== Infinity && this.listener?.hasWokenReads === true) stopAt = at;
     }
     this.#openAt = at;
     if (number < count && at < entry.length) return false;

@@ -110,6 +110,7 @@ function probesOf(
   return {
     // Load balancers ask here whether to send clients.
     whyNotReady: () => 'this member has the log only, and serves no clients',
+    leads: () => false,
     whyNotVoting: () => (isStopping() ? STOPPING : (whyNoVoter(state()) ?? catchUp.whyBehind)),
   };
 }

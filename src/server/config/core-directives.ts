@@ -56,7 +56,7 @@ const network = {
     group: 'network',
     docs:
       'TCP port for HTTP, unencrypted; 0: none. It serves the console, which requires a login, and /metrics ' +
-      '(Prometheus), /health, /ready and /voting, which do not.',
+      '(Prometheus), /health, /ready, /leader and /voting, which do not.',
   }),
   'http-bind': textList(['127.0.0.1'], {
     group: 'network',

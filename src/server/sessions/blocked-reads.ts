@@ -1,8 +1,10 @@
 // Serves reads that found nothing and wait for a key to change (XREAD with BLOCK). They depend only on what this node
 // applies, so the log has nothing about them. Owns the waiting reads and their timeouts.
 //
-// What must hold: a waiting read has the only unanswered place in its client's replies. It gets one answer: the data,
-// or the reason why the wait ended. Only a node that stops, or cannot serve, closes its connection instead.
+// What must hold:
+// - A waiting read has the only unanswered place in its client's replies. It gets one answer: the data, or the reason
+//   why the wait ended. Only a node that stops, or cannot serve, closes its connection instead.
+// - A read sees the state after each record that changes one of its keys, as it does after each command in Redis.
 import { keyId } from '../../base/key-id.ts';
 import { LocalFault } from '../../base/assert.ts';
 import type { Timer } from '../../base/interfaces/clock.ts';
@@ -19,7 +21,7 @@ import type { Blocked } from './session-view.ts';
 
 type Host = Pick<
   ServerHost,
-  'engine' | 'failed' | 'flush' | 'guard' | 'keyspace' | 'local' | 'monotonicMs' | 'options' | 'resumeSoon'
+  'engine' | 'failed' | 'flush' | 'guard' | 'keyspace' | 'local' | 'monotonicMs' | 'options' | 'resumeSoon' | 'tracking'
 >;
 
 /** Longest delay that a timer supports. */
@@ -59,6 +61,11 @@ export class BlockedReads implements KeyChanges {
     return this.#byKey;
   }
 
+  /** True if `serve` has something to do. */
+  get areWoken(): boolean {
+    return this.#ready.size > 0;
+  }
+
   has(session: number): boolean {
     return this.#all.has(session);
   }
@@ -95,15 +102,19 @@ export class BlockedReads implements KeyChanges {
     if (end !== undefined) return true;
     const places = [...changed];
     changed.clear();
-    return places.some((i) =>
+    const isAnswered = places.some((i) =>
       this.#server.local.retryRead(session, writer(), db, (context: CommandContext) => wait.tryRead(context, i)),
     );
+    // The change that woke the read has ended the tracking of its key.
+    if (isAnswered) this.#server.tracking.read(session, wait.keys, true);
+    return isAnswered;
   }
 
   #forget(read: BlockedRead): void {
     const { db, session, timer, wait } = read;
     if (!this.#all.delete(session.id)) return;
     timer?.cancel();
+    this.#server.tracking.choose(session, false);
     this.#ready.delete(read);
     for (const key of wait.keys) {
       const name = keyId(db, key);
