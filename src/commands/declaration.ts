@@ -43,6 +43,9 @@ export type CommandFlag =
   | 'no_mandatory_keys'
   | 'movablekeys';
 
+/** Flags of a write or a read. The first one gives the class. */
+export type DataFlags = readonly ['write' | 'readonly', ...CommandFlag[]];
+
 /** First key, last key (negative counts from the end) and step, as in Redis. 0,0,0 for none. */
 export interface KeyRange {
   readonly first: number;
@@ -76,6 +79,35 @@ export const always = (): boolean => true;
  * a key of any slot, if it declares none.
  */
 export type Reach = 'flush' | 'list' | 'script';
+
+/**
+ * Reach of a command outside the log.
+ * connection: uses and changes nothing but its own connection, or has a constant reply.
+ * node: with some arguments, its reply or its effect depends on the node that the client has reached.
+ * cluster: has the same reply and effect on every node.
+ */
+export type Concern = 'connection' | 'node' | 'cluster';
+
+/** Facts about a connection that decide whether its command catches up. */
+export interface Caller {
+  /** The connection has subscriptions, tracks keys, or runs MONITOR. */
+  readonly isListening: boolean;
+}
+
+/** Declaration that every command of the class `session` has. */
+export interface OutsideLog {
+  readonly concerns: Concern;
+  /**
+   * Whether the node first applies every write that was acknowledged before the command arrived. The wait is bounded,
+   * and the rights are checked again after it (src/server/sessions/catch-up.ts).
+   */
+  readonly catchesUp: boolean | ((args: Args, caller: Caller) => boolean);
+  /**
+   * Returns whether the command makes its connection a listener. Clients do not await the reply to such a command, so
+   * it ends the wait of a command before it.
+   */
+  readonly listens?: (args: Args) => boolean;
+}
 
 /** Type with every field of T present: an optional one may be undefined. */
 export type Complete<T> = {
@@ -148,6 +180,8 @@ interface CommandTraits {
   /** Version that every member must run before the command is accepted, if not the first. */
   readonly machineVersion?: number;
   readonly laterOptions?: LaterOptions;
+  /** Every session command has this, and no other command. */
+  readonly outsideLog?: OutsideLog;
   /** Session command that uses and changes nothing but the connection, so it does not wait for earlier replies. */
   readonly ahead?: boolean;
   /**

@@ -7,13 +7,21 @@
 import type { Args } from '../resp/args.ts';
 import type { Users } from './acl/users.ts';
 import type { CommandContext } from './context.ts';
-import { NO_KEYS, type CommandClass, type CommandDeclaration, type CommandFlag, type Complete } from './declaration.ts';
+import {
+  NO_KEYS,
+  type CommandClass,
+  type CommandDeclaration,
+  type CommandFlag,
+  type Complete,
+  type DataFlags,
+  type OutsideLog,
+} from './declaration.ts';
 import type { ServerApi, SessionApi, SubscriptionQuery } from './api.ts';
 import type { NoChangeTest } from './no-change.ts';
 import type { Scripting } from './scripting/state.ts';
 
 export { ALL_KEYS, NO_KEYS, ONE_KEY } from './declaration.ts';
-export type { CommandClass, CommandFlag, InsideExec, KeyRange } from './declaration.ts';
+export type { CommandClass, CommandFlag, DataFlags, InsideExec, KeyRange } from './declaration.ts';
 
 export type Handler = (context: CommandContext) => void;
 
@@ -60,10 +68,21 @@ export interface CommandSpec extends CommandDeclaration, Complete<Behaviour> {
 type Fields = Partial<Omit<CommandSpec, 'name' | 'written'>>;
 type WithoutDefault = 'arity' | 'group' | 'since' | 'summary' | 'handler';
 
+/** Fields that show a command to be a write or a read, by itself or by its family. Any other needs `outsideLog`. */
+type Placed<Shared> =
+  | { readonly outsideLog: OutsideLog }
+  | { readonly class: 'write' | 'read' }
+  | { readonly class?: never; readonly flags: DataFlags }
+  | (Shared extends { readonly class: 'write' | 'read' } ? { readonly class?: never } : never)
+  | (Shared extends { readonly flags: DataFlags } ? { readonly class?: never; readonly flags?: never } : never);
+
 /** Returns the function that declares commands with these shared fields. */
-export function family<const Shared extends Fields>(
+export function family<const Shared extends Omit<Fields, 'outsideLog'>>(
   shared: Shared,
-): (name: string, own: Fields & Pick<CommandSpec, Exclude<WithoutDefault, keyof Shared>>) => CommandSpec {
+): (
+  name: string,
+  own: Fields & Pick<CommandSpec, Exclude<WithoutDefault, keyof Shared>> & Placed<Shared>,
+) => CommandSpec {
   return (name, own) => specOf(name, { ...shared, ...own } as Fields & Pick<CommandSpec, WithoutDefault>, undefined);
 }
 
@@ -115,6 +134,7 @@ function specOf(
     essential: fields.essential,
     machineVersion: fields.machineVersion,
     laterOptions: fields.laterOptions,
+    outsideLog: fields.outsideLog,
     ahead: fields.ahead,
     waitsWhen: fields.waitsWhen,
     writesWhen: fields.writesWhen,

@@ -1,7 +1,7 @@
 // Finds the declaration of a decoded command without making a string, and derives full names and errors.
 //
 // What must hold: names are lower case and unique among their siblings; subcommands have no subcommands; every
-// write declares its effects.
+// write declares its effects, and every session command what it concerns.
 // `lookup` is a hot path and indexes typed arrays directly.
 import { assert, must } from '../base/assert.ts';
 import type { Args } from '../resp/args.ts';
@@ -78,6 +78,13 @@ function assertEffects(spec: CommandSpec | undefined): void {
   );
 }
 
+function assertPlace(spec: CommandSpec | undefined): void {
+  assert(
+    (spec?.class === 'session') === (spec?.outsideLog !== undefined),
+    () => `'${spec?.name}' must declare outsideLog if it is a session command, and only then`,
+  );
+}
+
 export class CommandTable implements Declarations {
   readonly specs: readonly CommandSpec[];
   readonly #commands: NameIndex;
@@ -90,7 +97,10 @@ export class CommandTable implements Declarations {
     this.specs = families.flat();
     this.#commands = new NameIndex(this.specs);
     for (const spec of this.specs) {
-      for (const each of [spec, spec.instead?.spec, ...(spec.subcommands ?? [])]) assertEffects(each);
+      for (const each of [spec, spec.alone, spec.instead?.spec, ...(spec.subcommands ?? [])]) {
+        assertEffects(each);
+        assertPlace(each);
+      }
       this.#fullNames.set(spec, spec.name);
       if (spec.alone !== undefined) this.#fullNames.set(spec.alone, spec.name);
       if (spec.instead !== undefined) this.#fullNames.set(spec.instead.spec, spec.name);

@@ -62,7 +62,10 @@ const tally: Feature = {
       events: noEvents,
       handler: ({ parts, reply }) => reply.integer(++parts.get(TALLY).count),
     }),
-    command('seen', { handler: ({ reply, server }) => reply.simple(server.apis.get(SEEN).join()) }),
+    command('seen', {
+      outsideLog: { concerns: 'node', catchesUp: false },
+      handler: ({ reply, server }) => reply.simple(server.apis.get(SEEN).join()),
+    }),
   ],
   help: ['TALLY', '    Count.'],
   install: ({ parts }) => void parts.add(TALLY, new Tally()),

@@ -331,6 +331,7 @@ export const aclCommand: CommandSpec = command('acl', {
   flags: [],
   summary: 'Commands about users and what they may do',
   complexity: 'Depends on subcommand.',
+  outsideLog: { concerns: 'connection', catchesUp: false },
   handler: replyUnknownSubcommand,
   subcommands: [
     command('cat', {
@@ -339,6 +340,7 @@ export const aclCommand: CommandSpec = command('acl', {
       flags: open,
       summary: 'The categories of commands, or the commands of one',
       complexity: 'O(1) since the categories and commands are a fixed set.',
+      outsideLog: { concerns: 'connection', catchesUp: false },
       handler: cat,
     }),
     command('deluser', {
@@ -369,6 +371,7 @@ export const aclCommand: CommandSpec = command('acl', {
       arity: -2,
       flags: open,
       summary: 'Makes a password that nobody can guess',
+      outsideLog: { concerns: 'connection', catchesUp: false },
       handler: generate,
     }),
     command('getuser', {
@@ -383,6 +386,7 @@ export const aclCommand: CommandSpec = command('acl', {
       arity: 2,
       flags: ['loading', 'stale'],
       summary: 'The subcommands of ACL',
+      outsideLog: { concerns: 'connection', catchesUp: false },
       handler: ({ reply }) => replyHelp(reply, 'acl', HELP),
     }),
     command('list', {
@@ -410,12 +414,14 @@ export const aclCommand: CommandSpec = command('acl', {
       arity: -2,
       summary: 'What users were refused on this node',
       complexity: 'O(N) with N being the number of entries shown.',
+      outsideLog: { concerns: 'node', catchesUp: false },
       handler: log,
     }),
     command('save', {
       arity: 2,
       summary: "Writes all users into this node's aclfile",
       complexity: 'O(N). Where N is the number of configured users.',
+      outsideLog: { concerns: 'node', catchesUp: false },
       handler: save,
     }),
     command('setuser', {
@@ -451,6 +457,7 @@ export const aclCommand: CommandSpec = command('acl', {
       arity: 2,
       flags: open,
       summary: "The connection's user",
+      outsideLog: { concerns: 'connection', catchesUp: false },
       handler: ({ reply, server, session }) => bulk(reply, server.accounts.userOf(session).name),
     }),
   ],

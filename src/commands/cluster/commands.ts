@@ -274,6 +274,7 @@ const changes = CHANGES.map(([name, arity, since, usage]) =>
     flags: changeFlags(name),
     since,
     summary: 'Refused: members come and go by HOLDFAST ADDNODE and REMOVENODE, the leadership by HOLDFAST TRANSFER',
+    outsideLog: { concerns: 'connection', catchesUp: false },
     handler: inCluster(({ reply, server }) => {
       const slotsAre = server.topology.name === '' ? 'one shard has all slots' : 'holdfast shards moves slots';
       reply.error(
@@ -288,6 +289,7 @@ export const clusterCommands: readonly CommandSpec[] = [
     arity: -2,
     summary: 'The nodes as a Redis Cluster',
     complexity: 'Depends on subcommand.',
+    outsideLog: { concerns: 'connection', catchesUp: false },
     handler: replyUnknownSubcommand,
     subcommands: [
       ...changes,
@@ -297,6 +299,7 @@ export const clusterCommands: readonly CommandSpec[] = [
         flags: ['admin', 'loading', 'stale'],
         summary: 'Always 0: the leader is found by votes',
         complexity: 'O(N) where N is the number of failure reports',
+        outsideLog: { concerns: 'connection', catchesUp: false },
         handler: inCluster(({ reply }) => reply.integer(0)),
       }),
       command('countkeysinslot', {
@@ -324,12 +327,14 @@ export const clusterCommands: readonly CommandSpec[] = [
         flags: ['loading', 'stale'],
         since: '5.0.0',
         summary: 'The subcommands of CLUSTER',
+        outsideLog: { concerns: 'connection', catchesUp: false },
         handler: inCluster(({ reply }) => replyHelp(reply, 'cluster', HELP)),
       }),
       command('info', {
         arity: 2,
         flags: ['stale'],
         summary: 'The state of the cluster',
+        outsideLog: { concerns: 'cluster', catchesUp: false },
         handler: ofShards(info),
       }),
       command('keyslot', {
@@ -339,6 +344,7 @@ export const clusterCommands: readonly CommandSpec[] = [
         flags: ['loading', 'stale'],
         summary: 'The slot of a key',
         complexity: 'O(N) where N is the number of bytes in the key',
+        outsideLog: { concerns: 'connection', catchesUp: false },
         handler: inCluster(({ args, reply }) => reply.integer(keySlot(args.bytes, args.start(2), args.end(2)))),
       }),
       command('links', {
@@ -347,6 +353,7 @@ export const clusterCommands: readonly CommandSpec[] = [
         since: '7.0.0',
         summary: "This node's connections to the others",
         complexity: perNode,
+        outsideLog: { concerns: 'node', catchesUp: false },
         handler: ofShards(links),
       }),
       command('myid', {
@@ -354,6 +361,7 @@ export const clusterCommands: readonly CommandSpec[] = [
         insideExec: 'queue',
         flags: ['loading', 'stale'],
         summary: "This node's id",
+        outsideLog: { concerns: 'node', catchesUp: false },
         handler: inCluster(({ reply, server }) => reply.bulkText(server.topology.ownId)),
       }),
       command('myshardid', {
@@ -363,6 +371,7 @@ export const clusterCommands: readonly CommandSpec[] = [
         since: '7.2.0',
         machineVersion: 5,
         summary: "Returns the shard's id",
+        outsideLog: { concerns: 'cluster', catchesUp: false },
         handler: inCluster(({ reply, server }) => reply.bulkText(server.topology.shardId)),
       }),
       command('nodes', {
@@ -370,6 +379,7 @@ export const clusterCommands: readonly CommandSpec[] = [
         flags: ['stale'],
         summary: 'The nodes, a line each',
         complexity: perNode,
+        outsideLog: { concerns: 'cluster', catchesUp: false },
         handler: ofShards(nodes),
       }),
       command('replicas', {
@@ -378,6 +388,7 @@ export const clusterCommands: readonly CommandSpec[] = [
         flags: ['admin', 'stale'],
         since: '5.0.0',
         summary: 'The replicas of the master',
+        outsideLog: { concerns: 'cluster', catchesUp: false },
         handler: ofShards(replicas),
       }),
       command('shards', {
@@ -386,6 +397,7 @@ export const clusterCommands: readonly CommandSpec[] = [
         since: '7.0.0',
         summary: 'The shards: their slots and their nodes',
         complexity: perNode,
+        outsideLog: { concerns: 'cluster', catchesUp: false },
         handler: ofShards(shards),
       }),
       command('slaves', {
@@ -393,6 +405,7 @@ export const clusterCommands: readonly CommandSpec[] = [
         arity: 3,
         flags: ['admin', 'stale'],
         summary: 'The replicas of the master',
+        outsideLog: { concerns: 'cluster', catchesUp: false },
         handler: ofShards(replicas),
       }),
       command('slot-stats', {
@@ -404,6 +417,7 @@ export const clusterCommands: readonly CommandSpec[] = [
         machineVersion: 5,
         summary: 'Returns statistics of slots',
         complexity: 'O(N) where N is the number of keys in the database',
+        outsideLog: { concerns: 'node', catchesUp: false },
         handler: inCluster(slotStats),
       }),
       command('slots', {
@@ -411,6 +425,7 @@ export const clusterCommands: readonly CommandSpec[] = [
         flags: ['stale'],
         summary: 'The slots, and who has them',
         complexity: perNode,
+        outsideLog: { concerns: 'cluster', catchesUp: false },
         handler: ofShards(slots),
       }),
     ],
@@ -422,6 +437,7 @@ export const clusterCommands: readonly CommandSpec[] = [
     categories: ['connection'],
     summary: 'Taken for compatibility: no node answers ASK',
     ahead: true,
+    outsideLog: { concerns: 'connection', catchesUp: false },
     handler: inCluster(({ reply }) => reply.ok()),
   }),
 ];

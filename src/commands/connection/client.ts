@@ -283,6 +283,7 @@ export const clientCommands: readonly CommandSpec[] = [
     since: '2.4.0',
     summary: 'Commands about client connections',
     complexity: 'Depends on subcommand.',
+    outsideLog: { concerns: 'connection', catchesUp: false },
     handler: replyUnknownSubcommand,
     subcommands: [
       ...trackingCommands,
@@ -294,6 +295,7 @@ export const clientCommands: readonly CommandSpec[] = [
         machineVersion: 5,
         summary: 'Notes what the client can do',
         ahead: true,
+        outsideLog: { concerns: 'connection', catchesUp: false },
         handler: capa,
       }),
       command('getname', {
@@ -302,6 +304,7 @@ export const clientCommands: readonly CommandSpec[] = [
         since: '2.6.9',
         summary: "The connection's name",
         ahead: true,
+        outsideLog: { concerns: 'connection', catchesUp: false },
         handler: getName,
       }),
       command('help', {
@@ -310,6 +313,7 @@ export const clientCommands: readonly CommandSpec[] = [
         since: '5.0.0',
         summary: 'The subcommands of CLIENT',
         ahead: true,
+        outsideLog: { concerns: 'connection', catchesUp: false },
         handler: ({ reply }) => replyHelp(reply, 'client', HELP),
       }),
       command('id', {
@@ -318,6 +322,7 @@ export const clientCommands: readonly CommandSpec[] = [
         since: '5.0.0',
         summary: "The connection's number",
         ahead: true,
+        outsideLog: { concerns: 'connection', catchesUp: false },
         handler: ({ reply, session }) => reply.integer(session.clientId),
       }),
       command('info', {
@@ -326,6 +331,7 @@ export const clientCommands: readonly CommandSpec[] = [
         since: '6.2.0',
         summary: "The connection's line of CLIENT LIST",
         ahead: true,
+        outsideLog: { concerns: 'connection', catchesUp: false },
         handler: ({ hasRedis8Forms, reply, session }) =>
           reply.verbatim(`${clientLine(session.info, hasRedis8Forms)}\n`, 'txt'),
       }),
@@ -337,6 +343,7 @@ export const clientCommands: readonly CommandSpec[] = [
         summary: 'Closes connections',
         complexity: perClient,
         ahead: true,
+        outsideLog: { concerns: 'cluster', catchesUp: true },
         handler: kill,
       }),
       command('list', {
@@ -347,6 +354,7 @@ export const clientCommands: readonly CommandSpec[] = [
         summary: "This node's connections",
         complexity: perClient,
         ahead: true,
+        outsideLog: { concerns: 'cluster', catchesUp: true },
         handler: list,
       }),
       command('maint_notifications', {
@@ -357,6 +365,7 @@ export const clientCommands: readonly CommandSpec[] = [
         machineVersion: 5,
         summary: 'Whether the connection is told to move before a clean stop',
         ahead: true,
+        outsideLog: { concerns: 'connection', catchesUp: false },
         handler: maintNotifications,
       }),
       command('no-evict', {
@@ -366,6 +375,7 @@ export const clientCommands: readonly CommandSpec[] = [
         since: '7.0.0',
         summary: 'Keeps the connection when client memory is short',
         ahead: true,
+        outsideLog: { concerns: 'connection', catchesUp: false },
         handler: setSwitch((session, on) => (session.noEvict = on)),
       }),
       command('no-touch', {
@@ -375,6 +385,7 @@ export const clientCommands: readonly CommandSpec[] = [
         since: '7.2.0',
         summary: "The connection's commands leave the access clocks of keys alone",
         ahead: true,
+        outsideLog: { concerns: 'connection', catchesUp: false },
         handler: setSwitch((session, on) => (session.noTouch = on)),
       }),
       command('pause', {
@@ -384,6 +395,7 @@ export const clientCommands: readonly CommandSpec[] = [
         since: '3.0.0',
         summary: 'Lets clients wait for some time',
         ahead: false,
+        outsideLog: { concerns: 'node', catchesUp: false },
         handler: pause,
       }),
       command('reply', {
@@ -393,6 +405,7 @@ export const clientCommands: readonly CommandSpec[] = [
         since: '3.2.0',
         summary: 'Whether the connection gets replies',
         ahead: true,
+        outsideLog: { concerns: 'connection', catchesUp: false },
         handler: replyMode,
       }),
       command('setinfo', {
@@ -402,6 +415,7 @@ export const clientCommands: readonly CommandSpec[] = [
         since: '7.2.0',
         summary: "What the client's library is",
         ahead: true,
+        outsideLog: { concerns: 'connection', catchesUp: false },
         handler: setInfo,
       }),
       command('setname', {
@@ -411,6 +425,7 @@ export const clientCommands: readonly CommandSpec[] = [
         since: '2.6.9',
         summary: 'Names the connection',
         ahead: true,
+        outsideLog: { concerns: 'connection', catchesUp: false },
         handler: setName,
       }),
       command('unblock', {
@@ -421,6 +436,7 @@ export const clientCommands: readonly CommandSpec[] = [
         summary: 'Wakes a client that waits in a blocking command',
         complexity: 'O(log N) where N is the number of client connections',
         ahead: false,
+        outsideLog: { concerns: 'cluster', catchesUp: true },
         handler: unblock,
       }),
       command('unpause', {
@@ -430,6 +446,7 @@ export const clientCommands: readonly CommandSpec[] = [
         summary: 'Ends CLIENT PAUSE',
         complexity: 'O(N) Where N is the number of paused clients',
         ahead: true,
+        outsideLog: { concerns: 'node', catchesUp: false },
         handler: ({ reply, server }) => {
           server.pause.end();
           reply.ok();

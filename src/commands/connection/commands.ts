@@ -230,6 +230,7 @@ export const connectionCommands: readonly CommandSpec[] = [
     since: '1.0.0',
     summary: 'Answers PONG, or the given message',
     ahead: true,
+    outsideLog: { concerns: 'connection', catchesUp: (_args, { isListening }) => isListening },
     handler: ping,
   }),
   command('echo', {
@@ -239,6 +240,7 @@ export const connectionCommands: readonly CommandSpec[] = [
     since: '1.0.0',
     summary: 'Answers the given message',
     ahead: true,
+    outsideLog: { concerns: 'connection', catchesUp: false },
     handler: ({ args, reply }) => reply.bulk(args.bytes, args.start(1), args.end(1)),
   }),
   command('hello', {
@@ -250,6 +252,7 @@ export const connectionCommands: readonly CommandSpec[] = [
     ahead: true,
     logsIn: true,
     secretsFrom: helloSecrets,
+    outsideLog: { concerns: 'connection', catchesUp: false },
     handler: hello,
   }),
   command('auth', {
@@ -261,6 +264,7 @@ export const connectionCommands: readonly CommandSpec[] = [
     complexity: 'O(N) where N is the number of passwords defined for the user',
     logsIn: true,
     secretsFrom: authSecrets,
+    outsideLog: { concerns: 'connection', catchesUp: false },
     handler: auth,
   }),
   command('select', {
@@ -270,6 +274,7 @@ export const connectionCommands: readonly CommandSpec[] = [
     since: '1.0.0',
     summary: "Changes the connection's database",
     ahead: true,
+    outsideLog: { concerns: 'connection', catchesUp: false },
     handler: select,
   }),
   command('quit', {
@@ -278,6 +283,7 @@ export const connectionCommands: readonly CommandSpec[] = [
     flags: handshake,
     since: '1.0.0',
     summary: 'Closes the connection once its replies are out',
+    outsideLog: { concerns: 'connection', catchesUp: true },
     handler: quit,
   }),
   command('reset', {
@@ -286,6 +292,7 @@ export const connectionCommands: readonly CommandSpec[] = [
     flags: handshake,
     since: '6.2.0',
     summary: 'Puts the connection back as it was when it was new',
+    outsideLog: { concerns: 'connection', catchesUp: true },
     handler: reset,
   }),
   command('readonly', {
@@ -295,6 +302,7 @@ export const connectionCommands: readonly CommandSpec[] = [
     since: '3.0.0',
     summary: "Reads of this connection take this node's own state, however old (HOLDFAST READ eventual)",
     ahead: true,
+    outsideLog: { concerns: 'connection', catchesUp: false },
     handler: readOnly,
   }),
   command('readwrite', {
@@ -304,6 +312,7 @@ export const connectionCommands: readonly CommandSpec[] = [
     since: '3.0.0',
     summary: 'Ends READONLY',
     ahead: true,
+    outsideLog: { concerns: 'connection', catchesUp: false },
     handler: readWrite,
   }),
 ];

@@ -153,6 +153,7 @@ const publish = command('publish', {
   complexity:
     'O(N+M) where N is the number of clients subscribed to the receiving channel and M is the total number of subscribed patterns (by any client).',
   inTurn: true,
+  outsideLog: { concerns: 'cluster', catchesUp: true },
   handler: publishNow('channel'),
 });
 
@@ -166,6 +167,7 @@ const shardPublish = command('spublish', {
   summary: 'Tells the subscribers of a shard channel on all nodes',
   complexity: 'O(N) where N is the number of clients subscribed to the receiving shard channel.',
   inTurn: true,
+  outsideLog: { concerns: 'cluster', catchesUp: true },
   handler: publishNow('shard'),
 });
 
@@ -177,6 +179,7 @@ export const pubsubCommands: readonly CommandSpec[] = [
     since: '2.0.0',
     summary: 'Listens to channels',
     complexity: 'O(N) where N is the number of channels to subscribe to.',
+    outsideLog: { concerns: 'connection', catchesUp: false, listens: () => true },
     handler: subscribeTo('channel'),
   }),
   command('unsubscribe', {
@@ -186,6 +189,7 @@ export const pubsubCommands: readonly CommandSpec[] = [
     since: '2.0.0',
     summary: 'Ends listening to channels, or to all of them',
     complexity: 'O(N) where N is the number of clients already subscribed to a channel.',
+    outsideLog: { concerns: 'connection', catchesUp: true },
     handler: unsubscribeFrom('channel'),
   }),
   command('psubscribe', {
@@ -195,6 +199,7 @@ export const pubsubCommands: readonly CommandSpec[] = [
     since: '2.0.0',
     summary: 'Listens to all channels that match patterns',
     complexity: 'O(N) where N is the number of patterns the client is already subscribed to.',
+    outsideLog: { concerns: 'connection', catchesUp: false, listens: () => true },
     handler: subscribeTo('pattern'),
   }),
   command('punsubscribe', {
@@ -205,6 +210,7 @@ export const pubsubCommands: readonly CommandSpec[] = [
     summary: 'Ends listening to patterns, or to all of them',
     complexity:
       'O(N+M) where N is the number of patterns the client is already subscribed and M is the number of total patterns subscribed in the system (by any client).',
+    outsideLog: { concerns: 'connection', catchesUp: true },
     handler: unsubscribeFrom('pattern'),
   }),
   command('ssubscribe', {
@@ -216,6 +222,7 @@ export const pubsubCommands: readonly CommandSpec[] = [
     since: '7.0.0',
     summary: 'Listens to shard channels',
     complexity: 'O(N) where N is the number of shard channels to subscribe to.',
+    outsideLog: { concerns: 'connection', catchesUp: false, listens: () => true },
     handler: subscribeTo('shard'),
   }),
   command('sunsubscribe', {
@@ -227,6 +234,7 @@ export const pubsubCommands: readonly CommandSpec[] = [
     since: '7.0.0',
     summary: 'Ends listening to shard channels, or to all of them',
     complexity: 'O(N) where N is the number of clients already subscribed to a channel.',
+    outsideLog: { concerns: 'connection', catchesUp: true },
     handler: unsubscribeFrom('shard'),
   }),
   command('publish', {
@@ -268,6 +276,7 @@ export const pubsubCommands: readonly CommandSpec[] = [
     since: '2.8.0',
     summary: 'What is known about subscriptions',
     complexity: 'Depends on subcommand.',
+    outsideLog: { concerns: 'connection', catchesUp: false },
     handler: replyUnknownSubcommand,
     subcommands: [
       command('channels', {
@@ -278,6 +287,7 @@ export const pubsubCommands: readonly CommandSpec[] = [
         summary: 'Lists the channels that somebody listens to',
         complexity:
           'O(N) where N is the number of active channels, and assuming constant time pattern matching (relatively short channels and patterns)',
+        outsideLog: { concerns: 'cluster', catchesUp: false },
         ...activeChannels('channel'),
       }),
       command('numpat', {
@@ -285,6 +295,7 @@ export const pubsubCommands: readonly CommandSpec[] = [
         flags: ['pubsub', 'loading', 'stale'],
         since: '2.8.0',
         summary: 'Counts the patterns that clients listen to',
+        outsideLog: { concerns: 'cluster', catchesUp: false },
         ...patternCount,
       }),
       command('numsub', {
@@ -294,6 +305,7 @@ export const pubsubCommands: readonly CommandSpec[] = [
         since: '2.8.0',
         summary: 'Counts the clients that listen to channels',
         complexity: 'O(N) for the NUMSUB subcommand, where N is the number of requested channels',
+        outsideLog: { concerns: 'cluster', catchesUp: false },
         ...subscriberCounts('channel'),
       }),
       command('shardchannels', {
@@ -304,6 +316,7 @@ export const pubsubCommands: readonly CommandSpec[] = [
         summary: 'Lists the shard channels that somebody listens to',
         complexity:
           'O(N) where N is the number of active shard channels, and assuming constant time pattern matching (relatively short shard channels).',
+        outsideLog: { concerns: 'cluster', catchesUp: false },
         ...activeChannels('shard'),
       }),
       command('shardnumsub', {
@@ -313,6 +326,7 @@ export const pubsubCommands: readonly CommandSpec[] = [
         since: '7.0.0',
         summary: 'Counts the clients that listen to shard channels',
         complexity: 'O(N) for the SHARDNUMSUB subcommand, where N is the number of requested shard channels',
+        outsideLog: { concerns: 'cluster', catchesUp: false },
         ...subscriberCounts('shard'),
       }),
       command('help', {
@@ -321,6 +335,7 @@ export const pubsubCommands: readonly CommandSpec[] = [
         categories: [],
         since: '6.2.0',
         summary: 'Says what PUBSUB can do',
+        outsideLog: { concerns: 'connection', catchesUp: false },
         handler: ({ reply }) => replyHelp(reply, 'pubsub', HELP),
       }),
     ],

@@ -141,11 +141,13 @@ export const trackingCommands: readonly CommandSpec[] = [
     usage: '(YES|NO)',
     arity: 3,
     summary: 'Whether the next command is tracked, in the modes OPTIN and OPTOUT',
+    outsideLog: { concerns: 'connection', catchesUp: false },
     handler: caching,
   }),
   command('getredir', {
     arity: 2,
     summary: 'The connection that hears of changed keys in place of this one',
+    outsideLog: { concerns: 'connection', catchesUp: false },
     handler: ({ reply, server, session }) => reply.integer(server.tracking.of(session)?.redirect ?? -1),
   }),
   command('tracking', {
@@ -153,12 +155,14 @@ export const trackingCommands: readonly CommandSpec[] = [
     arity: -3,
     summary: 'Has the connection told of changes of the keys that it has read',
     complexity: 'O(1). Some options may introduce additional complexity.',
+    outsideLog: { concerns: 'connection', catchesUp: (args) => args.is(2, 'OFF'), listens: (args) => args.is(2, 'ON') },
     handler: tracking,
   }),
   command('trackinginfo', {
     arity: 2,
     since: '6.2.0',
     summary: 'The state of client-side caching',
+    outsideLog: { concerns: 'connection', catchesUp: false },
     handler: trackingInfo,
   }),
 ];

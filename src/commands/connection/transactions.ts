@@ -40,6 +40,7 @@ export const transactionCommands: readonly CommandSpec[] = [
     since: '1.2.0',
     summary: 'Starts a transaction',
     ahead: true,
+    outsideLog: { concerns: 'connection', catchesUp: false },
     handler: multi,
   }),
   command('exec', {
@@ -49,6 +50,7 @@ export const transactionCommands: readonly CommandSpec[] = [
     summary: 'Runs the queued commands, all of them or none',
     complexity: 'Depends on commands in the transaction',
     ahead: true,
+    outsideLog: { concerns: 'cluster', catchesUp: false },
     handler: exec,
   }),
   command('discard', {
@@ -57,6 +59,7 @@ export const transactionCommands: readonly CommandSpec[] = [
     summary: 'Drops the queued commands and forgets the watched keys',
     complexity: 'O(N), when N is the number of queued commands',
     ahead: true,
+    outsideLog: { concerns: 'connection', catchesUp: false },
     handler: discard,
   }),
   command('watch', {
@@ -69,6 +72,7 @@ export const transactionCommands: readonly CommandSpec[] = [
     summary: 'The next EXEC runs only if these keys have not changed by then',
     complexity: 'O(1) for every key.',
     ahead: true,
+    outsideLog: { concerns: 'cluster', catchesUp: false },
     handler: watch,
   }),
   command('unwatch', {
@@ -77,6 +81,7 @@ export const transactionCommands: readonly CommandSpec[] = [
     since: '2.2.0',
     summary: 'Forgets the watched keys',
     ahead: true,
+    outsideLog: { concerns: 'connection', catchesUp: false },
     handler: unwatch,
   }),
 ];

@@ -155,18 +155,21 @@ export const holdfastCommand = (
     categories: [],
     summary: 'Read levels and the state of the Raft group',
     complexity: 'Depends on subcommand.',
+    outsideLog: { concerns: 'connection', catchesUp: false },
     handler: replyUnknownSubcommand,
     subcommands: [
       command('help', {
         arity: 2,
         flags,
         summary: 'Lists the subcommands of HOLDFAST',
+        outsideLog: { concerns: 'connection', catchesUp: false },
         handler: ({ reply }) => replyHelp(reply, 'holdfast', sortedHelp([...HELP, ...moreHelp])),
       }),
       command('index', {
         arity: 2,
         flags,
         summary: 'Returns the newest log index that this connection has written or seen',
+        outsideLog: { concerns: 'connection', catchesUp: false },
         handler: ({ reply, session }) => reply.integer(session.lastIndex),
       }),
       command('read', {
@@ -174,6 +177,7 @@ export const holdfastCommand = (
         arity: -2,
         flags,
         summary: 'Sets the read level of this connection, or returns it',
+        outsideLog: { concerns: 'connection', catchesUp: false },
         handler: read,
       }),
       command('status', {
@@ -181,6 +185,7 @@ export const holdfastCommand = (
         flags: ['admin', 'noscript', 'loading', 'stale'],
         summary: 'Returns the leader, the members and the log indexes as this node knows them',
         complexity: 'O(N) where N is the number of members',
+        outsideLog: { concerns: 'node', catchesUp: false },
         handler: status,
       }),
       ...memberSubcommands,
@@ -196,6 +201,7 @@ export const holdfastCommand = (
         flags: ['admin', 'noscript', 'loading', 'stale', 'no_multi'],
         categories: [],
         summary: 'Transfers leadership to another member',
+        outsideLog: { concerns: 'cluster', catchesUp: false },
         handler: transfer,
       }),
     ],

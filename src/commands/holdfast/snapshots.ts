@@ -78,6 +78,7 @@ export const saveCommands: readonly CommandSpec[] = [
     since: '1.0.0',
     summary: 'Asks for a snapshot and waits until it is published',
     complexity: 'O(N) where N is the total number of keys in all databases, in another process',
+    outsideLog: { concerns: 'cluster', catchesUp: false },
     handler: save,
   }),
   command('bgsave', {
@@ -86,6 +87,7 @@ export const saveCommands: readonly CommandSpec[] = [
     flags: ['admin', 'noscript', 'no_async_loading'],
     since: '1.0.0',
     summary: 'Asks for a snapshot',
+    outsideLog: { concerns: 'cluster', catchesUp: false },
     handler: bgsave,
   }),
   command('bgrewriteaof', {
@@ -93,6 +95,7 @@ export const saveCommands: readonly CommandSpec[] = [
     flags: ['admin', 'noscript', 'no_async_loading'],
     since: '1.0.0',
     summary: 'Asks for a snapshot, behind which the log is cut',
+    outsideLog: { concerns: 'cluster', catchesUp: false },
     handler: bgrewriteaof,
   }),
   command('lastsave', {
@@ -101,6 +104,7 @@ export const saveCommands: readonly CommandSpec[] = [
     categories: ['admin', 'dangerous'],
     since: '1.0.0',
     summary: 'When the newest snapshot was published',
+    outsideLog: { concerns: 'cluster', catchesUp: false },
     handler: ({ reply, server }) => reply.integer(Math.floor(server.snapshots.lastSaveMs / 1000)),
   }),
 ];
@@ -130,6 +134,7 @@ export const snapshotSubcommands: readonly CommandSpec[] = [
     group: 'holdfast',
     since: '0.1.0',
     summary: 'Returns the published snapshot and the state of the snapshotter',
+    outsideLog: { concerns: 'cluster', catchesUp: false },
     handler: snapshots,
   }),
   command('snapshotter', {
@@ -140,6 +145,7 @@ export const snapshotSubcommands: readonly CommandSpec[] = [
     group: 'holdfast',
     since: '0.1.0',
     summary: 'The snapshotter says how far it is, and hears what is asked of it',
+    outsideLog: { concerns: 'cluster', catchesUp: false },
     handler: snapshotter,
   }),
 ];

@@ -101,5 +101,6 @@ export const migrateCommand = command('migrate', {
   summary: 'Moves keys to another server',
   complexity: 'O(N) where N is the size of the values',
   secretsFrom: secretPositions,
+  outsideLog: { concerns: 'cluster', catchesUp: false },
   handler: migrate,
 });

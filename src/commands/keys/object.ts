@@ -121,6 +121,7 @@ export const objectCommands: readonly CommandSpec[] = [
         keys: NO_KEYS,
         since: '6.2.0',
         summary: 'Lists the subcommands',
+        outsideLog: { concerns: 'connection', catchesUp: false },
         handler: ({ reply }) => replyHelp(reply, 'object', OBJECT_HELP),
       }),
     ],

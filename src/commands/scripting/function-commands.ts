@@ -282,12 +282,14 @@ const subcommands: readonly CommandSpec[] = [
     arity: 2,
     flags: ['loading', 'stale'],
     summary: 'Returns help about the subcommands',
+    outsideLog: { concerns: 'connection', catchesUp: false },
     handler: ({ reply }) => replyHelp(reply, 'function', FUNCTION_HELP),
   }),
   command('kill', {
     arity: 2,
     flags: ['noscript', 'allow_busy'],
     summary: 'Replies that no function is under way',
+    outsideLog: { concerns: 'connection', catchesUp: false },
     handler: ({ reply }) => reply.error('NOTBUSY No scripts in execution right now.'),
   }),
   command('list', {

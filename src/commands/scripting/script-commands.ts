@@ -6,7 +6,7 @@ import type { CommandContext } from '../context.ts';
 import { Audience } from '../effects/effects.ts';
 import { noEvents } from '../effects/events.ts';
 import { byHandler, changesNoKey } from '../effects/propagation.ts';
-import { family, type CommandFlag, type CommandSpec } from '../spec.ts';
+import { family, type CommandFlag, type CommandSpec, type DataFlags } from '../spec.ts';
 import { scriptsOf } from './scripts.ts';
 import { scriptHead } from './shebang.ts';
 
@@ -55,7 +55,7 @@ const mayWrite = (source: string | undefined): boolean => {
   return typeof head === 'string' || head.flags?.includes('no-writes') !== true;
 };
 const runFlags: readonly CommandFlag[] = ['noscript', 'stale', 'skip_monitor', 'no_mandatory_keys', 'movablekeys'];
-const readOnlyFlags: readonly CommandFlag[] = ['readonly', ...runFlags];
+const readOnlyFlags: DataFlags = ['readonly', ...runFlags];
 
 const command = family({ group: 'scripting', categories: ['scripting'], since: '2.6.0' });
 
@@ -138,6 +138,7 @@ export const scriptCommands: readonly CommandSpec[] = [
         since: '3.2.0',
         machineVersion: 3,
         summary: 'NO is OK; anything else is refused, for there is no debugger',
+        outsideLog: { concerns: 'connection', catchesUp: false },
         handler: ({ args, reply }) =>
           args.is(2, 'NO')
             ? reply.ok()
@@ -171,6 +172,7 @@ export const scriptCommands: readonly CommandSpec[] = [
         since: '5.0.0',
         machineVersion: 3,
         summary: 'Returns help about the subcommands',
+        outsideLog: { concerns: 'connection', catchesUp: false },
         handler: ({ reply }) => replyHelp(reply, 'script', SCRIPT_HELP),
       }),
       command('kill', {
@@ -178,6 +180,7 @@ export const scriptCommands: readonly CommandSpec[] = [
         flags: ['noscript', 'allow_busy'],
         machineVersion: 3,
         summary: 'Replies that no script is under way',
+        outsideLog: { concerns: 'connection', catchesUp: false },
         handler: ({ reply }) => reply.error('NOTBUSY No scripts in execution right now.'),
       }),
       command('load', {

@@ -17,6 +17,12 @@ function info({ args, reply, server, session }: CommandContext): void {
   reply.verbatim(server.info(session, sections.length === 0 ? ['default'] : sections), 'txt');
 }
 
+/** Health checks ask for the default sections, or for all, and must be answered at once. */
+function namesKeyspace(args: Args): boolean {
+  for (let i = 1; i < args.count; i++) if (args.is(i, 'KEYSPACE')) return true;
+  return false;
+}
+
 /**
  * Returns the leader's address for ROLE and INFO replication; '' and 0 if no other member leads. A leader calls itself
  * a replica while it cannot serve.
@@ -218,6 +224,7 @@ export const serverAdminCommands: readonly CommandSpec[] = [
     categories: ['dangerous'],
     since: '1.0.0',
     summary: 'The state and the counters of this node',
+    outsideLog: { concerns: 'node', catchesUp: namesKeyspace },
     handler: info,
   }),
   command('role', {
@@ -226,6 +233,7 @@ export const serverAdminCommands: readonly CommandSpec[] = [
     categories: ['admin', 'dangerous'],
     since: '2.8.12',
     summary: 'Whether this node leads, and who follows or leads it',
+    outsideLog: { concerns: 'node', catchesUp: false },
     handler: role,
   }),
   command('time', {
@@ -233,6 +241,7 @@ export const serverAdminCommands: readonly CommandSpec[] = [
     flags: ['loading', 'stale', 'fast'],
     since: '2.6.0',
     summary: 'The current time, in seconds and microseconds',
+    outsideLog: { concerns: 'cluster', catchesUp: false },
     handler: time,
   }),
   command('shutdown', {
@@ -242,6 +251,7 @@ export const serverAdminCommands: readonly CommandSpec[] = [
     flags: ['admin', 'noscript', 'loading', 'stale', 'no_multi', 'allow_busy'],
     since: '1.0.0',
     summary: 'Hands the leadership over and stops this node',
+    outsideLog: { concerns: 'node', catchesUp: false },
     handler: shutdown,
   }),
   command('wait', {
@@ -252,6 +262,7 @@ export const serverAdminCommands: readonly CommandSpec[] = [
     group: 'generic',
     since: '3.0.0',
     summary: "How many other voting members have this connection's writes on disk",
+    outsideLog: { concerns: 'node', catchesUp: false },
     handler: waitReplicas,
   }),
   command('waitaof', {
@@ -263,6 +274,7 @@ export const serverAdminCommands: readonly CommandSpec[] = [
     since: '7.2.0',
     machineVersion: 5,
     summary: "Returns whether this node, and how many other voting members, have synced this connection's writes",
+    outsideLog: { concerns: 'node', catchesUp: false },
     handler: waitAof,
   }),
   command('replicaof', {
@@ -271,6 +283,7 @@ export const serverAdminCommands: readonly CommandSpec[] = [
     flags: ['admin', 'noscript', 'stale', 'no_async_loading'],
     since: '5.0.0',
     summary: 'NO ONE is OK; anything else is an error, for Holdfast replicates through Raft',
+    outsideLog: { concerns: 'node', catchesUp: false },
     handler: replicaOf,
   }),
   command('slaveof', {
@@ -279,6 +292,7 @@ export const serverAdminCommands: readonly CommandSpec[] = [
     flags: ['admin', 'noscript', 'stale', 'no_async_loading'],
     since: '1.0.0',
     summary: 'NO ONE is OK; anything else is an error, for Holdfast replicates through Raft',
+    outsideLog: { concerns: 'node', catchesUp: false },
     handler: replicaOf,
   }),
 ];

@@ -363,12 +363,14 @@ export const commandInfoCommands: readonly CommandSpec[] = [
     since: '2.8.13',
     summary: 'What this node knows about its commands',
     complexity: 'O(N) where N is the total number of Redis commands',
+    outsideLog: { concerns: 'connection', catchesUp: false },
     handler: handleCommand,
     subcommands: [
       command('count', {
         arity: 2,
         since: '2.8.13',
         summary: 'The number of commands',
+        outsideLog: { concerns: 'connection', catchesUp: false },
         handler: ({ reply, server }) => reply.integer(namedCommands(server).length),
       }),
       command('docs', {
@@ -377,6 +379,7 @@ export const commandInfoCommands: readonly CommandSpec[] = [
         since: '7.0.0',
         summary: 'Documentation of commands',
         complexity: perCommand,
+        outsideLog: { concerns: 'connection', catchesUp: false },
         handler: docs,
       }),
       command('getkeys', {
@@ -386,6 +389,7 @@ export const commandInfoCommands: readonly CommandSpec[] = [
         since: '2.8.13',
         summary: 'The keys of a whole command',
         complexity: perArgument,
+        outsideLog: { concerns: 'connection', catchesUp: false },
         handler: (context) => getKeys(context, false),
       }),
       command('getkeysandflags', {
@@ -395,12 +399,14 @@ export const commandInfoCommands: readonly CommandSpec[] = [
         since: '7.0.0',
         summary: 'The keys of a whole command, and what it does with each',
         complexity: perArgument,
+        outsideLog: { concerns: 'connection', catchesUp: false },
         handler: (context) => getKeys(context, true),
       }),
       command('help', {
         arity: 2,
         since: '5.0.0',
         summary: 'The subcommands of COMMAND',
+        outsideLog: { concerns: 'connection', catchesUp: false },
         handler: ({ reply }) => replyHelp(reply, 'command', HELP),
       }),
       command('info', {
@@ -409,6 +415,7 @@ export const commandInfoCommands: readonly CommandSpec[] = [
         since: '2.8.13',
         summary: 'What this node knows about some commands',
         complexity: perCommand,
+        outsideLog: { concerns: 'connection', catchesUp: false },
         handler: info,
       }),
       command('list', {
@@ -417,6 +424,7 @@ export const commandInfoCommands: readonly CommandSpec[] = [
         since: '7.0.0',
         summary: 'The names of the commands',
         complexity: 'O(N) where N is the total number of Redis commands',
+        outsideLog: { concerns: 'connection', catchesUp: false },
         handler: list,
       }),
     ],

@@ -95,6 +95,7 @@ export const slowLogCommand = command('slowlog', {
   flags: [],
   summary: 'Commands about the log of slow commands',
   complexity: 'Depends on subcommand.',
+  outsideLog: { concerns: 'connection', catchesUp: false },
   handler: replyUnknownSubcommand,
   subcommands: [
     command('get', {
@@ -102,6 +103,7 @@ export const slowLogCommand = command('slowlog', {
       arity: -2,
       summary: 'The newest slow commands',
       complexity: 'O(N) where N is the number of entries returned',
+      outsideLog: { concerns: 'node', catchesUp: false },
       handler: get,
     }),
     command('help', {
@@ -109,17 +111,20 @@ export const slowLogCommand = command('slowlog', {
       flags: ['loading', 'stale'],
       since: '6.2.0',
       summary: 'The subcommands of SLOWLOG',
+      outsideLog: { concerns: 'connection', catchesUp: false },
       handler: ({ reply }) => replyHelp(reply, 'slowlog', SLOWLOG_HELP),
     }),
     command('len', {
       arity: 2,
       summary: 'How many slow commands are in the log',
+      outsideLog: { concerns: 'node', catchesUp: false },
       handler: ({ reply, server }) => reply.integer(server.watching.logs.slow.length),
     }),
     command('reset', {
       arity: 2,
       summary: 'Forgets the slow commands',
       complexity: 'O(N) where N is the number of entries in the slowlog',
+      outsideLog: { concerns: 'node', catchesUp: false },
       handler: ({ reply, server }) => {
         server.watching.logs.slow.reset();
         reply.ok();
@@ -136,6 +141,7 @@ export const commandLogCommand = later('commandlog', {
   flags: [],
   summary: 'Shows the logs of slow and of large commands',
   complexity: 'Depends on subcommand.',
+  outsideLog: { concerns: 'connection', catchesUp: false },
   handler: replyUnknownSubcommand,
   subcommands: [
     later('get', {
@@ -143,15 +149,29 @@ export const commandLogCommand = later('commandlog', {
       arity: 4,
       summary: 'Returns the newest entries of a log',
       complexity: 'O(N) where N is the number of entries returned',
+      outsideLog: { concerns: 'node', catchesUp: false },
       handler: ofThisNode.get,
     }),
     later('help', {
       arity: 2,
       flags: ['loading', 'stale'],
       summary: 'Returns help about the subcommands',
+      outsideLog: { concerns: 'connection', catchesUp: false },
       handler: ({ reply }) => replyHelp(reply, 'commandlog', COMMANDLOG_HELP),
     }),
-    later('len', { usage: TYPE, arity: 3, summary: 'Returns the number of entries in a log', handler: ofThisNode.len }),
-    later('reset', { usage: TYPE, arity: 3, summary: 'Empties a log', handler: ofThisNode.reset }),
+    later('len', {
+      usage: TYPE,
+      arity: 3,
+      summary: 'Returns the number of entries in a log',
+      outsideLog: { concerns: 'node', catchesUp: false },
+      handler: ofThisNode.len,
+    }),
+    later('reset', {
+      usage: TYPE,
+      arity: 3,
+      summary: 'Empties a log',
+      outsideLog: { concerns: 'node', catchesUp: false },
+      handler: ofThisNode.reset,
+    }),
   ],
 });

@@ -101,6 +101,7 @@ export const configCommands: readonly CommandSpec[] = [
     flags: [],
     summary: "Commands about this node's configuration",
     complexity: 'Depends on subcommand.',
+    outsideLog: { concerns: 'connection', catchesUp: false },
     handler: replyUnknownSubcommand,
     subcommands: [
       command('get', {
@@ -108,6 +109,7 @@ export const configCommands: readonly CommandSpec[] = [
         arity: -3,
         summary: 'Values of directives',
         complexity: perDirective,
+        outsideLog: { concerns: 'node', catchesUp: true },
         handler: get,
       }),
       command('help', {
@@ -115,11 +117,13 @@ export const configCommands: readonly CommandSpec[] = [
         flags: ['loading', 'stale'],
         since: '5.0.0',
         summary: 'The subcommands of CONFIG',
+        outsideLog: { concerns: 'connection', catchesUp: false },
         handler: ({ reply }) => replyHelp(reply, 'config', HELP),
       }),
       command('resetstat', {
         arity: 2,
         summary: 'Sets the counters of INFO to zero',
+        outsideLog: { concerns: 'node', catchesUp: true },
         handler: ({ reply, server }) => {
           server.config.resetStats();
           reply.ok();
@@ -129,6 +133,7 @@ export const configCommands: readonly CommandSpec[] = [
         arity: 2,
         since: '2.8.0',
         summary: 'Writes the values in force into the configuration file',
+        outsideLog: { concerns: 'node', catchesUp: true },
         handler: rewrite,
       }),
       command('set', {
@@ -138,6 +143,7 @@ export const configCommands: readonly CommandSpec[] = [
         summary: 'Changes directives: all of them, or none',
         complexity: perDirective,
         secretsFrom: secretValues,
+        outsideLog: { concerns: 'node', catchesUp: true },
         handler: set,
       }),
     ],

@@ -253,6 +253,7 @@ export const debugCommands: readonly CommandSpec[] = [
     summary: 'Helps for tests',
     complexity: 'Depends on subcommand.',
     instead: { when: (args) => args.is(1, 'RECORD') && args.count > 2, spec: record },
+    outsideLog: { concerns: 'node', catchesUp: false },
     handler: debug,
   }),
 ];

@@ -182,24 +182,42 @@ export const hotKeysCommand = command('hotkeys', {
   flags: [],
   summary: "Finds the keys that this node's clients use most",
   complexity: 'Depends on subcommand.',
+  outsideLog: { concerns: 'connection', catchesUp: false },
   handler: replyUnknownSubcommand,
   subcommands: [
-    command('get', { arity: 2, summary: 'Returns the hot keys found so far', handler: get }),
+    command('get', {
+      arity: 2,
+      summary: 'Returns the hot keys found so far',
+      outsideLog: { concerns: 'node', catchesUp: false },
+      handler: get,
+    }),
     command('help', {
       arity: 2,
       flags: ['loading', 'stale'],
       since: '8.6.1',
       summary: 'Returns help about the subcommands',
+      outsideLog: { concerns: 'connection', catchesUp: false },
       handler: ({ reply }) => replyHelp(reply, 'hotkeys', HELP),
     }),
-    command('reset', { arity: 2, summary: 'Forgets the hot keys', handler: reset }),
+    command('reset', {
+      arity: 2,
+      summary: 'Forgets the hot keys',
+      outsideLog: { concerns: 'node', catchesUp: false },
+      handler: reset,
+    }),
     command('start', {
       usage:
         '(METRICS count [CPU] [NET]) [COUNT k:int] [DURATION seconds:int] [SAMPLE ratio:int] [SLOTS count slot:int...]',
       arity: -2,
       summary: 'Starts to look for hot keys',
+      outsideLog: { concerns: 'node', catchesUp: false },
       handler: start,
     }),
-    command('stop', { arity: 2, summary: 'Stops looking for hot keys', handler: stop }),
+    command('stop', {
+      arity: 2,
+      summary: 'Stops looking for hot keys',
+      outsideLog: { concerns: 'node', catchesUp: false },
+      handler: stop,
+    }),
   ],
 });

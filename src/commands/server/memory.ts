@@ -165,27 +165,32 @@ export const memoryCommands: readonly CommandSpec[] = [
       command('doctor', {
         arity: 2,
         summary: 'What is unusual about the memory of this node',
+        outsideLog: { concerns: 'node', catchesUp: false },
         handler: ({ reply, server }) => reply.verbatim(diagnosis(server.memoryFigures()), 'txt'),
       }),
       command('help', {
         arity: 2,
         flags: ['loading', 'stale'],
         summary: 'Lists the subcommands',
+        outsideLog: { concerns: 'connection', catchesUp: false },
         handler: ({ reply }) => replyHelp(reply, 'memory', HELP),
       }),
       command('malloc-stats', {
         arity: 2,
         summary: 'Statistics of an allocator that Redis may have',
+        outsideLog: { concerns: 'connection', catchesUp: false },
         handler: ({ reply }) => reply.bulkText('Stats not supported for the current allocator'),
       }),
       command('purge', {
         arity: 2,
         summary: 'Nothing: free memory is given back without being asked',
+        outsideLog: { concerns: 'connection', catchesUp: false },
         handler: ({ reply }) => reply.ok(),
       }),
       command('stats', {
         arity: 2,
         summary: 'What the memory of this node is used for',
+        outsideLog: { concerns: 'node', catchesUp: true },
         handler: stats,
       }),
       command('usage', {

@@ -33,6 +33,7 @@ export const moduleCommands: readonly CommandSpec[] = [
     since: '4.0.0',
     summary: 'Commands about modules',
     complexity: 'Depends on subcommand.',
+    outsideLog: { concerns: 'connection', catchesUp: false },
     handler: replyUnknownSubcommand,
     subcommands: [
       command('help', {
@@ -40,6 +41,7 @@ export const moduleCommands: readonly CommandSpec[] = [
         flags: ['loading', 'stale'],
         since: '5.0.0',
         summary: 'The subcommands of MODULE',
+        outsideLog: { concerns: 'connection', catchesUp: false },
         handler: ({ reply }) => replyHelp(reply, 'module', HELP),
       }),
       command('list', {
@@ -48,6 +50,7 @@ export const moduleCommands: readonly CommandSpec[] = [
         categories: ['admin', 'dangerous'],
         since: '4.0.0',
         summary: 'The modules of Redis whose commands are built in',
+        outsideLog: { concerns: 'connection', catchesUp: false },
         handler: ({ reply, server }) => replyModules(reply, server.modules),
       }),
       command('load', {
@@ -57,6 +60,7 @@ export const moduleCommands: readonly CommandSpec[] = [
         categories: ['admin', 'dangerous'],
         since: '4.0.0',
         summary: 'Refused: modules are made for redis-server',
+        outsideLog: { concerns: 'connection', catchesUp: false },
         handler: refuse,
       }),
       command('loadex', {
@@ -66,6 +70,7 @@ export const moduleCommands: readonly CommandSpec[] = [
         categories: ['admin', 'dangerous'],
         since: '7.0.0',
         summary: 'Refused: modules are made for redis-server',
+        outsideLog: { concerns: 'connection', catchesUp: false },
         handler: refuse,
       }),
       command('unload', {
@@ -75,6 +80,7 @@ export const moduleCommands: readonly CommandSpec[] = [
         categories: ['admin', 'dangerous'],
         since: '4.0.0',
         summary: 'Refused: modules are made for redis-server',
+        outsideLog: { concerns: 'connection', catchesUp: false },
         handler: refuse,
       }),
     ],
@@ -87,6 +93,7 @@ export const moduleCommands: readonly CommandSpec[] = [
     categories: ['read'],
     since: '5.0.0',
     summary: 'The version of Redis that this node is like',
+    outsideLog: { concerns: 'connection', catchesUp: false },
     handler: lolwut,
   }),
 ];

@@ -53,6 +53,7 @@ export const replicationCommands: readonly CommandSpec[] = [
     since: '1.0.0',
     summary: 'Sends all data as an RDB file, and then every change',
     complexity: 'O(N) with N keys',
+    outsideLog: { concerns: 'node', catchesUp: false },
     handler: ({ server, session }) => server.replicas.begin(session, server.group.status().offset),
   }),
   command('psync', {
@@ -63,6 +64,7 @@ export const replicationCommands: readonly CommandSpec[] = [
     since: '2.8.0',
     summary: 'Sends a replica all data, and then every change',
     complexity: 'O(N) with N keys',
+    outsideLog: { concerns: 'node', catchesUp: false },
     handler: handlePsync,
   }),
   command('replconf', {
@@ -71,6 +73,7 @@ export const replicationCommands: readonly CommandSpec[] = [
     flags: ['admin', 'noscript', 'loading', 'stale', 'allow_busy'],
     since: '3.0.0',
     summary: 'Says what a replica can do, and how far it is',
+    outsideLog: { concerns: 'connection', catchesUp: false },
     handler: handleReplconf,
   }),
 ];

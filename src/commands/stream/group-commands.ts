@@ -327,6 +327,7 @@ export const streamGroupCommands: readonly CommandSpec[] = [
     machineVersion: 3,
     summary: 'Commands about the groups of a stream',
     complexity: 'Depends on subcommand.',
+    outsideLog: { concerns: 'connection', catchesUp: false },
     handler: replyUnknownSubcommand,
     subcommands: [
       command('create', {
@@ -385,6 +386,7 @@ export const streamGroupCommands: readonly CommandSpec[] = [
         flags: ['loading', 'stale'],
         machineVersion: 3,
         summary: 'The subcommands of XGROUP',
+        outsideLog: { concerns: 'connection', catchesUp: false },
         handler: ({ reply }) => replyHelp(reply, 'xgroup', HELP),
       }),
       command('setid', {

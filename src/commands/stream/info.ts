@@ -297,6 +297,7 @@ export const streamInfoCommands: readonly CommandSpec[] = [
     categories: [],
     summary: 'Commands that say what a stream is made of',
     complexity: 'Depends on subcommand.',
+    outsideLog: { concerns: 'connection', catchesUp: false },
     handler: replyUnknownSubcommand,
     subcommands: [
       command('consumers', {
@@ -324,6 +325,7 @@ export const streamInfoCommands: readonly CommandSpec[] = [
         flags: ['loading', 'stale'],
         keys: NO_KEYS,
         summary: 'The subcommands of XINFO',
+        outsideLog: { concerns: 'connection', catchesUp: false },
         handler: ({ reply }) => replyHelp(reply, 'xinfo', HELP),
       }),
       command('stream', {

@@ -210,6 +210,7 @@ export const hyperLogLogCommands: readonly CommandSpec[] = [
     arity: 1,
     flags: ['admin'],
     summary: 'Tests registers and estimates of HyperLogLogs',
+    outsideLog: { concerns: 'connection', catchesUp: false },
     handler: handlePfselftest,
   }),
 ];

@@ -155,6 +155,12 @@ function writePubSub(text: MetricsText, { stats: { events } }: InfoSource): void
     events.gapCloses,
   );
   text.one(
+    'holdfast_missed_catch_ups_total',
+    'counter',
+    'Commands outside the log that ran before this node had caught up with it',
+    events.missedCatchUps,
+  );
+  text.one(
     'holdfast_pubsub_publish_timeouts_total',
     'counter',
     'Times that PUBLISH stopped waiting for a member that had not delivered within a second',

@@ -256,6 +256,7 @@ function statsSection({ stats, threads }: InfoSource): InfoField[] {
     ['cut_records', stats.events.cutRecords],
     ['unlogged_writes', events.unloggedWrites],
     ['stopped_tries', events.stoppedTries],
+    ['missed_catch_ups', events.missedCatchUps],
     ['keyspace_hits', stats.keyspaceHits],
     ['keyspace_misses', stats.keyspaceMisses],
     ['pubsub_channels', stats.channels],

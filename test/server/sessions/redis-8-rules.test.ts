@@ -94,7 +94,11 @@ test('a file with comments seeds a cluster, and its saved rules hold in a releas
   });
   const names = ['ts.get', 'ts.info', 'ts.range'];
   ManualNode.moreCommands = names.map((name) =>
-    command(name, { flags: name === 'ts.info' ? ['fast'] : [], handler: ({ reply }) => reply.ok() }),
+    command(name, {
+      flags: name === 'ts.info' ? ['fast'] : [],
+      outsideLog: { concerns: 'node', catchesUp: false },
+      handler: ({ reply }) => reply.ok(),
+    }),
   );
   const later = seeded(files);
   expect(names.filter((name) => run(later, `ACL DRYRUN u ${name}`) === OK)).toEqual(['ts.get']);

@@ -317,6 +317,7 @@ export const jsonReads: readonly CommandSpec[] = [
     arity: -2,
     flags: [],
     summary: 'Commands that describe a document',
+    outsideLog: { concerns: 'connection', catchesUp: false },
     handler: replyUnknownSubcommand,
     subcommands: [
       debugInquiry('depth', 'Returns the depth of the values at a path', (call) => wholeValues(call, depthOf)),
@@ -327,6 +328,7 @@ export const jsonReads: readonly CommandSpec[] = [
         arity: 2,
         flags: ['loading', 'stale'],
         summary: 'The subcommands of JSON.DEBUG',
+        outsideLog: { concerns: 'connection', catchesUp: false },
         handler: ({ reply }) => replyHelp(reply, 'json.debug', DEBUG_HELP),
       }),
     ],

@@ -307,6 +307,7 @@ export const memcachedCommand: CommandSpec = family(shared)('memcached', {
   arity: -2,
   summary: 'Requests of memcached clients',
   complexity: 'Depends on subcommand.',
+  outsideLog: { concerns: 'connection', catchesUp: false },
   handler: replyUnknownSubcommand,
   subcommands: [
     command('read', {
@@ -390,22 +391,26 @@ export const memcachedCommand: CommandSpec = family(shared)('memcached', {
       flags: [...ANY_TIME, 'no_auth'],
       categories: ['connection'],
       summary: 'Keeps the place of a reply that needs no data',
+      outsideLog: { concerns: 'connection', catchesUp: false },
     }),
     placeholder('stats', {
       flags: ANY_TIME,
       categories: ['read'],
       actsAs: ACTS_AS.stats,
       summary: 'Checks the right to the statistics of memcached-port',
+      outsideLog: { concerns: 'node', catchesUp: false },
     }),
     placeholder('resetstat', {
       flags: [...ANY_TIME, 'admin'],
       actsAs: ACTS_AS.resetstat,
       summary: 'Checks the right to reset the statistics of memcached-port',
+      outsideLog: { concerns: 'node', catchesUp: false },
     }),
     family(shared)('help', {
       arity: 2,
       flags: ['noscript', 'loading', 'stale'],
       summary: 'The subcommands of MEMCACHED',
+      outsideLog: { concerns: 'connection', catchesUp: false },
       handler: ({ reply }) => replyHelp(reply, 'memcached', HELP),
     }),
   ],

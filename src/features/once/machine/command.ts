@@ -42,6 +42,7 @@ export const onceCommand: CommandSpec = family({ group: 'holdfast' })('once', {
       return reason && `ERR '${fullName}' is not allowed in HOLDFAST ONCE: ${reason}`;
     },
   },
+  outsideLog: { concerns: 'cluster', catchesUp: false },
   handler: ({ reply }) => reply.error('ERR HOLDFAST ONCE is not allowed here'),
 });
 

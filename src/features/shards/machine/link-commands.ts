@@ -75,6 +75,7 @@ export const shardSubcommands: readonly CommandSpec[] = [
     flags: ['admin', 'noscript', 'stale', 'no_multi', 'skip_monitor', 'skip_slowlog'],
     summary: 'Answers a question from another shard',
     complexity: 'Depends on the topic.',
+    outsideLog: { concerns: 'cluster', catchesUp: false },
     handler: inShard(ask),
   }),
   command('shardlogin', {
@@ -83,6 +84,7 @@ export const shardSubcommands: readonly CommandSpec[] = [
     flags: ['noscript', 'stale', 'fast', 'no_auth', 'no_multi', 'skip_monitor', 'skip_slowlog'],
     categories: ['connection'],
     summary: 'Logs in as another shard',
+    outsideLog: { concerns: 'connection', catchesUp: false },
     handler: inShard(logIn),
   }),
   command('shardmark', {
@@ -90,6 +92,7 @@ export const shardSubcommands: readonly CommandSpec[] = [
     arity: 3,
     flags: ['admin', 'noscript', 'no_multi'],
     summary: 'Marks one moment in the logs of all shards',
+    outsideLog: { concerns: 'cluster', catchesUp: false },
     handler: inShard(backupBarrier),
   }),
   takeSubcommand,
@@ -98,6 +101,7 @@ export const shardSubcommands: readonly CommandSpec[] = [
     flags: ['admin', 'noscript', 'stale', 'no_multi'],
     summary: 'Returns the report of each shard, as JSON',
     complexity: 'O(N) where N is the number of members of all shards',
+    outsideLog: { concerns: 'cluster', catchesUp: false },
     handler: inShard((context) => replyLater(context, (done) => linksOf(context.server)!.others.describe(done))),
   }),
 ];

@@ -195,6 +195,7 @@ export const standbySubcommands: readonly CommandSpec[] = [
     // A standby takes the users of its primary.
     actsAs: { replicaof: always, 'acl|setuser': always, flushall: hasFlush },
     summary: 'Makes this cluster a standby of another',
+    outsideLog: { concerns: 'cluster', catchesUp: false },
     handler: handleFollow,
   }),
   command('following', {
