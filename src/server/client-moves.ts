@@ -15,12 +15,14 @@
 // - By default no client is moved in a way that would keep it from recovering from a later crash.
 // - All clients that came by one address go to one member, because a pool of redis-py keeps one host.
 // - The stop waits only for clients that will leave, and never beyond its deadline.
+import { isRecord } from '../base/checks.ts';
 import { addressOf } from '../base/endpoint.ts';
 import type { ClientSocket } from '../base/interfaces/client-listener.ts';
 import type { Shard, ShardNode } from '../commands/cluster/topology.ts';
 import type { CommandSpec } from '../commands/spec.ts';
 import type { ServerHost } from './host.ts';
-import { ANSWER_MS_MAX } from './peer-questions.ts';
+import type { Outcome } from './peer-questions.ts';
+import { jsonCodec, NOTHING, type Topic } from './peer-topics.ts';
 import { push } from './pubsub/client-feeds.ts';
 import { SessionMode } from './sessions/session-modes.ts';
 import type { SessionView } from './sessions/session-view.ts';
@@ -69,7 +71,17 @@ interface Move {
   id: number;
 }
 
-const TOPIC = 'takes-clients';
+const isOffer = (value: unknown): value is Offer =>
+  isRecord(value) &&
+  typeof value['name'] === 'string' &&
+  typeof value['upMs'] === 'number' &&
+  typeof value['hasPlainPort'] === 'boolean' &&
+  ['boolean', 'undefined'].includes(typeof value['takesWrites']) &&
+  ['string', 'undefined'].includes(typeof value['tlsHost']);
+
+const TOPIC: Topic<null, Offer> = { name: 'takes-clients', question: NOTHING, answer: jsonCodec(isOffer) };
+/** Longest wait for all offers. After it one offer is enough, since the stop has a deadline. */
+const OFFERS_MS_MAX = 1000;
 const POLL_MS = 10;
 /** Silence after which a connection counts as idle: the stop does not wait for its next command. */
 const IDLE_MS = 1000;
@@ -103,7 +115,7 @@ export class ClientMoves {
 
   constructor(server: Host) {
     this.#server = server;
-    server.questions.answerWith(TOPIC, () => JSON.stringify(this.#offer()));
+    server.questions.answerWith(TOPIC, () => this.#offer());
   }
 
   /** Notes that the client ports are open: other members may now send their clients here. */
@@ -213,12 +225,14 @@ export class ClientMoves {
   async #askOffers(deadlineMs: number): Promise<Offer[]> {
     for (;;) {
       const askedMs = this.#server.monotonicMs();
-      const answers = await this.#server.questions.ask(TOPIC, '');
-      const offers = Array.from(answers.values(), (text) => JSON.parse(text) as Offer).filter(({ upMs }) => upMs >= 0);
+      const { answers } = await new Promise<Outcome<Offer>>((resolve) =>
+        this.#server.questions.ask(TOPIC, null, resolve, { waitMs: OFFERS_MS_MAX }),
+      );
+      const offers = [...answers.values()].filter(({ upMs }) => upMs >= 0);
       const nowMs = this.#server.monotonicMs();
       // A connected member that was too busy to answer may still take clients.
-      const mayImprove = offers.length === 0 && nowMs - askedMs > ANSWER_MS_MAX / 2;
-      if (!mayImprove || nowMs + ANSWER_MS_MAX > deadlineMs) return offers.sort((a, b) => a.upMs - b.upMs);
+      const mayImprove = offers.length === 0 && nowMs - askedMs > OFFERS_MS_MAX / 2;
+      if (!mayImprove || nowMs + OFFERS_MS_MAX > deadlineMs) return offers.sort((a, b) => a.upMs - b.upMs);
     }
   }
 

@@ -22,6 +22,7 @@ import {
   shownAddress,
 } from './announced.ts';
 import type { ServerHost } from './host.ts';
+import { jsonCodec, type Topic } from './peer-topics.ts';
 
 type Host = Pick<ServerHost, 'ceiling' | 'group' | 'log' | 'monotonicMs' | 'options' | 'questions' | 'wallMs'>;
 
@@ -43,7 +44,8 @@ interface Profiles {
   readonly profiles: readonly Profile[];
 }
 
-const TOPIC = 'profiles';
+const PROFILES = jsonCodec(isProfiles);
+const TOPIC: Topic<Profiles, Profiles> = { name: 'profiles', question: PROFILES, answer: PROFILES };
 const FILE = 'profiles.json';
 const EXCHANGE_MS = 1000;
 
@@ -63,7 +65,7 @@ export class MemberProfiles {
     this.#load();
     server.questions.answerWith(TOPIC, (question) => {
       this.#receive(question);
-      return this.#text([...this.#profiles.values()]);
+      return this.#message([...this.#profiles.values()]);
     });
   }
 
@@ -107,20 +109,13 @@ export class MemberProfiles {
     this.#exchangedMs = this.#server.monotonicMs();
     const known = [...this.#profiles.values()];
     if (this.#connected.length === 0 || !known.some(hasContent)) return;
-    this.#server.questions.askEach(TOPIC, this.#text(known), (id, answer) => {
-      if (answer !== '') this.#receive(answer);
+    this.#server.questions.tell(TOPIC, this.#message(known), (id, answer) => {
+      if (answer !== undefined) this.#receive(answer);
       else if (hasContent(this.of(id))) this.#take([{ id, sinceMs: this.#server.wallMs() }]);
     });
   }
 
-  #receive(text: string): void {
-    let received: Profiles;
-    try {
-      received = parseProfiles(text);
-    } catch (thrown) {
-      this.#server.log.debug({ error: errorText(thrown) }, "a member's profiles were ignored");
-      return;
-    }
+  #receive(received: Profiles): void {
     const isNews = ({ id, sinceMs }: Profile): boolean => {
       const known = this.of(id);
       if (id === this.#server.options.nodeId) return false;
@@ -139,9 +134,9 @@ export class MemberProfiles {
     this.#save();
   }
 
-  #text(profiles: readonly Profile[]): string {
+  #message(profiles: readonly Profile[]): Profiles {
     const { clusterId: cluster, nodeId: from } = this.#server.options;
-    return JSON.stringify({ cluster, from, profiles } satisfies Profiles);
+    return { cluster, from, profiles };
   }
 
   get #file(): string {
@@ -169,19 +164,24 @@ export class MemberProfiles {
     if (text === this.#saved) return;
     this.#saved = text;
     try {
-      config.files.replace(this.#file, Buffer.from(`${this.#text(others)}\n`));
+      config.files.replace(this.#file, Buffer.from(`${PROFILES.encode(this.#message(others))}\n`));
     } catch (thrown) {
       this.#server.log.warn({ file: this.#file, error: errorText(thrown) }, "the members' profiles cannot be saved");
     }
   }
 }
 
-/** Throws if the text is malformed. Fields of later releases are kept, and passed on. */
+/** Throws if the text is malformed. */
 function parseProfiles(text: string): Profiles {
-  const { cluster, from, profiles } = Object(JSON.parse(text.trim())) as Record<string, unknown>;
-  if (typeof cluster === 'string' && isCount(from) && Array.isArray(profiles) && profiles.every(isProfile))
-    return { cluster, from, profiles };
+  const value: unknown = JSON.parse(text.trim());
+  if (isProfiles(value)) return value;
   throw new OperationalError('PEER', 'this is no valid list of profiles');
+}
+
+/** Fields of later releases are kept, and passed on. */
+function isProfiles(value: unknown): value is Profiles {
+  const { cluster, from, profiles } = Object(value) as Record<string, unknown>;
+  return typeof cluster === 'string' && isCount(from) && Array.isArray(profiles) && profiles.every(isProfile);
 }
 
 function isProfile(value: unknown): value is Profile {

@@ -47,7 +47,7 @@ import { Maintenance } from './maintenance.ts';
 import { MemberProfiles } from './member-profiles.ts';
 import { MemoryCeiling } from './memory-ceiling.ts';
 import { MemoryGate } from './memory-gate.ts';
-import { PeerQuestions } from './peer-questions.ts';
+import { PEER_ENGINES_SINCE, PeerQuestions } from './peer-questions.ts';
 import { makePubSub, makeTracking } from './pubsub/client-feeds.ts';
 import { Gaps } from './pubsub/gaps.ts';
 import type { PubSub } from './pubsub/pubsub.ts';
@@ -76,9 +76,6 @@ import { WatchTurns } from './sessions/watch-turns.ts';
 import { Shutdown } from './shutdown.ts';
 import { REPLACE_TOPIC, Snapshots } from './snapshots.ts';
 import { Topology } from './topology.ts';
-
-/** First machine version whose members understand messages between engines. */
-const PEER_ENGINES_SINCE = 3;
 
 export class Server implements EngineHost, ClientEvents, ServerHost {
   readonly options: ServerOptions;
@@ -155,8 +152,14 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.table = options.table;
     this.log = options.logger;
     this.local = new LocalCommands(this);
+    this.questions = new PeerQuestions({
+      clock: options.clock,
+      log: this.log,
+      boot: () => this.engine.origin.boot,
+      send: (to, bytes) => this.engine.requests.toEngine(to, bytes),
+      flush: () => this.flush(),
+    });
     this.pubsub = makePubSub(this, this.#gaps);
-    this.questions = new PeerQuestions(options.clock, (to, bytes) => this.engine.requests.toEngine(to, bytes));
     this.blocked = new BlockedClients(this);
     this.tracking = makeTracking(this);
     this.watching = new CommandWatch(this);
@@ -188,10 +191,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
       logBytesMax: () => (this.group.hasWitness ? 0 : logRoomOf(options.config.values)),
       wish: () => this.engine.logQuota.wish,
     });
-    this.questions.answerWith(REPLACE_TOPIC, (index) => {
-      this.snapshots.replace(Number(index));
-      return '';
-    });
+    this.questions.answerWith(REPLACE_TOPIC, (index) => void this.snapshots.replace(index));
     this.divergence = new Healing(this, this.#gaps, (index) => this.replaceSnapshot(index));
     this.digests = new DigestPoll(this, this.divergence);
     this.accounts = new Accounts(this);
@@ -275,7 +275,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   /** Asks all members for a snapshot behind this index. The request may be lost. */
   replaceSnapshot(index: number): void {
     this.snapshots.replace(index);
-    void this.questions.ask(REPLACE_TOPIC, String(index));
+    this.questions.tell(REPLACE_TOPIC, index);
   }
 
   stop(): void {
@@ -527,7 +527,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
       .map(({ id }) => id);
     this.pubsub.connected(engines, others);
     this.#gaps.peersMet(others);
-    this.questions.connected(engines);
+    this.questions.peersMet(others);
     this.profiles.connected(engines);
     this.digests.peersMet(others);
     this.blocked.processes.peersMet(others);

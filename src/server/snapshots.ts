@@ -15,6 +15,7 @@ import type { PublishedRecord } from '../commands/holdfast/publishing.ts';
 import { saveInProgress } from '../commands/holdfast/snapshots.ts';
 import type { Machine } from '../engine/machine/machine.ts';
 import { backupFacts, type BackupInfo, backupInfo } from './backup-facts.ts';
+import { COUNT, NOTHING, type Topic } from './peer-topics.ts';
 
 /** Silence after which a snapshotter counts as gone. */
 export const SNAPSHOTTER_SILENT_MS = 30_000;
@@ -28,7 +29,7 @@ const LEADERLESS_MS_MIN = 10_000;
 /** Time for which a fault must last, from a request on, to fail it. */
 export const SAVE_ERROR_AFTER_MS = 3000;
 /** Topic with which a member has a snapshot replaced. No snapshotter reaches it while its client ports are closed. */
-export const REPLACE_TOPIC = 'replace-snapshot';
+export const REPLACE_TOPIC: Topic<number, null> = { name: 'replace-snapshot', question: COUNT, answer: NOTHING };
 /** Pause before a snapshot that only a minority's disks need, as a multiple of the time that the last one took. */
 const UNHURRIED_SAVES = 10;
 /** Time after a publication in which members fetch the snapshot and delete an older one, beyond two such times. */

@@ -4,17 +4,17 @@
 //
 // A report is a JSON list: [member, checkpoint's index, digest's low half, high half, data status, has an uncleared
 // note, that note says that it was outvoted].
-import { isCount } from '../../base/checks.ts';
+import { isCount, parsedJson } from '../../base/checks.ts';
 import type { MemberVersion } from '../../base/interfaces/link.ts';
 import { AGREEMENT_MACHINE_VERSION } from '../../base/machine-version.ts';
 import type { Verdict } from '../../engine/machine/checkpoints.ts';
 import type { ServerHost } from '../host.ts';
+import type { Codec, Topic } from '../peer-topics.ts';
 import type { Healing } from './healing.ts';
 import { type Ballot, type Participant, DATA_STATUSES, type Tally, tally } from './tally.ts';
 
 type Host = Pick<ServerHost, 'engine' | 'log' | 'monotonicMs' | 'options' | 'questions'>;
 
-const TOPIC = 'digest';
 /**
  * Time for which the leader waits for a connected member, if there is no majority without it. It covers a restart with
  * a short log, and two such waits still let a SAVE end before the snapshotter reports a fault.
@@ -31,6 +31,13 @@ interface Report extends Ballot {
   readonly hasNote: boolean;
   readonly wasOutvoted: boolean;
 }
+
+const REPORT: Codec<Report> = {
+  encode: ({ id, index, digest, dataStatus, hasNote, wasOutvoted }) =>
+    JSON.stringify([id, index, digest.low, digest.high, dataStatus, hasNote, wasOutvoted]),
+  decode: reportFrom,
+};
+const TOPIC: Topic<Report, Report> = { name: 'digest', question: REPORT, answer: REPORT };
 
 export class DigestPoll {
   readonly #server: Host;
@@ -96,10 +103,11 @@ export class DigestPoll {
       nowMs - this.#sentMs >= Math.min(ASK_MS_MAX, this.#sentMs - this.#round.sinceMs) &&
       !this.#hasOlderMember &&
       this.#others.some(isMissing);
-    if (own === this.#sent && !asksAgain) return;
-    this.#sent = own;
+    const text = REPORT.encode(own);
+    if (text === this.#sent && !asksAgain) return;
+    this.#sent = text;
     this.#sentMs = nowMs;
-    questions.askEach(TOPIC, own, (_, report) => this.#receive(report));
+    questions.tell(TOPIC, own, (_, report) => this.#receive(report));
   }
 
   #noteDissenters(index: number, nowMs: number): void {
@@ -161,28 +169,21 @@ export class DigestPoll {
     );
   }
 
-  get #ownReport(): string {
+  get #ownReport(): Report {
     const { engine, options } = this.#server;
     const { index, digest } = engine.machine.checkpoint;
     const { dataStatus, note } = this.#healing;
-    const noted = [note !== undefined, note?.isOutvoted === true];
-    return JSON.stringify([options.nodeId, index, digest.low, digest.high, dataStatus, ...noted]);
+    const [hasNote, wasOutvoted] = [note !== undefined, note?.isOutvoted === true];
+    return { id: options.nodeId, index, digest, dataStatus, hasNote, wasOutvoted };
   }
 
-  #receive(text: string): void {
-    const report = reportFrom(text);
+  #receive(report: Report | undefined): void {
     if (report !== undefined) this.#reports.set(report.id, report);
   }
 }
 
-/** Returns undefined for the empty answer of an older release, and for anything else that is no report. */
 function reportFrom(text: string): Report | undefined {
-  let fields: unknown;
-  try {
-    fields = JSON.parse(text);
-  } catch (thrown) {
-    if (!(thrown instanceof SyntaxError)) throw thrown;
-  }
+  const fields = parsedJson(text);
   if (!Array.isArray(fields)) return undefined;
   const [id, index, low, high, status, hasNote, wasOutvoted] = fields as unknown[];
   const dataStatus = DATA_STATUSES.find((one) => one === status);

@@ -3,10 +3,13 @@
 //
 // What must hold: without a login, the console tells only whether one needs a password. A write runs only if the page
 // says that it wants one, and never on a standby.
+import { isRecord } from '../../base/checks.ts';
 import type { ClientEvents } from '../../base/interfaces/client-listener.ts';
 import type { HttpAnswer, HttpApp, HttpRequest } from '../../base/interfaces/http.ts';
 import { clientPortOf, directive, DIRECTIVE_NAMES } from '../config/directives.ts';
 import type { ServerHost } from '../host.ts';
+import { type AskOptions, missingOf, type Outcome } from '../peer-questions.ts';
+import { jsonCodec, NOTHING, TEXT, type Topic } from '../peer-topics.ts';
 import { commandError } from './command-guard.ts';
 import { requestError, SAFE_HEADERS } from './guards.ts';
 import { History, type HistoryFile } from './history.ts';
@@ -39,11 +42,13 @@ type Host = HotKeysHost &
 
 const ROOT = '/console/';
 /** Topic of questions between nodes, for the charts of all. The question is a page's query. */
-const SAMPLES = 'samples';
+const SAMPLES: Topic<string, object> = { name: 'samples', question: TEXT, answer: jsonCodec<object>(isRecord) };
 /** Topic of the questions for sections of INFO. Pages of releases up to 0.13.2 derive their alerts from them. */
-const INFO = 'info';
+const INFO: Topic<string, string> = { name: 'info', question: TEXT, answer: TEXT };
 /** Topic of the questions for slow commands. */
-const SLOW = 'slow';
+const SLOW: Topic<null, object> = { name: 'slow', question: NOTHING, answer: jsonCodec<object>(isRecord) };
+/** Longest wait for the other nodes' samples. The page asks for them each second, and draws its own node with them. */
+const SAMPLES_MS_MAX = 1000;
 export const COMMANDS_MAX = 2000;
 const NOT_ALLOWED = 'this request does not allow writes';
 
@@ -85,9 +90,9 @@ export class Console implements HttpApp {
     this.#keyHistory = new KeyHistory(options.server, options.startReplay);
     this.#history.start(() => this.#logins.cron());
     const { questions } = options.server;
-    questions.answerWith(SAMPLES, (query) => JSON.stringify(this.#samples(new URLSearchParams(query))));
+    questions.answerWith(SAMPLES, (query) => this.#samples(new URLSearchParams(query)));
     questions.answerWith(INFO, (sections) => options.server.info(undefined, sections.split(' ')));
-    questions.answerWith(SLOW, () => JSON.stringify(this.#slow));
+    questions.answerWith(SLOW, () => this.#slow);
   }
 
   owns(path: string): boolean {
@@ -232,7 +237,7 @@ export class Console implements HttpApp {
         const { query } = request;
         if (name === 'alerts') return json(200, await new Promise((resolve) => server.alerts.gather(resolve)));
         const others = query.has('others')
-          ? { others: await this.#askOthers(SAMPLES, query.toString(), (text) => objectOf(Buffer.from(text))) }
+          ? await this.#askOthers(SAMPLES, query.toString(), { waitMs: SAMPLES_MS_MAX })
           : {};
         return json(200, { ...this.#samples(query), ...others });
       }
@@ -249,7 +254,7 @@ export class Console implements HttpApp {
   async #slowOfAll(login: Login): Promise<HttpAnswer> {
     const [reply] = await login.ask([['SLOWLOG', 'GET', '0']]);
     if (reply?.kind === 'error') return json(403, { error: reply.text });
-    return json(200, { ...this.#slow, others: await this.#askOthers(SLOW, '', (text) => objectOf(Buffer.from(text))) });
+    return json(200, { ...this.#slow, ...(await this.#askOthers(SLOW, null)) });
   }
 
   #samples(query: URLSearchParams): object {
@@ -260,13 +265,19 @@ export class Console implements HttpApp {
     };
   }
 
-  /** Returns the answers by node. Nodes without a console have none. */
-  async #askOthers(topic: string, question: string, read: (answer: string) => unknown): Promise<object> {
+  /** Returns the answers by node, and the names of the members that gave none. */
+  async #askOthers<Question>(
+    topic: Topic<Question, object>,
+    question: Question,
+    options?: AskOptions,
+  ): Promise<object> {
     const { group, questions } = this.#options.server;
-    const answers = await questions.ask(topic, question);
-    return Object.fromEntries(
-      Array.from(answers, ([id, answer]) => [group.member(id)?.name ?? String(id), read(answer)]),
+    const outcome = await new Promise<Outcome<object>>((resolve) => questions.ask(topic, question, resolve, options));
+    const named = Array.from(
+      outcome.answers,
+      ([id, answer]) => [group.member(id)?.name ?? String(id), answer] as const,
     );
+    return { others: Object.fromEntries(named), missing: missingOf(outcome) };
   }
 
   async #run(login: Login, body: Readonly<Record<string, unknown>> | undefined): Promise<HttpAnswer> {

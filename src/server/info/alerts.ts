@@ -6,15 +6,23 @@
 // - A member that does not answer is an alert itself.
 // - An alert that several members report appears once, in the leader's words: every node gives the same list.
 import { type Alert, isAlert, sortedAlerts } from '../../base/alert.ts';
+import { parsedJson } from '../../base/checks.ts';
 import type { AlertsApi } from '../../commands/api.ts';
 import type { ServerHost } from '../host.ts';
-import { ANSWER_MS_MAX } from '../peer-questions.ts';
+import type { Outcome } from '../peer-questions.ts';
+import { NOTHING, type Topic } from '../peer-topics.ts';
 import { ALERT_SECTIONS, healthAlerts, infoAlerts } from './alert-rules.ts';
 import { infoSource } from './info-source.ts';
 import { infoFields } from './info.ts';
 
-const TOPIC = 'alerts';
-export const GATHER_MS_MAX = ANSWER_MS_MAX + 200;
+const TOPIC: Topic<null, readonly Alert[]> = {
+  name: 'alerts',
+  question: NOTHING,
+  answer: { encode: (alerts) => JSON.stringify(alerts), decode: alertsFrom },
+};
+/** Longest wait for the members. A diagnosis must come promptly beside a hung one, and `status` waits only 3 s. */
+const MEMBERS_MS_MAX = 1000;
+export const GATHER_MS_MAX = MEMBERS_MS_MAX + 200;
 /** Syncs are slow from this time on, once that has lasted: a single slow sync is usual on a shared disk. */
 const SLOW_SYNC_MS = 100;
 const SLOW_SYNCS_LAST_MS = 30_000;
@@ -27,7 +35,7 @@ export class Alerts implements AlertsApi {
 
   constructor(server: ServerHost) {
     this.#server = server;
-    server.questions.answerWith(TOPIC, () => JSON.stringify(this.#known()));
+    server.questions.answerWith(TOPIC, () => this.#known());
   }
 
   cron(nowMs: number): void {
@@ -37,24 +45,37 @@ export class Alerts implements AlertsApi {
 
   gather(done: (alerts: readonly Alert[]) => void): void {
     const { group, options, questions, services } = this.#server;
-    const answers = new Map<number, readonly Alert[] | undefined>();
     const ofFeatures: Alert[] = [];
     const features = services.filter((service) => service.gatherAlerts !== undefined);
+    let outcome: Outcome<readonly Alert[]> | undefined;
     let hasStatus = false;
-    let awaited = 2 + features.length;
-    const finish = (): void => {
-      awaited = 0;
+    let awaited = 1 + features.length;
+    let state: 'waiting' | 'late' | 'done' = 'waiting';
+    // The wait for the members ends by itself, and later than the timer only if this node has stalled.
+    const review = (): void => {
+      if (outcome === undefined || state === 'done' || (awaited > 0 && state === 'waiting')) return;
+      state = 'done';
       timer.cancel();
-      done(sortedAlerts([...(hasStatus ? this.#merged(answers) : this.#withoutConsensus()), ...ofFeatures]));
+      done(sortedAlerts([...(hasStatus ? this.#merged(outcome) : this.#withoutConsensus()), ...ofFeatures]));
       this.#server.flush();
     };
-    const timer = options.clock.after(GATHER_MS_MAX, finish);
-    const arrived = (): void => void (--awaited === 0 && finish());
+    const timer = options.clock.after(GATHER_MS_MAX, () => {
+      state = 'late';
+      review();
+    });
+    const arrived = (): void => {
+      awaited--;
+      review();
+    };
     group.renew(() => {
       hasStatus = true;
       arrived();
     });
-    questions.askEach(TOPIC, '', (from, answer) => answers.set(from, alertsFrom(answer)), arrived);
+    const answered = (result: Outcome<readonly Alert[]>): void => {
+      outcome = result;
+      review();
+    };
+    questions.ask(TOPIC, null, answered, { waitMs: MEMBERS_MS_MAX });
     for (const feature of features)
       feature.gatherAlerts?.((alerts) => {
         for (const alert of alerts) ofFeatures.push(alert);
@@ -97,21 +118,20 @@ export class Alerts implements AlertsApi {
     return alerts;
   }
 
-  /** `answers`: undefined for a member that has answered without a list. */
-  #merged(answers: ReadonlyMap<number, readonly Alert[] | undefined>): Alert[] {
+  #merged({ answers, skipped }: Outcome<readonly Alert[]>): Alert[] {
     const { engine, group, options } = this.#server;
     const lists = [...answers, [options.nodeId, this.#known()] as const].sort(
       ([a], [b]) => Number(b === engine.leader) - Number(a === engine.leader) || a - b,
     );
     const merged = new Map<string, Alert>();
-    for (const alert of lists.flatMap(([, list = []]) => list)) {
+    for (const alert of lists.flatMap(([, list]) => list)) {
       const key = `${alert.name} ${alert.member}`;
       if (!merged.has(key)) merged.set(key, alert);
     }
     for (const { id, name, connected, hasData, absence, health } of group.states) {
-      if (id === options.nodeId || answers.get(id) !== undefined || (connected && !hasData)) continue;
+      if (id === options.nodeId || answers.has(id) || (connected && !hasData)) continue;
       merged.delete(`${DISCONNECTED} ${name}`);
-      if (answers.has(id)) merged.set(name, olderRelease(name));
+      if (skipped.includes(name)) merged.set(name, olderRelease(name));
       else if (!connected) merged.set(name, down(name, absence));
       else if (health?.trouble !== 'stuck-engine') merged.set(name, silent(name));
     }
@@ -165,13 +185,8 @@ const olderRelease = (member: string): Alert => ({
   advice: 'Upgrade it',
 });
 
-/** Returns undefined for the empty answer of an older release, and for anything else that is no list. */
+/** Leaves out the items that this release can't read. */
 function alertsFrom(answer: string): Alert[] | undefined {
-  let list: unknown;
-  try {
-    list = JSON.parse(answer);
-  } catch (thrown) {
-    if (!(thrown instanceof SyntaxError)) throw thrown;
-  }
+  const list = parsedJson(answer);
   return Array.isArray(list) ? list.filter(isAlert) : undefined;
 }

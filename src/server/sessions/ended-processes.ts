@@ -9,10 +9,12 @@ import type { MemberVersion } from '../../base/interfaces/link.ts';
 import { QUEUES_MACHINE_VERSION } from '../../base/machine-version.ts';
 import { type Origin, putUnblock, RecordKind, UnblockReason } from '../../engine/machine/record-codec.ts';
 import type { ServerHost } from '../host.ts';
+import type { Outcome } from '../peer-questions.ts';
+import { COUNT, NOTHING, type Topic } from '../peer-topics.ts';
 
 type Host = Pick<ServerHost, 'engine' | 'questions'>;
 
-const BOOT_TOPIC = 'boot';
+const BOOT_TOPIC: Topic<null, number> = { name: 'boot', question: NOTHING, answer: COUNT };
 /** Stands for a boot that is not known. A process that has it by chance keeps its waits until they are named. */
 const NO_BOOT = 0;
 
@@ -21,14 +23,15 @@ export class EndedProcesses {
   #others: readonly MemberVersion[] = [];
   /** Boots that members have told since they last connected. */
   readonly #boots = new Map<number, number>();
-  #isAsking = false;
+  /** Members whose answer is awaited. */
+  readonly #asked = new Set<number>();
   #hasSeenWaits = false;
   /** Last term that this node has led. */
   #ledTerm = 0;
 
   constructor(server: Host) {
     this.#server = server;
-    server.questions.answerWith(BOOT_TOPIC, () => String(server.engine.origin.boot));
+    server.questions.answerWith(BOOT_TOPIC, () => server.engine.origin.boot);
   }
 
   /** False until a client has waited, so that a cluster without blocking commands logs nothing for them. */
@@ -44,19 +47,21 @@ export class EndedProcesses {
   saw({ node, boot }: Origin): void {
     const { engine, questions } = this.#server;
     this.#hasSeenWaits = true;
-    if (this.#isAsking || node === engine.origin.node || this.#boots.get(node) === boot) return;
+    if (this.#asked.has(node) || node === engine.origin.node || this.#boots.get(node) === boot) return;
     if (this.isDisconnected(node) || engine.machine.version < QUEUES_MACHINE_VERSION) return;
-    this.#isAsking = true;
-    questions.askEach(BOOT_TOPIC, '', this.#told, () => (this.#isAsking = false));
+    this.#asked.add(node);
+    const done = ({ answers }: Outcome<number>): void => {
+      this.#asked.delete(node);
+      for (const [from, told] of answers) this.#told(from, told);
+    };
+    questions.ask(BOOT_TOPIC, null, done, { to: [node] });
   }
 
-  readonly #told = (node: number, answer: string): void => {
-    if (!/^\d+$/.test(answer)) return;
-    const boot = Number(answer);
+  #told(node: number, boot: number): void {
     this.#boots.set(node, boot);
     for (const waiter of this.#server.engine.machine.waiters)
       if (waiter.node === node && waiter.boot !== boot) return this.#endOtherBoots([node]);
-  };
+  }
 
   peersMet(others: readonly MemberVersion[]): void {
     const left = others.filter(({ id, machineVersion }) => machineVersion === 0 && !this.isDisconnected(id));

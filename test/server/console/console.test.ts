@@ -1,6 +1,7 @@
 // The console's questions and answers, on a real server whose time stands still: who is let in, what is refused, and
 // that all runs as the user.
 import { beforeEach, expect, test } from 'vitest';
+import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import type { HttpAnswer, HttpRequest } from '../../../src/base/interfaces/http.ts';
 import { Console } from '../../../src/server/console/console.ts';
 import type { HistoryFile } from '../../../src/server/console/history.ts';
@@ -9,7 +10,6 @@ import { ANSWER_BYTES_MAX } from '../../../src/server/console/local-client.ts';
 import { LOGIN_IDLE_MS_MAX, LOGINS_MAX, TRIES_MAX, TRIES_MS } from '../../../src/server/console/logins.ts';
 import { SAMPLE_FIELDS, type Sample } from '../../../src/server/console/samples.ts';
 import { SLOW_COMMANDS_MAX } from '../../../src/server/console/slow-commands.ts';
-import { PeerQuestions } from '../../../src/server/peer-questions.ts';
 import { pair } from '../../features/standby/regions.ts';
 import { ManualNode } from '../manual-node.ts';
 
@@ -454,17 +454,31 @@ test('hot keys include those that scripts use, and only those of the databases o
   expect(node.server.watching.usage.isObserved).toBe(false);
 });
 
+function connectOnlySecond(): void {
+  node.server.questions.peersMet(
+    [2, 3].map((id) => ({ id, name: `n${id}`, machineVersion: id === 2 ? MACHINE_VERSION : 0 })),
+  );
+}
+
+/** Waits for the node's question of this topic, and answers it as n2. */
+async function secondAnswers(topic: string, answer: (question: string) => unknown): Promise<void> {
+  const asked = (): [string, number, string, string] | undefined =>
+    node.outbox
+      .flatMap((message) => (message.type === 'to-engine' ? Buffer.from(message.payload).toString() : []))
+      .map((text) => JSON.parse(text) as [string, number, string, string])
+      .findLast(([kind, , name]) => kind === 'ask' && name === topic);
+  await until(() => asked() !== undefined);
+  const [, id, , question] = asked()!;
+  node.server.fromEngine(2, Buffer.from(JSON.stringify(['answer', id, JSON.stringify(answer(question))])));
+}
+
 test("the samples of the other nodes come with this one's, where they are asked for", async () => {
   const cookie = await logIn();
   expect((await ask('samples?since=0', undefined, cookie)).json).not.toHaveProperty('others');
-  node.server.questions.connected([2]);
+  connectOnlySecond();
   const answer = ask('samples?since=0&others=', undefined, cookie);
-  await until(() => node.outbox.some(({ type }) => type === 'to-engine'));
-  const asked = node.outbox.find((message) => message.type === 'to-engine')!;
-  const other = new PeerQuestions(node.clock, (_, payload) => node.server.fromEngine(2, payload));
-  other.answerWith('samples', (query) => JSON.stringify({ query }));
-  other.receive(1, asked.payload);
-  expect((await answer).json['others']).toEqual({ n2: { query: 'since=0&others=' } });
+  await secondAnswers('samples', (query) => ({ query }));
+  expect((await answer).json).toMatchObject({ others: { n2: { query: 'since=0&others=' } }, missing: ['n3'] });
   // The pages of earlier releases derive their alerts from this node's INFO.
   node.server.fromEngine(2, Buffer.from('["ask",9,"info","raft"]'));
   const answered = node.outbox.findLast((message) => message.type === 'to-engine')!;
@@ -484,12 +498,9 @@ test("the slow log is that of all nodes, without the console's own commands, for
     cookie,
     Array.from({ length: SLOW_COMMANDS_MAX }, () => ['PING']),
   );
-  node.server.questions.connected([2]);
+  connectOnlySecond();
   const answer = ask('slow', undefined, cookie);
-  await until(() => node.outbox.some(({ type }) => type === 'to-engine'));
-  const other = new PeerQuestions(node.clock, (_, payload) => node.server.fromEngine(2, payload));
-  other.answerWith('slow', () => '{"commands":[{"us":7}]}');
-  other.receive(1, node.outbox.find((message) => message.type === 'to-engine')!.payload);
+  await secondAnswers('slow', () => ({ commands: [{ us: 7 }] }));
   const commands = [{ words: ['SET', 'a', '1'] }, { words: ['SLOWLOG', 'RESET'] }];
   expect((await answer).json).toMatchObject({ commands, others: { n2: { commands: [{ us: 7 }] } } });
   node.server.fromEngine(2, Buffer.from('["ask",9,"slow",""]'));

@@ -2,6 +2,7 @@
 import { expect, test, vi } from 'vitest';
 import type { Alert } from '../../../src/base/alert.ts';
 import type { Health } from '../../../src/base/health.ts';
+import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import { infoAlerts } from '../../../src/server/info/alert-rules.ts';
 import { GATHER_MS_MAX } from '../../../src/server/info/alerts.ts';
 import { metricsSource } from '../../../src/server/info/metrics-source.ts';
@@ -114,7 +115,7 @@ test('a cluster that is well has no alert, and a witness owes no answer', () => 
   const node = ManualNode.leader();
   expect(gather(node, { 2: [], 3: [] })()).toEqual([]);
   node.witnesses = [3];
-  node.server.questions.connected([2]);
+  node.server.questions.peersMet([{ id: 2, name: 'n2', machineVersion: MACHINE_VERSION }]);
   expect(gather(node, { 2: [] })()).toEqual([]);
 });
 
@@ -140,7 +141,7 @@ test('a member that is down is one alert, and a cut between two others is named'
   const cut = alert('disconnected', 'n3');
   expect(gather(node, { 2: [cut], 3: [] })()).toEqual([cut]);
   node.states = { 3: { connected: false, absence: 'ECONNREFUSED' } };
-  node.server.questions.connected([2]);
+  node.server.questions.peersMet([{ id: 2, name: 'n2', machineVersion: MACHINE_VERSION }]);
   expect(gather(node, { 2: [cut] })()).toMatchObject([{ member: 'n3', text: 'n3 does not answer (ECONNREFUSED)' }]);
 });
 

@@ -18,6 +18,7 @@ import { denialText, scopeOf } from '../../../commands/acl/denials.ts';
 import type { CommandContext } from '../../../commands/context.ts';
 import { Errors } from '../../../commands/errors.ts';
 import type { ServerHost } from '../../../server/host.ts';
+import { COUNT, NOTHING, type Topic } from '../../../server/peer-topics.ts';
 import { type ChangesApi, type ChangesQuery, type ChangesStart, positionText, startText } from '../machine/command.ts';
 import { ChangeBuffer, type Page } from './change-buffer.ts';
 import { ChangeWriter } from './change-writer.ts';
@@ -30,8 +31,8 @@ type Host = Pick<
   'blocked' | 'effects' | 'engine' | 'flush' | 'group' | 'log' | 'monotonicMs' | 'options' | 'questions' | 'table'
 >;
 
-/** Topic by which a node tells the others that it has a consumer. */
-const CONSUMER_TOPIC = 'changes-followed';
+/** Topic by which a node tells the others how many milliseconds ago it had a consumer. */
+const CONSUMER_TOPIC: Topic<number, null> = { name: 'changes-followed', question: COUNT, answer: NOTHING };
 const NOTIFY_MS = 1000;
 /** Longest wait for older changes without BLOCK. */
 const OLDER_WAIT_MS = 5000;
@@ -79,9 +80,9 @@ export class ChangeStream implements ChangesApi {
       },
     );
     server.questions.answerWith(CONSUMER_TOPIC, (agoMs) => {
-      this.#readMs = Math.max(this.#readMs, server.monotonicMs() - (Number(agoMs) || 0));
+      this.#readMs = Math.max(this.#readMs, server.monotonicMs() - agoMs);
       this.#record();
-      return '';
+      return null;
     });
   }
 
@@ -167,7 +168,7 @@ export class ChangeStream implements ChangesApi {
   #notify(nowMs: number): void {
     if (nowMs - this.#notifiedMs < NOTIFY_MS || !this.#isRead(this.#askedMs)) return;
     this.#notifiedMs = nowMs;
-    void this.#server.questions.ask(CONSUMER_TOPIC, String(Math.round(nowMs - this.#askedMs)));
+    this.#server.questions.tell(CONSUMER_TOPIC, Math.max(0, Math.round(nowMs - this.#askedMs)));
   }
 
   #isRead(lastMs: number): boolean {

@@ -4,6 +4,7 @@ import { begun } from '../../../base/job.ts';
 import { ALL_SLOTS, slotCount } from '../../../base/slot-ranges.ts';
 import type { OtherClusters, SlotShare } from '../../../server/cluster-report.ts';
 import type { ServerHost } from '../../../server/host.ts';
+import { NOTHING, TEXT, type Topic } from '../../../server/peer-topics.ts';
 import type { ShardsApi } from '../machine/api.ts';
 import { ownershipOf, slotsOf } from '../machine/part.ts';
 import { CommonItems } from './common-items.ts';
@@ -17,6 +18,11 @@ import { redirectOf, shardOptionsOf } from './slot-wiring.ts';
 import type { ShardOptions } from './slots/shard-options.ts';
 import { SlotGate } from './slots/slot-gate.ts';
 import { SlotKeeper } from './slots/slot-keeper.ts';
+
+/** Topic for the reports that a member has of the other shards. OtherShards validates them. */
+const REPORTS_TOPIC: Topic<null, string> = { name: 'shards', question: NOTHING, answer: TEXT };
+/** Longest wait for those reports, which only stand in for shards that do not answer themselves. */
+const REPORTS_MS_MAX = 1000;
 
 interface Links {
   readonly others: OtherShards;
@@ -64,14 +70,14 @@ export class Shards implements ShardsApi {
       id: () => ownRosterId(server),
       roster: () => ownershipOf(server.engine.machine).roster,
       askMembers: () =>
-        begun((done) => {
-          const answers: string[] = [];
-          const answered = (_from: number, answer: string): void => void (answer !== '' && answers.push(answer));
-          server.questions.askEach('shards', '', answered, () => done(answers));
-        }),
+        begun((done) =>
+          server.questions.ask(REPORTS_TOPIC, null, ({ answers }) => done([...answers.values()]), {
+            waitMs: REPORTS_MS_MAX,
+          }),
+        ),
       hostOf: (session) => addressOf(server.sessions.get(session)?.socket.remoteAddr ?? '').host,
     });
-    server.questions.answerWith('shards', () => others.knownReports());
+    server.questions.answerWith(REPORTS_TOPIC, () => others.knownReports());
     const items: CommonItems = new CommonItems(server, others);
     const definitions = new SharedDefinitions(server, others, items);
     server.observers.add(definitions);
