@@ -194,7 +194,7 @@ export class CommandContext {
   sessionId = 0;
   /** apply: only a client of this node sees the reply, so it may contain facts about this node. */
   repliesToClient = false;
-  /** read: lookups update access clocks. False for OBJECT, TTL and the like, and with CLIENT NO-TOUCH. */
+  /** Lookups update access clocks. False for OBJECT, TTL and the like; outside the log also with CLIENT NO-TOUCH. */
   touch = true;
   /** Set for session and read commands. In apply mode only the client's own node has it. */
   #session: SessionApi | undefined = undefined;
@@ -310,8 +310,15 @@ export class CommandContext {
       return this.miss(bytes, start, end);
     }
     this.hits++;
-    if (this.touch) this.keyspace.touch(key);
+    if (this.touch) this.use(db, key);
     return key;
+  }
+
+  /** Updates the key's access clock. If the other nodes do not run this command, they may have to be told. */
+  use(db: Database, key: Handle): void {
+    const { keyspace } = this;
+    keyspace.touch(key);
+    if (keyspace.onLocalUse !== undefined && (this.mode === 'read' || this.isLocalRead)) keyspace.onLocalUse(db, key);
   }
 
   miss(bytes: Uint8Array, start: number, end: number): 0 {
@@ -350,7 +357,7 @@ export class CommandContext {
     const { args } = this;
     const key = db.find(args.bytes, args.starts[i]!, args.ends[i]!);
     if (key === 0 || this.removeIfExpired(db, key)) return 0;
-    this.keyspace.touch(key);
+    if (this.touch) this.use(db, key);
     return key;
   }
 

@@ -90,6 +90,18 @@ export class Eviction {
     return (this.#limit.database ?? database) === database;
   }
 
+  /** Returns whether there is a limit whose policy goes by the keys' access clocks. */
+  get choosesByUse(): boolean {
+    const { maxmemory: bytes, maxmemoryPolicy: policy } = this.#limit;
+    return bytes > 0 && (policy.endsWith('lru') || policy.endsWith('lfu'));
+  }
+
+  /** Returns whether the key is among those from which the policy chooses. */
+  mayEvict(db: Database, key: Handle): boolean {
+    if (!this.covers(db.number)) return false;
+    return !this.#limit.maxmemoryPolicy.startsWith('volatile') || this.#engine.machine.keyspace.expiryMs(key) >= 0;
+  }
+
   /** Memory after the evictions under way. */
   get #heldBytes(): number {
     const { derivedBytes, machine, vacantBytes } = this.#engine;

@@ -25,6 +25,7 @@ import { GuardedReply } from '../resp/guarded-reply.ts';
 import { ReplyPool, ReplyTooLong } from '../resp/reply-pool.ts';
 import type { Reply } from '../resp/reply.ts';
 import type { Keyspace } from '../store/keyspace/keyspace.ts';
+import { AccessReports } from './access-reports.ts';
 import { DigestPoll } from './agreement/digest-poll.ts';
 import { Healing } from './agreement/healing.ts';
 import { guarded, listenerFaultsOf, type ListenerFaults, ServerListener } from './apply-listener.ts';
@@ -97,6 +98,8 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   #maintenance: Maintenance | undefined;
   /** Set by `attach`. */
   #faults!: ListenerFaults;
+  /** Set by `attach`. */
+  #accessReports!: AccessReports;
   /** Set by `attach`. */
   expiry!: Expiry;
   memory!: MemoryGate<Session>;
@@ -223,6 +226,8 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     const ceiling = new Eviction(engine, entropy, clock, this.ceiling.limit, () => this.flush());
     this.ceiling.renew();
     config.onChange(() => this.ceiling.renew());
+    this.#accessReports = new AccessReports(this, [eviction, ...caches]);
+    config.onChange(() => this.#accessReports.review());
     // The forwarding node has judged the write too, but perhaps by old figures, and only the leader evicts.
     engine.isOutOfMemory = () => {
       // A leader that has dropped out must not choose keys to evict by its own data.
@@ -529,12 +534,14 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.#gaps.peersMet(others);
     this.questions.peersMet(others);
     this.profiles.connected(engines);
+    this.#accessReports.connected(engines);
     this.digests.peersMet(others);
     this.blocked.processes.peersMet(others);
     for (const service of this.services) service.peersMet?.();
   }
 
   fromEngine(from: number, payload: Uint8Array): void {
+    if (this.#accessReports.receive(payload)) return;
     guarded(() => this.questions.receive(from, payload) || this.pubsub.receive(from, payload), this.#faults.ofChanges);
     this.flush();
   }
@@ -565,6 +572,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.blocked.reads.stateChanged();
     this.availability.stateChanged();
     this.topology.stateChanged();
+    this.#accessReports.review();
     for (const service of this.services) service.stateChanged?.();
     this.roles.stateChanged();
     for (const session of this.sessions.values()) this.resumeSoon(session);
@@ -665,6 +673,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.digests.cron(now);
     this.#maintenance!.cron(now);
     this.config.cron();
+    this.#accessReports.review();
     this.pause.cron(now);
     const { derivedBytes, vacantBytes } = this.engine;
     const usedBytes = this.engine.machine.bootstrapped ? this.keyspace.usedBytes + derivedBytes - vacantBytes : 0;

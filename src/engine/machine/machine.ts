@@ -599,7 +599,9 @@ export class Machine implements MachineHost {
       // The command may ask for TIME on its client's node, so every node counts the record.
       this.clock.nowUs(context);
       if (sink === undefined) return;
-      context.attach(sink.session(), sink.server());
+      const session = sink.session();
+      context.attach(session, sink.server());
+      context.touch = session?.noTouch !== true;
       context.random = this.#localRandom;
       context.isLocalRead = true;
     }
@@ -619,6 +621,7 @@ export class Machine implements MachineHost {
         context.attach(undefined, undefined);
         context.random = this.#random;
         context.isLocalRead = false;
+        context.touch = true;
       }
     }
   }

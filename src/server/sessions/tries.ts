@@ -15,7 +15,7 @@ import { SessionMode } from './session-modes.ts';
 import type { SessionView } from './session-view.ts';
 import { LINEARIZABLE } from './waiting-reads.ts';
 
-type Host = Pick<ServerHost, 'engine' | 'options' | 'watching'>;
+type Host = Pick<ServerHost, 'engine' | 'watching'>;
 
 /** Verdicts of `admit`, besides a time. */
 export const TO_LOG = -1;
@@ -80,17 +80,13 @@ export class Tries {
     return decoder.bufferedBytes === 0 ? Worth.roundTrip : Worth.noWait;
   }
 
-  /**
-   * A try reports nothing to listeners, and knows no shortage. It touches its keys on this node alone, whereas the leader
-   * chooses those to evict.
-   */
+  /** A try reports nothing to listeners, and knows no shortage. */
   #isPlain({ historyOf }: CommandSpec): boolean {
-    const { engine, options, watching } = this.#server;
+    const { engine, watching } = this.#server;
     const { role, settings } = engine.machine;
     return (
       role.writeRefusal === undefined &&
       (this.#session.modes & SessionMode.tracking) === 0 &&
-      (engine.isLeader || options.config.maxmemory === 0 || options.config.maxmemoryPolicy === 'noeviction') &&
       watching.monitors.size === 0 &&
       !hasClass(settings['notify-keyspace-events'], 'm') &&
       (historyOf === undefined || !(watching.usage.isObserved || engine.isShortOfReplicas() || engine.isOutOfMemory()))

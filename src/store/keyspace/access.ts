@@ -33,9 +33,18 @@ export class AccessClock {
   touched(clock: number): number {
     if (this.policy === 'lru') return this.#seconds();
     let counter = this.#decayed(clock);
-    if (counter < LFU_COUNTER_MAX) {
-      const base = Math.max(0, counter - LFU_COUNTER_INITIAL);
-      if (this.#random.chance(1 / (base * this.lfuLogFactor + 1))) counter++;
+    if (counter < LFU_COUNTER_MAX && this.#random.chance(1 / this.#usesPerStep(counter))) counter++;
+    return (this.#minutes() << 8) | counter;
+  }
+
+  /** Returns the clock after many accesses. Each step of the counter takes its average number of them. */
+  touchedOften(clock: number, uses: number): number {
+    if (this.policy === 'lru') return this.#seconds();
+    let counter = this.#decayed(clock);
+    for (let left = uses; left > 0 && counter < LFU_COUNTER_MAX;) {
+      const needed = this.#usesPerStep(counter);
+      if (left >= needed || this.#random.chance(left / needed)) counter++;
+      left -= needed;
     }
     return (this.#minutes() << 8) | counter;
   }
@@ -55,6 +64,10 @@ export class AccessClock {
 
   fromFrequency(frequency: number): number {
     return (this.#minutes() << 8) | frequency;
+  }
+
+  #usesPerStep(counter: number): number {
+    return Math.max(0, counter - LFU_COUNTER_INITIAL) * this.lfuLogFactor + 1;
   }
 
   #decayed(clock: number): number {

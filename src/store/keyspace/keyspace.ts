@@ -59,6 +59,8 @@ export class Keyspace {
   evictedKeys = 0;
   /** Called after SWAPDB, also while nobody listens for changes. */
   onSwap: (() => void) | undefined;
+  /** Called with each key that is touched by a command which runs on this node alone. */
+  onLocalUse: ((db: Database, key: Handle) => void) | undefined = undefined;
   readonly types: readonly ValueTypeDefinition[];
   readonly hashKey: Uint8Array;
   readonly versions: Versions;
@@ -459,6 +461,12 @@ export class Keyspace {
     // A copy stays only from the second use on, or a client that reads all values once would displace the hot ones.
     if (records.isCold(h) && (!records.isIdle(h) || records.cold.tier.coolsAll)) records.cold.markUsed(records.stub(h));
     records.setIdle(h, false);
+  }
+
+  /** Counts uses on another node. The tier ignores them, since this node has not needed the value. */
+  addUses(h: Handle, uses: number): void {
+    const { records, access } = this.#internals;
+    records.setClock(h, access.touchedOften(records.clock(h), uses));
   }
 
   accessClock(h: Handle): number {

@@ -314,12 +314,12 @@ test('any command or script gets the reply of a node that logs everything, and l
 });
 
 test.for([
-  ['noeviction', '1gb', 'tried'],
-  ['allkeys-lru', '0', 'tried'],
-  ['allkeys-lru', '1gb', 'logged'],
-] as const)("under %s and maxmemory %s, a follower's attempt at a taken lock is %s", ([policy, limit, way]) => {
+  ['noeviction', '1gb'],
+  ['allkeys-lru', '0'],
+  ['allkeys-lru', '1gb'],
+] as const)("under %s and maxmemory %s, a follower's attempt at a taken lock is tried", ([policy, limit]) => {
   const caller = new Caller(ManualNode.follower('--maxmemory-policy', policy, '--maxmemory', limit));
   caller.node.clock.pass(100);
   caller.ask('SET', 'lock', 'a');
-  expect(caller.ask('SET', 'lock', 'b', 'NX')).toEqual([NIL, way]);
+  expect(caller.ask('SET', 'lock', 'b', 'NX')).toEqual([NIL, 'tried']);
 });
