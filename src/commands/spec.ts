@@ -48,7 +48,10 @@ interface Behaviour {
   readonly changesNothing?: NoChangeTest;
   /** Returns RunHistory.bits of the script that the command runs; 0 if this run must be logged. */
   readonly historyOf?: (args: Args, scripting: Scripting) => number;
-  /** Publishes without the log. It waits for earlier replies without stalling the connection. */
+  /**
+   * Session command that waits for earlier replies without stalling the connection, so the writes around it share an
+   * entry. It may run between two records, and must neither defer its reply nor change the connection.
+   */
   readonly inTurn?: boolean;
   /** Returns what the command asks every node about its subscribers. */
   readonly asksNodes?: (args: Args) => SubscriptionQuery;

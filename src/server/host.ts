@@ -61,6 +61,17 @@ import type { Snapshots } from './snapshots.ts';
 /** Starts a feature's work on a node, before any entry is applied. */
 export type StartService = (server: ServerHost) => Service;
 
+export interface CatchUpWait {
+  readonly session: SessionView;
+  readonly deadlineMs: number;
+}
+
+export interface CatchUpsApi {
+  /** Returns undefined if the command may run now. Otherwise the session is resumed when the wait has ended. */
+  begin(session: SessionView): CatchUpWait | undefined;
+  isUnderWay(wait: CatchUpWait): boolean;
+}
+
 export interface WatchTurnsApi {
   /** Notes that an EXEC is answered nil because of this watch. */
   lost(watch: Watch): void;
@@ -252,6 +263,7 @@ export interface ServerHost extends ServerApi {
   readonly services: readonly Service[];
   readonly checks: ActiveList<CommandCheck>;
   readonly observers: ActiveList<ApplyObserver>;
+  readonly catchUps: CatchUpsApi;
   readonly watchTurns: WatchTurnsApi;
   readonly pause: PauseApi & {
     readonly size: number;

@@ -60,6 +60,7 @@ import { ScriptCeiling } from './script-ceiling.ts';
 import { ActiveList, type ApplyObserver, type CommandCheck, type OtherProtocol, type Service } from './service.ts';
 import { Accounts } from './sessions/accounts.ts';
 import { BlockedClients } from './sessions/blocked-clients.ts';
+import { CatchUps } from './sessions/catch-up.ts';
 import { nextSession } from './sessions/client-ids.ts';
 import { ClientList } from './sessions/client-list.ts';
 import { ClientMemory, OUTPUT_ALLOWANCE_BYTES } from './sessions/client-memory.ts';
@@ -113,6 +114,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   readonly clients: ClientList = new ClientList(this);
   readonly config: RunningConfig = new RunningConfig(this);
   readonly pause: ClientPause = new ClientPause(this);
+  readonly catchUps: CatchUps = new CatchUps(this);
   readonly watchTurns: WatchTurns = new WatchTurns(this);
   readonly shutdown: Shutdown;
   readonly group: ClusterStatus;

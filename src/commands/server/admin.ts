@@ -225,6 +225,7 @@ export const serverAdminCommands: readonly CommandSpec[] = [
     since: '1.0.0',
     summary: 'The state and the counters of this node',
     outsideLog: { concerns: 'node', catchesUp: namesKeyspace },
+    inTurn: true,
     handler: info,
   }),
   command('role', {
@@ -242,6 +243,7 @@ export const serverAdminCommands: readonly CommandSpec[] = [
     since: '2.6.0',
     summary: 'The current time, in seconds and microseconds',
     outsideLog: { concerns: 'cluster', catchesUp: false },
+    inTurn: true,
     handler: time,
   }),
   command('shutdown', {

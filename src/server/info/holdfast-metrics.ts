@@ -157,7 +157,7 @@ function writePubSub(text: MetricsText, { stats: { events } }: InfoSource): void
   text.one(
     'holdfast_missed_catch_ups_total',
     'counter',
-    'Commands outside the log that ran before this node had caught up with it',
+    'Times that a command outside the log ran before this node had caught up',
     events.missedCatchUps,
   );
   text.one(

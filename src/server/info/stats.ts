@@ -62,7 +62,7 @@ export class EventCounts {
   /** Writes that were answered without the log, and tries that stopped and went to the log. */
   unloggedWrites = 0;
   stoppedTries = 0;
-  /** Commands that ran without catching up with the log: their wait timed out, or was skipped (catch-up.ts). */
+  /** Waits to catch up with the log that were given up or skipped (catch-up.ts). */
   missedCatchUps = 0;
   /** Clients that were closed for client-query-buffer-limit, and for client-output-buffer-limit. */
   inputLimitCloses = 0;

@@ -58,6 +58,7 @@ export class ClientPause {
   stalls(session: SessionView, spec: CommandSpec, args: Args): boolean {
     if (!this.#isInForce || !this.#concerns(session, spec, args)) return false;
     this.#waiting.add(session.id);
+    session.outdateTickets();
     return true;
   }
 

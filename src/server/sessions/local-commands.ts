@@ -19,6 +19,7 @@ import { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { expiredKey, type ExpiredKey } from '../expiry.ts';
 import type { ServerHost } from '../host.ts';
 import type { ExecPreparer } from '../service.ts';
+import { isPublication } from './logged-messages.ts';
 import { ReadClock } from './read-clock.ts';
 import type { SessionView } from './session-view.ts';
 import type { QueuedCommands } from './transaction.ts';
@@ -203,27 +204,44 @@ export class LocalCommands {
   }
 
   runSession(session: SessionView, spec: CommandSpec, args: Args, reply: Reply): void {
-    this.runningArgs = args;
-    this.runningSession = session;
-    this.#runCounted(this.#prepare(session, reply, this.#server.engine.machine.timeMs, session.db), spec, args);
-    this.runningSession = undefined;
+    this.#runSession(
+      session,
+      spec,
+      args,
+      this.#prepare(session, reply, this.#server.engine.machine.timeMs, session.db),
+    );
     const { monitors } = this.#server.watching;
     if (monitors.size > 0) monitors.feedInTurn(session, spec, args);
+  }
+
+  #runSession(session: SessionView, spec: CommandSpec, args: Args, context: CommandContext): void {
+    this.runningArgs = args;
+    this.runningSession = session;
+    this.#runCounted(context, spec, args);
+    this.runningSession = undefined;
     if (spec.group !== 'connection' && !session.transaction.active) this.#server.tracking.choose(session, false);
   }
 
-  /** Runs a plain PUBLISH after the replies before it. The connection goes on meanwhile. */
+  /** Runs a session command after the replies before it. The connection goes on meanwhile. */
   runInTurn(session: SessionView, spec: CommandSpec, bytes: Uint8Array, silent: boolean): void {
-    const { order, protocol } = session;
+    const { db, order, protocol } = session;
+    const after = order.sent;
+    const publications = isPublication(spec) ? 1 : 0;
+    const arrivedMs = this.#server.engine.logClock.nowMs();
     const run = (): boolean => {
-      order.queuedPublications--;
+      order.queuedPublications -= publications;
       const args = new Args();
       assert(parseRequestInto(args, bytes, 0, bytes.length), 'a queued command must parse again');
-      this.runSession(session, spec, args, session.writerFor(silent, protocol));
+      const context = this.#prepare(session, session.writerFor(silent, protocol), arrivedMs, db);
+      this.#clock.isBeforeWrites = order.sent > after;
+      this.#runSession(session, spec, args, context);
+      this.#clock.isBeforeWrites = false;
+      const { monitors } = this.#server.watching;
+      if (monitors.size > 0) monitors.feed(session, spec, args, db);
       return true;
     };
-    order.queuedPublications++;
-    order.wait({ after: order.sent, run, giveUp: run });
+    order.queuedPublications += publications;
+    order.wait({ after, run, giveUp: run });
   }
 
   /** Keyspace hits and misses of reads on this node. */

@@ -10,6 +10,9 @@ import type { Transaction } from './transaction.ts';
 
 const PUBLISH_PATTERN = /publish/i;
 
+/** Returns whether a session command is a plain PUBLISH or SPUBLISH. */
+export const isPublication = (spec: CommandSpec): boolean => spec.inTurn === true && spec.group === 'pubsub';
+
 /** Returns undefined for a script that this node does not know: an earlier command may still bring it. */
 function sourceOf({ name }: CommandSpec, args: Args, { libraries, scripts }: Scripting): string | undefined {
   const first = args.latin1(1);

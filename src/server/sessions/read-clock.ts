@@ -12,6 +12,11 @@ export class ReadClock implements CommandClock {
   lastUs = 0;
   /** Monotonic time of `lastUs`. */
   #lastAtUs = 0;
+  /**
+   * True while a command runs whose connection has later writes under way. They may have their log time already, so the
+   * command gets the earliest time that it may, and does not seem to come after them.
+   */
+  isBeforeWrites = false;
 
   constructor(server: Host) {
     this.#server = server;
@@ -28,6 +33,7 @@ export class ReadClock implements CommandClock {
     // since clients wait for it to pass their deadlines.
     const slowedUs = this.lastUs + Math.max(1, Math.floor(passedUs / 2));
     this.#lastAtUs = atUs;
-    return (this.lastUs = Math.max(exactUs, slowedUs, machine.clock.lastUs + 1));
+    const ownUs = this.isBeforeWrites ? Math.max(nowMs * 1000, this.lastUs + 1) : Math.max(exactUs, slowedUs);
+    return (this.lastUs = Math.max(ownUs, machine.clock.lastUs + 1));
   }
 }

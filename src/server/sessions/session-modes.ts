@@ -10,6 +10,9 @@ export const SessionMode = {
   tracking: 16,
 } as const;
 
+/** Modes in which applying the log may send a client something. */
+export const LISTENING_MODES = SessionMode.subscribed | SessionMode.monitor | SessionMode.tracking;
+
 export interface HasModes {
   modes: number;
 }

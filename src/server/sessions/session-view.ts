@@ -2,6 +2,7 @@
 import type { ClientSocket } from '../../base/interfaces/client-listener.ts';
 import type { User } from '../../commands/acl/user.ts';
 import type { ClientTraffic, SessionApi } from '../../commands/api.ts';
+import type { Caller } from '../../commands/declaration.ts';
 import type { CommandSpec } from '../../commands/spec.ts';
 import type { CommandSource } from '../../resp/decoder.ts';
 import type { Reply } from '../../resp/reply.ts';
@@ -14,12 +15,17 @@ export interface UsersRefresh {
   isOver: boolean;
 }
 
-export interface SessionView extends SessionApi, HasModes {
+export interface SessionView extends SessionApi, HasModes, Caller {
   readonly socket: ClientSocket;
   readonly decoder: CommandSource;
   readonly order: ReplyOrder;
   readonly transaction: Transaction;
   readonly traffic: Readonly<ClientTraffic>;
+  /**
+   * Bytes of input up to the end of the command being dispatched. For another protocol, whose commands have no place in
+   * the input, all bytes so far.
+   */
+  readonly commandEndBytes: number;
   readonly createdMs: number;
   lastActiveMs: number;
   /** The default user before the login. */
@@ -49,6 +55,8 @@ export interface SessionView extends SessionApi, HasModes {
   readonly waitsForReader: boolean;
   readonly outputAllowance: number;
   allowOutput(bytes: number): void;
+  /** Lets the commands behind a long wait or an error see what has happened meanwhile, although they came before. */
+  outdateTickets(): void;
   /** Notes that the client has seen the present state. */
   sawState(): void;
   readonly writer: Reply;

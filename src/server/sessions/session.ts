@@ -39,12 +39,14 @@ import type { ServerHost } from '../host.ts';
 import { mayCrossSlots } from '../info/cross-slot.ts';
 import { RequestTimer } from '../info/request-latency.ts';
 import type { ThreadTraffic } from '../info/stats.ts';
+import { CatchUp } from './catch-up.ts';
 import { clientIdOf } from './client-ids.ts';
 import { clientInfo } from './client-info.ts';
 import { OUTPUT_ALLOWANCE_BYTES } from './client-memory.ts';
-import { mayPublishFromLog } from './logged-messages.ts';
+import { isPublication, mayPublishFromLog } from './logged-messages.ts';
+import { ReadRunner } from './read-runner.ts';
 import { ReplyOrder, type ReplyOrderHost } from './reply-order.ts';
-import { SessionMode } from './session-modes.ts';
+import { LISTENING_MODES } from './session-modes.ts';
 import {
   afterDrain,
   afterFinish,
@@ -60,7 +62,7 @@ import type { UsersRefresh } from './session-view.ts';
 import { TransactionRunner } from './transaction-runner.ts';
 import { loggedForm, recordError, Transaction } from './transaction.ts';
 import { mayBeTried, STALLS, TO_LOG, Tries } from './tries.ts';
-import { LINEARIZABLE, WaitingReads, type Ticket, type WaitingReadsHost } from './waiting-reads.ts';
+import { LINEARIZABLE, WaitingReads, type WaitingReadsHost } from './waiting-reads.ts';
 
 /** Bytes of waiting input above which the socket is not read. */
 const INPUT_PAUSE_BYTES = 1024 * 1024;
@@ -140,15 +142,18 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
 
   readonly order: ReplyOrder = new ReplyOrder(this);
   readonly #reads: WaitingReads = new WaitingReads(this, this.order);
+  readonly #readRunner: ReadRunner;
   readonly #timer: RequestTimer;
   readonly transaction = new Transaction();
   readonly #runner: TransactionRunner;
   /** Undefined for another protocol, whose commands have no place in the bytes of the input. */
   readonly #tries: Tries | undefined;
+  readonly #catchUp: CatchUp | undefined;
 
   constructor(server: ServerHost, id: number, socket: ClientSocket) {
     this.#server = server;
     this.#runner = new TransactionRunner(this, server, this.order, this.#reads);
+    this.#readRunner = new ReadRunner(this, server, this.#reads, this.#runner);
     this.#timer = new RequestTimer(server.stats.requests, this.#reads, this.order);
     this.id = id;
     this.clientId = clientIdOf(server.engine.origin, id);
@@ -159,6 +164,7 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
     this.decoder = translator ?? server.newDecoder();
     this.#output = translator ?? socket;
     this.#tries = translator === undefined ? new Tries(this, server) : undefined;
+    this.#catchUp = translator === undefined ? new CatchUp(this, server) : undefined;
     this.createdMs = server.monotonicMs();
     this.lastActiveMs = this.createdMs;
     this.account = server.engine.machine.users.default;
@@ -167,6 +173,10 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
 
   get isLink(): boolean {
     return this.account === LINK_USER;
+  }
+
+  get isListening(): boolean {
+    return (this.modes & LISTENING_MODES) !== 0;
   }
 
   newWriter(): ReplyWriter {
@@ -352,12 +362,13 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
         return !this.#stallsWrite() && this.#write(spec, args, start, end);
       case 'read':
         this.#count(spec, args);
-        this.#read(spec, args, start, end);
+        this.#readRunner.run(spec, args, start, end, this.#takeSilence());
         return true;
       case 'session':
         if (spec.wraps !== undefined) return this.#dispatchInner(spec.wraps, args, start, end);
         // A publication might not leave this node any more. Its client sends it again once the connection has ended.
-        if (spec.inTurn === true && server.engine.gracefulStop.refusesWrites) return false;
+        if (isPublication(spec) && server.engine.gracefulStop.refusesWrites) return false;
+        if (this.#catchUp?.stalls(spec.outsideLog!, args) === true) return false;
         if (spec.ahead !== true && !this.order.idle) {
           if (spec.inTurn !== true) return false;
           this.#count(spec, args);
@@ -493,6 +504,7 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
     if (spec.flags.includes('blocking') && spec.waitsWhen?.(args) !== false) {
       this.#blockingSequence = sequence;
       this.#timer.skipLastWrite();
+      this.outdateTickets();
       this.#runner.waitForAll();
     }
     const engine = this.#server.engine;
@@ -532,6 +544,7 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
 
   /** Answers the write with this error and nothing else. */
   fail(sequence: number, error: string): void {
+    this.outdateTickets();
     this.order.fail(sequence, error);
   }
 
@@ -555,36 +568,19 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
 
   // --- reads
 
-  #read(spec: CommandSpec, args: Args, start: number, end: number): void {
-    const silent = this.#takeSilence();
-    const caches = (this.modes & SessionMode.tracking) !== 0 && this.#server.tracking.of(this)!.caches;
-    if (caches || spec.waitsWhen?.(args) === true) this.#runner.waitForAll();
-    if (this.order.idle && this.#reads.admit(this.readConsistency)) {
-      const { admittedMs } = this.#reads;
-      const expired = this.#server.local.runRead(this, spec, args, this.writerFor(silent), admittedMs, this.db);
-      if (expired) this.#readLater(spec, copyBytes(args.bytes, start, end), silent, this.db, admittedMs);
-      else this.#reads.ranAtOnce();
-      return;
-    }
-    const bytes = copyBytes(args.bytes, start, end);
-    this.#readLater(spec, bytes, silent, this.db, this.#reads.take(this.readConsistency));
+  outdateTickets(): void {
+    this.#reads.outdate();
+    this.#tries?.outdate();
+    this.#catchUp?.outdate();
+  }
+
+  get commandEndBytes(): number {
+    return this.traffic.inputBytes - (this.#output === this.socket ? this.decoder.bufferedBytes : 0);
   }
 
   /** Notes the newest state that the client has seen, for HOLDFAST INDEX. */
   sawState(): void {
     this.lastIndex = Math.max(this.lastIndex, this.#server.engine.machine.seenIndex);
-  }
-
-  /**
-   * Queues a read until its ticket is good or, if `waiting` is the time by which it was judged, until the expired keys
-   * that it met are deleted.
-   */
-  #readLater(spec: CommandSpec, bytes: Uint8Array, silent: boolean, db: number, waiting: Ticket | number): void {
-    const args = new Args();
-    assert(parseRequestInto(args, bytes, 0, bytes.length), 'a waiting read must parse again');
-    this.#reads.run(waiting, silent, (reply, timeMs) =>
-      this.#server.local.runRead(this, spec, args, reply, timeMs, db),
-    );
   }
 
   get engine(): Engine {
@@ -612,6 +608,7 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
   /** Postpones the running command's reply. Nothing else of this connection runs until `finish`. */
   defer(start: (finish: () => void) => void): void {
     this.#deferred = true;
+    this.outdateTickets();
     this.#silentDeferred = this.#silentCommand;
     start(() => {
       if (!this.#deferred) return;

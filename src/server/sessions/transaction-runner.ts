@@ -19,7 +19,7 @@ import { QueuedCounts } from './queued-counts.ts';
 import type { ReplyOrder } from './reply-order.ts';
 import type { SessionView } from './session-view.ts';
 import { type QueuedCommands, recordError } from './transaction.ts';
-import { LINEARIZABLE, type WaitingReads } from './waiting-reads.ts';
+import { LINEARIZABLE, NOT_ADMITTED, type WaitingReads } from './waiting-reads.ts';
 import { type ExecHost, logExec, replyStopped, WatchedExec } from './watched-exec.ts';
 
 type Host = ExecHost & Pick<ServerHost, 'local' | 'pubsub' | 'stats'>;
@@ -178,13 +178,9 @@ export class TransactionRunner {
     attempt: (reply: Reply, timeMs: number) => boolean,
     failed?: () => void,
   ): void {
-    const { reads } = this.#server.engine;
-    if (!this.#order.idle || !reads.admit(level)) {
-      this.#reads.run(this.#reads.take(level), silent, attempt, failed);
-      return;
-    }
-    const { timeMs } = reads;
-    if (attempt(reply, timeMs)) this.#reads.run(timeMs, silent, attempt, failed);
+    const timeMs = this.#order.idle ? this.#reads.admitOne(level) : NOT_ADMITTED;
+    if (timeMs === NOT_ADMITTED) this.#reads.run(this.#reads.take(level), silent, attempt, failed);
+    else if (attempt(reply, timeMs)) this.#reads.run(timeMs, silent, attempt, failed);
     else this.#reads.ranAtOnce();
   }
 }

@@ -70,6 +70,11 @@ export class Tries {
     return TO_LOG;
   }
 
+  /** Makes the next try take a new ticket. */
+  outdate(): void {
+    this.#admission = undefined;
+  }
+
   #worthOf({ changesNothing, historyOf }: CommandSpec, args: Args): Worth {
     const { machine } = this.#server.engine;
     const { db, decoder } = this.#session;
@@ -110,7 +115,7 @@ export class Tries {
     const session = this.#session;
     const { inputBytes } = session.traffic;
     const earlier = this.#admission;
-    if (earlier !== undefined && inputBytes - session.decoder.bufferedBytes <= earlier.inputBytes) {
+    if (earlier !== undefined && session.commandEndBytes <= earlier.inputBytes) {
       if (reads.mayServe(earlier.ticket)) return earlier.ticket.timeMs;
       return earlier.isOver ? TO_LOG : STALLS;
     }

@@ -1,7 +1,11 @@
 // Queues the reads of one connection that can't run at once: they wait for a ticket, for earlier writes, or for the
 // deletion of expired keys. While the log index of one is unknown (`unresolved`), the connection sends no write, so no
 // later write is applied before an earlier read.
-import type { ReadConsistency } from '../../commands/api.ts';
+//
+// A ticket serves all reads of its level among the bytes that had arrived when it was taken: it is newer than every
+// write that was acknowledged before they were sent. So a pipeline that mixes reads and writes waits for one round, and
+// its writes then share an entry. Each read still runs in its place between the connection's writes.
+import type { ClientTraffic, ReadConsistency } from '../../commands/api.ts';
 import { Errors } from '../../commands/errors.ts';
 import type { Engine } from '../../engine/engine.ts';
 import type { ReadTicket } from '../../engine/reads.ts';
@@ -10,14 +14,23 @@ import type { ReplyOrder } from './reply-order.ts';
 
 export const LINEARIZABLE: ReadConsistency = { kind: 'linearizable' };
 
+/** Result of an admission in place of a time. */
+export const NOT_ADMITTED = -1;
+
 /** Read ticket, or the error that makes it useless. */
 export interface Ticket {
   readonly ticket: ReadTicket;
+  readonly level: ReadConsistency;
+  /** Bytes of input that had arrived when the ticket was taken. */
+  readonly inputBytes: number;
   error: string | undefined;
 }
 
 export interface WaitingReadsHost {
   readonly engine: Engine;
+  readonly traffic: Readonly<ClientTraffic>;
+  /** Bytes of input up to the end of the command being dispatched, or more. */
+  readonly commandEndBytes: number;
   /** Deletes the expired keys that the last read met, through the log; or does the slow work of the last EXEC. */
   prepareRetry(done: (error: string | undefined) => void): void;
   /** Adds what this node knows about the cause of an error. */
@@ -37,8 +50,10 @@ export class WaitingReads {
   readonly #host: WaitingReadsHost;
   readonly #order: ReplyOrder;
   #unresolved = 0;
-  /** Time by which admitted reads are judged; −1: none is admitted. */
-  admittedMs = -1;
+  /** Time by which the reads of this run over the input are judged. */
+  #admittedMs = NOT_ADMITTED;
+  /** Newest ticket, while later reads may share it. */
+  #shared: Ticket | undefined;
   /** Reads of this connection so far, queued or not, and those of them that are answered. */
   sent = 0;
   answered = 0;
@@ -54,19 +69,48 @@ export class WaitingReads {
 
   /** Requires a new admission: a new run over the input begins, or a command may have changed what reads may see. */
   requireAdmission(): void {
-    this.admittedMs = -1;
+    this.#admittedMs = NOT_ADMITTED;
+  }
+
+  /** Makes the next read take a new ticket. */
+  outdate(): void {
+    this.#shared = undefined;
   }
 
   /**
-   * Returns whether a read may run at once. One check covers a whole run over the input, since nothing is applied
-   * meanwhile.
+   * Returns the time by which a read at the connection's level may run at once, or NOT_ADMITTED. The engine's consent
+   * covers a whole run over the input, since nothing is applied meanwhile.
    */
-  admit(level: ReadConsistency): boolean {
-    if (this.admittedMs >= 0) return true;
+  admit(level: ReadConsistency): number {
+    if (this.#admittedMs === NOT_ADMITTED) this.#admittedMs = this.#admitByEngine(level);
+    return this.#admittedMs === NOT_ADMITTED ? this.#admitByTicket(level) : this.#admittedMs;
+  }
+
+  /** Does the same for a single read at any level. */
+  admitOne(level: ReadConsistency): number {
+    const timeMs = this.#admitByEngine(level);
+    return timeMs === NOT_ADMITTED ? this.#admitByTicket(level) : timeMs;
+  }
+
+  #admitByEngine(level: ReadConsistency): number {
     const { reads } = this.#host.engine;
-    if (!reads.admit(level)) return false;
-    this.admittedMs = reads.timeMs;
-    return true;
+    if (!reads.admit(level)) return NOT_ADMITTED;
+    // A later read must not be judged by the ticket's earlier time.
+    this.#shared = undefined;
+    return reads.timeMs;
+  }
+
+  #admitByTicket(level: ReadConsistency): number {
+    const ticket = this.#sharedFor(level)?.ticket;
+    return ticket !== undefined && this.#host.engine.reads.mayServe(ticket) ? ticket.timeMs : NOT_ADMITTED;
+  }
+
+  #sharedFor(level: ReadConsistency): Ticket | undefined {
+    const shared = this.#shared;
+    if (shared === undefined || shared.error !== undefined) return undefined;
+    const isSameLevel =
+      shared.level === level || (shared.level.kind === 'linearizable' && level.kind === 'linearizable');
+    return isSameLevel && this.#host.commandEndBytes <= shared.inputBytes ? shared : undefined;
   }
 
   /** Notes a read that was answered without the queue. */
@@ -76,10 +120,21 @@ export class WaitingReads {
     this.#host.sawState();
   }
 
-  /** The ticket counts as unresolved until its index is known. */
+  /** Returns the ticket for a read that is not admitted, or not next. */
   take(level: ReadConsistency): Ticket {
+    return (this.#shared = this.#sharedFor(level) ?? this.#takeNew(level));
+  }
+
+  /** The ticket counts as unresolved until its index is known. Stands apart, since its closure costs an allocation. */
+  #takeNew(level: ReadConsistency): Ticket {
     const { reads } = this.#host.engine;
-    const state = { ticket: undefined as unknown as ReadTicket, error: undefined as string | undefined };
+    const { inputBytes } = this.#host.traffic;
+    const state = {
+      ticket: undefined as unknown as ReadTicket,
+      level,
+      inputBytes,
+      error: undefined as string | undefined,
+    };
     state.ticket = reads.take(level, (error) => {
       if (unresolved) this.#unresolved--;
       state.error = error && this.#host.explain(error);
