@@ -186,6 +186,7 @@ describe('a client that waits', () => {
     const [client, other] = [node.connect(), node.connect()];
     client.send(command);
     other.send(`CLIENT UNBLOCK ${clientId(2)}`, 'PING');
+    if (role === 'follower') node.answerRead();
     if (command.startsWith('BLPOP')) expect(other.take()).toBe('');
     const commit = (): void => {
       commitAll(node);

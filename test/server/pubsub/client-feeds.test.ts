@@ -193,6 +193,7 @@ describe('changes of keys', () => {
     const node = ManualNode.follower();
     const listener = subscriber(node, 'PSUBSCRIBE __key*');
     node.connect().send('CONFIG SET notify-keyspace-events Eg$', 'SET k v', 'DEL k');
+    node.answerRead();
     expect(received(listener)).toEqual([]);
     while (node.forwards.length > 0) node.commitForward(node.forwards[0]!);
     expect(received(listener)).toEqual(['set k', 'del k']);

@@ -179,6 +179,7 @@ describe('a pipeline', () => {
     const client = one.connect();
     one.state('follower', 2, 2);
     client.send('PUBLISH c a');
+    one.answerRead();
     one.engine.gracefulStop.begin();
     one.clock.pass(200);
     client.send('PUBLISH c b');
