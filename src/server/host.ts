@@ -165,6 +165,8 @@ export interface CommandWatcher extends WatchApi {
     remove(session: SessionView): void;
     /** Shows a session command that has run. */
     feedInTurn(session: SessionView, command: CommandDeclaration, args: Args): void;
+    /** Shows a command at once. */
+    feed(session: SessionView, command: CommandDeclaration, args: Args, db: number): void;
     /** Position for `takeBack`. */
     readonly position: number;
     takeBack(position: number): void;

@@ -26,7 +26,7 @@ const CORE = [
 ];
 
 const OF_FEATURES =
-  /shard|ownership|standby|following|memcached|bloom|rejson|^.?search|^.?once|^.?changes[-_]|change(feed|stream)/i;
+  /shard|ownership|standby|following|memcached|bloom|rejson|^.?search|^[\W_]?once|^.?changes[-_]|change(feed|stream)/i;
 /** Redis's own sharded Pub/Sub. */
 const OF_REDIS = /^'shard'$|shard_?channels/i;
 
