@@ -13,10 +13,7 @@ const COMMAND_CHARS = 300;
 /** @param {import('./app.js').App} app */
 export function activity(app) {
   const slow = h('div', { id: 'slow' });
-  const hot = h(
-    'div',
-    h('p.none', "Samples the commands of this node's clients, for three seconds or 10,000 commands."),
-  );
+  const hot = h('div', h('p.none', 'Samples the commands on every node, for three seconds or 10,000 commands each.'));
   const big = h('div', h('p.none', 'Scans every key once, a few hundred at a time. You can stop it.'));
 
   const loadSlow = async () => void put(slow, await slowTable(app));
@@ -36,11 +33,12 @@ export function activity(app) {
           watch.disabled = true;
           watch.textContent = 'Counting…';
           try {
-            const { commands, ms, keys } = await ask('hot-keys', {});
+            const { commands, ms, keys, missing } = await ask('hot-keys', {});
             const most = keys[0]?.count ?? 1;
             put(
               hot,
-              h('p.dim', `${count(commands)} commands in ${(ms / 1000).toFixed(1)} s.`),
+              h('p.dim', `About ${count(commands)} commands in ${(ms / 1000).toFixed(1)} s.`),
+              missingNote(missing),
               table(
                 ['Key', 'Share of commands', 'Writes'],
                 keys
@@ -109,16 +107,13 @@ export function activity(app) {
 
 /** Returns the newest slow commands of all nodes, and a note on those that gave none. @param {import('./app.js').App} app */
 async function slowTable(app) {
-  const { others, ...own } = await ask('slow');
+  const { others, missing, ...own } = await ask('slow');
   /** @type {Record<string, { commands: { atSeconds: number, us: number, words: unknown[], address: string, name: string }[] }>} */
   const byNode = { ...others, [app.who.node]: own };
   const newest = Object.entries(byNode)
     .flatMap(([node, { commands }]) => commands.map((command) => ({ node, ...command })))
     .sort((a, b) => b.atSeconds - a.atSeconds)
     .slice(0, SLOW_SHOWN);
-  const missing = (app.status?.members ?? [])
-    .filter((member) => app.stateOf(member).hasData && !Object.hasOwn(byNode, member['name']))
-    .map((member) => member['name']);
   return [
     table(
       ['Took', 'Command', 'When', 'Node', 'Client'],
@@ -131,10 +126,14 @@ async function slowTable(app) {
       ]),
       "No client's command has taken longer than slowlog-log-slower-than.",
     ),
-    missing.length > 0 &&
-      h('p.warn', `Missing: ${missing.join(', ')}. A node must be up, have an http-port, and run this release.`),
+    missingNote(missing),
   ];
 }
+
+/** @param {string[]} members */
+const missingNote = (members) =>
+  members.length > 0 &&
+  h('p.warn', `Missing: ${members.join(', ')}. A node must answer, have an http-port, and run this release.`);
 
 /** @param {Record<string, string>} info the section shards of INFO */
 function crossSlotTable(info) {

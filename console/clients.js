@@ -1,5 +1,5 @@
-// The clients page: lists this node's connections, and kills one on request.
-import { run } from './api.js';
+// The clients page: lists the connections of all nodes, and kills one on request.
+import { ask, run } from './api.js';
 import { card, confirmed, h, put, table, toast } from './dom.js';
 import { bytes, some, span } from './format.js';
 import { once } from './keys.js';
@@ -10,32 +10,42 @@ const SHOWN_MAX = 200;
 export function clients(app) {
   /** @type {Record<string, string>[]} */
   let all = [];
+  /** Members whose clients are not shown. @type {string[]} */
+  let missing = [];
   const list = h('div');
   const filter = h('input', {
     type: 'search',
-    placeholder: 'Find: address, name, user, command…',
+    placeholder: 'Find: address, name, user, node, command…',
     'aria-label': 'Find a client',
     autocapitalize: 'none',
     oninput: () => show(),
   });
 
   const load = async () => {
-    all = clientsOf(await run(['CLIENT', 'LIST']));
+    const answer = await ask('clients');
+    all = answer.nodes.flatMap(clientsOf);
+    missing = answer.missing;
     show();
   };
   const show = () => {
     const wanted = filter['value'].trim().toLowerCase();
     const found = all
-      .filter((one) => `${one['addr']} ${one['name']} ${one['user']} ${one['cmd']}`.toLowerCase().includes(wanted))
+      .filter((one) =>
+        `${one['addr']} ${one['name']} ${one['user']} ${one['node']} ${one['cmd']}`.toLowerCase().includes(wanted),
+      )
       .sort((a, b) => Number(a['idle']) - Number(b['idle']));
     put(
       list,
+      missing.length === 0
+        ? null
+        : h('p.warn', `Missing: ${missing.join(', ')}. A node must answer, and run this release.`),
       table(
-        ['Client', 'User', 'Last command', 'Idle', 'Connected', 'Memory', ''],
+        ['Client', 'Node', 'User', 'Last command', 'Idle', 'Connected', 'Memory', ''],
         found
           .slice(0, SHOWN_MAX)
           .map((one) => [
             h('div', h('b', one['name'] || `id ${one['id']}`), h('small.mono', one['addr'])),
+            one['node'],
             one['user'],
             h('span.mono', `${String(one['cmd']).replace('|', ' ')}${one['db'] === '0' ? '' : ` in db ${one['db']}`}`),
             h('span.nowrap', span(Number(one['idle']))),
@@ -75,17 +85,15 @@ export function clients(app) {
       'div.page',
       h('h1', 'Clients'),
       filter,
-      card('Clients of this node', [h('button.small', { onclick: () => app.attempt(load) }, 'Refresh')], list),
+      card('Clients of all nodes', [h('button.small', { onclick: () => app.attempt(load) }, 'Refresh')], list),
     ),
     update: once(load),
   };
 }
 
-/** @param {unknown} lines @returns {Record<string, string>[]} */
-const clientsOf = (lines) =>
-  String(lines)
-    .split('\n')
-    .filter((line) => line !== '')
-    .map((line) =>
-      Object.fromEntries(Array.from(line.matchAll(/([\w-]+)=(\S*)/g), ([, name, value]) => [name, value])),
-    );
+/** @param {{ node: string, lines: string[] }} list @returns {Record<string, string>[]} */
+const clientsOf = ({ node, lines }) =>
+  lines.map((line) => ({
+    ...Object.fromEntries(Array.from(line.matchAll(/([\w-]+)=(\S*)/g), ([, name, value]) => [name, value])),
+    node,
+  }));

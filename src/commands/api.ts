@@ -139,7 +139,7 @@ export interface SessionApi {
   /** Runs the queue. The reply comes once it is applied or, if it only reads, may be read. */
   exec(): void;
   /** Returns what the other nodes have answered, just before the running EXEC, to one of its PUBSUB commands. */
-  countedByOthers(wanted: SubscriptionQuery): SubscriptionCounts | undefined;
+  countedByOthers(wanted: SubscriptionQuery): CountsOrError | undefined;
   /** Watches the running command's keys, from argument `first` on, and replies. */
   watch(first: number): void;
   unwatch(): void;
@@ -219,11 +219,14 @@ export interface PubSubApi {
   ): void;
   /** Returns this node's number of subscribers for each name. */
   count(wanted: SubscriptionQuery): SubscriptionCounts;
-  /** Asks all other nodes that can be reached. */
-  countOthers(wanted: SubscriptionQuery, done: (counts: SubscriptionCounts) => void): void;
+  /** Asks all other members that are connected. */
+  countOthers(wanted: SubscriptionQuery, done: (counts: CountsOrError) => void): void;
 }
 
 export type SubscriptionCounts = ReadonlyMap<string, number>;
+
+/** Other members' counts, or the error reply that names those which did not answer. */
+export type CountsOrError = SubscriptionCounts | string;
 
 export type PublicationKind = 'channel' | 'shard';
 
@@ -233,7 +236,27 @@ export interface SubscriptionQuery {
   readonly glob?: string;
 }
 
-export type ClientFilter = (client: ClientInfo) => boolean;
+/** Condition of CLIENT LIST or KILL, named as its option. A negated one is the option with NOT- before it. */
+export type ClientCondition = { readonly isNegated: boolean } & (
+  | { readonly name: 'ID'; readonly value: readonly number[] }
+  | { readonly name: 'DB' | 'MAXAGE' | 'IDLE'; readonly value: number }
+  | {
+      readonly name: 'TYPE' | 'USER' | 'ADDR' | 'LADDR' | 'IP' | 'NAME' | 'LIB-NAME' | 'LIB-VER' | 'FLAGS' | 'CAPA';
+      readonly value: string;
+    }
+);
+
+/** A client must meet all conditions. */
+export type ClientFilter = readonly ClientCondition[];
+
+/** Line of CLIENT LIST, without its line feed. */
+export interface ClientLine {
+  readonly id: number;
+  readonly text: string;
+}
+
+/** Writes a command's reply once its result is known, which may be after the handler has returned. */
+export type LateReply<Result> = (reply: Reply, result: Result) => void;
 
 export interface RaftStatus {
   readonly nodeName: string;
@@ -303,12 +326,25 @@ export interface SnapshotApi {
   report(json: string): string | undefined;
 }
 
+/**
+ * Clients of all members. Each method calls `write` once: with `reply`, or later with another writer. A result that is
+ * a text is an error.
+ */
 export interface ClientsApi {
-  all(): Iterable<ClientInfo>;
   /** Returns undefined for a client of another node, or of an earlier boot. */
   byId(clientId: number): SessionApi | undefined;
-  /** Returns the number of sessions closed. */
-  kill(filter: ClientFilter): number;
+  /** Leaves out the members that do not answer. */
+  list(
+    session: SessionApi,
+    reply: Reply,
+    filter: ClientFilter,
+    hasRedis8Forms: boolean,
+    write: LateReply<readonly ClientLine[]>,
+  ): void;
+  /** The result is the number of clients closed. The session itself is closed after its reply. */
+  kill(session: SessionApi, reply: Reply, filter: ClientFilter, write: LateReply<number | string>): void;
+  /** The result is 1 if the client was blocked, and otherwise 0. */
+  unblock(session: SessionApi, reply: Reply, id: number, withError: boolean, write: LateReply<number | string>): void;
 }
 
 export interface PauseApi {
@@ -412,7 +448,6 @@ export interface ServerApi {
   readonly apis: Registry<object>;
   readonly accounts: AccountApi<SessionApi>;
   readonly alerts: AlertsApi;
-  readonly blocked: BlockedApi;
   readonly clients: ClientsApi;
   readonly config: ConfigApi;
   readonly debug: DebugApi;

@@ -14,6 +14,8 @@ import type { Audit } from '../commands/acl/audited.ts';
 import type { Scope, User } from '../commands/acl/user.ts';
 import type {
   BlockedApi,
+  ClientLine,
+  ClientsApi,
   DivergenceApi,
   GroupApi,
   GroupMember,
@@ -47,7 +49,7 @@ import type { ProcessFacts, TlsFacts } from './info/process-facts.ts';
 import type { CommandStat, Stats } from './info/stats.ts';
 import type { Usage } from './info/usage.ts';
 import type { Dial } from './links/connection.ts';
-import type { PeerQuestions } from './peer-questions.ts';
+import type { Outcome, PeerQuestions } from './peer-questions.ts';
 import type { PubSub } from './pubsub/pubsub.ts';
 import type { Tracking } from './pubsub/tracking.ts';
 import type { OpenReplayer } from './replayer.ts';
@@ -331,6 +333,10 @@ export interface ServerHost extends ServerApi {
   };
   readonly pubsub: PubSub<SessionView>;
   readonly questions: PeerQuestions;
+  readonly clients: ClientsApi & {
+    /** Lists the clients of all members, whatever `admin-scope` is. The caller checks the rights. */
+    listAll(done: (outcome: Outcome<readonly ClientLine[]>) => void): void;
+  };
   readonly moves: {
     /** Announces a handover of leadership. Returns the function that announces its end. */
     handingOver(): () => void;

@@ -60,6 +60,12 @@ export interface Outcome<Answer> {
 export const missingOf = ({ silent, absent, skipped }: Outcome<unknown>): string[] =>
   [...silent, ...absent, ...skipped].sort();
 
+/** Returns the error reply of a command that must hear all connected members, if one was silent. */
+export const silenceError = ({ silent }: Outcome<unknown>): string | undefined =>
+  silent.length === 0
+    ? undefined
+    : `TRYAGAIN ${silent.length === 1 ? `member ${silent[0]} does` : `members ${silent.join(', ')} do`} not answer`;
+
 export interface AskOptions {
   /** Raft ids of the members to ask, in place of all. Ids of no other member with data are ignored. */
   readonly to?: readonly number[] | undefined;
@@ -71,6 +77,8 @@ interface Member extends MemberVersion {
   /** Runs while the member counts as silent. */
   probe: Timer | undefined;
   isAbsenceLogged: boolean;
+  /** Topics for which the log says that the member is skipped. */
+  readonly skippedTopics: Set<string>;
 }
 
 interface OpenQuestion {
@@ -79,7 +87,7 @@ interface OpenQuestion {
   /** Undefined for a topic with its own messages. */
   readonly decode: ((text: string) => unknown) | undefined;
   /** Takes undefined from a member without a valid answer. */
-  readonly take: (from: number, name: string, answer: unknown) => void;
+  readonly take: (member: Member, answer: unknown) => void;
   /** Takes a member that has disconnected, or that was removed. */
   readonly left: (member: Member | undefined) => void;
   readonly done: () => void;
@@ -110,6 +118,11 @@ export class PeerQuestions {
     this.#options = options;
   }
 
+  /** Raft ids of the other members with data, connected or not. */
+  get members(): number[] {
+    return [...this.#members.keys()];
+  }
+
   // --- Asking
 
   /** Asks until all connected members have answered or the wait is over. Calls `done` at once if none is awaited. */
@@ -126,7 +139,7 @@ export class PeerQuestions {
       if (to?.includes(member.id) === false) continue;
       if (member.machineVersion === 0) absent.push(this.#absent(member, topic.name));
       else if (member.machineVersion < ('message' in topic ? PEER_ENGINES_SINCE : QUESTIONS_SINCE))
-        skipped.push(member.name);
+        skipped.push(this.#skipped(member, topic.name));
       else if (member.probe !== undefined) silent.push(member.name);
       else missing.set(member.id, member.name);
     }
@@ -136,8 +149,10 @@ export class PeerQuestions {
     const open: OpenQuestion = {
       missing,
       decode: 'message' in topic ? undefined : (text) => topic.answer.decode(text),
-      take: (from, name, answer) =>
-        void (answer === undefined ? skipped.push(name) : answers.set(from, answer as Answer)),
+      take: (member, answer) =>
+        void (answer === undefined
+          ? skipped.push(this.#skipped(member, topic.name))
+          : answers.set(member.id, answer as Answer)),
       left: (member) => void (member !== undefined && absent.push(this.#absent(member, topic.name))),
       done: conclude,
       timer: undefined,
@@ -173,7 +188,7 @@ export class PeerQuestions {
       this.#open.set(id, {
         missing,
         decode: (text) => topic.answer.decode(text),
-        take: (from, _name, answer) => answered(from, answer as Answer | undefined),
+        take: (member, answer) => answered(member.id, answer as Answer | undefined),
         left: () => undefined,
         done: () => undefined,
         timer: this.#options.clock.after(ANSWER_MS_MAX, () => this.#open.delete(id)),
@@ -201,10 +216,9 @@ export class PeerQuestions {
   #take(from: number, id: number, answer: unknown): void {
     this.#heard(from);
     const open = this.#open.get(id);
-    const name = open?.missing.get(from);
-    if (open === undefined || name === undefined) return;
-    open.missing.delete(from);
-    open.take(from, name, answer);
+    const member = this.#members.get(from);
+    if (member === undefined || open?.missing.delete(from) !== true) return;
+    open.take(member, answer);
     if (open.missing.size === 0) this.#conclude(id, open);
   }
 
@@ -238,7 +252,10 @@ export class PeerQuestions {
       const known = before.get(other.id);
       const isSame = known?.machineVersion === other.machineVersion;
       if (isSame) before.delete(other.id);
-      this.#members.set(other.id, isSame ? known : { ...other, probe: undefined, isAbsenceLogged: false });
+      this.#members.set(
+        other.id,
+        isSame ? known : { ...other, probe: undefined, isAbsenceLogged: false, skippedTopics: new Set() },
+      );
     }
     for (const { probe } of before.values()) probe?.cancel();
     for (const [id, open] of [...this.#open]) {
@@ -261,6 +278,14 @@ export class PeerQuestions {
       );
     member.isAbsenceLogged = true;
     return member.name;
+  }
+
+  /** Logs once for each topic while the member stays connected. Returns the member's name. */
+  #skipped({ name, skippedTopics }: Member, topic: string): string {
+    if (!skippedTopics.has(topic))
+      this.#options.log.info({ member: name, topic }, 'a member is skipped: it has no answer to this kind of question');
+    skippedTopics.add(topic);
+    return name;
   }
 
   /** The late answer usually ends the silence. Probes end it if that answer was lost. */

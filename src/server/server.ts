@@ -111,7 +111,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   memoryPeakAtMs: number;
   stalls: NodeStalls | undefined;
   readonly gate: CommandGate = new CommandGate(this, this.#admission);
-  readonly clients: ClientList = new ClientList(this);
+  readonly clients: ClientList;
   readonly config: RunningConfig = new RunningConfig(this);
   readonly pause: ClientPause = new ClientPause(this);
   readonly catchUps: CatchUps = new CatchUps(this);
@@ -166,6 +166,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     });
     this.pubsub = makePubSub(this, this.#gaps);
     this.blocked = new BlockedClients(this);
+    this.clients = new ClientList(this);
     this.tracking = makeTracking(this);
     this.watching = new CommandWatch(this);
     this.effects = new EffectStream(

@@ -125,10 +125,9 @@ describe('CLIENT about all connections', () => {
     expect(node.server.calls).toEqual(['pause 5100 false', 'pause 5200 true', 'unpause']);
   });
 
-  test('UNBLOCK finds nobody: no command blocks', () => {
+  test('UNBLOCK answers whether the client was blocked', () => {
     const node = withOthers(1);
-    node.run('client', 'unblock', '2', 'error');
-    expect(node.deferred()).toBe(0);
+    expect([node.run('client', 'unblock', '2', 'error'), node.run('client', 'unblock', '7')]).toEqual([0, 1]);
   });
 });
 

@@ -9,7 +9,7 @@ import { User, UserState } from '../../src/commands/acl/user.ts';
 import { Users } from '../../src/commands/acl/users.ts';
 import type { WatchApi } from '../../src/commands/api.ts';
 import type {
-  ClientFilter,
+  ClientsApi,
   ClientInfo,
   RaftStatus,
   ReadConsistency,
@@ -20,7 +20,8 @@ import type {
   GroupMember,
 } from '../../src/commands/api.ts';
 import type { RoleApi, Shard, ShardNode } from '../../src/commands/cluster/topology.ts';
-import { clientCommands } from '../../src/commands/connection/client.ts';
+import { matcherOf } from '../../src/commands/connection/client-conditions.ts';
+import { clientCommands, clientLine } from '../../src/commands/connection/client.ts';
 import { connectionCommands } from '../../src/commands/connection/commands.ts';
 import { transactionCommands } from '../../src/commands/connection/transactions.ts';
 import { CommandContext } from '../../src/commands/context.ts';
@@ -255,6 +256,10 @@ export class FakeServer implements ServerApi {
       endOfTurn: () => undefined,
     },
     node: 1,
+    questions: {
+      ask: (_topic, _question, done) => done({ answers: new Map(), silent: [], absent: [], skipped: [] }),
+      answered: () => undefined,
+    },
     after: () => undefined,
     boot: () => 1,
     seenIndex: () => 0,
@@ -417,17 +422,24 @@ export class FakeServer implements ServerApi {
     };
   }
 
-  readonly clients = {
-    all: (): Iterable<ClientInfo> => {
-      return this.sessions.map((session) => session.info);
+  readonly clients: ClientsApi = {
+    byId: (id) => this.sessions.find((session) => session.id === id),
+    list: (_session, reply, filter, hasRedis8Forms, write) => {
+      const infos = this.sessions.map(({ info }) => info).filter(matcherOf(filter));
+      write(
+        reply,
+        infos.map((info) => ({ id: info.id, text: clientLine(info, hasRedis8Forms) })),
+      );
     },
-    byId: (id: number): SessionApi | undefined => {
-      return this.sessions.find((session) => session.id === id);
+    kill: (caller, reply, filter, write) => {
+      const killed = this.sessions.filter(({ info }) => matcherOf(filter)(info));
+      this.sessions = this.sessions.filter((session) => session === caller || !killed.includes(session));
+      write(reply, killed.length);
+      if (killed.some((session) => session === caller)) caller.closeAfterReply();
     },
-    kill: (filter: ClientFilter): number => {
-      const killed = this.sessions.filter((session) => filter(session.info));
-      this.sessions = this.sessions.filter((session) => !killed.includes(session));
-      return killed.length;
+    unblock: (_session, reply, id, withError, write) => {
+      this.calls.push(`unblock ${id} ${withError}`);
+      write(reply, Number(id === 7));
     },
   };
   readonly pause = {
@@ -437,15 +449,6 @@ export class FakeServer implements ServerApi {
     },
     end: (): void => {
       this.calls.push('unpause');
-    },
-  };
-  readonly blocked = {
-    whenSettled: (_id: number, then: () => void): void => {
-      then();
-    },
-    unblock: (id: number, withError: boolean): boolean => {
-      this.calls.push(`unblock ${id} ${withError}`);
-      return id === 7;
     },
   };
   readonly group = {

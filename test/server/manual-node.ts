@@ -352,7 +352,7 @@ export class ManualNode {
       clock: this.clock,
       logger: silent,
       host: this.server,
-      origin: { node: 1, boot: ManualNode.boot },
+      origin: { node: ManualNode.serverOptions.nodeId ?? 1, boot: ManualNode.boot },
       previous: ManualNode.previous,
       bootstrap: () => ({
         databases: loaded.values.databases,

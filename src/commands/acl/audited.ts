@@ -22,6 +22,7 @@ export type AuditedEvent =
       readonly names: readonly string[];
       readonly rules?: readonly string[];
     }
+  | { readonly event: 'clients'; readonly command: string; readonly filter: readonly string[] }
   | { readonly event: 'config'; readonly directives: readonly string[] }
   | { readonly event: 'members'; readonly change: string; readonly member: string; readonly at?: string };
 

@@ -1,5 +1,5 @@
 // Filters of CLIENT LIST and CLIENT KILL, as in Valkey 9.1. Where Redis has the same filter and differs, Redis counts.
-import type { ClientFilter, ClientInfo } from '../api.ts';
+import type { ClientCondition, ClientFilter, ClientInfo } from '../api.ts';
 import { int32 } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
@@ -20,86 +20,76 @@ const TYPES = new Map<string, ClientInfo['type']>([
 ]);
 
 /** Parses the value at argument `i`. `option` is the filter's name, perhaps with NOT-. Returns a fault as text. */
-type FilterParser = (context: CommandContext, i: number, option: string) => ClientFilter | string;
+type FilterParser = (context: CommandContext, i: number, option: string) => ClientCondition | string;
 
-/** An unset name or library is '', and matches no filter. */
 const text =
-  (of: (client: ClientInfo) => string): FilterParser =>
-  ({ args }, i) => {
-    const wanted = args.latin1(i);
-    return (client) => wanted !== '' && of(client) === wanted;
-  };
+  (name: 'ADDR' | 'LADDR' | 'IP' | 'NAME' | 'LIB-NAME' | 'LIB-VER'): FilterParser =>
+  ({ args }, i) => ({ name, value: args.latin1(i), isNegated: false });
 
 const seconds =
-  (of: (client: ClientInfo) => number): FilterParser =>
-  ({ args }, i, option) => {
+  (name: 'MAXAGE' | 'IDLE'): FilterParser =>
+  ({ args }, i) => {
     const least = args.integer64(i);
-    if (least === undefined) return `ERR ${option.toLowerCase()} is not an integer or out of range`;
-    return least > 0n ? (client) => of(client) >= least : `ERR ${option.toLowerCase()} should be greater than 0`;
+    if (least === undefined) return `ERR ${name.toLowerCase()} is not an integer or out of range`;
+    if (least <= 0n) return `ERR ${name.toLowerCase()} should be greater than 0`;
+    return { name, value: Number(least), isNegated: false };
   };
 
 const letters =
-  (what: string, known: string, of: (client: ClientInfo) => string): FilterParser =>
+  (name: 'FLAGS' | 'CAPA', known: string): FilterParser =>
   ({ args }, i, option) => {
     const given = args.latin1(i);
     const wanted = [...new Set(given)];
-    if (wanted.every((letter) => known.includes(letter)))
-      return (client) => wanted.every((letter) => of(client).includes(letter));
-    return `ERR Unknown ${what} found in the ${option.startsWith('NOT-') ? option : 'provided'} filter: ${given}`;
+    if (wanted.every((letter) => known.includes(letter))) return { name, value: wanted.join(''), isNegated: false };
+    return `ERR Unknown ${name.toLowerCase()} found in the ${option.startsWith('NOT-') ? option : 'provided'} filter: ${given}`;
   };
 
 const type: FilterParser = ({ args }, i) => {
   const name = args.latin1(i);
-  const wanted = TYPES.get(name.toLowerCase());
-  return wanted === undefined ? `ERR Unknown client type '${name}'` : (client) => client.type === wanted;
+  const value = TYPES.get(name.toLowerCase());
+  return value === undefined ? `ERR Unknown client type '${name}'` : { name: 'TYPE', value, isNegated: false };
 };
 
 const user: FilterParser = ({ args, users }, i) => {
-  const name = args.latin1(i);
-  return users?.find(name) === undefined ? `ERR No such user '${name}'` : (client) => client.user === name;
+  const value = args.latin1(i);
+  return users?.find(value) === undefined ? `ERR No such user '${value}'` : { name: 'USER', value, isNegated: false };
 };
 
 const database: FilterParser = ({ args, keyspace: { databases } }, i, option) => {
   const db = int32(args, i);
   if (typeof db === 'string') return `ERR ${option} is not an integer or out of range`;
   if (db < 0 || db >= databases) return `ERR ${option} number should be between 0 and ${databases - 1}`;
-  return (client) => client.db === db;
+  return { name: 'DB', value: db, isNegated: false };
 };
-
-/** Takes "10.0.0.1:6379" or "[::1]:6379". */
-const hostOf = (addr: string): string => addr.slice(0, addr.lastIndexOf(':')).replace(/^\[(.*)\]$/, '$1');
 
 const NEGATABLE: ReadonlyArray<readonly [string, FilterParser]> = [
   ['TYPE', type],
   ['USER', user],
   ['DB', database],
-  ['ADDR', text(({ addr }) => addr)],
-  ['LADDR', text(({ laddr }) => laddr)],
-  ['IP', text(({ addr }) => hostOf(addr))],
-  ['NAME', text(({ name }) => name)],
-  ['LIB-NAME', text(({ library }) => library.name)],
-  ['LIB-VER', text(({ library }) => library.version)],
-  ['FLAGS', letters('flags', FLAGS, ({ flags }) => flags || 'N')],
-  ['CAPA', letters('capa', CAPA_REDIRECT, ({ capabilities }) => capabilities)],
+  ...(['ADDR', 'LADDR', 'IP', 'NAME', 'LIB-NAME', 'LIB-VER'] as const).map((name) => [name, text(name)] as const),
+  ['FLAGS', letters('FLAGS', FLAGS)],
+  ['CAPA', letters('CAPA', CAPA_REDIRECT)],
 ];
 
 const negated =
   (parse: FilterParser): FilterParser =>
   (context, i, option) => {
-    const filter = parse(context, i, option);
-    return typeof filter === 'string' ? filter : (client) => !filter(client);
+    const condition = parse(context, i, option);
+    return typeof condition === 'string' ? condition : { ...condition, isNegated: true };
   };
 
+const allBut = (...ids: number[]): ClientCondition => ({ name: 'ID', value: ids, isNegated: true });
+
 const skipMe: FilterParser = ({ args, session }, i) => {
-  if (args.is(i, 'NO')) return () => true;
-  return args.is(i, 'YES') ? ({ id }) => id !== session.clientId : Errors.syntax;
+  if (args.is(i, 'NO')) return allBut();
+  return args.is(i, 'YES') ? allBut(session.clientId) : Errors.syntax;
 };
 
 const PARSERS = new Map<string, FilterParser>([
   ...NEGATABLE,
   ...NEGATABLE.map(([name, parse]) => [`NOT-${name}`, negated(parse)] as const),
-  ['MAXAGE', seconds(({ ageSeconds }) => ageSeconds)],
-  ['IDLE', seconds(({ idleSeconds }) => idleSeconds)],
+  ['MAXAGE', seconds('MAXAGE')],
+  ['IDLE', seconds('IDLE')],
   ['SKIPME', skipMe],
 ]);
 
@@ -111,9 +101,9 @@ export const isFilterName = (arg: string): boolean => /^(?:not-)?id$/i.test(arg)
  */
 export function parseClientFilters(context: CommandContext, command: 'list' | 'kill'): ClientFilter | string {
   const { args, session } = context;
-  const filters = new Map<string, ClientFilter>();
-  if (command === 'kill') filters.set('SKIPME', ({ id }) => id !== session.clientId);
-  const idLists = { ID: new Set<number>(), 'NOT-ID': new Set<number>() };
+  const filters = new Map<string, ClientCondition>();
+  if (command === 'kill') filters.set('SKIPME', allBut(session.clientId));
+  const idLists = { ID: [] as number[], 'NOT-ID': [] as number[] };
   for (let i = 2; i < args.count;) {
     const option = args.latin1(i++).toUpperCase();
     if (i === args.count) return Errors.syntax;
@@ -126,16 +116,15 @@ export function parseClientFilters(context: CommandContext, command: 'list' | 'k
     const ids = idLists[option];
     // Redis has KILL ID too, with one id that a later one replaces.
     const isOfRedis = command === 'kill' && option === 'ID';
-    if (isOfRedis) ids.clear();
+    if (isOfRedis) ids.length = 0;
     if (isOfRedis && args.integer64(i) === undefined) return BAD_ID;
     for (; i < args.count; i++) {
       const id = args.integer64(i);
       if (id === undefined) break;
       if (id < 1n) return BAD_ID;
-      ids.add(Number(id));
+      ids.push(Number(id));
     }
-    filters.set(option, ({ id }) => ids.has(id) === (option === 'ID'));
+    filters.set(option, { name: 'ID', value: ids, isNegated: option !== 'ID' });
   }
-  const all = [...filters.values()];
-  return (client) => all.every((filter) => filter(client));
+  return [...filters.values()];
 }

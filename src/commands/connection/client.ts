@@ -1,7 +1,8 @@
-// CLIENT, for the connections of this node only. CLIENT TRACKING is in tracking.ts.
+// CLIENT. LIST, KILL and UNBLOCK may reach other members (src/server/sessions/client-list.ts). CLIENT TRACKING is in
+// tracking.ts.
 import type { Args } from '../../resp/args.ts';
 import type { Reply } from '../../resp/reply.ts';
-import { ENDPOINT_TYPES, type ClientFilter, type ClientInfo, type SessionApi } from '../api.ts';
+import { ENDPOINT_TYPES, type ClientInfo, type ClientLine, type SessionApi } from '../api.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
 import { family, type CommandFlag, type CommandSpec } from '../spec.ts';
@@ -32,13 +33,13 @@ const HELP = [
   'KILL <ip:port>',
   '    Close the connection from that address.',
   'KILL <option> <value> [<option> <value> [...]]',
-  '    Close the connections of this node that match all options:',
+  '    Close the connections that match all options, on the members that admin-scope or ID names:',
   '    ID <id> [<id> ...], ADDR <ip:port>, LADDR <ip:port>, IP <ip>, USER <name>, NAME <name>,',
   '    TYPE (NORMAL|MASTER|REPLICA|PUBSUB), DB <number>, FLAGS <letters>, CAPA <letters>,',
   '    LIB-NAME <name>, LIB-VER <version>, and each of these with NOT- before it;',
   '    MAXAGE <seconds>, IDLE <seconds>: at least so old or idle; SKIPME (YES|NO), default YES.',
   'LIST [<option> <value> [...]]',
-  '    The connections of this node, a line each. Takes the options of KILL; SKIPME is NO by default.',
+  '    The connections, a line each. Takes the options of KILL; SKIPME is NO by default.',
   'MAINT_NOTIFICATIONS (ON|OFF) [MOVING-ENDPOINT-TYPE <type>]',
   '    Whether this connection is told to move to another node before a clean stop. Needs RESP3.',
   '    Types: INTERNAL-IP, INTERNAL-FQDN, EXTERNAL-IP, EXTERNAL-FQDN, or NONE for no address.',
@@ -112,38 +113,53 @@ function hasOnlyIds(args: Args): boolean {
   return true;
 }
 
+const replyLines = (reply: Reply, lines: readonly ClientLine[]): void =>
+  reply.verbatim(lines.map(({ text }) => `${text}\n`).join(''), 'txt');
+
+const replyCount = (reply: Reply, result: number | string): void =>
+  typeof result === 'string' ? reply.error(result) : reply.integer(result);
+
 function list(context: CommandContext): void {
-  const { args, reply, server } = context;
-  const lines: string[] = [];
-  if (hasOnlyIds(args)) {
-    for (let i = 3; i < args.count; i++) {
-      const id = integerOrReply(context, i, 'ERR Invalid client ID');
-      if (id === undefined) return;
-      const client = server.clients.byId(Number(id));
-      if (client !== undefined) lines.push(clientLine(client.info, context.hasRedis8Forms));
-    }
-  } else {
-    const matches = parseClientFilters(context, 'list');
-    if (typeof matches === 'string') return reply.error(matches);
-    for (const client of server.clients.all())
-      if (matches(client)) lines.push(clientLine(client, context.hasRedis8Forms));
+  const { args, hasRedis8Forms, reply, server, session } = context;
+  if (hasOnlyIds(args)) return listByIds(context);
+  const filter = parseClientFilters(context, 'list');
+  if (typeof filter === 'string') return reply.error(filter);
+  server.clients.list(session, reply, filter, hasRedis8Forms, replyLines);
+}
+
+function listByIds(context: CommandContext): void {
+  const { args, hasRedis8Forms, reply, server, session } = context;
+  const ids: number[] = [];
+  for (let i = 3; i < args.count; i++) {
+    const id = integerOrReply(context, i, 'ERR Invalid client ID');
+    if (id === undefined) return;
+    ids.push(Number(id));
   }
-  reply.verbatim(lines.map((line) => `${line}\n`).join(''), 'txt');
+  server.clients.list(session, reply, [{ name: 'ID', value: ids, isNegated: false }], hasRedis8Forms, (to, lines) => {
+    const byId = new Map(lines.map((line) => [line.id, line]));
+    replyLines(
+      to,
+      ids.flatMap((id) => byId.get(id) ?? []),
+    );
+  });
 }
 
 function kill(context: CommandContext): void {
   const { args, reply, server, session } = context;
-  const address = args.count === 3 ? args.latin1(2) : undefined;
-  const matches: ClientFilter | string =
-    address === undefined ? parseClientFilters(context, 'kill') : ({ addr }) => addr === address;
-  if (typeof matches === 'string') return reply.error(matches);
-  // The client's own connection closes only after the reply, so killClients leaves it out.
-  const self = matches(session.info);
-  const killed = server.clients.kill((client) => client.id !== session.clientId && matches(client)) + (self ? 1 : 0);
-  if (address === undefined) reply.integer(killed);
-  else if (killed === 0) reply.error('ERR No such client');
-  else reply.ok();
-  if (self) session.closeAfterReply();
+  if (args.count === 3)
+    return server.clients.kill(
+      session,
+      reply,
+      [{ name: 'ADDR', value: args.latin1(2), isNegated: false }],
+      (to, killed) => {
+        if (typeof killed === 'string') to.error(killed);
+        else if (killed === 0) to.error('ERR No such client');
+        else to.ok();
+      },
+    );
+  const filter = parseClientFilters(context, 'kill');
+  if (typeof filter === 'string') return reply.error(filter);
+  server.clients.kill(session, reply, filter, replyCount);
 }
 
 /** Ignores unknown capabilities, as Valkey does. */
@@ -214,17 +230,7 @@ function unblock(context: CommandContext): void {
   }
   const id = integerOrReply(context, 2);
   if (id === undefined) return;
-  const target = server.clients.byId(Number(id));
-  if (target === undefined) return reply.integer(0);
-  const withError = args.count === 4 && args.is(3, 'ERROR');
-  const unblockNow = (to: Reply): void => to.integer(server.blocked.unblock(target.id, withError) ? 1 : 0);
-  if (session.inExec) return unblockNow(reply);
-  session.defer((finish) => {
-    server.blocked.whenSettled(target.id, () => {
-      unblockNow(session.deferredReply);
-      finish();
-    });
-  });
+  server.clients.unblock(session, reply, Number(id), args.count === 4 && args.is(3, 'ERROR'), replyCount);
 }
 
 function getName({ reply, session }: CommandContext): void {
@@ -342,7 +348,7 @@ export const clientCommands: readonly CommandSpec[] = [
         since: '2.4.0',
         summary: 'Closes connections',
         complexity: perClient,
-        ahead: true,
+        ahead: false,
         outsideLog: { concerns: 'cluster', catchesUp: true },
         handler: kill,
       }),
@@ -351,9 +357,9 @@ export const clientCommands: readonly CommandSpec[] = [
         arity: -2,
         flags: adminFlags,
         since: '2.4.0',
-        summary: "This node's connections",
+        summary: 'Lists connections',
         complexity: perClient,
-        ahead: true,
+        ahead: false,
         outsideLog: { concerns: 'cluster', catchesUp: true },
         handler: list,
       }),

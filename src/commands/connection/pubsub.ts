@@ -5,7 +5,13 @@
 import { QUEUES_MACHINE_VERSION } from '../../base/machine-version.ts';
 import type { Args } from '../../resp/args.ts';
 import type { Reply } from '../../resp/reply.ts';
-import type { PublicationKind, SubscriptionCounts, SubscriptionKind, SubscriptionQuery } from '../api.ts';
+import type {
+  CountsOrError,
+  PublicationKind,
+  SubscriptionCounts,
+  SubscriptionKind,
+  SubscriptionQuery,
+} from '../api.ts';
 import { replyLatin1 } from '../common/reply-forms.ts';
 import type { CommandContext } from '../context.ts';
 import { noEvents } from '../effects/events.ts';
@@ -70,15 +76,17 @@ function replyCounts(
   wanted: SubscriptionQuery,
   write: (reply: Reply, counts: SubscriptionCounts) => void,
 ): void {
-  const withOwn = (others: SubscriptionCounts | undefined): SubscriptionCounts => {
+  const finishWith = (to: Reply, others: CountsOrError | undefined): void => {
+    // A count that is too low could give a lock to a second holder.
+    if (typeof others === 'string') return to.error(others);
     const counts = new Map(server.pubsub.count(wanted));
     for (const [name, count] of others ?? []) counts.set(name, (counts.get(name) ?? 0) + count);
-    return counts;
+    write(to, counts);
   };
-  if (session.inExec) return write(reply, withOwn(session.countedByOthers(wanted)));
+  if (session.inExec) return finishWith(reply, session.countedByOthers(wanted));
   session.defer((finish) => {
     server.pubsub.countOthers(wanted, (others) => {
-      write(session.deferredReply, withOwn(others));
+      finishWith(session.deferredReply, others);
       finish();
     });
   });

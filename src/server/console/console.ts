@@ -6,6 +6,7 @@
 import { isRecord } from '../../base/checks.ts';
 import type { ClientEvents } from '../../base/interfaces/client-listener.ts';
 import type { HttpAnswer, HttpApp, HttpRequest } from '../../base/interfaces/http.ts';
+import type { ClientLine } from '../../commands/api.ts';
 import { clientPortOf, directive, DIRECTIVE_NAMES } from '../config/directives.ts';
 import type { ServerHost } from '../host.ts';
 import { type AskOptions, missingOf, type Outcome } from '../peer-questions.ts';
@@ -13,7 +14,7 @@ import { jsonCodec, NOTHING, TEXT, type Topic } from '../peer-topics.ts';
 import { commandError } from './command-guard.ts';
 import { requestError, SAFE_HEADERS } from './guards.ts';
 import { History, type HistoryFile } from './history.ts';
-import { type HotKeysHost, watchHotKeys } from './hot-keys.ts';
+import { answerHotKeys, type HotKeysHost, watchHotKeys } from './hot-keys.ts';
 import { jsonOf, commandFromJson } from './json-replies.ts';
 import { KeyHistory, type StartReplay } from './key-history.ts';
 import type { ArgList } from './local-client.ts';
@@ -33,6 +34,7 @@ type Host = HotKeysHost &
     | 'log'
     | 'monotonicMs'
     | 'options'
+    | 'clients'
     | 'questions'
     | 'sessions'
     | 'stats'
@@ -93,6 +95,7 @@ export class Console implements HttpApp {
     questions.answerWith(SAMPLES, (query) => this.#samples(new URLSearchParams(query)));
     questions.answerWith(INFO, (sections) => options.server.info(undefined, sections.split(' ')));
     questions.answerWith(SLOW, () => this.#slow);
+    answerHotKeys(options.server);
   }
 
   owns(path: string): boolean {
@@ -227,6 +230,8 @@ export class Console implements HttpApp {
             };
           }),
         );
+      case 'GET clients':
+        return this.#clientsOfAll(login);
       case 'GET slow':
         return this.#slowOfAll(login);
       case 'GET samples':
@@ -255,6 +260,19 @@ export class Console implements HttpApp {
     const [reply] = await login.ask([['SLOWLOG', 'GET', '0']]);
     if (reply?.kind === 'error') return json(403, { error: reply.text });
     return json(200, { ...this.#slow, ...(await this.#askOthers(SLOW, null)) });
+  }
+
+  /** Returns the lines of CLIENT LIST by node. The command for an id that nobody has only checks the permission. */
+  async #clientsOfAll(login: Login): Promise<HttpAnswer> {
+    const [reply] = await login.ask([['CLIENT', 'LIST', 'ID', '0']]);
+    if (reply?.kind === 'error') return json(403, { error: reply.text });
+    const { clients, group } = this.#options.server;
+    const outcome = await new Promise<Outcome<readonly ClientLine[]>>((resolve) => clients.listAll(resolve));
+    const nodes = Array.from(outcome.answers, ([id, lines]) => ({
+      node: group.member(id)?.name ?? String(id),
+      lines: lines.map(({ text }) => text),
+    }));
+    return json(200, { nodes, missing: missingOf(outcome) });
   }
 
   #samples(query: URLSearchParams): object {

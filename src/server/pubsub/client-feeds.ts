@@ -16,6 +16,7 @@ type Host = Pick<
   | 'markDirty'
   | 'options'
   | 'pubsub'
+  | 'questions'
   | 'replicas'
   | 'sessions'
   | 'stats'
@@ -57,6 +58,7 @@ export function makePubSub(server: Host, gaps: Gaps): PubSub<SessionView> {
   return new PubSub<SessionView>({
     clock: server.options.clock,
     node: server.options.nodeId,
+    questions: server.questions,
     after: (delayMs, callback) => server.after(delayMs, callback),
     boot: () => server.engine.origin.boot,
     seenIndex: () => server.engine.machine.seenIndex,

@@ -9,6 +9,7 @@ import type { Clock } from '../../base/interfaces/clock.ts';
 import type { MemberVersion } from '../../base/interfaces/link.ts';
 import { QUEUES_MACHINE_VERSION } from '../../base/machine-version.ts';
 import type {
+  CountsOrError,
   PublicationKind,
   PubSubApi,
   SessionApi,
@@ -17,6 +18,8 @@ import type {
   SubscriptionQuery,
 } from '../../commands/api.ts';
 import type { Reply } from '../../resp/reply.ts';
+import { type Outcome, type PeerQuestions, silenceError } from '../peer-questions.ts';
+import type { OwnMessages } from '../peer-topics.ts';
 import { AwaitedDeliveries } from './awaited-deliveries.ts';
 import { InboundPublications } from './inbound-publications.ts';
 import {
@@ -33,14 +36,15 @@ import { OutboundPublications } from './outbound-publications.ts';
 import { RelayOrder } from './relay-order.ts';
 import { type Delivery, type Subscriber, Subscriptions } from './subscriptions.ts';
 
-/** Longest wait for another node's answer. */
-const ANSWER_MS_MAX = 1000;
+/** Counts travel in messages of their own, which older builds know too. */
+const COUNT_TOPIC: OwnMessages<SubscriptionQuery> = { name: 'subscribers', message: encodeCount };
 
 const NO_BYTES = new Uint8Array(0);
 
 export interface PubSubOptions<S> extends Delivery<S> {
   readonly clock: Clock;
   readonly node: number;
+  readonly questions: Pick<PeerQuestions, 'answered' | 'ask'>;
   /** Calls back after the delay, and then sends the replies. */
   readonly after: (delayMs: number, callback: () => void) => void;
   /** Random number of this process. */
@@ -61,12 +65,6 @@ export interface PubSubOptions<S> extends Delivery<S> {
   readonly onSkipped: (node: number) => void;
 }
 
-interface Question {
-  readonly missing: Set<number>;
-  readonly counts: Map<string, number>;
-  readonly done: (counts: SubscriptionCounts) => void;
-}
-
 export class PubSub<S extends SessionApi & Subscriber> implements PubSubApi {
   readonly #options: PubSubOptions<S>;
   readonly local = new Subscriptions<S>();
@@ -74,9 +72,6 @@ export class PubSub<S extends SessionApi & Subscriber> implements PubSubApi {
   readonly #inbound: InboundPublications;
   readonly #awaited: AwaitedDeliveries;
   #outbound: OutboundPublications | undefined;
-  #connected: readonly number[] = [];
-  readonly #questions = new Map<number, Question>();
-  #nextQuestion = 1;
 
   constructor(options: PubSubOptions<S>) {
     const { after, appliedIndex, clock, hasReplicas, node, onGap, onSkipped, send } = options;
@@ -199,19 +194,13 @@ export class PubSub<S extends SessionApi & Subscriber> implements PubSubApi {
     return this.local.count(wanted);
   }
 
-  countOthers(wanted: SubscriptionQuery, done: (counts: SubscriptionCounts) => void): void {
-    const counts = new Map<string, number>();
-    if (this.#connected.length === 0) return done(counts);
-    const id = this.#nextQuestion++;
-    this.#questions.set(id, { missing: new Set(this.#connected), counts, done });
-    for (const node of this.#connected) this.#options.send(node, encodeCount(id, wanted));
-    this.#options.clock.after(ANSWER_MS_MAX, () => this.#conclude(id));
-  }
-
-  #conclude(id: number): void {
-    const question = this.#questions.get(id);
-    if (!this.#questions.delete(id)) return;
-    question!.done(question!.counts);
+  countOthers(wanted: SubscriptionQuery, done: (counts: CountsOrError) => void): void {
+    this.#options.questions.ask(COUNT_TOPIC, wanted, (outcome: Outcome<SubscriptionCounts>) => {
+      const counts = new Map<string, number>();
+      for (const answer of outcome.answers.values())
+        for (const [name, count] of answer) counts.set(name, (counts.get(name) ?? 0) + count);
+      done(silenceError(outcome) ?? counts);
+    });
   }
 
   // --- Other nodes
@@ -225,13 +214,8 @@ export class PubSub<S extends SessionApi & Subscriber> implements PubSubApi {
         isConnected: nodes.includes(id),
         isReporting: machineVersion >= QUEUES_MACHINE_VERSION,
       }));
-    this.#connected = nodes;
     this.#out.setReceivers(receivers);
     this.#awaited.setNodes([this.#options.node, ...nodes.filter((id) => this.#out.isReporting(id))]);
-    for (const [id, { missing }] of this.#questions) {
-      for (const node of missing) if (!nodes.includes(node)) missing.delete(node);
-      if (missing.size === 0) this.#conclude(id);
-    }
   }
 
   /** Handles a message of another node. Unreadable ones are from a later version and are ignored. */
@@ -257,7 +241,7 @@ export class PubSub<S extends SessionApi & Subscriber> implements PubSubApi {
         this.#options.send(from, encodeCounted(message.id, this.local.count(message.wanted)));
         return;
       case 'counted':
-        this.#counted(from, message.id, message.counts);
+        this.#options.questions.answered(from, message.id, message.counts);
         return;
       case undefined:
     }
@@ -267,13 +251,6 @@ export class PubSub<S extends SessionApi & Subscriber> implements PubSubApi {
     const isWhole = this.#awaited.reported(from, report);
     this.#out.acknowledged(from, report.received);
     if (!isWhole) this.#out.probe(from);
-  }
-
-  #counted(from: number, id: number, counts: SubscriptionCounts): void {
-    const question = this.#questions.get(id);
-    if (question?.missing.delete(from) !== true) return;
-    for (const [name, count] of counts) question.counts.set(name, (question.counts.get(name) ?? 0) + count);
-    if (question.missing.size === 0) this.#conclude(id);
   }
 
   /** Delivers the publications that waited for the entries applied since. */

@@ -15,6 +15,9 @@ const SESSIONS = 2 ** 32;
 export const clientIdOf = ({ node, boot }: Origin, session: number): number =>
   (node * 2 ** BOOT_BITS + (boot % 2 ** BOOT_BITS)) * SESSIONS + session;
 
+/** Returns the Raft id of the node that gave a client id. */
+export const nodeOf = (clientId: number): number => Math.floor(clientId / SESSIONS / 2 ** BOOT_BITS);
+
 /** Returns the session number in a client id, which may be that of another node. */
 export const sessionOf = (clientId: number): number => clientId % SESSIONS;
 

@@ -10,6 +10,7 @@ import type { ReplyWriter } from '../../resp/reply-writer.ts';
 const BYTES_MAX = MiB;
 /** Memory of a hole, and of the wait behind it. */
 const HOLE_BYTES = 200;
+const NO_BYTES = new Uint8Array(0);
 
 interface Hole {
   /** Bytes that the writer had before it. */
@@ -79,6 +80,22 @@ export class LateReplies {
     };
   }
 
+  /** Leaves a hole behind what the writer has, within the reply of a running EXEC, and makes the input wait for it. */
+  addInExec(): { readonly isTakenBack: () => boolean; readonly fill: (reply: Uint8Array) => void } {
+    const fill = this.addAt([this.#writer.pendingBytes]);
+    const hole = this.#new.at(-1)!;
+    return { isTakenBack: () => hole.value !== undefined, fill: (reply) => fill([reply]) };
+  }
+
+  /** Drops the holes of an EXEC whose reply has just been truncated, because it will run again. */
+  takeBack(): void {
+    while ((this.#new.at(-1)?.offset ?? 0) > this.#writer.pendingBytes) {
+      this.#new.pop()!.value = NO_BYTES;
+      this.#openBytes -= BYTES_MAX;
+      this.bytes -= HOLE_BYTES;
+    }
+  }
+
   /** Leaves in the writer exactly the output before the first open hole. */
   release(): void {
     if (this.bytes === 0) return;
@@ -103,7 +120,8 @@ export class LateReplies {
     const bytes = takeBytes(this.#writer);
     this.bytes += bytes.length;
     let at = 0;
-    for (const hole of this.#new.splice(0)) {
+    // The holes of an EXEC's searches are added after those of its other commands.
+    for (const hole of this.#new.splice(0).sort((a, b) => a.offset - b.offset)) {
       if (hole.offset > at) this.#held.push(bytes.subarray(at, hole.offset));
       this.#held.push(hole);
       at = hole.offset;

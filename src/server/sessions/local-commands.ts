@@ -173,6 +173,7 @@ export class LocalCommands {
         }
         truncate(reply, replyStart);
         this.#server.watching.monitors.takeBack(monitorPosition);
+        session.order.late?.takeBack();
         session.db = db;
         return true;
       }

@@ -1,11 +1,11 @@
 // Other nodes' answers to the PUBSUB commands of one transaction. EXEC cannot wait for other nodes while it runs, so
 // they are asked just before. This node's own subscribers are counted when the command runs.
-import type { PubSubApi, SubscriptionCounts, SubscriptionQuery } from '../../commands/api.ts';
+import type { PubSubApi, CountsOrError, SubscriptionQuery } from '../../commands/api.ts';
 
 const keyOf = ({ kind, names, glob }: SubscriptionQuery): string => JSON.stringify([kind, names, glob]);
 
 export class QueuedCounts {
-  readonly #answers = new Map<string, SubscriptionCounts>();
+  readonly #answers = new Map<string, CountsOrError>();
   readonly #asked: number;
 
   /** Calls `done` when all answers are there, possibly at once. */
@@ -23,7 +23,7 @@ export class QueuedCounts {
     return this.#answers.size === this.#asked;
   }
 
-  of(query: SubscriptionQuery): SubscriptionCounts | undefined {
+  of(query: SubscriptionQuery): CountsOrError | undefined {
     return this.#answers.get(keyOf(query));
   }
 }

@@ -204,6 +204,21 @@ export class ReplyOrder {
     };
   }
 
+  /** Leaves the place of the running command's reply within that of its EXEC. `fill` is to be called once. */
+  holeInExec({ isDropped, protocol }: Reply): { isTakenBack(): boolean; fill(write: (reply: Reply) => void): void } {
+    const { isTakenBack, fill } = (this.late ??= new LateReplies(this.#host.writer)).addInExec();
+    return {
+      isTakenBack,
+      fill: (write) => {
+        const aside = this.#host.newWriter();
+        aside.protocol = protocol;
+        write(isDropped ? nullReply : aside);
+        fill(takeBytes(aside));
+        this.#host.progressed();
+      },
+    };
+  }
+
   /** Holds back the replies that have not been sent, and all later ones. Returns the function that releases them. */
   holdUnsent(): () => void {
     const fill = (this.late ??= new LateReplies(this.#host.writer)).add(true, 0, true);

@@ -22,7 +22,7 @@ import type {
   ReadConsistency,
   ReplyMode,
   SessionApi,
-  SubscriptionCounts,
+  CountsOrError,
   SubscriptionQuery,
 } from '../../commands/api.ts';
 import { Errors, isUncertainError } from '../../commands/errors.ts';
@@ -656,7 +656,7 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
     this.#runner.exec(this.#reply, this.#silentCommand);
   }
 
-  countedByOthers(wanted: SubscriptionQuery): SubscriptionCounts | undefined {
+  countedByOthers(wanted: SubscriptionQuery): CountsOrError | undefined {
     return this.transaction.counts?.of(wanted);
   }
 

@@ -427,19 +427,30 @@ test('a history file that fails ends the history file, and nothing else', async 
   expect(((await ask('samples?hours=1', undefined, cookie)).json['columns'] as number[][])[0]).toHaveLength(2);
 });
 
-test('the keys that are used most are those of the commands meanwhile', async () => {
+test('the keys that are used most are those of the commands on all nodes meanwhile', async () => {
   const cookie = await logIn();
+  connectOnlySecond();
   const answer = ask('hot-keys', {}, cookie);
-  for (let i = 0; i < 50; i++) await Promise.resolve();
+  // This member has stopped after half of the time, so its counts weigh twice.
+  await secondAnswers('hot-keys', () => ({
+    commands: 3,
+    ms: 1500,
+    keys: [
+      ['0 b', 2, 1],
+      ['1 c', 1, 0],
+    ],
+  }));
   const client = node.connect();
   client.send('SET a 1', 'GET a', 'MGET a b', 'PING');
   node.commitAll();
   node.clock.pass(3000);
   expect((await answer).json).toMatchObject({
     keys: [
+      { db: 0, key: 'b', count: 5, writes: 2 },
       { db: 0, key: 'a', count: 3, writes: 1 },
-      { db: 0, key: 'b', count: 1, writes: 0 },
+      { db: 1, key: 'c', count: 2, writes: 0 },
     ],
+    missing: ['n3'],
   });
 });
 
@@ -449,10 +460,43 @@ test('hot keys include those that scripts use, and only those of the databases o
   await until(() => node.server.watching.usage.isObserved);
   node.connect().send('SET hidden 1', 'SELECT 1', "EVAL return(redis.call('SET','a',1)) 0");
   node.commitAll();
-  node.clock.pass(3000);
-  expect((await answer).json['keys']).toEqual([{ db: 1, key: 'a', count: 1, writes: 1 }]);
+  node.clock.pass(8000);
+  expect((await answer).json).toMatchObject({
+    keys: [{ db: 1, key: 'a', count: 1, writes: 1 }],
+    missing: ['n2', 'n3'],
+  });
   expect(node.server.watching.usage.isObserved).toBe(false);
+  expect(sentTexts()).toContainEqual(expect.stringContaining('"hot-keys","[1]"'));
 });
+
+test('a member samples its hot keys once for a repeated question, in the databases that are asked for', () => {
+  const question = Buffer.from('["ask",9,"hot-keys","[1]",1,9]');
+  node.server.fromEngine(2, question);
+  node.connect().send('GET hidden', 'SELECT 1', 'GET a');
+  node.clock.pass(1000);
+  node.server.fromEngine(2, question);
+  node.clock.pass(4000);
+  const answers = sentTexts().filter((text) => text.startsWith('["answer",9,'));
+  expect(answers).toEqual([expect.stringContaining(JSON.stringify('"keys":[["1 a",1,0]]').slice(1, -1))]);
+});
+
+test('the clients are those of all nodes, for users who may list them, and a silent member is named', async () => {
+  admin('ACL SETUSER app on >pw +@all -client|list');
+  expect((await ask('clients', undefined, await logIn('app', 'pw'))).status).toBe(403);
+  const answer = ask('clients', undefined, await logIn());
+  await secondAnswers('list-clients', () => [{ id: 5, text: 'id=5 name=far' }]);
+  node.clock.pass(5000);
+  expect((await answer).json).toEqual({
+    nodes: [
+      { node: 'n1', lines: expect.arrayContaining([expect.stringContaining(' user=app ')]) as unknown },
+      { node: 'n2', lines: ['id=5 name=far'] },
+    ],
+    missing: ['n3'],
+  });
+});
+
+const sentTexts = (): string[] =>
+  node.outbox.flatMap((message) => (message.type === 'to-engine' ? Buffer.from(message.payload).toString() : []));
 
 function connectOnlySecond(): void {
   node.server.questions.peersMet(
@@ -463,8 +507,7 @@ function connectOnlySecond(): void {
 /** Waits for the node's question of this topic, and answers it as n2. */
 async function secondAnswers(topic: string, answer: (question: string) => unknown): Promise<void> {
   const asked = (): [string, number, string, string] | undefined =>
-    node.outbox
-      .flatMap((message) => (message.type === 'to-engine' ? Buffer.from(message.payload).toString() : []))
+    sentTexts()
       .map((text) => JSON.parse(text) as [string, number, string, string])
       .findLast(([kind, , name]) => kind === 'ask' && name === topic);
   await until(() => asked() !== undefined);

@@ -328,9 +328,8 @@ describe('other nodes', () => {
     node.deliver({ type: 'from-engine', from: 3, payload: encodeCounted(id, new Map([['e', 1]])) });
     expect(client.take()).toBe('*4\r\n$1\r\nc\r\n:3\r\n$1\r\ne\r\n:6\r\n');
     client.send('PUBSUB NUMPAT', 'PUBSUB CHANNELS ?');
-    node.clock.pass(1500);
-    node.clock.pass(1500);
-    expect(client.take()).toBe(':1\r\n*2\r\n$1\r\nc\r\n$1\r\nd\r\n');
+    node.clock.pass(5000);
+    expect(client.take()).toBe('-TRYAGAIN members n2, n3 do not answer\r\n'.repeat(2));
     node.deliver({ type: 'from-engine', from: 2, payload: encodeCount(9, { kind: 'channel', glob: '[d-e]' }) });
     expect(said(node).at(-1)).toEqual({ to: 2, message: { type: 'counted', id: 9, counts: new Map([['d', 1]]) } });
   });

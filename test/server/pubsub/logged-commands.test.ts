@@ -108,7 +108,8 @@ describe('PUBSUB in a transaction', () => {
     };
     expect(count(0)).toBe(':0');
     subscriber(two);
+    expect(count(0)).toBe(':1');
     trio.fateOf = ({ to }) => (to === 3 ? 'lost' : 'arrives');
-    expect(count(1100)).toBe(':1');
+    expect(count(5100)).toBe('-TRYAGAIN member n3 does not answer');
   });
 });

@@ -35,6 +35,8 @@ export class Trio {
   readonly carried: Parcel[] = [];
   readonly warnings: object[] = [];
   fateOf: (parcel: Parcel) => 'arrives' | 'waits' | 'lost' = () => 'arrives';
+  /** Questions between nodes are JSON, and are dropped unless this is set. */
+  carriesQuestions = false;
   #waiting: Parcel[] = [];
   readonly #cuts = new Set<number>();
   readonly #directives: readonly string[];
@@ -111,9 +113,8 @@ export class Trio {
     const { outbox } = this.nodes[from - 1]!;
     const all = outbox.splice(0);
     for (const message of all) if (message.type !== 'to-engine') outbox.push(message);
-    // Questions between nodes are JSON, and of no interest here.
     return all.flatMap((message) =>
-      message.type === 'to-engine' && message.payload[0] !== '['.charCodeAt(0)
+      message.type === 'to-engine' && (this.carriesQuestions || message.payload[0] !== '['.charCodeAt(0))
         ? { from, to: message.to, payload: message.payload }
         : [],
     );

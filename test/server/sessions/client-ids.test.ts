@@ -8,7 +8,7 @@ const firstIdOf = (node: number, boot: number): number =>
   clientIdOf({ node, boot }, nextSession({ node, boot }, undefined, NOBODY));
 
 test.each([
-  ['another node', firstIdOf(2, BOOT)],
+  ['a node of another cluster', firstIdOf(9, BOOT)],
   ['an earlier boot', firstIdOf(1, BOOT + 1)],
   ['an earlier boot with the same low bits', firstIdOf(1, BOOT + 2 ** 20)],
   ['an older release', 1],
