@@ -9,7 +9,7 @@
 //   up, none begins until a round has succeeded within that time.
 // - `missedCatchUps` counts each wait that was given up or skipped for these reasons.
 // - No wait delays a subscribe behind it: clients do not await its reply before they cause a message.
-import type { OutsideLog } from '../../commands/declaration.ts';
+import type { CommandSpec } from '../../commands/spec.ts';
 import { Args } from '../../resp/args.ts';
 import type { RequestDecoder } from '../../resp/decoder.ts';
 import type { CatchUpsApi, CatchUpWait, ServerHost } from '../host.ts';
@@ -117,9 +117,16 @@ export class CatchUp {
     this.#server = server;
   }
 
-  stalls({ catchesUp }: OutsideLog, args: Args): boolean {
+  stalls({ ahead, outsideLog }: CommandSpec, args: Args): boolean {
     const session = this.#session;
+    const { catchesUp } = outsideLog!;
     if (catchesUp === false || (catchesUp !== true && !catchesUp(args, session))) return false;
+    // A reply that is made ahead of its turn would overtake the pushes of the connection's own earlier writes.
+    return this.#waitsForLog() || (ahead === true && !session.order.idle);
+  }
+
+  #waitsForLog(): boolean {
+    const session = this.#session;
     const { catchUps } = this.#server;
     if (session.commandEndBytes > this.#coveredBytes) {
       this.#coveredBytes = session.traffic.inputBytes;

@@ -368,7 +368,7 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
         if (spec.wraps !== undefined) return this.#dispatchInner(spec.wraps, args, start, end);
         // A publication might not leave this node any more. Its client sends it again once the connection has ended.
         if (isPublication(spec) && server.engine.gracefulStop.refusesWrites) return false;
-        if (this.#catchUp?.stalls(spec.outsideLog!, args) === true) return false;
+        if (this.#catchUp?.stalls(spec, args) === true) return false;
         if (spec.ahead !== true && !this.order.idle) {
           if (spec.inTurn !== true) return false;
           this.#count(spec, args);

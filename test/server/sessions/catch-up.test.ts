@@ -71,6 +71,15 @@ describe('on a follower', () => {
     expect(listener.take()).toMatch(/early.*unsubscribe/s);
   });
 
+  test("a listener's PING follows the message of a transaction before it in the pipeline", () => {
+    const node = ManualNode.follower();
+    const client = sent(node, 'HELLO 3', 'SUBSCRIBE c');
+    client.send('MULTI', 'PUBLISH c own', 'EXEC', 'PING');
+    node.answerRead();
+    node.commitForward(node.forwards[0]!);
+    expect(client.take()).toMatch(/own.*PONG/s);
+  });
+
   test('a pipeline needs one round, and connections share the next', () => {
     const node = ManualNode.follower();
     const listener = subscriber(node);
