@@ -18,7 +18,7 @@ export const WIDER_SEARCH_MACHINE_VERSION = 12;
 /** First version in which no result depends on the shape of a tree, and the members compare their digests. */
 export const AGREEMENT_MACHINE_VERSION = 13;
 
-/** First version with the setting `admin-scope`. */
+/** First version with the setting `admin-scope`, and in which a record of settings can carry a password too. */
 export const ADMIN_SCOPE_MACHINE_VERSION = 14;
 
 /** First machine version whose releases are numbered by it. All earlier builds call themselves 0.1.0. */

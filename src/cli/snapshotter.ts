@@ -10,6 +10,7 @@ import { errorText, OperationalError } from '../base/errors.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
 import type { ObjectStore } from '../base/interfaces/object-store.ts';
 import type { SnapshotterProgress } from '../base/interfaces/publisher.ts';
+import { loginSecretsOf } from '../base/snapshotter-login.ts';
 import { RespPublisher } from '../client/resp-publisher.ts';
 import { DEFINITION } from '../features/all.ts';
 import { DataFiles } from '../log/disk/data-files.ts';
@@ -19,7 +20,7 @@ import { PeerLogFeed } from '../log/peers/peer-log-feed.ts';
 import { labelOf } from '../node/cluster-layout.ts';
 import { nodeConfigFiles } from '../node/config-files.ts';
 import { loadConfig } from '../node/load-config.ts';
-import { CHILD_VARIABLE, snapshotterName } from '../node/snapshotter/child.ts';
+import { CHILD_VARIABLE, PASSWORD_VARIABLE, snapshotterName } from '../node/snapshotter/child.ts';
 import { SnapshotterMembers } from '../node/snapshotter/members.ts';
 import { clusterIdOf, encryptionKeyId, nodeStoreOf, openNodeStore } from '../node/store-options.ts';
 import { peerTlsFrom } from '../node/tls-identity.ts';
@@ -87,12 +88,12 @@ export async function snapshotter(file: string | undefined, directives: readonly
   });
   const clock = new NodeClock();
   const entropy = new NodeEntropy();
-  const members = new SnapshotterMembers(values);
+  const members = new SnapshotterMembers(values, process.env[PASSWORD_VARIABLE]);
   const isChild = process.env[CHILD_VARIABLE] !== undefined;
   const name = isChild ? snapshotterName(values['node-id']) : `snapshotter ${process.pid} on ${os.hostname()}`;
   const sha256 = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');
   const tls = peerTlsFrom(values);
-  const publisher = new RespPublisher(members.clients, logger, name);
+  const publisher = new RespPublisher(members.clients, logger, name, loginSecretsOf(clusterSecretsOf(values)));
   const observer = { secrets: clusterSecretsOf(values), clusterId, name, tls };
   const nodes: SnapshotNodes = {
     names: () => members.feed.map((member) => member.name),

@@ -11,6 +11,7 @@ import type {
   SnapshotterProgress,
 } from '../base/interfaces/publisher.ts';
 import { linkCodeOf } from '../base/refusals/frozen-link.ts';
+import { snapshotterProof } from '../base/snapshotter-login.ts';
 import type { RespValue } from '../resp/reply-parser.ts';
 import { errorOf, type RespAddress, RespClient, textOf, type Arg } from './resp-client.ts';
 
@@ -23,16 +24,20 @@ const ORDERS_MS_MAX = 30_000;
 /** A member whose last answer is this much older than another's may hang. */
 const SILENT_MS = 3 * REPORT_MS_MAX;
 const MOVED = /^MOVED \d+ (.+):(\d+)$/;
+const LOCKED_OUT = /^(NOAUTH|NOPERM) /;
+const LOGIN = ['HOLDFAST', 'SNAPSHOTTERLOGIN'];
 
 export class RespPublisher implements Publisher {
   /** Members by address and login, in order of preference. */
   #members = new Map<string, Member>();
   readonly #logger: Logger;
   readonly #name: string;
+  readonly #secrets: readonly string[];
   #silent = false;
 
-  /** `name`: this snapshotter's. */
-  constructor(addresses: readonly RespAddress[], logger: Logger, name: string) {
+  /** `name`: this snapshotter's. `secrets`: the cluster's, which it tries before the login in an address. */
+  constructor(addresses: readonly RespAddress[], logger: Logger, name: string, secrets: readonly string[] = []) {
+    this.#secrets = secrets;
     this.#logger = logger;
     this.#name = name;
     this.setAddresses(addresses);
@@ -49,8 +54,8 @@ export class RespPublisher implements Publisher {
         key,
         before.get(key) ?? {
           address,
-          publishing: new Connection(address),
-          reporting: new Reporting(new Connection(address)),
+          publishing: new Connection(address, this.#secrets),
+          reporting: new Reporting(new Connection(address, this.#secrets)),
         },
       );
     }
@@ -69,7 +74,7 @@ export class RespPublisher implements Publisher {
     const moved = error === undefined ? null : MOVED.exec(error);
     if (moved !== null) {
       const { user, password, tls } = [...this.#members.values()][0]!.address;
-      const elsewhere = new Connection({ host: moved[1]!, port: Number(moved[2]), user, password, tls });
+      const elsewhere = new Connection({ host: moved[1]!, port: Number(moved[2]), user, password, tls }, this.#secrets);
       try {
         error = errorOf(await elsewhere.ask(args));
       } finally {
@@ -160,30 +165,57 @@ function close({ publishing, reporting }: Member): void {
 /** Connection to a member, opened again for the next command if it is lost. */
 class Connection {
   readonly #address: RespAddress;
+  readonly #secrets: readonly string[];
   #client: RespClient | undefined;
   #closed = false;
 
-  constructor(address: RespAddress) {
+  constructor(address: RespAddress, secrets: readonly string[]) {
     this.#address = address;
+    this.#secrets = secrets;
   }
 
   async ask(args: readonly Arg[]): Promise<RespValue> {
-    if (this.#client?.closed !== false) this.#client = await RespClient.connect(this.#address);
+    if (this.#client?.closed !== false)
+      this.#client = (await this.#bySecret()) ?? (await RespClient.connect(this.#address));
     const client = this.#client;
     // `close()` was called while connecting: drop the connection; the request fails as if it had broken.
     if (this.#closed) client.close();
-    const reply = client.sendNow(args);
-    const timer = setTimeout(() => client.close(), ANSWER_MS_MAX);
-    try {
-      return await reply;
-    } finally {
-      clearTimeout(timer);
+    const reply = await answerOf(client, args);
+    // A member that was loading, or has been upgraded since, may take the secret on the next connection.
+    if (LOCKED_OUT.test(errorOf(reply) ?? '')) client.close();
+    return reply;
+  }
+
+  /**
+   * Returns undefined if the member takes none of the secrets: it may run an older release, or have no data. The other
+   * login then needs a new connection, since a member with too many clients closes this one.
+   */
+  async #bySecret(): Promise<RespClient | undefined> {
+    if (this.#secrets.length === 0) return undefined;
+    const client = await RespClient.connect({ ...this.#address, user: undefined, password: '' });
+    for (const secret of this.#secrets) {
+      const challenge = await answerOf(client, LOGIN);
+      if (errorOf(challenge) !== undefined) break;
+      const verdict = await answerOf(client, [...LOGIN, snapshotterProof(secret, textOf(challenge))]);
+      if (errorOf(verdict) === undefined) return client;
     }
+    client.close();
+    return undefined;
   }
 
   close(): void {
     this.#closed = true;
     this.#client?.close();
+  }
+}
+
+/** Sends a command, and closes the connection if no answer comes. */
+async function answerOf(client: RespClient, args: readonly Arg[]): Promise<RespValue> {
+  const timer = setTimeout(() => client.close(), ANSWER_MS_MAX);
+  try {
+    return await client.sendNow(args);
+  } finally {
+    clearTimeout(timer);
   }
 }
 

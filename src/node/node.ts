@@ -99,6 +99,7 @@ export class Node {
    */
   readonly #accessClockMs = (): number => this.#clock.lastMonotonicMs;
   readonly #entropy = new NodeEntropy();
+  readonly #processPassword = randomBytes(32).toString('hex');
   readonly #startedMs = this.#clock.monotonicMs();
   #phase: Phase = 'starting';
   #isSurplus = false;
@@ -281,7 +282,7 @@ export class Node {
     });
     this.#snapshotter = new SnapshotterDuty({
       begin: () => {
-        child = new SnapshotterChild(this.#childArgs(ready), config.values, this.#logger);
+        child = new SnapshotterChild(this.#childArgs(ready), config.values, this.#logger, this.#processPassword);
         child.start();
         return child;
       },
@@ -351,7 +352,11 @@ export class Node {
       groupMemoryBytes: groupMemoryReader(),
       heapBytes: getHeapStatistics().heap_size_limit,
       hasSnapshotter: this.#hasSnapshotter,
-      migrate: (migration, done) => void migrate(migration, ownClientAddress(config.values)).then(done),
+      processPassword: this.#processPassword,
+      migrate: (migration, done) => {
+        const password = machine.users.isDefaultSet ? this.#processPassword : undefined;
+        void migrate(migration, ownClientAddress(config.values, password)).then(done);
+      },
       dial: dialWith(this.#tls),
       lookUp: addressesOf,
       spareBytes,

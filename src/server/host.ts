@@ -110,6 +110,11 @@ export interface ServerOptions {
   readonly lookUp?: (host: string) => Promise<readonly string[]>;
   readonly audit?: Audit;
   readonly tokens?: TokenVerifier;
+  /**
+   * Random password of the default user that holds only at this process. MIGRATE needs it, and the snapshotter of a
+   * node without a cluster-secret: a node does not learn the password that was set through another one.
+   */
+  readonly processPassword?: string;
   /** Runs MIGRATE and passes on its reply. A simulated node reaches no other servers. */
   readonly migrate?: (migration: Migration, done: (text: string) => void) => void;
   /** Connects to a node of another cluster. */

@@ -4,6 +4,7 @@ import type { AddressInfo } from 'node:net';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { OperationalError } from '../../src/base/errors.ts';
 import type { SnapshotterProgress } from '../../src/base/interfaces/publisher.ts';
+import { snapshotterProof } from '../../src/base/snapshotter-login.ts';
 import { CommandRefused, type RespAddress, RespClient } from '../../src/client/resp-client.ts';
 import { RespPublisher } from '../../src/client/resp-publisher.ts';
 import { silentLogger } from '../snapshots/log-model.ts';
@@ -207,3 +208,37 @@ test.each([{}, { passwordFrom: 'a file' }])(
     expect(thrown instanceof CommandRefused && thrown.reply).toBe('WRONGPASS no');
   },
 );
+
+/** Returns the commands of one report to a member that answers the login by a secret in this way. */
+async function loginsAt(answerLogin: (request: string) => string): Promise<string[]> {
+  const one = await member((request) =>
+    request.includes('SNAPSHOTTERLOGIN') ? answerLogin(request) : request.includes('AUTH') ? '+OK\r\n' : orders(5)(),
+  );
+  const publisher = new RespPublisher([{ ...one, password: 'p' }], silentLogger, 'n1', ['new', 'old']);
+  onTestFinished(() => publisher.close());
+  await expect.poll(() => publisher.report(PROGRESS).catch(String)).toEqual({ snapshotIndexMin: 5 });
+  const names = one.received.map((request) => /AUTH|SNAPSHOTTER\w*/.exec(request)![0]);
+  return names.slice(0, names.indexOf('SNAPSHOTTER'));
+}
+
+test('a snapshotter proves each secret in turn, and sends its password only to a member that takes none', async () => {
+  const knowing = (secret: string) => (request: string) =>
+    request.startsWith('*2')
+      ? '$1\r\nc\r\n'
+      : request.includes(snapshotterProof(secret, 'c'))
+        ? '+OK\r\n'
+        : '-WRONGPASS no\r\n';
+  const logins = (count: number): string[] => Array<string>(count).fill('SNAPSHOTTERLOGIN');
+  expect(await loginsAt(knowing('new'))).toEqual(logins(2));
+  expect(await loginsAt(knowing('old'))).toEqual(logins(4));
+  expect(await loginsAt(knowing('another'))).toEqual([...logins(4), 'AUTH']);
+  expect(await loginsAt(() => "-ERR unknown subcommand 'SNAPSHOTTERLOGIN'\r\n")).toEqual([...logins(1), 'AUTH']);
+});
+
+test('a snapshotter that a member has locked out logs in again', async () => {
+  let refusals = 1;
+  const one = await member(() => (refusals-- > 0 ? '-NOAUTH Authentication required.\r\n' : orders(5)()));
+  const publisher = publisherTo(one);
+  await expect.poll(() => publisher.report(PROGRESS).catch(String)).toEqual({ snapshotIndexMin: 5 });
+  expect(one.connections()).toBe(2);
+});

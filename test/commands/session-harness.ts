@@ -327,6 +327,8 @@ export class FakeServer implements ServerApi {
     return {
       userOf: () => user,
       logInLink: () => undefined,
+      challenge: () => '',
+      logInSnapshotter: () => undefined,
       logIn: (session, name, password) => {
         const isRight =
           name === 'default' &&

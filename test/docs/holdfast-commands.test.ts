@@ -85,6 +85,7 @@ const INTERNAL: readonly string[] = [
   'shardmark',
   'shardtake',
   'snapshotter',
+  'snapshotterlogin',
   'step',
 ];
 

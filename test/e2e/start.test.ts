@@ -22,6 +22,7 @@ test('a cluster is founded only by all, heals a lost volume, and is never founde
   await set.voting(0, 1, 2);
   await set.answers(2, 'SET k 1', 'OK');
   expect(await set.replyForms(2)).toBe('redis-8');
+  expect(await set.send(2, 'CONFIG', 'GET', 'admin-scope')).toEqual(['admin-scope', 'cluster']);
   const cluster = set.clusterId(0);
 
   await set.lose(0);
@@ -99,7 +100,8 @@ test('with all volumes lost the members wait beside their backup, or restore it 
   await set.voting(0, 1, 2);
   await set.answers(2, 'GET k', '1');
   expect(await set.replyForms(2)).toBe('redis-8');
-  expect(set.log(2)).not.toContain('reply-forms');
+  expect(await set.send(2, 'CONFIG', 'GET', 'admin-scope')).toEqual(['admin-scope', 'cluster']);
+  expect(set.log(2)).not.toMatch(/reply-forms|admin-scope/);
   const second = set.clusterId(1);
   expect(recordOf(second)).toMatchObject({ name: 'shop', predecessor: first });
 
@@ -198,6 +200,7 @@ test('a cluster that an older release has founded keeps the old reply forms, upg
     set.start(0);
     await set.answers(0, 'GET k', '1');
     expect(await set.replyForms(0), way).toBe('redis-7');
+    expect(await set.send(0, 'CONFIG', 'GET', 'admin-scope'), way).toEqual(['admin-scope', 'node']);
     await set.lose(0);
   }
   expect(set.log(0)).not.toContain('reply-forms');

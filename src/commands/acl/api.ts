@@ -44,6 +44,10 @@ export interface AccountApi<S> {
   logIn(session: S, name: string, password: string, command: string): string | undefined;
   /** Makes the connection one of another shard, or notes that its proof was wrong. */
   logInLink(session: S, isProven: boolean): void;
+  /** Begins the login of a snapshotter by the cluster-secret (src/base/snapshotter-login.ts). */
+  challenge(session: S): string;
+  /** Makes the connection one of a snapshotter. Returns an error text if the proof is wrong. */
+  logInSnapshotter(session: S, proof: string): string | undefined;
   /** Returns whether this is a signed token, which names its user. */
   isToken(password: string): boolean;
   /** New connections get the default user without a password. */

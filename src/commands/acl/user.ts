@@ -18,6 +18,10 @@ export type { Scope };
 
 export const hashOf = (password: string): string => sha256Hex(password);
 
+/** Hashes the UTF-8 bytes of a requirepass. The empty one, which means that none is needed, stays empty. */
+export const hashOfRequirepass = (password: string): string =>
+  password === '' ? '' : hashOf(Buffer.from(password, 'utf8').toString('latin1'));
+
 export class UserState {
   isOn = false;
   needsNoPassword = false;

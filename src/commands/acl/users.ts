@@ -47,15 +47,31 @@ export interface UserLine {
 
 const EVERYTHING: readonly string[] = ['on', 'nopass', '~*', '&*', '+@all'];
 
-/** Allows everything. `password` is a hash; without it none is needed. */
-function everything(password?: string): UserState {
+function stateOf(rules: readonly string[]): UserState {
   const state = new UserState();
-  applyRules(state, password === undefined ? EVERYTHING : [...EVERYTHING, `#${password}`]);
+  applyRules(state, rules);
   return state;
 }
 
+/** Allows everything. `password` is a hash; without it none is needed. */
+const everything = (password?: string): UserState =>
+  stateOf(password === undefined ? EVERYTHING : [...EVERYTHING, `#${password}`]);
+
 /** User of other shards' connections, which may do everything. Its number is beyond those of all other users. */
 export const LINK_USER = new User('(shard)', USERS_MAX + 1, everything());
+
+/**
+ * User of snapshotters that have proved the cluster-secret. Apply cannot look its rules up, so its records have the
+ * number of LINK_USER, and only the node that takes a command enforces them.
+ */
+export const SNAPSHOTTER_USER = new User(
+  '(snapshotter)',
+  LINK_USER.number,
+  stateOf(['on', '+holdfast|publish', '+holdfast|snapshotter']),
+);
+
+/** Returns the rules that leave a user one password, given by its hash; '': none is needed. */
+export const passwordRules = (hash: string): string[] => (hash === '' ? ['nopass'] : ['resetpass', `#${hash}`]);
 
 export class Users implements MachinePart {
   readonly default = new User(DEFAULT_USER, 0, everything());

@@ -37,6 +37,8 @@ const HELP = [
   '    The published snapshot, and what the snapshotter does.',
   'SNAPSHOTTER <json>',
   '    The snapshotter says how far it is (for the snapshotter).',
+  'SNAPSHOTTERLOGIN [<proof>]',
+  '    Log in by the cluster-secret (for the snapshotter).',
   'STATUS',
   '    The state of the Raft group as this node knows it.',
   'TRANSFER [<node>]',

@@ -4,7 +4,7 @@ import { replyFields, replyOutcome, replyOutcomeLater } from '../common/reply-fo
 import type { CommandContext } from '../context.ts';
 import { noEvents } from '../effects/events.ts';
 import { changesNoKey } from '../effects/propagation.ts';
-import { Errors } from '../errors.ts';
+import { Errors, wrongArity } from '../errors.ts';
 import { family, type CommandSpec } from '../spec.ts';
 import { publishArguments } from './publishing.ts';
 
@@ -66,6 +66,12 @@ function snapshotter({ args, reply, server }: CommandContext): void {
   );
   if (orders === undefined) return reply.error('ERR the report is no JSON object with the state of a snapshotter');
   reply.bulkText(orders);
+}
+
+function logInSnapshotter({ args, reply, server, session }: CommandContext): void {
+  if (args.count === 2) return reply.bulkText(server.accounts.challenge(session));
+  if (args.count > 3) return reply.error(wrongArity('holdfast|snapshotterlogin'));
+  replyOutcome(reply, server.accounts.logInSnapshotter(session, args.latin1(2)));
 }
 
 const command = family({ group: 'server' });
@@ -147,5 +153,19 @@ export const snapshotSubcommands: readonly CommandSpec[] = [
     summary: 'The snapshotter says how far it is, and hears what is asked of it',
     outsideLog: { concerns: 'cluster', catchesUp: false },
     handler: snapshotter,
+  }),
+  command('snapshotterlogin', {
+    usage: '[proof]',
+    arity: -2,
+    insideExec: 'refuse',
+    flags: ['noscript', 'loading', 'stale', 'fast', 'no_auth', 'no_multi', 'skip_monitor', 'skip_slowlog'],
+    outsideLog: { concerns: 'connection', catchesUp: false },
+    categories: ['connection'],
+    group: 'holdfast',
+    since: '0.14.0',
+    // Records of an older log cannot name the user that this login gives.
+    machineVersion: 6,
+    summary: 'Logs in as a snapshotter',
+    handler: logInSnapshotter,
   }),
 ];

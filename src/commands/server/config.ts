@@ -45,7 +45,8 @@ function set(context: CommandContext): void {
   }
   const isShared = (name: string): boolean =>
     replicatedSettingOf(name) !== undefined ||
-    (name.toLowerCase() === 'requirepass' && context.users?.isDefaultSet === true);
+    (name.toLowerCase() === 'requirepass' &&
+      (context.users?.isDefaultSet === true || server.config.adminScope === 'cluster'));
   if (session.inExec && pairs.some(([name]) => isShared(name))) {
     return reply.error(
       server.config.errorOf(pairs) ??

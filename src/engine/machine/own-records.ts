@@ -1,5 +1,7 @@
 // Records that nodes write by themselves: expired and evicted keys, from the leader, and replicated settings, from
 // CONFIG SET or from the leader.
+import { must } from '../../base/assert.ts';
+import { ADMIN_SCOPE_MACHINE_VERSION } from '../../base/machine-version.ts';
 import {
   isReplicatedSettingValue,
   isScriptCeilingAt,
@@ -7,6 +9,8 @@ import {
   settingMachineVersion,
   settingValueAt,
 } from '../../base/replicated-settings.ts';
+import { DEFAULT_USER } from '../../commands/acl/user.ts';
+import { passwordRules } from '../../commands/acl/users.ts';
 import type { CommandContext } from '../../commands/context.ts';
 import { dropExpiredElements } from '../../commands/effects/expired-elements.ts';
 import { isImporting } from '../../commands/keys/importing.ts';
@@ -74,13 +78,28 @@ export function applyEvict(context: CommandContext, record: RecordView): void {
   context.reply.ok();
 }
 
+const readText = (reader: PayloadReader): string => Buffer.from(reader.view(reader.uint32())).toString('latin1');
+
+/** Returns an error text if the password stays. */
+function setDefaultPassword(context: CommandContext, hash: string): string | undefined {
+  const error =
+    context.role.writeRefusal ?? must(context.users, 'apply has users').set(DEFAULT_USER, passwordRules(hash));
+  if (error === undefined) context.stamps.changed(context, 'user', DEFAULT_USER);
+  return error;
+}
+
 export function applySettings(context: CommandContext, record: RecordView): void {
   let refusal: string | undefined;
   const reader = new PayloadReader(record.bytes, record.payload, record.end);
-  for (let left = reader.uint32(); left > 0; left--) {
-    const name = Buffer.from(reader.view(reader.uint32())).toString('latin1');
-    const negative = reader.uint32() === 1;
-    const value = reader.uint53();
+  const settings: Array<{ readonly name: string; readonly negative: boolean; readonly value: number }> = [];
+  for (let left = reader.uint32(); left > 0; left--)
+    settings.push({ name: readText(reader), negative: reader.uint32() === 1, value: reader.uint53() });
+  // The password comes first, since only it can fail alone: a CONFIG SET changes all or nothing.
+  if (context.machineVersion >= ADMIN_SCOPE_MACHINE_VERSION && reader.position < record.end) {
+    const error = setDefaultPassword(context, readText(reader));
+    if (error !== undefined) return context.reply.error(error);
+  }
+  for (const { name, negative, value } of settings) {
     const signed = negative ? -value : value;
     // A standby has members of its own, and runs scripts that read.
     if (isScriptCeilingAt(context.machineVersion, name)) {

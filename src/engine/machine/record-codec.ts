@@ -6,7 +6,7 @@
 //   4     1   kind (RecordKind); bit 7, set only by the members' refusal (src/base/record-envelope.ts): waiting clients
 //             are not served
 //   5     1   RESP protocol of the client, 2 or 3; bit 7, from machine version 5 on: the record has an id;
-//             bit 6, from version 6 on: bit 14 of the user's number, which is set only for another shard;
+//             bit 6, from version 6 on: bit 14 of the user's number, set only for another shard or a snapshotter;
 //             bit 5, from version 11 on: memory was short because the segments were full
 //   6     2   database number
 //   8     2   origin: raft id of the node whose client sent the record; at most MEMBER_ID_MAX
@@ -28,6 +28,7 @@
 //  expire   u53 log time at which the keys were seen expired | u32 count | (u53 deadline ms, u32 length, key)…
 //  evict    u32 count | (u32 length, key)…
 //  setting  u32 count | (u32 length, name, u32 1 if negative, u53 absolute value)…
+//           | from machine version 14, optional: u32 length, hex SHA-256 of the default user's password (empty: none)
 //  checkpoint  u53 index of the checkpoint before, 0 for none | u32 low | u32 high: machine digest after that entry
 //  unblock  u32 UnblockReason | u32 count | (u32 node, u32 boot, u32 session, u32 sequence of the waiting command)…
 //  refused  from machine version 2 on: the error, as text, of a forwarded command that the leader did not take
@@ -187,6 +188,13 @@ export function putSettings(builder: RecordBuilder, settings: ReadonlyArray<read
     builder.uint32(value < 0 ? 1 : 0);
     builder.uint53(Math.abs(value));
   }
+}
+
+/** Ends a setting record with the hash of the default user's password. */
+export function putPasswordHash(builder: RecordBuilder, hash: string): void {
+  const bytes = encoder.encode(hash);
+  builder.uint32(bytes.length);
+  builder.put(bytes, 0, bytes.length);
 }
 
 /** Buffers kept for reuse: usually one is at the log while another is filled. */

@@ -11,6 +11,8 @@ import { isOfLogin } from './members.ts';
 
 /** Marks a snapshotter started by a node: its standard input ends with the node. */
 export const CHILD_VARIABLE = 'HOLDFAST_SNAPSHOTTER_CHILD';
+/** Carries the password that holds only at that node's process, if there is no cluster-secret to log in by. */
+export const PASSWORD_VARIABLE = 'HOLDFAST_SNAPSHOTTER_PASSWORD';
 
 export const snapshotterName = (nodeName: string): string => `snapshotter of ${nodeName}`;
 
@@ -30,13 +32,15 @@ export class SnapshotterChild {
   readonly #args: readonly string[];
   readonly #logger: Logger;
   readonly #values: Readonly<ConfigValues>;
+  readonly #login: NodeJS.ProcessEnv;
   #child: ChildProcess | undefined;
   #timer: NodeJS.Timeout | undefined;
   #stopped = false;
   #failures = 0;
 
   /** `args`: configuration file and directives; `values`: those in force. */
-  constructor(args: readonly string[], values: Readonly<ConfigValues>, logger: Logger) {
+  constructor(args: readonly string[], values: Readonly<ConfigValues>, logger: Logger, processPassword: string) {
+    this.#login = values['cluster-secret'] === '' ? { [PASSWORD_VARIABLE]: processPassword } : {};
     this.#args = args;
     this.#values = values;
     this.#logger = logger;
@@ -49,7 +53,7 @@ export class SnapshotterChild {
     const startedMs = performance.now();
     const child = spawn(process.execPath, [MAIN, 'snapshotter', ...this.#args, '--snapshot-source', source], {
       stdio: ['pipe', 'inherit', 'inherit'],
-      env: { ...MALLOC, ...process.env, [CHILD_VARIABLE]: String(process.pid) },
+      env: { ...MALLOC, ...process.env, ...this.#login, [CHILD_VARIABLE]: String(process.pid) },
     });
     unblockStdio();
     this.#child = child;

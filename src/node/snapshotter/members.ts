@@ -17,9 +17,12 @@ export const isOfLogin = (name: string): boolean => /^(requirepass|masteruser|ma
 export class SnapshotterMembers {
   readonly #values: Readonly<ConfigValues>;
   readonly #configured: readonly Member[];
+  readonly #processPassword: string | undefined;
   #now: readonly MemberAddress[];
 
-  constructor(values: Readonly<ConfigValues>) {
+  /** `processPassword`: that of the node beside this snapshotter. */
+  constructor(values: Readonly<ConfigValues>, processPassword?: string) {
+    this.#processPassword = processPassword;
     this.#values = values;
     const members = membersOf(values);
     // The configuration of a node that was added later names no peers.
@@ -49,10 +52,10 @@ export class SnapshotterMembers {
   }
 
   get clients(): RespAddress[] {
-    const own = ownClientAddress(this.#values);
-    const { user, password, tls } = own;
+    const own = ownClientAddress(this.#values, this.#processPassword);
+    const [login, tls] = [nodeLogin(this.#values), own.tls];
     return this.#now.map((member) =>
-      this.#isOwn(member) ? own : { host: member.host, port: member.clientPort, user, password, tls },
+      this.#isOwn(member) ? own : { host: member.host, port: member.clientPort, ...login, tls },
     );
   }
 
@@ -79,8 +82,8 @@ export function nodeLogin({
   return masteruser === '' ? { password: requirepass } : { user: masteruser, password: masterauth };
 }
 
-/** Address for the node's own processes, as clients. */
-export function ownClientAddress(values: Readonly<ConfigValues>): RespAddress {
+/** Address for the node's own processes, as clients. `processPassword` stands in for requirepass. */
+export function ownClientAddress(values: Readonly<ConfigValues>, processPassword?: string): RespAddress {
   const { port, unixsocket, bind } = values;
   return {
     host: reachable(bind),
@@ -88,5 +91,6 @@ export function ownClientAddress(values: Readonly<ConfigValues>): RespAddress {
     ...(port === 0 && unixsocket !== '' ? { path: unixsocket } : {}),
     tls: tlsOf(values),
     ...nodeLogin(values),
+    ...(processPassword !== undefined && values.masteruser === '' && { user: 'default', password: processPassword }),
   };
 }

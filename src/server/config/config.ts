@@ -92,6 +92,7 @@ export class Config {
   /** Values for directives without a meaning here, since programs read back what they set. */
   readonly #passedOver = new Map<string, string>();
   #clientsMax = Infinity;
+  #startingPassword: string;
   /** Value of `log-disk-bytes-max` if the disk decided it. */
   readonly #logDiskBytesFollowed: number | undefined;
   /** Checks changes that only the system can judge, such as TLS files. */
@@ -106,6 +107,7 @@ export class Config {
   constructor(loaded: LoadedConfig, files: ConfigFiles, cluster?: ClusterSettings) {
     this.#values = { ...loaded.values };
     this.#file = loaded.file;
+    this.#startingPassword = loaded.values.requirepass;
     this.hasObjectStore = loaded.values['object-store'] !== '' || hasOwnStore(loaded);
     this.keepsSnapshots = hasOwnStore(loaded) && loaded.values.snapshotter;
     this.files = files;
@@ -158,8 +160,19 @@ export class Config {
    * cluster mode, whose tools visit each node.
    */
   get adminScope(): AdminScope {
+    return this.adminScopeAfter([]);
+  }
+
+  /** Returns the scope that is in force once these settings are. */
+  adminScopeAfter(settings: ConfigChange['replicated']): AdminScope {
     if (this.#values['cluster-enabled'] || !this.#isShared('admin-scope')) return 'node';
-    return must(ADMIN_SCOPES[this.#cluster().settings['admin-scope']], 'admin-scope is in its range');
+    const index = new Map(settings).get('admin-scope') ?? this.#cluster().settings['admin-scope'];
+    return must(ADMIN_SCOPES[index], 'admin-scope is in its range');
+  }
+
+  /** Returns the requirepass with which this node would start again, as far as it knows. */
+  get startingPassword(): string {
+    return this.#startingPassword;
   }
 
   /** Returns the directives whose given value differs from the cluster's. */
@@ -318,8 +331,8 @@ export class Config {
     if (changed.size > 0) for (const listener of this.#listeners) listener(changed, this.#values);
   }
 
-  /** Returns the error reply, or undefined if the file is written. */
-  rewrite(): string | undefined {
+  /** Returns the error reply, or undefined if the file is written. `keepsPassword`: its requirepass stays as it is. */
+  rewrite(keepsPassword = false): string | undefined {
     if (this.#file === undefined) return 'ERR The server is running without a config file';
     try {
       // A value that follows the size of the disk must go on following it.
@@ -328,6 +341,7 @@ export class Config {
       const untouched = [...this.#ofEnvironment]
         .filter(([name, given]) => directive(name).format(this.#current(name)) === given)
         .map(([name]) => name);
+      if (keepsPassword) untouched.push('requirepass');
       rewriteFile(
         this.files,
         this.#file,
@@ -335,6 +349,7 @@ export class Config {
         new Set(untouched),
         this.#formerlyNamed,
       );
+      if (!keepsPassword && !this.#ofEnvironment.has('requirepass')) this.#startingPassword = this.#values.requirepass;
       return undefined;
     } catch (thrown) {
       return `ERR Rewriting config file: ${errorText(thrown)}`;

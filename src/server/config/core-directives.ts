@@ -107,7 +107,7 @@ const network = {
     shownAsInRedis: true,
     docs:
       'Password of the user default; empty: none. It applies to this node only, so set it on every node. Once ' +
-      'ACL SETUSER changes that user, it no longer applies.',
+      'ACL SETUSER changes that user, or CONFIG SET requirepass does with admin-scope cluster, it no longer applies.',
   }),
   aclfile: text('', {
     group: 'network',
@@ -120,8 +120,8 @@ const network = {
     group: 'network',
     runtime: true,
     docs:
-      "User that this node's snapshotter and tools log in as at the members; empty: default, with requirepass. " +
-      'If default is restricted, name a user with +@all, ~* and &*.',
+      "User that this node's tools log in as at the members, and its snapshotter if there is no cluster-secret; " +
+      'empty: default, with requirepass. If default is restricted, name a user with +@all, ~* and &*.',
   }),
   masterauth: text('', {
     group: 'network',

@@ -1,8 +1,14 @@
 // Serves CONFIG on a running node: replicated settings go through the log, local ones take effect at once.
+//
+// The directive requirepass is local, but with `admin-scope cluster`, or once the default user is set, CONFIG SET also
+// logs the password's hash for that user. The other nodes never learn the password, so their own value is outdated.
+import { ADMIN_SCOPE_MACHINE_VERSION } from '../../base/machine-version.ts';
 import { valueMachineVersion, type AdminScope } from '../../base/replicated-settings.ts';
+import { hashOfRequirepass } from '../../commands/acl/user.ts';
 import type { ConfigApi } from '../../commands/api.ts';
-import { putSettings, RecordKind } from '../../engine/machine/record-codec.ts';
+import { putPasswordHash, putSettings, RecordKind } from '../../engine/machine/record-codec.ts';
 import type { ServerHost } from '../host.ts';
+import type { ConfigChange } from './config.ts';
 
 type Host = Pick<
   ServerHost,
@@ -13,6 +19,8 @@ export class RunningConfig implements ConfigApi {
   readonly #server: Host;
   /** Machine version at which the cluster's settings were last compared with this node's. */
   #overruledReported = 0;
+  /** Passwords of the default user with which the starting password was last compared. */
+  #passwordsCompared: string | undefined;
 
   constructor(server: Host) {
     this.#server = server;
@@ -23,7 +31,25 @@ export class RunningConfig implements ConfigApi {
   }
 
   get(patterns: readonly string[], hasAllRights?: boolean): ReadonlyArray<readonly [string, string]> {
-    return this.#server.options.config.get(patterns, hasAllRights);
+    const found = this.#server.options.config.get(patterns, hasAllRights);
+    if (!this.#hidesPassword) return found;
+    // Any other value would be wrong, and tools that set again what they have read would put it in force.
+    const shown = this.#server.engine.machine.users.default.state.needsNoPassword ? [''] : [];
+    return found.flatMap(([name, value]) =>
+      (name.toLowerCase() === 'requirepass' ? shown : [value]).map((text) => [name, text] as const),
+    );
+  }
+
+  /** True if this node's requirepass is outdated, and must not pass for the cluster's password. */
+  get #hidesPassword(): boolean {
+    return this.adminScope === 'cluster' && this.#isOverruled(this.#server.options.config.values.requirepass);
+  }
+
+  /** Returns whether the default user is set, and to something other than this requirepass. */
+  #isOverruled(password: string): boolean {
+    const { users } = this.#server.engine.machine;
+    const { needsNoPassword, passwords } = users.default.state;
+    return users.isDefaultSet && !(password === '' ? needsNoPassword : passwords.includes(hashOfRequirepass(password)));
   }
 
   errorOf(pairs: ReadonlyArray<readonly [string, string]>): string | undefined {
@@ -38,7 +64,6 @@ export class RunningConfig implements ConfigApi {
       done(change);
       return;
     }
-    const { accounts, engine } = this.#server;
     const apply = (error: string | undefined): void => {
       if (error === undefined) {
         config.apply(change);
@@ -52,24 +77,38 @@ export class RunningConfig implements ConfigApi {
       }
       done(error);
     };
-    const { requirepass } = change.local;
-    const applyLocal = (error: string | undefined): void => {
-      if (error === undefined && requirepass !== undefined && engine.machine.users.isDefaultSet)
-        accounts.setDefaultPassword(requirepass, apply);
-      else apply(error);
-    };
-    if (change.replicated.length === 0) return applyLocal(undefined);
-    for (const [name, value] of change.replicated) {
+    this.#log(change, apply);
+  }
+
+  /** Logs the part of a change that holds for all nodes. Calls `done` at once if there is none. */
+  #log({ local, replicated }: ConfigChange, done: (error: string | undefined) => void): void {
+    const { accounts, engine, options } = this.#server;
+    const isShared = engine.machine.users.isDefaultSet || options.config.adminScopeAfter(replicated) === 'cluster';
+    const password = isShared ? local.requirepass : undefined;
+    const logPassword = (error: string | undefined): void =>
+      error === undefined && password !== undefined ? accounts.setDefaultPassword(password, done) : done(error);
+    if (replicated.length === 0) return logPassword(undefined);
+    for (const [name, value] of replicated) {
       const refusal = engine.logVersion.refusal(valueMachineVersion(name, value), name);
-      if (refusal === undefined) continue;
-      done(refusal);
-      return;
+      if (refusal !== undefined) return done(refusal);
     }
-    engine.submitInternal(RecordKind.setting, 0, (builder) => putSettings(builder, change.replicated), applyLocal);
+    // An older log needs a second record for the password, which a change of leader can lose.
+    const isOneRecord = password !== undefined && engine.machine.version >= ADMIN_SCOPE_MACHINE_VERSION;
+    engine.submitInternal(
+      RecordKind.setting,
+      0,
+      (builder) => {
+        putSettings(builder, replicated);
+        if (isOneRecord) putPasswordHash(builder, hashOfRequirepass(password));
+      },
+      isOneRecord ? done : logPassword,
+    );
   }
 
   rewrite(): string | undefined {
-    return this.#server.options.config.rewrite();
+    // The operator expects the file to be right now, so the warning comes again if it is not.
+    this.#passwordsCompared = undefined;
+    return this.#server.options.config.rewrite(this.#hidesPassword);
   }
 
   resetStats(): void {
@@ -93,6 +132,24 @@ export class RunningConfig implements ConfigApi {
   cron(): void {
     this.#tuneAccessClocks();
     this.#warnOfOverruled();
+    this.#warnOfPassword();
+  }
+
+  /** Warns of a requirepass that the default user overrules: once caught up, and after each change of its passwords. */
+  #warnOfPassword(): void {
+    const { engine, options } = this.#server;
+    const { startingPassword } = options.config;
+    if (startingPassword === '' || engine.loading || engine.leader === 0) return;
+    const { users } = engine.machine;
+    const passwords = users.isDefaultSet ? users.default.state.passwords.join() : undefined;
+    if (passwords === this.#passwordsCompared) return;
+    this.#passwordsCompared = passwords;
+    if (!this.#isOverruled(startingPassword)) return;
+    options.logger.warn(
+      {},
+      "the requirepass of this node's configuration no longer applies, since the cluster has changed the password of " +
+        'the user default: correct it, as a starting node and the commands that read the configuration still use it',
+    );
   }
 
   /** Warns of settings that the cluster overrules: once caught up, and again when a newer machine version adds some. */

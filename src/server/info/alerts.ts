@@ -14,6 +14,7 @@ import { NOTHING, type Topic } from '../peer-topics.ts';
 import { ALERT_SECTIONS, healthAlerts, infoAlerts } from './alert-rules.ts';
 import { infoSource } from './info-source.ts';
 import { infoFields } from './info.ts';
+import { PasswordAlert } from './password-alert.ts';
 
 const TOPIC: Topic<null, readonly Alert[]> = {
   name: 'alerts',
@@ -30,11 +31,13 @@ const DISCONNECTED = 'disconnected';
 
 export class Alerts implements AlertsApi {
   readonly #server: ServerHost;
+  readonly #passwords: PasswordAlert;
   /** Time since which this node's syncs have been slow. */
   #slowSinceMs = Infinity;
 
   constructor(server: ServerHost) {
     this.#server = server;
+    this.#passwords = new PasswordAlert(server);
     server.questions.answerWith(TOPIC, () => this.#known());
   }
 
@@ -45,18 +48,18 @@ export class Alerts implements AlertsApi {
 
   gather(done: (alerts: readonly Alert[]) => void): void {
     const { group, options, questions, services } = this.#server;
-    const ofFeatures: Alert[] = [];
+    const more: Alert[] = [];
     const features = services.filter((service) => service.gatherAlerts !== undefined);
     let outcome: Outcome<readonly Alert[]> | undefined;
     let hasStatus = false;
-    let awaited = 1 + features.length;
+    let awaited = 2 + features.length;
     let state: 'waiting' | 'late' | 'done' = 'waiting';
     // The wait for the members ends by itself, and later than the timer only if this node has stalled.
     const review = (): void => {
       if (outcome === undefined || state === 'done' || (awaited > 0 && state === 'waiting')) return;
       state = 'done';
       timer.cancel();
-      done(sortedAlerts([...(hasStatus ? this.#merged(outcome) : this.#withoutConsensus()), ...ofFeatures]));
+      done(sortedAlerts([...(hasStatus ? this.#merged(outcome) : this.#withoutConsensus()), ...more]));
       this.#server.flush();
     };
     const timer = options.clock.after(GATHER_MS_MAX, () => {
@@ -67,6 +70,10 @@ export class Alerts implements AlertsApi {
       awaited--;
       review();
     };
+    this.#passwords.gather(MEMBERS_MS_MAX, (alert) => {
+      if (alert !== undefined) more.push(alert);
+      arrived();
+    });
     group.renew(() => {
       hasStatus = true;
       arrived();
@@ -78,7 +85,7 @@ export class Alerts implements AlertsApi {
     questions.ask(TOPIC, null, answered, { waitMs: MEMBERS_MS_MAX });
     for (const feature of features)
       feature.gatherAlerts?.((alerts) => {
-        for (const alert of alerts) ofFeatures.push(alert);
+        for (const alert of alerts) more.push(alert);
         arrived();
       });
   }

@@ -7,15 +7,24 @@
 // - Files give users only to a cluster without any, so a starting node never brings back a deleted user. Until then, a
 //   node with users in its files serves nobody.
 import { assert, must } from '../../base/assert.ts';
+import { clusterSecretsOf } from '../../base/cluster-secrets.ts';
 import { errorText } from '../../base/errors.ts';
 import { randomHex } from '../../base/interfaces/entropy.ts';
+import { CHALLENGE_DIGITS, loginSecretsOf, snapshotterProof } from '../../base/snapshotter-login.ts';
 import type { AccountApi, Denied, RefusedEntry, UserFileApi, Where } from '../../commands/acl/api.ts';
 import type { AuditedEvent } from '../../commands/acl/audited.ts';
 import { DATABASE_RULES_SINCE, hasDatabaseRule } from '../../commands/acl/databases.ts';
 import { denialOf, scopeIn } from '../../commands/acl/denials.ts';
 import { allowsChannel } from '../../commands/acl/rights.ts';
-import { DEFAULT_USER, hashOf, type Scope, type User, type UserState } from '../../commands/acl/user.ts';
-import { LINK_USER, type Users, type UsersWatcher } from '../../commands/acl/users.ts';
+import {
+  DEFAULT_USER,
+  hashOf,
+  hashOfRequirepass,
+  type Scope,
+  type User,
+  type UserState,
+} from '../../commands/acl/user.ts';
+import { LINK_USER, passwordRules, SNAPSHOTTER_USER, type Users, type UsersWatcher } from '../../commands/acl/users.ts';
 import type { SessionApi } from '../../commands/api.ts';
 import { clientLine } from '../../commands/connection/client.ts';
 import { Errors } from '../../commands/errors.ts';
@@ -53,8 +62,8 @@ const SEED_RETRY_MS = 1000;
 /** Age up to which a change counts as known at once: clocks differ, and a write takes time. */
 const AT_ONCE_MS = 1000;
 
-/** Hashes the UTF-8 bytes of a password from the configuration. */
-const hashOfText = (password: string): string => hashOf(Buffer.from(password, 'utf8').toString('latin1'));
+/** Compares hashes, so that the time taken tells nothing about the secret. */
+const isSame = (given: string, secret: string): boolean => hashOf(given) === hashOf(secret);
 
 interface Login {
   readonly user: User;
@@ -76,6 +85,8 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
   readonly #loggingIn = new WeakMap<SessionView, boolean>();
   /** Users whose rights have changed since their blocked commands were last judged. */
   readonly #withNewRights = new Set<User>();
+  /** Challenges that snapshotters have yet to answer. */
+  readonly #challenges = new WeakMap<SessionApi, string>();
   #isSeeding = false;
   #hasCompared = false;
 
@@ -98,14 +109,11 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
   /** Reads requirepass again. */
   configured(): void {
     const { requirepass } = this.#server.options.config.values;
-    this.#users.ownPassword = requirepass === '' ? undefined : hashOfText(requirepass);
+    this.#users.ownPassword = requirepass === '' ? undefined : hashOfRequirepass(requirepass);
   }
 
   setDefaultPassword(password: string, done: (error: string | undefined) => void): void {
-    this.#logCommand(
-      ['ACL', 'SETUSER', DEFAULT_USER, ...(password === '' ? ['nopass'] : ['resetpass', `#${hashOfText(password)}`])],
-      done,
-    );
+    this.#logCommand(['ACL', 'SETUSER', DEFAULT_USER, ...passwordRules(hashOfRequirepass(password))], done);
   }
 
   /** Creates a user with all permissions on all nodes. `hash` is the password's. */
@@ -194,15 +202,35 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
   }
 
   logInLink(session: SessionApi, isProven: boolean): void {
+    this.#logInBySecret(session, LINK_USER, 'HOLDFAST SHARDLOGIN', isProven);
+  }
+
+  challenge(session: SessionApi): string {
+    const challenge = this.secret(CHALLENGE_DIGITS);
+    this.#challenges.set(session, challenge);
+    return challenge;
+  }
+
+  logInSnapshotter(session: SessionApi, proof: string): string | undefined {
+    const challenge = this.#challenges.get(session);
+    this.#challenges.delete(session);
+    const secrets = loginSecretsOf(clusterSecretsOf(this.#server.options.config.values));
+    const isProven =
+      challenge !== undefined && secrets.some((secret) => isSame(proof, snapshotterProof(secret, challenge)));
+    this.#logInBySecret(session, SNAPSHOTTER_USER, 'HOLDFAST SNAPSHOTTERLOGIN', isProven);
+    return isProven ? undefined : 'WRONGPASS the snapshotter and this node do not have the same cluster-secret';
+  }
+
+  #logInBySecret(session: SessionApi, user: User, command: string, isProven: boolean): void {
     const connection = this.#server.sessions.get(session.id);
     if (connection === undefined) return;
-    const { name: username } = LINK_USER;
+    const { name: username } = user;
     if (!isProven) {
-      this.#note(session, { reason: 'auth', context: 'toplevel', object: 'HOLDFAST SHARDLOGIN', username });
+      this.#note(session, { reason: 'auth', context: 'toplevel', object: command, username });
       this.#auditor.record(session, username, { event: 'login-failed', by: 'cluster-secret', reason: 'wrong proof' });
       return;
     }
-    connection.account = LINK_USER;
+    connection.account = user;
     connection.authenticated = true;
     this.#tokens.left(connection);
     this.#auditor.record(session, username, { event: 'login', by: 'cluster-secret' });
@@ -211,6 +239,9 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
   #byPassword(name: string, password: string): Login | Refusal {
     const user = this.#users.find(name);
     if (user?.accepts(password) === true) return { user, endsMs: Infinity };
+    const { processPassword } = this.#server.options;
+    if (user === this.#users.default && user.state.isOn && processPassword && isSame(password, processPassword))
+      return { user, endsMs: Infinity };
     return {
       reason:
         user === undefined ? 'there is no such user' : user.state.isOn ? 'wrong password' : 'the user is disabled',
@@ -356,7 +387,8 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
 
   replaced(): void {
     for (const session of this.#server.sessions.values())
-      if (session.account !== this.#users.find(session.account.name) && !session.isLink) this.#end(session);
+      if (session.account !== this.#users.find(session.account.name) && session.account.number !== LINK_USER.number)
+        this.#end(session);
   }
 
   /** Ends a connection after the reply to the command that caused this. */

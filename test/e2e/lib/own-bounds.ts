@@ -276,6 +276,7 @@ export const OWN_BOUNDS: Readonly<Record<string, (() => Worst) | string>> = {
   'holdfast|snapshots': short(['HOLDFAST', 'SNAPSHOTS']),
   'holdfast|following': short(['HOLDFAST', 'FOLLOWING']),
   'holdfast|imported': short(['HOLDFAST', 'IMPORTED']),
+  'holdfast|snapshotterlogin': short(['HOLDFAST', 'SNAPSHOTTERLOGIN', LONG], { error: '' }),
   'holdfast|shardlogin': short(['HOLDFAST', 'SHARDLOGIN', LONG, LONG], { error: '' }),
   'holdfast|once': () => linear([], ['HOLDFAST', 'ONCE', `${Date.now()}-id`, 'RPUSH', 'l', ...many((i) => i)]),
   'holdfast|part': () => ({ msMax: LINEAR_MS, calls: partsOfList() }),

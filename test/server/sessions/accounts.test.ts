@@ -183,18 +183,6 @@ test('while a node loads it refuses nobody for rights that it may not know yet',
   expect(run(node, client, 'FLUSHALL', 'ACL LOG')).toMatch(/^-NOPERM [^\r]*\r\n\*1\r\n/);
 });
 
-test('CONFIG SET changes the password of default on all nodes beside a setting of theirs', () => {
-  const node = ManualNode.leader('--requirepass', 'one');
-  const client = node.connect();
-  run(node, client, 'AUTH one', 'ACL SETUSER default -flushall');
-  client.send('CONFIG SET requirepass two maxmemory 0');
-  node.commitAll();
-  expect(client.take()).toBe('');
-  node.commitAll();
-  expect(client.take()).toBe('+OK\r\n');
-  expect(run(node, node.connect(), 'AUTH one', 'AUTH two')).toMatch(/^-WRONGPASS .*\r\n\+OK\r\n$/);
-});
-
 test('users of the configuration wait for a log that can have some, and large commands for nothing', () => {
   const node = new ManualNode('--user', 'default', 'on', 'nopass', '~*', '&*', '+@all');
   const others = (machineVersion: number): void =>

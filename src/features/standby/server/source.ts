@@ -149,7 +149,11 @@ export class StandbySource implements ApplyObserver {
   #recordEnded(): void {
     const { machine } = this.#server.engine;
     if (this.#backlog?.isRecording === true) {
-      if (machine.recordKind === RecordKind.setting) this.#backlog.add(settingsFrame(machine));
+      if (machine.recordKind === RecordKind.setting) {
+        this.#backlog.add(settingsFrame(machine));
+        // The record may have changed the password too.
+        if (machine.users.isDefaultSet) this.#backlog.add(usersFrame(machine, [DEFAULT_USER]));
+      }
       if (machine.definitions.changes !== this.#defined.changes) {
         for (const frame of definitionsFrames(this.#defined.texts, machine.definitions.texts)) this.#backlog.add(frame);
         this.#noteDefinitions();

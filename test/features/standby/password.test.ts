@@ -1,0 +1,27 @@
+// A standby takes the password that CONFIG SET requirepass gives the default user on its primary.
+import { expect, test } from 'vitest';
+import { Regions } from './regions.ts';
+
+test.each(['', ' maxmemory-samples 9'])('a standby inherits admin-scope, and gets a password with %j', async (more) => {
+  const regions = new Regions();
+  const [a, b] = [regions.add('a', '--admin-scope', 'cluster'), regions.add('b')];
+  // The standby has a user of its own, or the new password would lock it out.
+  a.ask('ACL SETUSER standby on >x ~* &* +@all');
+  const dial = regions.dial.bind(regions);
+  regions.dial = (address) => {
+    const connection = dial(address);
+    connection.ask(['AUTH', 'standby', 'x'], () => undefined);
+    return connection;
+  };
+  await regions.becomeStandby(b, a);
+  const { machine, server } = b.node;
+  expect(server.config.adminScope).toBe('cluster');
+  expect(a.ask(`CONFIG SET requirepass second${more}`)).toBe('OK');
+  await regions.until('the password', () => machine.users.isDefaultSet);
+  expect([machine.users.default.accepts('second'), machine.users.default.accepts('wrong')]).toEqual([true, false]);
+  expect(JSON.stringify(b.ask('CONFIG SET requirepass third maxmemory-samples 7'))).toContain('READONLY');
+  expect([machine.users.default.accepts('second'), machine.settings['maxmemory-samples']]).toEqual([
+    true,
+    more === '' ? 5 : 9,
+  ]);
+});
