@@ -23,11 +23,7 @@ test('every entry point of the build routes its look-ups, except the library and
 
 test('threads start only through startThread, which connects them to the queue of look-ups', () => {
   // The writers of lines load only node:fs.
-  expect(filesWith(/\bnew (\w+\.)?Worker\(/)).toEqual([
-    'node/workers.ts',
-    'platform/file-appender.ts',
-    'platform/line-writer.ts',
-  ]);
+  expect(filesWith(/\bnew (\w+\.)?Worker\(/)).toEqual(['node/workers.ts', 'platform/line-writer.ts']);
 });
 
 test('only the routing uses node:dns, whose promises and named imports would pass it by', () => {
