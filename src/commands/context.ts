@@ -77,7 +77,7 @@ export interface ApplyListener {
   /** Called after all commands of a record. */
   recordEnded(): void;
   /** True if blocked reads must see the state after this record: apply then returns before the next. */
-  readonly hasWokenReads: boolean;
+  readonly hasWokenReads?: boolean;
   /** Effects of the running write; undefined while nobody listens for them. */
   readonly effects: Effects | undefined;
   /** Called when a key is missing, also by reads. */

@@ -41,7 +41,7 @@ export class WaitingPorts {
     this.#logged = { reason: '', atMs: clock.monotonicMs() + QUIET_MS - NEW_REASON_MS };
     const why = (): string => this.#reason;
     const pages = new Map([
-      ...probePages({ whyNotReady: why, whyNotVoting: why }),
+      ...probePages({ whyNotReady: why, whyNotVoting: why, leads: () => false }),
       ['/metrics', () => this.#metrics()],
     ]);
     const port = values['http-port'];

@@ -27,6 +27,7 @@ type Host = Pick<
   | 'questions'
   | 'resumeSoon'
   | 'sessions'
+  | 'tracking'
 >;
 
 const COMPARE_MS = 100;
