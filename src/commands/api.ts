@@ -356,6 +356,14 @@ export interface PauseApi {
   end(): void;
 }
 
+export interface AccessApi {
+  /**
+   * Returns the least idle seconds or, under LFU, the greatest frequency that the other members gave for a key (latin1)
+   * of the session's running command. Undefined: none gave any.
+   */
+  ofOthers(session: SessionApi, db: number, key: string): number | undefined;
+}
+
 export interface BlockedApi {
   /** Calls `then` once this session's blocking command waits or has its reply; at once for any other session. */
   whenSettled(id: number, then: () => void): void;
@@ -446,6 +454,7 @@ export interface ServerApi {
   readonly modules: readonly ModuleName[];
   /** Objects that features offer to their own commands. */
   readonly apis: Registry<object>;
+  readonly access: AccessApi;
   readonly accounts: AccountApi<SessionApi>;
   readonly alerts: AlertsApi;
   readonly clients: ClientsApi;

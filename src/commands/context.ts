@@ -226,6 +226,11 @@ export class CommandContext {
     return must(this.#server, 'only session and read commands look at the server');
   }
 
+  /** Returns the other members' figure for the key at argument `i` (`AccessApi`); undefined without a client. */
+  accessOfOthers(i: number): number | undefined {
+    return this.#session && this.#server?.access.ofOthers(this.#session, this.db.number, this.args.latin1(i));
+  }
+
   attach(session: SessionApi | undefined, server: ServerApi | undefined): void {
     this.#session = session;
     this.#server = server;

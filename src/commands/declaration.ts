@@ -180,6 +180,8 @@ interface CommandTraits {
   /** Version that every member must run before the command is accepted, if not the first. */
   readonly machineVersion?: number;
   readonly laterOptions?: LaterOptions;
+  /** Read that needs the other members' access clocks of the key at argument 2. */
+  readonly asksAccess?: boolean;
   /** Every session command has this, and no other command. */
   readonly outsideLog?: OutsideLog;
   /** Session command that uses and changes nothing but the connection, so it does not wait for earlier replies. */

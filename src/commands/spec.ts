@@ -137,6 +137,7 @@ function specOf(
     essential: fields.essential,
     machineVersion: fields.machineVersion,
     laterOptions: fields.laterOptions,
+    asksAccess: fields.asksAccess,
     outsideLog: fields.outsideLog,
     ahead: fields.ahead,
     waitsWhen: fields.waitsWhen,

@@ -64,13 +64,14 @@ import type { Snapshots } from './snapshots.ts';
 export type StartService = (server: ServerHost) => Service;
 
 export interface CatchUpWait {
-  readonly session: SessionView;
+  /** Connection that waits, or the answer to a member's question. */
+  readonly session: Pick<SessionView, 'progressed'>;
   readonly deadlineMs: number;
 }
 
 export interface CatchUpsApi {
   /** Returns undefined if the command may run now. Otherwise the session is resumed when the wait has ended. */
-  begin(session: SessionView): CatchUpWait | undefined;
+  begin(session: CatchUpWait['session']): CatchUpWait | undefined;
   isUnderWay(wait: CatchUpWait): boolean;
 }
 
@@ -198,6 +199,7 @@ export interface ServerHost extends ServerApi {
   readonly engine: Engine;
   readonly keyspace: Keyspace;
   readonly expiry: Expiry;
+  readonly access: ServerApi['access'] & { stalls(session: SessionView, spec: CommandSpec, args: Args): boolean };
   readonly accounts: AccountApi<SessionApi> & {
     /** Returns whether a login must wait until this node knows the current users. */
     stalls(session: SessionView, args: Args): boolean;

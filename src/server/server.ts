@@ -58,6 +58,7 @@ import { Replicas } from './replicas/replicas.ts';
 import { Roles } from './roles.ts';
 import { ScriptCeiling } from './script-ceiling.ts';
 import { ActiveList, type ApplyObserver, type CommandCheck, type OtherProtocol, type Service } from './service.ts';
+import { AccessQuestions } from './sessions/access-questions.ts';
 import { Accounts } from './sessions/accounts.ts';
 import { BlockedClients } from './sessions/blocked-clients.ts';
 import { CatchUps } from './sessions/catch-up.ts';
@@ -135,6 +136,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   readonly snapshots: Snapshots;
   readonly divergence: Healing;
   readonly digests: DigestPoll;
+  readonly access: AccessQuestions;
   readonly accounts: Accounts;
   readonly alerts: Alerts;
   readonly local: LocalCommands;
@@ -200,6 +202,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.questions.answerWith(REPLACE_TOPIC, (index) => void this.snapshots.replace(index));
     this.divergence = new Healing(this, this.#gaps, (index) => this.replaceSnapshot(index));
     this.digests = new DigestPoll(this, this.divergence);
+    this.access = new AccessQuestions(this);
     this.accounts = new Accounts(this);
     this.alerts = new Alerts(this);
     this.clientMemory = new ClientMemory(this, options.machineBytes ?? Infinity);
@@ -693,6 +696,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.profiles.cron(now);
     this.scriptCeiling.cron();
     this.#cuts.cron();
+    this.access.cron();
     this.topology.cron(now);
     this.roles.cron();
     this.accounts.cron();

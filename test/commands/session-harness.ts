@@ -223,6 +223,7 @@ export class FakeServer implements ServerApi {
   readonly runId = 'a'.repeat(40);
   readonly startedAtMs = 0;
   readonly modules = [];
+  readonly access: ServerApi['access'] = { ofOthers: () => undefined };
   readonly alerts: ServerApi['alerts'] = { gather: (done) => done([]) };
   readonly divergence = { rejoin: () => undefined, clear: () => undefined };
   requirePass = '';

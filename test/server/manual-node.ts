@@ -256,6 +256,8 @@ export class ManualNode {
   isDiskBehind = false;
   /** The other members report at once that they have delivered each publication, to nobody. */
   othersDeliver = true;
+  /** The other members say at once that they have no access clocks for OBJECT. */
+  othersLackKeys = true;
   /** Members that `answerStatus` calls witnesses. */
   witnesses: readonly number[] = [];
   /** Fields that `answerStatus` changes, by member. */
@@ -326,6 +328,7 @@ export class ManualNode {
       send: (message) => {
         if (message.type === 'status') this.#statusIds.push(message.id);
         if (message.type === 'to-engine' && this.#answersDigest(message.to, message.payload)) return;
+        if (message.type === 'to-engine' && this.#answersAccess(message.to, message.payload)) return;
         if (message.type === 'to-engine' && this.othersDeliver) this.#reportDelivery(message.to, message.payload);
         if (
           message.type !== 'applied' &&
@@ -403,6 +406,15 @@ export class ManualNode {
     const [, id, , own] = JSON.parse(text) as [string, number, string, string];
     const report = this.reportOf(from, JSON.parse(own) as unknown[]);
     const payload = Buffer.from(JSON.stringify(['answer', id, report && JSON.stringify(report)]));
+    this.clock.endOfTurn(() => this.#deliver({ type: 'from-engine', from, payload }));
+    return true;
+  }
+
+  /** Answers the node's question for access clocks. Returns false for any other message. */
+  #answersAccess(from: number, sent: Uint8Array): boolean {
+    const id = this.othersLackKeys ? /^\["ask",(\d+),"access",/.exec(Buffer.from(sent).toString())?.[1] : undefined;
+    if (id === undefined) return false;
+    const payload = Buffer.from(`["answer",${id},""]`);
     this.clock.endOfTurn(() => this.#deliver({ type: 'from-engine', from, payload }));
     return true;
   }

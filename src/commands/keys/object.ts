@@ -1,5 +1,7 @@
 // OBJECT: reads that leave the access clocks alone.
+import type { AccessPolicy } from '../../store/keyspace/access.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
+import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { replyHelp, replyUnknownSubcommand } from '../connection/commands.ts';
 import type { CommandContext } from '../context.ts';
 import { family, NO_KEYS, type CommandSpec } from '../spec.ts';
@@ -47,18 +49,39 @@ function handleRefcount(context: CommandContext): void {
   context.reply.integer(isShared && !context.hasRedis8Forms ? SHARED_REFCOUNT : 1);
 }
 
+/** Returns what this node's access clock says under its policy: the key's frequency, or its idle seconds. */
+export const accessFigure = (keyspace: Keyspace, key: Handle): number =>
+  keyspace.policy === 'lfu' ? keyspace.lfuFrequency(key) : Math.floor(keyspace.idleMs(key) / 1000);
+
+/** Returns the figure that shows more use. */
+export const bestAccessFigure = (policy: AccessPolicy, figure: number, other = figure): number =>
+  policy === 'lfu' ? Math.max(figure, other) : Math.min(figure, other);
+
+/** The other members were asked before the transaction began, so their figures do not hold for a key that it wrote. */
+function figureOfAll(context: CommandContext, key: Handle): number {
+  const { keyspace } = context;
+  const { versions } = keyspace;
+  const isWritten =
+    context.isLocalRead && keyspace.keyVersion(key) === versions.ofRecord(versions.index, versions.record);
+  return bestAccessFigure(
+    keyspace.policy,
+    accessFigure(keyspace, key),
+    isWritten ? undefined : context.accessOfOthers(2),
+  );
+}
+
 function handleIdletime(context: CommandContext): void {
   const key = lookup(context);
   if (key === 0) return;
   if (context.keyspace.policy === 'lfu') return context.reply.error(idleUnderLfu);
-  context.reply.integer(Math.floor(context.keyspace.idleMs(key) / 1000));
+  context.reply.integer(figureOfAll(context, key));
 }
 
 function handleFreq(context: CommandContext): void {
   const key = lookup(context);
   if (key === 0) return;
   if (context.keyspace.policy !== 'lfu') return context.reply.error(freqUnderLru);
-  context.reply.integer(context.keyspace.lfuFrequency(key));
+  context.reply.integer(figureOfAll(context, key));
 }
 
 const command = family({
@@ -95,6 +118,7 @@ export const objectCommands: readonly CommandSpec[] = [
         keyFlags: ['RO'],
         since: '4.0.0',
         summary: 'Returns the logarithmic access counter of a key',
+        asksAccess: true,
         handler: handleFreq,
       }),
       command('idletime', {
@@ -104,6 +128,7 @@ export const objectCommands: readonly CommandSpec[] = [
         flags: ['readonly'],
         keyFlags: ['RO'],
         summary: 'Returns the seconds since the last access to a key',
+        asksAccess: true,
         handler: handleIdletime,
       }),
       command('refcount', {

@@ -34,7 +34,7 @@ export class CatchUps implements CatchUpsApi {
     this.#server = server;
   }
 
-  begin(session: SessionView): CatchUpWait | undefined {
+  begin(session: CatchUpWait['session']): CatchUpWait | undefined {
     const { engine, stats } = this.#server;
     if (engine.reads.admit(LINEARIZABLE)) return undefined;
     if (this.#isSuspended || this.#isHopeless) {

@@ -419,6 +419,7 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
     if (this.order.isPublishing && mayPublishFromLog(spec, args, this.transaction, engine.machine.scripting))
       return true;
     if (spec.name === 'exec' && this.#runner.awaitsCounts()) return true;
+    if ((spec.asksAccess === true || spec.name === 'exec') && this.#server.access.stalls(this, spec, args)) return true;
     const { all } = checks;
     for (let i = 0; i < all.length; i++) if (all[i]!.stalls(this, spec, args)) return true;
     return (

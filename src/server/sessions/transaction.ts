@@ -74,6 +74,8 @@ export class Transaction {
   bytes = 0;
   #specs: CommandSpec[] = [];
   hasWrite = false;
+  /** A queued command needs the other members' access clocks. */
+  asksAccess = false;
   /** Id of HOLDFAST ONCE, set just before EXEC takes the queue. */
   id: Uint8Array | undefined = undefined;
   /** Database of the last queued SELECT that names an existing one. */
@@ -150,6 +152,7 @@ export class Transaction {
     }
     this.#specs.push(spec);
     if (spec.class === 'write') this.hasWrite = true;
+    if (spec.asksAccess === true) this.asksAccess = true;
     if (spec.class === 'session') this.#hasSession = true;
     const length = this.bytes + end - start;
     if (length > this.#queued.length) {
@@ -208,6 +211,7 @@ export class Transaction {
     this.bytes = 0;
     this.#specs = [];
     this.hasWrite = false;
+    this.asksAccess = false;
     this.id = undefined;
     this.selectedDb = undefined;
     this.#hasSession = false;

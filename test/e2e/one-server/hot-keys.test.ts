@@ -26,6 +26,21 @@ describe.each([
 ])('under %s', (policy, evicting) => {
   const shared = sharedCluster({ directives: [...DIRECTIVES, '--maxmemory-policy', policy] });
 
+  test('OBJECT on each node counts the reads through another, also without a limit', async () => {
+    const cluster = shared();
+    const reader = cluster.node(1);
+    await insist(reader, 'MSET', 'read', 1, 'unread', 1);
+    for (const node of [cluster.node(0), cluster.node(2)])
+      await until(`${node.name} to show the reads`, async () => {
+        await reader.ask('GET', 'read');
+        const figureOf = async (key: string): Promise<number> =>
+          Number(await node.ask('OBJECT', policy === 'allkeys-lru' ? 'IDLETIME' : 'FREQ', key));
+        // The unread key is asked first, so the passing of time cannot make it look older.
+        const [unread, read] = [await figureOf('unread'), await figureOf('read')];
+        return policy === 'allkeys-lru' ? read < unread : read > unread;
+      });
+  });
+
   test(`keys that are read through a follower survive on ${evicting}`, async () => {
     const cluster = shared();
     const [leader, reader] = [cluster.node(0), cluster.node(1)];
