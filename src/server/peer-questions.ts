@@ -10,7 +10,7 @@
 // - A member acts at most once on a question, however often and however late it arrives.
 // - Ids count on from the boot, so an answer to an earlier process of this node is not taken for a present question.
 // - A member that has let a question time out delays no other, until it answers again.
-// - A stall of this node uses up only one step of a wait, so it does not make another member look silent.
+// - A stall of this node uses up only one tick of a wait, so it does not make another member look silent.
 import { isCount, parsedJson } from '../base/checks.ts';
 import type { Clock, Timer } from '../base/interfaces/clock.ts';
 import type { MemberVersion } from '../base/interfaces/link.ts';
@@ -18,8 +18,8 @@ import type { Logger } from '../base/interfaces/logger.ts';
 import type { OwnMessages, Topic } from './peer-topics.ts';
 
 export const ANSWER_MS_MAX = 5000;
-/** Step in which a wait is counted. A question is repeated after 1, 2, 4, 8, … steps. */
-const STEP_MS = 500;
+/** Unit in which a wait is counted. A question is repeated after 1, 2, 4, 8, … ticks. */
+const TICK_MS = 500;
 /** Interval between the probes of a silent member. Every build gives the empty answer to their topic. */
 const PROBE_MS = 1000;
 const PROBE_TOPIC = 'probe';
@@ -159,13 +159,13 @@ export class PeerQuestions {
     };
     this.#open.set(id, open);
     const message = 'message' in topic ? topic.message(id, question) : this.#message(id, topic, question);
-    const step = (steps: number): void => {
-      const leftMs = waitMs - steps * STEP_MS;
+    const tick = (ticks: number): void => {
+      const leftMs = waitMs - ticks * TICK_MS;
       if (leftMs <= 0) return this.#timedOut(id, open, topic.name, waitMs);
-      open.timer = this.#options.clock.after(Math.min(leftMs, STEP_MS), () => step(steps + 1));
-      if ((steps & (steps - 1)) === 0) for (const member of missing.keys()) this.#options.send(member, message);
+      open.timer = this.#options.clock.after(Math.min(leftMs, TICK_MS), () => tick(ticks + 1));
+      if ((ticks & (ticks - 1)) === 0) for (const member of missing.keys()) this.#options.send(member, message);
     };
-    step(0);
+    tick(0);
   }
 
   /**

@@ -114,7 +114,7 @@ describe('a filter', () => {
     expect([scene.timedOut(), ...reconnected.map(({ closing }) => closing)]).toEqual([':3\r\n', false, false]);
   });
 
-  test('of a later release closes nobody', () => {
+  test('closes nobody if it comes from a later release', () => {
     const scene = new Scene('cluster');
     for (const condition of [{ name: 'COLOUR', value: 'red' }, { name: 'DB', value: '1' }, { name: 'toString' }]) {
       const question = JSON.stringify([{ ...condition, isNegated: true }]);
@@ -190,14 +190,14 @@ describe('a transaction', () => {
     expect(scene.closed).toEqual([false, true, false]);
   });
 
-  test('that fails closes nobody', () => {
+  test('closes nobody if it fails', () => {
     const scene = new Scene('cluster');
     scene.run('WATCH k', 'SET k v');
     expect(scene.run('MULTI', 'CLIENT KILL NAME worker', 'EXEC')).toBe('+OK\r\n+QUEUED\r\n*-1\r\n');
     expect(scene.closed).toEqual([false, false, false]);
   });
 
-  test('that runs again for an expired key asks the members once', () => {
+  test('asks the members once, although it runs again for an expired key', () => {
     const scene = new Scene('cluster');
     scene.first.server.debug.setActiveExpire(false);
     scene.run('SET k v PX 20');
