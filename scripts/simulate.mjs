@@ -1,7 +1,7 @@
 // Runs the deterministic simulation (test/simulation).
 //
 //   npm run simulate -- [--seed N [--count N]] [--seconds N] [--operations N --faults N] [--nodes 3|5]
-//                       [--shards | --standby | --founding] [--documents] [--tier] [--odd-member | --sick]
+//                       [--shards | --standby | --founding] [--documents] [--tier] [--odd-member | --sick] [--order]
 //                       [--options JSON] [--trace] [--commit-check]
 //   npm run simulate -- --kept
 //   npm run simulate -- --bugs [TEXT]
@@ -17,6 +17,7 @@
 // --tier gives most nodes a tier with a faulty disk, in any of these layouts.
 // --odd-member makes one member of a single cluster apply a write differently.
 // --sick makes one node of a single cluster sick, and checks the service meanwhile.
+// --order adds long pipelines on followers, and checks of the rules of order, to every run of a single cluster.
 // --bugs injects each seeded bug (with TEXT in its name) in turn, and allows a minute of fresh seeds to find it.
 // --trace prints every event of one seed. --commit-check refuses to run with uncommitted changes, so that anybody can
 // reproduce a failing seed.
@@ -45,6 +46,7 @@ const { values, positionals } = parseArgs({
     tier: { type: 'boolean', default: false },
     'odd-member': { type: 'boolean', default: false },
     sick: { type: 'boolean', default: false },
+    order: { type: 'boolean', default: false },
     kept: { type: 'boolean', default: false },
     bugs: { type: 'boolean', default: false },
     tail: { type: 'string', default: '120' },
@@ -81,6 +83,14 @@ if (values.documents) options.documents = true;
 if (values.tier) options.tier = true;
 if (values['odd-member']) options.oddMember = true;
 if (values.sick) options.sick = true;
+if (values.order) options.order = true;
+if (
+  options.order &&
+  (options.shards || options.standby || options.founding || options.documents || options.oddMember)
+) {
+  console.error('--order goes only with --tier and --sick');
+  process.exit(2);
+}
 if ((options.documents || options.tier) && options.founding) {
   console.error('--documents and --tier cannot be used with --founding, whose nodes have no engine');
   process.exit(2);

@@ -109,6 +109,7 @@ test('the options of kept seeds are options of the simulation', () => {
     'membership',
     'nodes',
     'oddMember',
+    'order',
     'orders',
     'sick',
     'snapshots',

@@ -572,7 +572,8 @@ export class Life {
   #pace(): ApplyPace {
     const { node } = this;
     const prng = new Prng(node.sim.seed, 3000 + node.id * 100_000 + this.number);
-    const stepBytes = prng.chance(0.7) ? 1 : Infinity;
+    // With an infinite stride, the machine would not even stop for a blocked read.
+    const stepBytes = prng.chance(0.7) ? 1 : 2 ** 30;
     const share = prng.chance(0.25) ? 0 : prng.unit() ** 2;
     return { strideBytes: stepBytes, isOver: () => prng.chance(share) };
   }

@@ -10,6 +10,7 @@ import { loadParts } from '../../src/engine/machine/parts.ts';
 import { MEMBERSHIP_BUGS } from '../log/raft/membership-bugs.ts';
 import { SEARCH_BUGS } from './documents/seeded-bugs.ts';
 import { FOUNDING_BUGS } from './founding/seeded-bugs.ts';
+import { ORDER_BUGS } from './order/seeded-bugs.ts';
 import { SHARD_BUGS } from './shards/seeded-bugs.ts';
 import type { RunOptions, SeededBugs } from './simulator.ts';
 import { ODD_MEMBER_BUGS } from './odd-member-bugs.ts';
@@ -593,6 +594,7 @@ export const SEEDED_BUGS: readonly SeededBug[] = [
   ...SUBSCRIBER_BUGS,
   ...WATCH_BUGS,
   ...TRY_BUGS,
+  ...ORDER_BUGS,
   // --- members
   ...MEMBERSHIP_BUGS.map(({ name, breaks }): SeededBug => ({
     name,

@@ -23,6 +23,7 @@ import { FillingDisks } from './filling-disks.ts';
 import { MemberWork } from './members.ts';
 import { SimNetwork, type NetworkProfile } from './network.ts';
 import { type Life, SimNode, type NodeBugs } from './node.ts';
+import { Order } from './order/order.ts';
 import { Origin } from './origin.ts';
 import { OddMember, withOddMember } from './odd-member.ts';
 import { Scheduler } from './scheduler.ts';
@@ -148,6 +149,11 @@ export interface RunOptions {
   readonly consumer?: boolean;
   /** Whether subscribers check for gaps and order. If absent, the seed chooses; off with seeded bugs or a script. */
   readonly subscribers?: boolean;
+  /**
+   * Whether clients of followers send long pipelines, and check the rules of order. If absent, the seed chooses; off
+   * with seeded bugs, a script, named faults, an odd member or several clusters.
+   */
+  readonly order?: boolean;
   /** Witnesses; false: none. If absent, the seed chooses; none in runs with seeded bugs. */
   readonly logOnly?: WitnessProfile | false;
   /** Called before the run, to schedule faults and checks of a test's own. */
@@ -222,6 +228,7 @@ export class Simulator {
   readonly fatal: FatalRecords;
   readonly consumer: Consumer;
   readonly subscribers: Subscribers;
+  readonly order: Order;
   readonly tiers: Tiers;
   readonly odd: OddMember;
   readonly events = new Trace();
@@ -339,6 +346,7 @@ export class Simulator {
       },
       new Prng(seed, 4),
     );
+    this.order = new Order(this, options);
     if (options.sick !== undefined) scheduleSickNode(this, options.sick);
     options.script?.(this);
   }
@@ -435,6 +443,7 @@ export class Simulator {
         ...(this.witnesses.enabled ? this.witnesses.counts : {}),
         ...(this.consumer.enabled ? this.consumer.counts : {}),
         ...(this.subscribers.enabled ? this.subscribers.counts : {}),
+        ...(this.order.enabled ? this.order.counts : {}),
         ...(this.fatal.enabled ? this.fatal.counts : {}),
         ...(this.tiers.enabled ? this.tiers.counts : {}),
         ...(this.odd.enabled ? this.odd.counts : {}),
@@ -463,6 +472,7 @@ export class Simulator {
     this.workload.start();
     this.consumer.start();
     this.subscribers.start();
+    this.order.start();
     this.snapshots.start();
     this.damage.start();
     this.members.start();

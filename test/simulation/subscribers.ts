@@ -14,15 +14,13 @@
 // - Once the faults stop, each subscriber gets all that it is owed, or is closed. Not promised: a message whose node
 //   was out of touch with the subscriber's, and has ended since.
 import { Prng } from '../../src/base/prng.ts';
-import { plain, ReplyParser } from '../../src/resp/reply-parser.ts';
 import { decodePubSubMessage } from '../../src/server/pubsub/messages.ts';
 import type { Operation, SessionHistory } from './checkers/history.ts';
-import type { Plain } from './checkers/model.ts';
+import { Line } from './line.ts';
 import type { Life } from './node.ts';
-import type { Scheduler } from './scheduler.ts';
 import type { RunOptions, Simulator } from './simulator.ts';
 import { Violation } from './trace.ts';
-import { encodeCommand, SimSocket, type SocketPeer } from './workload.ts';
+import { encodeCommand } from './workload.ts';
 
 const CHANNEL = 'ledger';
 const SCRIPT = "return redis.call('PUBLISH', ARGV[1], ARGV[2])";
@@ -43,53 +41,6 @@ interface Message {
   /** Nodes that were known to have received it when it was answered. */
   readonly receivers: Set<number>;
   readonly heardOn: Life[];
-}
-
-/** Connection whose replies arrive without delay, so that their times can be compared. */
-class Line implements SocketPeer {
-  readonly scheduler: Scheduler;
-  readonly life: Life;
-  readonly #socket: SimSocket;
-  readonly #parser = new ReplyParser();
-  readonly #onReply: (reply: Plain) => void;
-
-  constructor(life: Life, onReply: (reply: Plain) => void) {
-    const { scheduler, workload } = life.node.sim;
-    this.scheduler = scheduler;
-    this.life = life;
-    this.#onReply = onReply;
-    this.#socket = new SimSocket(workload.nextSocketId(), this, life);
-  }
-
-  /** Connects, and sends the commands that `make` returns for the session's id. */
-  open(make: (session: number) => string): void {
-    const { engineThread, server } = this.life;
-    engineThread.post(0, () => {
-      if (!this.isOpen) return;
-      server.connected(this.#socket);
-      server.data(this.#socket, new Uint8Array(Buffer.from(make([...server.sessions.keys()].at(-1) ?? 0), 'latin1')));
-    });
-  }
-
-  get isOpen(): boolean {
-    return !this.#socket.closing && this.life.node.life === this.life;
-  }
-
-  delayMs(): number {
-    return 0;
-  }
-
-  received(_socket: SimSocket, bytes: Uint8Array): void {
-    this.#parser.feed(bytes);
-    for (let value = this.#parser.next(); value !== undefined; value = this.#parser.next())
-      this.#onReply(plain(value) as Plain);
-  }
-
-  lost(): void {}
-
-  close(): void {
-    this.#socket.destroy();
-  }
 }
 
 interface Listener {

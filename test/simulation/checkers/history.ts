@@ -39,7 +39,8 @@ import { checkNil, checkRun, type WatchBounds } from './watch.ts';
 export interface SessionHistory {
   /** `node:boot:session`, as records name it. */
   readonly origin: string;
-  readonly level: 'linearizable' | 'eventual';
+  /** Read level of the commands that are sent from now on. */
+  level: 'linearizable' | 'eventual';
   /** Highest log position of the session's replies so far. */
   lastPosition: number;
   /** Highest log position that the received messages were sent after. */
@@ -62,8 +63,9 @@ export interface Operation {
   /** The record's payload, as latin1, for writes and EXEC. */
   readonly payload: string;
   readonly invokedMs: number;
-  /** Highest position of anything answered before this operation was invoked. */
-  readonly after: number;
+  readonly level: SessionHistory['level'];
+  /** Highest position of anything answered before this operation was invoked, or before a wait ahead of it ended. */
+  after: number;
   /** Highest position implied by the messages that its connection had received. */
   readonly received: number;
   /** EXEC: the values of the watched keys, as read after WATCH. */
@@ -118,6 +120,8 @@ export class History implements ApplySink {
   /** EXECs that have an aborted record in the log. */
   readonly #aborted = new Set<Operation>();
   readonly #twins = new Map<string, string>();
+  /** Number of keys, by position. Positions that change nothing may have none. */
+  readonly #keyCounts: number[] = [];
   #nextId = 1;
   #shown: LogPlace = { index: 0, record: 0 };
   #entryTimeMs = 0;
@@ -162,6 +166,15 @@ export class History implements ApplySink {
 
   get digest(): string {
     return digestText(this.#machine.digest());
+  }
+
+  get reportedPosition(): number {
+    return this.#reportedPosition;
+  }
+
+  /** Returns whether the database has had this many keys at the position of an answered write, or since. */
+  hasHadKeys(count: number, since: number): boolean {
+    return this.#keyCounts.includes(count, since);
   }
 
   get trustedOperations(): Operation[] {
@@ -211,6 +224,7 @@ export class History implements ApplySink {
       commands,
       payload,
       invokedMs: nowMs,
+      level: session.level,
       after: this.#reportedPosition,
       received: session.receivedPosition,
       watched,
@@ -318,6 +332,7 @@ export class History implements ApplySink {
     this.model.advance(this.#entryTimeMs);
     this.#record(record, reply);
     this.#notifyWaiting();
+    this.#keyCounts[this.model.position] = this.#machine.keyspace.database(0).size;
   }
 
   #record(record: RecordView, reply: Plain | undefined): void {
@@ -575,7 +590,7 @@ export class History implements ApplySink {
       );
     }
     session.lastPosition = position;
-    if (operation.kind === 'write' || operation.kind === 'exec' || session.level === 'linearizable') {
+    if (operation.kind === 'write' || operation.kind === 'exec' || operation.level === 'linearizable') {
       this.#reportedPosition = Math.max(this.#reportedPosition, position);
     }
   }
@@ -585,7 +600,7 @@ export class History implements ApplySink {
     // An EXEC that only reads has no record: a change that was answered before it was sent must have stopped it.
     if (operation.kind === 'read-exec') checkRun(this.model, describe(operation), watch, operation.after);
     const isWrite = operation.kind === 'write';
-    const isLinearizable = isWrite || session.level === 'linearizable';
+    const isLinearizable = isWrite || operation.level === 'linearizable';
     const answer = (
       args: readonly string[],
       position: number,

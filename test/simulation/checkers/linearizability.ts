@@ -25,7 +25,7 @@ export function callsByKey(operations: readonly Operation[]): ReadonlyMap<string
     if (kind === 'other' || operation.failed) continue;
     const isRead = kind === 'read' || kind === 'read-exec';
     const isKnown = reply !== undefined && !isError(reply);
-    if (isRead && (!isKnown || operation.session.level !== 'linearizable')) continue;
+    if (isRead && (!isKnown || operation.level !== 'linearizable')) continue;
     const isExec = kind === 'exec' || kind === 'read-exec';
     if (isExec && isKnown && reply === null) continue; // stopped by its WATCH
     operation.commands.forEach((args, i) => {

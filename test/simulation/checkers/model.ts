@@ -15,7 +15,7 @@ interface Version {
 
 export type Plain = string | number | null | Plain[];
 
-/** Returns the model's key for a hash field. Lists are stored as their elements joined by commas. */
+/** Returns the model's key for a hash field. Lists are stored as their elements joined by commas, streams as their last id. */
 const fieldKey = (hash: string, field: string): string => `${hash}.${field}`;
 const isString = (key: string): boolean => !key.startsWith('q') && !key.includes('.');
 
@@ -174,6 +174,12 @@ export class Model {
         this.#put(key, value, -1);
         return value.split(',').length;
       }
+      case 'XADD':
+        this.#put(key, argument, -1);
+        return argument;
+      case 'PUBLISH':
+      case 'SPUBLISH':
+        return 1;
       case 'BLPOP':
         return [key, this.pop(key)];
       case 'HSET': {
