@@ -33,7 +33,7 @@ export class AccessClock {
   touched(clock: number): number {
     if (this.policy === 'lru') return this.#seconds();
     let counter = this.#decayed(clock);
-    if (counter < LFU_COUNTER_MAX && this.#random.chance(1 / this.#usesPerStep(counter))) counter++;
+    if (counter < LFU_COUNTER_MAX && this.#random.chance(1 / this.#usesPerIncrement(counter))) counter++;
     return (this.#minutes() << 8) | counter;
   }
 
@@ -42,7 +42,7 @@ export class AccessClock {
     if (this.policy === 'lru') return this.#seconds();
     let counter = this.#decayed(clock);
     for (let left = uses; left > 0 && counter < LFU_COUNTER_MAX;) {
-      const needed = this.#usesPerStep(counter);
+      const needed = this.#usesPerIncrement(counter);
       if (left >= needed || this.#random.chance(left / needed)) counter++;
       left -= needed;
     }
@@ -66,7 +66,7 @@ export class AccessClock {
     return (this.#minutes() << 8) | frequency;
   }
 
-  #usesPerStep(counter: number): number {
+  #usesPerIncrement(counter: number): number {
     return Math.max(0, counter - LFU_COUNTER_INITIAL) * this.lfuLogFactor + 1;
   }
 
