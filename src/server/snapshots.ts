@@ -355,7 +355,7 @@ export class Snapshots implements SnapshotApi {
     const nowMs = this.#host.monotonicMs();
     return {
       lastSaveMs: this.lastSaveMs,
-      changes: Math.max(0, this.#host.machine().dirty - this.#dirtyAtSave),
+      changes: Math.max(0, this.#host.machine().seenDirty - this.#dirtyAtSave),
       saving: this.#saving,
       lastOk: this.#fault === '',
       lastSaveSeconds: this.#lastSaveSeconds,

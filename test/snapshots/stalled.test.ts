@@ -14,7 +14,13 @@ class Cluster {
   readonly node = new Snapshots({
     machine: () => {
       const { log, publishedIndex: index } = this.world;
-      return { seenIndex: log.lastIndex, appliedIndex: log.lastIndex, dirty: 0, publishing: { index } } as Machine;
+      return {
+        seenIndex: log.lastIndex,
+        appliedIndex: log.lastIndex,
+        dirty: 0,
+        seenDirty: 0,
+        publishing: { index },
+      } as Machine;
     },
     hasObjectStore: true,
     startedAtMs: 0,

@@ -301,6 +301,11 @@ export class Machine implements MachineHost {
     return this.appliedIndex + (this.isOpen ? 1 : 0);
   }
 
+  /** Returns `dirty` with the changes of the open entry. */
+  get seenDirty(): number {
+    return this.dirty + (this.#context?.dirty ?? 0);
+  }
+
   snapshotState(): MachineState {
     return { ...this.#stateWithoutParts(), parts: saveParts(this.parts.all) };
   }

@@ -148,7 +148,8 @@ export class ClusterStatus {
       leaderAddr: leader === undefined ? '' : `${leader.host}:${leader.clientPort}`,
       term: engine.term,
       commitIndex: engine.commitIndex,
-      appliedIndex: engine.machine.appliedIndex,
+      // An INFO behind writes of its pipeline runs while their entry is applied, and its index must cover them.
+      appliedIndex: engine.machine.isApplying ? engine.machine.seenIndex : engine.machine.appliedIndex,
       lastIndex,
       syncedIndex: this.#syncedIndex,
       offset: this.#server.replicas.offsetAt(lastIndex),

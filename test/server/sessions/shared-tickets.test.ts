@@ -127,6 +127,18 @@ describe('TIME and INFO between writes', () => {
     );
   });
 
+  test("INFO's indexes and its count of changes include the writes before it", () => {
+    const { node, client } = follower();
+    const index = node.machine.appliedIndex + 1;
+    client.send('SET a 1', 'SET b 1', 'INFO', 'SET c 1');
+    expect(commitForwards(node)).toEqual([3]);
+    expect(client.take().match(/^(rdb_changes_since_last_save|slave_repl_offset|raft_applied_index):\d+/gm)).toEqual([
+      'rdb_changes_since_last_save:2',
+      `slave_repl_offset:${index}`,
+      `raft_applied_index:${index}`,
+    ]);
+  });
+
   test('TIME rises, and is not after the log time of a later write, however long the commit takes', () => {
     const node = ManualNode.leader();
     const client = node.connect();
