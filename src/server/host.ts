@@ -360,7 +360,7 @@ export interface ServerHost extends ServerApi {
     watch(keyspace: Keyspace): void;
     readonly failed: (thrown: unknown) => void;
   };
-  readonly inputScheduler: { isOver(nowMs: number): boolean; leave(session: SessionView): void };
+  readonly inputScheduler: { open(): void; isOver(nowMs: number): boolean; leave(session: SessionView): void };
   /** Returns the protocol of a client that does not speak RESP. */
   protocolOf(socket: ClientSocket): OtherProtocol | undefined;
   newDecoder(): RequestDecoder;

@@ -9,6 +9,7 @@
 //   up, none begins until a round has succeeded within that time.
 // - `missedCatchUps` counts each wait that was given up or skipped for these reasons.
 // - No wait delays a subscribe behind it: clients do not await its reply before they cause a message.
+// - No wait loses a command: a client may close its connection without reading the reply to a PUBLISH.
 import type { CommandSpec } from '../../commands/spec.ts';
 import { Args } from '../../resp/args.ts';
 import type { RequestDecoder } from '../../resp/decoder.ts';
@@ -53,7 +54,7 @@ export class CatchUps implements CatchUpsApi {
     return wait;
   }
 
-  /** Every session is resumed when the leader changes, and so asks again. */
+  /** Gives up if the leader is lost. Every session is resumed when the leader changes, and so calls this again. */
   isUnderWay(wait: CatchUpWait): boolean {
     if (this.#isHopeless && this.#waits.has(wait)) this.#giveUp();
     return this.#waits.has(wait);
@@ -117,6 +118,7 @@ export class CatchUp {
     this.#server = server;
   }
 
+  /** Returns whether a session command must wait. Its session is resumed when that may have changed. */
   stalls({ ahead, outsideLog }: CommandSpec, args: Args): boolean {
     const session = this.#session;
     const { catchesUp } = outsideLog!;
@@ -143,6 +145,14 @@ export class CatchUp {
   outdate(): void {
     this.#coveredBytes = 0;
     this.#wait = this.#lookahead = undefined;
+  }
+
+  /** Lets all remaining input run without a wait. Returns false if no command was waiting. */
+  abandon(): boolean {
+    const wasWaiting = this.#wait !== undefined;
+    this.outdate();
+    this.#coveredBytes = Infinity;
+    return wasWaiting;
   }
 
   #isBeforeListener(): boolean {

@@ -756,8 +756,12 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
     this.socket.destroy();
   }
 
-  /** Called when the socket is gone, whoever closed it. */
+  /** Called when the socket is gone, whoever closed it. Commands that only wait to catch up still run. */
   socketClosed(): void {
+    if (!this.closing && this.#catchUp?.abandon() === true) {
+      this.#server.inputScheduler.open();
+      this.#server.guard(this, () => this.process());
+    }
     if (!this.closing) this.#state = transitionToClosed(this.#state);
   }
 

@@ -150,6 +150,27 @@ describe('a wait ends', () => {
     expect(client.take()).toMatch(/^:0\r\n.*Protocol error[^\n]*\n$/s);
   });
 
+  test('when the connection is reset, so that a client need not read the replies to its last commands', () => {
+    const node = ManualNode.follower();
+    const listener = subscriber(node);
+    const client = sent(node, ...Array<string>(50).fill('PUBLISH c first'), 'SET k v');
+    node.clock.pass(10);
+    node.server.closed(client);
+    node.clock.endTurn();
+    expect(heard(listener)).toEqual(Array(50).fill('first'));
+    expect(node.forwards.map(({ count }) => count)).toEqual([1]);
+  });
+
+  test('without running the command if the node closes the connection', () => {
+    const node = ManualNode.follower();
+    const listener = subscriber(node);
+    const client = sent(node, 'PUBLISH c m');
+    [...node.server.sessions.values()].find(({ socket }) => socket === client)!.close();
+    node.clock.endTurn();
+    node.answerRead();
+    expect(heard(listener)).toEqual([]);
+  });
+
   test('when the leader is lost, and none begins without one', () => {
     const node = ManualNode.follower();
     const client = sent(node, 'UNSUBSCRIBE');
