@@ -73,7 +73,8 @@ export class RespPublisher implements Publisher {
     let error = errorOf(await this.#askAny(args));
     const moved = error === undefined ? null : MOVED.exec(error);
     if (moved !== null) {
-      const { user, password, tls } = [...this.#members.values()][0]!.address;
+      // The first member is the snapshotter's own node, whose password may hold nowhere else.
+      const { user, password, tls } = [...this.#members.values()].at(-1)!.address;
       const elsewhere = new Connection({ host: moved[1]!, port: Number(moved[2]), user, password, tls }, this.#secrets);
       try {
         error = errorOf(await elsewhere.ask(args));

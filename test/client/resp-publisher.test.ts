@@ -242,3 +242,13 @@ test('a snapshotter that a member has locked out logs in again', async () => {
   await expect.poll(() => publisher.report(PROGRESS).catch(String)).toEqual({ snapshotIndexMin: 5 });
   expect(one.connections()).toBe(2);
 });
+
+test("a snapshotter follows a redirect with the members' password, not with that of its own node's process", async () => {
+  const leader = await member((request) => (request.includes('of-process') ? '-WRONGPASS no\r\n' : '+OK\r\n'));
+  const own = await member((request) =>
+    request.includes('AUTH') ? '+OK\r\n' : `-MOVED 0 127.0.0.1:${leader.port}\r\n`,
+  );
+  const publisher = publisherTo({ ...own, password: 'of-process' }, { ...leader, password: 'of-members' });
+  expect(await publisher.publish(SNAPSHOT)).toBe('published');
+  expect(leader.received[0]).toContain('of-members');
+});
