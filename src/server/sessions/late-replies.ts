@@ -87,10 +87,15 @@ export class LateReplies {
     return { isTakenBack: () => hole.value !== undefined, fill: (reply) => fill([reply]) };
   }
 
-  /** Drops the holes of an EXEC whose reply has just been truncated, because it will run again. */
-  takeBack(): void {
-    while ((this.#new.at(-1)?.offset ?? 0) > this.#writer.pendingBytes) {
-      this.#new.pop()!.value = NO_BYTES;
+  /** Position for `takeBack`. Offsets cannot serve, since an EXEC without replies writes no bytes. */
+  get position(): number {
+    return this.#new.length;
+  }
+
+  /** Drops the holes that an EXEC has left since this position, because it will run again. */
+  takeBack(position: number): void {
+    for (const hole of this.#new.splice(position)) {
+      hole.value = NO_BYTES;
       this.#openBytes -= BYTES_MAX;
       this.bytes -= HOLE_BYTES;
     }

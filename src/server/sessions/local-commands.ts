@@ -159,6 +159,7 @@ export class LocalCommands {
     reply.array(queued.count);
     const args = this.#readArgs;
     const monitorPosition = this.#server.watching.monitors.position;
+    const holePosition = session.order.late?.position ?? 0;
     session.inExec = true;
     try {
       for (let at = 0, i = 0; i < queued.count; i++) {
@@ -173,7 +174,7 @@ export class LocalCommands {
         }
         truncate(reply, replyStart);
         this.#server.watching.monitors.takeBack(monitorPosition);
-        session.order.late?.takeBack();
+        session.order.late?.takeBack(holePosition);
         session.db = db;
         return true;
       }

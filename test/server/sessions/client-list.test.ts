@@ -208,6 +208,16 @@ describe('a transaction', () => {
     expect(scene.trio.carried.filter(({ payload }) => Buffer.from(payload).includes('kill-clients'))).toHaveLength(1);
   });
 
+  test('without replies asks the members once too, although it runs again', () => {
+    const scene = new Scene('cluster');
+    scene.first.server.debug.setActiveExpire(false);
+    scene.run('SET k v PX 20');
+    scene.trio.pass(50);
+    const kill = `CLIENT KILL ID ${scene.ids[1]}`;
+    expect(scene.run('CLIENT REPLY OFF', 'MULTI', kill, 'GET k', 'EXEC', 'CLIENT REPLY ON')).toBe('+OK\r\n');
+    expect(scene.trio.carried.filter(({ payload }) => Buffer.from(payload).includes('kill-clients'))).toHaveLength(1);
+  });
+
   test('without replies still kills', () => {
     const scene = new Scene('cluster');
     expect(scene.run('CLIENT REPLY OFF', 'MULTI', 'CLIENT KILL NAME worker', 'EXEC', 'CLIENT REPLY ON')).toBe(
