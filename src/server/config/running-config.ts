@@ -6,6 +6,7 @@ import { ADMIN_SCOPE_MACHINE_VERSION } from '../../base/machine-version.ts';
 import { valueMachineVersion, type AdminScope } from '../../base/replicated-settings.ts';
 import { hashOfRequirepass } from '../../commands/acl/user.ts';
 import type { ConfigApi } from '../../commands/api.ts';
+import { Errors } from '../../commands/errors.ts';
 import { putPasswordHash, putSettings, RecordKind } from '../../engine/machine/record-codec.ts';
 import type { ServerHost } from '../host.ts';
 import type { ConfigChange } from './config.ts';
@@ -84,6 +85,10 @@ export class RunningConfig implements ConfigApi {
   #log({ local, replicated }: ConfigChange, done: (error: string | undefined) => void): void {
     const { accounts, engine, options } = this.#server;
     const isShared = engine.machine.users.isDefaultSet || options.config.adminScopeAfter(replicated) === 'cluster';
+    // A loading node may not have the setting yet, and must not quietly keep a password that is meant for all nodes.
+    const { 'admin-scope': givenScope, 'cluster-enabled': isClusterMode } = options.config.values;
+    if (!isShared && local.requirepass !== undefined && engine.loading && givenScope === 'cluster' && !isClusterMode)
+      return done(Errors.loading);
     const password = isShared ? local.requirepass : undefined;
     const logPassword = (error: string | undefined): void =>
       error === undefined && password !== undefined ? accounts.setDefaultPassword(password, done) : done(error);

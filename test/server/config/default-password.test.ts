@@ -62,6 +62,17 @@ test.each([
   expect(opening(node)).toEqual(['two']);
 });
 
+test.each([
+  ['refuses a password that is meant for all nodes', CLUSTER, /^\+OK\r\n-LOADING/, 'one'],
+  ['takes a password of its own', ['--requirepass', 'one'], /^\+OK\r\n\+OK/, 'two'],
+])('a node that has not loaded the settings %s', (_, directives, replies, password) => {
+  const node = new ManualNode(...directives);
+  const admin = node.connect();
+  admin.send('AUTH one', 'CONFIG SET requirepass two');
+  expect(admin.take()).toMatch(replies);
+  expect(node.server.options.config.values.requirepass).toBe(password);
+});
+
 test('an older log has the scope node whatever the file says, and refuses the setting', () => {
   ManualNode.othersVersion = 13;
   const { node, ask } = start(...CLUSTER);
