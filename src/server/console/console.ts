@@ -262,7 +262,7 @@ export class Console implements HttpApp {
     return json(200, { ...this.#slow, ...(await this.#askOthers(SLOW, null)) });
   }
 
-  /** Returns the lines of CLIENT LIST by node. The command for an id that nobody has only checks the permission. */
+  /** Returns the lines of CLIENT LIST by node. No client has the id 0, so that command only checks the permission. */
   async #clientsOfAll(login: Login): Promise<HttpAnswer> {
     const [reply] = await login.ask([['CLIENT', 'LIST', 'ID', '0']]);
     if (reply?.kind === 'error') return json(403, { error: reply.text });
