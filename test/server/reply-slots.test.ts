@@ -145,6 +145,14 @@ function stream(random: Prng): string[] {
   return Array.from({ length: 60 }, () => random.pick(makers)());
 }
 
+test('a transaction that only reads, and waits for a write, stays in its database when a SELECT follows', () => {
+  const node = ManualNode.leader();
+  const client = node.connect();
+  client.send('SET k v', 'MULTI', 'GET k', 'EXEC', 'SELECT 1', 'GET k');
+  node.commitAll();
+  expect(client.take()).toBe('+OK\r\n+OK\r\n+QUEUED\r\n*1\r\n$1\r\nv\r\n+OK\r\n$-1\r\n');
+});
+
 test('a pipeline gives the replies that its commands give one at a time', () => {
   const seed = freshSeed();
   const random = new Prng(seed);

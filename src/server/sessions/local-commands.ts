@@ -166,7 +166,8 @@ export class LocalCommands {
         at = parseMultibulk(args, queued.bytes, at, queued.bytes.length, 0x7fff_ffff, 0x7fff_ffff);
         const spec = this.#server.table.lookup(args);
         if (spec === undefined) continue;
-        context.db = this.#server.keyspace.database(session.db);
+        // Without session commands the connection has gone on, and may have selected another database since.
+        context.db = this.#server.keyspace.database(queued.hasSession ? session.db : db);
         this.#runCounted(context, spec, args);
         if (!context.expiredSeen) {
           context.listener?.ran(context);
@@ -175,7 +176,7 @@ export class LocalCommands {
         truncate(reply, replyStart);
         this.#server.watching.monitors.takeBack(monitorPosition);
         session.order.late?.takeBack(holePosition);
-        session.db = db;
+        if (queued.hasSession) session.db = db;
         return true;
       }
     } finally {
