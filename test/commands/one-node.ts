@@ -13,6 +13,7 @@ import { DEFINITION } from '../../src/features/all.ts';
 import { loadConfig } from '../../src/node/load-config.ts';
 import { NodeClock } from '../../src/platform/node-clock.ts';
 import { Config } from '../../src/server/config/config.ts';
+import { decodePubSubMessage, encodeCounted } from '../../src/server/pubsub/messages.ts';
 import { Server } from '../../src/server/server.ts';
 import { SERVICES } from '../lib/features.ts';
 import { MemoryFiles } from '../server/memory-files.ts';
@@ -60,6 +61,12 @@ class InstantConsensus implements EngineLink, LeaseCellReader {
       setImmediate(() =>
         this.#deliver({ type: 'read-state', id: message.id, index: this.commit, timeMs: this.#timeMs }),
       );
+    } else if (message.type === 'to-engine') {
+      // The member of an older release has no subscribers.
+      const question = decodePubSubMessage(message.payload);
+      if (question?.type !== 'count') return;
+      const payload = encodeCounted(question.id, new Map());
+      setImmediate(() => this.#deliver({ type: 'from-engine', from: message.to, payload }));
     } else if (message.type === 'status') {
       const self = {
         id: 1,
