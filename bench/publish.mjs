@@ -44,18 +44,19 @@ async function subscribe(port) {
 /**
  * @param {Peer} peer
  * @param {(typeof LOADS)[number]} load
- * @param {number} scale
+ * @param {{ scale: number, spread: boolean }} options
  * @returns {Promise<Sample>}
  */
-async function sample(peer, { clients, pipeline, requests }, scale) {
+async function sample(peer, { clients, pipeline, requests }, { scale, spread }) {
   const { ports } = peer;
+  const port = (spread ? ports.find((each) => each !== peer.port) : undefined) ?? peer.port;
   const sockets = await Promise.all(Array.from({ length: SUBSCRIBERS }, (_, i) => subscribe(ports[i] ?? peer.port)));
   try {
     const count = Math.ceil(requests * scale);
     const args = ['-c', String(clients), '-P', String(pipeline), '-n', String(count), ...COMMAND];
     const usedSeconds = () => peer.serverPids.reduce((sum, pid) => sum + cpuSeconds(pid), 0);
     const beforeSeconds = usedSeconds();
-    const result = /** @type {Omit<Sample, 'cpuUs'>} */ (await peer.checked(() => redisBenchmark(peer.port, args)));
+    const result = /** @type {Omit<Sample, 'cpuUs'>} */ (await peer.checked(() => redisBenchmark(port, args)));
     if (sockets.some(({ destroyed }) => destroyed))
       throw new Error(`${peer.name} has closed a subscriber, so its figures mean nothing`);
     return { ...result, cpuUs: (1e6 * (usedSeconds() - beforeSeconds)) / count };
@@ -65,7 +66,7 @@ async function sample(peer, { clients, pipeline, requests }, scale) {
 }
 
 /**
- * @param {{ rounds: number, scale: number, givenPeers: string[] | undefined, base: string | undefined }} options
+ * @param {{ rounds: number, scale: number, spread: boolean, givenPeers: string[] | undefined, base: string | undefined }} options
  * @param {{ start(name: string): Promise<Peer>, stop(peer: Peer): Promise<void> }} peers
  */
 export async function benchPublish(options, peers) {
@@ -74,7 +75,7 @@ export async function benchPublish(options, peers) {
   try {
     for (const name of /** @type {string[]} */ (peersOf(options, NAMES))) running.push(await peers.start(name));
     /** @type {(peer: Peer, load: (typeof LOADS)[number]) => Promise<Sample>} */
-    const measure = (peer, load) => sample(peer, load, options.scale);
+    const measure = (peer, load) => sample(peer, load, options);
     // One round does not count: JavaScript is compiled while it runs.
     for (const peer of running) for (const load of LOADS) await measure(peer, load);
     /** @type {(load: string, peer: string) => Sample[]} */
@@ -98,7 +99,7 @@ export async function benchPublish(options, peers) {
         fixed(cpuUs, 1),
       ]),
     );
-    record(options, 'publish', { rounds: options.rounds, rows });
+    record(options, options.spread ? 'publish-spread' : 'publish', { rounds: options.rounds, rows });
   } finally {
     for (const peer of running) await peers.stop(peer);
   }

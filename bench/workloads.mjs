@@ -16,7 +16,7 @@ import { sampleOf, serverOf, underLoad } from './workloads/window.mjs';
  * @typedef {import('./workloads/window.mjs').Sample} Sample
  * @typedef {import('./workloads/load.mjs').Workload} Workload
  * @typedef {import('./lib/peers.mjs').Peers} Peers
- * @typedef {{ rounds: number, scale: number, case: string, base?: string, 'sync-us': number }} Options
+ * @typedef {{ rounds: number, scale: number, case: string, base?: string, 'sync-us': number, spread?: boolean }} Options
  */
 
 const OURS = 'holdfast-3';
@@ -50,9 +50,10 @@ function diskEnvironment({ 'sync-us': syncUs }, { scratch }) {
  * @param {Workload} workload
  * @param {number} ms
  */
-async function windowOf(peer, { changesNothing = false, rampOps = 1, start }, ms) {
+async function windowOf(peer, { changesNothing = false, rampOps = 1, start }, ms, isSpread = false) {
+  const server = { ...serverOf(peer, !changesNothing), ...(isSpread && { ports: peer.ports }) };
   const [sample, load] = await peer.checked(() =>
-    underLoad(serverOf(peer, !changesNothing), start, async (load) => {
+    underLoad(server, start, async (load) => {
       await Promise.all([pause(RAMP_MS), load.until(() => load.ops >= rampOps)]);
       return /** @type {const} */ ([await sampleOf(peer, load, ms), load]);
     }),
@@ -123,7 +124,7 @@ function meansOf(rows) {
  * @param {Peers} peers
  */
 export async function benchWorkloads(options, peers) {
-  const { rounds, scale } = options;
+  const { rounds, scale, spread } = options;
   const workloads = workloadsOf(Math.ceil(MEMBERS * scale)).filter(({ name }) => name.includes(options.case));
   const environment = diskEnvironment(options, peers);
   /** @type {Peer[]} */
@@ -135,9 +136,9 @@ export async function benchWorkloads(options, peers) {
     for (const workload of workloads) {
       for (const peer of running) {
         await workload.prepare?.(serverOf(peer));
-        await windowOf(peer, workload, peer.isHoldfast ? WARM_UP_MS * scale : WINDOW_MS);
+        await windowOf(peer, workload, peer.isHoldfast ? WARM_UP_MS * scale : WINDOW_MS, spread);
       }
-      const measure = (/** @type {Peer} */ peer) => windowOf(peer, workload, WINDOW_MS);
+      const measure = (/** @type {Peer} */ peer) => windowOf(peer, workload, WINDOW_MS, spread);
       /** @type {(load: string, peer: string) => Sample[]} */
       const samples = await alternate({ rounds, loads: [workload], peers: running, measure });
       const { name, title, changesNothing = false } = workload;
@@ -149,7 +150,13 @@ export async function benchWorkloads(options, peers) {
   const means = meansOf(rows.filter(({ changesNothing }) => !changesNothing));
   printTable(HEAD, [...rows.map(cellsOf), ['geometric mean', '', '', ...RATIOS.map((name) => fixed(means[name]))]]);
   const bench = options['sync-us'] === 0 ? 'workloads' : 'workloads-slow-sync';
-  record(options, bench, { rounds, case: options.case, syncUs: options['sync-us'], rows, means });
+  record(options, spread === true ? `${bench}-spread` : bench, {
+    rounds,
+    case: options.case,
+    syncUs: options['sync-us'],
+    rows,
+    means,
+  });
 }
 
 /**

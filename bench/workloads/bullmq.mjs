@@ -19,7 +19,7 @@ export const JOB = {
  * @param {Load} load
  */
 function connectionOf(load) {
-  const redis = new Redis({ host: '127.0.0.1', port: load.server.port, maxRetriesPerRequest: null });
+  const redis = new Redis({ host: '127.0.0.1', port: load.nextPort(), maxRetriesPerRequest: null });
   if (!load.waits) return redis;
   /** @type {(() => void)[]} */
   const held = [];

@@ -8,6 +8,7 @@ const POLL_MS = 5;
 /**
  * @typedef {object} Server
  * @property {number} port
+ * @property {readonly number[]} [ports] Ports that the clients take in turn, in place of `port`.
  * @property {boolean} waits Its clients must ask for two disks themselves.
  * @property {(...words: string[]) => Promise<unknown>} call
  *
@@ -37,11 +38,18 @@ export class Load {
   #failure;
   /** @type {NodeJS.Timeout | undefined} */
   #nudges;
+  #connections = 0;
 
   /** @param {Server} server */
   constructor(server) {
     this.server = server;
     this.waits = server.waits;
+  }
+
+  /** Returns the port for a new client. */
+  nextPort() {
+    const { port, ports = [port] } = this.server;
+    return ports[this.#connections++ % ports.length] ?? port;
   }
 
   /** @param {string} reason */
@@ -71,7 +79,7 @@ export class Load {
   }
 
   #open() {
-    const client = new CheapClient(this.server.port, this);
+    const client = new CheapClient(this.nextPort(), this);
     this.#clients.push(client);
     return client.connected();
   }

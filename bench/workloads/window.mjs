@@ -8,6 +8,7 @@ import { Load } from './load.mjs';
  * @typedef {object} Peer
  * @property {string} name
  * @property {number} port
+ * @property {number[]} ports
  * @property {number} pid
  * @property {number[]} serverPids
  * @property {boolean} isHoldfast
