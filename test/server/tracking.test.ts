@@ -41,7 +41,7 @@ describe('on one node', () => {
       each.send('GET a', 'SET a 1', 'PING');
       node.commitAll();
     }
-    expect(client.take()).toBe(`_\r\n+OK\r\n+PONG\r\n${invalidate('a')}`);
+    expect(client.take()).toBe(`_\r\n+OK\r\n${invalidate('a')}+PONG\r\n`);
     expect(quiet.take()).toBe('$1\r\n1\r\n+OK\r\n+PONG\r\n');
   });
 
