@@ -8,6 +8,8 @@
 //   is applied, never what it does.
 // - Requests for a snapshot's chunks are the exception: they are handled ahead of the others, though never inside a
 //   record. Apply may be behind for longer than the snapshotter waits for an answer.
+// - So are messages of other engines while the node starts. Their clients' PUBSUB and PUBLISH would wait for the whole
+//   replay, although this node has no client yet.
 // - On a node with a tier, an entry waits for its cold values, and all messages wait behind it.
 // - Between turns an entry may be open: some of its records are applied, and appliedIndex does not count it. Readers
 //   that may see the state then (reads at levels that ask for no index, INFO, maintenance) see the log up to a record;
@@ -98,6 +100,8 @@ export class ApplyLoop {
   #unpacedUntilMs = -Infinity;
   /** Sum of the long runs. */
   longMs = 0;
+  /** True until the node takes clients. */
+  isStarting = false;
 
   constructor(machine: Machine, clock: Clock, host: ApplyHost, pace: ApplyPace = NODE_PACE) {
     this.#machine = machine;
@@ -112,7 +116,8 @@ export class ApplyLoop {
   }
 
   receive(message: ConsensusMessage): void {
-    if (message.type === 'chunk-asked') this.#handleAhead(message);
+    if (message.type === 'chunk-asked' || (message.type === 'from-engine' && this.isStarting))
+      this.#handleAhead(message);
     else if (this.#isRunning || this.#isPaused) this.#waiting.push(message);
     else if (message.type === 'committed') {
       this.#begin(message.entries);

@@ -221,6 +221,10 @@ export class Engine implements ApplyHost {
     return !this.machine.bootstrapped || this.isOut || this.machine.appliedIndex < replayTo;
   }
 
+  setStarting(isStarting: boolean): void {
+    this.#applyLoop.isStarting = isStarting;
+  }
+
   /** Drops out, or comes back. A member that is out counts as loading, and leads only if no other one can. */
   setOut(isOut: boolean): void {
     this.isOut = isOut;

@@ -187,6 +187,7 @@ export class Node {
     });
     process.on('SIGINT', () => this.#stop('SIGINT'));
     process.on('SIGTERM', () => this.#delayStop(server));
+    engine.setStarting(true);
     engine.start();
     server.availability.start();
     logWaiting(this.#clock, this.#logger, () => server.group.waitingReason);
@@ -208,6 +209,7 @@ export class Node {
       await new Promise<void>((resolve) => whenServing({ ...opening, isWaiting }, resolve));
     }
     if (this.#stopping) return;
+    engine.setStarting(false);
     await listener.listen();
     this.#opened(server);
     this.#logger.info(

@@ -1,5 +1,5 @@
 // A follower applies late only while nobody reads, waits or listens there.
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { ManualNode, sentBy } from './manual-node.ts';
 
 /** Several ticks of the server, and less than any timeout. */
@@ -64,6 +64,19 @@ test('the first command waits for more than the share of one turn', () => {
   const { reader } = followerWithBacklog(5);
   reader.send('GET k');
   expect(reader.take()).toBe('$1\r\nv\r\n');
+});
+
+test.each([true, false])("another member's message overtakes the backlog if the node is starting: %s", (isStarting) => {
+  const { node } = followerWithBacklog(60);
+  const behind: boolean[] = [];
+  vi.spyOn(node.server, 'fromEngine').mockImplementation(
+    () => void behind.push(node.machine.appliedIndex < node.cell.commit),
+  );
+  node.engine.setStarting(isStarting);
+  node.server.requested();
+  node.deliver({ type: 'from-engine', from: 2, payload: Buffer.from('["ask",7,"probe",""]') });
+  node.clock.pass(IDLE_MS);
+  expect(behind[0]).toBe(isStarting);
 });
 
 test('the first command does not wait for an apply that is slow in any case', () => {
