@@ -11,6 +11,7 @@ import { errorText, OperationalError } from '../base/errors.ts';
 import type { ClientListener } from '../base/interfaces/client-listener.ts';
 import type { Timer } from '../base/interfaces/clock.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
+import type { NodeStalls } from '../base/interfaces/stall-meter.ts';
 import { snapshotterBeside } from '../base/memory-needs.ts';
 import { REPLICATED_SETTING_NAMES, SCRIPT_CEILING } from '../base/replicated-settings.ts';
 import { migrate } from '../client/migration.ts';
@@ -149,11 +150,7 @@ export class Node {
     const snapshotter = snapshotterBeside(this.#hasSnapshotter, config.values['snapshot-source']);
     this.#memory = new NodeMemory(machine, config.values, snapshotter);
     const server = this.#makeServer(config, machine, ready, services);
-    const resolutionMs = this.#loaded.values['stall-resolution-ms'];
-    server.stalls = {
-      engine: new StallWatch(watchStalls(resolutionMs), resolutionMs),
-      consensus: new StallWatch(ready.stalls, resolutionMs),
-    };
+    server.stalls = this.#watchStalls(ready);
     const engine = this.#makeEngine(
       config,
       machine,
@@ -249,6 +246,14 @@ export class Node {
     this.#phase = 'serving';
     server.moves.opened();
     this.#surplusChanged(this.#isSurplus);
+  }
+
+  #watchStalls(ready: ConsensusReady): NodeStalls {
+    const resolutionMs = this.#loaded.values['stall-resolution-ms'];
+    return {
+      engine: new StallWatch(watchStalls(resolutionMs), resolutionMs),
+      consensus: new StallWatch(ready.stalls, resolutionMs),
+    };
   }
 
   #portsChanged(areOpen: boolean): void {

@@ -73,7 +73,8 @@ export class Connection {
   }
 
   static async open(port: number, transcript: Transcript): Promise<Connection> {
-    const socket = net.connect({ port, host: '127.0.0.1', noDelay: true });
+    // Without a bind, connections to different nodes may get the same local port, and so the same ADDR.
+    const socket = net.connect({ port, host: '127.0.0.1', localAddress: '127.0.0.1', noDelay: true });
     await once(socket, 'connect');
     return new Connection(socket, transcript);
   }
