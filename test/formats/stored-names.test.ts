@@ -100,6 +100,7 @@ test('messages about snapshots stay as they are', () => {
 test('the options of kept seeds are options of the simulation', () => {
   // A run ignores an option that it does not know, and so would no longer meet the bug that the seed was kept for.
   const known = [
+    'alsoFaults',
     'chaosMs',
     'documents',
     'fatalRecords',

@@ -255,6 +255,8 @@ export class PoisonRecords {
   #statusAt(question: Question): Pick<Report, 'record' | 'status'> {
     const { marks, delivered } = this.#options;
     const { index, record, promises } = question;
+    // A promise for another record of this entry may have ended since the last tick, and must not count as one here.
+    this.#update();
     const ended = this.#ended;
     if (this.#isRefused(question)) return { record, status: RecordStatus.refused };
     // A record that keeps ending this node has left no state here in which it was applied.
