@@ -366,6 +366,15 @@ export class CommandContext {
     return key;
   }
 
+  /** Also counts a hit or miss, as Redis does for a key that a write reads (GETEX, GETDEL, the source of COPY…). */
+  lookupWriteCounted(i: number): Handle {
+    const { args } = this;
+    const key = this.lookupWrite(i);
+    if (key === 0) return this.miss(args.bytes, args.start(i), args.end(i));
+    this.hits++;
+    return key;
+  }
+
   /** apply: deletes the key if it has expired, with the effects of an expiry. Returns whether it had. */
   removeIfExpired(db: Database, key: Handle): boolean {
     if (!db.isExpired(key, this.overMs)) return false;

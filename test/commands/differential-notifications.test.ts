@@ -3,8 +3,11 @@ import { expect, onTestFinished, test } from 'vitest';
 import { REDIS_8 } from '../../scripts/newer-servers.mjs';
 import { QUEUES_MACHINE_VERSION } from '../../src/base/machine-version.ts';
 import { formatNotificationClasses, parseNotificationClasses } from '../../src/base/notification-classes.ts';
+import { Prng } from '../../src/base/prng.ts';
+import { READS, WRITES } from '../snapshots/any-command.ts';
 import { besideBoth, besideNewer } from './beside-redis.ts';
 import { AS_REDIS_8 } from './dialects.ts';
+import { isNotInRedis, isNotInRedis8, usesLaterOption } from './newer-than-redis.ts';
 import { OneNode } from './one-node.ts';
 import type { Oracle } from './oracle.ts';
 import { parseReply } from './recorded-reply.ts';
@@ -76,6 +79,10 @@ const MEANT: ReadonlySet<string> = new Set(['ltrim l 0 9']);
 /** Older logs overwrite an expired key without its event. */
 const MEANT_IN_OLDER_LOGS: ReadonlySet<string> = new Set([...MEANT, 'set x over']);
 
+/** These commands look up no key of their own, and would change what later ones may do. */
+const WITHOUT_MISSES = /^(acl|script|function|holdfast|cluster|eval|fcall)/;
+const CALLS_OF_EACH = 4;
+
 type Connection = Pick<Oracle, 'wire'>;
 
 /** Who changes keys, and who is notified, in the databases of one server. */
@@ -133,6 +140,30 @@ besideBoth('notifications', ['--databases', '4'], (oracle, dialect) => {
       }
     }
     expect(differences).toEqual([]);
+  });
+
+  test('every command reports the same missing keys', async () => {
+    const node = await OneNode.startAs(dialect, '--databases', '4', '--enable-debug-command', 'yes');
+    onTestFinished(() => node.stop());
+    const redis = new Pair(oracle(), await oracle().connect());
+    const holdfast = new Pair(node.connect(), node.connect());
+    for (const pair of [redis, holdfast]) await pair.begin('Em');
+    const at = { random: new Prng(1), timeMs: Date.now(), appliedIndex: 1 };
+    const differences = new Map<string, string>();
+    for (const [name, make] of Object.entries({ ...WRITES, ...READS })) {
+      if (WITHOUT_MISSES.test(name) || (dialect === AS_REDIS_8 ? isNotInRedis8 : isNotInRedis)(name)) continue;
+      for (let i = 0; i < CALLS_OF_EACH; i++) {
+        const args = make(at).map((arg) =>
+          arg instanceof Uint8Array ? Buffer.from(arg).toString('latin1') : `${arg}`,
+        );
+        if (dialect !== AS_REDIS_8 && usesLaterOption(args)) continue;
+        // In a transaction no command blocks.
+        const step = [['flushall'], ['multi'], args, ['exec']];
+        const [theirs, ours] = [await redis.received(step), await holdfast.received(step)];
+        if (ours.join() !== theirs.join()) differences.set(name, `${args.join(' ')}: ${ours}, and not ${theirs}`);
+      }
+    }
+    expect([...differences.values()]).toEqual([]);
   });
 });
 

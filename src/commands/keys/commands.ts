@@ -116,7 +116,7 @@ function handleCopy(context: CommandContext): void {
     } else return reply.error(Errors.syntax);
   }
   if (target === db && sameArguments(context, 1, 2)) return reply.error(Errors.sameObject);
-  const key = context.lookupWrite(1);
+  const key = context.lookupWriteCounted(1);
   if (key === 0) return reply.integer(0);
   const old = context.lookupWrite(2, target);
   if (old !== 0) {

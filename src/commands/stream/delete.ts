@@ -46,7 +46,7 @@ function parseDeletion(args: Args, from: number): Deletion | string {
 /** `isAck`: argument 2 is a group, and only its pending entries are acknowledged and deleted. */
 function handleDeletion(context: CommandContext, isAck: boolean): void {
   const { args, reply } = context;
-  const key = streamToWrite(context);
+  const key = streamToWrite(context, isAck ? context.lookupWriteCounted(1) : context.lookupWrite(1));
   if (key === undefined) return;
   const deletion = parseDeletion(args, isAck ? 3 : 2);
   if (typeof deletion === 'string') return reply.error(deletion);

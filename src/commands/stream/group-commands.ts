@@ -178,7 +178,7 @@ function handleDeleteConsumer(context: CommandContext): void {
 
 function handleAck(context: CommandContext): void {
   const { args, db, reply } = context;
-  const key = context.lookupWrite(1);
+  const key = context.lookupWriteCounted(1);
   if (key !== 0 && !isStream(context, key)) return;
   const group = key === 0 ? undefined : findGroup(context, key, 2);
   if (group === undefined) return reply.integer(0);

@@ -134,8 +134,8 @@ export function findGroup({ args, keyspace }: CommandContext, key: Handle, i: nu
 }
 
 /** Returns the group at arguments 1 and 2. Replies an error if there is none. */
-export function groupToWrite(context: CommandContext): OpenGroup | undefined {
-  const key = streamToWrite(context);
+export function groupToWrite(context: CommandContext, found = context.lookupWriteCounted(1)): OpenGroup | undefined {
+  const key = streamToWrite(context, found);
   if (key === undefined) return undefined;
   const group = key === 0 ? undefined : findGroup(context, key, 2);
   if (group === undefined) context.reply.error(noKeyOrGroup(context, 1, 2));

@@ -50,7 +50,7 @@ function sourceAt(
 ): Source | string | undefined {
   const { args } = context;
   const at = i - idsAt + keysAt;
-  const key = context.lookupWrite(at);
+  const key = context.lookupWriteCounted(at);
   if (key !== 0 && !isStream(context, key)) return undefined;
   const group = key === 0 ? undefined : findGroup(context, key, groupAt);
   const id = idAt(args, i);
@@ -128,7 +128,7 @@ function waitForMore(context: CommandContext, options: ReadOptions, dueMs: numbe
 function serveWaiting(context: CommandContext, options: ReadOptions): void {
   const { keyspace, reply } = context;
   const at = context.comeKey;
-  const key = context.lookupWrite(at);
+  const key = context.lookupWriteCounted(at);
   if (!context.hasRedis8Results && (key === 0 || keyspace.type(key) !== ValueType.stream)) return reply.error(keyGone);
   if (key !== 0 && !isStream(context, key)) return;
   const group = key === 0 ? undefined : findGroup(context, key, options.groupAt);

@@ -56,7 +56,7 @@ function parseRelease(args: Args): Release | string {
 
 function handleRelease(context: CommandContext): void {
   const { args, db, reply } = context;
-  const group = groupToWrite(context);
+  const group = groupToWrite(context, context.lookupWrite(1));
   if (group === undefined) return;
   const release = parseRelease(args);
   if (typeof release === 'string') return reply.error(release);

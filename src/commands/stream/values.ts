@@ -33,8 +33,7 @@ export function isStream(context: CommandContext, key: Handle): boolean {
 }
 
 /** Returns the stream at argument 1 for a write, or 0 if it is missing. Replies WRONGTYPE and returns undefined. */
-export function streamToWrite(context: CommandContext): Handle | undefined {
-  const key = context.lookupWrite(1);
+export function streamToWrite(context: CommandContext, key = context.lookupWrite(1)): Handle | undefined {
   return key === 0 || isStream(context, key) ? key : undefined;
 }
 

@@ -30,7 +30,7 @@ import { firstKeyIsAbsent, firstKeyIsLive, lockIsTaken } from '../no-change.ts';
 import { ALL_KEYS, NO_KEYS, family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { compare } from './comparisons.ts';
 import { asSet, asString } from './propagation.ts';
-import { expireAtOnce, isString, lookupWriteCounted, replyString, setTo } from './values.ts';
+import { expireAtOnce, isString, replyString, setTo } from './values.ts';
 
 const validateDeadline = (
   args: Args,
@@ -58,7 +58,7 @@ function handleSet(context: CommandContext): void {
     if (error !== undefined) return reply.error(error);
     expiryMs = keptDeadline(expiryMs);
   }
-  const key = options.get ? lookupWriteCounted(context, 1) : context.lookupWrite(1);
+  const key = options.get ? context.lookupWriteCounted(1) : context.lookupWrite(1);
   if (options.get && key !== 0 && !isString(context, key)) return;
   const isMet = meetsConditions(context, key);
   if (typeof isMet === 'string') return reply.error(isMet);
@@ -108,7 +108,7 @@ function handleGet(context: CommandContext): void {
 }
 
 function handleGetset(context: CommandContext): void {
-  const key = lookupWriteCounted(context, 1);
+  const key = context.lookupWriteCounted(1);
   if (key === 0) context.reply.null();
   else if (!isString(context, key)) return;
   else replyString(context, key);
@@ -116,7 +116,7 @@ function handleGetset(context: CommandContext): void {
 }
 
 function handleGetdel(context: CommandContext): void {
-  const key = lookupWriteCounted(context, 1);
+  const key = context.lookupWriteCounted(1);
   if (key === 0) return context.reply.null();
   if (!isString(context, key)) return;
   replyString(context, key);
@@ -128,7 +128,7 @@ function handleGetex(context: CommandContext): void {
   const { args, reply, db } = context;
   if (!parseStringOptions(args, 2, 'getex')) return reply.error(Errors.syntax);
   const { expireAt, unitMs, absolute, persist } = stringOptions;
-  const key = lookupWriteCounted(context, 1);
+  const key = context.lookupWriteCounted(1);
   if (key === 0) return reply.null();
   if (!isString(context, key)) return;
   let expiryMs = -1;

@@ -62,7 +62,7 @@ function handleDelex(context: CommandContext): void {
   const { args, reply, keyspace } = context;
   const error = validateDelex(args);
   if (error !== undefined) return reply.error(error);
-  const key = context.lookupWrite(1);
+  const key = args.count === 2 ? context.lookupWrite(1) : context.lookupWriteCounted(1);
   if (key === 0 || args.count === 2) return deleteIf(context, key, key !== 0);
   if (keyspace.type(key) !== ValueType.string) return reply.error(notString);
   const comparison = comparisonAt(args, 2);

@@ -22,15 +22,6 @@ export function replyString(context: CommandContext, key: Handle): void {
   context.reply.bulk(span.bytes, span.start, span.end);
 }
 
-/** Counts a hit or miss, as Redis does for writes that reply the old value (GETEX, GETDEL…). */
-export function lookupWriteCounted(context: CommandContext, i: number): Handle {
-  const { args } = context;
-  const key = context.lookupWrite(i);
-  if (key === 0) return context.miss(args.bytes, args.start(i), args.end(i));
-  context.hits++;
-  return key;
-}
-
 /** Sets the key at argument 1 to argument `i`, in the encoding that Redis chooses. */
 export function setTo(context: CommandContext, i: number, expiryMs: number): void {
   const { args } = context;
