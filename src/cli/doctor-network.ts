@@ -30,7 +30,7 @@ import { isWritable } from './doctor-machine.ts';
 import { type TierAnswer, tierAnswerOf } from './doctor-tier.ts';
 import { infoOf } from './live-server.ts';
 import { fieldsOf, membersAt } from './members-command.ts';
-import { alertsAt } from './status.ts';
+import { alertsAt, waysTo } from './status.ts';
 
 const ANSWER_MS = 2000;
 const STORE_MS = 6000;
@@ -92,12 +92,13 @@ export interface StoreFacts {
 
 /** Returns the reason if the node doesn't answer. */
 export async function askOwnNode(values: Readonly<ConfigValues>): Promise<NodeAnswer | string> {
-  const address = ownClientAddress(values);
-  const answer = await askNode(address);
-  if (typeof answer !== 'string' || values.unixsocket === '' || address.path !== undefined) return answer;
-  // Under close-when-unavailable, a node that cannot serve has only its Unix socket.
-  const overSocket = await askNode({ ...address, path: values.unixsocket, tls: undefined });
-  return typeof overSocket === 'string' ? answer : overSocket;
+  const failures: string[] = [];
+  for (const address of waysTo(ownClientAddress(values), values.unixsocket)) {
+    const answer = await askNode(address);
+    if (typeof answer !== 'string') return answer;
+    failures.push(answer);
+  }
+  return failures[0]!;
 }
 
 async function askNode(address: RespAddress): Promise<NodeAnswer | string> {

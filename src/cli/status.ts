@@ -87,7 +87,7 @@ function unixSocketOf(args: readonly string[]): string {
 }
 
 /** Under close-when-unavailable, a node that cannot serve has only its Unix socket. */
-const waysTo = (target: RespAddress, socket: string): RespAddress[] =>
+export const waysTo = (target: RespAddress, socket: string): RespAddress[] =>
   socket === '' || target.path !== undefined ? [target] : [target, { ...target, path: socket, tls: undefined }];
 
 /** Returns the addresses of the members that `holdfast local` runs here, for each of its shards. */

@@ -21,7 +21,6 @@ import type { ClientSocket } from '../base/interfaces/client-listener.ts';
 import type { Shard, ShardNode } from '../commands/cluster/topology.ts';
 import type { CommandSpec } from '../commands/spec.ts';
 import type { ServerHost } from './host.ts';
-import type { Outcome } from './peer-questions.ts';
 import { jsonCodec, NOTHING, type Topic } from './peer-topics.ts';
 import { push } from './pubsub/client-feeds.ts';
 import { SessionMode } from './sessions/session-modes.ts';
@@ -225,9 +224,7 @@ export class ClientMoves {
   async #askOffers(deadlineMs: number): Promise<Offer[]> {
     for (;;) {
       const askedMs = this.#server.monotonicMs();
-      const { answers } = await new Promise<Outcome<Offer>>((resolve) =>
-        this.#server.questions.ask(TOPIC, null, resolve, { waitMs: OFFERS_MS_MAX }),
-      );
+      const { answers } = await this.#server.questions.outcomeOf(TOPIC, null, { waitMs: OFFERS_MS_MAX });
       const offers = [...answers.values()].filter(({ upMs }) => upMs >= 0);
       const nowMs = this.#server.monotonicMs();
       // A connected member that was too busy to answer may still take clients.

@@ -64,7 +64,6 @@ import type { Snapshots } from './snapshots.ts';
 export type StartService = (server: ServerHost) => Service;
 
 export interface CatchUpWait {
-  /** Connection that waits, or the answer to a member's question. */
   readonly session: Pick<SessionView, 'progressed'>;
   readonly deadlineMs: number;
 }
@@ -73,6 +72,8 @@ export interface CatchUpsApi {
   /** Returns undefined if the command may run now. Otherwise the session is resumed when the wait has ended. */
   begin(session: CatchUpWait['session']): CatchUpWait | undefined;
   isUnderWay(wait: CatchUpWait): boolean;
+  /** Runs `work` once this node has caught up and has sent the replies that were due, or has given the wait up. */
+  run(work: () => void): void;
 }
 
 export interface WatchTurnsApi {
@@ -342,7 +343,7 @@ export interface ServerHost extends ServerApi {
   readonly questions: PeerQuestions;
   readonly clients: ClientsApi & {
     /** Lists the clients of all members, whatever `admin-scope` is. The caller checks the rights. */
-    listAll(done: (outcome: Outcome<readonly ClientLine[]>) => void): void;
+    listAll(): Promise<Outcome<readonly ClientLine[]>>;
   };
   readonly moves: {
     /** Announces a handover of leadership. Returns the function that announces its end. */

@@ -168,6 +168,15 @@ export class PeerQuestions {
     tick(0);
   }
 
+  /** Does the same for a caller that awaits the outcome. */
+  outcomeOf<Question, Answer>(
+    topic: Topic<Question, Answer>,
+    question: Question,
+    options?: AskOptions,
+  ): Promise<Outcome<Answer>> {
+    return new Promise((resolve) => this.ask(topic, question, resolve, options));
+  }
+
   /**
    * Sends a notice once to all connected members, silent ones too, and waits for none. Use it for news that the caller
    * repeats itself, where a repeated older notice could undo a newer one. `answered` gets undefined from a member

@@ -193,9 +193,24 @@ describe('a client that waits', () => {
       for (const forward of node.forwards) node.commitForward(forward);
     };
     commit();
-    expect(other.take()).toBe(`:${answer}\r\n+PONG\r\n`);
     commit();
+    expect(other.take()).toBe(`:${answer}\r\n+PONG\r\n`);
     expect(client.take()).toBe(answer === 0 ? array('full', 'x') : TIMEOUT);
+  });
+
+  test.each([
+    ['before', ':0\r\n', array('a', 'x')],
+    ['behind', ':1\r\n', TIMEOUT],
+  ])('counts as unblocked only if no push has served it (the push is %s the UNBLOCK)', (place, answer, reply) => {
+    const node = ManualNode.leader();
+    const [client] = waiting(node, 'BLPOP a 0');
+    const [operator, pusher] = [node.connect(), node.connect()];
+    if (place === 'before') pusher.send('RPUSH a x');
+    operator.send(`CLIENT UNBLOCK ${clientId(1)}`);
+    if (place === 'behind') pusher.send('RPUSH a x');
+    expect(operator.take()).toBe('');
+    commitAll(node);
+    expect([operator.take(), client!.take()]).toEqual([answer, reply]);
   });
 
   test('a read that blocks behind a write is answered before a later protocol error', () => {

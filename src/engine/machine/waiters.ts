@@ -81,6 +81,8 @@ export class Waiters implements KeyChanges, Iterable<Waiter>, MachinePart {
   #keys = 0;
   #bytes = 0;
   #groupReaders = 0;
+  /** True while a client is answered because a record has ended its wait. Only the client's node looks at it. */
+  isUnblocking = false;
 
   get size(): number {
     return this.#all.size;
@@ -220,7 +222,9 @@ export class Waiters implements KeyChanges, Iterable<Waiter>, MachinePart {
       if (reply === undefined) continue;
       if (error === undefined) reply.nullArray();
       else reply.error(error);
+      this.isUnblocking = true;
       sink.endWaiting(waiter);
+      this.isUnblocking = false;
     }
   }
 

@@ -6,10 +6,9 @@
 import { isRecord } from '../../base/checks.ts';
 import type { ClientEvents } from '../../base/interfaces/client-listener.ts';
 import type { HttpAnswer, HttpApp, HttpRequest } from '../../base/interfaces/http.ts';
-import type { ClientLine } from '../../commands/api.ts';
 import { clientPortOf, directive, DIRECTIVE_NAMES } from '../config/directives.ts';
 import type { ServerHost } from '../host.ts';
-import { type AskOptions, missingOf, type Outcome } from '../peer-questions.ts';
+import { type AskOptions, missingOf } from '../peer-questions.ts';
 import { jsonCodec, NOTHING, TEXT, type Topic } from '../peer-topics.ts';
 import { commandError } from './command-guard.ts';
 import { requestError, SAFE_HEADERS } from './guards.ts';
@@ -267,7 +266,7 @@ export class Console implements HttpApp {
     const [reply] = await login.ask([['CLIENT', 'LIST', 'ID', '0']]);
     if (reply?.kind === 'error') return json(403, { error: reply.text });
     const { clients, group } = this.#options.server;
-    const outcome = await new Promise<Outcome<readonly ClientLine[]>>((resolve) => clients.listAll(resolve));
+    const outcome = await clients.listAll();
     const nodes = Array.from(outcome.answers, ([id, lines]) => ({
       node: group.member(id)?.name ?? String(id),
       lines: lines.map(({ text }) => text),
@@ -290,7 +289,7 @@ export class Console implements HttpApp {
     options?: AskOptions,
   ): Promise<object> {
     const { group, questions } = this.#options.server;
-    const outcome = await new Promise<Outcome<object>>((resolve) => questions.ask(topic, question, resolve, options));
+    const outcome = await questions.outcomeOf(topic, question, options);
     const named = Array.from(
       outcome.answers,
       ([id, answer]) => [group.member(id)?.name ?? String(id), answer] as const,

@@ -7,7 +7,7 @@ import { pushKeyPositions } from '../../commands/key-positions.ts';
 import type { ServerHost } from '../host.ts';
 import { KeyTally, talliedKey } from '../info/key-tally.ts';
 import type { CommandUse } from '../info/usage.ts';
-import { ANSWER_MS_MAX, missingOf, type Outcome } from '../peer-questions.ts';
+import { ANSWER_MS_MAX, missingOf } from '../peer-questions.ts';
 import { jsonCodec, type Topic } from '../peer-topics.ts';
 import { argsOf, textOrBytes, type JsonReply } from './json-replies.ts';
 
@@ -145,9 +145,7 @@ export async function watchHotKeys(user: User, server: HotKeysHost): Promise<Hot
   const databases = databasesOf(user);
   const [own, others] = await Promise.all([
     new Promise<Sample>((resolve) => sample(server, databases, resolve)),
-    new Promise<Outcome<Sample>>((resolve) =>
-      server.questions.ask(TOPIC, databases, resolve, { waitMs: WATCH_MS_MAX + ANSWER_MS_MAX }),
-    ),
+    server.questions.outcomeOf(TOPIC, databases, { waitMs: WATCH_MS_MAX + ANSWER_MS_MAX }),
   ]);
   return refusal(user, server) ?? { ...merged([own, ...others.answers.values()]), missing: missingOf(others) };
 }

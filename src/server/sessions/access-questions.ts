@@ -65,10 +65,9 @@ export class AccessQuestions implements AccessApi {
 
   constructor(server: Host) {
     this.#server = server;
-    server.questions.answerLater(ACCESS_TOPIC, (names, _from, respond) => {
-      const progressed = (): void => respond(this.#clocksOf(names));
-      if (server.catchUps.begin({ progressed }) === undefined) progressed();
-    });
+    server.questions.answerLater(ACCESS_TOPIC, (names, _from, respond) =>
+      server.catchUps.run(() => respond(this.#clocksOf(names))),
+    );
   }
 
   /** Returns whether a command with `asksAccess`, or an EXEC, must wait for the other members, and asks them once. */

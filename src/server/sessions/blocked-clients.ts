@@ -43,6 +43,8 @@ interface Slot {
   timer: Timer | undefined;
   /** The end of the wait is on its way through the log. */
   isEnding: boolean;
+  /** The wait is over, and not through a record that ends waits: its command was served, or its client is gone. */
+  hasEndedOtherwise: boolean;
   /** `Engine.takeovers` when the machine last had the wait. A later snapshot may skip the entry that serves it. */
   takeovers: number;
 }
@@ -78,7 +80,8 @@ export class BlockedClients {
 
   /** Blocks the session, whose command `sequence` has found nothing. */
   waits(session: number, sequence: number, timeoutMs: number): void {
-    const slot: Slot = { sequence, timer: undefined, isEnding: false, takeovers: this.#server.engine.takeovers };
+    const { takeovers } = this.#server.engine;
+    const slot: Slot = { sequence, timer: undefined, isEnding: false, hasEndedOtherwise: false, takeovers };
     this.#slots.set(session, slot);
     const client = this.#server.sessions.get(session);
     // The client may be gone, or this node may have given up on its command.
@@ -123,6 +126,7 @@ export class BlockedClients {
     const slot = this.#slots.get(session);
     if (slot === undefined) return;
     slot.timer?.cancel();
+    slot.hasEndedOtherwise = !this.#server.engine.machine.waiters.isUnblocking;
     this.#slots.delete(session);
     // Waiting doesn't count as idleness for `timeout`.
     const client = this.#server.sessions.get(session);
@@ -163,12 +167,15 @@ export class BlockedClients {
     );
   }
 
-  unblock(session: number, withError: boolean): boolean {
-    if (this.reads.unblock(session, withError)) return true;
+  /**
+   * Ends a client's wait, and tells `done` whether this has ended it. For a write only the log knows that, since a push
+   * may get there first.
+   */
+  unblock(session: number, withError: boolean, done: (isUnblocked: boolean) => void): void {
+    if (this.reads.unblock(session, withError)) return done(true);
     const slot = this.#slots.get(session);
-    if (slot === undefined || slot.isEnding) return false;
-    this.#end(session, slot, withError ? UnblockReason.asked : UnblockReason.timeout);
-    return true;
+    if (slot === undefined || slot.isEnding) return done(false);
+    this.#end(session, slot, withError ? UnblockReason.asked : UnblockReason.timeout, done);
   }
 
   /** Ends the waits whose commands their users may no longer run. */
@@ -191,10 +198,11 @@ export class BlockedClients {
     return slot?.sequence === sequence ? slot : undefined;
   }
 
-  #end(session: number, slot: Slot, reason: UnblockReason): void {
+  #end(session: number, slot: Slot, reason: UnblockReason, done?: (hasEndedIt: boolean) => void): void {
     if (slot.isEnding) return;
     slot.isEnding = true;
     this.#submit([{ ...this.#server.engine.origin, session, sequence: slot.sequence }], reason, (error) => {
+      done?.(!slot.hasEndedOtherwise);
       // The wait has ended without a reply, or its end could not be logged. In that case `compare` ends it once there
       // is a leader again.
       if (this.#slots.get(session) === slot) this.#hangUp(session, slot, error !== undefined);

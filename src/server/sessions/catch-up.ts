@@ -19,7 +19,7 @@ import { LINEARIZABLE } from './waiting-reads.ts';
 
 export const CATCH_UP_MS_MAX = 250;
 
-type Host = Pick<ServerHost, 'after' | 'engine' | 'monotonicMs' | 'options' | 'stats'>;
+type Host = Pick<ServerHost, 'after' | 'engine' | 'flush' | 'monotonicMs' | 'options' | 'stats'>;
 
 /** Waits of all connections of a node. */
 export class CatchUps implements CatchUpsApi {
@@ -52,6 +52,17 @@ export class CatchUps implements CatchUpsApi {
     });
     if (!this.#hasTimer) this.#setTimer(CATCH_UP_MS_MAX);
     return wait;
+  }
+
+  run(work: () => void): void {
+    const server = this.#server;
+    // A ticket's callback runs before the replies are sent, and must not take a ticket.
+    const progressed = (): void =>
+      server.options.clock.endOfTurn(() => {
+        work();
+        server.flush();
+      });
+    if (this.begin({ progressed }) === undefined) work();
   }
 
   /** Gives up if the leader is lost. Every session is resumed when the leader changes, and so calls this again. */
@@ -105,7 +116,7 @@ export class CatchUps implements CatchUpsApi {
 type ConnectionHost = Pick<ServerHost, 'catchUps' | 'newDecoder' | 'table'>;
 
 /** Decides whether the next command of one connection waits. Positions count the bytes of the connection's input. */
-export class CatchUp {
+export class ConnectionCatchUp {
   readonly #session: SessionView;
   readonly #server: ConnectionHost;
   /** Position up to which commands need no new wait. */

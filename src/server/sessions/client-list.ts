@@ -3,8 +3,9 @@
 //
 // What must hold:
 // - Members get typed requests, and check no rights: the node that got the command has done so, and audits it.
+// - A member catches up before it answers, so it does not take a client for blocked that an acknowledged write has served.
 // - KILL and UNBLOCK fail if a connected member has not answered. That member may still act on the request later.
-// - A command that concerns only this node is answered at once.
+// - LIST and KILL are answered at once if they concern only this node.
 // - In a transaction the other members are asked only once EXEC has run, so a failed EXEC closes nobody.
 import { isRecord } from '../../base/checks.ts';
 import type { ClientFilter, ClientLine, ClientsApi, LateReply, SessionApi } from '../../commands/api.ts';
@@ -20,7 +21,7 @@ import type { SessionView } from './session-view.ts';
 
 type Host = Pick<
   ServerHost,
-  'accounts' | 'blocked' | 'config' | 'flush' | 'guard' | 'options' | 'questions' | 'sessions'
+  'accounts' | 'blocked' | 'catchUps' | 'config' | 'flush' | 'guard' | 'options' | 'questions' | 'sessions'
 >;
 
 interface ListRequest {
@@ -69,10 +70,10 @@ export class ClientList implements ClientsApi {
 
   constructor(server: Host) {
     this.#server = server;
-    const { questions } = server;
-    questions.answerWith(LIST, (request) => this.#ownLines(request));
-    questions.answerWith(KILL, (filter) => this.#closeOwn(filter, undefined));
-    questions.answerLater(UNBLOCK, (request, _from, respond) => this.#unblockOwn(request, respond));
+    const { catchUps, questions } = server;
+    questions.answerLater(LIST, (request, _from, respond) => catchUps.run(() => respond(this.#ownLines(request))));
+    questions.answerLater(KILL, (filter, _from, respond) => catchUps.run(() => respond(this.#closeOwn(filter))));
+    questions.answerLater(UNBLOCK, (request, _from, respond) => catchUps.run(() => this.#unblockOwn(request, respond)));
   }
 
   byId(clientId: number): SessionView | undefined {
@@ -101,11 +102,10 @@ export class ClientList implements ClientsApi {
     );
   }
 
-  listAll(done: (outcome: Outcome<readonly ClientLine[]>) => void): void {
+  async listAll(): Promise<Outcome<readonly ClientLine[]>> {
     const request = { filter: [], hasRedis8Forms: false };
-    this.#server.questions.ask(LIST, request, (outcome) =>
-      done({ ...outcome, answers: new Map(this.#byMember(this.#ownLines(request), outcome.answers)) }),
-    );
+    const outcome = await this.#server.questions.outcomeOf(LIST, request);
+    return { ...outcome, answers: new Map(this.#byMember(this.#ownLines(request), outcome.answers)) };
   }
 
   kill(session: SessionView, reply: Reply, filter: ClientFilter, write: LateReply<number | string>): void {
@@ -134,7 +134,6 @@ export class ClientList implements ClientsApi {
         this.#server.questions.ask(UNBLOCK, request, (outcome) => done(totalOf(0, outcome)), { to }),
       );
     else if (target === undefined) write(reply, 0);
-    else if (session.inExec) write(reply, Number(this.#server.blocked.unblock(target.id, withError)));
     else this.#replyLater(session, reply, write, (done) => this.#unblockOwn(request, done));
   }
 
@@ -169,7 +168,7 @@ export class ClientList implements ClientsApi {
   }
 
   /** Returns the number of sessions closed. The caller must still get its reply, so it is left out. */
-  #closeOwn(filter: ClientFilter, caller: SessionView | undefined): number {
+  #closeOwn(filter: ClientFilter, caller?: SessionView): number {
     const sessions = this.#matching(filter).filter((session) => session !== caller);
     for (const session of sessions) session.close();
     return sessions.length;
@@ -179,7 +178,7 @@ export class ClientList implements ClientsApi {
     const { blocked } = this.#server;
     const target = this.byId(id);
     if (target === undefined) done(0);
-    else blocked.whenSettled(target.id, () => done(Number(blocked.unblock(target.id, withError))));
+    else blocked.whenSettled(target.id, () => blocked.unblock(target.id, withError, (is) => done(Number(is))));
   }
 
   #audit(session: SessionApi, command: 'KILL' | 'UNBLOCK', filter: ClientFilter): void {

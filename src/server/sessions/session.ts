@@ -39,7 +39,7 @@ import type { ServerHost } from '../host.ts';
 import { mayCrossSlots } from '../info/cross-slot.ts';
 import { RequestTimer } from '../info/request-latency.ts';
 import type { ThreadTraffic } from '../info/stats.ts';
-import { CatchUp } from './catch-up.ts';
+import { ConnectionCatchUp } from './catch-up.ts';
 import { clientIdOf } from './client-ids.ts';
 import { clientInfo } from './client-info.ts';
 import { OUTPUT_ALLOWANCE_BYTES } from './client-memory.ts';
@@ -148,7 +148,7 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
   readonly #runner: TransactionRunner;
   /** Undefined for another protocol, whose commands have no place in the bytes of the input. */
   readonly #tries: Tries | undefined;
-  readonly #catchUp: CatchUp | undefined;
+  readonly #catchUp: ConnectionCatchUp | undefined;
 
   constructor(server: ServerHost, id: number, socket: ClientSocket) {
     this.#server = server;
@@ -164,7 +164,7 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
     this.decoder = translator ?? server.newDecoder();
     this.#output = translator ?? socket;
     this.#tries = translator === undefined ? new Tries(this, server) : undefined;
-    this.#catchUp = translator === undefined ? new CatchUp(this, server) : undefined;
+    this.#catchUp = translator === undefined ? new ConnectionCatchUp(this, server) : undefined;
     this.createdMs = server.monotonicMs();
     this.lastActiveMs = this.createdMs;
     this.account = server.engine.machine.users.default;

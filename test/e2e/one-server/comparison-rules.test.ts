@@ -38,6 +38,7 @@ test.each([
   [SUB, `${SUB}; ${LOGGED}`, PUSHES.older],
   [SUB, `${SUB}; ${DIRECT}`, 'a message is extra'],
   [`${SUB}; ${GET}`, `${SUB}; ${GET}, ${LOGGED}`, 'a message is extra'],
+  [`${SUB}, ${GET}, ${ECHO}`, `${SUB}, ${GET}, ${ECHO}, ${LOGGED}`, PUSHES.older],
   [`${SUB}; ${LOGGED}`, `${SUB}; ${LOGGED}, ${LOGGED}`, 'a message is extra'],
   [`${SUB}; ${GET}, ${LOGGED}, ${DIRECT}`, `${SUB}; ${GET}, ${DIRECT}, ${LOGGED}`, 'messages are out of order'],
   [`${SUB}; ${DIRECT}, ${ECHO}`, `${SUB}; ${ECHO}, ${DIRECT}`, PUSHES.late],

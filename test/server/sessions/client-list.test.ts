@@ -1,7 +1,7 @@
 // CLIENT LIST, KILL and UNBLOCK, and PUBSUB, over three members: who is reached, and what a silent member causes.
 import { describe, expect, test } from 'vitest';
 import { ANSWER_MS_MAX } from '../../../src/server/peer-questions.ts';
-import type { ManualNode, ManualSocket } from '../manual-node.ts';
+import { ManualNode, type ManualSocket } from '../manual-node.ts';
 import { subscriber, Trio } from '../pubsub/trio.ts';
 
 const N3_IS_SILENT = '-TRYAGAIN member n3 does not answer\r\n';
@@ -75,11 +75,31 @@ describe('an id', () => {
     expect(scene.run(`CLIENT UNBLOCK ${scene.ids[1]}`)).toBe(':0\r\n');
     worker.send(command);
     second.commitAll();
-    expect(scene.run(`CLIENT UNBLOCK ${scene.ids[1]} ${reason}`)).toBe(':1\r\n');
-    scene.trio.pass(1);
+    const early = scene.run(`CLIENT UNBLOCK ${scene.ids[1]} ${reason}`);
     second.commitAll();
-    expect(worker.take()).toBe(reply);
+    expect([early + scene.run(), worker.take()]).toEqual([':1\r\n', reply]);
   });
+});
+
+test('a member catches up before it lists its clients', () => {
+  const node = ManualNode.follower();
+  const worker = node.connect();
+  worker.send('BLPOP q 0');
+  node.commitForward(node.forwards[0]!);
+  const question = JSON.stringify({ filter: [], hasRedis8Forms: false });
+  node.server.fromEngine(2, Buffer.from(JSON.stringify(['ask', 1, 'list-clients', question])));
+  const answers = (): string[] =>
+    node.outbox.flatMap((sent) => (sent.type === 'to-engine' ? Buffer.from(sent.payload).toString() : []));
+  expect(answers().filter((text) => text.includes('flags='))).toEqual([]);
+  node.connect().send('RPUSH q x');
+  node.commitForward(node.forwards[0]!);
+  node.answerRead();
+  node.clock.pass(1);
+  expect(
+    answers()
+      .join()
+      .match(/flags=\w+/g),
+  ).toEqual(['flags=N', 'flags=N']);
 });
 
 describe('a filter', () => {

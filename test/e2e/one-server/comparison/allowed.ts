@@ -49,7 +49,6 @@ export const PUSHES = {
   older: 'a new subscriber may hear a slightly older message',
   keymiss: 'keymiss events have their own order',
   forgotten: 'keys that were read before TRACKING OFF or RESET are not invalidated any more',
-  streamMiss: 'a blocked read of a stream sends no keymiss when it is woken',
   extra: 'invalidations may be extra',
 } as const;
 
@@ -57,21 +56,13 @@ export const PUSHES = {
 export const isLogged = (push: Push): boolean => / (?:logged\d+$|__key)/.test(push.text);
 export const isKeymiss = (push: Push): boolean => push.text.includes('keymiss');
 
-const closes = (command: Command): boolean =>
-  isAmong('CLIENT KILL, ACL DELUSER', command) || command.includes('resetchannels');
-
 /**
- * The end of a blocked pop goes through the log after the reply to CLIENT UNBLOCK or KILL, and a push may get there
- * first. A client that deletes its own user gets NOPERM for the writes that it has already sent. So the generator ends
- * a pipeline with these commands.
+ * The end of a closed client's wait goes through the log after the reply to CLIENT KILL. A push may get there first,
+ * and its element then goes back. A client that deletes its own user gets NOPERM for the writes that it has already
+ * sent. So the generator ends a pipeline with these commands.
  */
-export const ENDING_TAKES_A_MOMENT = {
-  closes,
-  ends: (command: Command): boolean => closes(command) || nameOf(command) === 'CLIENT UNBLOCK',
-};
-
-/** Other members answer these from the entries that they have applied, so the generator begins a pipeline with them. */
-export const asksLaggingMembers = (command: Command): boolean => isAmong('CLIENT LIST, CLIENT UNBLOCK', command);
+export const closes = (command: Command): boolean =>
+  isAmong('CLIENT KILL, ACL DELUSER', command) || command.includes('resetchannels');
 
 /**
  * A write does not wait for a PUBLISH before it in the pipeline, so its events and the pops that it serves may come
@@ -80,8 +71,8 @@ export const asksLaggingMembers = (command: Command): boolean => isAmong('CLIENT
 export const mayBeOvertakenByWrite = (command: Command): boolean => isAmong('PUBLISH, SPUBLISH', command);
 
 /**
- * A client that has run a command while there was no password stays logged in, like one that connected then. Redis asks
- * it again once there is a password. So the generator sets these passwords, and never removes one.
+ * A follower learns a moment late that there is a password, and until then serves clients that have not logged in. So
+ * the generator sets these passwords, and never removes one.
  */
 export const PASSWORDS = '{one/two}';
 
@@ -119,10 +110,6 @@ export const HEAD_STARTS: Readonly<Record<string, HeadStart>> = {
   'a closed client may still be served a pop, whose element then goes back': {
     precedes: (_step, earlier) => has(earlier.slice(-1), closes) && has(earlier, mayBlock),
     give: (cluster) => onEachNode((at) => cluster.passLog(at)),
-  },
-  'a killed client misses the pushes that its node has not sent yet': {
-    precedes: (step, earlier) => has([step], (command) => nameOf(command) === 'CLIENT KILL') && has(earlier, listens),
-    give: (cluster) => onEachNode((at) => cluster.catchUp(at)),
   },
   'a keymiss event may be overtaken by the start or end of a subscription': {
     precedes: (step, earlier) =>

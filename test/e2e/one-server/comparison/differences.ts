@@ -98,8 +98,9 @@ class PushCheck {
 
   /** True if a message came after a subscribe, and before the client's node was known to have caught up. */
   #mayBeOlder(push: Push): boolean {
-    const since = this.#fences.slice(0, push.position).lastIndexOf(true) + 1;
-    return isLogged(push) && this.#answers.slice(since, push.position).some((answer) => subscribes(answer.command));
+    const follows = (answer: Answer, i: number): boolean =>
+      subscribes(answer.command) && push.position <= this.#latest({ ...push, position: i + 1 });
+    return isLogged(push) && this.#answers.slice(0, push.position).some(follows);
   }
 
   messages(got: readonly Push[], wanted: readonly Push[]): Difference | undefined {
@@ -137,14 +138,6 @@ class PushCheck {
         .join(', ');
     const ours = textOf(got);
     const theirs = textOf(wanted);
-    const isOfStream = ({ text }: Push): boolean => /\bx\d\b/.test(text);
-    if (ours !== theirs && wanted.some(isOfStream)) {
-      this.#excused(PUSHES.streamMiss);
-      return this.keymisses(
-        got.filter((push) => !isOfStream(push)),
-        wanted.filter((push) => !isOfStream(push)),
-      );
-    }
     if (ours !== theirs)
       return { kind: 'keymiss events differ', detail: `\n  Holdfast: ${ours}\n  Redis:    ${theirs}` };
     if (got.some((push, i) => !this.#fits(push, wanted[i] as Push))) this.#excused(PUSHES.keymiss);

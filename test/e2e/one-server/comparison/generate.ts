@@ -1,7 +1,7 @@
 // Makes an episode from a seed and the episode's number. The generator knows nothing of a server's state, so every part
 // of an episode is an episode too. A step whose connection turns out to be blocked is skipped when it is played.
 import { Prng } from '../../../../src/base/prng.ts';
-import { asksLaggingMembers, ENDING_TAKES_A_MOMENT, mayBeOvertakenByWrite, PASSWORDS } from './allowed.ts';
+import { closes, mayBeOvertakenByWrite, PASSWORDS } from './allowed.ts';
 import { CONNECTIONS, mayBlock, nameOf, parseCommands, type Command, type Episode, type Step } from './episode.ts';
 
 /**
@@ -154,10 +154,8 @@ function chooser(seed: number, number: number) {
  * other replies to send. It drops the output that the pipeline has caused for a client which it closes. It sends
  * broadcast invalidations by the modes that the connection has at the end of the pipeline.
  */
-const beginsPipeline = (command: Command): boolean =>
-  ['AUTH', 'HELLO'].includes(nameOf(command)) || ENDING_TAKES_A_MOMENT.closes(command) || asksLaggingMembers(command);
-const endsPipeline = (command: Command): boolean =>
-  mayBlock(command) || command[0] === 'QUIT' || ENDING_TAKES_A_MOMENT.ends(command);
+const beginsPipeline = (command: Command): boolean => ['AUTH', 'HELLO'].includes(nameOf(command)) || closes(command);
+const endsPipeline = (command: Command): boolean => mayBlock(command) || command[0] === 'QUIT' || closes(command);
 
 export function generate(seed: number, number: number): Episode {
   const { below, pick, move } = chooser(seed, number);
