@@ -21,6 +21,9 @@ export const AGREEMENT_MACHINE_VERSION = 13;
 /** First version with the setting `admin-scope`, and in which a record of settings can carry a password too. */
 export const ADMIN_SCOPE_MACHINE_VERSION = 14;
 
+/** First version whose leaders all give the clients of followers turns at a watched key. No outcome depends on it. */
+export const FAIR_TURNS_MACHINE_VERSION = 14;
+
 /** First machine version whose releases are numbered by it. All earlier builds call themselves 0.1.0. */
 const NUMBERED_SINCE = 10;
 

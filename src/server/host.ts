@@ -79,6 +79,8 @@ export interface CatchUpsApi {
 export interface WatchTurnsApi {
   /** Notes that an EXEC is answered nil because of this watch. */
   lost(watch: Watch): void;
+  /** Notes that a transaction with this watch has run. */
+  won(watch: Watch): void;
   /** Notes that a watch is no longer `unchanged`. It may be called inside apply. */
   ended(session: SessionView, watch: Watch): void;
 }

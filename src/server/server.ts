@@ -548,7 +548,11 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
 
   fromEngine(from: number, payload: Uint8Array): void {
     if (this.#accessReports.receive(payload)) return;
-    guarded(() => this.questions.receive(from, payload) || this.pubsub.receive(from, payload), this.#faults.ofChanges);
+    if (!this.watchTurns.receive(from, payload))
+      guarded(
+        () => this.questions.receive(from, payload) || this.pubsub.receive(from, payload),
+        this.#faults.ofChanges,
+      );
     this.flush();
   }
 

@@ -96,7 +96,8 @@ export class WatchedExec {
   /** Called after apply has answered a write of the connection. Takes back a nil that no change has caused. */
   replyEnds(writer: ReplyWriter, sequence32: number): void {
     const { watches } = this.#server.engine.machine;
-    if (sequence32 !== this.#sequence >>> 0 || !watches.hasAborted) return;
+    if (sequence32 !== this.#sequence >>> 0) return;
+    if (!watches.hasAborted) return this.#server.watchTurns.won(this.#watch);
     const state = this.#watch.state();
     if (state === 'changed') return this.#server.watchTurns.lost(this.#watch);
     writer.truncate(this.#replyStart);
