@@ -364,13 +364,6 @@ export interface AccessApi {
   ofOthers(session: SessionApi, db: number, key: string): number | undefined;
 }
 
-export interface BlockedApi {
-  /** Calls `then` once this session's blocking command waits or has its reply; at once for any other session. */
-  whenSettled(id: number, then: () => void): void;
-  /** Ends the wait of a blocking command, as a timeout or with an error. Returns false if the session does not wait. */
-  unblock(id: number, withError: boolean): boolean;
-}
-
 /** Raft group of this node. A callback with an `error` gets an error text, or undefined on success. */
 export interface GroupApi {
   status(): RaftStatus;

@@ -13,7 +13,6 @@ import type { AccountApi, Denied, Where } from '../commands/acl/api.ts';
 import type { Audit } from '../commands/acl/audited.ts';
 import type { Scope, User } from '../commands/acl/user.ts';
 import type {
-  BlockedApi,
   ClientLine,
   ClientsApi,
   DivergenceApi,
@@ -284,11 +283,12 @@ export interface ServerHost extends ServerApi {
     has(session: number): boolean;
     stalls(session: SessionView, spec: CommandSpec, args: Args): boolean;
   };
-  readonly blocked: BlockedApi & {
+  readonly blocked: {
     readonly size: number;
     has(session: number): boolean;
     closed(session: number): void;
     dismiss(session: number): void;
+    unblock(session: number, withError: boolean, done: (isUnblocked: boolean) => void): void;
     endForbidden(isForbidden: (blocked: Blocked) => boolean): void;
     readonly unclaimed: { run: NonNullable<ApplyListener['pops']> };
     readonly reads: {

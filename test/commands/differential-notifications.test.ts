@@ -160,7 +160,8 @@ besideBoth('notifications', ['--databases', '4'], (oracle, dialect) => {
         // In a transaction no command blocks.
         const step = [['flushall'], ['multi'], args, ['exec']];
         const [theirs, ours] = [await redis.received(step), await holdfast.received(step)];
-        if (ours.join() !== theirs.join()) differences.set(name, `${args.join(' ')}: ${ours}, and not ${theirs}`);
+        if (ours.join() !== theirs.join())
+          differences.set(name, `${args.join(' ')}: ${ours.join()}, and not ${theirs.join()}`);
       }
     }
     expect([...differences.values()]).toEqual([]);

@@ -142,10 +142,11 @@ export class BlockedClients {
   }
 
   /**
-   * Runs `then` once it is known whether this client is blocked: its command may still be on its way through the log.
+   * Ends a client's wait, and tells `done` whether this has ended it. For a write only the log knows that: the command
+   * may still be on its way through it, and a push may get there before the end of the wait.
    */
-  whenSettled(id: number, then: () => void): void {
-    this.#unsettled.push({ session: this.#server.sessions.get(id), then });
+  unblock(id: number, withError: boolean, done: (isUnblocked: boolean) => void): void {
+    this.#unsettled.push({ session: this.#server.sessions.get(id), then: () => this.#unblock(id, withError, done) });
     this.settle();
   }
 
@@ -167,11 +168,7 @@ export class BlockedClients {
     );
   }
 
-  /**
-   * Ends a client's wait, and tells `done` whether this has ended it. For a write only the log knows that, since a push
-   * may get there first.
-   */
-  unblock(session: number, withError: boolean, done: (isUnblocked: boolean) => void): void {
+  #unblock(session: number, withError: boolean, done: (isUnblocked: boolean) => void): void {
     if (this.reads.unblock(session, withError)) return done(true);
     const slot = this.#slots.get(session);
     if (slot === undefined || slot.isEnding) return done(false);

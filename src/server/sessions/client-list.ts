@@ -178,7 +178,7 @@ export class ClientList implements ClientsApi {
     const { blocked } = this.#server;
     const target = this.byId(id);
     if (target === undefined) done(0);
-    else blocked.whenSettled(target.id, () => blocked.unblock(target.id, withError, (is) => done(Number(is))));
+    else blocked.unblock(target.id, withError, (isUnblocked) => done(Number(isUnblocked)));
   }
 
   #audit(session: SessionApi, command: 'KILL' | 'UNBLOCK', filter: ClientFilter): void {
