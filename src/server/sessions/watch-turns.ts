@@ -92,9 +92,7 @@ export class WatchTurns implements CommandCheck, WatchTurnsApi {
     const queue = this.#queueOf(names[0]!, SELF);
     if (++queue.losses < LOSSES_MAX || queue.granter !== SELF) return;
     const leader = this.#leaderFor(queue.key);
-    if (leader === SELF) return;
-    this.#dissolve(queue);
-    this.#queueOf(queue, leader);
+    if (leader !== SELF) this.#handOver(queue, leader);
   }
 
   won({ names }: Watch): void {
@@ -178,6 +176,19 @@ export class WatchTurns implements CommandCheck, WatchTurnsApi {
     this.#server.checks.add(this);
     this.#server.after(TURN_MS, this.#tick);
     return queue;
+  }
+
+  /** Lets the leader hand out a queue's turns. This node's clients keep their turn, or the tick of their arrival. */
+  #handOver(own: Queue, leader: number): void {
+    const { holder } = own;
+    this.#dissolve(own);
+    const queue = this.#queueOf(own, leader);
+    if (!(holder instanceof RemoteClient)) queue.holder = holder;
+    for (const [client, tick] of own.waiting) {
+      if (client instanceof RemoteClient) continue;
+      queue.waiting.set(client, tick);
+      this.#send(leader, 'want', queue);
+    }
   }
 
   /** Returns the leader that can be asked for turns, or SELF. A leader of an older release would not answer. */

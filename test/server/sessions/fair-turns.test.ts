@@ -172,6 +172,22 @@ describe('a follower', () => {
     expect(replies()).toEqual(['', `${OK}$2\r\n${LOSSES_MAX + 1}\r\n`]);
   });
 
+  test("counts the time in its own queue towards a client's wait for the leader", () => {
+    const node = ManualNode.follower();
+    lose(node, LOSSES_MAX - 1);
+    const loser = watcher(node);
+    const last = Array.from({ length: WAIT_TICKS_MAX + 1 }, () => watcher(node)).at(-1)!;
+    for (let i = 1; i < WAIT_TICKS_MAX; i++) {
+      change(node);
+      node.clock.pass(TURN_MS);
+    }
+    loser.send('MULTI', 'INCR k', 'EXEC');
+    expect([last.take(), sent(node)]).toEqual(['', ['want 2', 'want 2']]);
+    node.clock.pass(TURN_MS);
+    settle(node);
+    expect(last.take()).toBe(OK);
+  });
+
   test('does not ask while its clients win now and then', () => {
     const node = ManualNode.follower();
     lose(node, LOSSES_MAX - 1);
