@@ -71,7 +71,7 @@ export interface CatchUpsApi {
   /** Returns undefined if the command may run now. Otherwise the session is resumed when the wait has ended. */
   begin(session: CatchUpWait['session']): CatchUpWait | undefined;
   isUnderWay(wait: CatchUpWait): boolean;
-  /** Runs `work` once this node has caught up and has sent the replies that were due, or has given the wait up. */
+  /** Runs `work` for a member's question once this node has caught up and has sent its replies, or has given up. */
   run(work: () => void): void;
 }
 
@@ -372,6 +372,8 @@ export interface ServerHost extends ServerApi {
   failed(session: SessionView, thrown: unknown): void;
   /** Runs `run`. If it throws, closes only this client's connection. */
   guard(session: SessionView, run: () => void): void;
+  /** Runs `work` for a member's message, and flushes. All members may get that message, so a fault must not end them. */
+  servePeer(work: () => void): void;
   /** Answers the write with this error and nothing else. */
   fail(session: number, sequence: number, error: string): void;
   markDirty(session: SessionView): void;

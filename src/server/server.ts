@@ -548,11 +548,14 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
 
   fromEngine(from: number, payload: Uint8Array): void {
     if (this.#accessReports.receive(payload)) return;
-    if (!this.watchTurns.receive(from, payload))
-      guarded(
-        () => this.questions.receive(from, payload) || this.pubsub.receive(from, payload),
-        this.#faults.ofChanges,
-      );
+    const { pubsub, questions, watchTurns } = this;
+    this.servePeer(
+      () => watchTurns.receive(from, payload) || questions.receive(from, payload) || pubsub.receive(from, payload),
+    );
+  }
+
+  servePeer(work: () => void): void {
+    guarded(work, this.#faults.ofChanges);
     this.flush();
   }
 

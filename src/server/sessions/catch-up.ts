@@ -19,7 +19,7 @@ import { LINEARIZABLE } from './waiting-reads.ts';
 
 export const CATCH_UP_MS_MAX = 250;
 
-type Host = Pick<ServerHost, 'after' | 'engine' | 'flush' | 'monotonicMs' | 'options' | 'stats'>;
+type Host = Pick<ServerHost, 'after' | 'engine' | 'monotonicMs' | 'options' | 'servePeer' | 'stats'>;
 
 /** Waits of all connections of a node. */
 export class CatchUps implements CatchUpsApi {
@@ -57,11 +57,7 @@ export class CatchUps implements CatchUpsApi {
   run(work: () => void): void {
     const server = this.#server;
     // A ticket's callback runs before the replies are sent, and must not take a ticket.
-    const progressed = (): void =>
-      server.options.clock.endOfTurn(() => {
-        work();
-        server.flush();
-      });
+    const progressed = (): void => server.options.clock.endOfTurn(() => server.servePeer(work));
     if (this.begin({ progressed }) === undefined) work();
   }
 
