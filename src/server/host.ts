@@ -288,7 +288,7 @@ export interface ServerHost extends ServerApi {
     has(session: number): boolean;
     closed(session: number): void;
     dismiss(session: number): void;
-    unblock(session: number, withError: boolean, done: (isUnblocked: boolean) => void): void;
+    unblock(session: number, withError: boolean, done: (answer: number | string) => void): void;
     endForbidden(isForbidden: (blocked: Blocked) => boolean): void;
     readonly unclaimed: { run: NonNullable<ApplyListener['pops']> };
     readonly reads: {

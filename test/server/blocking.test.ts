@@ -213,6 +213,16 @@ describe('a client that waits', () => {
     expect([operator.take(), client!.take()]).toEqual([answer, reply]);
   });
 
+  test('does not count as unblocked if the end of its wait cannot be logged', () => {
+    const node = ManualNode.leader();
+    const [client] = waiting(node, 'BLPOP a 0');
+    const operator = node.connect();
+    node.state('follower', 2, 0);
+    operator.send(`CLIENT UNBLOCK ${clientId(1)}`);
+    node.clock.pass(10_000);
+    expect([operator.take(), client!.closing]).toEqual([`-${Errors.uncertain}\r\n`, true]);
+  });
+
   test('a read that blocks behind a write is answered before a later protocol error', () => {
     const node = ManualNode.leader();
     const client = node.connect();

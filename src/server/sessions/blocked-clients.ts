@@ -4,6 +4,7 @@
 // What must hold: a client whose wait is unknown to the machine is disconnected, and a wait without a client ends,
 // whatever messages were lost. So both sides are compared regularly, and after each change of leader or machine.
 import type { Timer } from '../../base/interfaces/clock.ts';
+import { Errors } from '../../commands/errors.ts';
 import { putUnblock, RecordKind, UnblockReason } from '../../engine/machine/record-codec.ts';
 import type { WaitingSession } from '../../engine/machine/waiters.ts';
 import type { ServerHost } from '../host.ts';
@@ -142,10 +143,10 @@ export class BlockedClients {
   }
 
   /**
-   * Ends a client's wait, and tells `done` whether this has ended it. For a write only the log knows that: the command
-   * may still be on its way through it, and a push may get there before the end of the wait.
+   * Ends a client's wait. `done` gets 1 if this has ended it, 0, or an error. For a write only the log knows that: the
+   * command may still be on its way through it, and a push may get there before the end of the wait.
    */
-  unblock(id: number, withError: boolean, done: (isUnblocked: boolean) => void): void {
+  unblock(id: number, withError: boolean, done: (answer: number | string) => void): void {
     this.#unsettled.push({ session: this.#server.sessions.get(id), then: () => this.#unblock(id, withError, done) });
     this.settle();
   }
@@ -168,10 +169,10 @@ export class BlockedClients {
     );
   }
 
-  #unblock(session: number, withError: boolean, done: (isUnblocked: boolean) => void): void {
-    if (this.reads.unblock(session, withError)) return done(true);
+  #unblock(session: number, withError: boolean, done: (answer: number | string) => void): void {
+    if (this.reads.unblock(session, withError)) return done(1);
     const slot = this.#slots.get(session);
-    if (slot === undefined || slot.isEnding) return done(false);
+    if (slot === undefined || slot.isEnding) return done(0);
     this.#end(session, slot, withError ? UnblockReason.asked : UnblockReason.timeout, done);
   }
 
@@ -195,11 +196,12 @@ export class BlockedClients {
     return slot?.sequence === sequence ? slot : undefined;
   }
 
-  #end(session: number, slot: Slot, reason: UnblockReason, done?: (hasEndedIt: boolean) => void): void {
+  #end(session: number, slot: Slot, reason: UnblockReason, done?: (answer: number | string) => void): void {
     if (slot.isEnding) return;
     slot.isEnding = true;
     this.#submit([{ ...this.#server.engine.origin, session, sequence: slot.sequence }], reason, (error) => {
-      done?.(!slot.hasEndedOtherwise);
+      // After an error the client is disconnected, yet a push may still serve its command.
+      done?.(slot.hasEndedOtherwise ? 0 : error === undefined ? 1 : Errors.uncertain);
       // The wait has ended without a reply, or its end could not be logged. In that case `compare` ends it once there
       // is a leader again.
       if (this.#slots.get(session) === slot) this.#hangUp(session, slot, error !== undefined);

@@ -7,10 +7,11 @@
 // - KILL and UNBLOCK fail if a connected member has not answered. That member may still act on the request later.
 // - LIST and KILL are answered at once if they concern only this node.
 // - In a transaction the other members are asked only once EXEC has run, so a failed EXEC closes nobody.
-import { isRecord } from '../../base/checks.ts';
+import { isCount, isRecord } from '../../base/checks.ts';
 import type { ClientFilter, ClientLine, ClientsApi, LateReply, SessionApi } from '../../commands/api.ts';
 import { idsOf, isClientFilter, matcherOf } from '../../commands/connection/client-conditions.ts';
 import { clientLine } from '../../commands/connection/client.ts';
+import { Errors } from '../../commands/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { ServerHost } from '../host.ts';
 import { shownText } from '../info/auditor.ts';
@@ -55,10 +56,10 @@ const KILL: Topic<ClientFilter, number> = {
   answer: COUNT,
   acts: true,
 };
-const UNBLOCK: Topic<UnblockRequest, number> = {
+const UNBLOCK: Topic<UnblockRequest, number | string> = {
   name: 'unblock-client',
   question: jsonCodec(isUnblockRequest),
-  answer: COUNT,
+  answer: jsonCodec((value): value is number | string => isCount(value) || value === Errors.uncertain),
   acts: true,
 };
 
@@ -131,7 +132,12 @@ export class ClientList implements ClientsApi {
     const target = this.byId(id);
     if (to.length > 0)
       this.#replyLater(session, reply, write, (done) =>
-        this.#server.questions.ask(UNBLOCK, request, (outcome) => done(totalOf(0, outcome)), { to }),
+        this.#server.questions.ask(
+          UNBLOCK,
+          request,
+          (outcome) => done(silenceError(outcome) ?? outcome.answers.get(nodeOf(id)) ?? 0),
+          { to },
+        ),
       );
     else if (target === undefined) write(reply, 0);
     else this.#replyLater(session, reply, write, (done) => this.#unblockOwn(request, done));
@@ -174,11 +180,11 @@ export class ClientList implements ClientsApi {
     return sessions.length;
   }
 
-  #unblockOwn({ id, withError }: UnblockRequest, done: (count: number) => void): void {
+  #unblockOwn({ id, withError }: UnblockRequest, done: (answer: number | string) => void): void {
     const { blocked } = this.#server;
     const target = this.byId(id);
     if (target === undefined) done(0);
-    else blocked.unblock(target.id, withError, (isUnblocked) => done(Number(isUnblocked)));
+    else blocked.unblock(target.id, withError, done);
   }
 
   #audit(session: SessionApi, command: 'KILL' | 'UNBLOCK', filter: ClientFilter): void {
