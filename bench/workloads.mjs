@@ -51,7 +51,9 @@ function diskEnvironment({ 'sync-us': syncUs }, { scratch }) {
  * @param {number} ms
  */
 async function windowOf(peer, { changesNothing = false, rampOps = 1, start }, ms, isSpread = false) {
-  const server = { ...serverOf(peer, !changesNothing), ...(isSpread && { ports: peer.ports }) };
+  // The leader comes first, so that the same clients land on it in both builds, whichever node was elected.
+  const ports = [peer.port, ...peer.ports.filter((port) => port !== peer.port)];
+  const server = { ...serverOf(peer, !changesNothing), ...(isSpread && { ports }) };
   const [sample, load] = await peer.checked(() =>
     underLoad(server, start, async (load) => {
       await Promise.all([pause(RAMP_MS), load.until(() => load.ops >= rampOps)]);
