@@ -7,14 +7,14 @@ import {
   deleteAll,
   listClusters,
   manifestKey,
-  planRetention,
   readCatalog,
   segmentChain,
   segmentKey,
   snapshotFolder,
   verifyParts,
 } from '../../src/snapshots/archive/catalog.ts';
-import type { Catalog, RetentionRules, StoredSegment, StoredSnapshot } from '../../src/snapshots/archive/catalog.ts';
+import type { Catalog, StoredSegment, StoredSnapshot } from '../../src/snapshots/archive/catalog.ts';
+import { planRetention, type RetentionRules } from '../../src/snapshots/archive/retention-plan.ts';
 import { encodeManifest } from '../../src/snapshots/format/manifest.ts';
 import type { SnapshotManifest } from '../../src/snapshots/format/manifest.ts';
 import { openDirectoryStore } from '../../src/snapshots/stores/directory-store.ts';

@@ -4,13 +4,13 @@ import { GiB, MiB } from '../../src/base/limits.ts';
 import { Prng } from '../../src/base/prng.ts';
 import {
   type Catalog,
-  planRetention,
   SCHEDULED_FLAG,
   segmentChain,
   segmentKey,
   snapshotFolder,
   type StoredSnapshot,
 } from '../../src/snapshots/archive/catalog.ts';
+import { planRetention } from '../../src/snapshots/archive/retention-plan.ts';
 import type { SnapshotManifest } from '../../src/snapshots/format/manifest.ts';
 import { freshSeed } from '../lib/seeds.ts';
 

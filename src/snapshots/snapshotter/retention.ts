@@ -1,4 +1,4 @@
-// Deletes objects that the retention does not need (planRetention in catalog.ts) and leftovers of unfinished writes,
+// Deletes objects that the retention does not need (retention-plan.ts) and leftovers of unfinished writes,
 // after each published snapshot and once an hour.
 //
 // What must hold: failed deletions are logged, but disturb neither archive nor snapshots. Some stores don't let us
@@ -7,15 +7,8 @@ import { errorText } from '../../base/errors.ts';
 import type { Clock } from '../../base/interfaces/clock.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
 import type { ObjectStore } from '../../base/interfaces/object-store.ts';
-import {
-  type Catalog,
-  deleteAll,
-  planRetention,
-  readCatalog,
-  type RetentionPlan,
-  type RetentionRules,
-  verifyParts,
-} from '../archive/catalog.ts';
+import { type Catalog, deleteAll, readCatalog, verifyParts } from '../archive/catalog.ts';
+import { planRetention, type RetentionPlan, type RetentionRules } from '../archive/retention-plan.ts';
 import { isSnapshotError } from '../archive/stored-snapshot.ts';
 import { isStoreTrouble, type ChangeSignal } from './change-signal.ts';
 

@@ -6,7 +6,7 @@ import type { Logger } from '../../base/interfaces/logger.ts';
 import type { ObjectStore } from '../../base/interfaces/object-store.ts';
 import type { Publisher } from '../../base/interfaces/publisher.ts';
 import type { MachineDefinition } from '../../engine/machine/definition.ts';
-import type { RetentionRules } from '../archive/catalog.ts';
+import type { RetentionRules } from '../archive/retention-plan.ts';
 import type { Seed, VerifiedNote } from '../archive/stored-snapshot.ts';
 import type { SnapshotNodes } from './puller.ts';
 import type { ScheduleRules } from './snapshot-schedule.ts';
