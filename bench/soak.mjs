@@ -1,11 +1,12 @@
-// Runs a node at full write speed for a long time, with frequent snapshots. Its log on disk must stay within its bound,
-// and its memory must not grow.
+// The soak, and its case `log`: a node runs at full write speed for a long time, with frequent snapshots. Its log on
+// disk must stay within its bound, and its memory must not grow.
 import fs from 'node:fs';
 import { loadStrings, stringOf } from './lib/datasets.mjs';
 import { closedLoop, nowMs } from './lib/load.mjs';
 import { pause, Workplace } from './lib/lone.mjs';
 import { folderBytes, freeBytes, residentBytes } from './lib/processes.mjs';
 import { fixed, printTable, record } from './lib/results.mjs';
+import { soakMemory } from './soak-memory.mjs';
 
 const MiB = 2 ** 20;
 const CLIENTS = 50;
@@ -41,7 +42,15 @@ const DIRECTIVES = [
   '1',
 ];
 
+const CASES = { log: soakLog, memory: soakMemory };
+
 export async function benchSoak(options) {
+  const chosen = Object.entries(CASES).filter(([name]) => name.includes(options.case));
+  if (chosen.length === 0) throw new Error(`--case: the soak has the cases ${Object.keys(CASES).join(' and ')}`);
+  for (const [, run] of chosen) await run(options);
+}
+
+async function soakLog(options) {
   const keys = Math.min(options.keys, KEYS_MAX);
   const place = new Workplace(options, 20e9);
   try {

@@ -28,19 +28,28 @@ export function machineBytes(pid, forks) {
   const { own, files } = residentOf(pid);
   return childrenOf(pid).reduce(
     (/** @type {number} */ sum, /** @type {number} */ child) =>
-      sum + (forks ? privateBytes(child) : residentOf(child).own),
+      sum + (forks ? rollupBytes(child, 'Private_Dirty') : residentOf(child).own),
     own + files,
   );
 }
 
-/** @param {number} pid */
-function privateBytes(pid) {
+/**
+ * @param {number} pid
+ * @param {string} field
+ */
+function rollupBytes(pid, field) {
   try {
-    return (
-      1024 * Number(/^Private_Dirty:\s+(\d+)/m.exec(fs.readFileSync(`/proc/${pid}/smaps_rollup`, 'latin1'))?.[1] ?? 0)
-    );
+    const rollup = fs.readFileSync(`/proc/${pid}/smaps_rollup`, 'latin1');
+    return 1024 * Number(new RegExp(`^${field}:\\s+(\\d+)`, 'm').exec(rollup)?.[1] ?? 0);
   } catch (error) {
     if (!['ENOENT', 'ESRCH'].includes(/** @type {NodeJS.ErrnoException} */ (error).code ?? '')) throw error;
     return 0;
   }
 }
+
+/**
+ * Returns a process's proportional set size (PSS), in which processes divide the pages that they share; 0 if it has
+ * ended.
+ * @param {number} pid
+ */
+export const proportionalBytes = (pid) => rollupBytes(pid, 'Pss');
