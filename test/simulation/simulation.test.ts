@@ -88,7 +88,13 @@ describe('the cluster in simulation', () => {
   test('recovery orders replace clusters, and are called off, while volumes are lost and return', () => {
     const totals = newTotals();
     for (let seed = 1; seed <= FOUNDING_SEEDS; seed++) addTo(totals, mustHold({ seed, founding: true, orders: true }));
-    for (const name of ['moments restored', 'survivors continued', 'orders called off', 'successors learned'])
+    for (const name of [
+      'moments restored',
+      'survivors continued',
+      'orders called off',
+      'successors learned',
+      'successors awaited',
+    ])
       expect(totals.counts[name], name).toBeGreaterThan(0);
   });
 

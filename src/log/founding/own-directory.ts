@@ -3,6 +3,8 @@
 // What must hold:
 // - [successor-has-begun] A node gives up its cluster only on an operator's order, or for a successor that has begun,
 //   which means that it has had a leader. A founding that was called off must not stop the cluster that went on.
+// - [silence-is-no-answer] A node that has read the record of a successor serves only once the store has said that the
+//   successor has archived nothing, or the leader of its own cluster has answered.
 import { isRemovedFrom } from '../../base/configuration.ts';
 import { isMemberAnswer, type InquiryAnswer } from '../../base/inquiry.ts';
 import type { Job } from '../../base/job.ts';
@@ -32,14 +34,31 @@ export function* fateByPeers({ clusterId, nodeId, askAll }: OwnDirectory): Job<F
   return own.some(({ leads }) => leads) ? 'current' : 'unknown';
 }
 
-/** The store is asked only if no leader answers: a majority of old directories may have returned together. */
+/**
+ * The store is asked only if no leader answers: a majority of old directories may have returned together. `pause` says
+ * why the node waits, and ends when it is to ask again.
+ */
 export function* fateAtStart(
   directory: OwnDirectory,
   order: RecoveryOrder | undefined,
-  backups: Pick<Backups, 'hasSuccessor'> | undefined,
+  backups: Pick<Backups, 'successorsOf' | 'hasArchived'> | undefined,
+  pause: (reason: string) => Job,
 ): Job<Fate> {
   if (order?.clusterId === directory.clusterId) return 'replaced';
-  const fate = yield* fateByPeers(directory);
+  let fate = yield* fateByPeers(directory);
   if (fate !== 'unknown' || backups === undefined) return fate;
-  return (yield* backups.hasSuccessor(directory.clusterId)) ? 'replaced' : 'unknown';
+  const successors = yield* backups.successorsOf(directory.clusterId);
+  while (fate === 'unknown') {
+    let doubt: string | undefined;
+    for (const id of successors) {
+      const answer = yield* backups.hasArchived(id);
+      if (answer === true) return 'replaced';
+      if (answer !== false)
+        doubt = `cluster ${id} was to replace this one, and the object store does not say whether it has begun: ${answer}`;
+    }
+    if (doubt === undefined) break;
+    yield* pause(doubt);
+    fate = yield* fateByPeers(directory);
+  }
+  return fate;
 }

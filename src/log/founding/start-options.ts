@@ -35,10 +35,12 @@ export interface Backups {
    */
   restore(clusterId: string, moment: Moment | undefined, ignoresCheckpoints?: boolean): Job<BackupPoint>;
   /**
-   * Returns true if a cluster that has archived something took this one's place on an operator's order. Never throws:
-   * a node with data must start although its store is down.
+   * Returns the ids of the clusters whose records say that an operator has ordered them to take this one's place. Never
+   * throws, since a node with data must start although its store is down: it then returns those found so far.
    */
-  hasSuccessor(clusterId: string): Job<boolean>;
+  successorsOf(clusterId: string): Job<readonly string[]>;
+  /** Returns true if a cluster has a segment or a snapshot in the store. A text says why there is no answer. */
+  hasArchived(clusterId: string): Job<boolean | string>;
 }
 
 /** Directory that a node keeps while it waits to enter another cluster. */

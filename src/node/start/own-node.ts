@@ -4,7 +4,7 @@ import { clusterSecretsOf } from '../../base/cluster-secrets.ts';
 import type { Inquiry, NodeAddress, InquiryAnswer } from '../../base/inquiry.ts';
 import type { Clock } from '../../base/interfaces/clock.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
-import { begun } from '../../base/job.ts';
+import { begun, type Job } from '../../base/job.ts';
 import { otherOwner } from '../../log/disk/data-dir.ts';
 import { type DataDirIdentity, readIdentity } from '../../log/disk/identity-file.ts';
 import { type Fate, fateAtStart, fateByPeers, type OwnDirectory } from '../../log/founding/own-directory.ts';
@@ -15,6 +15,7 @@ import { membersOf } from '../cluster-layout.ts';
 import type { NodeTls } from '../node-tls.ts';
 import { recoveryOrderOf } from '../recovery-order.ts';
 import { StoreBackups } from './store-backups.ts';
+import { WaitingPorts } from './waiting-ports.ts';
 
 /** Longest delay of a start with data by the question to the other nodes. */
 const ANSWER_MS_MAX = 1000;
@@ -64,7 +65,7 @@ function ownDirectory(around: Surroundings, identity: DataDirIdentity, asksSelf:
 
 /** A member that hears of its removal only later stops, and the next start asks again. */
 export async function fateOfNode(around: Surroundings): Promise<Fate> {
-  const { values, dir, logger } = around;
+  const { values, dir, tls, logger, clock } = around;
   const identity = readIdentity(dir);
   // `serve` refuses the directory of another node, and says why.
   if (otherOwner(dir, identity, { nodeName: values['node-id'] }) !== undefined) return 'current';
@@ -75,7 +76,21 @@ export async function fateOfNode(around: Surroundings): Promise<Fate> {
       'restore-to-moment or restore-from-survivor names another cluster, and does nothing',
     );
   const backups = values['object-store'] === '' ? undefined : new StoreBackups(values, logger);
-  return finished(fateAtStart(ownDirectory(around, identity, false), order, backups));
+  // Probes and clients learn why the node waits. Most starts never wait, and open no port here.
+  let ports: WaitingPorts | undefined;
+  const wait = async (reason: string): Promise<void> => {
+    if (ports === undefined) {
+      ports = new WaitingPorts(values, tls, logger, clock);
+      ports.hasOldData = true;
+      await ports.open();
+    }
+    ports.waits(reason);
+    await sleep(ASK_AGAIN_MS);
+  };
+  const pause = (reason: string): Job => begun((done) => void wait(reason).then(done, done));
+  const fate = await finished(fateAtStart(ownDirectory(around, identity, false), order, backups, pause));
+  await ports?.close();
+  return fate;
 }
 
 /** Goes on asking until the node's cluster has a leader. Stops the node if it finds a successor: the next start enters that. */

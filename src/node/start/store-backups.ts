@@ -17,8 +17,8 @@ import type { RestoreOrder } from '../restore-thread.ts';
 import type { NodeStore } from '../store-options.ts';
 import { startThread } from '../workers.ts';
 
-/** Longest delay of a start with data by a store that does not answer. */
-const SUCCESSOR_MS_MAX = 5000;
+/** Time for which a start with data waits for each answer of the store. */
+const ANSWER_MS_MAX = 5000;
 
 /** Returns the job that waits for a promise. `doing` begins the text of its error. */
 const awaited = <Result>(doing: string, promise: Promise<Result>): Job<Result> =>
@@ -31,6 +31,18 @@ const awaited = <Result>(doing: string, promise: Promise<Result>): Job<Result> =
 const exists = (folder: string): Promise<boolean> =>
   new Promise((resolve) => fs.access(folder, (error) => resolve(error === null)));
 
+/** Rejects if `ask` takes too long. It calls `answered` to have the time begin anew. */
+async function inTime<Result>(ask: (answered: () => void) => Promise<Result>): Promise<Result> {
+  // The code is loaded before the time runs: a busy machine must not pass for a store that is down.
+  await Promise.all([import('../../snapshots/archive/cluster-records.ts'), import('../store-options.ts')]);
+  return new Promise((resolve, reject) => {
+    const timer = setTimeout(() => reject(new Error(`no answer within ${ANSWER_MS_MAX} ms`)), ANSWER_MS_MAX);
+    ask(() => timer.refresh())
+      .finally(() => clearTimeout(timer))
+      .then(resolve, reject);
+  });
+}
+
 export class StoreBackups implements Backups {
   readonly location: string;
   readonly quietMs: number;
@@ -38,6 +50,8 @@ export class StoreBackups implements Backups {
   readonly #store: NodeStore;
   readonly #logger: Logger;
   readonly #dir: string;
+  /** Questions of `hasArchived` whose answers have not been taken yet, by the cluster's id. */
+  readonly #questions = new Map<string, Promise<boolean | string>>();
 
   /** `dir`: the directory in which the new node is made. */
   constructor(values: ConfigValues, logger: Logger, dir = values.dir) {
@@ -82,30 +96,47 @@ export class StoreBackups implements Backups {
     }
   }
 
-  hasSuccessor(clusterId: string): Job<boolean> {
-    return begun((done) => {
-      this.#askForSuccessor(clusterId).then(done, (thrown) => {
+  successorsOf(clusterId: string): Job<readonly string[]> {
+    return begun((done) => void this.#findSuccessors(clusterId).then(done));
+  }
+
+  async #findSuccessors(clusterId: string): Promise<string[]> {
+    const found: string[] = [];
+    try {
+      await inTime((answered) =>
+        this.#with(async (store) =>
+          (await import('../../snapshots/archive/cluster-records.ts')).findSuccessors(store, clusterId, (id, is) => {
+            if (is) found.push(id);
+            answered();
+          }),
+        ),
+      );
+    } catch (thrown) {
+      if (found.length === 0)
         this.#logger.warn(
           { reason: errorText(thrown) },
           'the object store cannot tell whether this cluster was replaced; the node starts',
         );
-        done(false);
-      });
-    });
+    }
+    return [...found];
   }
 
-  async #askForSuccessor(clusterId: string): Promise<boolean> {
-    // The code is loaded before the time runs: a busy machine must not pass for a store that is down.
-    const [{ hasSuccessor }] = await Promise.all([
-      import('../../snapshots/archive/cluster-records.ts'),
-      import('../store-options.ts'),
-    ]);
-    return new Promise((resolve, reject) => {
-      const timer = setTimeout(() => reject(new Error(`no answer within ${SUCCESSOR_MS_MAX} ms`)), SUCCESSOR_MS_MAX);
-      this.#with((store) => hasSuccessor(store, clusterId))
-        .finally(() => clearTimeout(timer))
-        .then(resolve, reject);
-    });
+  hasArchived(clusterId: string): Job<boolean | string> {
+    return begun((done) => void this.#askForArchive(clusterId).then(done, (thrown) => done(errorText(thrown))));
+  }
+
+  /**
+   * Takes up a question that has timed out, in place of a new one. So a slow store gets to answer, and a mount that
+   * hangs does not take one thread after another.
+   */
+  async #askForArchive(clusterId: string): Promise<boolean | string> {
+    const { hasArchived } = await import('../../snapshots/archive/catalog.ts');
+    const question =
+      this.#questions.get(clusterId) ?? this.#with((store) => hasArchived(store, clusterId)).catch(errorText);
+    this.#questions.set(clusterId, question);
+    const answer = await inTime(() => question);
+    this.#questions.delete(clusterId);
+    return answer;
   }
 
   restore(clusterId: string, moment: Moment | undefined, ignoresCheckpoints = false): Job<BackupPoint> {

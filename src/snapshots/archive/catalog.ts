@@ -20,6 +20,8 @@ import type { SnapshotManifest, SnapshotPart } from '../format/manifest.ts';
 export const MANIFEST = 'manifest.json';
 export const SCHEDULED_FLAG = 'scheduled';
 const DIGITS = 16;
+const SNAPSHOT_FOLDER = /^.*\/snapshots\/(\d{16})-[0-9a-f]+\//;
+const SEGMENT_NAME = /\/log\/(\d{16})-(\d{16})\.segment$/;
 
 const padded = (index: number): string => String(index).padStart(DIGITS, '0');
 export const clusterFolder = (clusterId: string): string => `cluster-${clusterId}/`;
@@ -70,26 +72,41 @@ export interface Catalog {
   readonly segments: readonly StoredSegment[];
 }
 
-export async function listClusters(store: ObjectStore): Promise<string[]> {
-  const found = new Set<string>();
+/** Yields the id of each cluster, at the cost of one request. */
+export async function* eachCluster(store: ObjectStore): AsyncGenerator<string> {
   let after = '';
   for (;;) {
     const page = await store.list('cluster-', { after, limit: 1 });
     const key = page.objects[0]?.key;
     if (key !== undefined) {
       const folder = key.split('/')[0] ?? '';
-      found.add(folder.slice('cluster-'.length));
+      yield folder.slice('cluster-'.length);
       after = `${folder}/~`; // sorts after all keys of this cluster: no key has a ~
-    } else if (page.next === undefined) return [...found];
+    } else if (page.next === undefined) return;
     // The page had only a foreign name, such as a console's marker for a folder. Keys of that folder may follow.
     else after = page.next;
   }
 }
 
+export async function listClusters(store: ObjectStore): Promise<string[]> {
+  const found: string[] = [];
+  for await (const id of eachCluster(store)) found.push(id);
+  return found;
+}
+
+/** Returns true if the cluster has a segment, or else a manifest. Asks for a few names, whatever the archive's size. */
+export async function hasArchived(store: ObjectStore, clusterId: string): Promise<boolean> {
+  const folder = clusterFolder(clusterId);
+  for await (const { key } of listAll(store, `${folder}log/`, { limit: 1 })) if (SEGMENT_NAME.test(key)) return true;
+  for await (const { key } of listAll(store, `${folder}snapshots/`, { limit: 16 }))
+    if (key === `${SNAPSHOT_FOLDER.exec(key)?.[0]}${MANIFEST}`) return true;
+  return false;
+}
+
 export async function readCatalog(store: ObjectStore, clusterId: string): Promise<Catalog> {
   const folders = new Map<string, ListedObject[]>();
   for await (const object of listAll(store, `${clusterFolder(clusterId)}snapshots/`)) {
-    const folder = /^.*\/snapshots\/\d{16}-[0-9a-f]+\//.exec(object.key)?.[0];
+    const folder = SNAPSHOT_FOLDER.exec(object.key)?.[0];
     if (folder === undefined) continue;
     const objects = folders.get(folder);
     if (objects === undefined) folders.set(folder, [object]);
@@ -99,7 +116,7 @@ export async function readCatalog(store: ObjectStore, clusterId: string): Promis
   for (const [folder, objects] of folders) snapshots.push(await readSnapshot(store, clusterId, folder, objects));
   const segments: StoredSegment[] = [];
   for await (const object of listAll(store, `${clusterFolder(clusterId)}log/`)) {
-    const [, first, last] = /\/log\/(\d{16})-(\d{16})\.segment$/.exec(object.key) ?? [];
+    const [, first, last] = SEGMENT_NAME.exec(object.key) ?? [];
     if (first !== undefined && last !== undefined)
       segments.push({ ...object, firstIndex: Number(first), lastIndex: Number(last) });
   }

@@ -13,7 +13,7 @@ import { greatest } from '../../base/extremes.ts';
 import { type ClusterLabel, isIncarnation, isLabel, mayBeSame } from '../../base/inquiry.ts';
 import { listAll, type ObjectStore, readObject } from '../../base/interfaces/object-store.ts';
 import { KiB } from '../../base/limits.ts';
-import { clusterFolder, hasManifest, listClusters, readCatalog } from './catalog.ts';
+import { clusterFolder, eachCluster, hasManifest, listClusters, readCatalog } from './catalog.ts';
 
 const FORMAT = 1;
 const RECORD_BYTES_MAX = 64 * KiB;
@@ -61,15 +61,26 @@ export async function hasBackup(store: ObjectStore, clusterId: string): Promise<
   return false;
 }
 
-/** Returns true if a cluster that has archived something took this one's place on an operator's order. */
-export async function hasSuccessor(store: ObjectStore, clusterId: string): Promise<boolean> {
-  for (const id of await listClusters(store)) {
-    const { record } = await readRecord(store, id);
-    if (record?.isOrdered !== true || record.predecessor !== clusterId) continue;
-    const { segments, snapshots } = await readCatalog(store, id);
-    if (segments.length > 0 || snapshots.some(hasManifest)) return true;
+/**
+ * Reads the record of each cluster, and calls `onRead` with its id and whether an operator has ordered it to take the
+ * place of `clusterId`. A damaged record is thrown only at the end, so that it hides no other.
+ */
+export async function findSuccessors(
+  store: ObjectStore,
+  clusterId: string,
+  onRead: (id: string, isSuccessor: boolean) => void,
+): Promise<void> {
+  let damage: OperationalError | undefined;
+  for await (const id of eachCluster(store)) {
+    try {
+      const { record } = await readRecord(store, id);
+      onRead(id, record?.isOrdered === true && record.predecessor === clusterId);
+    } catch (thrown) {
+      if (!(thrown instanceof OperationalError) || thrown.code !== 'OBJECT_DAMAGED') throw thrown;
+      damage ??= thrown;
+    }
   }
-  return false;
+  if (damage !== undefined) throw damage;
 }
 
 /** Lists the clusters that may have this label. Those without a record may be anybody's. */

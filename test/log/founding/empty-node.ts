@@ -166,8 +166,11 @@ export class EmptyNode {
       record: (record) => this.#slowly('record', () => void this.records.push(record)),
       restore: (clusterId, moment, ignores = false) =>
         this.#restore('restore', clusterId, [clusterId, moment, ignores]),
-      hasSuccessor: () => {
+      successorsOf: () => {
         throw new Error('only a node with a directory asks for its successor');
+      },
+      hasArchived: () => {
+        throw new Error('only a node with a directory asks whether its successor has begun');
       },
     };
   }

@@ -6,8 +6,14 @@ import { expect, onTestFinished, test } from 'vitest';
 import { EmptyDir, finishDirectory, hasNode, setRemovedAside } from '../../../src/log/disk/empty-dir.ts';
 import { readIdentity } from '../../../src/log/disk/identity-file.ts';
 import { openNodeStore } from '../../../src/node/store-options.ts';
-import { segmentKey } from '../../../src/snapshots/archive/catalog.ts';
-import { hasBackup, nameCluster, storedClusters } from '../../../src/snapshots/archive/cluster-records.ts';
+import { hasArchived, manifestKey, segmentKey, snapshotFolder } from '../../../src/snapshots/archive/catalog.ts';
+import {
+  findSuccessors,
+  hasBackup,
+  nameCluster,
+  storedClusters,
+  writeClusterRecord,
+} from '../../../src/snapshots/archive/cluster-records.ts';
 
 function folder(): string {
   const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'holdfast-start-'));
@@ -85,4 +91,26 @@ test('a backup counts as this cluster’s unless its record has another name or 
   expect(await idsFor('news', '')).toEqual([]);
   await store.put('cluster-old/cluster.json', [Buffer.from('{')]);
   await expect(idsFor('news', '')).rejects.toThrow(/cluster-old\/cluster.json in .* is damaged/);
+});
+
+test('a cluster has archived something once it has a segment or a manifest', async () => {
+  const store = await openNodeStore({ url: folder(), keyFile: '', isOwn: false });
+  for (const key of ['cluster-c/log/0-notes', `${snapshotFolder('c', 5, 'aaaaaaaa')}data.rdb`])
+    await store.put(key, []);
+  expect(await hasArchived(store, 'c')).toBe(false);
+  for (const key of [segmentKey('c', 1, 7), manifestKey('c', 9, 'bbbbbbbb')]) {
+    await store.put(key, []);
+    expect(await hasArchived(store, 'c')).toBe(true);
+    await store.delete(key);
+  }
+});
+
+test('the damaged record of another cluster hides no successor', async () => {
+  const store = await openNodeStore({ url: folder(), keyFile: '', isOwn: false });
+  await store.put('cluster-a/cluster.json', [Buffer.from('{')]);
+  await writeClusterRecord(store, { clusterId: 'copy', name: '', shard: '', predecessor: 'old' });
+  await writeClusterRecord(store, { clusterId: 'new', name: '', shard: '', predecessor: 'old', isOrdered: true });
+  const read: Record<string, boolean> = {};
+  await expect(findSuccessors(store, 'old', (id, is) => (read[id] = is))).rejects.toThrow(/is damaged/);
+  expect(read).toEqual({ copy: false, new: true });
 });

@@ -18,6 +18,10 @@ const directory = (answers: Answers, nodeId = 1): OwnDirectory => ({
 
 const resultOf = (job: Job<Fate>): unknown => job.next().value;
 
+function noPause(reason: string): never {
+  throw new Error(`the node waits: ${reason}`);
+}
+
 function withoutN1(index: number): { committed: ConfigurationAt } {
   const { configuration } = committed(index, NAMES);
   return { committed: { index, configuration: { ...configuration, members: configuration.members.slice(1) } } };
@@ -38,14 +42,14 @@ describe('[successor-has-begun] a node gives up its cluster only on an order, or
     ['a successor without a leader may have been called off', [{ ...SUCCESSOR, leads: false }], 'unknown'],
   ])('%s', (_, answers, fate) => {
     expect(resultOf(fateByPeers(directory(answers)))).toBe(fate);
-    expect(resultOf(fateAtStart(directory(answers), undefined, undefined))).toBe(fate);
+    expect(resultOf(fateAtStart(directory(answers), undefined, undefined, noPause))).toBe(fate);
   });
 
   test.each([
     ['own', 'replaced'],
     ['other', 'current'],
   ])('an order for cluster "%s" leaves a running cluster %s', (clusterId, fate) => {
-    expect(resultOf(fateAtStart(directory([leader('n2', 'own')]), orderFor(clusterId), undefined))).toBe(fate);
+    expect(resultOf(fateAtStart(directory([leader('n2', 'own')]), orderFor(clusterId), undefined, noPause))).toBe(fate);
   });
 
   test.each<[string, Answers, string, Fate]>([
@@ -60,8 +64,51 @@ describe('[successor-has-begun] a node gives up its cluster only on an order, or
     ['the store is not asked if a leader answers', [leader('n2', 'own')], 'own', 'current'],
     ['the store is not asked about a removed member', [follower('n2', 'own', withoutN1(5))], 'own', 'removed'],
   ])('%s', (_, answers, replaced, fate) => {
-    const backups = { hasSuccessor: (clusterId: string) => atOnce(clusterId === replaced) };
-    expect(resultOf(fateAtStart(directory(answers), undefined, backups))).toBe(fate);
+    const backups = {
+      successorsOf: (id: string) => atOnce(id === replaced ? ['next'] : []),
+      hasArchived: () => atOnce(true),
+    };
+    expect(resultOf(fateAtStart(directory(answers), undefined, backups, noPause))).toBe(fate);
+  });
+});
+
+describe('[silence-is-no-answer] a node that has read the record of a successor waits for an answer', () => {
+  const LATE = 'no answer within 5000 ms';
+
+  /** Each round has the answers of the peers, and those of the store about each successor. */
+  function outcome(rounds: ReadonlyArray<[Answers, Record<string, boolean | string>]>): [unknown, string[]] {
+    const reasons: string[] = [];
+    const round = () => rounds[reasons.length]!;
+    const own = { ...directory([]), askAll: () => atOnce(round()[0]) };
+    const backups = {
+      successorsOf: () => atOnce(Object.keys(round()[1])),
+      hasArchived: (id: string) => atOnce(round()[1][id]!),
+    };
+    return [resultOf(fateAtStart(own, undefined, backups, (reason) => atOnce(void reasons.push(reason)))), reasons];
+  }
+
+  test.each<[string, Answers, boolean | string, Fate]>([
+    ['the store shows an archive', [SILENT], true, 'replaced'],
+    ['the store shows that there is no archive', [SILENT], false, 'unknown'],
+    ['its own leader answers', [leader('n2', 'own')], LATE, 'current'],
+    ['the leader of the successor answers', [SUCCESSOR], LATE, 'replaced'],
+  ])('until %s', (_, answers, answer, fate) => {
+    const reason = expect.stringMatching(/^cluster next was to replace this one, .*: no answer within/);
+    expect(
+      outcome([
+        [[SILENT], { next: LATE }],
+        [[follower('n2', 'own')], { next: LATE }],
+        [answers, { next: answer }],
+      ]),
+    ).toEqual([fate, [reason, reason]]);
+  });
+
+  test('a founding that was called off does not answer for another', () => {
+    const [fate, reasons] = outcome([
+      [[SILENT], { first: LATE, second: false }],
+      [[SILENT], { first: LATE, second: true }],
+    ]);
+    expect([fate, reasons.length]).toEqual(['replaced', 1]);
   });
 });
 

@@ -417,6 +417,8 @@ export class FoundingSimulator {
     const returnOld = (): void => kept.takeBack(kept.lost.findLast((one) => one.directory?.clusterId === clusterId)!);
     awaitSuccessor('the order does not act');
     if (prng.chance(0.5)) orders.current = undefined;
+    // While the successor has no leader, only the store shows it.
+    if (prng.chance(0.7)) for (const pod of this.present) pod.kill();
     returnOld();
     awaitSuccessor('an old volume does not enter the successor');
     orders.current = order;

@@ -3,6 +3,7 @@
 //   unordered   a cluster is replaced only if every founder has answered under that very order
 //   order twice an order begins at most one cluster that serves, if there is a store
 //   given up    a node sets a directory aside for another cluster only if its own was named by an order
+//   overlooked  a node that was shown the record of a successor with an archive serves only if its own leader answers
 import type { Founding } from '../../../src/base/inquiry.ts';
 import type { Prng } from '../../../src/base/prng.ts';
 import type { RecoveryOrder } from '../../../src/base/recovery-order.ts';
@@ -19,6 +20,7 @@ export class Orders {
     'moments restored': 0,
     'survivors continued': 0,
     'successors learned': 0,
+    'successors awaited': 0,
   };
   readonly #sim: FoundingSimulator;
   readonly #prng: Prng;
@@ -76,6 +78,16 @@ export class Orders {
     if (formerId === undefined) return;
     if (!this.#named.has(formerId)) throw new Violation('given up', `no order has named ${formerId}`);
     if (formerId !== order?.clusterId) this.counts['successors learned']++;
+  }
+
+  /** Called when a node begins to serve without its leader's answer, after the store has shown it a successor. */
+  servesBeside(clusterId: string, successor: string): void {
+    // An operator may have emptied the store meanwhile.
+    if (this.#sim.store?.clusters.get(successor)?.hasData === true)
+      throw new Violation(
+        'overlooked',
+        `a node of ${clusterId} serves, although it has read the record of ${successor}`,
+      );
   }
 
   founded({ replaces, founders }: Founding): void {

@@ -1,7 +1,13 @@
 // A node that runs `holdfast start` under a supervisor: its volume, and its process with the real starter and the real
 // consensus. It does what src/node/start/prepare.ts does with files and sockets.
 import { incarnationFrom } from '../../../src/base/incarnation.ts';
-import type { BackupPoint, Inquiry, NodeAddress, InquiryAnswer } from '../../../src/base/inquiry.ts';
+import {
+  type BackupPoint,
+  type Inquiry,
+  type NodeAddress,
+  type InquiryAnswer,
+  isMemberAnswer,
+} from '../../../src/base/inquiry.ts';
 import type { Logger } from '../../../src/base/interfaces/logger.ts';
 import { begun, type Job, sleepOn } from '../../../src/base/job.ts';
 import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
@@ -147,19 +153,32 @@ export class Pod {
 
   *#startWith(process: Process, { clusterId, id }: Directory): Job {
     const sim = this.#sim;
+    let hasLeader = false;
+    const askAll = (peers: readonly NodeAddress[]): Job<(InquiryAnswer | string)[]> => this.#askAll(peers);
     const own = (peers: readonly NodeAddress[]): OwnDirectory => ({
       clusterId,
       nodeId: id,
-      askAll: () => this.#askAll(peers),
+      *askAll() {
+        const answers = yield* askAll(peers);
+        hasLeader ||= answers.filter(isMemberAnswer).some((one) => one.leads && one.clusterId === clusterId);
+        return answers;
+      },
     });
     const others = process.peers.filter((peer) => peer !== this.address);
-    let fate: Fate = yield* fateAtStart(own(others), process.order, sim.store?.backupsFor(process.thread));
+    let successor: string | undefined;
+    const backups = sim.store?.backupsFor(process.thread, (found) => (successor = found));
+    let fate: Fate = yield* fateAtStart(own(others), process.order, backups, (reason) => {
+      this.#note(`waits: ${(this.reason = reason)}`);
+      sim.orders.counts['successors awaited']++;
+      return sleepOn(process.thread.clock, ASK_AGAIN_MS);
+    });
     if (fate === 'replaced') return this.#wait(process);
     this.successor = undefined;
     if (fate === 'removed') {
       this.#setAside();
       return this.#wait(process);
     }
+    if (successor !== undefined && !hasLeader) sim.orders.servesBeside(clusterId, successor);
     this.#serve(process);
     while (fate === 'unknown') {
       yield* sleepOn(process.thread.clock, ASK_AGAIN_MS);

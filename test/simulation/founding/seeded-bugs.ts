@@ -88,6 +88,13 @@ export const FOUNDING_BUGS: readonly SeededBug[] = [
       "if (members.some(({ leads, replaces }) => leads && replaces === clusterId)) return 'replaced';",
       '',
     ),
+    bug(
+      'a store that does not answer passes for one without a successor',
+      ['overlooked'],
+      'founding/own-directory.ts',
+      'if (doubt === undefined) break;',
+      'break;',
+    ),
   ].map((one) => ({ ...one, options: { founding: true, orders: true } })),
   {
     ...bug(

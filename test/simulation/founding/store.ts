@@ -10,6 +10,8 @@ import type { SimThread } from '../clock.ts';
 import type { Scheduler } from '../scheduler.ts';
 
 export const ARCHIVE_MS = 400;
+/** Chance that the question whether a cluster has archived something times out, although the store is up. */
+const LATE_CHANCE = 0.5;
 
 export class SimStore {
   readonly #scheduler: Scheduler;
@@ -83,21 +85,32 @@ export class SimStore {
     );
   }
 
-  backupsFor(thread: SimThread): Backups {
+  /** Reads the store at once, and answers on the caller's thread later. */
+  #answer<Result>(thread: SimThread, read: () => Result): Job<Result> {
+    const answer = read();
+    return begun((done) => thread.post(this.#prng.unit() * 30, () => done(answer)));
+  }
+
+  /** `onSuccessor` is called when the node is shown the record of a successor that has archived something. */
+  backupsFor(thread: SimThread, onSuccessor: (id: string) => void = () => undefined): Backups {
     return {
       location: 'the store',
       quietMs: 2 * ARCHIVE_MS,
       list: () => this.#call(thread, () => [...this.clusters.values()]),
       record: (record: ClusterRecord) =>
         this.#call(thread, () => this.#change(record.clusterId, { record, recordedMs: this.#scheduler.nowMs })),
-      hasSuccessor: (clusterId) =>
-        begun((done) => {
-          const isThere = [...this.clusters.values()].some(
-            ({ record, hasData }) => hasData && record?.isOrdered === true && record.predecessor === clusterId,
+      successorsOf: (clusterId) =>
+        this.#answer(thread, () => {
+          const found = [...this.clusters.values()].filter(
+            ({ record }) => !this.#isDown && record?.isOrdered === true && record.predecessor === clusterId,
           );
-          const answer = isThere && !this.#isDown;
-          thread.post(this.#prng.unit() * 30, () => done(answer));
+          for (const { id, hasData } of found) if (hasData) onSuccessor(id);
+          return found.map(({ id }) => id);
         }),
+      hasArchived: (clusterId) =>
+        this.#answer(thread, () =>
+          this.#isDown || this.#prng.chance(LATE_CHANCE) ? 'no answer' : this.clusters.get(clusterId)?.hasData === true,
+        ),
       restore: (clusterId, wanted) =>
         this.#call<BackupPoint>(thread, () => {
           const stored = this.clusters.get(clusterId);
