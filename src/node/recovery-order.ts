@@ -22,7 +22,9 @@ export function recoveryOrderOf(values: Readonly<ConfigValues>): RecoveryOrder |
   const [clusterId, ...rest] = values[directive];
   if (clusterId === undefined) return undefined;
   if (isFromSurvivor && values['restore-to-moment'].length > 0)
-    throw wrong('restore-to-moment is set too; set only one');
+    throw wrong(
+      'restore-to-moment is set too; set only one. The line for a new recovery replaces the line of the earlier one: remove that',
+    );
   const lastArg = rest.at(-1) === IGNORE_CHECKPOINTS ? rest.pop() : undefined;
   const survivor = isFromSurvivor ? rest.shift() : undefined;
   // A time ago is no moment here: it would be another one at each start, and on each node.

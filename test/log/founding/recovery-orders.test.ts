@@ -39,7 +39,10 @@ describe('the setting', () => {
     ['--restore-from-survivor a1 n2 ignore-checkpoints 7', /ignore-checkpoints may follow as the last word/],
     ['--object-store /s --restore-to-moment a1 ignore-checkpoints', /a time with its zone/],
     ['--restore-from-survivor a1 n2 yesterday', /a time with its zone/],
-    ['--restore-from-survivor a1 n2 --restore-to-moment a1 5', /set only one/],
+    [
+      '--restore-from-survivor a1 n2 --restore-to-moment a1 5',
+      /set only one. The line for a new recovery replaces the line of the earlier/,
+    ],
     ['--restore-from-survivor a1 n2 --shard s1 --cluster-secret s', /cannot be used on a shard/],
   ])('%s is refused', (line, error) => expect(() => read(line)).toThrow(error));
 });
