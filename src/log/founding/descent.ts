@@ -3,8 +3,14 @@
 // What must hold:
 // - [none-overlooked] A cluster that may have acknowledged a write is never overlooked, even if nothing of it was
 //   archived.
-import type { StoredCluster } from '../../base/cluster-record.ts';
+// - [archive-covers-moment] A time means a predecessor only if that cluster's own archive covers it, and the named
+//   cluster's archive does not.
+import type { RestorableSpan } from '../../base/backup-state.ts';
+import { hasGrownSince, indexAtFounding, isFoundedLater, type StoredCluster } from '../../base/cluster-record.ts';
+import { OperationalError } from '../../base/errors.ts';
+import type { Job } from '../../base/job.ts';
 import type { Moment } from '../../base/moment.ts';
+import type { Backups } from './start-options.ts';
 
 export type Descent =
   | { readonly kind: 'none' }
@@ -20,8 +26,9 @@ function lacksMajority({ record }: StoredCluster, incarnations: readonly string[
 }
 
 /** Returns true for an ordered recovery after which the cluster that it was to replace has gone on. */
-const wasCalledOff = ({ record, recordedMs }: StoredCluster, all: readonly StoredCluster[]): boolean =>
-  record?.isOrdered === true && all.some(({ id, modifiedMs }) => id === record.predecessor && modifiedMs > recordedMs);
+const wasCalledOff = (cluster: StoredCluster, all: readonly StoredCluster[]): boolean =>
+  cluster.record?.isOrdered === true &&
+  all.some((other) => other.id === cluster.record?.predecessor && hasGrownSince(other, cluster));
 
 /** Returns true for a founding that was interrupted: its founders are still empty, or belong to another cluster. */
 export const isAbandoned = (cluster: StoredCluster, all: readonly StoredCluster[], empty: readonly string[]): boolean =>
@@ -29,14 +36,13 @@ export const isAbandoned = (cluster: StoredCluster, all: readonly StoredCluster[
   (lacksMajority(cluster, empty) ||
     wasCalledOff(cluster, all) ||
     all.some(
-      (other) =>
-        (other.hasData || other.recordedMs > cluster.recordedMs) && lacksMajority(cluster, other.record?.founders),
+      (other) => (other.hasData || isFoundedLater(other, cluster)) && lacksMajority(cluster, other.record?.founders),
     ));
 
 /** `empty`: incarnations of nodes that have never had a data directory. */
 export function descentOf(stored: readonly StoredCluster[], empty: readonly string[]): Descent {
   const clusters = stored.filter((cluster) => !isAbandoned(cluster, stored, empty));
-  const ends = clusters.filter(({ id, modifiedMs }) => !isContinued(id, modifiedMs, clusters));
+  const ends = clusters.filter((cluster) => !isContinued(cluster.id, cluster, clusters));
   const [last] = ends;
   if (clusters.length === 0) return { kind: 'none' };
   if (last === undefined || ends.length > 1) return { kind: 'several', ids: ends.map(({ id }) => id) };
@@ -50,33 +56,62 @@ export const wasReplaced = (id: string, stored: readonly StoredCluster[], empty:
   );
 
 /**
- * Returns the cluster, among this one and its predecessors, that served at a time. So an operator who has restored the
- * wrong moment can choose another. The index of an entry always means the named cluster.
+ * Returns the cluster, among the named one and its predecessors, that served at a time. So an operator who has restored
+ * the wrong moment can choose another. The index of an entry always means the named cluster, and so does a time after
+ * the beginning of its archive. Throws an OperationalError if no archive covers an earlier time.
  */
-export function servingAt(moment: Moment, id: string, stored: readonly StoredCluster[]): StoredCluster | undefined {
-  const cluster = stored.find((one) => one.id === id);
-  const predecessor = cluster?.record?.predecessor;
-  if (predecessor === undefined || moment.kind === 'index' || moment.timeMs >= cluster!.recordedMs) return cluster;
-  const rest = stored.filter((one) => one !== cluster);
-  return servingAt(moment, predecessor, rest) ?? cluster;
+export function* servingAt(
+  moment: Moment,
+  named: StoredCluster,
+  stored: readonly StoredCluster[],
+  backups: Pick<Backups, 'span'>,
+): Job<StoredCluster> {
+  const predecessorOf = ({ record }: StoredCluster): StoredCluster | undefined =>
+    stored.find(({ id }) => id === record?.predecessor);
+  if (moment.kind === 'index' || predecessorOf(named) === undefined) return named;
+  const { timeMs } = moment;
+  const own = yield* backups.span(named.id);
+  if (own !== undefined && own.fromMs <= timeMs) return named;
+  const texts = [spanText(named, own)];
+  const seen = new Set([named]);
+  for (let later = named, one = predecessorOf(later); one && !seen.has(one); later = one, one = predecessorOf(one)) {
+    seen.add(one);
+    // Whatever a cluster has archived after it was replaced is no part of the named cluster's past.
+    const span = yield* backups.span(one.id, indexAtFounding(later, one.id));
+    if (span !== undefined && span.fromMs <= timeMs && timeMs <= span.toMs) return one;
+    texts.push(`before it, ${spanText(one, span)}`);
+    if (span !== undefined && span.toMs < timeMs) break;
+  }
+  throw new OperationalError(
+    'SNAPSHOT',
+    `no backup covers ${isoText(timeMs)}: ${texts.join('; ')}. Name a time in one of these spans. ` +
+      `The span of an earlier cluster has that cluster's data, and none of the writes to cluster ${named.id}`,
+  );
 }
+
+const isoText = (timeMs: number): string => new Date(timeMs).toISOString();
+
+const spanText = ({ id }: StoredCluster, span: RestorableSpan | undefined): string =>
+  span === undefined
+    ? `cluster ${id} has nothing that can be restored (see holdfast snapshot list --cluster ${id})`
+    : `the backup of cluster ${id} reaches from ${isoText(span.fromMs)} to ${isoText(span.toMs)}`;
 
 /** Returns true for a cluster that `holdfast start` has founded, and that has ended before it had a backup. */
 const leftNoBackup = ({ record, isRestorable }: StoredCluster): boolean =>
   !isRestorable && record?.founders !== undefined;
 
 /**
- * Returns true if a successor stands for an archive that last grew at `modifiedMs`. An archive that grew after its
+ * Returns true if a successor of the cluster `id` stands for all of `archive`. An archive that grew after its
  * restore is a line of its own: its cluster went on, or a volume of it came back. But a successor without a backup
  * offers no other state to choose.
  */
-function isContinued(id: string, modifiedMs: number, clusters: readonly StoredCluster[]): boolean {
+function isContinued(id: string, archive: StoredCluster, clusters: readonly StoredCluster[]): boolean {
   const rest = clusters.filter((cluster) => cluster.id !== id);
   const successorsOf = (of: string): StoredCluster[] => rest.filter(({ record }) => record?.predecessor === of);
   return successorsOf(id).some(
     (next) =>
-      next.recordedMs >= modifiedMs ||
-      (leftNoBackup(next) && (successorsOf(next.id).length === 0 || isContinued(next.id, modifiedMs, rest))),
+      !hasGrownSince(archive, next) ||
+      (leftNoBackup(next) && (successorsOf(next.id).length === 0 || isContinued(next.id, archive, rest))),
   );
 }
 
@@ -93,7 +128,7 @@ export function foundedAfter(
 ): StoredCluster | undefined {
   return stored.find(
     (other) =>
-      (other === own || other.record?.predecessor === own.id || other.recordedMs > own.recordedMs) &&
+      (other === own || other.record?.predecessor === own.id || isFoundedLater(other, own)) &&
       other.record?.founders?.includes(first) !== true &&
       !isAbandoned(other, stored, empty),
   );

@@ -1,5 +1,6 @@
 // Settings and surroundings of a node that starts with an empty directory. Real: src/node/start. Simulated:
 // test/simulation/founding.
+import type { RestorableSpan } from '../../base/backup-state.ts';
 import type { ClusterRecord, StoredCluster } from '../../base/cluster-record.ts';
 import type { MemberAddress } from '../../base/configuration.ts';
 import type { BackupPoint, ClusterLabel, Founding, Inquiry, NodeAddress, InquiryAnswer } from '../../base/inquiry.ts';
@@ -29,6 +30,11 @@ export interface Backups {
   /** Lists the clusters that may have this node's label. */
   list(): Job<readonly StoredCluster[]>;
   record(record: ClusterRecord): Job;
+  /**
+   * Returns the first and the last log time of a cluster's backup, which may have gaps. Objects with entries after
+   * `lastIndex` do not count. Undefined: nothing can be restored.
+   */
+  span(clusterId: string, lastIndex?: number): Job<RestorableSpan | undefined>;
   /**
    * Restores a cluster's state at a moment, or at the end of its archive, for the next `create`. Refuses a moment that
    * the archive does not reach, and the state of a standby, a fenced cluster or a shard.

@@ -19,7 +19,7 @@
 //   that. A node with a directory of the cluster that is replaced counts as empty, and does not serve from it
 //   meanwhile.
 import { assert } from '../../base/assert.ts';
-import type { StoredCluster } from '../../base/cluster-record.ts';
+import { placeAfter, type StoredCluster } from '../../base/cluster-record.ts';
 import { OperationalError } from '../../base/errors.ts';
 import { isWitness } from '../../base/incarnation.ts';
 import {
@@ -91,6 +91,8 @@ export class Starter {
   /** True once the running round must not make a directory. */
   #isOvertaken = false;
   #hasTriedBackup = false;
+  /** Clusters in the store at the last look. Every founding looks before it writes its record. */
+  #listed: readonly StoredCluster[] = [];
   #obstacle = { reason: '', untilMs: 0, mayRestore: false };
 
   constructor(options: StartOptions) {
@@ -340,7 +342,7 @@ export class Starter {
       throw waiting('a founder has lost its directory during the founding, which begins again');
     const clusterId = origin?.clusterId ?? sha256Hex(JSON.stringify([incarnations, predecessor, backup])).slice(0, 16);
     const record = { ...label, clusterId, predecessor, founders: incarnations, ...(obeyed && { isOrdered: true }) };
-    if (backups !== undefined) yield* backups.record(record);
+    if (backups !== undefined) yield* backups.record({ ...record, ...placeAfter(this.#listed, predecessor) });
     const founders = this.#founders.map((node, i): Founder => ({ ...node, id: i + 1, incarnation: incarnations[i]! }));
     const founding: Founding = {
       clusterId,
@@ -437,15 +439,18 @@ export class Starter {
     return { predecessor: clusterId, backup, order };
   }
 
-  #restoreFor(order: RecoveryOrder, stored: readonly StoredCluster[]): Job<BackupPoint> {
+  *#restoreFor(order: RecoveryOrder, stored: readonly StoredCluster[]): Job<BackupPoint> {
     const { clusterId, survivor, moment, ignoresCheckpoints } = order;
     const { backups, former } = this.#options;
     if (survivor !== undefined) {
-      if (former?.clusterId === clusterId) return former.restore(moment, ignoresCheckpoints);
+      if (former?.clusterId === clusterId) return yield* former.restore(moment, ignoresCheckpoints);
       throw waiting(`restore-from-survivor names ${survivor}, which has no directory of cluster ${clusterId}`);
     }
-    const source = moment && servingAt(moment, clusterId, stored);
-    if (backups !== undefined && source !== undefined) return backups.restore(source.id, moment, ignoresCheckpoints);
+    const named = stored.find(({ id }) => id === clusterId);
+    if (backups !== undefined && named !== undefined && moment !== undefined) {
+      const source = yield* servingAt(moment, named, stored, backups);
+      return yield* backups.restore(source.id, moment, ignoresCheckpoints);
+    }
     throw waiting(
       `restore-to-moment names cluster ${clusterId}, and the object store has none with that id and this cluster-name`,
     );
@@ -494,7 +499,8 @@ export class Starter {
   /** Returns the clusters in the store; none without a store. */
   *#list(mayRestore: boolean): Job<readonly StoredCluster[]> {
     const { backups } = this.#options;
-    return backups === undefined ? [] : yield* this.#attempt(() => backups.list(), STORE_PAUSE_MS, mayRestore);
+    if (backups !== undefined) this.#listed = yield* this.#attempt(() => backups.list(), STORE_PAUSE_MS, mayRestore);
+    return this.#listed;
   }
 
   /** Runs a job whose failure becomes the obstacle. */

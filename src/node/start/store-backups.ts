@@ -1,6 +1,7 @@
 // Gives a starting node its object store, and the data in its former directory (src/log/founding/start-options.ts).
 import fs from 'node:fs';
 import path from 'node:path';
+import type { RestorableSpan } from '../../base/backup-state.ts';
 import type { ClusterRecord, StoredCluster } from '../../base/cluster-record.ts';
 import { errorText, OperationalError } from '../../base/errors.ts';
 import type { BackupPoint } from '../../base/inquiry.ts';
@@ -81,14 +82,23 @@ export class StoreBackups implements Backups {
     );
   }
 
+  span(clusterId: string, lastIndex?: number): Job<RestorableSpan | undefined> {
+    const read = async (store: ObjectStore): Promise<RestorableSpan | undefined> => {
+      const { readCatalog } = await import('../../snapshots/archive/catalog.ts');
+      const { archivedSpan } = await import('../../snapshots/archive/restorable-span.ts');
+      return archivedSpan(store, await readCatalog(store, clusterId), lastIndex);
+    };
+    return awaited(`the backup of cluster ${clusterId} cannot be read`, this.#with(read, this.#store.keyFile));
+  }
+
   /** Loads the store's code only now: most starts do not need it. Records are not encrypted. */
-  async #with<Result>(use: (store: ObjectStore) => Promise<Result>): Promise<Result> {
+  async #with<Result>(use: (store: ObjectStore) => Promise<Result>, keyFile = ''): Promise<Result> {
     const { url } = this.#store;
     const where = (await import('../../snapshots/stores/object-store-url.ts')).parseObjectStoreUrl(url);
     // Opening would create the folder, and a volume that is not mounted would pass for an empty store.
     if (where.kind === 'directory' && !(await exists(where.path)))
       throw new OperationalError('OBJECT_STORE_UNREACHABLE', `${url} does not exist; mount or create it`);
-    const store = await (await import('../store-options.ts')).openNodeStore({ ...this.#store, keyFile: '' });
+    const store = await (await import('../store-options.ts')).openNodeStore({ ...this.#store, keyFile });
     try {
       return await use(store);
     } finally {

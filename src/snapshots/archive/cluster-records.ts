@@ -1,13 +1,20 @@
 // Records that tell the clusters in an object store apart, since a restored cluster has a new id.
 //
 //   cluster-ID/cluster.json   format 1: {"format": 1, "clusterId": …, "name": …, "shard": …, "predecessor"?: …,
-//                             "founders"?: […], "isOrdered"?: true}
+//                             "founders"?: […], "isOrdered"?: true, "serial"?: …, "predecessorIndexes"?: {ID: …}}
 //
 // Valid: the format is known, the id is the folder's, and every field has its type. `holdfast start` writes the record
 // before the cluster exists; the snapshotter writes it for other clusters, and again when their names change. It is
-// never encrypted: clusters with other keys must read it, and it outlives every key.
-import { isRecord } from '../../base/checks.ts';
-import type { ClusterRecord, StoredCluster } from '../../base/cluster-record.ts';
+// never encrypted: clusters with other keys must read it, and it outlives every key. Older releases ignore
+// `serial` and `predecessorIndexes`, and drop them when they rename a cluster.
+import { isCount, isRecord } from '../../base/checks.ts';
+import {
+  type ClusterRecord,
+  hasGrownSince,
+  placeAfter,
+  type Recorded,
+  type StoredCluster,
+} from '../../base/cluster-record.ts';
 import { OperationalError } from '../../base/errors.ts';
 import { greatest } from '../../base/extremes.ts';
 import { type ClusterLabel, isIncarnation, isLabel, mayBeSame } from '../../base/inquiry.ts';
@@ -24,6 +31,9 @@ export async function writeClusterRecord(store: ObjectStore, record: ClusterReco
   await store.put(keyOf(record.clusterId), [Buffer.from(`${JSON.stringify({ format: FORMAT, ...record })}\n`)]);
 }
 
+const areIndexes = (value: unknown): value is Record<string, number> =>
+  isRecord(value) && Object.values(value).every(isCount);
+
 function recordFrom(bytes: Uint8Array, clusterId: string): ClusterRecord | undefined {
   let file: unknown;
   try {
@@ -32,17 +42,25 @@ function recordFrom(bytes: Uint8Array, clusterId: string): ClusterRecord | undef
     if (!(thrown instanceof SyntaxError)) throw thrown;
   }
   if (!isRecord(file) || file['format'] !== FORMAT || file['clusterId'] !== clusterId) return undefined;
-  const { predecessor, founders } = file;
+  const { predecessor, founders, serial, predecessorIndexes } = file;
   if (!isLabel(file) || (predecessor !== undefined && typeof predecessor !== 'string')) return undefined;
   if (founders !== undefined && !(Array.isArray(founders) && founders.every(isIncarnation))) return undefined;
+  if (serial !== undefined && !isCount(serial)) return undefined;
+  if (predecessorIndexes !== undefined && !areIndexes(predecessorIndexes)) return undefined;
   const ordered = file['isOrdered'] === true ? { isOrdered: true } : {};
-  return { clusterId, name: file.name, shard: file.shard, predecessor, founders, ...ordered };
+  return {
+    clusterId,
+    name: file.name,
+    shard: file.shard,
+    predecessor,
+    founders,
+    ...ordered,
+    serial,
+    predecessorIndexes,
+  };
 }
 
-export async function readRecord(
-  store: ObjectStore,
-  clusterId: string,
-): Promise<Pick<StoredCluster, 'record' | 'recordedMs'>> {
+export async function readRecord(store: ObjectStore, clusterId: string): Promise<Recorded> {
   const key = keyOf(clusterId);
   const info = await store.head(key);
   if (info === undefined) return { record: undefined, recordedMs: 0 };
@@ -86,7 +104,7 @@ export async function findSuccessors(
 /** Lists the clusters that may have this label. Those without a record may be anybody's. */
 export async function storedClusters(store: ObjectStore, label: ClusterLabel): Promise<StoredCluster[]> {
   const clusters: StoredCluster[] = [];
-  const foreign: Pick<StoredCluster, 'record' | 'recordedMs'>[] = [];
+  const foreign: Recorded[] = [];
   for (const id of await listClusters(store)) {
     const { record, recordedMs } = await readRecord(store, id);
     if (record !== undefined && !mayBeSame(record, label)) {
@@ -112,8 +130,8 @@ export async function storedClusters(store: ObjectStore, label: ClusterLabel): P
     });
   }
   // A cluster without this very label belongs to whoever has replaced it. The loop also visits what it appends.
-  for (const { record, recordedMs } of foreign) {
-    const at = clusters.findIndex(({ id, modifiedMs }) => id === record?.predecessor && modifiedMs <= recordedMs);
+  for (const successor of foreign) {
+    const at = clusters.findIndex((one) => one.id === successor.record?.predecessor && !hasGrownSince(one, successor));
     const own = clusters[at]?.record;
     if (at >= 0 && (own?.name !== label.name || own.shard !== label.shard)) foreign.push(clusters.splice(at, 1)[0]!);
   }
@@ -127,5 +145,16 @@ export async function nameCluster(store: ObjectStore, wanted: ClusterRecord): Pr
   const { record } = await readRecord(store, clusterId);
   // A snapshotter whose configuration lacks a name must not take it away.
   const next = { ...wanted, ...record, name: name || (record?.name ?? ''), shard: shard || (record?.shard ?? '') };
-  if (record?.name !== next.name || record.shard !== next.shard) await writeClusterRecord(store, next);
+  if (record?.name === next.name && record.shard === next.shard) return;
+  await writeClusterRecord(store, record === undefined ? { ...next, ...(await placeIn(store, next)) } : next);
+}
+
+/** Returns no fields if another cluster's record is damaged: that must not keep this cluster from getting its name. */
+async function placeIn(store: ObjectStore, record: ClusterRecord): Promise<Partial<ClusterRecord>> {
+  try {
+    return placeAfter(await storedClusters(store, record), record.predecessor);
+  } catch (thrown) {
+    if (thrown instanceof OperationalError && thrown.code === 'OBJECT_DAMAGED') return {};
+    throw thrown;
+  }
 }

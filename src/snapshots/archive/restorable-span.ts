@@ -25,6 +25,24 @@ export async function restorableSpan(store: ObjectStore, catalog: Catalog): Prom
   return { fromMs, toMs: Math.max(fromMs, newest?.manifest.timeMs ?? 0, lastMs ?? 0) };
 }
 
+/** Returns the first and the last time of the objects up to `lastIndex`, whatever gaps lie between them. */
+export async function archivedSpan(
+  store: ObjectStore,
+  whole: Catalog,
+  lastIndex = Infinity,
+): Promise<RestorableSpan | undefined> {
+  const catalog = {
+    snapshots: whole.snapshots.filter(({ index }) => index <= lastIndex),
+    segments: whole.segments.filter((segment) => segment.lastIndex <= lastIndex),
+  };
+  const span = await restorableSpan(store, catalog);
+  const fromMs = (await unlessDamaged(bootstrapMs(store, catalog))) ?? soundSnapshots(catalog).at(-1)?.manifest.timeMs;
+  if (span === undefined || fromMs === undefined) return undefined;
+  const last = catalog.segments.at(-1);
+  const lastMs = last && (await unlessDamaged(lastTimeMs(store, last)));
+  return { fromMs, toMs: Math.max(span.toMs, lastMs ?? 0) };
+}
+
 /** Returns the time of the bootstrap entry, if the archive has it. The few entries before it have the time 0. */
 async function bootstrapMs(store: ObjectStore, catalog: Catalog): Promise<number | undefined> {
   for (const { key } of segmentChain(catalog.segments, 0).segments) {

@@ -11,6 +11,7 @@ import { tempDir } from './cluster.ts';
 import { HoldfastProcess, runHoldfast } from './node-process.ts';
 import { freePorts } from './ports.ts';
 import { type Reply, RespClient } from './resp.ts';
+import { StoreCopies } from './store-copies.ts';
 import { until } from './until.ts';
 
 /** Several processes start at once, on a machine that may be busy. */
@@ -21,6 +22,7 @@ export class StatefulSet {
   readonly #firstPort: number;
   readonly #running = new Map<number, HoldfastProcess>();
   readonly #processes: (readonly [number, HoldfastProcess])[] = [];
+  readonly #copies = new StoreCopies();
   /** Number of pods in `peers`, and further directives, for the pods that start from now on. */
   replicas: number;
   directives: (pod: number) => readonly string[] = () => ['--object-store', ''];
@@ -77,7 +79,11 @@ export class StatefulSet {
     ];
   }
 
+  /** A cluster that was stopped finds its store as if that had been copied meanwhile. */
   start(...pods: readonly number[]): void {
+    const args = pods.flatMap((pod) => this.directives(pod));
+    const store = args.includes('--object-store') ? args[args.indexOf('--object-store') + 1]! : '';
+    if (this.#running.size === 0 && store.startsWith(this.dir)) this.#copies.renewTimes(store);
     for (const pod of pods) {
       fs.mkdirSync(path.join(this.volume(pod), 'lost+found'), { recursive: true });
       this.#run(pod, ['start', ...this.argsOf(pod)]);

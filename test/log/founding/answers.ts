@@ -1,4 +1,5 @@
 // Answers of nodes, and clusters in an object store, for the tests of founding. The nodes are n1, n2 and so on.
+import type { RestorableSpan } from '../../../src/base/backup-state.ts';
 import type { ClusterRecord, StoredCluster } from '../../../src/base/cluster-record.ts';
 import type { ConfigurationAt, MemberAddress } from '../../../src/base/configuration.ts';
 import { incarnationFrom } from '../../../src/base/incarnation.ts';
@@ -10,6 +11,7 @@ export const LABEL = { name: 'shop', shard: '' };
 export const NAMES = ['n1', 'n2', 'n3'];
 export const STORE = 'the store';
 export const SILENT = 'timed out';
+const COPIED_MS = 1_000_000;
 
 export const node = (name: string): NodeAddress => ({ name, host: name, peerPort: 1, clientPort: 2 });
 
@@ -102,3 +104,27 @@ export const archived = (id: string, recordedMs: number, modifiedMs: number, fie
 
 /** Returns the cluster with only some segments of its log, from which nothing can be restored. */
 export const withoutBackup = (cluster: StoredCluster): StoredCluster => ({ ...cluster, isRestorable: false });
+
+/**
+ * Returns the clusters as a copy of the store shows them. Their records have the fields that this release would have
+ * written at those times, and the modification times are new and in the opposite order.
+ */
+export function copied(stored: readonly StoredCluster[]): StoredCluster[] {
+  return stored.map(({ record, recordedMs, modifiedMs, ...rest }) => {
+    const indexes = stored.map(
+      ({ id, lastIndex, modifiedMs: ms }) => [id, lastIndex - Number(ms > recordedMs)] as const,
+    );
+    return {
+      ...rest,
+      record: record && { ...record, serial: recordedMs, predecessorIndexes: Object.fromEntries(indexes) },
+      recordedMs: record === undefined ? 0 : COPIED_MS - recordedMs,
+      modifiedMs: rest.hasData ? COPIED_MS - modifiedMs : 0,
+    };
+  });
+}
+
+/** Returns the times between a cluster's record and the last growth of its archive, up to the entry `lastIndex`. */
+export function spanIn(stored: readonly StoredCluster[], id: string, lastIndex = Infinity): RestorableSpan | undefined {
+  const cluster = stored.find((one) => one.id === id && one.isRestorable);
+  return cluster && { fromMs: cluster.recordedMs, toMs: Math.min(cluster.lastIndex, lastIndex) };
+}

@@ -1,8 +1,33 @@
 // The line of clusters in an object store. Founders are written as characters, as `incarnations` takes them.
 import { describe, expect, test } from 'vitest';
-import type { StoredCluster } from '../../../src/base/cluster-record.ts';
-import { descentOf, foundedAfter, isAbandoned, servingAt, wasReplaced } from '../../../src/log/founding/descent.ts';
-import { archived, incarnation, incarnations, recorded, withoutBackup } from './answers.ts';
+import { placeAfter, type StoredCluster } from '../../../src/base/cluster-record.ts';
+import { begun } from '../../../src/base/job.ts';
+import type { Moment } from '../../../src/base/moment.ts';
+import * as rules from '../../../src/log/founding/descent.ts';
+import { archived, copied, incarnation, incarnations, recorded, spanIn, withoutBackup } from './answers.ts';
+
+type Stored = readonly StoredCluster[];
+
+/** Returns a decision on records of an older release, and checks that a copy with today's records gives the same. */
+function onBoth<Result>(
+  stored: Stored,
+  decide: (all: Stored, same: (one: StoredCluster) => StoredCluster) => Result,
+): Result {
+  const copy = copied(stored);
+  const ids = (result: Result): unknown =>
+    JSON.stringify(result, (_, value: { id?: string } | undefined) => value?.id ?? value);
+  const result = decide(stored, (one) => one);
+  expect(ids(decide(copy, (one) => copy[stored.indexOf(one)]!)), 'on a copy').toBe(ids(result));
+  return result;
+}
+
+const descentOf: typeof rules.descentOf = (stored, empty) => onBoth(stored, (all) => rules.descentOf(all, empty));
+const wasReplaced: typeof rules.wasReplaced = (id, stored, empty) =>
+  onBoth(stored, (all) => rules.wasReplaced(id, all, empty));
+const isAbandoned: typeof rules.isAbandoned = (cluster, stored, empty) =>
+  onBoth(stored, (all, same) => rules.isAbandoned(same(cluster), all, empty));
+const foundedAfter: typeof rules.foundedAfter = (own, first, stored, empty) =>
+  onBoth(stored, (all, same) => rules.foundedAfter(same(own), first, all, empty));
 
 const A = archived('a', 10, 20, { founders: 'abc' });
 /** Cluster a, whose archive has grown after all other clusters in these tests were recorded. */
@@ -178,21 +203,62 @@ describe('[newest-founding] a cluster counts as founded later', () => {
   });
 });
 
-describe('the cluster that a moment means', () => {
+describe('[archive-covers-moment] the cluster that a moment means', () => {
   const line = [A, archived('b', 30, 40, AFTER_A), archived('c', 50, 60, { predecessor: 'b' })];
-  const atTime = (timeMs: number, stored = line): unknown => servingAt({ kind: 'time', timeMs }, 'c', stored)?.id;
+  function meant(moment: Moment, stored: Stored, listed = stored): string {
+    const span = (id: string, lastIndex?: number) =>
+      begun<ReturnType<typeof spanIn>>((done) => done(spanIn(stored, id, lastIndex)));
+    return (rules.servingAt(moment, listed.at(-1)!, listed, { span }).next().value as StoredCluster).id;
+  }
+  const atTime = (timeMs: number, stored = line): string =>
+    onBoth(stored, (all) => meant({ kind: 'time', timeMs }, stored, all));
 
-  test('a time means the cluster that served then', () => {
-    expect([5, 29, 30, 49, 50, 99].map((timeMs) => atTime(timeMs))).toEqual(['a', 'a', 'b', 'b', 'c', 'c']);
+  test('a time means the cluster whose archive covers it, and a later one means the named cluster', () => {
+    expect([10, 20, 30, 40, 50, 60, 99].map((timeMs) => atTime(timeMs)).join('')).toBe('aabbccc');
   });
 
-  test('a time before the oldest cluster that is left means that cluster', () => {
-    expect(atTime(5, line.slice(1))).toBe('b');
-    expect(atTime(5, [archived('b', 30, 40, { predecessor: 'c' }), line[2]!])).toBe('b');
+  test('the named cluster comes first if a predecessor covers the time too', () => {
+    expect(atTime(35, [A_WENT_ON, line[1]!])).toBe('b');
   });
 
-  test('an entry means the named cluster', () => {
-    expect(servingAt({ kind: 'index', index: 1 }, 'c', line)?.id).toBe('c');
-    expect(servingAt({ kind: 'index', index: 1 }, 'd', line)).toBeUndefined();
+  test('a time between two archives is refused with both spans', () => {
+    expect(() => atTime(45)).toThrow(
+      /no backup covers \S+045Z: .*cluster c reaches from \S+050Z to \S+060Z; before it, .*cluster b reaches from \S+030Z to \S+040Z\. Name/,
+    );
   });
+
+  test('a time before all archives is refused, also if the records form a circle', () => {
+    expect(() => atTime(5)).toThrow(/cluster c reaches .* cluster b reaches .* cluster a reaches/);
+    expect(() => atTime(5, [archived('b', 30, 40, { predecessor: 'c' }), line[2]!])).toThrow('no backup covers');
+  });
+
+  test('a cluster without a backup leaves the times of its predecessor, and no others', () => {
+    const stored = [A, recorded('b', 30, ORDERED)];
+    expect(atTime(15, stored)).toBe('a');
+    expect(() => atTime(35, stored)).toThrow('cluster b has nothing that can be restored');
+  });
+
+  test('a predecessor does not stand in with the writes that it took after it was replaced', () => {
+    const late = archived('b', 80, 90, AFTER_A);
+    const stored = [A_WENT_ON, { ...late, record: { ...late.record!, predecessorIndexes: { a: 20 } } }];
+    expect(meant({ kind: 'time', timeMs: 20 }, stored)).toBe('a');
+    expect(() => meant({ kind: 'time', timeMs: 21 }, stored)).toThrow('no backup covers');
+  });
+
+  test('an entry means the named cluster, and so does any time if no predecessor is left', () => {
+    expect([meant({ kind: 'index', index: 1 }, line), atTime(5, [line[2]!])]).toEqual(['c', 'c']);
+  });
+});
+
+test('a new record has the next serial, and the last indexes back to the first backup', () => {
+  const after = (predecessor: string) => ({ founders: 'def', predecessor });
+  const stored = copied([
+    A,
+    archived('b', 30, 40, after('a')),
+    withoutBackup(archived('c', 50, 60, after('b'))),
+    recorded('d', 70, after('c')),
+  ]);
+  expect(placeAfter(stored, 'd')).toEqual({ serial: 71, predecessorIndexes: { b: 40, c: 60 } });
+  expect(placeAfter(stored, 'gone')).toEqual({ serial: 71, predecessorIndexes: {} });
+  expect(placeAfter([], undefined)).toEqual({ serial: 1 });
 });

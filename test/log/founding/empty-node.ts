@@ -1,12 +1,13 @@
-// A real Starter whose peers and object store are scripted. Time passes only while the test runs a round.
+// A real Starter whose peers and object store are scripted. Time passes only while the test runs a round. The
+// node always sees a copy of the store, with new modification times.
 import type { ClusterRecord, StoredCluster } from '../../../src/base/cluster-record.ts';
 import { OperationalError } from '../../../src/base/errors.ts';
 import type { BackupPoint, EmptyAnswer, Inquiry, InquiryAnswer, NodeAddress } from '../../../src/base/inquiry.ts';
-import { type Job, sleepOn } from '../../../src/base/job.ts';
+import { begun, type Job, sleepOn } from '../../../src/base/job.ts';
 import type { Backups, FormerNode, NewMember, StartOptions } from '../../../src/log/founding/start-options.ts';
 import { Starter } from '../../../src/log/founding/starter.ts';
 import { StepClock } from '../../engine/step-clock.ts';
-import { backupOf, emptyAnswer, incarnation, LABEL, NAMES, node, SILENT, STORE } from './answers.ts';
+import { backupOf, copied, emptyAnswer, incarnation, LABEL, NAMES, node, SILENT, spanIn, STORE } from './answers.ts';
 
 export const QUIET_MS = 1000;
 /** Time after which every obstacle has ended that ends at all. */
@@ -92,6 +93,10 @@ export class EmptyNode {
     this.clock.pass(0);
   }
 
+  get nextSerial(): number {
+    return this.stored.reduce((most, { recordedMs }) => Math.max(most, recordedMs), 0) + 1;
+  }
+
   /** Runs a round. Returns the new directory, or why the node waits. */
   round(): NewMember | string {
     this.events = [];
@@ -162,7 +167,8 @@ export class EmptyNode {
     return {
       location: STORE,
       quietMs: QUIET_MS,
-      list: () => this.#slowly('list', () => this.stored),
+      list: () => this.#slowly('list', () => copied(this.stored)),
+      span: (id, lastIndex) => begun((done) => done(spanIn(this.stored, id, lastIndex))),
       record: (record) => this.#slowly('record', () => void this.records.push(record)),
       restore: (clusterId, moment, ignores = false) =>
         this.#restore('restore', clusterId, [clusterId, moment, ignores]),

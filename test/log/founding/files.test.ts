@@ -11,6 +11,7 @@ import {
   findSuccessors,
   hasBackup,
   nameCluster,
+  readRecord,
   storedClusters,
   writeClusterRecord,
 } from '../../../src/snapshots/archive/cluster-records.ts';
@@ -72,6 +73,20 @@ test('an unnamed backup belongs to the cluster that has replaced it', async () =
   expect(await storedClusters(store, { name: 'blog', shard: '' })).toEqual([]);
   expect(await storedClusters(store, { name: 'shop', shard: '' })).toHaveLength(2);
   expect([await hasBackup(store, 'old'), await hasBackup(store, 'new')]).toEqual([true, false]);
+});
+
+test('a record keeps its place through a new name, and a copy of the store does not change it', async () => {
+  const dir = folder();
+  const store = await openNodeStore({ url: dir, keyFile: '', isOwn: false });
+  await store.put(segmentKey('old', 1, 7), [new Uint8Array(1)]);
+  await nameCluster(store, { clusterId: 'new', name: '', shard: '', predecessor: 'old' });
+  await nameCluster(store, { clusterId: 'new', name: 'shop', shard: '' });
+  expect((await readRecord(store, 'new')).record).toMatchObject({ serial: 1, predecessorIndexes: { old: 7 } });
+  fs.utimesSync(path.join(dir, 'cluster-new/cluster.json'), 1, 1);
+  expect(await storedClusters(store, { name: 'blog', shard: '' })).toEqual([]);
+  await store.put(segmentKey('old', 8, 9), [new Uint8Array(1)]);
+  fs.utimesSync(path.join(dir, 'cluster-new/cluster.json'), 4e9, 4e9);
+  expect(await storedClusters(store, { name: 'blog', shard: '' })).toMatchObject([{ id: 'old' }]);
 });
 
 test('a backup counts as this cluster’s unless its record has another name or shard', async () => {

@@ -28,6 +28,14 @@ const RESTORED = { clusterId: 'new', backup: backupOf('old') };
 const ORDER = orderFor('old');
 const SURVIVOR = orderFor('old', { survivor: 'n2', moment: undefined });
 
+/** Returns the fields by which a record comes after a predecessor with a backup, or without any archive. */
+const placedAfter = (id: string, { stored, nextSerial }: EmptyNode): object => ({
+  serial: nextSerial,
+  predecessorIndexes: Object.fromEntries(
+    stored.flatMap((one) => (one.id === id && one.hasData ? [[id, one.lastIndex]] : [])),
+  ),
+});
+
 const grown = (cluster: StoredCluster): StoredCluster => ({ ...cluster, lastIndex: cluster.lastIndex + 1 });
 
 describe('[none-overlooked] empty founders begin no cluster beside an earlier one in the store', () => {
@@ -57,7 +65,9 @@ describe('[none-overlooked] empty founders begin no cluster beside an earlier on
     expect(n1.restores).toEqual([['old', undefined, false]]);
     expect(n1.reasons).toEqual(['the backup of cluster old is being restored']);
     expect(founding).toEqual(foundingOf(clusterId, '123', { backup: backupOf('old') }));
-    expect(n1.records).toEqual([{ ...LABEL, clusterId, predecessor: 'old', founders: incarnations('123') }]);
+    expect(n1.records).toEqual([
+      { ...LABEL, clusterId, predecessor: 'old', founders: incarnations('123'), ...placedAfter('old', n1) },
+    ]);
   });
 
   test('restore-if-empty on a node that is no founder does not count', () => {
@@ -157,7 +167,9 @@ describe('[restore-once] an operator’s restore begins a cluster by the same ru
     const founding = foundingOf('new', '123', { backup: RESTORED.backup });
     expect(n1.round()).toEqual({ ...FOUNDS, clusterId: 'new', members: founding.founders, isLate: false, founding });
     expect(n1.events).toEqual(['look n2', 'look n3', 'list', 'found n2', 'found n3', 'record', 'create']);
-    expect(n1.records).toEqual([{ ...LABEL, clusterId: 'new', predecessor: 'old', founders: incarnations('123') }]);
+    expect(n1.records).toEqual([
+      { ...LABEL, clusterId: 'new', predecessor: 'old', founders: incarnations('123'), ...placedAfter('old', n1) },
+    ]);
   });
 
   test('a restore needs no store', () => {
@@ -167,7 +179,7 @@ describe('[restore-once] an operator’s restore begins a cluster by the same ru
   test('an imported file has no predecessor', () => {
     const n1 = restoring({ restored: { clusterId: 'new', backup: backupOf('') } });
     n1.round();
-    expect(n1.records).toEqual([{ ...LABEL, clusterId: 'new', founders: incarnations('123') }]);
+    expect(n1.records).toEqual([{ ...LABEL, clusterId: 'new', founders: incarnations('123'), serial: n1.nextSerial }]);
   });
 
   test.each([
@@ -233,7 +245,9 @@ describe('[order-unanimous] a recovery order acts only if all founders have it',
     expect(n1.restores).toEqual([['old', MOMENT, false]]);
     expect(n1.reasons).toEqual([`n1 is carrying out ${ORDER.text}`]);
     const founders = incarnations('123');
-    expect(n1.records).toEqual([{ ...LABEL, clusterId, predecessor: 'old', founders, isOrdered: true }]);
+    expect(n1.records).toEqual([
+      { ...LABEL, clusterId, predecessor: 'old', founders, isOrdered: true, ...placedAfter('old', n1) },
+    ]);
   });
 
   test.each<[string, Script, Partial<EmptyAnswer>, string]>([
@@ -305,7 +319,9 @@ describe('[order-unanimous] a recovery order acts only once', () => {
     const n1 = new EmptyNode({ order: ORDER, mayRestore: true, stored: [OLD, archived('next', 30, 40, successor)] });
     const { clusterId, founding, replaces } = made(n1.round());
     expect([founding, replaces]).toEqual([foundingOf(clusterId, '123', { backup: backupOf('next') }), undefined]);
-    expect(n1.records).toEqual([{ ...LABEL, clusterId, predecessor: 'next', founders: incarnations('123') }]);
+    expect(n1.records).toEqual([
+      { ...LABEL, clusterId, predecessor: 'next', founders: incarnations('123'), ...placedAfter('next', n1) },
+    ]);
   });
 
   test('an interrupted attempt does not use the order up', () => {

@@ -31,7 +31,7 @@ describe('[empty-twice] a cluster is founded only after all founders have answer
     const founding = foundingOf(member.clusterId, '123');
     const { clusterId, founders } = founding;
     expect(member).toEqual({ way: 'founds', clusterId, members: founders, isLate: false, founding });
-    expect(n1.records).toEqual([{ ...LABEL, clusterId, founders: incarnations('123') }]);
+    expect(n1.records).toEqual([{ ...LABEL, clusterId, founders: incarnations('123'), serial: n1.nextSerial }]);
     expect(n1.inquiries[2]).toEqual({ from: node('n1'), incarnation: incarnation('1'), wish: 'found' });
   });
 

@@ -71,7 +71,8 @@ export class FoundingSimulator {
     const { seed } = options;
     const prng = (this.#prng = new Prng(seed, 1));
     this.#options = options;
-    this.store = prng.chance(0.7) || this.#losesAllEarly ? new SimStore(this.scheduler, new Prng(seed, 2)) : undefined;
+    const hasStore = prng.chance(0.7) || this.#losesAllEarly;
+    this.store = hasStore ? new SimStore(this.scheduler, new Prng(seed, 2), new Prng(seed, 6).chance(0.2)) : undefined;
     this.orders = new Orders(this, new Prng(seed, 4));
     this.ledger = new Ledger(this.store, (founding) => this.orders.served(founding));
     this.mayRestore = prng.chance(0.6) && !this.#losesAllEarly;

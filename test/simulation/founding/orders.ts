@@ -3,13 +3,21 @@
 //   unordered   a cluster is replaced only if every founder has answered under that very order
 //   order twice an order begins at most one cluster that serves, if there is a store
 //   given up    a node sets a directory aside for another cluster only if its own was named by an order
+//   wrong past  a moment that the named cluster's archive covers is restored from that archive
 //   overlooked  a node that was shown the record of a successor with an archive serves only if its own leader answers
+import type { StoredCluster } from '../../../src/base/cluster-record.ts';
 import type { Founding } from '../../../src/base/inquiry.ts';
+import type { Moment } from '../../../src/base/moment.ts';
 import type { Prng } from '../../../src/base/prng.ts';
 import type { RecoveryOrder } from '../../../src/base/recovery-order.ts';
 import { Violation } from '../trace.ts';
 import type { FoundingSimulator } from './founding-simulator.ts';
 import type { Pod } from './pod.ts';
+import { logTimeOf } from './store.ts';
+
+/** Names an archived entry by its index, or every second one by its time. */
+const momentOf = (cluster: StoredCluster, index: number): Moment =>
+  index % 2 === 0 ? { kind: 'index', index } : { kind: 'time', timeMs: logTimeOf(cluster, index) };
 
 export class Orders {
   /** Setting of the processes that start from now on. */
@@ -51,7 +59,7 @@ export class Orders {
     const stored = sim.store?.clusters.get(clusterId);
     const order: Omit<RecoveryOrder, 'text' | 'ignoresCheckpoints'> =
       stored?.isRestorable === true && prng.chance(0.5)
-        ? { clusterId, survivor: undefined, moment: { kind: 'index', index: 1 + prng.below(stored.lastIndex) } }
+        ? { clusterId, survivor: undefined, moment: momentOf(stored, 1 + prng.below(stored.lastIndex)) }
         : { clusterId, survivor: pod.address.name, moment: undefined };
     this.current = { ...order, ignoresCheckpoints: false, text: JSON.stringify(order) };
     sim.trace(`--- ${this.current.text}`);
@@ -90,7 +98,9 @@ export class Orders {
       );
   }
 
-  founded({ replaces, founders }: Founding): void {
+  founded({ replaces, founders, backup }: Founding): void {
+    if (replaces !== undefined && backup?.clusterId !== replaces)
+      throw new Violation('wrong past', `a moment of ${replaces} is restored from ${backup?.clusterId}`);
     const lacking = founders.find(({ incarnation }) => !this.#consents.has(`${incarnation} ${replaces}`));
     if (replaces !== undefined && lacking !== undefined)
       throw new Violation('unordered', `${replaces} is replaced, although ${lacking.name} never had that order`);

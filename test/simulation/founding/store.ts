@@ -1,5 +1,7 @@
 // Simulates the object store as `holdfast start` uses it. It is slow, has outages, and a put whose answer was lost may
-// land much later.
+// land much later. Nodes see a copy of it whose modification times are in the opposite order, unless older snapshotters
+// rewrite its records.
+import type { RestorableSpan } from '../../../src/base/backup-state.ts';
 import type { ClusterRecord, StoredCluster } from '../../../src/base/cluster-record.ts';
 import { OperationalError } from '../../../src/base/errors.ts';
 import type { BackupPoint } from '../../../src/base/inquiry.ts';
@@ -10,6 +12,11 @@ import type { SimThread } from '../clock.ts';
 import type { Scheduler } from '../scheduler.ts';
 
 export const ARCHIVE_MS = 400;
+/** Time after the end of any run. */
+const COPIED_MS = 1e9;
+
+/** Returns the log time of an entry. Each cluster has an epoch of its own, which begins with its record. */
+export const logTimeOf = ({ recordedMs }: StoredCluster, index: number): number => Math.floor(recordedMs) * 1e6 + index;
 /** Chance that the question whether a cluster has archived something times out, although the store is up. */
 const LATE_CHANCE = 0.5;
 
@@ -22,7 +29,11 @@ export class SimStore {
   /** True once a returned volume has added to the archive of a cluster after another was founded. */
   hasLateArchives = false;
 
-  constructor(scheduler: Scheduler, prng: Prng) {
+  /** True if every second record loses the fields that older releases do not know. */
+  readonly #losesFields: boolean;
+
+  constructor(scheduler: Scheduler, prng: Prng, losesFields: boolean) {
+    this.#losesFields = losesFields;
     this.#scheduler = scheduler;
     this.#prng = prng;
   }
@@ -42,6 +53,27 @@ export class SimStore {
       modifiedMs: 0,
     };
     this.clusters.set(id, { ...none, ...this.clusters.get(id), ...change });
+  }
+
+  #record(record: ClusterRecord): void {
+    const lost = this.#losesFields &&
+      this.clusters.size % 2 === 1 && { serial: undefined, predecessorIndexes: undefined };
+    this.#change(record.clusterId, { record: { ...record, ...lost }, recordedMs: this.#scheduler.nowMs });
+  }
+
+  #list(): StoredCluster[] {
+    const copiedMs = (ms: number): number => (ms === 0 || this.#losesFields ? ms : COPIED_MS - ms);
+    return [...this.clusters.values()].map((one) => ({
+      ...one,
+      recordedMs: copiedMs(one.recordedMs),
+      modifiedMs: copiedMs(one.modifiedMs),
+    }));
+  }
+
+  #span(id: string, lastIndex = Infinity): RestorableSpan | undefined {
+    const stored = this.clusters.get(id);
+    if (stored?.isRestorable !== true) return undefined;
+    return { fromMs: logTimeOf(stored, 1), toMs: logTimeOf(stored, Math.min(stored.lastIndex, lastIndex)) };
   }
 
   hasLaterThan(id: string): boolean {
@@ -96,9 +128,9 @@ export class SimStore {
     return {
       location: 'the store',
       quietMs: 2 * ARCHIVE_MS,
-      list: () => this.#call(thread, () => [...this.clusters.values()]),
-      record: (record: ClusterRecord) =>
-        this.#call(thread, () => this.#change(record.clusterId, { record, recordedMs: this.#scheduler.nowMs })),
+      list: () => this.#call(thread, () => this.#list()),
+      record: (record) => this.#call(thread, () => this.#record(record)),
+      span: (id, lastIndex) => this.#call(thread, () => this.#span(id, lastIndex)),
       successorsOf: (clusterId) =>
         this.#answer(thread, () => {
           const found = [...this.clusters.values()].filter(
@@ -115,7 +147,8 @@ export class SimStore {
         this.#call<BackupPoint>(thread, () => {
           const stored = this.clusters.get(clusterId);
           if (stored?.isRestorable !== true) return new OperationalError('SNAPSHOT', 'it has no usable snapshot');
-          const index = wanted?.kind === 'index' ? wanted.index : stored.lastIndex;
+          const index =
+            wanted === undefined ? stored.lastIndex : wanted.kind === 'index' ? wanted.index : wanted.timeMs % 1e6;
           return { clusterId, index, term: 1, timeMs: 0, digest: `${clusterId}@${index}` };
         }),
     };
