@@ -20,12 +20,8 @@ import { freePorts } from './embedded/free-ports.ts';
  */
 const V8_FLAGS = ['--no-parallel-scavenge', '--heap-growing-percent=200'];
 /**
- * Entries live longer with peers, so there is more to collect: this trades a few tens of MiB for some percent of CPU.
- */
-const V8_FLAGS_AMONG_PEERS = ['--heap-growing-percent=500'];
-/**
- * Under a small memory limit, the memory ceiling leaves no room for that trade (src/base/memory-needs.ts). Under a larger
- * one, its margin of a tenth of the data does.
+ * Under a small memory limit, the memory ceiling leaves no room for a heap that triples between two collections
+ * (src/base/memory-needs.ts). The heap gets no hard limit, since V8 would end the process at it.
  */
 const V8_FLAGS_SMALL_LIMIT = ['--heap-growing-percent=100'];
 const SMALL_LIMIT_BYTES = 2 * GiB;
@@ -41,9 +37,8 @@ const V8_FLAGS_WITNESS = [
 ];
 
 function v8FlagsOf(values: ConfigValues): string[] {
-  if (values.peers.length === 0) return V8_FLAGS;
   const limitBytes = values['memory-limit'] || groupMemoryReader()() || Infinity;
-  return [...V8_FLAGS, ...(limitBytes < SMALL_LIMIT_BYTES ? V8_FLAGS_SMALL_LIMIT : V8_FLAGS_AMONG_PEERS)];
+  return limitBytes < SMALL_LIMIT_BYTES ? [...V8_FLAGS, ...V8_FLAGS_SMALL_LIMIT] : V8_FLAGS;
 }
 
 /** Returns which snapshotters may tail the log: any, one on this machine, or none. */

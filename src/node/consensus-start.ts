@@ -23,6 +23,8 @@ export type ConsensusReady = Extract<ConsensusThreadMessage, { type: 'ready' }>;
  * discarded.
  */
 const YOUNG_MIB_ALONE = 4;
+/** The same limit with peers. V8's own would cost 24 MiB more, and cached entries outlive either. */
+const YOUNG_MIB_AMONG_PEERS = 12;
 
 export function loggerOptionsOf(values: ConfigValues) {
   return {
@@ -65,7 +67,7 @@ export class ConsensusThread {
     startPulse(data.enginePulse);
     const worker = startThread('consensus-thread', data, {
       transferList: [consensus.port],
-      ...(values.peers.length === 0 ? { resourceLimits: { maxYoungGenerationSizeMb: YOUNG_MIB_ALONE } } : {}),
+      resourceLimits: { maxYoungGenerationSizeMb: values.peers.length === 0 ? YOUNG_MIB_ALONE : YOUNG_MIB_AMONG_PEERS },
     });
     this.#worker = worker;
     this.ready = new Promise((resolve, reject) => {
