@@ -134,7 +134,7 @@ class Writer {
   }
 
   async #hasIndex() {
-    return /** @type {string[]} */ (await this.#client.call('FT._LIST')).length > 0;
+    return String(await this.#client.call('FT._LIST')) !== '';
   }
 
   /** Adds values until they are refused, then deletes the last of them so that small writes have room. */

@@ -29,9 +29,9 @@ export const PEER_CHUNK_BYTES_MAX = 1 * MiB;
 export const PEER_MESSAGE_BYTES_MAX = ENTRY_BYTES_MAX + 1 * MiB;
 /** Uncommitted bytes in the leader's log above which proposals are refused. Sockets stop being read long before. */
 export const UNCOMMITTED_BYTES_MAX = 256 * MiB;
-/** Most bytes of entries sent from consensus to the engine and not applied yet. */
+/** Most memory (held-bytes.ts) of entries sent from consensus to the engine and not applied yet. */
 export const APPLY_WINDOW_BYTES = 16 * MiB;
-/** Most of these bytes in one message, unless its first entry alone is larger. */
+/** Most bytes of these entries in one message, unless its first entry alone is larger. */
 export const COMMITTED_MESSAGE_BYTES_MAX = 1 * MiB;
 /**
  * Lowest limit that the log on disk may have: room for segments of 16 MiB, namely the current one, the next, and those
@@ -41,13 +41,13 @@ export const LOG_DISK_BYTES_MIN = 64 * MiB;
 /** Size of the log's files, which is the unit in which it takes and frees disk space. */
 export const LOG_SEGMENT_BYTES = 16 * MiB;
 /**
- * Size of the recent entries that consensus keeps in memory for followers that keep up. For others they are read from
+ * Memory of the recent entries that consensus keeps for followers that keep up. For others they are read from
  * disk.
  */
 export const LOG_CACHE_BYTES = 16 * MiB;
 /** Size of that cache on a node without followers, which only the snapshotter uses. */
 export const LOG_CACHE_ALONE_BYTES = 2 * MiB;
-/** Size at which a segment of the archived log is closed; a single larger entry still goes in alone. */
+/** Memory of entries at which a segment of the archived log is closed; a single larger entry still goes in alone. */
 export const SEGMENT_TARGET_BYTES = 8 * MiB;
 
 /**

@@ -280,7 +280,8 @@ export class Engine implements ApplyHost {
   /** True when too much is on its way to the log: sockets should not be read until `uncongested`. */
   get congested(): boolean {
     return (
-      this.#proposals.bytes + this.#batch.recordBytes > BACKLOG_BYTES_MAX || this.#forwards.bytes > FORWARDED_BYTES_MAX
+      this.#proposals.bytes + this.#batch.recordBytes > BACKLOG_BYTES_MAX ||
+      this.#forwards.heldBytes > FORWARDED_BYTES_MAX
     );
   }
 

@@ -1,6 +1,7 @@
 // Batches that this node has forwarded to the leader, until their outcome is known. What must hold: each ends in
 // exactly one of applied, failed or sent again (these two only if it is known to be in no log), uncertain.
 import { copyBytes } from '../base/bytes.ts';
+import { ITEM_BYTES } from '../base/held-bytes.ts';
 import { MiB } from '../base/limits.ts';
 
 /** Largest batch that is kept, to be sent again if its leader did not get it into the log. */
@@ -34,6 +35,11 @@ export class OutboundForwards {
   bytes = 0;
   /** Number of these records. */
   records = 0;
+
+  /** Memory of these batches. Each has two buffers, for its records and its waiters. */
+  get heldBytes(): number {
+    return this.bytes + 2 * ITEM_BYTES * this.#list.length;
+  }
 
   get isEmpty(): boolean {
     return this.#list.length === 0;

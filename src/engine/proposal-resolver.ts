@@ -1,6 +1,7 @@
 // Outcome of this node's proposals and forwards: finds those that an applied entry contains, and those that it proves
 // to be lost. Owns the count of applied bytes that consensus has not been told.
 import { EntryKind, entryKind, entryRecordCount } from '../base/entry.ts';
+import { heldBytesOf } from '../base/held-bytes.ts';
 import type { Clock } from '../base/interfaces/clock.ts';
 import type { CommittedEntry } from '../base/interfaces/link.ts';
 import { waitersOfEntry } from './batches.ts';
@@ -68,7 +69,7 @@ export class ProposalResolver {
     const own = this.#own;
     const lost = this.#lost;
     const entry = own?.entry;
-    this.#bytes += (committed.bytes.length === 0 && entry !== undefined ? entry : committed.bytes).length;
+    this.#bytes += heldBytesOf(committed.bytes.length === 0 && entry !== undefined ? entry : committed.bytes);
     // No client waits for the entry that begins a cluster.
     if (own !== undefined && entryKind(own.entry) === EntryKind.commands)
       this.#timings.applied(own.openedMs, own.proposedMs, committed, this.#receivedMs, this.#clock.monotonicMs());
@@ -84,7 +85,7 @@ export class ProposalResolver {
     return isKept ? undefined : entry;
   }
 
-  /** Returns the bytes applied since the last call that returned any; 0 while they are fewer than `least`. */
+  /** Returns the memory of the entries applied since the last call that returned any; 0 while it is below `least`. */
   takeBytes(least: number): number {
     if (this.#bytes < least) return 0;
     const bytes = this.#bytes;

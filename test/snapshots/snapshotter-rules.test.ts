@@ -270,6 +270,17 @@ describe('the archiver', () => {
     await added;
   });
 
+  test('counts the objects of small entries toward a segment', async () => {
+    let isDown = true;
+    const failure = new OperationalError('OBJECT_STORE_UNREACHABLE', 'no answer');
+    const { archiver, signal } = start(() => (isDown ? Promise.reject(failure) : Promise.resolve()));
+    const added = archiver.add(Array.from({ length: 30_000 }, (_, i) => entryAt(i + 1, 60)));
+    await signal.sleep(1000);
+    expect(archiver.receivedIndex).toBeLessThan(30_000);
+    isDown = false;
+    await added;
+  });
+
   test('asserts that no entry is left out', async () => {
     const { archiver } = start(() => Promise.resolve());
     await expect(archiver.add([entryAt(1, 0), entryAt(3, 0)])).rejects.toThrow('entry 3 does not follow 1');

@@ -49,8 +49,8 @@ export type EngineMessage =
   /** Asks for a read index. Answered by `read-state` or `read-failed`. */
   | { readonly type: 'read-index'; readonly id: number }
   /**
-   * Reports entries up to `index` as applied, `bytes` more than in the last report. Makes room in the apply window. Not
-   * sent for every entry.
+   * Reports entries up to `index` as applied, and makes room in the apply window. `bytes` sums `heldBytesOf` over the
+   * entries since the last report. Not sent for every entry.
    */
   | { readonly type: 'applied'; readonly index: number; readonly bytes: number }
   /** Says whether this node could serve clients as soon as it led. Sent when it first could, then at each change. */

@@ -3,11 +3,13 @@
 //
 // What must hold:
 // - [cache-is-suffix] The cache is a suffix of the log [first cached, lastIndex], without gaps.
+// - [cache-counts-memory] The cache's limit counts all memory that its entries keep, however small they are.
 // - [recycled-when-unused] An entry's memory is recycled (`discard`) only once the entry is on disk, out of the cache,
 //   and was never given to a peer or an observer.
 import { assert, must } from '../../base/assert.ts';
 import { copyBytes } from '../../base/bytes.ts';
 import { EntryKind, entryIndex, entryKind, entryTerm } from '../../base/entry.ts';
+import { HeldQueue } from '../../base/held-bytes.ts';
 import type { HardState, LogAppend, LogStore } from '../../base/interfaces/log-store.ts';
 import { LOG_CACHE_ALONE_BYTES, LOG_CACHE_BYTES } from '../../base/limits.ts';
 import type { LogBase } from '../../base/log-base.ts';
@@ -28,12 +30,8 @@ export class CachedLog implements RaftStorage {
   readonly #discard: (bytes: Uint8Array) => void;
   readonly #leadsRarely: boolean;
   readonly refusals: PoisonRefusals;
-  /**
-   * Entries [#cache[#head].index, lastIndex]. Slots before #head are undefined, so that evicted entries can be freed.
-   */
-  #cache: (Entry | undefined)[] = [];
-  #head = 0;
-  #cacheBytes = 0;
+  /** Entries [first cached, lastIndex]. */
+  readonly #cache = new HeldQueue<Entry>();
   /** Index up to which the store has written the log. */
   #persistedIndex = 0;
   /** Index up to which others may hold entries. */
@@ -102,12 +100,11 @@ export class CachedLog implements RaftStorage {
 
   #stored(from: number, to: number, bytesMax: number): readonly Entry[] {
     if (!this.#has(from)) return this.#store.read(from, to, bytesMax).map(entryOf);
-    const first = must(this.#cache[this.#head]);
+    const first = must(this.#cache.first);
     const result: Entry[] = [];
     let bytes = 0;
-    const base = this.#head - first.index;
     for (let index = from; index <= to; index++) {
-      const entry = this.#cache[base + index];
+      const entry = this.#cache.at(index - first.index);
       if (entry === undefined) break;
       bytes += entry.bytes.length;
       if (result.length > 0 && bytes > bytesMax) break;
@@ -118,7 +115,7 @@ export class CachedLog implements RaftStorage {
 
   /** Returns false when the entry must be read from disk, or does not exist. */
   #has(index: number): boolean {
-    const first = this.#cache[this.#head];
+    const first = this.#cache.first;
     return first !== undefined && index >= first.index;
   }
 
@@ -126,12 +123,9 @@ export class CachedLog implements RaftStorage {
     if (entries.length > 0) {
       const { index } = must(entries[0]);
       this.#cut(index);
-      const before = this.#cache.at(-1)?.index ?? index - 1;
+      const before = this.#cache.last?.index ?? index - 1;
       assert(before === index - 1, () => `[cache-is-suffix] entry ${index} is cached after entry ${before}`);
-      for (const entry of entries) {
-        this.#cache.push(entry);
-        this.#cacheBytes += entry.bytes.length;
-      }
+      for (const entry of entries) this.#cache.push(entry);
       this.#evict();
     }
     this.#shareWithMembers(entries);
@@ -154,9 +148,7 @@ export class CachedLog implements RaftStorage {
     done: (error?: Error) => void,
     meta?: ReadonlyMap<string, Uint8Array>,
   ): void {
-    this.#cache = [];
-    this.#head = 0;
-    this.#cacheBytes = 0;
+    this.#cache.truncate(0);
     this.#resetsInFlight++;
     const written = (error?: Error): void => {
       if (error === undefined) this.#resetsInFlight--;
@@ -193,34 +185,19 @@ export class CachedLog implements RaftStorage {
 
   /** Removes cached entries from `index` on, and all of them if `index` does not follow the cache. */
   #cut(index: number): void {
-    const first = this.#cache[this.#head];
+    const first = this.#cache.first;
     if (first === undefined) return;
     const keep = index - first.index;
-    const live = this.#cache.length - this.#head;
-    if (keep >= 0 && keep === live) return;
-    if (keep <= 0 || keep > live) {
-      this.#cache = [];
-      this.#head = 0;
-      this.#cacheBytes = 0;
-      return;
-    }
-    for (const entry of this.#cache.splice(this.#head + keep)) this.#cacheBytes -= must(entry).bytes.length;
+    this.#cache.truncate(keep < 0 || keep > this.#cache.length ? 0 : keep);
   }
 
   #evict(): void {
     const bytesMax = this.#leadsRarely || this.#company().isSingleVoter ? LOG_CACHE_ALONE_BYTES : LOG_CACHE_BYTES;
-    while (this.#cacheBytes > bytesMax && this.#cache.length - this.#head > 1) {
-      const { index, kind, bytes } = must(this.#cache[this.#head]);
-      this.#cacheBytes -= bytes.length;
-      this.#cache[this.#head++] = undefined;
+    while (this.#cache.heldBytes > bytesMax && this.#cache.length > 1) {
+      const { index, kind, bytes } = must(this.#cache.shift());
       const isOurs = index > this.#sharedIndex && index <= this.#persistedIndex;
       // Entries of other kinds are rare and not recycled: decoded values may still point into their bytes.
       if (isOurs && kind === EntryKind.commands) this.#discard(bytes);
-    }
-    // Compact the array once the dead part outweighs the live one: amortised O(1).
-    if (this.#head > 1024 && this.#head * 2 > this.#cache.length) {
-      this.#cache = this.#cache.slice(this.#head);
-      this.#head = 0;
     }
   }
 }

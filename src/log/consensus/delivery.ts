@@ -7,6 +7,7 @@
 //   member what it has told clients (poison-records.ts).
 import { assert } from '../../base/assert.ts';
 import { EntryKind, entryRecordCount, entryTimeMs } from '../../base/entry.ts';
+import { heldBytesOf, ITEM_BYTES } from '../../base/held-bytes.ts';
 import type { CommittedEntry } from '../../base/interfaces/link.ts';
 import { APPLY_WINDOW_BYTES, COMMITTED_MESSAGE_BYTES_MAX } from '../../base/limits.ts';
 import type { Entry } from '../raft/types.ts';
@@ -18,6 +19,8 @@ import type { NodeState } from './node-state.ts';
 import type { ProposalIndex } from './proposal-index.ts';
 
 const NO_BYTES = new Uint8Array(0);
+/** Most entries in one message, so that the objects of small ones stay within its size too. */
+const MESSAGE_ENTRIES_MAX = Math.floor(COMMITTED_MESSAGE_BYTES_MAX / ITEM_BYTES);
 
 export interface DeliveryHost {
   readonly log: CachedLog;
@@ -47,7 +50,7 @@ export class Delivery {
     return this.#index;
   }
 
-  /** Opens the window by the bytes of entries that the engine has applied. */
+  /** Opens the window by the memory (`heldBytesOf`) of entries that the engine has applied. */
   applied(bytes: number): void {
     this.#unappliedBytes -= bytes;
   }
@@ -66,7 +69,8 @@ export class Delivery {
     while (state.mayDeliver && !this.#hasEnded && this.#index < to && this.#unappliedBytes < this.#unappliedBytesMax) {
       const committedMs = proposals.isEmpty ? 0 : clock.monotonicMs();
       const entries: CommittedEntry[] = [];
-      for (const entry of log.peek(this.#index + 1, to, COMMITTED_MESSAGE_BYTES_MAX)) {
+      const last = Math.min(to, this.#index + MESSAGE_ENTRIES_MAX);
+      for (const entry of log.peek(this.#index + 1, last, COMMITTED_MESSAGE_BYTES_MAX)) {
         entries.push(this.#take(entry, committedMs));
         if (this.#hasEnded) break;
       }
@@ -79,7 +83,7 @@ export class Delivery {
     const { index, term, bytes } = entry;
     assert(index === this.#index + 1, () => `[in-order] entry ${index} is read after entry ${this.#index}`);
     this.#index = index;
-    this.#unappliedBytes += bytes.length;
+    this.#unappliedBytes += heldBytesOf(bytes);
     if (entry.kind === EntryKind.membership) this.#hasEnded = removesMember(entry, this.#options.id);
     commitNotifier.committed(entryRecordCount(bytes));
     const own = proposals.committed(entry);

@@ -8,6 +8,7 @@
 // - [feed-one-answer] An observer that does not read costs no more than one answer; the transport ends its connection.
 import { assert } from '../../base/assert.ts';
 import { errorText } from '../../base/errors.ts';
+import { heldBytesOf } from '../../base/held-bytes.ts';
 import type { Clock, Timer } from '../../base/interfaces/clock.ts';
 import type { ConsensusLink } from '../../base/interfaces/link.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
@@ -24,7 +25,7 @@ export const FEED_ANSWER_BYTES_MAX = 1 * MiB;
 export const FEED_SHARE = 0.25;
 /** Time in which new entries gather, after an answer that reached the last committed entry. */
 export const FEED_GATHER_MS = 100;
-/** Bytes that end it sooner: entries that have left the cache of the log would be read from disk. */
+/** Memory of new entries that ends it sooner: those that have left the cache of the log would be read from disk. */
 const GATHER_BYTES = FEED_ANSWER_BYTES_MAX / 2;
 /** Time after which a fetch without entries is answered, so that the observer learns the state of this node. */
 export const FEED_WAIT_MS = 1000;
@@ -182,7 +183,7 @@ export class LogFeedServer {
       () => `[feed-committed] entry ${last} is read for an observer, and only ${commit} is committed`,
     );
     if (last >= commit && entries.length > 0) {
-      const entryBytes = entries.reduce((sum, { bytes }) => sum + bytes.length, 0) / entries.length;
+      const entryBytes = entries.reduce((sum, { bytes }) => sum + heldBytesOf(bytes), 0) / entries.length;
       const untilIndex = last + Math.ceil(GATHER_BYTES / entryBytes);
       this.#gathers.set(observer, { untilMs: this.#now() + FEED_GATHER_MS, untilIndex });
     } else this.#gathers.delete(observer);

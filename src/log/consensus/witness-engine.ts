@@ -6,6 +6,7 @@
 //   consensus.
 import { entryMachineVersion } from '../../base/entry.ts';
 import { greatest } from '../../base/extremes.ts';
+import { heldBytesOf } from '../../base/held-bytes.ts';
 import type { Clock } from '../../base/interfaces/clock.ts';
 import type {
   CommittedEntry,
@@ -101,7 +102,7 @@ export class WitnessEngine implements ConsensusLink {
       this.logVersion = version;
       this.#send({ type: 'log-version', version });
     }
-    const bytes = entries.reduce((sum, entry) => sum + entry.bytes.length, 0);
+    const bytes = entries.reduce((sum, entry) => sum + heldBytesOf(entry.bytes), 0);
     this.#send({ type: 'applied', index: entries.at(-1)?.index ?? 0, bytes });
   }
 

@@ -10,6 +10,7 @@
 import type { Socket } from 'node:net';
 import { performance } from 'node:perf_hooks';
 import { afterRefusal, type ClusterSecrets } from '../../base/cluster-secrets.ts';
+import { ITEM_BYTES } from '../../base/held-bytes.ts';
 import { MiB, PEER_CHUNK_BYTES_MAX } from '../../base/limits.ts';
 import type { Entropy } from '../../base/interfaces/entropy.ts';
 import type { PeerAddress, PeerIdentity } from '../../base/interfaces/transport.ts';
@@ -122,7 +123,7 @@ export class PeerLink {
       wire.write([encodeMessage(head)], this.#onWritten);
       return;
     }
-    if (this.#queueBytes > queueBytesMax) return;
+    if (this.#queueBytes + ITEM_BYTES * (this.#queue.length - this.#queueAt) > queueBytesMax) return;
     const bulk = new BulkEncoder(head, body);
     this.#queue.push(bulk);
     this.#queueBytes += bulk.bytesLeft + PEER_FRAME_HEADER_BYTES;

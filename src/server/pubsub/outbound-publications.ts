@@ -4,11 +4,12 @@
 // What must hold:
 // - Numbers rise by one with each publication of this process. A node gets them in order, and again until it
 //   acknowledges them.
-// - The queue has at most QUEUE_BYTES_MAX beside the newest batch, and keeps nothing for a node that has been away for
+// - The queue takes at most QUEUE_BYTES_MAX beside the newest batch, and keeps nothing for a node that has been away for
 //   AWAY_MS_MAX. The floor of each message tells its receiver which publications were dropped.
 // - A node is told of dropped publications even if no other follows. While it does not answer, the other nodes are
 //   asked to tell it how many there are, since this one may never reach it again.
 // - A node that is not `isReporting` gets only the messages of older releases.
+import { HeldQueue } from '../../base/held-bytes.ts';
 import { MiB } from '../../base/limits.ts';
 import { encodeBatch, type EncodedBatch, encodePublications, encodeRumour, type Publication } from './messages.ts';
 
@@ -65,8 +66,7 @@ export class OutboundPublications {
   readonly #peers = new Map<number, Peer>();
   /** Publications of this turn, which are in no batch yet. */
   #open: Publication[] = [];
-  readonly #batches: Batch[] = [];
-  #bytes = 0;
+  readonly #batches = new HeldQueue<Batch>();
   /** Number of the newest publication. */
   last = 0;
 
@@ -89,10 +89,9 @@ export class OutboundPublications {
     const { bytes, runs } = encodeBatch(this.#open);
     this.#batches.push({ first: this.#lastClosed + 1, last: this.last, bytes, runs });
     this.#open = [];
-    this.#bytes += bytes.length;
     for (const peer of this.#peers.values()) this.#send(peer);
-    while (this.#bytes > QUEUE_BYTES_MAX && this.#batches.length > 1) {
-      for (const peer of this.#peers.values()) this.#pass(peer, this.#batches[0]!.last);
+    while (this.#batches.heldBytes > QUEUE_BYTES_MAX && this.#batches.length > 1) {
+      for (const peer of this.#peers.values()) this.#pass(peer, this.#batches.first!.last);
       this.#forget();
     }
   };
@@ -110,8 +109,7 @@ export class OutboundPublications {
   #forget(): void {
     let common = Infinity;
     for (const { passed } of this.#peers.values()) common = Math.min(common, passed);
-    while (this.#batches.length > 0 && this.#batches[0]!.last <= common)
-      this.#bytes -= this.#batches.shift()!.bytes.length;
+    while (this.#batches.length > 0 && this.#batches.first!.last <= common) this.#batches.shift();
   }
 
   setReceivers(receivers: readonly Receiver[]): void {

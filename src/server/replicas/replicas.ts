@@ -8,6 +8,7 @@
 // - Replicas with all data receive the same bytes. Each counts them from the offset in its FULLRESYNC, so all arrive at
 //   `master_repl_offset`.
 import { LocalFault } from '../../base/assert.ts';
+import { PackedBytes } from '../../base/held-bytes.ts';
 import { randomHex } from '../../base/interfaces/entropy.ts';
 import { KiB, MiB } from '../../base/limits.ts';
 import { BASE_REDIS_VERSION } from '../../commands/server/redis-version.ts';
@@ -59,7 +60,7 @@ interface Replica extends StreamReader {
   /** Parts of a dump whose length must be sent before it. */
   file: Uint8Array[];
   /** Commands held back until the dump is acknowledged; undefined: they are sent at once. */
-  waiting: Uint8Array[] | undefined;
+  waiting: PackedBytes | undefined;
   /** Bytes in `file` and `waiting`. */
   heldBytes: number;
   /** Stream offset after the last command, sent or held back. */
@@ -161,7 +162,7 @@ export class Replicas implements ReplicaApi<SessionView> {
       eofDelimiter,
       dump,
       file: [],
-      waiting: [],
+      waiting: new PackedBytes(),
       heldBytes: 0,
       propagatedOffset: offset,
       acknowledgedOffset: offset,
@@ -324,7 +325,7 @@ export class Replicas implements ReplicaApi<SessionView> {
       this.#offset = Math.max(this.#offset, replica.propagatedOffset);
       return push(this.#server, replica.session, frame);
     }
-    replica.waiting.push(frame);
+    replica.waiting.keep(frame);
     this.#held(replica, frame.length);
   }
 
@@ -334,7 +335,7 @@ export class Replicas implements ReplicaApi<SessionView> {
     if (waiting === undefined) return;
     replica.waiting = undefined;
     replica.heldBytes = 0;
-    for (const frame of waiting) push(this.#server, replica.session, frame);
+    for (const block of waiting.take()) push(this.#server, replica.session, block);
     this.stream.selectAgain();
     this.#level();
   }

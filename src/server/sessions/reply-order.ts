@@ -23,8 +23,8 @@ import { PendingStats } from './pending-stats.ts';
 const PENDING_MAX = 1024;
 const READY_BYTES_MAX = 1024 * 1024;
 
-/** Memory of a waiting push besides its bytes. */
-const PUSH_BYTES = 100;
+/** Memory of a waiting push or reply besides its bytes. Small ones share the buffers of Node's pool. */
+const PART_BYTES = 100;
 
 /** Reply that waits behind the write numbered `after`. */
 export interface PendingReply {
@@ -126,10 +126,10 @@ export class ReplyOrder {
     const behind = this.#pending.findLast(isReady);
     if (behind === undefined) {
       (this.#pending[0]?.isDeleting?.() === true ? this.#pushesBehind : this.#pushes).push(frame);
-      this.#pushedBytes += frame.length + PUSH_BYTES;
+      this.#pushedBytes += frame.length + PART_BYTES;
     } else {
       behind.parts.push(frame);
-      this.#readyBytes += frame.length;
+      this.#readyBytes += frame.length + PART_BYTES;
     }
   }
 
@@ -236,7 +236,7 @@ export class ReplyOrder {
 
   #addReady(aside: ReplyWriter): void {
     const bytes = takeBytes(aside);
-    this.#readyBytes += bytes.length;
+    this.#readyBytes += bytes.length + PART_BYTES;
     const last = this.#pending.at(-1);
     if (last?.after === this.#sent && isReady(last)) {
       last.parts.push(bytes);
@@ -246,7 +246,7 @@ export class ReplyOrder {
     const run = (): boolean => {
       this.writePushes();
       for (const part of parts) {
-        this.#readyBytes -= part.length;
+        this.#readyBytes -= part.length + PART_BYTES;
         if (!this.#host.closing) this.#host.writer.raw(part, 0, part.length);
       }
       return true;

@@ -6,6 +6,7 @@
 // `writeShort` writes directly to the descriptor if the stream is empty. Nearly always the kernel takes everything; the
 // rest goes through the stream. Measured against the stream alone, at one GET per write: a quarter less user CPU.
 import { Socket } from 'node:net';
+import { PackedBytes } from '../../base/held-bytes.ts';
 import { DESCRIPTORS_KEPT, KiB } from '../../base/limits.ts';
 import { type ClientEvents, type ClientSocket, UNKNOWN_ADDRESS } from '../../base/interfaces/client-listener.ts';
 import { descriptorOf, isEncrypted, writeDirectly } from '../../platform/direct-write.ts';
@@ -40,6 +41,11 @@ class NetSocket implements ClientSocket {
   /** True if the stream may have buffered output. */
   #streaming = false;
   readonly #endsAtOnce: boolean;
+  /**
+   * Short writes that wait for the stream's `drain`. In the stream each would keep a buffer of its own, many times the
+   * size of a small message.
+   */
+  #gathered: PackedBytes | undefined;
 
   /** `scarceFrom`: lowest descriptor to free at once when its connection ends. */
   constructor(socket: Socket, id: number, unixPath: string | undefined, scarceFrom: number) {
@@ -55,7 +61,7 @@ class NetSocket implements ClientSocket {
   }
 
   get bufferedBytes(): number {
-    return this.#streaming ? this.#socket.writableLength : 0;
+    return this.#streaming ? this.#socket.writableLength + (this.#gathered?.length ?? 0) : 0;
   }
 
   get sendingBytes(): number {
@@ -68,10 +74,20 @@ class NetSocket implements ClientSocket {
 
   writeShort(bytes: Uint8Array, end: number): void {
     if (this.closing || end === 0) return;
+    if (this.#gathered !== undefined) return this.#gathered.copy(bytes, end);
     const taken = this.#mayBypass(end) ? writeDirectly(this.fd, bytes, end) : 0;
     if (taken === end) return;
     this.#streaming = true;
     this.#socket.write(Uint8Array.prototype.slice.call(bytes, taken, end));
+    if (this.#socket.writableNeedDrain) this.#gathered = new PackedBytes();
+  }
+
+  /** Gives the stream the gathered writes. Returns true if it takes more. */
+  release(): boolean {
+    const blocks = this.#gathered?.take() ?? [];
+    this.#gathered = undefined;
+    for (const block of blocks) this.#socket.write(block);
+    return !this.#socket.writableNeedDrain;
   }
 
   write(buffers: readonly Uint8Array[], done: () => void): void {
@@ -82,6 +98,7 @@ class NetSocket implements ClientSocket {
     const socket = this.#socket;
     this.#streaming = true;
     socket.cork();
+    if (this.#gathered !== undefined) this.release();
     for (let i = 0; i < buffers.length - 1; i++) socket.write(buffers[i]!);
     socket.write(buffers[buffers.length - 1]!, done);
     socket.uncork();
@@ -110,6 +127,7 @@ class NetSocket implements ClientSocket {
       return;
     }
     this.#closing = true;
+    this.release();
     // Closing a paused socket with unread bytes would reset the connection, and could lose the last reply.
     this.#socket.resume();
     if (lingers) this.#socket.end(() => setTimeout(() => this.#socket.destroy(), LINGER_MS).unref());
@@ -206,7 +224,7 @@ export class ClientSockets implements Sockets {
       if (!connection.closing) this.#events.ended(connection);
     });
     socket.on('drain', () => {
-      if (!connection.closing) this.#events.drained(connection);
+      if (!connection.closing && connection.release()) this.#events.drained(connection);
     });
     socket.on('close', () => {
       this.#sockets.delete(socket);

@@ -7,6 +7,7 @@
 // - One message wakes a sleeping thread for all orders of an event-loop turn.
 import type { Worker } from 'node:worker_threads';
 import { must } from '../../base/assert.ts';
+import { PackedBytes } from '../../base/held-bytes.ts';
 import type { ClientEvents, ClientSocket } from '../../base/interfaces/client-listener.ts';
 import { createRing, FRAME_BYTES_MAX, FrameReader, FrameWriter } from '../../platform/frame-ring.ts';
 import { WRITE_HIGH_WATER_BYTES, type ClientSocketsOptions, type Sockets } from './client-sockets.ts';
@@ -341,6 +342,8 @@ class ThreadSocket implements ClientSocket {
   /** Bytes of these that the kernel is known to have taken. */
   #taken = 0;
   #parts: QueuedOutput[] = [];
+  /** Short writes behind `#parts`, which is then not empty. As parts, each would keep a buffer of its own. */
+  #gathered: PackedBytes | undefined;
   #queuedBytes = 0;
   /** Number of writeAndNotify without an answer. */
   #asked = 0;
@@ -389,7 +392,12 @@ class ThreadSocket implements ClientSocket {
       this.#sent = (this.#sent + end) | 0;
       return;
     }
-    this.#queue({ bytes: Uint8Array.prototype.slice.call(bytes, 0, end), from: 0, done: undefined });
+    if (this.#parts.length === 0)
+      this.#queue({ bytes: Uint8Array.prototype.slice.call(bytes, 0, end), from: 0, done: undefined });
+    else {
+      (this.#gathered ??= new PackedBytes()).copy(bytes, end);
+      this.#countQueued(end);
+    }
     this.push();
   }
 
@@ -403,8 +411,19 @@ class ThreadSocket implements ClientSocket {
   }
 
   #queue(part: QueuedOutput): void {
+    this.#queueGathered();
     this.#parts.push(part);
-    this.#queuedBytes += part.bytes.length;
+    this.#countQueued(part.bytes.length);
+  }
+
+  #queueGathered(): void {
+    if (this.#gathered === undefined) return;
+    for (const bytes of this.#gathered.take()) this.#parts.push({ bytes, from: 0, done: undefined });
+    this.#gathered = undefined;
+  }
+
+  #countQueued(bytes: number): void {
+    this.#queuedBytes += bytes;
     if (this.bufferedBytes > WRITE_HIGH_WATER_BYTES) this.#wasFull = true;
   }
 
@@ -421,7 +440,8 @@ class ThreadSocket implements ClientSocket {
   /** Returns true once no output is left. */
   #giveParts(): boolean {
     let given = 0;
-    while (given < this.#parts.length && this.#give(this.#parts[given]!)) given++;
+    while (given < this.#parts.length && this.#give(this.#parts[given]!))
+      if (++given === this.#parts.length) this.#queueGathered();
     for (const { done } of this.#parts.splice(0, given)) if (done !== undefined) setImmediate(done);
     return this.#parts.length === 0;
   }
@@ -492,6 +512,7 @@ class ThreadSocket implements ClientSocket {
 
   #drop(): void {
     for (const { done } of this.#parts.splice(0)) if (done !== undefined) setImmediate(done);
+    this.#gathered = undefined;
     this.#queuedBytes = 0;
   }
 }

@@ -9,6 +9,7 @@
 // - Storing a segment again is harmless: the same entries get the same name.
 import { assert } from '../../base/assert.ts';
 import { entryIndex, entryTimeMs } from '../../base/entry.ts';
+import { HeldQueue } from '../../base/held-bytes.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
 import type { ObjectStore } from '../../base/interfaces/object-store.ts';
 import { SEGMENT_TARGET_BYTES } from '../../base/limits.ts';
@@ -38,8 +39,7 @@ export class Archiver {
   last: ArchivedSegment | undefined;
   #lastIndex: number;
   #receivedIndex: number;
-  #filling: Uint8Array[] = [];
-  #fillingBytes = 0;
+  readonly #filling = new HeldQueue<{ readonly bytes: Uint8Array }>();
   /** Monotonic clock at the arrival of the first entry in `#filling`. */
   #fillingSinceMs = 0;
   /** Monotonic clock at the arrival of the oldest entry not stored yet; undefined: all are. */
@@ -79,15 +79,14 @@ export class Archiver {
   async add(entries: readonly Uint8Array[]): Promise<void> {
     const { signal } = this.#options;
     for (const entry of entries) {
-      while (this.#fillingBytes >= SEGMENT_TARGET_BYTES) await signal.wait();
+      while (this.#filling.heldBytes >= SEGMENT_TARGET_BYTES) await signal.wait();
       assert(
         entryIndex(entry) === this.#receivedIndex + 1,
         () => `entry ${entryIndex(entry)} does not follow ${this.#receivedIndex}`,
       );
       if (this.#filling.length === 0) this.#fillingSinceMs = this.#nowMs;
       this.#oldestMs ??= this.#nowMs;
-      this.#filling.push(entry);
-      this.#fillingBytes += entry.length;
+      this.#filling.push({ bytes: entry });
       this.#receivedIndex++;
     }
     signal.fire();
@@ -110,7 +109,7 @@ export class Archiver {
 
   #waitMs(): number {
     if (this.#filling.length === 0) return Infinity;
-    if (this.#fillingBytes >= SEGMENT_TARGET_BYTES || this.#lastIndex < this.#flushTo) return 0;
+    if (this.#filling.heldBytes >= SEGMENT_TARGET_BYTES || this.#lastIndex < this.#flushTo) return 0;
     const { intervalMs } = this.#options;
     // Leave time for storing, too.
     const allowedMs = intervalMs - Math.min(intervalMs / 2, this.#lastPutMs);
@@ -119,10 +118,9 @@ export class Archiver {
 
   async #storeSegment(): Promise<void> {
     const { clusterId, store, retries, signal, logger } = this.#options;
-    const entries = this.#filling;
+    const entries = Array.from(this.#filling, ({ bytes }) => bytes);
     const sinceMs = this.#fillingSinceMs;
-    this.#filling = [];
-    this.#fillingBytes = 0;
+    this.#filling.truncate(0);
     signal.fire();
     const [firstIndex, lastIndex] = [this.#lastIndex + 1, this.#lastIndex + entries.length];
     const segment = { key: segmentKey(clusterId, firstIndex, lastIndex), firstIndex, lastIndex };

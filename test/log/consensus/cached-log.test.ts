@@ -1,9 +1,10 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { EntryKind, makeEntry, sealEntry } from '../../../src/base/entry.ts';
-import { LOG_CACHE_ALONE_BYTES } from '../../../src/base/limits.ts';
+import { KiB, LOG_CACHE_ALONE_BYTES } from '../../../src/base/limits.ts';
 import { CachedLog, entryOf } from '../../../src/log/consensus/cached-log.ts';
 import type { Entry } from '../../../src/log/raft/types.ts';
 import { StepClock } from '../../engine/step-clock.ts';
+import { liveBytes } from '../../lib/garbage.ts';
 import { entry as textEntry, MemoryStore } from './one-consensus.ts';
 
 /** One has room in the cache of a node alone, two have not. */
@@ -177,6 +178,27 @@ describe('[cache-is-suffix] the log returns what its store has', () => {
     const counts = [log.peek(1, 3, Infinity), log.peek(1, 4, 2 * length), log.peek(1, 4, 0)].map((all) => all.length);
     expect(counts).toEqual([3, 2, 1]);
   });
+});
+
+test.each([
+  ['have buffers of their own', 30_000, 0],
+  ['lie in the large buffers of a socket', 1000, 64 * KiB],
+])('[cache-counts-memory] small entries that %s stay within the limit of the cache', (_, count, bufferBytes) => {
+  const store = new MemoryStore(new StepClock());
+  store.append = () => undefined;
+  const company = () => ({ isSingleVoter: true, configuration: { members: [1] } });
+  const log = new CachedLog(store, company, () => expect.unreachable());
+  const before = liveBytes();
+  for (let index = 1; index <= count; index++) {
+    const { bytes } = textEntry(index, 1, 'x'.repeat(50));
+    const buffer = new Uint8Array(Math.max(bytes.length, bufferBytes));
+    buffer.set(bytes);
+    const entry = entryOf(buffer.subarray(0, bytes.length));
+    log.append({ entries: [entry.bytes] }, [entry], () => undefined);
+  }
+  // The margin is for the code that V8 has compiled meanwhile.
+  expect(liveBytes() - before).toBeLessThan(1.5 * LOG_CACHE_ALONE_BYTES);
+  expect(log.peek(count - 9, count, Infinity)).toHaveLength(10);
 });
 
 test('[reported-on-disk] a reset that has failed is reported to its caller, and never counts as written', () => {

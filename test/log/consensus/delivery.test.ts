@@ -1,6 +1,7 @@
 // Committed entries on their way to the engine and to observers, and what consensus answers to the engine's requests.
 import { describe, expect, test } from 'vitest';
 import { EntryKind, makeEntry } from '../../../src/base/entry.ts';
+import { heldBytesOf } from '../../../src/base/held-bytes.ts';
 import { incarnationFrom } from '../../../src/base/incarnation.ts';
 import { APPLY_WINDOW_BYTES, COMMITTED_MESSAGE_BYTES_MAX, INFLIGHT_BYTES_MAX } from '../../../src/base/limits.ts';
 import { encodeEngineMessage, encodeForward, encodeSelfReport } from '../../../src/log/consensus/peer-message.ts';
@@ -74,12 +75,20 @@ describe('[in-order] the engine', () => {
   ])('gets no more than the window of %s until it has applied some', (_, incarnation, windowBytes) => {
     const node = following([], { incarnation });
     // A negative number leaves one byte of the window, without entries of many megabytes.
-    const { length } = entry(1, 1, 'a').bytes;
+    const length = heldBytesOf(entry(1, 1, 'a').bytes);
     node.fromEngine({ type: 'applied', index: 1, bytes: length + 1 - windowBytes });
     for (const index of [2, 3]) node.append(2, 1, index - 1, 1, [entry(index, 1, 'b')], index);
     expect(delivered(node)).toEqual([1, 2]);
     node.fromEngine({ type: 'applied', index: 2, bytes: length });
     expect(delivered(node)).toEqual([1, 2, 3]);
+  });
+
+  test('gets no more small entries at once than fit into the window with their objects', () => {
+    const node = following([], { incarnation: incarnationFrom(OWN, false) });
+    const entries = Array.from({ length: 5000 }, (_, i) => entry(i + 2, 1, 'b'));
+    node.append(2, 1, 1, 1, entries, 5001);
+    expect(delivered(node).length).toBeGreaterThan(1000);
+    expect(delivered(node).length).toBeLessThan(2000);
   });
 });
 

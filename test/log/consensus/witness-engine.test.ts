@@ -1,6 +1,7 @@
 // The stand-in for the engine on a witness, and the start of a new log that a leader sends to it.
 import { describe, expect, test } from 'vitest';
 import { EntryKind, makeEntry } from '../../../src/base/entry.ts';
+import { ITEM_BYTES } from '../../../src/base/held-bytes.ts';
 import type { CommittedEntry, EngineMessage } from '../../../src/base/interfaces/link.ts';
 import { decodeLogStart, encodeLogStart } from '../../../src/log/consensus/log-start.ts';
 import { WitnessEngine } from '../../../src/log/consensus/witness-engine.ts';
@@ -42,8 +43,8 @@ describe('the stand-in for the engine', () => {
     engine.stop();
     expect(heard).toEqual([]);
     expect(endTurn()).toEqual([
-      { type: 'applied', index: 2, bytes: 200 },
-      { type: 'applied', index: 3, bytes: 100 },
+      { type: 'applied', index: 2, bytes: 2 * (100 + ITEM_BYTES) },
+      { type: 'applied', index: 3, bytes: 100 + ITEM_BYTES },
       { type: 'shutdown' },
     ]);
     engine.stop();

@@ -19,6 +19,7 @@ import type { TlsIdentity } from '../../../src/platform/tls-acceptor.ts';
 import { defaultValues } from '../../../src/server/config/directives.ts';
 import { createClientListener, type ListenerWays } from '../../../src/server/sockets/client-listener.ts';
 import type { IoThreadData } from '../../../src/server/sockets/io-frames.ts';
+import { liveBytes } from '../../lib/garbage.ts';
 import { has, needs } from '../../lib/needs.ts';
 import { tempDir } from '../../lib/temp-dir.ts';
 import { ThrowawayCa } from '../../lib/throwaway-ca.ts';
@@ -568,6 +569,25 @@ describe.each<[string, ListenerWays]>([
     await until(() => read === 40_000_000 && done === 40, 'all read');
     await until(() => events.drains > 0, 'drained');
     expect(socket!.bufferedBytes).toBe(0);
+  });
+
+  test('small messages for a client that does not read take about their length, and all arrive before the end', async () => {
+    const { client, socket } = await connected();
+    client.pause();
+    // More than the kernel takes.
+    const filler = Buffer.alloc(20_000_000, 'y');
+    socket.write([filler], () => undefined);
+    const messageOf = (number: number): string => String(number).padStart(40);
+    const count = 50_000;
+    const before = liveBytes();
+    for (let i = 0; i < count; i++) socket.writeShort(Buffer.from(messageOf(i)), 40);
+    expect(liveBytes() - before).toBeLessThan(3 * 40 * count);
+    expect(socket.bufferedBytes).toBeGreaterThanOrEqual(40 * count);
+    socket.end();
+    const read = readAll(client);
+    client.resume();
+    const expected = Array.from({ length: count }, (_, i) => messageOf(i)).join('');
+    expect((await read).slice(filler.length) === expected).toBe(true);
   });
 
   test('pause holds the client back, resume goes on, nothing is lost', async () => {

@@ -5,6 +5,7 @@
 // - After all commands so far, also those that are yet to be cut, the receiver's staged database has exactly the keys
 //   in `#staged`, as they are here.
 // - A value is cut at most twice while its slot is open, so a key that is replaced all the time cannot hold up a move.
+import { ITEM_BYTES } from '../../../../base/held-bytes.ts';
 import type { OpenSpill } from '../../../../base/interfaces/spill-file.ts';
 import { MiB } from '../../../../base/limits.ts';
 import type { ChangedKey } from '../../../../commands/effects/changed-keys.ts';
@@ -16,7 +17,7 @@ import { KeyInParts } from '../../../../server/replicas/key-in-parts.ts';
 import { cutMs, goesInParts, wholeKeyCommands } from '../../../../server/replicas/whole-keys.ts';
 import type { Keyspace } from '../../../../store/keyspace/keyspace.ts';
 
-/** Most bytes of effects that wait for the receiver. A key whose effect has no room is cut again. */
+/** Most memory of effects that wait for the receiver. A key whose effect has no room is cut again. */
 const EFFECT_BYTES_MAX = 256 * MiB;
 const OPEN_CUTS_MAX = 2;
 
@@ -168,7 +169,8 @@ export class LargeKeys implements EffectListener {
       this.#addEffect(commandFrame(['DEL', key.name]));
       this.#owner.dropped(key.name);
     };
-    if (this.#effectBytes > EFFECT_BYTES_MAX) effects.keys.all.forEach(drop);
+    const heldBytes = this.#effectBytes + ITEM_BYTES * (this.#waiting.length - this.#next);
+    if (heldBytes > EFFECT_BYTES_MAX) effects.keys.all.forEach(drop);
     // A command that is about as large as its value, such as SET, must go in parts too.
     for (const { key, start, end } of effects.commands.slice(0, effects.count))
       if (key?.handle && end - start > Math.max(this.#stepBytes, this.#keyspace.memoryUsage(key.handle) / 2)) drop(key);
