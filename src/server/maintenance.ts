@@ -98,8 +98,18 @@ export class Maintenance {
     if (!isWanted) this.#unwantedMs = nowMs;
     const mayWait =
       nowMs - this.#lastCheckpointMs < DIGEST_CHECKPOINT_MS && nowMs - this.#unwantedMs < DIGEST_WANTED_MS;
-    if (verdict === undefined || (machine.keyspace.owesDigest && mayWait)) return;
+    if (verdict === undefined || !this.#isLastCheckpointKnown || (machine.keyspace.owesDigest && mayWait)) return;
     if (isWanted || this.#isCheckpointDue(nowMs, isFull)) this.#checkpoint(nowMs, verdict);
+  }
+
+  /**
+   * False around a change of the leader, when a checkpoint could land in the log behind one that this node has not
+   * applied: a new leader has not reached its own term, or the record would wait for the successor. Its verdict would
+   * skip that checkpoint, and a snapshot that was made there would be written in vain.
+   */
+  get #isLastCheckpointKnown(): boolean {
+    const { machine, term, requests } = this.#engine;
+    return machine.appliedTerm === term && !requests.isTransferring;
   }
 
   /** Frees removed data for one slice, and schedules the next if there is more. */

@@ -1,6 +1,6 @@
 // SAVE, BGSAVE, LASTSAVE, INFO persistence and HOLDFAST PUBLISH / SNAPSHOTS / SNAPSHOTTER on a real server, with the
 // snapshotter played by the test.
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { ENTRY_HEADER_BYTES } from '../../src/base/entry.ts';
 import { RecordKind, RecordView } from '../../src/engine/machine/record-codec.ts';
 import { SAVE_ERROR_AFTER_MS, SNAPSHOTTER_SILENT_MS, SUCCESSOR_MS } from '../../src/server/snapshots.ts';
@@ -449,6 +449,26 @@ test('a checkpoint is logged also where the log is full; not by a follower, nor 
   follower.state('leader', 1, 3);
   follower.clock.pass(500);
   expect(proposedKinds(follower)).toEqual([]);
+});
+
+test('no checkpoint is logged where it could skip that of another leader, on which a snapshot may rest', () => {
+  const node = ManualNode.leader(...STORE);
+  const client = node.connect();
+  const checkpoints = (): number => {
+    const submit = vi.spyOn(node.engine, 'submitInternal');
+    orders(client, { checkpointBehind: node.machine.appliedIndex });
+    node.clock.pass(500);
+    const count = submit.mock.calls.filter(([kind]) => kind === RecordKind.checkpoint).length;
+    submit.mockRestore();
+    return count;
+  };
+  node.engine.requests.transfer(2, () => undefined);
+  expect(checkpoints(), 'while it hands over').toBe(0);
+  node.state('follower', 2, 2);
+  node.state('leader', 1, 3);
+  expect(checkpoints(), 'before it has applied the entries of earlier terms').toBe(0);
+  node.noop();
+  expect(checkpoints()).toBe(1);
 });
 
 test('a full log gets a checkpoint a minute, also if what the snapshotter waits for was not heard', () => {

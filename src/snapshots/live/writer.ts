@@ -5,6 +5,8 @@
 // What must hold:
 // - The snapshot has the same bytes as one written by a machine that stopped at that checkpoint.
 // - Nothing here throws into apply, or changes its outcome. Any failure abandons the snapshot.
+// - A node that is elected finishes the snapshot that it has begun. Otherwise none would end in a cluster whose
+//   elections are more frequent than its snapshots are long.
 // - One snapshot at a time. Its memory and spill file are freed even if the snapshotter dies.
 import { assert } from '../../base/assert.ts';
 import { errorText } from '../../base/errors.ts';
@@ -155,7 +157,8 @@ export class LiveWriter implements LiveSnapshotWriter {
     const { clock, host, isShortOfMemory, machine } = this.#options;
     const failure = attempt.writer?.frozen?.failure;
     if (failure !== undefined) this.abandon(failure.message);
-    else if (!attempt.mayLead && host.isElected) this.abandon('it has become the leader');
+    else if (attempt.writer === undefined && !attempt.mayLead && host.isElected)
+      this.abandon('it has become the leader');
     else if (clock.monotonicMs() - attempt.askedMs > PULLER_SILENT_MS) this.abandon('its snapshotter is silent');
     else if (attempt.writer !== undefined && machine.keyspace.heldBytes > 0 && isShortOfMemory())
       this.abandon('it needs the memory of deleted keys');

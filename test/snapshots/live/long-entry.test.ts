@@ -116,11 +116,11 @@ test('a read on a node that has fallen behind and is elected is not told of anot
   expect(reader.take()).toBe(`-${Errors.clusterDown}\r\n`);
 });
 
-test('a node that is elected gives up its snapshot before the entry ends', () => {
+test('a node that is elected goes on with the snapshot that it has begun', () => {
   const node = applying();
   node.state('leader', 1, 2);
   node.clock.pass(200);
   ask(node, 'manifest', 0);
-  expect(() => answered(node)).toThrow('it has become the leader');
+  expect(decodeLiveStatus(answered(node)!)).toMatchObject({ state: 'writing' });
   expect(node.machine.isOpen).toBe(true);
 });
