@@ -13,6 +13,7 @@ import { benchDel } from './del.mjs';
 import { benchEncryption } from './encryption.mjs';
 import { benchFree } from './free.mjs';
 import { benchGrowth } from './growth.mjs';
+import { benchHandovers } from './handovers.mjs';
 import { benchJoin } from './join.mjs';
 import { benchKey } from './key.mjs';
 import { benchLatency } from './latency.mjs';
@@ -28,6 +29,7 @@ import { hasPageMonitor } from './lib/processes.mjs';
 import { benchMove } from './move.mjs';
 import { benchOnce } from './once.mjs';
 import { benchPublish } from './publish.mjs';
+import { benchReplay } from './replay.mjs';
 import { benchResident } from './resident.mjs';
 import { benchRestart } from './restart.mjs';
 import { benchSearch } from './search.mjs';
@@ -78,6 +80,8 @@ const RUN = {
   resident: benchResident,
   tier: benchTier,
   restart: benchRestart,
+  replay: benchReplay,
+  handovers: benchHandovers,
   key: benchKey,
   join: benchJoin,
   move: benchMove,

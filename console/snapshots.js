@@ -1,5 +1,5 @@
-// The snapshots page: the newest snapshot, the archive's lag, what can be restored and whether that was verified, and
-// the command for a point-in-time restore.
+// The snapshots page: the newest snapshot, the archive's lag, what can be restored and whether that was verified,
+// the expected time of a restart, and the command for a point-in-time restore.
 import { fieldsOf, run, runAll, errorOf } from './api.js';
 import { card, copyButton, h, put, toast } from './dom.js';
 import { bytes, count, moment, span } from './format.js';
@@ -23,6 +23,7 @@ export function snapshots(app) {
   const archive = h('div');
   const restorable = h('div', { id: 'restorable' });
   const verification = h('div', { id: 'verification' });
+  const restart = h('div', { id: 'restart' });
   let intervalText = 'automatically';
   const loadInterval = once(async () => {
     const [reply] = await runAll([['CONFIG', 'GET', 'snapshot-interval']]);
@@ -48,6 +49,7 @@ export function snapshots(app) {
             ]),
           ],
     );
+    put(restart, restartOf(app.info));
     put(restorable, restorableOf(now));
     put(verification, verificationOf(now));
     const [done, total] = [Number(now['bytes-done']), Number(now['bytes-total'])];
@@ -85,6 +87,7 @@ export function snapshots(app) {
       h('h1', 'Snapshots'),
       h('div.halves', card('Newest snapshot', [make], newest), card('Archive of the log', archive)),
       h('div.halves', card('Can be restored', restorable), card('Last verification', verification)),
+      card('Expected restart of this node', restart),
       restore,
     ),
     update: async () => {
@@ -92,6 +95,19 @@ export function snapshots(app) {
       await fill();
     },
   };
+}
+
+/** @param {Record<string, string>} info some sections of INFO */
+function restartOf(info) {
+  const [all, replay] = [Number(info['restart_expected_seconds']), Number(info['restart_expected_replay_seconds'])];
+  if (Number.isNaN(all)) return h('p.none', 'Not known.');
+  return [
+    h('p.big', all < 1 ? 'Under a second' : `About ${span(all)}`),
+    facts([
+      ['starting, and loading the snapshot', span(all - replay)],
+      ['replaying the log', span(replay)],
+    ]),
+  ];
 }
 
 const NO_BACKUP = 'No snapshotter has reported on a backup. A backup needs an object-store.';

@@ -274,7 +274,17 @@ export const ONLY_ASKED_FOR = [
   '0',
   '--log-disk-bytes-max',
   '0',
+  '--restart-replay-seconds',
+  '0',
 ];
+
+/** Leaves out restart-replay-seconds for an older build, which would refuse it. */
+function knownTo(dist, directives) {
+  const at = directives.indexOf('--restart-replay-seconds');
+  const hasIt = (file) =>
+    file.endsWith('.js') && fs.readFileSync(path.join(dist, file), 'latin1').includes('restart-replay-seconds');
+  return at < 0 || fs.readdirSync(dist, { recursive: true }).some(hasIt) ? directives : directives.toSpliced(at, 2);
+}
 
 class HoldfastServer extends LoneServer {
   #main;
@@ -304,7 +314,7 @@ class HoldfastServer extends LoneServer {
       '5',
       '--log-format',
       'json',
-      ...directives,
+      ...knownTo(dist, directives),
     ];
   }
 

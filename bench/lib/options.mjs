@@ -35,6 +35,8 @@ export const BENCHES = [
   'resident',
   'tier',
   'restart',
+  'replay',
+  'handovers',
   'key',
   'join',
   'move',

@@ -11,7 +11,7 @@ const SNAPSHOT_MS_MAX = 900_000;
  * @property {import('./resp.mjs').Client} control
  *
  * @typedef {object} Holdfast
- * @property {(options: { snapshotter: boolean }) => Promise<unknown>} start
+ * @property {(options: { snapshotter: boolean, askEveryMs?: number }) => Promise<unknown>} start
  * @property {() => Promise<void>} kill
  * @property {string} dir
  * @property {(text: string) => Record<string, number> | undefined} logged
@@ -31,13 +31,18 @@ export async function startMembers(place, hasWitness) {
   const directives = [...ONLY_ASKED_FOR, '--election-timeout-ms', '5000'];
   const members = place.cluster(['n1', 'n2', 'n3'], directives, hasWitness ? { n3: ['--member-data', 'no'] } : {});
   await Promise.all(members.map((member) => member.start({ snapshotter: true })));
-  const leader = await until('a leader with data', LEADER_MS_MAX, async () => {
-    for (const member of members.slice(0, hasWitness ? 2 : 3))
-      if ((await field(member, 'raft', 'raft_state')) === 'leader') return member;
+  return { members, leader: await leaderOf(members.slice(0, hasWitness ? 2 : 3)) };
+}
+
+/**
+ * Resolves to the leader, once it is one of these members.
+ * @param {Member[]} members
+ */
+export const leaderOf = (members) =>
+  until('a leader with data', LEADER_MS_MAX, async () => {
+    for (const member of members) if ((await field(member, 'raft', 'raft_state')) === 'leader') return member;
     return undefined;
   });
-  return { members, leader };
-}
 
 /**
  * Asks for a snapshot, and resolves once it is published; for a redis-server, once it is saved.
@@ -59,4 +64,4 @@ export async function saved(server) {
  * @param {string} section
  * @param {string} name
  */
-const field = async ({ control }, section, name) => String((await control.info(section)).get(name));
+export const field = async ({ control }, section, name) => String((await control.info(section)).get(name));

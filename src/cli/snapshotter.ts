@@ -183,16 +183,17 @@ async function recordCluster(
 
 function rulesOf({ values, sources }: LoadedConfig): SnapshotterRules {
   const retention = values['snapshot-retention'];
+  const schedule = { logBytes: values['snapshot-log-bytes'], intervalMs: values['snapshot-interval'] * 1000 };
   return {
-    logBytes: values['snapshot-log-bytes'],
+    ...schedule,
     growsLog: !sources.has('snapshot-log-bytes'),
-    intervalMs: values['snapshot-interval'] * 1000,
     archiveIntervalMs: values['archive-interval-seconds'] * 1000,
     bytesPerSecond: values['snapshot-bytes-per-second'],
     retention: {
       windowMs: retention === 0 ? Infinity : retention * 1000,
       snapshotsMin: SNAPSHOTS_MIN,
       unpublishedMs: UNPUBLISHED_MS,
+      schedule,
     },
   };
 }

@@ -130,9 +130,11 @@ export class RespPublisher implements Publisher {
     const others = othersOf(recent);
     const logBytesMax = least(recent.map(({ orders }) => orders.logBytesMax ?? 0));
     const dueIndex = greatest(recent.map(({ orders }) => orders.dueIndex ?? 0));
+    const isForRestart = recent.every(({ orders }) => orders.dueIndex !== dueIndex || orders.isForRestart === true);
     return {
       snapshotIndexMin: greatest(recent.map(({ orders }) => orders.snapshotIndexMin)),
       ...(dueIndex > 0 && { dueIndex }),
+      ...(dueIndex > 0 && isForRestart && { isForRestart }),
       ...(logBytesMax > 0 && { logBytesMax }),
       ...(others.length > 0 && { others }),
     };
@@ -265,12 +267,13 @@ function ordersFrom(json: string): SnapshotterOrders {
   } catch (thrown) {
     throw new OperationalError('PEER', `HOLDFAST SNAPSHOTTER was answered with invalid JSON: ${errorText(thrown)}`);
   }
-  const { snapshotIndexMin, dueIndex, logBytesMax, others } = (orders ?? {}) as Partial<
+  const { snapshotIndexMin, dueIndex, isForRestart, logBytesMax, others } = (orders ?? {}) as Partial<
     Record<keyof SnapshotterOrders, unknown>
   >;
   return {
     snapshotIndexMin: typeof snapshotIndexMin === 'number' ? snapshotIndexMin : 0,
     dueIndex: typeof dueIndex === 'number' ? dueIndex : 0,
+    isForRestart: isForRestart === true,
     logBytesMax: typeof logBytesMax === 'number' ? logBytesMax : 0,
     others: Array.isArray(others) ? (others as OtherSnapshotter[]) : [],
   };

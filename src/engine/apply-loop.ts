@@ -100,6 +100,8 @@ export class ApplyLoop {
   #unpacedUntilMs = -Infinity;
   /** Sum of the long runs. */
   longMs = 0;
+  /** Time that the machine has taken for entries. It leaves out the reads that they let go on, as a replay has none. */
+  entriesMs = 0;
   /** True until the node takes clients. */
   isStarting = false;
 
@@ -208,21 +210,29 @@ export class ApplyLoop {
   }
 
   #apply(entries: readonly CommittedEntry[]): boolean {
-    const machine = this.#machine;
-    while (this.#done < entries.length) {
+    for (let sinceMs = this.#clock.monotonicMs(); this.#done < entries.length; sinceMs = this.#checkedMs) {
       const committed = entries[this.#done]!;
-      if (!machine.isOpen) {
-        const entry = this.#host.beginEntry(committed);
-        machine.begin(entry, committed.index, committed.term, committed.timeMs);
-        this.#isFetching = this.#fetches?.fetch(entry, this.#fetched) === true;
-        if (this.#isFetching) return false;
-      }
-      while (!machine.proceed(this.#host.sink, this.#strideBytes)) if (this.#stopsHere()) return false;
+      const isApplied = this.#applyEntry(committed);
+      this.entriesMs += this.#clock.monotonicMs() - sinceMs;
+      if (!isApplied) return false;
       this.#done++;
       if (committed.proposal !== 0) this.#host.backlog.committed(committed.committedMs - committed.takenMs);
       this.#host.endEntry(committed);
       if (this.#done < entries.length && this.#stopsHere()) return false;
     }
+    return true;
+  }
+
+  /** Begins or continues an entry. Returns false if its rest waits for another turn, or for cold values. */
+  #applyEntry(committed: CommittedEntry): boolean {
+    const machine = this.#machine;
+    if (!machine.isOpen) {
+      const entry = this.#host.beginEntry(committed);
+      machine.begin(entry, committed.index, committed.term, committed.timeMs);
+      this.#isFetching = this.#fetches?.fetch(entry, this.#fetched) === true;
+      if (this.#isFetching) return false;
+    }
+    while (!machine.proceed(this.#host.sink, this.#strideBytes)) if (this.#stopsHere()) return false;
     return true;
   }
 

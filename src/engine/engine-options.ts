@@ -48,7 +48,7 @@ export interface EngineHost {
   /** Handles a message from the engine of another member. */
   fromEngine(from: number, payload: Uint8Array): void;
   applied(): void;
-  /** Called between entries when `Machine.divergence` may have changed, and at the start. */
+  /** Called at the start, after a checkpoint and after a snapshot is installed: `Machine.divergence` may have changed. */
   compared(): void;
   /** Called when the machine has dropped its data. */
   dropped(): void;

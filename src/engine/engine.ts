@@ -207,9 +207,9 @@ export class Engine implements ApplyHost {
     return this.#applyLoop.isPaused;
   }
 
-  /** Time that apply has spent on long records. */
-  get longApplyMs(): number {
-    return this.#applyLoop.longMs;
+  /** Times that apply has taken since the start. */
+  get applyTimes(): Readonly<Pick<ApplyLoop, 'longMs' | 'entriesMs'>> {
+    return this.#applyLoop;
   }
 
   /**

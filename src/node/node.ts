@@ -69,6 +69,7 @@ import { SnapshotterChild, snapshotterName } from './snapshotter/child.ts';
 import { SnapshotterDuty } from './snapshotter/duty.ts';
 import { isOfLogin, ownClientAddress } from './snapshotter/members.ts';
 import { adoptStore, nodeStoreOf, openNodeStore } from './store-options.ts';
+import { threadCpuMs, watchProcessorShare } from './thread-activity.ts';
 import { nodeTierOf } from './tiers.ts';
 import { VERSION } from './version.ts';
 import { logWaiting } from './waiting-log.ts';
@@ -351,6 +352,8 @@ export class Node {
       runId: randomBytes(20).toString('hex'),
       version: VERSION,
       process: processFacts,
+      processorShare: watchProcessorShare(),
+      startMs: threadCpuMs(process.pid) ?? 1000 * process.uptime(),
       tokens: this.#access.tokens,
       audit: (event) => this.#access.audit.write(event, this.#logger),
       tls: this.#tls && (() => this.#tls!.facts),
@@ -482,6 +485,7 @@ export class Node {
       fatalIndex,
       mustDrop: this.#memory.mustDrop,
       replace: (index) => server.replaceSnapshot(index),
+      onLoaded: (bytes, ms) => server.restartCost.noteLoad(bytes, ms),
       isReplaying: () => server.engine.loading,
       discard,
       clock: this.#clock,

@@ -43,3 +43,27 @@ export function watchThreadActivity(threadId: number): () => EngineActivity {
     return stat === undefined || stat[stat.lastIndexOf(')') + 2] === 'R' ? 'starved' : 'blocked';
   };
 }
+
+/**
+ * Returns a function for the engine thread, which gives the share of its busy time since the last call in which it had
+ * a processor. In the rest it waited for one, or for a disk. Where the system doesn't tell a thread's processor time,
+ * that of the whole process stands in.
+ */
+export function watchProcessorShare(): () => number {
+  const read = (): { threadMs: number | undefined; processMs: number; busyMs: number } => {
+    const { user, system } = process.cpuUsage();
+    const busyMs = performance.eventLoopUtilization().active;
+    return { threadMs: threadCpuMs(process.pid), processMs: (user + system) / 1000, busyMs };
+  };
+  let last = read();
+  return () => {
+    const [before, now] = [last, read()];
+    last = now;
+    const cpuMs =
+      now.threadMs === undefined || before.threadMs === undefined
+        ? now.processMs - before.processMs
+        : now.threadMs - before.threadMs;
+    const busyMs = now.busyMs - before.busyMs;
+    return cpuMs < busyMs ? cpuMs / busyMs : 1;
+  };
+}

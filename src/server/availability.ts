@@ -180,7 +180,7 @@ export class Availability {
     const { engine, log } = this.#server;
     const { index, record } = engine.machine.place;
     const commit = engine.commitIndex;
-    const now = { atMs: this.#server.monotonicMs(), longApplyMs: engine.longApplyMs, index, record, commit };
+    const now = { atMs: this.#server.monotonicMs(), longApplyMs: engine.applyTimes.longMs, index, record, commit };
     const last = this.#last;
     this.#last = now;
     if (this.#restTicks > 0) {

@@ -98,6 +98,13 @@ export interface ServerOptions {
   readonly runId: string;
   readonly version: string;
   readonly process: () => ProcessFacts;
+  /**
+   * Returns the share of this thread's busy time since the last call in which it had a processor. Without it all busy
+   * time counts as processor time.
+   */
+  readonly processorShare?: () => number;
+  /** Processor time that this thread has taken to start, before it loads any data. */
+  readonly startMs?: number;
   /** Memory for this process; connections get a share of it. */
   readonly machineBytes?: number;
   /** Returns the memory limit of the process's control group; 0: none. */

@@ -55,6 +55,7 @@ import type { PubSub } from './pubsub/pubsub.ts';
 import type { Tracking } from './pubsub/tracking.ts';
 import { RecordCuts } from './record-cuts.ts';
 import { Replicas } from './replicas/replicas.ts';
+import { RestartCost } from './restart-cost.ts';
 import { Roles } from './roles.ts';
 import { ScriptCeiling } from './script-ceiling.ts';
 import { ActiveList, type ApplyObserver, type CommandCheck, type OtherProtocol, type Service } from './service.ts';
@@ -134,6 +135,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   readonly roles: Roles;
   readonly moves: ClientMoves;
   readonly snapshots: Snapshots;
+  readonly restartCost: RestartCost;
   readonly divergence: Healing;
   readonly digests: DigestPoll;
   readonly access: AccessQuestions;
@@ -188,6 +190,14 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     });
     this.roles = new Roles(this);
     this.moves = new ClientMoves(this);
+    this.restartCost = new RestartCost({
+      machine: () => this.engine.machine,
+      applyMs: () => this.engine.applyTimes.entriesMs,
+      processorShare: options.processorShare ?? (() => 1),
+      startMs: options.startMs ?? 0,
+      logTimeMs: () => this.engine.logClock.nowMs(),
+      replayMsMax: () => 1000 * options.config.values['restart-replay-seconds'],
+    });
     this.snapshots = new Snapshots({
       machine: () => this.engine.machine,
       hasObjectStore: options.config.hasObjectStore,
@@ -198,6 +208,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
       // A witness gives no orders, so nobody knows the room on its disk.
       logBytesMax: () => (this.group.hasWitness ? 0 : logRoomOf(options.config.values)),
       wish: () => this.engine.logQuota.wish,
+      restartCost: this.restartCost,
     });
     this.questions.answerWith(REPLACE_TOPIC, (index) => void this.snapshots.replace(index));
     this.divergence = new Healing(this, this.#gaps, (index) => this.replaceSnapshot(index));
@@ -569,6 +580,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   }
 
   compared(): void {
+    this.restartCost.noteCheckpoint();
     this.divergence.review();
   }
 

@@ -16,6 +16,7 @@ import { saveInProgress } from '../commands/holdfast/snapshots.ts';
 import type { Machine } from '../engine/machine/machine.ts';
 import { backupFacts, type BackupInfo, backupInfo } from './backup-facts.ts';
 import { COUNT, NOTHING, type Topic } from './peer-topics.ts';
+import type { RestartCost } from './restart-cost.ts';
 
 /** Silence after which a snapshotter counts as gone. */
 export const SNAPSHOTTER_SILENT_MS = 30_000;
@@ -48,6 +49,7 @@ export interface SnapshotsHost {
   /** See SnapshotterOrders. */
   readonly logBytesMax: () => number;
   readonly wish?: () => SnapshotWish | undefined;
+  readonly restartCost?: Pick<RestartCost, 'isSnapshotDue' | 'replayMs' | 'loadMs'>;
 }
 
 const REPORTERS_MAX = 16;
@@ -78,6 +80,9 @@ export interface SnapshotInfo {
   /** Seconds; −1: unknown. */
   readonly archiveLagSeconds: number;
   readonly backup: BackupInfo;
+  /** Expected time to start, load the published snapshot and replay the log behind it; and that of the replay. */
+  readonly restartSeconds: number;
+  readonly replaySeconds: number;
 }
 
 export class Snapshots implements SnapshotApi {
@@ -202,11 +207,21 @@ export class Snapshots implements SnapshotApi {
     );
     const orders: SnapshotterOrders = {
       snapshotIndexMin: Math.max(this.#wantedIndex, this.#replacingIndex),
-      ...(this.#dueIndex > 0 && { dueIndex: this.#dueIndex }),
+      ...this.#due,
       logBytesMax: this.#host.logBytesMax(),
       ...(others.length > 0 && { others }),
     };
     return JSON.stringify(orders);
+  }
+
+  /**
+   * Any snapshot after the published one shortens a restart. An order for a later entry could come while that snapshot
+   * is being written, and would start another right behind it.
+   */
+  get #due(): Pick<SnapshotterOrders, 'dueIndex' | 'isForRestart'> {
+    if (this.#dueIndex > 0) return { dueIndex: this.#dueIndex };
+    if (this.#host.restartCost?.isSnapshotDue() !== true) return {};
+    return { dueIndex: this.#host.machine().publishing.index + 1, isForRestart: true };
   }
 
   /** Prefers this node's snapshotter: where nodes have different stores, all snapshotters work. */
@@ -353,6 +368,8 @@ export class Snapshots implements SnapshotApi {
     this.#settle();
     const { published } = this;
     const nowMs = this.#host.monotonicMs();
+    const replayMs = this.#host.restartCost?.replayMs() ?? 0;
+    const loadMs = this.#host.restartCost?.loadMs(this.#publishedBytes) ?? 0;
     return {
       lastSaveMs: this.lastSaveMs,
       changes: Math.max(0, this.#host.machine().seenDirty - this.#dirtyAtSave),
@@ -365,7 +382,16 @@ export class Snapshots implements SnapshotApi {
       snapshotterState: this.#state(),
       archiveLagSeconds: this.#archiveLagSeconds(),
       backup: backupInfo(this.#backup),
+      restartSeconds: Math.round(loadMs + replayMs) / 1000,
+      replaySeconds: Math.round(replayMs) / 1000,
     };
+  }
+
+  /** Size of the published snapshot. The size of the data stands in until a snapshotter has reported it. */
+  get #publishedBytes(): number {
+    const machine = this.#host.machine();
+    if (machine.publishing.index === 0) return 0;
+    return (this.#report?.snapshotBytes ?? 0) || machine.keyspace.usedBytes;
   }
 
   get #saving(): boolean {

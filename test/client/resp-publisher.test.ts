@@ -67,6 +67,16 @@ function publisherTo(...addresses: readonly RespAddress[]): RespPublisher {
 
 const nobody: RespAddress = { host: '127.0.0.1', port: 1, password: '' };
 
+test('a due snapshot is only for a restart if no member wants it for its disk', async () => {
+  const due = (fields: object): ReturnType<typeof member> => {
+    const json = JSON.stringify({ snapshotIndexMin: 0, ...fields });
+    return member(() => `$${json.length}\r\n${json}\r\n`);
+  };
+  const [slow, full, old] = [await due({ dueIndex: 8, isForRestart: true }), await due({ dueIndex: 8 }), await due({})];
+  expect(await publisherTo(slow, old).report(PROGRESS)).toMatchObject({ dueIndex: 8, isForRestart: true });
+  expect(await publisherTo(slow, full).report(PROGRESS)).toEqual({ snapshotIndexMin: 0, dueIndex: 8 });
+});
+
 test('the member with the least room for log counts, and one of an older release has none to spare', async () => {
   const [large, small, old] = [await member(orders(0, 900)), await member(orders(0, 70)), await member(orders(0))];
   expect((await publisherTo(large, small).report(PROGRESS)).logBytesMax).toBe(70);

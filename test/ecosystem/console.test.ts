@@ -302,6 +302,7 @@ test.skipIf(browserMissing !== undefined)(
     await browser.click('#snapshot');
     await browser.sees('old', '.big');
     await browser.sees('every moment from', '#restorable');
+    await browser.sees('replaying the log', '#restart');
     await browser.sees('Never', '#verification');
     await runHoldfast(['snapshot', 'verify', '--store', store, '--memory', '1mb']);
     await browser.sees('there is no room', '#verification');

@@ -98,7 +98,7 @@ describe('the verdict', () => {
       node.noop();
       node.clock.pass(1);
     }
-    expect([node.engine.longApplyMs, node.server.availability.canServe]).toEqual([5000, true]);
+    expect([node.engine.applyTimes.longMs, node.server.availability.canServe]).toEqual([5000, true]);
   });
 
   test('counts that time once the node is so far behind that it refuses reads', () => {

@@ -53,3 +53,18 @@ test.each([
   schedule.order(orders);
   expect([5, 8].map((applied) => schedule.isDue(0, applied, true, () => ''))).toEqual([false, true]);
 });
+
+test('only a snapshot that has no other reason than a restart waits for its rest, and is interim', () => {
+  const schedule = Object.assign(new SnapshotSchedule({ logBytes: 10, intervalMs: HOUR }), { restedMs: 100 });
+  const at = (nowMs: number): boolean[] => [
+    schedule.isDue(nowMs, 9, true, () => ''),
+    schedule.isInterim(nowMs, () => ''),
+  ];
+  schedule.order({ snapshotIndexMin: 0, dueIndex: 1, isForRestart: true });
+  expect([at(99)[0], at(100)]).toEqual([false, [true, true]]);
+  schedule.logBytes = 10;
+  expect(at(99)).toEqual([true, false]);
+  schedule.logBytes = 0;
+  schedule.order({ snapshotIndexMin: 5, dueIndex: 1, isForRestart: true });
+  expect(at(99)).toEqual([true, false]);
+});

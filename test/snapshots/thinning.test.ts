@@ -4,6 +4,7 @@ import { GiB, MiB } from '../../src/base/limits.ts';
 import { Prng } from '../../src/base/prng.ts';
 import {
   type Catalog,
+  INTERIM_FLAG,
   SCHEDULED_FLAG,
   segmentChain,
   segmentKey,
@@ -22,13 +23,15 @@ class Store {
   catalog: Catalog = { snapshots: [], segments: [] };
   hour = 0;
   windowMs = WEEK;
+  schedule = { intervalMs: HOUR, logBytes: GiB };
 
   /** An hour has ten entries, in one segment. */
-  pass({ logBytes = MiB, isAsked = false, isArchived = true } = {}): void {
+  pass({ logBytes = MiB, isAsked = false, isArchived = true, isInterim = false } = {}): void {
     const index = 10 * ++this.hour;
     const timeMs = this.hour * HOUR;
     const folder = snapshotFolder('c', index, 'aaaaaaaa');
-    const objects = ['data.rdb', 'manifest.json', ...(isAsked ? [] : [SCHEDULED_FLAG])].map((name) => ({
+    const flags = isInterim ? [SCHEDULED_FLAG, INTERIM_FLAG] : [SCHEDULED_FLAG];
+    const objects = ['data.rdb', 'manifest.json', ...(isAsked ? [] : flags)].map((name) => ({
       key: folder + name,
       storedBytes: name === 'data.rdb' ? DATA_BYTES : 0,
       modifiedMs: timeMs,
@@ -43,7 +46,7 @@ class Store {
       ...this.catalog.segments,
       ...(isArchived ? [{ ...segment, storedBytes: logBytes, modifiedMs: timeMs }] : []),
     ];
-    const rules = { windowMs: this.windowMs, snapshotsMin: 2, unpublishedMs: HOUR };
+    const rules = { windowMs: this.windowMs, snapshotsMin: 2, unpublishedMs: HOUR, schedule: this.schedule };
     const { deletions, kept } = planRetention({ snapshots, segments }, index, rules, timeMs);
     this.catalog = { snapshots: kept, segments: segments.filter(({ key }) => !deletions.includes(key)) };
   }
@@ -88,6 +91,17 @@ test('a snapshot a day stays, with the newest two and those that somebody asked 
   expect(store.hours).toEqual([1, 25, 30, 54, 78, 79, 80]);
 });
 
+test('interim snapshots stay only where the schedule would have made one, although each follows more log than its size', () => {
+  const hoursOf = (isInterim: boolean, schedule: Store['schedule']): number[] => {
+    const store = Object.assign(new Store(), { schedule });
+    for (let hour = 1; hour <= 12; hour++) store.pass({ logBytes: 2 * DATA_BYTES, isInterim });
+    return store.hours;
+  };
+  expect(hoursOf(false, { intervalMs: 4 * HOUR, logBytes: 100 * GiB })).toHaveLength(12);
+  expect(hoursOf(true, { intervalMs: 4 * HOUR, logBytes: 100 * GiB })).toEqual([1, 5, 9, 11, 12]);
+  expect(hoursOf(true, { intervalMs: WEEK, logBytes: 6 * GiB })).toEqual([1, 4, 7, 10, 11, 12]);
+});
+
 test('with snapshot-retention 0 all stay', () => {
   const store = Object.assign(new Store(), { windowMs: Infinity });
   for (let hour = 1; hour <= 30; hour++) store.pass();
@@ -99,9 +113,10 @@ test('every moment of the retention stays restorable as it was without thinning,
   const random = new Prng(seed);
   const [thin, full] = [new Store(), new Store()];
   thin.windowMs = full.windowMs = 60 * HOUR;
+  thin.schedule = { intervalMs: WEEK, logBytes: 2 * GiB };
   for (let hour = 1; hour <= 200; hour++) {
     const facts = { logBytes: random.pick([MiB, MiB, 300 * MiB]), isArchived: !random.chance(0.05) };
-    thin.pass({ ...facts, isAsked: random.chance(0.03) });
+    thin.pass({ ...facts, isAsked: random.chance(0.03), isInterim: random.chance(0.5) });
     full.pass({ ...facts, isAsked: true });
     for (let index = 10 * Math.max(1, hour - 60); index <= 10 * hour; index += 5) {
       const base = thin.baseOf(index);

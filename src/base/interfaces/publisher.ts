@@ -2,6 +2,9 @@
 // src/client/resp-publisher.ts, over a client connection (HOLDFAST PUBLISH and HOLDFAST SNAPSHOTTER).
 import type { BackupState } from '../backup-state.ts';
 
+/** Rest before a snapshot that only shortens a restart, as a multiple of the time that the last snapshot took. */
+export const RESTART_REST_FACTOR = 9;
+
 export interface PublishedSnapshot {
   /** Index of the last log entry in the snapshot. */
   readonly index: number;
@@ -70,10 +73,12 @@ export interface SnapshotterOrders {
   /** Entry that the next snapshot must include, since someone asked for one; 0: nobody waits. */
   readonly snapshotIndexMin: number;
   /**
-   * Entry that the next snapshot should include, since disks are filling. Unlike one that was asked for, such a
-   * snapshot may be thinned out. Absent if there is no hurry.
+   * Entry that the next snapshot should include, since disks are filling or a restart would take too long. Unlike
+   * one that was asked for, such a snapshot may be thinned out. Absent if there is no hurry.
    */
   readonly dueIndex?: number;
+  /** True if the time of a restart is the only reason for `dueIndex`. Older snapshotters ignore it. */
+  readonly isForRestart?: boolean;
   /** Log between two snapshots that every member has room for. Absent if that is unknown. */
   readonly logBytesMax?: number;
 }

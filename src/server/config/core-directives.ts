@@ -212,6 +212,13 @@ const snapshots = {
     group: 'snapshots',
     docs: 'A snapshot is made this many seconds after the last one, if anything was written.',
   }),
+  'restart-replay-seconds': int(30, 0, INT_MAX, {
+    group: 'snapshots',
+    runtime: true,
+    docs:
+      'A snapshot is made when this node would need more seconds of processor time to replay the log since the last ' +
+      'one. Such snapshots take at most a tenth of the time, so large data can exceed the limit. 0: no limit.',
+  }),
   'snapshot-retention': int(604_800, 0, INT_MAX, {
     group: 'snapshots',
     docs:

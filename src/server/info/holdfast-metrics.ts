@@ -193,6 +193,18 @@ function writeSnapshots(text: MetricsText, { persistence: { snapshots }, server 
     'Lag of the archived log; absent until a snapshotter has reported',
     snapshots.archiveLagSeconds < 0 ? undefined : snapshots.archiveLagSeconds,
   );
+  text.one(
+    'holdfast_restart_expected_seconds',
+    'gauge',
+    'Expected time for this node to start, load the published snapshot and replay the log behind it',
+    snapshots.restartSeconds,
+  );
+  text.one(
+    'holdfast_restart_expected_replay_seconds',
+    'gauge',
+    'Processor time that this node would need to replay the log behind the published snapshot',
+    snapshots.replaySeconds,
+  );
 }
 
 function writeBackup(text: MetricsText, { persistence }: InfoSource): void {

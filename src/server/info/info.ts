@@ -211,6 +211,8 @@ function persistenceSection({ persistence, memory }: InfoSource): InfoField[] {
     ['snapshot_time', Math.floor(snapshots.timeMs / 1000)],
     ['snapshotter_state', snapshots.snapshotterState],
     ['archive_lag_seconds', snapshots.archiveLagSeconds],
+    ['restart_expected_seconds', snapshots.restartSeconds.toFixed(2)],
+    ['restart_expected_replay_seconds', snapshots.replaySeconds.toFixed(2)],
     ['backup_verification_status', snapshots.backup.verification],
     ['backup_verification_time', snapshots.backup.verificationSeconds],
     ['backup_restorable_from', snapshots.backup.restorableFromSeconds],

@@ -5,6 +5,7 @@
 //   cluster-ID/snapshots/INDEX-ATTEMPT/manifest.json    makes the folder a snapshot (src/snapshots/format/manifest.ts)
 //   cluster-ID/snapshots/INDEX-ATTEMPT/…                the snapshot's parts
 //   cluster-ID/snapshots/INDEX-ATTEMPT/scheduled        empty: nobody asked for the snapshot, so it may be thinned out
+//   cluster-ID/snapshots/INDEX-ATTEMPT/interim          empty: it only shortens a restart, and is thinned out first
 //   cluster-ID/log/FIRST-LAST.segment                   entries FIRST to LAST (../format/archive-segments.ts)
 //
 // INDEX, FIRST and LAST have 16 digits, so that names sort in the order of the log. ATTEMPT is random: two
@@ -19,6 +20,7 @@ import type { SnapshotManifest, SnapshotPart } from '../format/manifest.ts';
 
 export const MANIFEST = 'manifest.json';
 export const SCHEDULED_FLAG = 'scheduled';
+export const INTERIM_FLAG = 'interim';
 const DIGITS = 16;
 const SNAPSHOT_FOLDER = /^.*\/snapshots\/(\d{16})-[0-9a-f]+\//;
 const SEGMENT_NAME = /\/log\/(\d{16})-(\d{16})\.segment$/;

@@ -10,6 +10,7 @@ import type { ListedObject } from '../../base/interfaces/object-store.ts';
 import {
   type Catalog,
   hasManifest,
+  INTERIM_FLAG,
   MANIFEST,
   SCHEDULED_FLAG,
   segmentChain,
@@ -27,6 +28,8 @@ export interface RetentionRules {
   readonly snapshotsMin: number;
   /** Age up to which unpublished snapshots are left alone. */
   readonly unpublishedMs: number;
+  /** Time and bytes of log after which a snapshot is due. Without them, interim snapshots are thinned like others. */
+  readonly schedule?: { readonly intervalMs: number; readonly logBytes: number };
 }
 
 export interface RetentionPlan {
@@ -76,7 +79,7 @@ export function planRetention(
     ),
   );
   const needed = bases.slice(firstKept);
-  const keptBases = rules.windowMs === Infinity ? needed : thinned(needed, indexMin, catalog.segments);
+  const keptBases = rules.windowMs === Infinity ? needed : thinned(needed, indexMin, catalog.segments, rules.schedule);
   const oldest = keptBases[0] ?? newest;
   const oldMs = (snapshot: StoredSnapshot): number =>
     hasManifest(snapshot) ? rules.windowMs + rules.unpublishedMs : rules.unpublishedMs;
@@ -118,31 +121,34 @@ export function planRetention(
 
 /**
  * Returns the snapshots that stay: the oldest, those from `indexMin` on, those that somebody asked for, and enough
- * others that a restore replays at most about a day of log, or a snapshot's size of it.
+ * others that a restore replays at most about a day of log, or a snapshot's size of it. An interim snapshot stays only
+ * where the schedule would have made one too, since a small one is followed by more log than its size within seconds.
  */
 function thinned(
   snapshots: readonly StoredSnapshot[],
   indexMin: number,
   segments: readonly StoredSegment[],
+  schedule: RetentionRules['schedule'],
 ): StoredSnapshot[] {
   const kept: StoredSnapshot[] = [];
-  let chain: readonly StoredSegment[] = [];
+  // The segments between the last kept snapshot and the present one. Both ends only move forward.
+  let [from, to] = [0, 0];
   const isCovered = (snapshot: StoredSnapshot, last: StoredSnapshot): boolean => {
     const { folder, index, objects } = snapshot;
-    const between = chain.filter(({ firstIndex }) => firstIndex <= index);
-    return (
-      index < indexMin &&
-      objects.some(({ key }) => key === folder + SCHEDULED_FLAG) &&
-      (between.at(-1)?.lastIndex ?? last.index) >= index &&
-      timeOf(snapshot) - timeOf(last) < THINNED_GAP_MS &&
-      storedBytesOf(between) <= storedBytesOf(objects)
-    );
+    const has = (flag: string): boolean => objects.some(({ key }) => key === folder + flag);
+    if (index >= indexMin || !has(SCHEDULED_FLAG)) return false;
+    while ((segments[from]?.lastIndex ?? Infinity) <= last.index) from++;
+    while ((segments[to]?.firstIndex ?? Infinity) <= index) to++;
+    const between = segmentChain(segments.slice(from, to), last.index);
+    if (between.lastIndex < index) return false;
+    const [gapMs, logBytes] = [timeOf(snapshot) - timeOf(last), storedBytesOf(between.segments)];
+    if (gapMs >= THINNED_GAP_MS) return false;
+    const isEarly = schedule !== undefined && gapMs < schedule.intervalMs && logBytes < schedule.logBytes;
+    return logBytes <= storedBytesOf(objects) || (isEarly && has(INTERIM_FLAG));
   };
   for (const snapshot of snapshots) {
     const last = kept.at(-1);
-    if (last !== undefined && isCovered(snapshot, last)) continue;
-    kept.push(snapshot);
-    chain = segmentChain(segments, snapshot.index).segments;
+    if (last === undefined || !isCovered(snapshot, last)) kept.push(snapshot);
   }
   return kept;
 }

@@ -14,7 +14,7 @@ import { type RestoreMemory, SnapshotRestore, SnapshotWriter } from '../format/m
 import type { SnapshotManifest, SnapshotPart } from '../format/manifest.ts';
 import type { SidecarHead } from '../format/sidecar.ts';
 import type { StreamedFile } from '../format/stream-check.ts';
-import { type Catalog, SCHEDULED_FLAG, snapshotFolder, type StoredSnapshot } from './catalog.ts';
+import { type Catalog, INTERIM_FLAG, SCHEDULED_FLAG, snapshotFolder, type StoredSnapshot } from './catalog.ts';
 import { readAhead } from './read-ahead.ts';
 
 export const PartName = { data: 'data', state: 'state' } as const;
@@ -94,7 +94,7 @@ export async function writeSnapshot(
 
 /** Returns the objects that a failed write may have left. */
 export function partKeys(folder: string): string[] {
-  return [...Object.values(OBJECT_OF), SCHEDULED_FLAG].map((name) => folder + name);
+  return [...Object.values(OBJECT_OF), SCHEDULED_FLAG, INTERIM_FLAG].map((name) => folder + name);
 }
 
 export function partOf(manifest: SnapshotManifest, name: keyof typeof PartName): SnapshotPart {

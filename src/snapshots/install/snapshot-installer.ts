@@ -94,6 +94,8 @@ export interface InstallerOptions {
   readonly fatalIndex?: number;
   /** Asks all members for a snapshot behind this index. The request may be lost. */
   readonly replace?: (index: number) => void;
+  /** Called with the size of each RDB file that was loaded, and the time that this took. */
+  readonly onLoaded?: (bytes: number, ms: number) => void;
   /** Returns true while the node applies its old log, which may name snapshots that retention has deleted since. */
   readonly isReplaying?: () => boolean;
   /** Computes the checksums of an RDB file; undefined: this thread does. */
@@ -673,6 +675,7 @@ export class StoredSnapshots implements SnapshotInstaller {
         throw new OperationalError('SNAPSHOT', `${from} has ${name} ${own[name]} once loaded, not ${facts[name]}`);
     }
     const seconds = (clock.monotonicMs() - startedMs) / 1000;
+    this.#options.onLoaded?.(bytes, 1000 * seconds);
     logger.info(
       {
         index: own.index,

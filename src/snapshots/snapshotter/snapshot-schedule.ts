@@ -1,4 +1,5 @@
-// Decides when the next snapshot is due: by the log since the last one, its age, requests, and disks that fill.
+// Decides when the next snapshot is due: by the log since the last one, its age, requests, disks that fill, and the
+// time that a node would need to replay that log (src/server/restart-cost.ts).
 import type { SnapshotterOrders } from '../../base/interfaces/publisher.ts';
 
 export interface ScheduleRules {
@@ -27,6 +28,8 @@ export class SnapshotSchedule {
   snapshotBytes = 0;
   /** Wall clock before which no snapshot begins, after a failure or a takeover. */
   notBeforeMs = 0;
+  /** Wall clock before which no snapshot begins that would only shorten a restart. */
+  restedMs = 0;
 
   constructor(rules: ScheduleRules) {
     this.#rules = rules;
@@ -63,8 +66,8 @@ export class SnapshotSchedule {
   }
 
   /**
-   * Entry that the next snapshot waits for, by request or to free the disks; 0: none. The later of the two counts: a
-   * snapshot at the earlier one would need a second at once.
+   * Entry that the next snapshot waits for, by request or because a node finds one due; 0: none. The later of the two
+   * counts: a snapshot at the earlier one would need a second at once.
    */
   get awaitedIndex(): number {
     const { snapshotIndexMin, dueIndex = 0 } = this.#orders;
@@ -77,7 +80,21 @@ export class SnapshotSchedule {
    */
   isDue(nowMs: number, appliedIndex: number, isCaughtUp: boolean, data: () => string): boolean {
     if (nowMs < this.notBeforeMs || appliedIndex <= this.#index) return false;
-    if (this.awaitedIndex > 0 && appliedIndex >= this.awaitedIndex && isCaughtUp) return true;
+    const mustRest = this.#isOrderedForRestart && nowMs < this.restedMs;
+    if (this.awaitedIndex > 0 && appliedIndex >= this.awaitedIndex && isCaughtUp && !mustRest) return true;
+    return this.#isDueByRules(nowMs, isCaughtUp, data);
+  }
+
+  /** Returns true if a snapshot that begins now has no other reason than the time of a restart. */
+  isInterim(nowMs: number, data: () => string): boolean {
+    return this.#isOrderedForRestart && !this.#isDueByRules(nowMs, true, data);
+  }
+
+  get #isOrderedForRestart(): boolean {
+    return this.#orders.isForRestart === true && this.awaitedIndex > 0 && !this.#isRequested();
+  }
+
+  #isDueByRules(nowMs: number, isCaughtUp: boolean, data: () => string): boolean {
     const { logBytes: logBytesMin, growsLog, intervalMs } = this.#rules;
     const logBytesMax = growsLog === true ? (this.#orders.logBytesMax ?? 0) : 0;
     const logBytes = Math.max(logBytesMin, Math.min(this.snapshotBytes, logBytesMax));

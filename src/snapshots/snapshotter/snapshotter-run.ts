@@ -5,11 +5,17 @@ import { OperationalError, errorText } from '../../base/errors.ts';
 import { randomHex } from '../../base/interfaces/entropy.ts';
 import type { LogFeed } from '../../base/interfaces/log-feed.ts';
 import type { ByteSource } from '../../base/interfaces/object-store.ts';
-import type { PublishedSnapshot, SnapshotterProgress, SnapshotterState } from '../../base/interfaces/publisher.ts';
+import {
+  type PublishedSnapshot,
+  RESTART_REST_FACTOR,
+  type SnapshotterProgress,
+  type SnapshotterState,
+} from '../../base/interfaces/publisher.ts';
 import { backoffMs } from '../archive/backoff.ts';
 import {
   type Catalog,
   hasManifest,
+  INTERIM_FLAG,
   manifestKey,
   readCatalog,
   SCHEDULED_FLAG,
@@ -59,6 +65,8 @@ export interface RunMemory {
   /** Number of failed snapshots in a row. */
   failures: number;
   notBeforeMs: number;
+  /** See SnapshotSchedule. */
+  restedMs: number;
   /** Reason why snapshots keep failing their verification; empty: they don't. */
   fault: string;
   /** End of the archive when the log was found to begin only later; -1: never. */
@@ -110,6 +118,8 @@ export class SnapshotterRun {
   readonly #awaited = new AwaitedCheckpoint();
   /** Id of the snapshot that is being made. */
   #attempt = '';
+  /** True if that snapshot was begun only to shorten a restart. */
+  #isInterim = false;
   /** Stored snapshot that this run has started from. */
   #first: WrittenSnapshot | undefined;
   #unconfirmed: Unconfirmed | undefined;
@@ -144,6 +154,7 @@ export class SnapshotterRun {
     this.#fault = memory.fault;
     this.#schedule = new SnapshotSchedule(rules);
     this.#schedule.notBeforeMs = memory.notBeforeMs;
+    this.#schedule.restedMs = memory.restedMs;
     this.#members = new LogMembers(options.membersChanged ?? (() => {}));
     this.#retention = new Retention({ store, clusterId, logger, clock, signal: this.#signal, rules: rules.retention });
   }
@@ -419,7 +430,7 @@ export class SnapshotterRun {
     this.#dropStaleRefusals(archiver);
     const verdict = this.#verdict;
     if (verdict !== undefined) await this.#decide(must(unconfirmed), verdict);
-    else if (this.#isToBeWritten) await this.#makeSnapshot(archiver);
+    else if (this.#isToBeWritten) await this.#withRest(() => this.#makeSnapshot(archiver));
     else if (this.#awaited.behind === 0 && this.#isSnapshotDue(archiver)) await this.#prepare(archiver);
     else if (archiver.lastIndex > this.#appliedIndex) await this.#apply(archiver);
     else if (this.#maker.upkeep()) await this.#signal.turn();
@@ -428,6 +439,7 @@ export class SnapshotterRun {
 
   async #prepare(archiver: Archiver): Promise<void> {
     this.#attempt = randomHex(this.#options.entropy, 16);
+    this.#isInterim = this.#schedule.isInterim(this.#options.clock.wallMs(), () => this.#maker.data());
     try {
       this.#await(archiver, await this.#maker.prepare(this.#attempt, archiver.receivedIndex));
       this.#refusals = { count: 0, reason: '' };
@@ -497,6 +509,18 @@ export class SnapshotterRun {
       sliceMs = clock.monotonicMs();
     }
     this.#signal.fire();
+  }
+
+  /** Earns the rest before an interim snapshot. The nodes keep it after a published one, but don't see failed ones. */
+  async #withRest(attempt: () => Promise<void>): Promise<void> {
+    const { clock } = this.#options;
+    const beganMs = clock.monotonicMs();
+    try {
+      await attempt();
+    } finally {
+      this.#memory.restedMs = clock.wallMs() + RESTART_REST_FACTOR * (clock.monotonicMs() - beganMs);
+      this.#schedule.restedMs = this.#memory.restedMs;
+    }
   }
 
   async #makeSnapshot(archiver: Archiver): Promise<void> {
@@ -607,8 +631,9 @@ export class SnapshotterRun {
     this.#unconfirmed = undefined;
     if (verdict.kind === 'confirmed') {
       const checkpoint = verdict.checkpointIndex;
-      if (!this.#schedule.isAskedFor(index))
-        await this.#retries.run('marking the snapshot', () => store.put(folder + SCHEDULED_FLAG, []));
+      const flags = this.#isInterim ? [SCHEDULED_FLAG, INTERIM_FLAG] : [SCHEDULED_FLAG];
+      for (const flag of this.#schedule.isAskedFor(index) ? [] : flags)
+        await this.#retries.run('marking the snapshot', () => store.put(folder + flag, []));
       const bytes = encodeManifest(manifest);
       const hash = sha256(bytes);
       await this.#retries.run('storing the manifest', () =>

@@ -36,6 +36,7 @@ export class Snapshotter {
     damaged: new Set(),
     failures: 0,
     notBeforeMs: 0,
+    restedMs: 0,
     fault: '',
     cutAt: -1,
     nodeFailures: new Map(),

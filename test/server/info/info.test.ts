@@ -20,6 +20,8 @@ const SNAPSHOTS = {
   timeMs: 1_600_000_000_999,
   snapshotterState: 'writing',
   archiveLagSeconds: 3,
+  restartSeconds: 12.5,
+  replaySeconds: 2.25,
   backup: { verification: 'ok' as const, verificationSeconds: 7, restorableFromSeconds: 5, restorableToSeconds: 9 },
 };
 

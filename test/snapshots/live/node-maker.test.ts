@@ -131,9 +131,52 @@ test('keys that change meanwhile are in it as they were, and of a large one only
   await world.stop(started);
 });
 
+test('a writer that becomes the leader finishes its snapshot', async () => {
+  const { world, n1, n2 } = cluster();
+  // The snapshot must last until the node next checks its role, although some MiB are pulled ahead.
+  for (let i = 0; i < 400; i++) world.log.run(0, ['SET', `more${i}`, VALUE]);
+  Object.assign(world.rules, { bytesPerSecond: 4 * MiB });
+  midway(n2, () => ([n1.isElected, n2.isElected] = [false, true]));
+  const started = world.start();
+  await save(world, started);
+  expect([n2.isElected, attempts(world)]).toEqual([true, [0, 1, 0]]);
+  await world.stop(started);
+});
+
+test('a snapshot that only shortens a restart is marked as interim, and one that is asked for meanwhile is not', async () => {
+  const { world } = cluster();
+  const { log, store } = world;
+  const flags = (): string[] => [...store.objects.keys()].flatMap((key) => /(?:scheduled|interim)$/.exec(key) ?? []);
+  log.orders = { snapshotIndexMin: 0, dueIndex: 1, isForRestart: true };
+  const started = world.start();
+  await world.until('published', started, () => log.published.length === 1);
+  expect(flags().sort()).toEqual(['interim', 'scheduled']);
+  log.orders = { snapshotIndexMin: log.lastIndex, dueIndex: world.publishedIndex + 1, isForRestart: true };
+  await world.until('published again', started, () => log.published.length === 2);
+  expect(flags()).toHaveLength(2);
+  await world.check();
+  await world.stop(started);
+});
+
+test('snapshots for a restart that keep failing take at most a tenth of the time', async () => {
+  const { world } = cluster();
+  const { log, store, clock } = world;
+  const beganMs: number[] = [];
+  const failing = withPut(store, async (key, source, options) => {
+    if (!key.endsWith('data.rdb')) return store.put(key, source, options);
+    beganMs.push(clock.monotonicMs());
+    await new Promise<void>((resolve) => clock.after(5000, resolve));
+    throw new OperationalError('OBJECT_STORE_FULL', 'the bucket is full');
+  });
+  log.orders = { snapshotIndexMin: 0, dueIndex: 1, isForRestart: true };
+  const started = world.start(failing);
+  await world.until('a second attempt', started, () => beganMs.length === 2);
+  expect(beganMs[1]! - beganMs[0]!).toBeGreaterThanOrEqual(50_000);
+  await world.stop(started);
+});
+
 describe('another node writes it, no SAVE fails and nothing is left', () => {
   test.each<[string, (node: ModelNode, world: World) => void]>([
-    ['if the writer becomes the leader', (node) => void (node.isElected = true)],
     [
       'if its disk is full',
       (node, world) => {
@@ -144,7 +187,7 @@ describe('another node writes it, no SAVE fails and nothing is left', () => {
     ['if it loads a snapshot', (node) => node.writer.abandon('it is loading a snapshot itself')],
   ])('%s', async (_, act) => {
     const { world, n2 } = cluster();
-    // The snapshot must last until the node next checks its role, although some MiB are pulled ahead.
+    // The snapshot must last until the node next checks its state, although some MiB are pulled ahead.
     for (let i = 0; i < 400; i++) world.log.run(0, ['SET', `more${i}`, VALUE]);
     Object.assign(world.rules, { bytesPerSecond: 4 * MiB });
     midway(n2, () => act(n2, world));
