@@ -10,6 +10,7 @@
 //   record. Apply may be behind for longer than the snapshotter waits for an answer.
 // - So are messages of other engines while the node starts. Their clients' PUBSUB and PUBLISH would wait for the whole
 //   replay, although this node has no client yet.
+// - So are all messages but entries while the gate holds an entry back, as if consensus had not delivered it yet.
 // - On a node with a tier, an entry waits for its cold values, and all messages wait behind it.
 // - Between turns an entry may be open: some of its records are applied, and appliedIndex does not count it. Readers
 //   that may see the state then (reads at levels that ask for no index, INFO, maintenance) see the log up to a record;
@@ -54,6 +55,14 @@ const NODE_PACE: ApplyPace = { strideBytes: STRIDE_BYTES, isOver: (spentMs) => s
 
 export type OtherMessage = Exclude<ConsensusMessage, { type: 'committed' }>;
 
+export type Passage = 'apply' | 'skip' | 'wait';
+
+/** Decides on each entry before it is begun. See replay-shortcut.ts. */
+export interface ApplyGate {
+  /** After 'wait', the gate calls `resume`, and is then asked again. */
+  passage(committed: CommittedEntry, resume: () => void): Passage;
+}
+
 /** Engine as apply sees it. */
 export interface ApplyHost {
   /** Destination of replies. */
@@ -72,6 +81,7 @@ export interface ApplyHost {
   resumed(): void;
   /** Measure of how long apply takes. */
   readonly backlog: ClientBacklog;
+  readonly shortcut: ApplyGate;
 }
 
 export class ApplyLoop {
@@ -91,6 +101,8 @@ export class ApplyLoop {
   readonly #fetches: EntryFetches | undefined;
   /** True while the open entry waits for its cold values. */
   #isFetching = false;
+  /** True while the gate holds the next entry back. */
+  #isHeld = false;
   /** Time that earlier runs used of this turn. */
   #spentMs = 0;
   #sinceMs = 0;
@@ -120,6 +132,7 @@ export class ApplyLoop {
   receive(message: ConsensusMessage): void {
     if (message.type === 'chunk-asked' || (message.type === 'from-engine' && this.isStarting))
       this.#handleAhead(message);
+    else if (this.#isHeld && !this.#isRunning && message.type !== 'committed') this.#host.onMessage(message);
     else if (this.#isRunning || this.#isPaused) this.#waiting.push(message);
     else if (message.type === 'committed') {
       this.#begin(message.entries);
@@ -134,7 +147,7 @@ export class ApplyLoop {
 
   /** Applies what waits now, beyond this turn's share. */
   catchUp(): void {
-    if (this.#isRunning || this.#isFetching || !this.#hasWork) return;
+    if (this.#isRunning || this.#isFetching || this.#isHeld || !this.#hasWork) return;
     this.#unpacedUntilMs = this.#clock.monotonicMs() + CATCH_UP_MS_MAX;
     this.#run();
     this.#unpacedUntilMs = -Infinity;
@@ -178,10 +191,29 @@ export class ApplyLoop {
     this.#goOnAfterTurn();
   };
 
+  readonly #released = (): void => {
+    this.#isHeld = false;
+    this.#goOnAfterTurn();
+  };
+
+  /** Leaves only entries waiting. A load may take minutes, in which the node must still learn its role, and can stop. */
+  #hold(): void {
+    this.#isHeld = true;
+    for (let at = 0; at < this.#waiting.length;) {
+      const message = this.#waiting[at]!;
+      if (message.type === 'committed') {
+        at++;
+        continue;
+      }
+      this.#waiting.splice(at, 1);
+      this.#host.onMessage(message);
+    }
+  }
+
   readonly #turnEnded = (): void => {
     this.#turnEnds = false;
     this.#spentMs = 0;
-    if (!this.#isPaused || this.#isFetching) return;
+    if (!this.#isPaused || this.#isFetching || this.#isHeld) return;
     if (this.#hasWork) this.#run();
     else this.#isPaused = false;
     if (!this.#isPaused) this.#host.resumed();
@@ -212,6 +244,15 @@ export class ApplyLoop {
   #apply(entries: readonly CommittedEntry[]): boolean {
     for (let sinceMs = this.#clock.monotonicMs(); this.#done < entries.length; sinceMs = this.#checkedMs) {
       const committed = entries[this.#done]!;
+      const passage = this.#machine.isOpen ? 'apply' : this.#host.shortcut.passage(committed, this.#released);
+      if (passage === 'wait') {
+        this.#hold();
+        return false;
+      }
+      if (passage === 'skip') {
+        this.#done++;
+        continue;
+      }
       const isApplied = this.#applyEntry(committed);
       this.entriesMs += this.#clock.monotonicMs() - sinceMs;
       if (!isApplied) return false;

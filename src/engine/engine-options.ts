@@ -6,7 +6,6 @@ import type { LeaseCellReader } from '../base/interfaces/lease-cell.ts';
 import type { EngineLink, MemberVersion } from '../base/interfaces/link.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
 import type { LogBase } from '../base/log-base.ts';
-import type { LogPlace } from '../base/log-place.ts';
 import type { ServerApi, SessionApi } from '../commands/api.ts';
 import type { Reply } from '../resp/reply.ts';
 import type { ApplyPace } from './apply-loop.ts';
@@ -14,6 +13,7 @@ import type { LiveSnapshotHost, LiveSnapshotWriter } from './live-snapshot.ts';
 import type { Bootstrap } from './machine/bootstrap.ts';
 import type { Machine } from './machine/machine.ts';
 import type { Origin } from './machine/record-codec.ts';
+import type { PreviousProcess } from './previous-process.ts';
 import type { SnapshotInstaller } from './snapshot-install.ts';
 
 /** Part of the server that the engine needs. Sessions are numbers here. */
@@ -60,13 +60,6 @@ export interface EngineHost {
 const PATIENCE = 5;
 
 export const patienceMs = ({ uncertainAfterMs }: EngineOptions): number => PATIENCE * uncertainAfterMs();
-
-/** Process that ran on this node's directory before this one. */
-export interface PreviousProcess {
-  readonly boot: number;
-  /** Place from which on it has answered no record. */
-  readonly unanswered: LogPlace;
-}
 
 export interface EngineOptions {
   readonly machine: Machine;

@@ -50,6 +50,7 @@ import { Proposals, type Proposal } from './proposals.ts';
 import { Readiness } from './readiness.ts';
 import { makeReads, type Reads } from './reads.ts';
 import { RecordReplies } from './record-replies.ts';
+import { ReplayShortcut } from './replay-shortcut.ts';
 import { SnapshotInstall } from './snapshot-install.ts';
 import { WriteTimings } from './write-timings.ts';
 
@@ -115,6 +116,7 @@ export class Engine implements ApplyHost {
   /** Returns true while a PUBLISH waits for other nodes. Set by the server. */
   isPublishing = (): boolean => false;
   readonly snapshotInstall: SnapshotInstall;
+  readonly shortcut: ReplayShortcut;
   readonly #snapshotWriter: LiveSnapshotWriter | undefined;
   readonly #applyLoop: ApplyLoop;
   readonly gracefulStop: GracefulStop;
@@ -152,7 +154,8 @@ export class Engine implements ApplyHost {
     this.#groupCommit = new GroupCommitDelay(options.clock, () => this.flush());
     this.requests = new ConsensusRequests(options.link, options.host);
     this.#snapshotWriter = options.makeSnapshotWriter?.(this);
-    this.snapshotInstall = new SnapshotInstall(options, this.#snapshotWriter, () => this.#dropped());
+    this.shortcut = new ReplayShortcut(options, (restored) => this.#takeOver(restored));
+    this.snapshotInstall = new SnapshotInstall(options, this.#snapshotWriter, this.shortcut, () => this.#dropped());
     this.outbox = new Outbox(options.link, options.clock);
     const machine = options.machine;
     this.#resolver = new ProposalResolver(
@@ -177,10 +180,9 @@ export class Engine implements ApplyHost {
   }
 
   start(): void {
-    const { link, startsBehind } = this.#options;
-    link.onMessage((message) => this.#applyLoop.receive(message));
+    this.#options.link.onMessage((message) => this.#applyLoop.receive(message));
     this.#options.host.compared();
-    if (startsBehind !== undefined && startsBehind.index > 0) this.snapshotInstall.start(startsBehind);
+    this.snapshotInstall.start(this.#options);
     this.#scheduleCron();
   }
 
@@ -524,8 +526,7 @@ export class Engine implements ApplyHost {
         this.flush();
         return;
       case 'forward-failed':
-        this.#forwardFailed(message.id, message.code);
-        return;
+        return this.#forwardFailed(message.id, message.code);
       case 'forwarded':
         this.#takeForwarded(message.from, message.id, message.term, message.count, message.records);
         return;
@@ -578,8 +579,7 @@ export class Engine implements ApplyHost {
         this.snapshotInstall.asked(message);
         return;
       case 'installed':
-        this.#installed(message.accepted);
-        return;
+        return this.#takeOver(this.snapshotInstall.installed(message.accepted));
       case 'transferred':
         this.requests.onMessage(message);
         return this.flush();
@@ -730,9 +730,9 @@ export class Engine implements ApplyHost {
    * Switches to a restored machine that is ahead. Clients of unsettled writes are told UNCERTAIN: its state may include
    * them or not.
    */
-  #installed(accepted: boolean): void {
-    const machine = this.snapshotInstall.installed(accepted);
+  #takeOver(machine: Machine | undefined): void {
     if (machine === undefined) return;
+    this.#snapshotWriter?.abandon('it has loaded a snapshot itself');
     this.machine.adopt(machine);
     this.takeovers++;
     if (this.isOut) this.#healedAt = this.commitIndex;

@@ -12,22 +12,41 @@
 //   the record says: anyone who may write can log such a record, and another node's object store may not be ours.
 import { assert, must } from '../base/assert.ts';
 import { entryIndex, entryTerm, entryTimeMs } from '../base/entry.ts';
+import type { Clock } from '../base/interfaces/clock.ts';
 import type { ConsensusMessage, EngineLink, SnapshotReference } from '../base/interfaces/link.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
 import type { ChunkAnswer, ChunkRequest } from '../base/interfaces/snapshot-chunks.ts';
 import type { LogBase } from '../base/log-base.ts';
+import { ORPHAN_AGE_MS_MAX, type PreviousProcess } from './previous-process.ts';
 import type { LiveSnapshotWriter } from './live-snapshot.ts';
 import { NO_CLIENTS } from './machine/apply-sink.ts';
 import type { Machine } from './machine/machine.ts';
+import type { AppliedSnapshotSource, ReplayShortcut } from './replay-shortcut.ts';
 import { encodeReference } from './snapshot-reference.ts';
 
 /** Drops the serving machine's data, unless the log has caught up meanwhile. Calls `done` later. */
 export type MakeRoom = (done: (isDropped: boolean) => void) => void;
 
+/**
+ * Sorts snapshots for a start: the newest up to `appliedIndex` first, since a later one would skip the pops that the
+ * previous process left unanswered, and then the others, the newest first. Keeps the order of those at one index.
+ */
+export function inStartOrder<Snapshot extends { readonly index: number }>(
+  snapshots: readonly Snapshot[],
+  appliedIndex = Infinity,
+): Snapshot[] {
+  const sorted = snapshots.toSorted((a, b) => b.index - a.index);
+  const best = sorted.find(({ index }) => index <= appliedIndex)?.index;
+  return [...sorted.filter(({ index }) => index === best), ...sorted.filter(({ index }) => index !== best)];
+}
+
 /** Source of restored machines. Implemented by src/snapshots/install/snapshot-installer.ts. */
-export interface SnapshotInstaller {
-  /** Restores the newest snapshot that ends at `base` or later, retrying until there is one. Calls `done` later. */
-  start(base: LogBase, done: (machine: Machine) => void): void;
+export interface SnapshotInstaller extends AppliedSnapshotSource {
+  /**
+   * Restores a snapshot that ends at `base` or later, chosen by `inStartOrder`, retrying until there is one. Calls `done`
+   * later.
+   */
+  start(base: LogBase, done: (machine: Machine) => void, appliedIndex?: number): void;
   /**
    * Restores this snapshot, or gets that state or a later one another way; calls `done` later, with the machine or the
    * reason for failure. If it has no room, it checks the snapshot's files, and then calls `makeRoom`, which may drop
@@ -41,8 +60,6 @@ export interface SnapshotInstaller {
   skipTo(base: LogBase, mayCopy: () => boolean, done: (machine: Machine) => void): void;
   /** Returns a machine that has applied nothing. */
   empty(): Machine;
-  /** Returns what this node can offer to followers for the state of the last restored machine. */
-  loaded(): SnapshotReference | undefined;
   /**
    * Reads a chunk of a snapshot that was loaded or confirmed; calls `done` later, with the chunk or why there is none.
    */
@@ -61,12 +78,19 @@ export interface InstallOptions {
   readonly installer?: SnapshotInstaller | undefined;
 }
 
+interface StartOptions {
+  readonly startsBehind?: LogBase;
+  readonly previous?: PreviousProcess | undefined;
+  readonly clock: Clock;
+}
+
 export class SnapshotInstall {
   readonly #link: EngineLink;
   readonly #logger: Logger;
   readonly #installer: SnapshotInstaller | undefined;
   readonly #writer: LiveSnapshotWriter | undefined;
   readonly #machine: Machine;
+  readonly #shortcut: ReplayShortcut;
   readonly #onDropped: () => void;
   #busy = false;
   #restored: Machine | undefined;
@@ -85,8 +109,10 @@ export class SnapshotInstall {
   constructor(
     { machine, link, logger, installer }: InstallOptions,
     writer: LiveSnapshotWriter | undefined,
+    shortcut: ReplayShortcut,
     onDropped: () => void,
   ) {
+    this.#shortcut = shortcut;
     this.#machine = machine;
     this.#onDropped = onDropped;
     this.#link = link;
@@ -96,13 +122,17 @@ export class SnapshotInstall {
   }
 
   get isBusy(): boolean {
-    return this.#busy;
+    return this.#busy || this.#shortcut.awaitsAnswer;
   }
 
-  /** Restores the state up to `base`, where the log begins. */
-  start(base: LogBase): void {
+  /** Restores the state up to where the log begins, or shortens the replay of a whole log. */
+  start({ startsBehind: base, previous, clock }: StartOptions): void {
+    if (base === undefined || base.index === 0) return this.#installer && this.#shortcut.begin(this.#installer);
     this.#busy = true;
-    this.#installer?.start(base, (machine) => this.#done(machine));
+    // If no pop can go back any more, the newest snapshot is the fastest way to catch up.
+    const mayPutBack = previous !== undefined && clock.wallMs() - previous.lastEntryMs <= ORPHAN_AGE_MS_MAX;
+    const appliedIndex = mayPutBack ? previous.unanswered.index - 1 : Infinity;
+    this.#installer?.start(base, (machine) => this.#done(machine), appliedIndex);
   }
 
   /**
@@ -110,7 +140,8 @@ export class SnapshotInstall {
    * follow. Returns false, and does nothing, if a snapshot is being installed or none can be.
    */
   unload(done: () => void): boolean {
-    if (this.#busy || this.#installer === undefined) return false;
+    if (this.isBusy || this.#installer === undefined) return false;
+    this.#shortcut.giveUp("its data are replaced by the other members'");
     this.#busy = true;
     this.#unloaded = done;
     this.#link.send({ type: 'unload' });
@@ -144,9 +175,9 @@ export class SnapshotInstall {
 
   #restore(snapshot: SnapshotReference): void {
     const { index } = snapshot;
-    if (this.#busy || this.#installer === undefined) {
+    if (this.isBusy || this.#installer === undefined) {
       this.#link.send({ type: 'restore-failed', index });
-      if (!this.#busy)
+      if (!this.isBusy)
         this.#logger.warn(
           { index },
           "this node is too far behind to catch up from its peers' log, and has no object store to load a " +
@@ -155,6 +186,7 @@ export class SnapshotInstall {
       return;
     }
     this.#busy = true;
+    this.#shortcut.giveUp('the leader has offered a later one');
     this.#writer?.abandon('it is loading a snapshot itself');
     this.#logger.info(
       { index },
@@ -218,13 +250,13 @@ export class SnapshotInstall {
 
   /** Ends the installation as consensus decided; returns the machine that takes over now, if it does. */
   installed(accepted: boolean): Machine | undefined {
+    if (this.#shortcut.awaitsAnswer) return void this.#shortcut.answered();
     const machine = this.#restored;
     assert(accepted || this.#droppedBase === undefined, 'a machine that has dropped its data takes the restored one');
     this.#restored = undefined;
     this.#droppedBase = undefined;
     this.#busy = false;
-    if (accepted) this.#writer?.abandon('it has loaded a snapshot itself');
-    else machine?.abandon();
+    if (!accepted) machine?.abandon();
     this.#logger.info(
       { index: machine?.appliedIndex, accepted },
       accepted ? 'the snapshot is installed' : 'the log has caught up past the snapshot: it is not needed',

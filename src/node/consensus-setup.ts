@@ -111,6 +111,8 @@ export interface ConsensusFacts {
   readonly members: readonly MemberAddress[];
   readonly clusterId: string;
   readonly lastIndex: number;
+  /** Log time of the last entry. */
+  readonly lastEntryMs: number;
   readonly commit: number;
   /** Port for the snapshotter beside this node; undefined: the peer port. */
   readonly observerPort: number | undefined;
@@ -369,6 +371,7 @@ export async function setUpConsensus(
     hasClusterScope: dataDir.identity.bootstrap['hasClusterScope'] === true,
     clusterId,
     lastIndex: store.lastIndex,
+    lastEntryMs: consensus.lastEntryMs,
     commit: store.hardState.commit,
   };
   return { consensus, facts, members: presentMembers };

@@ -15,7 +15,7 @@ import type { NodeStalls } from '../base/interfaces/stall-meter.ts';
 import { snapshotterBeside } from '../base/memory-needs.ts';
 import { REPLICATED_SETTING_NAMES, SCRIPT_CEILING } from '../base/replicated-settings.ts';
 import { migrate } from '../client/migration.ts';
-import type { PreviousProcess } from '../engine/engine-options.ts';
+import type { PreviousProcess } from '../engine/previous-process.ts';
 import { Engine } from '../engine/engine.ts';
 import { Machine, type MachineReport } from '../engine/machine/machine.ts';
 import { DEFINITION, FEATURES } from '../features/all.ts';
@@ -48,6 +48,7 @@ import type { ProcessFacts } from '../server/info/process-facts.ts';
 import { Server } from '../server/server.ts';
 import { drain } from '../server/sessions/drain.ts';
 import { createClientListener } from '../server/sockets/client-listener.ts';
+import { AppliedSnapshots } from '../snapshots/install/applied-snapshots.ts';
 import { StoredSnapshots } from '../snapshots/install/snapshot-installer.ts';
 import { ThreadSums } from '../snapshots/install/sums-thread.ts';
 import { LiveWriter } from '../snapshots/live/writer.ts';
@@ -446,10 +447,10 @@ export class Node {
     return new DataFiles(LogKeys.of(values['object-store-key-file'], values['disk-encryption']));
   }
 
-  #previousProcess({ incarnation, marks }: ConsensusReady, ownBoot: number): PreviousProcess | undefined {
+  #previousProcess({ incarnation, marks, lastEntryMs }: ConsensusReady, ownBoot: number): PreviousProcess | undefined {
     try {
       const boot = exchangeBoot(path.resolve(this.#loaded.values.dir), incarnation, ownBoot);
-      return boot === undefined ? undefined : { boot, unanswered: marks.unanswered };
+      return boot === undefined ? undefined : { boot, unanswered: marks.unanswered, lastEntryMs };
     } catch (thrown) {
       // A node must start on a full disk.
       this.#logger.warn({ error: errorText(thrown) }, 'elements that were popped for a dying process cannot go back');
@@ -460,7 +461,7 @@ export class Node {
   #makeInstaller(
     machine: Machine,
     server: Server,
-    { clusterId, base, fatalIndex, members }: ConsensusReady,
+    { clusterId, base, fatalIndex, members, incarnation, lastIndex }: ConsensusReady,
   ): StoredSnapshots {
     const { values } = this.#loaded;
     const store = nodeStoreOf(this.#loaded);
@@ -483,6 +484,7 @@ export class Node {
       report: this.#machineReport(),
       accessClockMs: this.#accessClockMs,
       fatalIndex,
+      applied: new AppliedSnapshots({ dir: path.resolve(values.dir), incarnation, lastIndex, logger: this.#logger }),
       mustDrop: this.#memory.mustDrop,
       replace: (index) => server.replaceSnapshot(index),
       onLoaded: (bytes, ms) => server.restartCost.noteLoad(bytes, ms),

@@ -26,7 +26,8 @@ import { Prng } from '../../src/base/prng.ts';
 import { REPLICATED_SETTING_NAMES } from '../../src/base/replicated-settings.ts';
 import type { CommandSpec } from '../../src/commands/spec.ts';
 import type { ApplyPace } from '../../src/engine/apply-loop.ts';
-import type { PreviousProcess } from '../../src/engine/engine-options.ts';
+import type { PreviousProcess } from '../../src/engine/previous-process.ts';
+import type { AppliedSnapshotSource } from '../../src/engine/replay-shortcut.ts';
 import { Engine } from '../../src/engine/engine.ts';
 import type { LiveSnapshotHost, LiveSnapshotWriter } from '../../src/engine/live-snapshot.ts';
 import { defineMachine } from '../../src/engine/machine/definition.ts';
@@ -385,6 +386,7 @@ export class ManualNode {
             () => 0,
           ),
         chunk: (_request, done) => done({ absent: 'it has none' }),
+        loadApplied: (done) => ManualNode.loadApplied?.(done),
         loaded: () => undefined,
         confirm: (wanted, done) =>
           void this.confirms.push({ wanted, find: (snapshot = wanted()) => done(snapshot, true) }),
@@ -458,6 +460,7 @@ export class ManualNode {
   static memory: KeyspaceMemory = {};
   /** Of the log of nodes that are made next. */
   static startsBehind = 0;
+  static loadApplied: AppliedSnapshotSource['loadApplied'] | undefined;
   /** What all nodes take for the last entry that was committed before they started. */
   static replayTo = 0;
   /** Theirs; time stands still here, so that by their own they would never pause. */

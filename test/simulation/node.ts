@@ -9,7 +9,7 @@ import type { ConsensusLink } from '../../src/base/interfaces/link.ts';
 import type { Logger } from '../../src/base/interfaces/logger.ts';
 import { Prng } from '../../src/base/prng.ts';
 import type { ApplyPace } from '../../src/engine/apply-loop.ts';
-import type { PreviousProcess } from '../../src/engine/engine-options.ts';
+import type { PreviousProcess } from '../../src/engine/previous-process.ts';
 import { Engine } from '../../src/engine/engine.ts';
 import { digestText, Machine, MACHINE_VERSION, type MachineReport } from '../../src/engine/machine/machine.ts';
 import { Consensus } from '../../src/log/consensus/consensus.ts';
@@ -501,7 +501,8 @@ export class Life {
   #previousProcess(): PreviousProcess | undefined {
     const boot = this.node.lastBoot;
     this.node.lastBoot = this.boot;
-    return boot === undefined ? undefined : { boot, unanswered: this.marks.forEngine(0).unanswered };
+    const { unanswered } = this.marks.forEngine(0);
+    return boot === undefined ? undefined : { boot, unanswered, lastEntryMs: this.consensus.lastEntryMs };
   }
 
   /** Marks the current record as the one that crashes this process. */

@@ -11,7 +11,8 @@ import type { Prng } from '../../src/base/prng.ts';
 import type { PublishedRecord } from '../../src/commands/holdfast/publishing.ts';
 import { digestText, type Machine, type MachineReport } from '../../src/engine/machine/machine.ts';
 import { RecordKind } from '../../src/engine/machine/record-codec.ts';
-import type { SnapshotInstaller } from '../../src/engine/snapshot-install.ts';
+import type { AppliedLoad } from '../../src/engine/replay-shortcut.ts';
+import { inStartOrder, type SnapshotInstaller } from '../../src/engine/snapshot-install.ts';
 import { decodeReference, encodeReference } from '../../src/engine/snapshot-reference.ts';
 import type { SnapshotHead } from '../../src/snapshots/archive/stored-snapshot.ts';
 import { SnapshotRestore, SnapshotWriter } from '../../src/snapshots/format/machine-snapshot.ts';
@@ -62,6 +63,8 @@ export class Snapshots {
   coveredIndex = 0;
   readonly profile: SnapshotProfile;
   readonly #loaded = new WeakMap<Life, SnapshotReference>();
+  /** Newest snapshot whose publication a node has applied, by the marks that lie in the same directory. */
+  readonly #applied = new WeakMap<object, SnapshotReference>();
   readonly stored = new Map<string, Stored>();
   /** The object store is unavailable until this time. */
   outageUntilMs = 0;
@@ -73,6 +76,7 @@ export class Snapshots {
     'made up': 0,
     cuts: 0,
     starts: 0,
+    shortcuts: 0,
     installs: 0,
     'failed installs': 0,
     drops: 0,
@@ -244,7 +248,8 @@ export class Snapshots {
     const later = (task: () => void): void =>
       void life.engineThread.post(1 + this.#prng.unit() * this.profile.slowMs + extraMs(), task);
     return {
-      start: (base, done) => this.#start(life, base, done, later),
+      start: (base, done, appliedIndex) => this.#start(life, base, done, later, appliedIndex),
+      loadApplied: (done) => this.#loadApplied(life, done, later),
       restore: (snapshot, done, makeRoom) =>
         later(() => {
           const { damage } = this.#sim;
@@ -270,6 +275,8 @@ export class Snapshots {
       confirm: (wanted, done) => {
         const check = (): void => {
           const snapshot = wanted();
+          const { marks } = life.node;
+          if (snapshot.index > (this.#applied.get(marks)?.index ?? 0)) this.#applied.set(marks, snapshot);
           later(() => {
             if (
               this.#bugs.blindTrust === true ||
@@ -290,11 +297,11 @@ export class Snapshots {
     return stored?.index === index && this.#sim.damage.unsound.get(key) !== 'lost' ? stored : undefined;
   }
 
-  /** Returns the newest snapshot that can be loaded now, if it has this entry. */
-  #newest({ index }: LogBase): Stored | undefined {
+  /** Returns the best snapshot that has this entry, and can be loaded now. */
+  #newest({ index }: LogBase, appliedIndex?: number): Stored | undefined {
     const { unsound } = this.#sim.damage;
     const usable = [...this.stored].flatMap(([key, one]) => (one.index < index || unsound.has(key) ? [] : one));
-    return this.#isOut ? undefined : usable.sort((a, b) => b.index - a.index)[0];
+    return this.#isOut ? undefined : inStartOrder(usable, appliedIndex)[0];
   }
 
   #skipTo(life: Life, base: LogBase, mayCopy: () => boolean, done: (machine: Machine) => void, later: Later): void {
@@ -315,14 +322,42 @@ export class Snapshots {
     });
   }
 
-  #start(life: Life, base: LogBase, done: (machine: Machine) => void, later: Later): void {
+  /** Loads a snapshot beside the replay of a whole log. During an outage, the store fails or hangs. */
+  #loadApplied(life: Life, done: (result: Machine | string) => void, later: Later): AppliedLoad | undefined {
+    const snapshot = this.#applied.get(life.node.marks);
+    if (snapshot === undefined) return undefined;
+    let isCancelled = false;
+    const load = {
+      index: snapshot.index,
+      bytes: 0,
+      isShortOfMemory: () => this.#prng.chance(0.1),
+      cancel: () => void (isCancelled = true),
+    };
+    const step = (): void => {
+      if (isCancelled || (this.#isOut && this.#prng.chance(0.5))) return;
+      load.bytes += this.#prng.pick([0, 2 ** 30]);
+      if (this.#prng.chance(0.3)) return later(step);
+      const stored = this.#named(snapshot);
+      if (stored === undefined || this.#isOut || this.#sim.damage.affects(snapshot))
+        return done('simulated: it cannot be loaded');
+      this.counts.shortcuts++;
+      done(this.#load(life, stored));
+    };
+    later(step);
+    return load;
+  }
+
+  #start(life: Life, base: LogBase, done: (machine: Machine) => void, later: Later, appliedIndex?: number): void {
     later(() => {
       const { damage } = this.#sim;
-      const stored = this.#newest(base);
+      const stored = this.#newest(base, appliedIndex);
       if (stored === undefined) {
-        const retry = (): void => void life.engineThread.post(RETRY_MS, () => this.#start(life, base, done, later));
-        if (this.#isOut || !damage.enabled) retry();
-        else damage.forStart(life, base, (result) => (typeof result === 'string' ? retry() : done(result)));
+        const again = (): void => this.#start(life, base, done, later, appliedIndex);
+        const retry = (): void => void life.engineThread.post(RETRY_MS, again);
+        const recovered = (result: Machine | string): void => (typeof result === 'string' ? retry() : done(result));
+        if (this.#isOut) damage.copy(life, base, recovered);
+        else if (damage.enabled) damage.forStart(life, base, recovered);
+        else retry();
         return;
       }
       this.counts.starts++;

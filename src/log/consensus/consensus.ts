@@ -201,6 +201,11 @@ export class Consensus {
     });
   }
 
+  /** Log time of the last entry in this node's log. */
+  get lastEntryMs(): number {
+    return this.#raft.lastTimeMs;
+  }
+
   get #poisonState(): PoisonState {
     const { at, reason } = this.#poison?.state ?? { at: undefined, reason: '' };
     if (at === undefined) this.#described = undefined;

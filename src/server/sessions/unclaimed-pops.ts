@@ -12,6 +12,7 @@
 import { MiB } from '../../base/limits.ts';
 import type { CommandContext, PutBackCommand } from '../../commands/context.ts';
 import { RecordKind } from '../../engine/machine/record-codec.ts';
+import { ORPHAN_AGE_MS_MAX } from '../../engine/previous-process.ts';
 import { commandFrame } from '../../resp/frame.ts';
 import { GuardedReply } from '../../resp/guarded-reply.ts';
 import { NullReply } from '../../resp/null-reply.ts';
@@ -34,8 +35,6 @@ if isNew and ARGV[1] ~= '-1' then redis.call('PEXPIREAT', KEYS[1], ARGV[1]) end`
 /** Size at which a record takes no further element. */
 const RECORD_ELEMENTS_MAX = 1000;
 const RECORD_FULL_BYTES = 1 * MiB;
-/** Age from which a pop of the previous process stays lost, since its application may have made up for it by then. */
-const ORPHAN_AGE_MS_MAX = 600_000;
 /** Errors of a record that was not applied, and may be later. */
 const PASSING = /^(?:CLUSTERDOWN|MISCONF) /;
 

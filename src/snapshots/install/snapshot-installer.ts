@@ -1,19 +1,15 @@
-// Finds and loads snapshots for a serving node: from `restore/` and `fetched/` in its data directory
-// (src/snapshots/format/restore-files.ts, fetched-snapshots.ts), the object store, or peers. Builds the machine in
-// slices, so that the present one goes on serving. Continues interrupted downloads. If no sound snapshot is found, it
-// gets the data another way (src/snapshots/restore/recovery.ts).
+// Gets a serving node its data: chooses a snapshot on its disk or in the object store (snapshot-places.ts), or fetches
+// one from a peer, and has it loaded (snapshot-loader.ts). If no sound snapshot is found, or the store is away, it gets
+// the data another way (src/snapshots/restore/recovery.ts).
 //
-// What must hold: a snapshot counts only if its length, SHA-256, CRCs and digest are those of the manifest. The
-// SHA-256 of its RDB file may have been compared before a restart (verified-snapshot.ts).
+// What must hold: a node that waits for its store keeps waiting until it has the data from elsewhere on its disk. So a
+// slow store is still enough when no peer has data.
 import { createHash } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
 import { errorText, OperationalError } from '../../base/errors.ts';
-import type { ByteSums } from '../../base/interfaces/byte-sums.ts';
-import type { Clock } from '../../base/interfaces/clock.ts';
 import type { SnapshotReference } from '../../base/interfaces/link.ts';
-import type { Logger } from '../../base/interfaces/logger.ts';
-import { readObject, type ObjectStore } from '../../base/interfaces/object-store.ts';
+import type { ObjectStore } from '../../base/interfaces/object-store.ts';
 import {
   NEWEST_SNAPSHOT,
   type ChunkAnswer,
@@ -21,44 +17,30 @@ import {
   type ChunkRequest,
 } from '../../base/interfaces/snapshot-chunks.ts';
 import type { Job } from '../../base/job.ts';
-import { KiB, MiB } from '../../base/limits.ts';
 import type { LogBase } from '../../base/log-base.ts';
-import type { MachineDefinition } from '../../engine/machine/definition.ts';
-import { digestText, Machine, type MachineReport } from '../../engine/machine/machine.ts';
-import type { MakeRoom, SnapshotInstaller } from '../../engine/snapshot-install.ts';
-import { isUnstored, namedManifest, unstoredReference } from '../../engine/snapshot-reference.ts';
-import type { DataFiles } from '../../log/disk/data-files.ts';
-import { RdbStrings } from '../../store/rdb/strings.ts';
+import { Machine, type MachineReport } from '../../engine/machine/machine.ts';
+import type { AppliedLoad } from '../../engine/replay-shortcut.ts';
+import { inStartOrder, type MakeRoom, type SnapshotInstaller } from '../../engine/snapshot-install.ts';
+import { isUnstored, unstoredReference } from '../../engine/snapshot-reference.ts';
 import { backoffMs } from '../archive/backoff.ts';
-import { manifestKeyOf, readCatalog } from '../archive/catalog.ts';
-import { readAhead } from '../archive/read-ahead.ts';
-import {
-  assertNamed,
-  isSnapshotError,
-  partOf,
-  soundSnapshots,
-  type SnapshotFacts,
-  type SnapshotSource,
-} from '../archive/stored-snapshot.ts';
-import { SnapshotRestore } from '../format/machine-snapshot.ts';
-import { decodeManifest, MANIFEST_BYTES_MAX, type SnapshotManifest, type SnapshotPart } from '../format/manifest.ts';
-import { RestoreFile, type RestoreMeta } from '../format/restore-files.ts';
+import { readCatalog } from '../archive/catalog.ts';
+import { isSnapshotError, partOf } from '../archive/stored-snapshot.ts';
+import type { SnapshotManifest } from '../format/manifest.ts';
+import type { RestoreMeta } from '../format/restore-files.ts';
 import { awaited, finished } from '../restore/promised-jobs.ts';
 import type { Archive } from '../restore/rebuild.ts';
 import { type Recovered, Recovery, type Room } from '../restore/recovery.ts';
 import { segmentReader } from '../restore/sources.ts';
-import { LocalSums } from './byte-sums.ts';
-import { FetchedSnapshots, type FetchedNow, type FetchedSnapshot } from './fetched-snapshots.ts';
-import { GivenSnapshots, type GivenPlace } from './given-snapshots.ts';
+import type { AppliedSnapshots } from './applied-snapshots.ts';
+import { FetchedSnapshots, type FetchedNow } from './fetched-snapshots.ts';
+import { GivenSnapshots } from './given-snapshots.ts';
 import { restoredOffer } from './restored-offer.ts';
-import { filesOf, removeSnapshotFolder, usableMeta } from './snapshot-files.ts';
-import { VerifiedSnapshot } from './verified-snapshot.ts';
+import { removeSnapshotFolder } from './snapshot-files.ts';
+import { breather, type LoaderOptions, type OnBytes, SnapshotLoader } from './snapshot-loader.ts';
+import { type Candidate, type Listed, listed, type PlacesOptions, SnapshotPlaces } from './snapshot-places.ts';
+import { StoreSearch } from './store-search.ts';
+import { StoreWatch } from './store-watch.ts';
 
-/** Time for loading in one turn of the event loop. */
-const SLICE_MS = 4;
-const CHUNK_BYTES = 32 * KiB;
-const REPORT_MS = 5000;
-const STORE_SILENCE_MS = 10_000;
 /** Failed searches for a published snapshot that are all logged, and interval for later ones. */
 const CONFIRM_FAILURES_LOGGED = 3;
 const CONFIRM_LOG_EVERY = 20;
@@ -72,44 +54,22 @@ const SKIP_LOG_EVERY = 12;
 /** Least time between two replacements. If the fault is this node's, each would fail too, and they would fill the store. */
 const REPLACE_EVERY_MS = 24 * 3_600_000;
 
-export interface InstallerOptions {
-  readonly dir: string;
-  readonly clusterId: string;
-  readonly files: DataFiles;
-  /** Undefined without an object store. */
-  readonly openStore: (() => Promise<ObjectStore>) | undefined;
+export interface InstallerOptions extends PlacesOptions, LoaderOptions {
   /** Only this node's snapshotter writes to the store, so others' snapshots never appear there. */
   readonly isOwnStore?: boolean;
   /** Undefined without peers. */
   readonly chunks?: ChunkReader | undefined;
-  readonly definition: MachineDefinition;
   readonly report: MachineReport;
-  readonly accessClockMs: () => number;
-  readonly discard?: (bytes: Uint8Array) => void;
-  readonly clock: Clock;
-  readonly logger: Logger;
+  /** Without it, a node whose log is whole replays all of it. */
+  readonly applied?: AppliedSnapshots;
   /** Returns true if there is no memory for a snapshot with an RDB file of this size beside the present data. */
   readonly mustDrop?: (fileBytes: number) => boolean;
   /** Last entry that crashes this node alone, and must not be replayed. */
   readonly fatalIndex?: number;
   /** Asks all members for a snapshot behind this index. The request may be lost. */
   readonly replace?: (index: number) => void;
-  /** Called with the size of each RDB file that was loaded, and the time that this took. */
-  readonly onLoaded?: (bytes: number, ms: number) => void;
   /** Returns true while the node applies its old log, which may name snapshots that retention has deleted since. */
   readonly isReplaying?: () => boolean;
-  /** Computes the checksums of an RDB file; undefined: this thread does. */
-  readonly sums?: (wantsHash: boolean) => ByteSums;
-}
-
-interface Candidate {
-  readonly facts: SnapshotFacts;
-  readonly from: string;
-  readonly source: SnapshotSource;
-  /** Returns what peers need to fetch it; absent for `restore/`, which is offered only when a peer asks. */
-  readonly forPeers?: () => Promise<readonly [manifest: Uint8Array, place: GivenPlace]>;
-  /** Called after an attempt to load. */
-  readonly tried?: (isLoaded: boolean) => void;
 }
 
 /** Restore of a snapshot that the leader has offered. */
@@ -120,25 +80,42 @@ interface Install {
   manifest?: SnapshotManifest;
 }
 
+/** Outcome of loading one snapshot after another. */
+interface Attempts {
+  readonly machine: Machine | undefined;
+  readonly isStoreDown: boolean;
+  /** Newest snapshot that is complete, and has failed to load; 0: none. */
+  readonly damagedIndex: number;
+}
+
+const isUnreachable = (thrown: unknown): boolean =>
+  thrown instanceof OperationalError && thrown.code === 'OBJECT_STORE_UNREACHABLE';
+
+const isStoreFailure = (thrown: unknown): boolean =>
+  isUnreachable(thrown) || (thrown instanceof OperationalError && thrown.code === 'OBJECT_STORE_REFUSED');
+
 export class StoredSnapshots implements SnapshotInstaller {
   readonly #options: InstallerOptions;
   readonly #fetched: FetchedSnapshots;
-  readonly #verified: VerifiedSnapshot;
+  readonly #places: SnapshotPlaces;
+  readonly #loader: SnapshotLoader;
   readonly #given = new GivenSnapshots();
-  #store: ObjectStore | undefined;
-  /** Facts of `restore/` once this process has loaded it: it is sound and may be offered to peers. */
-  #restored: RestoreMeta | undefined;
   #offering: Promise<void> | undefined;
   #loaded: SnapshotReference | undefined;
   /** Index of a state that was rebuilt or copied, until the store has a snapshot from there on; 0: none. */
   #rebuiltIndex = 0;
+  /** Snapshots on this disk that have failed to load. */
+  readonly #unloadable = new Set<string>();
+  /** True if the store has failed the last snapshot that a leader offered. */
+  #hasStoreFailed = false;
   /** Last snapshot that this node has asked to replace, and the monotonic time of its first request. */
   #replaced = { index: 0, atMs: -Infinity };
 
   constructor(options: InstallerOptions) {
     this.#options = options;
     this.#fetched = new FetchedSnapshots({ ...options, chunks: options.chunks });
-    this.#verified = new VerifiedSnapshot(options.dir, options.logger);
+    this.#places = new SnapshotPlaces(options, this.#fetched);
+    this.#loader = new SnapshotLoader(options);
   }
 
   loaded(): SnapshotReference | undefined {
@@ -150,9 +127,13 @@ export class StoredSnapshots implements SnapshotInstaller {
   }
 
   async #chunk(request: ChunkRequest): Promise<ChunkAnswer> {
-    if (request.manifestKey === NEWEST_SNAPSHOT.manifestKey && this.#given.isEmpty && this.#restored !== undefined) {
+    if (
+      request.manifestKey === NEWEST_SNAPSHOT.manifestKey &&
+      this.#given.isEmpty &&
+      this.#places.restored !== undefined
+    ) {
       // A peer may give up before all is summed; its next request finds it done.
-      this.#offering ??= this.#offerRestored(this.#restored);
+      this.#offering ??= this.#offerRestored(this.#places.restored);
       await this.#offering;
     }
     return this.#given.chunk(request);
@@ -174,7 +155,7 @@ export class StoredSnapshots implements SnapshotInstaller {
     const hasStore =
       openStore !== undefined &&
       (isOwnStore !== true || fs.existsSync(path.join(dir, 'objects', `cluster-${clusterId}`)));
-    if (base.index === 0 || hasPeers || hasStore || this.#local(base.index).length > 0) return;
+    if (base.index === 0 || hasPeers || hasStore || this.#places.local(base.index).length > 0) return;
     throw new OperationalError(
       'CONFIG',
       `object-store: the log in ${this.#options.dir} begins after entry ${base.index}, and the earlier data is ` +
@@ -182,13 +163,13 @@ export class StoredSnapshots implements SnapshotInstaller {
     );
   }
 
-  start(base: LogBase, done: (machine: Machine) => void): void {
+  start(base: LogBase, done: (machine: Machine) => void, appliedIndex = Infinity): void {
     const { logger } = this.#options;
-    this.#tidy(() => this.#fetched.removeBefore(base.index));
+    this.#places.tidy(() => this.#fetched.removeBefore(base.index));
     const attempt = async (failures: number): Promise<void> => {
       try {
-        const machine = await this.#newest(base, failures);
-        if (this.#rebuiltIndex === 0) this.#tidy(() => this.#removeRestored(base));
+        const machine = await this.#newest(base, appliedIndex, failures);
+        if (this.#rebuiltIndex === 0) this.#places.tidy(() => this.#places.removeRestored(base));
         done(machine);
       } catch (thrown) {
         const seconds = backoffMs(failures) / 1000;
@@ -201,6 +182,37 @@ export class StoredSnapshots implements SnapshotInstaller {
       }
     };
     void attempt(1);
+  }
+
+  loadApplied(done: (result: Machine | string) => void): AppliedLoad | undefined {
+    const { applied, clock, mustDrop } = this.#options;
+    const noted = applied?.list() ?? [];
+    const index = noted[0]?.index;
+    if (index === undefined) return undefined;
+    const watch = new StoreWatch(clock);
+    let restBytes = 0;
+    const load = {
+      index,
+      bytes: 0,
+      isShortOfMemory: () => restBytes > 0 && mustDrop?.(restBytes) === true,
+      cancel: () => watch.interrupt(new OperationalError('SNAPSHOT', 'the snapshot is no longer needed')),
+    };
+    const onBytes: OnBytes = (bytes, totalBytes) => {
+      watch.throwIfInterrupted();
+      [load.bytes, restBytes] = [bytes, totalBytes - bytes];
+    };
+    const stored = noted.map((snapshot): Listed => {
+      const open = async (): Promise<Candidate> =>
+        this.#places.storedCandidate(await watch.call(() => this.#places.manifestOf(snapshot)), ATTEMPTS, watch);
+      return { index: snapshot.index, from: `the snapshot at entry ${snapshot.index}`, open };
+    });
+    const local = this.#places.local(0).filter(({ facts }) => facts.index <= index);
+    const errors: string[] = [];
+    void this.#firstLoaded(inStartOrder([...local.map(listed), ...stored]), errors, onBytes).then(({ machine }) => {
+      if (watch.isInterrupted) machine?.abandon();
+      else done(machine ?? errors.join('; '));
+    });
+    return load;
   }
 
   skipTo({ index }: LogBase, mayCopy: () => boolean, done: (machine: Machine) => void): void {
@@ -219,13 +231,19 @@ export class StoredSnapshots implements SnapshotInstaller {
   /** Leaves the older snapshots on this disk in place: if no member can give its data, a recovery needs them. */
   async #ofOthers(index: number, mayCopy: () => boolean, errors: string[]): Promise<Machine | undefined> {
     const failed = (thrown: unknown): undefined => void errors.push(errorText(thrown));
-    const stored = await this.#firstLoaded(await this.#candidates(index, errors), errors);
-    if (stored !== undefined || !this.#fetched.canFetch) return stored;
-    const fetched = await this.#fetched
-      .newest(index)
-      .then(async (snapshot) => this.#load(this.#fetchedCandidate(await this.#fetch(snapshot, true))))
-      .catch(failed);
-    return fetched ?? (mayCopy() ? this.#recovered(awaited(this.#copy(index, undefined))).catch(failed) : undefined);
+    const { machine, isStoreDown, copy } = await this.#search(index, Infinity, mayCopy, errors);
+    if (machine !== undefined || !this.#fetched.canFetch) return machine;
+    const fetched = (): Promise<Machine | undefined> =>
+      this.#fetched
+        .newest(index)
+        .then(async (snapshot) => this.#load(this.#places.fetchedCandidate(await this.#fetch(snapshot, true))))
+        .catch(failed);
+    const copied = async (): Promise<Machine | undefined> =>
+      copy !== undefined || mayCopy()
+        ? this.#recovered(awaited(this.#copy(index, undefined, copy))).catch(failed)
+        : undefined;
+    // The peers read their snapshots from the store too.
+    return isStoreDown ? ((await copied()) ?? fetched()) : ((await fetched()) ?? copied());
   }
 
   restore(snapshot: SnapshotReference, done: (result: Machine | string) => void, makeRoom: MakeRoom): void {
@@ -235,10 +253,26 @@ export class StoredSnapshots implements SnapshotInstaller {
   async #offered(snapshot: SnapshotReference, install: Install): Promise<Machine> {
     const errors: string[] = [];
     let isPeerFailure = false;
+    const hadStoreFailed = this.#hasStoreFailed;
+    this.#hasStoreFailed = false;
+    const search = this.#newSearch(snapshot.index, () => true);
     try {
-      if (!isUnstored(snapshot.reference)) return await this.#named(snapshot, install);
+      if (!isUnstored(snapshot.reference)) {
+        const machine = await search.run(() => this.#named(snapshot, install, search.watch));
+        search.dropCopy();
+        return machine;
+      }
       errors.push('the leader has no sound snapshot to offer');
     } catch (thrown) {
+      this.#hasStoreFailed = isStoreFailure(thrown);
+      // The leader repeats its offer, so a single failure need not cost a peer a copy.
+      if (this.#hasStoreFailed && (hadStoreFailed || search.copy !== undefined)) {
+        errors.push(errorText(thrown));
+        const copied = await this.#withoutStore(snapshot.index, search.copy, errors, install);
+        if (copied !== undefined) return copied;
+        throw new OperationalError('SNAPSHOT', errors.join('; '));
+      }
+      search.dropCopy();
       // While a member is down, peers that lack the snapshot or give a damaged one cause PEER: not all could be asked.
       isPeerFailure = thrown instanceof OperationalError && thrown.code === 'PEER';
       if (isSnapshotError(thrown)) this.#replace(snapshot.index);
@@ -251,7 +285,7 @@ export class StoredSnapshots implements SnapshotInstaller {
       isShort: (fileBytes) => this.#isShort(Math.max(fileBytes, offeredBytes), install),
       make: () => awaited(this.#drop(install)),
     };
-    const recovery = this.#recovery(await this.#openStore(), this.#fetched.canFetch, errors, install);
+    const recovery = this.#recovery(await this.#places.openStore(), this.#fetched.canFetch, errors, install);
     const machine = await this.#recovered(recovery.forOffer(snapshot, room, install.manifest?.digest));
     if (machine === undefined) throw new OperationalError('SNAPSHOT', errors.join('; '));
     // Asking sooner would spend the day's replacement on every cut of the network.
@@ -272,7 +306,7 @@ export class StoredSnapshots implements SnapshotInstaller {
   }
 
   confirm(wanted: () => SnapshotReference, done: (found: SnapshotReference, isInStore: boolean) => void): void {
-    const { openStore, logger, clock } = this.#options;
+    const { openStore, logger, clock, applied } = this.#options;
     if (openStore === undefined && !this.#fetched.canFetch) {
       // Only a warning, since peers may be added.
       logger.warn(
@@ -283,12 +317,14 @@ export class StoredSnapshots implements SnapshotInstaller {
     }
     const check = async (failures: number): Promise<void> => {
       const snapshot = wanted();
+      applied?.notePublished(snapshot);
       const reason = await this.#missing(snapshot, failures);
       if (reason === undefined) {
+        applied?.noteFound(snapshot);
         if (snapshot.index >= this.#rebuiltIndex) this.#rebuiltIndex = 0;
         const isInStore = this.#options.isOwnStore !== true && this.#given.isInStore(snapshot);
         // An older copy of a peer's data may take the space that the log needs.
-        if (isInStore) this.#tidy(() => this.#fetched.removeBefore(snapshot.index));
+        if (isInStore) this.#places.tidy(() => this.#fetched.removeBefore(snapshot.index));
         done(snapshot, isInStore);
         return;
       }
@@ -329,7 +365,7 @@ export class StoredSnapshots implements SnapshotInstaller {
 
   async #missingInStore(snapshot: SnapshotReference): Promise<string | { readonly elsewhere: string } | undefined> {
     try {
-      const { store, manifest, manifestBytes } = await this.#manifestOf(snapshot);
+      const { store, manifest, manifestBytes } = await this.#places.manifestOf(snapshot);
       for (const { key, bytes } of [partOf(manifest, 'data'), partOf(manifest, 'state')]) {
         const found = (await store.head(key))?.bytes;
         if (found !== bytes) return `${key} has ${found ?? 'no'} bytes, not ${bytes}`;
@@ -341,13 +377,14 @@ export class StoredSnapshots implements SnapshotInstaller {
     }
   }
 
-  async #newest(base: LogBase, failures: number): Promise<Machine> {
+  async #newest(base: LogBase, appliedIndex: number, failures: number): Promise<Machine> {
     const errors: string[] = [];
-    const candidates = await this.#candidates(base.index, errors);
-    const isStoreDown = errors.length > 0;
-    const loaded = await this.#firstLoaded(candidates, errors);
+    const found = await this.#search(base.index, appliedIndex, () => true, errors);
+    const { isStoreDown, damagedIndex } = found;
+    const loaded =
+      found.machine ?? (isStoreDown ? await this.#withoutStore(base.index, found.copy, errors) : undefined);
     if (loaded !== undefined) return loaded;
-    // A shared store may be back soon.
+    // The peers read their snapshots from the store too, unless they have them on their disks.
     if (this.#fetched.canFetch && (!isStoreDown || failures > FETCH_AFTER_FAILURES)) {
       try {
         return await this.#newestOfPeers(base, errors);
@@ -358,8 +395,9 @@ export class StoredSnapshots implements SnapshotInstaller {
     if (!isStoreDown) {
       // The peers were asked for a new snapshot, which they can often make without this node.
       const mayCopy = this.#fetched.canFetch && failures > FETCH_AFTER_FAILURES;
-      const machine = await this.#recovered(this.#recovery(this.#store, mayCopy, errors).forStart(base));
-      if (machine !== undefined && candidates[0] !== undefined) this.#replace(candidates[0].facts.index);
+      const recovery = this.#recovery(await this.#places.openStore(), mayCopy, errors);
+      const machine = await this.#recovered(recovery.forStart(base));
+      if (machine !== undefined && damagedIndex > 0) this.#replace(damagedIndex);
       if (machine !== undefined) return machine;
     }
     throw new OperationalError(
@@ -368,15 +406,70 @@ export class StoredSnapshots implements SnapshotInstaller {
     );
   }
 
-  async #firstLoaded(candidates: readonly Candidate[], errors: string[]): Promise<Machine | undefined> {
-    for (const candidate of candidates) {
+  #newSearch(index: number, mayCopy: () => boolean, hasOwn?: () => boolean): StoreSearch {
+    return new StoreSearch({ ...this.#options, fetched: this.#fetched, index, mayCopy, hasOwn });
+  }
+
+  /** Loads a snapshot of entry `indexMin` or later from this disk or the store. See `inStartOrder`. */
+  async #search(
+    indexMin: number,
+    appliedIndex: number,
+    mayCopy: () => boolean,
+    errors: string[],
+  ): Promise<Attempts & { readonly copy: FetchedNow | undefined }> {
+    const local = this.#places.local(indexMin);
+    const search = this.#newSearch(indexMin, mayCopy, () => local.some(({ from }) => !this.#unloadable.has(from)));
+    const attempts = await search.run(async () => {
+      const stored = await this.#places
+        .stored(indexMin, search.watch)
+        .catch((thrown: unknown) => void errors.push(errorText(thrown)));
+      const all = inStartOrder([...local.map(listed), ...(stored ?? [])], appliedIndex);
+      const tried = await this.#firstLoaded(all, errors);
+      return { ...tried, isStoreDown: tried.isStoreDown || stored === undefined || search.watch.isInterrupted };
+    });
+    if (attempts.machine === undefined) for (const { from } of local) this.#unloadable.add(from);
+    else search.dropCopy();
+    return { ...attempts, copy: search.copy };
+  }
+
+  async #firstLoaded(snapshots: readonly Listed[], errors: string[], onBytes?: OnBytes): Promise<Attempts> {
+    let isStoreDown = false;
+    let damagedIndex = 0;
+    for (const snapshot of snapshots) {
+      // Each stored snapshot would fail in the same way, and only after the store's own retries.
+      if (isStoreDown && !snapshot.isLocal) continue;
+      let candidate: Candidate | undefined;
       try {
-        return await this.#load(candidate);
+        candidate = await snapshot.open();
+        return { machine: await this.#load(candidate, this.#options.report, onBytes), isStoreDown, damagedIndex };
       } catch (thrown) {
-        errors.push(`${candidate.from}: ${errorText(thrown)}`);
+        errors.push(`${snapshot.from}: ${errorText(thrown)}`);
+        if (candidate === undefined ? !isSnapshotError(thrown) : isUnreachable(thrown)) isStoreDown = true;
+        else if (candidate !== undefined) damagedIndex = Math.max(damagedIndex, snapshot.index);
       }
     }
-    return undefined;
+    return { machine: undefined, isStoreDown, damagedIndex };
+  }
+
+  /** Loads a copy of a peer's data while the store is away. `ready`: a copy that is on this disk already. */
+  async #withoutStore(
+    index: number,
+    ready: FetchedNow | undefined,
+    errors: string[],
+    install?: Install,
+  ): Promise<Machine | undefined> {
+    if (!this.#fetched.canFetch) return undefined;
+    try {
+      const machine = await this.#recovered(awaited(this.#copy(index, install, ready)));
+      this.#options.logger.warn(
+        { index: machine?.appliedIndex, reason: errors.join('; ') },
+        "the object store is away, so this node has copied a peer's data",
+      );
+      return machine;
+    } catch (thrown) {
+      errors.push(`from a peer's memory: ${errorText(thrown)}`);
+      return undefined;
+    }
   }
 
   async #newestOfPeers({ index }: LogBase, errors: readonly string[]): Promise<Machine> {
@@ -412,75 +505,46 @@ export class StoredSnapshots implements SnapshotInstaller {
   }
 
   #archive(store: ObjectStore, attempts: number): Archive {
-    const restored = this.#restoredCandidate();
+    const restored = this.#places.restoredCandidate();
     const load = async (manifest: SnapshotManifest | undefined, report: MachineReport): Promise<Machine> => {
-      const start = manifest === undefined ? restored : this.#storedCandidate(store, manifest, attempts);
+      const start =
+        manifest === undefined
+          ? restored
+          : this.#places.storedCandidate({ store, manifest }, attempts, new StoreWatch(this.#options.clock));
       return start === undefined ? this.empty(report) : this.#load(start, report);
     };
     return {
       originIndex: restored?.facts.index ?? 0,
       catalog: () => awaited(readCatalog(store, this.#options.clusterId)),
       load: (manifest, report) => awaited(load(manifest, report)),
-      read: segmentReader(store, this.#options.clusterId, this.#breather()),
+      read: segmentReader(store, this.#options.clusterId, breather(this.#options.clock)),
     };
   }
 
-  /** Returns a function that lets the event loop have its turn, once a slice of time has passed since the last. */
-  #breather(): () => Promise<void> {
-    const { clock } = this.#options;
-    let sliceMs = clock.monotonicMs();
-    return async () => {
-      if (clock.monotonicMs() - sliceMs < SLICE_MS) return;
-      await new Promise<void>((resolve) => clock.endOfTurn(resolve));
-      sliceMs = clock.monotonicMs();
-    };
-  }
-
-  async #copy(index: number, install: Install | undefined): Promise<Recovered> {
-    const copy = await this.#fetched.copy(index);
+  async #copy(index: number, install: Install | undefined, ready?: FetchedNow): Promise<Recovered> {
+    const copy = ready ?? (await this.#fetched.copy(index));
     try {
-      const candidate = this.#fetchedCandidate(copy);
+      const candidate = this.#places.fetchedCandidate(copy);
       if (install !== undefined) await this.#makeRoomFor(candidate, copy.manifest, install);
       const machine = await this.#load(candidate);
-      return { machine, offer: this.#given.noteFound(copy.manifestBytes, this.#fetchedPlace(copy)) };
+      return { machine, offer: this.#given.noteFound(copy.manifestBytes, this.#places.fetchedPlace(copy)) };
     } catch (thrown) {
       // No peer has these bytes to mend the copy with, and the log must not be compacted behind it.
-      if (isSnapshotError(thrown)) this.#tidy(() => removeSnapshotFolder(copy.folder));
+      if (isSnapshotError(thrown)) this.#places.tidy(() => removeSnapshotFolder(copy.folder));
       throw thrown;
     }
   }
 
-  /** Returns the newest first; of two at one index, the one on this disk. */
-  async #candidates(indexMin: number, errors: string[]): Promise<Candidate[]> {
-    const found = this.#local(indexMin);
-    // A call to a mount that hangs never fails, and the node would only say that it applies its log.
-    const warning = this.#options.clock.after(STORE_SILENCE_MS, () =>
-      this.#options.logger.warn({}, 'the object store does not answer, and this node waits for a snapshot from it'),
-    );
-    try {
-      const store = await this.#openStore();
-      const catalog = store === undefined ? undefined : await readCatalog(store, this.#options.clusterId);
-      for (const { manifest } of catalog === undefined ? [] : soundSnapshots(catalog)) {
-        if (manifest.index >= indexMin) found.push(this.#storedCandidate(store!, manifest, Infinity));
-      }
-    } catch (thrown) {
-      errors.push(errorText(thrown));
-    }
-    warning.cancel();
-    return found.sort((a, b) => b.facts.index - a.facts.index);
-  }
-
-  async #named(snapshot: SnapshotReference, install: Install): Promise<Machine> {
+  async #named(snapshot: SnapshotReference, install: Install, watch: StoreWatch): Promise<Machine> {
     const prepare = async (candidate: Candidate, manifest: SnapshotManifest): Promise<Candidate> => {
       install.manifest = manifest;
       await this.#makeRoomFor(candidate, manifest, install);
       return candidate;
     };
     try {
-      const { store, manifest, key } = await this.#manifestOf(snapshot);
-      return await this.#load(
-        await prepare({ ...this.#storedCandidate(store, manifest, ATTEMPTS), from: key }, manifest),
-      );
+      const stored = await watch.call(() => this.#places.manifestOf(snapshot));
+      const candidate = { ...this.#places.storedCandidate(stored, ATTEMPTS, watch), from: stored.key };
+      return await this.#load(await prepare(candidate, stored.manifest));
     } catch (thrown) {
       if (!this.#isElsewhere(thrown)) throw thrown;
       this.#options.logger.info(
@@ -490,7 +554,7 @@ export class StoredSnapshots implements SnapshotInstaller {
     }
     // Dropped data are rebuilt from the older snapshot if this one can't be loaded.
     const fetched = await this.#fetch(snapshot, true);
-    return this.#load(await prepare(this.#fetchedCandidate(fetched), fetched.manifest));
+    return this.#load(await prepare(this.#places.fetchedCandidate(fetched), fetched.manifest));
   }
 
   /** Drops the present data if memory is short, but only for a snapshot whose files are sound. */
@@ -524,38 +588,7 @@ export class StoredSnapshots implements SnapshotInstaller {
   }
 
   async #fetchAndLoad(snapshot: SnapshotReference): Promise<Machine> {
-    return this.#load(this.#fetchedCandidate(await this.#fetch(snapshot)));
-  }
-
-  #storedCandidate(store: ObjectStore, manifest: SnapshotManifest, attempts: number): Candidate {
-    const key = manifestKeyOf(manifest);
-    return {
-      facts: manifest,
-      from: key.slice(0, key.lastIndexOf('/') + 1),
-      source: this.#objects(store, manifest, attempts),
-      forPeers: async () => [await readObject(store, key), { store }],
-      tried: (isLoaded) => {
-        if (isLoaded) this.#verified.set(manifest);
-      },
-    };
-  }
-
-  #fetchedPlace({ folder }: FetchedSnapshot): GivenPlace {
-    return { state: path.join(folder, 'state'), data: path.join(folder, 'data'), files: this.#options.files };
-  }
-
-  #fetchedCandidate(one: FetchedSnapshot): Candidate {
-    const tried = (isLoaded: boolean): void => {
-      if (isLoaded) this.#tidy(() => this.#fetched.removeBefore(one.meta.index));
-      else this.#fetched.markSuspect(one);
-    };
-    return {
-      facts: one.meta,
-      from: one.folder,
-      source: this.#fetched.source(one),
-      tried,
-      forPeers: async () => [await this.#fetched.manifestBytes(one), this.#fetchedPlace(one)],
-    };
+    return this.#load(this.#places.fetchedCandidate(await this.#fetch(snapshot)));
   }
 
   /** Returns whether a peer may have the snapshot, which is missing here. */
@@ -569,41 +602,18 @@ export class StoredSnapshots implements SnapshotInstaller {
 
   async #fetch(snapshot: SnapshotReference, keepsOldest = false): Promise<FetchedNow> {
     const fetched = await this.#fetched.fetch(snapshot, keepsOldest);
-    this.#given.note(snapshot, fetched.manifest, fetched.manifestBytes, this.#fetchedPlace(fetched));
+    this.#given.note(snapshot, fetched.manifest, fetched.manifestBytes, this.#places.fetchedPlace(fetched));
     return fetched;
   }
 
-  /** Checks that the manifest is what the reference says. */
-  async #manifestOf({ index, term, reference }: SnapshotReference): Promise<{
-    store: ObjectStore;
-    manifest: SnapshotManifest;
-    manifestBytes: Uint8Array;
-    key: string;
-  }> {
-    const { key, sha256 } = namedManifest(reference);
-    const store = await this.#openStore();
-    if (store === undefined)
-      throw new OperationalError('CONFIG', 'object-store: not set on this node; set it as on the other nodes');
-    const bytes = (await store.head(key))?.bytes;
-    if (bytes !== undefined && bytes > MANIFEST_BYTES_MAX)
-      throw new OperationalError('SNAPSHOT', `${key} is not a manifest: it has ${bytes} bytes`);
-    const manifestBytes = await readObject(store, key, { sha256 });
-    const manifest = decodeManifest(manifestBytes, key);
-    assertNamed(manifest, key, { index, term, clusterId: this.#options.clusterId });
-    return { store, manifest, manifestBytes, key };
-  }
-
-  async #load(candidate: Candidate, report: MachineReport = this.#options.report): Promise<Machine> {
-    const wantsHash = candidate.source.sha256 !== undefined;
-    const sums = this.#options.sums?.(wantsHash) ?? new LocalSums(new RdbStrings(), wantsHash);
+  async #load(candidate: Candidate, report: MachineReport = this.#options.report, onBytes?: OnBytes): Promise<Machine> {
     let isLoaded = false;
     try {
-      const machine = await this.#loadSumming(candidate, sums, report);
+      const machine = await this.#loader.load(candidate, report, onBytes);
       isLoaded = true;
       this.#loaded = await this.#giveToPeers(candidate);
       return machine;
     } finally {
-      sums.close();
       candidate.tried?.(isLoaded);
     }
   }
@@ -616,163 +626,6 @@ export class StoredSnapshots implements SnapshotInstaller {
     } catch (thrown) {
       this.#options.logger.warn({ from, reason: errorText(thrown) }, 'the loaded snapshot cannot be given to peers');
       return { index: facts.index, term: facts.term, reference: unstoredReference(facts.digest) };
-    }
-  }
-
-  async #loadSumming(candidate: Candidate, sums: ByteSums, report: MachineReport): Promise<Machine> {
-    const { definition, accessClockMs, discard } = this.#options;
-    const restore = new SnapshotRestore(definition, report, accessClockMs, await candidate.source.sidecar(), {
-      isSummedElsewhere: true,
-      discard,
-    });
-    try {
-      return await this.#fill(restore, candidate, sums);
-    } catch (thrown) {
-      // The next attempt may need this memory before the garbage collector frees it.
-      restore.abandon();
-      throw thrown;
-    }
-  }
-
-  async #fill(restore: SnapshotRestore, { facts, from, source }: Candidate, sums: ByteSums): Promise<Machine> {
-    const { clock, logger } = this.#options;
-    const startedMs = clock.monotonicMs();
-    const breathe = this.#breather();
-    logger.info({ from, index: facts.index, megabytes: Math.round(restore.bytes / MiB) }, 'loading a snapshot');
-    let bytes = 0;
-    let reportedMs = startedMs;
-    for await (const chunk of readAhead(await source.rdb())) {
-      await sums.add(chunk);
-      for (let at = 0; at < chunk.length; at += CHUNK_BYTES) {
-        restore.feed(chunk.subarray(at, at + CHUNK_BYTES));
-        await breathe();
-      }
-      bytes += chunk.length;
-      if (clock.monotonicMs() - reportedMs < REPORT_MS) continue;
-      reportedMs = clock.monotonicMs();
-      logger.info(
-        { percent: Math.floor((100 * bytes) / Math.max(1, restore.bytes)), megabytes: Math.round(bytes / MiB) },
-        'loading a snapshot',
-      );
-    }
-    const { sha256, ...fileSums } = await sums.finish();
-    if (source.sha256 !== undefined && source.sha256 !== sha256)
-      throw new OperationalError(
-        'OBJECT_DAMAGED',
-        `the RDB file of ${from} does not match the SHA-256 in its manifest`,
-      );
-    const slices = restore.endInSlices(fileSums);
-    let next = slices.next();
-    for (; next.done !== true; next = slices.next()) await breathe();
-    const machine = next.value;
-    const own: SnapshotFacts = {
-      index: machine.appliedIndex,
-      term: machine.appliedTerm,
-      digest: digestText(machine.digest()),
-    };
-    for (const name of ['index', 'term', 'digest'] as const) {
-      if (own[name] !== facts[name])
-        throw new OperationalError('SNAPSHOT', `${from} has ${name} ${own[name]} once loaded, not ${facts[name]}`);
-    }
-    const seconds = (clock.monotonicMs() - startedMs) / 1000;
-    this.#options.onLoaded?.(bytes, 1000 * seconds);
-    logger.info(
-      {
-        index: own.index,
-        megabytes: Math.round(bytes / MiB),
-        seconds: Number(seconds.toFixed(1)),
-        megabytesPerSecond: Math.round(bytes / MiB / seconds),
-      },
-      'the snapshot is loaded',
-    );
-    return machine;
-  }
-
-  async #openStore(): Promise<ObjectStore | undefined> {
-    this.#store ??= await this.#options.openStore?.();
-    return this.#store;
-  }
-
-  /** Returns the snapshots on this disk from which the log continues. */
-  #local(indexMin: number): Candidate[] {
-    const restored = this.#restoredCandidate();
-    const found = this.#fetched.list().map((one) => this.#fetchedCandidate(one));
-    if (restored !== undefined) found.unshift(restored);
-    return found.filter(({ facts }) => facts.index >= indexMin);
-  }
-
-  #restoredCandidate(): Candidate | undefined {
-    const facts = this.#readLocalMeta();
-    const tried = (isLoaded: boolean): void => {
-      if (isLoaded) this.#restored = facts;
-    };
-    return facts && { facts, from: path.join(this.#options.dir, RestoreFile.folder), source: this.#files(), tried };
-  }
-
-  #readLocalMeta(): RestoreMeta | undefined {
-    const { dir, clusterId, logger } = this.#options;
-    return usableMeta(path.join(dir, RestoreFile.folder), clusterId, logger);
-  }
-
-  #tidy(remove: () => void): void {
-    try {
-      remove();
-    } catch (thrown) {
-      this.#options.logger.warn({ reason: errorText(thrown) }, 'an obsolete snapshot cannot be removed from this disk');
-    }
-  }
-
-  /** Removes `restore/` if it is from before the log. Until a later snapshot has loaded, it may be the only sound one. */
-  #removeRestored(base: LogBase): void {
-    const { dir, logger } = this.#options;
-    const index = this.#readLocalMeta()?.index;
-    if (index === undefined || index >= base.index) return;
-    const folder = path.join(dir, RestoreFile.folder);
-    this.#restored = undefined;
-    removeSnapshotFolder(folder);
-    logger.info(
-      { folder },
-      'the snapshot that this node was restored from is removed: the log begins after a later one',
-    );
-  }
-
-  #files(): SnapshotSource {
-    const { dir, files } = this.#options;
-    return filesOf(path.join(dir, RestoreFile.sidecar), path.join(dir, RestoreFile.rdb), files);
-  }
-
-  #objects(store: ObjectStore, manifest: SnapshotManifest, attempts: number): SnapshotSource {
-    const [data, state] = [partOf(manifest, 'data'), partOf(manifest, 'state')];
-    return {
-      sidecar: () => readObject(store, state.key, { bytes: state.bytes, sha256: state.sha256 }),
-      rdb: () => this.#download(store, data, attempts),
-      ...(!this.#verified.names(manifest) && { sha256: data.sha256 }),
-    };
-  }
-
-  /** Continues after a failure when the store is back. */
-  async *#download(store: ObjectStore, part: SnapshotPart, attempts: number): AsyncGenerator<Uint8Array> {
-    const { clock, logger } = this.#options;
-    let bytes = 0;
-    for (let failures = 0; bytes < part.bytes;) {
-      try {
-        for await (const chunk of await store.get(part.key, { range: { from: bytes, to: part.bytes } })) {
-          bytes += chunk.length;
-          failures = 0;
-          yield chunk;
-        }
-        if (bytes < part.bytes)
-          throw new OperationalError('OBJECT_DAMAGED', `${part.key} ends after ${bytes} bytes of ${part.bytes}`);
-      } catch (thrown) {
-        failures++;
-        if (!(thrown instanceof OperationalError) || thrown.code !== 'OBJECT_STORE_UNREACHABLE' || failures >= attempts)
-          throw thrown;
-        logger.warn(
-          { object: part.key, bytes, of: part.bytes, reason: errorText(thrown) },
-          'the download of a snapshot was interrupted; it will resume',
-        );
-        await new Promise<void>((resolve) => void clock.after(backoffMs(failures), resolve));
-      }
     }
   }
 }

@@ -138,7 +138,7 @@ describe('after a restart', () => {
       return copy;
     });
     ManualNode.boot = BOOT + 1;
-    ManualNode.previous = { boot, unanswered: { index: first + answered, record: 0 } };
+    ManualNode.previous = { boot, unanswered: { index: first + answered, record: 0 }, lastEntryMs: 0 };
     const node = ManualNode.follower();
     const late = vi.spyOn(node.engine.logClock, 'nowMs').mockReturnValue(node.clock.wallMs() + downMs);
     for (const forward of forwards) {
