@@ -25,6 +25,8 @@ export interface BackupState {
   readonly verification: Verification | undefined;
   /** Undefined: nothing can be restored. */
   readonly span: RestorableSpan | undefined;
+  /** Id of a cluster that has replaced this one, according to the store. */
+  readonly successor?: string | undefined;
 }
 
 const isTime = (value: unknown): value is number => isCount(value) && value <= TIME_MS_MAX;
@@ -45,8 +47,15 @@ function spanFrom(value: unknown): RestorableSpan | undefined {
   return isTime(fromMs) && isTime(toMs) && fromMs <= toMs ? { fromMs, toMs } : undefined;
 }
 
+const idFrom = (value: unknown): string | undefined =>
+  typeof value === 'string' && /^[\w-]{1,64}$/.test(value) ? value : undefined;
+
 /** Returns undefined for a value of another form, as in the report of an older snapshotter. */
 export const backupStateFrom = (value: unknown): BackupState | undefined =>
   isRecord(value)
-    ? { verification: verificationFrom(value['verification']), span: spanFrom(value['span']) }
+    ? {
+        verification: verificationFrom(value['verification']),
+        span: spanFrom(value['span']),
+        successor: idFrom(value['successor']),
+      }
     : undefined;

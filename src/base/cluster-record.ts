@@ -28,6 +28,8 @@ export interface StoredCluster {
   readonly id: string;
   readonly record: ClusterRecord | undefined;
   readonly recordedMs: number;
+  /** True if an operator has declared that it replaces nothing (holdfast disown). */
+  readonly isDisowned?: boolean;
   /** True if it has a segment of its log, or a snapshot. */
   readonly hasData: boolean;
   /** True if it has a snapshot, or its log from the first entry. */

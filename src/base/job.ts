@@ -28,3 +28,13 @@ export function begun<Result>(start: (done: (outcome: Result | Error) => void) =
 export function* sleepOn(clock: { after(delayMs: number, callback: () => void): unknown }, delayMs: number): Job {
   yield (wake) => clock.after(delayMs, wake);
 }
+
+/** Runs a job to its end beside the caller. Each of its steps begins in a later turn. */
+export function runOn(clock: { endOfTurn(callback: () => void): void }, job: Job): void {
+  const wake = (): void =>
+    clock.endOfTurn(() => {
+      const next = job.next();
+      if (next.done !== true) next.value(wake);
+    });
+  wake();
+}

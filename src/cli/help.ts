@@ -241,6 +241,16 @@ ${TIER}
 
 ${STORE}`,
   },
+  disown: {
+    usage: ['ID --store URL', 'ID [FILE] [--directive value ...]'],
+    summary: 'declare that a successor, such as the trial of a recovery, replaces nothing',
+    text: `Stop all nodes of the successor first: this command does not, and two clusters would take writes. It deletes nothing.
+The nodes of the replaced cluster go on by themselves if they wait, and no node continues the successor or enters it.
+
+  ID                    the successor's id, from the alert or from the reason of a waiting node
+  --store URL           a directory, or s3://bucket/prefix?endpoint=…&region=…
+  FILE                  instead of --store: a node's configuration`,
+  },
   log: {
     usage: [
       'query --key K [--from MOMENT] [--at MOMENT] [--audit FILE] [--out FILE] STORE',

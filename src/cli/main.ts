@@ -76,6 +76,9 @@ async function run(argv: readonly string[]): Promise<void> {
     case 'restore':
       await (await import('./restore.ts')).restore(args);
       return;
+    case 'disown':
+      await (await import('./disown.ts')).disown(args);
+      return;
     case 'log':
       await (await import('./log-command.ts')).logCommand(args);
       return;

@@ -41,6 +41,7 @@ import { VerifiedSnapshot } from '../snapshots/install/verified-snapshot.ts';
 import type { SnapshotNodes } from '../snapshots/snapshotter/puller.ts';
 import type { SnapshotterRules } from '../snapshots/snapshotter/snapshotter-options.ts';
 import { Snapshotter } from '../snapshots/snapshotter/snapshotter.ts';
+import { SuccessorWatch } from '../snapshots/snapshotter/successor-watch.ts';
 
 /**
  * V8 counts the buffers of passing chunks against the limit of a heap that is small, and would collect all garbage
@@ -101,6 +102,7 @@ export async function snapshotter(file: string | undefined, directives: readonly
     open: (wanted) => new PeerChunks({ ...observer, members: () => members.feed.filter((one) => one.name === wanted) }),
     token: sha256(Buffer.from(name)),
   };
+  const plain = store.isOwn ? undefined : await openNodeStore({ ...store, keyFile: '' });
   const making = new Snapshotter({
     clusterId,
     store: await openNodeStore(store),
@@ -117,6 +119,7 @@ export async function snapshotter(file: string | undefined, directives: readonly
     nodes: values['snapshot-source'] === 'node' ? nodes : undefined,
     // Whoever starts a snapshotter apart from the nodes wants that one to work.
     identity: store.isOwn ? undefined : { name, rank: isChild ? 2 : 1 },
+    successors: plain && new SuccessorWatch(plain, clusterId, logger),
     verified: isChild ? new VerifiedSnapshot(values.dir, logger) : undefined,
     spareBytes,
     membersChanged: (known) => {
@@ -141,7 +144,7 @@ export async function snapshotter(file: string | undefined, directives: readonly
   const timer = setInterval(() => watch.tick(), POLL_MS);
   logger.info({ cluster: clusterId, pid: process.pid }, 'snapshotter started');
   try {
-    if (!store.isOwn) await recordCluster(await openNodeStore({ ...store, keyFile: '' }), clusterId, values, logger);
+    if (plain !== undefined) await recordCluster(plain, clusterId, values, logger);
     await making.run();
   } catch (thrown) {
     const reason =

@@ -9,7 +9,7 @@ import { identityIn } from './cluster-layout.ts';
 
 const MOMENT = 'a time with its zone, such as 2026-01-31T12:00:00Z, or a log entry';
 const IGNORE_CHECKPOINTS = 'ignore-checkpoints';
-const CLUSTER_ID = /^[A-Za-z0-9_-]{1,64}$/;
+export const CLUSTER_ID = /^[A-Za-z0-9_-]{1,64}$/;
 
 const momentText = (moment: Moment): string =>
   moment.kind === 'index' ? String(moment.index) : new Date(moment.timeMs).toISOString();

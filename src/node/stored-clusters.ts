@@ -6,7 +6,7 @@ import type { ObjectStore } from '../base/interfaces/object-store.ts';
 import { descentOf } from '../log/founding/descent.ts';
 import { tableText, timeText } from '../platform/terminal.ts';
 import { listClusters, readCatalog } from '../snapshots/archive/catalog.ts';
-import { hasBackup, readRecord, storedClusters } from '../snapshots/archive/cluster-records.ts';
+import { hasBackup, isDisowned, readRecord, storedClusters } from '../snapshots/archive/cluster-records.ts';
 import { restorableSpan } from '../snapshots/archive/restorable-span.ts';
 
 const HEAD = ['cluster', 'name', 'shard', 'restorable from', 'to', 'last stored', 'replaces'];
@@ -70,8 +70,9 @@ async function rowOf(store: ObjectStore, plain: ObjectStore, id: string): Promis
     0,
   );
   const times = [span?.fromMs ?? 0, span?.toMs ?? 0, storedMs].map((ms) => (ms === 0 ? '' : timeText(ms)));
+  const replaces = predecessor !== undefined && (await isDisowned(plain, id)) ? '(disowned)' : predecessor;
   // A name may hold characters that control a terminal.
-  return [id, name, shard, ...times, predecessor ?? ''].map((cell) => cell.replace(/\p{C}/gu, '?') || '-');
+  return [id, name, shard, ...times, replaces ?? ''].map((cell) => cell.replace(/\p{C}/gu, '?') || '-');
 }
 
 async function namesOf(

@@ -8,6 +8,8 @@ export interface BackupInfo {
   readonly verificationSeconds: number;
   readonly restorableFromSeconds: number;
   readonly restorableToSeconds: number;
+  /** Id of the cluster that has replaced this one, according to the store; empty: none. */
+  readonly successor: string;
 }
 
 function statusOf(backup: BackupState | undefined): BackupInfo['verification'] {
@@ -22,6 +24,7 @@ export const backupInfo = (backup: BackupState | undefined): BackupInfo => ({
   // Round up: a restore refuses a time before the span, and takes a time after it for its end.
   restorableFromSeconds: Math.ceil((backup?.span?.fromMs ?? 0) / 1000),
   restorableToSeconds: Math.ceil((backup?.span?.toMs ?? 0) / 1000),
+  successor: backup?.successor ?? '',
 });
 
 export function backupFacts(backup: BackupState | undefined): ReadonlyArray<readonly [string, string | number]> {

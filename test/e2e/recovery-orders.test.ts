@@ -92,7 +92,9 @@ test('a cluster goes back to a moment once all have the order, and only once', a
   // A majority of the old volumes returns, and only the store knows better.
   await set.lose(...set.all);
   for (const mount of returns) mount();
-  const waitsBesideSecond = new RegExp(`^503 all members are empty, .* backup of cluster ${second}`);
+  const waitsBesideSecond = new RegExp(
+    `^503 (this node's data .* are whole, .*)?no member has a newer directory, .* backup of cluster ${second}`,
+  );
   for (const each of [directives(), ordered]) {
     await restartAll(set, each);
     await set.shows('ready', waitsBesideSecond, 1, 2);

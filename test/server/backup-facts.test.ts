@@ -61,3 +61,18 @@ test('values of another form in a report are left out', () => {
   report(node, { backup: { span: { fromMs: '1\r\n', toMs: 2 }, verification: { timeMs: -1, fault: '' } } });
   expect(info(node)).toBe('verification_status:none, verification_time:0, restorable_from:0, restorable_to:0');
 });
+
+test('a successor shows until a report lacks it, and only as an id', () => {
+  const node = ManualNode.leader('--object-store', '/var/lib/objects');
+  const shown = (backup: object | undefined): string[] => {
+    report(node, { backup });
+    return [
+      linesOf(String(ask(node, 'INFO', 'persistence')), /^successor_cluster_id:(\S*)/gm),
+      linesOf(metricsText(metricsSource(node.server)), /^holdfast_successor_found (.*)/gm),
+    ];
+  };
+  expect(shown(undefined)).toEqual(['', '']);
+  expect(shown({ successor: 'a1' })).toEqual(['a1', '1']);
+  expect(shown({})).toEqual(['', '0']);
+  expect(shown({ successor: 'a1\r\nrole:slave' })).toEqual(['', '0']);
+});

@@ -94,6 +94,7 @@ describe('the cluster in simulation', () => {
       'orders called off',
       'successors learned',
       'successors awaited',
+      'directories resumed',
     ])
       expect(totals.counts[name], name).toBeGreaterThan(0);
   });

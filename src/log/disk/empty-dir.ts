@@ -55,7 +55,7 @@ const remove = (path: string): void => fs.rmSync(path, { recursive: true, force:
 export const appearedText = (name: string): string =>
   `${name} has appeared in its directory: restart this node once the copy is whole`;
 
-/** Directory without a node, locked until `create`. */
+/** Directory without a node, locked until `create` or `release`. */
 export class EmptyDir {
   readonly incarnation: string;
   readonly #dir: string;
@@ -107,6 +107,11 @@ export class EmptyDir {
   get removed(): string | undefined {
     const name = fs.readdirSync(this.#dir).find((one) => one.startsWith(REMOVED));
     return name && join(this.#dir, name);
+  }
+
+  /** Unlocks the directory, which is to get no node. */
+  release(): void {
+    this.#unlock();
   }
 
   /** Makes the node. `finishDirectory` must follow before it runs. */

@@ -2,7 +2,7 @@
 //
 // What must hold:
 // - [none-overlooked] A cluster that may have acknowledged a write is never overlooked, even if nothing of it was
-//   archived.
+//   archived, unless an operator has disowned it.
 // - [archive-covers-moment] A time means a predecessor only if that cluster's own archive covers it, and the named
 //   cluster's archive does not.
 import type { RestorableSpan } from '../../base/backup-state.ts';
@@ -39,9 +39,13 @@ export const isAbandoned = (cluster: StoredCluster, all: readonly StoredCluster[
       (other) => (other.hasData || isFoundedLater(other, cluster)) && lacksMajority(cluster, other.record?.founders),
     ));
 
+/** Returns false for a cluster that is no part of any line: an interrupted founding, or one that was disowned. */
+const counts = (cluster: StoredCluster, stored: readonly StoredCluster[], empty: readonly string[]): boolean =>
+  cluster.isDisowned !== true && !isAbandoned(cluster, stored, empty);
+
 /** `empty`: incarnations of nodes that have never had a data directory. */
 export function descentOf(stored: readonly StoredCluster[], empty: readonly string[]): Descent {
-  const clusters = stored.filter((cluster) => !isAbandoned(cluster, stored, empty));
+  const clusters = stored.filter((cluster) => counts(cluster, stored, empty));
   const ends = clusters.filter((cluster) => !isContinued(cluster.id, cluster, clusters));
   const [last] = ends;
   if (clusters.length === 0) return { kind: 'none' };
@@ -51,9 +55,7 @@ export function descentOf(stored: readonly StoredCluster[], empty: readonly stri
 
 /** Returns true if an order to replace this cluster has been carried out. It must not act a second time. */
 export const wasReplaced = (id: string, stored: readonly StoredCluster[], empty: readonly string[]): boolean =>
-  stored.some(
-    (one) => one.record?.isOrdered === true && one.record.predecessor === id && !isAbandoned(one, stored, empty),
-  );
+  stored.some((one) => one.record?.isOrdered === true && one.record.predecessor === id && counts(one, stored, empty));
 
 /**
  * Returns the cluster, among the named one and its predecessors, that served at a time. So an operator who has restored
@@ -130,7 +132,7 @@ export function foundedAfter(
     (other) =>
       (other === own || other.record?.predecessor === own.id || isFoundedLater(other, own)) &&
       other.record?.founders?.includes(first) !== true &&
-      !isAbandoned(other, stored, empty),
+      counts(other, stored, empty),
   );
 }
 

@@ -4,7 +4,7 @@
 // - [successor-has-begun] A node gives up its cluster only on an operator's order, or for a successor that has begun,
 //   which means that it has had a leader. A founding that was called off must not stop the cluster that went on.
 // - [silence-is-no-answer] A node that has read the record of a successor serves only once the store has said that the
-//   successor has archived nothing, or the leader of its own cluster has answered.
+//   successor has archived nothing or was disowned, or the leader of its own cluster has answered.
 import { isRemovedFrom } from '../../base/configuration.ts';
 import { isMemberAnswer, type InquiryAnswer } from '../../base/inquiry.ts';
 import type { Job } from '../../base/job.ts';
@@ -22,12 +22,21 @@ export interface OwnDirectory {
   readonly nodeId: number;
   /** Asks all nodes that it knows, this one included. A text says why there is no answer. */
   readonly askAll: () => Job<ReadonlyArray<InquiryAnswer | string>>;
+  /** Called with the id of the successor, before the fate `replaced` is returned for it. */
+  readonly replacedBy?: (successor: string) => void;
 }
 
-/** Returns the fate as far as the other nodes know it. */
-export function* fateByPeers({ clusterId, nodeId, askAll }: OwnDirectory): Job<Fate> {
+function replacedBy(directory: OwnDirectory, successor: string): Fate {
+  directory.replacedBy?.(successor);
+  return 'replaced';
+}
+
+/** Returns the fate as far as the other nodes know it. The store is asked only whether a successor was disowned. */
+export function* fateByPeers(directory: OwnDirectory, backups: Pick<Backups, 'isDisowned'> | undefined): Job<Fate> {
+  const { clusterId, nodeId, askAll } = directory;
   const members = (yield* askAll()).filter(isMemberAnswer);
-  if (members.some(({ leads, replaces }) => leads && replaces === clusterId)) return 'replaced';
+  for (const { clusterId: id } of members.filter(({ leads, replaces }) => leads && replaces === clusterId))
+    if (backups === undefined || (yield* backups.isDisowned(id)) !== true) return replacedBy(directory, id);
   const own = members.filter((member) => member.clusterId === clusterId);
   if (own.some(({ committed }) => committed.index > 0 && isRemovedFrom(committed.configuration, nodeId)))
     return 'removed';
@@ -41,24 +50,25 @@ export function* fateByPeers({ clusterId, nodeId, askAll }: OwnDirectory): Job<F
 export function* fateAtStart(
   directory: OwnDirectory,
   order: RecoveryOrder | undefined,
-  backups: Pick<Backups, 'successorsOf' | 'hasArchived'> | undefined,
+  backups: Pick<Backups, 'successorsOf' | 'hasArchived' | 'isDisowned'> | undefined,
   pause: (reason: string) => Job,
 ): Job<Fate> {
   if (order?.clusterId === directory.clusterId) return 'replaced';
-  let fate = yield* fateByPeers(directory);
+  let fate = yield* fateByPeers(directory, backups);
   if (fate !== 'unknown' || backups === undefined) return fate;
   const successors = yield* backups.successorsOf(directory.clusterId);
   while (fate === 'unknown') {
     let doubt: string | undefined;
     for (const id of successors) {
+      if ((yield* backups.isDisowned(id)) === true) continue;
       const answer = yield* backups.hasArchived(id);
-      if (answer === true) return 'replaced';
+      if (answer === true) return replacedBy(directory, id);
       if (answer !== false)
         doubt = `cluster ${id} was to replace this one, and the object store does not say whether it has begun: ${answer}`;
     }
     if (doubt === undefined) break;
     yield* pause(doubt);
-    fate = yield* fateByPeers(directory);
+    fate = yield* fateByPeers(directory, backups);
   }
   return fate;
 }

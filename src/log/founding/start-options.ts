@@ -47,11 +47,17 @@ export interface Backups {
   successorsOf(clusterId: string): Job<readonly string[]>;
   /** Returns true if a cluster has a segment or a snapshot in the store. A text says why there is no answer. */
   hasArchived(clusterId: string): Job<boolean | string>;
+  /** Returns true if an operator has declared that a cluster replaces nothing. A text says why there is no answer. */
+  isDisowned(clusterId: string): Job<boolean | string>;
 }
 
 /** Directory that a node keeps while it waits to enter another cluster. */
 export interface FormerNode {
   readonly clusterId: string;
+  /** Id of the cluster that keeps it from serving; undefined: the node's own recovery order does. */
+  readonly successor: string | undefined;
+  /** Ends the wait without a new directory: the node starts anew with this one. It must not answer as empty after that. */
+  resume(): void;
   /** Does what `Backups.restore` does, from this directory and the archive; undefined: to the end of its log. */
   restore(moment: Moment | undefined, ignoresCheckpoints: boolean): Job<BackupPoint>;
 }

@@ -36,11 +36,12 @@ import {
   noRoomText,
   type InquiryAnswer,
 } from '../../base/inquiry.ts';
-import { begun, type Job, sleepOn } from '../../base/job.ts';
+import { begun, type Job, runOn, sleepOn } from '../../base/job.ts';
 import type { RecoveryOrder } from '../../base/recovery-order.ts';
 import { sha256Hex } from '../../base/sha.ts';
 import { descentOf, foundedAfter, isAbandoned, servingAt, wasReplaced } from './descent.ts';
 import type { Backups, NewMember, StartOptions } from './start-options.ts';
+import { Succession } from './succession.ts';
 
 const ROUND_PAUSE_MS = 250;
 /** Times for which an obstacle in the object store stands, before the store is read or restored again. */
@@ -83,6 +84,7 @@ const isFoundedBy = (member: MemberAnswer, { clusterId, founders }: Founding): b
 
 export class Starter {
   readonly #options: StartOptions;
+  readonly #succession: Succession;
   readonly #founders: readonly NodeAddress[];
   /** Field that tells other nodes of the recovery order. */
   readonly #order: Pick<Inquiry, 'order'>;
@@ -97,19 +99,14 @@ export class Starter {
 
   constructor(options: StartOptions) {
     this.#options = options;
+    this.#succession = new Succession(options);
     this.#founders = options.peers.toSorted(byName).slice(0, options.size);
     this.#order = options.order === undefined ? {} : { order: options.order.text };
   }
 
-  /** Runs rounds until `create` has returned. */
+  /** Runs rounds until `create` has returned, or the node has gone back to its former directory. */
   start(): void {
-    const job = this.#rounds();
-    const wake = (): void =>
-      this.#options.clock.endOfTurn(() => {
-        const next = job.next();
-        if (next.done !== true) next.value(wake);
-      });
-    wake();
+    runOn(this.#options.clock, this.#rounds());
   }
 
   answer({ wish, order }: Inquiry): EmptyAnswer {
@@ -143,16 +140,20 @@ export class Starter {
   *#rounds(): Job {
     for (;;) {
       try {
+        if (yield* this.#succession.mayResume()) return this.#options.former!.resume();
         this.#isOvertaken = false;
         const answers = yield* this.#askAll('look');
-        const members = this.#withFuture([...answers.values()].filter(isMemberAnswer));
+        const members = this.#withFuture(
+          yield* this.#succession.withoutDisowned([...answers.values()].filter(isMemberAnswer)),
+        );
         const member = members.length > 0 ? yield* this.#enter(members, answers) : yield* this.#found(answers);
+        yield* this.#succession.demandStanding();
         this.#mayGoOn();
         if (member.way === 'founds') this.#assertNamedIn(member);
         return this.#options.create(member);
       } catch (thrown) {
         if (!(thrown instanceof OperationalError)) throw thrown;
-        this.#options.waits(thrown.message);
+        this.#options.waits(this.#succession.explained(thrown.message));
       }
       yield* sleepOn(this.#options.clock, ROUND_PAUSE_MS);
     }
@@ -337,6 +338,7 @@ export class Starter {
       : ((order && (yield* this.#orderedOrigin(order, incarnations, mayRestore))) ??
         (backups && (yield* this.#storedOrigin(backups, incarnations, mayRestore))));
     const { predecessor, backup, order: obeyed } = origin ?? {};
+    yield* this.#succession.demandStanding();
     const again = this.#agreed(yield* this.#askAll('found'));
     if (again.some(({ incarnation }, i) => incarnation !== incarnations[i]))
       throw waiting('a founder has lost its directory during the founding, which begins again');
@@ -463,7 +465,8 @@ export class Starter {
     if (descent.kind === 'none') return {};
     if (descent.kind === 'several') throw this.#blocked(severalText(backups, descent.ids), STORE_PAUSE_MS, mayRestore);
     const { last, source } = descent;
-    if (!mayRestore) throw this.#blocked(unwantedText(backups, last, source), STORE_PAUSE_MS, mayRestore);
+    const nobody = this.#options.former === undefined ? 'all members are empty' : 'no member has a newer directory';
+    if (!mayRestore) throw this.#blocked(unwantedText(backups, nobody, last, source), STORE_PAUSE_MS, mayRestore);
     const backup = yield* this.#takeOver(mayRestore, {
       progress: restoringText((source ?? last).id),
       restore: source && (() => backups.restore(source.id, undefined)),
@@ -531,7 +534,7 @@ export class Starter {
 
   #waitFor(reason: string, pauseMs: number, mayRestore: boolean): void {
     this.#obstacle = { reason, untilMs: this.#options.clock.monotonicMs() + pauseMs, mayRestore };
-    this.#options.waits(reason);
+    this.#options.waits(this.#succession.explained(reason));
   }
 }
 
@@ -561,9 +564,14 @@ const severalText = ({ location }: Backups, ids: readonly string[]): string =>
   `all members are empty, and ${location} has backups of several clusters that may be this one (${ids.join(', ')}). ` +
   `Choose one with restore-to-moment ID MOMENT, or holdfast restore --cluster ID --at MOMENT. To begin empty, ${ELSEWHERE}`;
 
-const unwantedText = ({ location }: Backups, last: StoredCluster, source: StoredCluster | undefined): string =>
+const unwantedText = (
+  { location }: Backups,
+  nobody: string,
+  last: StoredCluster,
+  source: StoredCluster | undefined,
+): string =>
   source === undefined
-    ? `all members are empty, but ${location} shows that cluster ${last.id} has run, and may have taken writes that were never archived. ` +
+    ? `${nobody}, but ${location} shows that cluster ${last.id} has run, and may have taken writes that were never archived. ` +
       'Bring its directories back, or accept the loss with restore-if-empty yes'
-    : `all members are empty, and ${location} has a backup of cluster ${source.id}${last.record?.name ? '' : ', which has no name and so may be this one'}. Bring its directories back, or ` +
+    : `${nobody}, and ${location} has a backup of cluster ${source.id}${last.record?.name ? '' : ', which has no name and so may be this one'}. Bring its directories back, or ` +
       `restore it with restore-if-empty yes or holdfast restore, or choose a moment with restore-to-moment. To begin empty, ${ELSEWHERE}`;

@@ -63,8 +63,11 @@ function ownDirectory(around: Surroundings, identity: DataDirIdentity, asksSelf:
   return { clusterId, nodeId, askAll: () => begun((done) => void answers().then(done, done)) };
 }
 
+const backupsOf = ({ values, logger }: Surroundings): StoreBackups | undefined =>
+  values['object-store'] === '' ? undefined : new StoreBackups(values, logger);
+
 /** A member that hears of its removal only later stops, and the next start asks again. */
-export async function fateOfNode(around: Surroundings): Promise<Fate> {
+export async function fateOfNode(around: Surroundings, replacedBy: (successor: string) => void): Promise<Fate> {
   const { values, dir, tls, logger, clock } = around;
   const identity = readIdentity(dir);
   // `serve` refuses the directory of another node, and says why.
@@ -75,7 +78,6 @@ export async function fateOfNode(around: Surroundings): Promise<Fate> {
       { named: order.clusterId, cluster: identity.clusterId },
       'restore-to-moment or restore-from-survivor names another cluster, and does nothing',
     );
-  const backups = values['object-store'] === '' ? undefined : new StoreBackups(values, logger);
   // Probes and clients learn why the node waits. Most starts never wait, and open no port here.
   let ports: WaitingPorts | undefined;
   const wait = async (reason: string): Promise<void> => {
@@ -88,7 +90,8 @@ export async function fateOfNode(around: Surroundings): Promise<Fate> {
     await sleep(ASK_AGAIN_MS);
   };
   const pause = (reason: string): Job => begun((done) => void wait(reason).then(done, done));
-  const fate = await finished(fateAtStart(ownDirectory(around, identity, false), order, backups, pause));
+  const directory = { ...ownDirectory(around, identity, false), replacedBy };
+  const fate = await finished(fateAtStart(directory, order, backupsOf(around), pause));
   await ports?.close();
   return fate;
 }
@@ -97,10 +100,11 @@ export async function fateOfNode(around: Surroundings): Promise<Fate> {
 export async function watchForSuccessor(around: Surroundings): Promise<void> {
   const identity = readIdentity(around.dir);
   if (nodesAround(around, identity).length === 0) return;
+  const backups = backupsOf(around);
   let fate: Fate = 'unknown';
   while (fate === 'unknown') {
     await sleep(ASK_AGAIN_MS, undefined, { ref: false });
-    fate = await finished(fateByPeers(ownDirectory(around, identity, true)));
+    fate = await finished(fateByPeers(ownDirectory(around, identity, true), backups));
   }
   if (fate !== 'replaced') return;
   around.logger.warn(

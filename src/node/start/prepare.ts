@@ -19,6 +19,7 @@ import {
 } from '../../log/disk/empty-dir.ts';
 import { readIdentity } from '../../log/disk/identity-file.ts';
 import { dropSuccessor, installSuccessor, successorIn } from '../../log/disk/successor-dir.ts';
+import type { Fate } from '../../log/founding/own-directory.ts';
 import type { FormerNode, NewMember, StartOptions } from '../../log/founding/start-options.ts';
 import { Starter } from '../../log/founding/starter.ts';
 import { NO_NODE } from '../../log/peers/peer-handshake.ts';
@@ -38,7 +39,7 @@ import { restoredMembers, restoredMeta } from '../new-directory.ts';
 import type { NodeTls } from '../node-tls.ts';
 import { recoveryOrderOf } from '../recovery-order.ts';
 import { ask, fateOfNode, type Surroundings, watchForSuccessor } from './own-node.ts';
-import { formerNode, StoreBackups } from './store-backups.ts';
+import { formerData, StoreBackups } from './store-backups.ts';
 import { WaitingPorts } from './waiting-ports.ts';
 
 const ANSWER_MS_MAX = 3000;
@@ -62,9 +63,8 @@ export async function prepareDirectory(loaded: LoadedConfig, tls: NodeTls | unde
       'the cluster has replaced this data directory: its files are set aside, and this node starts empty; ' +
         'delete them once it is a full member, since they take disk space from the log',
     );
-  const fate = hasNode(dir) ? await fateOfNode(around) : undefined;
-  if (fate === 'replaced') await enterSuccessor(around);
-  else dropSuccessor(dir);
+  const fate = hasNode(dir) ? await meetFate(around) : undefined;
+  if (fate !== 'replaced') dropSuccessor(dir);
   if (fate === 'removed')
     logger.warn(
       { files: setRemovedAside(dir) },
@@ -80,14 +80,26 @@ export async function prepareDirectory(loaded: LoadedConfig, tls: NodeTls | unde
   if (fate === 'unknown') void watchForSuccessor(around);
 }
 
-/** Makes the node of the next cluster beside the old one, and puts it in that one's place. */
-async function enterSuccessor(around: Surroundings): Promise<void> {
-  const { values, dir } = around;
-  const unlock = lockDirectory(dir);
-  const successor = successorIn(dir);
-  await becomeMember({ ...around, dir: successor }, formerNode(values, readIdentity(dir).clusterId, successor));
-  unlock();
-  exchangeNodes(around);
+/**
+ * Returns the fate of the node in the directory. If its cluster is replaced, makes the node of the next cluster beside
+ * it, and puts that in its place. Asks anew if the successor is disowned meanwhile.
+ */
+async function meetFate(around: Surroundings): Promise<Fate> {
+  const { values, dir, logger } = around;
+  for (;;) {
+    let successor: string | undefined;
+    const fate = await fateOfNode(around, (id) => (successor = id));
+    if (fate !== 'replaced') return fate;
+    const unlock = lockDirectory(dir);
+    const former = { ...formerData(values, readIdentity(dir).clusterId, successorIn(dir)), successor };
+    const isMember = await becomeMember({ ...around, dir: successorIn(dir) }, former);
+    unlock();
+    if (isMember) {
+      exchangeNodes(around);
+      return fate;
+    }
+    logger.warn({ successor }, 'the successor was disowned: this node goes on with its own data');
+  }
 }
 
 function exchangeNodes({ dir, logger }: Surroundings): void {
@@ -110,7 +122,8 @@ function restoredIn({ values, dir }: Surroundings): (Restored & { readonly membe
   return { clusterId, backup: { clusterId: predecessor, index, term, timeMs, digest }, members };
 }
 
-async function becomeMember(around: Surroundings, former?: FormerNode): Promise<void> {
+/** Returns false if the node goes back to its former directory instead. */
+async function becomeMember(around: Surroundings, former?: Omit<FormerNode, 'resume'>): Promise<boolean> {
   const { values, dir, tls, logger, clock } = around;
   const restored = restoredIn(around);
   const members = restored?.members ?? membersOf(values);
@@ -120,7 +133,12 @@ async function becomeMember(around: Surroundings, former?: FormerNode): Promise<
   ports.hasOldData = former !== undefined;
   const listensFromMs = clock.monotonicMs();
   let calledMs = -Infinity;
-  let created = (): void => undefined;
+  let end: (isMember: boolean) => void = () => undefined;
+  const resume = (): void => {
+    port?.close();
+    empty.release();
+    end(false);
+  };
   const starter: Starter = new Starter({
     self: peers.find(({ name }) => name === values['node-id'])!,
     peers,
@@ -129,7 +147,7 @@ async function becomeMember(around: Surroundings, former?: FormerNode): Promise<
     clusterId: values['cluster-id'],
     mayRestore: values['restore-if-empty'],
     order: recoveryOrderOf(values),
-    former,
+    former: former && { ...former, resume },
     restored,
     incarnation: empty.incarnation,
     objection: (): string => {
@@ -150,7 +168,7 @@ async function becomeMember(around: Surroundings, former?: FormerNode): Promise<
       empty.create(directoryOf(around, member, restored));
       port?.close();
       logMember(logger, member);
-      created();
+      end(true);
     },
     waits: (reason) => ports.waits(empty.appeared === undefined ? reason : appearedText(empty.appeared)),
   });
@@ -164,11 +182,12 @@ async function becomeMember(around: Surroundings, former?: FormerNode): Promise<
     return NO_DIRECTORY;
   };
   port?.start({ admit, connected: ignore, disconnected: ignore, message: ignore, refused: ignore });
-  await new Promise<void>((resolve) => {
-    created = resolve;
+  const isMember = await new Promise<boolean>((resolve) => {
+    end = resolve;
     starter.start();
   });
   await ports.close();
+  return isMember;
 }
 
 function peerPortOfEmpty({ values, tls, logger }: Surroundings, incarnation: string, starter: Starter): TcpPeers {

@@ -51,7 +51,7 @@ export class StoreBackups implements Backups {
   readonly #store: NodeStore;
   readonly #logger: Logger;
   readonly #dir: string;
-  /** Questions of `hasArchived` whose answers have not been taken yet, by the cluster's id. */
+  /** Questions whose answers have not been taken yet, by their names. */
   readonly #questions = new Map<string, Promise<boolean | string>>();
 
   /** `dir`: the directory in which the new node is made. */
@@ -132,21 +132,29 @@ export class StoreBackups implements Backups {
   }
 
   hasArchived(clusterId: string): Job<boolean | string> {
-    return begun((done) => void this.#askForArchive(clusterId).then(done, (thrown) => done(errorText(thrown))));
+    return this.#ask(`archived ${clusterId}`, async (store) =>
+      (await import('../../snapshots/archive/catalog.ts')).hasArchived(store, clusterId),
+    );
+  }
+
+  isDisowned(clusterId: string): Job<boolean | string> {
+    return this.#ask(`disowned ${clusterId}`, async (store) =>
+      (await import('../../snapshots/archive/cluster-records.ts')).isDisowned(store, clusterId),
+    );
   }
 
   /**
    * Takes up a question that has timed out, in place of a new one. So a slow store gets to answer, and a mount that
    * hangs does not take one thread after another.
    */
-  async #askForArchive(clusterId: string): Promise<boolean | string> {
-    const { hasArchived } = await import('../../snapshots/archive/catalog.ts');
-    const question =
-      this.#questions.get(clusterId) ?? this.#with((store) => hasArchived(store, clusterId)).catch(errorText);
-    this.#questions.set(clusterId, question);
-    const answer = await inTime(() => question);
-    this.#questions.delete(clusterId);
-    return answer;
+  #ask(name: string, read: (store: ObjectStore) => Promise<boolean>): Job<boolean | string> {
+    const question = this.#questions.get(name) ?? this.#with(read).catch(errorText);
+    this.#questions.set(name, question);
+    const answer = inTime(() => question).then((given) => {
+      this.#questions.delete(name);
+      return given;
+    });
+    return begun((done) => void answer.then(done, (thrown) => done(errorText(thrown))));
   }
 
   restore(clusterId: string, moment: Moment | undefined, ignoresCheckpoints = false): Job<BackupPoint> {
@@ -164,8 +172,12 @@ const placeOf = (values: ConfigValues, dir: string): Pick<RestoreOrder, 'folder'
   logger: loggerOptionsOf(values),
 });
 
-/** Returns the node of this cluster in the configured directory, whose successor is made in `successorDir`. */
-export function formerNode(values: ConfigValues, clusterId: string, successorDir: string): FormerNode {
+/** Returns the data of this cluster in the configured directory, whose successor is made in `successorDir`. */
+export function formerData(
+  values: ConfigValues,
+  clusterId: string,
+  successorDir: string,
+): Pick<FormerNode, 'clusterId' | 'restore'> {
   const { dir, 'object-store': url, 'object-store-key-file': keyFile } = values;
   const store = { url: url || path.resolve(dir, 'objects'), keyFile, isOwn: url === '' };
   const order = { store, clusterId, survivor: path.resolve(dir), ...placeOf(values, successorDir) };

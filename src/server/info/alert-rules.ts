@@ -202,7 +202,15 @@ function machineRules(node: string, { text, number }: Fields): Rule[] {
 function backupRules({ text, number }: Fields): Rule[] {
   const verification = text('backup_verification_status');
   const unverifiedSeconds = number('server_time_usec') / 1e6 - number('backup_verification_time');
+  const successor = text('successor_cluster_id');
   return [
+    [
+      successor !== '',
+      'successor',
+      'critical',
+      `The object store shows that cluster ${successor} has replaced this one, whose nodes will not serve after a restart`,
+      `If that was a trial, stop it, and run holdfast disown ${successor}; otherwise stop this cluster`,
+    ],
     [
       text('rdb_last_bgsave_status') === 'err',
       'snapshot-failed',

@@ -208,7 +208,7 @@ function writeSnapshots(text: MetricsText, { persistence: { snapshots }, server 
 }
 
 function writeBackup(text: MetricsText, { persistence }: InfoSource): void {
-  const { verification, verificationSeconds, restorableFromSeconds, restorableToSeconds } =
+  const { verification, verificationSeconds, restorableFromSeconds, restorableToSeconds, successor } =
     persistence.snapshots.backup;
   text.one(
     'holdfast_backup_verification_ok',
@@ -233,6 +233,12 @@ function writeBackup(text: MetricsText, { persistence }: InfoSource): void {
     'gauge',
     'Time of the last log entry that can be restored; absent if none can',
     restorableToSeconds || undefined,
+  );
+  text.one(
+    'holdfast_successor_found',
+    'gauge',
+    '1 if the object store shows a cluster that has replaced this one; absent until a snapshotter has reported on a backup',
+    verification === 'unknown' ? undefined : flag(successor !== ''),
   );
 }
 

@@ -217,6 +217,7 @@ function persistenceSection({ persistence, memory }: InfoSource): InfoField[] {
     ['backup_verification_time', snapshots.backup.verificationSeconds],
     ['backup_restorable_from', snapshots.backup.restorableFromSeconds],
     ['backup_restorable_to', snapshots.backup.restorableToSeconds],
+    ['successor_cluster_id', snapshots.backup.successor],
     ['log_disk_bytes', log.bytes],
     ['log_disk_bytes_max', log.bytesMax],
     ['log_full', flag(log.isFull)],

@@ -2,6 +2,8 @@
 //
 //   cluster-ID/cluster.json   format 1: {"format": 1, "clusterId": …, "name": …, "shard": …, "predecessor"?: …,
 //                             "founders"?: […], "isOrdered"?: true, "serial"?: …, "predecessorIndexes"?: {ID: …}}
+//   cluster-ID/disowned       empty: an operator has declared that this cluster replaces nothing. It is no field of the
+//                             record, which an older release would drop.
 //
 // Valid: the format is known, the id is the folder's, and every field has its type. `holdfast start` writes the record
 // before the cluster exists; the snapshotter writes it for other clusters, and again when their names change. It is
@@ -26,6 +28,11 @@ const FORMAT = 1;
 const RECORD_BYTES_MAX = 64 * KiB;
 
 const keyOf = (clusterId: string): string => `${clusterFolder(clusterId)}cluster.json`;
+
+export const disownedKey = (clusterId: string): string => `${clusterFolder(clusterId)}disowned`;
+
+export const isDisowned = async (store: ObjectStore, clusterId: string): Promise<boolean> =>
+  (await store.head(disownedKey(clusterId))) !== undefined;
 
 export async function writeClusterRecord(store: ObjectStore, record: ClusterRecord): Promise<void> {
   await store.put(keyOf(record.clusterId), [Buffer.from(`${JSON.stringify({ format: FORMAT, ...record })}\n`)]);
@@ -74,8 +81,8 @@ export async function readRecord(store: ObjectStore, clusterId: string): Promise
 
 /** Returns false for a cluster that has only its record, as after an interrupted founding. */
 export async function hasBackup(store: ObjectStore, clusterId: string): Promise<boolean> {
-  for await (const { key } of listAll(store, clusterFolder(clusterId), { limit: 2 }))
-    if (key !== keyOf(clusterId)) return true;
+  for await (const { key } of listAll(store, clusterFolder(clusterId), { limit: 3 }))
+    if (key !== keyOf(clusterId) && key !== disownedKey(clusterId)) return true;
   return false;
 }
 
@@ -107,8 +114,9 @@ export async function storedClusters(store: ObjectStore, label: ClusterLabel): P
   const foreign: Recorded[] = [];
   for (const id of await listClusters(store)) {
     const { record, recordedMs } = await readRecord(store, id);
+    const disowned = record?.predecessor !== undefined && (await isDisowned(store, id));
     if (record !== undefined && !mayBeSame(record, label)) {
-      foreign.push({ record, recordedMs });
+      if (!disowned) foreign.push({ record, recordedMs });
       continue;
     }
     const catalog = await readCatalog(store, id);
@@ -120,6 +128,7 @@ export async function storedClusters(store: ObjectStore, label: ClusterLabel): P
       id,
       record,
       recordedMs,
+      isDisowned: disowned,
       hasData,
       isRestorable: snapshots.length > 0 || segments[0]?.firstIndex === 1,
       lastIndex: greatest([...snapshots.map(({ index }) => index), ...segments.map(({ lastIndex }) => lastIndex)], 0),

@@ -35,7 +35,7 @@ export class BackupWatch {
   get state(): BackupState | undefined {
     if (this.#listedEpoch === undefined) return undefined;
     const span = this.#span && { ...this.#span, toMs: Math.max(this.#span.toMs, this.#archiver.lastTimeMs ?? 0) };
-    return { verification: this.#verification, span };
+    return { verification: this.#verification, span, successor: this.#options.successors?.successor };
   }
 
   /** Runs until the signal stops. */
@@ -43,6 +43,7 @@ export class BackupWatch {
     const { logger, rules } = this.#options;
     for (; ; await this.#signal.sleep(rules.archiveIntervalMs)) {
       try {
+        await this.#options.successors?.round();
         await this.#read();
         this.#fault = '';
       } catch (thrown) {

@@ -10,6 +10,7 @@ import type { RetentionRules } from '../archive/retention-plan.ts';
 import type { Seed, VerifiedNote } from '../archive/stored-snapshot.ts';
 import type { SnapshotNodes } from './puller.ts';
 import type { ScheduleRules } from './snapshot-schedule.ts';
+import type { SuccessorWatch } from './successor-watch.ts';
 
 export interface SnapshotterRules extends ScheduleRules {
   readonly archiveIntervalMs: number;
@@ -46,6 +47,8 @@ export interface SnapshotterOptions {
   readonly nodes?: SnapshotNodes | undefined;
   /** Without it the snapshotter never leaves the work to another. */
   readonly identity?: SnapshotterIdentity | undefined;
+  /** Absent for a store that no other cluster can use. */
+  readonly successors?: SuccessorWatch | undefined;
   /** Absent for a snapshotter that has no node beside it. */
   readonly verified?: VerifiedNote | undefined;
   /** Returns the memory that this machine has free. Without it there is no limit. */

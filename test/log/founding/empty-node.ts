@@ -33,6 +33,8 @@ export interface Script extends Partial<Omit<StartOptions, 'self' | 'peers' | 'f
   readonly stored?: readonly StoredCluster[];
   /** Id of the cluster whose directory the node keeps. */
   readonly former?: string;
+  /** Id of the cluster that keeps that directory from serving. */
+  readonly successor?: string;
   /** Answers by the hosts' names. By default the other peers are empty, and configured as this node is. */
   readonly answers?: Readonly<Record<string, InquiryAnswer | string>>;
 }
@@ -44,6 +46,9 @@ export class EmptyNode {
   readonly clock = new TurnClock();
   readonly answers: Record<string, InquiryAnswer | string>;
   stored: readonly StoredCluster[];
+  /** Reason why the store does not say whether a cluster is disowned. */
+  silence: string | undefined;
+  hasResumed = false;
   /** Steps of the last round, in order. */
   events: Event[] = [];
   /** Reasons that the node has given for waiting in the last round. */
@@ -58,7 +63,16 @@ export class EmptyNode {
   #looksOpen = 0;
   #roundsBegun = 0;
 
-  constructor({ name = 'n1', peers = NAMES, hasStore = true, stored = [], former, answers, ...options }: Script = {}) {
+  constructor({
+    name = 'n1',
+    peers = NAMES,
+    hasStore = true,
+    stored = [],
+    former,
+    successor,
+    answers,
+    ...options
+  }: Script = {}) {
     const size = options.size ?? NAMES.length;
     const alike: Partial<EmptyAnswer> = {
       founders: NAMES.slice(0, size),
@@ -79,7 +93,7 @@ export class EmptyNode {
       incarnation: incarnation(name.slice(-1)),
       objection: () => '',
       backups: hasStore ? this.#backups() : undefined,
-      former: former === undefined ? undefined : this.#former(former),
+      former: former === undefined ? undefined : this.#former(former, successor),
       clock: this.clock,
       ask: (to, inquiry, done) => this.#ask(to, inquiry, done),
       create: (member) => {
@@ -102,8 +116,17 @@ export class EmptyNode {
     this.events = [];
     this.reasons = [];
     const round = this.#roundsBegun;
-    while (this.#member === undefined && this.#roundsBegun === round) this.clock.runNext();
+    while (this.#member === undefined && !this.hasResumed && this.#roundsBegun === round) this.clock.runNext();
     return this.#member ?? this.reasons.at(-1)!;
+  }
+
+  /** Lets time pass, for a node whose rounds end before they ask anybody. */
+  waitFor(ms: number): void {
+    for (const untilMs = this.clock.nowMs + ms; this.clock.nowMs < untilMs;) this.clock.pass(50);
+  }
+
+  disown(id: string): void {
+    this.stored = this.stored.map((one) => (one.id === id ? { ...one, isDisowned: true } : one));
   }
 
   /** Runs a round that begins so much later. */
@@ -172,6 +195,8 @@ export class EmptyNode {
       record: (record) => this.#slowly('record', () => void this.records.push(record)),
       restore: (clusterId, moment, ignores = false) =>
         this.#restore('restore', clusterId, [clusterId, moment, ignores]),
+      isDisowned: (id) =>
+        begun((done) => done(this.silence ?? this.stored.some((one) => one.id === id && one.isDisowned === true))),
       successorsOf: () => {
         throw new Error('only a node with a directory asks for its successor');
       },
@@ -181,8 +206,13 @@ export class EmptyNode {
     };
   }
 
-  #former(clusterId: string): FormerNode {
-    return { clusterId, restore: (moment, ignores) => this.#restore('restore former', clusterId, [moment, ignores]) };
+  #former(clusterId: string, successor: string | undefined): FormerNode {
+    return {
+      clusterId,
+      successor,
+      resume: () => (this.hasResumed = true),
+      restore: (moment, ignores) => this.#restore('restore former', clusterId, [moment, ignores]),
+    };
   }
 }
 

@@ -41,7 +41,7 @@ describe('[successor-has-begun] a node gives up its cluster only on an order, or
     ['a successor with a leader counts before a removal', [leader('n2', 'own', withoutN1(5)), SUCCESSOR], 'replaced'],
     ['a successor without a leader may have been called off', [{ ...SUCCESSOR, leads: false }], 'unknown'],
   ])('%s', (_, answers, fate) => {
-    expect(resultOf(fateByPeers(directory(answers)))).toBe(fate);
+    expect(resultOf(fateByPeers(directory(answers), undefined))).toBe(fate);
     expect(resultOf(fateAtStart(directory(answers), undefined, undefined, noPause))).toBe(fate);
   });
 
@@ -66,6 +66,7 @@ describe('[successor-has-begun] a node gives up its cluster only on an order, or
   ])('%s', (_, answers, replaced, fate) => {
     const backups = {
       successorsOf: (id: string) => atOnce(id === replaced ? ['next'] : []),
+      isDisowned: () => atOnce(false),
       hasArchived: () => atOnce(true),
     };
     expect(resultOf(fateAtStart(directory(answers), undefined, backups, noPause))).toBe(fate);
@@ -82,6 +83,7 @@ describe('[silence-is-no-answer] a node that has read the record of a successor 
     const own = { ...directory([]), askAll: () => atOnce(round()[0]) };
     const backups = {
       successorsOf: () => atOnce(Object.keys(round()[1])),
+      isDisowned: () => atOnce(false),
       hasArchived: (id: string) => atOnce(round()[1][id]!),
     };
     return [resultOf(fateAtStart(own, undefined, backups, (reason) => atOnce(void reasons.push(reason)))), reasons];
@@ -123,11 +125,30 @@ describe('a node gives up its directory only for a removal that its own cluster 
     ['the members that a node was created with are no removal', [follower('n2', 'own', withoutN1(0))], 'unknown'],
     ['the configuration of another cluster is no removal', [leader('n2', 'other', withoutN1(5))], 'unknown'],
   ])('%s', (_, answers, fate) => {
-    expect(resultOf(fateByPeers(directory(answers)))).toBe(fate);
+    expect(resultOf(fateByPeers(directory(answers), undefined))).toBe(fate);
   });
 
   test('a configuration from before the node joined is no removal', () => {
     const lagging = follower('n2', 'own', { committed: committed(5, NAMES) });
-    expect(resultOf(fateByPeers(directory([lagging], 4)))).toBe('unknown');
+    expect(resultOf(fateByPeers(directory([lagging], 4), undefined))).toBe('unknown');
+  });
+});
+
+describe('[disowned-not-entered] a disowned successor replaces nothing', () => {
+  test.each<[string, Answers, boolean | string, Fate]>([
+    ['its record and archive do not count', [SILENT], true, 'unknown'],
+    ['its leader does not count', [SUCCESSOR, leader('n2', 'own')], true, 'current'],
+    ['its archive counts while the store does not say', [SILENT], 'no answer', 'replaced'],
+    ['its leader counts while the store does not say', [SUCCESSOR], 'no answer', 'replaced'],
+  ])('%s', (_, answers, isDisowned, fate) => {
+    const named: string[] = [];
+    const own = { ...directory(answers), replacedBy: (id: string) => void named.push(id) };
+    const backups = {
+      successorsOf: () => atOnce(['next']),
+      hasArchived: () => atOnce(true),
+      isDisowned: () => atOnce(isDisowned),
+    };
+    expect(resultOf(fateAtStart(own, undefined, backups, noPause))).toBe(fate);
+    expect(named).toEqual(fate === 'replaced' ? ['next'] : []);
   });
 });

@@ -54,6 +54,7 @@ test.each<[object, string, RegExp]>([
   [{ rdb_last_bgsave_status: 'err' }, 'critical snapshot-failed', /has failed/],
   [verified('err', 300_000), 'critical verification-failed', /verification of the backup failed/],
   [verified('ok', 300_000), 'warning verification-overdue', /for 3 days/],
+  [{ successor_cluster_id: 'a1' }, 'critical successor', /cluster a1 has replaced this one/],
   [{ snapshotter_state: 'silent' }, 'warning snapshotter-silent', /stopped reporting/],
   [{ archive_lag_seconds: 130 }, 'warning archive-lag', /2 minutes behind/],
   [{ follow_role: 'fenced', follow_primary: 'w:1' }, 'critical fenced', /replaced by w:1/],

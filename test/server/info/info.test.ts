@@ -22,7 +22,13 @@ const SNAPSHOTS = {
   archiveLagSeconds: 3,
   restartSeconds: 12.5,
   replaySeconds: 2.25,
-  backup: { verification: 'ok' as const, verificationSeconds: 7, restorableFromSeconds: 5, restorableToSeconds: 9 },
+  backup: {
+    verification: 'ok' as const,
+    verificationSeconds: 7,
+    restorableFromSeconds: 5,
+    restorableToSeconds: 9,
+    successor: '',
+  },
 };
 
 const LOG = { bytes: 900, bytesMax: 1000, isFull: true, waitsFor: 'follower n3', entriesBehind: 70, bytesBehind: 800 };

@@ -170,6 +170,7 @@ const FIRES: Readonly<Record<string, { readonly series: Readonly<Record<string, 
     series: { holdfast_snapshot_age_seconds: '9000x20', redis_rdb_changes_since_last_save: '5x20' },
     at: '12m',
   },
+  HoldfastSuccessorFound: { series: { holdfast_successor_found: '1x9' }, at: '3m' },
   HoldfastBackupVerificationFailed: { series: { holdfast_backup_verification_ok: '0x9' }, at: '7m' },
   // Time begins at 0 here, so the verification lies a day before the test.
   HoldfastBackupNotVerified: { series: { holdfast_backup_verification_timestamp_seconds: '-86400x1570' }, at: '26h5m' },

@@ -18,6 +18,7 @@ import { Orders } from './orders.ts';
 import { Pod } from './pod.ts';
 import { Returns } from './returns.ts';
 import { ARCHIVE_MS, SimStore } from './store.ts';
+import { Trial } from './trial.ts';
 
 const PODS = 5;
 const ANSWER_MS_MAX = 3000;
@@ -36,6 +37,7 @@ export class FoundingSimulator {
   readonly pods: readonly Pod[];
   readonly returns: Returns;
   readonly orders: Orders;
+  readonly trial: Trial;
   readonly counts = {
     founds: 0,
     joins: 0,
@@ -74,6 +76,7 @@ export class FoundingSimulator {
     const hasStore = prng.chance(0.7) || this.#losesAllEarly;
     this.store = hasStore ? new SimStore(this.scheduler, new Prng(seed, 2), new Prng(seed, 6).chance(0.2)) : undefined;
     this.orders = new Orders(this, new Prng(seed, 4));
+    this.trial = new Trial(this, new Prng(seed, 7));
     this.ledger = new Ledger(this.store, (founding) => this.orders.served(founding));
     this.mayRestore = prng.chance(0.6) && !this.#losesAllEarly;
     const drawn = prng.chance(0.7) ? 3 : 5;
@@ -111,9 +114,9 @@ export class FoundingSimulator {
     let failure: Error | undefined;
     try {
       this.#begin();
-      this.#runFor(this.#options.chaosMs ?? 5000 + this.#prng.unit() * 25_000);
+      this.runFor(this.#options.chaosMs ?? 5000 + this.#prng.unit() * 25_000);
       this.#heal();
-      if (this.#orderChance > 0) this.#recoverOnce();
+      if (this.#orderChance > 0 && this.trial.run()) this.#recoverOnce();
     } catch (thrown) {
       failure = thrown instanceof Error ? thrown : new Error(String(thrown));
     }
@@ -124,7 +127,7 @@ export class FoundingSimulator {
       simulatedMs: this.scheduler.nowMs,
       entries: [...this.ledger.clusters.values()].reduce((sum, { log }) => sum + log.length, 0),
       traceHash: this.#events.hash,
-      counts: { ...this.ledger.counts, ...this.orders.counts, ...this.counts },
+      counts: { ...this.ledger.counts, ...this.orders.counts, ...this.trial.counts, ...this.counts },
       faults: this.#faults,
       failure,
       tail: this.#events.tail(),
@@ -169,7 +172,7 @@ export class FoundingSimulator {
     thread.post(ANSWER_MS_MAX, () => end('no answer'));
     this.scheduler.after(delayMs(), () => {
       if (this.#isolated.has(from) || this.#isolated.has(target)) return;
-      const answer = target.process?.answer?.(inquiry) ?? 'nothing listens';
+      const answer = this.trial.answerAt(target) ?? target.process?.answer?.(inquiry) ?? 'nothing listens';
       thread.post(delayMs(), () => end(answer));
       if (inquiry.wish !== 'look') this.#aimAt(this.#prng.pick([from, target]), 20);
     });
@@ -362,9 +365,17 @@ export class FoundingSimulator {
 
   // --- The end
 
-  #runFor(durationMs: number): void {
+  runFor(durationMs: number): void {
     const untilMs = this.scheduler.nowMs + durationMs;
     while (this.scheduler.step(untilMs));
+  }
+
+  /** Runs until the cluster is whole and `isDone`. `failure` says what has gone wrong otherwise. */
+  awaitWhole(failure: string, isDone = (): boolean => true): void {
+    for (let waitedMs = 0; !isDone() || !this.#isWhole(); waitedMs += 100) {
+      if (waitedMs > HEAL_LIMIT_MS) throw new Violation('liveness', `${failure}: ${this.#state()}`);
+      this.runFor(100);
+    }
   }
 
   #heal(): void {
@@ -374,7 +385,7 @@ export class FoundingSimulator {
     this.#partition();
     if (this.store !== undefined) this.store.outageUntilMs = 0;
     for (let waitedMs = 0, steps = 0; !this.#isWhole(); waitedMs += 100) {
-      this.#runFor(100);
+      this.runFor(100);
       if (waitedMs % 10_000 === 4900) this.#wipeStrangers();
       if (waitedMs % 10_000 === 9900 && steps === 0 && this.#needsOperator()) {
         this.trace('--- an operator wipes all volumes, and accepts the loss');
@@ -388,7 +399,7 @@ export class FoundingSimulator {
         throw new Violation('liveness', `the cluster does not become whole: ${this.#state()}`);
     }
     const { acknowledged } = this.ledger.counts;
-    this.#runFor(5000);
+    this.runFor(5000);
     if (this.ledger.counts.acknowledged === acknowledged)
       throw new Violation('liveness', `no write is taken: ${this.#state()}`);
   }
@@ -404,16 +415,13 @@ export class FoundingSimulator {
     for (const pod of this.pods) pod.restored = undefined;
     orders.current = undefined;
     for (const pod of this.present) if (pod !== kept && prng.chance(0.7)) pod.wipe();
-    this.#runFor(prng.unit() * 1000);
+    this.runFor(prng.unit() * 1000);
     const order = orders.give(kept);
     if (!orders.isFeasible) return;
     const isReplaced = (): boolean => this.present.every(({ directory }) => directory?.replaces === clusterId);
     const awaitSuccessor = (what: string): void => {
-      for (let waitedMs = 0; !isReplaced() || !this.#isWhole(); waitedMs += 100) {
-        if (waitedMs > HEAL_LIMIT_MS) throw new Violation('liveness', `${what}: ${this.#state()}`);
-        this.#runFor(100);
-      }
-      this.#runFor(1000);
+      this.awaitWhole(what, isReplaced);
+      this.runFor(1000);
     };
     const returnOld = (): void => kept.takeBack(kept.lost.findLast((one) => one.directory?.clusterId === clusterId)!);
     awaitSuccessor('the order does not act');
@@ -425,7 +433,7 @@ export class FoundingSimulator {
     orders.current = order;
     this.#wipeAll(false);
     returnOld();
-    this.#runFor(5000);
+    this.runFor(5000);
   }
 
   /** Deletes the directories and restores of other clusters beside one that serves. Only a returned volume or an order that was called off can lead to that. */

@@ -68,6 +68,11 @@ export class Orders {
     return this.current;
   }
 
+  /** Records an order that was given on other machines. */
+  givenElsewhere(clusterId: string): void {
+    this.#named.add(clusterId);
+  }
+
   takeBack(): void {
     if (this.current === undefined) return;
     if (!this.#successors.has(this.current.clusterId)) this.counts['orders called off']++;
@@ -91,7 +96,8 @@ export class Orders {
   /** Called when a node begins to serve without its leader's answer, after the store has shown it a successor. */
   servesBeside(clusterId: string, successor: string): void {
     // An operator may have emptied the store meanwhile.
-    if (this.#sim.store?.clusters.get(successor)?.hasData === true)
+    const stored = this.#sim.store?.clusters.get(successor);
+    if (stored?.hasData === true && stored.isDisowned !== true)
       throw new Violation(
         'overlooked',
         `a node of ${clusterId} serves, although it has read the record of ${successor}`,
@@ -126,7 +132,8 @@ export class Orders {
     const isUsed =
       [...ledger.clusters.values()].some(({ founding }) => founding.replaces === clusterId) ||
       [...(store?.clusters.values() ?? [])].some(
-        ({ record }) => record?.isOrdered === true && record.predecessor === clusterId,
+        ({ record, isDisowned }) =>
+          record?.isOrdered === true && record.predecessor === clusterId && isDisowned !== true,
       );
     return (
       !isUsed &&

@@ -143,7 +143,10 @@ export class Pod {
     this.#note('starts');
     if (this.directory?.isReplaced === true && this.directory.clusterId !== process.order?.clusterId) this.#setAside();
     if (this.directory === undefined) return this.#wait(process);
-    const job = this.#startWith(process, this.directory);
+    this.#run(process, this.#startWith(process, this.directory));
+  }
+
+  #run({ thread }: Process, job: Job): void {
     const wake = (): void => {
       const next = job.next();
       if (next.done !== true) next.value(() => thread.post(0, wake));
@@ -154,10 +157,12 @@ export class Pod {
   *#startWith(process: Process, { clusterId, id }: Directory): Job {
     const sim = this.#sim;
     let hasLeader = false;
+    let replacedBy: string | undefined;
     const askAll = (peers: readonly NodeAddress[]): Job<(InquiryAnswer | string)[]> => this.#askAll(peers);
     const own = (peers: readonly NodeAddress[]): OwnDirectory => ({
       clusterId,
       nodeId: id,
+      replacedBy: (found) => (replacedBy = found),
       *askAll() {
         const answers = yield* askAll(peers);
         hasLeader ||= answers.filter(isMemberAnswer).some((one) => one.leads && one.clusterId === clusterId);
@@ -172,7 +177,7 @@ export class Pod {
       sim.orders.counts['successors awaited']++;
       return sleepOn(process.thread.clock, ASK_AGAIN_MS);
     });
-    if (fate === 'replaced') return this.#wait(process);
+    if (fate === 'replaced') return this.#wait(process, replacedBy);
     this.successor = undefined;
     if (fate === 'removed') {
       this.#setAside();
@@ -182,7 +187,7 @@ export class Pod {
     this.#serve(process);
     while (fate === 'unknown') {
       yield* sleepOn(process.thread.clock, ASK_AGAIN_MS);
-      fate = yield* fateByPeers(own(process.peers));
+      fate = yield* fateByPeers(own(process.peers), backups);
     }
     if (fate === 'replaced') process.thread.post(1, () => this.kill());
   }
@@ -207,7 +212,7 @@ export class Pod {
     return incarnationFrom(hex, this.hasData);
   }
 
-  #wait(process: Process): void {
+  #wait(process: Process, successor?: string): void {
     const sim = this.#sim;
     const former = this.directory;
     const incarnation =
@@ -223,7 +228,17 @@ export class Pod {
       clusterId: '',
       mayRestore: process.mayRestore,
       order: process.order,
-      former: former && { clusterId: former.clusterId, restore: () => this.#ownData(process, former) },
+      former: former && {
+        clusterId: former.clusterId,
+        successor,
+        restore: () => this.#ownData(process, former),
+        resume: () => {
+          this.#note('goes back to its directory');
+          sim.trial.resumed(successor);
+          delete process.answer;
+          this.#run(process, this.#startWith(process, former));
+        },
+      },
       restored: former === undefined ? this.restored : undefined,
       incarnation,
       objection: () => (this.wasRemoved && former === undefined ? 'it was removed' : ''),
@@ -231,6 +246,7 @@ export class Pod {
       clock: process.thread.clock,
       ask: (to, inquiry, done) => sim.ask(this, to, inquiry, done),
       create: (member) => {
+        sim.trial.creates(member, former !== undefined);
         if (former !== undefined) {
           this.successor = undefined;
           this.#setAside();

@@ -2,7 +2,7 @@
 // land much later. Nodes see a copy of it whose modification times are in the opposite order, unless older snapshotters
 // rewrite its records.
 import type { RestorableSpan } from '../../../src/base/backup-state.ts';
-import type { ClusterRecord, StoredCluster } from '../../../src/base/cluster-record.ts';
+import { type ClusterRecord, placeAfter, type StoredCluster } from '../../../src/base/cluster-record.ts';
 import { OperationalError } from '../../../src/base/errors.ts';
 import type { BackupPoint } from '../../../src/base/inquiry.ts';
 import { begun, type Job } from '../../../src/base/job.ts';
@@ -76,6 +76,17 @@ export class SimStore {
     return { fromMs: logTimeOf(stored, 1), toMs: logTimeOf(stored, Math.min(stored.lastIndex, lastIndex)) };
   }
 
+  /** Adds a cluster that an order has begun on other machines, and that has a backup. */
+  addTrial(id: string, predecessor: string): void {
+    const place = placeAfter([...this.clusters.values()], predecessor);
+    this.#record({ name: 'shop', shard: '', clusterId: id, predecessor, founders: [], isOrdered: true, ...place });
+    this.#change(id, { hasData: true, isRestorable: true, lastIndex: 1, modifiedMs: this.#scheduler.nowMs });
+  }
+
+  disown(id: string): void {
+    this.#change(id, { isDisowned: true });
+  }
+
   hasLaterThan(id: string): boolean {
     const ownMs = this.clusters.get(id)?.recordedMs ?? 0;
     return [...this.clusters.values()].some(({ recordedMs }) => recordedMs > ownMs);
@@ -136,9 +147,11 @@ export class SimStore {
           const found = [...this.clusters.values()].filter(
             ({ record }) => !this.#isDown && record?.isOrdered === true && record.predecessor === clusterId,
           );
-          for (const { id, hasData } of found) if (hasData) onSuccessor(id);
+          for (const { id, hasData, isDisowned } of found) if (hasData && isDisowned !== true) onSuccessor(id);
           return found.map(({ id }) => id);
         }),
+      isDisowned: (clusterId) =>
+        this.#answer(thread, () => (this.#isDown ? 'no answer' : this.clusters.get(clusterId)?.isDisowned === true)),
       hasArchived: (clusterId) =>
         this.#answer(thread, () =>
           this.#isDown || this.#prng.chance(LATE_CHANCE) ? 'no answer' : this.clusters.get(clusterId)?.hasData === true,

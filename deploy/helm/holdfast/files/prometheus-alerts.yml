@@ -127,6 +127,11 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations: { summary: "The newest snapshot is {{ $value | humanizeDuration }} old" }
+      - alert: HoldfastSuccessorFound
+        expr: max by (job) (holdfast_successor_found) == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations: { summary: "Another cluster has replaced {{ $labels.job }}, whose nodes will not serve after a restart; holdfast status says what to do" }
       - alert: HoldfastBackupVerificationFailed
         expr: holdfast_backup_verification_ok == 0
         for: 5m

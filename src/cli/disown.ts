@@ -1,0 +1,63 @@
+// Runs `holdfast disown`: declares in the object store that a successor, such as a trial of a recovery, replaces nothing.
+// src/log/founding/succession.ts says what the nodes make of it.
+import { OperationalError } from '../base/errors.ts';
+import type { ObjectStore } from '../base/interfaces/object-store.ts';
+import { CLUSTER_ID } from '../node/recovery-order.ts';
+import { chooseStore } from '../node/store-options.ts';
+import { hasOption } from '../platform/options.ts';
+import { print } from '../platform/terminal.ts';
+import { hasArchived, listClusters } from '../snapshots/archive/catalog.ts';
+import { disownedKey, isDisowned, readRecord } from '../snapshots/archive/cluster-records.ts';
+
+export async function disown([id, ...rest]: readonly string[]): Promise<void> {
+  if (id === undefined || id.startsWith('-') || !CLUSTER_ID.test(id))
+    throw new OperationalError('CONFIG', "command line: disown needs the successor's id first, and then the store");
+  if (hasOption(rest, 'cluster') || hasOption(rest, 'key-file'))
+    throw new OperationalError('CONFIG', 'command line: disown takes neither --cluster nor --key-file');
+  // The clusters' records are not encrypted, whatever keys the configuration names.
+  const { store } = await chooseStore([...rest, '--cluster', id, '--key-file', '']);
+  try {
+    const predecessor = await replacedBy(store, id);
+    process.stderr.write(
+      `warning: all nodes of cluster ${id} must be stopped first, and never started again. This command does not stop ` +
+        `them: if they run, both they and cluster ${predecessor} take writes\n`,
+    );
+    await store.put(disownedKey(id), []);
+    print(
+      `cluster ${id} is disowned, and no longer replaces cluster ${predecessor}, whose waiting nodes go on by themselves`,
+    );
+    print(`nothing was deleted; to take this back, delete ${disownedKey(id)} in ${store.location}`);
+  } finally {
+    store.close();
+  }
+}
+
+/** Returns the id of the cluster that this one has replaced. Throws if this one cannot be disowned. */
+async function replacedBy(store: ObjectStore, id: string): Promise<string> {
+  const ids = await listClusters(store);
+  if (!ids.includes(id)) throw new OperationalError('CONFIG', `${store.location} has no cluster ${id}`);
+  // The likeliest mistake is the id of the waiting cluster, which may have come from a recovery itself.
+  for (const other of ids)
+    if (
+      (await predecessorOf(store, other)) === id &&
+      !(await isDisowned(store, other)) &&
+      (await hasArchived(store, other))
+    )
+      throw new OperationalError(
+        'CONFIG',
+        `cluster ${id} is not disowned, since it has a successor itself: cluster ${other}. If that was a trial, disown it first`,
+      );
+  const predecessor = (await readRecord(store, id)).record?.predecessor;
+  if (predecessor !== undefined) return predecessor;
+  throw new OperationalError('CONFIG', `cluster ${id} has replaced no other cluster: give the id of the successor`);
+}
+
+/** Returns undefined for a damaged record too, which must not keep an operator from ending an outage. */
+async function predecessorOf(store: ObjectStore, id: string): Promise<string | undefined> {
+  try {
+    return (await readRecord(store, id)).record?.predecessor;
+  } catch (thrown) {
+    if (thrown instanceof OperationalError && thrown.code === 'OBJECT_DAMAGED') return undefined;
+    throw thrown;
+  }
+}
