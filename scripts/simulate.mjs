@@ -21,7 +21,7 @@
 // --bugs injects each seeded bug (with TEXT in its name) in turn, and allows a minute of fresh seeds to find it.
 // --trace prints every event of one seed. --commit-check refuses to run with uncommitted changes, so that anybody can
 // reproduce a failing seed.
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import { parseArgs } from 'node:util';
 import { loadSimulation } from './simulation.mjs';
@@ -49,6 +49,7 @@ const { values, positionals } = parseArgs({
     order: { type: 'boolean', default: false },
     kept: { type: 'boolean', default: false },
     bugs: { type: 'boolean', default: false },
+    'one-bug': { type: 'string' },
     tail: { type: 'string', default: '120' },
     trace: { type: 'boolean', default: false },
     'commit-check': { type: 'boolean', default: false },
@@ -173,28 +174,32 @@ function runSeeds() {
   return describeTotals(totals);
 }
 
-/** Searches for each seeded bug. A bug that edits the source gets its own build of the simulation. */
-async function huntBugs(text) {
+/** Searches for one seeded bug. A bug that edits the source gets its own build of the simulation. */
+async function huntBug(name) {
+  const isIt = (bug) => bug.name === name;
+  const { edits } = simulation.SEEDED_BUGS.find(isIt);
+  const { hunt, SEEDED_BUGS } = edits === undefined ? simulation : await loadSimulation(edits);
+  const { seed, runs, seconds, failure } = hunt(SEEDED_BUGS.find(isIt), freshSeed());
+  console.log(
+    `found in ${seconds.toFixed(1).padStart(4)} s: ${name}\n    seed ${seed}, run ${runs}: ${failure.message.slice(0, 160)}`,
+  );
+}
+
+/** Gives each bug a process: Node never unloads a module, and the builds of all bugs do not fit into one heap. */
+function huntBugs(text) {
   const bugs = simulation.SEEDED_BUGS.filter(({ name }) => name.includes(text));
-  for (const { name, edits } of bugs) {
-    try {
-      const { hunt, SEEDED_BUGS } = edits === undefined ? simulation : await loadSimulation(edits);
-      const { seed, runs, seconds, failure } = hunt(
-        SEEDED_BUGS.find((bug) => bug.name === name),
-        freshSeed(),
-      );
-      console.log(
-        `found in ${seconds.toFixed(1).padStart(4)} s: ${name}\n    seed ${seed}, run ${runs}: ${failure.message.slice(0, 160)}`,
-      );
-    } catch (thrown) {
-      failed = true;
-      console.log(thrown instanceof Error ? thrown.message : String(thrown));
-    }
+  for (const { name } of bugs) {
+    const { status } = spawnSync(process.execPath, [process.argv[1], '--one-bug', name], { stdio: 'inherit' });
+    if (status !== 0) failed = true;
   }
   return `${bugs.length} bugs`;
 }
 
-const summary = values.bugs ? await huntBugs(positionals[0] ?? '') : runSeeds();
+if (values['one-bug'] !== undefined) {
+  await huntBug(values['one-bug']);
+  process.exit(0);
+}
+const summary = values.bugs ? huntBugs(positionals[0] ?? '') : runSeeds();
 console.log(
   `${failed ? 'FAILED' : values.bugs ? 'all found' : 'all held'}: ${summary}; ${((Date.now() - started) / 1000).toFixed(1)} s`,
 );
