@@ -37,6 +37,17 @@ const SCRIPT_UNIT_BYTES = 16 * MiB;
 /** Needs while a script runs. No entries pass then, so the script may borrow the memory that load takes. */
 const DURING_SCRIPT: Needs = { ...AT_REST, factor: UNDER_LOAD.factor };
 
+/** Least margin for holes: even a small keyspace has a page table, and a partly filled slab of each size. */
+const MARGIN_BYTES_MIN = 8 * MiB;
+
+/** Returns a node's memory limit: `memory-limit`, or else the limit of its control group. 0 stands for none. */
+export const memoryLimitOf = (values: { readonly 'memory-limit': number }, groupBytes: number): number =>
+  values['memory-limit'] || groupBytes;
+
+/** Returns the memory that the formula leaves for holes between the data, beyond this ceiling. */
+export const marginBytesOf = (ceilingBytes: number): number =>
+  Math.max(MARGIN_BYTES_MIN, Math.floor((UNDER_LOAD.factor - 1) * ceilingBytes));
+
 const wholeMiB = (bytes: number): number => Math.max(0, Math.floor(bytes / MiB)) * MiB;
 
 const copiesWith = (snapshotter: SnapshotterBeside): number => (snapshotter === 'replay' ? 2 : 1);

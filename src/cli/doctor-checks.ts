@@ -8,6 +8,7 @@ import {
   CEILING_SHARE_FULL,
   ceilingBytesOf,
   fittingBytes,
+  memoryLimitOf,
   neededBytes,
   snapshotterBeside,
 } from '../base/memory-needs.ts';
@@ -444,7 +445,7 @@ function memory({ values, system, running, configuredStore }: Facts): Finding[] 
   const snapshotter = snapshotterBeside(hasSnapshotter, values['snapshot-source']);
   const memoryBytes = Math.min(system.memoryBytes, values['memory-limit'] || Infinity);
   const there = `${sizeText(memoryBytes)} are available`;
-  const limitBytes = values['memory-limit'] || system.groupBytes;
+  const limitBytes = memoryLimitOf(values, system.groupBytes);
   // Maxmemory belongs to the cluster, so a running node knows the value in force.
   const { usedBytes, maxMemoryBytes, ceilingBytes } =
     typeof running === 'string'
@@ -523,7 +524,7 @@ function tier({ values, system, running, tierDirectory: directory }: Facts): Fin
     values,
     directory,
     fileSystemName: UNSAFE_FILE_SYSTEMS.get(directory.fileSystem),
-    limitBytes: values['memory-limit'] || system.groupBytes,
+    limitBytes: memoryLimitOf(values, system.groupBytes),
     running: typeof running === 'string' ? undefined : running.tier,
   });
   return [{ check: 'tier', level, text }];

@@ -2,6 +2,7 @@
 import { setFlagsFromString } from 'node:v8';
 import { OperationalError } from '../base/errors.ts';
 import { GiB } from '../base/limits.ts';
+import { memoryLimitOf } from '../base/memory-needs.ts';
 import { nodeConfigFiles } from '../node/config-files.ts';
 import { ConsensusThread } from '../node/consensus-start.ts';
 import type { NodeTls } from '../node/node-tls.ts';
@@ -37,7 +38,7 @@ const V8_FLAGS_WITNESS = [
 ];
 
 function v8FlagsOf(values: ConfigValues): string[] {
-  const limitBytes = values['memory-limit'] || groupMemoryReader()() || Infinity;
+  const limitBytes = memoryLimitOf(values, groupMemoryReader()()) || Infinity;
   return limitBytes < SMALL_LIMIT_BYTES ? [...V8_FLAGS, ...V8_FLAGS_SMALL_LIMIT] : V8_FLAGS;
 }
 

@@ -19,13 +19,20 @@ export class NodeMemory {
   readonly #machine: Machine;
   readonly #values: Readonly<ConfigValues>;
   readonly #snapshotter: SnapshotterBeside;
+  readonly #derivedBytes: () => number;
   #read = { bytes: 0, atMs: -Infinity };
 
-  /** `values`: those in force. */
-  constructor(machine: Machine, values: Readonly<ConfigValues>, snapshotter: SnapshotterBeside) {
+  /** `values`: those in force. `derivedBytes` returns the memory of the indexes. */
+  constructor(
+    machine: Machine,
+    values: Readonly<ConfigValues>,
+    snapshotter: SnapshotterBeside,
+    derivedBytes: () => number,
+  ) {
     this.#machine = machine;
     this.#values = values;
     this.#snapshotter = snapshotter;
+    this.#derivedBytes = derivedBytes;
   }
 
   get #limitBytes(): number {
@@ -37,9 +44,10 @@ export class NodeMemory {
     return this.#machine.bootstrapped ? this.#machine.keyspace.residentBytes : 0;
   }
 
-  #hasRoom(moreBytes: number): boolean {
+  /** `otherBytes`: memory that is taken already, beside the data. */
+  #hasRoom(moreBytes: number, otherBytes = 0): boolean {
     return (
-      neededBytes(this.#dataBytes + moreBytes, this.#snapshotter) <= this.#limitBytes &&
+      neededBytes(this.#dataBytes + moreBytes, this.#snapshotter) + otherBytes <= this.#limitBytes &&
       spareBytes() > moreBytes + SPARE_BYTES_MIN
     );
   }
@@ -57,6 +65,8 @@ export class NodeMemory {
     // The ceiling of a tier's disk leaves no room for a second file.
     if (this.#machine.bootstrapped && (this.#machine.keyspace.cold?.count ?? 0) > 0) return true;
     const moreBytes = Math.max(this.#dataBytes, Math.min(loadedBytes, tier?.memoryBytes ?? Infinity));
-    return this.#dataBytes >= DROPPED_BYTES_MIN && !this.#hasRoom(moreBytes);
+    if (this.#dataBytes < DROPPED_BYTES_MIN) return false;
+    // The new keyspace can use neither the holes of the old one nor the memory of its indexes.
+    return !this.#hasRoom(moreBytes, this.#machine.keyspace.holeBytes + this.#derivedBytes());
   };
 }

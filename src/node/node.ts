@@ -25,6 +25,7 @@ import { exchangeBoot } from '../log/disk/boot-file.ts';
 import { DataFiles } from '../log/disk/data-files.ts';
 import { LogKeys } from '../log/disk/log-keys.ts';
 import { PeerChunks } from '../log/peers/peer-chunks.ts';
+import { collectGarbage } from '../platform/collect-garbage.ts';
 import { groupMemoryReader } from '../platform/control-group.ts';
 import { discard } from '../platform/discard.ts';
 import { droppedLogLines } from '../platform/log-output.ts';
@@ -150,7 +151,7 @@ export class Node {
     logIgnored(this.#loaded, this.#logger);
     logIgnoredDump(config.values.dir, this.#logger);
     const snapshotter = snapshotterBeside(this.#hasSnapshotter, config.values['snapshot-source']);
-    this.#memory = new NodeMemory(machine, config.values, snapshotter);
+    this.#memory = new NodeMemory(machine, config.values, snapshotter, () => this.#engine?.derivedBytes ?? 0);
     const server = this.#makeServer(config, machine, ready, services);
     server.stalls = this.#watchStalls(ready);
     const engine = this.#makeEngine(
@@ -361,6 +362,7 @@ export class Node {
       certifies: (host) => this.#tls?.certifies(host) === true,
       machineBytes: Math.min(machineBytes(), config.values['memory-limit'] || Infinity),
       groupMemoryBytes: groupMemoryReader(),
+      collectGarbage,
       heapBytes: getHeapStatistics().heap_size_limit,
       hasSnapshotter: this.#hasSnapshotter,
       processPassword: this.#processPassword,

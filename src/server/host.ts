@@ -109,6 +109,8 @@ export interface ServerOptions {
   readonly machineBytes?: number;
   /** Returns the memory limit of the process's control group; 0: none. */
   readonly groupMemoryBytes?: () => number;
+  /** Runs a full garbage collection, which alone gives a WebAssembly memory back. */
+  readonly collectGarbage?: () => void;
   /** Limit of V8's heap, on which scripts allocate. Without it this node asks for no ceiling for scripts. */
   readonly heapBytes?: number;
   /** A snapshotter runs beside this node, or may do so later. */
@@ -326,9 +328,10 @@ export interface ServerHost extends ServerApi {
   readonly ceiling: {
     /** 0: none. */
     readonly ownBytes: number;
-    readonly own: { readonly bytes: number; readonly limit?: string };
+    readonly own: { readonly bytes: number; readonly limit?: string; readonly usualBytes?: number };
     readonly lowest: { readonly bytes: number; readonly member: string };
     readonly ownRoomBytes: number;
+    readonly room: { readonly isExhausted: boolean; readonly areIndexesWasteful: boolean; derivedHoleBytes: number };
     /** Memory that this node can spare for a script; 0: all of `script-bytes-max`. */
     readonly ownScriptBytes: number;
     readonly isReached: boolean;
@@ -341,11 +344,13 @@ export interface ServerHost extends ServerApi {
       | {
           readonly ceilingBytes?: number | undefined;
           readonly ceilingLimit?: string | undefined;
+          readonly usualCeilingBytes?: number | undefined;
           readonly scriptBytes?: number | undefined;
           readonly announced?: Announced | undefined;
         }
       | undefined;
     endpoint(member: Pick<MemberAddress, 'id' | 'host' | 'clientPort'>, audience: Audience, isTls: boolean): Endpoint;
+    isConnected(id: number): boolean;
     renewOwn(): void;
   };
   readonly pubsub: PubSub<SessionView>;

@@ -6,15 +6,15 @@
 // - A checkpoint record ends its entry, since a snapshot is taken there and contains whole entries.
 // - This work goes on while the leader is congested, which clients can keep up for ever. Each kind limits its own
 //   records under way.
-import { KiB, MiB } from '../base/limits.ts';
 import type { Clock } from '../base/interfaces/clock.ts';
 import type { Engine } from '../engine/engine.ts';
 import { putVerdict, type Verdict } from '../engine/machine/checkpoints.ts';
 import { RecordKind } from '../engine/machine/record-codec.ts';
-import type { Keyspace } from '../store/keyspace/keyspace.ts';
 import type { DigestPoll } from './agreement/digest-poll.ts';
+import { Defragmenter } from './defragmenter.ts';
 import type { Eviction } from './eviction.ts';
 import type { Expiry } from './expiry.ts';
+import type { MemoryRoom } from './memory-room.ts';
 
 const CHECKPOINT_ENTRIES = 10_000;
 const CHECKPOINT_MS = 60_000;
@@ -32,11 +32,6 @@ const FREE_SLICE_MS = 1;
 const FREE_REST_MS = 5;
 /** Shorter rest while keys and memory still to be freed exceed maxmemory. */
 const FREE_REST_PRESSED_MS = 1;
-const DEFRAG_RATIO = 1.25;
-const DEFRAG_SLACK_BYTES = 128 * MiB;
-const DEFRAG_SLICE_BYTES = 64 * KiB;
-/** Slices in one run of `cron`: a few milliseconds. */
-const DEFRAG_SLICES = 8;
 
 export class Maintenance {
   readonly #engine: Engine;
@@ -54,6 +49,7 @@ export class Maintenance {
   readonly #calls: () => number;
   readonly #wantsCheckpoint: () => boolean;
   readonly #poll: Pick<DigestPoll, 'verdict'>;
+  readonly #defragmenter: Defragmenter;
 
   /** `wantsCheckpoint`: whether a snapshotter waits for one. */
   constructor(
@@ -64,6 +60,7 @@ export class Maintenance {
     calls: () => number,
     wantsCheckpoint: () => boolean,
     poll: Pick<DigestPoll, 'verdict'>,
+    room: MemoryRoom,
   ) {
     this.#engine = engine;
     this.#expiry = expiry;
@@ -72,6 +69,7 @@ export class Maintenance {
     this.#calls = calls;
     this.#wantsCheckpoint = wantsCheckpoint;
     this.#poll = poll;
+    this.#defragmenter = new Defragmenter(engine, clock, room, () => this.#hasWorked());
   }
 
   /** Runs `hz` times a second. */
@@ -80,8 +78,7 @@ export class Maintenance {
     if (!machine.bootstrapped) return;
     machine.keyspace.prepare();
     if (!this.#freeing) this.#free();
-    // Freeing comes first: it may make moving unnecessary.
-    if (!this.#freeing) this.#defragment(machine.keyspace);
+    this.#defragmenter.cron(this.#freeing);
     if (!this.#engine.isLeader || this.#engine.isSettling) return;
     const verdict = this.#poll.verdict(nowMs);
     const hasRested = nowMs - this.#lastCheckpointMs >= WANTED_CHECKPOINT_MS;
@@ -138,15 +135,6 @@ export class Maintenance {
     const hasWorked = work !== this.#workSeen;
     this.#workSeen = work;
     return hasWorked;
-  }
-
-  /**
-   * Moves records out of sparse slabs while much more memory is reserved than used. Handles change: run it between
-   * commands.
-   */
-  #defragment(keyspace: Keyspace): void {
-    if (keyspace.reservedBytes < keyspace.residentBytes * DEFRAG_RATIO + DEFRAG_SLACK_BYTES) return;
-    for (let slice = 0; slice < DEFRAG_SLICES; slice++) if (!keyspace.defragStep(DEFRAG_SLICE_BYTES)) return;
   }
 
   /**

@@ -1,7 +1,7 @@
 // Keeps each member's profile: its memory ceiling, its memory for a script, and the addresses that it announces.
 // Members exchange all profiles that they know each second, and keep them in their data directories. Message and file
 // are JSON:
-//   {cluster, from, profiles: [{id, sinceMs, ceilingBytes?, ceilingLimit?, scriptBytes?, announced?}]}
+//   {cluster, from, profiles: [{id, sinceMs, ceilingBytes?, ceilingLimit?, usualCeilingBytes?, scriptBytes?, announced?}]}
 //
 // What must hold:
 // - The profile of a member that is down stays in force, also on nodes that start meanwhile.
@@ -34,6 +34,8 @@ export interface Profile {
   readonly ceilingBytes?: number | undefined;
   /** Set by a member with a tier: a TierLimit. */
   readonly ceilingLimit?: string | undefined;
+  /** Set while fragmentation lowers `ceilingBytes`: the ceiling without it. */
+  readonly usualCeilingBytes?: number | undefined;
   readonly scriptBytes?: number | undefined;
   readonly announced?: Announced | undefined;
 }
@@ -88,6 +90,7 @@ export class MemberProfiles {
     const content = {
       ceilingBytes: ceiling.own.bytes || undefined,
       ceilingLimit: ceiling.own.limit,
+      usualCeilingBytes: ceiling.own.usualBytes,
       scriptBytes: ceiling.ownScriptBytes || undefined,
       announced: announcedOf(config.values),
     };
@@ -98,7 +101,12 @@ export class MemberProfiles {
 
   connected(nodes: readonly number[]): void {
     this.#connected = nodes;
+    this.#server.ceiling.findLowest();
     this.#exchange();
+  }
+
+  isConnected(id: number): boolean {
+    return id === this.#server.options.nodeId || this.#connected.includes(id);
   }
 
   cron(nowMs: number): void {
@@ -185,11 +193,16 @@ function isProfiles(value: unknown): value is Profiles {
 }
 
 function isProfile(value: unknown): value is Profile {
-  const { id, sinceMs, ceilingBytes, scriptBytes, announced } = Object(value) as Record<string, unknown>;
+  const { id, sinceMs, ceilingBytes, usualCeilingBytes, scriptBytes, announced } = Object(value) as Record<
+    string,
+    unknown
+  >;
   return (
     isCount(id) &&
     Number.isFinite(sinceMs) &&
-    [ceilingBytes, scriptBytes].every((bytes) => bytes === undefined || (isCount(bytes) && bytes > 0)) &&
+    [ceilingBytes, usualCeilingBytes, scriptBytes].every(
+      (bytes) => bytes === undefined || (isCount(bytes) && bytes > 0),
+    ) &&
     (announced === undefined || isAnnounced(announced))
   );
 }

@@ -5,10 +5,13 @@
 // What must hold:
 // - A ceiling only refuses writes before they enter the log. It never evicts, and apply does not know it.
 // - A `maxmemory` at or below the ceiling rules alone: writes that wait for evictions must not be refused.
+// - A member that is short of room (memory-room.ts) reports a lowered ceiling. That one rules whatever `maxmemory` is,
+//   but only while the member is connected: it has no holes after a restart, and cannot report its recovery meanwhile.
 import { MiB } from '../base/limits.ts';
 import {
   CEILING_SHARE_FULL,
   ceilingBytesOf,
+  memoryLimitOf,
   neededBytes,
   scriptBytesOf,
   type SnapshotterBeside,
@@ -17,10 +20,19 @@ import {
 import { LARGE_UNIT_BYTES } from '../store/keyspace/large-values.ts';
 import type { MemoryLimit } from './eviction.ts';
 import type { ServerHost } from './host.ts';
+import { MemoryRoom } from './memory-room.ts';
 import { diskCeilingOf, residentCeilingOf, type TierLimit, tierMemoryOf } from './tier-ceiling.ts';
 
-type Host = Pick<ServerHost, 'engine' | 'group' | 'log' | 'options' | 'profiles'>;
+type Host = Pick<ServerHost, 'engine' | 'group' | 'log' | 'monotonicMs' | 'options' | 'profiles'>;
 
+interface Ceiling {
+  readonly bytes: number;
+  /** Set while fragmentation lowers `bytes`: the ceiling without it. */
+  readonly usualBytes?: number;
+}
+
+/** Least time before a lowered ceiling rises by a step. The other members store each new value. */
+const RISE_MS = 500;
 /** Interval at which the control group is read again, since a container may be resized while it runs. */
 const READ_MS = 10_000;
 /** Least time between two log lines about a full cluster. */
@@ -56,12 +68,15 @@ export class MemoryCeiling {
   /** Memory that this node can spare for a script (script-ceiling.ts); 0: all of `script-bytes-max`. */
   ownScriptBytes = 0;
   /** Most data that this node can hold, which it tells the other members; 0: no limit. */
-  own: { readonly bytes: number; readonly limit?: TierLimit } = { bytes: 0 };
+  own: Ceiling & { readonly limit?: TierLimit } = { bytes: 0 };
   /** Lowest such figure, and the name of its member; 0 and '': none. */
-  lowest: { readonly bytes: number; readonly member: string; readonly limit?: string | undefined } = {
+  lowest: Ceiling & { readonly member: string; readonly limit?: string | undefined } = {
     bytes: 0,
     member: '',
   };
+  readonly room: MemoryRoom;
+  /** Lowest ceiling of all members without their fragmentation; 0: none. */
+  #lowestUsualBytes = 0;
   /** Length that the tier's file could reach at the last `renew`. */
   #tierCapacityBytes = 0;
   /** `#checkBytes` at the last `renew`. */
@@ -69,11 +84,13 @@ export class MemoryCeiling {
   /** `script-bytes-max` at the last `renew` by `cron`. */
   #scriptBytesMax = 0;
   #readMs = -Infinity;
-  readonly #warnedMs = { memory: -Infinity, disk: -Infinity };
+  #loweredMs = -Infinity;
+  readonly #warnedMs = { memory: -Infinity, disk: -Infinity, holes: -Infinity };
   #wasAboveCeiling = false;
 
   constructor(server: Host) {
     this.#server = server;
+    this.room = new MemoryRoom(server, () => this.#residentBytes);
   }
 
   /** Limit for the keyspace, by which writes are judged. */
@@ -82,7 +99,7 @@ export class MemoryCeiling {
   );
 
   get #isInForce(): boolean {
-    return this.#rules(this.lowest.bytes);
+    return this.lowest.usualBytes !== undefined || this.#rules(this.lowest.bytes);
   }
 
   #rules(ceilingBytes: number): boolean {
@@ -99,7 +116,7 @@ export class MemoryCeiling {
   /** True for a cache that would fill up to the ceiling, and then refuse writes instead of evicting. */
   get #evictsAboveCeiling(): boolean {
     const { maxmemory, maxmemoryPolicy } = this.#server.options.config;
-    return this.#isInForce && maxmemory > 0 && maxmemoryPolicy !== 'noeviction';
+    return this.#rules(this.#lowestUsualBytes) && maxmemory > 0 && maxmemoryPolicy !== 'noeviction';
   }
 
   get #heldBytes(): number {
@@ -130,7 +147,10 @@ export class MemoryCeiling {
 
   /** Memory that this node can still take beside writes that are under way; Infinity without a ceiling. */
   get ownRoomBytes(): number {
-    return this.ownBytes === 0 ? Infinity : this.ownBytes + copySlackBytes(this.ownBytes) - this.#residentBytes;
+    if (this.ownBytes === 0) return Infinity;
+    // The keyspace's holes are left out, since defragmentation closes them.
+    const holeBytes = Math.max(0, this.room.derivedHoleBytes - this.room.marginBytes);
+    return this.ownBytes + copySlackBytes(this.ownBytes) - this.#residentBytes - holeBytes;
   }
 
   get isReached(): boolean {
@@ -138,13 +158,18 @@ export class MemoryCeiling {
   }
 
   get error(): string {
-    const advice = this.#evictsAboveCeiling ? 'lower maxmemory to it so that keys are evicted' : 'delete data';
-    return `OOM command not allowed when used memory > ${this.#name}: ${advice}, or ${this.#remedy}`;
+    return `OOM command not allowed when used memory > ${this.#name}: ${this.#advice}, or ${this.#remedy}`;
+  }
+
+  get #advice(): string {
+    if (this.lowest.usualBytes !== undefined) return 'try again once it has defragmented, which waits for snapshots';
+    return this.#evictsAboveCeiling ? 'lower maxmemory to it so that keys are evicted' : 'delete data';
   }
 
   get #name(): string {
-    const { bytes, limit, member } = this.lowest;
+    const { bytes, limit, member, usualBytes } = this.lowest;
     const size = `${Math.floor(bytes / MiB)} MiB`;
+    if (usualBytes !== undefined) return `the memory ceiling of node ${member} (${size}, lowered by fragmentation)`;
     if (limit === 'tier-disk') return `the ceiling of the tier's disk on node ${member} (${size})`;
     const why = limit === 'tier-memory' ? ' of data, with all that can go to its tier' : '';
     return `the memory ceiling of node ${member} (${size}${why})`;
@@ -155,17 +180,21 @@ export class MemoryCeiling {
   }
 
   /** Returns why this cluster cannot hold this much of a primary's data; by default, more than it has. */
-  copyError(dataBytes = this.#heldBytes): string | undefined {
-    const { bytes } = this.lowest;
-    if (bytes === 0 || dataBytes <= bytes + copySlackBytes(bytes)) return undefined;
-    return `the primary's data exceed ${this.#name}: ${this.#remedy}`;
+  copyError(dataBytes?: number): string | undefined {
+    const usualBytes = this.#lowestUsualBytes;
+    if (usualBytes === 0) return undefined;
+    if ((dataBytes ?? this.#heldBytes) > usualBytes + copySlackBytes(usualBytes))
+      return `the primary's data exceed ${this.#name}: ${this.#remedy}`;
+    // A full copy replaces the data together with their holes, so only changes wait for defragmentation.
+    if (dataBytes !== undefined || this.lowest.usualBytes === undefined || !this.isReached) return undefined;
+    return `the primary's data exceed ${this.#name}: replication goes on once that node has defragmented`;
   }
 
   /** Works out the own ceiling from the present memory limit. */
   renew(): void {
-    const { log, options, profiles } = this.#server;
+    const { log, options } = this.#server;
     const { config, groupMemoryBytes, hasSnapshotter = false } = options;
-    const limitBytes = config.values['memory-limit'] || (groupMemoryBytes?.() ?? 0);
+    const limitBytes = memoryLimitOf(config.values, groupMemoryBytes?.() ?? 0);
     const snapshotter = snapshotterBeside(hasSnapshotter, config.values['snapshot-source']);
     this.#reservedBytes = this.#checkBytes;
     const ceilingBytes = ceilingBytesOf(limitBytes, snapshotter, this.#reservedBytes);
@@ -178,11 +207,36 @@ export class MemoryCeiling {
         );
     }
     this.ownBytes = ceilingBytes;
+    this.room.setCeiling(ceilingBytes);
     this.ownScriptBytes = this.#scriptBytes(limitBytes, snapshotter);
     this.#readTierDisk();
-    this.own = this.#ownCeiling();
-    profiles.renewOwn();
+    this.#report(this.#ownCeiling());
+  }
+
+  #report(own: MemoryCeiling['own']): void {
+    if (own.bytes !== this.own.bytes) this.#loweredMs = this.#server.monotonicMs();
+    this.own = own;
+    this.#server.profiles.renewOwn();
     this.findLowest();
+  }
+
+  /** Lowers the ceiling as soon as writes have made the room short. Until the next `cron` they might take all of it. */
+  watchRoom(): void {
+    if (this.room.isShort || !this.room.judge()) return;
+    this.#report(this.#ownCeiling());
+  }
+
+  #ownCeiling(): MemoryCeiling['own'] {
+    const usual = this.#usualCeiling();
+    const isShort = this.room.judge();
+    // A `maxmemory` that rules alone does not count the vacant rows of indexes, so the ceiling must come into force.
+    const isOverrun = this.room.bytes < 0 && this.room.areIndexesWasteful && !this.#rules(usual.bytes);
+    if (!isShort && !isOverrun) return usual;
+    let bytes = this.room.ceilingBytes(this.#heldBytes);
+    if (isOverrun) bytes = Math.min(bytes, Math.max(MiB, usual.bytes - MiB));
+    if (this.own.usualBytes !== undefined && this.#server.monotonicMs() - this.#loweredMs < RISE_MS)
+      bytes = Math.min(bytes, this.own.bytes);
+    return bytes < usual.bytes ? { bytes, usualBytes: usual.bytes } : usual;
   }
 
   #readTierDisk(): void {
@@ -198,7 +252,7 @@ export class MemoryCeiling {
   }
 
   /** Also gives the tier the memory that the indexes leave. */
-  #ownCeiling(): MemoryCeiling['own'] {
+  #usualCeiling(): MemoryCeiling['own'] {
     const { engine, options } = this.#server;
     const { machine } = engine;
     const { tier } = machine.definition;
@@ -224,23 +278,35 @@ export class MemoryCeiling {
     const { group, options, profiles } = this.#server;
     const own = { id: options.nodeId, name: group.member(options.nodeId)?.name ?? options.config.values['node-id'] };
     let lowest: MemoryCeiling['lowest'] = { bytes: 0, member: '' };
+    let lowestUsualBytes = Infinity;
     // Of equal ceilings, all nodes name the same.
     for (const { id, name } of [own, ...group.others].sort((a, b) => a.id - b.id)) {
-      const { ceilingBytes: bytes, ceilingLimit: limit } = profiles.of(id) ?? {};
-      if (bytes !== undefined && (lowest.bytes === 0 || bytes < lowest.bytes))
-        lowest = { bytes, member: name, ...(limit !== undefined && { limit }) };
+      const { ceilingBytes, ceilingLimit: limit, usualCeilingBytes } = profiles.of(id) ?? {};
+      if (ceilingBytes === undefined) continue;
+      const usualBytes = usualCeilingBytes ?? ceilingBytes;
+      const bytes = profiles.isConnected(id) ? ceilingBytes : usualBytes;
+      lowestUsualBytes = Math.min(lowestUsualBytes, usualBytes);
+      if (lowest.bytes === 0 || bytes < lowest.bytes)
+        lowest = {
+          bytes,
+          member: name,
+          ...(limit !== undefined && { limit }),
+          ...(bytes < usualBytes && { usualBytes }),
+        };
     }
     this.lowest = lowest;
+    this.#lowestUsualBytes = lowest.bytes === 0 ? 0 : lowestUsualBytes;
   }
 
   cron(nowMs: number): void {
     const { engine } = this.#server;
     const scriptBytesMax = engine.machine.settings['script-bytes-max'];
-    const { bytes, limit } = this.#ownCeiling();
+    const { bytes, limit, usualBytes } = this.#ownCeiling();
     const hasChanged =
       this.#checkBytes !== this.#reservedBytes ||
       scriptBytesMax !== this.#scriptBytesMax ||
       bytes !== this.own.bytes ||
+      usualBytes !== this.own.usualBytes ||
       limit !== this.own.limit;
     if (nowMs - this.#readMs >= READ_MS || hasChanged) {
       this.#readMs = nowMs;
@@ -249,17 +315,20 @@ export class MemoryCeiling {
     }
     if (engine.loading) return;
     this.#checkMaxmemory();
-    if (this.isFullAt(this.lowest.bytes)) this.#warnOfCeiling(nowMs);
+    if (this.lowest.usualBytes === undefined ? this.isFullAt(this.lowest.bytes) : this.isReached)
+      this.#warnOfCeiling(nowMs);
   }
 
   #warnOfCeiling(nowMs: number): void {
     const { log } = this.#server;
-    const { bytes: ceilingBytes, limit, member } = this.lowest;
-    const kind = limit === 'tier-disk' ? 'disk' : 'memory';
+    const { bytes: ceilingBytes, limit, member, usualBytes } = this.lowest;
+    const kind = usualBytes !== undefined ? 'holes' : limit === 'tier-disk' ? 'disk' : 'memory';
     if (nowMs - this.#warnedMs[kind] < WARN_MS) return;
     this.#warnedMs[kind] = nowMs;
     const details = { ceilingBytes, member };
-    if (kind === 'disk') log.warn(details, "the data have reached the ceiling of a tier's disk: writes are refused");
+    if (kind === 'holes') log.warn(details, 'fragmentation has lowered the memory ceiling: writes are refused for now');
+    else if (kind === 'disk')
+      log.warn(details, "the data have reached the ceiling of a tier's disk: writes are refused");
     else log.warn(details, 'the data have reached the memory ceiling: writes that need memory are refused');
   }
 
@@ -268,7 +337,7 @@ export class MemoryCeiling {
     const isAbove = this.#evictsAboveCeiling;
     if (isAbove && !this.#wasAboveCeiling)
       log.warn(
-        { maxmemory: options.config.maxmemory, ceilingBytes: this.lowest.bytes, member: this.lowest.member },
+        { maxmemory: options.config.maxmemory, ceilingBytes: this.#lowestUsualBytes, member: this.lowest.member },
         'maxmemory is above the memory ceiling: writes will be refused before any key is evicted',
       );
     this.#wasAboveCeiling = isAbove;

@@ -269,6 +269,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
       () => this.stats.commands,
       () => this.snapshots.wantsCheckpoint,
       this.digests,
+      this.ceiling.room,
     );
     this.#lastCronMs = this.monotonicMs();
     this.#scheduleCron();
@@ -654,6 +655,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   flush(): void {
     // No client may see half a record. The engine flushes when apply ends or pauses.
     if (this.engine.machine.isApplying) return;
+    this.ceiling.watchRoom();
     this.memory.open();
     for (const service of this.services) service.beforeFlush?.();
     this.serveWokenReads();

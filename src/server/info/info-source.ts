@@ -335,7 +335,7 @@ export function memoryOf(server: ServerHost, facts: ProcessFacts): InfoMemory {
     peakBytes: Math.max(server.memoryPeak, usedBytes),
     peakAtMs: usedBytes > server.memoryPeak ? options.clock.wallMs() : server.memoryPeakAtMs,
     residentBytes: facts.rssBytes,
-    reservedBytes: (keyspace?.reservedBytes ?? 0) + engine.derivedBytes,
+    reservedBytes: (keyspace?.reservedBytes ?? 0) + engine.derivedBytes + server.ceiling.room.derivedHoleBytes,
     startupBytes: 0,
     overheadBytes: engine.derivedBytes - engine.vacantBytes,
     lazyFreeing: keyspace?.lazyFreeing ?? { pending: 0, done: 0 },

@@ -5,7 +5,7 @@
 import { assert } from '../../base/assert.ts';
 import { latin1Of } from '../../base/latin1.ts';
 import { DATABASES_MAX } from '../../base/limits.ts';
-import { BIG_BYTES, Memory } from '../memory/allocator.ts';
+import { BIG_BYTES, Memory, type TightRoom } from '../memory/allocator.ts';
 import { Dictionary } from '../memory/dictionary.ts';
 import { releaseMemory, SEGMENT_SHIFT } from '../memory/segments.ts';
 import { ColdValues } from '../tier/cold-values.ts';
@@ -190,7 +190,7 @@ export class Keyspace {
     const big = this.#internals.memory.bigBytes.filter(({ length }) => length > 0);
     if (this.pins.isHolding) this.pins.abandon();
     for (const database of this.#all) database.forget();
-    for (const bytes of big) releaseMemory(bytes);
+    for (const bytes of big) if (bytes.length > 0) releaseMemory(bytes);
   }
 
   /** Does what `forgetKeys` does, but keeps a segment of memory for the next keys, until `abandon`. */
@@ -266,6 +266,16 @@ export class Keyspace {
 
   get reservedBytes(): number {
     return this.#internals.memory.reservedBytes;
+  }
+
+  /** Memory that the keyspace takes on this node beyond residentBytes. */
+  get holeBytes(): number {
+    return this.#internals.memory.holeBytes;
+  }
+
+  /** Part of holeBytes that only blocks of certain sizes can use, until defragmentation packs their slabs. */
+  get sparseBytes(): number {
+    return this.#internals.memory.sparseBytes;
   }
 
   values(type: ValueType): TypeValues {
@@ -520,18 +530,24 @@ export class Keyspace {
     this.#internals.memory.segments.prepare();
   }
 
+  /** False while a snapshot or a pin keeps handles from one slice to the next. */
+  get mayDefragment(): boolean {
+    return this.#internals.frozenTables === 0 && !this.pins.isHolding;
+  }
+
   /**
    * Moves blocks out of sparse segments, in idle time between commands, so that these can be released. A cycle begins
    * when there is something to gain, and visits every key once; looking at a key costs some budget too. Handles change.
    * Returns true while a cycle runs.
    */
-  defragStep(budgetBytes: number): boolean {
+  defragStep(budgetBytes: number, tight?: TightRoom): boolean {
     const { memory } = this.#internals;
     const databases = this.#all;
-    // Snapshots and pins keep handles from one slice to the next.
-    if (this.#internals.frozenTables > 0 || this.pins.isHolding) return false;
+    // A snapshot takes long, and writes must be able to use the holes of the closed segments meanwhile.
+    if (this.#defragging && this.#internals.frozenTables > 0) this.#endDefrag();
+    if (!this.mayDefragment) return false;
     if (!this.#defragging) {
-      if (!memory.beginEvacuation()) return false;
+      if (!memory.beginEvacuation(tight)) return false;
       // Copies of a stream's blocks belong to no key that the cycle visits.
       this.cold?.shed(true, 0);
       this.#defragging = true;
@@ -547,8 +563,7 @@ export class Keyspace {
       if (this.#defragPosition === 0) {
         this.#defragDatabase++;
         if (this.#defragDatabase === databases.length) {
-          memory.endEvacuation();
-          this.#defragging = false;
+          this.#endDefrag();
           return false;
         }
         this.#defragPosition = databases[this.#defragDatabase]!.size;
@@ -557,6 +572,11 @@ export class Keyspace {
       budget -= LOOK_BYTES + this.#defragKeyAt(database, budget);
     }
     return true;
+  }
+
+  #endDefrag(): void {
+    this.#internals.memory.endEvacuation();
+    this.#defragging = false;
   }
 
   /** Moves one key, or as much of it as the budget allows. Returns the cost. */

@@ -48,10 +48,26 @@ const BYTES_ALL = 0x7fff_ffff;
 const NO_BLOCK = 0xffff;
 const OFFSET_SHIFT = 9;
 const OFFSET_MASK = 0x3f;
+/** Bit in the tags of a slab that is being evacuated while its segment stays open. */
+const SLAB_CLOSED = 1 << 15;
 /** Most segments evacuated in one cycle, which bounds the time to start it. */
 const EVACUATED_SEGMENTS_MAX = 8;
 /** Share of memory that evacuation leaves free: new blocks must find room meanwhile, or evacuation would not end. */
 const EVACUATION_SLACK = 0.1;
+/** Most segments that a plan examines when memory is tight. */
+const EXAMINED_SEGMENTS_MAX = 32;
+/** Share of a segment that its evacuation must gain to be worth the copying. */
+const GAIN_SHARE_MIN = 0.05;
+
+/** Terms of a defragmentation cycle when memory is tight. */
+export interface TightRoom {
+  /** New pages that the moved blocks may take before their old segments are released. */
+  readonly growthBytesMax: number;
+  /** Least gain that is worth a cycle. */
+  readonly gainBytesMin: number;
+  /** If nothing else helps, one segment is evacuated even though its blocks need more than `growthBytesMax`. */
+  readonly isUrgent: boolean;
+}
 
 const CLASS_UNITS: Uint16Array = makeClassUnits();
 const CLASSES = CLASS_UNITS.length;
@@ -138,6 +154,8 @@ export class Memory {
   past: PastBlocks | undefined = undefined;
   /** Bytes in use, by segment. */
   readonly #live = new Int32Array(SEGMENTS_MAX);
+  /** 1 for each segment that may have closed slabs. */
+  readonly #hasClosedSlabs = new Uint8Array(SEGMENTS_MAX);
 
   /** `segmentsMax`: lower in tests, to see memory run out. */
   constructor(segmentsMax = SEGMENTS_MAX) {
@@ -180,6 +198,20 @@ export class Memory {
   /** Bytes that the operating system backs: pages ever handed out, page tables, and big values. */
   get reservedBytes(): number {
     return this.#runs.reservedBytes + this.#counts[1]!;
+  }
+
+  /** Part of reservedBytes that holds no block. Only the release of a whole segment gives it back. */
+  get holeBytes(): number {
+    return this.#runs.reservedBytes - this.#counts[0]!;
+  }
+
+  /** Part of holeBytes that would be free pages, for blocks of any size, if all slabs were packed. */
+  get sparseBytes(): number {
+    return this.#surplusSlabs().reduce((sum, slabs, c) => sum + slabs * CLASS_PAGES[c]!, 0) * PAGE_BYTES;
+  }
+
+  #surplusSlabs(): Int32Array {
+    return this.#slabs.map((slabs, c) => slabs - Math.ceil(this.#blocks[c]! / CLASS_BLOCKS[c]!));
   }
 
   /** Returns a block of at least `bytes`, 1 ≤ bytes ≤ BLOCK_BYTES_MAX. */
@@ -241,7 +273,7 @@ export class Memory {
     this.#counts[0]! -= units << 3;
     this.#live[segment]! -= units << 3;
     this.#blocks[c]!--;
-    const linked = this.#runs.closed[segment] === 0;
+    const linked = this.#runs.closed[segment] === 0 && (tag & SLAB_CLOSED) === 0;
     if (used === 1) {
       if (linked && CLASS_BLOCKS[c]! > 1) this.#unlinkSlab(c, table, first);
       this.#slabs[c]!--;
@@ -370,8 +402,9 @@ export class Memory {
     this.#bigFree.push(number);
   }
 
-  /** Frees every block, also those in use. */
+  /** Frees every block, also those in use. Big values do not wait for a major collection. */
   reset(): void {
+    for (const bytes of this.bigBytes) if (bytes.length > 0) releaseMemory(bytes);
     this.#runs.reset();
     this.#partial.fill(NO_PAGE);
     this.#slabs.fill(0);
@@ -382,11 +415,11 @@ export class Memory {
     this.#bigTouched.length = 1;
     this.#bigFree.length = 0;
     this.#live.fill(0);
+    this.#hasClosedSlabs.fill(0);
   }
 
-  /** Like `reset`, but the large values do not wait for a major collection either. */
+  /** Like `reset`, but also gives back the segment that was made ahead. */
   abandon(): void {
-    for (const bytes of this.bigBytes) if (bytes.length > 0) releaseMemory(bytes);
     this.reset();
     this.segments.releasePrepared();
   }
@@ -395,11 +428,42 @@ export class Memory {
    * Starts a defragmentation cycle: closes the emptiest segments if the others have room for their blocks. The owner
    * then moves every block for which `isEvacuating` is true, and ends the cycle. A closed segment is released with its
    * last block. Returns false if there is nothing to gain.
+   *
+   * With `tight`, smaller gains count too. If no segment can go, single slabs are closed instead. That gives nothing back
+   * to the operating system, but needs no new page, and frees pages for blocks of other sizes.
    */
-  beginEvacuation(): boolean {
+  beginEvacuation(tight?: TightRoom): boolean {
     this.endEvacuation();
     const plan = new EvacuationPlan(this.segments, this.#live, this.#slabs, this.#blocks);
-    for (const segment of plan.choose()) {
+    if (tight === undefined) return this.#closeSegments(plan.choose());
+    if (this.#closeSegments(plan.chooseWithin(tight, this.#runs.freePagesFor(SLAB_PAGES_MAX)))) return true;
+    if (this.sparseBytes >= tight.gainBytesMin) return this.#closeSlabs(plan.sparsestFirst());
+    return tight.isUrgent && this.#closeSegments(plan.sparsestFirst().slice(0, 1));
+  }
+
+  /** Closes as many slabs as each class can spare. It takes neighbours, so that their pages join into long runs. */
+  #closeSlabs(segments: readonly number[]): boolean {
+    const surplus = this.#surplusSlabs();
+    let closedSegments = 0;
+    for (const segment of segments) {
+      const table = this.#pages[segment]!;
+      for (let at = 0; at < SEGMENT_PAGES; at += runLength(table, at, CLASS_PAGES)) {
+        const tag = table.tag[at]!;
+        const c = (tag >>> 2) & CLASS_MASK;
+        if ((tag & 3) !== PageKind.slab || surplus[c] === 0) continue;
+        surplus[c]!--;
+        if (table.used[at]! < CLASS_BLOCKS[c]!) this.#unlinkSlab(c, table, at);
+        for (let i = 0; i < CLASS_PAGES[c]!; i++) table.tag[at + i]! |= SLAB_CLOSED;
+        this.#hasClosedSlabs[segment] = 1;
+      }
+      closedSegments += this.#hasClosedSlabs[segment]!;
+      if (closedSegments === EVACUATED_SEGMENTS_MAX) break;
+    }
+    return closedSegments > 0;
+  }
+
+  #closeSegments(segments: readonly number[]): boolean {
+    for (const segment of segments) {
       const table = this.#pages[segment]!;
       for (let at = 0; at < SEGMENT_PAGES; at += runLength(table, at, CLASS_PAGES)) {
         const tag = table.tag[at]!;
@@ -409,26 +473,32 @@ export class Memory {
       }
       this.#runs.close(segment);
     }
-    return plan.chosen.length > 0;
+    return segments.length > 0;
   }
 
   isEvacuating(handle: Handle): boolean {
-    return this.#runs.closed[handle >>> SEGMENT_SHIFT] === 1;
+    const segment = handle >>> SEGMENT_SHIFT;
+    if (this.#hasClosedSlabs[segment] === 0) return this.#runs.closed[segment] === 1;
+    const tag = this.#pages[segment]!.tag[(handle & UNIT_MASK) >>> PAGE_UNITS_SHIFT]!;
+    return (tag & (SLAB_CLOSED | 3)) === (SLAB_CLOSED | PageKind.slab);
   }
 
-  /** Ends the cycle: closed segments that still hold blocks are used again. */
+  /** Ends the cycle: closed segments and slabs that still hold blocks are used again. */
   endEvacuation(): void {
     for (let segment = 1; segment < SEGMENTS_MAX; segment++) {
-      if (this.#runs.closed[segment] === 0) continue;
+      const isClosed = this.#runs.closed[segment] === 1;
+      if (!isClosed && (this.#hasClosedSlabs[segment] === 0 || !this.segments.exists(segment))) continue;
       const table = this.#pages[segment]!;
-      this.#runs.open(segment);
+      if (isClosed) this.#runs.open(segment);
       for (let at = 0; at < SEGMENT_PAGES; at += runLength(table, at, CLASS_PAGES)) {
         const tag = table.tag[at]!;
-        if ((tag & 3) !== PageKind.slab) continue;
+        if ((tag & 3) !== PageKind.slab || (!isClosed && (tag & SLAB_CLOSED) === 0)) continue;
         const c = (tag >>> 2) & CLASS_MASK;
+        for (let i = 0; i < CLASS_PAGES[c]!; i++) table.tag[at + i]! &= ~SLAB_CLOSED;
         if (table.used[at]! < CLASS_BLOCKS[c]!) this.#linkSlab(c, table, (segment << PAGE_SHIFT) | at);
       }
     }
+    this.#hasClosedSlabs.fill(0);
   }
 
   #allocateRun(bytes: number): Handle {
@@ -472,15 +542,16 @@ export class Memory {
   }
 }
 
-/** Choice of the emptiest segments, as many as gain most: segments emptied, less new ones needed. */
+/** Choice of the segments to evacuate. A plan chooses once. */
 class EvacuationPlan {
-  readonly chosen: number[] = [];
   readonly #segments: Segments;
   readonly #live: Int32Array;
   /** Free blocks outside the chosen segments (`#room`) and blocks to move (`#need`), by size class. */
   readonly #room: Int32Array;
   readonly #need = new Int32Array(CLASSES);
+  /** Pages of the runs to move, and the part of them in runs that are longer than any slab. */
   #runPages = 0;
+  #longRunPages = 0;
   #freePages = 0;
 
   constructor(segments: Segments, live: Int32Array, slabs: Int32Array, blocks: Int32Array) {
@@ -492,6 +563,7 @@ class EvacuationPlan {
     }
   }
 
+  /** Returns the emptiest segments, as many as gain most: segments emptied, less new ones needed. */
   choose(): readonly number[] {
     const existing: number[] = [];
     let live = 0;
@@ -502,7 +574,7 @@ class EvacuationPlan {
     }
     const surplus = Math.floor(existing.length * (1 - EVACUATION_SLACK) - live / SEGMENT_BYTES);
     existing.sort((a, b) => this.#live[a]! - this.#live[b]!);
-    if (surplus < 1) return this.chosen;
+    if (surplus < 1) return [];
     let best = 0;
     let gainMax = 0;
     const candidates = existing
@@ -515,31 +587,71 @@ class EvacuationPlan {
       gainMax = gain;
       best = i + 1;
     });
-    for (const segment of candidates.slice(0, best)) this.chosen.push(segment);
-    return this.chosen;
+    return candidates.slice(0, best);
   }
 
-  #count(segment: number): void {
+  /** Returns all segments, those first whose touched pages have the largest share of holes. */
+  sparsestFirst(): number[] {
+    const segments = this.#segments;
+    const density = (segment: number): number => this.#live[segment]! / segments.pages[segment]!.touched;
+    return Array.from({ length: segments.limit }, (_, segment) => segment)
+      .filter((segment) => segments.exists(segment))
+      .sort((a, b) => density(a) - density(b));
+  }
+
+  /**
+   * Returns sparse segments whose blocks fit into the holes of the others and the allowed growth. The estimate errs on
+   * the safe side. `freePages`: touched pages that slabs and short runs are sure to find, by segment.
+   */
+  chooseWithin({ gainBytesMin, growthBytesMax }: TightRoom, freePages: Int32Array): readonly number[] {
+    const chosen: number[] = [];
+    let free = freePages.reduce((sum, pages) => sum + pages, 0);
+    let [released, gain] = [0, 0];
+    for (const segment of this.sparsestFirst().slice(0, EXAMINED_SEGMENTS_MAX)) {
+      const { touched } = this.#segments.pages[segment]!;
+      this.#count(segment);
+      const shortPages = this.#neededPages() - this.#longRunPages;
+      const growth = this.#longRunPages + Math.max(0, shortPages - (free - freePages[segment]!));
+      const newGain = released + touched - growth;
+      if (growth * PAGE_BYTES > growthBytesMax || newGain - gain < touched * GAIN_SHARE_MIN) {
+        this.#count(segment, -1);
+        continue;
+      }
+      free -= freePages[segment]!;
+      released += touched;
+      gain = newGain;
+      if (chosen.push(segment) === EVACUATED_SEGMENTS_MAX) break;
+    }
+    return gain * PAGE_BYTES >= gainBytesMin ? chosen : [];
+  }
+
+  /** Adds a segment's blocks to those that must move; a `sign` of −1 takes them out again. */
+  #count(segment: number, sign = 1): void {
     const table = this.#segments.pages[segment]!;
-    this.#freePages -= SEGMENT_PAGES - table.pagesUsed;
+    this.#freePages -= sign * (SEGMENT_PAGES - table.pagesUsed);
     for (let at = 0; at < SEGMENT_PAGES; at += runLength(table, at, CLASS_PAGES)) {
       const tag = table.tag[at]!;
-      if ((tag & 3) === PageKind.run) this.#runPages += tag >>> 2;
+      if ((tag & 3) === PageKind.run) this.#runPages += sign * (tag >>> 2);
+      if ((tag & 3) === PageKind.run && tag >>> 2 > SLAB_PAGES_MAX) this.#longRunPages += sign * (tag >>> 2);
       if ((tag & 3) !== PageKind.slab) continue;
       const c = (tag >>> 2) & CLASS_MASK;
-      this.#need[c]! += table.used[at]!;
-      this.#room[c]! -= CLASS_BLOCKS[c]! - table.used[at]!;
+      this.#need[c]! += sign * table.used[at]!;
+      this.#room[c]! -= sign * (CLASS_BLOCKS[c]! - table.used[at]!);
     }
   }
 
-  /** Returns how many new segments the moved blocks need, since free blocks may be of other size classes. */
-  #newSegments(): number {
+  /** Returns how many free pages the moved blocks need, since free blocks may be of other size classes. */
+  #neededPages(): number {
     let pages = this.#runPages;
     for (let c = 0; c < CLASSES; c++) {
       const short = this.#need[c]! - this.#room[c]!;
       if (short > 0) pages += Math.ceil(short / CLASS_BLOCKS[c]!) * CLASS_PAGES[c]!;
     }
-    const missing = pages - this.#freePages * (1 - EVACUATION_SLACK);
+    return pages;
+  }
+
+  #newSegments(): number {
+    const missing = this.#neededPages() - this.#freePages * (1 - EVACUATION_SLACK);
     return Math.max(0, Math.ceil(missing / (SEGMENT_PAGES * (1 - EVACUATION_SLACK))));
   }
 }

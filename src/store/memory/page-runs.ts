@@ -3,7 +3,7 @@
 //
 // Tag of a page: bits 0–1 are the kind.
 //   interior (0)  inside a run, not its first page; or the last page of a used run
-//   slab (1)      every page of a slab: bits 2–8 size class, 9–14 distance to the slab's first page
+//   slab (1)      every page of a slab: bits 2–8 size class, 9–14 distance to the slab's first page, 15 closed
 //   run (2)       first page of a used run: bits 2–16 pages
 //   free (3)      first and last page of a free run: bits 2–16 pages
 // Bins are doubly linked lists of free runs by length: one bin a length below 32 pages, then four a doubling. Free runs
@@ -110,13 +110,30 @@ export class PageRuns {
     this.reservedBytes = 0;
   }
 
-  /** Takes the free runs of a segment out of the bins. The segment is released with its last run. */
+  /** Takes the free runs of a segment out of the bins. The segment is released with its last run, or now if it has none. */
   close(segment: number): void {
     const table = this.segments.pages[segment]!;
     for (let at = 0; at < SEGMENT_PAGES; at += runLength(table, at, this.#slabPages)) {
       if ((table.tag[at]! & 3) === PageKind.free) this.#unbin(table, at);
     }
     this.closed[segment] = 1;
+    if (table.pagesUsed > 0) return;
+    this.#emptySegments--;
+    this.#release(segment);
+  }
+
+  /** Returns, by segment, how many touched pages are sure to be free for runs of up to `pagesMax` pages. */
+  freePagesFor(pagesMax: number): Int32Array {
+    const free = new Int32Array(SEGMENTS_MAX);
+    for (let bin = binOf(pagesMax); bin < BINS; bin++) {
+      for (let page = this.#bins[bin]!; page !== NO_PAGE;) {
+        const [table, at] = [this.segments.pages[page >>> PAGE_SHIFT]!, page & PAGE_MASK];
+        const touched = Math.min(table.tag[at]! >>> 2, table.touched - at);
+        free[page >>> PAGE_SHIFT]! += Math.max(0, touched - (pagesMax - 1));
+        page = table.next[at]!;
+      }
+    }
+    return free;
   }
 
   /** Puts the free runs of a closed segment back into the bins. */

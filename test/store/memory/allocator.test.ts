@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { MiB } from '../../../src/base/limits.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { BIG_BYTES, BLOCK_BYTES_MAX, Memory } from '../../../src/store/memory/allocator.ts';
 import { SEGMENT_BYTES, SEGMENT_SHIFT, UNIT_MASK } from '../../../src/store/memory/segments.ts';
@@ -157,6 +158,56 @@ describe('allocator', () => {
     }
     expect(memory.usedBytes).toBe(0);
     expect(memory.segments.count).toBe(1);
+  });
+
+  test.each(seeds)('tight cycles keep to their growth, close the holes and lose nothing (seed %i)', (seed) => {
+    const random = new Prng(seed);
+    const memory = new Memory();
+    const tight = { growthBytesMax: 0, gainBytesMin: MiB, isUrgent: false };
+    let blocks: Block[] = [];
+    const add = (bytes: number): Block => {
+      const block = { handle: memory.allocate(bytes), bytes, canary: random.uint32() };
+      writeCanary(memory, block);
+      return block;
+    };
+    /** Moves this share of the blocks that should move, and returns the most memory that was taken meanwhile. */
+    const move = (share: number): number => {
+      let peakBytes = 0;
+      blocks = blocks.map((block) => {
+        if (!memory.isEvacuating(block.handle) || !random.chance(share)) return block;
+        const next = add(block.bytes);
+        peakBytes = Math.max(peakBytes, memory.reservedBytes);
+        if (memory.isEvacuating(next.handle) || !intact(memory, block)) expect.fail(`seed ${seed}: overwritten`);
+        memory.free(block.handle);
+        return next;
+      });
+      memory.endEvacuation();
+      return peakBytes;
+    };
+    for (const bytesMax of [4000, 9000, 60_000]) {
+      while (memory.usedBytes < 80 * MiB) blocks.push(add(random.between(bytesMax / 2, bytesMax)));
+      blocks = blocks.filter(({ handle }) => random.chance(0.7) || void memory.free(handle));
+      // The first cycle is cut short.
+      for (let share = 0.5, before = memory.reservedBytes; memory.beginEvacuation(tight); share = 1) {
+        expect(move(share), `seed ${seed}`).toBeLessThanOrEqual(before);
+        before = memory.reservedBytes;
+      }
+      expect(memory.sparseBytes).toBeLessThan(MiB);
+    }
+    for (let cycle = 0; cycle < 3 && memory.beginEvacuation({ ...tight, isUrgent: true }); cycle++) move(1);
+    expect(memory.holeBytes, `seed ${seed}`).toBeLessThan(4 * MiB);
+    for (const block of blocks) {
+      if (!intact(memory, block)) expect.fail(`seed ${seed}: overwritten`);
+      memory.free(block.handle);
+    }
+    expect([memory.usedBytes, memory.sparseBytes]).toEqual([0, 0]);
+  });
+
+  test('a reset, as by FLUSHALL, does not leave big values to a major collection', () => {
+    const memory = new Memory();
+    const bytes = memory.bigBytes[memory.allocateBig(BIG_BYTES + 1)]!;
+    memory.reset();
+    expect(bytes.length).toBe(0);
   });
 
   test('a cycle cut short leaves everything usable', () => {

@@ -17,7 +17,8 @@ import type { Schema } from '../machine/schema.ts';
 import { SearchError } from '../machine/arg-reader.ts';
 import { EXACT_VECTORS_MAX } from './cells/trainer.ts';
 import { heapBytesOf, Index } from './index/index.ts';
-import { type CellPolicy, Store } from './index/store.ts';
+import type { Store } from './index/store.ts';
+import { Stores } from './index/stores.ts';
 import type { Pace, Work } from './pace.ts';
 
 type Host = Pick<ServerHost, 'ceiling' | 'engine' | 'log' | 'monotonicMs' | 'observers' | 'options'>;
@@ -30,6 +31,10 @@ const NO_MEMORY = 'this node lacks the memory for it';
 const RETRY_MS = 10_000;
 /** A fill is tried again once there is this much more room than it had. */
 const RETRY_ROOM_FACTOR = 1.25;
+/** Time without room under the memory limit after which the keyspace's defragmentation is taken not to suffice. */
+const REFILL_AFTER_MS = 10_000;
+/** Least time between two fills that are made to close holes. */
+const REFILL_PAUSE_MS = 60_000;
 
 /** An index, as this node has it. */
 export interface Held extends IndexDefinition {
@@ -46,31 +51,34 @@ export class Indexes implements ApplyObserver, KeyChanges {
   isRebuilding = false;
   readonly #server: Host;
   readonly #pace: Pace;
-  readonly #cellPolicy: CellPolicy;
+  readonly #stores: Stores;
   /** Called when `work` has something to do. */
   readonly #wake: () => void;
   readonly #listener = new GuardedChanges(this, (thrown) => this.failAll(thrown));
   #held = new Map<string, Held>();
   #prefixes = prefixesOf([]);
-  #store: Store | undefined;
   #keyspace: Keyspace | undefined;
   /** `Definitions.changes` at the last `follow`. */
   #followed = -1;
   /** Indexes that may have queued keys. */
   readonly #unsettled = new Set<Index>();
   #fill: { readonly work: Work; readonly held: readonly Held[]; share: number } | undefined;
-  #freeing: Work[] = [];
+  /** Indexes that are being freed in a store which others still use. */
+  #freeing: { readonly store: Store; readonly work: Work }[] = [];
   /** Indexes whose cells needed work at a tick. */
   readonly #training = new Set<Index>();
   /** End of the time for upkeep in this turn; 0: none was used. */
   #upkeepUntilMs = 0;
-  /** Size of the store at the last reading of the machine's free memory. */
+  /** Size of the stores at the last reading of the machine's free memory. */
   #spareReadAtBytes = 0;
   /** Value of `#spareBytes` below which an index fails. */
   #spareBytesMin = 0;
+  /** Earliest time for `#refillIfWasteful`. */
+  #refillMs = 0;
 
   constructor(server: Host, pace: Pace, wake: () => void, exactVectorsMax = EXACT_VECTORS_MAX) {
-    this.#cellPolicy = { exactVectorsMax, isOn: () => server.engine.machine.settings['search-approximate'] === 1 };
+    const isOn = (): boolean => server.engine.machine.settings['search-approximate'] === 1;
+    this.#stores = new Stores(pace, { exactVectorsMax, isOn });
     this.#server = server;
     this.#pace = pace;
     this.#wake = wake;
@@ -81,7 +89,8 @@ export class Indexes implements ApplyObserver, KeyChanges {
   }
 
   get usedBytes(): number {
-    return this.#store?.usedBytes ?? 0;
+    this.#stores.count();
+    return this.#stores.usedBytes;
   }
 
   /** Returns the index with this name, not alias; undefined while the node has no data. */
@@ -131,7 +140,7 @@ export class Indexes implements ApplyObserver, KeyChanges {
       const { failure, index, schema } = held;
       if (schema === undefined || failure !== undefined || index !== undefined) continue;
       if (ceiling.ownRoomBytes < heapBytesOf(schema)) this.#fail(held, NO_MEMORY, heapBytesOf(schema));
-      else held.index = new Index(schema, (this.#store ??= new Store(this.#pace, this.#cellPolicy)), engine.machine);
+      else held.index = new Index(schema, this.#stores.take(), engine.machine);
       this.#report();
     }
     const indexes = all.flatMap(({ index }) => index ?? []);
@@ -145,8 +154,8 @@ export class Indexes implements ApplyObserver, KeyChanges {
 
   /** Drops the contents of all indexes at once. */
   #abandon(): void {
-    this.#store?.abandon();
-    this.#store = this.#fill = undefined;
+    this.#stores.abandonAll();
+    this.#fill = undefined;
     this.#freeing = [];
     this.#prefixes = prefixesOf([]);
     this.#unsettled.clear();
@@ -160,11 +169,15 @@ export class Indexes implements ApplyObserver, KeyChanges {
     if (held.index === undefined) return;
     this.#unsettled.delete(held.index);
     this.#training.delete(held.index);
-    this.#freeing.push(held.index.free());
+    const { store } = held.index;
+    this.#stores.leave(store);
+    if (store.isAbandoned) this.#freeing = this.#freeing.filter((freeing) => freeing.store !== store);
+    else this.#freeing.push({ store, work: held.index.free() });
+    this.#report();
     Object.assign(held, { index: undefined, isFilled: false });
   }
 
-  /** Fails all indexes, since their shared memory may be damaged. */
+  /** Fails all indexes, since any of their stores may be damaged. */
   failAll(thrown: unknown): void {
     const neededBytes = this.usedBytes;
     this.#abandon();
@@ -187,17 +200,21 @@ export class Indexes implements ApplyObserver, KeyChanges {
   readonly #roomBytes = (): number => Math.min(this.#server.ceiling.ownRoomBytes, this.#spareBytes);
 
   #report(): void {
-    const { engine } = this.#server;
-    engine.derivedBytes = this.usedBytes;
-    engine.vacantBytes = this.#store?.vacantBytes ?? 0;
+    const { ceiling, engine } = this.#server;
+    const stores = this.#stores;
+    stores.count();
+    engine.derivedBytes = stores.usedBytes;
+    engine.vacantBytes = stores.vacantBytes;
+    ceiling.room.derivedHoleBytes = stores.holeBytes;
   }
 
   /** Counts the memory after an index has done some work, and fails one index if there is no more. */
   #account(): void {
     const { ceiling, engine } = this.#server;
-    const { usedBytes } = this;
-    const hasGrown = usedBytes > engine.derivedBytes;
+    const beforeBytes = engine.derivedBytes;
     this.#report();
+    const usedBytes = engine.derivedBytes;
+    const hasGrown = usedBytes > beforeBytes;
     // Memory that is being freed may be all that is missing.
     if (!hasGrown || this.#freeing.length > 0) return;
     if (!this.#isMachineShort(usedBytes) && ceiling.ownRoomBytes >= 0) return;
@@ -239,6 +256,8 @@ export class Indexes implements ApplyObserver, KeyChanges {
   /** Looks for cells that need work, and tries failed indexes again once there is room. */
   tick(nowMs: number): void {
     this.follow();
+    this.#refillIfWasteful(nowMs);
+    this.#stores.collectWith(this.#server.options.collectGarbage);
     for (const held of this.#held.values()) {
       const { failure, index, isFilled } = held;
       if (isFilled && index!.trainers.some((trainer) => trainer.hasWork(this.#roomBytes))) {
@@ -250,6 +269,24 @@ export class Indexes implements ApplyObserver, KeyChanges {
       held.failure = hasRoom ? undefined : { ...failure, retryMs: nowMs + RETRY_MS };
       if (hasRoom) this.#arrange();
     }
+  }
+
+  /**
+   * Fills the indexes of one store anew if their holes keep the node without room. Nothing else closes those holes, so
+   * writes would be refused for good. Searches wait meanwhile, which is why this is the last resort.
+   */
+  #refillIfWasteful(nowMs: number): void {
+    const { ceiling, log } = this.#server;
+    const store = ceiling.room.isExhausted && ceiling.room.areIndexesWasteful ? this.#stores.mostWasteful : undefined;
+    if (store === undefined) this.#refillMs = Math.max(this.#refillMs, nowMs + REFILL_AFTER_MS);
+    if (store === undefined || nowMs < this.#refillMs) return;
+    this.#refillMs = nowMs + REFILL_PAUSE_MS;
+    const { wasteBytes } = store;
+    for (const held of this.all.filter(({ index }) => index?.store === store)) {
+      log.warn({ index: held.name, wasteBytes }, 'filling an index anew, since this node needs its unused memory');
+      this.#discard(held);
+    }
+    this.#arrange();
   }
 
   /** Works until the slice is over. Returns true if there is more. */
@@ -276,7 +313,7 @@ export class Indexes implements ApplyObserver, KeyChanges {
 
   #freeSome(): boolean {
     if (this.#freeing.length === 0) return false;
-    while (this.#freeing[0]?.next().done === true) this.#freeing.shift();
+    while (this.#freeing[0]?.work.next().done === true) this.#freeing.shift();
     this.#report();
     return this.#freeing.length > 0;
   }
@@ -347,7 +384,7 @@ export class Indexes implements ApplyObserver, KeyChanges {
   }
 
   cleared(db: number): void {
-    if (db !== 0 || this.#store === undefined) return;
+    if (db !== 0 || this.all.every(({ index }) => index === undefined)) return;
     this.#abandon();
     // The next `follow` fills the indexes that are left.
     this.#followed = -1;

@@ -20,7 +20,6 @@ export const widthOf = (dimensions: number): number => Math.max(WIDTH_MIN, Math.
 /** Holds one vector at a time, the point, in the forms that the kernels need. */
 export class Space {
   readonly memory: VectorMemory;
-  readonly kernels: Kernels;
   /** Numbers of a vector with its padding. */
   readonly width: number;
   /** Addresses of the point, and of two vectors that any step may overwrite. */
@@ -46,7 +45,6 @@ export class Space {
   constructor(memory: VectorMemory, arena: Arena, dimensions: number) {
     const width = (this.width = widthOf(dimensions));
     this.memory = memory;
-    this.kernels = memory.kernels;
     this.#padded = Math.ceil(dimensions / STRIDE) * STRIDE;
     this.#mean = arena.take(8 * this.#padded);
     this.point = arena.take(4 * width);
@@ -58,6 +56,11 @@ export class Space {
     this.#signs = arena.take(4 * signCount);
     const random = new Prng(1);
     for (let i = 0; i < signCount; i++) memory.floats[this.#signs / 4 + i] = 2 * random.below(2) - 1;
+  }
+
+  /** No field keeps them, since they would keep an abandoned memory alive. */
+  get kernels(): Kernels {
+    return this.memory.kernels;
   }
 
   /** Adds a vector of doubles, times `factor`, to the mean. */

@@ -1,4 +1,4 @@
-// Memory of all indexes of a node, outside the heap and apart from the keyspace, and the tables that they build in it.
+// Memory of an index, or of several (stores.ts), outside the heap and the keyspace, and the tables that are built in it.
 // Hot: indexes typed arrays directly.
 import { Memory } from '../../../../store/memory/allocator.ts';
 import { BTreeCursor } from '../../../../store/memory/btree-cursor.ts';
@@ -44,9 +44,20 @@ export class Store {
     return this.memory.usedBytes + this.vectors.usedBytes + this.heapBytes;
   }
 
+  /** Memory that the store takes beyond usedBytes. */
+  get holeBytes(): number {
+    return this.memory.holeBytes + this.vectors.holeBytes;
+  }
+
+  /** Memory that a new fill of the indexes would not need. */
+  get wasteBytes(): number {
+    return this.holeBytes + this.vacantBytes;
+  }
+
   abandon(): void {
     this.isAbandoned = true;
     this.memory.abandon();
+    this.vectors.abandon();
   }
 
   /** Frees a tree; `free` gets each of its entries. */

@@ -1,4 +1,4 @@
-// WebAssembly memory for the vectors and cells of all indexes.
+// WebAssembly memory for the vectors and cells of the indexes in one store.
 import { WASM_PAGE_BYTES } from '../../../../base/wasm.ts';
 import { newKernels } from './vector-kernels.ts';
 
@@ -44,6 +44,11 @@ export class VectorMemory {
     return (this.#pages - FIXED_PAGES - this.#free.length) * PAGE_BYTES;
   }
 
+  /** Pages that were freed. They stay in memory, since a WebAssembly memory never shrinks. */
+  get holeBytes(): number {
+    return this.#free.length * PAGE_BYTES;
+  }
+
   get roomBytes(): number {
     return (PAGES_MAX - FIXED_PAGES) * PAGE_BYTES - this.usedBytes;
   }
@@ -55,15 +60,25 @@ export class VectorMemory {
     const { memory } = this.kernels;
     const present = memory.buffer.byteLength / PAGE_BYTES;
     if (this.#pages >= present) {
-      if (present === PAGES_MAX) throw new RangeError('the vectors of all indexes may take 4 GiB');
+      if (present === PAGES_MAX) throw new RangeError('the vectors of an index may take 4 GiB');
       memory.grow(Math.min(PAGES_MAX - present, 16 + (present >>> 3)));
-      this.bytes = new Uint8Array(memory.buffer);
-      this.shorts = new Uint16Array(memory.buffer);
-      this.words = new Uint32Array(memory.buffer);
-      this.floats = new Float32Array(memory.buffer);
-      this.doubles = new Float64Array(memory.buffer);
+      this.#view(memory.buffer);
     }
     return this.#pages++ * PAGE_BYTES;
+  }
+
+  #view(buffer: ArrayBuffer): void {
+    this.bytes = new Uint8Array(buffer);
+    this.shorts = new Uint16Array(buffer);
+    this.words = new Uint32Array(buffer);
+    this.floats = new Float32Array(buffer);
+    this.doubles = new Float64Array(buffer);
+  }
+
+  /** Leaves the memory to the garbage collector, even if a cursor or a search still refers to the index. */
+  abandon(): void {
+    this.#kernels = undefined;
+    this.#view(new ArrayBuffer(0));
   }
 
   free(address: number): void {
