@@ -21,7 +21,7 @@ import { bindAddress, isMissingAddress } from '../platform/bind-address.ts';
 import { readEncryptionKeys } from '../platform/encryption-keys.ts';
 import { peerPortOf, type ConfigValues, type DirectiveName } from '../server/config/directives.ts';
 import { infoAlerts } from '../server/info/alert-rules.ts';
-import { readCatalog } from '../snapshots/archive/catalog.ts';
+import { readNewestSnapshots } from '../snapshots/archive/catalog-ends.ts';
 import { soundSnapshots } from '../snapshots/archive/stored-snapshot.ts';
 import { DirectoryStore } from '../snapshots/stores/directory-store.ts';
 import { EncryptedStore } from '../snapshots/stores/encrypted-store.ts';
@@ -298,7 +298,7 @@ async function tryStore(store: ObjectStore, clusterId: string | undefined): Prom
   await store.put(key, [Buffer.from('holdfast doctor')]);
   await store.delete(key);
   if (clusterId === undefined) return undefined;
-  return soundSnapshots(await readCatalog(store, clusterId))[0]?.objects.reduce(
+  return soundSnapshots({ snapshots: await readNewestSnapshots(store, clusterId) })[0]?.objects.reduce(
     (sum, { storedBytes }) => sum + storedBytes,
     0,
   );

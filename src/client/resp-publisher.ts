@@ -1,5 +1,6 @@
 // Publisher over client connections. Publishes through the node beside the snapshotter or, if that one cannot,
 // another member. Reports to all, so that INFO is right everywhere and any member can take BGSAVE.
+import { isCount } from '../base/checks.ts';
 import { OperationalError, errorText } from '../base/errors.ts';
 import { greatest, least } from '../base/extremes.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
@@ -131,11 +132,13 @@ export class RespPublisher implements Publisher {
     const logBytesMax = least(recent.map(({ orders }) => orders.logBytesMax ?? 0));
     const dueIndex = greatest(recent.map(({ orders }) => orders.dueIndex ?? 0));
     const isForRestart = recent.every(({ orders }) => orders.dueIndex !== dueIndex || orders.isForRestart === true);
+    const publishedIndex = greatest(recent.map(({ orders }) => orders.publishedIndex ?? 0));
     return {
       snapshotIndexMin: greatest(recent.map(({ orders }) => orders.snapshotIndexMin)),
       ...(dueIndex > 0 && { dueIndex }),
       ...(dueIndex > 0 && isForRestart && { isForRestart }),
       ...(logBytesMax > 0 && { logBytesMax }),
+      ...(publishedIndex > 0 && { publishedIndex }),
       ...(others.length > 0 && { others }),
     };
   }
@@ -267,7 +270,7 @@ function ordersFrom(json: string): SnapshotterOrders {
   } catch (thrown) {
     throw new OperationalError('PEER', `HOLDFAST SNAPSHOTTER was answered with invalid JSON: ${errorText(thrown)}`);
   }
-  const { snapshotIndexMin, dueIndex, isForRestart, logBytesMax, others } = (orders ?? {}) as Partial<
+  const { snapshotIndexMin, dueIndex, isForRestart, logBytesMax, publishedIndex, others } = (orders ?? {}) as Partial<
     Record<keyof SnapshotterOrders, unknown>
   >;
   return {
@@ -275,6 +278,7 @@ function ordersFrom(json: string): SnapshotterOrders {
     dueIndex: typeof dueIndex === 'number' ? dueIndex : 0,
     isForRestart: isForRestart === true,
     logBytesMax: typeof logBytesMax === 'number' ? logBytesMax : 0,
+    publishedIndex: isCount(publishedIndex) ? publishedIndex : 0,
     others: Array.isArray(others) ? (others as OtherSnapshotter[]) : [],
   };
 }

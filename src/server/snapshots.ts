@@ -205,10 +205,12 @@ export class Snapshots implements SnapshotApi {
     const others = [...this.#received].flatMap(([name, other]) =>
       name === received.name ? [] : this.#told(name, other),
     );
+    const publishedIndex = this.#host.machine().publishing.index;
     const orders: SnapshotterOrders = {
       snapshotIndexMin: Math.max(this.#wantedIndex, this.#replacingIndex),
       ...this.#due,
       logBytesMax: this.#host.logBytesMax(),
+      ...(publishedIndex > 0 && { publishedIndex }),
       ...(others.length > 0 && { others }),
     };
     return JSON.stringify(orders);

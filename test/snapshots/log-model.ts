@@ -77,6 +77,11 @@ export class LogModel {
     }
   }
 
+  /** Adds entries without records up to an index. They take little time, so that a log can be long. */
+  idleUntil(index: number): void {
+    while (this.lastIndex < index) this.#append(makeEntry(EntryKind.noop, 0, 0, this.timeMs, new Uint8Array(0)));
+  }
+
   command(): void {
     const random = this.#random;
     while (this.#commands.length === 0)

@@ -133,7 +133,7 @@ export interface ObjectStore {
 export async function* listAll(
   store: ObjectStore,
   prefix: string,
-  options: Pick<ListOptions, 'limit'> = {},
+  options: ListOptions = {},
 ): AsyncGenerator<ListedObject> {
   let after: string | undefined;
   do {

@@ -81,6 +81,8 @@ export interface SnapshotterOrders {
   readonly isForRestart?: boolean;
   /** Log between two snapshots that every member has room for. Absent if that is unknown. */
   readonly logBytesMax?: number;
+  /** Index of the newest published snapshot, at which a search of the store begins. Absent if there is none. */
+  readonly publishedIndex?: number;
 }
 
 export interface Publisher {

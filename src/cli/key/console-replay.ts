@@ -9,8 +9,7 @@ import { answerNode } from '../../node/replay-process.ts';
 import { chooseStore, type StoreChoice } from '../../node/store-options.ts';
 import { sizeText, warningsTo } from '../../platform/terminal.ts';
 import type { PastChange, ReplayAnswer, ReplayProgress, ReplayQuestion } from '../../server/console/key-history.ts';
-import { readCatalog } from '../../snapshots/archive/catalog.ts';
-import { soundSnapshots } from '../../snapshots/archive/stored-snapshot.ts';
+import { readOldestManifest } from '../../snapshots/archive/catalog-ends.ts';
 import { END } from '../../snapshots/restore/restore.ts';
 import { AuditedWriters } from '../audited-writers.ts';
 import { ChangeReporter, type SeenChange } from '../change-reporter.ts';
@@ -69,8 +68,8 @@ async function changesOf(
   const writers = new AuditedWriters();
   await writers.readIfPossible(auditFile, warn);
   // A history that begins before the oldest snapshot is all that the archive has.
-  const snapshots = soundSnapshots(await readCatalog(choice.store, choice.clusterId));
-  const isReached = snapshots.some(({ manifest }) => manifest.timeMs < fromMs);
+  const oldest = await readOldestManifest(choice.store, choice.clusterId);
+  const isReached = oldest !== undefined && oldest.timeMs < fromMs;
   const changes: PastChange[] = [];
   let count = 0;
   const from = isReached ? ({ kind: 'time', timeMs: fromMs } as const) : undefined;

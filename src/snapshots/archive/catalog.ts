@@ -12,9 +12,9 @@
 // snapshotters, or one before and after a crash, never write to the same name, and no data are ever overwritten.
 import { assert } from '../../base/assert.ts';
 import { errorText } from '../../base/errors.ts';
-import { greatest } from '../../base/extremes.ts';
 import { listAll, readObject } from '../../base/interfaces/object-store.ts';
 import type { ListedObject, ObjectStore } from '../../base/interfaces/object-store.ts';
+import { severalAtOnce } from '../../base/several-at-once.ts';
 import { MANIFEST_BYTES_MAX, decodeManifest } from '../format/manifest.ts';
 import type { SnapshotManifest, SnapshotPart } from '../format/manifest.ts';
 
@@ -23,7 +23,7 @@ export const SCHEDULED_FLAG = 'scheduled';
 export const INTERIM_FLAG = 'interim';
 const DIGITS = 16;
 const SNAPSHOT_FOLDER = /^.*\/snapshots\/(\d{16})-[0-9a-f]+\//;
-const SEGMENT_NAME = /\/log\/(\d{16})-(\d{16})\.segment$/;
+const SEGMENT_NAME = /^(\d{16})-(\d{16})\.segment$/;
 
 const padded = (index: number): string => String(index).padStart(DIGITS, '0');
 export const clusterFolder = (clusterId: string): string => `cluster-${clusterId}/`;
@@ -48,13 +48,17 @@ export function segmentKey(clusterId: string, firstIndex: number, lastIndex: num
   return `${clusterFolder(clusterId)}log/${padded(firstIndex)}-${padded(lastIndex)}.segment`;
 }
 
-export interface StoredSnapshot {
+/** Folder of a snapshot as a listing shows it. */
+export interface SnapshotFolder {
   /** Path of the folder, with a slash at the end. */
   readonly folder: string;
   readonly index: number;
   readonly objects: readonly ListedObject[];
   /** Time of the newest object, by the store's clock. */
   readonly modifiedMs: number;
+}
+
+export interface StoredSnapshot extends SnapshotFolder {
   readonly manifest: SnapshotManifest | undefined;
   /** Reason why there is no valid manifest. */
   readonly fault: string | undefined;
@@ -65,6 +69,27 @@ export interface StoredSnapshot {
 export interface StoredSegment extends ListedObject {
   readonly firstIndex: number;
   readonly lastIndex: number;
+}
+
+/** Segment that makes its key only when asked: a snapshotter keeps hundreds of thousands, and needs few of their keys. */
+class ListedSegment implements StoredSegment {
+  readonly #clusterId: string;
+  readonly firstIndex: number;
+  readonly lastIndex: number;
+  readonly storedBytes: number;
+  readonly modifiedMs: number;
+
+  constructor(clusterId: string, firstIndex: number, lastIndex: number, { storedBytes, modifiedMs }: ListedObject) {
+    this.#clusterId = clusterId;
+    this.firstIndex = firstIndex;
+    this.lastIndex = lastIndex;
+    this.storedBytes = storedBytes;
+    this.modifiedMs = modifiedMs;
+  }
+
+  get key(): string {
+    return segmentKey(this.#clusterId, this.firstIndex, this.lastIndex);
+  }
 }
 
 export interface Catalog {
@@ -98,48 +123,120 @@ export async function listClusters(store: ObjectStore): Promise<string[]> {
 
 /** Returns true if the cluster has a segment, or else a manifest. Asks for a few names, whatever the archive's size. */
 export async function hasArchived(store: ObjectStore, clusterId: string): Promise<boolean> {
-  const folder = clusterFolder(clusterId);
-  for await (const { key } of listAll(store, `${folder}log/`, { limit: 1 })) if (SEGMENT_NAME.test(key)) return true;
-  for await (const { key } of listAll(store, `${folder}snapshots/`, { limit: 16 }))
+  for await (const _segment of segmentsFrom(store, clusterId, 0, 1)) return true;
+  for await (const { key } of listAll(store, `${clusterFolder(clusterId)}snapshots/`, { limit: 16 }))
     if (key === `${SNAPSHOT_FOLDER.exec(key)?.[0]}${MANIFEST}`) return true;
   return false;
 }
 
-export async function readCatalog(store: ObjectStore, clusterId: string): Promise<Catalog> {
-  const folders = new Map<string, ListedObject[]>();
-  for await (const object of listAll(store, `${clusterFolder(clusterId)}snapshots/`)) {
-    const folder = SNAPSHOT_FOLDER.exec(object.key)?.[0];
-    if (folder === undefined) continue;
-    const objects = folders.get(folder);
-    if (objects === undefined) folders.set(folder, [object]);
-    else objects.push(object);
-  }
-  const snapshots: StoredSnapshot[] = [];
-  for (const [folder, objects] of folders) snapshots.push(await readSnapshot(store, clusterId, folder, objects));
-  const segments: StoredSegment[] = [];
-  for await (const object of listAll(store, `${clusterFolder(clusterId)}log/`)) {
-    const [, first, last] = SEGMENT_NAME.exec(object.key) ?? [];
-    if (first !== undefined && last !== undefined)
-      segments.push({ ...object, firstIndex: Number(first), lastIndex: Number(last) });
-  }
-  return { snapshots, segments };
+export interface Reading {
+  /** Lowest index of a snapshot, and of a segment's first entry. */
+  readonly fromIndex?: number;
+  /** Snapshots of an earlier reading. Manifests never change, so their valid ones are not fetched again. */
+  readonly known?: readonly StoredSnapshot[];
+  /** Called between requests, and may throw to end the reading. */
+  readonly check?: (() => void) | undefined;
 }
 
-async function readSnapshot(
+/** Takes a request for each page and each manifest. Routine work reads less: see catalog-ends.ts. */
+export async function readCatalog(store: ObjectStore, clusterId: string, reading: Reading = {}): Promise<Catalog> {
+  const snapshots = await readSnapshots(store, clusterId, reading);
+  return { snapshots, segments: await listSegments(store, clusterId, reading) };
+}
+
+/** Returns the arguments of a listing of the snapshots from an index on. */
+export function snapshotsFrom(clusterId: string, index: number): { readonly prefix: string; readonly after: string } {
+  const prefix = `${clusterFolder(clusterId)}snapshots/`;
+  return { prefix, after: prefix + padded(index) };
+}
+
+/** Groups the objects of a listing by their snapshots. */
+export function foldersOf(listed: readonly ListedObject[]): SnapshotFolder[] {
+  const folders: Array<{ folder: string; index: number; objects: ListedObject[]; modifiedMs: number }> = [];
+  for (const object of listed) {
+    const [folder, index] = SNAPSHOT_FOLDER.exec(object.key) ?? [];
+    if (folder === undefined) continue;
+    if (folders.at(-1)?.folder !== folder) folders.push({ folder, index: Number(index), objects: [], modifiedMs: 0 });
+    const last = folders.at(-1)!;
+    last.objects.push(object);
+    last.modifiedMs = Math.max(last.modifiedMs, object.modifiedMs);
+  }
+  return folders;
+}
+
+export async function listFolders(
   store: ObjectStore,
   clusterId: string,
-  folder: string,
-  objects: readonly ListedObject[],
+  { fromIndex = 0, check }: Reading = {},
+): Promise<SnapshotFolder[]> {
+  const { prefix, after } = snapshotsFrom(clusterId, fromIndex);
+  const objects: ListedObject[] = [];
+  for await (const object of listAll(store, prefix, { after })) {
+    check?.();
+    objects.push(object);
+  }
+  return foldersOf(objects);
+}
+
+export async function readSnapshots(
+  store: ObjectStore,
+  clusterId: string,
+  reading: Reading = {},
+): Promise<StoredSnapshot[]> {
+  const known = new Map(reading.known?.map((snapshot) => [snapshot.folder, snapshot]));
+  return severalAtOnce(await listFolders(store, clusterId, reading), (folder) => {
+    reading.check?.();
+    return readSnapshot(store, clusterId, folder, known.get(folder.folder));
+  });
+}
+
+/** Yields the segments that begin at `fromIndex` or later. `limit`: most objects on a page. */
+export async function* segmentsFrom(
+  store: ObjectStore,
+  clusterId: string,
+  fromIndex: number,
+  limit?: number,
+): AsyncGenerator<StoredSegment> {
+  const prefix = `${clusterFolder(clusterId)}log/`;
+  const after = prefix + padded(fromIndex);
+  for await (const object of listAll(store, prefix, limit === undefined ? { after } : { after, limit })) {
+    const [, first, last] = SEGMENT_NAME.exec(object.key.slice(prefix.length)) ?? [];
+    if (first !== undefined) yield new ListedSegment(clusterId, Number(first), Number(last), object);
+  }
+}
+
+export async function listSegments(
+  store: ObjectStore,
+  clusterId: string,
+  { fromIndex = 0, check }: Reading = {},
+): Promise<StoredSegment[]> {
+  const segments: StoredSegment[] = [];
+  for await (const segment of segmentsFrom(store, clusterId, fromIndex)) {
+    check?.();
+    segments.push(segment);
+  }
+  return segments;
+}
+
+/** `known`: the same folder in an earlier reading. */
+export async function readSnapshot(
+  store: ObjectStore,
+  clusterId: string,
+  { folder, index, objects, modifiedMs }: SnapshotFolder,
+  known?: StoredSnapshot,
 ): Promise<StoredSnapshot> {
-  const index = Number(/\/(\d{16})-[0-9a-f]+\/$/.exec(folder)?.[1]);
-  const base = { folder, index, objects, modifiedMs: greatest(objects.map(({ modifiedMs }) => modifiedMs)) };
+  const base = { folder, index, objects, modifiedMs };
   const entry = objects.find(({ key }) => key === folder + MANIFEST);
   if (entry === undefined)
     return { ...base, manifest: undefined, fault: 'it has no manifest: it is being written, or its writer crashed' };
   try {
     if (entry.storedBytes > 2 * MANIFEST_BYTES_MAX)
       return { ...base, manifest: undefined, fault: `${entry.key} has ${entry.storedBytes} bytes` };
-    const manifest = decodeManifest(await readObject(store, entry.key), entry.key);
+    const isKnown = known?.objects.some(
+      ({ key, storedBytes }) => key === entry.key && storedBytes === entry.storedBytes,
+    );
+    const manifest =
+      (isKnown === true ? known?.manifest : undefined) ?? decodeManifest(await readObject(store, entry.key), entry.key);
     const error = snapshotError(manifest, clusterId, index, objects);
     return { ...base, manifest: error === undefined ? manifest : undefined, fault: error };
   } catch (thrown) {
@@ -209,7 +306,21 @@ export function segmentChain(segments: readonly StoredSegment[], afterIndex: num
 export const hasManifest = ({ folder, objects }: Pick<StoredSnapshot, 'folder' | 'objects'>): boolean =>
   objects.some(({ key }) => key === folder + MANIFEST);
 
-/** Deletes the objects in order. May stop anywhere: a new plan continues. */
-export async function deleteAll(store: ObjectStore, keys: readonly string[]): Promise<void> {
-  for (const key of keys) await store.delete(key);
+/**
+ * Deletes the objects of a retention plan, and may stop anywhere: a new plan continues. Snapshots go in order, and so
+ * does the first segment. No restore can begin before the others then, so they go several at a time. `onDeleted` may
+ * throw to stop.
+ */
+export async function deleteAll(
+  store: ObjectStore,
+  keys: readonly string[],
+  onDeleted: (key: string) => void = () => {},
+): Promise<void> {
+  const remove = async (key: string): Promise<void> => {
+    await store.delete(key);
+    onDeleted(key);
+  };
+  const inOrder = keys.findLastIndex((key) => SNAPSHOT_FOLDER.test(key)) + 2;
+  for (const key of keys.slice(0, inOrder)) await remove(key);
+  await severalAtOnce(keys.slice(inOrder), remove);
 }

@@ -22,7 +22,8 @@ import { greatest } from '../../base/extremes.ts';
 import { type ClusterLabel, isIncarnation, isLabel, mayBeSame } from '../../base/inquiry.ts';
 import { listAll, type ObjectStore, readObject } from '../../base/interfaces/object-store.ts';
 import { KiB } from '../../base/limits.ts';
-import { clusterFolder, eachCluster, hasManifest, listClusters, readCatalog } from './catalog.ts';
+import { listEnds } from './catalog-ends.ts';
+import { clusterFolder, eachCluster, listClusters } from './catalog.ts';
 
 const FORMAT = 1;
 const RECORD_BYTES_MAX = 64 * KiB;
@@ -119,9 +120,7 @@ export async function storedClusters(store: ObjectStore, label: ClusterLabel): P
       if (!disowned) foreign.push({ record, recordedMs });
       continue;
     }
-    const catalog = await readCatalog(store, id);
-    const { segments } = catalog;
-    const snapshots = catalog.snapshots.filter(hasManifest);
+    const { snapshots, segments } = await listEnds(store, id);
     const hasData = snapshots.length + segments.length > 0;
     if (record === undefined && !hasData) continue;
     clusters.push({

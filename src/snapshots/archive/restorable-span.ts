@@ -18,7 +18,7 @@ export async function restorableSpan(store: ObjectStore, catalog: Catalog): Prom
   const leadsToNewest = (index: number): boolean => segmentChain(catalog.segments, index).lastIndex >= newestIndex;
   const fromMs =
     (leadsToNewest(0) ? await unlessDamaged(bootstrapMs(store, catalog)) : undefined) ??
-    snapshots.findLast(({ index }) => leadsToNewest(index))?.manifest.timeMs;
+    lastOf(snapshots, ({ index }) => leadsToNewest(index))?.manifest.timeMs;
   if (fromMs === undefined) return undefined;
   const last = segmentChain(catalog.segments, newestIndex).segments.at(-1);
   const lastMs = last && (await unlessDamaged(lastTimeMs(store, last)));
@@ -41,6 +41,17 @@ export async function archivedSpan(
   const last = catalog.segments.at(-1);
   const lastMs = last && (await unlessDamaged(lastTimeMs(store, last)));
   return { fromMs, toMs: Math.max(span.toMs, lastMs ?? 0) };
+}
+
+/** Returns the last item that passes a test, by bisection: all that pass come first. */
+function lastOf<Item>(items: readonly Item[], passes: (item: Item) => boolean): Item | undefined {
+  let [low, high] = [0, items.length];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (passes(items[middle]!)) low = middle + 1;
+    else high = middle;
+  }
+  return items[low - 1];
 }
 
 /** Returns the time of the bootstrap entry, if the archive has it. The few entries before it have the time 0. */

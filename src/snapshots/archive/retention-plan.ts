@@ -55,7 +55,8 @@ export function planRetention(
     rules.snapshotsMin >= 1 && rules.windowMs >= 0 && rules.unpublishedMs >= 0,
     'retention must keep at least one snapshot',
   );
-  const bases = catalog.snapshots.filter(({ manifest, index }) => manifest !== undefined && index <= publishedIndex);
+  const isBase = ({ manifest, index }: StoredSnapshot): boolean => manifest !== undefined && index <= publishedIndex;
+  const bases = catalog.snapshots.filter(isBase);
   const newest = bases.at(-1);
   if (newest === undefined || newest.index !== publishedIndex) {
     const warnings =
@@ -85,13 +86,14 @@ export function planRetention(
     hasManifest(snapshot) ? rules.windowMs + rules.unpublishedMs : rules.unpublishedMs;
   const isOld = (snapshot: StoredSnapshot): boolean =>
     snapshot.index < publishedIndex && nowMs - snapshot.modifiedMs > oldMs(snapshot);
-  const goneSnapshots = catalog.snapshots.filter((snapshot) =>
-    bases.includes(snapshot) ? !keptBases.includes(snapshot) : isOld(snapshot),
+  const stays = new Set(keptBases);
+  const goneSnapshots = new Set(
+    catalog.snapshots.filter((snapshot) => (isBase(snapshot) ? !stays.has(snapshot) : isOld(snapshot))),
   );
   // A snapshot with an unreadable manifest (its key may be missing from the key file) may be needed again, with the log
   // behind it.
   const unconfirmed = catalog.snapshots.find(
-    (snapshot) => !goneSnapshots.includes(snapshot) && hasManifest(snapshot) && snapshot.manifest === undefined,
+    (snapshot) => !goneSnapshots.has(snapshot) && hasManifest(snapshot) && snapshot.manifest === undefined,
   );
   // If no snapshot is as old as the window, the whole log from its first entry replaces one.
   const logBegins = startAt < 0 && segmentChain(catalog.segments, 0).lastIndex >= oldest.index;
@@ -100,7 +102,7 @@ export function planRetention(
     logBegins || indexes.length < rules.snapshotsMin ? 0 : Math.min(oldest.index, unconfirmed?.index ?? Infinity);
   const goneSegments = catalog.segments.filter(({ lastIndex }) => lastIndex <= neededBehind);
   const deletions = [
-    ...goneSnapshots.flatMap(({ folder, objects }) => {
+    ...[...goneSnapshots].flatMap(({ folder, objects }) => {
       const keys = objects.map(({ key }) => key);
       return [...keys.filter((key) => key === folder + MANIFEST), ...keys.filter((key) => key !== folder + MANIFEST)];
     }),
@@ -113,7 +115,7 @@ export function planRetention(
   );
   return {
     deletions,
-    kept: catalog.snapshots.filter((snapshot) => !goneSnapshots.includes(snapshot)),
+    kept: catalog.snapshots.filter((snapshot) => !goneSnapshots.has(snapshot)),
     reachesBackToMs: timeOf(oldest),
     warnings,
   };

@@ -265,6 +265,6 @@ export function isSnapshotError(thrown: unknown): thrown is OperationalError {
 export type SoundSnapshot = StoredSnapshot & { readonly manifest: SnapshotManifest };
 
 /** Returns the snapshots with a valid manifest, newest first. */
-export function soundSnapshots(catalog: Catalog): SoundSnapshot[] {
+export function soundSnapshots(catalog: Pick<Catalog, 'snapshots'>): SoundSnapshot[] {
   return catalog.snapshots.filter((one): one is SoundSnapshot => one.manifest !== undefined).reverse();
 }

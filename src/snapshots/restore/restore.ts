@@ -106,6 +106,8 @@ export class Restore {
   readonly #read: ReadSegment;
   readonly #observer: ReplayObserver | undefined;
   readonly #timeText: (ms: number) => string;
+  /** Snapshots at the last listing, whose manifests need not be fetched again. */
+  #snapshots: Catalog['snapshots'] = [];
 
   /** `timeText`: formats a log time for people. */
   constructor(
@@ -126,14 +128,20 @@ export class Restore {
     this.#read = segmentReader(store, clusterId);
   }
 
+  async #readCatalog(): Promise<Catalog> {
+    const catalog = await readCatalog(this.#store, this.#clusterId, { known: this.#snapshots });
+    this.#snapshots = catalog.snapshots;
+    return catalog;
+  }
+
   async plan(target: Moment, origin?: Origin): Promise<RestorePlan> {
-    const catalog = await readCatalog(this.#store, this.#clusterId);
+    const catalog = await this.#readCatalog();
     return finished(this.#replayer.despiteDamage(() => awaited(this.#plan(catalog, target, origin))));
   }
 
   /** Returns true once the store has everything up to the target, or up to the entry `lastIndex`. */
   async hasArchived(target: Moment, lastIndex: number): Promise<boolean> {
-    const catalog = await readCatalog(this.#store, this.#clusterId);
+    const catalog = await this.#readCatalog();
     const [snapshot] = soundSnapshots(catalog);
     const end = catalog.segments.reduce((last, one) => Math.max(last, one.lastIndex), snapshot?.index ?? 0);
     if (end >= lastIndex) return true;
@@ -149,7 +157,7 @@ export class Restore {
   }
 
   async run(target: Moment, events: RestoreEvents, origin?: Origin): Promise<Restored> {
-    const catalog = await readCatalog(this.#store, this.#clusterId);
+    const catalog = await this.#readCatalog();
     const observer = this.#observer;
     const planned = async (): Promise<RestorePlan & { readonly start: Start }> => {
       const plan = await this.#plan(catalog, target, origin);
@@ -183,7 +191,7 @@ export class Restore {
    * machines. undefined: the members never changed, and the log names none.
    */
   async members(restored: Machine): Promise<ConfigurationAt | undefined> {
-    const catalog = await readCatalog(this.#store, this.#clusterId);
+    const catalog = await this.#readCatalog();
     const newest = (await this.#newestState(catalog, restored.appliedIndex)) ?? {
       index: restored.appliedIndex,
       configuration: restored.configuration,

@@ -4,7 +4,6 @@
 // What must hold: a store that fails here disturbs neither archive nor snapshots. The last known state stays.
 import type { BackupState, RestorableSpan, Verification } from '../../base/backup-state.ts';
 import { errorText } from '../../base/errors.ts';
-import { readCatalog } from '../archive/catalog.ts';
 import { restorableSpan } from '../archive/restorable-span.ts';
 import { readVerification } from '../archive/verification-record.ts';
 import type { Archiver } from './archiver.ts';
@@ -67,10 +66,15 @@ export class BackupWatch {
 
   async #read(): Promise<void> {
     const { store, clusterId } = this.#options;
-    this.#verification = await readVerification(store, clusterId);
+    const { catalog } = this.#retention;
+    const before = this.#verification;
+    const verification = (this.#verification = await readVerification(store, clusterId));
+    // A failed verification may have found old objects missing, and the next one may have found them again.
+    const isNews = this.#listedEpoch !== undefined && verification?.timeMs !== before?.timeMs;
+    if (isNews && (verification?.fault || before?.fault)) await catalog.distrust();
     const epoch = this.#epoch;
     if (epoch === this.#listedEpoch) return;
-    this.#span = await restorableSpan(store, await readCatalog(store, clusterId));
+    this.#span = await restorableSpan(store, (await catalog.readRecent()).catalog);
     this.#listedEpoch = epoch;
   }
 }

@@ -1,16 +1,26 @@
 // Deletes objects that the retention does not need (retention-plan.ts) and leftovers of unfinished writes,
 // after each published snapshot and once an hour.
 //
-// What must hold: failed deletions are logged, but disturb neither archive nor snapshots. Some stores don't let us
-// delete.
+// What must hold:
+// - Failed deletions are logged, but disturb neither archive nor snapshots. Some stores don't let us delete.
+// - A deletion rests only on objects that were listed just now. Only the hourly pass lists all of a large archive. The
+//   others delete no segments, and only snapshots behind a valid one in the part that they have listed.
 import { errorText } from '../../base/errors.ts';
 import type { Clock } from '../../base/interfaces/clock.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
 import type { ObjectStore } from '../../base/interfaces/object-store.ts';
-import { type Catalog, deleteAll, readCatalog, verifyParts } from '../archive/catalog.ts';
+import {
+  type Catalog,
+  deleteAll,
+  readSnapshot,
+  snapshotsFrom,
+  type StoredSnapshot,
+  verifyParts,
+} from '../archive/catalog.ts';
 import { planRetention, type RetentionPlan, type RetentionRules } from '../archive/retention-plan.ts';
 import { isSnapshotError } from '../archive/stored-snapshot.ts';
 import { isStoreTrouble, type ChangeSignal } from './change-signal.ts';
+import { KeptCatalog } from './kept-catalog.ts';
 
 const EVERY_MS = 3_600_000;
 /** Retries back off: each downloads a snapshot, and a store may refuse deletions for ever. */
@@ -18,6 +28,8 @@ const RETRY_MS_MIN = 300_000;
 const RETRY_MS_MAX = 6 * 3_600_000;
 /** Age at which an unfinished write is removed. */
 const LEFTOVER_MS = 24 * 3_600_000;
+/** Time between two searches for leftovers, which walk a whole directory, or all versions in a bucket. */
+const LEFTOVERS_EVERY_MS = LEFTOVER_MS / 4;
 
 export interface RetentionOptions {
   readonly store: ObjectStore;
@@ -29,38 +41,45 @@ export interface RetentionOptions {
 }
 
 export class Retention {
+  readonly catalog: KeptCatalog;
   readonly #options: RetentionOptions;
   #warned = '';
   #fault = '';
+  /** Last snapshot that was read as the oldest and found sound, and the monotonic time of that. */
+  #checked = { folder: '', atMs: -Infinity };
+  #leftoversMs = -Infinity;
   /** Number of attempts to delete that have ended, also by a failure. */
   passes = 0;
 
   constructor(options: RetentionOptions) {
     this.#options = options;
+    this.catalog = new KeptCatalog(options.store, options.clusterId, options.signal);
   }
 
   /** Runs until the signal stops. `publishedIndex`: index of the newest published snapshot known, 0: none. */
   async run(publishedIndex: () => number): Promise<never> {
     const { clock, signal } = this.#options;
     let doneIndex = 0;
-    let nextMs = 0;
+    let fullMs = 0;
     let retryMs = RETRY_MS_MIN;
     for (;;) {
       const index = publishedIndex();
-      if (index > 0 && (index > doneIndex || clock.monotonicMs() >= nextMs)) {
-        const isDone = await this.#tryOnce(index, retryMs);
+      const isFull = clock.monotonicMs() >= fullMs;
+      if (index > 0 && (index > doneIndex || isFull)) {
+        const isDone = await this.#tryOnce(index, isFull, retryMs);
         this.passes++;
         doneIndex = index;
-        nextMs = clock.monotonicMs() + (isDone ? EVERY_MS : retryMs);
-        retryMs = isDone ? RETRY_MS_MIN : Math.min(2 * retryMs, RETRY_MS_MAX);
+        const nextMs = clock.monotonicMs() + (isDone ? EVERY_MS : retryMs);
+        fullMs = isFull ? nextMs : Math.min(fullMs, nextMs);
+        if (isFull) retryMs = isDone ? RETRY_MS_MIN : Math.min(2 * retryMs, RETRY_MS_MAX);
       } else await signal.wait();
     }
   }
 
-  async #tryOnce(publishedIndex: number, retryMs: number): Promise<boolean> {
+  async #tryOnce(publishedIndex: number, isFull: boolean, retryMs: number): Promise<boolean> {
     const { logger } = this.#options;
     try {
-      await this.once(publishedIndex);
+      await this.once(publishedIndex, isFull);
       this.#fault = '';
       return true;
     } catch (thrown) {
@@ -76,17 +95,28 @@ export class Retention {
     }
   }
 
-  async once(publishedIndex: number): Promise<void> {
-    const { store, clusterId, logger, signal } = this.#options;
-    const plan = await this.#plan(await readCatalog(store, clusterId), publishedIndex);
+  async once(publishedIndex: number, isFull = true): Promise<void> {
+    const { store, clusterId, logger, signal, rules } = this.#options;
+    // A short window keeps the archive small, and its store may have no room for another hour of it.
+    const listsAll = isFull || rules.windowMs <= EVERY_MS;
+    const { catalog, freshFrom } = await (listsAll ? this.catalog.readAll() : this.catalog.readRecent());
+    // The keys of segments sort before those of all snapshots.
+    const keptUpTo = freshFrom === undefined ? '' : snapshotsFrom(clusterId, freshFrom + 1).after;
+    const plan = await this.#plan(catalog, publishedIndex, keptUpTo);
     const warnings = plan.warnings.join('; ');
     if (warnings !== '' && warnings !== this.#warned) logger.warn({ warnings }, 'the object store is inconsistent');
     this.#warned = warnings;
-    for (const key of plan.deletions) {
+    const deleted = new Set<string>();
+    try {
       signal.check();
-      await deleteAll(store, [key]);
+      await deleteAll(store, plan.deletions, (key) => {
+        deleted.add(key);
+        signal.check();
+      });
+    } finally {
+      await this.catalog.forget(deleted);
     }
-    const leftovers = await store.removeLeftovers(LEFTOVER_MS);
+    const leftovers = isFull ? await this.#removeLeftovers() : 0;
     if (plan.deletions.length === 0 && leftovers === 0) return;
     const reachesBackTo = plan.reachesBackToMs === undefined ? 'unknown' : plan.reachesBackToMs;
     logger.info(
@@ -95,28 +125,63 @@ export class Retention {
     );
   }
 
+  async #removeLeftovers(): Promise<number> {
+    const { store, clock } = this.#options;
+    if (clock.monotonicMs() - this.#leftoversMs < LEFTOVERS_EVERY_MS) return 0;
+    const removed = await store.removeLeftovers(LEFTOVER_MS);
+    this.#leftoversMs = clock.monotonicMs();
+    return removed;
+  }
+
   /**
    * Reads the oldest snapshot that stays, since the archive can rebuild all others but not that one. If it is damaged,
-   * the plan keeps what would be needed without it too.
+   * the plan keeps what would be needed without it too. No key up to `keptUpTo` is deleted.
    */
-  async #plan(catalog: Catalog, publishedIndex: number): Promise<Omit<RetentionPlan, 'kept'>> {
-    const { store, clock, signal, rules } = this.#options;
-    const plan = planRetention(catalog, publishedIndex, rules, clock.wallMs());
+  async #plan(catalog: Catalog, publishedIndex: number, keptUpTo: string): Promise<Omit<RetentionPlan, 'kept'>> {
+    const { clock, rules } = this.#options;
+    const whole = planRetention(catalog, publishedIndex, rules, clock.wallMs());
+    const plan = { ...whole, deletions: whole.deletions.filter((key) => key > keptUpTo) };
     const oldest = plan.kept.find(({ manifest }) => manifest !== undefined);
-    if (plan.deletions.length === 0 || oldest?.manifest === undefined) return plan;
-    try {
-      await verifyParts(store, oldest.manifest, () => signal.check());
+    if (plan.deletions.length === 0 || oldest === undefined || this.#onlyThins(catalog, plan.deletions, oldest))
       return plan;
+    const damage = await this.#damageOf(oldest);
+    if (damage === undefined) return plan;
+    const snapshots = catalog.snapshots.filter((one) => one !== oldest);
+    const without = await this.#plan({ ...catalog, snapshots }, publishedIndex, keptUpTo);
+    const needless = new Set(without.deletions);
+    return {
+      deletions: plan.deletions.filter((key) => needless.has(key)),
+      reachesBackToMs: without.reachesBackToMs,
+      warnings: [`the snapshot at index ${oldest.index} is damaged: ${damage}`, ...without.warnings],
+    };
+  }
+
+  /**
+   * Returns true if only snapshots behind the oldest are to go, and one that stays before them was read within the hour.
+   * Snapshots may be seconds apart, and a download for each of them would double the traffic.
+   */
+  #onlyThins({ snapshots }: Catalog, deletions: readonly string[], oldest: StoredSnapshot): boolean {
+    const { folder, atMs } = this.#checked;
+    return (
+      this.#options.clock.monotonicMs() - atMs < EVERY_MS &&
+      folder <= oldest.folder &&
+      snapshots.some((one) => one.folder === folder && one.manifest !== undefined) &&
+      deletions.every((key) => key > oldest.folder)
+    );
+  }
+
+  /** Reads a snapshot with its manifest, which may have been kept for days. Returns why it is unusable, if it is. */
+  async #damageOf(snapshot: StoredSnapshot): Promise<string | undefined> {
+    const { store, clusterId, clock, signal } = this.#options;
+    const { manifest, fault } = await readSnapshot(store, clusterId, snapshot);
+    if (manifest === undefined) return fault;
+    try {
+      await verifyParts(store, manifest, () => signal.check());
     } catch (thrown) {
       if (!isSnapshotError(thrown)) throw thrown;
-      const snapshots = catalog.snapshots.filter((one) => one !== oldest);
-      const without = await this.#plan({ ...catalog, snapshots }, publishedIndex);
-      const needless = new Set(without.deletions);
-      return {
-        deletions: plan.deletions.filter((key) => needless.has(key)),
-        reachesBackToMs: without.reachesBackToMs,
-        warnings: [`the snapshot at index ${oldest.index} is damaged: ${thrown.message}`, ...without.warnings],
-      };
+      return thrown.message;
     }
+    this.#checked = { folder: snapshot.folder, atMs: clock.monotonicMs() };
+    return undefined;
   }
 }

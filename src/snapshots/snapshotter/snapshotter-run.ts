@@ -12,6 +12,7 @@ import {
   type SnapshotterState,
 } from '../../base/interfaces/publisher.ts';
 import { backoffMs } from '../archive/backoff.ts';
+import { readRecentCatalog } from '../archive/catalog-ends.ts';
 import {
   type Catalog,
   hasManifest,
@@ -71,6 +72,8 @@ export interface RunMemory {
   fault: string;
   /** End of the archive when the log was found to begin only later; -1: never. */
   cutAt: number;
+  /** Index of the newest published snapshot that the nodes have named; 0: none. */
+  publishedIndex: number;
   /** Failed attempts in a row of each node to write a snapshot. */
   readonly nodeFailures: Map<string, number>;
 }
@@ -244,8 +247,7 @@ export class SnapshotterRun {
 
   async #begin(): Promise<void> {
     const { store, clusterId, logger, rules } = this.#options;
-    const catalog = await this.#retries.run('listing the object store', () => readCatalog(store, clusterId));
-    await this.#restore(catalog);
+    const catalog = await this.#restore();
     const { place } = this.#maker;
     const segments = catalog.segments.filter(({ key }) => !this.#memory.damaged.has(key));
     const chain = segmentChain(segments, place.index);
@@ -274,22 +276,38 @@ export class SnapshotterRun {
     );
   }
 
-  async #restore(catalog: Catalog): Promise<void> {
-    const { store, logger, verified } = this.#options;
+  /** Returns the catalog, at least from the loaded snapshot on. Older objects are listed only if the newest won't do. */
+  async #restore(): Promise<Catalog> {
+    const { store, clusterId } = this.#options;
+    const { cutAt, damaged, publishedIndex } = this.#memory;
+    const list = (read: () => Promise<Catalog>): Promise<Catalog> =>
+      this.#retries.run('listing the object store', read);
+    const recent = await list(() => readRecentCatalog(store, clusterId, publishedIndex));
+    const isEnough = reachOf(recent) > cutAt && !recent.segments.some(({ key }) => damaged.has(key));
+    if (isEnough && (await this.#loadStored(recent.snapshots))) return recent;
+    const catalog = soundSnapshots(recent).length === 0 ? recent : await list(() => readCatalog(store, clusterId));
     // The store may end before the log begins, if a snapshotter with another store has cut the log meanwhile.
-    if (reachOf(catalog) <= this.#memory.cutAt && (await this.#loadSeed())) return;
-    for (const { folder, fault: error, objects } of catalog.snapshots) {
+    if (reachOf(catalog) <= cutAt && (await this.#loadSeed())) return catalog;
+    const tried = new Set(isEnough ? recent.snapshots.map(({ folder }) => folder) : []);
+    if (!(await this.#loadStored(catalog.snapshots.filter(({ folder }) => !tried.has(folder))))) await this.#loadSeed();
+    return catalog;
+  }
+
+  /** Begins from the newest of these snapshots that can be loaded, if there is one. */
+  async #loadStored(snapshots: Catalog['snapshots']): Promise<boolean> {
+    const { store, logger, verified } = this.#options;
+    for (const { folder, fault: error, objects } of snapshots) {
       if (error !== undefined && hasManifest({ folder, objects }))
         logger.error({ folder, reason: error }, 'a snapshot in the object store cannot be used');
     }
-    for (const { manifest, folder } of soundSnapshots(catalog)) {
+    for (const { manifest, folder } of soundSnapshots({ snapshots })) {
       try {
         await this.#retries.run(`loading ${folder}`, () =>
           this.#maker.start(sourceOf(store, manifest, verified?.names(manifest)), manifest, this.#counting),
         );
         this.#noteSnapshot(manifest, this.#maker.data(), 0);
         this.#first = { manifest, folder };
-        return;
+        return true;
       } catch (thrown) {
         if (!isSnapshotError(thrown)) throw thrown;
         logger.error(
@@ -298,7 +316,7 @@ export class SnapshotterRun {
         );
       }
     }
-    await this.#loadSeed();
+    return false;
   }
 
   /**

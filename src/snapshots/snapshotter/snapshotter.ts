@@ -39,6 +39,7 @@ export class Snapshotter {
     restedMs: 0,
     fault: '',
     cutAt: -1,
+    publishedIndex: 0,
     nodeFailures: new Map(),
   };
   readonly #turns: TurnTaking | undefined;
@@ -72,10 +73,11 @@ export class Snapshotter {
     const { publisher, logger } = this.#options;
     if (this.#turns === undefined) return false;
     for (let before: string | undefined; ; await this.#signal.sleep(IDLE_REPORT_MS)) {
-      const { others = [] } = await publisher.report(run.progress()).catch((thrown: unknown) => {
+      const { others = [], publishedIndex = 0 } = await publisher.report(run.progress()).catch((thrown: unknown) => {
         if (!(thrown instanceof OperationalError)) throw thrown;
-        return { others: [] };
+        return { others: [], publishedIndex: 0 };
       });
+      this.#memory.publishedIndex = Math.max(this.#memory.publishedIndex, publishedIndex);
       const worker = await this.#turns.worker(others, true);
       if (worker === undefined) return before !== undefined;
       if (worker !== before) logger.info({ worker }, 'another snapshotter works on this object store: this one idles');

@@ -25,13 +25,13 @@ import type {
   GetOptions,
   ListOptions,
   ListPage,
-  ListedObject,
   ObjectBody,
   ObjectInfo,
   ObjectStore,
   PutOptions,
   PutResult,
 } from '../../base/interfaces/object-store.ts';
+import { severalAtOnce } from '../../base/several-at-once.ts';
 import { FreeSpace } from '../../platform/free-space.ts';
 import { SlicedFile, syncPathAside } from '../../platform/fsync.ts';
 import { ContentCheck, DAMAGED_ADVICE, SOURCE_ADVICE, assertGet, assertKey } from './object-check.ts';
@@ -224,34 +224,38 @@ export class DirectoryStore implements ObjectStore {
 
   async list(prefix: string, options: ListOptions = {}): Promise<ListPage> {
     const limit = Math.min(options.limit ?? PAGE_OBJECTS_MAX, PAGE_OBJECTS_MAX);
-    const objects: ListedObject[] = [];
     return translated(`listing ${join(this.#root, prefix)}`, async () => {
       await fs.access(this.#root);
+      const keys: string[] = [];
+      let next: string | undefined;
       for await (const key of this.#keys('', prefix, options.after ?? '')) {
-        if (objects.length === limit) return { objects, next: objects.at(-1)?.key };
-        const stats = await fs.stat(join(this.#root, key), { bigint: true }).catch(ignoreMissing);
-        if (stats?.isFile()) objects.push(infoOf(key, stats));
+        if (keys.length === limit) {
+          next = keys.at(-1);
+          break;
+        }
+        keys.push(key);
       }
-      return { objects, next: undefined };
+      const found = await severalAtOnce(keys, async (key) => {
+        const stats = await fs.stat(join(this.#root, key), { bigint: true }).catch(ignoreMissing);
+        return stats?.isFile() === true ? infoOf(key, stats) : undefined;
+      });
+      return { objects: found.filter((object) => object !== undefined), next };
     });
   }
 
   /** Yields keys in ascending order; skips directories without matching ones. */
   async *#keys(folder: string, prefix: string, after: string): AsyncGenerator<string> {
     const entries = await fs.readdir(join(this.#root, folder), { withFileTypes: true }).catch(ignoreMissing);
-    if (entries === undefined) return;
-    // With a slash after each directory's name, names sort like whole keys.
-    const names = entries
-      .filter(({ name }) => !name.startsWith('.'))
-      .map((entry) => folder + entry.name + (entry.isDirectory() ? '/' : ''));
+    const names: string[] = [];
+    for (const entry of entries ?? []) {
+      // With a slash after each directory's name, names sort like whole keys.
+      const name = folder + entry.name + (entry.isDirectory() ? '/' : '');
+      const matches = (name > after || (entry.isDirectory() && after.startsWith(name))) && !entry.name.startsWith('.');
+      if (matches && (name.startsWith(prefix) || (entry.isDirectory() && prefix.startsWith(name)))) names.push(name);
+    }
     for (const name of names.sort()) {
-      if (name.endsWith('/')) {
-        const mayHold = name.startsWith(prefix) || prefix.startsWith(name);
-        const isBehind = name > after || after.startsWith(name);
-        if (mayHold && isBehind) yield* this.#keys(name, prefix, after);
-      } else if (name.startsWith(prefix) && name > after) {
-        yield name;
-      }
+      if (name.endsWith('/')) yield* this.#keys(name, prefix, after);
+      else yield name;
     }
   }
 
@@ -305,9 +309,8 @@ export class DirectoryStore implements ObjectStore {
 
 async function* temporaries(folder: string): AsyncGenerator<string> {
   for (const entry of await fs.readdir(folder, { withFileTypes: true }).catch(() => [])) {
-    const path = join(folder, entry.name);
-    if (entry.isDirectory()) yield* temporaries(path);
-    else if (TEMPORARY.test(entry.name)) yield path;
+    if (entry.isDirectory()) yield* temporaries(join(folder, entry.name));
+    else if (TEMPORARY.test(entry.name)) yield join(folder, entry.name);
   }
 }
 

@@ -14,7 +14,14 @@ import type { ObjectStore } from '../../../base/interfaces/object-store.ts';
 import { MiB } from '../../../base/limits.ts';
 import type { MachineDefinition } from '../../../engine/machine/definition.ts';
 import { sizeText } from '../../../platform/terminal.ts';
-import { readCatalog, segmentChain, type StoredSegment } from '../../../snapshots/archive/catalog.ts';
+import { segmentsBehind } from '../../../snapshots/archive/catalog-ends.ts';
+import {
+  listSegments,
+  readSnapshots,
+  segmentChain,
+  type StoredSegment,
+  type StoredSnapshot,
+} from '../../../snapshots/archive/catalog.ts';
 import { openSegment } from '../../../snapshots/archive/stored-segment.ts';
 import { type Seed, soundSnapshots } from '../../../snapshots/archive/stored-snapshot.ts';
 import { decodeSidecar } from '../../../snapshots/format/sidecar.ts';
@@ -68,6 +75,8 @@ interface Asked {
 export class PastLog {
   readonly #options: PastLogOptions;
   readonly #queue: Asked[] = [];
+  /** Snapshots at the last listing, whose manifests need not be fetched again. */
+  #snapshots: readonly StoredSnapshot[] = [];
   #running: Running | undefined;
   #isWorking = false;
   #turnBeganMs = 0;
@@ -149,7 +158,8 @@ export class PastLog {
   async #bases(): Promise<Base[]> {
     const { clusterId, definition, seeds, store } = this.#options;
     const bases: Base[] = [{ index: 0, timeMs: 0, bytes: 0, ...emptyStart(definition) }];
-    for (const snapshot of store === undefined ? [] : soundSnapshots(await readCatalog(store, clusterId))) {
+    if (store !== undefined) this.#snapshots = await readSnapshots(store, clusterId, { known: this.#snapshots });
+    for (const snapshot of soundSnapshots({ snapshots: this.#snapshots })) {
       const { index, timeMs, parts } = snapshot.manifest;
       const bytes = parts.reduce((sum, part) => sum + part.bytes, 0);
       bases.push({ index, timeMs, bytes, ...storedStart(store!, snapshot, definition) });
@@ -166,9 +176,11 @@ export class PastLog {
     return bases.sort((a, b) => b.index - a.index);
   }
 
-  async #segments(): Promise<readonly StoredSegment[]> {
+  /** Lists the segments behind an entry; all of them without one. */
+  async #segments(afterIndex?: number): Promise<readonly StoredSegment[]> {
     const { clusterId, store } = this.#options;
-    return store === undefined ? [] : (await readCatalog(store, clusterId)).segments;
+    if (store === undefined) return [];
+    return afterIndex === undefined ? listSegments(store, clusterId) : segmentsBehind(store, clusterId, afterIndex);
   }
 
   /** A consumer that is told GONE skips changes, so a passing error of the disk must make it try again. */
@@ -220,7 +232,9 @@ export class PastLog {
     let last = afterIndex;
     let cut: { readonly atIndex: number; readonly error: OperationalError } | undefined;
     for (;;) {
-      for (const segment of segmentChain(await this.#segments(), last).segments) {
+      // Only a full listing shows for certain that the next entry is lost.
+      const segments = await this.#segments(cut === undefined ? last : undefined);
+      for (const segment of segmentChain(segments, last).segments) {
         const entries = await openSegment(store!, clusterId, segment);
         for (let next = await entries.next(); next.done !== true; next = await entries.next()) {
           if (entryIndex(next.value) <= last) continue;
