@@ -207,16 +207,20 @@ exits with 1 and restarts no others.`,
       'list STORE',
       'verify [--all] [--index N] [--memory SIZE] [--tier-dir DIR] STORE',
       'export --out FILE.rdb [--index N] STORE',
+      'copy --to URL [--index N] [--to-key-file FILE] [--to-profile NAME] STORE',
       'create --to HOST:PORT [--user U] [--askpass] [--tls ...]',
     ],
-    summary: 'list, verify, export or create snapshots',
+    summary: 'list, verify, export, copy or create snapshots',
     text: `  list                  show the snapshots, the span of time that can be restored, and the last verification
   verify                load the newest snapshot as a node would, and replay the archive after it; --all: every snapshot.
                         The result is recorded in the store, for the nodes to show, unless --index is given
   export                write a snapshot as an RDB file for redis-server, which needs modules for some types
+  copy                  keep a snapshot in another directory or s3://bucket/prefix, where no retention deletes it
   create                make a snapshot now, and wait until it is published
 
   --index N             use the snapshot with this index instead of the newest
+  --to-key-file FILE    encrypt the copy with these keys instead of those of STORE; '' for no encryption
+  --to-profile NAME     the AWS profile with the credentials for the copy's bucket
 ${MEMORY}
 ${TIER}
 ${TARGET}

@@ -1,4 +1,4 @@
-// Runs `holdfast snapshot list | verify | export | create` for the snapshots in the object store. An exported one is an
+// Runs `holdfast snapshot list | verify | export | copy | create` for the snapshots in the object store. An exported one is an
 // RDB file for stock redis-server.
 import fs from 'node:fs';
 import path from 'node:path';
@@ -9,11 +9,12 @@ import { errorOf, RespClient } from '../client/resp-client.ts';
 import { chooseStore } from '../node/store-options.ts';
 import { takeOption } from '../platform/options.ts';
 import { bar, print, ProgressLine, sizeText, tableText, timeText } from '../platform/terminal.ts';
-import { type Catalog, readCatalog, segmentChain } from '../snapshots/archive/catalog.ts';
+import { type Catalog, isCopy, readCatalog, segmentChain } from '../snapshots/archive/catalog.ts';
 import { restorableSpan } from '../snapshots/archive/restorable-span.ts';
 import { partOf, soundSnapshots } from '../snapshots/archive/stored-snapshot.ts';
 import { readVerification } from '../snapshots/archive/verification-record.ts';
-import { chooseSnapshot, verify } from './snapshot-verify.ts';
+import { copy } from './snapshot-copy.ts';
+import { findSnapshot, verify } from './snapshot-verify.ts';
 import { takeTarget } from './target.ts';
 
 const POLL_MS = 200;
@@ -27,12 +28,14 @@ export async function snapshotCommand(args: readonly string[]): Promise<void> {
       return verify(rest);
     case 'export':
       return exportRdb(rest);
+    case 'copy':
+      return copy(rest);
     case 'create':
       return create(rest);
     default:
       throw new OperationalError(
         'CONFIG',
-        `command line: snapshot ${verb ?? ''} is not a command; use list, verify, export or create`,
+        `command line: snapshot ${verb ?? ''} is not a command; use list, verify, export, copy or create`,
       );
   }
 }
@@ -44,7 +47,8 @@ async function list(args: string[]): Promise<void> {
   const rows = catalog.snapshots.map((snapshot) => {
     const bytes = snapshot.objects.reduce((sum, { storedBytes }) => sum + storedBytes, 0);
     const { manifest } = snapshot;
-    const state = manifest === undefined ? (snapshot.fault ?? 'no manifest') : 'verified when it was made';
+    const sound = isCopy(snapshot) ? 'a copy, checked when it was made' : 'verified when it was made';
+    const state = manifest === undefined ? (snapshot.fault ?? 'no manifest') : sound;
     return [
       String(snapshot.index),
       manifest === undefined ? '' : timeText(manifest.timeMs),
@@ -57,8 +61,9 @@ async function list(args: string[]): Promise<void> {
   print(
     rows.length === 0 ? 'no snapshots' : tableText([['index', 'log time', 'size', 'digest', 'key', 'state'], ...rows]),
   );
-  print(archiveText(catalog));
-  const span = await restorableSpan(store, catalog);
+  const hasOnlyCopies = catalog.segments.length === 0 && catalog.snapshots.some(isCopy);
+  print(hasOnlyCopies ? 'archive: none; restore a copy with --at and its index' : archiveText(catalog));
+  const span = hasOnlyCopies ? undefined : await restorableSpan(store, catalog);
   if (span !== undefined) print(`restorable: every moment from ${timeText(span.fromMs)} to ${timeText(span.toMs)}`);
   print(`last verification: ${verificationText(await readVerification(store, clusterId))}`);
 }
@@ -85,8 +90,9 @@ async function exportRdb(args: string[]): Promise<void> {
   const out = takeOption(args, 'out');
   if (out === undefined) throw new OperationalError('CONFIG', 'command line: snapshot export needs --out FILE.rdb');
   const index = takeOption(args, 'index');
-  const { store, clusterId } = await chooseStore(args);
-  const { manifest } = chooseSnapshot(await readCatalog(store, clusterId), index);
+  const choice = await chooseStore(args);
+  const { store } = choice;
+  const { manifest } = await findSnapshot(choice, index);
   const file = path.resolve(out);
   const part = partOf(manifest, 'data');
   const line = new ProgressLine();

@@ -2,14 +2,20 @@
 // the result in the store.
 import { OperationalError } from '../base/errors.ts';
 import { type ObjectStore, readObject } from '../base/interfaces/object-store.ts';
+import { severalAtOnce } from '../base/several-at-once.ts';
 import { chooseStore, type StoreChoice } from '../node/store-options.ts';
 import { takeFlag, takeOption } from '../platform/options.ts';
 import { bar, print, ProgressLine, rateText, sizeText } from '../platform/terminal.ts';
+import { readNewestSnapshots } from '../snapshots/archive/catalog-ends.ts';
 import {
   type Catalog,
   hasManifest,
+  isCopy,
+  listFolders,
   manifestKeyOf,
   readCatalog,
+  readSnapshot,
+  readSnapshots,
   segmentChain,
   type StoredSnapshot,
 } from '../snapshots/archive/catalog.ts';
@@ -24,7 +30,7 @@ import { type CopyOrder, SecondCopy, type IncrementalCopy, takeMemoryAndTier } f
 const BY_ALL = 'with --all: ';
 
 /** Returns the snapshot that --index names, or else the newest complete one. */
-export function chooseSnapshot(catalog: Catalog, text: string | undefined): SoundSnapshot {
+function chooseSnapshot(catalog: Pick<Catalog, 'snapshots'>, text: string | undefined): SoundSnapshot {
   const sound = soundSnapshots(catalog);
   const found = text === undefined ? sound[0] : sound.find(({ index }) => index === Number(text));
   if (found !== undefined) return found;
@@ -37,6 +43,21 @@ export function chooseSnapshot(catalog: Catalog, text: string | undefined): Soun
     `there is no complete snapshot${text === undefined ? '' : ` at index ${text}`}${broken === undefined ? '' : ` (${broken})`}; ` +
       `available: ${there}`,
   );
+}
+
+/** Does what `chooseSnapshot` does, but reads the other snapshots only for the text of an error. */
+export async function findSnapshot(
+  { store, clusterId }: StoreChoice,
+  text: string | undefined,
+): Promise<SoundSnapshot> {
+  const index = Number(text);
+  let snapshots: StoredSnapshot[] = [];
+  if (text === undefined) snapshots = await readNewestSnapshots(store, clusterId);
+  else if (Number.isSafeInteger(index) && index > 0) {
+    const folders = (await listFolders(store, clusterId, { fromIndex: index })).filter((one) => one.index === index);
+    snapshots = await severalAtOnce(folders, (folder) => readSnapshot(store, clusterId, folder));
+  }
+  return soundSnapshots({ snapshots })[0] ?? chooseSnapshot({ snapshots: await readSnapshots(store, clusterId) }, text);
 }
 
 /** Fails if the backup is damaged. A result that cannot be recorded changes nothing about that. */
@@ -141,7 +162,7 @@ class Verifier {
     } finally {
       this.#line.clear();
     }
-    if (this.#broken.size === 0)
+    if (this.#broken.size === 0 && (this.#read.size > 0 || !snapshots.some(isCopy)))
       print(
         `archive: ${this.#read.size} segments applied, entries ${this.#firstIndex ?? 1} to ${this.#lastIndex} ` +
           'are intact',
@@ -200,7 +221,9 @@ class Verifier {
     }
     this.#line.clear();
     this.#lastIndex = chain.lastIndex;
-    if (nextIndex === undefined ? chain.hasGap : chain.lastIndex < nextIndex)
+    // Copies come without the log between them.
+    const isAlone = start !== undefined && isCopy(start) && this.#catalog.segments.length === 0;
+    if (!isAlone && (nextIndex === undefined ? chain.hasGap : chain.lastIndex < nextIndex))
       this.#fault(`archive: entries are missing after ${chain.lastIndex}`);
   }
 

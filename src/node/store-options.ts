@@ -80,6 +80,7 @@ export function encryptionKeyId(values: Readonly<ConfigValues>): string | null {
 
 export interface StoreChoice {
   readonly store: ObjectStore;
+  readonly url: string;
   readonly clusterId: string;
   /** '' if there is none. */
   readonly keyFile: string;
@@ -106,7 +107,7 @@ export async function chooseStore(args: string[]): Promise<StoreChoice> {
     const store = await openStore(url, keyFile ?? '');
     const clusterId =
       cluster ?? (await chooseCluster(store, () => openStore(url, ''), { label, isRequired: isNamed(label) }));
-    return { store, clusterId, keyFile: keyFile ?? '' };
+    return { store, url, clusterId, keyFile: keyFile ?? '' };
   }
   const [first, ...rest] = args;
   const file = first === undefined || first.startsWith('--') ? undefined : first;
@@ -127,6 +128,7 @@ export async function chooseStore(args: string[]): Promise<StoreChoice> {
   const members = firstMembers(values, clusterId);
   return {
     store,
+    url: own.url,
     clusterId,
     keyFile: keyFile ?? own.keyFile,
     members,

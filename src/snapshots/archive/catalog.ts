@@ -6,6 +6,7 @@
 //   cluster-ID/snapshots/INDEX-ATTEMPT/…                the snapshot's parts
 //   cluster-ID/snapshots/INDEX-ATTEMPT/scheduled        empty: nobody asked for the snapshot, so it may be thinned out
 //   cluster-ID/snapshots/INDEX-ATTEMPT/interim          empty: it only shortens a restart, and is thinned out first
+//   cluster-ID/snapshots/INDEX-ATTEMPT/copy             empty: it was copied here without its log (snapshot-copy.ts)
 //   cluster-ID/log/FIRST-LAST.segment                   entries FIRST to LAST (../format/archive-segments.ts)
 //
 // INDEX, FIRST and LAST have 16 digits, so that names sort in the order of the log. ATTEMPT is random: two
@@ -21,6 +22,7 @@ import type { SnapshotManifest, SnapshotPart } from '../format/manifest.ts';
 export const MANIFEST = 'manifest.json';
 export const SCHEDULED_FLAG = 'scheduled';
 export const INTERIM_FLAG = 'interim';
+export const COPY_FLAG = 'copy';
 const DIGITS = 16;
 const SNAPSHOT_FOLDER = /^.*\/snapshots\/(\d{16})-[0-9a-f]+\//;
 const SEGMENT_NAME = /^(\d{16})-(\d{16})\.segment$/;
@@ -301,6 +303,9 @@ export function segmentChain(segments: readonly StoredSegment[], afterIndex: num
   }
   return { segments: chain, lastIndex, hasGap: highest > lastIndex };
 }
+
+export const isCopy = ({ folder, objects }: SnapshotFolder): boolean =>
+  objects.some(({ key }) => key === folder + COPY_FLAG);
 
 /** Returns true if the snapshot was complete once, even if its manifest is unreadable now. */
 export const hasManifest = ({ folder, objects }: Pick<StoredSnapshot, 'folder' | 'objects'>): boolean =>

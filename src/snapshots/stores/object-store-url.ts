@@ -154,8 +154,8 @@ export interface OpenObjectStoreOptions {
   /** True if only this node writes here: unencrypted objects are then read whatever the key file says. */
   readonly isOwn?: boolean;
   readonly directory?: Pick<DirectoryStoreOptions, 'leave' | 'mustExist' | 'isGuest'>;
-  /** Options for tests. */
-  readonly s3?: Pick<S3StoreOptions, 'attempts' | 'stallMs' | 'credentials'>;
+  /** Options that a URL cannot give. All but `profile` are for tests. */
+  readonly s3?: Pick<S3StoreOptions, 'profile' | 'attempts' | 'stallMs' | 'credentials'>;
 }
 
 export async function openObjectStore(url: ObjectStoreUrl, options: OpenObjectStoreOptions = {}): Promise<ObjectStore> {

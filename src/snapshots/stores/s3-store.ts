@@ -64,6 +64,8 @@ export interface S3StoreOptions {
   /** Checksum of every part, besides the signed SHA-256 of a plain HTTP request. */
   readonly checksum: S3Checksum;
   readonly partBytes: number;
+  /** Profile in AWS's files that has the credentials, in place of the environment's. */
+  readonly profile?: string;
   /** Credentials for tests, in place of those that the SDK finds. */
   readonly credentials?: { readonly accessKeyId: string; readonly secretAccessKey: string };
   /** Attempts per request, with growing pauses between them. */
@@ -123,7 +125,7 @@ export class S3Store implements ObjectStore {
   }
 
   #connect(whenChecked: 'WHEN_SUPPORTED' | 'WHEN_REQUIRED'): Sdk.S3Client {
-    const { endpoint, region, credentials, pathStyle } = this.#options;
+    const { endpoint, region, credentials, profile, pathStyle } = this.#options;
     return new this.#sdk.S3Client({
       forcePathStyle: pathStyle,
       maxAttempts: this.#attempts,
@@ -144,6 +146,7 @@ export class S3Store implements ObjectStore {
           ? {}
           : { region: process.env['AWS_REGION'] ?? 'us-east-1' }
         : { region }),
+      ...(profile === undefined ? {} : { profile }),
       ...(credentials === undefined ? {} : { credentials }),
     });
   }
