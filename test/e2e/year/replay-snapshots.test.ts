@@ -14,6 +14,7 @@ async function snapshotsAfterRestart(source: string): Promise<void> {
     directives: ['--object-store', store, '--snapshot-source', source],
   });
   const node = cluster.node(0);
+  expect(await figure(node, 'restart_expected_seconds')).toBeGreaterThan(0);
   await writeUntilDue(node);
   expect(await figure(node, 'snapshot_index')).toBe(0);
   await node.kill9();
