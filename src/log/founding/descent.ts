@@ -67,6 +67,7 @@ export function* servingAt(
   named: StoredCluster,
   stored: readonly StoredCluster[],
   backups: Pick<Backups, 'span'>,
+  timeText: (timeMs: number) => string,
 ): Job<StoredCluster> {
   const predecessorOf = ({ record }: StoredCluster): StoredCluster | undefined =>
     stored.find(({ id }) => id === record?.predecessor);
@@ -74,29 +75,31 @@ export function* servingAt(
   const { timeMs } = moment;
   const own = yield* backups.span(named.id);
   if (own !== undefined && own.fromMs <= timeMs) return named;
-  const texts = [spanText(named, own)];
+  const texts = [spanText(named, own, timeText)];
   const seen = new Set([named]);
   for (let later = named, one = predecessorOf(later); one && !seen.has(one); later = one, one = predecessorOf(one)) {
     seen.add(one);
     // Whatever a cluster has archived after it was replaced is no part of the named cluster's past.
     const span = yield* backups.span(one.id, indexAtFounding(later, one.id));
     if (span !== undefined && span.fromMs <= timeMs && timeMs <= span.toMs) return one;
-    texts.push(`before it, ${spanText(one, span)}`);
+    texts.push(`before it, ${spanText(one, span, timeText)}`);
     if (span !== undefined && span.toMs < timeMs) break;
   }
   throw new OperationalError(
     'SNAPSHOT',
-    `no backup covers ${isoText(timeMs)}: ${texts.join('; ')}. Name a time in one of these spans. ` +
+    `no backup covers ${timeText(timeMs)}: ${texts.join('; ')}. Name a time in one of these spans. ` +
       `The span of an earlier cluster has that cluster's data, and none of the writes to cluster ${named.id}`,
   );
 }
 
-const isoText = (timeMs: number): string => new Date(timeMs).toISOString();
-
-const spanText = ({ id }: StoredCluster, span: RestorableSpan | undefined): string =>
+const spanText = (
+  { id }: StoredCluster,
+  span: RestorableSpan | undefined,
+  timeText: (timeMs: number) => string,
+): string =>
   span === undefined
     ? `cluster ${id} has nothing that can be restored (see holdfast snapshot list --cluster ${id})`
-    : `the backup of cluster ${id} reaches from ${isoText(span.fromMs)} to ${isoText(span.toMs)}`;
+    : `the backup of cluster ${id} reaches from ${timeText(span.fromMs)} to ${timeText(span.toMs)}`;
 
 /** Returns true for a cluster that `holdfast start` has founded, and that has ended before it had a backup. */
 const leftNoBackup = ({ record, isRestorable }: StoredCluster): boolean =>

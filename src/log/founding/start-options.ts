@@ -82,6 +82,8 @@ export interface StartOptions {
   readonly objection: () => string;
   readonly backups: Backups | undefined;
   readonly clock: Clock;
+  /** Formats a log time as restore-to-moment takes it. */
+  readonly timeText: (timeMs: number) => string;
   /** Calls back once, in a later turn, with the node's answer or why there is none. */
   readonly ask: (to: NodeAddress, inquiry: Inquiry, done: (answer: InquiryAnswer | string) => void) => void;
   /** Makes the data directory, or throws an OperationalError. The node must not answer as empty after that. */

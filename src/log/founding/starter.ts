@@ -147,7 +147,7 @@ export class Starter {
           yield* this.#succession.withoutDisowned([...answers.values()].filter(isMemberAnswer)),
         );
         const member = members.length > 0 ? yield* this.#enter(members, answers) : yield* this.#found(answers);
-        yield* this.#succession.demandStanding();
+        yield* this.#succession.demandNotDisowned();
         this.#mayGoOn();
         if (member.way === 'founds') this.#assertNamedIn(member);
         return this.#options.create(member);
@@ -338,7 +338,7 @@ export class Starter {
       : ((order && (yield* this.#orderedOrigin(order, incarnations, mayRestore))) ??
         (backups && (yield* this.#storedOrigin(backups, incarnations, mayRestore))));
     const { predecessor, backup, order: obeyed } = origin ?? {};
-    yield* this.#succession.demandStanding();
+    yield* this.#succession.demandNotDisowned();
     const again = this.#agreed(yield* this.#askAll('found'));
     if (again.some(({ incarnation }, i) => incarnation !== incarnations[i]))
       throw waiting('a founder has lost its directory during the founding, which begins again');
@@ -450,7 +450,7 @@ export class Starter {
     }
     const named = stored.find(({ id }) => id === clusterId);
     if (backups !== undefined && named !== undefined && moment !== undefined) {
-      const source = yield* servingAt(moment, named, stored, backups);
+      const source = yield* servingAt(moment, named, stored, backups, this.#options.timeText);
       return yield* backups.restore(source.id, moment, ignoresCheckpoints);
     }
     throw waiting(

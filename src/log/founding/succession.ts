@@ -3,7 +3,8 @@
 //
 // What must hold:
 // - [resumes-if-disowned] A node that waits for a successor goes back to its own directory only once the store has said
-//   that this successor is disowned. It gives that directory up only right after the store has said the opposite.
+//   that this successor is disowned. It gives that directory up only right after the store has said the opposite, unless
+//   it is a witness.
 // - [disowned-not-entered] No node enters a cluster that the store shows as disowned. If the store does not answer, only
 //   a node without data to lose goes ahead: a cluster must be able to replace a volume during an outage.
 import { OperationalError } from '../../base/errors.ts';
@@ -38,7 +39,7 @@ export class Succession {
   }
 
   /** Asks the store anew before a step that gives the node's directory up, since a restore may have taken long. */
-  *demandStanding(): Job {
+  *demandNotDisowned(): Job {
     this.#answers.delete(this.#options.former?.successor ?? '');
     if (yield* this.mayResume()) throw new OperationalError('PEER', 'that cluster has just been disowned');
   }
@@ -84,7 +85,7 @@ export class Succession {
     try {
       const span = yield* backups.span(successor);
       if (span === undefined) keep('is unknown, since this node can read no backup of it', LAST_WRITE_RETRY_MS);
-      else keep(`was at ${new Date(span.toMs).toISOString()}`, LAST_WRITE_KEPT_MS);
+      else keep(`was at ${this.#options.timeText(span.toMs)}`, LAST_WRITE_KEPT_MS);
     } catch (thrown) {
       if (!(thrown instanceof OperationalError)) throw thrown;
       keep(`is unknown (${thrown.message})`, LAST_WRITE_RETRY_MS);

@@ -162,6 +162,7 @@ async function becomeMember(around: Surroundings, former?: Omit<FormerNode, 'res
     },
     backups: values['object-store'] === '' ? undefined : new StoreBackups(values, logger, dir),
     clock,
+    timeText,
     ask: (to, inquiry, done) =>
       void ask(around, to, inquiry, Math.max(ANSWER_MS_MAX, values['election-timeout-ms'])).then(done),
     create: (member) => {

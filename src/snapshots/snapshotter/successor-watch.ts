@@ -57,7 +57,7 @@ export class SuccessorWatch {
       damage = thrown;
     }
     this.#roundsLeft = Math.max(ROUNDS_MIN, ROUNDS_PER_CLUSTER * clusters);
-    const successor = await this.#firstStanding(ids);
+    const successor = await this.#firstInForce(ids);
     if (successor !== undefined && successor !== this.successor)
       this.#logger.error(
         { cluster: this.#clusterId, successor },
@@ -68,7 +68,7 @@ export class SuccessorWatch {
     if (damage !== undefined) throw damage;
   }
 
-  async #firstStanding(ids: readonly string[]): Promise<string | undefined> {
+  async #firstInForce(ids: readonly string[]): Promise<string | undefined> {
     for (const id of ids) if (!(await isDisowned(this.#store, id)) && (await hasArchived(this.#store, id))) return id;
     return undefined;
   }

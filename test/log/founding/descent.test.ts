@@ -4,6 +4,7 @@ import { placeAfter, type StoredCluster } from '../../../src/base/cluster-record
 import { begun } from '../../../src/base/job.ts';
 import type { Moment } from '../../../src/base/moment.ts';
 import * as rules from '../../../src/log/founding/descent.ts';
+import { timeText } from '../../../src/platform/terminal.ts';
 import { archived, copied, incarnation, incarnations, recorded, spanIn, withoutBackup } from './answers.ts';
 
 type Stored = readonly StoredCluster[];
@@ -208,7 +209,7 @@ describe('[archive-covers-moment] the cluster that a moment means', () => {
   function meant(moment: Moment, stored: Stored, listed = stored): string {
     const span = (id: string, lastIndex?: number) =>
       begun<ReturnType<typeof spanIn>>((done) => done(spanIn(stored, id, lastIndex)));
-    return (rules.servingAt(moment, listed.at(-1)!, listed, { span }).next().value as StoredCluster).id;
+    return (rules.servingAt(moment, listed.at(-1)!, listed, { span }, timeText).next().value as StoredCluster).id;
   }
   const atTime = (timeMs: number, stored = line): string =>
     onBoth(stored, (all) => meant({ kind: 'time', timeMs }, stored, all));

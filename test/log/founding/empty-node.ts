@@ -6,6 +6,7 @@ import type { BackupPoint, EmptyAnswer, Inquiry, InquiryAnswer, NodeAddress } fr
 import { begun, type Job, sleepOn } from '../../../src/base/job.ts';
 import type { Backups, FormerNode, NewMember, StartOptions } from '../../../src/log/founding/start-options.ts';
 import { Starter } from '../../../src/log/founding/starter.ts';
+import { timeText } from '../../../src/platform/terminal.ts';
 import { StepClock } from '../../engine/step-clock.ts';
 import { backupOf, copied, emptyAnswer, incarnation, LABEL, NAMES, node, SILENT, spanIn, STORE } from './answers.ts';
 
@@ -95,6 +96,7 @@ export class EmptyNode {
       backups: hasStore ? this.#backups() : undefined,
       former: former === undefined ? undefined : this.#former(former, successor),
       clock: this.clock,
+      timeText,
       ask: (to, inquiry, done) => this.#ask(to, inquiry, done),
       create: (member) => {
         this.#happen('create');

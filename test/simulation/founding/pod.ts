@@ -244,6 +244,7 @@ export class Pod {
       objection: () => (this.wasRemoved && former === undefined ? 'it was removed' : ''),
       backups: sim.store?.backupsFor(process.thread),
       clock: process.thread.clock,
+      timeText: String,
       ask: (to, inquiry, done) => sim.ask(this, to, inquiry, done),
       create: (member) => {
         sim.trial.creates(member, former !== undefined);
