@@ -237,6 +237,7 @@ export class Life {
   /** Present on a witness, whose engine and server then never start. */
   readonly #standIn: WitnessEngine | undefined;
   readonly marks: ApplyMarks;
+  readonly previous: PreviousProcess | undefined;
   readonly #marksStore: MarksFile;
   /** Called once the current record has been applied. */
   endsAfterRecord: (() => void) | undefined;
@@ -404,7 +405,7 @@ export class Life {
       logger,
       host: this.server,
       origin: { node: node.id, boot: this.boot },
-      previous: this.#previousProcess(),
+      previous: (this.previous = this.#previousProcess()),
       bootstrap: () => ({
         databases: 1,
         hashKey: Uint8Array.from({ length: HASH_KEY_BYTES }, () => prng.below(256)),
@@ -491,6 +492,13 @@ export class Life {
     };
     const adopt = machine.adopt.bind(machine);
     machine.adopt = (other) => {
+      const cell = this.cell.reader();
+      cell.load();
+      if (other.appliedIndex > cell.commit)
+        throw new Violation(
+          'restart',
+          `a snapshot at ${other.appliedIndex} takes over, and the cell shows ${cell.commit}`,
+        );
       adopt(other);
       sim.faults.point(node, 'the snapshot has taken over');
     };

@@ -11,6 +11,7 @@ import { MEMBERSHIP_BUGS } from '../log/raft/membership-bugs.ts';
 import { SEARCH_BUGS } from './documents/seeded-bugs.ts';
 import { FOUNDING_BUGS } from './founding/seeded-bugs.ts';
 import { ORDER_BUGS } from './order/seeded-bugs.ts';
+import { RESTART_BUGS } from './restart-bugs.ts';
 import { SHARD_BUGS } from './shards/seeded-bugs.ts';
 import type { RunOptions, SeededBugs } from './simulator.ts';
 import { ODD_MEMBER_BUGS } from './odd-member-bugs.ts';
@@ -590,6 +591,7 @@ export const SEEDED_BUGS: readonly SeededBug[] = [
   ...STANDBY_BUGS,
   ...SEARCH_BUGS,
   ...SNAPSHOT_DAMAGE_BUGS,
+  ...RESTART_BUGS,
   ...ODD_MEMBER_BUGS,
   ...SUBSCRIBER_BUGS,
   ...WATCH_BUGS,

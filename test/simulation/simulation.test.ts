@@ -5,6 +5,7 @@ import { describe, expect, test } from 'vitest';
 import { freshSeed } from '../lib/seeds.ts';
 import { ONLY_TIER } from '../lib/tiers.ts';
 import { mustHold, simulation } from './must-hold.ts';
+import { WHOLE_LOGS } from './restart-bugs.ts';
 import type { RunOptions } from './simulator.ts';
 
 const FIRST_SEED = 837_328_201_520;
@@ -50,6 +51,12 @@ describe('the cluster in simulation', () => {
       addTo(totals, mustHold({ seed, versionBits: 5, snapshots: true, chaosMs: 4000, workload: { watchShare: 0.5 } }));
     expect(totals.entries).toBeGreaterThan(10 * 2 ** 5);
     for (const name of ['execs', 'starts']) expect(totals.counts[name], name).toBeGreaterThan(0);
+  });
+
+  test('restarts from a snapshot of a log that is whole', () => {
+    const totals = newTotals();
+    for (let seed = 1; seed <= 3; seed++) addTo(totals, mustHold({ ...WHOLE_LOGS, seed }));
+    expect(totals.counts['shortcuts']).toBeGreaterThan(0);
   });
 
   test('shards whose slots move', () => {

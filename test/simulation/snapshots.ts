@@ -11,6 +11,7 @@ import type { Prng } from '../../src/base/prng.ts';
 import type { PublishedRecord } from '../../src/commands/holdfast/publishing.ts';
 import { digestText, type Machine, type MachineReport } from '../../src/engine/machine/machine.ts';
 import { RecordKind } from '../../src/engine/machine/record-codec.ts';
+import { ORPHAN_AGE_MS_MAX } from '../../src/engine/previous-process.ts';
 import type { AppliedLoad } from '../../src/engine/replay-shortcut.ts';
 import { inStartOrder, type SnapshotInstaller } from '../../src/engine/snapshot-install.ts';
 import { decodeReference, encodeReference } from '../../src/engine/snapshot-reference.ts';
@@ -42,6 +43,12 @@ export interface SnapshotProfile {
   readonly tidy: boolean;
 }
 
+/** Last applied entry that the engine has named for a start, and the first unanswered one by the simulation's count. */
+interface Known {
+  readonly appliedIndex: number | undefined;
+  readonly unanswered: number;
+}
+
 /** Runs a task after the time that a request to the object store takes. */
 type Later = (task: () => void) => void;
 
@@ -51,6 +58,12 @@ const RETAINED_MS = 2000;
 const CALM_GAP_MS = 4000;
 /** Retry interval of a node that finds no snapshot to start from. */
 const RETRY_MS = 50;
+
+/** Returns the first entry whose pops this process may have to put back; Infinity: none. */
+function unansweredIndex({ previous, node }: Life): number {
+  const isRecent = previous !== undefined && node.time.wallMs() - previous.lastEntryMs <= ORPHAN_AGE_MS_MAX;
+  return isRecent ? previous.unanswered.index : Infinity;
+}
 
 export class Snapshots {
   readonly #sim: Simulator;
@@ -248,7 +261,10 @@ export class Snapshots {
     const later = (task: () => void): void =>
       void life.engineThread.post(1 + this.#prng.unit() * this.profile.slowMs + extraMs(), task);
     return {
-      start: (base, done, appliedIndex) => this.#start(life, base, done, later, appliedIndex),
+      start: (base, done, appliedIndex) => {
+        const unanswered = life.machine.isDropped ? Infinity : unansweredIndex(life);
+        this.#start(life, base, done, later, { appliedIndex, unanswered });
+      },
       loadApplied: (done) => this.#loadApplied(life, done, later),
       restore: (snapshot, done, makeRoom) =>
         later(() => {
@@ -298,10 +314,13 @@ export class Snapshots {
   }
 
   /** Returns the best snapshot that has this entry, and can be loaded now. */
-  #newest({ index }: LogBase, appliedIndex?: number): Stored | undefined {
+  #newest(base: LogBase, appliedIndex?: number): Stored | undefined {
+    return this.#isOut ? undefined : inStartOrder(this.#usable(base), appliedIndex)[0];
+  }
+
+  #usable({ index }: LogBase): Stored[] {
     const { unsound } = this.#sim.damage;
-    const usable = [...this.stored].flatMap(([key, one]) => (one.index < index || unsound.has(key) ? [] : one));
-    return this.#isOut ? undefined : inStartOrder(usable, appliedIndex)[0];
+    return [...this.stored].flatMap(([key, one]) => (one.index < index || unsound.has(key) ? [] : one));
   }
 
   #skipTo(life: Life, base: LogBase, mayCopy: () => boolean, done: (machine: Machine) => void, later: Later): void {
@@ -326,6 +345,12 @@ export class Snapshots {
   #loadApplied(life: Life, done: (result: Machine | string) => void, later: Later): AppliedLoad | undefined {
     const snapshot = this.#applied.get(life.node.marks);
     if (snapshot === undefined) return undefined;
+    const { index: unanswered } = life.marks.forEngine(0).unanswered;
+    if (snapshot.index >= unanswered)
+      throw new Violation(
+        'restart',
+        `node ${life.node.id} has noted ${snapshot.index}, and answered up to ${unanswered}`,
+      );
     let isCancelled = false;
     const load = {
       index: snapshot.index,
@@ -347,12 +372,12 @@ export class Snapshots {
     return load;
   }
 
-  #start(life: Life, base: LogBase, done: (machine: Machine) => void, later: Later, appliedIndex?: number): void {
+  #start(life: Life, base: LogBase, done: (machine: Machine) => void, later: Later, known: Known): void {
     later(() => {
       const { damage } = this.#sim;
-      const stored = this.#newest(base, appliedIndex);
+      const stored = this.#newest(base, known.appliedIndex);
       if (stored === undefined) {
-        const again = (): void => this.#start(life, base, done, later, appliedIndex);
+        const again = (): void => this.#start(life, base, done, later, known);
         const retry = (): void => void life.engineThread.post(RETRY_MS, again);
         const recovered = (result: Machine | string): void => (typeof result === 'string' ? retry() : done(result));
         if (this.#isOut) damage.copy(life, base, recovered);
@@ -360,6 +385,12 @@ export class Snapshots {
         else retry();
         return;
       }
+      const { unanswered } = known;
+      if (stored.index >= unanswered && this.#usable(base).some(({ index }) => index < unanswered))
+        throw new Violation(
+          'restart',
+          `node ${life.node.id} needlessly skips entry ${unanswered}, which is unanswered`,
+        );
       this.counts.starts++;
       done(this.#load(life, stored));
     });

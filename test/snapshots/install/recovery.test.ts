@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
-import { describe, expect, onTestFinished, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { OperationalError } from '../../../src/base/errors.ts';
 import type { SnapshotReference } from '../../../src/base/interfaces/link.ts';
 import type { Chunk, ChunkRequest } from '../../../src/base/interfaces/snapshot-chunks.ts';
@@ -16,6 +16,7 @@ import { manifestKeyOf, segmentKey } from '../../../src/snapshots/archive/catalo
 import { contentOf, writeSnapshot } from '../../../src/snapshots/archive/stored-snapshot.ts';
 import { encodeSegment } from '../../../src/snapshots/format/archive-segments.ts';
 import { encodeManifest } from '../../../src/snapshots/format/manifest.ts';
+import { AppliedSnapshots } from '../../../src/snapshots/install/applied-snapshots.ts';
 import { type InstallerOptions, StoredSnapshots } from '../../../src/snapshots/install/snapshot-installer.ts';
 import { freshSeed } from '../../lib/seeds.ts';
 import { tempDir } from '../../lib/temp-dir.ts';
@@ -224,5 +225,115 @@ describe("a node copies a peer's data", () => {
     const dir = tempDir();
     expect(await world.restored(offer, world.installer({ dir, openStore: undefined }))).toMatch(/from a peer's memory/);
     expect(fs.readdirSync(path.join(dir, 'fetched'))).toEqual([]);
+  });
+});
+
+describe('while the object store is away', () => {
+  const never = (): Promise<never> => new Promise(() => {});
+  const down = (): Promise<never> => Promise.reject(new OperationalError('OBJECT_STORE_UNREACHABLE', 'down'));
+  const faults: Record<string, (store: MemoryStore) => void> = {
+    'it refuses': (store) => void Object.assign(store, { list: down, head: down, get: down }),
+    'it hangs': (store) => void Object.assign(store, { list: never, head: never, get: never }),
+    'its download hangs': (store) => breakDownloads(store, never),
+    'its download breaks': (store) => breakDownloads(store, down),
+  };
+
+  function breakDownloads(store: MemoryStore, fault: () => Promise<never>): void {
+    const get = store.get.bind(store);
+    store.get = (key, options) => (key.endsWith('data.rdb') ? fault() : get(key, options));
+  }
+
+  async function away(fault: string): Promise<{ world: World; offer: Offer }> {
+    const world = new World();
+    const offer = await world.snapshot();
+    world.log.write(5);
+    faults[fault]!(world.store);
+    return { world, offer };
+  }
+
+  test.each(Object.keys(faults))("a node starts from a peer's data, and later from that copy (%s)", async (fault) => {
+    const { world, offer } = await away(fault);
+    const dir = tempDir();
+    expect(await world.started(offer.index, world.installer({ dir }))).toBe(world.log.lastIndex);
+    expect(await world.started(offer.index, world.installer({ dir, chunks: undefined }))).toBe(world.log.lastIndex);
+  });
+
+  test.each(Object.keys(faults))("a follower copies a peer's data by the leader's second offer (%s)", async (fault) => {
+    const { world, offer } = await away(fault);
+    const installer = world.installer();
+    const first = await world.restored(offer, installer);
+    expect(typeof first === 'string' ? await world.restored(offer, installer) : first).toBe(world.log.lastIndex);
+  });
+
+  test("a member whose data differ copies a peer's data", async () => {
+    const { world, offer } = await away('it hangs');
+    const base = { index: offer.index, term: offer.term, timeMs: 0 };
+    const machine = await new Promise<Machine>((resolve) => world.installer().skipTo(base, () => true, resolve));
+    expect(digestText(machine.digest())).toBe(world.log.digests[world.log.lastIndex]);
+  });
+
+  test('a slow store is enough if no peer has data', async () => {
+    const world = new World();
+    const { index } = await world.snapshot();
+    world.peer.isDown = true;
+    const openStore = (): Promise<MemoryStore> =>
+      new Promise((resolve) => world.clock.after(20_000, () => resolve(world.store)));
+    expect(await world.started(index, world.installer({ openStore }))).toBe(index);
+  });
+});
+
+describe('a restart', () => {
+  const noted = (dir: string, lastIndex = Infinity, incarnation = 'a'): AppliedSnapshots =>
+    new AppliedSnapshots({ dir, incarnation, lastIndex, logger: silentLogger });
+
+  async function loadedIndex(world: World, dir: string): Promise<number | string> {
+    const installer = world.installer({ dir, applied: noted(dir) });
+    const result = await new Promise<Machine | string>((resolve) => installer.loadApplied(resolve));
+    return typeof result === 'string' ? result : result.appliedIndex;
+  }
+
+  test('with a whole log loads the newest snapshot that it had applied, even behind a false publication', async () => {
+    const world = new World();
+    const dir = tempDir();
+    const installer = world.installer({ dir, applied: noted(dir) });
+    expect(installer.loadApplied(() => expect.unreachable())).toBeUndefined();
+    const snapshot = await world.snapshot();
+    await new Promise((resolve) => installer.confirm(() => snapshot, resolve));
+    const later = await world.snapshot();
+    expect(await loadedIndex(world, dir)).toBe(snapshot.index);
+    noted(dir).notePublished({
+      ...later,
+      reference: encodeReference({ manifestKey: 'x', manifestSha256: 'a'.repeat(64) }),
+    });
+    expect(await loadedIndex(world, dir)).toBe(snapshot.index);
+    world.store.damage(`${snapshot.folder}data.rdb`, 30);
+    expect(await loadedIndex(world, dir)).toMatch(/the snapshot at entry \d+: /);
+  });
+
+  test('ignores the note of another incarnation, and forgets one that is ahead of its log', async () => {
+    const snapshot = await new World().snapshot();
+    const dir = tempDir();
+    noted(dir).notePublished(snapshot);
+    expect(noted(dir).list()).toMatchObject([{ index: snapshot.index }]);
+    expect(noted(dir, Infinity, 'b').list()).toEqual([]);
+    expect(noted(dir, snapshot.index - 1).list()).toEqual([]);
+    expect(noted(dir).list()).toEqual([]);
+  });
+
+  test('with a compacted log reads one manifest, however many snapshots and segments there are', async () => {
+    const world = new World();
+    const snapshots: Offer[] = [];
+    for (let i = 0; i < 6; i++) snapshots.push(await world.snapshot());
+    const [list, get] = [vi.spyOn(world.store, 'list'), vi.spyOn(world.store, 'get')];
+    const [base, applied] = [snapshots[2]!, snapshots[4]!];
+    const machine = await new Promise<Machine>((resolve) =>
+      world.installer().start({ ...base, timeMs: 0 }, resolve, applied.index + 1),
+    );
+    expect(machine.appliedIndex).toBe(applied.index);
+    expect(new Set(list.mock.calls.map(([prefix]) => prefix))).toEqual(new Set(['cluster-c/snapshots/']));
+    expect(list.mock.calls[0]![1]!.after! > snapshots[1]!.folder).toBe(true);
+    expect(get.mock.calls.map(([key]) => key)).toEqual(
+      ['manifest.json', 'state', 'data.rdb'].map((name) => applied.folder + name),
+    );
   });
 });
