@@ -74,7 +74,7 @@ test('apply pauses while the load makes progress, and the node learns its role m
   // Consensus has not shown the snapshot's entry as committed yet.
   expect(node.machine.appliedIndex).toBe(0);
   node.install(SNAPSHOT_INDEX);
-  expect(node.outbox).toContainEqual({ type: 'applied', index: SNAPSHOT_INDEX, bytes });
+  expect(node.appliedBytes).toBe(bytes);
   restart.deliver(SNAPSHOT_INDEX);
   restart.expectWhole(1);
 });

@@ -327,6 +327,7 @@ export class ManualNode {
     });
     const link: EngineLink = {
       send: (message) => {
+        if (message.type === 'applied') this.appliedBytes += message.bytes;
         if (message.type === 'status') this.#statusIds.push(message.id);
         if (message.type === 'to-engine' && this.#answersDigest(message.to, message.payload)) return;
         if (message.type === 'to-engine' && this.#answersAccess(message.to, message.payload)) return;
@@ -459,6 +460,8 @@ export class ManualNode {
   /** What the nodes that are made next keep their data in. */
   static memory: KeyspaceMemory = {};
   /** Of the log of nodes that are made next. */
+  /** Bytes of entries that the engine has reported as applied. */
+  appliedBytes = 0;
   static startsBehind = 0;
   static loadApplied: AppliedSnapshotSource['loadApplied'] | undefined;
   /** What all nodes take for the last entry that was committed before they started. */
