@@ -74,7 +74,7 @@ export class ReplayShortcut implements ApplyGate {
 
   begin(source: AppliedSnapshotSource): void {
     const load = source.loadApplied((result) =>
-      typeof result === 'string' ? this.giveUp(result, 'warn') : this.#loaded(result, source.loaded()),
+      typeof result === 'string' ? this.#failed(result) : this.#loaded(result, source.loaded()),
     );
     if (load !== undefined) this.#watch(load, true);
   }
@@ -83,7 +83,7 @@ export class ReplayShortcut implements ApplyGate {
     const bytesBefore = load.bytes;
     const timer = this.#options.clock.after(CHECK_MS, () => {
       const isFast = load.bytes - bytesBefore >= PROGRESS_BYTES_MIN;
-      if (!pauses && load.isShortOfMemory()) this.giveUp('there is no memory for it beside the replayed data', 'warn');
+      if (!pauses && load.isShortOfMemory()) this.#failed('there is no memory for it beside the replayed data');
       else this.#watch(load, isFast);
     });
     this.#enter({ name: 'loading', load, pauses, timer });
@@ -97,13 +97,21 @@ export class ReplayShortcut implements ApplyGate {
     resume?.();
   }
 
-  /** Ends a load that is under way, and leaves the rest to the replay. */
-  giveUp(reason: string, level: 'info' | 'warn' = 'info'): void {
+  /** Ends a load that is under way, since the node gets these data another way. */
+  giveUp(reason: string): void {
     if (this.#state.name !== 'loading') return;
     const { load } = this.#state;
+    this.#options.logger.info(
+      { index: load.index, reason },
+      'this node goes on without the snapshot that it had applied',
+    );
     load.cancel();
-    this.#options.logger[level]({ index: load.index, reason }, 'this node replays its log without the newest snapshot');
     this.#enter({ name: 'over' });
+  }
+
+  #failed(reason: string): void {
+    this.#options.logger.warn({ reason }, 'the newest snapshot cannot be loaded, so this node replays its whole log');
+    this.giveUp('it cannot be loaded');
   }
 
   #loaded(restored: Machine, snapshot: SnapshotReference | undefined): void {

@@ -10,7 +10,7 @@ import type { TestNode } from '../lib/node-process.ts';
 import { until } from '../lib/until.ts';
 
 const INSTALLED = /the snapshot is installed/;
-const REPLAYS = /this node replays its log without the newest snapshot/;
+const REPLAYS = /this node goes on without the snapshot that it had applied/;
 const COPIED = /the object store is away, so this node has copied a peer's data/;
 const KEEPS_NO_LOG = ['--log-keep-bytes', '0', '--log-keep-bytes-max', '0'];
 
