@@ -50,7 +50,7 @@ export async function copy(args: string[]): Promise<void> {
   }
 }
 
-const quoted = (word: string): string => (/^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);
+const quoted = (text: string): string => (/^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`);
 
 /** Resolves the links of a path whose end need not exist yet. */
 function realPath(wanted: string): string {

@@ -1,8 +1,7 @@
 // Runs `holdfast snapshot verify`: restores from the backup in memory, names every fault that it meets, and records
 // the result in the store.
 import { OperationalError } from '../base/errors.ts';
-import { type ObjectStore, readObject } from '../base/interfaces/object-store.ts';
-import { severalAtOnce } from '../base/several-at-once.ts';
+import { type ObjectStore, readObject, severalAtOnce } from '../base/interfaces/object-store.ts';
 import { chooseStore, type StoreChoice } from '../node/store-options.ts';
 import { takeFlag, takeOption } from '../platform/options.ts';
 import { bar, print, ProgressLine, rateText, sizeText } from '../platform/terminal.ts';

@@ -152,6 +152,8 @@ describe('everything that the documentation names exists', () => {
       'audit',
       'memory',
       'min-keys',
+      'to-key-file',
+      'to-profile',
       'duration',
       'follow',
       'match',

@@ -26,15 +26,15 @@ const LOOK_BACK = [2 ** 8, 2 ** 12, 2 ** 16, 2 ** 20];
  */
 async function lastFolders(store: ObjectStore, clusterId: string, guess: number): Promise<SnapshotFolder[]> {
   // The last full page has ended at the index `low`, and has covered `span` indexes. Nothing lies behind `high`.
-  let [low, high, span, step] = [0, Number.MAX_SAFE_INTEGER, 1, 0];
-  for (let probe = guess; high - low > span; probe = low + Math.min(step, Math.floor((high - low) / 2))) {
+  let [low, high, span, stride] = [0, Number.MAX_SAFE_INTEGER, 1, 0];
+  for (let probe = guess; high - low > span; probe = low + Math.min(stride, Math.floor((high - low) / 2))) {
     const { prefix, after } = snapshotsFrom(clusterId, probe);
     const page = await store.list(prefix, { after });
     const folders = foldersOf(page.objects);
     if (page.next !== undefined) {
       low = folders.at(-1)?.index ?? probe;
       span = Math.max(1, low - (folders[0]?.index ?? low));
-      step = 2 * Math.max(step, span);
+      stride = 2 * Math.max(stride, span);
     } else if (folders.length > 0 || probe === 0) return folders;
     else high = probe;
   }

@@ -13,9 +13,8 @@
 // snapshotters, or one before and after a crash, never write to the same name, and no data are ever overwritten.
 import { assert } from '../../base/assert.ts';
 import { errorText } from '../../base/errors.ts';
-import { listAll, readObject } from '../../base/interfaces/object-store.ts';
+import { listAll, readObject, severalAtOnce } from '../../base/interfaces/object-store.ts';
 import type { ListedObject, ObjectStore } from '../../base/interfaces/object-store.ts';
-import { severalAtOnce } from '../../base/several-at-once.ts';
 import { MANIFEST_BYTES_MAX, decodeManifest } from '../format/manifest.ts';
 import type { SnapshotManifest, SnapshotPart } from '../format/manifest.ts';
 

@@ -19,6 +19,7 @@ import type { Reserve } from '../../base/disk-reserve.ts';
 import { OperationalError, errorText } from '../../base/errors.ts';
 import type { OperationalCode } from '../../base/errors.ts';
 import { KiB, MiB } from '../../base/limits.ts';
+import { severalAtOnce } from '../../base/interfaces/object-store.ts';
 import type {
   ByteRange,
   ByteSource,
@@ -31,7 +32,6 @@ import type {
   PutOptions,
   PutResult,
 } from '../../base/interfaces/object-store.ts';
-import { severalAtOnce } from '../../base/several-at-once.ts';
 import { FreeSpace } from '../../platform/free-space.ts';
 import { SlicedFile, syncPathAside } from '../../platform/fsync.ts';
 import { ContentCheck, DAMAGED_ADVICE, SOURCE_ADVICE, assertGet, assertKey } from './object-check.ts';

@@ -95,7 +95,7 @@ describe('[silence-is-no-answer] a node that has read the record of a successor 
     ['its own leader answers', [leader('n2', 'own')], LATE, 'current'],
     ['the leader of the successor answers', [SUCCESSOR], LATE, 'replaced'],
   ])('until %s', (_, answers, answer, fate) => {
-    const reason = expect.stringMatching(/^cluster next was to replace this one, .*: no answer within/);
+    const reason: unknown = expect.stringMatching(/^cluster next was to replace this one, .*: no answer within/);
     expect(
       outcome([
         [[SILENT], { next: LATE }],
