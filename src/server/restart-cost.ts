@@ -16,6 +16,8 @@ const SAMPLE_MS = 50;
 const CHECKPOINTS_MAX = 4096;
 /** Load that is assumed beside the measured one, since a small snapshot says little about the speed of a large one. */
 const ASSUMED_LOAD: Load = { bytes: 16 * MiB, ms: 400 };
+/** Beginning of a replay that takes twice as long as it did in service, since V8 has not optimised its code yet. */
+const COLD_MS = 1000;
 
 export interface RestartCostHost {
   readonly machine: () => Pick<Machine, 'appliedIndex' | 'timeMs'> & {
@@ -72,11 +74,11 @@ export class RestartCost {
     this.#lastLoad = { bytes, ms };
   }
 
-  /** Returns the expected time until the process has started, and has loaded a snapshot of this size. */
-  loadMs(bytes: number): number {
-    return (
-      this.#host.startMs + (bytes * (this.#lastLoad.ms + ASSUMED_LOAD.ms)) / (this.#lastLoad.bytes + ASSUMED_LOAD.bytes)
-    );
+  /** Returns the expected time of a restart from a snapshot of this size. */
+  restartMs(snapshotBytes: number): number {
+    const msPerByte = (this.#lastLoad.ms + ASSUMED_LOAD.ms) / (this.#lastLoad.bytes + ASSUMED_LOAD.bytes);
+    const replayMs = this.replayMs();
+    return this.#host.startMs + snapshotBytes * msPerByte + replayMs + Math.min(replayMs, COLD_MS);
   }
 
   /** Returns the processor time that the entries behind the published snapshot have taken. */

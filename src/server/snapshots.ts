@@ -49,7 +49,7 @@ export interface SnapshotsHost {
   /** See SnapshotterOrders. */
   readonly logBytesMax: () => number;
   readonly wish?: () => SnapshotWish | undefined;
-  readonly restartCost?: Pick<RestartCost, 'isSnapshotDue' | 'replayMs' | 'loadMs'>;
+  readonly restartCost?: Pick<RestartCost, 'isSnapshotDue' | 'replayMs' | 'restartMs'>;
 }
 
 const REPORTERS_MAX = 16;
@@ -371,7 +371,7 @@ export class Snapshots implements SnapshotApi {
     const { published } = this;
     const nowMs = this.#host.monotonicMs();
     const replayMs = this.#host.restartCost?.replayMs() ?? 0;
-    const loadMs = this.#host.restartCost?.loadMs(this.#publishedBytes) ?? 0;
+    const restartMs = this.#host.restartCost?.restartMs(this.#publishedBytes) ?? 0;
     return {
       lastSaveMs: this.lastSaveMs,
       changes: Math.max(0, this.#host.machine().seenDirty - this.#dirtyAtSave),
@@ -384,7 +384,7 @@ export class Snapshots implements SnapshotApi {
       snapshotterState: this.#state(),
       archiveLagSeconds: this.#archiveLagSeconds(),
       backup: backupInfo(this.#backup),
-      restartSeconds: Math.round(loadMs + replayMs) / 1000,
+      restartSeconds: Math.round(restartMs) / 1000,
       replaySeconds: Math.round(replayMs) / 1000,
     };
   }

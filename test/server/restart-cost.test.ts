@@ -66,7 +66,7 @@ test('a snapshot is due once the replay exceeds restart-replay-seconds, and 0 tu
   expect(slow.orders()).toMatchObject({ dueIndex: 1, isForRestart: true, snapshotIndexMin: 0 });
   expect(slow.ask('CONFIG SET restart-replay-seconds 0')).toBe('+OK\r\n');
   expect(slow.orders()).not.toHaveProperty('dueIndex');
-  expect(slow.seconds('restart_expected_seconds')).toBe(5.5);
+  expect(slow.seconds('restart_expected_seconds')).toBe(6.5);
 });
 
 test('the replay counts from the entry of the published snapshot, and the load by its size', () => {
@@ -79,10 +79,10 @@ test('the replay counts from the entry of the published snapshot, and the load b
   slow.publish(index);
   expect(slow.orders({ snapshotBytes: 400 * MiB })).not.toHaveProperty('dueIndex');
   expect(['restart_expected_replay_seconds', 'restart_expected_seconds'].map((name) => slow.seconds(name))).toEqual([
-    2, 12,
+    2, 13,
   ]);
   slow.node.server.restartCost.noteLoad(400 * MiB, 41_200);
-  expect(slow.seconds('restart_expected_seconds')).toBe(42);
+  expect(slow.seconds('restart_expected_seconds')).toBe(43);
 });
 
 test('after a snapshot of ten seconds, the next one for a restart waits for ninety', () => {
