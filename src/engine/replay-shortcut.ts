@@ -7,6 +7,7 @@
 //   pops that the previous process left unanswered are all applied.
 // - The snapshot takes over between two entries, and only once the shared cell shows its entry as committed.
 // - A store that fails or hangs delays the replay by one CHECK_MS.
+import { heldBytesOf } from '../base/held-bytes.ts';
 import type { Clock, Timer } from '../base/interfaces/clock.ts';
 import type { CommittedEntry, EngineLink, SnapshotReference } from '../base/interfaces/link.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
@@ -135,7 +136,7 @@ export class ReplayShortcut implements ApplyGate {
       if (index >= state.load.index) this.giveUp('the replay was faster');
     } else if (state.name === 'skipping') {
       if (index <= state.restored.appliedIndex) {
-        state.bytes += bytes.length;
+        state.bytes += heldBytesOf(bytes);
         return 'skip';
       }
       this.#install(state, 'taken');

@@ -1,6 +1,7 @@
 // A restarted engine whose log is whole loads a snapshot beside the replay. Whichever is faster gives the same data.
 import { afterEach, expect, test } from 'vitest';
 import { entryIndex, entryTerm, entryTimeMs } from '../../src/base/entry.ts';
+import { heldBytesOf } from '../../src/base/held-bytes.ts';
 import type { CommittedEntry } from '../../src/base/interfaces/link.ts';
 import { MiB } from '../../src/base/limits.ts';
 import { Prng } from '../../src/base/prng.ts';
@@ -42,7 +43,7 @@ class Restart {
     });
     this.node.cell.commit = to;
     this.node.deliver({ type: 'committed', entries });
-    return entries.reduce((sum, { bytes }) => sum + bytes.length, 0);
+    return entries.reduce((sum, { bytes }) => sum + heldBytesOf(bytes), 0);
   }
 
   finishLoad(): void {
