@@ -2,7 +2,7 @@
 //
 // The figures for load are measured peaks (test/e2e/memory-ceiling.test.ts): V8 lets the buffers of passing entries
 // pile up before it collects them.
-import { MiB } from './limits.ts';
+import { GiB, MiB } from './limits.ts';
 
 /** Snapshotter beside a node, by its `snapshot-source`. One that replays holds a second copy of the data. */
 export type SnapshotterBeside = 'none' | 'node' | 'replay';
@@ -20,6 +20,9 @@ interface Needs {
 
 export const AT_REST: Needs = { nodeBytes: 100 * MiB, snapshotterBytes: 65 * MiB, factor: 1 };
 const UNDER_LOAD: Needs = { nodeBytes: 240 * MiB, snapshotterBytes: 100 * MiB, factor: 1.1 };
+
+/** Memory limit below which a node spends processor time to keep its heaps small. */
+export const SMALL_LIMIT_BYTES = 2 * GiB;
 
 /** Free memory that passing copies of data leave to the rest of the machine. */
 export const SPARE_BYTES_MIN = 128 * MiB;

@@ -1,14 +1,12 @@
 // Runs `holdfast serve` and `start`: one node in this process. Loads the engine's code while the consensus thread opens the log.
 import { setFlagsFromString } from 'node:v8';
 import { OperationalError } from '../base/errors.ts';
-import { GiB } from '../base/limits.ts';
-import { memoryLimitOf } from '../base/memory-needs.ts';
+import { SMALL_LIMIT_BYTES } from '../base/memory-needs.ts';
 import { nodeConfigFiles } from '../node/config-files.ts';
-import { ConsensusThread } from '../node/consensus-start.ts';
+import { ConsensusThread, limitAtStartOf } from '../node/consensus-start.ts';
 import type { NodeTls } from '../node/node-tls.ts';
 import { watchParent } from '../node/parent.ts';
 import { demandNoRecovery } from '../node/recovery-order.ts';
-import { groupMemoryReader } from '../platform/control-group.ts';
 import { NodeClock } from '../platform/node-clock.ts';
 import { hasOwnStore, readConfig, type LoadedConfig } from '../server/config/config-file.ts';
 import { clientPortOf, usesTls, type ConfigValues } from '../server/config/directives.ts';
@@ -21,11 +19,15 @@ import { freePorts } from './embedded/free-ports.ts';
  */
 const V8_FLAGS = ['--no-parallel-scavenge', '--heap-growing-percent=200'];
 /**
+ * Entries live longer with peers, so there is more to collect. Without a memory limit, this trades a few tens of MiB for
+ * some percent of CPU.
+ */
+const V8_FLAGS_AMONG_PEERS = ['--heap-growing-percent=500'];
+/**
  * Under a small memory limit, the memory ceiling leaves no room for a heap that triples between two collections
  * (src/base/memory-needs.ts). The heap gets no hard limit, since V8 would end the process at it.
  */
 const V8_FLAGS_SMALL_LIMIT = ['--heap-growing-percent=100'];
-const SMALL_LIMIT_BYTES = 2 * GiB;
 /**
  * Flags for a witness. A small heap frees the buffers of passing entries early. Doing without the optimizing compiler
  * saves 12 MiB, for a third more of the little CPU time that such a member takes.
@@ -37,9 +39,9 @@ const V8_FLAGS_WITNESS = [
   '--no-opt',
 ];
 
-function v8FlagsOf(values: ConfigValues): string[] {
-  const limitBytes = memoryLimitOf(values, groupMemoryReader()()) || Infinity;
-  return limitBytes < SMALL_LIMIT_BYTES ? [...V8_FLAGS, ...V8_FLAGS_SMALL_LIMIT] : V8_FLAGS;
+function v8FlagsOf(values: ConfigValues, limitBytes: number): string[] {
+  if (limitBytes < SMALL_LIMIT_BYTES) return [...V8_FLAGS, ...V8_FLAGS_SMALL_LIMIT];
+  return limitBytes === Infinity && values.peers.length > 0 ? [...V8_FLAGS, ...V8_FLAGS_AMONG_PEERS] : V8_FLAGS;
 }
 
 /** Returns which snapshotters may tail the log: any, one on this machine, or none. */
@@ -95,7 +97,7 @@ export async function serve(file: string | undefined, directives: readonly strin
     args.push('--port', String(await freePorts(1)));
     loaded = loadConfig(nodeConfigFiles, file, args);
   }
-  for (const flag of v8FlagsOf(loaded.values)) setFlagsFromString(flag);
+  for (const flag of v8FlagsOf(loaded.values, limitAtStartOf(loaded.values))) setFlagsFromString(flag);
   // Check the files before starting anything that would have to be stopped again.
   const access = new Access(loaded.values, new NodeClock());
   const tls = await tlsOf(loaded.values);

@@ -1,10 +1,12 @@
 // Starts the consensus thread (consensus-thread.ts) and tells when it is ready or dead. Imports little, since a node's
 // start begins here.
 import path from 'node:path';
-import type { Worker } from 'node:worker_threads';
+import type { ResourceLimits, Worker } from 'node:worker_threads';
 import { clusterSecretsOf } from '../base/cluster-secrets.ts';
 import { OperationalError } from '../base/errors.ts';
+import { memoryLimitOf, SMALL_LIMIT_BYTES } from '../base/memory-needs.ts';
 import type { PeerTls } from '../log/peers/peer-dial.ts';
+import { groupMemoryReader } from '../platform/control-group.ts';
 import { newPulse, startPulse } from '../platform/pulse.ts';
 import { createSharedCell } from '../platform/shared-cell.ts';
 import { createLink, type LinkEnd } from '../platform/thread-link.ts';
@@ -23,8 +25,17 @@ export type ConsensusReady = Extract<ConsensusThreadMessage, { type: 'ready' }>;
  * discarded.
  */
 const YOUNG_MIB_ALONE = 4;
-/** The same limit with peers. V8's own would cost 24 MiB more, and cached entries outlive either. */
-const YOUNG_MIB_AMONG_PEERS = 12;
+/** The same limit with peers, under a small memory limit. It saves 24 MiB, for more frequent collections. */
+const YOUNG_MIB_SMALL_LIMIT = 12;
+
+/** Returns the memory limit at the start of this process; Infinity without one. */
+export const limitAtStartOf = (values: ConfigValues): number =>
+  memoryLimitOf(values, groupMemoryReader()()) || Infinity;
+
+function resourceLimitsOf(values: ConfigValues): ResourceLimits {
+  if (values.peers.length === 0) return { maxYoungGenerationSizeMb: YOUNG_MIB_ALONE };
+  return limitAtStartOf(values) < SMALL_LIMIT_BYTES ? { maxYoungGenerationSizeMb: YOUNG_MIB_SMALL_LIMIT } : {};
+}
 
 export function loggerOptionsOf(values: ConfigValues) {
   return {
@@ -67,7 +78,7 @@ export class ConsensusThread {
     startPulse(data.enginePulse);
     const worker = startThread('consensus-thread', data, {
       transferList: [consensus.port],
-      resourceLimits: { maxYoungGenerationSizeMb: values.peers.length === 0 ? YOUNG_MIB_ALONE : YOUNG_MIB_AMONG_PEERS },
+      resourceLimits: resourceLimitsOf(values),
     });
     this.#worker = worker;
     this.ready = new Promise((resolve, reject) => {
