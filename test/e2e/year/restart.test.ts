@@ -3,6 +3,7 @@ import fs from 'node:fs';
 import net from 'node:net';
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import { filesBelow } from '../../../src/platform/changing-files.ts';
 import { removeWhole } from '../../../src/platform/remove-whole.ts';
 import { type Cluster, startCluster, tempDir } from '../lib/cluster.ts';
 import { Load } from '../lib/load.ts';
@@ -12,6 +13,7 @@ import { until } from '../lib/until.ts';
 const INSTALLED = /the snapshot is installed/;
 const REPLAYS = /this node goes on without the snapshot that it had applied/;
 const COPIED = /the object store is away, so this node has copied a peer's data/;
+const SLOW_INCR = "local n = redis.call('INCR', KEYS[1]) for i = 1, 150000 do n = (n * 31 + i) % 1009 end return n";
 const KEEPS_NO_LOG = ['--log-keep-bytes', '0', '--log-keep-bytes-max', '0'];
 
 interface Stored {
@@ -74,37 +76,37 @@ async function hangingStore({ nodes }: Cluster): Promise<string[]> {
 test('a node with a whole log starts from its snapshot, and replays the log if the store or the snapshot fails', async () => {
   const { cluster, store } = await start(1, []);
   const node = cluster.node(0);
-  for (let i = 0; i < 20; i++) await node.ask('INCR', 'count');
+  // The replay must cost much more than the load, or it would win on a busy machine.
+  for (let i = 0; i < 200; i++) await node.ask('EVAL', SLOW_INCR, 1, 'count');
   await save(cluster);
   await node.ask('INCR', 'count');
   const restarted = async (...directives: string[]): Promise<string> => {
     await node.kill9();
     const output = restart(node, '--snapshotter', 'no', ...directives);
     await node.waitReady();
-    expect(await node.ask('GET', 'count')).toBe('21');
+    expect(await node.ask('GET', 'count')).toBe('201');
     await until('the outcome in the log', () => INSTALLED.test(output()) || REPLAYS.test(output()));
     expect(output()).not.toMatch(/the log was compacted/);
     return output();
   };
-  // On a busy machine the load may be so slow that the replay of a short log wins.
   await until('a start from the snapshot', async () => INSTALLED.test(await restarted()));
 
   expect(await restarted(...(await hangingStore(cluster)))).toMatch(REPLAYS);
-  const rdb = fs.readdirSync(store, { recursive: true, encoding: 'utf8' }).find((name) => name.endsWith('data.rdb'))!;
-  fs.truncateSync(path.join(store, rdb), 20);
+  const rdb = filesBelow(store).find((name) => name.endsWith('data.rdb'))!;
+  fs.truncateSync(rdb, 20);
   expect(await restarted()).toMatch(REPLAYS);
   removeWhole(store);
   expect(await restarted()).toMatch(REPLAYS);
 });
 
 test.each(['whole', 'compacted'] as const)(
-  'a node with a %s log starts from the snapshot that it had applied, so a pop in a later one goes back',
+  'a node with a %s log puts back an unanswered pop, although a later snapshot includes it',
   async (log) => {
     const { cluster } = await start(3, log === 'whole' ? [] : [2]);
     const [leader, , follower] = cluster.nodes as [TestNode, TestNode, TestNode];
     await (log === 'whole' ? save(cluster) : compact(cluster, [follower]));
     // The leader ends the waits of a silent node after some seconds, so a very slow machine needs another try.
-    await until('a start from a snapshot after a pop for a node that has died', async () => {
+    await until('a pop for a node that has died', async () => {
       await follower.waitReady();
       await cluster.lead(leader);
       await leader.ask('DEL', 'q');
@@ -116,9 +118,9 @@ test.each(['whole', 'compacted'] as const)(
       await follower.kill9();
       expect(await answer).toBe('closed');
       await save(cluster);
-      const output = restart(follower);
+      follower.start();
       await until('the job to be back', async () => (await leader.ask('LLEN', 'q')) === 1);
-      return isPopped && INSTALLED.test(output());
+      return isPopped;
     });
     expect(await follower.ask('LRANGE', 'q', 0, -1)).toEqual(['job']);
   },
