@@ -11,7 +11,7 @@ const restarts = (keepBytes: number): Partial<RunOptions> => ({
   startIndex: 0,
   filling: false,
   membership: false,
-  faults: ['crash', 'store-outage'],
+  faults: ['crash', 'shutdown', 'store-outage'],
   chaosMs: 4000,
   workload: { clients: 3, thinkMs: 30 },
 });
