@@ -76,7 +76,7 @@ function verificationText(verification: Verification | undefined): string {
 }
 
 function archiveText({ segments, snapshots }: Catalog): string {
-  const oldest = soundSnapshots({ segments, snapshots }).at(-1);
+  const oldest = soundSnapshots({ snapshots }).at(-1);
   const chain = segmentChain(segments, oldest?.index ?? 0);
   const bytes = segments.reduce((sum, { storedBytes }) => sum + storedBytes, 0);
   const gap = chain.hasGap ? ', then a gap: entries after it can be restored only from a later snapshot' : '';

@@ -70,7 +70,7 @@ class Aged {
   async start(idleMs: number): Promise<{ started: Started; toTail: number; background: number }> {
     const { store, world } = this;
     const untilMs = world.clock.monotonicMs() + idleMs;
-    const other = { name: 'a', rank: 1, isWorking: true, silentMs: 0, lagMs: 0, segment: undefined };
+    const other = { name: 'a', rank: 1, isWorking: true, silentMs: 0, lagMs: 0 };
     const publisher: Publisher = {
       ...world.log.publisher,
       report: async (progress) => ({
