@@ -13,7 +13,7 @@ import { until } from '../lib/until.ts';
 const INSTALLED = /the snapshot is installed/;
 const REPLAYS = /this node goes on without the snapshot that it had applied/;
 const COPIED = /the object store is away, so this node has copied a peer's data/;
-const SLOW_INCR = "local n = redis.call('INCR', KEYS[1]) for i = 1, 150000 do n = (n * 31 + i) % 1009 end return n";
+const SLOW_INCR = "local n = redis.call('INCR', KEYS[1]) for i = 1, 60000 do n = (n * 31 + i) % 1009 end return n";
 const KEEPS_NO_LOG = ['--log-keep-bytes', '0', '--log-keep-bytes-max', '0'];
 
 interface Stored {
