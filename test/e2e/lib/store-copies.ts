@@ -2,7 +2,7 @@
 // whenever it starts a stopped cluster, so that no test of a recovery can rest on those times.
 // test/e2e/year/recoveries-in-place.test.ts runs the same tests with the times as they were written.
 import fs from 'node:fs';
-import path from 'node:path';
+import { filesBelow, unlessGone } from '../../../src/platform/changing-files.ts';
 
 export const storeTimes = { areKept: false };
 
@@ -12,18 +12,20 @@ export class StoreCopies {
 
   renewTimes(store: string): void {
     if (storeTimes.areKept || fs.statSync(store, { throwIfNoEntry: false })?.isDirectory() !== true) return;
-    const files = fs.readdirSync(store, { recursive: true, encoding: 'utf8' }).flatMap((name) => {
-      const file = path.join(store, name);
-      const stats = fs.lstatSync(file, { throwIfNoEntry: false });
-      if (stats?.isFile() !== true) return [];
+    const files = filesBelow(store).flatMap((file) => {
+      // The snapshotter of a killed node may still be ending.
+      const stats = fs.statSync(file, { throwIfNoEntry: false });
+      if (stats === undefined) return [];
       const known = this.#known.get(file);
       return { file, writtenMs: known?.givenMs === stats.mtimeMs ? known.writtenMs : stats.mtimeMs };
     });
     const nowMs = Date.now();
     for (const [i, { file, writtenMs }] of files.sort((a, b) => a.writtenMs - b.writtenMs).entries()) {
       const time = new Date(nowMs - 2 * i);
-      fs.utimesSync(file, time, time);
-      this.#known.set(file, { writtenMs, givenMs: fs.statSync(file).mtimeMs });
+      unlessGone(() => {
+        fs.utimesSync(file, time, time);
+        this.#known.set(file, { writtenMs, givenMs: fs.statSync(file).mtimeMs });
+      });
     }
   }
 }

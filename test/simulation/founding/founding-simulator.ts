@@ -387,6 +387,10 @@ export class FoundingSimulator {
     for (let waitedMs = 0, steps = 0; !this.#isWhole(); waitedMs += 100) {
       this.runFor(100);
       if (waitedMs % 10_000 === 4900) this.#wipeStrangers();
+      // A late put between two looks at the store passes for a cluster that runs. The node then asks for a restart.
+      if (waitedMs === 6900 && this.store?.hasLatePuts === true)
+        for (const pod of this.present)
+          if (pod.directory === undefined && pod.reason.includes('still grows')) pod.kill();
       if (waitedMs % 10_000 === 9900 && steps === 0 && this.#needsOperator()) {
         this.trace('--- an operator wipes all volumes, and accepts the loss');
         this.counts['operator steps'] = ++steps;
@@ -518,7 +522,11 @@ export class FoundingSimulator {
         ({ directory, incarnation }) => directory!.id === id && !directory!.rejoining && !isReplaced(id, incarnation),
       );
     const { founders } = this.ledger.clusters.get(clusterId)!.founding;
+    // An operator's restore keeps its id, so the late put of an earlier attempt can overwrite the record.
+    const recorded = this.store?.clusters.get(clusterId)?.record?.founders;
+    const isOverwritten = recorded?.some((one, i) => one !== founders[i]?.incarnation) === true;
     const mayFinish = (id: number): boolean =>
+      !isOverwritten &&
       this.store?.hasLaterThan(clusterId) !== true &&
       this.present.some(
         ({ emptyIncarnation }) => emptyIncarnation !== undefined && founders[id - 1]?.incarnation === emptyIncarnation,

@@ -88,7 +88,13 @@ export const FOUNDING_BUGS: readonly SeededBug[] = [
       'leads && replaces === clusterId',
       'false',
     ),
-    bug('a disowned cluster is continued', ['disowned'], 'founding/descent.ts', 'cluster.isDisowned !== true && ', ''),
+    bug(
+      'a disowned cluster is continued',
+      ['disowned', 'liveness'],
+      'founding/descent.ts',
+      'cluster.isDisowned !== true && ',
+      '',
+    ),
     bug('a disowned leader is entered', ['disowned'], 'founding/succession.ts', '!hasPredecessor || ', 'true || '),
     bug(
       'a disowned leader stops the cluster that it was to replace',

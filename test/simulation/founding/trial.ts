@@ -9,7 +9,7 @@ import type { NewMember } from '../../../src/log/founding/start-options.ts';
 import { Violation } from '../trace.ts';
 import type { FoundingSimulator } from './founding-simulator.ts';
 import type { Pod } from './pod.ts';
-import { ARCHIVE_MS, type SimStore } from './store.ts';
+import type { SimStore } from './store.ts';
 
 const TRIAL = 'trial';
 
@@ -59,7 +59,7 @@ export class Trial {
     return true;
   }
 
-  /** With restore-if-empty, this returns before the nodes can have restored the trial's backup. */
+  /** With restore-if-empty, this returns as soon as all nodes wait, before they can have restored the trial's backup. */
   #restartBeside(store: SimStore, clusterId: string): void {
     const [sim, prng] = [this.#sim, this.#prng];
     sim.trace(`--- a trial replaces ${clusterId}, whose nodes restart`);
@@ -72,7 +72,14 @@ export class Trial {
     }
     store.addTrial(TRIAL, clusterId);
     const { acknowledged } = sim.ledger.counts;
-    sim.runFor(prng.unit() * (sim.mayRestore ? 2 * ARCHIVE_MS : 6000));
+    const allWait = (): boolean => sim.present.every(({ successor }) => successor !== undefined);
+    const untilMs = sim.scheduler.nowMs + prng.unit() * 8000;
+    while (sim.scheduler.nowMs < untilMs && !(sim.mayRestore && allWait())) sim.runFor(10);
+    // A node that starts during an outage may serve, so the store fails only once all of them wait.
+    if (!sim.mayRestore && allWait()) {
+      store.outageUntilMs = sim.scheduler.nowMs + prng.unit() * 4000;
+      sim.runFor(store.outageUntilMs - sim.scheduler.nowMs);
+    }
     if (sim.ledger.counts.acknowledged > acknowledged)
       throw new Violation('unheeded', `${clusterId} takes writes beside its successor`);
   }
