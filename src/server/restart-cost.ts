@@ -78,7 +78,9 @@ export class RestartCost {
   restartMs(snapshotBytes: number): number {
     const msPerByte = (this.#lastLoad.ms + ASSUMED_LOAD.ms) / (this.#lastLoad.bytes + ASSUMED_LOAD.bytes);
     const replayMs = this.replayMs();
-    return this.#host.startMs + snapshotBytes * msPerByte + replayMs + Math.min(replayMs, COLD_MS);
+    // Entries that this process applied while it was cold itself were measured with their warm-up.
+    const warmUpMs = Math.min(COLD_MS, replayMs, this.#base().spentMs);
+    return this.#host.startMs + snapshotBytes * msPerByte + replayMs + warmUpMs;
   }
 
   /** Returns the processor time that the entries behind the published snapshot have taken. */

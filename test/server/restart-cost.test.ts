@@ -66,7 +66,7 @@ test('a snapshot is due once the replay exceeds restart-replay-seconds, and 0 tu
   expect(slow.orders()).toMatchObject({ dueIndex: 1, isForRestart: true, snapshotIndexMin: 0 });
   expect(slow.ask('CONFIG SET restart-replay-seconds 0')).toBe('+OK\r\n');
   expect(slow.orders()).not.toHaveProperty('dueIndex');
-  expect(slow.seconds('restart_expected_seconds')).toBe(6.5);
+  expect(slow.seconds('restart_expected_seconds')).toBe(5.5);
 });
 
 test('the replay counts from the entry of the published snapshot, and the load by its size', () => {
