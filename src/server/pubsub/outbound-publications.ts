@@ -9,6 +9,7 @@
 // - A node is told of dropped publications even if no other follows. While it does not answer, the other nodes are
 //   asked to tell it how many there are, since this one may never reach it again.
 // - A node that is not `isReporting` gets only the messages of older releases.
+import { copyBytes } from '../../base/bytes.ts';
 import { HeldQueue } from '../../base/held-bytes.ts';
 import { MiB } from '../../base/limits.ts';
 import { encodeBatch, type EncodedBatch, encodePublications, encodeRumour, type Publication } from './messages.ts';
@@ -87,7 +88,8 @@ export class OutboundPublications {
 
   readonly #close = (): void => {
     const { bytes, runs } = encodeBatch(this.#open);
-    this.#batches.push({ first: this.#lastClosed + 1, last: this.last, bytes, runs });
+    // The encoder returns a view of its buffer, which stays larger than the largest message that it has ever packed.
+    this.#batches.push({ first: this.#lastClosed + 1, last: this.last, bytes: copyBytes(bytes), runs });
     this.#open = [];
     for (const peer of this.#peers.values()) this.#send(peer);
     while (this.#batches.heldBytes > QUEUE_BYTES_MAX && this.#batches.length > 1) {
@@ -96,11 +98,23 @@ export class OutboundPublications {
     }
   };
 
+  /** Finds the first by bisection, since a node that is away keeps tens of thousands of older ones in the queue. */
+  *#batchesAfter(number: number): Generator<Batch> {
+    const batches = this.#batches;
+    let [low, high] = [0, batches.length];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if (batches.at(middle)!.last <= number) low = middle + 1;
+      else high = middle;
+    }
+    for (; low < batches.length; low++) yield batches.at(low)!;
+  }
+
   /** Keeps the publications up to `number` no longer for this node. */
   #pass(peer: Peer, number: number): void {
-    for (const { last, bytes } of this.#batches) {
-      if (last > number) break;
-      if (last > peer.passed && last <= peer.sent) peer.inFlightBytes -= bytes.length;
+    for (const { last, bytes } of this.#batchesAfter(peer.passed)) {
+      if (last > Math.min(number, peer.sent)) break;
+      peer.inFlightBytes -= bytes.length;
     }
     peer.passed = Math.max(peer.passed, number);
     peer.sent = Math.max(peer.sent, number);
@@ -156,8 +170,7 @@ export class OutboundPublications {
 
   #send(peer: Peer): void {
     if (peer.awaySinceMs !== undefined) return;
-    for (const batch of this.#batches) {
-      if (batch.last <= peer.sent) continue;
+    for (const batch of this.#batchesAfter(peer.sent)) {
       if (peer.inFlightBytes > IN_FLIGHT_BYTES_MAX) return;
       if (peer.inFlightBytes === 0) peer.progressMs = this.#options.monotonicMs();
       this.#post(peer, batch.first, batch);
