@@ -157,6 +157,7 @@ describe("another member's lowered ceiling", () => {
     fill(asker, 'a', 7 * KiB, 2 * MiB);
     deliver(asker.node, lowered);
     expect(errorOf(asker)).toMatch(LOWERED);
+    expect(infoOf(asker.node, 'memory_ceiling_lowest_usual')).toBe(64 * MiB);
     asker.node.othersRun(0);
     expect([errorOf(asker), infoOf(asker.node, 'memory_ceiling_lowest')]).toEqual(['', 64 * MiB]);
   });
@@ -206,6 +207,18 @@ describe('indexes', () => {
     expect(takenBytes(asker.node)).toBeLessThan(ROOM_BYTES + OVERRUN_BYTES);
     asker.node.clock.pass(11_000);
     expect(errorOf(asker)).toBe('');
+  });
+
+  test('many small indexes leave a cache all the room up to its maxmemory', () => {
+    const asker = new Asker(ManualNode.leader(...LIMIT, '--maxmemory', '32mb', '--maxmemory-policy', 'volatile-lru'));
+    for (let i = 0; i < 16; i++) asker.ask(`FT.CREATE i${i} PREFIX 1 d: SCHEMA t TEXT g TAG n NUMERIC`);
+    const text = "string.rep('word ' .. i, i)";
+    asker.ask('EVAL', `for i = 1, 60 do redis.call('HSET', 'd:' .. i, 't', ${text}, 'g', i % 9, 'n', i) end`, 0);
+    asker.node.clock.pass(2000);
+    fill(asker, 'a', 7 * KiB);
+    asker.node.clock.pass(2000);
+    expect(infoOf(asker.node, 'memory_ceiling')).toBe(CEILING_BYTES);
+    expect(errorOf(asker)).toMatch(/^OOM .*'maxmemory'/);
   });
 
   test('an index that shrank in a cache neither passes the limit nor refuses writes for good', () => {

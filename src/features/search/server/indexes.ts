@@ -136,11 +136,12 @@ export class Indexes implements ApplyObserver, KeyChanges {
     const { ceiling, engine, observers } = this.#server;
     const { all } = this;
     if (all.every(({ index }) => index === undefined)) this.#abandon();
+    const marginBytes = ceiling.ownBytes === 0 ? Infinity : ceiling.room.marginBytes;
     for (const held of all) {
       const { failure, index, schema } = held;
       if (schema === undefined || failure !== undefined || index !== undefined) continue;
       if (ceiling.ownRoomBytes < heapBytesOf(schema)) this.#fail(held, NO_MEMORY, heapBytesOf(schema));
-      else held.index = new Index(schema, this.#stores.take(), engine.machine);
+      else held.index = new Index(schema, this.#stores.take(marginBytes), engine.machine);
       this.#report();
     }
     const indexes = all.flatMap(({ index }) => index ?? []);

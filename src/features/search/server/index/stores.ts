@@ -1,11 +1,11 @@
 // Gives each index a Store of its own, so that a dropped index returns all its memory: a WebAssembly memory never
-// shrinks, and a segment goes back only with its last block. Each store reserves gigabytes of addresses, so beyond
-// STORES_MAX the indexes share them.
+// shrinks, and a segment goes back only with its last block. Each store reserves gigabytes of addresses and has holes
+// of its own, so beyond a certain number the indexes share them.
 import { MiB } from '../../../../base/limits.ts';
 import type { Pace } from '../pace.ts';
 import { type CellPolicy, Store } from './store.ts';
 
-export const STORES_MAX = 16;
+const STORES_MAX = 16;
 /** Abandoned vectors from which a full garbage collection is worth its pause. */
 const GARBAGE_BYTES_MIN = 2 * MiB;
 /** Holes that even a store which was just filled may have: its page tables, and a partly filled slab of each size. */
@@ -35,11 +35,15 @@ export class Stores {
       .sort((a, b) => b.wasteBytes - a.wasteBytes)[0];
   }
 
-  /** Returns the store for a new index. */
-  take(): Store {
+  /**
+   * Returns the store for a new index. The holes of fresh stores stay within half of `marginBytes`, since they would
+   * lower the memory ceiling for good.
+   */
+  take(marginBytes: number): Store {
     const users = this.#users;
+    const storesMax = Math.min(STORES_MAX, Math.floor(marginBytes / 2 / FRESH_WASTE_BYTES));
     const store =
-      users.size < STORES_MAX
+      users.size < Math.max(1, storesMax)
         ? new Store(this.#pace, this.#cellPolicy)
         : [...users.keys()].sort((a, b) => a.usedBytes - b.usedBytes)[0]!;
     users.set(store, (users.get(store) ?? 0) + 1);
