@@ -49,7 +49,7 @@ export interface NodeAnswer {
   /** Undefined without a tier. */
   readonly tier?: TierAnswer | undefined;
   readonly maxMemoryBytes: number;
-  /** Lowest memory ceiling of the members; 0: none. */
+  /** Lowest memory ceiling of the members, without their fragmentation; 0: none. */
   readonly ceilingBytes: number;
   /** Vector fields that search-approximate would speed up. */
   readonly slowVectorFields: number;
@@ -127,7 +127,8 @@ async function answerOf(client: RespClient): Promise<NodeAnswer> {
     usedBytes: number('used_memory') + number('once_bytes'),
     tier: tierAnswerOf(info),
     maxMemoryBytes: number('maxmemory'),
-    ceilingBytes: number('memory_ceiling_lowest'),
+    // Older releases lack the first field.
+    ceilingBytes: number('memory_ceiling_lowest_usual') || number('memory_ceiling_lowest'),
     slowVectorFields: number('search_approximate_suggested'),
     alerts: hasData ? await alertsOf(client, info) : undefined,
     aheadMs: timeUs / 1000 - (beforeMs + afterMs) / 2,

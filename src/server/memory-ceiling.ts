@@ -76,7 +76,7 @@ export class MemoryCeiling {
   };
   readonly room: MemoryRoom;
   /** Lowest ceiling of all members without their fragmentation; 0: none. */
-  #lowestUsualBytes = 0;
+  lowestUsualBytes = 0;
   /** Length that the tier's file could reach at the last `renew`. */
   #tierCapacityBytes = 0;
   /** `#checkBytes` at the last `renew`. */
@@ -116,7 +116,7 @@ export class MemoryCeiling {
   /** True for a cache that would fill up to the ceiling, and then refuse writes instead of evicting. */
   get #evictsAboveCeiling(): boolean {
     const { maxmemory, maxmemoryPolicy } = this.#server.options.config;
-    return this.#rules(this.#lowestUsualBytes) && maxmemory > 0 && maxmemoryPolicy !== 'noeviction';
+    return this.#rules(this.lowestUsualBytes) && maxmemory > 0 && maxmemoryPolicy !== 'noeviction';
   }
 
   get #heldBytes(): number {
@@ -181,7 +181,7 @@ export class MemoryCeiling {
 
   /** Returns why this cluster cannot hold this much of a primary's data; by default, more than it has. */
   copyError(dataBytes?: number): string | undefined {
-    const usualBytes = this.#lowestUsualBytes;
+    const usualBytes = this.lowestUsualBytes;
     if (usualBytes === 0) return undefined;
     if ((dataBytes ?? this.#heldBytes) > usualBytes + copySlackBytes(usualBytes))
       return `the primary's data exceed ${this.#name}: ${this.#remedy}`;
@@ -295,7 +295,7 @@ export class MemoryCeiling {
         };
     }
     this.lowest = lowest;
-    this.#lowestUsualBytes = lowest.bytes === 0 ? 0 : lowestUsualBytes;
+    this.lowestUsualBytes = lowest.bytes === 0 ? 0 : lowestUsualBytes;
   }
 
   cron(nowMs: number): void {
@@ -337,7 +337,7 @@ export class MemoryCeiling {
     const isAbove = this.#evictsAboveCeiling;
     if (isAbove && !this.#wasAboveCeiling)
       log.warn(
-        { maxmemory: options.config.maxmemory, ceilingBytes: this.#lowestUsualBytes, member: this.lowest.member },
+        { maxmemory: options.config.maxmemory, ceilingBytes: this.lowestUsualBytes, member: this.lowest.member },
         'maxmemory is above the memory ceiling: writes will be refused before any key is evicted',
       );
     this.#wasAboveCeiling = isAbove;

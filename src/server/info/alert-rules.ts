@@ -293,10 +293,21 @@ function standbyRules({ text, number }: Fields): Rule[] {
 function clusterRules({ text, number, size }: Fields): Rule[] {
   // A cache that may evict any key is meant to be full.
   const refusesAt = text('maxmemory_policy').startsWith('allkeys-') ? 0 : number('maxmemory');
-  const memoryBytesMax = Math.min(refusesAt || Infinity, number('memory_ceiling_lowest') || Infinity);
+  const ceilingBytes = number('memory_ceiling_lowest') || Infinity;
+  // Older releases lack this field.
+  const usualBytes = number('memory_ceiling_lowest_usual') || ceilingBytes;
+  const memoryBytesMax = Math.min(refusesAt || Infinity, usualBytes);
+  const isNear = (bytes: number): boolean => number('used_memory') > 0.9 * bytes;
   return [
     [
-      number('used_memory') > 0.9 * memoryBytesMax,
+      isNear(ceilingBytes) && !isNear(memoryBytesMax),
+      'memory',
+      'warning',
+      `Fragmentation on ${text('memory_ceiling_lowest_member')} has lowered the memory ceiling to ${size('memory_ceiling_lowest')}, and the data use ${size('used_memory')}`,
+      'Wait until it has defragmented; if this recurs, give it more memory',
+    ],
+    [
+      isNear(memoryBytesMax),
       'memory',
       'warning',
       `The data use ${size('used_memory')} of ${humanBytes(memoryBytesMax)}`,

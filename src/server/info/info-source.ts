@@ -64,6 +64,8 @@ export interface InfoMemory extends MemoryFigures {
   /** Memory ceiling of this node, and the lowest of all members; 0: none. */
   readonly ceilingBytes: number;
   readonly lowestCeiling: { readonly bytes: number; readonly member: string };
+  /** Lowest ceiling of all members without their fragmentation. */
+  readonly usualCeilingBytes: number;
   /** Memory of a script until its record's first write; 0: `script-bytes-max`. */
   readonly scriptCeilingBytes: number;
   readonly cachedScripts: number;
@@ -344,6 +346,7 @@ export function memoryOf(server: ServerHost, facts: ProcessFacts): InfoMemory {
     policy: options.config.maxmemoryPolicy,
     ceilingBytes: server.ceiling.own.bytes,
     lowestCeiling: server.ceiling.lowest,
+    usualCeilingBytes: server.ceiling.lowestUsualBytes,
     scriptCeilingBytes: engine.machine.settings['script-bytes-ceiling'],
     clientBytes,
     logBufferBytes: engine.unappliedBytes(),

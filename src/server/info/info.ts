@@ -143,6 +143,7 @@ function memorySection({ memory }: InfoSource): InfoField[] {
     ['memory_ceiling', memory.ceilingBytes],
     ['memory_ceiling_lowest', memory.lowestCeiling.bytes],
     ['memory_ceiling_lowest_member', memory.lowestCeiling.member],
+    ['memory_ceiling_lowest_usual', memory.usualCeilingBytes],
     ['script_bytes_ceiling', memory.scriptCeilingBytes],
     ['allocator_frag_ratio', ratio(memory.reservedBytes, memory.allocatedBytes)],
     ['allocator_frag_bytes', memory.reservedBytes - memory.allocatedBytes],

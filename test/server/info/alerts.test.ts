@@ -67,6 +67,8 @@ test.each<[object, string, RegExp]>([
   [{ follow_lag_seconds: 90 }, 'warning standby-lag', /behind its primary/],
   [{ follow_fencing: 'e:1' }, 'warning not-fenced', /e:1 has not been reached/],
   [{ used_memory: 95, maxmemory: 900, memory_ceiling_lowest: 100 }, 'warning memory', /95B of 100B/],
+  [{ used_memory: 95, memory_ceiling_lowest: 90, memory_ceiling_lowest_usual: 100 }, 'warning memory', /95B of 100B/],
+  [{ used_memory: 50, memory_ceiling_lowest: 50, memory_ceiling_lowest_usual: 100 }, 'warning memory', /lowered.* 50B/],
   [{ raft_refused_records: 1 }, 'warning refused-records', /refused/],
   [{ machine_version_held_by: 'n2' }, 'warning upgrade-held', /taken back/],
   [{ machine_version_waits_for: 'n2' }, 'warning upgrade-unfinished', /waits for n2/],

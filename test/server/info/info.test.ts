@@ -90,6 +90,7 @@ const source: InfoSource = {
     policy: 'noeviction',
     ceilingBytes: 0,
     lowestCeiling: { bytes: 0, member: '' },
+    usualCeilingBytes: 0,
     scriptCeilingBytes: 0,
     clientBytes: 9,
     lazyFreeing: { pending: 1, done: 2 },
