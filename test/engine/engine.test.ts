@@ -58,6 +58,16 @@ describe('forwards', () => {
     expect(client.paused).toBe(false);
   });
 
+  test('many small ones are held back too, since their objects count', () => {
+    const node = ManualNode.follower();
+    const clients = Array.from({ length: 100 }, () => node.connect());
+    // Their bytes alone take less than 1 MiB.
+    for (let n = 0; n < 8000 && !node.engine.congested; n++) clients[n % clients.length]!.send('SET a 1');
+    expect(node.engine.congested).toBe(true);
+    for (const forward of node.forwards.slice(0, 100)) node.commitForward(forward);
+    expect(node.engine.congested).toBe(false);
+  });
+
   test('a forward that was lost is uncertain as soon as a later one is applied', () => {
     const node = ManualNode.follower();
     const [first, second] = [node.connect(), node.connect()];

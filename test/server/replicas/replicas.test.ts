@@ -53,6 +53,20 @@ test('a replica that takes an EOF delimiter has nothing behind it before it has 
   expect(node.server.replicas.heldBytes(node.server.sessions.get(1)!)).toBe(0);
 });
 
+test('small commands that wait for the acknowledgement of the file are held in few blocks, and arrive in order', () => {
+  const node = ManualNode.leader();
+  const replica = node.connect();
+  replica.send('REPLCONF capa eof', 'SYNC');
+  node.clock.pass(100);
+  replica.take();
+  const commands = Array.from({ length: 1000 }, (_, i) => `SET k ${i}`);
+  write(node, ...commands);
+  const pushes = vi.spyOn(node.server.sessions.get(1)!.order, 'push');
+  replica.send('REPLCONF ACK 0');
+  expect(replica.take()).toBe(wire('SELECT 0', ...commands));
+  expect(pushes).toHaveBeenCalledTimes(2);
+});
+
 test('a replica is shown as one in CLIENT LIST, may not read, and is told that the node is there', () => {
   const node = ManualNode.leader('--repl-ping-replica-period', '5', '--repl-timeout', '20');
   const replica = connectReplica(node);
