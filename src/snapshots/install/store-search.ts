@@ -11,7 +11,7 @@ import { StoreWatch } from './store-watch.ts';
 export interface StoreSearchOptions {
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly fetched: FetchedSnapshots;
+  readonly fetched: Pick<FetchedSnapshots, 'canFetch' | 'copy'>;
   /** Entry that the data must include. */
   readonly index: number;
   readonly mayCopy: () => boolean;
@@ -64,7 +64,8 @@ export class StoreSearch {
     this.#isCopying = true;
     try {
       this.copy = await this.#options.fetched.copy(this.#options.index);
-      if (this.#isOver) this.dropCopy();
+      // A load that has resumed may be nearly done, and it keeps the unanswered pops that the copy would skip.
+      if (this.#isOver || !this.watch.isSilent) this.dropCopy();
       else this.#interrupt();
     } catch (thrown) {
       if (!this.#isOver) this.#warn(errorText(thrown));

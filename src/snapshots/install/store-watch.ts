@@ -8,8 +8,8 @@ const SILENCE_MS = 3000;
 export class StoreWatch {
   readonly #clock: Clock;
   readonly #onSilence: () => boolean;
-  /** Functions that reject the calls under way. */
-  readonly #waiting = new Set<(error: Error) => void>();
+  /** Functions that reject the calls under way, and whether each call has been silent. */
+  readonly #waiting = new Map<(error: Error) => void, boolean>();
   #interruption: Error | undefined;
 
   /** `onSilence` returns true if it wants another notice should the silence last. */
@@ -22,10 +22,15 @@ export class StoreWatch {
     return this.#interruption !== undefined;
   }
 
+  /** True while a call for which `onSilence` was called has no answer. */
+  get isSilent(): boolean {
+    return [...this.#waiting.values()].includes(true);
+  }
+
   /** Makes the calls under way, and all later ones, fail with this error. */
   interrupt(error: Error): void {
     this.#interruption = error;
-    for (const reject of this.#waiting) reject(error);
+    for (const reject of this.#waiting.keys()) reject(error);
   }
 
   throwIfInterrupted(): void {
@@ -35,17 +40,18 @@ export class StoreWatch {
   async call<Result>(begin: () => Promise<Result>): Promise<Result> {
     this.throwIfInterrupted();
     let timer: Timer | undefined;
+    let fail: (error: Error) => void = () => {};
     const notice = (): void => {
       timer = this.#clock.after(SILENCE_MS, () => {
+        this.#waiting.set(fail, true);
         if (this.#onSilence()) notice();
       });
     };
     notice();
-    let fail: (error: Error) => void = () => {};
     try {
       // Promise.race with one promise for the interruption would keep every chunk until the search ends.
       return await new Promise<Result>((resolve, reject) => {
-        this.#waiting.add((fail = reject));
+        this.#waiting.set((fail = reject), false);
         begin().then(resolve, reject);
       });
     } finally {
