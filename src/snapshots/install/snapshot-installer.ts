@@ -263,6 +263,11 @@ export class StoredSnapshots implements SnapshotInstaller {
         return machine;
       }
       errors.push('the leader has no sound snapshot to offer');
+      // The rebuild would wait for a silent store for ever. It reports any other failure of the store itself.
+      await search
+        .run(() => this.#places.stored(snapshot.index, search.watch))
+        .catch(() => search.watch.throwIfInterrupted());
+      search.dropCopy();
     } catch (thrown) {
       this.#hasStoreFailed = isStoreFailure(thrown);
       // The leader repeats its offer, so a single failure need not cost a peer a copy.

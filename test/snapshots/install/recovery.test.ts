@@ -8,7 +8,7 @@ import type { SnapshotReference } from '../../../src/base/interfaces/link.ts';
 import type { Chunk, ChunkRequest } from '../../../src/base/interfaces/snapshot-chunks.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { digestText, type Machine } from '../../../src/engine/machine/machine.ts';
-import { encodeReference } from '../../../src/engine/snapshot-reference.ts';
+import { encodeReference, unstoredReference } from '../../../src/engine/snapshot-reference.ts';
 import { DEFINITION } from '../../../src/features/all.ts';
 import { DataFiles } from '../../../src/log/disk/data-files.ts';
 import { LogKeys } from '../../../src/log/disk/log-keys.ts';
@@ -264,6 +264,15 @@ describe('while the object store is away', () => {
     const first = await world.restored(offer, installer);
     expect(typeof first === 'string' ? await world.restored(offer, installer) : first).toBe(world.log.lastIndex);
   });
+
+  test.each(['it refuses', 'it hangs'])(
+    "a follower that is offered a rebuilt state copies a peer's data (%s)",
+    async (fault) => {
+      const { world, offer } = await away(fault);
+      const reference = unstoredReference(world.log.digests[offer.index]!);
+      expect(await world.restored({ ...offer, reference })).toBe(world.log.lastIndex);
+    },
+  );
 
   test("a member whose data differ copies a peer's data", async () => {
     const { world, offer } = await away('it hangs');
