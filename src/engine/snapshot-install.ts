@@ -129,7 +129,8 @@ export class SnapshotInstall {
   start({ startsBehind: base, previous, clock }: StartOptions): void {
     if (base === undefined || base.index === 0) return this.#installer && this.#shortcut.begin(this.#installer);
     this.#busy = true;
-    // If no pop can go back any more, the newest snapshot is the fastest way to catch up.
+    // The newest snapshot is the fastest way to catch up after a long absence, when pops are too old to go back. The
+    // time of the crash is not stored, so that of the last entry stands in, although the cluster may have been idle.
     const mayPutBack = previous !== undefined && clock.wallMs() - previous.lastEntryMs <= ORPHAN_AGE_MS_MAX;
     const appliedIndex = mayPutBack ? previous.unanswered.index - 1 : Infinity;
     this.#installer?.start(base, (machine) => this.#done(machine), appliedIndex);

@@ -459,9 +459,9 @@ export class ManualNode {
   static moreCommands: readonly CommandSpec[] = [];
   /** What the nodes that are made next keep their data in. */
   static memory: KeyspaceMemory = {};
-  /** Of the log of nodes that are made next. */
   /** Bytes of entries that the engine has reported as applied. */
   appliedBytes = 0;
+  /** Index after which the log begins, for nodes that are made next. */
   static startsBehind = 0;
   static loadApplied: AppliedSnapshotSource['loadApplied'] | undefined;
   /** What all nodes take for the last entry that was committed before they started. */
