@@ -1,10 +1,16 @@
 // A running cluster learns from its store that another one has replaced it, and an operator disowns that one.
 import fs from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
 import path from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { disown } from '../../src/cli/disown.ts';
 import { segmentKey } from '../../src/snapshots/archive/catalog.ts';
-import { nameCluster, storedClusters, writeClusterRecord } from '../../src/snapshots/archive/cluster-records.ts';
+import {
+  findSuccessors,
+  nameCluster,
+  storedClusters,
+  writeClusterRecord,
+} from '../../src/snapshots/archive/cluster-records.ts';
 import { SuccessorWatch } from '../../src/snapshots/snapshotter/successor-watch.ts';
 import { DirectoryStore } from '../../src/snapshots/stores/directory-store.ts';
 import { tempDir } from '../lib/temp-dir.ts';
@@ -68,6 +74,22 @@ test('a look costs the same at any age of the archives', async () => {
   for (let index = 2; index <= 2500; index++)
     for (const id of ['own', 'trial']) fs.writeFileSync(path.join(store.location, segmentKey(id, index, index)), '');
   expect([young > 0 && young <= 10, await requests()]).toEqual([true, young]);
+});
+
+test('the search for records in a directory opens no folder of a log, which a share may take long to read', async () => {
+  const { store, found, archive } = await production();
+  await found('trial', 'own');
+  await archive('trial');
+  const readdir = vi.spyOn(fs.promises, 'readdir');
+  syncBuiltinESMExports();
+  onTestFinished(() => {
+    readdir.mockRestore();
+    syncBuiltinESMExports();
+  });
+  const read: string[] = [];
+  await findSuccessors(store, 'own', (id) => read.push(id));
+  const folders = new Set(readdir.mock.calls.map(([folder]) => path.relative(store.location, String(folder))));
+  expect([read, folders]).toEqual([['own', 'trial'], new Set(['', 'cluster-own', 'cluster-trial'])]);
 });
 
 test('a damaged record of another cluster neither hides a successor nor keeps it from being disowned', async () => {

@@ -229,11 +229,10 @@ export class DirectoryStore implements ObjectStore {
       const keys: string[] = [];
       let next: string | undefined;
       for await (const key of this.#keys('', prefix, options.after ?? '')) {
-        if (keys.length === limit) {
-          next = keys.at(-1);
-          break;
-        }
-        keys.push(key);
+        if (keys.push(key) < limit) continue;
+        // Don't look whether another key exists: that may take reading the folder of a log, with a week's segments.
+        next = key;
+        break;
       }
       const found = await severalAtOnce(keys, async (key) => {
         const stats = await fs.stat(join(this.#root, key), { bigint: true }).catch(ignoreMissing);
