@@ -8,6 +8,7 @@ import { LogKeys } from '../../src/log/disk/log-keys.ts';
 import { NodeClock } from '../../src/platform/node-clock.ts';
 import { manifestKeyOf } from '../../src/snapshots/archive/catalog.ts';
 import { storedClusters } from '../../src/snapshots/archive/cluster-records.ts';
+import { lastArchivedMs } from '../../src/snapshots/archive/restorable-span.ts';
 import { contentOf, writeSnapshot } from '../../src/snapshots/archive/stored-snapshot.ts';
 import { encodeManifest } from '../../src/snapshots/format/manifest.ts';
 import { StoredSnapshots } from '../../src/snapshots/install/snapshot-installer.ts';
@@ -133,6 +134,7 @@ async function requestsWith(objects: number) {
   const snapshot = await aged.counted(() => aged.snapshot(started));
   const node = await aged.counted(() => aged.startNode());
   const emptyNode = await aged.counted(() => storedClusters(store, { name: '', shard: '' }));
+  const lastWrite = await aged.counted(async () => expect(await lastArchivedMs(store, 'c')).toBe(world.log.timeMs));
   store.requests.length = 0;
   for (let i = 0; i < 4; i++) {
     await aged.pass(started, HOUR / 3);
@@ -143,6 +145,7 @@ async function requestsWith(objects: number) {
   const count = (pattern: RegExp): number => store.requests.filter((request) => pattern.test(request)).length;
   return {
     routine: { start: first.toTail, takeover, snapshot, node, emptyNode },
+    lastWrite,
     background,
     pagesAndManifests: objects / 1000 + aged.oldSnapshots,
     in80Minutes: {
@@ -162,6 +165,7 @@ async function compareWith(objects: number): Promise<void> {
     expect(requests, name).toBeLessThanOrEqual(2 * few);
     expect(few, name).toBeLessThanOrEqual(2 * requests);
   }
+  expect(old.lastWrite).toBeLessThan(old.routine.emptyNode);
   // The first full listing is shared by the retention and the report, and fetches each manifest once.
   expect(old.background).toBeLessThan(old.pagesAndManifests + 30);
   expect(old.in80Minutes).toMatchObject({ fullListings: 1, oldManifests: 1, oldDownloads: 1 });

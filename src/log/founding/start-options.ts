@@ -35,6 +35,8 @@ export interface Backups {
    * `lastIndex` do not count. Undefined: nothing can be restored.
    */
   span(clusterId: string, lastIndex?: number): Job<RestorableSpan | undefined>;
+  /** Returns the log time at the end of a cluster's archive, at a cost that hardly depends on its size. */
+  lastArchivedMs(clusterId: string): Job<number | undefined>;
   /**
    * Restores a cluster's state at a moment, or at the end of its archive, for the next `create`. Refuses a moment that
    * the archive does not reach, and the state of a standby, a fenced cluster or a shard.

@@ -15,7 +15,7 @@ import type { Backups, StartOptions } from './start-options.ts';
 
 /** Time for which the store's answer about a cluster stands. */
 const ANSWER_KEPT_MS = 3000;
-/** Times before the successor's last write is looked up again, which lists its archive: if it is known, and if not. */
+/** Times before the successor's last write is looked up again: if it is known, and if not. */
 const LAST_WRITE_KEPT_MS = 300_000;
 const LAST_WRITE_RETRY_MS = 30_000;
 
@@ -83,9 +83,9 @@ export class Succession {
       this.#lastWrite = { text, untilMs: this.#options.clock.monotonicMs() + keptMs };
     };
     try {
-      const span = yield* backups.span(successor);
-      if (span === undefined) keep('is unknown, since this node can read no backup of it', LAST_WRITE_RETRY_MS);
-      else keep(`was at ${this.#options.timeText(span.toMs)}`, LAST_WRITE_KEPT_MS);
+      const timeMs = yield* backups.lastArchivedMs(successor);
+      if (timeMs === undefined) keep('is unknown, since this node can read no backup of it', LAST_WRITE_RETRY_MS);
+      else keep(`was at ${this.#options.timeText(timeMs)}`, LAST_WRITE_KEPT_MS);
     } catch (thrown) {
       if (!(thrown instanceof OperationalError)) throw thrown;
       keep(`is unknown (${thrown.message})`, LAST_WRITE_RETRY_MS);

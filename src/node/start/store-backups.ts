@@ -91,6 +91,12 @@ export class StoreBackups implements Backups {
     return awaited(`the backup of cluster ${clusterId} cannot be read`, this.#with(read, this.#store.keyFile));
   }
 
+  lastArchivedMs(clusterId: string): Job<number | undefined> {
+    const read = async (store: ObjectStore): Promise<number | undefined> =>
+      (await import('../../snapshots/archive/restorable-span.ts')).lastArchivedMs(store, clusterId);
+    return awaited(`the backup of cluster ${clusterId} cannot be read`, this.#with(read, this.#store.keyFile));
+  }
+
   /** Loads the store's code only now: most starts do not need it. Records are not encrypted. */
   async #with<Result>(use: (store: ObjectStore) => Promise<Result>, keyFile = ''): Promise<Result> {
     const { url } = this.#store;

@@ -4,6 +4,7 @@ import type { RestorableSpan } from '../../base/backup-state.ts';
 import { EntryKind, entryKind, entryTimeMs } from '../../base/entry.ts';
 import type { ObjectStore } from '../../base/interfaces/object-store.ts';
 import { ARCHIVE_HEADER_BYTES, readSegment, readSegmentHeader } from '../format/archive-segments.ts';
+import { listEnds } from './catalog-ends.ts';
 import { type Catalog, segmentChain, type StoredSegment } from './catalog.ts';
 import { isSnapshotError, soundSnapshots } from './stored-snapshot.ts';
 
@@ -41,6 +42,12 @@ export async function archivedSpan(
   const last = catalog.segments.at(-1);
   const lastMs = last && (await unlessDamaged(lastTimeMs(store, last)));
   return { fromMs, toMs: Math.max(span.toMs, lastMs ?? 0) };
+}
+
+/** Returns the log time at the end of a cluster's archive, in a few requests. Undefined: there is no readable end. */
+export async function lastArchivedMs(store: ObjectStore, clusterId: string): Promise<number | undefined> {
+  const last = (await listEnds(store, clusterId)).segments.at(-1);
+  return last && unlessDamaged(lastTimeMs(store, last));
 }
 
 /** Returns the last item that passes a test, by bisection: all that pass come first. */

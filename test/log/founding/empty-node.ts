@@ -194,6 +194,7 @@ export class EmptyNode {
       quietMs: QUIET_MS,
       list: () => this.#slowly('list', () => copied(this.stored)),
       span: (id, lastIndex) => begun((done) => done(spanIn(this.stored, id, lastIndex))),
+      lastArchivedMs: (id) => begun((done) => done(spanIn(this.stored, id)?.toMs)),
       record: (record) => this.#slowly('record', () => void this.records.push(record)),
       restore: (clusterId, moment, ignores = false) =>
         this.#restore('restore', clusterId, [clusterId, moment, ignores]),

@@ -142,6 +142,7 @@ export class SimStore {
       list: () => this.#call(thread, () => this.#list()),
       record: (record) => this.#call(thread, () => this.#record(record)),
       span: (id, lastIndex) => this.#call(thread, () => this.#span(id, lastIndex)),
+      lastArchivedMs: (id) => this.#call(thread, () => this.#span(id)?.toMs),
       successorsOf: (clusterId) =>
         this.#answer(thread, () => {
           const found = [...this.clusters.values()].filter(
