@@ -68,6 +68,8 @@ export interface EmptyAnswer {
   readonly restoredAs: string;
   /** Text of its recovery order; absent: none. */
   readonly order?: string;
+  /** Id of the successor for which it waits with the whole directory of an older cluster; absent: it has none. */
+  readonly waitsFor?: string;
   /** Reason why no cluster may be founded with it; '': none. */
   readonly objection: string;
   /** Reason why the object store keeps it from founding; '': none. */
@@ -150,8 +152,8 @@ export function isInquiry(value: unknown): value is Inquiry {
 
 export function isInquiryAnswer(value: unknown): value is InquiryAnswer {
   if (!isRecord(value) || !areTexts(value['name']) || !isLabel(value['label'])) return false;
-  const { kind, founders, founding, order = '', replaces = '' } = value;
-  if (!areTexts(order, replaces)) return false;
+  const { kind, founders, founding, order = '', replaces = '', waitsFor = '' } = value;
+  if (!areTexts(order, replaces, waitsFor)) return false;
   if (kind === 'empty')
     return (
       isIncarnation(value['incarnation']) &&

@@ -18,6 +18,8 @@
 // - [order-unanimous] A recovery order acts only if all founders have it, and only once if there is a store to remember
 //   that. A node with a directory of the cluster that is replaced counts as empty, and does not serve from it
 //   meanwhile.
+// - [whole-data-stay] restore-if-empty does not act while a founder waits for a successor with the whole directory of
+//   an older cluster. That successor may be a trial, whose backup lacks acknowledged writes.
 import { assert } from '../../base/assert.ts';
 import { placeAfter, type StoredCluster } from '../../base/cluster-record.ts';
 import { OperationalError } from '../../base/errors.ts';
@@ -118,7 +120,7 @@ export class Starter {
   }
 
   get #ownAnswer(): EmptyAnswer {
-    const { self, label, incarnation, mayRestore, clusterId, objection, backups, restored } = this.#options;
+    const { self, label, incarnation, mayRestore, clusterId, objection, backups, restored, former } = this.#options;
     return {
       kind: 'empty',
       name: self.name,
@@ -129,6 +131,7 @@ export class Starter {
       mayRestore,
       restoredAs: restored?.clusterId ?? '',
       ...this.#order,
+      ...(former?.successor !== undefined && { waitsFor: former.successor }),
       objection:
         clusterId === '' || clusterId === restored?.clusterId
           ? objection()
@@ -336,7 +339,7 @@ export class Starter {
     const origin = replies.some(({ restoredAs }) => restoredAs !== '')
       ? yield* this.#restoredOrigin(replies)
       : ((order && (yield* this.#orderedOrigin(order, incarnations, mayRestore))) ??
-        (backups && (yield* this.#storedOrigin(backups, incarnations, mayRestore))));
+        (backups && (yield* this.#storedOrigin(backups, replies, mayRestore))));
     const { predecessor, backup, order: obeyed } = origin ?? {};
     yield* this.#succession.demandNotDisowned();
     const again = this.#agreed(yield* this.#askAll('found'));
@@ -459,12 +462,15 @@ export class Starter {
   }
 
   /** Returns the origin that the store shows, if no operator has chosen one. */
-  *#storedOrigin(backups: Backups, empty: readonly string[], mayRestore: boolean): Job<Origin> {
+  *#storedOrigin(backups: Backups, founders: readonly EmptyAnswer[], mayRestore: boolean): Job<Origin> {
+    const empty = founders.map(({ incarnation }) => incarnation);
     this.#demandNoObstacle(mayRestore);
     const descent = descentOf(yield* this.#list(mayRestore), empty);
     if (descent.kind === 'none') return {};
     if (descent.kind === 'several') throw this.#blocked(severalText(backups, descent.ids), STORE_PAUSE_MS, mayRestore);
     const { last, source } = descent;
+    const keepers = founders.filter(({ waitsFor }) => waitsFor !== undefined);
+    if (keepers.length > 0) throw this.#blocked(keptText(backups, keepers, source ?? last), STORE_PAUSE_MS, mayRestore);
     const nobody = this.#options.former === undefined ? 'all members are empty' : 'no member has a newer directory';
     if (!mayRestore) throw this.#blocked(unwantedText(backups, nobody, last, source), STORE_PAUSE_MS, mayRestore);
     const backup = yield* this.#takeOver(mayRestore, {
@@ -563,6 +569,11 @@ const otherBackupText = ({ location }: Backups): string =>
 const severalText = ({ location }: Backups, ids: readonly string[]): string =>
   `all members are empty, and ${location} has backups of several clusters that may be this one (${ids.join(', ')}). ` +
   `Choose one with restore-to-moment ID MOMENT, or holdfast restore --cluster ID --at MOMENT. To begin empty, ${ELSEWHERE}`;
+
+const keptText = ({ location }: Backups, keepers: readonly EmptyAnswer[], { id }: StoredCluster): string =>
+  `no member has a newer directory, and ${location} has a backup of cluster ${id}. restore-if-empty does not act while ` +
+  `older data are left on ${keepers.map(({ name }) => name).join(', ')}. Bring the directories of cluster ${id} back, ` +
+  'choose a moment with restore-to-moment, or disown that cluster if it was a trial';
 
 const unwantedText = (
   { location }: Backups,

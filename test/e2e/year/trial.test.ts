@@ -51,7 +51,8 @@ test('production is warned of a trial, waits with whole data, and goes on once t
   expect(await set.holdfast(2, 'status')).toMatch(new RegExp(`^1 [^]*critical .*holdfast disown ${successor}`));
   await until('the log line', () => set.log(1).includes('the object store shows a successor of this cluster'));
 
-  await restart();
+  await restart('--restore-if-empty', 'yes');
+  await set.shows('ready', /restore-if-empty does not act/, 0);
   const whole = `^503 this node's data of cluster ${own} are whole, .* cluster ${successor} .* last archived write was at 2`;
   await set.shows('ready', new RegExp(whole), ...set.all);
   const { exit, output } = await runHoldfast(['disown', successor, ...set.argsOf(1)]);

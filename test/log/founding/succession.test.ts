@@ -1,6 +1,6 @@
 // A trial of a recovery has replaced cluster "own" in the store, and an operator disowns it.
 import { describe, expect, test } from 'vitest';
-import { archived, backupOf, incarnation, leader, orderFor } from './answers.ts';
+import { archived, backupOf, emptyAnswer, incarnation, leader, orderFor } from './answers.ts';
 import { EmptyNode, made, outcomeOf, type Script } from './empty-node.ts';
 
 const OWN = archived('own', 10, 20, { founders: 'abc' });
@@ -43,11 +43,22 @@ describe('[resumes-if-disowned] a node that waits for a successor', () => {
   test.each(['look n2', 'record'] as const)(
     'restores no backup over its data if the disowning comes at "%s"',
     (step) => {
-      const n1 = new EmptyNode({ ...WAITS, mayRestore: true });
+      const n1 = new EmptyNode({ ...WAITS, order: orderFor('trial') });
       n1.at(step, () => n1.disown('trial')).waitFor(10_000);
       expect([n1.hasResumed, n1.events.includes('create')]).toEqual([true, false]);
     },
   );
+});
+
+describe('[whole-data-stay] restore-if-empty', () => {
+  test.each<[string, Script]>([
+    ['n1', WAITS],
+    ['n3', { stored: [OWN, TRIAL], answers: { n3: emptyAnswer('n3', { waitsFor: 'trial' }) } }],
+  ])('does not restore a successor over the whole data of %s', (name, script) => {
+    const n1 = new EmptyNode({ ...script, mayRestore: true });
+    expect(n1.round()).toMatch(`restore-if-empty does not act while older data are left on ${name}.`);
+    expect([n1.restores, n1.asked('look').waitsFor]).toEqual([[], script.successor]);
+  });
 });
 
 describe('[disowned-not-entered] a disowned cluster', () => {

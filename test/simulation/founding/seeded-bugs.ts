@@ -111,11 +111,11 @@ export const FOUNDING_BUGS: readonly SeededBug[] = [
       'return answer !== false;',
     ),
     bug(
-      'a disowning during a restore goes unnoticed',
+      'restore-if-empty restores a trial over whole data',
       ['disowned'],
-      'founding/succession.ts',
-      'if (yield* this.mayResume()) throw',
-      'if (false) throw',
+      'founding/starter.ts',
+      'if (keepers.length > 0)',
+      'if (false)',
     ),
     bug(
       'a store that does not answer passes for one without a successor',

@@ -59,7 +59,6 @@ export class Trial {
     return true;
   }
 
-  /** With restore-if-empty, this returns as soon as all nodes wait, before they can have restored the trial's backup. */
   #restartBeside(store: SimStore, clusterId: string): void {
     const [sim, prng] = [this.#sim, this.#prng];
     sim.trace(`--- a trial replaces ${clusterId}, whose nodes restart`);
@@ -73,10 +72,9 @@ export class Trial {
     store.addTrial(TRIAL, clusterId);
     const { acknowledged } = sim.ledger.counts;
     const allWait = (): boolean => sim.present.every(({ successor }) => successor !== undefined);
-    const untilMs = sim.scheduler.nowMs + prng.unit() * 8000;
-    while (sim.scheduler.nowMs < untilMs && !(sim.mayRestore && allWait())) sim.runFor(10);
+    sim.runFor(prng.unit() * 8000);
     // A node that starts during an outage may serve, so the store fails only once all of them wait.
-    if (!sim.mayRestore && allWait()) {
+    if (allWait()) {
       store.outageUntilMs = sim.scheduler.nowMs + prng.unit() * 4000;
       sim.runFor(store.outageUntilMs - sim.scheduler.nowMs);
     }
