@@ -330,8 +330,14 @@ export interface ServerHost extends ServerApi {
     readonly ownBytes: number;
     readonly own: { readonly bytes: number; readonly limit?: string; readonly usualBytes?: number };
     readonly lowest: { readonly bytes: number; readonly member: string };
+    readonly lowestUsualBytes: number;
     readonly ownRoomBytes: number;
-    readonly room: { readonly isExhausted: boolean; readonly areIndexesWasteful: boolean; derivedHoleBytes: number };
+    readonly room: {
+      readonly marginBytes: number;
+      readonly isExhausted: boolean;
+      readonly areIndexesWasteful: boolean;
+      derivedHoleBytes: number;
+    };
     /** Memory that this node can spare for a script; 0: all of `script-bytes-max`. */
     readonly ownScriptBytes: number;
     readonly isReached: boolean;

@@ -213,16 +213,16 @@ describe('two nodes', () => {
     const timings = { ...TIMINGS, idleTimeoutMs: 60_000 };
     const [a, b] = await pair({ timings }, { timings });
     await bothUp(a, b);
-    // The receiver is on this thread and reads nothing meanwhile, so this leaves less than 1 MiB of the queue.
-    while (a.transport.queuedBytes(2) < 2 * INFLIGHT_BYTES_MAX - MiB) a.send(2, 'bulk', [Buffer.alloc(MiB / 2)]);
-    const before = a.transport.queuedBytes(2);
+    // The receiver is on this thread and reads nothing meanwhile, so this leaves some 2 MiB of the queue.
+    while (a.transport.queuedBytes(2) < 2 * INFLIGHT_BYTES_MAX - 2 * MiB) a.send(2, 'bulk', [Buffer.alloc(MiB / 2)]);
     const body = [new Uint8Array(100)];
     for (let i = 0; i < 20_000; i++) a.send(2, 'small', body);
-    expect(a.transport.queuedBytes(2) - before).toBeGreaterThan(0);
-    expect(a.transport.queuedBytes(2) - before).toBeLessThan(MiB);
     await until(() => a.transport.queuedBytes(2) === 0, 'the queue drains');
     a.send(2, 'last', body);
     await until(() => b.heads().includes('last'), 'a later message arrives');
+    const count = b.heads().filter((head) => head === 'small').length;
+    expect(count).toBeGreaterThan(1000);
+    expect(count).toBeLessThan(8000);
   });
 
   test('a queue that never gets empty does not keep the bodies that have left', async () => {
