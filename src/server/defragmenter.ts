@@ -31,13 +31,20 @@ const PAUSE_FACTOR = 10;
 /** Returns a figure that falls both when segments are released and when slabs are packed. */
 const wasteOf = (keyspace: Keyspace): number => keyspace.holeBytes + keyspace.sparseBytes;
 
+/** A cycle that runs, with the figures at its start. */
+interface Cycle {
+  readonly keyspace: Keyspace;
+  atMs: number;
+  readonly wasteBytes: number;
+  readonly dataBytes: number;
+}
+
 export class Defragmenter {
   readonly #engine: Engine;
   readonly #clock: Clock;
   readonly #room: MemoryRoom;
   readonly #hasWorked: () => boolean;
-  /** Start of the cycle that runs. */
-  #cycle: { readonly keyspace: Keyspace; atMs: number; readonly wasteBytes: number } | undefined;
+  #cycle: Cycle | undefined;
   /** End of a cycle without gain. More holes, or a room that has become short, end the pause early. */
   #pause: { readonly untilMs: number; readonly wasteBytes: number; readonly wasShort: boolean } | undefined;
   #isScheduled = false;
@@ -60,7 +67,12 @@ export class Defragmenter {
     const tight = this.#tightRoom(keyspace);
     if (this.#cycle?.keyspace !== keyspace) this.#cycle = undefined;
     if (this.#cycle === undefined && !this.#isDue(keyspace, tight)) return;
-    this.#cycle ??= { keyspace, atMs: this.#clock.monotonicMs(), wasteBytes: wasteOf(keyspace) };
+    this.#cycle ??= {
+      keyspace,
+      atMs: this.#clock.monotonicMs(),
+      wasteBytes: wasteOf(keyspace),
+      dataBytes: keyspace.residentBytes,
+    };
     let isRunning = true;
     for (let slice = 0; isRunning && slice < SLICES; slice++) isRunning = keyspace.defragStep(SLICE_BYTES, tight);
     if (!keyspace.mayDefragment) {
@@ -97,10 +109,12 @@ export class Defragmenter {
   }
 
   #endCycle(keyspace: Keyspace): void {
-    const { atMs, wasteBytes: wasteBytesBefore } = this.#cycle!;
+    const { atMs, wasteBytes: wasteBytesBefore, dataBytes } = this.#cycle!;
     const [nowMs, wasteBytes] = [this.#clock.monotonicMs(), wasteOf(keyspace)];
     this.#cycle = this.#pause = undefined;
-    if (Math.abs(wasteBytes - wasteBytesBefore) >= CHANGE_BYTES_MIN) return;
+    if (wasteBytesBefore - wasteBytes >= CHANGE_BYTES_MIN) return;
+    // Deletions during the cycle may have hidden its gain.
+    if (dataBytes - keyspace.residentBytes >= CHANGE_BYTES_MIN) return;
     const untilMs = nowMs + PAUSE_MS + PAUSE_FACTOR * (nowMs - atMs);
     this.#pause = { untilMs, wasteBytes, wasShort: this.#room.isShort };
   }

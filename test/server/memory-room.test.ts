@@ -109,6 +109,19 @@ test('holes that cannot be closed are tried again only after a pause', () => {
   expect(errorOf(asker)).toMatch(LOWERED);
 });
 
+test('cycles that only undo each other are tried again only after a pause', () => {
+  const asker = thinned();
+  const { clock, machine } = asker.node;
+  fill(asker, 'b', 11 * KiB);
+  const steps = vi.spyOn(machine.keyspace, 'defragStep').mockImplementation(() => {
+    expect(steps.mock.calls.length).toBeLessThan(10);
+    return false;
+  });
+  vi.spyOn(machine.keyspace, 'sparseBytes', 'get').mockImplementation(() => (steps.mock.calls.length % 2) * 2 * MiB);
+  clock.pass(12_000);
+  expect(steps.mock.calls.length).toBeGreaterThan(2);
+});
+
 test('the memory of a keyspace that was emptied key by key goes back', () => {
   const asker = new Asker(ManualNode.leader(...LIMIT));
   const count = fill(asker, 'a', 7 * KiB);
