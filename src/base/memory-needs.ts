@@ -24,6 +24,9 @@ const UNDER_LOAD: Needs = { nodeBytes: 240 * MiB, snapshotterBytes: 100 * MiB, f
 /** Memory limit below which a node spends processor time to keep its heaps small. */
 export const SMALL_LIMIT_BYTES = 2 * GiB;
 
+/** Memory that the heaps may take in addition under a larger limit. It comes out of the margin for holes. */
+const LARGER_HEAPS_BYTES = 64 * MiB;
+
 /** Free memory that passing copies of data leave to the rest of the machine. */
 export const SPARE_BYTES_MIN = 128 * MiB;
 
@@ -48,8 +51,11 @@ export const memoryLimitOf = (values: { readonly 'memory-limit': number }, group
   values['memory-limit'] || groupBytes;
 
 /** Returns the memory that the formula leaves for holes between the data, beyond this ceiling. */
-export const marginBytesOf = (ceilingBytes: number): number =>
-  Math.max(MARGIN_BYTES_MIN, Math.floor((UNDER_LOAD.factor - 1) * ceilingBytes));
+export function marginBytesOf(ceilingBytes: number, limitBytes: number): number {
+  const tenth = (UNDER_LOAD.factor - 1) * ceilingBytes;
+  const heapBytes = limitBytes < SMALL_LIMIT_BYTES ? 0 : Math.min(LARGER_HEAPS_BYTES, tenth / 2);
+  return Math.max(MARGIN_BYTES_MIN, Math.floor(tenth - heapBytes));
+}
 
 const wholeMiB = (bytes: number): number => Math.max(0, Math.floor(bytes / MiB)) * MiB;
 

@@ -10,6 +10,7 @@ import { errorText, OperationalError } from '../base/errors.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
 import type { ObjectStore } from '../base/interfaces/object-store.ts';
 import type { SnapshotterProgress } from '../base/interfaces/publisher.ts';
+import { memoryLimitOf, SMALL_LIMIT_BYTES } from '../base/memory-needs.ts';
 import { loginSecretsOf } from '../base/snapshotter-login.ts';
 import { RespPublisher } from '../client/resp-publisher.ts';
 import { DEFINITION } from '../features/all.ts';
@@ -25,6 +26,7 @@ import { SnapshotterMembers } from '../node/snapshotter/members.ts';
 import { clusterIdOf, encryptionKeyId, nodeStoreOf, openNodeStore } from '../node/store-options.ts';
 import { peerTlsFrom } from '../node/tls-identity.ts';
 import { VERSION } from '../node/version.ts';
+import { groupMemoryReader } from '../platform/control-group.ts';
 import { PinoLogger } from '../platform/logger.ts';
 import { NodeClock } from '../platform/node-clock.ts';
 import { NodeEntropy } from '../platform/node-entropy.ts';
@@ -49,6 +51,8 @@ import { SuccessorWatch } from '../snapshots/snapshotter/successor-watch.ts';
  * the memory ceiling leaves to it (src/base/memory-needs.ts).
  */
 const V8_FLAGS = ['--no-parallel-scavenge', '--heap-growing-percent=200'];
+/** A small memory limit has nothing to spare while the node beside this process is a busy leader. */
+const V8_FLAGS_SMALL_LIMIT = ['--heap-growing-percent=50'];
 const POLL_MS = 1000;
 /** Interval between log lines about trouble and long work. */
 const LOG_INTERVAL_MS = 60_000;
@@ -77,7 +81,8 @@ export async function snapshotter(file: string | undefined, directives: readonly
       `cluster-id: the cluster is unknown, as ${path.resolve(values.dir)} has no identity.json; set cluster-id`,
     );
   }
-  for (const flag of V8_FLAGS) setFlagsFromString(flag);
+  const isSmall = (memoryLimitOf(values, groupMemoryReader()()) || Infinity) < SMALL_LIMIT_BYTES;
+  for (const flag of [...V8_FLAGS, ...(isSmall ? V8_FLAGS_SMALL_LIMIT : [])]) setFlagsFromString(flag);
   lowerPriority();
   dieFirstWithoutMemory();
   const logger = new PinoLogger({

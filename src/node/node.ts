@@ -12,7 +12,7 @@ import type { ClientListener } from '../base/interfaces/client-listener.ts';
 import type { Timer } from '../base/interfaces/clock.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
 import type { NodeStalls } from '../base/interfaces/stall-meter.ts';
-import { snapshotterBeside } from '../base/memory-needs.ts';
+import { SMALL_LIMIT_BYTES, snapshotterBeside } from '../base/memory-needs.ts';
 import { REPLICATED_SETTING_NAMES, SCRIPT_CEILING } from '../base/replicated-settings.ts';
 import { migrate } from '../client/migration.ts';
 import type { PreviousProcess } from '../engine/previous-process.ts';
@@ -55,7 +55,7 @@ import { ThreadSums } from '../snapshots/install/sums-thread.ts';
 import { LiveWriter } from '../snapshots/live/writer.ts';
 import type { Access } from './access.ts';
 import { logIgnored, logIgnoredDump, nodeConfigFiles } from './config-files.ts';
-import { loggerOptionsOf, type ConsensusReady, type ConsensusThread } from './consensus-start.ts';
+import { limitAtStartOf, loggerOptionsOf, type ConsensusReady, type ConsensusThread } from './consensus-start.ts';
 import { dialWith } from './dial.ts';
 import { die } from './die.ts';
 import { DivergenceFiles } from './divergence-files.ts';
@@ -322,7 +322,9 @@ export class Node {
         `${reason}. No data are lost: the next start fills the tier from a snapshot and the log`,
       );
     });
-    const machine = new Machine({ ...DEFINITION, tier }, this.#machineReport(), this.#accessClockMs, { discard });
+    const hasShortSegments = limitAtStartOf(this.#loaded.values) < SMALL_LIMIT_BYTES;
+    const definition = { ...DEFINITION, tier, hasShortSegments };
+    const machine = new Machine(definition, this.#machineReport(), this.#accessClockMs, { discard });
     machine.debugFault = debugRecordFault(this.#loaded.values['node-id']);
     return machine;
   }

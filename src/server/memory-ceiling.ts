@@ -207,7 +207,7 @@ export class MemoryCeiling {
         );
     }
     this.ownBytes = ceilingBytes;
-    this.room.setCeiling(ceilingBytes);
+    this.room.setCeiling(ceilingBytes, limitBytes);
     this.ownScriptBytes = this.#scriptBytes(limitBytes, snapshotter);
     this.#readTierDisk();
     this.#report(this.#ownCeiling());

@@ -27,9 +27,9 @@ export class MemoryRoom {
     this.#residentBytes = residentBytes;
   }
 
-  setCeiling(usualBytes: number): void {
+  setCeiling(usualBytes: number, limitBytes: number): void {
     this.#usualBytes = usualBytes;
-    this.marginBytes = marginBytesOf(usualBytes);
+    this.marginBytes = marginBytesOf(usualBytes, limitBytes);
   }
 
   /** Memory that data and holes can still take; negative if they take too much, Infinity without a limit. */

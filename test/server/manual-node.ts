@@ -291,7 +291,7 @@ export class ManualNode {
     const { hashKey, tier } = ManualNode;
     const definition = defineMachine([...ManualNode.features, { commands: ManualNode.moreCommands }]);
     this.machine = new Machine(
-      tier === undefined ? definition : { ...definition, tier },
+      { ...definition, tier, hasShortSegments: ManualNode.hasShortSegments },
       {
         handlerThrew: (command, _index, error) => this.threw.push(`${command}: ${String(error)}`),
         diverged: () => undefined,
@@ -449,6 +449,7 @@ export class ManualNode {
   static features = FEATURES;
   /** Tier of the node that is made next. */
   static tier: Tier | undefined;
+  static hasShortSegments = false;
   /** Shard of the nodes that are made next. */
   static shard: ShardOptions | undefined;
   /** Files of the nodes that are made next; undefined: each begins without any. */

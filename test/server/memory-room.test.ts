@@ -21,6 +21,7 @@ const THIN = `for i = 0, ARGV[2] do if i % 5 < 3 then redis.call('DEL', ARGV[1] 
 afterEach(() => {
   ManualNode.serverOptions = {};
   ManualNode.tier = undefined;
+  ManualNode.hasShortSegments = false;
 });
 
 const infoOf = ({ server }: ManualNode, name: string): number =>
@@ -94,6 +95,27 @@ describe.each([
     expect(infoOf(node, 'used_memory')).toBeGreaterThan(0.95 * CEILING_BYTES);
     expect(takenBytes(node)).toBeLessThan(ROOM_BYTES + OVERRUN_BYTES);
   });
+});
+
+test('an evacuation under a small limit takes little more than the room', () => {
+  ManualNode.hasShortSegments = true;
+  const asker = new Asker(ManualNode.leader('--memory-limit', '420mb'));
+  const { clock, machine, server } = asker.node;
+  const roomBytes = server.ceiling.ownBytes + server.ceiling.room.marginBytes;
+  const count = fill(asker, 'a', 39 * KiB, roomBytes);
+  asker.ask('EVAL', `for i = 0, ${count}, 6 do redis.call('DEL', 'a' .. i) end`, 0);
+  let peakBytes = 0;
+  const step = machine.keyspace.defragStep.bind(machine.keyspace);
+  vi.spyOn(machine.keyspace, 'defragStep').mockImplementation((...args) => {
+    peakBytes = Math.max(peakBytes, machine.keyspace.reservedBytes);
+    return step(...args);
+  });
+  for (let round = 0; round < 10; round++) {
+    fill(asker, `b${round}-`, 59 * KiB, roomBytes);
+    clock.pass(1000);
+  }
+  expect(infoOf(asker.node, 'used_memory')).toBeGreaterThan(0.95 * server.ceiling.ownBytes);
+  expect(peakBytes).toBeLessThan(roomBytes + 20 * MiB);
 });
 
 test('holes that cannot be closed are tried again only after a pause', () => {

@@ -105,6 +105,8 @@ export interface MachineDefinition {
   readonly features: readonly MachineFeature[];
   /** Disk for cold values. It changes no outcome, and stands here so that every machine of the process gets it. */
   readonly tier?: Tier | undefined;
+  /** See KeyspaceOptions. It changes no outcome either. */
+  readonly hasShortSegments?: boolean;
   /** See KeyspaceOptions. Outcomes depend on it, so all machines of a cluster have the same. */
   readonly versionBits?: number;
 }

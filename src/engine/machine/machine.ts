@@ -401,8 +401,9 @@ export class Machine implements MachineHost {
     for (const [name, value] of settings)
       if (isSettingAt(this.version, name) || isScriptCeilingAt(this.version, name)) this.settings[name] = value;
     this.hashKey = hashKey;
-    const { tier, types, versionBits } = this.definition;
-    const options = { databases, hashKey, types, tier, versionBits, clockMs: this.#accessClockMs, ...this.#memory };
+    const { tier, types, versionBits, hasShortSegments } = this.definition;
+    const local = { tier, hasShortSegments, clockMs: this.#accessClockMs, ...this.#memory };
+    const options = { databases, hashKey, types, versionBits, ...local };
     const keyspace = filled ?? new Keyspace(options);
     // No record may get the number of one that this machine has applied before.
     keyspace.recordNumber += this.#keyspace?.recordNumber ?? 0;

@@ -41,6 +41,8 @@ export interface KeyspaceOptions {
   tier?: Tier | undefined;
   /** Bits of the log index in a key's version; tests take fewer than VERSION_BITS. */
   versionBits?: number | undefined;
+  /** True under a small memory limit, where defragmentation must move less at a time. */
+  hasShortSegments?: boolean | undefined;
 }
 
 /** Entries that can be freed in the time it takes to digest a chunk of a long string. */
@@ -94,6 +96,7 @@ export class Keyspace {
     this.databases = options.databases;
     const access = new AccessClock(options.clockMs ?? (() => 0));
     const { memory = new Memory(), tier } = options;
+    if (options.hasShortSegments === true) memory.shortenSegments();
     const cold = tier && new ColdValues(tier, memory, new ColdTables(memory, new Dictionary(memory)));
     this.versions = new Versions(options.versionBits);
     this.#sweep = new VersionSweep(this.versions, this.#all);

@@ -167,6 +167,11 @@ export class Memory {
     this.#pages = this.segments.pages;
   }
 
+  /** See `PageRuns.hasShortSegments`. */
+  shortenSegments(): void {
+    this.#runs.hasShortSegments = true;
+  }
+
   /** Usable bytes of all blocks in use, big values included. */
   get usedBytes(): number {
     return this.#counts[0]! + this.#counts[1]! - this.#counts[2]! + this.#counts[3]!;
@@ -447,7 +452,7 @@ export class Memory {
     let closedSegments = 0;
     for (const segment of segments) {
       const table = this.#pages[segment]!;
-      for (let at = 0; at < SEGMENT_PAGES; at += runLength(table, at, CLASS_PAGES)) {
+      for (let at = 0; at < table.length; at += runLength(table, at, CLASS_PAGES)) {
         const tag = table.tag[at]!;
         const c = (tag >>> 2) & CLASS_MASK;
         if ((tag & 3) !== PageKind.slab || surplus[c] === 0) continue;
@@ -465,7 +470,7 @@ export class Memory {
   #closeSegments(segments: readonly number[]): boolean {
     for (const segment of segments) {
       const table = this.#pages[segment]!;
-      for (let at = 0; at < SEGMENT_PAGES; at += runLength(table, at, CLASS_PAGES)) {
+      for (let at = 0; at < table.length; at += runLength(table, at, CLASS_PAGES)) {
         const tag = table.tag[at]!;
         if ((tag & 3) !== PageKind.slab) continue;
         const c = (tag >>> 2) & CLASS_MASK;
@@ -490,7 +495,7 @@ export class Memory {
       if (!isClosed && (this.#hasClosedSlabs[segment] === 0 || !this.segments.exists(segment))) continue;
       const table = this.#pages[segment]!;
       if (isClosed) this.#runs.open(segment);
-      for (let at = 0; at < SEGMENT_PAGES; at += runLength(table, at, CLASS_PAGES)) {
+      for (let at = 0; at < table.length; at += runLength(table, at, CLASS_PAGES)) {
         const tag = table.tag[at]!;
         if ((tag & 3) !== PageKind.slab || (!isClosed && (tag & SLAB_CLOSED) === 0)) continue;
         const c = (tag >>> 2) & CLASS_MASK;
@@ -553,14 +558,19 @@ class EvacuationPlan {
   #runPages = 0;
   #longRunPages = 0;
   #freePages = 0;
+  /** Mean length of the segments. */
+  readonly #segmentPages: number;
 
   constructor(segments: Segments, live: Int32Array, slabs: Int32Array, blocks: Int32Array) {
     this.#segments = segments;
     this.#live = live;
     this.#room = slabs.map((count, c) => count * CLASS_BLOCKS[c]! - blocks[c]!);
-    for (let i = 1; i < segments.limit; i++) {
-      if (segments.exists(i)) this.#freePages += SEGMENT_PAGES - segments.pages[i]!.pagesUsed;
+    let pages = 0;
+    for (const { length, pagesUsed } of segments.pages) {
+      pages += length;
+      this.#freePages += length - pagesUsed;
     }
+    this.#segmentPages = pages / segments.count || SEGMENT_PAGES;
   }
 
   /** Returns the emptiest segments, as many as gain most: segments emptied, less new ones needed. */
@@ -572,7 +582,7 @@ class EvacuationPlan {
       existing.push(i);
       live += this.#live[i]!;
     }
-    const surplus = Math.floor(existing.length * (1 - EVACUATION_SLACK) - live / SEGMENT_BYTES);
+    const surplus = Math.floor(existing.length * (1 - EVACUATION_SLACK) - live / (this.#segmentPages * PAGE_BYTES));
     existing.sort((a, b) => this.#live[a]! - this.#live[b]!);
     if (surplus < 1) return [];
     let best = 0;
@@ -628,8 +638,8 @@ class EvacuationPlan {
   /** Adds a segment's blocks to those that must move; a `sign` of −1 takes them out again. */
   #count(segment: number, sign = 1): void {
     const table = this.#segments.pages[segment]!;
-    this.#freePages -= sign * (SEGMENT_PAGES - table.pagesUsed);
-    for (let at = 0; at < SEGMENT_PAGES; at += runLength(table, at, CLASS_PAGES)) {
+    this.#freePages -= sign * (table.length - table.pagesUsed);
+    for (let at = 0; at < table.length; at += runLength(table, at, CLASS_PAGES)) {
       const tag = table.tag[at]!;
       if ((tag & 3) === PageKind.run) this.#runPages += sign * (tag >>> 2);
       if ((tag & 3) === PageKind.run && tag >>> 2 > SLAB_PAGES_MAX) this.#longRunPages += sign * (tag >>> 2);
@@ -652,6 +662,6 @@ class EvacuationPlan {
 
   #newSegments(): number {
     const missing = this.#neededPages() - this.#freePages * (1 - EVACUATION_SLACK);
-    return Math.max(0, Math.ceil(missing / (SEGMENT_PAGES * (1 - EVACUATION_SLACK))));
+    return Math.max(0, Math.ceil(missing / (this.#segmentPages * (1 - EVACUATION_SLACK))));
   }
 }

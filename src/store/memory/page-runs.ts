@@ -15,9 +15,9 @@ import {
   PAGE_BYTES,
   PAGE_MASK,
   PAGE_SHIFT,
-  PAGE_TABLE_BYTES,
   SEGMENTS_MAX,
   SEGMENT_PAGES,
+  TABLE_BYTES_PER_PAGE,
 } from './segments.ts';
 
 export const PageKind = { interior: 0, slab: 1, run: 2, free: 3 } as const;
@@ -29,6 +29,9 @@ const EXACT_BINS = 32;
 const BINS = EXACT_BINS + 4 * 10;
 /** Most free runs tried in a bin whose runs may be too short. */
 const BIN_TRIES_MAX = 16;
+/** Length of a short segment: this share of the memory so far, and at least a quarter of a whole one. */
+const SHORT_SHARE = 0.1;
+const SHORT_PAGES_MIN = SEGMENT_PAGES / 4;
 
 function binOf(pages: number): number {
   if (pages < EXACT_BINS) return pages;
@@ -44,6 +47,11 @@ export class PageRuns {
   reservedBytes = 0;
   /** 1 for each closed segment: nothing is allocated from it. */
   readonly closed = new Uint8Array(SEGMENTS_MAX);
+  /**
+   * While set, a small memory uses only the beginning of each new segment. An evacuation holds a segment's blocks twice
+   * until it ends, and a small memory limit has no room for a whole segment (src/base/memory-needs.ts).
+   */
+  hasShortSegments = false;
   readonly #bins = new Int32Array(BINS).fill(NO_PAGE);
   readonly #slabPages: Uint8Array;
   /** Number of segments without used pages. */
@@ -59,7 +67,7 @@ export class PageRuns {
   allocate(pages: number): number {
     assert(pages > 0 && pages <= SEGMENT_PAGES, () => `a run of ${pages} pages fits in a segment`);
     let page = this.#findFree(pages);
-    if (page === NO_PAGE) page = this.#addSegment();
+    if (page === NO_PAGE) page = this.#addSegment(pages);
     const table = this.segments.pages[page >>> PAGE_SHIFT]!;
     const at = page & PAGE_MASK;
     const available = table.tag[at]! >>> 2;
@@ -81,7 +89,7 @@ export class PageRuns {
     let length = pages;
     table.pagesUsed -= pages;
     const after = at + pages;
-    if (after < SEGMENT_PAGES && (table.tag[after]! & 3) === PageKind.free) {
+    if (after < table.length && (table.tag[after]! & 3) === PageKind.free) {
       length += table.tag[after]! >>> 2;
       this.#unlink(segment, table, after);
     }
@@ -113,7 +121,7 @@ export class PageRuns {
   /** Takes the free runs of a segment out of the bins. The segment is released with its last run, or now if it has none. */
   close(segment: number): void {
     const table = this.segments.pages[segment]!;
-    for (let at = 0; at < SEGMENT_PAGES; at += runLength(table, at, this.#slabPages)) {
+    for (let at = 0; at < table.length; at += runLength(table, at, this.#slabPages)) {
       if ((table.tag[at]! & 3) === PageKind.free) this.#unbin(table, at);
     }
     this.closed[segment] = 1;
@@ -140,18 +148,21 @@ export class PageRuns {
   open(segment: number): void {
     const table = this.segments.pages[segment]!;
     this.closed[segment] = 0;
-    for (let at = 0; at < SEGMENT_PAGES; at += runLength(table, at, this.#slabPages)) {
+    for (let at = 0; at < table.length; at += runLength(table, at, this.#slabPages)) {
       if ((table.tag[at]! & 3) === PageKind.free) this.#bin((segment << PAGE_SHIFT) | at, table.tag[at]! >>> 2);
     }
   }
 
-  /** Adds a segment as one free run and returns its first page. */
-  #addSegment(): number {
-    const page = this.segments.add() << PAGE_SHIFT;
-    this.reservedBytes += PAGE_TABLE_BYTES;
+  /** Adds a segment as one free run of at least `pagesMin`, and returns its first page. */
+  #addSegment(pagesMin: number): number {
+    const short = Math.max(pagesMin, SHORT_PAGES_MIN, Math.floor((SHORT_SHARE * this.reservedBytes) / PAGE_BYTES));
+    const length = this.hasShortSegments ? Math.min(short, SEGMENT_PAGES) : SEGMENT_PAGES;
+    const segment = this.segments.add();
+    this.segments.pages[segment]!.length = length;
+    this.reservedBytes += length * TABLE_BYTES_PER_PAGE;
     this.#emptySegments++;
-    this.#putFree(page, SEGMENT_PAGES);
-    return page;
+    this.#putFree(segment << PAGE_SHIFT, length);
+    return segment << PAGE_SHIFT;
   }
 
   #countTouched(table: PageTable, pages: number): void {
@@ -161,7 +172,8 @@ export class PageRuns {
   }
 
   #release(segment: number): void {
-    this.reservedBytes -= PAGE_TABLE_BYTES + this.segments.pages[segment]!.touched * PAGE_BYTES;
+    const { length, touched } = this.segments.pages[segment]!;
+    this.reservedBytes -= length * TABLE_BYTES_PER_PAGE + touched * PAGE_BYTES;
     this.closed[segment] = 0;
     this.segments.release(segment);
   }

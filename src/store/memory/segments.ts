@@ -45,6 +45,8 @@ export class PageTable {
   readonly used: Uint16Array;
   readonly fresh: Uint16Array;
   readonly freeHead: Uint16Array;
+  /** Pages [0, length) may be handed out. */
+  length = 0;
   /** Pages [0, touched) have been handed out at some time, so the operating system backs them. */
   touched = 0;
   /** Number of pages in slabs and used runs. */
@@ -60,7 +62,7 @@ export class PageTable {
   }
 }
 
-export const PAGE_TABLE_BYTES = SEGMENT_PAGES * 18;
+export const TABLE_BYTES_PER_PAGE = 18;
 const NO_PAGES = new PageTable(0);
 
 const newSegment = (buffer = new ArrayBuffer(SEGMENT_BYTES)) => ({ buffer, pages: new PageTable(SEGMENT_PAGES) });

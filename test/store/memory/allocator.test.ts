@@ -160,9 +160,20 @@ describe('allocator', () => {
     expect(memory.segments.count).toBe(1);
   });
 
-  test.each(seeds)('tight cycles keep to their growth, close the holes and lose nothing (seed %i)', (seed) => {
+  test('a short segment is lengthened for a block that needs it', () => {
+    const memory = new Memory();
+    memory.shortenSegments();
+    const handles = [MiB, BLOCK_BYTES_MAX, 10 * MiB, 10 * MiB].map((bytes) => memory.allocate(bytes));
+    expect(handles.map((handle) => handle >>> SEGMENT_SHIFT)).toEqual([1, 2, 1, 3]);
+    for (const handle of handles) memory.free(handle);
+    expect([memory.usedBytes, memory.segments.count]).toEqual([0, 1]);
+  });
+
+  const layouts = seeds.flatMap((seed) => ['whole', 'short'].map((segments) => [segments, seed] as const));
+  test.each(layouts)('tight cycles keep to their growth and lose nothing (%s segments, seed %i)', (segments, seed) => {
     const random = new Prng(seed);
     const memory = new Memory();
+    if (segments === 'short') memory.shortenSegments();
     const tight = { growthBytesMax: 0, gainBytesMin: MiB, isUrgent: false };
     let blocks: Block[] = [];
     const add = (bytes: number): Block => {
@@ -194,7 +205,12 @@ describe('allocator', () => {
       }
       expect(memory.sparseBytes).toBeLessThan(MiB);
     }
-    for (let cycle = 0; cycle < 3 && memory.beginEvacuation({ ...tight, isUrgent: true }); cycle++) move(1);
+    for (
+      let cycle = 0;
+      cycle < (segments === 'short' ? 12 : 3) && memory.beginEvacuation({ ...tight, isUrgent: true });
+      cycle++
+    )
+      move(1);
     expect(memory.holeBytes, `seed ${seed}`).toBeLessThan(4 * MiB);
     for (const block of blocks) {
       if (!intact(memory, block)) expect.fail(`seed ${seed}: overwritten`);
