@@ -27,6 +27,9 @@ export const SMALL_LIMIT_BYTES = 2 * GiB;
 /** Memory that the heaps may take in addition under a larger limit. It comes out of the margin for holes. */
 const LARGER_HEAPS_BYTES = 64 * MiB;
 
+/** Dead buffers that V8 lets gather in a thread. */
+const GARBAGE_BYTES = 64 * MiB;
+
 /** Free memory that passing copies of data leave to the rest of the machine. */
 export const SPARE_BYTES_MIN = 128 * MiB;
 
@@ -56,6 +59,9 @@ export function marginBytesOf(ceilingBytes: number, limitBytes: number): number 
   const heapBytes = limitBytes < SMALL_LIMIT_BYTES ? 0 : Math.min(LARGER_HEAPS_BYTES, tenth / 2);
   return Math.max(MARGIN_BYTES_MIN, Math.floor(tenth - heapBytes));
 }
+
+/** Returns the resident size from which a node collects garbage early; Infinity without a memory limit. */
+export const crowdedBytesOf = (limitBytes: number): number => limitBytes - UNDER_LOAD.snapshotterBytes - GARBAGE_BYTES;
 
 const wholeMiB = (bytes: number): number => Math.max(0, Math.floor(bytes / MiB)) * MiB;
 

@@ -1,12 +1,13 @@
 // Runs `holdfast serve` and `start`: one node in this process. Loads the engine's code while the consensus thread opens the log.
 import { setFlagsFromString } from 'node:v8';
 import { OperationalError } from '../base/errors.ts';
-import { SMALL_LIMIT_BYTES } from '../base/memory-needs.ts';
+import { crowdedBytesOf, SMALL_LIMIT_BYTES } from '../base/memory-needs.ts';
 import { nodeConfigFiles } from '../node/config-files.ts';
 import { ConsensusThread, limitAtStartOf } from '../node/consensus-start.ts';
 import type { NodeTls } from '../node/node-tls.ts';
 import { watchParent } from '../node/parent.ts';
 import { demandNoRecovery } from '../node/recovery-order.ts';
+import { collectAbove } from '../platform/collect-garbage.ts';
 import { NodeClock } from '../platform/node-clock.ts';
 import { hasOwnStore, readConfig, type LoadedConfig } from '../server/config/config-file.ts';
 import { clientPortOf, usesTls, type ConfigValues } from '../server/config/directives.ts';
@@ -97,7 +98,9 @@ export async function serve(file: string | undefined, directives: readonly strin
     args.push('--port', String(await freePorts(1)));
     loaded = loadConfig(nodeConfigFiles, file, args);
   }
-  for (const flag of v8FlagsOf(loaded.values, limitAtStartOf(loaded.values))) setFlagsFromString(flag);
+  const limitBytes = limitAtStartOf(loaded.values);
+  for (const flag of v8FlagsOf(loaded.values, limitBytes)) setFlagsFromString(flag);
+  collectAbove(crowdedBytesOf(limitBytes));
   // Check the files before starting anything that would have to be stopped again.
   const access = new Access(loaded.values, new NodeClock());
   const tls = await tlsOf(loaded.values);

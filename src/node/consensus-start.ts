@@ -4,7 +4,7 @@ import path from 'node:path';
 import type { ResourceLimits, Worker } from 'node:worker_threads';
 import { clusterSecretsOf } from '../base/cluster-secrets.ts';
 import { OperationalError } from '../base/errors.ts';
-import { memoryLimitOf, SMALL_LIMIT_BYTES } from '../base/memory-needs.ts';
+import { crowdedBytesOf, memoryLimitOf, SMALL_LIMIT_BYTES } from '../base/memory-needs.ts';
 import type { PeerTls } from '../log/peers/peer-dial.ts';
 import { groupMemoryReader } from '../platform/control-group.ts';
 import { newPulse, startPulse } from '../platform/pulse.ts';
@@ -69,6 +69,7 @@ export class ConsensusThread {
       stallResolutionMs: values['stall-resolution-ms'],
       recordSecondsMax: values['record-seconds-max'],
       hangSecondsMax: values['disk-hang-seconds-max'],
+      crowdedBytes: crowdedBytesOf(limitAtStartOf(values)),
       enginePulse: newPulse(),
       cell: this.cell,
       link: consensus,

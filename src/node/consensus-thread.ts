@@ -8,6 +8,7 @@ import type { LogBase } from '../base/log-base.ts';
 import { engineBase, fatalIndex } from '../log/consensus/poison-records.ts';
 import { openApplyMarks, type SharedMarks } from '../log/disk/apply-marks.ts';
 import type { PeerTls } from '../log/peers/peer-dial.ts';
+import { collectAbove } from '../platform/collect-garbage.ts';
 import { PinoLogger } from '../platform/logger.ts';
 import { routeLookups } from '../platform/names/lookups.ts';
 import { SharedCellWriter } from '../platform/shared-cell.ts';
@@ -25,6 +26,8 @@ export interface ConsensusThreadData extends ConsensusSettings, HangWatchSetting
   readonly stallResolutionMs: number;
   /** Processor time for one record; 0: no limit. */
   readonly recordSecondsMax: number;
+  /** Resident size of the process from which this thread collects garbage early. */
+  readonly crowdedBytes: number;
   readonly cell: SharedArrayBuffer;
   readonly link: LinkEnd;
 }
@@ -58,6 +61,7 @@ function peerTls({ tls }: ConsensusThreadData): PeerTls | undefined {
 
 async function main(): Promise<void> {
   const data = workerData as ConsensusThreadData;
+  collectAbove(data.crowdedBytes);
   const parent = must(parentPort, 'the consensus thread must run as a worker');
   const logger = new PinoLogger({ ...data.logger, thread: 'consensus' });
   const member = openMember(data, logger);

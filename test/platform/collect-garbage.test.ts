@@ -1,0 +1,24 @@
+import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
+import { MiB } from '../../src/base/limits.ts';
+import { collectAbove, collectGarbage } from '../../src/platform/collect-garbage.ts';
+
+afterEach(() => vi.useRealTimers());
+
+test.each([
+  ['are collected above', 0, true],
+  ['are left to V8 below', 2 ** 50, false],
+])('dead buffers %s the given resident size', async (_, residentBytes, isCollected) => {
+  vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
+  collectGarbage();
+  onTestFinished(collectAbove(residentBytes));
+  vi.advanceTimersByTime(100);
+  const held = [new ArrayBuffer(20 * MiB)];
+  const buffer = new WeakRef(held[0]!);
+  // Two collections make the buffer old, so that only a full one frees it. A WeakRef holds on until its task ends.
+  collectGarbage();
+  collectGarbage();
+  await new Promise(setImmediate);
+  held.pop();
+  vi.advanceTimersByTime(100);
+  expect(buffer.deref() === undefined).toBe(isCollected);
+});
