@@ -467,9 +467,10 @@ export class Starter {
     this.#demandNoObstacle(mayRestore);
     const descent = descentOf(yield* this.#list(mayRestore), empty);
     if (descent.kind === 'none') return {};
-    if (descent.kind === 'several') throw this.#blocked(severalText(backups, descent.ids), STORE_PAUSE_MS, mayRestore);
-    const { last, source } = descent;
     const keepers = founders.filter(({ waitsFor }) => waitsFor !== undefined);
+    if (descent.kind === 'several')
+      throw this.#blocked(severalText(backups, keepers, descent.ids), STORE_PAUSE_MS, mayRestore);
+    const { last, source } = descent;
     if (keepers.length > 0) throw this.#blocked(keptText(backups, keepers, source ?? last), STORE_PAUSE_MS, mayRestore);
     const nobody = this.#options.former === undefined ? 'all members are empty' : 'no member has a newer directory';
     if (!mayRestore) throw this.#blocked(unwantedText(backups, nobody, last, source), STORE_PAUSE_MS, mayRestore);
@@ -566,9 +567,19 @@ const restoringText = (clusterId: string): string => `the backup of cluster ${cl
 const otherBackupText = ({ location }: Backups): string =>
   `the backup in ${location} differs from the one that the other members have restored`;
 
-const severalText = ({ location }: Backups, ids: readonly string[]): string =>
-  `all members are empty, and ${location} has backups of several clusters that may be this one (${ids.join(', ')}). ` +
-  `Choose one with restore-to-moment ID MOMENT, or holdfast restore --cluster ID --at MOMENT. To begin empty, ${ELSEWHERE}`;
+function severalText({ location }: Backups, keepers: readonly EmptyAnswer[], ids: readonly string[]): string {
+  const several = `${location} has backups of several clusters that may be this one (${ids.join(', ')})`;
+  if (keepers.length > 0)
+    return (
+      `data are left on ${keepers.map(({ name }) => name).join(', ')}, and no member has a newer directory. ${several}, ` +
+      'and none of them is restored. Disown the successor if it was a trial; otherwise bring its directories back, or ' +
+      'restore its backup with restore-to-moment if they are lost'
+    );
+  return (
+    `all members are empty, and ${several}. ` +
+    `Choose one with restore-to-moment ID MOMENT, or holdfast restore --cluster ID --at MOMENT. To begin empty, ${ELSEWHERE}`
+  );
+}
 
 const keptText = ({ location }: Backups, keepers: readonly EmptyAnswer[], { id }: StoredCluster): string =>
   `no member has a newer directory, and ${location} has a backup of cluster ${id}. restore-if-empty does not act while ` +

@@ -61,6 +61,15 @@ describe('[whole-data-stay] restore-if-empty', () => {
   });
 });
 
+test.each<[string, Script]>([
+  ['n1', WAITS],
+  ['n3', { answers: { n3: emptyAnswer('n3', { waitsFor: 'trial' }) } }],
+])('a store with several clusters does not invite a rollback while %s has whole data', (name, script) => {
+  const reason = outcomeOf({ ...script, stored: [OWN, TRIAL, archived('other', 50, 60)] });
+  expect(reason).toMatch(`data are left on ${name}, and no member has a newer directory`);
+  expect(reason).not.toMatch(/all members are empty|Choose one|To begin empty/);
+});
+
 describe('[disowned-not-entered] a disowned cluster', () => {
   test('is not entered, although it has a leader', () => {
     expect(outcomeOf({ stored: DISOWNED, answers: TRIAL_LEADS })).toMatch('n2 runs cluster trial, which was disowned');
