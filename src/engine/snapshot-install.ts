@@ -42,6 +42,8 @@ export function inStartOrder<Snapshot extends { readonly index: number }>(
 
 /** Source of restored machines. Implemented by src/snapshots/install/snapshot-installer.ts. */
 export interface SnapshotInstaller extends AppliedSnapshotSource {
+  /** True while the search for a snapshot is held up by an object store that is silent or fails. */
+  readonly waitsForStore: boolean;
   /**
    * Restores a snapshot that ends at `base` or later, chosen by `inStartOrder`, retrying until there is one. Calls `done`
    * later.
@@ -123,6 +125,11 @@ export class SnapshotInstall {
 
   get isBusy(): boolean {
     return this.#busy || this.#shortcut.awaitsAnswer;
+  }
+
+  /** True while this node has no data, and the object store keeps it from getting them. */
+  get waitsForStore(): boolean {
+    return this.#installer?.waitsForStore === true && !this.#machine.bootstrapped;
   }
 
   /** Restores the state up to where the log begins, or shortens the replay of a whole log. */

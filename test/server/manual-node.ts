@@ -376,6 +376,7 @@ export class ManualNode {
       makeSnapshotWriter: ManualNode.makeSnapshotWriter?.bind(undefined, this),
       ...(ManualNode.discard === undefined ? {} : { discard: ManualNode.discard }),
       installer: {
+        waitsForStore: false,
         start: ({ index }, done) => void this.restores.push({ index, done: (result) => done(result as Machine) }),
         restore: ({ index }, done, makeRoom) => void this.restores.push({ index, done, makeRoom }),
         skipTo: ({ index }, _mayCopy, done) =>

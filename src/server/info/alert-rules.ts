@@ -35,14 +35,21 @@ function spanText(seconds: number): string {
   return `${whole} ${unit}${whole === 1 ? '' : 's'}`;
 }
 
-/** `whyUnavailable`: reason why the node cannot serve, if it cannot. */
-export function infoAlerts(info: ReadonlyMap<string, string | number>, whyUnavailable?: string): Alert[] {
+/**
+ * `whyUnavailable`: reason why the node cannot serve, if it cannot. `waitsForStore`: it lacks nothing but a snapshot from
+ * the object store. A missing leader and unapplied entries are then only consequences, and raise no alert.
+ */
+export function infoAlerts(
+  info: ReadonlyMap<string, string | number>,
+  whyUnavailable?: string,
+  waitsForStore = false,
+): Alert[] {
   const text = (name: string): string => String(info.get(name) ?? '');
   const number = (name: string): number => Number(text(name));
   const fields: Fields = { text, number, size: (name) => humanBytes(number(name)) };
   const names = (name: string): string[] => text(name).split(',').filter(Boolean);
   const node = text('raft_node_id');
-  const service = serviceRules(node, fields);
+  const service = serviceRules(node, fields, waitsForStore);
   // The rules for service name a cause, which says more than the verdict.
   const isUnexplained = whyUnavailable !== undefined && !service.some(([isOn]) => isOn);
   const advice = 'Send its clients to another member meanwhile';
@@ -51,7 +58,7 @@ export function infoAlerts(info: ReadonlyMap<string, string | number>, whyUnavai
       ...service,
       [isUnexplained, 'unavailable', 'critical', `${node} cannot serve: ${whyUnavailable}`, advice],
       ...storageRules(node, fields),
-      ...machineRules(node, fields),
+      ...machineRules(node, fields, waitsForStore),
     ]),
     ...names('raft_members_diverged').map((name) => divergence(name, names('raft_members_outvoted').includes(name))),
     ...names('raft_members_rejoining').map(rejoining),
@@ -77,7 +84,7 @@ const rejoining = (member: string): Alert => ({
   advice: 'Keep the other members running; if this lasts, check its disk',
 });
 
-function serviceRules(node: string, { text }: Fields): Rule[] {
+function serviceRules(node: string, { text }: Fields, waitsForStore: boolean): Rule[] {
   const isOut = text('raft_dropped_out') === '1';
   const isHeld = text('raft_held_at') !== '';
   return [
@@ -89,7 +96,14 @@ function serviceRules(node: string, { text }: Fields): Rule[] {
       'Check its disk',
     ],
     [
-      text('raft_leader_id') === '',
+      waitsForStore,
+      'waits-for-store',
+      'critical',
+      `${node} has no data, and waits for a snapshot from the object store`,
+      "Check the object store; the node's log says how it fails",
+    ],
+    [
+      text('raft_leader_id') === '' && !waitsForStore,
       'no-leader',
       'critical',
       `${node} knows no leader, so its writes wait`,
@@ -110,7 +124,7 @@ function serviceRules(node: string, { text }: Fields): Rule[] {
       'Send its clients to another member meanwhile',
     ],
     [
-      text('loading') === '1' && !isOut && !isHeld,
+      text('loading') === '1' && !isOut && !isHeld && !waitsForStore,
       'loading',
       'warning',
       `${node} is loading its data`,
@@ -163,7 +177,7 @@ function storageRules(node: string, { text, number, size }: Fields): Rule[] {
   ];
 }
 
-function machineRules(node: string, { text, number }: Fields): Rule[] {
+function machineRules(node: string, { text, number }: Fields, waitsForStore: boolean): Rule[] {
   const certificate = 'tls_server_cert_expires_in_seconds';
   const aheadMs = number('clock_ahead_ms');
   const unapplied = number('raft_commit_index') - number('raft_applied_index');
@@ -183,7 +197,7 @@ function machineRules(node: string, { text, number }: Fields): Rule[] {
       'Run NTP on every machine',
     ],
     [
-      unapplied > LAG_ENTRIES_MAX,
+      unapplied > LAG_ENTRIES_MAX && !waitsForStore,
       'apply-lag',
       'warning',
       `${unapplied} log entries wait to be applied on ${node}`,

@@ -111,7 +111,9 @@ export class Alerts implements AlertsApi {
 
   #own(): Alert[] {
     const server = this.#server;
-    const alerts = infoAlerts(infoFields(infoSource(server), ALERT_SECTIONS), server.availability.whyUnavailable);
+    const info = infoFields(infoSource(server), ALERT_SECTIONS);
+    const waitsForStore = server.engine.snapshotInstall.waitsForStore && server.group.waitingReason === undefined;
+    const alerts = infoAlerts(info, server.availability.whyUnavailable, waitsForStore);
     const { name = '', health } = server.group.self ?? {};
     // Sickness compares disks, so it misses a single node's, and those that are all slow alike.
     if (health?.trouble === 'none' && server.monotonicMs() - this.#slowSinceMs >= SLOW_SYNCS_LAST_MS)

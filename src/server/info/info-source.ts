@@ -16,6 +16,7 @@ import { clientsOf, type InfoClients } from './client-figures.ts';
 import type { MemberHealth } from './member-health.ts';
 import type { ProcessFacts, TlsFacts } from './process-facts.ts';
 import type { EventCounts, SlowCalls, ThreadTraffic } from './stats.ts';
+import { STORE_AWAY } from './waiting.ts';
 
 export interface InfoServer {
   readonly mode: ServerMode;
@@ -426,7 +427,8 @@ function raftOf({ availability, digests, divergence, engine, group, services }: 
     outvoted: diverged.filter(({ wasOutvoted }) => wasOutvoted).map(({ name }) => name),
     isOut: engine.isOut,
     canServe: availability.canServe,
-    waitingReason: divergence.whyOut ?? group.waitingReason,
+    waitingReason:
+      divergence.whyOut ?? group.waitingReason ?? (engine.snapshotInstall.waitsForStore ? STORE_AWAY : undefined),
     clockAheadMs: engine.logClock.aheadMs,
     machineVersion: engine.machine.version,
     waitsFor: engine.logVersion.waitsFor().map(({ name }) => name),

@@ -4,7 +4,7 @@ import type { ServerHost } from '../host.ts';
 import type { Service } from '../service.ts';
 import { infoSource, type InfoSource } from './info-source.ts';
 import type { RequestLatency } from './request-latency.ts';
-import { NO_LEADER } from './waiting.ts';
+import { NO_LEADER, STORE_AWAY } from './waiting.ts';
 
 export interface CommandLatency {
   /** Such as "get" or "config|get". */
@@ -71,6 +71,7 @@ export function whyNotInSync({ divergence, engine, group }: ServerHost): string 
   const stop = divergence.whyOut ?? stopsBefore(group.poison);
   if (stop !== undefined) return stop;
   if (group.waitingReason !== undefined) return group.waitingReason;
+  if (engine.snapshotInstall.waitsForStore) return STORE_AWAY;
   if (engine.loading || !engine.machine.bootstrapped) return 'the data are being loaded';
   return engine.leader === 0 ? NO_LEADER : undefined;
 }

@@ -5,6 +5,7 @@
 import type { MemberState } from '../../base/interfaces/link.ts';
 
 export const NO_LEADER = 'no leader is known: there is no majority, or an election is in progress';
+export const STORE_AWAY = 'this node waits for a snapshot from the object store, which does not answer or fails';
 
 const counts = ({ connected, rejoining }: MemberState): boolean => connected && !rejoining;
 

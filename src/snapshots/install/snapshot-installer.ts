@@ -108,6 +108,10 @@ export class StoredSnapshots implements SnapshotInstaller {
   readonly #unloadable = new Set<string>();
   /** True if the store has failed the last snapshot that a leader offered. */
   #hasStoreFailed = false;
+  /** Watch of the latest search for a snapshot. */
+  #watch: StoreWatch | undefined;
+  /** True during the pause after an attempt to start that has failed because of the store. */
+  #retriesStore = false;
   /** Last snapshot that this node has asked to replace, and the monotonic time of its first request. */
   #replaced = { index: 0, atMs: -Infinity };
 
@@ -116,6 +120,10 @@ export class StoredSnapshots implements SnapshotInstaller {
     this.#fetched = new FetchedSnapshots({ ...options, chunks: options.chunks });
     this.#places = new SnapshotPlaces(options, this.#fetched);
     this.#loader = new SnapshotLoader(options);
+  }
+
+  get waitsForStore(): boolean {
+    return this.#retriesStore || this.#watch?.isSilent === true;
   }
 
   loaded(): SnapshotReference | undefined {
@@ -383,6 +391,7 @@ export class StoredSnapshots implements SnapshotInstaller {
   }
 
   async #newest(base: LogBase, appliedIndex: number, failures: number): Promise<Machine> {
+    this.#retriesStore = false;
     const errors: string[] = [];
     const found = await this.#search(base.index, appliedIndex, () => true, errors);
     const { isStoreDown, damagedIndex } = found;
@@ -405,6 +414,7 @@ export class StoredSnapshots implements SnapshotInstaller {
       if (machine !== undefined && damagedIndex > 0) this.#replace(damagedIndex);
       if (machine !== undefined) return machine;
     }
+    this.#retriesStore = isStoreDown;
     throw new OperationalError(
       'SNAPSHOT',
       `no snapshot at entry ${base.index} or later can be loaded: ${errors.join('; ') || 'there is none'}`,
@@ -412,7 +422,9 @@ export class StoredSnapshots implements SnapshotInstaller {
   }
 
   #newSearch(index: number, mayCopy: () => boolean, hasOwn?: () => boolean): StoreSearch {
-    return new StoreSearch({ ...this.#options, fetched: this.#fetched, index, mayCopy, hasOwn });
+    const search = new StoreSearch({ ...this.#options, fetched: this.#fetched, index, mayCopy, hasOwn });
+    this.#watch = search.watch;
+    return search;
   }
 
   /** Loads a snapshot of entry `indexMin` or later from this disk or the store. See `inStartOrder`. */

@@ -1,12 +1,13 @@
 // The alerts of a cluster: which a node derives, and how it gathers those of members that answer, or do not.
-import { expect, test, vi } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import type { Alert } from '../../../src/base/alert.ts';
 import type { Health } from '../../../src/base/health.ts';
 import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import { infoAlerts } from '../../../src/server/info/alert-rules.ts';
 import { GATHER_MS_MAX } from '../../../src/server/info/alerts.ts';
-import { metricsSource } from '../../../src/server/info/metrics-source.ts';
+import { metricsSource, whyNotReady } from '../../../src/server/info/metrics-source.ts';
 import { metricsText } from '../../../src/server/info/metrics.ts';
+import { STORE_AWAY } from '../../../src/server/info/waiting.ts';
 import { ManualNode } from '../manual-node.ts';
 
 const NOW_SECONDS = 1_700_000_000;
@@ -81,6 +82,20 @@ test.each<[object, string, RegExp]>([
 test('a node that cannot serve says why, unless another alert names the cause', () => {
   expect(derived({}, 'it is behind')).toMatchObject([{ name: 'unavailable', text: 'n1 cannot serve: it is behind' }]);
   expect(brief(derived({ raft_leader_id: '' }, 'no read index'))).toEqual(['no-leader n1']);
+});
+
+test('a node that waits for its object store says so, and blames neither the majority nor the CPU', () => {
+  ManualNode.startsBehind = 5000;
+  onTestFinished(() => void (ManualNode.startsBehind = 0));
+  const node = new ManualNode();
+  const { engine, server } = node;
+  const reason = (): string | undefined => /^waiting_reason:(.*)\r$/m.exec(server.info(undefined, ['raft']))?.[1];
+  expect(reason()).toBe('');
+  vi.spyOn(engine.snapshotInstall, 'waitsForStore', 'get').mockReturnValue(true);
+  expect([reason(), whyNotReady(server)]).toEqual([STORE_AWAY, STORE_AWAY]);
+  expect(brief(gather(node, { 2: [], 3: [] })()!)).toContain('waits-for-store n1');
+  const info = new Map(Object.entries({ ...CALM, loading: 1, raft_leader_id: '', raft_commit_index: 5000 }));
+  expect(brief(infoAlerts(info, 'no read index', true))).toEqual(['waits-for-store n1']);
 });
 
 /** Begins to gather, and gives the members' answers. Returns a function that has the list, once there is one. */

@@ -281,6 +281,18 @@ describe('while the object store is away', () => {
     expect(digestText(machine.digest())).toBe(world.log.digests[world.log.lastIndex]);
   });
 
+  test.each(['it refuses', 'it hangs'])('a node whose peers have no data says that it waits (%s)', async (fault) => {
+    const { world, offer } = await away(fault);
+    world.peer.isDown = true;
+    const installer = world.installer();
+    expect(installer.waitsForStore).toBe(false);
+    const started = world.started(offer.index, installer);
+    await vi.waitUntil(() => installer.waitsForStore, { interval: 1, timeout: 20_000 });
+    world.peer.isDown = false;
+    await started;
+    expect(installer.waitsForStore).toBe(false);
+  });
+
   test('a slow store is enough if no peer has data', async () => {
     const world = new World();
     const { index } = await world.snapshot();
