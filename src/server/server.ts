@@ -205,6 +205,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
       monotonicMs: () => this.monotonicMs(),
       hasLeader: () => this.engine.leader !== 0,
       electionTimeoutMs: () => options.config.values['election-timeout-ms'],
+      isLoading: () => this.engine.loading,
       // A witness gives no orders, so nobody knows the room on its disk.
       logBytesMax: () => (this.group.hasWitness ? 0 : logRoomOf(options.config.values)),
       wish: () => this.engine.logQuota.wish,

@@ -45,6 +45,7 @@ export interface SnapshotsHost {
   readonly startedAtMs: number;
   readonly monotonicMs: () => number;
   readonly hasLeader: () => boolean;
+  readonly isLoading?: () => boolean;
   readonly electionTimeoutMs: () => number;
   /** See SnapshotterOrders. */
   readonly logBytesMax: () => number;
@@ -92,6 +93,8 @@ export class Snapshots implements SnapshotApi {
   readonly #startedMs: number;
   /** Monotonic time of the last report without a fault, or of the start. */
   #tendedMs: number;
+  /** Monotonic time at which this node was last seen loading. Until then no snapshotter may be able to reach it. */
+  #loadedMs: number;
   /** Name of the snapshotter that runs beside this node, if one does. */
   ownSnapshotter: string | undefined;
   /** Log index that the newest request wants in a snapshot; 0: no open request. */
@@ -128,7 +131,7 @@ export class Snapshots implements SnapshotApi {
 
   constructor(host: SnapshotsHost) {
     this.#host = host;
-    this.#startedMs = this.#tendedMs = host.monotonicMs();
+    this.#startedMs = this.#tendedMs = this.#loadedMs = host.monotonicMs();
   }
 
   get published(): PublishedRecord | undefined {
@@ -346,6 +349,7 @@ export class Snapshots implements SnapshotApi {
       if (appliedIndex !== this.#counts.at(-1)?.index) this.#counts.push({ index: appliedIndex, dirty, atMs: nowMs });
       if (this.#counts.length > COUNTS_MAX) this.#counts = this.#counts.filter((_, i) => i % 2 === 1);
     }
+    if (this.#host.isLoading?.() === true) this.#loadedMs = nowMs;
     this.#leaderlessSinceMs = this.#host.hasLeader() ? Infinity : Math.min(this.#leaderlessSinceMs, nowMs);
     this.#waiters = this.#waiters.filter(({ session }) => isThere(session));
     const hasAnswered = this.#settle();
@@ -461,7 +465,11 @@ export class Snapshots implements SnapshotApi {
    */
   #archiveLagSeconds(): number {
     const report = this.#report;
-    if (report === undefined) return -1;
+    if (report === undefined) {
+      // A snapshotter whose store hangs from the start never reports.
+      const waitedMs = this.#host.monotonicMs() - this.#loadedMs;
+      return this.#host.hasObjectStore && waitedMs > SNAPSHOTTER_SILENT_MS ? Math.floor(waitedMs / 1000) : -1;
+    }
     const silentMs = this.#silentMs();
     const saidMs = report.archiveLagMs + (silentMs > SNAPSHOTTER_SILENT_MS ? silentMs : 0);
     return Math.floor(Math.max(saidMs, this.#unarchivedMs(report.archivedIndex)) / 1000);

@@ -282,6 +282,23 @@ test('SAVE outlasts the silence after which the leader starts another snapshotte
   expect(client.take()).toBe('-ERR the snapshotter has stopped reporting: check its log\r\n');
 });
 
+test('the lag of the archive grows also if no snapshotter has reported since the start', () => {
+  const node = ManualNode.leader(...STORE);
+  const client = node.connect();
+  const lag = (): number => Number(info(client)['archive_lag_seconds']);
+  // No snapshotter can reach a node that is loading.
+  const loading = vi.spyOn(node.engine, 'loading', 'get').mockReturnValue(true);
+  node.clock.pass(60_000);
+  loading.mockRestore();
+  node.clock.pass(20_000);
+  expect(lag()).toBe(-1);
+  node.clock.pass(105_000);
+  expect(lag()).toBeGreaterThan(120);
+  expect(lag()).toBeLessThan(130);
+  orders(client, { archivedIndex: node.machine.appliedIndex, archiveLagMs: 0 });
+  expect(lag()).toBe(0);
+});
+
 test('the lag of the archive grows also where the snapshotter gets no log and knows of none', () => {
   const node = ManualNode.leader(...STORE);
   const client = node.connect();
