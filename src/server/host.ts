@@ -341,6 +341,7 @@ export interface ServerHost extends ServerApi {
     /** Memory that this node can spare for a script; 0: all of `script-bytes-max`. */
     readonly ownScriptBytes: number;
     readonly isReached: boolean;
+    readonly needsVacantBytes: boolean;
     isFullAt(ceilingBytes: number): boolean;
     copyError(dataBytes?: number): string | undefined;
     findLowest(): void;

@@ -157,12 +157,25 @@ export class MemoryCeiling {
     return this.lowest.bytes > 0 && this.#heldBytes >= this.lowest.bytes;
   }
 
+  /** True if the data are at the usual ceiling, and indexes that are filled anew would give back half of the margin. */
+  get needsVacantBytes(): boolean {
+    return this.isFullAt(this.lowestUsualBytes) && this.#server.engine.vacantBytes > this.room.marginBytes / 2;
+  }
+
   get error(): string {
-    return `OOM command not allowed when used memory > ${this.#name}: ${this.#advice}, or ${this.#remedy}`;
+    return `OOM command not allowed when used memory > ${this.#name}: ${this.#advice}, or ${this.#remedy}${this.#vacancy}`;
+  }
+
+  /** Names the vacant rows of indexes if they make the difference, since `used_memory` leaves them out. */
+  get #vacancy(): string {
+    const { vacantBytes } = this.#server.engine;
+    if (vacantBytes < MiB || this.#heldBytes - vacantBytes >= this.lowest.bytes) return '';
+    return `; the ceiling also counts ${Math.floor(vacantBytes / MiB)} MiB of unused rows in search indexes`;
   }
 
   get #advice(): string {
     if (this.lowest.usualBytes !== undefined) return 'try again once it has defragmented, which waits for snapshots';
+    if (this.needsVacantBytes) return 'try again once the indexes have been filled anew';
     return this.#evictsAboveCeiling ? 'lower maxmemory to it so that keys are evicted' : 'delete data';
   }
 

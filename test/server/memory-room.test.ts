@@ -244,6 +244,18 @@ describe('indexes', () => {
     expect(errorOf(asker)).toBe('');
   });
 
+  test('an index whose unused rows keep the data at the usual ceiling is named, and filled anew', () => {
+    const asker = new Asker(ManualNode.leader(...LIMIT));
+    asker.ask(create('i'));
+    addVectors(asker, 1000);
+    asker.ask('EVAL', "for i = 2, 1000 do redis.call('DEL', 'd:' .. i) end", 0);
+    asker.node.clock.pass(2000);
+    fill(asker, 'a', 7 * KiB);
+    expect(errorOf(asker)).toMatch(/\(32 MiB\): try again .* counts \d+ MiB of unused rows in search indexes$/);
+    asker.node.clock.pass(11_000);
+    expect([errorOf(asker), asker.keys('i', '*')]).toEqual(['', ['d:1']]);
+  });
+
   test('many small indexes leave a cache all the room up to its maxmemory', () => {
     const asker = new Asker(ManualNode.leader(...LIMIT, '--maxmemory', '32mb', '--maxmemory-policy', 'volatile-lru'));
     for (let i = 0; i < 16; i++) asker.ask(`FT.CREATE i${i} PREFIX 1 d: SCHEMA t TEXT g TAG n NUMERIC`);

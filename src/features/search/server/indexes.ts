@@ -273,12 +273,13 @@ export class Indexes implements ApplyObserver, KeyChanges {
   }
 
   /**
-   * Fills the indexes of one store anew if their holes keep the node without room. Nothing else closes those holes, so
-   * writes would be refused for good. Searches wait meanwhile, which is why this is the last resort.
+   * Fills the indexes of one store anew if their unused memory keeps the node without room, or at its ceiling. Nothing
+   * else frees it, so writes would be refused for good. Searches wait meanwhile, which is why this is the last resort.
    */
   #refillIfWasteful(nowMs: number): void {
     const { ceiling, log } = this.#server;
-    const store = ceiling.room.isExhausted && ceiling.room.areIndexesWasteful ? this.#stores.mostWasteful : undefined;
+    const isNeeded = ceiling.needsVacantBytes || (ceiling.room.isExhausted && ceiling.room.areIndexesWasteful);
+    const store = isNeeded ? this.#stores.mostWasteful : undefined;
     if (store === undefined) this.#refillMs = Math.max(this.#refillMs, nowMs + REFILL_AFTER_MS);
     if (store === undefined || nowMs < this.#refillMs) return;
     this.#refillMs = nowMs + REFILL_PAUSE_MS;
