@@ -249,7 +249,7 @@ function accountText({ machine, digest, entriesReplayed, next, endsEarly, plan }
     `restored to entry ${machine.appliedIndex} of ${timeText(machine.timeMs)}, term ${machine.appliedTerm}: ${entriesReplayed} entries replayed, ${keysOf(machine)} keys, digest ${digest}`,
   ];
   if (next !== undefined) lines.push(`left out: entry ${next.index} of ${timeText(next.timeMs)} and all later entries`);
-  if (endsEarly && plan.target.kind === 'time')
+  if (endsEarly && plan.target.kind === 'time' && machine.timeMs < plan.target.timeMs)
     lines.push(`the archive ends here, before ${timeText(plan.target.timeMs)}: later writes are not restored`);
   return lines.join('\n');
 }

@@ -166,15 +166,18 @@ class Verifier {
         `archive: ${this.#read.size} segments applied, entries ${this.#firstIndex ?? 1} to ${this.#lastIndex} ` +
           'are intact',
       );
-    for (const one of catalog.snapshots) {
-      // A folder without a manifest is unfinished, perhaps for ever, which is no fault.
-      if (one.fault !== undefined) (hasManifest(one) ? this.#fault : print)(`${one.folder}: ${one.fault}`);
-    }
+    // A folder without a manifest is unfinished, perhaps for ever, which is no fault. Nor does --index fail for another
+    // snapshot that these keys cannot read: each copy in a place may have its own key, or none.
+    const isNamed = index !== undefined && !isAll;
+    const isFaulty = (one: StoredSnapshot): boolean =>
+      hasManifest(one) && !(isNamed && (one.lacksKey === true || isCopy(one)));
+    for (const one of catalog.snapshots)
+      if (one.fault !== undefined) (isFaulty(one) ? this.#fault : print)(`${one.folder}: ${one.fault}`);
     const faults = this.#faults;
     if (faults > 0)
       throw new OperationalError(
         'SNAPSHOT',
-        `${faults} of the above ${faults === 1 ? 'does' : 'do'} not verify: ${await this.#advice()}`,
+        `${faults} of the above ${faults === 1 ? 'does' : 'do'} not verify: ${await this.#advice(isNamed)}`,
       );
   }
 
@@ -244,8 +247,8 @@ class Verifier {
   }
 
   /** Returns what the operator should do about the faults. */
-  async #advice(): Promise<string> {
-    if (this.#catalog.snapshots.some(({ lacksKey }) => lacksKey === true))
+  async #advice(isNamed: boolean): Promise<string> {
+    if (!isNamed && this.#catalog.snapshots.some(({ lacksKey }) => lacksKey === true))
       return 'give a --key-file that has their keys';
     for (const start of this.#starts) {
       if (start !== undefined && !(await this.#isStored(start)))

@@ -79,6 +79,15 @@ test('copies are listed, verified, exported and restored after their source is g
   );
 });
 
+test('a restore says that the archive ends before its time only if that is so', async () => {
+  const { to, newest, copy } = await world();
+  await copy();
+  const restoreAt = (timeMs: number): Promise<string> =>
+    run('restore', '--store', to, '--at', new Date(timeMs).toISOString(), '--dir', path.join(tempDir(), 'new'));
+  expect(await restoreAt(newest.manifest.timeMs)).not.toContain('ends here, before');
+  expect(await restoreAt(newest.manifest.timeMs + 1)).toContain('ends here, before');
+});
+
 test('a repeated copy writes nothing again, unless the first is damaged', async () => {
   const { to, newest, copy } = await world();
   await copy();
@@ -145,6 +154,10 @@ test('a copy is encrypted with the keys of its source, or with those that are gi
     expect(await restoreAsPrinted(printed)).toContain(`digest ${log.digests[index]}`);
   }
   for (const keys of [other, '']) await expect(copy('--to-key-file', keys)).rejects.toThrow(/these keys cannot read/);
+  const verify = ['verify', '--store', to, '--key-file', other];
+  expect(await run(...verify, '--index', String(snapshots[1]!.index))).toContain('as written');
+  await expect(run(...verify, '--index', String(snapshots[0]!.index))).rejects.toThrow('no complete snapshot');
+  await expect(run(...verify, '--all')).rejects.toThrow('give a --key-file');
 });
 
 test('a copy keeps the name and shard of its cluster, but not the order that founded it', async () => {
