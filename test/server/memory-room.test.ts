@@ -118,6 +118,22 @@ test('an evacuation under a small limit takes little more than the room', () => 
   expect(peakBytes).toBeLessThan(roomBytes + 20 * MiB);
 });
 
+test('the records of consumer groups, which never move, do not keep the ceiling lowered', () => {
+  const asker = new Asker(ManualNode.leader(...LIMIT));
+  let groups = 0;
+  const addGroup = (): unknown =>
+    asker.ask('XGROUP', 'CREATE', `s${groups}`, 'g'.repeat(1 + 8 * groups++), '$', 'MKSTREAM');
+  const count = fill(asker, 'a', 7 * KiB, CEILING_BYTES - MiB, () => void (groups < 20 && addGroup()));
+  asker.ask('EVAL', THIN, 0, 'a', count);
+  for (let round = 0; round < 8; round++) {
+    fill(asker, `b${round}-`, 200 * KiB);
+    asker.node.clock.pass(3000);
+  }
+  expect(infoOf(asker.node, 'used_memory')).toBeGreaterThan(0.9 * CEILING_BYTES);
+  expect(takenBytes(asker.node)).toBeLessThan(ROOM_BYTES + 4 * MiB);
+  for (let i = 0; i < groups; i++) expect(asker.ask('XGROUP', 'DESTROY', `s${i}`, 'g'.repeat(1 + 8 * i))).toBe(1);
+});
+
 test('holes that cannot be closed are tried again only after a pause', () => {
   const asker = thinned();
   const { clock, machine } = asker.node;

@@ -566,6 +566,7 @@ export class Keyspace {
       if (this.#defragPosition === 0) {
         this.#defragDatabase++;
         if (this.#defragDatabase === databases.length) {
+          memory.finishEvacuation();
           this.#endDefrag();
           return false;
         }

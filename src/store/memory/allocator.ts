@@ -59,6 +59,9 @@ const EXAMINED_SEGMENTS_MAX = 32;
 /** Share of a segment that its evacuation must gain to be worth the copying. */
 const GAIN_SHARE_MIN = 0.05;
 
+/** Share of a segment's touched pages that must be free before the others are copied to give those back. */
+const TRIMMED_SHARE_MIN = 1 / 4;
+
 /** Terms of a defragmentation cycle when memory is tight. */
 export interface TightRoom {
   /** New pages that the moved blocks may take before their old segments are released. */
@@ -156,6 +159,11 @@ export class Memory {
   readonly #live = new Int32Array(SEGMENTS_MAX);
   /** 1 for each segment that may have closed slabs. */
   readonly #hasClosedSlabs = new Uint8Array(SEGMENTS_MAX);
+  /** Segments that have outlasted their evacuation. They are tried again once nothing else is left to do. */
+  readonly #tried = new Set<number>();
+  /** `sparseBytes` at the start of a cycle that packs slabs, and after the last such cycle that had no gain. */
+  #packedFromBytes = Infinity;
+  #stuckSparseBytes = 0;
 
   /** `segmentsMax`: lower in tests, to see memory run out. */
   constructor(segmentsMax = SEGMENTS_MAX) {
@@ -441,14 +449,36 @@ export class Memory {
     this.endEvacuation();
     const plan = new EvacuationPlan(this.segments, this.#live, this.#slabs, this.#blocks);
     if (tight === undefined) return this.#closeSegments(plan.choose());
-    if (this.#closeSegments(plan.chooseWithin(tight, this.#runs.freePagesFor(SLAB_PAGES_MAX)))) return true;
-    if (this.sparseBytes >= tight.gainBytesMin) return this.#closeSlabs(plan.sparsestFirst());
-    return tight.isUrgent && this.#closeSegments(plan.sparsestFirst().slice(0, 1));
+    const segments = plan.sparsestFirst().filter((segment) => !this.#tried.has(segment));
+    if (this.#closeSegments(plan.chooseWithin(segments, tight, this.#runs.freePagesFor(SLAB_PAGES_MAX)))) return true;
+    if (this.sparseBytes >= tight.gainBytesMin + this.#stuckSparseBytes) return this.#closeSlabs(plan.sparsestFirst());
+    if (tight.isUrgent && this.#closeSegments(segments.slice(0, 1))) return true;
+    this.#tried.clear();
+    this.#stuckSparseBytes = 0;
+    return false;
+  }
+
+  /**
+   * Ends a cycle in which the owner has moved all that it can. Some blocks never move, such as the pending entries of a
+   * stream. A segment that they keep gives its free pages back, and the next cycles turn to other holes.
+   */
+  finishEvacuation(): void {
+    for (let segment = 1; segment < SEGMENTS_MAX; segment++) {
+      if (this.#runs.closed[segment] === 0) continue;
+      const { touched, pagesUsed } = this.#pages[segment]!;
+      if (touched - pagesUsed >= TRIMMED_SHARE_MIN * touched) this.#runs.trim(segment);
+      this.#tried.add(segment);
+    }
+    const { sparseBytes } = this;
+    if (sparseBytes < this.#stuckSparseBytes || sparseBytes >= this.#packedFromBytes)
+      this.#stuckSparseBytes = sparseBytes;
+    this.endEvacuation();
   }
 
   /** Closes as many slabs as each class can spare. It takes neighbours, so that their pages join into long runs. */
   #closeSlabs(segments: readonly number[]): boolean {
     const surplus = this.#surplusSlabs();
+    this.#packedFromBytes = this.sparseBytes;
     let closedSegments = 0;
     for (const segment of segments) {
       const table = this.#pages[segment]!;
@@ -504,6 +534,7 @@ export class Memory {
       }
     }
     this.#hasClosedSlabs.fill(0);
+    this.#packedFromBytes = Infinity;
   }
 
   #allocateRun(bytes: number): Handle {
@@ -610,14 +641,18 @@ class EvacuationPlan {
   }
 
   /**
-   * Returns sparse segments whose blocks fit into the holes of the others and the allowed growth. The estimate errs on
+   * Returns those of the `segments` whose blocks fit into the holes of the others and the allowed growth. The estimate errs on
    * the safe side. `freePages`: touched pages that slabs and short runs are sure to find, by segment.
    */
-  chooseWithin({ gainBytesMin, growthBytesMax }: TightRoom, freePages: Int32Array): readonly number[] {
+  chooseWithin(
+    segments: readonly number[],
+    { gainBytesMin, growthBytesMax }: TightRoom,
+    freePages: Int32Array,
+  ): readonly number[] {
     const chosen: number[] = [];
     let free = freePages.reduce((sum, pages) => sum + pages, 0);
     let [released, gain] = [0, 0];
-    for (const segment of this.sparsestFirst().slice(0, EXAMINED_SEGMENTS_MAX)) {
+    for (const segment of segments.slice(0, EXAMINED_SEGMENTS_MAX)) {
       const { touched } = this.#segments.pages[segment]!;
       this.#count(segment);
       const shortPages = this.#neededPages() - this.#longRunPages;

@@ -86,9 +86,13 @@ export class HandleArray {
       words[at + BLOCK] = this.#move(block, memory.usableBytes(block), memory.usableBytes(block));
     if (words[at + PLACES]! <= CHUNK_PLACES) return;
     const list = words[at + BLOCK]!;
-    const chunk = this.#word(list, position >>> CHUNK_SHIFT);
-    if (memory.isEvacuating(chunk))
-      this.#setWord(list, position >>> CHUNK_SHIFT, this.#move(chunk, CHUNK_PLACES * 4, CHUNK_PLACES * 4));
+    // The last position also stands for the spare chunks behind it.
+    const last = (position === words[at + LENGTH]! - 1 ? words[at + PLACES]! - 1 : position) >>> CHUNK_SHIFT;
+    for (let number = position >>> CHUNK_SHIFT; number <= last; number++) {
+      const chunk = this.#word(list, number);
+      if (memory.isEvacuating(chunk))
+        this.#setWord(list, number, this.#move(chunk, CHUNK_PLACES * 4, CHUNK_PLACES * 4));
+    }
   }
 
   #word(handle: Handle, word: number): number {

@@ -77,7 +77,7 @@ export class PageRuns {
     table.tag[at + pages - 1] = PageKind.interior;
     table.tag[at] = PageKind.run | (pages << 2);
     table.pagesUsed += pages;
-    this.#countTouched(table, at + pages);
+    this.#touch(table, at, pages);
     return page;
   }
 
@@ -136,12 +136,29 @@ export class PageRuns {
     for (let bin = binOf(pagesMax); bin < BINS; bin++) {
       for (let page = this.#bins[bin]!; page !== NO_PAGE;) {
         const [table, at] = [this.segments.pages[page >>> PAGE_SHIFT]!, page & PAGE_MASK];
-        const touched = Math.min(table.tag[at]! >>> 2, table.touched - at);
+        const run = table.isTouched.subarray(at, at + (table.tag[at]! >>> 2));
+        const touched = run.includes(0) ? run.indexOf(0) : run.length;
         free[page >>> PAGE_SHIFT]! += Math.max(0, touched - (pagesMax - 1));
         page = table.next[at]!;
       }
     }
     return free;
+  }
+
+  /** Gives a segment's free pages back to the operating system, by copying the others into a new buffer. */
+  trim(segment: number): void {
+    const table = this.segments.pages[segment]!;
+    this.reservedBytes -= table.touched * PAGE_BYTES;
+    table.isTouched.fill(0);
+    table.touched = 0;
+    this.segments.renew(segment, (from, to) => {
+      for (let at = 0, pages; at < table.length; at += pages) {
+        pages = runLength(table, at, this.#slabPages);
+        if ((table.tag[at]! & 3) === PageKind.free) continue;
+        to.set(from.subarray(at * PAGE_BYTES, (at + pages) * PAGE_BYTES), at * PAGE_BYTES);
+        this.#touch(table, at, pages);
+      }
+    });
   }
 
   /** Puts the free runs of a closed segment back into the bins. */
@@ -165,10 +182,14 @@ export class PageRuns {
     return segment << PAGE_SHIFT;
   }
 
-  #countTouched(table: PageTable, pages: number): void {
-    if (pages <= table.touched) return;
-    this.reservedBytes += (pages - table.touched) * PAGE_BYTES;
-    table.touched = pages;
+  #touch(table: PageTable, at: number, pages: number): void {
+    let fresh = 0;
+    for (let page = at; page < at + pages; page++) {
+      fresh += 1 - table.isTouched[page]!;
+      table.isTouched[page] = 1;
+    }
+    table.touched += fresh;
+    this.reservedBytes += fresh * PAGE_BYTES;
   }
 
   #release(segment: number): void {

@@ -35,7 +35,7 @@ const NO_WORDS = new Uint32Array(EMPTY_BUFFER);
 const NO_DOUBLES = new Float64Array(EMPTY_BUFFER);
 
 /**
- * State of each page of a segment, 18 bytes a page. `tag` is explained in page-runs.ts, the other fields of a slab's
+ * State of each page of a segment, 19 bytes a page. `tag` is explained in page-runs.ts, the other fields of a slab's
  * first page in allocator.ts.
  */
 export class PageTable {
@@ -47,7 +47,9 @@ export class PageTable {
   readonly freeHead: Uint16Array;
   /** Pages [0, length) may be handed out. */
   length = 0;
-  /** Pages [0, touched) have been handed out at some time, so the operating system backs them. */
+  /** 1 for each page of this buffer that has been handed out at some time, so that the operating system backs it. */
+  readonly isTouched: Uint8Array;
+  /** Number of such pages. */
   touched = 0;
   /** Number of pages in slabs and used runs. */
   pagesUsed = 0;
@@ -59,13 +61,15 @@ export class PageTable {
     this.used = new Uint16Array(pages);
     this.fresh = new Uint16Array(pages);
     this.freeHead = new Uint16Array(pages);
+    this.isTouched = new Uint8Array(pages);
   }
 }
 
-export const TABLE_BYTES_PER_PAGE = 18;
+export const TABLE_BYTES_PER_PAGE = 19;
 const NO_PAGES = new PageTable(0);
 
-const newSegment = (buffer = new ArrayBuffer(SEGMENT_BYTES)) => ({ buffer, pages: new PageTable(SEGMENT_PAGES) });
+const newBuffer = (): ArrayBuffer => new ArrayBuffer(SEGMENT_BYTES);
+const newSegment = (buffer = newBuffer()) => ({ buffer, pages: new PageTable(SEGMENT_PAGES) });
 
 /** Gives the memory of a released segment or large value back. Views of it become empty. */
 export function releaseMemory(bytes: Uint8Array): void {
@@ -120,12 +124,24 @@ export class Segments {
     assert(number < this.max, () => `memory is limited to ${this.max} segments of 64 MiB`);
     const { buffer, pages } = this.#prepared ?? newSegment();
     this.#prepared = undefined;
-    this.bytes[number] = new Uint8Array(buffer);
-    this.words[number] = new Uint32Array(buffer);
-    this.doubles[number] = new Float64Array(buffer);
+    this.#setBuffer(number, buffer);
     this.pages[number] = pages;
     this.count++;
     return number;
+  }
+
+  #setBuffer(number: number, buffer: ArrayBuffer): void {
+    this.bytes[number] = new Uint8Array(buffer);
+    this.words[number] = new Uint32Array(buffer);
+    this.doubles[number] = new Float64Array(buffer);
+  }
+
+  /** Gives a segment a new buffer, into which `copy` brings what must stay. Handles stay valid, and views do not. */
+  renew(number: number, copy: (from: Uint8Array, to: Uint8Array) => void): void {
+    const old = this.bytes[number]!;
+    this.#setBuffer(number, newBuffer());
+    copy(old, this.bytes[number]!);
+    releaseMemory(old);
   }
 
   /** Removes a segment and gives its memory back. */

@@ -9,6 +9,7 @@ import { DEFINITION } from '../../../src/features/all.ts';
 import { EffectStream } from '../../../src/server/effects/effect-stream.ts';
 import { SnapshotWriter } from '../../../src/snapshots/format/machine-snapshot.ts';
 import { Memory } from '../../../src/store/memory/allocator.ts';
+import { PAGE_BYTES } from '../../../src/store/memory/segments.ts';
 import { eagerTier, MemoryDisk } from '../../store/tier/memory-disk.ts';
 import { MemorySpill } from '../live/memory-spill.ts';
 import { silentReport } from '../log-model.ts';
@@ -48,6 +49,13 @@ class RestlessMemory extends Memory {
     return true;
   }
 
+  /** Every view of the memory becomes empty, as when a segment is trimmed. */
+  renewBuffer(): void {
+    if (!this.segments.exists(1)) return;
+    const usedBytes = (this.segments.pages[1]!.isTouched.lastIndexOf(1) + 1) * PAGE_BYTES;
+    this.segments.renew(1, (from, to) => to.set(from.subarray(0, usedBytes)));
+  }
+
   override isEvacuating(): boolean {
     this.#counts.movedBlocks++;
     return true;
@@ -77,15 +85,16 @@ const reloaded = (counts: HistoryCounts): Replica => ({
   },
 });
 
-const defragmented = (counts: HistoryCounts): Replica => ({
+const defragmented = (counts: HistoryCounts, memory = new RestlessMemory(counts)): Replica => ({
   history: 'is defragmented',
-  machine: machineOf(DEFINITION, new RestlessMemory(counts)),
+  machine: machineOf(DEFINITION, memory),
   hasClients: true,
   betweenEntries(random) {
     const { keyspace } = this.machine;
     // The others free removed values only as far as their writes do.
     keyspace.rehashStep(random.pick([1, 1000]));
     keyspace.defragStep(random.pick([1000, 1000, 64 * 1024]));
+    if (random.chance(0.02)) memory.renewBuffer();
   },
 });
 

@@ -77,4 +77,15 @@ describe('array of handles', () => {
     array.clear(words, 0);
     expect(memory.usedBytes).toBe(0);
   });
+
+  test('moves its spare chunks too, so that their segment can go', () => {
+    const memory = new Memory();
+    const words = new Uint32Array(HANDLE_ARRAY_WORDS);
+    const array = new HandleArray(memory);
+    for (let i = 0; i < 4 * CHUNK_PLACES; i++) array.push(words, 0, i + 1);
+    while (array.length(words, 0) > 3 * CHUNK_PLACES - 1) array.pop(words, 0);
+    expect(memory.beginEvacuation({ growthBytesMax: 0, gainBytesMin: Infinity, isUrgent: true })).toBe(true);
+    for (let i = 0; i < array.length(words, 0); i++) array.evacuate(words, 0, i);
+    expect(memory.segments.exists(1)).toBe(false);
+  });
 });
