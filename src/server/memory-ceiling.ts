@@ -119,15 +119,18 @@ export class MemoryCeiling {
     return this.#rules(this.lowestUsualBytes) && maxmemory > 0 && maxmemoryPolicy !== 'noeviction';
   }
 
+  /** 0 while the node has no data yet. */
   get #heldBytes(): number {
-    const { keyspace } = this.#server.engine.machine;
+    const { machine } = this.#server.engine;
+    if (!machine.bootstrapped) return 0;
+    const { keyspace } = machine;
     return keyspace.usedBytes - keyspace.pendingFreeBytes + this.#otherBytes;
   }
 
   /** Part of `#heldBytes` that is in memory. */
   get #residentBytes(): number {
-    const { keyspace } = this.#server.engine.machine;
-    return Math.min(this.#heldBytes, keyspace.residentBytes + this.#otherBytes);
+    const { machine } = this.#server.engine;
+    return machine.bootstrapped ? Math.min(this.#heldBytes, machine.keyspace.residentBytes + this.#otherBytes) : 0;
   }
 
   get #otherBytes(): number {
@@ -282,7 +285,7 @@ export class MemoryCeiling {
     const { engine, options } = this.#server;
     if (options.heapBytes === undefined) return 0;
     const { bootstrapped, settings } = engine.machine;
-    const bytes = scriptBytesOf(options.heapBytes, limitBytes, bootstrapped ? this.#residentBytes : 0, snapshotter);
+    const bytes = scriptBytesOf(options.heapBytes, limitBytes, this.#residentBytes, snapshotter);
     return bytes < (bootstrapped ? settings : options.config.values)['script-bytes-max'] ? bytes : 0;
   }
 

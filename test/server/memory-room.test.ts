@@ -56,6 +56,13 @@ function deliver(node: ManualNode, profile: Profile): void {
   node.server.fromEngine(profile.id, Buffer.from(JSON.stringify(['ask', 1, 'profiles', question])));
 }
 
+test('a node that has no data yet runs its regular jobs under a memory limit', () => {
+  const node = new ManualNode(...LIMIT);
+  node.clock.pass(2000);
+  expect(node.machine.bootstrapped).toBe(false);
+  expect(node.server.ceiling.ownRoomBytes).toBeGreaterThan(CEILING_BYTES);
+});
+
 test('defragmentation starts by the room, so values of another size reach the ceiling without a refusal', () => {
   const asker = thinned();
   const { node } = asker;
