@@ -60,8 +60,12 @@ export function marginBytesOf(ceilingBytes: number, limitBytes: number): number 
   return Math.max(MARGIN_BYTES_MIN, Math.floor(tenth - heapBytes));
 }
 
-/** Returns the resident size from which a node collects garbage early; Infinity without a memory limit. */
-export const crowdedBytesOf = (limitBytes: number): number => limitBytes - UNDER_LOAD.snapshotterBytes - GARBAGE_BYTES;
+/**
+ * Returns the resident size from which a node collects garbage early; Infinity without a memory limit. Under a small
+ * limit it always does: malloc keeps what dead buffers once took, and the data may need that memory later.
+ */
+export const crowdedBytesOf = (limitBytes: number): number =>
+  limitBytes < SMALL_LIMIT_BYTES ? 0 : limitBytes - UNDER_LOAD.snapshotterBytes - GARBAGE_BYTES;
 
 const wholeMiB = (bytes: number): number => Math.max(0, Math.floor(bytes / MiB)) * MiB;
 

@@ -26,6 +26,7 @@ import { SnapshotterMembers } from '../node/snapshotter/members.ts';
 import { clusterIdOf, encryptionKeyId, nodeStoreOf, openNodeStore } from '../node/store-options.ts';
 import { peerTlsFrom } from '../node/tls-identity.ts';
 import { VERSION } from '../node/version.ts';
+import { collectAbove } from '../platform/collect-garbage.ts';
 import { groupMemoryReader } from '../platform/control-group.ts';
 import { PinoLogger } from '../platform/logger.ts';
 import { NodeClock } from '../platform/node-clock.ts';
@@ -81,8 +82,7 @@ export async function snapshotter(file: string | undefined, directives: readonly
       `cluster-id: the cluster is unknown, as ${path.resolve(values.dir)} has no identity.json; set cluster-id`,
     );
   }
-  const isSmall = (memoryLimitOf(values, groupMemoryReader()()) || Infinity) < SMALL_LIMIT_BYTES;
-  for (const flag of [...V8_FLAGS, ...(isSmall ? V8_FLAGS_SMALL_LIMIT : [])]) setFlagsFromString(flag);
+  tuneCollector(values);
   lowerPriority();
   dieFirstWithoutMemory();
   const logger = new PinoLogger({
@@ -163,6 +163,12 @@ export async function snapshotter(file: string | undefined, directives: readonly
   } finally {
     clearInterval(timer);
   }
+}
+
+function tuneCollector(values: ConfigValues): void {
+  const isSmall = (memoryLimitOf(values, groupMemoryReader()()) || Infinity) < SMALL_LIMIT_BYTES;
+  for (const flag of [...V8_FLAGS, ...(isSmall ? V8_FLAGS_SMALL_LIMIT : [])]) setFlagsFromString(flag);
+  if (isSmall) collectAbove(0);
 }
 
 /** Exits at a signal and, as a child, with its node. It need not wait: a kill can't damage anything under way. */
