@@ -3,23 +3,29 @@
 // cluster is bootstrapped.
 //
 // What must hold:
-// - Every value is an integer within its range, as records, snapshots and the digest store it.
+// - Every value is an integer within its range, as records, snapshots and the digest store it. Only `reliable-pops` is a
+//   text, which no log below its machine version may hold: older releases cannot read one.
 // - Snapshots and the digest use the order of REPLICATED_SETTING_NAMES: only add names, at its end.
 // - The class has fields only: its keys are the settings.
 // - SCRIPT_CEILING describes this cluster's members. It is no directive, and never goes to a standby or another shard,
 //   so only `stateNamesAt` lists it.
+import { assert } from './assert.ts';
 import { BULK_BYTES_DEFAULT, MiB, ONCE_BYTES_MAX, ONCE_REPLY_BYTES_MAX, RECORD_BYTES_MAX } from './limits.ts';
 import { SCRIPT_STEPS_DEFAULT } from './record-budgets.ts';
 import {
   ADMIN_SCOPE_MACHINE_VERSION,
   QUEUES_MACHINE_VERSION,
   REDIS_8_MACHINE_VERSION,
+  RELIABLE_POPS_MACHINE_VERSION,
   WIDER_SEARCH_MACHINE_VERSION,
 } from './machine-version.ts';
 import { NOTIFICATION_CLASSES_MAX, olderClassesOf } from './notification-classes.ts';
 
 /** Default of both stream-idmp settings. Streams store it as 0, so it must never change. */
 export const IDMP_DEFAULT = 100;
+
+/** Longest value of `reliable-pops`, with its spaces. Each pop may be matched against all of it. */
+export const RELIABLE_POPS_BYTES_MAX = 4096;
 
 export class ReplicatedSettings {
   /** Longest string that APPEND and SETRANGE may make, in bytes. */
@@ -68,6 +74,8 @@ export class ReplicatedSettings {
   'search-approximate' = 0;
   /** Index in ADMIN_SCOPES. Apply does not read it, but all nodes must give a command the same reach. */
   'admin-scope' = 0;
+  /** Glob patterns of the keys whose popped elements are kept, joined by single spaces; a character is a byte. '': off. */
+  'reliable-pops' = '';
   /** Bytes that a script may allocate until its record's first write; 0: no limit of its own. The leader sets it. */
   'script-bytes-ceiling' = 0;
 }
@@ -101,6 +109,23 @@ export type AdminScope = (typeof ADMIN_SCOPES)[number];
 export const NO_OR_YES = ['no', 'yes'] as const;
 
 export type ReplicatedSettingName = Exclude<keyof ReplicatedSettings, typeof SCRIPT_CEILING>;
+export type IntegerSettingName = Exclude<ReplicatedSettingName, 'reliable-pops'>;
+
+export type SettingValue = number | string;
+/** Names and values, as records, the bootstrap entry and snapshots list them. */
+export type SettingList = ReadonlyArray<readonly [string, SettingValue]>;
+
+export const isTextSetting = (name: string): name is 'reliable-pops' => name === 'reliable-pops';
+
+/** Sets a value whose name is known only at run time. */
+export function assignSetting(settings: ReplicatedSettings, name: keyof ReplicatedSettings, value: SettingValue): void {
+  assert(typeof value === typeof settings[name], () => `the setting ${name} cannot be a ${typeof value}`);
+  (settings as Record<keyof ReplicatedSettings, SettingValue>)[name] = value;
+}
+
+/** Reads a value that another cluster has sent as text. */
+export const settingFromText = (name: string, text: string): SettingValue =>
+  isTextSetting(name) ? text : Number(text);
 
 /** Keywords of the settings whose value is an index. */
 export const REPLICATED_SETTING_KEYWORDS: Readonly<Partial<Record<ReplicatedSettingName, readonly string[]>>> = {
@@ -138,6 +163,7 @@ export const REPLICATED_SETTING_NAMES: readonly ReplicatedSettingName[] = [
   'set-max-listpack-value',
   'search-approximate',
   'admin-scope',
+  'reliable-pops',
 ];
 
 export interface ReplicatedSettingRange {
@@ -148,7 +174,7 @@ export interface ReplicatedSettingRange {
 const INT_MAX = 2 ** 31 - 1;
 const ANY_COUNT: ReplicatedSettingRange = { min: 0, max: Number.MAX_SAFE_INTEGER };
 
-export const REPLICATED_SETTING_RANGES: Readonly<Record<ReplicatedSettingName, ReplicatedSettingRange>> = {
+export const REPLICATED_SETTING_RANGES: Readonly<Record<IntegerSettingName, ReplicatedSettingRange>> = {
   // A string written in one piece must fit in a log record with its envelope.
   'proto-max-bulk-len': { min: MiB, max: RECORD_BYTES_MAX - MiB },
   'hash-max-listpack-entries': ANY_COUNT,
@@ -206,16 +232,19 @@ const SETTING_MACHINE_VERSIONS: Readonly<Partial<Record<ReplicatedSettingName, n
   'set-max-listpack-value': REDIS_8_MACHINE_VERSION,
   'search-approximate': WIDER_SEARCH_MACHINE_VERSION,
   'admin-scope': ADMIN_SCOPE_MACHINE_VERSION,
+  'reliable-pops': RELIABLE_POPS_MACHINE_VERSION,
 };
 
 export const settingMachineVersion = (name: ReplicatedSettingName): number => SETTING_MACHINE_VERSIONS[name] ?? 1;
 
 /** Returns the value without the parts that a log of this version cannot hold. */
-export const settingValueAt = (machineVersion: number, name: string, value: number): number =>
-  name === 'notify-keyspace-events' && machineVersion < REDIS_8_MACHINE_VERSION ? olderClassesOf(value) : value;
+export const settingValueAt = (machineVersion: number, name: string, value: SettingValue): SettingValue =>
+  name === 'notify-keyspace-events' && typeof value === 'number' && machineVersion < REDIS_8_MACHINE_VERSION
+    ? olderClassesOf(value)
+    : value;
 
 /** Returns the first machine version whose log can hold this value. */
-export function valueMachineVersion(name: ReplicatedSettingName, value: number): number {
+export function valueMachineVersion(name: ReplicatedSettingName, value: SettingValue): number {
   const since = settingMachineVersion(name);
   return settingValueAt(since, name, value) === value ? since : REDIS_8_MACHINE_VERSION;
 }
@@ -235,7 +264,7 @@ export function isScriptCeilingAt(machineVersion: number, name: string): name is
 }
 
 /** Defaults of the settings from version 9 on. Another cluster that names no value for one behaves as with this. */
-export const IMPLIED_SETTINGS: ReadonlyMap<string, number> = new Map(
+export const IMPLIED_SETTINGS: ReadonlyMap<string, SettingValue> = new Map(
   REPLICATED_SETTING_NAMES.filter((name) => settingMachineVersion(name) >= REDIS_8_MACHINE_VERSION).map((name) => [
     name,
     new ReplicatedSettings()[name],
@@ -258,9 +287,17 @@ export function replicatedSettingOf(name: string): ReplicatedSettingName | undef
 }
 
 /** Checks a value in a record that changes a setting, during apply. */
-export function isReplicatedSettingValue(machineVersion: number, name: ReplicatedSettingName, value: number): boolean {
+export function isReplicatedSettingValue(
+  machineVersion: number,
+  name: ReplicatedSettingName,
+  value: SettingValue,
+): boolean {
+  if (valueMachineVersion(name, value) > machineVersion) return false;
+  if (isTextSetting(name)) return typeof value === 'string' && isPatternList(value);
   const { min, max } = REPLICATED_SETTING_RANGES[name];
-  return (
-    Number.isSafeInteger(value) && value >= min && value <= max && valueMachineVersion(name, value) <= machineVersion
-  );
+  return typeof value === 'number' && Number.isSafeInteger(value) && value >= min && value <= max;
+}
+
+function isPatternList(text: string): boolean {
+  return text === '' || (text.length <= RELIABLE_POPS_BYTES_MAX && !text.split(' ').includes(''));
 }

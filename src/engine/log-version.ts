@@ -13,12 +13,7 @@ import { least } from '../base/extremes.ts';
 import type { LogClock } from '../base/log-clock.ts';
 import type { Clock } from '../base/interfaces/clock.ts';
 import type { EngineLink, MemberVersion, RaftRole } from '../base/interfaces/link.ts';
-import {
-  isReplicatedSetting,
-  isScriptCeilingAt,
-  settingMachineVersion,
-  settingValueAt,
-} from '../base/replicated-settings.ts';
+import { isReplicatedSetting, isScriptCeilingAt, isSettingAt, settingValueAt } from '../base/replicated-settings.ts';
 import { entryOfNobody } from './batches.ts';
 import { makeBootstrapEntry, type Bootstrap } from './machine/bootstrap.ts';
 import { MACHINE_VERSION, type Machine } from './machine/machine.ts';
@@ -179,10 +174,10 @@ export class LogVersion {
   }
 }
 
-/** Returns the settings that the older version lacks, and then the values that it could hold only in part. */
+/** Returns the settings that `to` has and `from` lacks, and then the values that `from` could hold only in part. */
 function settingsGained(settings: Bootstrap['settings'], from: number, to: number): Bootstrap['settings'] {
   const added = settings.filter(([name]) =>
-    isReplicatedSetting(name) ? settingMachineVersion(name) > from : isScriptCeilingAt(to, name),
+    isReplicatedSetting(name) ? isSettingAt(to, name) && !isSettingAt(from, name) : isScriptCeilingAt(to, name),
   );
   return [
     ...added.map(([name, value]) => [name, settingValueAt(from, name, value)] as const),

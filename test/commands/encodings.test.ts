@@ -1,7 +1,7 @@
 // Names of encodings under each of the `reply-forms`, and the thresholds of sets.
 import { expect, test } from 'vitest';
 import { REDIS_8 } from '../../scripts/newer-servers.mjs';
-import { type ReplicatedSettingName, ReplicatedSettings } from '../../src/base/replicated-settings.ts';
+import { type IntegerSettingName, ReplicatedSettings } from '../../src/base/replicated-settings.ts';
 import type { Machine } from '../../src/engine/machine/machine.ts';
 import { encodingName } from '../../src/store/keyspace/types.ts';
 import { ManualNode, resp } from '../server/manual-node.ts';
@@ -41,7 +41,7 @@ const GROWTHS: Readonly<Record<string, Command[]>> = {
   'a hash with a TTL and ever longer values': [WITH_TTL, ...times(70, (i) => ['HSET', 'k', 'g', 'v'.repeat(i)])],
 };
 
-const THRESHOLDS: readonly (readonly [name: ReplicatedSettingName, low: number, high: number])[] = [
+const THRESHOLDS: readonly (readonly [name: IntegerSettingName, low: number, high: number])[] = [
   ['list-max-listpack-size', 4, -3],
   ['set-max-intset-entries', 3, 515],
   ['set-max-listpack-entries', 8, 200],

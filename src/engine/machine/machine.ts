@@ -17,7 +17,14 @@ import { MACHINE_VERSION, QUEUES_MACHINE_VERSION, whyTooNew } from '../../base/m
 import { Prng } from '../../base/prng.ts';
 import { SERVING } from '../../base/record-envelope.ts';
 import { Key, Registry } from '../../base/registry.ts';
-import { isScriptCeilingAt, isSettingAt, ReplicatedSettings, stateNamesAt } from '../../base/replicated-settings.ts';
+import {
+  assignSetting,
+  isScriptCeilingAt,
+  isSettingAt,
+  ReplicatedSettings,
+  type SettingList,
+  stateNamesAt,
+} from '../../base/replicated-settings.ts';
 import { DATABASE_RULES_SINCE } from '../../commands/acl/databases.ts';
 import { denialIn, scopeOf } from '../../commands/acl/denials.ts';
 import { Users } from '../../commands/acl/users.ts';
@@ -77,7 +84,7 @@ export interface MachineState {
   readonly checkpoint: { readonly index: number; readonly digest: Digest };
   readonly databases: number;
   readonly hashKey: Uint8Array;
-  readonly settings: ReadonlyArray<readonly [string, number]>;
+  readonly settings: SettingList;
   readonly parts: SavedParts;
   /** Newest configuration up to here, if any. Not in the digest, since apply does not depend on it. */
   readonly configuration: ConfigurationAt | undefined;
@@ -399,7 +406,8 @@ export class Machine implements MachineHost {
 
   #begin(databases: number, hashKey: Uint8Array, settings: MachineState['settings'], filled?: Keyspace): void {
     for (const [name, value] of settings)
-      if (isSettingAt(this.version, name) || isScriptCeilingAt(this.version, name)) this.settings[name] = value;
+      if (isSettingAt(this.version, name) || isScriptCeilingAt(this.version, name))
+        assignSetting(this.settings, name, value);
     this.hashKey = hashKey;
     const { tier, types, versionBits, hasShortSegments } = this.definition;
     const local = { tier, hasShortSegments, clockMs: this.#accessClockMs, ...this.#memory };

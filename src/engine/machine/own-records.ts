@@ -3,6 +3,7 @@
 import { must } from '../../base/assert.ts';
 import { ADMIN_SCOPE_MACHINE_VERSION } from '../../base/machine-version.ts';
 import {
+  assignSetting,
   isReplicatedSettingValue,
   isScriptCeilingAt,
   isSettingAt,
@@ -17,7 +18,7 @@ import { isImporting } from '../../commands/keys/importing.ts';
 import { CLOSED_KEYS_STAY_SINCE } from '../../commands/rules.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { ValueType } from '../../store/keyspace/types.ts';
-import { PayloadReader, type RecordView } from './record-codec.ts';
+import { PayloadReader, readSettings, readText, type RecordView } from './record-codec.ts';
 
 /** Number of expired elements that one record deletes from keys that have not expired themselves. */
 const ELEMENTS_MAX = 4096;
@@ -78,8 +79,6 @@ export function applyEvict(context: CommandContext, record: RecordView): void {
   context.reply.ok();
 }
 
-const readText = (reader: PayloadReader): string => Buffer.from(reader.view(reader.uint32())).toString('latin1');
-
 /** Returns an error text if the password stays. */
 function setDefaultPassword(context: CommandContext, hash: string): string | undefined {
   const error =
@@ -91,29 +90,26 @@ function setDefaultPassword(context: CommandContext, hash: string): string | und
 export function applySettings(context: CommandContext, record: RecordView): void {
   let refusal: string | undefined;
   const reader = new PayloadReader(record.bytes, record.payload, record.end);
-  const settings: Array<{ readonly name: string; readonly negative: boolean; readonly value: number }> = [];
-  for (let left = reader.uint32(); left > 0; left--)
-    settings.push({ name: readText(reader), negative: reader.uint32() === 1, value: reader.uint53() });
+  const settings = readSettings(reader);
   // The password comes first, since only it can fail alone: a CONFIG SET changes all or nothing.
   if (context.machineVersion >= ADMIN_SCOPE_MACHINE_VERSION && reader.position < record.end) {
     const error = setDefaultPassword(context, readText(reader));
     if (error !== undefined) return context.reply.error(error);
   }
-  for (const { name, negative, value } of settings) {
-    const signed = negative ? -value : value;
+  for (const [name, value] of settings) {
     // A standby has members of its own, and runs scripts that read.
     if (isScriptCeilingAt(context.machineVersion, name)) {
-      context.settings[name] = value;
+      assignSetting(context.settings, name, value);
       continue;
     }
     refusal = context.role.writeRefusal;
     if (refusal !== undefined) continue;
-    if (!isSettingAt(context.machineVersion, name) || !isReplicatedSettingValue(context.machineVersion, name, signed))
+    if (!isSettingAt(context.machineVersion, name) || !isReplicatedSettingValue(context.machineVersion, name, value))
       continue;
     // Raising the version completes a value that the older log held in part, unless the cluster has another by now.
-    const part = settingValueAt(settingMachineVersion(name), name, signed);
-    if (record.node === 0 && part !== signed && part !== context.settings[name]) continue;
-    context.settings[name] = signed;
+    const part = settingValueAt(settingMachineVersion(name), name, value);
+    if (record.node === 0 && part !== value && part !== context.settings[name]) continue;
+    assignSetting(context.settings, name, value);
     // A record without a node raises the machine version. Its values come from a file, and must not replace other
     // clusters'.
     if (record.node !== 0) context.stamps.changed(context, 'setting', name);

@@ -27,7 +27,8 @@
 //           | watched: (u16 db, u53 version, u32 length, key)… | commands: RESP multibulks one after another
 //  expire   u53 log time at which the keys were seen expired | u32 count | (u53 deadline ms, u32 length, key)…
 //  evict    u32 count | (u32 length, key)…
-//  setting  u32 count | (u32 length, name, u32 1 if negative, u53 absolute value)…
+//  setting  u32 count | (u32 length, name, u32 SettingForm, value)…
+//           a value is u53, the absolute value of an integer; from machine version 15 also u32 length, bytes of a text
 //           | from machine version 14, optional: u32 length, hex SHA-256 of the default user's password (empty: none)
 //  checkpoint  u53 index of the checkpoint before, 0 for none | u32 low | u32 high: machine digest after that entry
 //  unblock  u32 UnblockReason | u32 count | (u32 node, u32 boot, u32 session, u32 sequence of the waiting command)…
@@ -45,6 +46,7 @@ import {
   OF_SHARD,
   userAt,
 } from '../../base/record-envelope.ts';
+import type { SettingList, SettingValue } from '../../base/replicated-settings.ts';
 import { readUint32, readUint53, writeUint32, writeUint53 } from '../../base/uint.ts';
 
 export const NO_WATCH = Number.MAX_SAFE_INTEGER;
@@ -85,8 +87,6 @@ export const UnblockReason = {
   otherBoots: 5,
 } as const;
 export type UnblockReason = (typeof UnblockReason)[keyof typeof UnblockReason];
-
-const encoder = new TextEncoder();
 
 /** Returns the whole number nearest to `near` whose low 32 bits are `low`: sequence numbers in records wrap around. */
 export function fullSequence(near: number, low: number): number {
@@ -178,23 +178,45 @@ export function commandsAt(kind: number, bytes: Uint8Array, start: number, end: 
   return reader.position;
 }
 
+const SettingForm = { integer: 0, negative: 1, text: 2 } as const;
+
 /** Writes the payload of a `setting` record. */
-export function putSettings(builder: RecordBuilder, settings: ReadonlyArray<readonly [string, number]>): void {
+export function putSettings(builder: RecordBuilder, settings: SettingList): void {
   builder.uint32(settings.length);
   for (const [name, value] of settings) {
-    const bytes = encoder.encode(name);
-    builder.uint32(bytes.length);
-    builder.put(bytes, 0, bytes.length);
-    builder.uint32(value < 0 ? 1 : 0);
-    builder.uint53(Math.abs(value));
+    putText(builder, name);
+    if (typeof value === 'string') {
+      builder.uint32(SettingForm.text);
+      putText(builder, value);
+    } else {
+      builder.uint32(value < 0 ? SettingForm.negative : SettingForm.integer);
+      builder.uint53(Math.abs(value));
+    }
   }
 }
 
+/** Reads the names and values of a `setting` record. The hash of a password may follow them. */
+export function readSettings(reader: PayloadReader): SettingList {
+  const settings: Array<readonly [string, SettingValue]> = [];
+  for (let left = reader.uint32(); left > 0; left--) {
+    const name = readText(reader);
+    const form = reader.uint32();
+    if (form === SettingForm.text) settings.push([name, readText(reader)]);
+    else settings.push([name, form === SettingForm.negative ? -reader.uint53() : reader.uint53()]);
+  }
+  return settings;
+}
+
+function putText(builder: RecordBuilder, text: string): void {
+  builder.uint32(text.length);
+  builder.put(Buffer.from(text, 'latin1'), 0, text.length);
+}
+
+export const readText = (reader: PayloadReader): string => Buffer.from(reader.view(reader.uint32())).toString('latin1');
+
 /** Ends a setting record with the hash of the default user's password. */
 export function putPasswordHash(builder: RecordBuilder, hash: string): void {
-  const bytes = encoder.encode(hash);
-  builder.uint32(bytes.length);
-  builder.put(bytes, 0, bytes.length);
+  putText(builder, hash);
 }
 
 /** Buffers kept for reuse: usually one is at the log while another is filled. */

@@ -2,11 +2,13 @@
 // `expected` explains the same in messages about the file.
 import { formatNotificationClasses, parseNotificationClasses } from '../../base/notification-classes.ts';
 import {
+  RELIABLE_POPS_BYTES_MAX,
   REPLICATED_SETTING_ALIASES,
   REPLICATED_SETTING_RANGES,
   ReplicatedSettings,
-  type ReplicatedSettingName,
+  type IntegerSettingName,
 } from '../../base/replicated-settings.ts';
+import { strayByte } from './config-text.ts';
 
 export type Parsed<T> = { readonly ok: true; readonly value: T } | { readonly ok: false; readonly error: string };
 
@@ -281,6 +283,37 @@ export function textList(defaultValue: readonly string[], options: Options): Dir
   });
 }
 
+/** Returns why a file, the environment and CONFIG SET would not all take this for the same single pattern. */
+function patternMistake(pattern: string): string | undefined {
+  if (pattern === '') return 'a pattern cannot be empty';
+  if (/\s/.test(pattern) || pattern.endsWith('\\'))
+    return 'a pattern cannot contain a space or end in a backslash: match that byte with ?';
+  if (/^["'#]/.test(pattern)) return `a pattern cannot begin with ${pattern[0]!}: write [${pattern[0]!}] to match it`;
+  // Node.js gives U+FFFD for bytes of the environment and the command line that are not UTF-8.
+  if (strayByte(pattern) !== undefined || pattern.includes('\uFFFD'))
+    return 'a pattern must be valid UTF-8: match any other byte with ?';
+  return undefined;
+}
+
+/** Glob patterns of keys, kept as one text with single spaces between them. */
+export function keyPatterns(options: Options): Directive<string> {
+  return declare<string>('', options, {
+    expected: `glob patterns without spaces, of up to ${RELIABLE_POPS_BYTES_MAX} bytes together, or "" for none`,
+    multiple: true,
+    parse: (given) => {
+      if (given.length === 0) return fail('wrong number of arguments');
+      const value = given.join(' ');
+      if (value === '') return done(value);
+      if (Buffer.byteLength(value) > RELIABLE_POPS_BYTES_MAX)
+        return fail(`the patterns must not be longer than ${RELIABLE_POPS_BYTES_MAX} bytes together`);
+      const mistake = given.map(patternMistake).find((found) => found !== undefined);
+      return mistake === undefined ? done(value) : fail(mistake);
+    },
+    format: (value) => value,
+    lines: (value) => [value.split(' ')],
+  });
+}
+
 /** Classes of keyspace notifications, as letters. */
 export function notificationClasses(options: Options): Directive<number> {
   return declare(0, options, {
@@ -413,7 +446,7 @@ export function peerList(options: Options): Directive<readonly Peer[]> {
 
 /** Declares a replicated setting, with the default, range and aliases that the machine has for it. */
 export function setting(
-  name: ReplicatedSettingName,
+  name: IntegerSettingName,
   kind: 'count' | 'memory',
   docs: string,
   group: 'encodings' | 'memory' = 'encodings',

@@ -9,6 +9,8 @@ import { errorText } from '../../base/errors.ts';
 import { DESCRIPTORS_KEPT } from '../../base/limits.ts';
 import {
   ADMIN_SCOPES,
+  assignSetting,
+  isTextSetting,
   REPLICATED_SETTING_NAMES,
   REPLICATED_SETTING_KEYWORDS,
   ReplicatedSettings,
@@ -16,6 +18,7 @@ import {
   type AdminScope,
   type MaxmemoryPolicy,
   type ReplicatedSettingName,
+  type SettingValue,
 } from '../../base/replicated-settings.ts';
 import { globMatchText } from '../../commands/common/glob.ts';
 import { hasOwnStore, rewriteFile, type ConfigFiles, type LoadedConfig } from './config-file.ts';
@@ -37,7 +40,7 @@ import { relationMistakes } from './relations.ts';
 export interface ConfigChange {
   readonly local: Partial<ConfigValues>;
   /** Settings to log, in this order. */
-  readonly replicated: ReadonlyArray<readonly [ReplicatedSettingName, number]>;
+  readonly replicated: ReadonlyArray<readonly [ReplicatedSettingName, SettingValue]>;
   /** Redis's directives without a meaning here, and values that ask for less than Holdfast does. */
   readonly passedOver: ReadonlyArray<readonly [string, string]>;
   /** Directives that the client called by their former name. */
@@ -52,17 +55,23 @@ export interface ClusterSettings {
   readonly version: number;
 }
 
-type SettingValue = number | string;
-
 const IMMUTABLE = "can't set immutable config";
 /** Fixed directives that Redis refuses to change with the same words. */
 const IMMUTABLE_IN_REDIS: ReadonlySet<DirectiveName> = new Set(['daemonize', 'replicaof', 'supervised']);
 
 const NAMES_FILE = /^(tls|token)-.*-(file|dir)$/;
 
-/** Returns the number for the value in records and snapshots. */
-const settingOf = (name: ReplicatedSettingName, value: SettingValue): number =>
-  typeof value === 'number' ? value : must(REPLICATED_SETTING_KEYWORDS[name], `${name} has words`).indexOf(value);
+/** Returns a directive's value as the machine has it: a keyword as its index, and a text as its bytes in UTF-8. */
+function settingOf(name: ReplicatedSettingName, value: SettingValue): SettingValue {
+  if (typeof value === 'number') return value;
+  if (isTextSetting(name)) return Buffer.from(value).toString('latin1');
+  return must(REPLICATED_SETTING_KEYWORDS[name], `${name} has words`).indexOf(value);
+}
+
+/** These settings have no effect on one node alone, so an older log refuses them. */
+const NEVER_LOCAL = ['reply-forms', 'search-approximate', 'admin-scope', 'reliable-pops'] as const;
+const isNeverLocal = (name: DirectiveName): name is (typeof NEVER_LOCAL)[number] =>
+  NEVER_LOCAL.some((one) => one === name);
 
 const MAXMEMORY_SHARED_SINCE = settingMachineVersion('maxmemory');
 
@@ -132,7 +141,7 @@ export class Config {
   /** Returns the replicated settings from the file, for bootstrap. */
   seed(): ReplicatedSettings {
     const settings = new ReplicatedSettings();
-    for (const name of REPLICATED_SETTING_NAMES) settings[name] = settingOf(name, this.#values[name]);
+    for (const name of REPLICATED_SETTING_NAMES) assignSetting(settings, name, settingOf(name, this.#values[name]));
     return settings;
   }
 
@@ -167,7 +176,7 @@ export class Config {
   adminScopeAfter(settings: ConfigChange['replicated']): AdminScope {
     if (this.#values['cluster-enabled'] || !this.#isShared('admin-scope')) return 'node';
     const index = new Map(settings).get('admin-scope') ?? this.#cluster().settings['admin-scope'];
-    return must(ADMIN_SCOPES[index], 'admin-scope is in its range');
+    return must(ADMIN_SCOPES[Number(index)], 'admin-scope is in its range');
   }
 
   /** Returns the requirepass with which this node would start again, as far as it knows. */
@@ -203,6 +212,7 @@ export class Config {
   #current(name: DirectiveName): unknown {
     if (!this.#isShared(name)) return this.#values[name];
     const value = this.#cluster().settings[name];
+    if (typeof value === 'string') return Buffer.from(value, 'latin1').toString();
     return REPLICATED_SETTING_KEYWORDS[name]?.[value] ?? value;
   }
 
@@ -263,7 +273,7 @@ export class Config {
     }
     if (refused !== undefined) return refused;
     const local: Partial<ConfigValues> = {};
-    const replicated: Array<readonly [ReplicatedSettingName, number]> = [];
+    const replicated: Array<readonly [ReplicatedSettingName, SettingValue]> = [];
     for (const [name, text, given] of own) {
       if (!directive(name).runtime) continue;
       const parsed = this.#parse(name, text);
@@ -273,8 +283,7 @@ export class Config {
         passedOver.set(name, text);
         continue;
       }
-      // These three have no effect on one node alone, so an older log refuses them.
-      if (name === 'reply-forms' || name === 'search-approximate' || name === 'admin-scope' || this.#isShared(name))
+      if (isNeverLocal(name) || this.#isShared(name))
         replicated.push([name, settingOf(name, parsed.value as SettingValue)]);
       else (local as Record<string, unknown>)[name] = parsed.value;
     }

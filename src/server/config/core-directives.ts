@@ -476,6 +476,14 @@ const operation = {
       'command, or the whole cluster. An empty cluster that holdfast start founds has cluster. In cluster mode they ' +
       'always act on one node.',
   }),
+  'reliable-pops': kinds.keyPatterns({
+    group: 'operation',
+    runtime: true,
+    replicated: true,
+    docs:
+      'Glob patterns of lists and sorted sets, all on one line. An element that is popped from such a key returns ' +
+      'to it unless its reply reaches the client, so after a fault it may be delivered twice. Empty: none.',
+  }),
   'tracking-table-max-keys': int(1_000_000, 0, SAFE_MAX, {
     group: 'operation',
     runtime: true,

@@ -27,6 +27,7 @@ import { assert } from '../../base/assert.ts';
 import { configurationAtFrom, type ConfigurationAt } from '../../base/configuration.ts';
 import { Crc64 } from '../../base/crc64.ts';
 import { DATABASES_MAX } from '../../base/limits.ts';
+import { isTextSetting, type SettingList } from '../../base/replicated-settings.ts';
 import { writeUint32 } from '../../base/uint.ts';
 import { sidecarError } from '../../commands/machine-part.ts';
 import type { MachineState } from '../../engine/machine/machine.ts';
@@ -196,7 +197,7 @@ interface Head {
   readonly checkpoint: { readonly index: number; readonly digest: Digest };
   readonly databases: number;
   readonly hashKey: string;
-  readonly settings: ReadonlyArray<readonly [string, number]>;
+  readonly settings: SettingList;
   /** Members, if they ever changed. */
   readonly configuration?: ConfigurationAt;
   readonly machineVersion: number;
@@ -273,5 +274,6 @@ function headFrom(head: Head, partBytes: Uint8Array): SidecarHead {
 }
 
 function isSetting(value: unknown): boolean {
-  return Array.isArray(value) && value.length === 2 && typeof value[0] === 'string' && Number.isSafeInteger(value[1]);
+  if (!Array.isArray(value) || value.length !== 2 || typeof value[0] !== 'string') return false;
+  return isTextSetting(value[0]) ? typeof value[1] === 'string' : Number.isSafeInteger(value[1]);
 }

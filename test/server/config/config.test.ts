@@ -7,6 +7,7 @@ import {
   NO_OR_YES,
   REPLY_FORMS,
   SCRIPT_CEILING,
+  assignSetting,
   isReplicatedSettingValue,
   replicatedSettingOf,
 } from '../../../src/base/replicated-settings.ts';
@@ -54,7 +55,7 @@ function node(text = '', args: readonly string[] = [], more: Readonly<Record<str
       config.apply(change);
       for (const [name, value] of change.replicated) {
         expect(isReplicatedSettingValue(Infinity, name, value)).toBe(true);
-        settings[name] = value;
+        assignSetting(settings, name, value);
       }
       return undefined;
     },

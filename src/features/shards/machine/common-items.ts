@@ -4,9 +4,11 @@
 //   SHARDTAKE origin shard 0 time [TAKEN]           the seeds here are that shard's (stamps.ts)
 import { must } from '../../../base/assert.ts';
 import {
+  assignSetting,
   isReplicatedSettingValue,
   isSettingAt,
   type ReplicatedSettings,
+  settingFromText,
   settingNamesAt,
 } from '../../../base/replicated-settings.ts';
 import { splitRules, type Users } from '../../../commands/acl/users.ts';
@@ -44,7 +46,7 @@ export function itemNames({ users, scripting, definitions, version }: ItemState,
   }
 }
 
-/** Returns a user's rules, a library's source, a setting's number or a definition; undefined if there is no such item. */
+/** Returns a user's rules, a library's source, a setting's value or a definition; undefined if there is no such item. */
 export function itemText(state: ItemState, kind: ItemKind, name: string): string | undefined {
   const { users, scripting, settings, version } = state;
   switch (kind) {
@@ -96,10 +98,10 @@ function put(
     case 'library':
       return putLibrary(context, state, name, text);
     case 'setting': {
-      const value = Number(text);
+      const value = text === undefined ? NaN : settingFromText(name, text);
       if (!isSettingAt(state.version, name) || !isReplicatedSettingValue(state.version, name, value))
         return 'ERR this shard has no such setting, or no such value for it';
-      state.settings[name] = value;
+      assignSetting(state.settings, name, value);
       return undefined;
     }
     case 'definition':

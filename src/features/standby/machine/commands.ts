@@ -2,7 +2,13 @@
 // cluster, STEP for this one's nodes.
 import { must } from '../../../base/assert.ts';
 import { QUEUES_MACHINE_VERSION } from '../../../base/machine-version.ts';
-import { IMPLIED_SETTINGS, isReplicatedSettingValue, isSettingAt } from '../../../base/replicated-settings.ts';
+import {
+  assignSetting,
+  IMPLIED_SETTINGS,
+  isReplicatedSettingValue,
+  isSettingAt,
+  settingFromText,
+} from '../../../base/replicated-settings.ts';
 import { replyOutcome, replyOutcomeLater } from '../../../commands/common/reply-forms.ts';
 import type { CommandContext } from '../../../commands/context.ts';
 import { always } from '../../../commands/declaration.ts';
@@ -156,9 +162,10 @@ function step(context: CommandContext): string | undefined {
   else if (args.is(2, 'DEFINITIONS') && machineVersion >= DEFINITIONS_SINCE)
     for (const [name, text] of pairsFrom(args, 3)) context.parts.get(DEFINITIONS).put(name, text || undefined);
   else if (args.is(2, 'SETTINGS')) {
-    for (const [name, value] of [...IMPLIED_SETTINGS, ...pairsFrom(args, 3)])
-      if (isSettingAt(machineVersion, name) && isReplicatedSettingValue(machineVersion, name, Number(value)))
-        settings[name] = Number(value);
+    const sent = pairsFrom(args, 3).map(([name, text]) => [name, settingFromText(name, text)] as const);
+    for (const [name, value] of [...IMPLIED_SETTINGS, ...sent])
+      if (isSettingAt(machineVersion, name) && isReplicatedSettingValue(machineVersion, name, value))
+        assignSetting(settings, name, value);
     // A longer retention lets the primary accept ids from further ahead.
     if (ids?.lacksSome === true) ids.mayLackBefore(horizonMs());
   } else {

@@ -2,7 +2,7 @@
 // steps.
 //
 // What must hold: until the install, a staged copy changes nothing that a client or a promotion can find.
-import { settingNamesAt } from '../../../base/replicated-settings.ts';
+import { assignSetting, settingNamesAt } from '../../../base/replicated-settings.ts';
 import type { CommandContext } from '../../../commands/context.ts';
 import { DEFINITIONS } from '../../../commands/definitions.ts';
 import { runStaged } from '../../../commands/parts/hidden.ts';
@@ -18,7 +18,7 @@ export function applyStaged(context: CommandContext, commands: Uint8Array): stri
     return runStaged(context, commands);
   } finally {
     once.isStaging = false;
-    for (const [name, value] of before) settings[name] = value;
+    for (const [name, value] of before) assignSetting(settings, name, value);
   }
 }
 
