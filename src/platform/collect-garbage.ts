@@ -1,43 +1,76 @@
-// Runs full garbage collections before V8 would. Nothing else frees a WebAssembly memory, and V8 lets 64 MiB of dead
+// Runs garbage collections before V8 would. Nothing else frees a WebAssembly memory, and V8 lets 64 MiB of dead
 // buffers gather in each thread.
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import { MiB } from '../base/limits.ts';
+import { KiB, MiB } from '../base/limits.ts';
 
-const LOOK_MS = 100;
-/** Growth of a thread's buffers that is worth a collection. */
+/** Intervals between two looks at a thread's buffers: usually, and while they grow fast, as during a snapshot. */
+const LOOK_MS = 25;
+const BUSY_LOOK_MS = 4;
+const BUSY_GROWTH_BYTES = 256 * KiB;
+/** Growth of the buffers that is worth a collection of the young objects, which takes about a millisecond. */
+const YOUNG_GROWTH_BYTES_MIN = 4 * MiB;
+/** Growth that is worth a full collection. */
 const GROWTH_BYTES_MIN = 12 * MiB;
 /** Rest after a collection, as a multiple of the processor time that it took. */
 const REST_FACTOR = 10;
 
-let collect: (() => void) | undefined;
+type Collector = (options?: { readonly type: 'minor' }) => void;
+let exposed: Collector | undefined;
 
-/** Stops this thread for some tens of milliseconds. */
-export function collectGarbage(): void {
-  if (collect === undefined) {
+function collector(): Collector {
+  if (exposed === undefined) {
     // Only contexts that are made after the flag is set have the function.
     setFlagsFromString('--expose-gc');
-    collect = runInNewContext('gc') as () => void;
+    exposed = runInNewContext('gc') as Collector;
   }
-  collect();
+  return exposed;
+}
+
+/** Stops this thread for some tens of milliseconds. */
+export const collectGarbage = (): void => collector()();
+
+/** One kind of collection, which runs whenever the buffers have grown enough and it has rested. */
+class Collection {
+  readonly #growthBytesMin: number;
+  readonly #collect: () => void;
+  #leastBytes = Infinity;
+  #restsUntilMs = 0;
+
+  constructor(growthBytesMin: number, collect: () => void) {
+    this.#growthBytesMin = growthBytesMin;
+    this.#collect = collect;
+  }
+
+  isDue(bufferBytes: number): boolean {
+    this.#leastBytes = Math.min(this.#leastBytes, bufferBytes);
+    return bufferBytes - this.#leastBytes >= this.#growthBytesMin && performance.now() >= this.#restsUntilMs;
+  }
+
+  run(): void {
+    const [beganMs, cpu] = [performance.now(), process.cpuUsage()];
+    this.#collect();
+    // The process's time includes other threads, and the clock includes waits for a processor.
+    const tookMs = Math.min(performance.now() - beganMs, process.cpuUsage(cpu).user / 1000);
+    this.#restsUntilMs = performance.now() + REST_FACTOR * tookMs;
+    this.#leastBytes = Infinity;
+  }
 }
 
 /** Frees this thread's dead buffers early while the process has more than `residentBytes`. Returns how to stop that. */
 export function collectAbove(residentBytes: number): () => void {
   if (residentBytes === Infinity) return () => undefined;
-  let leastBytes = Infinity;
-  let restsUntilMs = 0;
-  const timer = setInterval(() => {
+  const full = new Collection(GROWTH_BYTES_MIN, collectGarbage);
+  const young = new Collection(YOUNG_GROWTH_BYTES_MIN, () => collector()({ type: 'minor' }));
+  let lastBytes = Infinity;
+  const look = (): void => {
     const bufferBytes = getHeapStatistics().external_memory;
-    leastBytes = Math.min(leastBytes, bufferBytes);
-    if (bufferBytes - leastBytes < GROWTH_BYTES_MIN || performance.now() < restsUntilMs) return;
-    if (process.memoryUsage.rss() <= residentBytes) return;
-    const [beganMs, cpu] = [performance.now(), process.cpuUsage()];
-    collectGarbage();
-    // The process's time includes other threads, and the clock includes waits for a processor.
-    const tookMs = Math.min(performance.now() - beganMs, process.cpuUsage(cpu).user / 1000);
-    restsUntilMs = performance.now() + REST_FACTOR * tookMs;
-    leastBytes = Infinity;
-  }, LOOK_MS).unref();
-  return () => clearInterval(timer);
+    const [due] = [full, young].filter((collection) => collection.isDue(bufferBytes));
+    if (due !== undefined && process.memoryUsage.rss() > residentBytes) due.run();
+    const isBusy = Math.abs(bufferBytes - lastBytes) >= BUSY_GROWTH_BYTES;
+    lastBytes = bufferBytes;
+    timer = setTimeout(look, isBusy ? BUSY_LOOK_MS : LOOK_MS).unref();
+  };
+  let timer = setTimeout(look, LOOK_MS).unref();
+  return () => clearTimeout(timer);
 }

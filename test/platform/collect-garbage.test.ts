@@ -8,7 +8,7 @@ test.each([
   ['are collected above', 0, true],
   ['are left to V8 below', 2 ** 50, false],
 ])('dead buffers %s the given resident size', async (_, residentBytes, isCollected) => {
-  vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
   collectGarbage();
   onTestFinished(collectAbove(residentBytes));
   vi.advanceTimersByTime(100);
@@ -21,4 +21,19 @@ test.each([
   held.pop();
   vi.advanceTimersByTime(100);
   expect(buffer.deref() === undefined).toBe(isCollected);
+});
+
+test('young dead buffers are collected before they are worth a full collection', async () => {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+  collectGarbage();
+  collectGarbage();
+  onTestFinished(collectAbove(0));
+  vi.advanceTimersByTime(100);
+  const bufferBytes = (): number => process.memoryUsage().arrayBuffers;
+  const before = bufferBytes();
+  expect(new ArrayBuffer(8 * MiB).byteLength).toBe(8 * MiB);
+  vi.advanceTimersByTime(100);
+  vi.useRealTimers();
+  // Another thread frees the memory.
+  await vi.waitFor(() => expect(bufferBytes()).toBeLessThan(before + 4 * MiB));
 });
