@@ -23,6 +23,9 @@ import type { CommandDeclaration } from './declaration.ts';
 import type { Effects } from './effects/effects.ts';
 import { Publishing } from './holdfast/publishing.ts';
 import type { MachinePart } from './machine-part.ts';
+import type { PutBackCommand } from './pops/elements.ts';
+import type { KeptPops } from './pops/kept-pops.ts';
+import type { KeptPop } from './pops/saved.ts';
 import { type CommandClock, RecordClock } from './record-clock.ts';
 import { ALWAYS_WRITABLE, EVERY_SLOT, type Redirect, type RoleRules, type SlotRules } from './rules.ts';
 import type { Scripting } from './scripting/state.ts';
@@ -61,8 +64,7 @@ export interface LocalWait {
   readonly tryRead: (context: CommandContext, i: number) => boolean;
 }
 
-/** Command that undoes a pop. */
-export type PutBackCommand = 'LPUSH' | 'RPUSH' | 'ZADD';
+export type { PutBackCommand };
 
 /** Notifies this node's clients of applied commands. Never influences the state. */
 export interface ApplyListener {
@@ -87,6 +89,8 @@ export interface ApplyListener {
    * `key`, then the elements that it takes.
    */
   pops?(context: CommandContext, key: Handle, by: PutBackCommand, pop: () => void): void;
+  /** Called for each pop that the machine keeps. `isAwaited`: a client of this node gets the reply. */
+  kept?(pop: KeptPop, isAwaited: boolean): void;
 }
 
 const NO_PARTS = new Registry<MachinePart>();
@@ -122,6 +126,8 @@ export class CommandContext {
   publishing = new Publishing();
   scripting: Scripting | undefined = undefined;
   users: Users | undefined = undefined;
+  /** Undefined outside apply, and in scripts. */
+  keptPops: KeptPops | undefined = undefined;
   /** Parts of the machine's state, in which a feature's handlers find its own. */
   parts = NO_PARTS;
   slots: SlotRules = EVERY_SLOT;

@@ -173,6 +173,8 @@ interface CommandTraits {
    * take their jobs by it and nothing else would free the memory. Full segments refuse it.
    */
   readonly onlyMoves?: boolean;
+  /** True if the command takes elements from a list or sorted set for its reply alone. `reliable-pops` covers these. */
+  readonly popsElements?: boolean;
   /** Needs only the records of its keys, so their cold values are not fetched for it. */
   readonly ignoresValues?: true | ((args: Args) => boolean);
   /** Write that is accepted even when the leader's log is full, since it helps to shorten it. */

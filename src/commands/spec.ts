@@ -133,6 +133,7 @@ function specOf(
     events: fields.events,
     repliesAlike: fields.repliesAlike,
     onlyMoves: fields.onlyMoves,
+    popsElements: fields.popsElements,
     ignoresValues: fields.ignoresValues,
     essential: fields.essential,
     machineVersion: fields.machineVersion,

@@ -13,9 +13,7 @@ import { ENTRY_HEADER_BYTES, EntryKind, makeEntry, writeEntryHeader } from '../b
 import type { CommittedEntry, LogFailure, RaftRole } from '../base/interfaces/link.ts';
 import { APPLY_WINDOW_BYTES, BATCH_RECORDS_MAX, BATCH_TARGET_BYTES, MiB } from '../base/limits.ts';
 import { LogClock } from '../base/log-clock.ts';
-import { describeRecord } from '../base/record-envelope.ts';
 import type { ForwardFailure } from '../base/refusals/forward.ts';
-import { readUint32 } from '../base/uint.ts';
 import { Errors } from '../commands/errors.ts';
 import { ApplyLoop, type ApplyHost, type OtherMessage } from './apply-loop.ts';
 import { Backpressure } from './backpressure.ts';
@@ -35,7 +33,7 @@ import { patienceMs, type EngineOptions } from './engine-options.ts';
 import { ForwardDeduplicator } from './forward-deduplicator.ts';
 import { GracefulStop } from './graceful-stop.ts';
 import { FULL_RECORDS, GroupCommitDelay } from './group-commit-delay.ts';
-import { InternalRecords } from './internal-records.ts';
+import { InternalRecords, type OwnRecord } from './internal-records.ts';
 import type { LiveSnapshotWriter } from './live-snapshot.ts';
 import { isShortage, LogQuota, shortageError } from './log-quota.ts';
 import { LogVersion } from './log-version.ts';
@@ -44,7 +42,7 @@ import { type Origin, RecordBuilder, type RecordKind } from './machine/record-co
 import { withoutGrowth } from './out-of-memory-filter.ts';
 import { isKept, OutboundForwards, type Forward, type KeptForward } from './outbound-forwards.ts';
 import { Outbox } from './outbox.ts';
-import { REFUSED_AGAIN, PoisonCommands } from './poison-commands.ts';
+import { PoisonCommands, refuseAgain } from './poison-commands.ts';
 import { ProposalResolver, NOT_APPLIED } from './proposal-resolver.ts';
 import { Proposals, type Proposal } from './proposals.ts';
 import { Readiness } from './readiness.ts';
@@ -105,16 +103,18 @@ export class Engine implements ApplyHost {
   isOutOfMemory = (): boolean => false;
   /** Returns true when the reason is that the segments are full. Set by the server. */
   areSegmentsFull = (): boolean => false;
-  /** Memory of what this node derives from the data, such as indexes. It counts before the log, and never in apply. */
-  derivedBytes = 0;
+  /** Memory of the indexes that this node derives from the data. */
+  indexBytes = 0;
   /** Part of that which deleted keys have left. No eviction could free it, so it counts only towards the ceiling. */
   vacantBytes = 0;
   /** Returns the error for a forwarded write that is refused for that reason. Set by the server. */
   outOfMemoryError = (): string => Errors.oom;
   /** Returns true when fewer members are connected than min-replicas-to-write asks for. Set by the server. */
   isShortOfReplicas = (): boolean => false;
-  /** Returns true while a PUBLISH waits for other nodes. Set by the server. */
-  isPublishing = (): boolean => false;
+  /** Returns true while a clean stop should wait, as for a PUBLISH that other nodes lack. Set by the server. */
+  hasOpenWork = (): boolean => false;
+  /** Returns a record that is worth no entry of its own, for a batch that leaves anyway. Set by the server. */
+  takeRider = (): OwnRecord | undefined => undefined;
   readonly snapshotInstall: SnapshotInstall;
   readonly shortcut: ReplayShortcut;
   readonly #snapshotWriter: LiveSnapshotWriter | undefined;
@@ -172,7 +172,7 @@ export class Engine implements ApplyHost {
       options,
       this.outbox,
       this,
-      () => this.#batch.count === 0 && this.#proposals.bytes === 0 && this.#forwards.isEmpty && !this.isPublishing(),
+      () => this.#batch.count === 0 && this.#proposals.bytes === 0 && this.#forwards.isEmpty && !this.hasOpenWork(),
     );
     this.#applyLoop = new ApplyLoop(machine, options.clock, this, options.pace);
     this.reads = makeReads(options, this.logClock);
@@ -202,6 +202,11 @@ export class Engine implements ApplyHost {
 
   giveUpSentWrites(): void {
     this.#failLate(Infinity);
+  }
+
+  /** Memory that counts with the keyspace's: before the log, and never in apply. */
+  get derivedBytes(): number {
+    return this.indexBytes + this.machine.keptPops.bytes;
   }
 
   /** True while messages from consensus wait behind entries, or behind the tier. */
@@ -333,9 +338,9 @@ export class Engine implements ApplyHost {
   }
 
   endRecord(): void {
-    if (!this.#refused.isEmpty && this.#refused.has(this.#batch)) return this.#refuseAgain();
+    if (!this.#refused.isEmpty && this.#refused.has(this.#batch)) return refuseAgain(this.#batch, this.#options.host);
     this.#batch.end();
-    if (this.#batch.recordBytes >= BATCH_TARGET_BYTES || this.#batch.count >= BATCH_RECORDS_MAX) this.flush();
+    if (this.#isBatchFull) this.flush();
     else this.#scheduleFlush();
   }
 
@@ -346,24 +351,6 @@ export class Engine implements ApplyHost {
     this.#forwards.limitDeadlines(this.#options.clock.monotonicMs(), this.term, 0);
     this.flush();
     this.#options.host.stateChanged();
-  }
-
-  #refuseFromNowOn(records: readonly Uint8Array[]): void {
-    for (const record of this.#refused.set(records)) {
-      const { command, user, bytes } = describeRecord(record);
-      this.#options.logger.error(
-        { command, user: this.machine.users.nameOf(user), bytes },
-        'this command crashed the nodes that applied it, and is refused: please report it',
-      );
-    }
-  }
-
-  #refuseAgain(): void {
-    const batch = this.#batch;
-    const session = readUint32(batch.openRecord, 16);
-    const sequence = readUint32(batch.openRecord, 20);
-    batch.drop();
-    this.#options.host.fail(session, sequence, REFUSED_AGAIN);
   }
 
   /**
@@ -405,8 +392,7 @@ export class Engine implements ApplyHost {
     } else if (this.#holdsBatch) {
       return;
     } else if (this.role === 'leader') {
-      const full = batch.recordBytes >= BATCH_TARGET_BYTES || batch.count >= BATCH_RECORDS_MAX;
-      if (!full && (this.#isBusy || this.#groupCommit.holds(batch.count))) return;
+      if (!this.#isBatchFull && (this.#isBusy || this.#groupCommit.holds(batch.count))) return;
       this.flushNow();
     } else if (this.leader !== 0) {
       this.#forward();
@@ -420,7 +406,24 @@ export class Engine implements ApplyHost {
     return this.#proposals.size >= PROPOSALS_IN_FLIGHT_MAX || this.#applyLoop.isPaused;
   }
 
+  #addRider(): void {
+    const rider = this.#isBatchFull ? undefined : this.takeRider();
+    if (rider === undefined) return;
+    const sequence = this.#internal.add((error) => {
+      // The next batch must not wait for a client to follow up on this record.
+      if (error === undefined && this.isLeader) this.#resolver.ownRecords--;
+      rider.done(error);
+    });
+    rider.fill(this.beginRecord(rider.kind, 2, 0, 0, sequence));
+    this.#batch.end();
+  }
+
+  get #isBatchFull(): boolean {
+    return this.#batch.recordBytes >= BATCH_TARGET_BYTES || this.#batch.count >= BATCH_RECORDS_MAX;
+  }
+
   #propose(): void {
+    this.#addRider();
     const batch = this.#batch;
     const nowMs = this.logClock.nowMs();
     if (batch.count <= BATCH_RECORDS_MAX && batch.bytesBeforeLast <= BATCH_TARGET_BYTES) {
@@ -455,6 +458,7 @@ export class Engine implements ApplyHost {
   }
 
   #forward(): void {
+    this.#addRider();
     const openedMs = this.#batchOpenedMs;
     const deadlineMs = openedMs + patienceMs(this.#options);
     for (const { records, count } of this.#takeChunks()) {
@@ -548,8 +552,7 @@ export class Engine implements ApplyHost {
         this.#options.host.stateChanged();
         return;
       case 'refused-records':
-        this.#refuseFromNowOn(message.records);
-        return;
+        return this.#refused.set(message.records, this.#options);
       case 'log-room':
         this.logQuota.setFull(message.isFull);
         return;

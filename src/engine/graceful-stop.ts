@@ -21,22 +21,24 @@ export interface Leader {
 
 export class GracefulStop {
   readonly #clock: Clock;
+  readonly #host: Pick<EngineOptions['host'], 'flush'>;
   readonly #outbox: Outbox;
   readonly #logger: Logger;
   readonly #engine: Leader;
   readonly #isSettled: () => boolean;
-  #begun = false;
+  hasBegun = false;
   /** True once no more writes are taken. A client that sends one is disconnected. */
   refusesWrites = false;
 
   /** Creates the stop. `isSettled` returns true when no client waits for a write. */
   constructor(
-    { clock, logger }: Pick<EngineOptions, 'clock' | 'logger'>,
+    { clock, host, logger }: Pick<EngineOptions, 'clock' | 'host' | 'logger'>,
     outbox: Outbox,
     engine: Leader,
     isSettled: () => boolean,
   ) {
     this.#clock = clock;
+    this.#host = host;
     this.#outbox = outbox;
     this.#logger = logger;
     this.#engine = engine;
@@ -44,8 +46,9 @@ export class GracefulStop {
   }
 
   begin(): void {
-    if (this.#begun) return;
-    this.#begun = true;
+    if (this.hasBegun) return;
+    this.hasBegun = true;
+    this.#host.flush();
     this.#clock.after(LAST_ORDERS_MS, () => {
       this.refusesWrites = true;
       if (!this.#engine.isLeader) return this.#settle();

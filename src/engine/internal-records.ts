@@ -1,4 +1,12 @@
 // Callbacks of the node's own records (expiry, eviction, settings), which have no session.
+import type { RecordBuilder, RecordKind } from './machine/record-codec.ts';
+
+export interface OwnRecord {
+  readonly kind: RecordKind;
+  readonly fill: (builder: RecordBuilder) => void;
+  /** Called once the record is applied, or with an error. */
+  readonly done: (error: string | undefined) => void;
+}
 
 export class InternalRecords {
   readonly #waiting = new Map<number, (error: string | undefined) => void>();

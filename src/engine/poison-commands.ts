@@ -1,6 +1,8 @@
 // Commands that the members have refused because they end every process that applies them. Clients may send them again
 // when their connection breaks: the same bytes are refused here, before they are logged.
-import { recordPayload } from '../base/record-envelope.ts';
+import { describeRecord, recordPayload } from '../base/record-envelope.ts';
+import { readUint32 } from '../base/uint.ts';
+import type { EngineHost, EngineOptions } from './engine-options.ts';
 import { commandsAt, RecordKind, type RecordBuilder } from './machine/record-codec.ts';
 
 export const REFUSED_AGAIN = 'REFUSED this command crashed the nodes that applied it, and is not accepted again';
@@ -10,13 +12,28 @@ function commandsOf(kind: number, payload: Uint8Array): Uint8Array {
   return payload.subarray(commandsAt(kind, payload, 0, payload.length));
 }
 
+/** Drops the builder's open record, and answers its client. */
+export function refuseAgain(builder: RecordBuilder, host: Pick<EngineHost, 'fail'>): void {
+  const session = readUint32(builder.openRecord, 16);
+  const sequence = readUint32(builder.openRecord, 20);
+  builder.drop();
+  host.fail(session, sequence, REFUSED_AGAIN);
+}
+
 export class PoisonCommands {
   #records: readonly Uint8Array[] = [];
   #list: readonly { readonly kind: number; readonly commands: Uint8Array }[] = [];
 
-  /** Sets the refused records, envelopes included. Returns those that are new. */
-  set(records: readonly Uint8Array[]): readonly Uint8Array[] {
-    const added = records.filter((record) => !this.#records.some((known) => Buffer.compare(known, record) === 0));
+  /** Sets the refused records, envelopes included, and logs those that are new. */
+  set(records: readonly Uint8Array[], { logger, machine }: Pick<EngineOptions, 'logger' | 'machine'>): void {
+    for (const record of records) {
+      if (this.#records.some((known) => Buffer.compare(known, record) === 0)) continue;
+      const { command, user, bytes } = describeRecord(record);
+      logger.error(
+        { command, user: machine.users.nameOf(user), bytes },
+        'this command crashed the nodes that applied it, and is refused: please report it',
+      );
+    }
     this.#records = records;
     this.#list = records.flatMap((record) => {
       const kind = record[4]!;
@@ -24,7 +41,6 @@ export class PoisonCommands {
         ? [{ kind, commands: commandsOf(kind, recordPayload(record)) }]
         : [];
     });
-    return added;
   }
 
   get isEmpty(): boolean {

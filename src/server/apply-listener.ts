@@ -9,6 +9,7 @@ import type { PublicationKind } from '../commands/api.ts';
 import type { ApplyListener, CommandContext, PutBackCommand } from '../commands/context.ts';
 import type { Effects } from '../commands/effects/effects.ts';
 import { pushKeyPositions } from '../commands/key-positions.ts';
+import type { KeptPop } from '../commands/pops/saved.ts';
 import type { Handle } from '../store/keyspace/database.ts';
 import type { Keyspace } from '../store/keyspace/keyspace.ts';
 import type { ServerHost } from './host.ts';
@@ -22,6 +23,7 @@ type Host = Pick<
   | 'engine'
   | 'failed'
   | 'observers'
+  | 'pops'
   | 'published'
   | 'pubsub'
   | 'replicas'
@@ -199,6 +201,10 @@ export class ServerListener implements ApplyListener {
 
   pops(context: CommandContext, key: Handle, by: PutBackCommand, pop: () => void): void {
     this.#server.blocked.unclaimed.run(context, key, by, pop);
+  }
+
+  kept(pop: KeptPop, isAwaited: boolean): void {
+    this.#server.pops.kept(pop, isAwaited);
   }
 
   missed(context: CommandContext, bytes: Uint8Array, start: number, end: number): void {

@@ -49,6 +49,7 @@ import type { CommandStat, Stats } from './info/stats.ts';
 import type { Usage } from './info/usage.ts';
 import type { Dial } from './links/connection.ts';
 import type { Outcome, PeerQuestions } from './peer-questions.ts';
+import type { Deliveries } from './pops/deliveries.ts';
 import type { PubSub } from './pubsub/pubsub.ts';
 import type { Tracking } from './pubsub/tracking.ts';
 import type { OpenReplayer } from './replayer.ts';
@@ -291,6 +292,10 @@ export interface ServerHost extends ServerApi {
     readonly size: number;
     has(session: number): boolean;
     stalls(session: SessionView, spec: CommandSpec, args: Args): boolean;
+  };
+  readonly pops: {
+    kept: NonNullable<ApplyListener['kept']>;
+    readonly deliveries: Pick<Deliveries, 'closing' | 'flushed'>;
   };
   readonly blocked: {
     readonly size: number;

@@ -49,6 +49,7 @@ import { MemberProfiles } from './member-profiles.ts';
 import { MemoryCeiling } from './memory-ceiling.ts';
 import { MemoryGate } from './memory-gate.ts';
 import { PEER_ENGINES_SINCE, PeerQuestions } from './peer-questions.ts';
+import { ReliablePops } from './pops/reliable-pops.ts';
 import { makePubSub, makeTracking } from './pubsub/client-feeds.ts';
 import { Gaps } from './pubsub/gaps.ts';
 import type { PubSub } from './pubsub/pubsub.ts';
@@ -91,6 +92,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   readonly #admission: ConnectionAdmission = new ConnectionAdmission(this);
   readonly clientMemory: ClientMemory;
   readonly blocked: BlockedClients;
+  readonly pops: ReliablePops;
   readonly pubsub: PubSub<SessionView>;
   readonly #gaps: Gaps = new Gaps(this);
   readonly questions: PeerQuestions;
@@ -170,6 +172,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     });
     this.pubsub = makePubSub(this, this.#gaps);
     this.blocked = new BlockedClients(this);
+    this.pops = new ReliablePops(this);
     this.clients = new ClientList(this);
     this.tracking = makeTracking(this);
     this.watching = new CommandWatch(this);
@@ -228,11 +231,12 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   /** Call it once, before anything else. */
   attach(engine: Engine): void {
     this.#engine = engine;
-    this.services = this.options.services.map((start) => start(this));
+    this.services = [...this.options.services.map((start) => start(this)), this.pops];
     engine.machine.scripting.stats = this.stats;
     engine.machine.onCut = this.#cuts.report;
     engine.isShortOfReplicas = () => !this.group.hasReplicasToWrite;
-    engine.isPublishing = () => this.pubsub.isAwaiting;
+    engine.hasOpenWork = () => this.pubsub.isAwaiting || this.pops.isBusy;
+    engine.takeRider = () => this.pops.takeConfirmations();
     const { clock, config, entropy } = this.options;
     this.#faults = listenerFaultsOf(this);
     engine.machine.listener = new ServerListener(this, this.#faults);
@@ -326,12 +330,13 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   }
 
   data(socket: ClientSocket, chunk: Uint8Array): void {
+    const session = this.#bySocket.get(socket);
+    if (session) this.pops.deliveries.gotInput(session);
     this.requested();
     this.engine.pollCommitted();
     this.stats.inputBytes += chunk.length;
     this.stats.reads++;
     this.inputScheduler.open();
-    const session = this.#bySocket.get(socket);
     if (session) this.guard(session, () => session.data(chunk));
   }
 
@@ -377,13 +382,14 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.log.warn({ detail: text }, 'error on the client port');
   }
 
-  closed(socket: ClientSocket): void {
+  closed(socket: ClientSocket, error?: Error): void {
     const session = this.#bySocket.get(socket);
     if (session === undefined) return;
     session.socketClosed();
     this.#bySocket.delete(socket);
     this.sessions.delete(session.id);
     this.blocked.closed(session.id);
+    this.pops.deliveries.closed(session, error !== undefined);
     this.#silence(session);
     session.releaseWatches();
     this.accounts.loggedOut(session);

@@ -645,7 +645,7 @@ test('a congested leader still logs checkpoints, expiry and eviction', () => {
   node.server.expiry.active = true;
   Object.defineProperty(node.engine, 'congested', { value: true });
   node.clock.pass(200);
-  node.engine.derivedBytes = 2 ** 30 - 5000;
+  node.engine.indexBytes = 2 ** 30 - 5000;
   orders(client, { checkpointBehind: node.machine.appliedIndex });
   node.clock.pass(200);
   expect(proposedKinds(node).flat()).toEqual(

@@ -261,6 +261,7 @@ export class Snapshots {
     const later = (task: () => void): void =>
       void life.engineThread.post(1 + this.#prng.unit() * this.profile.slowMs + extraMs(), task);
     return {
+      waitsForStore: false,
       start: (base, done, appliedIndex) => {
         const unanswered = life.machine.isDropped ? Infinity : unansweredIndex(life);
         this.#start(life, base, done, later, { appliedIndex, unanswered });

@@ -59,7 +59,10 @@ export interface ClientEvents {
   ended(socket: ClientSocket): void;
   /** Called when bufferedBytes is 0 again after having been large. */
   drained(socket: ClientSocket): void;
-  /** `error`: set if the connection failed (ECONNRESET, EPIPE, ETIMEDOUT…). */
+  /**
+   * `error`: set if the connection failed (ECONNRESET, EPIPE, ETIMEDOUT…). That includes a reset which came between
+   * `ended` and `end`: the client had gone, and has not read what was written.
+   */
   closed(socket: ClientSocket, error: Error | undefined): void;
   /**
    * Text for the log: a connection could not be accepted (EMFILE…), or an optional address not bound. The listener goes

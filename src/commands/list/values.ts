@@ -5,6 +5,7 @@ import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { ValueType } from '../../store/keyspace/types.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
+import { beginKeeping, endKeeping } from '../pops/keeping.ts';
 import type { Lists } from './lists.ts';
 import { ELEMENT_BYTES_MAX } from './reader.ts';
 
@@ -37,12 +38,16 @@ export function replyElement(context: CommandContext, lists: Lists): void {
 export function popElements(context: CommandContext, key: Handle, atHead: boolean, count: number): void {
   const { db, keyspace } = context;
   const lists = listsOf(keyspace);
+  const kept = beginKeeping(context, key);
   lists.seek(key, atHead ? 0 : -1);
   for (let left = count; left > 0; left--) {
-    replyElement(context, lists);
+    const { bytes, start, end } = lists.element();
+    kept?.add(bytes, start, end);
+    context.reply.bulk(bytes, start, end);
     if (atHead) lists.next();
     else lists.previous();
   }
+  if (kept !== undefined) endKeeping(context, key, atHead ? 'LPUSH' : 'RPUSH', count);
   lists.seek(key, atHead ? 0 : -count);
   lists.beginHere(db, key, blockFill(context));
   lists.removeMany(count);

@@ -10,6 +10,7 @@ import { eventByEnd, eventThenDel, hasKeyword } from '../effects/events.ts';
 import { asSent, byHandler } from '../effects/propagation.ts';
 import { Errors, wrongArity } from '../errors.ts';
 import { countedKeysAreAbsent, firstKeyIsAbsent } from '../no-change.ts';
+import { beginKeeping, endKeeping } from '../pops/keeping.ts';
 import { family, NO_KEYS, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { longFrom, parseScore } from './arguments.ts';
 import {
@@ -196,21 +197,21 @@ export function popMembers(
 ): void {
   const { reply, keyspace } = context;
   const { view } = zsetsOf(keyspace);
+  const kept = beginKeeping(context, key);
   view.open(key);
   const { size } = view;
   view.seek(fromMax ? size - 1 : 0);
   for (let n = 0; n < count; n++) {
-    if (nested) {
-      reply.array(2);
-      replyMember(context, view);
-      reply.double(view.score, context);
-    } else {
-      replyMember(context, view);
-      reply.double(view.score, context);
-    }
+    if (nested) reply.array(2);
+    replyMember(context, view);
+    kept?.add(view.memberBytes, view.memberStart, view.memberEnd);
+    const { score } = view;
+    reply.double(score, context);
+    kept?.addScore(score);
     if (fromMax) view.previous();
     else view.next();
   }
+  if (kept !== undefined) endKeeping(context, key, 'ZADD', count);
   const editor = editZset(context, i, key);
   editor.removeRanks(fromMax ? size - count : 0, count);
   editor.close();
@@ -384,6 +385,7 @@ export const zsetMemberCommands: readonly CommandSpec[] = [
     usage: 'key [count]',
     arity: -2,
     flags: ['write', 'fast'],
+    popsElements: true,
     keyFlags: ['RW', 'access', 'delete'],
     since: '5.0.0',
     summary: 'Removes and returns the members with the lowest scores',
@@ -398,6 +400,7 @@ export const zsetMemberCommands: readonly CommandSpec[] = [
     usage: 'key [count]',
     arity: -2,
     flags: ['write', 'fast'],
+    popsElements: true,
     keyFlags: ['RW', 'access', 'delete'],
     since: '5.0.0',
     summary: 'Removes and returns the members with the highest scores',
@@ -412,6 +415,7 @@ export const zsetMemberCommands: readonly CommandSpec[] = [
     usage: 'numkeys key... (MIN|MAX) [COUNT count]',
     arity: -4,
     flags: ['write', 'movablekeys'],
+    popsElements: true,
     keys: NO_KEYS,
     keysCountedAt: 1,
     keyFlags: ['RW', 'access', 'delete'],

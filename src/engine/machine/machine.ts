@@ -34,6 +34,7 @@ import { Errors } from '../../commands/errors.ts';
 import { Publishing } from '../../commands/holdfast/publishing.ts';
 import type { MachinePart, SavedParts } from '../../commands/machine-part.ts';
 import { dropIdleParts, dropTransfer } from '../../commands/parts/hidden.ts';
+import { KeptPops } from '../../commands/pops/kept-pops.ts';
 import { RECORD_CLOCK, RecordClock } from '../../commands/record-clock.ts';
 import { Scripting } from '../../commands/scripting/state.ts';
 import { Stamps } from '../../commands/stamps.ts';
@@ -50,6 +51,7 @@ import { confirms, type Divergence, divergenceAfter, isSameDigest, verdictOf } f
 import { type ApplyRules, type MachineDefinition, type MachineHost, NO_RULES } from './definition.ts';
 import { applyEvict, applyExpire, applySettings } from './own-records.ts';
 import { adoptParts, loadParts, saveParts, stateDigest, VersionPart } from './parts.ts';
+import { applyPops } from './pop-records.ts';
 import { isWholeWrite, refuseWhole, roleRefusal } from './read-only.ts';
 import { commandsAt, type Origin, PayloadReader, RecordKind, RecordView } from './record-codec.ts';
 import { Waiters } from './waiters.ts';
@@ -98,6 +100,7 @@ export class Machine implements MachineHost {
   readonly publishing = new Publishing();
   /** Blocking commands that found nothing and wait. */
   readonly waiters = new Waiters();
+  readonly keptPops = new KeptPops(this.settings, () => this.waiters.recheckAll());
   readonly watches: Watches = new Watches(this);
   readonly stamps = new Stamps();
   readonly scripting: Scripting;
@@ -192,6 +195,7 @@ export class Machine implements MachineHost {
     this.parts.add(DEFINITIONS, this.definitions);
     this.parts.add(RECORD_CLOCK, this.clock);
     this.parts.add(new Key<MachinePart>('watches'), this.watches);
+    this.parts.add(new Key<MachinePart>('kept pops'), this.keptPops);
     for (const { install } of definition.features) {
       const rules = install?.(this) ?? {};
       for (const name of Object.keys(rules) as Array<keyof ApplyRules>)
@@ -226,6 +230,7 @@ export class Machine implements MachineHost {
     if (timeMs > this.timeMs) this.timeMs = timeMs;
     // Starts watching only now: a restored snapshot is no change.
     this.waiters.watch(this.#keyspace);
+    this.keptPops.watch(this.#keyspace);
     this.#keyspace?.beginEntry(index);
     for (const part of this.parts.all) part.beforeEntry?.(entryMachineVersion(entry));
     this.version = Math.max(this.version, entryMachineVersion(entry));
@@ -365,6 +370,7 @@ export class Machine implements MachineHost {
       () => `a machine at ${this.appliedIndex} is to go back to ${other.appliedIndex}`,
     );
     other.waiters.watch(undefined);
+    other.keptPops.watch(undefined);
     // Cursors and cached contexts may refer to the old keyspace for as long as the node runs.
     if (this.bootstrapped) this.drop();
     this.#take(other.#stateWithoutParts(), other.keyspace);
@@ -424,6 +430,7 @@ export class Machine implements MachineHost {
     this.#context.publishing = this.publishing;
     this.#context.scripting = this.scripting;
     this.#context.users = this.users;
+    this.#context.keptPops = this.keptPops;
     this.#context.parts = this.parts;
     this.#context.slots = this.slots;
     this.#context.role = this.role;
@@ -501,6 +508,7 @@ export class Machine implements MachineHost {
       }
       if (role.writeRefusal !== writeRefusal) {
         this.watches.outdateVersions();
+        if (role.writeRefusal !== undefined) this.keptPops.lose();
         role.changed(sink);
       }
       if (transfer !== '' && transfer !== (slots.transfer || role.transfer)) this.endTransfer();
@@ -550,6 +558,7 @@ export class Machine implements MachineHost {
         if (this.ownsEntry && record.end === record.bytes.length && !context.effects?.audience)
           context.keyspace.offer(record.bytes);
         context.mayWait = record.session !== 0;
+        this.keptPops.popper = record.hasId ? undefined : record;
         this.#runCommand(context, index, undefined);
         context.mayWait = false;
         return;
@@ -573,6 +582,9 @@ export class Machine implements MachineHost {
       case RecordKind.unblock:
         this.waiters.unblock(record, sink);
         context.reply.ok();
+        return;
+      case RecordKind.pops:
+        applyPops(context, record, this.keptPops, () => this.#runCommand(context, index, undefined));
         return;
       case RecordKind.refused:
         context.reply.error(Buffer.from(record.bytes.subarray(record.payload, record.end)).toString());
@@ -720,6 +732,7 @@ export class Machine implements MachineHost {
       );
       context.mayWait = true;
       context.comeKey = place;
+      this.keptPops.popper = waiter;
       this.#runCommand(context, index, undefined);
       const { waits } = context;
       context.mayWait = false;

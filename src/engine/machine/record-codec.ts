@@ -32,6 +32,7 @@
 //           | from machine version 14, optional: u32 length, hex SHA-256 of the default user's password (empty: none)
 //  checkpoint  u53 index of the checkpoint before, 0 for none | u32 low | u32 high: machine digest after that entry
 //  unblock  u32 UnblockReason | u32 count | (u32 node, u32 boot, u32 session, u32 sequence of the waiting command)…
+//  pops     from machine version 15 on: u32 PopVerdict | u32 count | (u32 node, u32 boot, u32 session, u32 sequence)…
 //  refused  from machine version 2 on: the error, as text, of a forwarded command that the leader did not take
 // Valid: lengths add up exactly. The leader wrote them and the CRC covers them, so a fault here is a broken invariant.
 import { assert } from '../../base/assert.ts';
@@ -64,6 +65,7 @@ export const RecordKind = {
   checkpoint: 6,
   unblock: 7,
   refused: REFUSED_KIND,
+  pops: 9,
 } as const;
 export type RecordKind = (typeof RecordKind)[keyof typeof RecordKind];
 
@@ -87,6 +89,10 @@ export const UnblockReason = {
   otherBoots: 5,
 } as const;
 export type UnblockReason = (typeof UnblockReason)[keyof typeof UnblockReason];
+
+/** Fate of the kept pops that a record names. */
+export const PopVerdict = { confirmed: 0, returned: 1 } as const;
+export type PopVerdict = (typeof PopVerdict)[keyof typeof PopVerdict];
 
 /** Returns the whole number nearest to `near` whose low 32 bits are `low`: sequence numbers in records wrap around. */
 export function fullSequence(near: number, low: number): number {
@@ -473,13 +479,31 @@ export class PayloadReader {
   }
 }
 
-export function putUnblock(
+/** Command of a client, as in the envelope of its record. */
+export interface ClientCommand extends Origin {
+  readonly session: number;
+  readonly sequence: number;
+}
+
+/** Writes the payload of an `unblock` or `pops` record. */
+export function putClients(
   builder: RecordBuilder,
-  reason: UnblockReason,
-  clients: ReadonlyArray<Origin & { readonly session: number; readonly sequence: number }>,
+  reason: UnblockReason | PopVerdict,
+  clients: readonly ClientCommand[],
 ): void {
   builder.uint32(reason);
   builder.uint32(clients.length);
-  for (const { node, boot, session, sequence } of clients)
-    for (const part of [node, boot, session, sequence]) builder.uint32(part);
+  for (const { node, boot, session, sequence } of clients) {
+    builder.uint32(node);
+    builder.uint32(boot);
+    builder.uint32(session);
+    builder.uint32(sequence);
+  }
 }
+
+export const readClient = (reader: PayloadReader): ClientCommand => ({
+  node: reader.uint32(),
+  boot: reader.uint32(),
+  session: reader.uint32(),
+  sequence: reader.uint32(),
+});

@@ -14,7 +14,7 @@ import type { Handle } from '../../store/keyspace/database.ts';
 import type { KeyChanges } from '../../store/keyspace/keyspace-context.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { ValueType } from '../../store/keyspace/types.ts';
-import { type Origin, PayloadReader, type RecordView, UnblockReason } from './record-codec.ts';
+import { type Origin, PayloadReader, readClient, type RecordView, UnblockReason } from './record-codec.ts';
 
 /** Identity of a waiting command, as in the envelope of its record. */
 export interface WaitingSession {
@@ -197,12 +197,7 @@ export class Waiters implements KeyChanges, Iterable<Waiter>, MachinePart {
     const reader = new PayloadReader(record.bytes, record.payload, record.end);
     const reason = reader.uint32() as UnblockReason;
     for (let left = reader.uint32(); left > 0; left--) {
-      const client: WaitingSession = {
-        node: reader.uint32(),
-        boot: reader.uint32(),
-        session: reader.uint32(),
-        sequence: reader.uint32(),
-      };
+      const client = readClient(reader);
       if (reason === UnblockReason.otherBoots) {
         this.#endOtherBoots(client);
         continue;
@@ -258,6 +253,11 @@ export class Waiters implements KeyChanges, Iterable<Waiter>, MachinePart {
 
   swapped(a: number, b: number): void {
     this.#recheck([a, b]);
+  }
+
+  /** Offers all keys to their waiting commands again. */
+  recheckAll(): void {
+    this.#recheck([...this.#byKey.keys()]);
   }
 
   #recheck(databases: readonly number[]): void {

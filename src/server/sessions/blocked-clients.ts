@@ -5,7 +5,7 @@
 // whatever messages were lost. So both sides are compared regularly, and after each change of leader or machine.
 import type { Timer } from '../../base/interfaces/clock.ts';
 import { Errors } from '../../commands/errors.ts';
-import { putUnblock, RecordKind, UnblockReason } from '../../engine/machine/record-codec.ts';
+import { putClients, RecordKind, UnblockReason } from '../../engine/machine/record-codec.ts';
 import type { WaitingSession } from '../../engine/machine/waiters.ts';
 import type { ServerHost } from '../host.ts';
 import { BlockedReads } from './blocked-reads.ts';
@@ -215,7 +215,7 @@ export class BlockedClients {
   }
 
   #submit(clients: readonly WaitingSession[], reason: UnblockReason, done: (error: string | undefined) => void): void {
-    this.#server.engine.submitInternal(RecordKind.unblock, 0, (builder) => putUnblock(builder, reason, clients), done);
+    this.#server.engine.submitInternal(RecordKind.unblock, 0, (builder) => putClients(builder, reason, clients), done);
   }
 
   cron(nowMs: number): void {

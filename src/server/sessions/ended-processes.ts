@@ -7,7 +7,7 @@
 //   waits, since it may not have applied them yet, so its record names the processes instead.
 import type { MemberVersion } from '../../base/interfaces/link.ts';
 import { QUEUES_MACHINE_VERSION } from '../../base/machine-version.ts';
-import { type Origin, putUnblock, RecordKind, UnblockReason } from '../../engine/machine/record-codec.ts';
+import { type Origin, putClients, RecordKind, UnblockReason } from '../../engine/machine/record-codec.ts';
 import type { ServerHost } from '../host.ts';
 import type { Outcome } from '../peer-questions.ts';
 import { COUNT, NOTHING, type Topic } from '../peer-topics.ts';
@@ -88,6 +88,6 @@ export class EndedProcesses {
     const { engine } = this.#server;
     if (!engine.isLeader || engine.machine.version < QUEUES_MACHINE_VERSION) return;
     const kept = nodes.map((node) => ({ node, boot: this.#boots.get(node) ?? NO_BOOT, session: 0, sequence: 0 }));
-    engine.proposeAlone(RecordKind.unblock, (builder) => putUnblock(builder, UnblockReason.otherBoots, kept));
+    engine.proposeAlone(RecordKind.unblock, (builder) => putClients(builder, UnblockReason.otherBoots, kept));
   }
 }

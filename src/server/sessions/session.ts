@@ -743,7 +743,8 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
     if ((this.order.late?.bytes ?? 0) > 0) return;
     // The state may be `closed` by now: these very replies can have the client evicted.
     const state = this.#state;
-    if (!isReadyToClose(state, this)) return;
+    const isDelivering = this.#server.pops.deliveries.flushed(this) && state !== 'hangingUp';
+    if (isDelivering || !isReadyToClose(state, this)) return;
     this.#state = transitionToClosed(state);
     this.socket.end(lingers(state));
   }
@@ -753,6 +754,7 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
     if (this.closing) return;
     this.#state = transitionToClosed(this.#state);
     this.#server.blocked.closed(this.id);
+    this.#server.pops.deliveries.closing(this);
     this.socket.destroy();
   }
 

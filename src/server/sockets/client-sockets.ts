@@ -15,6 +15,7 @@ import { ReadBuffer } from './read-buffer.ts';
 /** Buffered bytes above which `drained` follows. */
 export const WRITE_HIGH_WATER_BYTES = 64 * KiB;
 const KEEP_ALIVE_PROBES = 3;
+const NO_BYTES = new Uint8Array(0);
 /**
  * Number of last descriptors at which a warning is logged, since the lowest free number is given out first. With none
  * left, libuv accepts connections and closes them at once, without an event.
@@ -128,6 +129,8 @@ class NetSocket implements ClientSocket {
     }
     this.#closing = true;
     this.release();
+    // Nothing reads the socket after the end of its input, so only a write can show that the peer has reset it since.
+    if (this.#socket.readableEnded) this.#socket.write(NO_BYTES);
     // Closing a paused socket with unread bytes would reset the connection, and could lose the last reply.
     this.#socket.resume();
     if (lingers) this.#socket.end(() => setTimeout(() => this.#socket.destroy(), LINGER_MS).unref());

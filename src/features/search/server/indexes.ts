@@ -204,7 +204,7 @@ export class Indexes implements ApplyObserver, KeyChanges {
     const { ceiling, engine } = this.#server;
     const stores = this.#stores;
     stores.count();
-    engine.derivedBytes = stores.usedBytes;
+    engine.indexBytes = stores.usedBytes;
     engine.vacantBytes = stores.vacantBytes;
     ceiling.room.derivedHoleBytes = stores.holeBytes;
   }
@@ -212,9 +212,9 @@ export class Indexes implements ApplyObserver, KeyChanges {
   /** Counts the memory after an index has done some work, and fails one index if there is no more. */
   #account(): void {
     const { ceiling, engine } = this.#server;
-    const beforeBytes = engine.derivedBytes;
+    const beforeBytes = engine.indexBytes;
     this.#report();
-    const usedBytes = engine.derivedBytes;
+    const usedBytes = engine.indexBytes;
     const hasGrown = usedBytes > beforeBytes;
     // Memory that is being freed may be all that is missing.
     if (!hasGrown || this.#freeing.length > 0) return;

@@ -168,11 +168,20 @@ function open(context: CommandContext): string | void {
   ownership.openTaking();
 }
 
+/** Closes the slots only once no pop of theirs is kept: its element could return neither here nor at the receiver. */
+function close(context: CommandContext): undefined {
+  const { args, keptPops, logTimeMs } = context;
+  const ownership = ownershipOf(context);
+  const { giving } = ownership;
+  if (giving?.attempt === args.integer(3) && keptPops?.drains(logTimeMs, giving.slots) !== false)
+    ownership.close(giving.attempt);
+}
+
 const OWN_STEPS: ReadonlyMap<string, readonly [argCount: number, step: StepHandler]> = new Map([
   ['SHARD', [5, becomeShard]],
   ['JOIN', [5, becomeShard]],
   ['BEGIN', [6, begin]],
-  ['CLOSE', [4, (context) => ownershipOf(context).close(context.args.integer(3))]],
+  ['CLOSE', [4, close]],
   ['END', [7, end]],
   ['SWEEP', [3, sweep]],
   ['SETTLE', [5, settle]],

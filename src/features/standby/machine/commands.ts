@@ -36,6 +36,8 @@ const EPOCH_MAX = 2 ** 48;
 /** Longest argument that is read as text. */
 const TEXT_BYTES_MAX = 8192;
 const BAD_ADDRESSES = `ERR the addresses are up to ${ADDRESSES_MAX} of the form host:port, with commas between them`;
+/** The successor knows nothing of kept pops, so their elements could not return there. */
+const POPS_KEPT = 'KEPT popped elements are still unconfirmed; new pops wait meanwhile, so ask again';
 
 export const STANDBY_HELP = [
   'FOLLOW <host:port>[,<host:port> ...] [TLS] [FLUSH]',
@@ -129,7 +131,9 @@ function link(context: CommandContext): string | undefined {
   if (!(epoch >= 0 && epoch <= EPOCH_MAX)) return Errors.notInteger;
   if (args.count === 7) return args.is(2, 'FENCE') ? clusterRole.fence(cluster, epoch) : Errors.syntax;
   if (args.count !== 8 || !args.is(2, 'YIELD')) return Errors.syntax;
-  return args.integer(7) >= 0 ? clusterRole.yieldTo(cluster, epoch, args.integer(7)) : Errors.notInteger;
+  if (!(args.integer(7) >= 0)) return Errors.notInteger;
+  if (epoch === clusterRole.state.epoch && context.keptPops?.drains(context.logTimeMs) === false) return POPS_KEPT;
+  return clusterRole.yieldTo(cluster, epoch, args.integer(7));
 }
 
 function pairsFrom(args: Args, from: number): Array<[string, string]> {

@@ -42,6 +42,8 @@ const HEARTBEAT_MS = 500;
 const REPORT_MS = 60_000;
 /** Time for which one node of a successor is asked whether it has taken over. */
 const TAKEOVER_WAIT_MS = 5000;
+/** Pause before a primary with kept pops is asked to yield again. Each request is an entry in both logs. */
+const KEPT_RETRY_MS = 50;
 
 /** End of a visit to one node. ended: the state has changed, or the connection broke after it had worked. */
 type Outcome = 'ended' | 'lacks-changes';
@@ -235,7 +237,13 @@ class Visit implements CopyLink {
 
   *#askToYield(): Job {
     const nowMs = this.#server.engine.logClock.nowMs();
-    if (this.#wantsPromotion) yield* send(this.remote, ['LINK', 'YIELD', ...this.#ownArgs, this.#state.epoch, nowMs]);
+    try {
+      if (this.#wantsPromotion) yield* send(this.remote, ['LINK', 'YIELD', ...this.#ownArgs, this.#state.epoch, nowMs]);
+    } catch (thrown) {
+      // The primary now holds back new pops, and yields when it is asked after the kept ones have ended.
+      if (!(thrown instanceof Refusal && thrown.errorPrefix === 'KEPT')) throw thrown;
+      yield* sleep(this.#server, KEPT_RETRY_MS);
+    }
   }
 
   /** Takes over from a primary that has yielded, or turns to the cluster that does. */

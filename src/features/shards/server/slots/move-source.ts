@@ -10,6 +10,7 @@ import { MiB } from '../../../../base/limits.ts';
 import { linkCodeOf, receiverFault } from '../../../../base/refusals/frozen-link.ts';
 import type { SlotSet } from '../../../../base/slot-set.ts';
 import { PARTS_SINCE } from '../../../../commands/parts/part.ts';
+import { HOLD_MS } from '../../../../commands/pops/kept-pops.ts';
 import type { ServerHost } from '../../../../server/host.ts';
 import type { Arg } from '../../../../server/links/connection.ts';
 import { type JobHost, REST_MS, sleep } from '../../../../server/links/jobs.ts';
@@ -37,6 +38,8 @@ const RETRY_MS = 20;
 /** The same two times while the receiver waits for a snapshot to free its log. A new attempt would fill it again. */
 export const ROOM_PATIENCE_MS = 300_000;
 const ROOM_RETRY_MS = 500;
+/** Longest wait for kept pops. It outlasts the silence after which those of a lost node return. */
+const POPS_PATIENCE_MS = 30_000;
 /** Errors that another attempt would get too. */
 const FINAL = /^-(?:ERR|OOM|IDSFULL|NOPERM|REFUSED) /;
 /** Errors after which the same step may succeed. */
@@ -46,6 +49,7 @@ const INSTALL: CopyStep = { args: ['INSTALL'], isEmpty: false, isLast: true };
 
 const INTERRUPTED: Failure = { text: 'the leader changed during an attempt', isFinal: false };
 const NOT_CLOSED: Failure = { text: 'the attempt was ended before its slots were closed', isFinal: false };
+const POPS_KEPT: Failure = { text: 'popped elements of these slots are still unconfirmed', isFinal: false };
 
 export type MoveSourceHost = JobHost & Pick<ServerHost, 'effects' | 'sessions'>;
 
@@ -132,11 +136,9 @@ export class MoveSource {
       waits = this.#roomWaits;
       failure = (yield* this.#catchUp(slots, copy, send)) ?? (yield* sendAll(() => copy.nextIds(), send));
     }
+    failure ??= yield* this.#close(giving, copy, send);
     if (failure !== undefined) return failure;
 
-    this.#gate.closing(slots);
-    yield* logHandover(this.#server, 'CLOSE', attempt);
-    if (this.#ownership.giving?.attempt !== attempt || !this.#ownership.giving.isClosed) return NOT_CLOSED;
     const lastFailure =
       (yield* sendAll(() => copy.nextKeys(true), send)) ??
       (copy.hasStaged ? yield* send(INSTALL) : undefined) ??
@@ -151,6 +153,26 @@ export class MoveSource {
       onceOf(engine.machine).ids.forgottenBeforeMs,
     ];
     return yield* this.#insist(giving, copy, () => open);
+  }
+
+  /** Closes the slots. While pops of theirs are kept, CLOSE only holds back new ones, and is logged again. */
+  *#close({ attempt, slots }: Giving<SlotSet>, copy: SlotCopy, send: Send): Job<Failure | undefined> {
+    const server = this.#server;
+    const { keptPops } = server.engine.machine;
+    for (const untilMs = server.monotonicMs() + POPS_PATIENCE_MS; server.monotonicMs() < untilMs;) {
+      const { hold } = keptPops;
+      this.#gate.closing(slots);
+      yield* logHandover(server, 'CLOSE', attempt);
+      const { giving, move } = this.#ownership;
+      if (giving?.attempt === attempt && giving.isClosed) return undefined;
+      if (giving?.attempt !== attempt || move === undefined || keptPops.hold === hold) return NOT_CLOSED;
+      this.#gate.closing(undefined);
+      for (const renewMs = server.monotonicMs() + HOLD_MS / 3; keptPops.hasIn(slots) && server.monotonicMs() < renewMs;)
+        yield* sleep(server, RETRY_MS);
+      const failure = yield* this.#catchUp(slots, copy, send);
+      if (failure !== undefined) return failure;
+    }
+    return POPS_KEPT;
   }
 
   /**

@@ -1,0 +1,21 @@
+// Lets the handlers of pops hand their elements to the machine, which keeps them if `reliable-pops` names the key.
+import { assert } from '../../base/assert.ts';
+import type { Handle } from '../../store/keyspace/database.ts';
+import type { CommandContext } from '../context.ts';
+import type { ElementPacker, PutBackCommand } from './elements.ts';
+
+export const isKept = ({ keptPops, mayWait }: CommandContext, key: Handle): boolean =>
+  mayWait && keptPops?.wants(key) === true;
+
+/** Returns the receiver of the elements that are about to be popped; undefined if they are not kept. */
+export function beginKeeping(context: CommandContext, key: Handle): ElementPacker | undefined {
+  if (!isKept(context, key)) return undefined;
+  assert(context.command?.popsElements === true, 'a command that pops declares it, so that a hold can stall it');
+  return context.keptPops!.pack();
+}
+
+/** Keeps what the receiver has got. Must run before the elements are removed, which may delete the key. */
+export function endKeeping(context: CommandContext, key: Handle, by: PutBackCommand, count: number): void {
+  const pop = context.keptPops!.keep(context.db.number, key, by, count);
+  context.listener?.kept?.(pop, context.sessionId !== 0);
+}

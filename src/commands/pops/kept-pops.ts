@@ -1,0 +1,209 @@
+// Popped elements that the machine keeps until their reply is confirmed (`reliable-pops`): machine state. Records of
+// the kind `pops` confirm or return them (src/engine/machine/pop-records.ts), and src/server/pops writes those.
+//
+// What must hold:
+// - A client's pop of a matching key is kept in the record that applies it, unless it runs in a script, a transaction or
+//   with an id. It then ends exactly once: confirmed, returned, or dropped together with its database.
+// - Keys leave this cluster only after `drains` has found none of their pops kept. No other cluster knows of them.
+import { copyBytes } from '../../base/bytes.ts';
+import { crc32 } from '../../base/crc32.ts';
+import { ITEM_BYTES } from '../../base/held-bytes.ts';
+import type { ReplicatedSettings } from '../../base/replicated-settings.ts';
+import { SlotSet } from '../../base/slot-set.ts';
+import type { KeyChanges } from '../../store/keyspace/keyspace-context.ts';
+import type { Keyspace } from '../../store/keyspace/keyspace.ts';
+import type { ByteSpan, Handle } from '../../store/keyspace/types.ts';
+import { keySlot } from '../cluster/slots.ts';
+import { globMatch } from '../common/glob.ts';
+import type { MachinePart, PartSource, SavedParts } from '../machine-part.ts';
+import { ElementPacker, type PutBackCommand } from './elements.ts';
+import { type Hold, type KeptPop, type PopId, idTextOf, loadPops, savePops } from './saved.ts';
+
+/** Log time for which a hold lasts unless it is renewed, so that it ends when its move or switchover has died. */
+export const HOLD_MS = 3000;
+/** Memory of a kept pop besides its buffers, with what its client's node notes about it. */
+const POP_BYTES = 400;
+
+const bytesOf = ({ key, blocks }: KeptPop): number =>
+  blocks.reduce((sum, block) => sum + block.length + ITEM_BYTES, POP_BYTES + key.length + ITEM_BYTES);
+
+const slotOf = ({ key }: KeptPop): number => keySlot(key, 0, key.length);
+
+export class KeptPops implements Iterable<KeptPop>, KeyChanges, MachinePart {
+  readonly #settings: Pick<ReplicatedSettings, 'reliable-pops'>;
+  /** Pops by `idTextOf`, in the order of their apply. */
+  readonly #all = new Map<string, KeptPop>();
+  #patterns = { text: '', all: [] as readonly Uint8Array[] };
+  #keyspace: Keyspace | undefined;
+  readonly #packer = new ElementPacker();
+  #nextRank = 0;
+  /** Set while the pops of these slots' matching keys wait, so that the kept ones run out. */
+  hold: Hold | undefined;
+  /** Called inside a record when held keys may serve their waiting clients again. */
+  readonly #released: () => void;
+  /** Command that is being applied, if its pop may be kept. Set by the machine. */
+  popper: PopId | undefined;
+  bytes = 0;
+  /** Elements that this process has seen return, and fail to. Apply does not depend on them. */
+  returnedElements = 0;
+  lostElements = 0;
+
+  constructor(settings: Pick<ReplicatedSettings, 'reliable-pops'>, released: () => void) {
+    this.#settings = settings;
+    this.#released = released;
+  }
+
+  get size(): number {
+    return this.#all.size;
+  }
+
+  [Symbol.iterator](): Iterator<KeptPop> {
+    return this.#all.values();
+  }
+
+  find(idText: string): KeptPop | undefined {
+    return this.#all.get(idText);
+  }
+
+  /** Sets the keyspace whose flushes drop pops. It reports changes only while one is kept. */
+  watch(keyspace: Keyspace | undefined): void {
+    if (keyspace === this.#keyspace) return;
+    this.#keyspace?.listen(this, false);
+    this.#keyspace = keyspace;
+    if (this.#all.size > 0) keyspace?.listen(this, true);
+  }
+
+  /** Returns whether `reliable-pops` names this key. */
+  matches({ bytes, start, end }: ByteSpan): boolean {
+    const text = this.#settings['reliable-pops'];
+    if (text !== this.#patterns.text)
+      this.#patterns = { text, all: text === '' ? [] : text.split(' ').map((one) => Buffer.from(one, 'latin1')) };
+    return this.#patterns.all.some((pattern) => globMatch(pattern, 0, pattern.length, bytes, start, end));
+  }
+
+  // --- Pops
+
+  /** Returns whether the running command's pop of this key will be kept. */
+  wants(key: Handle): boolean {
+    if (this.#settings['reliable-pops'] === '' || this.popper === undefined) return false;
+    return this.matches(this.#keyspace!.keySpan(key));
+  }
+
+  /** Returns the receiver of a wanted pop's elements. `keep` must follow before the key changes. */
+  pack(): ElementPacker {
+    return this.#packer.clear();
+  }
+
+  keep(db: number, handle: Handle, by: PutBackCommand, elements: number): KeptPop {
+    const { node, boot, session, sequence } = this.popper!;
+    const { bytes, start, end } = this.#keyspace!.keySpan(handle);
+    const pop: KeptPop = {
+      node,
+      boot,
+      session,
+      sequence,
+      idText: idTextOf(this.popper!),
+      rank: 0,
+      db,
+      key: copyBytes(bytes, start, end),
+      deadlineMs: this.#keyspace!.expiryMs(handle),
+      by,
+      elements,
+      blocks: this.#packer.take(),
+    };
+    this.#add(pop);
+    return pop;
+  }
+
+  #add(pop: KeptPop): void {
+    // A connection's numbers repeat after 2^32 writes, long after the first reply has arrived.
+    this.remove(this.#all.get(pop.idText));
+    pop.rank = this.#nextRank++;
+    this.#all.set(pop.idText, pop);
+    this.bytes += bytesOf(pop);
+    if (this.#all.size === 1) this.#keyspace?.listen(this, true);
+  }
+
+  remove(pop: KeptPop | undefined): void {
+    if (pop === undefined || !this.#all.delete(pop.idText)) return;
+    this.bytes -= bytesOf(pop);
+    if (this.#all.size === 0) this.#keyspace?.listen(this, false);
+  }
+
+  #clear(): void {
+    for (const pop of this) this.remove(pop);
+    this.hold = undefined;
+  }
+
+  /** Drops all pops of a cluster that takes no more writes. */
+  lose(): void {
+    for (const { elements } of this) this.lostElements += elements;
+    this.#clear();
+  }
+
+  // --- Holds
+
+  hasIn(slots: SlotSet): boolean {
+    for (const pop of this) if (slots.has(slotOf(pop))) return true;
+    return false;
+  }
+
+  /** Returns true if no pop of these slots is kept. Otherwise holds back new ones, and the caller must ask again. */
+  drains(logTimeMs: number, slots = SlotSet.ALL): boolean {
+    if (!this.hasIn(slots)) return true;
+    if (this.hold !== undefined && this.hold.slots.text !== slots.text) this.#released();
+    this.hold = { slots, untilMs: logTimeMs + HOLD_MS };
+    return false;
+  }
+
+  /** Returns whether pops of this key should wait. One that runs all the same is kept like any other. */
+  holds(key: ByteSpan): boolean {
+    return this.hold?.slots.has(keySlot(key.bytes, key.start, key.end)) === true && this.matches(key);
+  }
+
+  /** Ends a hold that has run out. Must run inside a record, which then serves the waiting clients. */
+  endOldHold(logTimeMs: number): void {
+    if (this.hold === undefined || logTimeMs < this.hold.untilMs) return;
+    this.hold = undefined;
+    this.#released();
+  }
+
+  // --- KeyChanges
+
+  added(): void {}
+
+  changed(): void {}
+
+  removed(): void {}
+
+  cleared(db: number): void {
+    for (const pop of this) if (pop.db === db) this.remove(pop);
+  }
+
+  swapped(a: number, b: number): void {
+    for (const pop of this) pop.db = pop.db === a ? b : pop.db === b ? a : pop.db;
+  }
+
+  // --- MachinePart
+
+  get digestText(): string {
+    const holdText = this.hold === undefined ? '' : `pop-hold=${this.hold.slots.text},${this.hold.untilMs};`;
+    if (this.#all.size === 0) return holdText;
+    let sum = 0;
+    for (const { idText, db, key, deadlineMs, by, blocks } of this)
+      for (const bytes of [Buffer.from(`${idText},${db},${deadlineMs},${by},${key.length}`), key, ...blocks])
+        sum = crc32(bytes, 0, bytes.length, sum);
+    return `${holdText}kept-pops=${this.#all.size},${sum};`;
+  }
+
+  save(): SavedParts {
+    return savePops([...this], this.hold);
+  }
+
+  load(source: PartSource): void {
+    const { pops, hold } = loadPops(source);
+    this.#clear();
+    for (const pop of pops) this.#add(pop);
+    this.hold = hold;
+  }
+}

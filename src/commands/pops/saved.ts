@@ -1,0 +1,95 @@
+// A kept pop, and its form in a snapshot's sidecar. The head has the lengths of each pop's key and blocks, which follow
+// as bytes in that order.
+import { copyBytes } from '../../base/bytes.ts';
+import { isCount } from '../../base/checks.ts';
+import { SlotSet } from '../../base/slot-set.ts';
+import { type PartSource, type SavedParts, sidecarError } from '../machine-part.ts';
+import { elementsIn, PUT_BACK_COMMANDS, type PutBackCommand } from './elements.ts';
+
+/** Identity of a pop, as in the envelope of its command's record. */
+export interface PopId {
+  readonly node: number;
+  readonly boot: number;
+  readonly session: number;
+  readonly sequence: number;
+}
+
+export const idTextOf = ({ node, boot, session, sequence }: PopId): string => `${node}:${boot}:${session}:${sequence}`;
+
+export interface KeptPop extends PopId {
+  readonly idText: string;
+  /** Number that orders the kept pops by their apply. Only the order is the same on every node. */
+  rank: number;
+  /** Follows the key through SWAPDB. */
+  db: number;
+  readonly key: Uint8Array;
+  /** The key's deadline before the pop, or −1. */
+  readonly deadlineMs: number;
+  readonly by: PutBackCommand;
+  readonly elements: number;
+  /** The elements (elements.ts). */
+  readonly blocks: readonly Uint8Array[];
+}
+
+export interface Hold {
+  readonly slots: SlotSet;
+  /** Log time from which a record of the kind `pops` ends the hold. */
+  readonly untilMs: number;
+}
+
+type SavedPop = readonly [
+  node: number,
+  boot: number,
+  session: number,
+  sequence: number,
+  db: number,
+  deadlineMs: number,
+  by: PutBackCommand,
+  lengths: readonly number[],
+];
+
+const damaged = (): Error => sidecarError('its kept pops are damaged');
+
+export function savePops(pops: readonly KeptPop[], hold: Hold | undefined): SavedParts {
+  const keptPops = pops.map(({ node, boot, session, sequence, db, deadlineMs, by, key, blocks }): SavedPop => {
+    const lengths = [key, ...blocks].map(({ length }) => length);
+    return [node, boot, session, sequence, db, deadlineMs, by, lengths];
+  });
+  return {
+    fields: {
+      ...(pops.length > 0 && { keptPops }),
+      ...(hold && { popHold: { slots: hold.slots.text, untilMs: hold.untilMs } }),
+    },
+    bytes: pops.flatMap(({ key, blocks }) => [key, ...blocks]),
+  };
+}
+
+function popFrom(saved: SavedPop, source: PartSource): KeptPop {
+  const [node, boot, session, sequence, db, deadlineMs, by, lengths] = saved;
+  const areCounts = [node, boot, session, sequence, db, deadlineMs + 1, ...lengths].every(isCount);
+  if (!areCounts || !PUT_BACK_COMMANDS.includes(by)) throw damaged();
+  const [key, ...blocks] = lengths.map((length) => {
+    const bytes = source.take(length);
+    if (bytes.length < length) throw damaged();
+    return copyBytes(bytes);
+  });
+  const counts = blocks.map((block) => elementsIn(block, by)?.length ?? 0);
+  if (key === undefined || counts.length === 0 || counts.includes(0)) throw damaged();
+  const id = { node, boot, session, sequence };
+  const elements = counts.reduce((sum, count) => sum + count);
+  return { ...id, idText: idTextOf(id), rank: 0, db, key, deadlineMs, by, elements, blocks };
+}
+
+function holdFrom({ slots: text, untilMs }: Readonly<Record<string, unknown>>): Hold {
+  const slots = typeof text === 'string' ? SlotSet.parse(text) : undefined;
+  if (slots === undefined || !isCount(untilMs)) throw damaged();
+  return { slots, untilMs };
+}
+
+export function loadPops(source: PartSource): { readonly pops: KeptPop[]; readonly hold: Hold | undefined } {
+  const { keptPops = [], popHold } = source.fields;
+  return {
+    pops: (keptPops as readonly SavedPop[]).map((saved) => popFrom(saved, source)),
+    hold: popHold === undefined ? undefined : holdFrom(popHold as Record<string, unknown>),
+  };
+}

@@ -1,0 +1,52 @@
+// Stalls new pops while a move of slots or a switchover waits for the kept ones to end (KeptPops.drains). Safety does
+// not rest on it: a pop that gets past it is kept too, and only makes the wait longer.
+import { pushKeyPositions } from '../../commands/key-positions.ts';
+import type { CommandSpec } from '../../commands/spec.ts';
+import type { Args } from '../../resp/args.ts';
+import type { ServerHost } from '../host.ts';
+import type { CommandCheck } from '../service.ts';
+import type { SessionView } from '../sessions/session-view.ts';
+
+type Host = Pick<ServerHost, 'checks' | 'engine' | 'resumeSoon'>;
+
+export class HoldGate implements CommandCheck {
+  readonly #server: Host;
+  readonly #stalled = new Set<SessionView>();
+  #isListed = false;
+
+  constructor(server: Host) {
+    this.#server = server;
+  }
+
+  get isIdle(): boolean {
+    return !this.#isListed;
+  }
+
+  stalls(session: SessionView, spec: CommandSpec, args: Args): boolean {
+    if (spec.popsElements !== true || session.transaction.active) return false;
+    const { keptPops } = this.#server.engine.machine;
+    let isHeld = false;
+    pushKeyPositions(spec, args, (i) => {
+      isHeld ||= i < args.count && keptPops.holds({ bytes: args.bytes, start: args.start(i), end: args.end(i) });
+    });
+    if (isHeld) this.#stalled.add(session);
+    return isHeld;
+  }
+
+  /** Lists the gate while there is a hold. */
+  review(): void {
+    const { checks, engine } = this.#server;
+    const isHeld = engine.machine.keptPops.hold !== undefined;
+    if (isHeld === this.#isListed) return;
+    this.#isListed = isHeld;
+    if (isHeld) return checks.add(this);
+    checks.remove(this);
+    this.retry();
+  }
+
+  /** Has the stalled commands judged again: their slot may have left, or the cluster may refuse them by now. */
+  retry(): void {
+    for (const session of this.#stalled) this.#server.resumeSoon(session);
+    this.#stalled.clear();
+  }
+}
