@@ -12,6 +12,8 @@ import { type MachinePart, type PartSource, type SavedParts, sidecarError } from
 
 export const STAMPS_SINCE = 6;
 export const ORIGINS_SINCE = 8;
+/** Latest time of a seed: an item that came from the files, and that no command has changed. */
+export const SEED_MS = 1;
 export const DELETED_BYTES_MAX = 2 * MiB;
 /** Memory of a stamp without its name. */
 const STAMP_BYTES = 200;
@@ -112,6 +114,14 @@ export class Stamps implements Iterable<Stamp>, MachinePart {
     if (machineVersion < STAMPS_SINCE) return;
     const timeMs = Math.max(logTimeMs, (this.find(kind, name)?.timeMs ?? 0) + 1);
     this.put({ kind, name, timeMs, isDeleted, isTaken: false });
+  }
+
+  /**
+   * Notes a value from this shard's files that an upgrade has put in force. The shards have exchanged their seeds by
+   * then, so it gets a time that wins over any seed, and loses to any command.
+   */
+  seededLate(kind: ItemKind, name: string): void {
+    if (this.origin !== undefined) this.put({ kind, name, timeMs: SEED_MS + 1, isDeleted: false, isTaken: false });
   }
 
   put(stamp: Stamp): void {

@@ -11,7 +11,7 @@ import { anyWrites } from './lib/any-writes.ts';
 import { startCluster } from './lib/cluster.ts';
 import { Load } from './lib/load.ts';
 import { runHoldfast, type TestNode } from './lib/node-process.ts';
-import { olderBuild, VERSION_10_COMMIT } from './lib/older-build.ts';
+import { olderBuild, VERSION_10_COMMIT, VERSION_12_COMMIT, VERSION_14_COMMIT } from './lib/older-build.ts';
 import { keyOfShard, Shards } from './lib/shards.ts';
 import { until } from './lib/until.ts';
 
@@ -118,6 +118,39 @@ test('under load, a held upgrade goes back and forward without losing a write, u
   // An old process that cannot read a file would say so, and might recover from its peers.
   expect(cluster.nodes.flatMap(({ output }) => output.match(/.*(damaged|malformed|differ from).*/g) ?? [])).toEqual([]);
 });
+
+test.for([VERSION_12_COMMIT, VERSION_14_COMMIT])(
+  'reliable-pops waits for the end of the upgrade, so that %s can still take over',
+  async (commit, context) => {
+    const older = olderBuild(commit);
+    if (older === undefined) context.skip(`the git history has no ${commit}`);
+    const cluster = await startCluster({ nodes: 1, cold: true, ownStores: true });
+    const node = cluster.node(0);
+    [node.main, node.env] = [older, { ...HOLD, HOLDFAST_RELIABLE_POPS: 'queue:* other' }];
+    await cluster.initAndStart();
+    const restart = async (main: string | undefined): Promise<void> => {
+      await node.ask('INCR', 'restarts');
+      await node.ask('SAVE');
+      await node.stop();
+      node.main = main;
+      node.start();
+      await node.waitReady();
+    };
+    const patterns = async (): Promise<unknown> => ((await node.ask('CONFIG', 'GET', 'reliable-pops')) as unknown[])[1];
+
+    await restart(undefined);
+    await node.running.says(/reliable-pops is not in force yet/);
+    expect(await patterns()).toBe('');
+    await restart(older);
+    await restart(undefined);
+    expect((await runHoldfast(['upgrade', '--finish', '--to', `127.0.0.1:${node.port}`])).exit.code).toBe(0);
+    expect(await patterns()).toBe('queue:* other');
+    node.env = HOLD;
+    await restart(undefined);
+    expect([await patterns(), await node.ask('GET', 'restarts')]).toEqual(['queue:* other', '4']);
+    expect(node.output).not.toMatch(/damaged|malformed|differ from/);
+  },
+);
 
 test('a held upgrade of shards is finished in all of them, or in none', async (context) => {
   const older = olderBuild(VERSION_10_COMMIT);

@@ -113,6 +113,8 @@ export function applySettings(context: CommandContext, record: RecordView): void
     // A record without a node raises the machine version. Its values come from a file, and must not replace other
     // clusters'.
     if (record.node !== 0) context.stamps.changed(context, 'setting', name);
+    // Otherwise a shard whose files lack the patterns would lose jobs, and never know that the others keep them.
+    else if (name === 'reliable-pops' && value !== '') context.stamps.seededLate('setting', name);
   }
   if (refusal !== undefined) context.reply.error(refusal);
   else context.reply.ok();

@@ -196,6 +196,11 @@ export class Config {
       .filter(({ given, inForce }) => given !== inForce);
   }
 
+  /** Returns whether the directive asks for a promise that the cluster's machine version cannot keep yet. */
+  isPostponed(name: DirectiveName): boolean {
+    return name === 'reliable-pops' && this.#values[name] !== '' && !this.#isShared(name);
+  }
+
   /** Limits maxclients to the room in a process with this many descriptors. Returns whether that lowered it. */
   limitClients(descriptors: number): boolean {
     this.#clientsMax = clientsOf(descriptors);
@@ -223,7 +228,8 @@ export class Config {
   get(patterns: readonly string[], hasAllRights = false): Array<readonly [string, string]> {
     const found = new Map<string, string>();
     const show = (shown: string, name: DirectiveName): void => {
-      if (!found.has(shown)) found.set(shown, directive(name).format(this.#current(name)));
+      const { format, defaultValue } = directive(name);
+      if (!found.has(shown)) found.set(shown, format(this.isPostponed(name) ? defaultValue : this.#current(name)));
     };
     for (const pattern of patterns) {
       if (!/[[*?]/.test(pattern)) {

@@ -2,7 +2,7 @@
 //
 // The directive requirepass is local, but with `admin-scope cluster`, or once the default user is set, CONFIG SET also
 // logs the password's hash for that user. The other nodes never learn the password, so their own value is outdated.
-import { ADMIN_SCOPE_MACHINE_VERSION } from '../../base/machine-version.ts';
+import { ADMIN_SCOPE_MACHINE_VERSION, RELIABLE_POPS_MACHINE_VERSION } from '../../base/machine-version.ts';
 import { valueMachineVersion, type AdminScope } from '../../base/replicated-settings.ts';
 import { hashOfRequirepass } from '../../commands/acl/user.ts';
 import type { ConfigApi } from '../../commands/api.ts';
@@ -157,7 +157,7 @@ export class RunningConfig implements ConfigApi {
     );
   }
 
-  /** Warns of settings that the cluster overrules: once caught up, and again when a newer machine version adds some. */
+  /** Warns of settings that the cluster overrules or lacks: once caught up, and again at each new machine version. */
   #warnOfOverruled(): void {
     const { engine, options } = this.#server;
     const { machine } = engine;
@@ -168,6 +168,12 @@ export class RunningConfig implements ConfigApi {
         fields,
         "a replicated setting differs from this node's configuration, and the cluster's value applies: CONFIG " +
           'SET changes it on all nodes',
+      );
+    if (options.config.isPostponed('reliable-pops'))
+      options.logger.warn(
+        { machineVersion: machine.version, needs: RELIABLE_POPS_MACHINE_VERSION },
+        'reliable-pops is not in force yet, so a lost machine can still lose popped elements: upgrade all members, ' +
+          'and run holdfast upgrade --finish',
       );
   }
 

@@ -198,6 +198,11 @@ interface Head {
   readonly databases: number;
   readonly hashKey: string;
   readonly settings: SettingList;
+  /**
+   * Settings whose value is a text, from machine version 15 on. Among the others, older releases would take them for
+   * damage, and not get as far as to name the release that is needed.
+   */
+  readonly textSettings?: SettingList;
   /** Members, if they ever changed. */
   readonly configuration?: ConfigurationAt;
   readonly machineVersion: number;
@@ -210,6 +215,7 @@ interface Head {
 
 function headOf({ state, digest, rdbBytes, rdbChecksum }: SidecarHead): Head {
   const { index, term, timeMs, machineVersion, checkpoint, databases, settings, configuration } = state;
+  const textSettings = settings.filter(([name]) => isTextSetting(name));
   return {
     index,
     term,
@@ -217,7 +223,8 @@ function headOf({ state, digest, rdbBytes, rdbChecksum }: SidecarHead): Head {
     checkpoint: { index: checkpoint.index, digest: { low: checkpoint.digest.low, high: checkpoint.digest.high } },
     databases,
     hashKey: Buffer.from(state.hashKey).toString('hex'),
-    settings,
+    settings: settings.filter(([name]) => !isTextSetting(name)),
+    ...(textSettings.length === 0 ? {} : { textSettings }),
     ...state.parts.fields,
     ...(configuration === undefined ? {} : { configuration }),
     machineVersion,
@@ -242,7 +249,8 @@ function headFrom(head: Head, partBytes: Uint8Array): SidecarHead {
     timeMs,
     checkpoint,
     databases,
-    settings,
+    settings: integerSettings,
+    textSettings = [],
     machineVersion,
     digest,
     rdbBytes,
@@ -262,9 +270,14 @@ function headFrom(head: Head, partBytes: Uint8Array): SidecarHead {
     rdbBytes,
   ];
   const hashKey = new Uint8Array(Buffer.from(String(hex), 'hex'));
-  if (!numbers.every(Number.isSafeInteger) || hashKey.length !== 16 || !Array.isArray(settings))
+  if (
+    !numbers.every(Number.isSafeInteger) ||
+    hashKey.length !== 16 ||
+    ![integerSettings, textSettings].every(Array.isArray)
+  )
     throw sidecarError('its header lacks a field');
-  if (!(databases >= 1 && databases <= DATABASES_MAX) || !(settings as readonly unknown[]).every(isSetting))
+  const settings = [...integerSettings, ...textSettings];
+  if (!(databases >= 1 && databases <= DATABASES_MAX) || !settings.every(isSetting))
     throw sidecarError('its header has an invalid value');
   const configuration = configurationAtFrom(members);
   if (members !== undefined && configuration === undefined) throw sidecarError('its list of members is damaged');

@@ -25,6 +25,9 @@ export const VERSION_10_COMMIT = '37df880f';
 /** The last commit of machine version 12, in which the leader's digest is the truth. */
 export const VERSION_12_COMMIT = '963d9a4f';
 
+/** The last commit of machine version 14, whose settings are all integers. */
+export const VERSION_14_COMMIT = 'c07d68d0';
+
 /**
  * Returns the main module of that commit's build, or undefined if the history lacks the commit (a shallow clone, a
  * source archive).

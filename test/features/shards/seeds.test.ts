@@ -1,7 +1,11 @@
 // Users and settings from the files of shards: those of a shard that joins never replace what the running ones have.
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { begun } from '../../../src/base/job.ts';
-import { MACHINE_VERSION, REDIS_8_MACHINE_VERSION } from '../../../src/base/machine-version.ts';
+import {
+  MACHINE_VERSION,
+  REDIS_8_MACHINE_VERSION,
+  RELIABLE_POPS_MACHINE_VERSION,
+} from '../../../src/base/machine-version.ts';
 import { SlotSet } from '../../../src/base/slot-set.ts';
 import { ORIGINS_SINCE, STAMPS_SINCE } from '../../../src/commands/stamps.ts';
 import { itemText } from '../../../src/features/shards/machine/common-items.ts';
@@ -112,6 +116,14 @@ function run(node: ManualNode, command: string): void {
   client.send('AUTH secret', command);
   node.commitAll();
   expect(replies(client)).toEqual(['OK', 'OK']);
+}
+
+/** Returns the warnings from now on. All manual nodes have one logger. */
+function warningsOf({ server }: ManualNode): unknown[] {
+  const warnings: unknown[] = [];
+  const warn = vi.spyOn(server.log, 'warn').mockImplementation((fields) => void warnings.push(fields));
+  onTestFinished(() => warn.mockRestore());
+  return warnings;
 }
 
 const NEWCOMERS: readonly Start[] = [{}, { slots: '8192-16383' }, { slots: '8192-16383', hasSeeds: false }];
@@ -261,14 +273,6 @@ describe('reply-forms', () => {
   const OLDER = [ORIGINS_SINCE - 1, REDIS_8_MACHINE_VERSION - 1];
   const formsOf = ({ server }: ManualNode): unknown => server.options.config.get(['reply-forms'])[0]?.[1];
 
-  /** Returns the warnings from now on. All manual nodes have one logger. */
-  function warningsOf({ server }: ManualNode): unknown[] {
-    const warnings: unknown[] = [];
-    const warn = vi.spyOn(server.log, 'warn').mockImplementation((fields) => void warnings.push(fields));
-    onTestFinished(() => warn.mockRestore());
-    return warnings;
-  }
-
   test.each([...OLDER, MACHINE_VERSION])('a newcomer takes the old forms of version %i, until a command', (version) => {
     const [sharing, a] = Sharing.running({ version });
     const b = sharing.start('b', NEW_FORMS);
@@ -313,4 +317,79 @@ describe('reply-forms', () => {
     sharing.settle();
     expect(warnings).toEqual([]);
   });
+});
+
+describe('reliable-pops', () => {
+  const version = RELIABLE_POPS_MACHINE_VERSION - 1;
+  const WITH_PATTERNS = [...RUNNING, '--reliable-pops', 'ä:*', '17'];
+  const BYTES = '\xc3\xa4:* 17';
+  const LACKS = expect.objectContaining({
+    name: 'reliable-pops',
+    error: expect.stringContaining('no such setting') as unknown,
+  }) as unknown;
+  const patternsOf = ({ machine }: ManualNode): string => machine.settings['reliable-pops'];
+
+  /** Starts the shard that serves first, and then a second. */
+  function older(first: readonly string[], second: readonly string[]): [Sharing, ManualNode, ManualNode] {
+    const sharing = new Sharing();
+    const a = sharing.start('a', first, { slots: '0-8191', hasSeeds: false, version });
+    sharing.settle();
+    const b = sharing.start('b', second, { slots: '9000', version });
+    sharing.settle();
+    return [sharing, a, b];
+  }
+
+  test.each([version, MACHINE_VERSION])('a newcomer of version %i takes the patterns as soon as it can', (begins) => {
+    const sharing = new Sharing();
+    const warnings = warningsOf(sharing.start('a', WITH_PATTERNS, { slots: '0-8191', hasSeeds: false }));
+    sharing.settle();
+    const b = sharing.start('b', RUNNING, { version: begins });
+    sharing.settle();
+    expect(warnings).toEqual(begins === version ? [LACKS] : []);
+    b.othersRun(MACHINE_VERSION);
+    sharing.settle();
+    expect(patternsOf(b)).toBe(BYTES);
+    run(b, 'CONFIG SET reliable-pops other');
+    sharing.settle();
+    expect(patternsOf(b)).toBe('other');
+  });
+
+  test.each([1, MACHINE_VERSION])(
+    "a newcomer's patterns reach no running shard if it begins at version %i",
+    (begins) => {
+      const [sharing, a] = Sharing.running();
+      const b = sharing.start('b', WITH_PATTERNS, { version: begins });
+      b.othersRun(MACHINE_VERSION);
+      sharing.settle();
+      expect([a, b].map(patternsOf)).toEqual(['', '']);
+    },
+  );
+
+  test.each(['first', 'second'])('an upgrade gives all shards the patterns in the files of the %s', (which) => {
+    const [sharing, a, b] = which === 'first' ? older(WITH_PATTERNS, RUNNING) : older(RUNNING, WITH_PATTERNS);
+    const [early, late] = which === 'first' ? [a, b] : [b, a];
+    const warnings = warningsOf(late);
+    early.othersRun(MACHINE_VERSION);
+    sharing.settle();
+    expect([early, late].map(patternsOf)).toEqual([BYTES, '']);
+    expect(warnings).toEqual([LACKS]);
+    late.othersRun(MACHINE_VERSION);
+    sharing.settle();
+    expect([a, b].map(patternsOf)).toEqual([BYTES, BYTES]);
+    expect(reloaded(early.machine).digest()).toEqual(early.machine.digest());
+  });
+
+  test.each(['other', ''])(
+    'a command that sets "%s" wins over the files of a shard that is upgraded later',
+    (value) => {
+      const [sharing, a, b] = older(WITH_PATTERNS, WITH_PATTERNS);
+      a.othersRun(MACHINE_VERSION);
+      sharing.settle();
+      run(a, `CONFIG SET reliable-pops ${value}`);
+      sharing.settle();
+      b.othersRun(MACHINE_VERSION);
+      sharing.settle();
+      expect([a, b].map(patternsOf)).toEqual([value, value]);
+    },
+  );
 });

@@ -24,6 +24,7 @@ import {
   type ItemKind,
   type Origin,
   ORIGINS_SINCE,
+  SEED_MS,
   STAMPS_SINCE,
 } from '../../../commands/stamps.ts';
 import { RecordKind } from '../../../engine/machine/record-codec.ts';
@@ -57,8 +58,6 @@ interface List {
 }
 
 const HIDDEN = 'hidden ';
-/** Latest time of a seed. */
-const SEED_MS = 1;
 /** Origin of shards that served below version 8. They have exchanged their seeds one by one. */
 const OLDER_SHARDS: Origin = { name: '', timeMs: 1 };
 /** Marks the list of such a shard until it has an origin: a newer shard must not get ahead of it. */

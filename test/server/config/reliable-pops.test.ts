@@ -1,0 +1,165 @@
+// The setting reliable-pops: its patterns from each source, and its absence from the logs of older machine versions.
+import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { MACHINE_VERSION, RELIABLE_POPS_MACHINE_VERSION } from '../../../src/base/machine-version.ts';
+import { RELIABLE_POPS_BYTES_MAX, ReplicatedSettings } from '../../../src/base/replicated-settings.ts';
+import { loadConfig } from '../../../src/node/load-config.ts';
+import { commandFrame } from '../../../src/resp/frame.ts';
+import { Config } from '../../../src/server/config/config.ts';
+import type { Variables } from '../../../src/server/config/environment.ts';
+import { restored, snapshotOf } from '../../snapshots/twins.ts';
+import { ManualNode } from '../manual-node.ts';
+import { MemoryFiles } from '../memory-files.ts';
+
+const NAME = 'reliable-pops';
+const FILE = '/etc/holdfast.conf';
+const OLDER = RELIABLE_POPS_MACHINE_VERSION - 1;
+const OK = '+OK\r\n';
+/** The last byte of à is a space in latin1. */
+const TEXT = 'queue:* voilà:[a-c]? 😀\\*\x06';
+const BYTES = Buffer.from(TEXT).toString('latin1');
+
+afterEach(() => {
+  ManualNode.othersVersion = MACHINE_VERSION;
+});
+
+/** Returns the reply, a character for each byte. */
+function ask(node: ManualNode, ...args: readonly string[]): string {
+  const client = node.connect();
+  client.sendBytes(commandFrame(args.map((arg) => Buffer.from(arg))));
+  node.commitAll();
+  return client.take();
+}
+
+const shown = (node: ManualNode): string | undefined => ask(node, 'CONFIG', 'GET', NAME).split('\r\n')[4];
+
+const filesWith = (text: string, variables: Variables = {}): MemoryFiles =>
+  Object.assign(new MemoryFiles({ [FILE]: text }), { variables });
+
+const seedOf = (files: MemoryFiles, args: readonly string[] = []): string =>
+  new Config(loadConfig(files, FILE, args), files).seed()[NAME];
+
+/** Returns the warnings about the setting since the last call. */
+function watchWarnings(node: ManualNode): () => unknown[] {
+  const warn = vi.spyOn(node.server.log, 'warn');
+  onTestFinished(() => warn.mockRestore());
+  return () => {
+    node.clock.pass(1000);
+    return warn.mock.calls.splice(0).filter((call) => JSON.stringify(call).includes(NAME));
+  };
+}
+
+test('the patterns are the same bytes from every source', () => {
+  const node = ManualNode.leader();
+  expect(ask(node, 'CONFIG', 'SET', NAME, ` ${TEXT.replace(' ', '  ')} `)).toBe(OK);
+  expect([
+    node.machine.settings[NAME],
+    shown(node),
+    seedOf(filesWith(`${NAME} ${TEXT}`)),
+    seedOf(filesWith(`${NAME} 'queue:*'\t"voil\\xc3\\xa0:[a-c]?" "😀\\\\*\\x06"`)),
+    seedOf(filesWith('', { HOLDFAST_RELIABLE_POPS: TEXT })),
+    seedOf(filesWith(''), [`--${NAME}`, ...TEXT.split(' ')]),
+    ManualNode.leader(`--${NAME}`, ...TEXT.split(' ')).machine.settings[NAME], // at most 3: the patterns above
+  ]).toEqual(Array(7).fill(BYTES));
+});
+
+test('the setting is off by default, and an empty value turns it off', () => {
+  const node = ManualNode.leader(`--${NAME}`, 'a');
+  expect(ask(node, 'CONFIG', 'SET', NAME, '')).toBe(OK);
+  expect([
+    ManualNode.leader().machine.settings[NAME],
+    node.machine.settings[NAME],
+    shown(node),
+    seedOf(filesWith(`${NAME} a\n${NAME} ""`)),
+    seedOf(filesWith(`${NAME} a`, { HOLDFAST_RELIABLE_POPS: '""' })),
+  ]).toEqual(Array(5).fill(''));
+});
+
+test.each([
+  ['"a b"', /cannot contain a space/],
+  ['a\\ b', /cannot contain a space/],
+  ['"a\\tb"', /cannot contain a space/],
+  ['a ""', /cannot be empty/],
+  ['"\\xff*"', /valid UTF-8/],
+  ['\uFFFD*', /valid UTF-8/],
+  ['# none', /cannot begin with #/],
+  [`a ${'ä'.repeat(RELIABLE_POPS_BYTES_MAX / 2)}`, /longer than 4096 bytes/],
+])('a file, the environment and CONFIG SET refuse mistake %#', (text, error) => {
+  expect(() => seedOf(filesWith(`${NAME} ${text}`))).toThrow(error);
+  expect(() => seedOf(filesWith('', { HOLDFAST_RELIABLE_POPS: text }))).toThrow(error);
+  const node = ManualNode.leader(`--${NAME}`, 'kept');
+  expect(ask(node, 'CONFIG', 'SET', NAME, text)).toMatch(/^-ERR CONFIG SET failed .* - (a|the) pattern/);
+  expect(node.machine.settings[NAME]).toBe('kept');
+});
+
+test('the longest value shares a record with integers and a password', () => {
+  const node = ManualNode.leader('--admin-scope', 'cluster');
+  const longest = 'x'.repeat(RELIABLE_POPS_BYTES_MAX);
+  expect(ask(node, 'CONFIG', 'SET', NAME, longest, 'list-max-listpack-size', '-3', 'requirepass', 'p')).toBe(OK);
+  expect(node.machine.settings).toMatchObject({ [NAME]: longest, 'list-max-listpack-size': -3 });
+  expect(node.machine.users.default.state.passwords).toHaveLength(1);
+});
+
+test('the patterns are in the digest and in snapshots, apart from the integers that older releases check', () => {
+  const { machine } = ManualNode.leader(`--${NAME}`, ...TEXT.split(' ')); // at most 3: the patterns above
+  const snapshot = snapshotOf(machine);
+  const copy = restored(snapshot);
+  expect([copy.settings[NAME], copy.digest()]).toEqual([BYTES, machine.digest()]);
+  copy.settings[NAME] = 'other';
+  expect(copy.digest()).not.toEqual(machine.digest());
+  expect(Buffer.from(snapshot.sidecar).toString()).toMatch(/"settings":\[(\["[\w-]+",-?\d+\],?)+\],"textSettings"/);
+});
+
+test.each([
+  ['the patterns of the cluster', MACHINE_VERSION, BYTES, BYTES],
+  ['that the cluster has none', MACHINE_VERSION, '', ''],
+  ['nothing over patterns that are not in force yet', OLDER, '', 'given'],
+])('CONFIG REWRITE writes %s', (_, version, inForce, written) => {
+  const files = filesWith(`${NAME} given\n`);
+  const settings = Object.assign(new ReplicatedSettings(), { [NAME]: inForce });
+  expect(new Config(loadConfig(files, FILE, []), files, { settings, version }).rewrite()).toBeUndefined();
+  expect(seedOf(files)).toBe(written);
+});
+
+test('a node warns if the cluster has other patterns than its configuration', () => {
+  const node = ManualNode.leader(`--${NAME}`, 'ä');
+  expect(node.server.options.config.overruled()).toEqual([]);
+  ask(node, 'CONFIG', 'SET', NAME, 'ö');
+  expect(node.server.options.config.overruled()).toEqual([{ directive: NAME, given: 'ä', inForce: 'ö' }]);
+});
+
+describe('below machine version 15', () => {
+  test.each([1, 12, OLDER])('no entry and no snapshot names the setting, from a beginning at version %i', (version) => {
+    ManualNode.othersVersion = version;
+    const committed = vi.spyOn(ManualNode.prototype, 'commitOne');
+    onTestFinished(() => committed.mockRestore());
+    const log = (): string => Buffer.concat(committed.mock.calls.map(([{ entry }]) => entry)).toString('latin1');
+    const node = ManualNode.leader(`--${NAME}`, 'ä:*');
+    node.othersRun(OLDER);
+    node.commitAll();
+    for (const value of ['a', ''])
+      expect(ask(node, 'CONFIG', 'SET', NAME, value)).toMatch(
+        /^-ERR 'reliable-pops' needs machine version 15 and the cluster is at 14 until every member runs it/,
+      );
+    expect(log()).toContain('admin-scope');
+    expect(log() + Buffer.from(snapshotOf(node.machine).sidecar).toString()).not.toMatch(/reliable-pops|textSettings/);
+    expect([node.machine.settings[NAME], shown(node)]).toEqual(['', '']);
+
+    node.othersRun(MACHINE_VERSION);
+    node.commitAll();
+    expect([node.machine.settings[NAME], shown(node)]).toEqual(['\xc3\xa4:*', '\xc3\xa4:*']);
+  });
+
+  test.each([
+    ['with patterns warns once that they are not in force', 'a', 1],
+    ['without patterns does not warn', '', 0],
+  ])('a node %s', (_, patterns, count) => {
+    ManualNode.othersVersion = OLDER;
+    const node = ManualNode.leader(`--${NAME}`, patterns);
+    const warnings = watchWarnings(node);
+    const warning = [{ machineVersion: OLDER, needs: 15 }, expect.stringContaining('is not in force yet')];
+    expect([warnings(), warnings()]).toEqual([Array(count).fill(warning), []]);
+    node.othersRun(MACHINE_VERSION);
+    node.commitAll();
+    expect(warnings()).toEqual([]);
+  });
+});
