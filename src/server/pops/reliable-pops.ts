@@ -210,6 +210,12 @@ export class ReliablePops implements Service {
     });
   }
 
+  applied(): void {
+    const { loading, machine } = this.#server.engine;
+    // The process before this one has counted what a start replays, and has raised the alert.
+    if (loading) machine.keptPops.returnedElements = machine.keptPops.lostElements = 0;
+  }
+
   stop(): void {
     this.#isStopped = true;
     this.#timer?.cancel();

@@ -144,6 +144,7 @@ const FIRES: Readonly<Record<string, { readonly series: Readonly<Record<string, 
   HoldfastDroppedOut: { series: { holdfast_dropped_out: '1x9' }, at: '7m' },
   HoldfastRecordRefused: { series: { holdfast_refused_records: '0 1x9' }, at: '5m' },
   HoldfastRecordCut: { series: { holdfast_cut_records_total: '0 1x9' }, at: '5m' },
+  HoldfastPoppedElementsLost: { series: { holdfast_kept_elements_lost_total: '0 1x9' }, at: '5m' },
   HoldfastFollowerMissing: {
     series: {
       holdfast_raft_members_connected: '2x9',

@@ -49,6 +49,10 @@ groups:
         expr: increase(holdfast_cut_records_total[1h]) > 0
         labels: { severity: warning }
         annotations: { summary: "A script or transaction used up its budget after a write, and is half done; the log of {{ $labels.instance }} names its entry" }
+      - alert: HoldfastPoppedElementsLost
+        expr: increase(holdfast_kept_elements_lost_total[1h]) > 0
+        labels: { severity: warning }
+        annotations: { summary: "Popped elements that no worker had confirmed could not return to their key, as {{ $labels.instance }} has seen" }
       - alert: HoldfastFollowerMissing
         expr: holdfast_raft_members_connected < ignoring (role) holdfast_raft_members{role="voter"} and holdfast_raft_leader == 1
         for: 2m

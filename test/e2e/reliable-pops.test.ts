@@ -1,0 +1,142 @@
+// `reliable-pops` with real sockets and processes: no job is lost with a node, and none is doubled without a fault.
+import { once } from 'node:events';
+import { connect } from 'node:net';
+import { describe, expect, test } from 'vitest';
+import { type Cluster, sharedCluster } from './lib/cluster.ts';
+import type { TestNode } from './lib/node-process.ts';
+import { ConnectionLost, encodeCommand, RespClient } from './lib/resp.ts';
+import { pause, until } from './lib/until.ts';
+
+// The first node has I/O threads.
+const shared = sharedCluster({
+  directives: ['--enable-debug-command', 'yes'],
+  nodeDirectives: (place) => (place === 0 ? ['--io-threads', '2'] : []),
+});
+
+async function fill(node: TestNode, key: string, count: number): Promise<string[]> {
+  const jobs = Array.from({ length: count }, (_, i) => `job${i}`);
+  await node.ask('CONFIG', 'SET', 'reliable-pops', 'queue:*').catch((error: Error) => {
+    // A release without the setting then fails by its lost jobs.
+    if (!/Unknown option/.test(error.message)) throw error;
+  });
+  for (let at = 0; at < count; at += 5000) await node.ask('RPUSH', key, ...jobs.slice(at, at + 5000));
+  return jobs;
+}
+
+const noneKept = (node: TestNode): Promise<boolean> =>
+  until('no pop is kept', async () => {
+    await node.ask('EXISTS', 'nothing');
+    return ((await node.info('stats')).get('kept_pops') ?? '0') === '0';
+  });
+
+describe.each([0, 1])('through node %i', (place) => {
+  test('a client that stops sending gets its job once', async () => {
+    const node = shared().node(place);
+    const key = `queue:half${place}`;
+    await fill(node, key, 2);
+    const socket = connect(node.port, '127.0.0.1').end(encodeCommand(['LPOP', key]));
+    expect(Buffer.concat(await socket.toArray()).toString()).toBe('$4\r\njob0\r\n');
+    await noneKept(node);
+    expect(await node.ask('LRANGE', key, 0, -1)).toEqual(['job1']);
+  });
+
+  test('a client that has closed before its reply loses no job', async () => {
+    const node = shared().node(place);
+    const key = `queue:gone${place}`;
+    const jobs = await fill(node, key, 2);
+    const before = Number((await node.info('stats')).get('kept_elements_returned'));
+    const socket = connect(node.port, '127.0.0.1');
+    socket.write(encodeCommand(['PING']));
+    await once(socket, 'data');
+    node.running.kill('SIGSTOP');
+    await new Promise((resolve) => socket.write(encodeCommand(['LPOP', key]), resolve));
+    await once(socket.destroy(), 'close');
+    node.running.kill('SIGCONT');
+    await until('the return', async () => Number((await node.info('stats')).get('kept_elements_returned')) > before);
+    expect(await node.ask('LRANGE', key, 0, -1)).toEqual(jobs);
+  });
+});
+
+/** Workers of three kinds: blocking, pipelining, and with a connection for each pop. */
+class Crew {
+  readonly received: string[] = [];
+  readonly #running: Promise<void>[];
+  #isStopped = false;
+
+  constructor(key: string, count: number, nodeOf: (worker: number) => TestNode) {
+    this.#running = Array.from({ length: count }, async (_, worker) => {
+      while (!this.#isStopped) {
+        // A node that is down refuses connections.
+        const client = await RespClient.connect(nodeOf(worker).port).catch(() => pause(20));
+        if (client !== undefined) await this.#work(client, key, worker % 3).finally(() => client.close());
+      }
+    });
+  }
+
+  async #work(client: RespClient, key: string, kind: number): Promise<void> {
+    const take = async (...command: (string | number)[]): Promise<void> => {
+      const reply = await client.send(...command).catch((thrown: unknown) => {
+        if (!(thrown instanceof ConnectionLost)) throw thrown;
+      });
+      const job: unknown = Array.isArray(reply) ? reply[1] : reply;
+      if (typeof job === 'string') this.received.push(job);
+    };
+    do {
+      if (kind === 0) await take('BRPOP', key, 0.2);
+      else await Promise.all(Array.from({ length: kind === 1 ? 5 : 1 }, () => take('RPOP', key)));
+      // The work on the job.
+      await pause(Math.random() * 10);
+    } while (kind !== 2 && !this.#isStopped && !client.isClosed);
+  }
+
+  async more(jobs: number): Promise<void> {
+    const wanted = this.received.length + jobs;
+    await until(`${jobs} more jobs`, () => this.received.length >= wanted);
+  }
+
+  /** Stops the workers. Returns how often each job was received or is still in the queue. */
+  async stop(cluster: Cluster, key: string): Promise<Map<string, number>> {
+    this.#isStopped = true;
+    await Promise.all(this.#running);
+    const leader = await cluster.leader();
+    await noneKept(leader);
+    const counts = new Map<string, number>();
+    for (const job of [...this.received, ...((await leader.ask('LRANGE', key, 0, -1)) as string[])])
+      counts.set(job, (counts.get(job) ?? 0) + 1);
+    return counts;
+  }
+}
+
+const JOBS = 50_000;
+
+test('a rolling restart neither loses nor doubles a job', async () => {
+  const cluster = shared();
+  await fill(cluster.node(0), 'queue:rolling', JOBS);
+  const crew = new Crew('queue:rolling', 9, (worker) => cluster.node(Math.floor(worker / 3)));
+  for (const node of cluster.nodes) {
+    await crew.more(200);
+    expect(await node.stop()).toEqual({ code: 0, signal: null });
+    node.start();
+    await node.waitReady();
+  }
+  const counts = await crew.stop(cluster, 'queue:rolling');
+  expect([counts.size, [...counts].filter(([, count]) => count > 1)]).toEqual([JOBS, []]);
+  await cluster.sameDigest();
+});
+
+test('a node that is lost for good takes no job with it', async () => {
+  const cluster = shared();
+  const [doomed, other] = (await cluster.followers()) as [TestNode, TestNode];
+  await fill(other, 'queue:lost', JOBS);
+  const workers = await Promise.all(Array.from({ length: 10 }, () => doomed.connect()));
+  const replies = workers.map((worker) => worker.send('BRPOP', 'queue:empty', 0).catch(() => 'closed'));
+  await until('the waits', async () => (await doomed.info('clients')).get('blocked_clients') === '10');
+  const crew = new Crew('queue:lost', 12, () => (doomed.alive ? doomed : other));
+  await crew.more(300);
+  // The leader serves the frozen node's clients, which never get these jobs.
+  doomed.running.kill('SIGSTOP');
+  const jobs = await fill(other, 'queue:empty', 10).finally(() => doomed.kill9());
+  expect(new Set(await Promise.all(replies))).toEqual(new Set(['closed']));
+  expect((await crew.stop(cluster, 'queue:lost')).size).toBe(JOBS);
+  expect(((await other.ask('LRANGE', 'queue:empty', 0, -1)) as string[]).sort()).toEqual(jobs);
+});
