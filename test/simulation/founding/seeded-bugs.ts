@@ -114,8 +114,8 @@ export const FOUNDING_BUGS: readonly SeededBug[] = [
       'restore-if-empty restores a trial over whole data',
       ['disowned'],
       'founding/starter.ts',
-      'if (keepers.length > 0)',
-      'if (false)',
+      'if (keepers.length > 0) throw',
+      'if (false) throw',
     ),
     bug(
       'a store that does not answer passes for one without a successor',
