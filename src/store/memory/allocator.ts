@@ -62,6 +62,9 @@ const GAIN_SHARE_MIN = 0.05;
 /** Share of a segment's touched pages that must be free before the others are copied to give those back. */
 const TRIMMED_SHARE_MIN = 1 / 4;
 
+/** Least fall of the holes for which a cycle counts as a success. */
+const SUCCESS_BYTES_MIN = MiB;
+
 /** Terms of a defragmentation cycle when memory is tight. */
 export interface TightRoom {
   /** New pages that the moved blocks may take before their old segments are released. */
@@ -159,8 +162,10 @@ export class Memory {
   readonly #live = new Int32Array(SEGMENTS_MAX);
   /** 1 for each segment that may have closed slabs. */
   readonly #hasClosedSlabs = new Uint8Array(SEGMENTS_MAX);
-  /** Segments that have outlasted their evacuation. They are tried again once nothing else is left to do. */
+  /** Segments that have outlasted their evacuation. They are tried again once the others have no more to give. */
   readonly #tried = new Set<number>();
+  /** `holeBytes` at the start of a cycle that empties segments. */
+  #emptiedFromBytes = Infinity;
   /** `sparseBytes` at the start of a cycle that packs slabs, and after the last such cycle that had no gain. */
   #packedFromBytes = Infinity;
   #stuckSparseBytes = 0;
@@ -463,6 +468,9 @@ export class Memory {
    * stream. A segment that they keep gives its free pages back, and the next cycles turn to other holes.
    */
   finishEvacuation(): void {
+    // An urgent cycle always finds some segment to empty, also one without holes, and would never get back to these.
+    if (!this.#runs.closed.includes(1) && this.#emptiedFromBytes - this.holeBytes < SUCCESS_BYTES_MIN)
+      this.#tried.clear();
     for (let segment = 1; segment < SEGMENTS_MAX; segment++) {
       if (this.#runs.closed[segment] === 0) continue;
       const { touched, pagesUsed } = this.#pages[segment]!;
@@ -498,6 +506,7 @@ export class Memory {
   }
 
   #closeSegments(segments: readonly number[]): boolean {
+    if (segments.length > 0) this.#emptiedFromBytes = this.holeBytes;
     for (const segment of segments) {
       const table = this.#pages[segment]!;
       for (let at = 0; at < table.length; at += runLength(table, at, CLASS_PAGES)) {
@@ -534,7 +543,7 @@ export class Memory {
       }
     }
     this.#hasClosedSlabs.fill(0);
-    this.#packedFromBytes = Infinity;
+    this.#packedFromBytes = this.#emptiedFromBytes = Infinity;
   }
 
   #allocateRun(bytes: number): Handle {
@@ -641,8 +650,9 @@ class EvacuationPlan {
   }
 
   /**
-   * Returns those of the `segments` whose blocks fit into the holes of the others and the allowed growth. The estimate errs on
-   * the safe side. `freePages`: touched pages that slabs and short runs are sure to find, by segment.
+   * Returns those of the `segments` whose blocks fit into the holes of the others and the allowed growth. The estimate
+   * errs on the safe side, except that a block may take an untouched free run that fits it better. `freePages`: touched
+   * pages that slabs and short runs are sure to find, by segment.
    */
   chooseWithin(
     segments: readonly number[],

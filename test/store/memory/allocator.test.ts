@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
-import { MiB } from '../../../src/base/limits.ts';
+import { KiB, MiB } from '../../../src/base/limits.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { BIG_BYTES, BLOCK_BYTES_MAX, Memory } from '../../../src/store/memory/allocator.ts';
-import { SEGMENT_BYTES, SEGMENT_SHIFT, UNIT_MASK } from '../../../src/store/memory/segments.ts';
+import { PAGE_BYTES, SEGMENT_BYTES, SEGMENT_SHIFT, UNIT_MASK } from '../../../src/store/memory/segments.ts';
 import { freshSeed } from '../../lib/seeds.ts';
 
 interface Block {
@@ -43,6 +43,12 @@ function randomSize(random: Prng): number {
   if (kind < 85) return random.between(1, 5000);
   if (kind < 97) return random.between(1, 70_000);
   return random.between(1, 3_000_000);
+}
+
+/** Returns the reserved memory, plus the few untouched pages at the ends of full segments, which a block may fit best. */
+function withEnds(memory: Memory): number {
+  const ends = memory.segments.pages.map(({ length, touched }) => (length - touched) * PAGE_BYTES);
+  return ends.reduce((sum, bytes) => sum + (bytes < 128 * KiB ? bytes : 0), memory.reservedBytes);
 }
 
 const seeds = [1, freshSeed()];
@@ -199,9 +205,9 @@ describe('allocator', () => {
       while (memory.usedBytes < 80 * MiB) blocks.push(add(random.between(bytesMax / 2, bytesMax)));
       blocks = blocks.filter(({ handle }) => random.chance(0.7) || void memory.free(handle));
       // The first cycle is cut short.
-      for (let share = 0.5, before = memory.reservedBytes; memory.beginEvacuation(tight); share = 1) {
-        expect(move(share), `seed ${seed}`).toBeLessThanOrEqual(before);
-        before = memory.reservedBytes;
+      for (let share = 0.5, allowed = withEnds(memory); memory.beginEvacuation(tight); share = 1) {
+        expect(move(share), `seed ${seed}`).toBeLessThanOrEqual(allowed);
+        allowed = withEnds(memory);
       }
       expect(memory.sparseBytes).toBeLessThan(MiB);
     }
@@ -217,6 +223,56 @@ describe('allocator', () => {
       memory.free(block.handle);
     }
     expect([memory.usedBytes, memory.sparseBytes]).toEqual([0, 0]);
+  });
+
+  test('a segment that has outlasted its evacuation gets another, although urgent cycles never run out of others', () => {
+    const memory = new Memory();
+    memory.shortenSegments();
+    const fixed = memory.allocate(40 * KiB);
+    let handles: number[] = [];
+    const cycle = (): void => {
+      memory.beginEvacuation({ growthBytesMax: 0, gainBytesMin: MiB, isUrgent: true });
+      handles = handles.map((handle) => {
+        if (!memory.isEvacuating(handle)) return handle;
+        const next = memory.allocate(memory.usableBytes(handle));
+        memory.free(handle);
+        return next;
+      });
+      memory.finishEvacuation();
+    };
+    cycle();
+    while (memory.usedBytes < 15.9 * MiB) handles.push(memory.allocate(40 * KiB));
+    // The blocks of the second segment are too large for the holes of the first.
+    while (memory.usedBytes < 30 * MiB) handles.push(memory.allocate(200 * KiB));
+    const isFreed = (handle: number, i: number): boolean =>
+      i % 2 === 0 && handle >>> SEGMENT_SHIFT === fixed >>> SEGMENT_SHIFT;
+    handles = handles.filter((handle, i) => !isFreed(handle, i) || void memory.free(handle));
+    expect(memory.holeBytes).toBeGreaterThan(7 * MiB);
+    for (let i = 0; i < 4; i++) cycle();
+    expect(memory.holeBytes).toBeLessThan(MiB);
+  });
+
+  test('a trimmed segment keeps its blocks and their free lists, and gives its free pages back', () => {
+    const random = new Prng(7);
+    const memory = new Memory();
+    const blocks: Block[] = [];
+    const fill = (): void => {
+      while (memory.usedBytes < 20 * MiB) {
+        const bytes = random.between(1, random.pick([400, 100_000]));
+        blocks.push({ handle: memory.allocate(bytes), bytes, canary: random.uint32() });
+        writeCanary(memory, blocks.at(-1)!);
+      }
+    };
+    fill();
+    while (memory.usedBytes > 5 * MiB) freeAny(memory, blocks, random, 7);
+    expect(memory.beginEvacuation({ growthBytesMax: 0, gainBytesMin: Infinity, isUrgent: true })).toBe(true);
+    memory.finishEvacuation();
+    const { pagesUsed, touched } = memory.segments.pages[1]!;
+    expect(touched).toBe(pagesUsed);
+    expect(memory.reservedBytes).toBeLessThan(10 * MiB);
+    fill();
+    while (blocks.length > 0) freeAny(memory, blocks, random, 7);
+    expect([memory.usedBytes, memory.segments.count]).toEqual([0, 1]);
   });
 
   test('a reset, as by FLUSHALL, does not leave big values to a major collection', () => {
