@@ -35,6 +35,7 @@ import { addressesOf } from '../platform/names/lookups.ts';
 import { NodeClock } from '../platform/node-clock.ts';
 import { NodeEntropy } from '../platform/node-entropy.ts';
 import { openFilesMax } from '../platform/open-files.ts';
+import { residentBytes } from '../platform/resident-bytes.ts';
 import { notifyServiceManager } from '../platform/service-manager.ts';
 import { SharedCellReader } from '../platform/shared-cell.ts';
 import { spareBytes } from '../platform/spare-memory.ts';
@@ -622,7 +623,7 @@ function adviseIoThreads(given: number, logger: Logger): void {
 function processFacts(): ProcessFacts {
   const cpu = process.cpuUsage();
   return {
-    rssBytes: process.memoryUsage.rss(),
+    rssBytes: residentBytes(),
     systemBytes: os.totalmem(),
     userCpuSeconds: cpu.user / 1e6,
     systemCpuSeconds: cpu.system / 1e6,

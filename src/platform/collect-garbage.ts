@@ -3,6 +3,7 @@
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { KiB, MiB } from '../base/limits.ts';
+import { residentBytes } from './resident-bytes.ts';
 
 /** Intervals between two looks at a thread's buffers: usually, and while they grow fast, as during a snapshot. */
 const LOOK_MS = 25;
@@ -57,16 +58,16 @@ class Collection {
   }
 }
 
-/** Frees this thread's dead buffers early while the process has more than `residentBytes`. Returns how to stop that. */
-export function collectAbove(residentBytes: number): () => void {
-  if (residentBytes === Infinity) return () => undefined;
+/** Frees this thread's dead buffers early while the process has more than `crowdedBytes`. Returns how to stop that. */
+export function collectAbove(crowdedBytes: number): () => void {
+  if (crowdedBytes === Infinity) return () => undefined;
   const full = new Collection(GROWTH_BYTES_MIN, collectGarbage);
   const young = new Collection(YOUNG_GROWTH_BYTES_MIN, () => collector()({ type: 'minor' }));
   let lastBytes = Infinity;
   const look = (): void => {
     const bufferBytes = getHeapStatistics().external_memory;
     const [due] = [full, young].filter((collection) => collection.isDue(bufferBytes));
-    if (due !== undefined && process.memoryUsage.rss() > residentBytes) due.run();
+    if (due !== undefined && residentBytes() > crowdedBytes) due.run();
     const isBusy = Math.abs(bufferBytes - lastBytes) >= BUSY_GROWTH_BYTES;
     lastBytes = bufferBytes;
     timer = setTimeout(look, isBusy ? BUSY_LOOK_MS : LOOK_MS).unref();

@@ -91,7 +91,7 @@ export function groupMemoryReader(read: () => GroupLimits = groupLimits): () => 
 }
 
 /**
- * Returns `read`, but with its last result, or `first`, while the groups' files can't be opened. A node that is out of
+ * Returns `read`, but with its last result, or `first`, while its files can't be opened. A node that is out of
  * file descriptors must go on, and needs its limit all the more.
  */
 export function keepingLast(first: number, read: () => number): () => number {

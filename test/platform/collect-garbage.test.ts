@@ -37,3 +37,18 @@ test('young dead buffers are collected before they are worth a full collection',
   // Another thread frees the memory.
   await vi.waitFor(() => expect(bufferBytes()).toBeLessThan(before + 4 * MiB));
 });
+
+test('a process that is out of file descriptors, and so cannot read its resident size, goes on', () => {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+  collectGarbage();
+  onTestFinished(collectAbove(2 ** 50));
+  vi.advanceTimersByTime(100);
+  const rss = vi.spyOn(process.memoryUsage, 'rss').mockImplementation(() => {
+    throw Object.assign(new Error('EMFILE: too many open files, uv_resident_set_memory'), { code: 'EMFILE' });
+  });
+  onTestFinished(() => rss.mockRestore());
+  const held = [new ArrayBuffer(64 * MiB)];
+  vi.advanceTimersByTime(100);
+  held.pop();
+  expect(rss).toHaveBeenCalled();
+});

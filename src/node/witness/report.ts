@@ -4,6 +4,7 @@ import type { MemberState } from '../../base/interfaces/link.ts';
 import { MACHINE_VERSION } from '../../base/machine-version.ts';
 import type { ConsensusStatus, WitnessEngine } from '../../log/consensus/witness-engine.ts';
 import { droppedLogLines } from '../../platform/log-output.ts';
+import { residentBytes } from '../../platform/resident-bytes.ts';
 import { writeBuildInfo, writeConsensusMetrics, writeDroppedLogLines } from '../../server/info/consensus-metrics.ts';
 import { healthFields, healthOfMembers } from '../../server/info/member-health.ts';
 import { MetricsText } from '../../server/info/metrics-text.ts';
@@ -106,7 +107,7 @@ function raftSection(state: WitnessState): Field[] {
 
 const SECTIONS: Readonly<Record<string, (state: WitnessState) => Field[]>> = {
   Server: serverSection,
-  Memory: () => [['used_memory_rss', process.memoryUsage.rss()]],
+  Memory: () => [['used_memory_rss', residentBytes()]],
   Persistence: persistenceSection,
   Raft: raftSection,
 };
@@ -145,6 +146,6 @@ export function metricsText({ name, tls, engine, status }: WitnessState): string
     log: status.log,
   });
   writeDroppedLogLines(text, droppedLogLines());
-  text.one('redis_memory_used_rss_bytes', 'gauge', 'Resident memory of this process', process.memoryUsage.rss());
+  text.one('redis_memory_used_rss_bytes', 'gauge', 'Resident memory of this process', residentBytes());
   return text.toString();
 }
