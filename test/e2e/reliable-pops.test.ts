@@ -85,7 +85,7 @@ class Crew {
       if (kind === 0) await take('BRPOP', key, 0.2);
       else await Promise.all(Array.from({ length: kind === 1 ? 5 : 1 }, () => take('RPOP', key)));
       // The work on the job.
-      await pause(Math.random() * 10);
+      await pause(this.received.length % 10);
     } while (kind !== 2 && !this.#isStopped && !client.isClosed);
   }
 
