@@ -65,7 +65,10 @@ async function main(): Promise<void> {
   const parent = must(parentPort, 'the consensus thread must run as a worker');
   const logger = new PinoLogger({ ...data.logger, thread: 'consensus' });
   const member = openMember(data, logger);
-  const { marks, forEngine } = openApplyMarks(member.dataDir.path, member.store.lastIndex);
+  const { path, identity } = member.dataDir;
+  const { marks, forEngine } = openApplyMarks(path, identity.incarnation, member.store.lastIndex);
+  if (marks.doubt !== undefined)
+    logger.info({ reason: marks.doubt }, 'this node does not know which writes it had answered, as after a reboot');
   const tls = peerTls(data);
   const { consensus, facts, members } = await setUpConsensus(data, member, {
     logger,

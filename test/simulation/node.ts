@@ -15,7 +15,7 @@ import { digestText, Machine, MACHINE_VERSION, type MachineReport } from '../../
 import { Consensus } from '../../src/log/consensus/consensus.ts';
 import { engineBase } from '../../src/log/consensus/poison-records.ts';
 import { WitnessEngine } from '../../src/log/consensus/witness-engine.ts';
-import { ApplyMarks, blameNone, EngineMarks, nameCurrent } from '../../src/log/disk/apply-marks.ts';
+import { type ApplyMarks, blameNone, nameCurrent } from '../../src/log/disk/apply-marks.ts';
 import { seedConfiguration } from '../../src/log/raft/membership.ts';
 import { loadConfig } from '../../src/node/load-config.ts';
 import type { ConfigFiles } from '../../src/server/config/config-file.ts';
@@ -23,9 +23,10 @@ import { Config } from '../../src/server/config/config.ts';
 import type { OpenReplayer } from '../../src/server/replayer.ts';
 import { Server } from '../../src/server/server.ts';
 import { SERVICES } from '../lib/features.ts';
-import { MarksFile } from '../lib/marks-file.ts';
+import type { MarksFile } from '../lib/marks-file.ts';
 import type { NodeTime } from './clock.ts';
 import { SimThread } from './clock.ts';
+import { SimComputer, UnsyncedFiles } from './computer.ts';
 import type { SimDisk } from './disk.ts';
 import { SimCell, SimLink } from './link.ts';
 import { SimTransport } from './network.ts';
@@ -58,8 +59,7 @@ interface LostDirectory {
   readonly putBack: () => void;
   readonly incarnation: string;
   readonly rejoining: boolean;
-  readonly marks: MarksFile;
-  readonly lastBoot: number | undefined;
+  readonly files: UnsyncedFiles;
 }
 
 export class SimNode {
@@ -79,10 +79,8 @@ export class SimNode {
   /** True while the node has an earlier directory again, which an entry may replace or have replaced. */
   hasOldDirectory = false;
   readonly #lost: LostDirectory[] = [];
-  /** File `applying` in the data directory. */
-  marks = new MarksFile();
-  /** Number of times that the computer has booted. */
-  #boots = 1;
+  files = new UnsyncedFiles();
+  readonly computer: SimComputer;
   #isKeptDown = false;
   /** For a node added later: the members that it was told of when it was created. */
   readonly joined: readonly MemberAddress[] | undefined;
@@ -106,6 +104,7 @@ export class SimNode {
     this.disk = disk;
     this.bugs = bugs;
     this.prng = new Prng(sim.seed, 1000 + id);
+    this.computer = new SimComputer(sim.seed, id, sim.crashes);
     this.hasData = sim.witnesses.hasData(id);
     this.incarnation = this.newIncarnation();
     disk.onCut = (baseIndex) => sim.snapshots.cut(id, baseIndex);
@@ -129,16 +128,14 @@ export class SimNode {
     this.life.start();
   }
 
-  /** Simulates a power loss. */
+  /** Ends the process, in one of the ways that the run has. */
   crash(): void {
     const { life } = this;
     if (life === undefined) return;
-    this.sim.note(`node ${this.id} crashes`);
+    this.sim.note(`node ${this.id} crashes: ${this.computer.crash(this.files)}`);
     this.life = undefined;
     life.kill();
     this.disk.crash(this.prng);
-    this.marks.losePower();
-    this.#boots++;
   }
 
   /** Crashes the node; nothing starts it before `bringBack`. */
@@ -152,12 +149,9 @@ export class SimNode {
     this.start();
   }
 
-  /** Content of the file `boot`. */
-  lastBoot: number | undefined;
-
-  /** Id of the kernel's boot. */
-  get boot(): Uint8Array {
-    return new Uint8Array(16).fill(1 + (this.#boots % 255));
+  /** File `applying` in the data directory. */
+  get marks(): MarksFile {
+    return this.files.marks;
   }
 
   /** Called when the process has exited by itself, with its writes completed. */
@@ -183,8 +177,7 @@ export class SimNode {
     this.#loseDirectory();
     this.hasOldDirectory = false;
     this.disk.wipe();
-    this.marks = new MarksFile();
-    this.lastBoot = undefined;
+    this.files = new UnsyncedFiles();
     this.sim.checker.diskLost = true;
     this.incarnation = this.newIncarnation();
     this.rejoining = true;
@@ -193,8 +186,9 @@ export class SimNode {
 
   #loseDirectory(): void {
     this.crash();
-    const { disk, incarnation, rejoining, marks, lastBoot } = this;
-    if (!disk.isDamaged) this.#lost.push({ putBack: disk.copy(), incarnation, rejoining, marks, lastBoot });
+    const { disk, incarnation, rejoining, files } = this;
+    if (!disk.isDamaged) this.#lost.push({ putBack: disk.copy(), incarnation, rejoining, files });
+    this.computer.remount();
     this.isReplaced = false;
   }
 
@@ -290,7 +284,7 @@ export class Life {
     const store = node.disk.open(scheduler, prng, this.consensusThread);
     const { keepBytes, keepBytesMax } = sim.snapshots.profile;
     this.#marksStore = node.marks;
-    this.marks = new ApplyMarks(this.#marksStore, node.marks.bytes, node.boot, store.lastIndex);
+    this.marks = node.computer.start(node.files, incarnation, store.lastIndex);
     this.engineThread.endsBy = (thrown) => sim.tiers.hasEnded(this) || sim.fatal.caught(this, thrown);
     this.#standIn = node.hasData
       ? undefined
@@ -507,8 +501,8 @@ export class Life {
   }
 
   #previousProcess(): PreviousProcess | undefined {
-    const boot = this.node.lastBoot;
-    this.node.lastBoot = this.boot;
+    const boot = this.node.files.lastBoot;
+    this.node.files.lastBoot = this.boot;
     const { unanswered } = this.marks.forEngine(0);
     return boot === undefined ? undefined : { boot, unanswered, lastEntryMs: this.consensus.lastEntryMs };
   }
@@ -524,13 +518,14 @@ export class Life {
 
   /** Returns a marker that reports applied entries to the checkers before anybody else sees them. */
   #marker(): ApplyMarker {
-    const { sim } = this.node;
-    const marks = new EngineMarks(this.marks.forEngine(0), this.#marksStore);
+    const { sim, computer, files } = this.node;
+    const marks = computer.engineMarks(this.marks, this.#marksStore);
     return {
       begins: (index, record) => marks.begins(index, record),
       beat: () => marks.beat(),
       shown: (index, record) => {
         marks.shown(index, record);
+        computer.mayWriteBack(files);
         sim.history.shown({ index, record });
         for (const { entry, index: at, term, timeMs, state } of this.#unseen) {
           if (at < index && !sim.odd.isWrong(this)) sim.checker.shown(this, at, state);

@@ -50,6 +50,7 @@ const LOST_DATA = [
   'applied once',
 ];
 const UNCLAIMED_POPS = 'src/server/sessions/unclaimed-pops.ts';
+const APPLY_MARKS = 'src/log/disk/apply-marks.ts';
 const WORKERS_LEAVE: Partial<RunOptions> = {
   faults: ['transfer'],
   snapshots: false,
@@ -571,6 +572,25 @@ export const SEEDED_BUGS: readonly SeededBug[] = [
     name: 'a restarted node puts back what it had delivered',
     edits: [E('src/engine/record-replies.ts', ', previous.unanswered);', ', { index: 0, record: 0 });')],
     options: { ...WORKERS_LEAVE, faults: ['crash'] },
+    rules: ['doubled'],
+  },
+  {
+    name: 'the marks are trusted whenever the boot id is the same',
+    edits: [E(APPLY_MARKS, 'isSameBoot && this.doubt === undefined', 'isSameBoot')],
+    options: { ...WORKERS_LEAVE, faults: ['crash'], crashes: ['remount'] },
+    rules: ['doubled'],
+    isQuick: true,
+  },
+  {
+    name: 'the memo stays behind the marks',
+    edits: [E(APPLY_MARKS, 'if (isFurther) this.#writeMemo(this.#memoBytes);', '')],
+    options: { ...WORKERS_LEAVE, faults: ['crash'], crashes: ['dropped pages'] },
+    rules: ['doubled'],
+  },
+  {
+    name: 'a new container trusts the marks under any mount',
+    edits: [E(APPLY_MARKS, ' && seal.readUIntLE(MOUNT_AT, NUMBER_BYTES) === mountHash(computer)', '')],
+    options: { ...WORKERS_LEAVE, faults: ['crash'], crashes: ['remount'] },
     rules: ['doubled'],
   },
   // --- records that end the processes that apply them

@@ -18,6 +18,7 @@ import { NodeTime } from './clock.ts';
 import { Consumer } from './consumer.ts';
 import { SimDisk, type DiskBugs } from './disk.ts';
 import { FatalRecords } from './fatal-records.ts';
+import type { Crash } from './computer.ts';
 import { FAULT_KINDS, Faults, type FaultKind } from './faults.ts';
 import { FillingDisks } from './filling-disks.ts';
 import { MemberWork } from './members.ts';
@@ -112,6 +113,8 @@ export interface RunOptions {
   readonly faults?: readonly FaultKind[];
   /** Kinds of faults that are on beside those that the seed chooses. */
   readonly alsoFaults?: readonly FaultKind[];
+  /** Ways in which nodes crash; all if absent. */
+  readonly crashes?: readonly Crash[];
   /** Target of the fault 'transfer'; any node if absent. */
   readonly transferTo?: number;
   readonly bugs?: SeededBugs;
@@ -219,6 +222,7 @@ export class Simulator {
   readonly origin: Origin;
   readonly history: History;
   readonly faults: Faults;
+  readonly crashes: RunOptions['crashes'];
   readonly workload: Workload;
   readonly snapshots: Snapshots;
   readonly filling: FillingDisks;
@@ -303,6 +307,7 @@ export class Simulator {
       { ...networkProfile(prng), ...options.network },
       (by, node, reason) => this.trace(`n${by} refuses n${node}: ${reason}`),
     );
+    this.crashes = options.crashes;
     this.witnesses = new Witnesses(this, ids, options.logOnly ?? (bugs === undefined ? undefined : false));
     for (const id of ids) this.#makeNode(id, prng, undefined).disk.beginAt(this.origin.base);
     const kinds = FAULT_KINDS.filter((kind) => prng.chance(0.5) || options.alsoFaults?.includes(kind));

@@ -1,18 +1,20 @@
 // File `applying` in a data directory: how far this node has applied its log, and which record ended its process.
 //
-// Words 3 to 9 are written without a sync. They survive the end of the process, but not a crash of the computer, so
-// they are trusted only while the kernel's boot id equals the stored one. Words 10 to 27 are synced, and are trusted
-// after a reboot too.
+// Words 3 to 9 are written without a sync. They survive the end of the process, but not the loss of the page cache. A
+// reboot voids them. In the same boot they were true at some moment, and count as current only on evidence from outside
+// the directory (computer.ts). Words 10 to 27 are synced, and are always trusted.
 //
 // A place is an entry's index and the number of a record in that entry. Places are ordered by index, then by record.
 //
-// Layout: 28 numbers of 8 bytes, little-endian float64 except for the boot id
+// Layout: 28 numbers of 8 bytes, little-endian float64 except for the seal
 //  word  0      FORMAT
-//  word  1–2    boot id of the kernel, 16 bytes
+//  word  1–2    seal: the first 4 bytes of the kernel's boot id; a token of 6 bytes, which the memo repeats; and 6 bytes
+//               of a hash of the boot id and the mount, or zeros. Releases up to 0.14.1 keep the whole boot id here. So
+//               they take a seal for a reboot, and their own start breaks the seal.
 //  word  3–4    reached: a place. The running process has applied every record before it. Each start resets it to 0.
 //  word  5–6    furthest: the highest `reached` of any process since the computer booted. Every record before it has
 //               been applied on this node, and may have been answered.
-//  word  7      unsure: an index. The earlier marks are lost, as after a reboot, so any entry below this index may
+//  word  7      unsure: an index. Earlier marks may be lost, as after a reboot, so any entry below this index may
 //               already have been applied and answered. It is Infinity from the loss until the node gets a read index,
 //               and then that index + 1. It is 0 if this directory has never lost its marks.
 //  word  8–9    trying: the place of the last record that was noted as being applied (see below). Each start resets it
@@ -28,6 +30,11 @@
 // - [furthest-stays] reached ≤ furthest. `reached` is lower while a restarted process replays the log.
 // - [known-is-marked] If clients may know of the record at a place p, then p < furthest or p.index < unsure. The engine
 //   therefore moves `reached` and `furthest` before any reply leaves.
+// - [memo-is-ahead] A memo with the file's token has a place that no reply has passed: it is written after the file and
+//   before the replies, and a start that does not continue it syncs a new token first. So a file that has reached its
+//   memo is current, whichever of its versions the disk has kept.
+// - [mount-stands-in] Without a memo, the marks are current only in the same file under the same mount. With neither
+//   kind of evidence they count as lost.
 // - [trying-is-blamed] If a start in the same boot finds 0 < trying and reached ≤ trying, the previous process is taken
 //   to have ended in that record, and `trying` becomes `ended`. If trying < reached, the record was applied, and is not
 //   to blame.
@@ -50,11 +57,12 @@ import type {
   EnginePulse,
 } from '../../base/interfaces/apply-marks.ts';
 import { syncPath } from '../../platform/fsync.ts';
+import { type Computer, hash48, MEMO_BYTES, type MemoSlot, memoWriter, openComputer } from './computer.ts';
 
 const FILE = 'applying';
 const FORMAT = 0x4846_0003;
 const FORMAT_2 = 0x4846_0002;
-const BOOT_WORD = 1;
+const SEAL_WORD = 1;
 const REACHED_WORD = 3;
 const FURTHEST_WORD = 5;
 const UNSURE_WORD = 7;
@@ -68,7 +76,10 @@ const SKIPPED_WORD = PROMISES_WORD + PROMISES_MAX * PROMISE_WORDS;
 const WORDS = SKIPPED_WORD + 1;
 /** Number of records noted in `trying` after a restart. It exceeds what a process applies between two `shown`. */
 const CAREFUL_RECORDS = 20_000;
-const BOOT_ID = '/proc/sys/kernel/random/boot_id';
+/** Offsets in the seal, and the length of the token and of the hash. */
+const TOKEN_AT = 4;
+const MOUNT_AT = 10;
+const NUMBER_BYTES = 6;
 const START: LogPlace = { index: 0, record: 0 };
 
 /**
@@ -91,6 +102,9 @@ export interface MarksStore {
 /** Part of the marks that the engine thread needs; can be posted there. */
 export interface SharedMarks {
   readonly fd: number;
+  readonly slot: MemoSlot | undefined;
+  /** Memo as this start has written it. */
+  readonly memo: Float64Array;
   readonly shared: SharedArrayBuffer;
   /** Place from which each record is noted before it is applied; undefined: none is. */
   readonly carefulFrom: LogPlace | undefined;
@@ -103,15 +117,6 @@ const storeOf = (fd: number): MarksStore => ({
   write: (bytes, at) => void fs.writeSync(fd, bytes, 0, bytes.length, at),
   sync: () => fs.fsyncSync(fd),
 });
-
-function bootId(): Uint8Array {
-  try {
-    return Buffer.from(fs.readFileSync(BOOT_ID, 'latin1').replaceAll('-', '').slice(0, 32), 'hex');
-  } catch {
-    // Systems other than Linux have no boot id: every start then counts as one after a reboot.
-    return new Uint8Array(16);
-  }
-}
 
 /** Notes the record that is being applied, if any, as the one that ends this process. Called on either thread. */
 export function nameCurrent(
@@ -146,9 +151,19 @@ export class EngineMarks implements ApplyMarker {
   readonly #placeBytes = new Uint8Array(this.#places.buffer);
   readonly #trying = new Float64Array(2);
   readonly #tryingBytes = new Uint8Array(this.#trying.buffer);
+  readonly #memo: Float64Array;
+  readonly #memoBytes: Uint8Array;
+  readonly #writeMemo: (memo: Uint8Array) => void;
 
-  constructor({ fd, shared, carefulFrom, furthest }: SharedMarks, store: MarksStore = storeOf(fd)) {
+  constructor(
+    { fd, slot, memo, shared, carefulFrom, furthest }: SharedMarks,
+    store: MarksStore = storeOf(fd),
+    writeMemo = memoWriter(slot),
+  ) {
     this.#store = store;
+    this.#memo = memo.slice();
+    this.#memoBytes = new Uint8Array(this.#memo.buffer);
+    this.#writeMemo = writeMemo;
     this.#shared = new Float64Array(shared);
     this.#carefulFrom = carefulFrom ?? START;
     this.#carefulLeft = carefulFrom === undefined ? 0 : CAREFUL_RECORDS;
@@ -172,11 +187,13 @@ export class EngineMarks implements ApplyMarker {
     const places = this.#places;
     places[0] = index;
     places[1] = record;
-    if (places[2]! < index || (places[2] === index && places[3]! < record)) {
-      places[2] = index;
-      places[3] = record;
+    const isFurther = places[2]! < index || (places[2] === index && places[3]! < record);
+    if (isFurther) {
+      places[2] = this.#memo[2] = index;
+      places[3] = this.#memo[3] = record;
     }
     this.#store.write(this.#placeBytes, 8 * REACHED_WORD);
+    if (isFurther) this.#writeMemo(this.#memoBytes);
     const shared = this.#shared;
     shared[IS_APPLYING] = 0;
     // The record is zeroed first, so that the consensus thread never reads the new index with the old, higher record.
@@ -200,6 +217,33 @@ function wordsOf(file: Uint8Array): Float64Array {
   return words;
 }
 
+/** Reason why a start in the same boot takes the marks for lost. */
+export type Doubt =
+  | 'the file lacks its last writes, or is an older copy'
+  | 'the file was last used elsewhere, or by an older release'
+  | 'shared memory has no memo, and the mount is new or unknown';
+
+/** Returns the directory's memo, unless its slot is empty or taken by another directory. */
+function memoOf({ key, memo }: Computer): { readonly token: number; readonly furthest: LogPlace } | undefined {
+  if (memo.length < MEMO_BYTES) return undefined;
+  const [owner, token, index, record] = new Float64Array(Uint8Array.from(memo).buffer);
+  return owner === key ? { token: token!, furthest: { index: index!, record: record! } } : undefined;
+}
+
+const mountHash = ({ boot, mount }: Computer): number => (mount === undefined ? 0 : hash48(`${boot.join()} ${mount}`));
+
+/** Returns undefined if a file of this boot is certain to have every mark that a reply has relied on. */
+function doubtAbout(seal: Buffer, furthest: LogPlace, computer: Computer): Doubt | undefined {
+  const memo = memoOf(computer);
+  if (memo === undefined) {
+    const isSameMount = computer.mount !== undefined && seal.readUIntLE(MOUNT_AT, NUMBER_BYTES) === mountHash(computer);
+    return isSameMount ? undefined : 'shared memory has no memo, and the mount is new or unknown';
+  }
+  if (memo.token !== seal.readUIntLE(TOKEN_AT, NUMBER_BYTES))
+    return 'the file was last used elsewhere, or by an older release';
+  return isBefore(furthest, memo.furthest) ? 'the file lacks its last writes, or is an older copy' : undefined;
+}
+
 export class ApplyMarks implements ApplyHistory {
   readonly #store: MarksStore;
   readonly #words: Float64Array;
@@ -208,30 +252,46 @@ export class ApplyMarks implements ApplyHistory {
   readonly #furthest: LogPlace;
   readonly #carefulFrom: LogPlace | undefined;
 
-  /** Takes the file's content (`before`), the kernel's boot id (zeros if it has none) and the last index of the log. */
-  constructor(store: MarksStore, before: Uint8Array, boot: Uint8Array, lastIndex: number) {
+  readonly #memo: Float64Array;
+  readonly doubt: Doubt | undefined;
+
+  /** Takes the file's content (`before`) and the last index of the log. */
+  constructor(store: MarksStore, before: Uint8Array, computer: Computer, lastIndex: number) {
     const words = wordsOf(before);
-    const bootBytes = new Uint8Array(words.buffer, 8 * BOOT_WORD, 16);
-    const isSameBoot = words[0] === FORMAT && boot.some((byte) => byte !== 0) && Buffer.compare(boot, bootBytes) === 0;
+    const seal = Buffer.from(words.buffer, 8 * SEAL_WORD, 16);
+    const boot = computer.boot.subarray(0, TOKEN_AT);
+    const isSameBoot =
+      words[0] === FORMAT && boot.some((byte) => byte !== 0) && seal.subarray(0, TOKEN_AT).equals(boot);
     words[0] = FORMAT;
-    bootBytes.set(boot);
     this.#words = words;
     this.#store = store;
-    if (isSameBoot) {
-      this.#carefulFrom = this.#place(REACHED_WORD);
-      this.#nameEnded(this.#place(TRYING_WORD), this.#carefulFrom);
-    } else {
-      words.fill(0, REACHED_WORD, ENDED_WORD);
+    this.doubt = isSameBoot ? doubtAbout(seal, this.#place(FURTHEST_WORD), computer) : undefined;
+    const isCurrent = isSameBoot && this.doubt === undefined;
+    if (!isSameBoot) words.fill(0, REACHED_WORD, ENDED_WORD);
+    if (!isCurrent) {
       const isFirstStart = before.length === 0 && lastIndex === 0;
       words[UNSURE_WORD] = isFirstStart ? 0 : Infinity;
       // A later attempt may have applied and answered the `ended` record. Only the lost words could rule that out.
       if (words[ENDED_WORD] !== 0) words[ENDED_WORD + 3] = 1;
     }
+    if (isSameBoot) {
+      // Outdated words blame no other record than a kill at their moment would have, and `unsure` now covers it. A node
+      // that never has evidence could not find a poison record without them.
+      this.#carefulFrom = this.#place(REACHED_WORD);
+      this.#nameEnded(this.#place(TRYING_WORD), this.#carefulFrom);
+    }
+    // The token stays while the memo is continued, so that a kill between the two writes below costs nothing.
+    const token = (isCurrent ? memoOf(computer)?.token : undefined) ?? computer.newToken;
+    seal.set(boot);
+    seal.writeUIntLE(token, TOKEN_AT, NUMBER_BYTES);
+    seal.writeUIntLE(mountHash(computer), MOUNT_AT, NUMBER_BYTES);
     this.#furthest = this.#place(FURTHEST_WORD);
     words.fill(0, REACHED_WORD, REACHED_WORD + 2);
     words.fill(0, TRYING_WORD, TRYING_WORD + 2);
     store.write(new Uint8Array(words.buffer), 0);
     store.sync();
+    this.#memo = Float64Array.of(computer.key, token, this.#furthest.index, this.#furthest.record);
+    computer.writeMemo(new Uint8Array(this.#memo.buffer));
   }
 
   /** Makes the previous process's `trying` the new `ended`, unless that process had got past the record. */
@@ -259,11 +319,12 @@ export class ApplyMarks implements ApplyHistory {
     return place.index < this.#words[UNSURE_WORD]! || isBefore(place, this.#place(FURTHEST_WORD));
   }
 
-  forEngine(fd: number): SharedMarks {
+  forEngine(fd: number, slot?: MemoSlot): SharedMarks {
     const furthest = this.#furthest;
     const sure = { index: this.#words[UNSURE_WORD]!, record: 0 };
     const unanswered = isBefore(furthest, sure) ? sure : furthest;
-    return { fd, shared: this.#shared.buffer, carefulFrom: this.#carefulFrom, furthest, unanswered };
+    const shared = this.#shared.buffer;
+    return { fd, slot, memo: this.#memo, shared, carefulFrom: this.#carefulFrom, furthest, unanswered };
   }
 
   get #shown(): LogPlace {
@@ -368,17 +429,20 @@ export class ApplyMarks implements ApplyHistory {
   }
 }
 
-/** Opens the marks in `dir`; `lastIndex` is that of the log. */
+/** Opens the marks in `dir`; `lastIndex` is that of the log. Tests pass a `sharedMemory` of their own. */
 export function openApplyMarks(
   dir: string,
+  incarnation: string,
   lastIndex: number,
+  sharedMemory?: string,
 ): { readonly marks: ApplyMarks; readonly forEngine: SharedMarks } {
   const path = join(dir, FILE);
   const isThere = fs.existsSync(path);
   const before = isThere ? fs.readFileSync(path) : new Uint8Array(0);
   const fd = fs.openSync(path, isThere ? 'r+' : 'w+', 0o600);
   fs.ftruncateSync(fd, 8 * WORDS);
-  const marks = new ApplyMarks(storeOf(fd), before, bootId(), lastIndex);
+  const { computer, slot } = openComputer(fd, incarnation, sharedMemory);
+  const marks = new ApplyMarks(storeOf(fd), before, computer, lastIndex);
   if (!isThere) syncPath(dir);
-  return { marks, forEngine: marks.forEngine(fd) };
+  return { marks, forEngine: marks.forEngine(fd, slot) };
 }

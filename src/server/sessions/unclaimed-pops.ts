@@ -44,6 +44,8 @@ interface PutBack {
   readonly key: Uint8Array;
   readonly elements: number;
   readonly command: Uint8Array;
+  /** True if the pop was for a client of the previous process. */
+  readonly isOrphaned: boolean;
 }
 
 /** Reads the reply of a pop: the key, then each element, with its score if it has one. */
@@ -51,15 +53,17 @@ class PoppedElements extends NullReply {
   readonly #db: number;
   readonly #head: readonly [deadlineMs: number, by: PutBackCommand];
   readonly #records: PutBack[];
+  readonly #isOrphaned: boolean;
   #key: Uint8Array | undefined;
   /** Elements that are in no record yet, each behind its score if it has one. */
   #elements: (Uint8Array | string)[][] = [];
   #bytes = 0;
 
-  constructor(db: number, deadlineMs: number, by: PutBackCommand, records: PutBack[]) {
+  constructor(db: number, deadlineMs: number, by: PutBackCommand, isOrphaned: boolean, records: PutBack[]) {
     super();
     this.#db = db;
     this.#head = [deadlineMs, by];
+    this.#isOrphaned = isOrphaned;
     this.#records = records;
   }
 
@@ -85,7 +89,7 @@ class PoppedElements extends NullReply {
     this.#elements = [];
     this.#bytes = 0;
     const command = commandFrame(['EVAL', PUT_BACK_SCRIPT, 1, key, ...this.#head, ...elements.reverse().flat()]);
-    this.#records.push({ db: this.#db, key, elements: elements.length, command });
+    this.#records.push({ db: this.#db, key, elements: elements.length, command, isOrphaned: this.#isOrphaned });
   }
 }
 
@@ -97,6 +101,8 @@ export class UnclaimedPops {
   readonly #late: PutBack[] = [];
   /** Records that were refused, to be sent again at the next tick. */
   readonly #refused: PutBack[] = [];
+  /** Elements of the previous process that are back, and in no log line yet. */
+  #returned = 0;
 
   constructor(server: Host) {
     this.#server = server;
@@ -107,8 +113,15 @@ export class UnclaimedPops {
     if (!this.#isUnclaimed(context)) return pop();
     const { db, keyspace, reply } = context;
     const { engine } = this.#server;
-    const isLate = engine.sink.isOrphaned && engine.logClock.nowMs() - context.logTimeMs > ORPHAN_AGE_MS_MAX;
-    const popped = new PoppedElements(db.number, keyspace.expiryMs(key), by, isLate ? this.#late : this.#due);
+    const { isOrphaned } = engine.sink;
+    const isLate = isOrphaned && engine.logClock.nowMs() - context.logTimeMs > ORPHAN_AGE_MS_MAX;
+    const popped = new PoppedElements(
+      db.number,
+      keyspace.expiryMs(key),
+      by,
+      isOrphaned,
+      isLate ? this.#late : this.#due,
+    );
     const failed = (thrown: unknown): void =>
       this.#server.log.error({ error: String(thrown) }, 'popped elements cannot be kept, and are lost');
     context.reply = new GuardedReply(failed).guard(popped);
@@ -152,21 +165,30 @@ export class UnclaimedPops {
       db,
       (builder) => builder.put(command, 0, command.length),
       (error) => {
-        if (error === undefined) return;
-        if (PASSING.test(error)) this.#refused.push(record);
+        if (error === undefined) this.#returned += record.isOrphaned ? record.elements : 0;
+        else if (PASSING.test(error)) this.#refused.push(record);
         else this.#report(record, error);
       },
     );
   }
 
   cron(): void {
+    this.#reportReturned();
     for (const record of this.#late.splice(0)) this.#report(record, 'this node was down for more than ten minutes');
     for (const record of this.#refused.splice(0)) this.#submit(record);
   }
 
   stop(): void {
+    this.#reportReturned();
     for (const records of [this.#due, this.#late, this.#refused])
       for (const record of records.splice(0)) this.#report(record, 'this node is stopping');
+  }
+
+  /** Logs one line a tick, since a restart may return an element for each of thousands of workers. */
+  #reportReturned(): void {
+    if (this.#returned === 0) return;
+    this.#server.log.warn({ elements: this.#returned }, 'elements that were popped before this restart are back');
+    this.#returned = 0;
   }
 
   #report({ db, elements, key }: PutBack, reason: string): void {

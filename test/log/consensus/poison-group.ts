@@ -6,11 +6,11 @@ import type { LogPlace } from '../../../src/base/log-place.ts';
 import { entryOf } from '../../../src/log/consensus/cached-log.ts';
 import { PoisonRecords, type PoisonMessage } from '../../../src/log/consensus/poison-records.ts';
 import { PoisonRefusals } from '../../../src/log/consensus/poison-refusals.ts';
-import { ApplyMarks, EngineMarks, nameCurrent } from '../../../src/log/disk/apply-marks.ts';
+import { type ApplyMarks, type EngineMarks, nameCurrent } from '../../../src/log/disk/apply-marks.ts';
 import { initialConfiguration } from '../../../src/log/raft/membership.ts';
 import type { Entry } from '../../../src/log/raft/types.ts';
 import { StepClock } from '../../engine/step-clock.ts';
-import { MarksFile } from '../../lib/marks-file.ts';
+import { MarksComputer, MarksFile } from '../../lib/marks-file.ts';
 
 const LAST_INDEX = 100;
 const CHECKS_MS = 1000;
@@ -26,7 +26,7 @@ export interface Sent {
 export class Member {
   readonly id: number;
   readonly #group: Group;
-  #boot = 1;
+  readonly #computer = new MarksComputer();
   delivered = 0;
   /** Number of times that consensus was told to deliver more. */
   releases = 0;
@@ -47,8 +47,8 @@ export class Member {
 
   start(lastIndex = LAST_INDEX): void {
     const { clock, raftOf, sent } = this.#group;
-    this.marks = new ApplyMarks(this.#store, this.#store.bytes, new Uint8Array(16).fill(this.#boot), lastIndex);
-    this.#engine = new EngineMarks(this.marks.forEngine(0), this.#store);
+    this.marks = this.#computer.open(this.#store, lastIndex);
+    this.#engine = this.#computer.engineMarks(this.marks, this.#store);
     this.refusals = new PoisonRefusals({ meta: () => undefined, hardState: { term: 0, vote: 0, commit: 0 } });
     this.refusals.settledIndex = () => this.#group.commit;
     for (const entry of this.#group.log) void this.refusals.appended([entry], 0);
@@ -81,8 +81,8 @@ export class Member {
 
   /** The member's computer loses power, and starts again with a log that ends at this entry. */
   reboots(lastIndex = LAST_INDEX): void {
-    this.#store.losePower();
-    this.#boot++;
+    this.#store.loseCache();
+    this.#computer.reboot();
     this.start(lastIndex);
   }
 

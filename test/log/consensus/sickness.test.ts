@@ -5,17 +5,17 @@ import { type Health, WELL } from '../../../src/base/health.ts';
 import type { EngineActivity } from '../../../src/base/interfaces/apply-marks.ts';
 import { DiskHealth } from '../../../src/log/consensus/own-health.ts';
 import { encodeSelfReport } from '../../../src/log/consensus/peer-message.ts';
-import { ApplyMarks, EngineMarks } from '../../../src/log/disk/apply-marks.ts';
 import { MessageType } from '../../../src/log/raft/types.ts';
-import { MarksFile } from '../../lib/marks-file.ts';
+import { MarksComputer, MarksFile } from '../../lib/marks-file.ts';
 import { acknowledge, elect, ELECTIONS_MS, keepLeading, leading, sentKind, stands } from './situations.ts';
 
 /** Leader n1, whose engine and disk the test plays. */
 class Leader {
   activity: EngineActivity = 'blocked';
   readonly #file = new MarksFile();
-  readonly #marks = new ApplyMarks(this.#file, this.#file.bytes, new Uint8Array(16).fill(1), 0);
-  readonly engine = new EngineMarks(this.#marks.forEngine(0), this.#file);
+  readonly #computer = new MarksComputer();
+  readonly #marks = this.#computer.open(this.#file, 0);
+  readonly engine = this.#computer.engineMarks(this.#marks, this.#file);
   readonly node = leading(3, { marks: this.#marks, engineActivity: () => this.activity });
   readonly raft = this.node.consensus.raft;
 

@@ -4,25 +4,29 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { LogPlace } from '../../../src/base/log-place.ts';
-import { ApplyMarks, blameNone, EngineMarks, nameCurrent, openApplyMarks } from '../../../src/log/disk/apply-marks.ts';
-import { MarksFile } from '../../lib/marks-file.ts';
+import {
+  type ApplyMarks,
+  blameNone,
+  type EngineMarks,
+  nameCurrent,
+  openApplyMarks,
+} from '../../../src/log/disk/apply-marks.ts';
+import { MarksComputer, MarksFile } from '../../lib/marks-file.ts';
 
 /** The file of one data directory, and the computer that it is on. */
-class Computer {
+class Computer extends MarksComputer {
   readonly file = new MarksFile();
-  /** Each byte of the kernel's boot id; 0 on a system that has none. */
-  boot = 1;
 
   losePower(): void {
-    this.file.losePower();
-    this.boot++;
+    this.file.loseCache();
+    this.reboot();
   }
 
   /** A process starts; what it did is over once another one has. */
   start(lastIndex = 100): { history: ApplyMarks; engine: EngineMarks; name: () => void } {
-    const history = new ApplyMarks(this.file, this.file.bytes, new Uint8Array(16).fill(this.boot), lastIndex);
+    const history = this.open(this.file, lastIndex);
     const shared = history.forEngine(0);
-    return { history, engine: new EngineMarks(shared, this.file), name: () => void nameCurrent(shared, this.file) };
+    return { history, engine: this.engineMarks(history, this.file), name: () => void nameCurrent(shared, this.file) };
   }
 
   /** Starts a process that this record ends. */
@@ -234,6 +238,117 @@ describe('[known-is-marked] after the computer has rebooted', () => {
   });
 });
 
+describe('in the same boot', () => {
+  const unanswered = (): LogPlace => computer.start().history.forEngine(0).unanswered;
+
+  test.each([0, 1, 2, 3])('[memo-is-ahead] a disk that has kept %i of three marks doubles nothing', (kept) => {
+    const { engine } = computer.start();
+    for (const [i, { index, record }] of [at(7), at(8), at(8, 1)].entries()) {
+      engine.shown(index, record);
+      if (i < kept) computer.file.writeBack();
+    }
+    computer.file.loseCache();
+    expect([unanswered(), unanswered()]).toEqual(Array(2).fill(kept === 3 ? at(8, 1) : at(Infinity)));
+  });
+
+  test('[memo-is-ahead] a replay does not take the memo back', () => {
+    computer.start().engine.shown(7, 0);
+    const older = computer.file.bytes;
+    computer.start().engine.shown(9, 0);
+    computer.start().engine.shown(3, 0);
+    computer.file.bytes = older;
+    expect(unanswered()).toEqual(at(Infinity));
+  });
+
+  test('[memo-is-ahead] a copy that was doubted once is doubted again', () => {
+    const { engine } = computer.start();
+    engine.shown(7, 0);
+    const copy = computer.file.bytes;
+    engine.shown(9, 0);
+    for (let i = 0; i < 2; i++) {
+      computer.file.bytes = copy;
+      expect(unanswered()).toEqual(at(Infinity));
+    }
+  });
+
+  test('[memo-is-ahead] a memo says nothing of a process that had other shared memory', () => {
+    computer.start().engine.shown(7, 0);
+    const { memo } = computer;
+    computer.loseMemo();
+    computer.start().engine.shown(9, 0);
+    computer.file.loseCache();
+    computer.memo = memo;
+    expect(unanswered()).toEqual(at(Infinity));
+  });
+
+  test.each([1, 2])('[memo-is-ahead] a kill before write %i of the memo keeps the marks', (write) => {
+    computer.start().engine.shown(7, 0);
+    let { memo } = computer;
+    const { engine } = computer.start();
+    if (write === 2) {
+      ({ memo } = computer);
+      engine.shown(8, 0);
+    }
+    computer.memo = memo;
+    expect(unanswered()).toEqual(at(6 + write));
+  });
+
+  test.each<[string, () => void, LogPlace]>([
+    ['the same mount', () => undefined, at(7)],
+    ['a new mount', () => computer.remount(), at(Infinity)],
+    ['an unknown mount', () => [(computer.mount = undefined), computer.start()], at(Infinity)],
+  ])('[mount-stands-in] a start without a memo, under %s', (_mount, change, expected) => {
+    computer.start().engine.shown(7, 0);
+    change();
+    computer.loseMemo();
+    expect(unanswered()).toEqual(expected);
+  });
+
+  test('[mount-stands-in] the memo of another directory counts as none', () => {
+    computer.start().engine.shown(7, 0);
+    computer.open(new MarksFile(), 0, 2);
+    expect(unanswered()).toEqual(at(7));
+  });
+
+  test.each([true, false])('an older release and this one doubt the marks of each other; memo: %s', (hasMemo) => {
+    computer.start().engine.shown(7, 0);
+    const bootId = new Uint8Array(16).fill(computer.boot);
+    expect(computer.file.bytes).toHaveLength(224);
+    expect(computer.file.bytes.subarray(8, 24)).not.toEqual(bootId);
+    computer.file.write(bootId, 8);
+    if (!hasMemo) computer.loseMemo();
+    expect(unanswered()).toEqual(at(Infinity));
+  });
+
+  test('[known-is-marked] a record that was answered before a page was lost is never promised as unknown', () => {
+    const { engine } = computer.start();
+    engine.begins(7, 0);
+    computer.file.writeBack();
+    engine.shown(8, 0);
+    computer.file.loseCache();
+    const { history } = computer.start();
+    expect([history.needsReadIndex, history.mayBeKnown(at(7)), history.ended?.mayBeKnown]).toEqual([true, true, true]);
+  });
+
+  test('[known-is-marked] a poison record may have been answered by a retry whose marks are lost', () => {
+    computer.endAt(at(7));
+    const { history, engine } = computer.start();
+    history.retry();
+    engine.shown(8, 0);
+    computer.file.loseCache();
+    expect(computer.start().history.ended).toMatchObject({ index: 7, mayBeKnown: true });
+  });
+
+  test('[trying-is-blamed] a node that never has evidence still finds its poison record', () => {
+    computer.mount = undefined;
+    for (let i = 0; i < 2; i++) {
+      computer.endAt(at(7));
+      computer.loseMemo();
+    }
+    expect(computer.start().history.ended).toMatchObject({ index: 7, deaths: 2, mayBeKnown: true });
+  });
+});
+
 describe('[marks-synced] a power loss right after the call keeps', () => {
   const PROMISE = { ...at(9, 1), round: 5 };
 
@@ -300,12 +415,12 @@ test('a file of format 2 keeps its promises and its places', () => {
 test('[known-is-marked] a file that is torn or of another format counts as none', () => {
   const dir = fs.mkdtempSync(join(tmpdir(), 'holdfast-marks-'));
   const file = join(dir, 'applying');
-  openApplyMarks(dir, 0).marks.promise({ index: 7, record: 0, round: 1 });
-  expect(openApplyMarks(dir, 9).marks.promises).toHaveLength(1);
+  openApplyMarks(dir, dir, 0).marks.promise({ index: 7, record: 0, round: 1 });
+  expect(openApplyMarks(dir, dir, 9).marks.promises).toHaveLength(1);
   const whole = fs.readFileSync(file);
   for (const bytes of [whole.subarray(0, 100), Buffer.alloc(whole.length, 7), Buffer.alloc(1000, 7), Buffer.alloc(0)]) {
     fs.writeFileSync(file, bytes);
-    const { marks } = openApplyMarks(dir, 9);
+    const { marks } = openApplyMarks(dir, dir, 9);
     expect([marks.promises, marks.ended, marks.appliedIndex, marks.mayBeKnown(at(9))]).toEqual([
       [],
       undefined,
@@ -329,7 +444,7 @@ test('[marks-synced] the real file is synced with each promise, and its name whe
     syncBuiltinESMExports();
     fs.rmSync(dir, { recursive: true });
   });
-  const { marks, forEngine } = openApplyMarks(dir, 0);
+  const { marks, forEngine } = openApplyMarks(dir, dir, 0);
   marks.promise({ index: 7, record: 0, round: 1 });
   fs.closeSync(forEngine.fd);
   expect(synced).toEqual(['file', 'directory', 'file']);

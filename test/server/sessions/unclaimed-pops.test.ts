@@ -159,6 +159,16 @@ describe('after a restart', () => {
     expect(listOn(restarted(answered))).toBe(array(...back));
   });
 
+  test('the log counts the elements that are back, once, and only those of the previous process', () => {
+    const node = restarted(1);
+    const warn = vi.spyOn(node.server.log, 'warn');
+    sendAndLeave(node, 'BLPOP q 0');
+    while (node.forwards.length > 0) node.commitForward(node.forwards[0]!);
+    node.clock.pass(1000);
+    expect(warn.mock.calls).toEqual([[{ elements: 3 }, 'elements that were popped before this restart are back']]);
+    warn.mockRestore();
+  });
+
   test('elements of any other process stay out', () => {
     expect(listOn(restarted(0, { boot: BOOT + 2 }))).toBe(array());
   });

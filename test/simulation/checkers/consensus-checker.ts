@@ -26,11 +26,10 @@ import { digestText, type Machine } from '../../../src/engine/machine/machine.ts
 import { loadParts } from '../../../src/engine/machine/parts.ts';
 import { decodePeerMessage } from '../../../src/log/consensus/peer-message.ts';
 import { RecordStatus, type PoisonMessage } from '../../../src/log/consensus/poison-records.ts';
-import { ApplyMarks } from '../../../src/log/disk/apply-marks.ts';
 import { quorumOf } from '../../../src/log/raft/membership.ts';
 import { quorumHas } from '../../../src/log/raft/quorum.ts';
 import { MessageType, type Message } from '../../../src/log/raft/types.ts';
-import { MarksFile } from '../../lib/marks-file.ts';
+import { MarksComputer, MarksFile } from '../../lib/marks-file.ts';
 import type { Publication } from '../link.ts';
 import type { Life, SimNode } from '../node.ts';
 import { Violation } from '../trace.ts';
@@ -307,7 +306,9 @@ export class ConsensusChecker {
 
   #promised(node: SimNode, message: PoisonMessage): void {
     if (message.what !== 'status' || message.status !== RecordStatus.waits) return;
-    const afterReboot = new ApplyMarks(new MarksFile(), node.marks.synced, new Uint8Array(16), 0);
+    const file = new MarksFile();
+    file.write(node.marks.synced, 0);
+    const afterReboot = new MarksComputer().open(file, 0);
     if (!afterReboot.promises.some(({ index }) => index === message.index))
       throw new Violation('promise', `[promise-on-disk] node ${node.id} promises ${message.index} without a sync`);
   }
