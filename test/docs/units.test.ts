@@ -38,3 +38,8 @@ test('systemd takes the units and the user', (context) => {
     /^holdfast:.*:\/var\/lib\/holdfast:\/usr\/sbin\/nologin$/m,
   );
 });
+
+// systemd notes RemoveIPC for the user, so that one unit's line also empties /dev/shm when the other unit stops.
+test.each(['holdfast.service', 'holdfast-verify.service'])('%s leaves the memo of the apply marks alone', (name) => {
+  expect(read(`config/${name}`)).not.toMatch(/^(RemoveIPC|DynamicUser)=/m);
+});
