@@ -16,7 +16,7 @@ import type { Command, Library } from './libraries.ts';
 import { ENVIRONMENT, Program, PROGRAMS } from './program.ts';
 import { SEED_ID } from './stored.ts';
 
-/** A worker that exits at once would otherwise be started until the run gives up. */
+/** A worker that exits at once would otherwise be started until the run gives up. Each fault counts anew. */
 const STARTS_MAX = 4;
 const SEED_MS_MAX = 180_000;
 
@@ -95,6 +95,11 @@ export class Crew {
         if (!this.#isEnding) this.#ledger.note(who, 'exited', end);
       });
     }
+  }
+
+  /** Lets each worker be started as often as at the beginning, for the next round of a fault. */
+  forgetExits(): void {
+    for (const worker of this.#workers) worker.starts = 1;
   }
 
   offer(jobs: readonly Job[]): void {

@@ -7,6 +7,9 @@ const EVENTS = [
   'offered',
   'acknowledged',
   'refused',
+  // The reply of a pop has brought the job to a worker's connection. The worker has written it back to the database.
+  'received',
+  'stored',
   // A worker runs the job's code, and that code ends without an error.
   'begun',
   'done',
@@ -16,7 +19,7 @@ const EVENTS = [
   'ready',
   'disconnected',
   'exited',
-  // The fault begins. A server's process has ended by SIGTERM; has ended by SIGKILL; serves again.
+  // The fault begins, or its next round. A server's process has ended by SIGTERM; has ended by SIGKILL; serves again.
   'fault',
   'stopped',
   'killed',

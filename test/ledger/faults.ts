@@ -8,6 +8,12 @@ import { type Server, type Side, waitReady } from './sides.ts';
 const STOP_MS_MAX = 180_000;
 const LEADER_DOWN_MS = 5000;
 const NO_MAJORITY_MS = 30_000;
+export const LOSSES = 10;
+/** Times until a lost node is replaced. Its kept pops return at its new start, or after ten seconds of silence. */
+const REPLACED_AFTER_MS = [1000, 15_000] as const;
+
+/** Faults that strike once. */
+export type SingleFault = Exclude<FaultName, 'none' | 'lost-nodes'>;
 
 export interface Scene {
   readonly side: Side;
@@ -33,7 +39,7 @@ async function leaderFirst(side: Side): Promise<Server[]> {
   return [leader, ...side.servers.filter((server) => server !== leader)];
 }
 
-export const FAULTS: Readonly<Record<Exclude<FaultName, 'none'>, (scene: Scene) => Promise<void>>> = {
+export const FAULTS: Readonly<Record<SingleFault, (scene: Scene) => Promise<void>>> = {
   async 'rolling-restart'(scene) {
     for (const server of await leaderFirst(scene.side)) {
       await server.stop(STOP_MS_MAX);
@@ -59,3 +65,26 @@ export const FAULTS: Readonly<Record<Exclude<FaultName, 'none'>, (scene: Scene) 
     await restart(scene, majority);
   },
 };
+
+/**
+ * Loses a node with its directory, and replaces it, `LOSSES` times: the leader and a follower in turn, each with both
+ * waits. `untilBusy` resolves when the workers are taking jobs, so that the loss meets pops in flight.
+ */
+export async function loseNodes(scene: Scene, untilBusy: (loss: number) => Promise<unknown>): Promise<void> {
+  const { side, ledger, onWhole } = scene;
+  let last: Server | undefined;
+  for (let loss = 0; loss < LOSSES; loss++) {
+    const [leader, ...followers] = await leaderFirst(side);
+    // The workers of the node that was lost last may still wait to reconnect.
+    const lost = loss % 2 === 0 ? leader! : followers.find((server) => server !== last)!;
+    await untilBusy(loss);
+    ledger.note('ledger', 'fault', `lost-nodes ${loss + 1}`);
+    await kill(scene, [lost]);
+    await pause(REPLACED_AFTER_MS[Math.floor(loss / 2) % 2]!);
+    await side.replace(lost);
+    await waitReady(side.servers);
+    ledger.note(lost.name, 'restarted', 'with an empty directory');
+    onWhole();
+    last = lost;
+  }
+}

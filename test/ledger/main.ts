@@ -17,6 +17,7 @@ const COUNTS: Readonly<Record<string, (verdict: Verdict) => number>> = {
   parked: ({ fates }) => fates.parked.length,
   'lost*': ({ fates }) => fates.excused.length,
   lost: ({ fates }) => fates.lost.length,
+  unreceived: ({ fates }) => fates.unreceived.length,
   stuck: ({ fates }) => fates.stuck.length,
   'backlog lost': ({ backlogMissing }) => backlogMissing,
   'exits*': ({ exits }) => exits.excused,
@@ -24,6 +25,7 @@ const COUNTS: Readonly<Record<string, (verdict: Verdict) => number>> = {
 };
 
 const LEGEND = `parked: stored, until a long timer of the library or an operator takes it.
+unreceived: those of lost* and lost that no worker had received, for libraries that pop.
 stuck: waiting, and not taken. *: excused, since the library does the same on Redis.`;
 
 interface Row {

@@ -3,8 +3,8 @@ import { parseArgs } from 'node:util';
 import { LIBRARIES, type Library } from './libraries.ts';
 import { BACKLOG_MAX } from './stored.ts';
 
-const SIDE_NAMES = ['holdfast', 'closing', 'redis'] as const;
-const FAULT_NAMES = ['none', 'rolling-restart', 'killed-leader', 'no-majority'] as const;
+const SIDE_NAMES = ['holdfast', 'closing', 'reliable', 'redis'] as const;
+const FAULT_NAMES = ['none', 'rolling-restart', 'killed-leader', 'no-majority', 'lost-nodes'] as const;
 
 export type SideName = (typeof SIDE_NAMES)[number];
 export type FaultName = (typeof FAULT_NAMES)[number];
@@ -44,8 +44,10 @@ export const USAGE = `npm run ledger -- [OPTION]...
 Runs job queues on three nodes of Holdfast and on redis-server, and checks that no job is lost.
 
   --libraries LIST  default: ${OPTIONS.libraries.default}; there is also rq, which forks for each job
-  --sides LIST      default: ${OPTIONS.sides.default}; there is also closing: Holdfast with close-when-unavailable
-  --faults LIST     default: ${OPTIONS.faults.default}; there is also no-majority, which lasts 30 s
+  --sides LIST      default: ${OPTIONS.sides.default}; there are also closing: Holdfast with close-when-unavailable,
+                    and reliable: Holdfast with reliable-pops, for sidekiq, celery, rq and rq-simple
+  --faults LIST     default: ${OPTIONS.faults.default}; there are also no-majority, which lasts 30 s,
+                    and lost-nodes: ten times, a node of Holdfast loses its directory and is replaced
   --jobs N          jobs to work off; default: ${OPTIONS.jobs.default}
   --backlog N       jobs that stay in the database meanwhile; default: ${OPTIONS.backlog.default}
   --producers N     default: ${OPTIONS.producers.default}
@@ -71,10 +73,18 @@ function numberOf(option: string, text: string, min: number, max: number): numbe
 export function parseOptions(args: readonly string[]): Options {
   const { values } = parseArgs({ args: [...args], options: OPTIONS });
   const names = listOf('libraries', values.libraries, LIBRARY_NAMES);
+  const libraries = LIBRARIES.filter(({ name }) => names.includes(name));
+  const sides = listOf('sides', values.sides, SIDE_NAMES);
+  const faults = listOf('faults', values.faults, FAULT_NAMES);
+  const withoutPops = libraries.find(({ reliablePops }) => reliablePops === undefined);
+  if (sides.includes('reliable') && withoutPops !== undefined)
+    throw new Error(`the side reliable is for libraries that pop their jobs, and ${withoutPops.name} does not`);
+  if (faults.includes('lost-nodes') && sides.includes('redis'))
+    throw new Error('the fault lost-nodes needs --sides without redis, whose only directory has all the data');
   return {
-    libraries: LIBRARIES.filter(({ name }) => names.includes(name)),
-    sides: listOf('sides', values.sides, SIDE_NAMES),
-    faults: listOf('faults', values.faults, FAULT_NAMES),
+    libraries,
+    sides,
+    faults,
     sizes: {
       // A fault needs jobs before it, during it and after it.
       jobs: numberOf('jobs', values.jobs, 10, 1_000_000),

@@ -7,7 +7,7 @@ import { RespClient } from '../e2e/lib/resp.ts';
 import { pause } from '../e2e/lib/until.ts';
 import { Crew } from './crew.ts';
 import { entryLine, Ledger } from './entries.ts';
-import { FAULTS } from './faults.ts';
+import { FAULTS, loseNodes, LOSSES, type Scene, type SingleFault } from './faults.ts';
 import { type Job, makeJobs, periodSeconds } from './jobs.ts';
 import type { Library } from './libraries.ts';
 import type { FaultName, SideName, Sizes } from './options.ts';
@@ -54,7 +54,7 @@ class Run {
   }
 
   async gather(): Promise<Evidence> {
-    const { library, fault, sizes } = this.#plan;
+    const { library, side, fault, sizes } = this.#plan;
     const { ready, entries } = this.#ledger;
     await this.#side.start();
     await this.#crew.seed();
@@ -65,7 +65,8 @@ class Run {
       this.#crew.start(sizes.producers, sizes.workers);
       if (!(await this.#until(() => ready.size === sizes.workers)))
         throw new Error(`only ${ready.size} of ${sizes.workers} workers have started`);
-      if (fault !== 'none') await this.#strike(fault);
+      if (fault === 'lost-nodes') await loseNodes(this.#scene, (loss) => this.#offerBurst(loss));
+      else if (fault !== 'none') await this.#strike(fault);
       this.#offerUpTo(sizes.jobs);
       await this.#drain();
     } finally {
@@ -74,7 +75,8 @@ class Run {
     const stored = await this.#withClient((client) => storedJobs(client, library));
     const backlogMissing = await this.#withClient((client) => backlog.countMissing(client));
     this.#ledger.read();
-    return { jobs: this.#jobs, entries, stored, backlogMissing, workers: sizes.workers, pops: library.pops };
+    const rules = { workers: sizes.workers, pops: library.pops, hasReliablePops: side === 'reliable' };
+    return { jobs: this.#jobs, entries, stored, backlogMissing, ...rules };
   }
 
   async #withClient<T>(use: (client: RespClient) => Promise<T>): Promise<T> {
@@ -103,7 +105,7 @@ class Run {
    * Lets the workers catch up with a third of the jobs, and runs the fault while further jobs flow. The fault then
    * meets busy workers and blocked ones, and jobs that are delayed or wait for a retry.
    */
-  async #strike(fault: Exclude<FaultName, 'none'>): Promise<void> {
+  async #strike(fault: SingleFault): Promise<void> {
     const ledger = this.#ledger;
     const { length } = this.#jobs;
     const third = Math.ceil(length / 3);
@@ -127,10 +129,23 @@ class Run {
     }
   }
 
-  #runFault(fault: Exclude<FaultName, 'none'>): Promise<void> {
+  get #scene(): Scene {
+    return { side: this.#side, ledger: this.#ledger, onWhole: () => this.#crew.supervise() };
+  }
+
+  #runFault(fault: SingleFault): Promise<void> {
+    this.#ledger.note('ledger', 'fault', fault);
+    return FAULTS[fault](this.#scene);
+  }
+
+  /** Offers one loss's share of the jobs at once, and waits until the workers are in the middle of it. */
+  async #offerBurst(loss: number): Promise<void> {
     const ledger = this.#ledger;
-    ledger.note('ledger', 'fault', fault);
-    return FAULTS[fault]({ side: this.#side, ledger, onWhole: () => this.#crew.supervise() });
+    const count = Math.ceil((this.#jobs.length * (loss + 1)) / (LOSSES + 1));
+    const burst = this.#jobs.slice(this.#offered, count);
+    this.#crew.forgetExits();
+    this.#offerUpTo(count);
+    await this.#until(() => burst.filter(({ name }) => ledger.done.has(name)).length >= Math.floor(burst.length / 4));
   }
 
   /** Waits until more time would not change the verdict. */
@@ -168,7 +183,7 @@ function describeJobs({ entries, stored }: Evidence, { fates }: Verdict): string
 export async function runPlan(plan: Plan, dir: string): Promise<Verdict> {
   fs.mkdirSync(dir);
   const ledger = new Ledger(path.join(dir, 'ledger.txt'));
-  const side = await makeSide(plan.side, dir);
+  const side = await makeSide(plan.side, dir, plan.library);
   const evidence = await new Run(plan, side, ledger).gather().finally(() => side.end());
   const verdict = judge(evidence);
   fs.writeFileSync(path.join(dir, 'jobs.txt'), describeJobs(evidence, verdict));

@@ -3,10 +3,12 @@ import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import { REDIS_8, whyMissing } from '../../scripts/newer-servers.mjs';
+import { removeWhole } from '../../src/platform/remove-whole.ts';
 import { Cluster } from '../e2e/lib/cluster.ts';
 import { freePort } from '../e2e/lib/ports.ts';
 import { RespClient } from '../e2e/lib/resp.ts';
 import { until } from '../e2e/lib/until.ts';
+import type { Library } from './libraries.ts';
 import type { SideName } from './options.ts';
 import { Program } from './program.ts';
 
@@ -28,6 +30,8 @@ export interface Side {
   readonly servers: readonly Server[];
   start(): Promise<void>;
   leader(): Promise<Server>;
+  /** Starts a dead server with an empty directory, and waits until it is a full member again. */
+  replace(server: Server): Promise<void>;
   /** Kills the servers. Their logs and their data stay in the run's directory. */
   end(): Promise<void>;
 }
@@ -49,6 +53,14 @@ async function holdfastSide(dir: string, directives: readonly string[]): Promise
       await waitReady(cluster.nodes);
     },
     leader: () => cluster.leader(),
+    async replace(server) {
+      const node = cluster.nodes.find((each) => each === server)!;
+      removeWhole(node.dir);
+      await node.init('--rejoin', 'yes');
+      const started = node.start();
+      const isOver = (): boolean => !node.alive || started.output.includes('this node is a full member again');
+      await until(`${node.name} to rejoin`, isOver, { timeoutMs: START_MS_MAX });
+    },
     async end() {
       await cluster.dispose();
       for (const { name, output } of cluster.nodes) fs.writeFileSync(path.join(dir, `${name}.log`), output);
@@ -114,13 +126,17 @@ async function redisSide(dir: string): Promise<Side> {
       await waitReady([server]);
     },
     leader: () => Promise.resolve(server),
+    replace: () => Promise.reject(new Error('a single redis-server cannot be replaced')),
     end: () => server.kill9(),
   };
 }
 
 /** Returns the servers of a side, which are not started yet. */
-export function makeSide(name: SideName, dir: string): Promise<Side> {
+export function makeSide(name: SideName, dir: string, library: Library): Promise<Side> {
   fs.mkdirSync(dataDirOf(dir));
   if (name === 'redis') return redisSide(dir);
-  return holdfastSide(dir, name === 'closing' ? ['--close-when-unavailable', 'yes'] : []);
+  if (name === 'closing') return holdfastSide(dir, ['--close-when-unavailable', 'yes']);
+  if (name === 'holdfast') return holdfastSide(dir, []);
+  if (library.reliablePops === undefined) throw new Error(`${library.name} does not pop its jobs`);
+  return holdfastSide(dir, ['--reliable-pops', library.reliablePops]);
 }

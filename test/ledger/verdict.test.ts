@@ -11,7 +11,8 @@ function judged(lines: readonly string[], more: Partial<Evidence> = {}): ReturnT
   });
   const names = new Set(entries.map(({ job }) => job).filter((job) => job !== '-'));
   const jobs = [...names].map((name) => ({ name, isDelayed: false, priority: 1, failsOnce: name === 'flaky' }));
-  return judge({ jobs, entries, stored: [], backlogMissing: 0, workers: 2, pops: undefined, ...more });
+  const rules = { workers: 2, pops: undefined, hasReliablePops: false };
+  return judge({ jobs, entries, stored: [], backlogMissing: 0, ...rules, ...more });
 }
 
 const problems = (lines: readonly string[], more?: Partial<Evidence>): readonly string[] =>
@@ -80,6 +81,16 @@ describe('a pop whose reply may be lost', () => {
     expect(fates).toMatchObject({ excused: ['a', 'b'], lost: ['c'] });
   });
 
+  test('excuses one more job in each round of the fault', () => {
+    const { fates } = judged([...['a', 'b', 'c'].flatMap(added), ...KILL, ...KILL], { pops, workers: 1 });
+    expect(fates).toMatchObject({ excused: ['a', 'b'], lost: ['c'] });
+  });
+
+  test('counts as unreceived, unless a worker had the job', () => {
+    const { fates } = judged([...['a', 'b'].flatMap(added), 'received b', ...KILL], { pops });
+    expect(fates).toMatchObject({ excused: ['a', 'b'], unreceived: ['a'] });
+  });
+
   test('excuses no job that was offered after the kill', () => {
     expect(problems(['fault', 'killed', ...added('a'), 'restarted'], { pops })).toEqual(['jobs lost: 1 (a)']);
   });
@@ -94,11 +105,42 @@ describe('a pop whose reply may be lost', () => {
   });
 });
 
+describe('with reliable-pops, a job that vanishes', () => {
+  const reliable = { pops: { perWorker: 1, lostWhen: ['killed'] }, hasReliablePops: true } as const;
+
+  test.each<[string, string[]]>([
+    ['a worker had received it', ['received a', ...KILL]],
+    ['a worker had received its retry', ['received a', 'begun a', 'stored a', 'received a w2', ...KILL]],
+    [
+      'the last receipt was noted before the store that led to it',
+      ['received a', 'received a w2', 'stored a', ...KILL],
+    ],
+  ])('is excused if %s', (_, lines) => {
+    const verdict = judged([...added('a'), ...lines], reliable);
+    expect(verdict).toMatchObject({ problems: [], fates: { excused: ['a'], unreceived: [] } });
+  });
+
+  test.each<[string, string[]]>([
+    ['no worker had received it', KILL],
+    ['its worker had stored it again', ['received a', 'begun a', 'stored a', ...KILL]],
+    ['the ledger has a drop, but no receipt', [...KILL, 'dropped a']],
+  ])('fails the run if %s', (_, lines) => {
+    const verdict = judged([...added('a'), ...lines], reliable);
+    expect(verdict).toMatchObject({ problems: ['jobs lost: 1 (a)'], fates: { excused: [], unreceived: ['a'] } });
+  });
+
+  test('fails a run without a fault, even if a worker had received it', () => {
+    expect(problems([...added('a'), 'received a'], reliable)).toEqual(['jobs lost: 1 (a)']);
+  });
+});
+
 test.each<[string, string[], number, number]>([
   ['is excused in a fault', [...STOP, 'disconnected', 'exited'], 1, 0],
   ['fails without a fault', ['disconnected', 'exited'], 0, 1],
   ['fails before the fault', ['disconnected', 'exited', ...STOP], 0, 1],
   ['fails the second time', [...STOP, 'disconnected', 'exited', 'disconnected', 'exited'], 1, 1],
+  ['is excused in each round', [...KILL, 'disconnected', 'exited', ...KILL, 'disconnected', 'exited'], 2, 0],
+  ['excuses no exit of the next round', [...KILL, 'disconnected', 'exited', ...KILL, 'exited'], 1, 1],
   ['excuses no other worker', [...STOP, 'disconnected', 'exited', 'exited - w2'], 1, 1],
 ])('an exit on a broken connection %s', (_, lines, excused, failed) => {
   const verdict = judged(lines);

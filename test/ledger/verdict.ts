@@ -6,8 +6,12 @@
 // - parked: the database holds it in a place from which a long timer of the library, or an operator, takes it;
 // - excused, because the library has dropped it: the ledger has the failed write, and the job has not begun since;
 // - excused, because the reply of a pop may have been lost with the server: see `Pops`.
-// Any other such job is stuck if it still waits in the database, and lost if it does not. A worker may exit once, and
-// only because its connection broke, since it then exits on Redis too. An error reply is no excuse.
+// Any other such job is stuck if it still waits in the database, and lost if it does not. A worker may exit once in each
+// round of the fault, and only because its connection broke, since it then exits on Redis too. An error reply is no
+// excuse.
+//
+// With `reliable-pops` there is only one excuse: a worker had received the job, and has not stored it again. Receipts
+// and stores are counted, since the next worker can note its receipt before the last one has noted its store.
 //
 // The backlog must be whole in both cases.
 import type { Entry, Event } from './entries.ts';
@@ -17,7 +21,8 @@ const EXAMPLES_MAX = 3;
 
 /**
  * Pops that remove the only copy of a job. If the reply of one is not read, the job is lost on Redis too, and no
- * process knows which job it was. So each such pop excuses one job that was offered before the server ended.
+ * process knows which job it was. So each such pop excuses one job that was offered before the server ended, in each
+ * round of the fault.
  */
 export interface Pops {
   /** Most pops that one worker has in flight. */
@@ -40,9 +45,12 @@ export interface Evidence {
   readonly backlogMissing: number;
   readonly workers: number;
   readonly pops: Pops | undefined;
+  readonly hasReliablePops: boolean;
 }
 
-type Fate = 'unacknowledged' | 'refused' | 'done' | 'repeated' | 'left' | 'parked' | 'excused' | 'stuck' | 'lost';
+/** An unreceived job is also excused or lost: its library pops, and it has vanished while no worker had it. */
+type Fate =
+  'unacknowledged' | 'refused' | 'done' | 'repeated' | 'left' | 'parked' | 'excused' | 'stuck' | 'lost' | 'unreceived';
 
 export interface Verdict {
   /** Names of jobs. A job can have several fates, such as refused, done and repeated. */
@@ -66,6 +74,8 @@ const PROBLEMS: readonly { fate: Fate; text: string; isAllowedInFault?: true }[]
 /** The places in the ledger of each of a job's events. */
 type History = Partial<Record<Event, number[]>>;
 
+const isWithWorker = ({ received = [], stored = [] }: History): boolean => received.length > stored.length;
+
 function historiesOf(entries: readonly Entry[]): Map<string, History> {
   const histories = new Map<string, History>();
   for (const [at, { job, event }] of entries.entries()) {
@@ -76,19 +86,29 @@ function historiesOf(entries: readonly Entry[]): Map<string, History> {
   return histories;
 }
 
-function sortJobs({ jobs, entries, stored, workers, pops }: Evidence, faultAt: number): Verdict['fates'] {
+function sortJobs(evidence: Evidence, faultAt: number): Verdict['fates'] {
+  const { jobs, entries, stored, workers, pops, hasReliablePops } = evidence;
   const fates: Record<Fate, string[]> = {
     ...{ unacknowledged: [], refused: [], done: [], repeated: [], left: [] },
-    ...{ parked: [], excused: [], stuck: [], lost: [] },
+    ...{ parked: [], excused: [], stuck: [], lost: [], unreceived: [] },
   };
   const histories = historiesOf(entries);
   const isStored = new Set(stored.map(({ name }) => name));
   const isWaiting = new Set(stored.filter(({ isParked }) => !isParked).map(({ name }) => name));
   const serverEndAt = entries.findLastIndex(({ event }) => pops?.lostWhen.includes(event));
-  let popsLeft = workers * (pops?.perWorker ?? 0);
+  const rounds = entries.filter(({ event }) => event === 'fault').length;
+  let popsLeft = rounds * workers * (pops?.perWorker ?? 0);
+
+  const isExcused = (history: History): boolean => {
+    const { offered = [], begun = [], dropped = [] } = history;
+    if (hasReliablePops) return rounds > 0 && isWithWorker(history);
+    if ((dropped.at(-1) ?? -1) > Math.max(faultAt, begun.at(-1) ?? -1)) return true;
+    return (offered[0] ?? Infinity) < serverEndAt && popsLeft-- > 0;
+  };
 
   for (const { name, failsOnce } of jobs) {
-    const { offered = [], acknowledged, refused, begun = [], done = [], dropped = [] } = histories.get(name) ?? {};
+    const history = histories.get(name) ?? {};
+    const { acknowledged, refused, begun = [], done = [] } = history;
     const add = (fate: Fate): void => void fates[fate].push(name);
     if (refused !== undefined) add('refused');
     if (done.length > 1 || begun.length > (failsOnce ? 2 : 1)) add('repeated');
@@ -98,9 +118,10 @@ function sortJobs({ jobs, entries, stored, workers, pops }: Evidence, faultAt: n
       if (isStored.has(name)) add('left');
     } else if (acknowledged === undefined) continue;
     else if (isStored.has(name)) add(isWaiting.has(name) ? 'stuck' : 'parked');
-    else if ((dropped.at(-1) ?? -1) > Math.max(faultAt, begun.at(-1) ?? -1)) add('excused');
-    else if ((offered[0] ?? Infinity) < serverEndAt && popsLeft-- > 0) add('excused');
-    else add('lost');
+    else {
+      add(isExcused(history) ? 'excused' : 'lost');
+      if (pops !== undefined && !isWithWorker(history)) add('unreceived');
+    }
   }
   return fates;
 }
@@ -110,9 +131,10 @@ function sortExits(entries: readonly Entry[], faultAt: number): { excused: Entry
   const disconnected = new Set<string>();
   const exited = new Set<string>();
   for (const [at, entry] of entries.entries()) {
+    if (entry.event === 'fault') exited.clear();
     if (entry.event === 'disconnected' && at > faultAt) disconnected.add(entry.who);
     if (entry.event !== 'exited') continue;
-    exits[disconnected.has(entry.who) && !exited.has(entry.who) ? 'excused' : 'failed'].push(entry);
+    exits[disconnected.delete(entry.who) && !exited.has(entry.who) ? 'excused' : 'failed'].push(entry);
     exited.add(entry.who);
   }
   return exits;

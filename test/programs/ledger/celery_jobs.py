@@ -1,8 +1,8 @@
 # Celery's producers for the ledger, and the application that `celery worker` loads.
 import celery
-from celery.exceptions import Reject
+from celery.exceptions import Reject, Retry
 from celery.signals import worker_ready
-from kombu.transport.redis import QoS
+from kombu.transport.redis import Channel, QoS
 
 import ledger
 
@@ -16,6 +16,9 @@ def run_job(self, name, fails_once):
     except ledger.FirstTryFails:
         try:
             raise self.retry(countdown=ledger.RETRY_SECONDS)
+        except Retry:
+            ledger.note('stored', name)
+            raise
         except Reject as error:
             # Celery has acknowledged the message before the task began, and could not publish the retry.
             ledger.note('dropped', name, repr(error))
@@ -33,7 +36,26 @@ def note_dropped(error, _qos, message, _tag):
         ledger.note('dropped', message.decode()[0][0], repr(error))
 
 
+# The job that kombu's current transaction moves from `unacked` back to its queue.
+restored = None
+
+
+def begin_restore(_result, _channel, payload, *_):
+    global restored
+    restored = ledger.job_name(repr(payload).encode())
+
+
+def end_restore(outcome, *_):
+    global restored
+    if restored and not isinstance(outcome, Exception):
+        ledger.note('stored', restored)
+    restored = None
+
+
+ledger.note_receipts('BRPOP')
 ledger.observe(QoS, 'append', raised=note_dropped)
+ledger.observe(Channel, '_do_restore_message', returned=begin_restore)
+ledger.observe(QoS, 'restore_by_tag', returned=end_restore, raised=end_restore)
 
 
 def connect(port):

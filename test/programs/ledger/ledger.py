@@ -2,6 +2,7 @@
 import functools
 import json
 import os
+import re
 import sys
 import threading
 import time
@@ -63,6 +64,22 @@ def observe(owner, method, returned=None, raised=None):
 
     is_bound = hasattr(original, '__self__')
     setattr(owner, method, staticmethod(observed) if is_bound else observed)
+
+
+def job_name(data):
+    """Returns the name of the job in these bytes, or None."""
+    found = re.search(rb'job-\d+', data)
+    return found and found[0].decode()
+
+
+def note_receipts(pop):
+    """Notes each job that redis-py reads in a reply to this blocking pop."""
+
+    def note_receipt(reply, _client, _connection, command):
+        if command == pop and reply and job_name(reply[1]):
+            note('received', job_name(reply[1]))
+
+    observe(redis.Redis, 'parse_response', returned=note_receipt)
 
 
 def produce(connect):

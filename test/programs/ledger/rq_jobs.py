@@ -33,6 +33,12 @@ def release(*_):
     hold(None)
 
 
+def note_stored(*_):
+    """Notes a job that is now in `rq:wip`."""
+    ledger.note('stored', held)
+    release()
+
+
 def note_dropped(error, *_):
     if held:
         ledger.note('dropped', held, repr(error))
@@ -45,9 +51,10 @@ def note_disconnect(record):
     return True
 
 
+ledger.note_receipts('BLPOP')
 ledger.observe(rq.Queue, 'lpop', returned=hold)
 ledger.observe(rq.Worker, 'fork_work_horse', returned=release)
-ledger.observe(rq.Worker, 'prepare_job_execution', returned=release)
+ledger.observe(rq.Worker, 'prepare_job_execution', returned=note_stored)
 ledger.observe(redis.Redis, 'execute_command', raised=note_dropped)
 ledger.observe(redis.client.Pipeline, 'execute', raised=note_dropped)
 ledger.observe(rq.Worker, 'bootstrap', returned=lambda *_: ledger.note('ready'))

@@ -39,20 +39,30 @@ class TellFirstTry
   end
 end
 
-# Notes a job that the poller has popped from `schedule` or `retry`, and could not push to its queue.
+def note_receipt(text, detail) = note('received', JSON.parse(text)['args'][0], detail)
+
+module ObserveFetch
+  def retrieve_work = super.tap { |work| note_receipt(work.job, 'by BRPOP') if work }
+end
+
+module ObservePoll
+  def zpopbyscore(*, **) = super.tap { |text| note_receipt(text, 'by the script of the poller') if text }
+end
+
+# Notes whether the poller could push a job to its queue, which it has popped from `schedule` or `retry`.
 module ObservePush
   def push(job)
-    super
+    super.tap { note('stored', job['args'][0], 'in its queue') }
   rescue Redis::BaseError => e
     note('dropped', job['args'][0], e.inspect)
     raise
   end
 end
 
-# Notes a failed job that could not be written to `retry`.
+# Notes whether a failed job could be written to `retry`.
 module ObserveRetry
   def attempt_retry(_worker, job, *)
-    super
+    super.tap { note('stored', job['args'][0], 'in retry') }
   rescue Redis::BaseError => e
     note('dropped', job['args'][0], e.inspect)
     raise
@@ -60,10 +70,14 @@ module ObserveRetry
 end
 
 Sidekiq.configure_server do |config|
+  require 'sidekiq/fetch'
   require 'sidekiq/job_retry'
+  require 'sidekiq/scheduled'
   config.redis = { url: URLS[0] }
   config.server_middleware { |chain| chain.add(TellFirstTry) }
   config.on(:startup) { note('ready') }
+  Sidekiq::BasicFetch.prepend(ObserveFetch)
+  Sidekiq::Scheduled::Enq.prepend(ObservePoll)
   Sidekiq::Client.prepend(ObservePush)
   Sidekiq::JobRetry.prepend(ObserveRetry)
 end
