@@ -5,7 +5,7 @@ import path from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { ensureCompiler } from '../scripts/tools.mjs';
-import { installedOf, stopRewrites, WAITED_PEER, withBase } from './lib/peers.mjs';
+import { installedOf, RELIABLE_PEER, stopRewrites, WAITED_PEER, withBase } from './lib/peers.mjs';
 import { alternate, fixed, geometricMean, median, printTable, record } from './lib/results.mjs';
 import { atFixedRate } from './workloads/bullmq.mjs';
 import { workloadsOf } from './workloads/cases.mjs';
@@ -16,7 +16,7 @@ import { sampleOf, serverOf, underLoad } from './workloads/window.mjs';
  * @typedef {import('./workloads/window.mjs').Sample} Sample
  * @typedef {import('./workloads/load.mjs').Workload} Workload
  * @typedef {import('./lib/peers.mjs').Peers} Peers
- * @typedef {{ rounds: number, scale: number, case: string, base?: string, 'sync-us': number, spread?: boolean }} Options
+ * @typedef {{ rounds: number, scale: number, case: string, base?: string, 'sync-us': number, spread?: boolean, 'reliable-pops'?: boolean }} Options
  */
 
 const OURS = 'holdfast-3';
@@ -69,8 +69,8 @@ async function windowOf(peer, { changesNothing = false, rampOps = 1, start }, ms
  * Each ratio is the median of the rounds' ratios, since a busy host changes all figures from one round to the next.
  * @param {(peer: string) => Sample[]} samplesOf
  */
-function rowOf(samplesOf) {
-  const own = samplesOf(OURS);
+function rowOf(samplesOf, peer = OURS, base = BASE) {
+  const own = samplesOf(peer);
   const middle = (/** @type {keyof Sample} */ field) => median(own.map((sample) => sample[field]));
   const ratio = (/** @type {keyof Sample} */ field, /** @type {string} */ other) => {
     const ratios = samplesOf(other).map((theirs, round) => Number(own[round]?.[field]) / theirs[field]);
@@ -82,9 +82,9 @@ function rowOf(samplesOf) {
     ofRedis: ratio('rps', WAITED_PEER),
     engineOfRedis: ratio('engine', WAITED_PEER),
     timeOfRedis: ratio('all', WAITED_PEER),
-    ofBase: ratio('rps', BASE),
-    engineOfBase: ratio('engine', BASE),
-    timeOfBase: ratio('all', BASE),
+    ofBase: ratio('rps', base),
+    engineOfBase: ratio('engine', base),
+    timeOfBase: ratio('all', base),
   };
 }
 
@@ -108,6 +108,7 @@ const HEAD = [
   'engine time',
   'all time',
 ];
+const RELIABLE_HEAD = ['reliable-pops', ...HEAD.slice(1).map((title) => (title === 'of base' ? 'of without' : title))];
 
 /** @param {ReturnType<typeof rowOf> & { name: string }} row */
 const cellsOf = (row) => [row.name, Math.round(row.rps), fixed(row.entries), ...RATIOS.map((name) => fixed(row[name]))];
@@ -129,11 +130,15 @@ export async function benchWorkloads(options, peers) {
   const { rounds, scale, spread } = options;
   const workloads = workloadsOf(Math.ceil(MEMBERS * scale)).filter(({ name }) => name.includes(options.case));
   const environment = diskEnvironment(options, peers);
+  const isReliable = options['reliable-pops'] === true;
+  const names = [...namesOf(options), ...(isReliable ? [RELIABLE_PEER] : [])];
   /** @type {Peer[]} */
   const running = [];
   const rows = [];
+  /** Rows of the cluster with `reliable-pops`. Their base is the same build without the setting. */
+  const reliableRows = [];
   try {
-    for (const name of namesOf(options)) running.push(await peers.start(name, { snapshotter: true, environment }));
+    for (const name of names) running.push(await peers.start(name, { snapshotter: true, environment }));
     for (const peer of running) if (!peer.isHoldfast) await stopRewrites(peer);
     for (const workload of workloads) {
       for (const peer of running) {
@@ -145,12 +150,14 @@ export async function benchWorkloads(options, peers) {
       const samples = await alternate({ rounds, loads: [workload], peers: running, measure });
       const { name, title, changesNothing = false } = workload;
       rows.push({ name, title, changesNothing, ...rowOf((peer) => samples(name, peer)) });
+      if (isReliable) reliableRows.push({ name, ...rowOf((peer) => samples(name, peer), RELIABLE_PEER, OURS) });
     }
   } finally {
     for (const peer of running) await peers.stop(peer);
   }
   const means = meansOf(rows.filter(({ changesNothing }) => !changesNothing));
   printTable(HEAD, [...rows.map(cellsOf), ['geometric mean', '', '', ...RATIOS.map((name) => fixed(means[name]))]]);
+  if (isReliable) printTable(RELIABLE_HEAD, reliableRows.map(cellsOf));
   const bench = options['sync-us'] === 0 ? 'workloads' : 'workloads-slow-sync';
   record(options, spread === true ? `${bench}-spread` : bench, {
     rounds,
@@ -158,6 +165,7 @@ export async function benchWorkloads(options, peers) {
     syncUs: options['sync-us'],
     rows,
     means,
+    ...(isReliable && { reliableRows }),
   });
 }
 

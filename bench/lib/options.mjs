@@ -75,7 +75,7 @@ const NUMBERS = {
 
 export const USAGE = `usage: npm run bench [-- [${BENCHES.join('|')}|all] ...] [--rounds 5] [--scale 1] [--members N] [--hold 10] [--case NAME]
        [--keys N] [--repeats 3] [--share 0.5] [--from ${SOURCES.join('|')}] [--minutes 60] [--sync-us 0] [--spread]
-       [--peers NAME,...] [--port 7600] [--out bench/results.ndjson] [--dist DIR] [--base DIR]
+       [--reliable-pops] [--peers NAME,...] [--port 7600] [--out bench/results.ndjson] [--dist DIR] [--base DIR]
 Peers: ${CHOOSABLE_PEERS.join(', ')}.
 Without a name: ${DEFAULT_BENCHES.join(', ')}. --dist measures that build and compiles nothing;
 --base measures another one beside it. See bench/README.md.`;
@@ -101,6 +101,8 @@ export function parseOptions(words) {
     from: SOURCES[0],
     /** Whether clients leave the leader: those of workloads use all nodes, and those of publish a follower. */
     spread: false,
+    /** Whether the bench workloads also measures a cluster with `reliable-pops`. */
+    'reliable-pops': false,
     /** Filter for the benches workloads, memory, free, long, types and sick: only cases whose names contain this run. */
     case: '',
     ...Object.fromEntries(Object.entries(NUMBERS).map(([name, { fallback }]) => [name, fallback])),
@@ -116,6 +118,7 @@ export function parseOptions(words) {
     } else if (word === '--case') options.case = words[++i] ?? '';
     else if (word === '--peers') options.givenPeers = peerList(words[++i]);
     else if (word === '--spread') options.spread = true;
+    else if (word === '--reliable-pops') options['reliable-pops'] = true;
     else if (word === '--from') options.from = sourceOf(words[++i]);
     else if (word.startsWith('--') && NUMBERS[word.slice(2)] !== undefined)
       options[word.slice(2)] = numberOption(word.slice(2), words[++i]);

@@ -157,6 +157,12 @@ const KINDS = {
       holdfast(1, ...showCertificate(dir, port + TLS_PORT_OFFSET))(port, path.join(dir, 'data'), dist, extra),
   },
   'holdfast-3': { title: 'Holdfast, three nodes (leader)', offset: 20, nodes: 3, command: holdfast(3) },
+  'holdfast-3-reliable': {
+    title: 'Holdfast, three nodes (leader), `reliable-pops queue:*`',
+    offset: 36,
+    nodes: 3,
+    command: holdfast(3, '--reliable-pops', 'queue:*'),
+  },
   'holdfast-1-memcached': { title: 'Holdfast, one node', offset: 16, nodes: 1, command: withMemcachedPort(1) },
   'holdfast-3-memcached': {
     title: 'Holdfast, three nodes (leader)',
@@ -187,6 +193,8 @@ export const IO_THREAD_PEERS = ['holdfast-1-io-2', 'holdfast-1-io-4'];
 export const ENCRYPTED_PEER = 'holdfast-1-encrypted';
 /** For the bench of what the HTTP port costs. */
 export const UNWATCHED_PEER = 'holdfast-1-unwatched';
+/** For the bench of workloads: keeps the pops of Sidekiq's queues. */
+export const RELIABLE_PEER = 'holdfast-3-reliable';
 /** For the bench of a witness. */
 export const WITNESS_PEER = 'holdfast-2-log';
 /** For the bench that moves slots. */
