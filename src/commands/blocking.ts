@@ -73,9 +73,6 @@ export function popFirst(context: CommandContext, type: ValueType, first: number
   for (let i = first; i < end; i++) {
     const key = lookupAwaited(context, i);
     if (key === 0) continue;
-    // A client that waits already cannot be stalled like a new pop, so it waits on until the hold ends.
-    if (context.comeKey !== 0 && context.keptPops?.hold && context.keptPops.holds(context.keyspace.keySpan(key)))
-      continue;
     if (context.keyspace.type(key) === type) pop(i, key);
     else context.reply.error(Errors.wrongType);
     return true;

@@ -29,6 +29,18 @@ const bytesOf = ({ key, blocks }: KeptPop): number =>
 
 const slotOf = ({ key }: KeptPop): number => keySlot(key, 0, key.length);
 
+export interface KeysAndPops {
+  readonly keyspace: Keyspace;
+  readonly keptPops: KeptPops | undefined;
+}
+
+/** Returns whether a database has a key, or a kept pop that may bring one back. */
+export function hasKeysIn({ keptPops, keyspace }: KeysAndPops, db: number): boolean {
+  if (keyspace.database(db).size > 0) return true;
+  for (const pop of keptPops ?? []) if (pop.db === db) return true;
+  return false;
+}
+
 export class KeptPops implements Iterable<KeptPop>, KeyChanges, MachinePart {
   readonly #settings: Pick<ReplicatedSettings, 'reliable-pops'>;
   /** Pops by `idTextOf`, in the order of their apply. */
@@ -47,6 +59,8 @@ export class KeptPops implements Iterable<KeptPop>, KeyChanges, MachinePart {
   /** Elements that this process has seen return, and fail to. Apply does not depend on them. */
   returnedElements = 0;
   lostElements = 0;
+  /** Called inside apply with the number of elements that `lose` drops. It must not influence the state. */
+  onLoss: ((elements: number) => void) | undefined;
 
   constructor(settings: Pick<ReplicatedSettings, 'reliable-pops'>, released: () => void) {
     this.#settings = settings;
@@ -137,7 +151,9 @@ export class KeptPops implements Iterable<KeptPop>, KeyChanges, MachinePart {
 
   /** Drops all pops of a cluster that takes no more writes. */
   lose(): void {
-    for (const { elements } of this) this.lostElements += elements;
+    const lost = [...this].reduce((sum, { elements }) => sum + elements, 0);
+    this.lostElements += lost;
+    if (lost > 0) this.onLoss?.(lost);
     this.#clear();
   }
 

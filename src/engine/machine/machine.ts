@@ -99,7 +99,7 @@ export class Machine implements MachineHost {
   /** Newest published snapshot. */
   readonly publishing = new Publishing();
   /** Blocking commands that found nothing and wait. */
-  readonly waiters = new Waiters();
+  readonly waiters: Waiters = new Waiters((key) => this.keptPops.holds(key));
   readonly keptPops = new KeptPops(this.settings, () => this.waiters.recheckAll());
   readonly watches: Watches = new Watches(this);
   readonly stamps = new Stamps();

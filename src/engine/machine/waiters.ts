@@ -13,7 +13,7 @@ import type { Reply } from '../../resp/reply.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import type { KeyChanges } from '../../store/keyspace/keyspace-context.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
-import { ValueType } from '../../store/keyspace/types.ts';
+import { type ByteSpan, ValueType } from '../../store/keyspace/types.ts';
 import { type Origin, PayloadReader, readClient, type RecordView, UnblockReason } from './record-codec.ts';
 
 /** Identity of a waiting command, as in the envelope of its record. */
@@ -83,6 +83,12 @@ export class Waiters implements KeyChanges, Iterable<Waiter>, MachinePart {
   #groupReaders = 0;
   /** True while a client is answered because a record has ended its wait. Only the client's node looks at it. */
   isUnblocking = false;
+  /** Returns whether the pops of a key are held back. Its clients wait on, in their order, until `recheckAll`. */
+  readonly #isHeld: (key: ByteSpan) => boolean;
+
+  constructor(isHeld: (key: ByteSpan) => boolean) {
+    this.#isHeld = isHeld;
+  }
 
   get size(): number {
     return this.#all.size;
@@ -293,12 +299,14 @@ export class Waiters implements KeyChanges, Iterable<Waiter>, MachinePart {
       const keyspace = this.#keyspace!;
       const db = keyspace.database(number);
       const key = Buffer.from(text, 'latin1');
+      const isHeld = this.#isHeld({ bytes: key, start: 0, end: key.length });
       // Readers of a group that found nothing, by group and claim: those like them would find nothing either.
       const idle = new Map<string, Wait>();
       for (const [waiter, place] of waiting) {
         const found = db.find(key, 0, key.length);
-        if (found === 0 && this.#groupReaders === 0) break;
-        const isThere = found !== 0 && keyspace.type(found) === waiter.type;
+        const isOffered = found !== 0 && (!isHeld || keyspace.type(found) === ValueType.stream);
+        if (!isOffered && this.#groupReaders === 0) break;
+        const isThere = isOffered && keyspace.type(found) === waiter.type;
         if (!(isThere || isNotifiedOfEnd(waiter))) continue;
         const like = waiter.group === undefined ? undefined : `${waiter.claimMs ?? ''}:${waiter.group}`;
         const wait = (like === undefined ? undefined : idle.get(like)) ?? serve(waiter, place);

@@ -113,12 +113,11 @@ export class Deliveries {
     for (const { session } of this.#connections.values()) if (!session.inputHasEnded) this.gotInput(session);
   }
 
-  /** Returns the connections that have not taken a reply for so many ticks, with that reply's pop. */
+  /** Returns the pops whose reply has not been taken for so many ticks, each with its connection. */
   *stuckFor(ticks: number): Generator<readonly [SessionView, KeptPop]> {
-    for (const { deliveries, session, written } of this.#connections.values()) {
-      const first = deliveries[written];
-      if (first !== undefined && this.#tick - first.sinceTick >= ticks) yield [session, first.pop];
-    }
+    for (const { deliveries, session, written } of this.#connections.values())
+      for (const { pop, sinceTick } of deliveries.slice(written))
+        if (this.#tick - sinceTick >= ticks) yield [session, pop];
   }
 
   tick(): void {

@@ -28,6 +28,7 @@ import type { CommandContext } from '../../../commands/context.ts';
 import { Errors } from '../../../commands/errors.ts';
 import { runStaged } from '../../../commands/parts/hidden.ts';
 import { PARTS_SINCE } from '../../../commands/parts/part.ts';
+import { hasKeysIn, type KeysAndPops } from '../../../commands/pops/kept-pops.ts';
 import type { Args } from '../../../resp/args.ts';
 import { onceOf } from '../../once/machine/records.ts';
 import { FOREIGN_KEY, loadKeyFile } from './key-file.ts';
@@ -59,10 +60,10 @@ export function nameAt(args: Args, i: number): string | undefined {
 }
 
 /** Returns an error text if the keys of a group would be out of reach in a shard with these slots. */
-export function strandedKeysError({ keyspace }: Pick<CommandContext, 'keyspace'>, slots: SlotSet): string | undefined {
-  for (let number = 1; number < keyspace.databases; number++)
-    if (keyspace.database(number).size > 0) return `ERR a shard has only database 0, and database ${number} has keys`;
-  return keyspace.database(0).size > 0 && slots.size < SlotSet.ALL.size
+export function strandedKeysError(data: KeysAndPops, slots: SlotSet): string | undefined {
+  for (let number = 1; number < data.keyspace.databases; number++)
+    if (hasKeysIn(data, number)) return `ERR a shard has only database 0, and database ${number} has keys`;
+  return hasKeysIn(data, 0) && slots.size < SlotSet.ALL.size
     ? 'ERR a cluster that has keys must begin as a shard with all slots'
     : undefined;
 }
@@ -71,7 +72,7 @@ export function strandedKeysError({ keyspace }: Pick<CommandContext, 'keyspace'>
 const shardAt = (args: Args, i: number): string => args.latin1(i).split('@', 1)[0]!;
 
 function becomeShard(context: CommandContext): string | void {
-  const { args, keyspace } = context;
+  const { args } = context;
   const ownership = ownershipOf(context);
   const [name, slots] = [nameAt(args, 3), slotsAt(args, 4)];
   if (name === undefined || slots === undefined) return Errors.syntax;
@@ -81,7 +82,7 @@ function becomeShard(context: CommandContext): string | void {
   // Earlier ids name no slot, so they could not move with their keys.
   onceOf(context).ids.forgetBefore(Infinity);
   // Keys are never given up for another shard's claim.
-  const isNew = args.is(2, 'JOIN') && keyspace.database(0).size === 0;
+  const isNew = args.is(2, 'JOIN') && !hasKeysIn(context, 0);
   const asksFirst = isNew && !slots.isEmpty;
   if (context.machineVersion >= ROSTER_SINCE) [ownership.sinceMs, ownership.roster.isNew] = [context.logTimeMs, isNew];
   ownership.becomeShard(name, asksFirst ? SlotSet.NONE : slots);

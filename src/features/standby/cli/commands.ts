@@ -9,6 +9,7 @@ import { isPassingError } from '../../../commands/errors.ts';
 import { takeFlag, takeOption } from '../../../platform/options.ts';
 import { print } from '../../../platform/terminal.ts';
 import type { RespValue } from '../../../resp/reply-parser.ts';
+import { SILENCE_MS } from '../../../server/pops/silent-nodes.ts';
 import { IDS_TRAVEL_SINCE } from '../../once/machine/ids.ts';
 import { PROMOTE_MS_DEFAULT, PROMOTE_MS_MAX } from '../machine/commands.ts';
 import {
@@ -198,14 +199,21 @@ function olderText(other: OtherCluster, ownVersion: number): string | undefined 
   );
 }
 
+const awaitedPopsText = (count: number): string =>
+  `the primary was waiting for ${count} unconfirmed ${count === 1 ? 'pop' : 'pops'} (reliable-pops). That takes a ` +
+  `second, or ${SILENCE_MS / 1000} s after the loss of one of its nodes: try again with a longer --timeout`;
+
 async function untilPrimary(cluster: AnyMember): Promise<Primary> {
-  const { state } = await cluster.watch(
-    POLL_MS,
-    ({ state: { role }, nowMs }) => role.kind !== 'follower' || nowMs > role.promoteUntilMs + LATE_MS,
-  );
+  let lateText = 'it has not caught up';
+  const { state } = await cluster.watch(POLL_MS, ({ state: { role }, nowMs }) => {
+    if (role.kind !== 'follower') return true;
+    // The pops may have ended by the time that this command gives up.
+    if (role.awaitedPops !== undefined) lateText = awaitedPopsText(role.awaitedPops);
+    return nowMs > role.promoteUntilMs + LATE_MS;
+  });
   const { role, problem } = state;
   if (role.kind === 'primary') return role;
-  const why = problem ?? (role.kind === 'follower' ? 'it has not caught up' : `its role is now ${role.kind}`);
+  const why = problem ?? (role.kind === 'follower' ? lateText : `its role is now ${role.kind}`);
   throw new OperationalError(
     'PEER',
     `this cluster has not taken over in time: ${why}. If ${nameOf(role.primary)} has stopped its writes already, this ` +

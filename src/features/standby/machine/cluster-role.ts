@@ -279,13 +279,13 @@ export class ClusterRole {
       case 'staged':
         return role.isStaging === true ? this.#advance({ role: { ...role, heardMs }, epoch: step.epoch }) : STALE;
       case 'page': {
-        const { position, epoch, asOfMs, behindEntries } = step.head;
+        const { position, epoch, asOfMs, behindEntries, awaitedPops } = step.head;
         const needsCopy = role.isStaging === true ? undefined : role.needsCopy;
         const next =
           position === undefined
             ? this.#partial(role)
             : { ...role, position, isPartial: false, isStaging: undefined, needsCopy, lastWhole: undefined };
-        return this.#advance({ role: { ...next, asOfMs, behindEntries, heardMs }, epoch });
+        return this.#advance({ role: { ...next, asOfMs, behindEntries, awaitedPops, heardMs }, epoch });
       }
       case 'takeover':
         return this.#takeOver(role, step.handover);

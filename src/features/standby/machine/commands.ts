@@ -16,6 +16,7 @@ import { DEFINITIONS, DEFINITIONS_SINCE } from '../../../commands/definitions.ts
 import { noEvents } from '../../../commands/effects/events.ts';
 import { changesNoKey } from '../../../commands/effects/propagation.ts';
 import { Errors } from '../../../commands/errors.ts';
+import { hasKeysIn } from '../../../commands/pops/kept-pops.ts';
 import { RECORD_CLOCK } from '../../../commands/record-clock.ts';
 import { family, type CommandSpec } from '../../../commands/spec.ts';
 import type { Args } from '../../../resp/args.ts';
@@ -141,8 +142,8 @@ function pairsFrom(args: Args, from: number): Array<[string, string]> {
   return Array.from({ length: count }, (_, i) => [args.latin1(from + 2 * i), args.latin1(from + 2 * i + 1)]);
 }
 
-function hasKeys({ keyspace }: CommandContext): boolean {
-  for (let number = 0; number < keyspace.databases; number++) if (keyspace.database(number).size > 0) return true;
+function hasKeys(context: CommandContext): boolean {
+  for (let number = 0; number < context.keyspace.databases; number++) if (hasKeysIn(context, number)) return true;
   return false;
 }
 

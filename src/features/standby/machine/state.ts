@@ -87,6 +87,8 @@ export interface Standby {
   readonly asOfMs: number;
   /** Entries that the primary had beyond the position, at the last step. */
   readonly behindEntries: number;
+  /** Kept pops of the primary for which a switchover waited, at the last step. */
+  readonly awaitedPops?: number | undefined;
   /** Log time of the last step. */
   readonly heardMs: number;
   readonly copies: number;
@@ -188,6 +190,7 @@ const ROLES: readonly Check[] = [
     lastWhole: optional(shape({ index: isCount, asOfMs: isCount })),
     asOfMs: isCount,
     behindEntries: isCount,
+    awaitedPops: optional(isCount),
     heardMs: isCount,
     copies: isCount,
     promoteUntilMs: isCount,
@@ -250,6 +253,8 @@ export interface PageHead {
   readonly timeUs?: number | undefined;
   /** 0 exactly if no change is left. */
   readonly behindEntries: number;
+  /** Set while a switchover waits for the primary's kept pops (`reliable-pops`): their number. */
+  readonly awaitedPops?: number | undefined;
   /** Set on the first page of a copy: memory of all values. */
   readonly dataBytes?: number | undefined;
   /** Set on the last page of a cluster that has yielded. */
@@ -264,6 +269,7 @@ const isHead = shape({
   asOfMs: isCount,
   timeUs: optional(isCount),
   behindEntries: isCount,
+  awaitedPops: optional(isCount),
   dataBytes: optional(isCount),
   handover: optional(isHandover),
   ids: optional(shape({ hashKey: textThat(isHashKey), forgottenBeforeMs: isCount, allBeforeMs: isCount })),

@@ -42,6 +42,7 @@ export function standbyFields(info: StandbyInfo): Field[] {
     ['follow_link', linkOf(info)],
     ['follow_lag_seconds', lag && Math.floor(lag.seconds)],
     ['follow_lag_entries', lag?.entries],
+    ['follow_awaited_pops', role.kind === 'follower' ? role.awaitedPops : undefined],
     ['follow_copies', role.kind === 'follower' ? role.copies : undefined],
     [
       'follow_data',

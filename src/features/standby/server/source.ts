@@ -201,8 +201,10 @@ export class StandbySource implements ApplyObserver {
     const position = { cluster: this.#server.options.clusterId, index: to.index, record: to.record };
     const end = this.#end;
     const timeUs = this.#server.engine.machine.clock.lastUs || undefined;
-    if (isSamePlace(to, end)) return { position, epoch, asOfMs, timeUs, behindEntries: 0, handover };
-    return { position, epoch, asOfMs, timeUs, behindEntries: Math.max(1, end.index - to.index) };
+    const { hold, size } = this.#server.engine.machine.keptPops;
+    const head = { position, epoch, asOfMs, timeUs, awaitedPops: hold !== undefined && size > 0 ? size : undefined };
+    if (isSamePlace(to, end)) return { ...head, behindEntries: 0, handover };
+    return { ...head, behindEntries: Math.max(1, end.index - to.index) };
   }
 
   #changesFrom(from: LogPlace, nowMs: number): OfferedPage[] | string {

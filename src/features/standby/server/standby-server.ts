@@ -45,6 +45,8 @@ const FENCE_RETRY_MS = 100;
 /** Pauses between the attempts of a leader's job. */
 const RETRY_MS_MIN = 50;
 const RETRY_MS_MAX = 1000;
+const POPS_DROPPED =
+  'this cluster takes no more writes, so unconfirmed popped elements cannot return: those that reached no worker are lost';
 
 export class StandbyServer implements CommandCheck, StandbyApi {
   readonly #server: Host;
@@ -63,6 +65,9 @@ export class StandbyServer implements CommandCheck, StandbyApi {
     this.#server = server;
     server.checks.add(this);
     this.source = new StandbySource(server);
+    server.engine.machine.keptPops.onLoss = (elements) => {
+      if (!server.engine.loading) server.log.warn({ elements }, POPS_DROPPED);
+    };
     const repeated = (subject: () => unknown, attempt: () => Job): LeaderJobs =>
       new LeaderJobs(server, { subject, next: () => (subject() === undefined ? undefined : this.#repeat(attempt)) });
     this.#jobs = [

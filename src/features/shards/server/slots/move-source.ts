@@ -49,7 +49,10 @@ const INSTALL: CopyStep = { args: ['INSTALL'], isEmpty: false, isLast: true };
 
 const INTERRUPTED: Failure = { text: 'the leader changed during an attempt', isFinal: false };
 const NOT_CLOSED: Failure = { text: 'the attempt was ended before its slots were closed', isFinal: false };
-const POPS_KEPT: Failure = { text: 'popped elements of these slots are still unconfirmed', isFinal: false };
+const POPS_KEPT: Failure = {
+  text: `pops of these slots have stayed unconfirmed for ${POPS_PATIENCE_MS / 1000} s (reliable-pops): kept_pops in INFO stats counts them`,
+  isFinal: false,
+};
 
 export type MoveSourceHost = JobHost & Pick<ServerHost, 'effects' | 'sessions'>;
 
@@ -159,7 +162,8 @@ export class MoveSource {
   *#close({ attempt, slots }: Giving<SlotSet>, copy: SlotCopy, send: Send): Job<Failure | undefined> {
     const server = this.#server;
     const { keptPops } = server.engine.machine;
-    for (const untilMs = server.monotonicMs() + POPS_PATIENCE_MS; server.monotonicMs() < untilMs;) {
+    const untilMs = server.monotonicMs() + POPS_PATIENCE_MS;
+    for (let sendsChanges = true; server.monotonicMs() < untilMs;) {
       const { hold } = keptPops;
       this.#gate.closing(slots);
       yield* logHandover(server, 'CLOSE', attempt);
@@ -169,8 +173,11 @@ export class MoveSource {
       this.#gate.closing(undefined);
       for (const renewMs = server.monotonicMs() + HOLD_MS / 3; keptPops.hasIn(slots) && server.monotonicMs() < renewMs;)
         yield* sleep(server, RETRY_MS);
+      if (!sendsChanges) continue;
       const failure = yield* this.#catchUp(slots, copy, send);
       if (failure !== undefined) return failure;
+      // If the link is so slow that the hold has run out, each further round would let new pops in.
+      sendsChanges = keptPops.hold !== undefined;
     }
     return POPS_KEPT;
   }

@@ -7,6 +7,7 @@ import { SLOT_WAIT_MS_MAX } from '../../../../base/limits.ts';
 import { SlotSet } from '../../../../base/slot-set.ts';
 import { CROSS_SLOT, NO_SLOT, SEVERAL_SLOTS, slotOfKeys } from '../../../../commands/cluster/slots.ts';
 import type { Reach } from '../../../../commands/declaration.ts';
+import { hasKeysIn } from '../../../../commands/pops/kept-pops.ts';
 import type { CommandSpec } from '../../../../commands/spec.ts';
 import type { Args } from '../../../../resp/args.ts';
 import type { ServerHost } from '../../../../server/host.ts';
@@ -108,7 +109,7 @@ export class SlotGate implements CommandCheck {
   get #isConverting(): boolean {
     const { isLeader, machine } = this.#server.engine;
     if (this.#shard?.firstSlots.size !== SlotSet.ALL.size || !machine.bootstrapped) return false;
-    const isNew = machine.keyspace.database(0).size === 0 && (this.#shard.hasSeeds === true || isLeader);
+    const isNew = !hasKeysIn(machine, 0) && (this.#shard.hasSeeds === true || isLeader);
     return !isNew && strandedKeysError(machine, SlotSet.ALL) === undefined;
   }
 
