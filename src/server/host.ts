@@ -295,7 +295,7 @@ export interface ServerHost extends ServerApi {
   };
   readonly pops: {
     kept: NonNullable<ApplyListener['kept']>;
-    readonly deliveries: Pick<Deliveries, 'closing' | 'flushed'>;
+    readonly deliveries: Pick<Deliveries, 'destroy' | 'end' | 'flushed'>;
   };
   readonly blocked: {
     readonly size: number;

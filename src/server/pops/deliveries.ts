@@ -4,6 +4,7 @@
 // - A pop is confirmed only after the kernel has taken its whole reply. Then later input confirms it, and so does a
 //   close without a reset, or a second without either.
 // - Every other pop returns once its connection has ended, or at once if its client cannot get the reply.
+// - A session's socket closes through this file, which delays that while the close would decide a pop wrongly.
 // - Time is counted in ticks, so a stall of this process confirms nothing before it has read what came meanwhile.
 import type { KeptPop } from '../../commands/pops/saved.ts';
 import type { SessionView } from '../sessions/session-view.ts';
@@ -32,6 +33,13 @@ interface Connection {
   written: number;
 }
 
+/** Delayed close of a session's socket. */
+interface Close {
+  readonly lingers: boolean;
+  /** Tick at which output that is still unsent is dropped; Infinity: never. */
+  readonly dropTick: number;
+}
+
 export interface Verdicts {
   confirm(pop: KeptPop): void;
   giveBack(pop: KeptPop): void;
@@ -40,6 +48,7 @@ export interface Verdicts {
 export class Deliveries {
   readonly #verdicts: Verdicts;
   readonly #connections = new Map<number, Connection>();
+  readonly #closes = new Map<SessionView, Close>();
   #tick = 0;
 
   constructor(verdicts: Verdicts) {
@@ -58,16 +67,14 @@ export class Deliveries {
     return this.#connections.size === 0 ? undefined : this.#connections.get(id);
   }
 
-  /** Notes that the socket has all replies so far. Returns true if the connection should not close yet. */
-  flushed(session: SessionView): boolean {
+  /** Notes that the socket has all replies so far. */
+  flushed(session: SessionView): void {
     const connection = this.#of(session);
-    if (connection === undefined) return false;
+    if (connection === undefined) return;
     const { deliveries } = connection;
     for (let i = deliveries.length - 1; deliveries[i]?.endBytes === Infinity; i--)
       deliveries[i]!.endBytes = session.traffic.outputBytes;
     this.#noteWritten(connection);
-    if (connection.written < deliveries.length) return true;
-    return session.inputHasEnded && this.#tick - deliveries.at(-1)!.sinceTick < RESET_TICKS;
   }
 
   #noteWritten(connection: Connection): void {
@@ -94,13 +101,50 @@ export class Deliveries {
     if (connection.deliveries.length === 0) this.#connections.delete(connection.session.id);
   }
 
-  /** Must be called before this node destroys the socket. */
-  closing(session: SessionView): void {
+  /** Ends the socket of a closed session, once the kernel has the replies of its pops and no reset can be under way. */
+  end(session: SessionView, lingers: boolean): void {
+    if (this.#isDelivering(session)) this.#closes.set(session, { lingers, dropTick: Infinity });
+    else session.socket.end(lingers);
+  }
+
+  /** Destroys the socket of a closed session. If the client may have gone before a reply came, waits for its reset. */
+  destroy(session: SessionView): void {
+    if (!session.inputHasEnded || this.#writtenOf(session) === 0) this.destroyNow(session);
+    else this.#closes.set(session, { lingers: false, dropTick: this.#tick + RESET_TICKS });
+  }
+
+  destroyNow(session: SessionView): void {
+    this.#writtenOf(session);
+    this.#closes.delete(session);
+    session.socket.destroy();
+  }
+
+  /** Notes which replies of pops the kernel has taken by now, and returns their number. */
+  #writtenOf(session: SessionView): number {
     const connection = this.#of(session);
-    if (connection !== undefined) this.#noteWritten(connection);
+    if (connection === undefined) return 0;
+    this.#noteWritten(connection);
+    return connection.written;
+  }
+
+  #isDelivering(session: SessionView): boolean {
+    const connection = this.#of(session);
+    if (connection === undefined) return false;
+    const { deliveries, written } = connection;
+    if (written < deliveries.length) return true;
+    return session.inputHasEnded && this.#tick - deliveries.at(-1)!.sinceTick < RESET_TICKS;
+  }
+
+  #closeIfDue(session: SessionView, { dropTick, lingers }: Close): void {
+    if (this.#isDelivering(session) && this.#tick < dropTick) return;
+    this.#closes.delete(session);
+    // Only `end` shows a reset that came after the end of the input, but it would wait for a client that does not read.
+    if (dropTick !== Infinity && session.socket.bufferedBytes > 0) session.socket.destroy();
+    else session.socket.end(lingers);
   }
 
   closed(session: SessionView, hasFailed: boolean): void {
+    this.#closes.delete(session);
     const connection = this.#of(session);
     if (connection === undefined) return;
     if (!hasFailed) this.#confirm(connection, connection.written);
@@ -125,11 +169,12 @@ export class Deliveries {
     for (const connection of this.#connections.values()) {
       const { deliveries, session } = connection;
       this.#noteWritten(connection);
+      // Nothing reads or writes this socket, so a reset would go unseen. Its session closes once all is answered.
+      if (session.inputHasEnded && session.socket.bufferedBytes === 0) continue;
       let old = 0;
       while (old < connection.written && this.#tick - deliveries[old]!.sinceTick > TICKS_IN_SECOND) old++;
       this.#confirm(connection, old);
-      // The session may have waited to close.
-      if (!session.closing) session.progressed();
     }
+    for (const [session, close] of this.#closes) this.#closeIfDue(session, close);
   }
 }

@@ -73,7 +73,7 @@ export class ReliablePops implements Service {
     if (pop.node !== engine.origin.node || pop.boot !== engine.origin.boot) return;
     this.#known.add(pop.idText);
     const session = isAwaited ? sessions.get(pop.session) : undefined;
-    if (session === undefined) this.#undelivered.push(pop);
+    if (session === undefined || session.closing) this.#undelivered.push(pop);
     else this.deliveries.add(session, pop);
   }
 
@@ -167,9 +167,11 @@ export class ReliablePops implements Service {
       for (const [session, { key }] of this.deliveries.stuckFor(
         isStopping ? STOP_PATIENCE_TICKS : HOLD_PATIENCE_TICKS,
       )) {
-        if (session.closing || !(isStopping || keptPops.holds({ bytes: key, start: 0, end: key.length }))) continue;
+        const isInTheWay = isStopping || keptPops.holds({ bytes: key, start: 0, end: key.length });
+        if (!isInTheWay || session.socket.closing) continue;
         log.warn({ client: session.socket.remoteAddr }, 'closing a client that does not read the reply to its pop');
         session.close();
+        if (!session.socket.closing) this.deliveries.destroyNow(session);
       }
     }
     if (keptPops.hold !== undefined || this.#tick >= this.#aloneFromTick) this.#confirmAlone();

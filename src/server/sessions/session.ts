@@ -720,8 +720,8 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
    * at once.
    */
   inputEnded(): void {
-    if (this.#server.blocked.has(this.id) || this.#server.pause.has(this.id)) return this.close();
     this.inputHasEnded = true;
+    if (this.#server.blocked.has(this.id) || this.#server.pause.has(this.id)) return this.close();
     this.#server.markDirty(this);
   }
 
@@ -743,10 +743,10 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
     if ((this.order.late?.bytes ?? 0) > 0) return;
     // The state may be `closed` by now: these very replies can have the client evicted.
     const state = this.#state;
-    const isDelivering = this.#server.pops.deliveries.flushed(this) && state !== 'hangingUp';
-    if (isDelivering || !isReadyToClose(state, this)) return;
+    this.#server.pops.deliveries.flushed(this);
+    if (!isReadyToClose(state, this)) return;
     this.#state = transitionToClosed(state);
-    this.socket.end(lingers(state));
+    this.#server.pops.deliveries.end(this, lingers(state));
   }
 
   /** Drops unsent replies. */
@@ -754,8 +754,7 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
     if (this.closing) return;
     this.#state = transitionToClosed(this.#state);
     this.#server.blocked.closed(this.id);
-    this.#server.pops.deliveries.closing(this);
-    this.socket.destroy();
+    this.#server.pops.deliveries.destroy(this);
   }
 
   /** Called when the socket is gone, whoever closed it. Commands that only wait to catch up still run. */

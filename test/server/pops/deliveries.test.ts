@@ -1,6 +1,7 @@
 // `reliable-pops` on one node: which pops are kept, what confirms them, and how their elements return.
 import { afterEach, describe, expect, test } from 'vitest';
 import { MACHINE_VERSION, RELIABLE_POPS_MACHINE_VERSION } from '../../../src/base/machine-version.ts';
+import type { SessionView } from '../../../src/server/sessions/session-view.ts';
 import { ManualNode } from '../manual-node.ts';
 import { JOBS, pass, queues, RELIABLE, Worker } from './workers.ts';
 
@@ -187,6 +188,87 @@ describe('a pop is not confirmed', () => {
     expect(node.machine.keptPops.returnedElements).toBe(1);
     node.engine.gracefulStop.refusesWrites = false;
     expect(list()).toEqual(JOBS);
+  });
+});
+
+describe('a client that has left before its reply came', () => {
+  /** Its reset is in the kernel, and only `end` shows it: nothing reads a socket whose input has ended. */
+  function answerWithReset({ node, socket }: Worker): void {
+    const resetMs = node.clock.nowMs + 50;
+    socket.end = () => {
+      socket.closing = true;
+      const error = node.clock.nowMs >= resetMs ? new Error('EPIPE') : undefined;
+      node.clock.endOfTurn(() => node.server.closed(socket, error));
+    };
+  }
+
+  test.each([
+    ['kills it', (session: SessionView) => session.close()],
+    ['hangs up', (session: SessionView) => session.hangUp()],
+  ])('loses nothing if the node then %s', (_, close) => {
+    const { list, node, worker } = queues();
+    worker.send('LPOP q');
+    node.server.ended(worker.socket);
+    node.commitAll();
+    answerWithReset(worker);
+    close(node.server.sessions.get(2)!);
+    node.server.flush();
+    pass(node, 600);
+    expect([worker.socket.closing, list()]).toEqual([true, JOBS]);
+  });
+
+  test('loses nothing if it is blocked in a later command', () => {
+    const { list, node, worker } = queues();
+    worker.socket.send('LPOP q', 'BLPOP none 0');
+    node.commitAll();
+    answerWithReset(worker);
+    node.server.ended(worker.socket);
+    pass(node, 600);
+    expect([worker.socket.closing, list()]).toEqual([true, JOBS]);
+  });
+
+  test('loses nothing if a later command takes more than a second', () => {
+    const { list, node, worker } = queues();
+    worker.send('LPOP q');
+    node.arriveCommitted();
+    worker.send('SET k v');
+    node.server.ended(worker.socket);
+    answerWithReset(worker);
+    for (let i = 0; i < 14; i++) node.clock.pass(100);
+    pass(node, 600);
+    expect([worker.socket.closing, list()]).toEqual([true, JOBS]);
+  });
+});
+
+describe('a slow reader on which the node hangs up', () => {
+  function hungUp(): ReturnType<typeof queues> {
+    const all = queues();
+    all.worker.socket.reads = false;
+    all.worker.send('LPOP q');
+    all.node.commitAll();
+    all.node.server.sessions.get(2)!.hangUp();
+    all.node.server.flush();
+    return all;
+  }
+
+  test('gets its element only once', () => {
+    const { list, node, worker } = hungUp();
+    worker.socket.drain();
+    pass(node, 200);
+    expect(worker.socket.closing).toBe(true);
+    node.server.closed(worker.socket);
+    pass(node, 200);
+    expect(list()).toEqual(['b', 'c', 'd']);
+  });
+
+  test('does not hold up a stop', () => {
+    const { node } = hungUp();
+    node.engine.gracefulStop.begin();
+    pass(node, 100);
+    const { id } = node.outbox.find((message) => message.type === 'transfer')!;
+    node.deliver({ type: 'transferred', id, error: 'no other member is ready' });
+    pass(node, 1200);
+    expect([node.engine.hasOpenWork(), node.machine.keptPops.returnedElements]).toEqual([false, 1]);
   });
 });
 
