@@ -2,7 +2,7 @@
 //
 //   npm run simulate -- [--seed N [--count N]] [--seconds N] [--operations N --faults N] [--nodes 3|5]
 //                       [--shards | --standby | --founding] [--documents] [--tier] [--odd-member | --sick] [--order]
-//                       [--options JSON] [--trace] [--commit-check]
+//                       [--pops] [--options JSON] [--trace] [--commit-check]
 //   npm run simulate -- --kept
 //   npm run simulate -- --bugs [TEXT]
 //
@@ -18,6 +18,7 @@
 // --odd-member makes one member of a single cluster apply a write differently.
 // --sick makes one node of a single cluster sick, and checks the service meanwhile.
 // --order adds long pipelines on followers, and checks of the rules of order, to every run of a single cluster.
+// --pops adds workers of job queues, some of which `reliable-pops` names, to a single cluster.
 // --bugs injects each seeded bug (with TEXT in its name) in turn, and allows a minute of fresh seeds to find it.
 // --trace prints every event of one seed. --commit-check refuses to run with uncommitted changes, so that anybody can
 // reproduce a failing seed.
@@ -47,6 +48,7 @@ const { values, positionals } = parseArgs({
     'odd-member': { type: 'boolean', default: false },
     sick: { type: 'boolean', default: false },
     order: { type: 'boolean', default: false },
+    pops: { type: 'boolean', default: false },
     kept: { type: 'boolean', default: false },
     bugs: { type: 'boolean', default: false },
     'one-bug': { type: 'string' },
@@ -85,6 +87,11 @@ if (values.tier) options.tier = true;
 if (values['odd-member']) options.oddMember = true;
 if (values.sick) options.sick = true;
 if (values.order) options.order = true;
+if (values.pops) options.pops ??= true;
+if (options.pops && ['shards', 'standby', 'founding', 'documents', 'oddMember', 'sick'].some((name) => options[name])) {
+  console.error('--pops goes only with --tier and --order');
+  process.exit(2);
+}
 if (
   options.order &&
   (options.shards || options.standby || options.founding || options.documents || options.oddMember)

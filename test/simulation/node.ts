@@ -455,6 +455,7 @@ export class Life {
     this.consensusThread.kill();
     this.transport.close();
     this.node.sim.workload?.nodeGone(this);
+    this.node.sim.pops.nodeGone(this);
   }
 
   shutdown(): void {
@@ -493,6 +494,7 @@ export class Life {
           'restart',
           `a snapshot at ${other.appliedIndex} takes over, and the cell shows ${cell.commit}`,
         );
+      if (other.keptPops.size > 0) sim.pops.ledger.count('snapshots loaded with kept pops');
       adopt(other);
       sim.faults.point(node, 'the snapshot has taken over');
     };

@@ -3,7 +3,11 @@
 import type { MemberAddress } from '../../src/base/configuration.ts';
 import { NOTIFICATION_CLASSES_MAX } from '../../src/base/notification-classes.ts';
 import { Prng } from '../../src/base/prng.ts';
-import { MAXMEMORY_POLICIES, type ReplicatedSettingName } from '../../src/base/replicated-settings.ts';
+import {
+  MAXMEMORY_POLICIES,
+  type ReplicatedSettingName,
+  type SettingValue,
+} from '../../src/base/replicated-settings.ts';
 import { judge } from '../../src/cli/chaos/linearizability.ts';
 import { prefixOf, stringModel } from '../../src/cli/chaos/models.ts';
 import { digestText, type Machine } from '../../src/engine/machine/machine.ts';
@@ -27,6 +31,7 @@ import { type Life, SimNode, type NodeBugs } from './node.ts';
 import { Order } from './order/order.ts';
 import { Origin } from './origin.ts';
 import { OddMember, withOddMember } from './odd-member.ts';
+import { Pops, type PopsMode, withPops, withReliablePops } from './pops/pops.ts';
 import { Scheduler } from './scheduler.ts';
 import { scheduleSickNode, type SickChoice, withSickNode } from './sick-node.ts';
 import { SnapshotDamage } from './snapshot-damage.ts';
@@ -157,6 +162,8 @@ export interface RunOptions {
    * with seeded bugs, a script, named faults, an odd member or several clusters.
    */
   readonly order?: boolean;
+  /** If set, workers pop jobs, from some queues under `reliable-pops`. With true the seed chooses the troubles. */
+  readonly pops?: true | PopsMode;
   /** Witnesses; false: none. If absent, the seed chooses; none in runs with seeded bugs. */
   readonly logOnly?: WitnessProfile | false;
   /** Called before the run, to schedule faults and checks of a test's own. */
@@ -207,7 +214,7 @@ export interface Settings {
   /** min-replicas-to-write */
   readonly replicas: number;
   /** Values of replicated settings. */
-  readonly replicated: readonly (readonly [ReplicatedSettingName, number])[];
+  readonly replicated: readonly (readonly [ReplicatedSettingName, SettingValue])[];
 }
 const DEFAULT_SETTINGS: Settings = { replicas: 0, replicated: [] };
 
@@ -233,6 +240,7 @@ export class Simulator {
   readonly consumer: Consumer;
   readonly subscribers: Subscribers;
   readonly order: Order;
+  readonly pops: Pops;
   readonly tiers: Tiers;
   readonly odd: OddMember;
   readonly events = new Trace();
@@ -249,7 +257,7 @@ export class Simulator {
   readonly #onTrace: ((line: string) => void) | undefined;
 
   constructor(given: RunOptions) {
-    const options = withSickNode(withOddMember(given));
+    const options = withPops(withSickNode(withOddMember(given)));
     const { seed, bugs } = options;
     this.seed = seed;
     this.part = options.part;
@@ -271,7 +279,7 @@ export class Simulator {
       readConsistency: prng.chance(0.8) ? 'lease' : 'quorum',
       ...options.timing,
     };
-    this.settings = options.settings ?? (bugs === undefined ? anySettings(new Prng(seed, 7)) : DEFAULT_SETTINGS);
+    this.settings = settingsOf(options);
     const isPlain = [bugs, options.script, options.part].every((one) => one === undefined);
     this.verdict = options.verdict ?? (isPlain && new Prng(seed, 1082).pick([false, true, true, 'closes'] as const));
     const snapshotPrng = new Prng(seed, 5);
@@ -352,6 +360,7 @@ export class Simulator {
       new Prng(seed, 4),
     );
     this.order = new Order(this, options);
+    this.pops = new Pops(this, options.pops);
     if (options.sick !== undefined) scheduleSickNode(this, options.sick);
     options.script?.(this);
   }
@@ -410,6 +419,7 @@ export class Simulator {
     try {
       this.#chaos();
       this.damage.trial((what, condition) => this.#await(what, HEAL_LIMIT_MS, condition));
+      this.pops.trial((what, condition) => this.#await(what, HEAL_LIMIT_MS, condition));
       this.#liveness();
       this.#judge();
       this.consumer.check();
@@ -449,6 +459,7 @@ export class Simulator {
         ...(this.consumer.enabled ? this.consumer.counts : {}),
         ...(this.subscribers.enabled ? this.subscribers.counts : {}),
         ...(this.order.enabled ? this.order.counts : {}),
+        ...this.pops.ledger.counts,
         ...(this.fatal.enabled ? this.fatal.counts : {}),
         ...(this.tiers.enabled ? this.tiers.counts : {}),
         ...(this.odd.enabled ? this.odd.counts : {}),
@@ -478,6 +489,7 @@ export class Simulator {
     this.consumer.start();
     this.subscribers.start();
     this.order.start();
+    this.pops.start();
     this.snapshots.start();
     this.damage.start();
     this.members.start();
@@ -573,6 +585,7 @@ export class Simulator {
     if (this.odd.enabled) this.#await('the odd member is healed', HEAL_LIMIT_MS, isHealed);
     this.#everyNodeServes();
     this.#await('elements that no client got are back', HEAL_LIMIT_MS, () => this.history.putBacks.isSettled);
+    this.pops.check((what, condition) => this.#await(what, HEAL_LIMIT_MS, condition));
     this.#await('the consumer has read all changes', HEAL_LIMIT_MS, () => this.consumer.hasCaughtUp());
     this.#await('each subscriber has all messages, or is closed', HEAL_LIMIT_MS, () => subscribers.areServed);
     this.#await('no snapshot is wanted to free a disk', HEAL_LIMIT_MS, () => this.filling.isCalm);
@@ -629,6 +642,11 @@ export class Simulator {
       client.close();
     }
   }
+}
+
+function settingsOf({ bugs, pops, seed, settings }: RunOptions): Settings {
+  const chosen = settings ?? (bugs === undefined ? anySettings(new Prng(seed, 7)) : DEFAULT_SETTINGS);
+  return pops === undefined ? chosen : withReliablePops(chosen);
 }
 
 /**

@@ -81,6 +81,17 @@ export interface Operation {
   expected: Plain | undefined;
 }
 
+/** Checker of clients whose keys the model does not know (pops/ledger.ts). It gets their part of the log. */
+export interface Guests {
+  has(client: WaitingSession): boolean;
+  /** `args` is empty for a command that has waited. */
+  answered(client: WaitingSession, args: readonly string[], reply: Plain): void;
+  /** Takes a node's own command, and returns true if that puts the guests' elements back. */
+  claimsPutBack(args: readonly string[]): boolean;
+  /** Takes a record of the kind `pops`. */
+  popsDecided(record: RecordView): void;
+}
+
 /** Errors that guarantee that nothing was applied. */
 const DEFINITE_FAILURES = [
   '-REFUSED',
@@ -102,6 +113,7 @@ export class History implements ApplySink {
   readonly model = new Model();
   readonly once = new OnceChecker(this.model);
   readonly putBacks = new PutBackChecker(this.model);
+  guests: Guests | undefined;
   readonly #machine: Machine;
   readonly #writer = new ReplyWriter();
   readonly #args = new Args();
@@ -279,6 +291,7 @@ export class History implements ApplySink {
 
   waits(record: RecordView): void {
     this.model.advance(this.#entryTimeMs);
+    if (this.guests?.has(record) === true) return this.#notifyWaiting();
     const payload = latin1(record.bytes, record.payload, record.end);
     this.#waiting.set(originOf(record), this.#found(record, payload, undefined));
     this.counts.waited++;
@@ -291,7 +304,9 @@ export class History implements ApplySink {
   }
 
   endWaiting(waiter: WaitingSession): void {
-    this.#reported.push({ origin: originOf(waiter), reply: replyOf(this.#waitingWriter)! });
+    const reply = replyOf(this.#waitingWriter)!;
+    if (this.guests?.has(waiter) === true) this.guests.answered(waiter, [], reply);
+    else this.#reported.push({ origin: originOf(waiter), reply });
   }
 
   /** Handles the replies to blocked clients, after the record's own effects. */
@@ -337,9 +352,15 @@ export class History implements ApplySink {
 
   #record(record: RecordView, reply: Plain | undefined): void {
     switch (record.kind) {
-      case RecordKind.command:
-        if (record.session !== 0) this.#command(record, reply!);
-        else this.putBacks.ownCommand(record, this.#commandAt(record.bytes, record.payload, record.end).args, reply!);
+      case RecordKind.command: {
+        const { args } = this.#commandAt(record.bytes, record.payload, record.end);
+        if (this.guests?.has(record) === true) this.guests.answered(record, args, reply!);
+        else if (record.session !== 0) this.#command(record, args, reply!);
+        else if (this.guests?.claimsPutBack(args) !== true) this.putBacks.ownCommand(record, args, reply!);
+        return;
+      }
+      case RecordKind.pops:
+        this.guests?.popsDecided(record);
         return;
       case RecordKind.exec:
         this.#exec(record, reply!);
@@ -371,9 +392,8 @@ export class History implements ApplySink {
     for (const origin of this.#waiting.keys()) if (!known.has(origin)) this.#waiting.delete(origin);
   }
 
-  #command(record: RecordView, reply: Plain): void {
+  #command(record: RecordView, args: readonly string[], reply: Plain): void {
     const payload = latin1(record.bytes, record.payload, record.end);
-    const args = this.#commandAt(record.bytes, record.payload, record.end).args;
     // A script is checked at apply, by the memory and replica flags in its record: its first write fails.
     const isRefused = args[0] === 'EVAL' && typeof reply === 'string' && /^-(OOM|NOREPLICAS)/.test(reply);
     const retentionMs = this.#machine.settings['once-retention'] * 1000;

@@ -1,0 +1,258 @@
+// Follows each job through the log, the node's socket and its worker, and judges at the end of the run. It takes the
+// rules from docs/guarantees.md#reliable-pops, and never asks a node what it has decided.
+//
+// Rules for the keys that `reliable-pops` names:
+// - A job is in its queue, or a worker has received it. The one exception needs two things. The node was allowed to
+//   confirm: its kernel had taken the whole reply, and then came input, an orderly close, or a second without a reset.
+//   And the worker closed its socket without reading the reply, or the reply was lost with the node's machine.
+// - A job is doubled only by a return with a cause: a reset before the next input, or a fault that has ended the node's
+//   process or has kept it silent for ten seconds. Elections and clean restarts are no such faults.
+//
+// A job of another key may be lost, but is never doubled.
+import type { WaitingSession } from '../../../src/engine/machine/waiters.ts';
+import { PayloadReader, PopVerdict, readClient, type RecordView } from '../../../src/engine/machine/record-codec.ts';
+import { plain, ReplyParser } from '../../../src/resp/reply-parser.ts';
+import type { Guests } from '../checkers/history.ts';
+import type { Plain } from '../checkers/model.ts';
+import type { Life } from '../node.ts';
+import type { Scheduler } from '../scheduler.ts';
+import { Violation } from '../trace.ts';
+import type { Tap, Tcp } from './tcp.ts';
+
+export const PATTERNS = 'sure:list? sure:z*';
+export const LISTS = ['sure:list1', 'sure:list2', 'plain:list'];
+export const SORTED_SETS = ['sure:zset', 'plain:zset'];
+
+/** The page's second and ten seconds, on the fastest clock that a node can have. */
+const SECOND_MS = 980;
+const SILENCE_MS = 10 * SECOND_MS;
+
+interface Job {
+  readonly name: string;
+  readonly key: string;
+  isPushed: boolean;
+  /** Number of replies in which a worker has read the job. */
+  receipts: number;
+  readonly takes: Take[];
+}
+
+/** Pop of one job in the log. */
+interface Take {
+  readonly route: Route;
+  readonly poppedMs: number;
+  /** Time at which the kernel had the whole reply. */
+  writtenMs?: number;
+  /** True if the node had read the end of the input before that. */
+  isAfterEnd?: boolean;
+  /** Event that has allowed the node to confirm. */
+  confirmedBy?: 'input' | 'a close' | 'a second';
+  /** True if input came while no output waited, so that the node had to confirm. */
+  mustStay?: boolean;
+  isReceived?: boolean;
+  returned?: { readonly atMs: number; readonly by: 'its process' | 'a later process' | 'the leader' };
+}
+
+const isSure = ({ key }: Job): boolean => key.startsWith('sure:');
+const jobNamesIn = (reply: Plain): string[] =>
+  Array.isArray(reply) ? reply.flatMap(jobNamesIn) : typeof reply === 'string' && /^j\d+$/.test(reply) ? [reply] : [];
+const originOf = ({ node, boot, session }: WaitingSession): string => `${node}:${boot}:${session}`;
+const idOf = (pop: WaitingSession): string => `${originOf(pop)}:${pop.sequence}`;
+
+/** Events of one connection, as far as they decide about its pops. */
+export class Route implements Tap {
+  readonly life: Life;
+  tcp: Tcp | undefined;
+  /** Latest take of each job. */
+  readonly takes = new Map<string, Take>();
+  resetMs = Infinity;
+  /** Time at which the node closed the socket, or its process ended. */
+  closedMs = Infinity;
+  origin = '';
+  readonly #ledger: Ledger;
+  readonly #output = new ReplyParser();
+  /** Takes whose reply is written, and that no input has followed for certain. */
+  #open: Take[] = [];
+  #hasInputEnded = false;
+
+  constructor(ledger: Ledger, life: Life) {
+    this.#ledger = ledger;
+    this.life = life;
+  }
+
+  get #nowMs(): number {
+    return this.life.node.sim.scheduler.nowMs;
+  }
+
+  opened(session: number): void {
+    this.origin = `${this.life.node.id}:${this.life.boot}:${session}`;
+    this.#ledger.routes.set(this.origin, this);
+  }
+
+  written(bytes: Uint8Array): void {
+    this.#output.feed(bytes);
+    for (let value = this.#output.next(); value !== undefined; value = this.#output.next())
+      for (const name of jobNamesIn(plain(value) as Plain)) {
+        const take = this.takes.get(name);
+        // The reply to LRANGE names jobs too.
+        if (take === undefined) continue;
+        take.writtenMs = this.#nowMs;
+        take.isAfterEnd = this.#hasInputEnded;
+        this.#open.push(take);
+        this.#ledger.onWritten(this.life);
+      }
+  }
+
+  input(isAllWritten: boolean): void {
+    for (const take of this.#open) {
+      take.confirmedBy ??= 'input';
+      take.mustStay = isAllWritten;
+    }
+    if (isAllWritten) this.#open = [];
+  }
+
+  inputEnded(): void {
+    this.#hasInputEnded = true;
+  }
+
+  reset(): void {
+    this.resetMs = this.#nowMs;
+  }
+
+  closed(isOrderly: boolean): void {
+    this.closedMs = Math.min(this.closedMs, this.#nowMs);
+    for (const take of this.#open.splice(0)) {
+      // A node that stops counts as closing in order. A connection that the worker had left has ended earlier.
+      const mayConfirm = (isOrderly || this.life.stopping) && !(take.isAfterEnd === true && this.tcp!.hasLeft);
+      if (mayConfirm) take.confirmedBy ??= 'a close';
+      if (Math.min(this.resetMs, this.#nowMs) - take.writtenMs! >= SECOND_MS) take.confirmedBy ??= 'a second';
+    }
+  }
+}
+
+export class Ledger implements Guests {
+  /** Connections by `node:boot:session`. */
+  readonly routes = new Map<string, Route>();
+  readonly counts: Record<string, number> = {};
+  /** Called when a kernel has taken the reply with a job. */
+  onWritten: (life: Life) => void = () => undefined;
+  readonly #scheduler: Scheduler;
+  readonly #hasFaults: boolean;
+  readonly #jobs = new Map<string, Job>();
+  /** Takes from keys that the setting names, by the id of their pop, until a record confirms or returns them. */
+  readonly #kept = new Map<string, Take[]>();
+
+  constructor(scheduler: Scheduler, hasFaults: boolean) {
+    this.#scheduler = scheduler;
+    this.#hasFaults = hasFaults;
+  }
+
+  count(name: string, more = 1): void {
+    this.counts[name] = (this.counts[name] ?? 0) + more;
+  }
+
+  newJob(key: string): string {
+    const name = `j${this.#jobs.size + 1}`;
+    this.#jobs.set(name, { name, key, isPushed: false, receipts: 0, takes: [] });
+    return name;
+  }
+
+  /** Notes the jobs of a push that is in the log, or was acknowledged. */
+  pushed(args: readonly string[]): void {
+    for (const name of jobNamesIn([...args])) this.#jobs.get(name)!.isPushed = true;
+  }
+
+  received(route: Route, reply: Plain): void {
+    for (const name of jobNamesIn(reply)) {
+      const take = route.takes.get(name);
+      if (take === undefined) throw new Violation('durability', `${route.origin} gets ${name}, but has no such pop`);
+      take.isReceived = true;
+      this.#jobs.get(name)!.receipts++;
+    }
+  }
+
+  // --- the log
+
+  has(client: WaitingSession): boolean {
+    return this.routes.has(originOf(client));
+  }
+
+  answered(client: WaitingSession, args: readonly string[], reply: Plain): void {
+    if (typeof reply === 'number') return this.pushed(args);
+    const route = this.routes.get(originOf(client))!;
+    for (const name of jobNamesIn(reply)) {
+      const job = this.#jobs.get(name)!;
+      const take = { route, poppedMs: this.#scheduler.nowMs };
+      job.takes.push(take);
+      route.takes.set(name, take);
+      if (isSure(job)) this.#kept.set(idOf(client), [...(this.#kept.get(idOf(client)) ?? []), take]);
+    }
+  }
+
+  claimsPutBack(args: readonly string[]): boolean {
+    const jobs = jobNamesIn([...args]).map((name) => this.#jobs.get(name)!);
+    const sure = jobs.find(isSure);
+    if (sure !== undefined) throw new Violation('job doubled', `${sure.name} is kept, and a script puts it back`);
+    this.count('plain jobs put back', jobs.length);
+    return jobs.length > 0;
+  }
+
+  popsDecided(record: RecordView): void {
+    const reader = new PayloadReader(record.bytes, record.payload, record.end);
+    const isConfirmed = reader.uint32() === PopVerdict.confirmed;
+    for (let left = reader.uint32(); left > 0; left--) {
+      const pop = readClient(reader);
+      const by = pop.node !== record.node ? 'the leader' : pop.boot === record.boot ? 'its process' : 'a later process';
+      for (const take of this.#kept.get(idOf(pop)) ?? []) {
+        if (!isConfirmed) take.returned = { atMs: this.#scheduler.nowMs, by };
+        this.count(isConfirmed ? 'jobs confirmed' : `jobs returned by ${by}`);
+      }
+      this.#kept.delete(idOf(pop));
+    }
+  }
+
+  // --- the verdict
+
+  /** `queues` has the content of each key, once nothing is kept and no worker is left. */
+  check(queues: ReadonlyMap<string, Plain>): void {
+    const queued = new Map([...queues].map(([key, reply]) => [key, jobNamesIn(reply)]));
+    for (const job of this.#jobs.values()) {
+      const copies = job.receipts + queued.get(job.key)!.filter((name) => name === job.name).length;
+      if (job.isPushed) this.count(isSure(job) ? 'reliable jobs' : 'plain jobs');
+      if (copies > 1) this.#checkDoubled(job, copies);
+      else if (copies === 0 && job.isPushed) this.#checkLost(job);
+    }
+  }
+
+  #checkLost(job: Job): void {
+    const take = job.takes.at(-1);
+    if (take !== undefined && !isSure(job)) return this.count('plain jobs lost');
+    const tcp = take?.route.tcp;
+    if (take?.confirmedBy === undefined || take.returned !== undefined || !(tcp!.isCut || tcp!.hasLeft))
+      throw new Violation('job lost', storyOf(job));
+    this.count(`jobs confirmed by ${take.confirmedBy}, and ${tcp!.isCut ? 'lost in the network' : 'left unread'}`);
+  }
+
+  #checkDoubled(job: Job, copies: number): void {
+    const causes = job.takes.flatMap((take) => this.#causeOfDouble(take) ?? []);
+    if (copies > 1 + causes.length) throw new Violation('job doubled', `${copies} copies of ${storyOf(job)}`);
+    for (const cause of causes.slice(0, copies - 1)) this.count(`jobs doubled by ${cause}`);
+  }
+
+  #causeOfDouble({ isReceived, mustStay, poppedMs, returned, route }: Take): string | undefined {
+    if (returned === undefined) return undefined;
+    if (returned.by === 'its process')
+      return isReceived === true && mustStay !== true && route.resetMs <= returned.atMs ? 'a reset' : undefined;
+    if (!this.#hasFaults) return undefined;
+    if (returned.by === 'a later process') return isReceived === true ? 'a restart' : undefined;
+    return returned.atMs - poppedMs >= SILENCE_MS ? 'silence' : undefined;
+  }
+}
+
+function storyOf({ name, key, takes }: Job): string {
+  const stories = takes.map(({ route: { origin, resetMs, closedMs }, ...take }) =>
+    JSON.stringify({ origin, ...take, resetMs, closedMs }, (_, value: unknown) =>
+      typeof value === 'number' ? (value === Infinity ? undefined : Math.round(value * 10) / 10) : value,
+    ),
+  );
+  return `${name} of ${key}, popped ${takes.length} times: ${stories.join(', ')}`;
+}

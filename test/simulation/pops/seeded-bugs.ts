@@ -1,0 +1,64 @@
+// Seeded bugs in the confirmation and the return of kept pops.
+import type { SeededBug } from '../seeded-bugs.ts';
+
+const DELIVERIES = 'src/server/pops/deliveries.ts';
+const RELIABLE_POPS = 'src/server/pops/reliable-pops.ts';
+const SILENT_NODES = 'src/server/pops/silent-nodes.ts';
+const [LOST, DOUBLED, STAYS_KEPT] = ['job lost', 'job doubled', 'liveness'];
+
+const CALM: SeededBug['options'] = { pops: 'calm', nodes: 3 };
+const CRASHES: SeededBug['options'] = { pops: 'faults', nodes: 3, faults: ['crash'] };
+
+const bug = (
+  name: string,
+  rule: string,
+  options: SeededBug['options'],
+  ...edit: [string, string, string]
+): SeededBug => {
+  const [file, from, to] = edit;
+  return { name: `kept pops: ${name}`, edits: [{ file, from, to }], options, rules: [rule] };
+};
+const quick = (one: SeededBug): SeededBug => ({ ...one, isQuick: true });
+
+export const POPS_BUGS: readonly SeededBug[] = [
+  quick(bug('a reset confirms', LOST, CALM, DELIVERIES, 'if (!hasFailed) this.#confirm', 'this.#confirm')),
+  bug('buffered output counts as written', LOST, CALM, DELIVERIES, ' - session.socket.bufferedBytes;', ';'),
+  bug('no close waits for a reset', LOST, CALM, DELIVERIES, 'const RESET_TICKS = 3;', 'const RESET_TICKS = 0;'),
+  quick(bug('an orderly close returns', DOUBLED, CALM, DELIVERIES, 'if (!hasFailed) this.#', 'if (false) this.#')),
+  quick(
+    bug(
+      'a clean stop does not wait for its confirmations',
+      DOUBLED,
+      { ...CALM, pops: 'restarts' },
+      RELIABLE_POPS,
+      'return this.#known.size > 0;',
+      'return false;',
+    ),
+  ),
+  bug(
+    'a confirmation that has failed is forgotten',
+    DOUBLED,
+    { ...CALM, pops: 'elections' },
+    RELIABLE_POPS,
+    'if (error === undefined) return this.#forget(pops);',
+    'return this.#forget(pops);',
+  ),
+  bug('a member that answers counts as silent', DOUBLED, CALM, SILENT_NODES, 'Number(delivers(idText))', '0'),
+  bug("no silent member's pops return", STAYS_KEPT, CRASHES, SILENT_NODES, '.silentMs >= SILENCE_MS', '.silentMs < 0'),
+  bug(
+    'a restart confirms the pops of the earlier process',
+    LOST,
+    CRASHES,
+    RELIABLE_POPS,
+    "this.#giveBack(own, hasRestarted ? 'this node has restarted' : 'their clients got no reply');",
+    'this.#confirmed.push(...own);',
+  ),
+  bug(
+    'the load of a snapshot leaves them out',
+    'state machine safety',
+    { ...CRASHES, snapshots: true },
+    'src/commands/pops/kept-pops.ts',
+    'for (const pop of pops) this.#add(pop);',
+    '',
+  ),
+];
