@@ -169,8 +169,9 @@ export class Deliveries {
     for (const connection of this.#connections.values()) {
       const { deliveries, session } = connection;
       this.#noteWritten(connection);
-      // Nothing reads or writes this socket, so a reset would go unseen. Its session closes once all is answered.
-      if (session.inputHasEnded && session.socket.bufferedBytes === 0) continue;
+      // Nothing reads or writes this socket, so a reset would go unseen until `end`. That follows the last reply, but a
+      // deferred one may never come.
+      if (session.inputHasEnded && !session.isDeferred && session.socket.bufferedBytes === 0) continue;
       let old = 0;
       while (old < connection.written && this.#tick - deliveries[old]!.sinceTick > TICKS_IN_SECOND) old++;
       this.#confirm(connection, old);

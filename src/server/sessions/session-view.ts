@@ -42,6 +42,8 @@ export interface SessionView extends SessionApi, HasModes, Caller {
    */
   hangUp(isUncertain?: boolean): void;
   readonly inputHasEnded: boolean;
+  /** True while a command has postponed its reply. */
+  readonly isDeferred: boolean;
   /** True if commands have arrived that have not run yet. */
   readonly hasUnrunInput: boolean;
   /** Bytes of replies not yet handed to the socket. */

@@ -94,6 +94,15 @@ describe('a pop is confirmed', () => {
     expect(kept.size).toBe(0);
   });
 
+  test('by a second of silence after the end of the input, behind a command that may wait forever', () => {
+    const { kept, node, worker } = queues();
+    worker.socket.send('LPOP q', 'WAIT 9 0');
+    node.commitAll();
+    node.server.ended(worker.socket);
+    pass(node, 1300);
+    expect([worker.socket.closing, kept.size]).toEqual([false, 0]);
+  });
+
   test('in at most one entry of its own a second', () => {
     const { kept, node, other } = queues();
     other.ask('RPUSH', 'q', ...Array.from({ length: 50 }, String));
