@@ -132,7 +132,10 @@ export class SimNode {
   crash(): void {
     const { life } = this;
     if (life === undefined) return;
-    this.sim.note(`node ${this.id} crashes: ${this.computer.crash(this.files)}`);
+    const crash = this.computer.crash(this.files);
+    const { counts } = this.sim.faults;
+    counts[`ends by ${crash}`] = (counts[`ends by ${crash}`] ?? 0) + 1;
+    this.sim.note(`node ${this.id} crashes: ${crash}`);
     this.life = undefined;
     life.kill();
     this.disk.crash(this.prng);

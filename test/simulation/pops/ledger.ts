@@ -240,9 +240,9 @@ export class Ledger implements Guests {
 
   #causeOfDouble({ isReceived, mustStay, poppedMs, returned, route }: Take): string | undefined {
     if (returned === undefined) return undefined;
-    if (returned.by === 'its process')
-      return isReceived === true && mustStay !== true && route.resetMs <= returned.atMs ? 'a reset' : undefined;
-    if (!this.#hasFaults) return undefined;
+    // A node that stops may leave the return after a reset to its next process.
+    if (isReceived === true && mustStay !== true && route.resetMs <= returned.atMs) return 'a reset';
+    if (!this.#hasFaults || returned.by === 'its process') return undefined;
     if (returned.by === 'a later process') return isReceived === true ? 'a restart' : undefined;
     return returned.atMs - poppedMs >= SILENCE_MS ? 'silence' : undefined;
   }
