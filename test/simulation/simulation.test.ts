@@ -13,6 +13,7 @@ const SEEDS = 10;
 /** CI leaves out the seeds with many clusters, which cost ten times as much as those with two. */
 const SHARD_SEEDS = [...(ONLY_TIER === 'ci' ? [] : [1, 2]), 3, 4, 5, 6];
 const STANDBY_SEEDS = 6;
+const JOBS_SEEDS = 3;
 const FOUNDING_SEEDS = 30;
 const DOCUMENTS_SEED = 1;
 const TIER_SEEDS = 8;
@@ -61,7 +62,7 @@ describe('the cluster in simulation', () => {
 
   test('shards whose slots move', () => {
     const totals = newTotals();
-    for (const seed of SHARD_SEEDS) addTo(totals, mustHold({ seed, shards: true }));
+    for (const seed of SHARD_SEEDS) addTo(totals, mustHold({ seed, shards: true, jobs: false }));
     console.log(`simulation of shards: ${describeTotals(totals)}`);
     for (const name of ['slots opened', 'slots reopened', 'late commands', 'items changed', 'popped', 'linearizable'])
       expect(totals.counts[name], name).toBeGreaterThan(0);
@@ -70,9 +71,19 @@ describe('the cluster in simulation', () => {
   test('switchovers between a primary and its standby', () => {
     const totals = newTotals();
     for (let seed = 1; seed <= STANDBY_SEEDS; seed++)
-      addTo(totals, mustHold({ seed, standby: true, forces: seed % 2 === 0 }));
+      addTo(totals, mustHold({ seed, standby: true, forces: seed % 2 === 0, jobs: false }));
     console.log(`simulation of a standby: ${describeTotals(totals)}`);
     for (const name of ['switchovers', 'fences', 'standby reads', 'ids retried across a promotion', 'linearizable'])
+      expect(totals.counts[name], name).toBeGreaterThan(0);
+  });
+
+  test.each([
+    ['moves of slots', { shards: true, secondDay: false }, 'slots opened'],
+    ['switchovers', { standby: true, forces: false }, 'switchovers'],
+  ])('no job under reliable-pops is lost in %s', (_, layout, handovers) => {
+    const totals = newTotals();
+    for (let seed = 1; seed <= JOBS_SEEDS; seed++) addTo(totals, mustHold({ seed, jobs: true, nodes: 1, ...layout }));
+    for (const name of ['jobs received', 'jobs returned', 'holds', handovers])
       expect(totals.counts[name], name).toBeGreaterThan(0);
   });
 

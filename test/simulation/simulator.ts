@@ -106,6 +106,11 @@ export interface RunOptions {
   readonly verdict?: boolean | 'closes';
   /** Whether the operator of a standby also promotes by force; chosen by the seed if absent. */
   readonly forces?: boolean;
+  /**
+   * With `shards` or `standby`: whether workers pop jobs under `reliable-pops`. If absent, the seed chooses; off in runs
+   * with seeded bugs or documents.
+   */
+  readonly jobs?: boolean;
   readonly part?: ClusterPart;
   /** 3 or 5; chosen by the seed if absent. */
   readonly nodes?: number;

@@ -5,7 +5,7 @@ import type { Plain } from '../checkers/model.ts';
 import type { Scheduler } from '../scheduler.ts';
 import type { Simulator } from '../simulator.ts';
 import { Violation } from '../trace.ts';
-import { Connection } from './connection.ts';
+import { Connection, WorkerConnection } from './connection.ts';
 import type { Fate } from './ledger.ts';
 
 export interface World {
@@ -46,6 +46,8 @@ export abstract class Caller<W extends World> {
   readonly #connections = new Map<string, Connection | undefined>();
   #values = 0;
   isBusy = false;
+  /** True for a client that pops jobs under `reliable-pops`. */
+  protected isWorker = false;
 
   constructor(world: W, name: string, prng: Prng) {
     this.world = world;
@@ -60,7 +62,7 @@ export abstract class Caller<W extends World> {
   protected abstract refused(tag: string, error: string): void;
 
   protected connect(cluster: Simulator, leaderShare: number): Connection | undefined {
-    return Connection.to(cluster, this.prng, leaderShare);
+    return (this.isWorker ? WorkerConnection : Connection).to(cluster, this.prng, leaderShare);
   }
 
   protected isRefusal(error: string): boolean {

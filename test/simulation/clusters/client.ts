@@ -3,6 +3,7 @@ import type { Arg } from '../../../src/server/links/connection.ts';
 import type { Plain } from '../checkers/model.ts';
 import { Violation } from '../trace.ts';
 import { Caller, type Commands, type Outcome, type Routine, type World } from './caller.ts';
+import { JOB_PREFIX, type Jobs, queuesOf } from './jobs.ts';
 import type { Ledger } from './ledger.ts';
 
 const READ_SCRIPT = "return redis.call('MGET', KEYS[1], ARGV[1])";
@@ -26,6 +27,38 @@ export abstract class Client<W extends World> extends Caller<W> {
       yield* this.sleep(this.prng.unit() * 2 * thinkMs);
     }
     this.hangUp();
+  }
+
+  /** Pushes and pops jobs, and does nothing else. */
+  *workOnJobs(jobs: Jobs, thinkMs: number): Routine {
+    this.isWorker = true;
+    while (!this.world.isCalm) {
+      const tag = this.prng.pick([...this.tags]);
+      yield* this.prng.chance(0.5) ? this.#pushJobs(jobs, tag) : this.#popJobs(jobs, tag);
+      yield* this.sleep(this.prng.unit() * 2 * thinkMs);
+    }
+    this.hangUp();
+  }
+
+  *#pushJobs(jobs: Jobs, tag: string): Routine {
+    const { list, sortedSet } = queuesOf(tag);
+    const [one, other] = [JOB_PREFIX + this.value(), JOB_PREFIX + this.value()];
+    const push = this.prng.chance(0.7) ? ['RPUSH', list, one, other] : ['ZADD', sortedSet, 1, one, 2, other];
+    const { fate } = yield* this.ask(tag, [push]);
+    for (const job of [one, other]) jobs.pushed(tag, job, fate);
+  }
+
+  *#popJobs(jobs: Jobs, tag: string): Routine {
+    const { list, sortedSet } = queuesOf(tag);
+    const pop = this.prng.pick([
+      ['BLPOP', list, '0.1'],
+      ['BRPOP', list, '0.5'],
+      ['LPOP', list, 3],
+      ['BLMPOP', '0.1', 1, list, 'RIGHT', 'COUNT', 2],
+      ['BZPOPMIN', sortedSet, '0.1'],
+      ['ZPOPMAX', sortedSet, 2],
+    ]);
+    jobs.received((yield* this.ask(tag, [pop])).reply);
   }
 
   *#useRegister(tag: string): Routine {

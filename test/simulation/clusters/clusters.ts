@@ -1,11 +1,18 @@
 // Common part of the simulations of several clusters: shards, and a primary with its standby. Each is a whole simulated
 // cluster with faults of its own. They share only the scheduler and the trace.
+import { Prng } from '../../../src/base/prng.ts';
+import type { Machine } from '../../../src/engine/machine/machine.ts';
 import { Documents } from '../documents/documents.ts';
 import { Scheduler } from '../scheduler.ts';
 import { type ClusterPart, type RunOptions, type RunResult, Simulator } from '../simulator.ts';
 import { Trace, Violation } from '../trace.ts';
+import type { World } from './caller.ts';
+import type { Client } from './client.ts';
+import { Jobs, JOBS_PATTERN } from './jobs.ts';
 
 const HEAL_LIMIT_MS = 60_000;
+/** Share of the runs with workers. Their kept pops delay moves and switchovers, so such a run has fewer of those. */
+const JOBS_SHARE = 0.3;
 
 export abstract class Clusters {
   readonly scheduler = new Scheduler();
@@ -15,11 +22,16 @@ export abstract class Clusters {
   protected readonly options: RunOptions;
   /** Present if the run has documents and searches; `play` starts them. */
   protected readonly documents: Documents | undefined;
+  /** Present if the run has workers under `reliable-pops`. */
+  protected readonly jobs: Jobs | undefined;
   readonly #events = new Trace();
 
   constructor(options: RunOptions) {
     this.options = options;
     this.documents = options.documents === true ? new Documents(this, options) : undefined;
+    const isPlain = options.documents !== true && options.bugs === undefined;
+    const hasJobs = options.jobs ?? (isPlain && new Prng(options.seed, 60).chance(JOBS_SHARE));
+    this.jobs = hasJobs ? new Jobs() : undefined;
   }
 
   /** Runs faults, heals them, and checks the end. Throws at a violation. */
@@ -45,7 +57,7 @@ export abstract class Clusters {
       ...options,
       ...(isAlone ? { faults: ['crash', 'shutdown', 'pause', 'stall-engine'], membership: false, logOnly: false } : {}),
       seed: options.seed * 4 + this.clusters.size,
-      settings: { replicas: 0, replicated: [] },
+      settings: { replicas: 0, replicated: this.jobs === undefined ? [] : [['reliable-pops', JOBS_PATTERN]] },
       fatalRecords: false,
       consumer: false,
       workload: { clients: 0 },
@@ -81,6 +93,7 @@ export abstract class Clusters {
       counts: {
         ...this.counts,
         ...this.documents?.checker.counts,
+        ...this.jobs?.counts,
         leaders: sum(({ checker }) => checker.leadersElected),
         'snapshots loaded': sum(({ snapshots }) => snapshots.counts.starts + snapshots.counts.installs),
         'live snapshots': sum(({ snapshots }) => snapshots.live.counts['live snapshots']),
@@ -89,6 +102,27 @@ export abstract class Clusters {
       failure,
       tail: this.#events.tail(),
     };
+  }
+
+  /** Starts the run's workers, if it has any, and returns them. */
+  protected startWorkers<W extends World>(make: (name: string, prng: Prng) => Client<W>): Client<W>[] {
+    const { jobs, options } = this;
+    if (jobs === undefined) return [];
+    const prng = new Prng(options.seed, 61);
+    const thinkMs = prng.pick([5, 30, 150]);
+    return Array.from({ length: prng.between(2, 5) }, (_, i) => {
+      const worker = make(`w${i}`, new Prng(options.seed, 200 + i));
+      worker.start(worker.workOnJobs(jobs, thinkMs));
+      return worker;
+    });
+  }
+
+  /** Checks the jobs of these tags. `owners` tail the logs of the clusters that have their queues. */
+  protected checkJobs(tags: readonly string[], owners: readonly Machine[]): void {
+    if (this.jobs === undefined) return;
+    const isOver = ({ keptPops }: Machine): boolean => keptPops.size === 0 && keptPops.hold === undefined;
+    this.await('no pop is kept or held back', () => owners.every(isOver), 'hold');
+    this.jobs.check(tags, owners);
   }
 
   protected heal(): void {

@@ -96,6 +96,22 @@ export const SHARD_BUGS: readonly SeededBug[] = [
     QUICK_MOVES,
   ),
   bug(
+    'slots close while a pop of theirs is kept',
+    ['lost job'],
+    'src/features/shards/machine/steps.ts',
+    ' && keptPops?.drains(logTimeMs, giving.slots) !== false',
+    '',
+    { ...MANY_MOVES, jobs: true },
+  ),
+  bug(
+    'no leader ends a hold that has run out',
+    ['hold'],
+    'src/server/pops/reliable-pops.ts',
+    '(keptPops.hold?.untilMs ?? Infinity)',
+    'Infinity',
+    { ...MANY_MOVES, jobs: true },
+  ),
+  bug(
     'reports of a later term are ignored',
     ['map'],
     'src/features/shards/server/shard-link.ts',

@@ -2,7 +2,7 @@
 // and ask each other by their real code, over faulty links (links.ts). In most seeds shards also join, leave and are
 // restored (second-day.ts).
 //
-// Rules, besides those of consensus and of clusters/ledger.ts:
+// Rules, besides those of consensus and of clusters/ledger.ts and clusters/jobs.ts:
 // - After every commit in any log, no slot is open in two logs of one set of shards, unless an operator has used force.
 //   Every slot is owned in one, unless a shard was restored or lost.
 // - Once the faults stop, every move ends, every slot opens, a new one succeeds, and no shard keeps a key of a foreign slot.
@@ -180,6 +180,7 @@ export class ShardSimulator extends Clusters {
     const now = ownershipOf(shard.log);
     const { changes, open, owned } = now;
     shard.log.apply(entry.slice(), entryIndex(entry), entryTerm(entry), entryTimeMs(entry), NO_CLIENTS);
+    this.jobs?.committed(shard.log);
     if (now.changes === changes) return;
     this.#openings.push({ name: shard.name, slots: now.open.without(open), atMs: this.scheduler.nowMs });
     this.trace(
@@ -233,6 +234,7 @@ export class ShardSimulator extends Clusters {
     const operator = clients[0]!;
     const secondDay = this.#secondDay;
     for (const client of clients) client.start(client === operator ? client.operate(gapMs) : client.work(thinkMs));
+    const workers = this.losesData ? [] : this.startWorkers((name, own) => new ShardClient(world, name, own));
     const [administrator, publisher] = [this.#administrator, new Publisher(world, 'news', new Prng(seed, 46))];
     administrator.start(administrator.change(prng.pick([100, 500])));
     publisher.start(publisher.publish(100));
@@ -243,7 +245,7 @@ export class ShardSimulator extends Clusters {
     this.heal();
     // Healing starts every node that is down.
     for (const shard of this.all.values()) if (shard.isDestroyed) this.destroy(shard);
-    const callers = [...clients, administrator, publisher, secondDay];
+    const callers = [...clients, ...workers, administrator, publisher, secondDay];
     this.await('the clients have their answers', () => callers.every((one) => one?.isBusy !== true));
     this.await('every move has ended', () => this.#isQuiet(false));
     secondDay?.start(secondDay.takeOrphans());
@@ -256,7 +258,9 @@ export class ShardSimulator extends Clusters {
     this.await('every key is read', () => !last.isBusy);
     this.ledger.check();
     this.await('the keys of foreign slots are deleted', () => this.#isQuiet(true));
-    for (const { log } of this.production.values()) checkNoForeignKeys(log);
+    const logs = Array.from(this.production.values(), ({ log }) => log);
+    for (const log of logs) checkNoForeignKeys(log);
+    this.checkJobs(this.tags, logs);
     this.#awaitAgreement(publisher);
   }
 

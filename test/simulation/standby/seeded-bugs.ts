@@ -16,6 +16,7 @@ const bug = (name: string, rules: readonly string[], file: string, from: string,
 });
 const forced = (seeded: SeededBug): SeededBug => ({ ...seeded, options: { ...seeded.options, forces: true } });
 const planned = (seeded: SeededBug): SeededBug => ({ ...seeded, options: { ...seeded.options, forces: false } });
+const withJobs = (seeded: SeededBug): SeededBug => ({ ...seeded, options: { ...seeded.options, jobs: true } });
 const quick = (seeded: SeededBug): SeededBug => ({ ...seeded, isQuick: true });
 
 export const STANDBY_BUGS: readonly SeededBug[] = [
@@ -103,5 +104,16 @@ export const STANDBY_BUGS: readonly SeededBug[] = [
     'src/features/standby/server/id-pages.ts',
     'return [...first, ...spans.map(addFrame)];',
     'return first;',
+  ),
+  withJobs(
+    planned(
+      bug(
+        'a primary yields while a pop is kept',
+        ['lost job'],
+        'src/features/standby/machine/commands.ts',
+        'context.keptPops?.drains(context.logTimeMs) === false',
+        'false',
+      ),
+    ),
   ),
 ];

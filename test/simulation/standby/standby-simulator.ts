@@ -5,11 +5,13 @@
 // - A replaced primary is fenced without help, and a switchover that has begun ends.
 // - One more switchover succeeds.
 // - Every node of the standby gets the data of the primary.
+// - No job is lost, unless by a forced failover (clusters/jobs.ts).
 import { KiB } from '../../../src/base/limits.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { digestText, type Machine } from '../../../src/engine/machine/machine.ts';
 import type { StandbyState } from '../../../src/features/standby/machine/state.ts';
 import { PAGE_BYTES } from '../../../src/server/links/steps.ts';
+import type { Client } from '../clusters/client.ts';
 import { Clusters } from '../clusters/clusters.ts';
 import { Ledger } from '../clusters/ledger.ts';
 import { FAULT_KINDS } from '../faults.ts';
@@ -88,6 +90,7 @@ export class StandbySimulator extends Clusters implements StandbyWorld {
       this.#roles.applied(log, other, before, had);
       if (this.eras.at(-1)!.isOver && this.#isUndisputed) this.#beginEra(false);
     });
+    this.jobs?.committed(log.machine);
   }
 
   #roleChanged(log: RegionLog, before: StandbyState): void {
@@ -135,6 +138,7 @@ export class StandbySimulator extends Clusters implements StandbyWorld {
     const operator = new Operator(this, 'operator', new Prng(seed, 100));
     for (const cluster of this.clusters.values()) cluster.begin();
     for (const client of clients) client.start(client.work(thinkMs));
+    const workers = this.startWorkers((name, own) => new StandbyClient(this, name, own));
     const beforeForce = (): void => {
       if (prng.chance(0.5)) this.#link.cut(prng.unit() * 1000);
     };
@@ -148,7 +152,7 @@ export class StandbySimulator extends Clusters implements StandbyWorld {
     this.await('the operator has an answer', () => !operator.isBusy);
     // An order whose reply the operator gave up on may still take effect, and undo the last switchover.
     this.await('no order is under way', () => !this.#hasWritesUnderWay);
-    this.#settle(operator, clients);
+    this.#settle(operator, [...clients, ...workers]);
   }
 
   get #hasWritesUnderWay(): boolean {
@@ -161,7 +165,7 @@ export class StandbySimulator extends Clusters implements StandbyWorld {
     );
   }
 
-  #settle(operator: Operator, clients: readonly StandbyClient[]): void {
+  #settle(operator: Operator, clients: readonly Client<StandbyWorld>[]): void {
     this.await('a replaced primary is fenced', () => this.#isUndisputed, 'fence');
     const primary = (): RegionLog | undefined => this.logs.find(({ role }) => role === 'primary');
     this.await('one region takes writes', () => primary() !== undefined);
@@ -171,6 +175,7 @@ export class StandbySimulator extends Clusters implements StandbyWorld {
     operator.start(operator.readAll());
     this.await('every key is read', () => !operator.isBusy);
     for (const { ledger, isOver } of this.eras) ledger.check(!isOver);
+    this.checkJobs([this.eras.at(-1)!.tag], [primary()!.machine]);
     this.await('the standby has caught up', () => this.#hasCaughtUp());
     for (const log of this.logs) checkOnce(log);
   }
