@@ -29,6 +29,8 @@ export const PEER_CHUNK_BYTES_MAX = 1 * MiB;
 export const PEER_MESSAGE_BYTES_MAX = ENTRY_BYTES_MAX + 1 * MiB;
 /** Uncommitted bytes in the leader's log above which proposals are refused. Sockets stop being read long before. */
 export const UNCOMMITTED_BYTES_MAX = 256 * MiB;
+/** Memory (held-bytes.ts) of entries that the leader's own disk lacks, above which commits wait for that disk. */
+export const UNSYNCED_BYTES_MAX = 16 * MiB;
 /** Most memory (held-bytes.ts) of entries sent from consensus to the engine and not applied yet. */
 export const APPLY_WINDOW_BYTES = 16 * MiB;
 /** Most bytes of these entries in one message, unless its first entry alone is larger. */

@@ -9,6 +9,7 @@ import {
   INFLIGHT_BYTES_MAX,
   INFLIGHT_MESSAGES_MAX,
   UNCOMMITTED_BYTES_MAX,
+  UNSYNCED_BYTES_MAX,
 } from '../../base/limits.ts';
 import type { RaftConfig } from '../raft/types.ts';
 import type { CachedLog } from './cached-log.ts';
@@ -41,6 +42,7 @@ export function raftConfig(
     inflightBytesMax: INFLIGHT_BYTES_MAX,
     inflightMessagesMax: INFLIGHT_MESSAGES_MAX,
     uncommittedBytesMax: UNCOMMITTED_BYTES_MAX,
+    unsyncedBytesMax: UNSYNCED_BYTES_MAX,
     readConsistency,
     holdsCommit: true,
     restarted: store.hardState.term > 0 || store.lastIndex > 0,

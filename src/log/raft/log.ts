@@ -9,6 +9,7 @@
 // - The log begins after its base, whose term is known: storage's, or that of a reset which storage may not show yet.
 import { assert } from '../../base/assert.ts';
 import { entryTimeMs } from '../../base/entry.ts';
+import { heldBytesOf } from '../../base/held-bytes.ts';
 import type { LogBase } from '../../base/log-base.ts';
 import type { Entry, RaftStorage } from './types.ts';
 
@@ -18,9 +19,12 @@ interface Write {
   readonly lastTerm: number;
 }
 
+const memoryOf = (entries: readonly Entry[]): number => entries.reduce((sum, { bytes }) => sum + heldBytesOf(bytes), 0);
+
 export class RaftLog {
   readonly #storage: RaftStorage;
   #tail: Entry[] = [];
+  #tailBytes = 0;
   #offset: number;
   /** Last index handed over in a Ready. #offset − 1 ≤ #handed ≤ lastIndex. */
   #handed: number;
@@ -67,6 +71,11 @@ export class RaftLog {
 
   get persistedIndex(): number {
     return this.#offset - 1;
+  }
+
+  /** Memory of the entries that are not on this disk yet. */
+  get unsyncedBytes(): number {
+    return this.#tailBytes;
   }
 
   get lastTimeMs(): number {
@@ -126,14 +135,13 @@ export class RaftLog {
       first.index > this.#commit,
       () => `entry ${first.index} would replace a committed one (commit ${this.#commit})`,
     );
-    if (first.index < this.#offset) {
-      this.#tail = [];
-      this.#offset = first.index;
-    } else if (first.index <= this.lastIndex) {
-      this.#tail.length = first.index - this.#offset;
+    if (first.index <= this.lastIndex) {
+      this.#offset = Math.min(this.#offset, first.index);
+      this.#tailBytes -= memoryOf(this.#tail.splice(first.index - this.#offset));
     }
     this.#handed = Math.min(this.#handed, first.index - 1);
     for (const entry of entries) this.#tail.push(entry);
+    this.#tailBytes += memoryOf(entries);
     this.#lastTimeMs = entryTimeMs(entries[entries.length - 1]!.bytes);
   }
 
@@ -142,6 +150,7 @@ export class RaftLog {
     assert(base.index > this.#commit, () => `a log with commit ${this.#commit} is reset to ${base.index}`);
     this.#resetBase = base;
     this.#tail = [];
+    this.#tailBytes = 0;
     this.#offset = base.index + 1;
     this.#handed = base.index;
     this.#commit = base.index;
@@ -199,7 +208,7 @@ export class RaftLog {
     let upTo = Math.min(index, this.#handed);
     for (const later of this.#writes) upTo = Math.min(upTo, later.first - 1);
     if (upTo < this.#offset) return false;
-    this.#tail = this.#tail.slice(upTo + 1 - this.#offset);
+    this.#tailBytes -= memoryOf(this.#tail.splice(0, upTo + 1 - this.#offset));
     this.#offset = upTo + 1;
     return true;
   }

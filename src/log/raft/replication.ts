@@ -207,10 +207,13 @@ function countedMatch(core: RaftCore, leadership: Leadership, id: NodeId): numbe
 
 /**
  * Commits what a quorum has, if its last entry is of this term (thesis 3.6.2, figure 3.7: older ones only along with
- * it).
+ * it). Followers can make a quorum without the leader's own disk, but only up to a limit: the leader keeps in memory
+ * what that disk lacks, and a disk with less throughput than the others would fall behind without end.
  */
 export function maybeCommit(core: RaftCore, leadership: Leadership): boolean {
-  const index = quorumValue(core.quorum, (id) => countedMatch(core, leadership, id));
+  const indexMax = core.log.unsyncedBytes > core.config.unsyncedBytesMax ? core.log.persistedIndex : Infinity;
+  const agreed = quorumValue(core.quorum, (id) => countedMatch(core, leadership, id));
+  const index = Math.min(agreed, indexMax);
   if (index <= core.log.commit || core.log.term(index) !== core.term) return false;
   core.log.commitTo(index);
   leadership.uncommitted.committed(index);

@@ -169,6 +169,8 @@ export interface RaftConfig {
   readonly inflightBytesMax: number;
   readonly inflightMessagesMax: number;
   readonly uncommittedBytesMax: number;
+  /** Memory of the entries that a leader's disk lacks, above which commits wait for that disk. */
+  readonly unsyncedBytesMax: number;
   /** Proof behind a read index: the lease if the leader holds one, or always a quorum round. */
   readonly readConsistency: 'lease' | 'quorum';
   /**

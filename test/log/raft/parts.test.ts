@@ -468,6 +468,7 @@ function nodeOver(disk: SimDisk, id: number, voters: readonly number[], election
     inflightBytesMax: 1000,
     inflightMessagesMax: 10,
     uncommittedBytesMax: 1000,
+    unsyncedBytesMax: 1 << 20,
     readConsistency: 'lease',
     restarted: true,
     rejoining: false,

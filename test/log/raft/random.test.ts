@@ -83,6 +83,7 @@ class World {
       inflightBytesMax: 1 << 20,
       inflightMessagesMax,
       uncommittedBytesMax: 5_000,
+      unsyncedBytesMax: 2_000,
       readConsistency,
       holdsCommit,
       // Often the shortest timeout, which is where leases and promises meet. (Never so for the origin of read numbers:

@@ -228,6 +228,7 @@ export class ScriptRunner {
         inflightBytesMax: number('inflight-bytes', 1 << 20),
         inflightMessagesMax: number('inflight-messages', 256),
         uncommittedBytesMax: number('uncommitted', 1 << 20),
+        unsyncedBytesMax: number('unsynced', 1 << 20),
         readConsistency: options.get('read') === 'quorum' ? ('quorum' as const) : ('lease' as const),
         holdsCommit: options.get('commit') === 'held',
         // Node n's election timeout is n − 1 ticks beyond the least.
