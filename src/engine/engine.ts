@@ -422,8 +422,8 @@ export class Engine implements ApplyHost {
     return this.#batch.recordBytes >= BATCH_TARGET_BYTES || this.#batch.count >= BATCH_RECORDS_MAX;
   }
 
-  #propose(): void {
-    this.#addRider();
+  #propose(takesRider: boolean): void {
+    if (takesRider) this.#addRider();
     const batch = this.#batch;
     const nowMs = this.logClock.nowMs();
     if (batch.count <= BATCH_RECORDS_MAX && batch.bytesBeforeLast <= BATCH_TARGET_BYTES) {
@@ -655,9 +655,9 @@ export class Engine implements ApplyHost {
   }
 
   /** Proposes the open batch as leader, whatever is in flight. Returns true if the batch is empty afterwards. */
-  flushNow(): boolean {
+  flushNow(takesRider = true): boolean {
     if (this.#batch.count > 0 && this.role === 'leader' && this.machine.bootstrapped && !this.#holdsBatch)
-      this.#propose();
+      this.#propose(takesRider);
     return this.#batch.count === 0;
   }
 

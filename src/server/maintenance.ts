@@ -163,7 +163,7 @@ export class Maintenance {
         this.#checkpointing = false;
       },
     );
-    // The checkpoint must end its entry: snapshots are taken there, and contain whole entries.
-    this.#engine.flushNow();
+    // The checkpoint must end its entry, so no rider may follow: snapshots are taken there, and contain whole entries.
+    this.#engine.flushNow(false);
   }
 }
