@@ -7,7 +7,6 @@ import type { ValueType } from '../store/keyspace/types.ts';
 import { formatLongDouble, parseLongDouble } from './common/float.ts';
 import type { CommandContext, PutBackCommand } from './context.ts';
 import { Errors } from './errors.ts';
-import { isKept } from './pops/keeping.ts';
 
 const INT64_MAX = 2 ** 63;
 const timeoutNoFloat = 'ERR timeout is not a float or out of range';
@@ -80,11 +79,11 @@ export function popFirst(context: CommandContext, type: ValueType, first: number
   return false;
 }
 
-/** Lets the client's node see a pop that the machine does not keep, so that it can undo it if the client is gone. */
+/** Lets the client's node see a pop, so that it can put the elements back if the client is gone. */
 function shown(context: CommandContext, by: PutBackCommand, pop: Pop): Pop {
   const { listener, mayWait } = context;
   if (!mayWait || listener?.pops === undefined) return pop;
-  return (i, key) => (isKept(context, key) ? pop(i, key) : listener.pops!(context, key, by, () => pop(i, key)));
+  return (i, key) => listener.pops!(context, key, by, () => pop(i, key));
 }
 
 /** Serves commands whose last argument is the timeout and all others are keys. */

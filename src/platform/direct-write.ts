@@ -3,6 +3,8 @@
 import { writeSync, writevSync } from 'node:fs';
 import type { Socket } from 'node:net';
 
+const NO_BYTES = new Uint8Array(0);
+
 /** Returns the socket's file descriptor; −1 where Node.js shows none, as on Windows. */
 export function descriptorOf(socket: Socket): number {
   return (socket as unknown as { _handle?: { fd?: number } | null })._handle?.fd ?? -1;
@@ -20,6 +22,21 @@ export function writeDirectly(fd: number, bytes: Uint8Array, end: number): numbe
     return writeSync(fd, bytes, 0, end);
   } catch {
     return 0;
+  }
+}
+
+/**
+ * Returns the error of an empty write, which shows that the peer has reset an open TCP connection. A TLS stream would
+ * drop that error.
+ */
+export function resetOf(fd: number): Error | undefined {
+  try {
+    if (fd >= 0) writeSync(fd, NO_BYTES);
+    return undefined;
+  } catch (thrown) {
+    return /^(?:EPIPE|ECONNRESET)$/.test(String((thrown as NodeJS.ErrnoException).code))
+      ? (thrown as Error)
+      : undefined;
   }
 }
 

@@ -1,16 +1,32 @@
 // `reliable-pops` with real sockets and processes: no job is lost with a node, and none is doubled without a fault.
 import { once } from 'node:events';
-import { connect } from 'node:net';
-import { describe, expect, test } from 'vitest';
+import { readFileSync } from 'node:fs';
+import { connect, type Socket } from 'node:net';
+import { join } from 'node:path';
+import { connect as connectTls } from 'node:tls';
+import { afterAll, describe, expect, test } from 'vitest';
+import { HTTP_PORT_OFFSET } from '../../src/cli/embedded/free-ports.ts';
+import { ThrowawayCa } from '../lib/throwaway-ca.ts';
 import { type Cluster, sharedCluster } from './lib/cluster.ts';
 import type { TestNode } from './lib/node-process.ts';
 import { ConnectionLost, encodeCommand, RespClient } from './lib/resp.ts';
 import { pause, until } from './lib/until.ts';
 
+const ca = new ThrowawayCa();
+afterAll(() => ca.dispose());
+const { cert, key: certKey } = ca.sign('server', { use: 'serverAuth' });
+const unixPathOf = (port: number): string => join(ca.dir, `${port}.sock`);
+
 // The first node has I/O threads.
 const shared = sharedCluster({
-  directives: ['--enable-debug-command', 'yes'],
-  nodeDirectives: (place) => (place === 0 ? ['--io-threads', '2'] : []),
+  directives: [
+    ...['--enable-debug-command', 'yes'],
+    ...['--tls-cert-file', cert, '--tls-key-file', certKey, '--tls-auth-clients', 'no'],
+  ],
+  nodeDirectives: (place, port) => [
+    ...['--tls-port', String(port + HTTP_PORT_OFFSET), '--unixsocket', unixPathOf(port)],
+    ...(place === 0 ? ['--io-threads', '2'] : []),
+  ],
 });
 
 async function fill(node: TestNode, key: string, count: number): Promise<string[]> {
@@ -25,35 +41,102 @@ async function fill(node: TestNode, key: string, count: number): Promise<string[
 
 const noneKept = (node: TestNode): Promise<boolean> =>
   until('no pop is kept', async () => {
-    await node.ask('EXISTS', 'nothing');
+    // Confirmations ride with a write.
+    await node.ask('INCR', 'writes');
     return ((await node.info('stats')).get('kept_pops') ?? '0') === '0';
   });
 
-describe.each([0, 1])('through node %i', (place) => {
-  test('a client that stops sending gets its job once', async () => {
+/** Opens a connection, which reads nothing until the test does. `reset` needs an unread reply on a Unix socket. */
+function open(way: 'TCP' | 'TLS' | 'Unix', { port }: TestNode): { socket: Socket; reset: () => void } {
+  if (way === 'Unix') {
+    const socket = connect(unixPathOf(port)).pause();
+    return { socket, reset: () => socket.destroy() };
+  }
+  const raw = connect(way === 'TLS' ? port + HTTP_PORT_OFFSET : port, '127.0.0.1');
+  const socket = way === 'TLS' ? connectTls({ socket: raw, servername: 'localhost', ca: readFileSync(ca.cert) }) : raw;
+  return { socket, reset: () => raw.resetAndDestroy() };
+}
+
+async function ask(socket: Socket, ...command: string[]): Promise<string> {
+  socket.resume().write(encodeCommand(command));
+  return String(await once(socket, 'data'));
+}
+
+describe.each([
+  ['TCP', 0],
+  ['TCP', 1],
+  ['TLS', 1],
+  ['Unix', 0],
+  ['Unix', 1],
+] as const)('over %s to node %i, a client', (way, place) => {
+  const FIRST_JOB = '$4\r\njob0\r\n';
+  let queues = 0;
+
+  /** Has a client act on a queue of two jobs. Returns the queue once its pop is confirmed or undone. */
+  async function leftAfter(
+    act: (client: ReturnType<typeof open> & { key: string; node: TestNode }) => Promise<void>,
+  ): Promise<unknown> {
     const node = shared().node(place);
-    const key = `queue:half${place}`;
+    const key = `queue:${way}${place}:${queues++}`;
     await fill(node, key, 2);
-    const socket = connect(node.port, '127.0.0.1').end(encodeCommand(['LPOP', key]));
-    expect(Buffer.concat(await socket.toArray()).toString()).toBe('$4\r\njob0\r\n');
+    const before = (await node.info('commandstats')).get('cmdstat_lpop');
+    const returned = (await node.info('stats')).get('kept_elements_returned');
+    await act({ ...open(way, node), key, node });
+    await until('the pop', async () => {
+      if ((await node.info('commandstats')).get('cmdstat_lpop') !== before) return true;
+      // A pop whose connection has already closed is not counted as a command.
+      return (await node.info('stats')).get('kept_elements_returned') !== returned;
+    });
     await noneKept(node);
-    expect(await node.ask('LRANGE', key, 0, -1)).toEqual(['job1']);
+    return node.ask('LRANGE', key, 0, -1);
+  }
+
+  test('that stops sending gets its job once', async () => {
+    const left = await leftAfter(async ({ key, socket }) => {
+      socket.end(encodeCommand(['LPOP', key]));
+      expect(Buffer.concat(await socket.toArray()).toString()).toBe(FIRST_JOB);
+    });
+    expect(left).toEqual(['job1']);
   });
 
-  test('a client that has closed before its reply loses no job', async () => {
-    const node = shared().node(place);
-    const key = `queue:gone${place}`;
-    const jobs = await fill(node, key, 2);
-    const before = Number((await node.info('stats')).get('kept_elements_returned'));
-    const socket = connect(node.port, '127.0.0.1');
-    socket.write(encodeCommand(['PING']));
-    await once(socket, 'data');
-    node.running.kill('SIGSTOP');
-    await new Promise((resolve) => socket.write(encodeCommand(['LPOP', key]), resolve));
-    await once(socket.destroy(), 'close');
-    node.running.kill('SIGCONT');
-    await until('the return', async () => Number((await node.info('stats')).get('kept_elements_returned')) > before);
-    expect(await node.ask('LRANGE', key, 0, -1)).toEqual(jobs);
+  test.each(['end', 'destroy'] as const)('that reads its job and closes by %s gets it once', async (close) => {
+    const left = await leftAfter(async ({ key, socket }) => {
+      expect(await ask(socket, 'LPOP', key)).toBe(FIRST_JOB);
+      if (close === 'end') socket.destroySoon();
+      else socket.destroy();
+    });
+    expect(left).toEqual(['job1']);
+  });
+
+  test('that has sent more after its job gets it once, in spite of a reset', async () => {
+    const left = await leftAfter(async ({ key, reset, socket }) => {
+      expect(await ask(socket, 'LPOP', key)).toBe(FIRST_JOB);
+      await ask(socket, 'PING');
+      reset();
+    });
+    expect(left).toEqual(['job1']);
+  });
+
+  test('whose connection is reset after the reply loses no job', async () => {
+    const left = await leftAfter(async ({ key, node, reset, socket }) => {
+      socket.write(encodeCommand(['LPOP', key]));
+      await until('the pop', async () => (await node.ask('LLEN', key)) === 1);
+      reset();
+    });
+    expect(left).toEqual(['job0', 'job1']);
+  });
+
+  test.each(['end', 'destroy'] as const)('that has closed by %s before its reply loses no job', async (close) => {
+    const left = await leftAfter(async ({ key, node, socket }) => {
+      await ask(socket, 'PING');
+      node.running.kill('SIGSTOP');
+      await new Promise((resolve) => socket.write(encodeCommand(['LPOP', key]), resolve));
+      if (close === 'end') socket.destroySoon();
+      else socket.destroy();
+      await once(socket, 'close');
+      node.running.kill('SIGCONT');
+    });
+    expect(left).toEqual(['job0', 'job1']);
   });
 });
 

@@ -104,7 +104,13 @@ export class Deliveries {
   /** Ends the socket of a closed session, once the kernel has the replies of its pops and no reset can be under way. */
   end(session: SessionView, lingers: boolean): void {
     if (this.#isDelivering(session)) this.#closes.set(session, { lingers, dropTick: Infinity });
-    else session.socket.end(lingers);
+    else this.#endNow(session, lingers);
+  }
+
+  #endNow(session: SessionView, lingers: boolean): void {
+    // A client that closes without reading TLS's close_notify sends a reset, although it has read its reply.
+    if (session.socket.isTls && !session.inputHasEnded) this.gotInput(session);
+    session.socket.end(lingers);
   }
 
   /** Destroys the socket of a closed session. If the client may have gone before a reply came, waits for its reset. */
@@ -140,7 +146,7 @@ export class Deliveries {
     this.#closes.delete(session);
     // Only `end` shows a reset that came after the end of the input, but it would wait for a client that does not read.
     if (dropTick !== Infinity && session.socket.bufferedBytes > 0) session.socket.destroy();
-    else session.socket.end(lingers);
+    else this.#endNow(session, lingers);
   }
 
   closed(session: SessionView, hasFailed: boolean): void {

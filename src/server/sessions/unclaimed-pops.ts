@@ -11,6 +11,7 @@
 // - A record is sent again only after an error which says that it was not applied.
 import { MiB } from '../../base/limits.ts';
 import type { CommandContext, PutBackCommand } from '../../commands/context.ts';
+import { isKept } from '../../commands/pops/keeping.ts';
 import { RecordKind } from '../../engine/machine/record-codec.ts';
 import { ORPHAN_AGE_MS_MAX } from '../../engine/previous-process.ts';
 import { commandFrame } from '../../resp/frame.ts';
@@ -93,6 +94,19 @@ class PoppedElements extends NullReply {
   }
 }
 
+/** Runs a pop that the machine keeps as if its connection had closed, so that src/server/pops returns its elements. */
+function popForNobody(context: CommandContext, pop: () => void): void {
+  const { reply, sessionId } = context;
+  context.reply = new NullReply();
+  context.sessionId = 0;
+  try {
+    pop();
+  } finally {
+    context.reply = reply;
+    context.sessionId = sessionId;
+  }
+}
+
 export class UnclaimedPops {
   readonly #server: Host;
   /** Records to send, in the order of their pops. */
@@ -111,6 +125,7 @@ export class UnclaimedPops {
   /** Runs a blocking pop inside apply, and keeps its elements if its client is this node's and has left. */
   run(context: CommandContext, key: Handle, by: PutBackCommand, pop: () => void): void {
     if (!this.#isUnclaimed(context)) return pop();
+    if (isKept(context, key)) return popForNobody(context, pop);
     const { db, keyspace, reply } = context;
     const { engine } = this.#server;
     const { isOrphaned } = engine.sink;

@@ -9,13 +9,12 @@ import { Socket } from 'node:net';
 import { PackedBytes } from '../../base/held-bytes.ts';
 import { DESCRIPTORS_KEPT, KiB } from '../../base/limits.ts';
 import { type ClientEvents, type ClientSocket, UNKNOWN_ADDRESS } from '../../base/interfaces/client-listener.ts';
-import { descriptorOf, isEncrypted, writeDirectly } from '../../platform/direct-write.ts';
+import { descriptorOf, isEncrypted, resetOf, writeDirectly } from '../../platform/direct-write.ts';
 import { ReadBuffer } from './read-buffer.ts';
 
 /** Buffered bytes above which `drained` follows. */
 export const WRITE_HIGH_WATER_BYTES = 64 * KiB;
 const KEEP_ALIVE_PROBES = 3;
-const NO_BYTES = new Uint8Array(0);
 /**
  * Number of last descriptors at which a warning is logged, since the lowest free number is given out first. With none
  * left, libuv accepts connections and closes them at once, without an event.
@@ -123,14 +122,15 @@ class NetSocket implements ClientSocket {
 
   end(lingers = false): void {
     if (this.closing) return;
-    if (this.#endsAtOnce && this.bufferedBytes === 0) {
-      this.destroy();
+    this.#closing = true;
+    // Nothing reads the socket after the end of its input, so only a write can show that the peer has reset it since.
+    // On a Unix socket that write would also fail if the peer has read everything, and has closed in order.
+    const reset = this.#socket.readableEnded && !this.isUnix ? resetOf(this.fd) : undefined;
+    if (reset !== undefined || (this.#endsAtOnce && this.bufferedBytes === 0)) {
+      this.#socket.destroy(reset);
       return;
     }
-    this.#closing = true;
     this.release();
-    // Nothing reads the socket after the end of its input, so only a write can show that the peer has reset it since.
-    if (this.#socket.readableEnded) this.#socket.write(NO_BYTES);
     // Closing a paused socket with unread bytes would reset the connection, and could lose the last reply.
     this.#socket.resume();
     if (lingers) this.#socket.end(() => setTimeout(() => this.#socket.destroy(), LINGER_MS).unref());

@@ -85,6 +85,17 @@ describe('a pop is confirmed', () => {
     expect([node.server.sessions.size, kept.size, list()]).toEqual([1, 0, ['b', 'c', 'd']]);
   });
 
+  test('by an orderly close of the node that lingers, although a client with TLS may answer it with a reset', () => {
+    const { list, node, worker } = queues();
+    Object.assign(worker.socket, { isTls: true });
+    worker.ask('LPOP q');
+    node.server.sessions.get(2)!.drain();
+    node.server.flush();
+    expect(worker.socket.closing).toBe(true);
+    worker.reset();
+    expect(list()).toEqual(['b', 'c', 'd']);
+  });
+
   test('by a second of silence, and not earlier', () => {
     const { kept, node, worker } = queues();
     worker.ask('LPOP q');
@@ -171,6 +182,14 @@ describe('a pop is not confirmed', () => {
     expect(worker.socket.closing).toBe(true);
     worker.reset();
     expect(list()).toEqual(JOBS);
+  });
+
+  test('if it blocks and its input has ended before: a proxy would take the reply without a reset', () => {
+    const { kept, list, node, worker } = queues();
+    worker.send('BLPOP q 0');
+    worker.leave();
+    pass(node, 2000);
+    expect([worker.socket.take(), kept.size, kept.returnedElements, list()]).toEqual(['', 0, 1, JOBS]);
   });
 
   test('by one long stall of the node', () => {
@@ -421,4 +440,18 @@ test('a lone worker never waits for a batch to gather', () => {
     expect(node.proposals).toHaveLength(1);
     worker.reply();
   }
+});
+
+test('no confirmation rides behind a checkpoint, where no snapshot could be made then', () => {
+  const { kept, node, other, worker } = queues();
+  other.ask('RPUSH', 'q', ...Array.from({ length: 1000 }, String));
+  const before = node.machine.lastCheckpointIndex;
+  while (node.machine.lastCheckpointIndex === before) {
+    expect(worker.ask('LPOP q')).not.toBeNull();
+    worker.ask('PING');
+    node.clock.pass(100);
+    const [first] = node.proposals;
+    if (first !== undefined) node.commitOne(first);
+  }
+  expect([node.machine.isAtCheckpoint, kept.size]).toEqual([true, 1]);
 });
