@@ -68,7 +68,7 @@ describe.each([
   ['TLS', 1],
   ['Unix', 0],
   ['Unix', 1],
-] as const)('over %s to node %i, a client', (way, place) => {
+] as const)('over %s to node %i', (way, place) => {
   const FIRST_JOB = '$4\r\njob0\r\n';
   let queues = 0;
 
@@ -91,7 +91,7 @@ describe.each([
     return node.ask('LRANGE', key, 0, -1);
   }
 
-  test('that stops sending gets its job once', async () => {
+  test('a client that stops sending gets its job once', async () => {
     const left = await leftAfter(async ({ key, socket }) => {
       socket.end(encodeCommand(['LPOP', key]));
       expect(Buffer.concat(await socket.toArray()).toString()).toBe(FIRST_JOB);
@@ -99,7 +99,7 @@ describe.each([
     expect(left).toEqual(['job1']);
   });
 
-  test.each(['end', 'destroy'] as const)('that reads its job and closes by %s gets it once', async (close) => {
+  test.each(['end', 'destroy'] as const)('a client that reads its job and closes by %s gets it once', async (close) => {
     const left = await leftAfter(async ({ key, socket }) => {
       expect(await ask(socket, 'LPOP', key)).toBe(FIRST_JOB);
       if (close === 'end') socket.destroySoon();
@@ -108,7 +108,7 @@ describe.each([
     expect(left).toEqual(['job1']);
   });
 
-  test('that has sent more after its job gets it once, in spite of a reset', async () => {
+  test('a client that has sent more after its job gets it once, in spite of a reset', async () => {
     const left = await leftAfter(async ({ key, reset, socket }) => {
       expect(await ask(socket, 'LPOP', key)).toBe(FIRST_JOB);
       await ask(socket, 'PING');
@@ -117,7 +117,7 @@ describe.each([
     expect(left).toEqual(['job1']);
   });
 
-  test('whose connection is reset after the reply loses no job', async () => {
+  test('a client whose connection is reset after the reply loses no job', async () => {
     const left = await leftAfter(async ({ key, node, reset, socket }) => {
       socket.write(encodeCommand(['LPOP', key]));
       await until('the pop', async () => (await node.ask('LLEN', key)) === 1);
@@ -126,18 +126,21 @@ describe.each([
     expect(left).toEqual(['job0', 'job1']);
   });
 
-  test.each(['end', 'destroy'] as const)('that has closed by %s before its reply loses no job', async (close) => {
-    const left = await leftAfter(async ({ key, node, socket }) => {
-      await ask(socket, 'PING');
-      node.running.kill('SIGSTOP');
-      await new Promise((resolve) => socket.write(encodeCommand(['LPOP', key]), resolve));
-      if (close === 'end') socket.destroySoon();
-      else socket.destroy();
-      await once(socket, 'close');
-      node.running.kill('SIGCONT');
-    });
-    expect(left).toEqual(['job0', 'job1']);
-  });
+  test.each(['end', 'destroy'] as const)(
+    'a client that has closed by %s before its reply loses no job',
+    async (close) => {
+      const left = await leftAfter(async ({ key, node, socket }) => {
+        await ask(socket, 'PING');
+        node.running.kill('SIGSTOP');
+        await new Promise((resolve) => socket.write(encodeCommand(['LPOP', key]), resolve));
+        if (close === 'end') socket.destroySoon();
+        else socket.destroy();
+        await once(socket, 'close');
+        node.running.kill('SIGCONT');
+      });
+      expect(left).toEqual(['job0', 'job1']);
+    },
+  );
 });
 
 /** Workers of three kinds: blocking, pipelining, and with a connection for each pop. */

@@ -85,7 +85,7 @@ test('a confirmation that an election has lost is sent again, and nothing return
   worker.ask('PING');
   node.clock.pass(100);
   const [proposal] = node.outbox.splice(0).filter((message) => message.type === 'propose');
-  node.deliver({ type: 'refused', id: proposal!.id, reason: 'not the leader' });
+  node.deliver({ type: 'refused', id: proposal!.id, reason: 'transferring' });
   worker.reset();
   pass(node, 3000);
   expect([kept.size, list()]).toEqual([0, ['b', 'c', 'd']]);
@@ -97,7 +97,7 @@ test('a return that an election has lost is sent again', () => {
   node.server.closed(worker.socket, new Error('ECONNRESET'));
   node.clock.pass(100);
   const [proposal] = node.outbox.splice(0).filter((message) => message.type === 'propose');
-  node.deliver({ type: 'refused', id: proposal!.id, reason: 'not the leader' });
+  node.deliver({ type: 'refused', id: proposal!.id, reason: 'transferring' });
   pass(node, 1000);
   expect(list()).toEqual(JOBS);
 });
