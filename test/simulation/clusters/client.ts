@@ -6,7 +6,7 @@ import { Caller, type Commands, type Outcome, type Routine, type World } from '.
 import { JOB_PREFIX, type Jobs, queuesOf } from './jobs.ts';
 import type { Ledger } from './ledger.ts';
 
-const READ_SCRIPT = "return redis.call('MGET', KEYS[1], ARGV[1])";
+export const READ_SCRIPT = "return redis.call('MGET', KEYS[1], ARGV[1])";
 const ADD_SCRIPT = "return {redis.call('INCR', KEYS[1]), redis.call('INCR', ARGV[1])}";
 
 export abstract class Client<W extends World> extends Caller<W> {

@@ -7,7 +7,7 @@ import type { Prng } from '../../../src/base/prng.ts';
 import type { Arg } from '../../../src/server/links/connection.ts';
 import type { Plain } from '../checkers/model.ts';
 import { type Commands, type Outcome, RETRY_MS, type Routine, type World } from '../clusters/caller.ts';
-import { Client } from '../clusters/client.ts';
+import { Client, READ_SCRIPT } from '../clusters/client.ts';
 import type { Ledger } from '../clusters/ledger.ts';
 import { Violation } from '../trace.ts';
 import { type RegionLog, VIEWED, viewText } from './region-log.ts';
@@ -43,6 +43,8 @@ interface Answered {
 const BALLAST_KEYS = 8;
 const FIELDS = ['a', 'b', 'c', 'd'];
 const READS = new Set<unknown>(['GET', 'MGET', 'LRANGE', 'HMGET', 'WATCH', 'MULTI', 'EXEC']);
+
+const isRead = ([name, first]: readonly Arg[]): boolean => READS.has(name) || first === READ_SCRIPT;
 
 export class StandbyClient extends Client<StandbyWorld> {
   /** Place in `world.logs` of the region that is taken for the primary. */
@@ -92,7 +94,7 @@ export class StandbyClient extends Client<StandbyWorld> {
     const outcome = yield* super.ask(tag, commands, goesOn);
     if (outcome.fate !== 'done') return outcome;
     const wasPrimary = role.kind === 'primary' && region.state.steps === steps;
-    const isFromStandby = !wasPrimary && commands.every(([name]) => READS.has(name));
+    const isFromStandby = !wasPrimary && commands.every(isRead);
     if (!isFromStandby && !this.#eraOf(tag).isOver) return outcome;
     // The caller gives up, and its WATCH must not stop the next transaction.
     if (commands[0]![0] === 'WATCH') this.hangUp();
