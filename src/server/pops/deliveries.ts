@@ -113,24 +113,17 @@ export class Deliveries {
     session.socket.end(lingers);
   }
 
-  /** Destroys the socket of a closed session. If the client may have gone before a reply came, waits for its reset. */
+  /** Destroys the socket of a closed session. If the input has ended, waits a moment for a reset or a reader. */
   destroy(session: SessionView): void {
-    if (!session.inputHasEnded || this.#writtenOf(session) === 0) this.destroyNow(session);
+    if (!session.inputHasEnded || this.#of(session) === undefined) this.destroyNow(session);
     else this.#closes.set(session, { lingers: false, dropTick: this.#tick + RESET_TICKS });
   }
 
   destroyNow(session: SessionView): void {
-    this.#writtenOf(session);
+    const connection = this.#of(session);
+    if (connection !== undefined) this.#noteWritten(connection);
     this.#closes.delete(session);
     session.socket.destroy();
-  }
-
-  /** Notes which replies of pops the kernel has taken by now, and returns their number. */
-  #writtenOf(session: SessionView): number {
-    const connection = this.#of(session);
-    if (connection === undefined) return 0;
-    this.#noteWritten(connection);
-    return connection.written;
   }
 
   #isDelivering(session: SessionView): boolean {

@@ -14,8 +14,8 @@ type Host = Pick<ServerHost, 'engine' | 'questions'>;
 
 const DELIVERS_TOPIC: Topic<string, number> = { name: 'delivers-pop', question: TEXT, answer: COUNT };
 export const SILENCE_MS = 10_000;
-/** Silence from which a process is asked. Before that, a pop usually ends by itself. */
-const ASK_AFTER_MS = 2500;
+/** Wait before a process is asked. It may be well meanwhile, so only the time after that counts against it. */
+const ASK_AFTER_MS = 500;
 const ANSWER_MS = 1000;
 
 interface Watched {
@@ -48,7 +48,7 @@ export class SilentNodes {
       watched.silentMs += passedMs;
       if (watched.silentMs >= ASK_AFTER_MS && !watched.isAsked) this.#ask(watched);
     }
-    return pops.filter((pop) => this.#watched.get(processOf(pop))!.silentMs >= SILENCE_MS);
+    return pops.filter((pop) => this.#watched.get(processOf(pop))!.silentMs >= ASK_AFTER_MS + SILENCE_MS);
   }
 
   #ask(watched: Watched): void {

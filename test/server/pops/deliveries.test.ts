@@ -268,6 +268,19 @@ describe('a client that has left before its reply came', () => {
   });
 });
 
+test('a client that has only stopped sending gets a moment to take its reply, although it is blocked', () => {
+  const { list, node, worker } = queues();
+  worker.socket.reads = false;
+  worker.socket.send('LPOP q', 'BLPOP none 0');
+  node.commitAll();
+  node.server.ended(worker.socket);
+  pass(node, 100);
+  expect(worker.socket.closing).toBe(false);
+  worker.socket.drain();
+  worker.leave();
+  expect(list()).toEqual(['b', 'c', 'd']);
+});
+
 describe('a slow reader on which the node hangs up', () => {
   function hungUp(): ReturnType<typeof queues> {
     const all = queues();

@@ -67,6 +67,16 @@ describe('the pops of another member', () => {
     expect(list()).toEqual(left);
   });
 
+  test('stay until ten seconds after its last sign of life', () => {
+    const { list, node } = queues();
+    from(node, 2, 5, 'LPOP q');
+    passAnswering(node, 2400, '1');
+    pass(node, SILENCE_MS - 600);
+    expect(list()).toEqual(['b', 'c', 'd']);
+    pass(node, 1700);
+    expect(list()).toEqual(JOBS);
+  });
+
   test('stay through an election, however long it takes', () => {
     const { list, node } = queues();
     from(node, 2, 5, 'LPOP q');
