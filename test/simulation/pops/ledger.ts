@@ -5,8 +5,9 @@
 // - A job is in its queue, or a worker has received it. The one exception needs two things. The node was allowed to
 //   confirm: its kernel had taken the whole reply, and then came input, an orderly close, or a second without a reset.
 //   And the worker closed its socket without reading the reply, or the reply was lost with the node's machine.
-// - A job is doubled only by a return with a cause: a reset before the next input, or a fault that has ended the node's
-//   process or has kept it silent for ten seconds. Elections and clean restarts are no such faults.
+// - A job is doubled only by a return with a cause: a reset before the next input; a close that has dropped output
+//   which was sent together with the reply; or a fault that has ended the node's process or has kept it silent for ten
+//   seconds. Elections and clean restarts are no such faults.
 //
 // A job of another key may be lost, but is never doubled.
 import type { WaitingSession } from '../../../src/engine/machine/waiters.ts';
@@ -36,6 +37,8 @@ interface Job {
   readonly takes: Take[];
 }
 
+type Returner = 'its process' | 'a later process' | 'the leader';
+
 /** Pop of one job in the log. */
 interface Take {
   readonly route: Route;
@@ -44,12 +47,15 @@ interface Take {
   writtenMs?: number;
   /** True if the node had read the end of the input before that. */
   isAfterEnd?: boolean;
+  /** True once the kernel has also taken the output behind the reply. */
+  isDrained?: boolean;
   /** Event that has allowed the node to confirm. */
   confirmedBy?: 'input' | 'a close' | 'a second';
   /** True if input came while no output waited, so that the node had to confirm. */
   mustStay?: boolean;
   isReceived?: boolean;
-  returned?: { readonly atMs: number; readonly by: 'its process' | 'a later process' | 'the leader' };
+  /** `waitedMs`: age of the oldest pop that the same process had kept then. */
+  returned?: { readonly atMs: number; readonly by: Returner; readonly waitedMs: number };
 }
 
 const isSure = ({ key }: Job): boolean => key.startsWith('sure:');
@@ -88,7 +94,7 @@ export class Route implements Tap {
     this.#ledger.routes.set(this.origin, this);
   }
 
-  written(bytes: Uint8Array): void {
+  written(bytes: Uint8Array, isAll: boolean): void {
     this.#output.feed(bytes);
     for (let value = this.#output.next(); value !== undefined; value = this.#output.next())
       for (const name of jobNamesIn(plain(value) as Plain)) {
@@ -100,6 +106,7 @@ export class Route implements Tap {
         this.#open.push(take);
         this.#ledger.onWritten(this.life);
       }
+    if (isAll) for (const take of this.#open) take.isDrained = true;
   }
 
   input(isAllWritten: boolean): void {
@@ -199,11 +206,14 @@ export class Ledger implements Guests {
   popsDecided(record: RecordView): void {
     const reader = new PayloadReader(record.bytes, record.payload, record.end);
     const isConfirmed = reader.uint32() === PopVerdict.confirmed;
+    const { nowMs } = this.#scheduler;
+    const kept = [...this.#kept.values()].flat();
     for (let left = reader.uint32(); left > 0; left--) {
       const pop = readClient(reader);
       const by = pop.node !== record.node ? 'the leader' : pop.boot === record.boot ? 'its process' : 'a later process';
       for (const take of this.#kept.get(idOf(pop)) ?? []) {
-        if (!isConfirmed) take.returned = { atMs: this.#scheduler.nowMs, by };
+        const oldest = kept.find(({ route }) => route.life === take.route.life)!;
+        if (!isConfirmed) take.returned = { atMs: nowMs, by, waitedMs: nowMs - oldest.poppedMs };
         this.count(isConfirmed ? 'jobs confirmed' : `jobs returned by ${by}`);
       }
       this.#kept.delete(idOf(pop));
@@ -238,13 +248,14 @@ export class Ledger implements Guests {
     for (const cause of causes.slice(0, copies - 1)) this.count(`jobs doubled by ${cause}`);
   }
 
-  #causeOfDouble({ isReceived, mustStay, poppedMs, returned, route }: Take): string | undefined {
+  #causeOfDouble({ isDrained, isReceived, mustStay, returned, route }: Take): string | undefined {
     if (returned === undefined) return undefined;
     // A node that stops may leave the return after a reset to its next process.
     if (isReceived === true && mustStay !== true && route.resetMs <= returned.atMs) return 'a reset';
+    if (isReceived === true && isDrained !== true && route.closedMs <= returned.atMs) return 'dropped output';
     if (!this.#hasFaults || returned.by === 'its process') return undefined;
     if (returned.by === 'a later process') return isReceived === true ? 'a restart' : undefined;
-    return returned.atMs - poppedMs >= SILENCE_MS ? 'silence' : undefined;
+    return returned.waitedMs >= SILENCE_MS ? 'silence' : undefined;
   }
 }
 

@@ -28,12 +28,13 @@ export function withPops(options: RunOptions): RunOptions {
   const faultless: Partial<RunOptions> = {
     faults: pops === 'elections' ? ['transfer', 'isolate-leader'] : [],
     membership: false,
-    fatalRecords: false,
     filling: false,
   };
   return {
     chaosMs: 2500 + prng.unit() * 4000,
     ...(pops === 'faults' ? { alsoFaults: ['crash', 'replace', 'partition'] } : faultless),
+    // The reference machine applies whole entries, so it cannot follow the refusal of a worker's record.
+    fatalRecords: false,
     order: false,
     consumer: false,
     subscribers: false,
@@ -160,15 +161,16 @@ export class Pops implements Site {
       node.keepDown();
       node.replace();
     } else if (silence === 'long stall') node.life!.engineThread.stall(STALL_MS);
-    else
-      for (const { id } of others) {
+    untilMs = scheduler.nowMs + TRIAL_MS;
+    until("the silent node's pops have returned", () => {
+      // The end of an earlier partition would mend a link that is cut only once.
+      for (const { id } of silence === 'long cut' ? others : []) {
         network.block(id, node.id);
         network.block(node.id, id);
       }
-    untilMs = scheduler.nowMs + TRIAL_MS;
-    until('the workers go on', () => scheduler.nowMs >= untilMs);
-    this.#isWorkOver = true;
-    until("the silent node's pops have returned", () => !others.some(({ life }) => hasPops(life)));
+      this.#isWorkOver = scheduler.nowMs >= untilMs;
+      return this.#isWorkOver && !others.some(({ life }) => hasPops(life));
+    });
   }
 
   /** Waits until no pop is kept, and judges the ledger against the queues. The faults must have ended. */

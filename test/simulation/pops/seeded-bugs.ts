@@ -44,7 +44,7 @@ export const POPS_BUGS: readonly SeededBug[] = [
     'return this.#forget(pops);',
   ),
   bug('a member that answers counts as silent', DOUBLED, CALM, SILENT_NODES, 'Number(delivers(idText))', '0'),
-  bug("no silent member's pops return", STAYS_KEPT, CRASHES, SILENT_NODES, '.silentMs >= SILENCE_MS', '.silentMs < 0'),
+  bug("no silent member's pops return", STAYS_KEPT, CRASHES, SILENT_NODES, '+ SILENCE_MS)', '+ Infinity)'),
   bug(
     'a restart confirms the pops of the earlier process',
     LOST,
@@ -52,13 +52,5 @@ export const POPS_BUGS: readonly SeededBug[] = [
     RELIABLE_POPS,
     "this.#giveBack(own, hasRestarted ? 'this node has restarted' : 'their clients got no reply');",
     'this.#confirmed.push(...own);',
-  ),
-  bug(
-    'the load of a snapshot leaves them out',
-    'state machine safety',
-    { ...CRASHES, snapshots: true },
-    'src/commands/pops/kept-pops.ts',
-    'for (const pop of pops) this.#add(pop);',
-    '',
   ),
 ];

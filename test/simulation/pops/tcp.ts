@@ -16,8 +16,8 @@ const LINGER_MS = 500;
 /** Observer of the node's side. */
 export interface Tap {
   opened(session: number): void;
-  /** The kernel has taken these bytes. */
-  written(bytes: Uint8Array): void;
+  /** The kernel has taken these bytes. `isAll`: no output waits in the process. */
+  written(bytes: Uint8Array, isAll: boolean): void;
   /** The node reads input. `isAllWritten`: no output waits in its process. */
   input(isAllWritten: boolean): void;
   /** The node reads the end of the input. */
@@ -221,7 +221,7 @@ export class Tcp implements ClientSocket {
     this.#buffered = this.#buffered.subarray(taken.length);
     this.#roomBytes -= taken.length;
     if (taken.length > 0) {
-      this.#tap.written(taken);
+      this.#tap.written(taken, this.bufferedBytes === 0);
       this.#toWorker(taken);
     }
     if (this.bufferedBytes === 0) this.#callBack();
