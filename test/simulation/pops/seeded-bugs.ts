@@ -7,7 +7,6 @@ const SILENT_NODES = 'src/server/pops/silent-nodes.ts';
 const [LOST, DOUBLED, STAYS_KEPT] = ['job lost', 'job doubled', 'liveness'];
 
 const CALM: SeededBug['options'] = { pops: 'calm', nodes: 3 };
-const LONG: SeededBug['options'] = { ...CALM, chaosMs: 20_000 };
 const CRASHES: SeededBug['options'] = { pops: 'faults', nodes: 3, faults: ['crash'] };
 
 const bug = (
@@ -44,7 +43,7 @@ export const POPS_BUGS: readonly SeededBug[] = [
     'if (error === undefined) return this.#forget(pops);',
     'return this.#forget(pops);',
   ),
-  bug('a member that answers counts as silent', DOUBLED, LONG, SILENT_NODES, 'Number(delivers(idText))', '0'),
+  bug('a member counts as silent before it can answer', DOUBLED, CALM, SILENT_NODES, '+ SILENCE_MS)', ')'),
   bug("no silent member's pops return", STAYS_KEPT, CRASHES, SILENT_NODES, '+ SILENCE_MS)', '+ Infinity)'),
   bug(
     'a restart confirms the pops of the earlier process',
