@@ -106,6 +106,7 @@ test('the options of kept seeds are options of the simulation', () => {
     'fatalRecords',
     'forces',
     'founding',
+    'jobs',
     'logOnly',
     'membership',
     'nodes',

@@ -17,7 +17,7 @@ import { keySlot } from '../cluster/slots.ts';
 import { globMatch } from '../common/glob.ts';
 import type { MachinePart, PartSource, SavedParts } from '../machine-part.ts';
 import { ElementPacker, type PutBackCommand } from './elements.ts';
-import { type Hold, type KeptPop, type PopId, idTextOf, loadPops, savePops } from './saved.ts';
+import { elementsOf, type Hold, type KeptPop, type PopId, idTextOf, loadPops, savePops } from './saved.ts';
 
 /** Log time for which a hold lasts unless it is renewed, so that it ends when its move or switchover has died. */
 export const HOLD_MS = 3000;
@@ -59,6 +59,8 @@ export class KeptPops implements Iterable<KeptPop>, KeyChanges, MachinePart {
   /** Elements that this process has seen return, and fail to. Apply does not depend on them. */
   returnedElements = 0;
   lostElements = 0;
+  /** Elements that the last record of the kind `pops` has tried to return. An earlier one may have taken its pops. */
+  lastReturnElements = 0;
   /** Called inside apply with the number of elements that `lose` drops. It must not influence the state. */
   onLoss: ((elements: number) => void) | undefined;
 
@@ -151,7 +153,7 @@ export class KeptPops implements Iterable<KeptPop>, KeyChanges, MachinePart {
 
   /** Drops all pops of a cluster that takes no more writes. */
   lose(): void {
-    const lost = [...this].reduce((sum, { elements }) => sum + elements, 0);
+    const lost = elementsOf([...this]);
     this.lostElements += lost;
     if (lost > 0) this.onLoss?.(lost);
     this.#clear();

@@ -31,6 +31,8 @@ export interface KeptPop extends PopId {
   readonly blocks: readonly Uint8Array[];
 }
 
+export const elementsOf = (pops: readonly KeptPop[]): number => pops.reduce((sum, { elements }) => sum + elements, 0);
+
 export interface Hold {
   readonly slots: SlotSet;
   /** Log time from which a record of the kind `pops` ends the hold. */

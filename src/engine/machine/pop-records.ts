@@ -9,7 +9,7 @@ import { keySlot } from '../../commands/cluster/slots.ts';
 import type { CommandContext } from '../../commands/context.ts';
 import { elementsIn, putBackCommand } from '../../commands/pops/elements.ts';
 import type { KeptPops } from '../../commands/pops/kept-pops.ts';
-import { idTextOf, type KeptPop } from '../../commands/pops/saved.ts';
+import { elementsOf, idTextOf, type KeptPop } from '../../commands/pops/saved.ts';
 import type { SlotRules } from '../../commands/rules.ts';
 import { frameInto } from '../../resp/frame.ts';
 import { FirstError } from '../../resp/null-reply.ts';
@@ -36,6 +36,7 @@ export function applyPops(context: CommandContext, record: RecordView, kept: Kep
     if (!isConfirmed) returning.push(pop);
   }
   kept.endOldHold(context.logTimeMs);
+  kept.lastReturnElements = elementsOf(returning);
   const { reply } = context;
   let firstLoss: string | undefined;
   try {

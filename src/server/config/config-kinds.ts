@@ -283,12 +283,18 @@ export function textList(defaultValue: readonly string[], options: Options): Dir
   });
 }
 
-/** Returns why a file, the environment and CONFIG SET would not all take this for the same single pattern. */
+/**
+ * Returns why a file, the environment and CONFIG SET would not all take this for the same single pattern, or why it is
+ * probably not meant as one. A pattern that matches no key would leave the keys unprotected without a sign.
+ */
 function patternMistake(pattern: string): string | undefined {
   if (pattern === '') return 'a pattern cannot be empty';
   if (/\s/.test(pattern) || pattern.endsWith('\\'))
     return 'a pattern cannot contain a space or end in a backslash: match that byte with ?';
   if (/^["'#]/.test(pattern)) return `a pattern cannot begin with ${pattern[0]!}: write [${pattern[0]!}] to match it`;
+  if (/^(?:yes|no|on|off|true|false)$/i.test(pattern))
+    return `the patterns name keys: write * for all keys, "" for none, or [${pattern[0]!}]${pattern.slice(1)} for that key`;
+  if (/(?<!\[),/.test(pattern)) return 'the patterns are separated by spaces: write [,] to match a comma';
   // Node.js gives U+FFFD for bytes of the environment and the command line that are not UTF-8.
   if (strayByte(pattern) !== undefined || pattern.includes('\uFFFD'))
     return 'a pattern must be valid UTF-8: match any other byte with ?';
@@ -300,10 +306,11 @@ export function keyPatterns(options: Options): Directive<string> {
   return declare<string>('', options, {
     expected: `glob patterns without spaces, of up to ${RELIABLE_POPS_BYTES_MAX} bytes together, or "" for none`,
     multiple: true,
-    parse: (given) => {
+    accumulates: true,
+    parse: (given, before) => {
       if (given.length === 0) return fail('wrong number of arguments');
-      const value = given.join(' ');
-      if (value === '') return done(value);
+      if (given.join(' ') === '') return done('');
+      const value = [...(before ? [before] : []), ...given].join(' ');
       if (Buffer.byteLength(value) > RELIABLE_POPS_BYTES_MAX)
         return fail(`the patterns must not be longer than ${RELIABLE_POPS_BYTES_MAX} bytes together`);
       const mistake = given.map(patternMistake).find((found) => found !== undefined);

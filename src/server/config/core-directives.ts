@@ -481,7 +481,7 @@ const operation = {
     runtime: true,
     replicated: true,
     docs:
-      'Glob patterns of lists and sorted sets, all on one line. An element that is popped from such a key returns ' +
+      'Glob patterns of lists and sorted sets; several lines add up. An element that is popped from such a key returns ' +
       'to it unless its reply reaches the client, so after a fault it may be delivered twice. Empty: none.',
   }),
   'tracking-table-max-keys': int(1_000_000, 0, SAFE_MAX, {

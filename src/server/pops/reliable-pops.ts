@@ -9,7 +9,7 @@
 //   node stops, or a hold waits for them.
 // - A clean stop waits for the records, so that a rolling restart doubles nothing.
 import type { Timer } from '../../base/interfaces/clock.ts';
-import type { KeptPop } from '../../commands/pops/saved.ts';
+import { elementsOf, type KeptPop } from '../../commands/pops/saved.ts';
 import type { OwnRecord } from '../../engine/internal-records.ts';
 import { awaitsSlot, POPS_LOST } from '../../engine/machine/pop-records.ts';
 import { PopVerdict, putClients, RecordKind } from '../../engine/machine/record-codec.ts';
@@ -114,9 +114,10 @@ export class ReliablePops implements Service {
       const pops = sorted.slice(at, at + RECORD_POPS_MAX);
       this.#submitReturn(pops, (error) => {
         this.#forget(pops);
-        const elements = pops.reduce((sum, pop) => sum + pop.elements, 0);
-        if (error === undefined) log.info({ elements, reason }, 'unconfirmed popped elements have returned');
-        else if (error.startsWith(POPS_LOST))
+        const elements = error === undefined ? engine.machine.keptPops.lastReturnElements : elementsOf(pops);
+        if (error === undefined) {
+          if (elements > 0) log.info({ elements, reason }, 'unconfirmed popped elements have returned');
+        } else if (error.startsWith(POPS_LOST))
           log.error({ first: error.slice(POPS_LOST.length), reason }, 'popped elements cannot return, and are lost');
         else if (engine.gracefulStop.hasBegun) log.info({ elements }, 'popped elements will return after this stop');
       });

@@ -81,6 +81,9 @@ test.each([
   ['a ""', /cannot be empty/],
   ['"\\xff*"', /valid UTF-8/],
   ['\uFFFD*', /valid UTF-8/],
+  ['yes', /write \* for all keys/],
+  ['OFF', /write \* for all keys/],
+  ['queue:*,celery*', /separated by spaces/],
   ['# none', /cannot begin with #/],
   [`a ${'ä'.repeat(RELIABLE_POPS_BYTES_MAX / 2)}`, /longer than 4096 bytes/],
 ])('a file, the environment and CONFIG SET refuse mistake %#', (text, error) => {
@@ -89,6 +92,12 @@ test.each([
   const node = ManualNode.leader(`--${NAME}`, 'kept');
   expect(ask(node, 'CONFIG', 'SET', NAME, text)).toMatch(/^-ERR CONFIG SET failed .* - (a|the) pattern/);
   expect(node.machine.settings[NAME]).toBe('kept');
+});
+
+test('lines of a file add up, and the environment replaces them', () => {
+  const files = filesWith(`${NAME} a* [y]es\n${NAME} b[,]c\n`);
+  expect(seedOf(files)).toBe('a* [y]es b[,]c');
+  expect(seedOf(Object.assign(files, { variables: { HOLDFAST_RELIABLE_POPS: 'd' } }))).toBe('d');
 });
 
 test('the longest value shares a record with integers and a password', () => {
@@ -114,7 +123,7 @@ test.each([
   ['that the cluster has none', MACHINE_VERSION, '', ''],
   ['nothing over patterns that are not in force yet', OLDER, '', 'given'],
 ])('CONFIG REWRITE writes %s', (_, version, inForce, written) => {
-  const files = filesWith(`${NAME} given\n`);
+  const files = filesWith(written === 'given' ? `${NAME} given\n` : `${NAME} given\n${NAME} too\n`);
   const settings = Object.assign(new ReplicatedSettings(), { [NAME]: inForce });
   expect(new Config(loadConfig(files, FILE, []), files, { settings, version }).rewrite()).toBeUndefined();
   expect(seedOf(files)).toBe(written);

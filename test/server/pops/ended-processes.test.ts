@@ -1,9 +1,10 @@
 // Kept pops whose process has ended, is silent, or has skipped them; and their place in snapshots and the digest.
-import { afterEach, describe, expect, test } from 'vitest';
+import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { EntryKind, makeEntry } from '../../../src/base/entry.ts';
 import { NO_CLIENTS } from '../../../src/engine/machine/apply-sink.ts';
 import type { Machine } from '../../../src/engine/machine/machine.ts';
 import { loadParts } from '../../../src/engine/machine/parts.ts';
+import { PopVerdict, putClients, type RecordBuilder, RecordKind } from '../../../src/engine/machine/record-codec.ts';
 import { SILENCE_MS } from '../../../src/server/pops/silent-nodes.ts';
 import { restored, snapshotOf } from '../../snapshots/twins.ts';
 import { BOOT, ManualNode, sentBy } from '../manual-node.ts';
@@ -45,6 +46,22 @@ test('a node returns the pops of its earlier process, each once', () => {
   expect([node.machine.keptPops.returnedElements, list()]).toEqual([2, JOBS]);
   pass(node, 2000);
   expect(list()).toEqual(JOBS);
+});
+
+test('a node logs no return of pops that another member has returned before it', () => {
+  const { list, node } = queues();
+  from(node, 1, BOOT + 1, 'LPOP q');
+  const info = vi.spyOn(node.server.log, 'info');
+  onTestFinished(() => info.mockRestore());
+  const pops = [...node.machine.keptPops];
+  const fill = (builder: RecordBuilder): void => putClients(builder, PopVerdict.returned, pops);
+  node.server.engine.submitInternal(RecordKind.pops, 0, fill, () => undefined);
+  // The node's own return is logged behind that record, before either is applied.
+  const submit = vi.spyOn(node.server.engine, 'submitInternal');
+  while (!submit.mock.calls.some(([kind]) => kind === RecordKind.pops)) node.clock.pass(100);
+  pass(node, 700);
+  expect(list()).toEqual(JOBS);
+  expect(JSON.stringify(info.mock.calls)).not.toMatch(/have returned/);
 });
 
 describe('the pops of another member', () => {
