@@ -105,6 +105,8 @@ function waitForMore(
     keys: names.map((name) => Buffer.from(name).toString('latin1')),
     timeoutMs: blockMs,
     tryRead: (later, changed) => {
+      // A flush wakes the read too. Redis counts no miss then, since it runs the command again only if the key exists.
+      if (later.db.find(names[changed]!, 0, names[changed]!.length) === 0) return false;
       const first = grown(later, changed);
       if (first === 0) return false;
       const found = names

@@ -210,6 +210,15 @@ describe('changes of keys', () => {
     ]);
   });
 
+  test('but no miss when a flush wakes a read that waits for a missing stream', () => {
+    const node = ManualNode.leader('--notify-keyspace-events', 'Em');
+    node.connect().send('XREAD BLOCK 0 STREAMS s $');
+    const listener = subscriber(node, 'PSUBSCRIBE __key*');
+    node.connect().send('FLUSHDB');
+    node.commitAll();
+    expect(received(listener)).toEqual([]);
+  });
+
   test('with those that are evicted', () => {
     const node = ManualNode.leader(
       '--notify-keyspace-events',
