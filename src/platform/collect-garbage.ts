@@ -31,7 +31,7 @@ function collector(): Collector {
 /** Stops this thread for some tens of milliseconds. */
 export const collectGarbage = (): void => collector()();
 
-/** One kind of collection, which runs whenever the buffers have grown enough and it has rested. */
+/** Kind of collection, which runs whenever the buffers have grown enough and it has rested. */
 class Collection {
   readonly #growthBytesMin: number;
   readonly #collect: () => void;

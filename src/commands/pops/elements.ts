@@ -3,7 +3,7 @@
 // A block has whole elements in the order of their removal, each as u32 length | bytes, and for a sorted set followed by
 // its score as a float64. All numbers are little-endian. Snapshots store the blocks (docs/data-formats.md).
 import { ByteWriter } from '../../base/byte-writer.ts';
-import { copyBytes } from '../../base/bytes.ts';
+import { arbitraryBytes, copyBytes } from '../../base/bytes.ts';
 import { KiB } from '../../base/limits.ts';
 
 /** Commands that undo a pop. Snapshots store the name. */
@@ -12,12 +12,33 @@ export type PutBackCommand = (typeof PUT_BACK_COMMANDS)[number];
 
 /** Size at which a block takes no further element. Each block returns by one command, whose arguments are on the heap. */
 const BLOCK_FULL_BYTES = 32 * KiB;
+/** Size of the buffers that small keys and blocks share, and the most that one of them takes. */
+const SHARED_BYTES = 8 * KiB;
+const SHARING_BYTES_MAX = 2 * KiB;
 const LENGTH_BYTES = 4;
 const SCORE_BYTES = 8;
 
 export class ElementPacker {
   readonly #writer = new ByteWriter();
   #blocks: Uint8Array[] = [];
+  #shared = new Uint8Array(0);
+  #sharedAt = 0;
+
+  /**
+   * Returns a copy for a kept pop. A buffer for each would cost more than the pop itself. Pops that follow each other
+   * mostly end together, so a shared buffer seldom outlives most of its contents.
+   */
+  copy(bytes: Uint8Array, start: number, end: number): Uint8Array {
+    const length = end - start;
+    if (length > SHARING_BYTES_MAX) return copyBytes(bytes, start, end);
+    if (this.#sharedAt + length > this.#shared.length) {
+      this.#shared = arbitraryBytes(SHARED_BYTES);
+      this.#sharedAt = 0;
+    }
+    const copy = this.#shared.subarray(this.#sharedAt, (this.#sharedAt += length));
+    copy.set(bytes.subarray(start, end));
+    return copy;
+  }
 
   clear(): this {
     this.#writer.clear();
@@ -44,7 +65,7 @@ export class ElementPacker {
   }
 
   #endBlock(): void {
-    this.#blocks.push(copyBytes(this.#writer.bytes, 0, this.#writer.length));
+    this.#blocks.push(this.copy(this.#writer.bytes, 0, this.#writer.length));
     this.#writer.clear();
   }
 }

@@ -5,7 +5,6 @@
 // - A client's pop of a matching key is kept in the record that applies it, unless it runs in a script, a transaction or
 //   with an id. It then ends exactly once: confirmed, returned, or dropped together with its database.
 // - Keys leave this cluster only after `drains` has found none of their pops kept. No other cluster knows of them.
-import { copyBytes } from '../../base/bytes.ts';
 import { crc32 } from '../../base/crc32.ts';
 import { ITEM_BYTES } from '../../base/held-bytes.ts';
 import type { ReplicatedSettings } from '../../base/replicated-settings.ts';
@@ -29,6 +28,12 @@ const bytesOf = ({ key, blocks }: KeptPop): number =>
 
 const slotOf = ({ key }: KeptPop): number => keySlot(key, 0, key.length);
 
+function sameBytes(known: Uint8Array, bytes: Uint8Array, start: number, end: number): boolean {
+  if (known.length !== end - start) return false;
+  for (let i = 0; i < known.length; i++) if (known[i] !== bytes[start + i]) return false;
+  return true;
+}
+
 export interface KeysAndPops {
   readonly keyspace: Keyspace;
   readonly keptPops: KeptPops | undefined;
@@ -48,6 +53,7 @@ export class KeptPops implements Iterable<KeptPop>, KeyChanges, MachinePart {
   #patterns = { text: '', all: [] as readonly Uint8Array[] };
   #keyspace: Keyspace | undefined;
   readonly #packer = new ElementPacker();
+  #lastKey: Uint8Array = new Uint8Array(0);
   #nextRank = 0;
   /** Set while the pops of these slots' matching keys wait, so that the kept ones run out. */
   hold: Hold | undefined;
@@ -113,6 +119,8 @@ export class KeptPops implements Iterable<KeptPop>, KeyChanges, MachinePart {
   keep(db: number, handle: Handle, by: PutBackCommand, elements: number): KeptPop {
     const { node, boot, session, sequence } = this.popper!;
     const { bytes, start, end } = this.#keyspace!.keySpan(handle);
+    // Most pops come from the same key as the one before.
+    if (!sameBytes(this.#lastKey, bytes, start, end)) this.#lastKey = this.#packer.copy(bytes, start, end);
     const pop: KeptPop = {
       node,
       boot,
@@ -121,7 +129,7 @@ export class KeptPops implements Iterable<KeptPop>, KeyChanges, MachinePart {
       idText: idTextOf(this.popper!),
       rank: 0,
       db,
-      key: copyBytes(bytes, start, end),
+      key: this.#lastKey,
       deadlineMs: this.#keyspace!.expiryMs(handle),
       by,
       elements,

@@ -14,7 +14,16 @@ export interface PopId {
   readonly sequence: number;
 }
 
-export const idTextOf = ({ node, boot, session, sequence }: PopId): string => `${node}:${boot}:${session}:${sequence}`;
+/** Returns a character for each byte of the id. Every node makes this twice for each pop, and digits would cost more. */
+export function idTextOf({ node: a, boot: b, session: c, sequence: d }: PopId): string {
+  // prettier-ignore
+  return String.fromCharCode(
+    a & 255, (a >>> 8) & 255, (a >>> 16) & 255, a >>> 24,
+    b & 255, (b >>> 8) & 255, (b >>> 16) & 255, b >>> 24,
+    c & 255, (c >>> 8) & 255, (c >>> 16) & 255, c >>> 24,
+    d & 255, (d >>> 8) & 255, (d >>> 16) & 255, d >>> 24,
+  );
+}
 
 export interface KeptPop extends PopId {
   readonly idText: string;
