@@ -1,5 +1,5 @@
-// Copies of bytes that outlive their source. `.slice` on bytes of unknown type is no substitute: a Buffer passes for a
-// Uint8Array everywhere, but its `slice` returns a view.
+// Comparison of ranges of bytes, and copies that outlive their source. `.slice` on bytes of unknown type is no substitute
+// for those: a Buffer passes for a Uint8Array everywhere, but its `slice` returns a view.
 
 /** Returns a new buffer with arbitrary contents, of which the caller must write every byte. */
 export function arbitraryBytes(length: number): Uint8Array<ArrayBuffer> {
@@ -11,4 +11,21 @@ export function copyBytes(bytes: Uint8Array, start = 0, end = bytes.length): Uin
   const copy = arbitraryBytes(end - start);
   copy.set(start === 0 && end === bytes.length ? bytes : bytes.subarray(start, end));
   return copy;
+}
+
+/** Compares like memcmp, then by length. */
+export function compareBytes(
+  a: Uint8Array,
+  aStart: number,
+  aEnd: number,
+  b: Uint8Array,
+  bStart: number,
+  bEnd: number,
+): number {
+  const length = Math.min(aEnd - aStart, bEnd - bStart);
+  for (let i = 0; i < length; i++) {
+    const difference = a[aStart + i]! - b[bStart + i]!;
+    if (difference !== 0) return difference;
+  }
+  return aEnd - aStart - (bEnd - bStart);
 }

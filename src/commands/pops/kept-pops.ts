@@ -5,6 +5,7 @@
 // - A client's pop of a matching key is kept in the record that applies it, unless it runs in a script, a transaction or
 //   with an id. It then ends exactly once: confirmed, returned, or dropped together with its database.
 // - Keys leave this cluster only after `drains` has found none of their pops kept. No other cluster knows of them.
+import { compareBytes } from '../../base/bytes.ts';
 import { crc32 } from '../../base/crc32.ts';
 import { ITEM_BYTES } from '../../base/held-bytes.ts';
 import type { ReplicatedSettings } from '../../base/replicated-settings.ts';
@@ -27,12 +28,6 @@ const bytesOf = ({ key, blocks }: KeptPop): number =>
   blocks.reduce((sum, block) => sum + block.length + ITEM_BYTES, POP_BYTES + key.length + ITEM_BYTES);
 
 const slotOf = ({ key }: KeptPop): number => keySlot(key, 0, key.length);
-
-function sameBytes(known: Uint8Array, bytes: Uint8Array, start: number, end: number): boolean {
-  if (known.length !== end - start) return false;
-  for (let i = 0; i < known.length; i++) if (known[i] !== bytes[start + i]) return false;
-  return true;
-}
 
 export interface KeysAndPops {
   readonly keyspace: Keyspace;
@@ -120,7 +115,8 @@ export class KeptPops implements Iterable<KeptPop>, KeyChanges, MachinePart {
     const { node, boot, session, sequence } = this.popper!;
     const { bytes, start, end } = this.#keyspace!.keySpan(handle);
     // Most pops come from the same key as the one before.
-    if (!sameBytes(this.#lastKey, bytes, start, end)) this.#lastKey = this.#packer.copy(bytes, start, end);
+    if (compareBytes(this.#lastKey, 0, this.#lastKey.length, bytes, start, end) !== 0)
+      this.#lastKey = this.#packer.copy(bytes, start, end);
     const pop: KeptPop = {
       node,
       boot,

@@ -5,6 +5,7 @@
 // What must hold: between `open` and `close` nothing else is looked up or changed in any database. Members given must
 // not lie in the set itself.
 import { assert } from '../../base/assert.ts';
+import { compareBytes } from '../../base/bytes.ts';
 import { latin1Of } from '../../base/latin1.ts';
 import type { ReplicatedSettings } from '../../base/replicated-settings.ts';
 import type { Database } from '../../store/keyspace/database.ts';
@@ -20,7 +21,6 @@ import {
 import { ZsetLoad } from './load.ts';
 import { readScore, SCORE_TEXT_BYTES_MAX, ScoreText } from './score.ts';
 import type { ZsetTree } from './tree.ts';
-import { compareBytes } from './view.ts';
 
 export interface ZsetLimits {
   /** Most members of a packed set. */

@@ -1,6 +1,6 @@
 // Reads sorted sets from RDB. A listpack exactly as Holdfast would write it is taken over; others (numbers as text,
 // members out of order, older forms) are rebuilt.
-import { copyBytes } from '../../base/bytes.ts';
+import { compareBytes, copyBytes } from '../../base/bytes.ts';
 import { REDIS_8_MACHINE_VERSION } from '../../base/machine-version.ts';
 import { StringSpan } from '../../base/string-span.ts';
 import { isHexadecimal, strtod } from '../../base/strtod.ts';
@@ -12,7 +12,6 @@ import { type PackedForm, PackedPairs } from '../../store/memory/packed-pairs.ts
 import { limitsOf, type ZsetLimits } from './editor.ts';
 import { readScore, ScoreText } from './score.ts';
 import { MEMBER_BYTES_MAX } from './values.ts';
-import { compareBytes } from './view.ts';
 import { type Zsets, RdbZset } from './zsets.ts';
 
 const PACKED_FORMS: Readonly<Record<number, PackedForm>> = {

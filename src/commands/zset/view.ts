@@ -4,6 +4,7 @@
 // What must hold: a packed set is a listpack of member, score, member, score… in the tree's order (tree.ts).
 import { assert } from '../../base/assert.ts';
 import { type ByteRanges, SLICES_MAX } from '../../base/byte-ranges.ts';
+import { compareBytes } from '../../base/bytes.ts';
 import type { KeyspaceContext } from '../../store/keyspace/keyspace-context.ts';
 import type { Handle } from '../../store/keyspace/types.ts';
 import { BTreeCursor } from '../../store/memory/btree-cursor.ts';
@@ -305,21 +306,4 @@ export class ZsetView {
     const { records } = this.#internals;
     this.#form.open(records.rootWords(this.#handle), records.rootAt(this.#handle));
   }
-}
-
-/** Compares like memcmp, then by length. */
-export function compareBytes(
-  a: Uint8Array,
-  aStart: number,
-  aEnd: number,
-  b: Uint8Array,
-  bStart: number,
-  bEnd: number,
-): number {
-  const length = Math.min(aEnd - aStart, bEnd - bStart);
-  for (let i = 0; i < length; i++) {
-    const difference = a[aStart + i]! - b[bStart + i]!;
-    if (difference !== 0) return difference;
-  }
-  return aEnd - aStart - (bEnd - bStart);
 }
