@@ -25,6 +25,7 @@ import { Publishing } from './holdfast/publishing.ts';
 import type { MachinePart } from './machine-part.ts';
 import type { PutBackCommand } from './pops/elements.ts';
 import type { KeptPops } from './pops/kept-pops.ts';
+import type { ScriptPop } from './pops/script-pop.ts';
 import type { KeptPop } from './pops/saved.ts';
 import { type CommandClock, RecordClock } from './record-clock.ts';
 import { ALWAYS_WRITABLE, EVERY_SLOT, type Redirect, type RoleRules, type SlotRules } from './rules.ts';
@@ -128,6 +129,8 @@ export class CommandContext {
   users: Users | undefined = undefined;
   /** Undefined outside apply, and in scripts. */
   keptPops: KeptPops | undefined = undefined;
+  /** Set in the calls of a script that `reliable-pops` may cover. */
+  scriptPop: ScriptPop | undefined = undefined;
   /** Parts of the machine's state, in which a feature's handlers find its own. */
   parts = NO_PARTS;
   slots: SlotRules = EVERY_SLOT;

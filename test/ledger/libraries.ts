@@ -71,7 +71,7 @@ const SIDEKIQ: Library = {
   places: [...waiting('', ['schedule', 'retry']), ...waiting('queue:', QUEUES), parked('dead')],
   backlogKeys: ['schedule'],
   pops: { perWorker: 11, lostWhen: ['killed'] },
-  reliablePops: 'queue:*',
+  reliablePops: 'queue:* schedule retry',
 };
 
 /**

@@ -3,6 +3,7 @@ import { assert } from '../../base/assert.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import type { CommandContext } from '../context.ts';
 import type { ElementPacker, PutBackCommand } from './elements.ts';
+import type { KeptPop } from './saved.ts';
 
 export const isKept = ({ keptPops, mayWait }: CommandContext, key: Handle): boolean =>
   mayWait && keptPops?.wants(key) === true;
@@ -16,6 +17,10 @@ export function beginKeeping(context: CommandContext, key: Handle): ElementPacke
 
 /** Keeps what the receiver has got. Must run before the elements are removed, which may delete the key. */
 export function endKeeping(context: CommandContext, key: Handle, by: PutBackCommand, count: number): void {
-  const pop = context.keptPops!.keep(context.db.number, key, by, count);
+  keep(context, context.keptPops!.popOf(context.db.number, key, by, count));
+}
+
+export function keep(context: CommandContext, pop: KeptPop): void {
+  context.keptPops!.add(pop);
   context.listener?.kept?.(pop, context.sessionId !== 0);
 }

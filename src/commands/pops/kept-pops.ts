@@ -3,7 +3,8 @@
 //
 // What must hold:
 // - A client's pop of a matching key is kept in the record that applies it, unless it runs in a script, a transaction or
-//   with an id. It then ends exactly once: confirmed, returned, or dropped together with its database.
+//   with an id. So is a script that amounts to a pop (script-pop.ts). It then ends exactly once: confirmed, returned, or
+//   dropped together with its database.
 // - Keys leave this cluster only after `drains` has found none of their pops kept. No other cluster knows of them.
 import { compareBytes } from '../../base/bytes.ts';
 import { crc32 } from '../../base/crc32.ts';
@@ -100,24 +101,29 @@ export class KeptPops implements Iterable<KeptPop>, KeyChanges, MachinePart {
 
   // --- Pops
 
-  /** Returns whether the running command's pop of this key will be kept. */
-  wants(key: Handle): boolean {
-    if (this.#settings['reliable-pops'] === '' || this.popper === undefined) return false;
-    return this.matches(this.#keyspace!.keySpan(key));
+  /** False if no pop of the running command will be kept, whatever its key. */
+  get mayKeep(): boolean {
+    return this.#settings['reliable-pops'] !== '' && this.popper !== undefined;
   }
 
-  /** Returns the receiver of a wanted pop's elements. `keep` must follow before the key changes. */
+  /** Returns whether the running command's pop of this key will be kept. */
+  wants(key: Handle): boolean {
+    return this.mayKeep && this.matches(this.#keyspace!.keySpan(key));
+  }
+
+  /** Returns the receiver of a wanted pop's elements. `popOf` must follow before the key changes. */
   pack(): ElementPacker {
     return this.#packer.clear();
   }
 
-  keep(db: number, handle: Handle, by: PutBackCommand, elements: number): KeptPop {
+  /** Returns the pop of what the receiver has got. It is kept only by `add`. */
+  popOf(db: number, handle: Handle, by: PutBackCommand, elements: number): KeptPop {
     const { node, boot, session, sequence } = this.popper!;
     const { bytes, start, end } = this.#keyspace!.keySpan(handle);
     // Most pops come from the same key as the one before.
     if (compareBytes(this.#lastKey, 0, this.#lastKey.length, bytes, start, end) !== 0)
       this.#lastKey = this.#packer.copy(bytes, start, end);
-    const pop: KeptPop = {
+    return {
       node,
       boot,
       session,
@@ -131,11 +137,9 @@ export class KeptPops implements Iterable<KeptPop>, KeyChanges, MachinePart {
       elements,
       blocks: this.#packer.take(),
     };
-    this.#add(pop);
-    return pop;
   }
 
-  #add(pop: KeptPop): void {
+  add(pop: KeptPop): void {
     // A connection's numbers repeat after 2^32 writes, long after the first reply has arrived.
     this.remove(this.#all.get(pop.idText));
     pop.rank = this.#nextRank++;
@@ -225,7 +229,7 @@ export class KeptPops implements Iterable<KeptPop>, KeyChanges, MachinePart {
   load(source: PartSource): void {
     const { pops, hold } = loadPops(source);
     this.#clear();
-    for (const pop of pops) this.#add(pop);
+    for (const pop of pops) this.add(pop);
     this.hold = hold;
   }
 }

@@ -344,6 +344,7 @@ export const functionCommands: readonly CommandSpec[] = [
     keyFlags: ['RW', 'access', 'update'],
     machineVersion: 3,
     reach: 'script',
+    popsElements: true,
     summary: 'Calls a function',
     complexity: 'Depends on the function',
     writesWhen: (args, known) =>

@@ -131,7 +131,9 @@ function handleZrem(context: CommandContext): void {
   const editor = editZset(context, 1, key);
   let removed = 0;
   for (let i = 2; i < args.count && editor.size > 0; i++) {
-    if (Number.isNaN(editor.find(args.bytes, args.start(i), args.end(i)))) continue;
+    const score = editor.find(args.bytes, args.start(i), args.end(i));
+    if (Number.isNaN(score)) continue;
+    if (removed === 0) context.scriptPop?.removes(context.db.number, key, args, i, score);
     editor.remove();
     removed++;
   }

@@ -29,7 +29,8 @@ const infoOf = ({ server }: ManualNode, name: string): number =>
 
 test('the cases cover every command that pops', () => {
   const declared = queues().node.machine.table.specs.filter((spec) => spec.popsElements === true);
-  expect(new Set(POPS.map((pop) => pop.split(' ')[0]!.toLowerCase()))).toEqual(
+  // script-pops.test.ts has the scripts.
+  expect(new Set([...POPS.map((pop) => pop.split(' ')[0]!.toLowerCase()), 'eval', 'evalsha', 'fcall'])).toEqual(
     new Set(declared.map(({ name }) => name)),
   );
 });

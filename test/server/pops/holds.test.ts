@@ -111,7 +111,8 @@ describe.each([
     const client = fill(handover);
     const worker = stuckWorker(giver, `LPOP ${QUEUE}`);
     await beginHold(handover);
-    const pops = [`RPOP ${QUEUE}`, `BLPOP none{b} ${QUEUE} 0`, `LMPOP 1 ${QUEUE} LEFT`, 'ZPOPMIN qz{b}'];
+    const script = "EVAL return(redis.call('ZREM',KEYS[1],'a')) 1 qz{b}";
+    const pops = [`RPOP ${QUEUE}`, `BLPOP none{b} ${QUEUE} 0`, `LMPOP 1 ${QUEUE} LEFT`, 'ZPOPMIN qz{b}', script];
     const stalled = pops.map((pop) => {
       const other = new Worker(giver);
       other.send(pop);

@@ -1,6 +1,7 @@
 // Clients of the job queues. A worker draws a node and a habit for each connection.
 import type { Prng } from '../../../src/base/prng.ts';
 import { plain, ReplyParser } from '../../../src/resp/reply-parser.ts';
+import { TAKE_DUE } from '../../server/pops/scripts.ts';
 import type { Plain } from '../checkers/model.ts';
 import type { Life } from '../node.ts';
 import type { Simulator } from '../simulator.ts';
@@ -133,6 +134,7 @@ function anyPop(prng: Prng): string[] {
         ['ZPOPMIN', 'MIN'],
         ['ZPOPMAX', 'MAX'],
       ] as const);
+  if (!isList && prng.chance(0.2)) return ['EVAL', TAKE_DUE, '1', keys[0]!, String(prng.below(5))];
   const [count, timeout] = [String(1 + prng.below(3)), prng.pick(['0.05', '0.3', '0.3', '0'])];
   const [multiple, ...rest] = [isList ? 'LMPOP' : 'ZMPOP', String(keys.length), ...keys, end, 'COUNT', count];
   return prng.pick([
