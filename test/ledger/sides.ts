@@ -138,5 +138,5 @@ export function makeSide(name: SideName, dir: string, library: Library): Promise
   if (name === 'closing') return holdfastSide(dir, ['--close-when-unavailable', 'yes']);
   if (name === 'holdfast') return holdfastSide(dir, []);
   if (library.reliablePops === undefined) throw new Error(`${library.name} does not pop its jobs`);
-  return holdfastSide(dir, ['--reliable-pops', library.reliablePops]);
+  return holdfastSide(dir, ['--reliable-pops', ...library.reliablePops]);
 }
