@@ -133,7 +133,7 @@ function handleZrem(context: CommandContext): void {
   for (let i = 2; i < args.count && editor.size > 0; i++) {
     const score = editor.find(args.bytes, args.start(i), args.end(i));
     if (Number.isNaN(score)) continue;
-    if (removed === 0) context.scriptPop?.removes(context.db.number, key, args, i, score);
+    if (args.count === 3) context.scriptPop?.removes(context.db.number, key, args, score);
     editor.remove();
     removed++;
   }

@@ -63,6 +63,11 @@ export class Deliveries {
     else connection.deliveries.push(delivery);
   }
 
+  /** Returns whether this session has an unconfirmed pop. */
+  has(session: SessionView): boolean {
+    return this.#of(session) !== undefined;
+  }
+
   #of({ id }: SessionView): Connection | undefined {
     return this.#connections.size === 0 ? undefined : this.#connections.get(id);
   }

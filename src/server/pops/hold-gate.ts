@@ -6,16 +6,19 @@ import type { Args } from '../../resp/args.ts';
 import type { ServerHost } from '../host.ts';
 import type { CommandCheck } from '../service.ts';
 import type { SessionView } from '../sessions/session-view.ts';
+import type { Deliveries } from './deliveries.ts';
 
 type Host = Pick<ServerHost, 'checks' | 'engine' | 'resumeSoon'>;
 
 export class HoldGate implements CommandCheck {
   readonly #server: Host;
+  readonly #deliveries: Deliveries;
   readonly #stalled = new Set<SessionView>();
   #isListed = false;
 
-  constructor(server: Host) {
+  constructor(server: Host, deliveries: Deliveries) {
     this.#server = server;
+    this.#deliveries = deliveries;
   }
 
   get isIdle(): boolean {
@@ -23,7 +26,7 @@ export class HoldGate implements CommandCheck {
   }
 
   stalls(session: SessionView, spec: CommandSpec, args: Args): boolean {
-    if (spec.popsElements !== true || session.transaction.active) return false;
+    if (spec.popsElements !== true || session.transaction.active || this.#mustFinish(session)) return false;
     const { keptPops } = this.#server.engine.machine;
     let isHeld = false;
     pushKeyPositions(spec, args, (i) => {
@@ -33,8 +36,15 @@ export class HoldGate implements CommandCheck {
     return isHeld;
   }
 
+  /** Once a client's input has ended, only the close behind its last reply decides its pops, and the hold waits for that. */
+  #mustFinish(session: SessionView): boolean {
+    return session.inputHasEnded && this.#deliveries.has(session);
+  }
+
   /** Lists the gate while there is a hold. */
   review(): void {
+    for (const session of this.#stalled)
+      if (this.#mustFinish(session) && this.#stalled.delete(session)) this.#server.resumeSoon(session);
     const { checks, engine } = this.#server;
     const isHeld = engine.machine.keptPops.hold !== undefined;
     if (isHeld === this.#isListed) return;

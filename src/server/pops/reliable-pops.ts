@@ -59,7 +59,7 @@ export class ReliablePops implements Service {
   constructor(server: Host) {
     this.#server = server;
     this.#silent = new SilentNodes(server, (idText) => this.#known.has(idText));
-    this.#gate = new HoldGate(server);
+    this.#gate = new HoldGate(server, this.deliveries);
   }
 
   /** True while a clean stop should wait. */

@@ -129,6 +129,25 @@ describe.each([
     expect(handover.askTaker(LIST)).toEqual(['a', 'c', 'd', 'e']);
   });
 
+  test.each(['leave', 'reset'] as const)(
+    'ends although a client with a kept pop sends another, stops sending, and will %s',
+    async (end) => {
+      const handover = await make();
+      const { giver } = handover;
+      fill(handover);
+      const worker = stuckWorker(giver, `LPOP ${QUEUE}`);
+      await beginHold(handover);
+      worker.send(`LPOP ${QUEUE}`);
+      giver.server.ended(worker.socket);
+      worker.socket.reads = true;
+      worker.socket.drain();
+      expect(await until(handover, () => worker.socket.closing)).toBeLessThan(1000);
+      worker[end]();
+      await until(handover, () => handover.isDone);
+      expect(handover.askTaker(LIST)).toEqual(end === 'leave' ? JOBS.slice(2) : JOBS);
+    },
+  );
+
   test('ends under a steady stream of pops', async () => {
     await workThrough(await make(), 1000);
   });

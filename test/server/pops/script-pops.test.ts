@@ -51,12 +51,6 @@ describe('a script that only removes the member that it returns', () => {
     worker.reset();
     expect([other.ask(ALL), other.ask('PEXPIRETIME qz')]).toEqual([before, 4e12]);
   });
-
-  test('may also call writes that change nothing', () => {
-    const { kept, worker } = queues();
-    const script = `redis.call('ZREM', 'qz', 'x') ${REMOVE} ${REMOVE} redis.call('DEL', 'x') return 'b'`;
-    expect([worker.ask('EVAL', script, 0), kept.size]).toEqual(['b', 1]);
-  });
 });
 
 describe('nothing is kept of a script', () => {
@@ -64,19 +58,28 @@ describe('nothing is kept of a script', () => {
     ['that has changed something before', `redis.call('SET', 'x', 1) ${REMOVE} return 'b'`],
     ['that moves the member', `${REMOVE} redis.call('LPUSH', 'q', 'b') return 'b'`],
     ['that removes two members', `${REMOVE} redis.call('ZREM', 'qz', 'c') return 'c'`],
+    ['that removes two members at once', "redis.call('ZREM', 'qz', 'b', 'c') return 'b'"],
+    ['that publishes the member', `${REMOVE} redis.call('PUBLISH', 'jobs', 'b') return 'b'`],
+    ['that flushes an empty database', `${REMOVE} redis.call('SELECT', 1) redis.call('FLUSHDB') return 'b'`],
     ['that returns something else', `${REMOVE} return 'c'`],
     ['that returns nothing', REMOVE],
-    ['that fails', `${REMOVE} error('b')`],
+    ['that fails', `${REMOVE} error('b', 0)`],
   ])('%s', (_, script) => {
     const { kept, other, worker } = queues();
-    worker.ask('EVAL', script, 0);
+    worker.ask('EVAL', script, 1, 'qz');
     expect([kept.size, other.ask('ZSCORE qz b')]).toEqual([0, null]);
   });
 
   test('following one whose removal was not kept', () => {
     const { kept, worker } = queues();
-    worker.ask('EVAL', REMOVE, 0);
-    expect([worker.ask('EVAL', "redis.call('SET', 'x', 1) return 'b'", 0), kept.size]).toEqual(['b', 0]);
+    worker.ask('EVAL', REMOVE, 1, 'qz');
+    expect([worker.ask('EVAL', "redis.call('SET', 'x', 1) return 'b'", 1, 'qz'), kept.size]).toEqual(['b', 0]);
+  });
+
+  test('on a key that it does not declare', () => {
+    const { kept, worker } = queues();
+    expect([worker.ask('EVAL', `${REMOVE} return 'b'`, 1, 'q', 'qz'), kept.size]).toEqual(['b', 0]);
+    expect([worker.ask('EVAL', "redis.call('ZREM', 'qz', 'c') return 'c'", 2, 'q', 'qz'), kept.size]).toEqual(['c', 1]);
   });
 
   test('on another key', () => {
