@@ -29,7 +29,8 @@ const GAP_MS = 1500;
 const SEGMENT_DAMAGE_MS = 3000;
 /** Longest time that a member is left behind before the trial. */
 const BEHIND_MS = 3000;
-const COPY_TIMEOUT_MS = 3000;
+/** Time after which a peer counts as gone. The slowest simulated writer needs a second for each 1.5 KiB. */
+const COPY_TIMEOUT_MS = 10_000;
 const COPY = 'copy';
 
 /** Runs the simulation until the condition holds, or fails its check of liveness. */
