@@ -179,6 +179,8 @@ test('keys lie in folders by their prefixes, and a search finds them in all', as
   await picture('folders');
   await browser.click('.folder', `${EVIL}*:`);
   await browser.click('.folder', 'a:');
+  // A folder lists its keys while the scan goes on, in the order of their hashes.
+  await browser.sees('a:2', '.keys');
   await browser.click('.keys button', 'a:1');
   await browser.sees('deep', '#content');
   expect([await countOf('.keys li'), await countOf('.trail button'), await countOf('main img')]).toEqual([2, 3, 0]);
