@@ -1,4 +1,5 @@
 // Commands on single keys of any type: existence, deletion, names, copies.
+import { compareBytes } from '../../base/bytes.ts';
 import type { Database } from '../../store/keyspace/database.ts';
 import { int32 } from '../arguments.ts';
 import { Steps, visitWhole } from '../common/visits.ts';
@@ -10,16 +11,8 @@ import { Errors } from '../errors.ts';
 import { allKeysAreAbsent } from '../no-change.ts';
 import { ALL_KEYS, family, ONE_KEY, type CommandSpec } from '../spec.ts';
 
-function sameArguments(context: CommandContext, i: number, j: number): boolean {
-  const { args } = context;
-  const length = args.length(i);
-  if (length !== args.length(j)) return false;
-  const a = args.start(i);
-  const b = args.start(j);
-  for (let k = 0; k < length; k++) {
-    if (args.bytes[a + k] !== args.bytes[b + k]) return false;
-  }
-  return true;
+function sameArguments({ args }: CommandContext, i: number, j: number): boolean {
+  return compareBytes(args.bytes, args.start(i), args.end(i), args.bytes, args.start(j), args.end(j)) === 0;
 }
 
 /** Returns an error text for a faulty number. */

@@ -11,25 +11,27 @@ import type { Handle } from '../../store/keyspace/types.ts';
 import type { KeptPops } from './kept-pops.ts';
 import type { KeptPop } from './saved.ts';
 
-/** Positions in EVAL, EVALSHA and FCALL. */
-const [KEY_COUNT, FIRST_KEY] = [2, 3];
+export interface RunningScript {
+  readonly run: { readonly writes: number };
+  /** Command that runs the script, and the positions of its keys there. */
+  readonly args: Args;
+  readonly firstKey: number;
+  readonly keysEnd: number;
+}
 
 export class ScriptPop {
-  /** Calls of commands that may write, the running one included. */
-  writes = 0;
   readonly #keptPops: KeptPops;
-  readonly #script: Args;
+  readonly #script: RunningScript;
   #removal: { readonly member: string; readonly pop: KeptPop } | undefined;
 
-  /** `script` is the command that runs the script. */
-  constructor(keptPops: KeptPops, script: Args) {
+  constructor(keptPops: KeptPops, script: RunningScript) {
     this.#keptPops = keptPops;
     this.#script = script;
   }
 
   /** Notes that a call of ZREM is about to remove its only member. */
   removes(db: number, key: Handle, call: Args, score: number): void {
-    if (this.writes > 1 || !this.#keptPops.wants(key) || !this.#declaresKeyOf(call)) return;
+    if (this.#script.run.writes > 1 || !this.#keptPops.wants(key) || !this.#declaresKeyOf(call)) return;
     const packer = this.#keptPops.pack();
     packer.add(call.bytes, call.start(2), call.end(2));
     packer.addScore(score);
@@ -37,15 +39,15 @@ export class ScriptPop {
   }
 
   #declaresKeyOf(call: Args): boolean {
-    const script = this.#script;
-    for (let i = FIRST_KEY + script.integer(KEY_COUNT) - 1; i >= FIRST_KEY; i--)
-      if (compareBytes(script.bytes, script.start(i), script.end(i), call.bytes, call.start(1), call.end(1)) === 0)
+    const { args, firstKey, keysEnd } = this.#script;
+    for (let i = firstKey; i < keysEnd; i++)
+      if (compareBytes(args.bytes, args.start(i), args.end(i), call.bytes, call.start(1), call.end(1)) === 0)
         return true;
     return false;
   }
 
   /** Returns the pop to keep, if any, of a script that has returned `result`. */
   popAfter(result: unknown): KeptPop | undefined {
-    return this.writes === 1 && result === this.#removal?.member ? this.#removal?.pop : undefined;
+    return this.#script.run.writes === 1 && result === this.#removal?.member ? this.#removal?.pop : undefined;
   }
 }

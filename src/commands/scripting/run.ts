@@ -15,8 +15,8 @@ export class ScriptRun extends LuaState {
   isShortOfReplicas = false;
   /** Protocol of redis.setresp, for commands' replies and the script's result. */
   protocol: 2 | 3 = 2;
-  /** A write command was called, whatever its result. */
-  hasWritten = false;
+  /** Calls of commands that may write, whatever their results. The running call is included. */
+  writes = 0;
   /** A call was made at which a try stops. */
   needsLog = false;
   /** The last call returned an error. */
