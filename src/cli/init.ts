@@ -10,11 +10,19 @@ import { nodeConfigFiles } from '../node/config-files.ts';
 import { loadConfig } from '../node/load-config.ts';
 import { newDirectoryOf } from '../node/new-directory.ts';
 import { nodeLogin, tlsOf } from '../node/snapshotter/members.ts';
+import { demandMeantNodeStore } from '../node/store-spelling.ts';
 import { peerPortOf, type ConfigValues } from '../server/config/directives.ts';
 import { askCluster, type KnownMember } from './members-command.ts';
 
+/** Refuses a store that `serve` would refuse, before the directory is made. */
+function checkedValues(file: string | undefined, directives: readonly string[]): Readonly<ConfigValues> {
+  const loaded = loadConfig(nodeConfigFiles, file, directives);
+  demandMeantNodeStore(loaded);
+  return loaded.values;
+}
+
 export function init(file: string | undefined, directives: readonly string[], rejoin: boolean): DataDirIdentity {
-  return initWith(loadConfig(nodeConfigFiles, file, directives).values, rejoin);
+  return initWith(checkedValues(file, directives), rejoin);
 }
 
 /**
@@ -27,7 +35,7 @@ export async function join(
   through: string,
   rejoin: boolean,
 ): Promise<DataDirIdentity> {
-  const { values } = loadConfig(nodeConfigFiles, file, directives);
+  const values = checkedValues(file, directives);
   const { clusterId, members } = await askCluster({
     ...parseAddress(through, ''),
     ...nodeLogin(values),

@@ -32,6 +32,8 @@ const nodeArgs = async (): Promise<string[]> => ['--bind', '127.0.0.1', '--port'
 test.for([
   ['start FILE', 'holdfast.conf:2: object-store'],
   ['serve FILE', 'holdfast.conf:2: object-store'],
+  ['init FILE', 'holdfast.conf:2: object-store'],
+  ['init FILE --join 127.0.0.1:1', 'holdfast.conf:2: object-store'],
   ['snapshotter FILE --cluster-id 0123456789abcdef', 'holdfast.conf:2: object-store'],
   ['snapshot list FILE', 'holdfast.conf:2: object-store'],
   ['start', 'HOLDFAST_OBJECT_STORE: object-store'],
