@@ -211,18 +211,41 @@ describe('a forced failover', () => {
   });
 });
 
-test('a full copy waits for room in the log, and does not begin anew', async () => {
-  const { regions, a } = await pair();
-  for (let i = 0; i < 12; i++) a.ask(['SET', `k${i}`, 'x'.repeat(200_000)]);
-  const c = regions.add('c');
-  let hasWaited = false;
+/** Gives the region a full log for ten seconds once its next copy has begun. Returns the problems that it shows. */
+function fillLogDuringCopy(regions: Regions, region: Region): Set<string> {
+  const copies = Number(region.info('follow_copies') ?? 0) + 1;
+  const problems = new Set<string>();
+  let hasBegun = false;
   regions.check = () => {
-    if (hasWaited || c.info('follow_copies') !== '1') return;
-    hasWaited = true;
-    c.node.deliver({ type: 'log-room', isFull: true });
-    c.node.clock.after(5000, () => c.node.deliver({ type: 'log-room', isFull: false }));
+    const problem = region.info('follow_problem');
+    if (problem !== undefined) problems.add(problem);
+    if (hasBegun || region.info('follow_copies') !== String(copies)) return;
+    hasBegun = true;
+    region.node.deliver({ type: 'log-room', isFull: true });
+    region.node.clock.after(10_000, () => region.node.deliver({ type: 'log-room', isFull: false }));
   };
-  await regions.becomeStandby(c, a);
-  await regions.caughtUp(c, a);
-  expect([hasWaited, c.info('follow_copies')]).toEqual([true, '1']);
+  return problems;
+}
+
+describe('a full copy that waits for room in the log', () => {
+  const WAITS = "the copy waits for a snapshot, since this cluster's log has reached log-disk-bytes-max";
+
+  test('says so, and does not begin anew', async () => {
+    const { regions, a } = await pair();
+    for (let i = 0; i < 12; i++) a.ask(['SET', `k${i}`, 'x'.repeat(200_000)]);
+    const c = regions.add('c');
+    const problems = fillLogDuringCopy(regions, c);
+    await regions.becomeStandby(c, a);
+    await regions.caughtUp(c, a);
+    expect([[...problems], c.info('follow_problem'), c.info('follow_copies')]).toEqual([[WAITS], undefined, '1']);
+  });
+
+  test('keeps what it has staged beside the old data', async () => {
+    const { regions, a, b } = await pair();
+    for (let i = 0; i < 12; i++) a.ask(['SET', `k${i}`, 'x'.repeat(200_000)]);
+    await regions.caughtUp(b, a);
+    fillLogDuringCopy(regions, b);
+    await regions.becomeStandby(b, a, ' FLUSH');
+    expect([b.info('follow_link'), b.info('follow_copies')]).toEqual(['up', '2']);
+  });
 });

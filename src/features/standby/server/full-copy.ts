@@ -15,6 +15,7 @@ import { SEGMENTS_FILL_MAX } from '../../../server/eviction.ts';
 import type { ServerHost } from '../../../server/host.ts';
 import type { Connection } from '../../../server/links/connection.ts';
 import { type JobHost, sleep } from '../../../server/links/jobs.ts';
+import { submitStep } from '../../../server/links/steps.ts';
 import { cutMs } from '../../../server/replicas/whole-keys.ts';
 import { ownershipOf } from '../../shards/machine/part.ts';
 import type { PulledPage } from '../machine/api.ts';
@@ -32,6 +33,8 @@ const UNFREED_POLL_MS = 20;
 /** Longest wait for room in the log. The primary gives a copy up after five idle minutes. */
 const ROOM_WAIT_MS = 240_000;
 const ROOM_POLL_MS = 100;
+/** Time after which a wait for room is reported. The link counts as down by then. */
+const ROOM_REMARK_MS = 5000;
 /** Memory of the machine that a staged copy leaves free, and the share of the data that it adds for snapshots. */
 const SPARE_BYTES_MIN = 256 * MiB;
 const SPARE_SHARE = 0.25;
@@ -47,6 +50,13 @@ export interface CopyLink {
   step(step: StandbyStep, commands?: Uint8Array): Job;
   apply(pages: readonly PulledPage[]): Job;
   reportIfDue(): Job;
+}
+
+/** Returns why this cluster's log cannot take a step of so many bytes now. */
+export function shortageText({ engine }: Host, bytes: number): string | undefined {
+  const shortage = engine.logQuota.shortage(bytes);
+  if (shortage === 'log-full') return "this cluster's log has reached log-disk-bytes-max";
+  return shortage && "this cluster's disks are nearly full";
 }
 
 export function* loadFullCopy(server: Host, link: CopyLink): Job {
@@ -98,10 +108,23 @@ class CopyPages {
 
   /** Waits for a snapshot to free the log. A copy that is larger than the log's room would else begin anew for ever. */
   *#awaitRoom(bytes: number): Job {
+    const shortage = yield* this.#shortageAfter(ROOM_REMARK_MS, bytes);
+    if (shortage === undefined) return;
+    const { engine, log } = this.#server;
+    const problem = `the copy waits for a snapshot, since ${shortage}`;
+    log.warn({ problem }, 'the full copy waits for room in the log');
+    // A logged problem would drop a staged copy. The next page ends the problem.
+    if (this.#link.position === undefined) yield* submitStep(engine, ['HOLDFAST', 'STEP', 'PROBLEM', problem]);
+    yield* this.#shortageAfter(ROOM_WAIT_MS - ROOM_REMARK_MS, bytes);
+  }
+
+  /** Waits up to `ms` for room, and returns the shortage that remains. */
+  *#shortageAfter(ms: number, bytes: number): Job<string | undefined> {
     const server = this.#server;
-    const untilMs = server.monotonicMs() + ROOM_WAIT_MS;
-    while (server.engine.logQuota.shortage(bytes) !== undefined && server.monotonicMs() < untilMs)
-      yield* sleep(server, ROOM_POLL_MS);
+    for (const untilMs = server.monotonicMs() + ms; ; yield* sleep(server, ROOM_POLL_MS)) {
+      const shortage = shortageText(server, bytes);
+      if (shortage === undefined || server.monotonicMs() >= untilMs) return shortage;
+    }
   }
 }
 

@@ -26,7 +26,7 @@ import {
   type OtherCluster,
   type Position,
 } from '../machine/state.ts';
-import { type CopyLink, loadFullCopy } from './full-copy.ts';
+import { type CopyLink, loadFullCopy, shortageText } from './full-copy.ts';
 import { mismatchWith, ownCluster } from './own-cluster.ts';
 import { pagesOf, Refusal, reportOf, send, withAnyNode, withNode } from './remote.ts';
 
@@ -263,10 +263,8 @@ class Visit implements CopyLink {
 
   *step(step: StandbyStep, commands?: Uint8Array): Job {
     const { engine } = this.#server;
-    const shortage = engine.logQuota.shortage(commands?.length ?? 0);
-    if (shortage === 'log-full')
-      throw new OperationalError('CONFIG', "this cluster's log has reached log-disk-bytes-max");
-    if (shortage !== undefined) throw new OperationalError('CONFIG', "this cluster's disks are nearly full");
+    const shortage = shortageText(this.#server, commands?.length ?? 0);
+    if (shortage !== undefined) throw new OperationalError('CONFIG', shortage);
     // A standby cannot refuse its primary's writes, so it falls behind instead.
     const error = step.kind === 'page' && (commands?.length ?? 0) > 0 ? this.#server.ceiling.copyError() : undefined;
     if (error !== undefined) throw new OperationalError('CONFIG', error);
