@@ -27,20 +27,20 @@ async function outcomeOf(...args: string[]): Promise<string> {
 const hasRoster = (node: TestNode, last: string): Promise<unknown> =>
   until(`${last} on the roster`, async () => String(await node.ask('HOLDFAST', 'SLOTS')).includes(`{"name":"${last}"`));
 
-/** Starts shards without slots. */
-async function startEmpty(count: number, main?: string): Promise<Shards> {
+/** Starts shards without slots, each with the given number of nodes. */
+async function startEmpty(sizes: readonly number[], main?: string): Promise<Shards> {
   const shards = new Shards();
   onTestFailed(() => console.error(shards.logs()));
   onTestFinished(() => shards.dispose());
-  for (let i = 0; i < count; i++) (await shards.add({ nodes: 1 })).node(0).main = main;
+  for (const nodes of sizes) (await shards.add({ nodes })).node(0).main = main;
   await Promise.all(shards.clusters.map((cluster) => cluster.initAndStart()));
-  for (const node of shards.alive) for (const name of ['s1', `s${count}`]) await hasRoster(node, name);
+  for (const node of shards.alive) for (const name of ['s1', `s${sizes.length}`]) await hasRoster(node, name);
   return shards;
 }
 
 /** `directives` are the primary's. */
 async function startRegions(...directives: string[]): Promise<{ east: Region; west: Region; primary: Shards }> {
-  const [primary, standby] = await Promise.all([startShards({ nodes: [1, 1], directives }), startEmpty(2)]);
+  const [primary, standby] = await Promise.all([startShards({ nodes: [1, 1], directives }), startEmpty([1, 1])]);
   const [east, west] = [nodesOf(primary), nodesOf(standby)];
   for (const node of east) for (const name of ['s1', 's2']) await hasRoster(node, name);
   for (const [i, node] of east.entries()) await node.ask('SET', KEYS[i]!, 'first');
@@ -79,7 +79,7 @@ test('a failover needs a leader in every shard, prints each moment, and the old 
   const { east, west } = await startRegions();
   await Promise.all([...east, west[1]].map((node) => node.kill9()));
   const force = ['promote', '--force', '--to', addressOf(west[0])];
-  expect(await outcomeOf(...force)).toMatch(/^1 .*nothing was changed.*add --incomplete[^]*shard s2: /);
+  expect(await outcomeOf(...force)).toMatch(/^1 waiting: .*\n.*nothing was changed.*add --incomplete[^]*shard s2: /);
   expect(await fieldOf(west[0], 'follow_role')).toBe('follower');
   west[1].start();
   await west[1].waitReady();
@@ -95,6 +95,24 @@ test('a failover needs a leader in every shard, prints each moment, and the old 
   await holdfast(...attach, '--flush');
   expect(await valuesIn(east)).toEqual(['first and second', 'first and second']);
   expect(await holdfast(...force)).toMatch(/shard s1: \S+ is a standby of this cluster/);
+});
+
+test('a member of the standby that hangs does not prevent a failover', async () => {
+  const [primary, standby] = await Promise.all([startShards({ nodes: [1, 1] }), startEmpty([1, 3])]);
+  const [east, west] = [nodesOf(primary), nodesOf(standby)];
+  for (const node of east) for (const name of ['s1', 's2']) await hasRoster(node, name);
+  await holdfast('standby', addressOf(east[0]), '--to', addressOf(west[0]));
+  await Promise.all(east.map((node) => node.kill9()));
+  // The command learns of the members of s2 from s1, and must get past each of them.
+  for (const member of standby.shard(1).alive) {
+    member.running.kill('SIGSTOP');
+    try {
+      expect(await outcomeOf('promote', '--force', '--to', addressOf(west[0]))).toMatch(/^0 [^]*s2: .*takes writes/);
+    } finally {
+      member.running.kill('SIGCONT');
+    }
+    await member.waitReady();
+  }
 });
 
 test('a failover for one lost primary shard loses no write of the other', async () => {
@@ -121,7 +139,7 @@ test('a failover with --incomplete promotes the shards beside one that is lost',
   const { east, west } = await startRegions();
   await Promise.all([east[1], west[1]].map((node) => node.kill9()));
   expect(await outcomeOf('promote', '--force', '--incomplete', '--to', addressOf(west[0]))).toMatch(
-    /^1 [^]*only some shards take writes here.*holdfast shards replace or forget/,
+    /^1 [^]*waiting: shard s2: no connection .* up to 60 s\.\n[^]*only some shards take writes here.*holdfast shards replace or forget/,
   );
   await holdfast('shards', 'forget', 's2', '--force', '--into', 's1', '--to', addressOf(west[0]));
   await until('s1 to take all slots', () => west[0].ask('SET', KEYS[1], 'anew'));
@@ -168,6 +186,8 @@ test('a shard that is fenced during a move can become a standby', async () => {
   await until('the fence', async () => (await fieldOf(west[0], 'follow_role')) === 'fenced');
   west[1].start();
   await west[1].waitReady();
+  // Until its fence arrives, s2 is a primary that may take part in the move, and then refuses to become a standby.
+  await until('the second fence', async () => (await fieldOf(west[1], 'follow_role')) === 'fenced');
   await holdfast('standby', addressOf(east[0]), '--to', addressOf(west[1]), '--flush');
   expect(await valuesIn(west)).toEqual(['first', 'first']);
   expect(String(await west[0].ask('HOLDFAST', 'SLOTS'))).not.toContain('"move"');
@@ -176,9 +196,9 @@ test('a shard that is fenced during a move can become a standby', async () => {
 test('only the same shards in another set, of a recent release, can be a standby', async (context) => {
   const older = olderBuild(VERSION_12_COMMIT) ?? context.skip('the git history is incomplete');
   const [two, one, old, plain] = await Promise.all([
-    startEmpty(2),
-    startEmpty(1),
-    startEmpty(1, older),
+    startEmpty([1, 1]),
+    startEmpty([1]),
+    startEmpty([1], older),
     startCluster({ nodes: 1 }),
   ]);
   const [pair, single, oldShard, noShard] = [nodesOf(two), one.alive[0]!, old.alive[0]!, plain.node(0)];

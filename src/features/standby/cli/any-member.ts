@@ -14,11 +14,18 @@ import { jsonIn } from '../server/remote.ts';
 const RETRY_MS = 100;
 /** Longest time for which the cluster may be out of reach, or a node silent. */
 const PATIENCE_MS = 60_000;
+/** Longest wait for one member's login or report, so that a hung member leaves time to ask the others. */
+const MEMBER_MS_MAX = 3000;
+/** Time without an answer after which the operator is told what the command waits for. */
+const REMARK_MS = 5000;
 
 /** Recognizes errors that end by themselves. All commands here may be sent again. */
 const isPassing = (error: string): boolean => isPassingError(error.replace(/^ERR /, ''), ['MOVED', 'READONLY']);
 
 export const wrong = (text: string): OperationalError => new OperationalError('CONFIG', `command line: ${text}`);
+
+/** Ends a problem's text with a full stop, unless it is a question. */
+export const sentence = (text: string): string => (text.endsWith('?') ? text : `${text}.`);
 
 /** Connection to a cluster that moves to another member when a node fails. */
 export class AnyMember {
@@ -61,15 +68,19 @@ export class AnyMember {
     this.#client?.close();
   }
 
-  /** Sends a subcommand of HOLDFAST until a member takes or refuses it. */
-  async ask(args: readonly Arg[], patienceMs = PATIENCE_MS): Promise<RespValue> {
+  /** Sends a subcommand of HOLDFAST until a member takes or refuses it. Each member may be silent for `silenceMsMax`. */
+  async ask(args: readonly Arg[], patienceMs = PATIENCE_MS, silenceMsMax = patienceMs): Promise<RespValue> {
     const untilMs = performance.now() + patienceMs;
+    let error: string | undefined;
+    using _remark = setTimeout(
+      () => this.remark('waiting', `${sentence(error ?? 'no answer')} Trying for up to ${patienceMs / 1000} s.`),
+      REMARK_MS,
+    );
     for (;;) {
       let reply: RespValue | undefined;
-      let error: string | undefined;
       let isLoginRefused = false;
       try {
-        reply = await this.#send(args, patienceMs);
+        reply = await this.#send(args, silenceMsMax);
         error = errorOf(reply);
         if (error === undefined) return reply;
       } catch (thrown) {
@@ -88,14 +99,14 @@ export class AnyMember {
     if (this.#client?.closed !== false) {
       const address = this.#addresses[++this.#tries % this.#addresses.length];
       if (address === undefined) throw new OperationalError('PEER', 'no address of it is known');
-      this.#client = await RespClient.connect(address);
+      this.#client = await RespClient.connect(address, MEMBER_MS_MAX);
     }
     this.#client.limitSilence(silenceMsMax);
     return this.#client.sendNow(['HOLDFAST', ...args]);
   }
 
   async report(patienceMs?: number): Promise<StandbyReport> {
-    const reply = await this.ask(['FOLLOWING'], patienceMs);
+    const reply = await this.ask(['FOLLOWING'], patienceMs, MEMBER_MS_MAX);
     return jsonIn(this.#client!.address, reply, isStandbyReport);
   }
 

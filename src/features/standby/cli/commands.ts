@@ -17,7 +17,7 @@ import {
   type Standby,
   type Takeover,
 } from '../machine/state.ts';
-import { type AnyMember, withClusters, withEach, wrong } from './any-member.ts';
+import { type AnyMember, sentence, withClusters, withEach, wrong } from './any-member.ts';
 import { cannotSwitchOver, demandOfShards, lacksData, wouldLoseKeys } from './readiness.ts';
 
 const POLL_MS = 20;
@@ -35,9 +35,6 @@ const IF_GONE: Readonly<Record<string, string>> = {
   force: 'If a shard here is gone for good, stop its primary, and use holdfast shards replace or forget',
   detach: 'If a shard here is gone for good, send its primary HOLDFAST LINK FORGET with the id from INFO following',
 };
-
-/** Ends a problem's text with a full stop, unless it is a question. */
-const sentence = (text: string): string => (text.endsWith('?') ? text : `${text}.`);
 
 const timeText = (ms: number): string => new Date(ms).toISOString();
 
