@@ -232,7 +232,7 @@ export class FakeServer implements ServerApi {
   readonly shardsApi = this.apis.add(SHARDS_API, { links: undefined });
   readonly changes = this.apis.add(CHANGES_API, { read: () => void this.calls.push('changes') });
   readonly standby = this.apis.add(STANDBY_API, {
-    begin: (_wish, done) => done(undefined),
+    begin: (_session, _wish, done) => done(undefined),
     report: (_session, nowMs) => ({
       cluster: 'c',
       addresses: [],

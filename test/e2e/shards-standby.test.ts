@@ -97,22 +97,25 @@ test('a failover needs a leader in every shard, prints each moment, and the old 
   expect(await holdfast(...force)).toMatch(/shard s1: \S+ is a standby of this cluster/);
 });
 
-test('a member of the standby that hangs does not prevent a failover', async () => {
-  const [primary, standby] = await Promise.all([startShards({ nodes: [1, 1] }), startEmpty([1, 3])]);
+test('a machine of the standby that hangs prevents neither the first copy nor a failover', async () => {
+  const [primary, standby] = await Promise.all([startShards({ nodes: [1, 1] }), startEmpty([3, 3])]);
   const [east, west] = [nodesOf(primary), nodesOf(standby)];
   for (const node of east) for (const name of ['s1', 's2']) await hasRoster(node, name);
+  for (const [i, node] of east.entries()) await node.ask('SET', KEYS[i]!, 'first');
+  for (const shard of standby.clusters) {
+    await shard.lead(shard.node(0));
+    // Whenever the commands need a new connection to a shard, they begin with its second member.
+    const { running } = shard.node(1);
+    running.kill('SIGSTOP');
+    onTestFinished(() => running.kill('SIGCONT'));
+  }
   await holdfast('standby', addressOf(east[0]), '--to', addressOf(west[0]));
   await Promise.all(east.map((node) => node.kill9()));
-  // The command learns of the members of s2 from s1, and must get past each of them.
-  for (const member of standby.shard(1).alive) {
-    member.running.kill('SIGSTOP');
-    try {
-      expect(await outcomeOf('promote', '--force', '--to', addressOf(west[0]))).toMatch(/^0 [^]*s2: .*takes writes/);
-    } finally {
-      member.running.kill('SIGCONT');
-    }
-    await member.waitReady();
-  }
+  await holdfast('promote', '--force', '--to', addressOf(west[0]));
+  expect([await rolesIn(west), await valuesIn(west)]).toEqual([
+    ['primary', 'primary'],
+    ['first', 'first'],
+  ]);
 });
 
 test('a failover for one lost primary shard loses no write of the other', async () => {

@@ -317,11 +317,23 @@ test('an order to become a standby that waits for an address deletes nothing if 
   const dialled = once(silent, 'connection');
 
   const order = west.ask('HOLDFAST', 'FOLLOW', `${addressOf({ port })},${addressOf(east)}`, 'FLUSH');
-  const refused = expect(order).rejects.toThrow(/promoted meanwhile/);
+  const refused = expect(order).rejects.toThrow(/has changed meanwhile/);
   const [socket] = (await dialled) as [net.Socket];
   await west.ask('HOLDFAST', 'PROMOTE', 'DETACH');
   await west.ask('SET', 'key', 'acknowledged');
   socket.destroy();
   await refused;
   expect([await fieldOf(west, 'follow_role'), await west.ask('GET', 'key')]).toEqual(['primary', 'acknowledged']);
+});
+
+test('a hung member of the old primary delays its fence by only a few seconds', async () => {
+  const [east, west] = await Promise.all([startCluster({ nodes: 3 }), startCluster({ nodes: 1 })]);
+  const [first, second, standby] = [east.node(0), east.node(1), west.node(0)];
+  await east.lead(second);
+  await holdfast('standby', `${addressOf(first)},${addressOf(second)}`, '--to', addressOf(standby));
+  first.running.kill('SIGSTOP');
+  onTestFinished(() => first.running.kill('SIGCONT'));
+  await standby.ask('HOLDFAST', 'PROMOTE', 'FORCE');
+  // A link bears 15 s of silence, which would be too long with two primaries.
+  await until('the fence', async () => (await fieldOf(second, 'follow_role')) === 'fenced', { timeoutMs: 12_000 });
 });

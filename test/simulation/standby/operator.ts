@@ -9,7 +9,7 @@ import type { RegionLog } from './region-log.ts';
 const POLL_MS = 30;
 /** Errors of HOLDFAST FOLLOW and PROMOTE when the link is down, or the roles have changed meanwhile. */
 const UNTIMELY =
-  /is lost: |answered HOLDFAST FOLLOWING|is no primary|only with FORCE|only a part of its copy|has keys|promoted meanwhile/;
+  /is lost: |answered HOLDFAST FOLLOWING|is no primary|only with FORCE|only a part of its copy|has keys|has changed meanwhile/;
 /** The same for shards that are still starting, or moving slots. */
 const UNSETTLED =
   /does not serve as shard|has not joined|is moving slots|the same names|another shard of this|is a shard below|no address|no leader that/;

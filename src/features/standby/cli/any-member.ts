@@ -68,8 +68,18 @@ export class AnyMember {
     this.#client?.close();
   }
 
-  /** Sends a subcommand of HOLDFAST until a member takes or refuses it. Each member may be silent for `silenceMsMax`. */
-  async ask(args: readonly Arg[], patienceMs = PATIENCE_MS, silenceMsMax = patienceMs): Promise<RespValue> {
+  /** Sends a subcommand of HOLDFAST until a member takes or refuses it. */
+  async order(args: readonly Arg[]): Promise<void> {
+    await this.#ask(args, PATIENCE_MS);
+  }
+
+  async report(patienceMs = PATIENCE_MS): Promise<StandbyReport> {
+    const reply = await this.#ask(undefined, patienceMs);
+    return jsonIn(this.#client!.address, reply, isStandbyReport);
+  }
+
+  /** Returns the reply to the order, or the cluster's report if there is no order. */
+  async #ask(order: readonly Arg[] | undefined, patienceMs: number): Promise<RespValue> {
     const untilMs = performance.now() + patienceMs;
     let error: string | undefined;
     using _remark = setTimeout(
@@ -80,7 +90,7 @@ export class AnyMember {
       let reply: RespValue | undefined;
       let isLoginRefused = false;
       try {
-        reply = await this.#send(args, silenceMsMax);
+        reply = await this.#send(order);
         error = errorOf(reply);
         if (error === undefined) return reply;
       } catch (thrown) {
@@ -95,19 +105,17 @@ export class AnyMember {
     }
   }
 
-  async #send(args: readonly Arg[], silenceMsMax: number): Promise<RespValue> {
+  /** Sends an order only to a member that has just reported. A hung member would carry it out whenever it wakes. */
+  async #send(order: readonly Arg[] | undefined): Promise<RespValue> {
     if (this.#client?.closed !== false) {
       const address = this.#addresses[++this.#tries % this.#addresses.length];
       if (address === undefined) throw new OperationalError('PEER', 'no address of it is known');
       this.#client = await RespClient.connect(address, MEMBER_MS_MAX);
     }
-    this.#client.limitSilence(silenceMsMax);
-    return this.#client.sendNow(['HOLDFAST', ...args]);
-  }
-
-  async report(patienceMs?: number): Promise<StandbyReport> {
-    const reply = await this.ask(['FOLLOWING'], patienceMs, MEMBER_MS_MAX);
-    return jsonIn(this.#client!.address, reply, isStandbyReport);
+    this.#client.limitSilence(MEMBER_MS_MAX);
+    const report = await this.#client.sendNow(['HOLDFAST', 'FOLLOWING']);
+    this.#client.limitSilence(PATIENCE_MS);
+    return order === undefined || errorOf(report) !== undefined ? report : this.#client.sendNow(['HOLDFAST', ...order]);
   }
 
   /** Asks until `isOver` accepts a report. Reports each new problem meanwhile. */

@@ -51,8 +51,8 @@ export async function standbyCommand(args: readonly string[]): Promise<void> {
     await demandOfShards(clusters, options.includes('FLUSH') ? () => undefined : wouldLoseKeys);
     await withEach(
       clusters,
-      (cluster) => cluster.ask(['FOLLOW', primary, ...options]),
-      (isPartial) => (isPartial ? `only some shards are standbys now. ${AGAIN}` : 'nothing was changed'),
+      (cluster) => cluster.order(['FOLLOW', primary, ...options]),
+      (isPartial) => (isPartial ? `only some shards are standbys now. ${AGAIN}` : 'no shard has become a standby'),
     );
     const who = clusters[0]!.shard === '' ? 'this cluster is' : 'this set of shards is';
     print(
@@ -112,7 +112,7 @@ export async function promote(args: readonly string[]): Promise<void> {
 async function trySwitchover(cluster: AnyMember, { problem, role }: StandbyState): Promise<boolean> {
   if (problem !== undefined || role.kind !== 'follower' || role.position === undefined) return false;
   const untilMs = performance.now() + TRY_SWITCHOVER_MS;
-  await cluster.ask(['PROMOTE', 'TIMEOUT', TRY_SWITCHOVER_MS]);
+  await cluster.order(['PROMOTE', 'TIMEOUT', TRY_SWITCHOVER_MS]);
   const { state } = await cluster.watch(
     POLL_MS,
     (each) => each.state.role.kind !== 'follower' || each.state.problem !== undefined || performance.now() > untilMs,
@@ -142,7 +142,7 @@ async function promoteOne(cluster: AnyMember, way: readonly Arg[]): Promise<void
   // A switchover leaves the shard with a standby, and a lost shard beside it could then not be replaced.
   const mayTry = way[0] === 'force' && !way.includes('INCOMPLETE') && shard?.isClosed === false;
   if (state.role.kind === 'primary') cluster.print('this cluster is a primary already.');
-  else if (!(mayTry && (await trySwitchover(cluster, state)))) await cluster.ask(['PROMOTE', ...way]);
+  else if (!(mayTry && (await trySwitchover(cluster, state)))) await cluster.order(['PROMOTE', ...way]);
   const { takeover } = await untilPrimary(cluster);
   if (takeover === undefined) return;
   cluster.print(takeoverText(takeover));

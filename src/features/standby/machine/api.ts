@@ -27,7 +27,7 @@ export interface StandbyApi {
   /**
    * Checks that this cluster can be the primary's standby, and has that logged. Calls back with an error text, if any.
    */
-  begin(wish: StandbyRequest, done: (error: string | undefined) => void): void;
+  begin(session: number, wish: StandbyRequest, done: (error: string | undefined) => void): void;
   /** `nowMs` is the time of the read. */
   report(session: number, nowMs: number): StandbyReport;
   /** Returns one page or more, in order, or an error text. */

@@ -65,7 +65,7 @@ function hasFlush(args: Args): boolean {
   return false;
 }
 
-function handleFollow({ args, reply, server, session }: CommandContext): void {
+function handleFollow({ args, reply, server, session, sessionId }: CommandContext): void {
   const addresses = addressesFrom(textAt(args, 2));
   if (addresses === undefined || addresses.length === 0) return reply.error(BAD_ADDRESSES);
   let [isTls, mayDelete] = [false, false];
@@ -74,7 +74,9 @@ function handleFollow({ args, reply, server, session }: CommandContext): void {
     else if (args.is(i, 'FLUSH')) mayDelete = true;
     else return reply.error(Errors.syntax);
   }
-  replyOutcomeLater(session, (done) => server.apis.get(STANDBY_API).begin({ addresses, isTls, mayDelete }, done));
+  replyOutcomeLater(session, (done) =>
+    server.apis.get(STANDBY_API).begin(sessionId, { addresses, isTls, mayDelete }, done),
+  );
 }
 
 /** Returns the slots of a shard that can be paired; undefined for any other cluster. */

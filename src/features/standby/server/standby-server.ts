@@ -5,7 +5,7 @@
 // them has taken over, or has tried for ASK_MS_MAX.
 import { addressOf } from '../../../base/endpoint.ts';
 import { OperationalError } from '../../../base/errors.ts';
-import type { Job } from '../../../base/job.ts';
+import { begun, type Job } from '../../../base/job.ts';
 import { SHARD_REGIONS_MACHINE_VERSION } from '../../../base/machine-version.ts';
 import type { CommandSpec } from '../../../commands/spec.ts';
 import type { ServerHost } from '../../../server/host.ts';
@@ -13,6 +13,7 @@ import { failureOf, firstResult, LeaderJobs, sleep, Task } from '../../../server
 import { submitStep } from '../../../server/links/steps.ts';
 import type { CommandCheck } from '../../../server/service.ts';
 import type { SessionView } from '../../../server/sessions/session-view.ts';
+import { LINEARIZABLE } from '../../../server/sessions/waiting-reads.ts';
 import type { StandbyApi, StandbyRequest, OfferedPage, PullRequest } from '../machine/api.ts';
 import { problemText } from '../machine/cluster-role.ts';
 import { clusterArgs } from '../machine/commands.ts';
@@ -44,11 +45,16 @@ type Host = Pick<
 
 const ASK_MS_MAX = 2000;
 const FENCE_RETRY_MS = 100;
+/** Longest wait for one node of a replaced primary, whose other nodes take writes meanwhile. */
+const FENCE_SILENCE_MS_MAX = 3000;
 /** Pauses between the attempts of a leader's job. */
 const RETRY_MS_MIN = 50;
 const RETRY_MS_MAX = 1000;
 const POPS_DROPPED =
   'this cluster takes no more writes, so unconfirmed popped elements cannot return: those that reached no worker are lost';
+
+const notStandby = (why: string): OperationalError =>
+  new OperationalError('CONFIG', `this cluster has not become a standby, since ${why}`);
 
 export class StandbyServer implements CommandCheck, StandbyApi {
   readonly #server: Host;
@@ -122,7 +128,7 @@ export class StandbyServer implements CommandCheck, StandbyApi {
 
   // --- StandbyApi
 
-  begin(wish: StandbyRequest, done: (error: string | undefined) => void): void {
+  begin(session: number, wish: StandbyRequest, done: (error: string | undefined) => void): void {
     const server = this.#server;
     if (server.options.config.values.shard !== '' && shardFacts(server, '', false) === undefined)
       return done(
@@ -132,7 +138,7 @@ export class StandbyServer implements CommandCheck, StandbyApi {
       const failure = yield* failureOf(server, job);
       done(failure && problemText(failure.message).replace(/^(?![A-Z]{3,} )/, 'ERR '));
     }
-    this.#start(answer(this.#becomeStandby(wish)));
+    this.#start(answer(this.#becomeStandby(session, wish)));
   }
 
   /** Runs a job that needs no leader. */
@@ -140,14 +146,29 @@ export class StandbyServer implements CommandCheck, StandbyApi {
     new Task(this.#server, job, () => !this.#isStopped);
   }
 
-  *#becomeStandby({ addresses, isTls, mayDelete }: StandbyRequest): Job {
-    const orderedIn = this.#state.epoch;
-    const primary = yield* this.#findPrimary({ addresses, isTls, mayDelete });
-    // Silent addresses can hold the search up for long. The operator has not allowed the deletion of newer writes.
-    const { epoch, role } = this.#state;
-    if (epoch !== orderedIn && (role.kind === 'primary' || role.kind === 'yielded'))
-      throw new OperationalError('CONFIG', 'this cluster was promoted meanwhile, so it has not become a standby');
-    yield* this.#log(['STEP', 'FOLLOW', JSON.stringify(primary), ...(mayDelete ? ['FLUSH'] : [])]);
+  *#becomeStandby(session: number, wish: StandbyRequest): Job {
+    const orderedAt = this.#state.steps;
+    const primary = yield* this.#findPrimary(wish);
+    yield* this.#catchUp();
+    // Silent addresses, or a hang of this node, can delay an order for any time. The operator has not allowed the
+    // deletion of the writes that a promotion has let in since.
+    const { role, steps } = this.#state;
+    if (role.kind === 'primary' || role.kind === 'yielded') {
+      if (steps !== orderedAt) throw notStandby('its role has changed meanwhile');
+      // The order may have waited unread, from before the promotion, until its sender gave up.
+      const isAwaited = this.#server.sessions.get(session)?.inputHasEnded === false;
+      if (wish.mayDelete && !isAwaited) throw notStandby('the client has closed its connection');
+    }
+    yield* this.#log(['STEP', 'FOLLOW', JSON.stringify(primary), ...(wish.mayDelete ? ['FLUSH'] : [])]);
+  }
+
+  /** Waits until this node has applied all that is committed. */
+  *#catchUp(): Job {
+    const { reads } = this.#server.engine;
+    if (reads.admit(LINEARIZABLE)) return;
+    yield* begun<undefined>((done) =>
+      reads.take(LINEARIZABLE, (error) => done(error === undefined ? undefined : new OperationalError('PEER', error))),
+    );
   }
 
   /** A shard asks the named nodes for its namesake, unless one of them belongs to that. */
@@ -245,6 +266,7 @@ export class StandbyServer implements CommandCheck, StandbyApi {
     const server = this.#server;
     const { id, addresses, isTls } = fencing.cluster;
     yield* withAnyNode(server.options, addresses, isTls, function* (remote): Job {
+      remote.limitSilence(FENCE_SILENCE_MS_MAX);
       yield* reportOf(remote, id);
       const own = clusterArgs(ownCluster(server, remote.localHost, isTls));
       yield* send(remote, ['LINK', 'FENCE', ...own, fencing.epoch]);
