@@ -8,6 +8,7 @@ import { build, install } from '../scripts/prepare.mjs';
 import { ensureTools } from '../scripts/tools.mjs';
 import { benchChanges } from './changes.mjs';
 import { benchCold } from './cold.mjs';
+import { benchCopy } from './copy.mjs';
 import { benchCost } from './cost.mjs';
 import { benchDel } from './del.mjs';
 import { benchEncryption } from './encryption.mjs';
@@ -88,6 +89,7 @@ const RUN = {
   key: benchKey,
   join: benchJoin,
   move: benchMove,
+  copy: benchCopy,
   sick: benchSick,
   soak: benchSoak,
 };

@@ -41,6 +41,7 @@ export const BENCHES = [
   'key',
   'join',
   'move',
+  'copy',
   'sick',
   'soak',
 ];

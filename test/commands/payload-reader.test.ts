@@ -15,3 +15,24 @@ test("a payload is read under the cluster's secret hash key, so that nobody can 
   new PayloadReader().read(payload, 0, payload.length, surroundings, ({ hashKey }) => used.push(hashKey));
   expect(used).toEqual([keyspace.hashKey]);
 });
+
+const payloadOfString = (text: string): Uint8Array => {
+  const { keyspace } = load(new FileBuilder().raw(0).string('k').string(text).end(), {});
+  return payloadOf(keyspace, keyspace.database(0).at(0));
+};
+
+test("a small value's payload takes little memory, since a standby's copy makes one for each key", () => {
+  expect(payloadOfString('v').buffer.byteLength).toBeLessThanOrEqual(1024);
+});
+
+test.each([250, 16_383, 200_000])('payloads of about %i bytes, where their chunks change, are read back', (size) => {
+  const keyspace = new Keyspace({ databases: 1, hashKey: new Uint8Array(16), types: DEFINITION.types });
+  const surroundings = { keyspace, settings: new ReplicatedSettings(), machineVersion: MACHINE_VERSION };
+  for (let length = size - 20; length <= size + 20; length++) {
+    const payload = payloadOfString('v'.repeat(length));
+    const copies: Uint8Array[] = [];
+    new PayloadReader().read(payload, 0, payload.length, surroundings, (read, h) => copies.push(payloadOf(read, h)));
+    expect(copies.map((copy) => Buffer.compare(copy, payload))).toEqual([0]);
+    expect(Buffer.from(payload).includes('v'.repeat(length))).toBe(true);
+  }
+});

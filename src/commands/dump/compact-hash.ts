@@ -9,7 +9,7 @@ import { StringSpan } from '../../base/string-span.ts';
 import type { ByteSpan } from '../../store/keyspace/types.ts';
 import { isListpack, Listpack } from '../../store/memory/listpack.ts';
 import { RdbError } from '../../store/rdb/error.ts';
-import { COPY_BYTES, isValkeyVersion, TEMPLATES_VERSION } from '../../store/rdb/format.ts';
+import { isValkeyVersion, TEMPLATES_VERSION } from '../../store/rdb/format.ts';
 import { EndOfInput, RdbInput } from '../../store/rdb/input.ts';
 import { RdbOutput } from '../../store/rdb/output.ts';
 import { endPayload, FOOTER_BYTES, payloadVersion } from '../../store/rdb/payload-footer.ts';
@@ -53,7 +53,7 @@ function plainHashOf(value: Uint8Array): Uint8Array | undefined {
   const values = isPacked ? packedStrings(input) : plainStrings(input, fields.count);
   if (values?.count !== fields.count + (isPacked ? 1 : 0)) return undefined;
   if (isPacked) values.next();
-  const output = new RdbOutput(2 * COPY_BYTES);
+  const output = RdbOutput.forPayload();
   output.byte(RdbHash.elements);
   output.length(fields.count);
   for (let i = 0; i < 2 * fields.count; i++) {

@@ -3,7 +3,7 @@ import type { Handle } from '../../store/keyspace/database.ts';
 import { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { moduleIdsOf, typeIn } from '../../store/keyspace/value-type.ts';
 import { RdbError } from '../../store/rdb/error.ts';
-import { COPY_BYTES, headerOf, isValkeyVersion, Opcode, RdbType } from '../../store/rdb/format.ts';
+import { headerOf, isValkeyVersion, Opcode, RdbType } from '../../store/rdb/format.ts';
 import { RdbOutput } from '../../store/rdb/output.ts';
 import { endPayload, payloadVersion, portableVersionOf } from '../../store/rdb/payload-footer.ts';
 import { RdbReader } from '../../store/rdb/reader.ts';
@@ -15,11 +15,16 @@ import { plainValueOf } from './compact-hash.ts';
 /** Larger keyspaces are not reused for the next payload. */
 const KEPT_BYTES_MAX = 256 * 1024;
 
+/** Largest value that is copied to be read as one chunk. Each end of a chunk costs the reader an exception. */
+const JOINED_BYTES_MAX = 16 * 1024;
+/** End of an RDB file without a checksum. */
+const FILE_END = Uint8Array.of(Opcode.end, 0, 0, 0, 0, 0, 0, 0, 0);
+
 const badData = 'ERR Bad data format';
 
 /** `isPlain`: see TypeValues.rdbType. */
 export function payloadOf(keyspace: Keyspace, h: Handle, isPlain = false): Uint8Array {
-  const output = new RdbOutput(2 * COPY_BYTES);
+  const output = RdbOutput.forPayload();
   const writer = new ValueWriter(keyspace, output, isPlain);
   const parts: Uint8Array[] = [];
   output.byte(writer.rdbType(h));
@@ -65,11 +70,9 @@ export class PayloadReader {
     this.#keyspace = undefined;
     // Wrap the payload as an RDB file with one key, whose name is empty.
     const reader = new RdbReader(keyspace, { settings, machineVersion });
+    const file = [Buffer.from(headerOf(version), 'latin1'), Uint8Array.of(value[0]!, 0), value.subarray(1), FILE_END];
     try {
-      reader.feed(Buffer.from(headerOf(version), 'latin1'));
-      reader.feed(Uint8Array.of(value[0]!, 0));
-      reader.feed(value.subarray(1));
-      reader.feed(Uint8Array.of(Opcode.end, 0, 0, 0, 0, 0, 0, 0, 0));
+      for (const chunk of value.length <= JOINED_BYTES_MAX ? [Buffer.concat(file)] : file) reader.feed(chunk);
       if (reader.end().keys !== 1) return badData;
     } catch (thrown) {
       if (thrown instanceof RdbError) return badData;

@@ -18,8 +18,8 @@ import { goesInParts, keyAt, wholeKeyCommands } from '../replicas/whole-keys.ts'
 import { PAGE_BYTES, PAGE_WORK_MS } from './steps.ts';
 import { unitBytes } from './units.ts';
 
-/** Most keys that are visited for one page: a few milliseconds. */
-const PAGE_KEYS_MAX = 4096;
+/** Most keys that are visited for one page: a few milliseconds. Clients wait for all pages that are asked for at once. */
+const PAGE_KEYS_MAX = 1024;
 /** Most bytes of changes that wait for the receiver. */
 const WAITING_BYTES_MAX = 256 * MiB;
 

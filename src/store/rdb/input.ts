@@ -13,6 +13,8 @@ import { CHECKSUM_BYTES, LZF_RATIO_MAX, STRING_BYTES_MAX, StringForm } from './f
 import { decompressLzf } from './lzf.ts';
 
 export class EndOfInput extends Error {}
+/** Shared by all inputs, since recording a stack trace takes longer than reading a small payload. */
+const END_OF_INPUT = new EndOfInput('the unit goes on in the next chunk');
 
 /** Smallest buffer for the rest of a unit. */
 const KEPT_BYTES_MIN = 64 * KiB;
@@ -40,7 +42,6 @@ export class RdbInput {
   readonly #int = new Int64();
   /** View of `#bytes`, which lasts from its first use until `rest`. */
   #view: DataView | undefined;
-  readonly #more = new EndOfInput('the unit goes on in the next chunk');
 
   constructor(isSummedHere: boolean) {
     this.#crc = isSummedHere ? new Crc64() : undefined;
@@ -273,7 +274,7 @@ export class RdbInput {
     if (this.#at + length <= this.#end) return;
     this.#needed = this.#at + length - this.#unit;
     this.#at = this.#unit;
-    throw this.#more;
+    throw END_OF_INPUT;
   }
 
   #sum(to: number): void {

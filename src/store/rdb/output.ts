@@ -7,6 +7,7 @@ import { CHECKSUM_BYTES, CHUNK_BYTES, COPY_BYTES, StringForm } from './format.ts
 
 const LENGTH_BYTES_MAX = 9;
 const FIRST_CHUNK_BYTES = 4 * KiB;
+const FIRST_PAYLOAD_BYTES = 256;
 
 export class RdbOutput {
   /** Full chunks. */
@@ -32,6 +33,11 @@ export class RdbOutput {
    */
   static forSlices(chunkBytes: number): RdbOutput {
     return new RdbOutput(chunkBytes, true, Math.min(chunkBytes, FIRST_CHUNK_BYTES));
+  }
+
+  /** Returns an output for one value. Most values are small, and a whole chunk would cost far more than writing one. */
+  static forPayload(): RdbOutput {
+    return new RdbOutput(2 * COPY_BYTES, true, FIRST_PAYLOAD_BYTES);
   }
 
   get isFull(): boolean {
