@@ -136,6 +136,13 @@ test('a failover for one lost primary shard loses no write of the other', async 
   east[1].start();
   const roles = (): Promise<string> => outcomeOf('shards', '--to', addressOf(east[0]));
   await until('the fenced shard to be named', async () => /^1 [^]*s1: standby; s2: fenced/.test(await roles()));
+
+  const attach = ['standby', addressOf(west[0]), '--to', addressOf(east[0]), '--flush'];
+  const copies = (): Promise<unknown[]> => Promise.all(east.map((node) => fieldOf(node, 'follow_copies')));
+  await holdfast(...attach);
+  expect(await copies(), 'only the fenced shard is copied').toEqual(['0', '1']);
+  await holdfast(...attach);
+  expect(await copies(), 'a whole standby is copied anew').toEqual(['1', '2']);
 });
 
 test('a failover with --incomplete promotes the shards beside one that is lost', async () => {
@@ -156,6 +163,7 @@ test('slots and shards change only while the standby is detached', async () => {
     outcomeOf('shards', 'move', '--slots', slot, '--into', 's2', '--to', addressOf(node));
   const advice = /holdfast promote --detach on the standby, make the change, and attach the standby again/;
   for (const [node] of [east, west]) expect(await move(node)).toMatch(advice);
+  expect(await outcomeOf('shards', 'drain', 's2', '--to', addressOf(east[0]))).toMatch(advice);
   for (const order of [`MOVESLOTS s2 ${slot}`, 'TAKESLOTS 1', 'REMOVESHARD s2 FORCE'])
     await expect(east[0].ask('HOLDFAST', ...order.split(' '))).rejects.toThrow(advice);
   const third = await primary.add({ nodes: 1 });

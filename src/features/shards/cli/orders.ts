@@ -34,12 +34,16 @@ export async function shardsInService(target: RespAddress): Promise<ShardReport[
   throw new OperationalError('PEER', `--to names a restored copy of shard ${copy.name}; name a shard that serves`);
 }
 
+/** Returns true if the shards have a standby, or are one. */
+export const hasStandby = (shards: readonly ShardReport[]): boolean =>
+  shards.some(({ pairedAs }) => pairedAs !== undefined);
+
 /** Asks the members of a shard in turn, until one answers. */
 export const askingMembers =
   (target: RespAddress, shards: readonly ShardReport[]): Ask =>
   async (name, ...args) => {
     // A standby would answer READONLY, which counts as passing.
-    if (args[0] !== 'SLOTS' && args[1] !== 'CANCEL' && shards.some(({ pairedAs }) => pairedAs !== undefined))
+    if (args[0] !== 'SLOTS' && args[1] !== 'CANCEL' && hasStandby(shards))
       throw new OperationalError('PEER', `nothing was changed: ${PAIRED.replace(/^ERR /, '')}`);
     const shard = shards.find((each) => each.name === name)!;
     const members = shard.members.toSorted((a, b) => Number(b.id === shard.leader) - Number(a.id === shard.leader));

@@ -8,10 +8,20 @@ import { fieldsOf } from '../../../cli/members-command.ts';
 import { type RespAddress, RespClient, textOf } from '../../../client/resp-client.ts';
 import { takeFlag, takeOption } from '../../../platform/options.ts';
 import { print, sizeText, tableText } from '../../../platform/terminal.ts';
+import { PAIRED_ADVICE } from '../machine/pairing.ts';
 import type { ShardReport } from '../server/report.ts';
 import { briefly, slotProblems } from './list.ts';
 import { showingProgress } from './move-progress.ts';
-import { type Ask, askingMembers, carryOut, ordersOf, ownershipOf, shardsInService, waitFor } from './orders.ts';
+import {
+  type Ask,
+  askingMembers,
+  carryOut,
+  hasStandby,
+  ordersOf,
+  ownershipOf,
+  shardsInService,
+  waitFor,
+} from './orders.ts';
 import { takeOnlyTarget, unknownShard, wrongUse } from './reach.ts';
 import { type Holding, type Order, planByMemory, planBySlots, planDrain, weightOf } from './rebalance-plan.ts';
 import { estimateSlots, measureSlots, type Owner } from './slot-memory.ts';
@@ -134,6 +144,8 @@ async function reshard(request: Request): Promise<boolean> {
   const receivers = after.filter(({ name }) => orders.some(({ to }) => to === name));
   await warnOfFull(target, receivers, bytes);
   if (isApplied) await showingProgress(orders, (progress) => carryOut(ask, orders, progress));
+  else if (hasStandby(shards.map(({ report }) => report)))
+    print(`nothing was changed; slots cannot move while there is a standby: ${PAIRED_ADVICE}`);
   else print('nothing was changed; add --apply to carry this out');
   return isApplied;
 }

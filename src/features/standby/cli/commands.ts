@@ -43,15 +43,22 @@ export async function standbyCommand(args: readonly string[]): Promise<void> {
   // The text is not repeated, since it may be a URL with a password.
   if (!addressesFrom(primary)?.length)
     throw wrong("standby needs the primary's address first: standby host:port[,host:port ...] --to host:port");
-  const options = [...(takeFlag(rest, 'primary-tls') ? ['TLS'] : []), ...(takeFlag(rest, 'flush') ? ['FLUSH'] : [])];
+  const follow = ['FOLLOW', primary, ...(takeFlag(rest, 'primary-tls') ? ['TLS'] : [])];
+  const mayDelete = takeFlag(rest, 'flush');
   await withClusters(rest, 'standby', async (clusters) => {
     // The shards refuse this too, but only after the operator was advised to add --flush.
     if (clusters.some((cluster) => cluster.shard !== '' && cluster.isAt(primary.split(','))))
       throw wrong(`${primary} belongs to these very shards; a standby is a second set of shards`);
-    await demandOfShards(clusters, options.includes('FLUSH') ? () => undefined : wouldLoseKeys);
+    const reports = await demandOfShards(clusters, mayDelete ? () => undefined : wouldLoseKeys);
+    const standbys = clusters.filter((cluster) => reports.get(cluster)?.state.role.kind === 'follower');
+    // FLUSH makes a standby load a new copy. If some shards are no standbys yet, the operator means only those.
+    const spared = standbys.length < clusters.length ? standbys : [];
     await withEach(
       clusters,
-      (cluster) => cluster.order(['FOLLOW', primary, ...options]),
+      async (cluster) => {
+        if (mayDelete && spared.includes(cluster) && (await isTaken(cluster.order(follow)))) return;
+        await cluster.order(mayDelete ? [...follow, 'FLUSH'] : follow);
+      },
       (isPartial) => (isPartial ? `only some shards are standbys now. ${AGAIN}` : 'no shard has become a standby'),
     );
     const who = clusters[0]!.shard === '' ? 'this cluster is' : 'this set of shards is';
@@ -60,6 +67,17 @@ export async function standbyCommand(args: readonly string[]): Promise<void> {
     );
     await withEach(clusters, untilCopied, () => 'not every shard has its data');
   });
+}
+
+/** Returns false if the order was refused, as that of a standby for another primary is without FLUSH. */
+async function isTaken(order: Promise<void>): Promise<boolean> {
+  try {
+    await order;
+    return true;
+  } catch (thrown) {
+    if (thrown instanceof OperationalError) return false;
+    throw thrown;
+  }
 }
 
 async function untilCopied(cluster: AnyMember): Promise<void> {

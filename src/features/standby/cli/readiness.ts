@@ -12,11 +12,15 @@ type Objection = (report: StandbyReport, all: readonly StandbyReport[]) => strin
 
 /**
  * Throws unless every shard has a leader, and raises no objection. A cluster without shards judges for itself. `wayOut`
- * is advice for the case that shards without a leader are the only obstacle.
+ * is advice for the case that shards without a leader are the only obstacle. Returns the shards' reports.
  */
-export async function demandOfShards(clusters: readonly AnyMember[], objection: Objection, wayOut = ''): Promise<void> {
-  if (clusters.every(({ shard }) => shard === '')) return;
+export async function demandOfShards(
+  clusters: readonly AnyMember[],
+  objection: Objection,
+  wayOut = '',
+): Promise<ReadonlyMap<AnyMember, StandbyReport>> {
   const reports = new Map<AnyMember, StandbyReport>();
+  if (clusters.every(({ shard }) => shard === '')) return reports;
   const objections = (): string[] =>
     clusters.flatMap((cluster) => {
       const report = reports.get(cluster);
@@ -32,6 +36,7 @@ export async function demandOfShards(clusters: readonly AnyMember[], objection: 
     },
   );
   if (objections().length > 0) throw new OperationalError('PEER', ['nothing was changed', ...objections()].join('\n'));
+  return reports;
 }
 
 /** Objects to `holdfast standby` without --flush. */

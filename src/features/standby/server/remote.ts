@@ -53,7 +53,7 @@ export function* withAnyNode<Result>(
   }
   throw new OperationalError(
     'PEER',
-    [...new Set(problems)].sort().join('. ') || 'no address of the other cluster is known',
+    [...new Set(problems)].sort().join('. ').replaceAll('?. ', '? ') || 'no address of the other cluster is known',
   );
 }
 
