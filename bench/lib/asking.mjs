@@ -4,7 +4,7 @@ import { Connection, encode, parseReply } from './resp.mjs';
 
 /**
  * @typedef {Array<string | number | Buffer>} Command
- * @typedef {import('./three-nodes.mjs').Member & { kill: () => Promise<void>, takeSnapshot: () => Promise<unknown>, untilFollowed?: () => Promise<void> }} Server
+ * @typedef {import('./three-nodes.mjs').Member & { name: string, kill: () => Promise<void>, takeSnapshot: () => Promise<unknown>, untilFollowed?: () => Promise<void> }} Server
  * @typedef {{ scale: number, case: string, rounds: number, givenPeers?: string[] }} Options
  */
 
