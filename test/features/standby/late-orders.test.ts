@@ -52,3 +52,18 @@ test('an order sees a promotion that has brought the same epoch again', async ()
   expect(client.take()).toMatch(/^-ERR .* has changed meanwhile/);
   expect(roleAndKey(b)).toEqual(['primary', '1']);
 });
+
+test('an order deletes nothing that the cluster has taken between its promotion and a fence', async () => {
+  const { regions, a, b } = await pair();
+  b.node.cell.leaseUntilMs = 0;
+  const client = b.node.connect();
+  client.send(`HOLDFAST FOLLOW ${a.address} FLUSH`);
+  await regions.pass(200);
+  b.node.cell.leaseUntilMs = Infinity;
+  detach(b);
+  expect(b.ask(`HOLDFAST LINK FENCE a PLAIN ${a.address} 2`)).toBe('OK');
+  b.node.answerRead();
+  await regions.pass(1000);
+  expect(client.take()).toMatch(/^-ERR .* has changed meanwhile/);
+  expect(roleAndKey(b)).toEqual(['fenced', '1']);
+});

@@ -96,7 +96,7 @@ export class AnyMember {
       } catch (thrown) {
         if (!(thrown instanceof OperationalError)) throw thrown;
         error = errorText(thrown);
-        isLoginRefused = thrown instanceof CommandRefused;
+        isLoginRefused = thrown instanceof CommandRefused && !isPassing(thrown.reply);
       }
       const passes = reply === undefined ? !isLoginRefused : isPassing(error);
       if (!passes || performance.now() > untilMs) throw new OperationalError('PEER', error.replace(/^ERR /, ''));

@@ -55,10 +55,7 @@ export async function standbyCommand(args: readonly string[]): Promise<void> {
     const spared = standbys.length < clusters.length ? standbys : [];
     await withEach(
       clusters,
-      async (cluster) => {
-        if (mayDelete && spared.includes(cluster) && (await isTaken(cluster.order(follow)))) return;
-        await cluster.order(mayDelete ? [...follow, 'FLUSH'] : follow);
-      },
+      (cluster) => cluster.order(mayDelete && !spared.includes(cluster) ? [...follow, 'FLUSH'] : follow),
       (isPartial) => (isPartial ? `only some shards are standbys now. ${AGAIN}` : 'no shard has become a standby'),
     );
     const who = clusters[0]!.shard === '' ? 'this cluster is' : 'this set of shards is';
@@ -67,17 +64,6 @@ export async function standbyCommand(args: readonly string[]): Promise<void> {
     );
     await withEach(clusters, untilCopied, () => 'not every shard has its data');
   });
-}
-
-/** Returns false if the order was refused, as that of a standby for another primary is without FLUSH. */
-async function isTaken(order: Promise<void>): Promise<boolean> {
-  try {
-    await order;
-    return true;
-  } catch (thrown) {
-    if (thrown instanceof OperationalError) return false;
-    throw thrown;
-  }
 }
 
 async function untilCopied(cluster: AnyMember): Promise<void> {

@@ -153,7 +153,7 @@ export class StandbyServer implements CommandCheck, StandbyApi {
     // Silent addresses, or a hang of this node, can delay an order for any time. The operator has not allowed the
     // deletion of the writes that a promotion has let in since.
     const { role, steps } = this.#state;
-    if (role.kind === 'primary' || role.kind === 'yielded') {
+    if (role.kind !== 'follower') {
       if (steps !== orderedAt) throw notStandby('its role has changed meanwhile');
       // The order may have waited unread, from before the promotion, until its sender gave up.
       const isAwaited = this.#server.sessions.get(session)?.inputHasEnded === false;
