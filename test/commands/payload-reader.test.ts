@@ -25,7 +25,7 @@ test("a small value's payload takes little memory, since a standby's copy makes 
   expect(payloadOfString('v').buffer.byteLength).toBeLessThanOrEqual(1024);
 });
 
-test.each([250, 16_383, 200_000])('payloads of about %i bytes, where their chunks change, are read back', (size) => {
+test.each([250, 200_000])('payloads of about %i bytes, where their chunks change, are read back', (size) => {
   const keyspace = new Keyspace({ databases: 1, hashKey: new Uint8Array(16), types: DEFINITION.types });
   const surroundings = { keyspace, settings: new ReplicatedSettings(), machineVersion: MACHINE_VERSION };
   for (let length = size - 20; length <= size + 20; length++) {

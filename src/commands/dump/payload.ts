@@ -15,11 +15,6 @@ import { plainValueOf } from './compact-hash.ts';
 /** Larger keyspaces are not reused for the next payload. */
 const KEPT_BYTES_MAX = 256 * 1024;
 
-/** Largest value that is copied to be read as one chunk. Each end of a chunk costs the reader an exception. */
-const JOINED_BYTES_MAX = 16 * 1024;
-/** End of an RDB file without a checksum. */
-const FILE_END = Uint8Array.of(Opcode.end, 0, 0, 0, 0, 0, 0, 0, 0);
-
 const badData = 'ERR Bad data format';
 
 /** `isPlain`: see TypeValues.rdbType. */
@@ -70,9 +65,11 @@ export class PayloadReader {
     this.#keyspace = undefined;
     // Wrap the payload as an RDB file with one key, whose name is empty.
     const reader = new RdbReader(keyspace, { settings, machineVersion });
-    const file = [Buffer.from(headerOf(version), 'latin1'), Uint8Array.of(value[0]!, 0), value.subarray(1), FILE_END];
     try {
-      for (const chunk of value.length <= JOINED_BYTES_MAX ? [Buffer.concat(file)] : file) reader.feed(chunk);
+      reader.feed(Buffer.from(headerOf(version), 'latin1'));
+      reader.feed(Uint8Array.of(value[0]!, 0));
+      reader.feed(value.subarray(1));
+      reader.feed(Uint8Array.of(Opcode.end, 0, 0, 0, 0, 0, 0, 0, 0));
       if (reader.end().keys !== 1) return badData;
     } catch (thrown) {
       if (thrown instanceof RdbError) return badData;
