@@ -30,7 +30,7 @@ import { functionsOf } from './scripts.ts';
 
 /** Payload of FUNCTION DUMP and RESTORE: each library as in an RDB file, then a footer. */
 function libraryPayload(libraries: Iterable<FunctionLibrary>): Uint8Array {
-  const output = new RdbOutput();
+  const output = RdbOutput.forPayload();
   for (const { source } of libraries) {
     output.byte(Opcode.functionLibrary);
     output.text(source);

@@ -7,6 +7,16 @@ function detach(region: Region): void {
   expect([region.ask('HOLDFAST PROMOTE DETACH'), region.ask('SET mine 1')]).toEqual(['OK', 'OK']);
 }
 
+/** Orders b to follow a with FLUSH, and returns the client. The order waits until `b.node.answerRead()`. */
+async function heldOrder({ regions, a, b }: Pick<Awaited<ReturnType<typeof pair>>, 'regions' | 'a' | 'b'>) {
+  b.node.cell.leaseUntilMs = 0;
+  const client = b.node.connect();
+  client.send(`HOLDFAST FOLLOW ${a.address} FLUSH`);
+  await regions.pass(200);
+  b.node.cell.leaseUntilMs = Infinity;
+  return client;
+}
+
 const roleAndKey = (region: Region): unknown[] => [region.role, region.ask('GET mine')];
 
 test.each(['closed', 'reset'])('an order whose client has %s its connection deletes nothing', async (how) => {
@@ -23,11 +33,7 @@ test.each(['closed', 'reset'])('an order whose client has %s its connection dele
 
 test('an order waits until its node has caught up, and sees a promotion from before that', async () => {
   const { regions, a, b } = await pair();
-  b.node.cell.leaseUntilMs = 0;
-  const client = b.node.connect();
-  client.send(`HOLDFAST FOLLOW ${a.address} FLUSH`);
-  await regions.pass(200);
-  b.node.cell.leaseUntilMs = Infinity;
+  const client = await heldOrder({ regions, a, b });
   detach(b);
   b.node.answerRead();
   await regions.pass(1000);
@@ -39,11 +45,7 @@ test('an order sees a promotion that has brought the same epoch again', async ()
   const { regions, a, b } = await pair();
   detach(b);
   const { epoch } = b.state;
-  b.node.cell.leaseUntilMs = 0;
-  const client = b.node.connect();
-  client.send(`HOLDFAST FOLLOW ${a.address} FLUSH`);
-  await regions.pass(200);
-  b.node.cell.leaseUntilMs = Infinity;
+  const client = await heldOrder({ regions, a, b });
   await regions.becomeStandby(b, a, ' FLUSH');
   detach(b);
   expect(b.state.epoch).toBe(epoch);
@@ -55,11 +57,7 @@ test('an order sees a promotion that has brought the same epoch again', async ()
 
 test('an order deletes nothing that the cluster has taken between its promotion and a fence', async () => {
   const { regions, a, b } = await pair();
-  b.node.cell.leaseUntilMs = 0;
-  const client = b.node.connect();
-  client.send(`HOLDFAST FOLLOW ${a.address} FLUSH`);
-  await regions.pass(200);
-  b.node.cell.leaseUntilMs = Infinity;
+  const client = await heldOrder({ regions, a, b });
   detach(b);
   expect(b.ask(`HOLDFAST LINK FENCE a PLAIN ${a.address} 2`)).toBe('OK');
   b.node.answerRead();

@@ -87,18 +87,18 @@ export class AnyMember {
       REMARK_MS,
     );
     for (;;) {
-      let reply: RespValue | undefined;
-      let isLoginRefused = false;
+      let passes: boolean;
       try {
-        reply = await this.#send(order);
+        const reply = await this.#send(order);
         error = errorOf(reply);
         if (error === undefined) return reply;
+        passes = isPassing(error);
       } catch (thrown) {
         if (!(thrown instanceof OperationalError)) throw thrown;
         error = errorText(thrown);
-        isLoginRefused = thrown instanceof CommandRefused && !isPassing(thrown.reply);
+        // A connection that has failed may work again. A refused login is judged by its reply.
+        passes = !(thrown instanceof CommandRefused) || isPassing(thrown.reply);
       }
-      const passes = reply === undefined ? !isLoginRefused : isPassing(error);
       if (!passes || performance.now() > untilMs) throw new OperationalError('PEER', error.replace(/^ERR /, ''));
       this.close();
       await pause(RETRY_MS);
