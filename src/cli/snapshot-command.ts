@@ -1,20 +1,17 @@
-// Runs `holdfast snapshot list | verify | export | copy | create` for the snapshots in the object store. An exported one is an
-// RDB file for stock redis-server.
-import fs from 'node:fs';
-import path from 'node:path';
+// Runs `holdfast snapshot list | verify | export | copy | create` for the snapshots in the object store.
 import type { Verification } from '../base/backup-state.ts';
-import { errorText, OperationalError } from '../base/errors.ts';
+import { OperationalError } from '../base/errors.ts';
 import { isReply } from '../base/refusals/frozen-replies.ts';
 import { errorOf, RespClient } from '../client/resp-client.ts';
 import { chooseStore } from '../node/store-options.ts';
-import { takeOption } from '../platform/options.ts';
-import { bar, print, ProgressLine, sizeText, tableText, timeText } from '../platform/terminal.ts';
+import { print, ProgressLine, sizeText, tableText, timeText } from '../platform/terminal.ts';
 import { type Catalog, isCopy, readCatalog, segmentChain } from '../snapshots/archive/catalog.ts';
 import { restorableSpan } from '../snapshots/archive/restorable-span.ts';
-import { partOf, soundSnapshots } from '../snapshots/archive/stored-snapshot.ts';
+import { soundSnapshots } from '../snapshots/archive/stored-snapshot.ts';
 import { readVerification } from '../snapshots/archive/verification-record.ts';
 import { copy } from './snapshot-copy.ts';
-import { findSnapshot, verify } from './snapshot-verify.ts';
+import { exportRdb } from './snapshot-export.ts';
+import { verify } from './snapshot-verify.ts';
 import { takeTarget } from './target.ts';
 
 const POLL_MS = 200;
@@ -84,47 +81,6 @@ function archiveText({ segments, snapshots }: Catalog): string {
     `archive: ${segments.length} segments, ${sizeText(bytes)}; every entry from ${oldest?.index ?? 0} to ` +
     `${chain.lastIndex} can be restored${gap}`
   );
-}
-
-async function exportRdb(args: string[]): Promise<void> {
-  const out = takeOption(args, 'out');
-  if (out === undefined) throw new OperationalError('CONFIG', 'command line: snapshot export needs --out FILE.rdb');
-  const index = takeOption(args, 'index');
-  const choice = await chooseStore(args);
-  const { store } = choice;
-  const { manifest } = await findSnapshot(choice, index);
-  const file = path.resolve(out);
-  const part = partOf(manifest, 'data');
-  const line = new ProgressLine();
-  const temporary = `${file}.${process.pid}.tmp`;
-  const handle = await fs.promises.open(temporary, 'wx', 0o600).catch((thrown: unknown) => {
-    throw new OperationalError('CONFIG', `command line: --out: ${file} cannot be written: ${errorText(thrown)}`, {
-      cause: thrown,
-    });
-  });
-  try {
-    let done = 0;
-    // Length and SHA-256 are checked after the last chunk; only then the file gets its name.
-    for await (const chunk of await store.get(part.key, { bytes: part.bytes, sha256: part.sha256 })) {
-      await handle.writeFile(chunk);
-      done += chunk.length;
-      line.show(() => bar(done, part.bytes, sizeText(done)));
-    }
-    await handle.sync();
-    await handle.close();
-    await fs.promises.rename(temporary, file);
-  } catch (thrown) {
-    await handle.close().catch(() => {});
-    await fs.promises.rm(temporary, { force: true });
-    if (thrown instanceof OperationalError || (thrown as NodeJS.ErrnoException).code === undefined) throw thrown;
-    throw new OperationalError('CONFIG', `command line: --out: ${file} cannot be written: ${errorText(thrown)}`, {
-      cause: thrown,
-    });
-  } finally {
-    line.clear();
-    store.close();
-  }
-  print(`${file}: snapshot at index ${manifest.index} of ${timeText(manifest.timeMs)}, ${sizeText(part.bytes)}`);
 }
 
 /** Waits until a snapshot with everything written so far is published. */

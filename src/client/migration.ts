@@ -7,6 +7,7 @@
 //   too.
 import { errorText } from '../base/errors.ts';
 import { latin1Of } from '../base/latin1.ts';
+import { readsLongBacklens, withLongBacklensAgain } from '../commands/dump/ambiguous-payloads.ts';
 import type { Migration } from '../commands/keys/migration.ts';
 import { lookupCurrent } from '../platform/names/lookups.ts';
 import type { RespValue } from '../resp/reply-parser.ts';
@@ -144,9 +145,17 @@ class Mover {
       'RESTORE',
       key,
       ttlMs === -1 ? 0 : Math.max(1, ttlMs),
-      dump.bytes,
+      await this.#forTarget(dump.bytes),
       ...(this.#migration.replaces || wasSent ? ['REPLACE'] : []),
     ];
+  }
+
+  /** DUMP gives some streams in a form that only Redis from 8.8 on takes. A target that can read the other gets that. */
+  async #forTarget(payload: Uint8Array): Promise<Uint8Array> {
+    const long = withLongBacklensAgain(payload);
+    if (long === undefined) return payload;
+    const [info] = await this.#there([this.#target!.send(['INFO', 'server'])]);
+    return info?.kind === 'bulk' && readsLongBacklens(latin1Of(info.bytes)) ? long : payload;
   }
 
   async #here(args: readonly Arg[]): Promise<RespValue> {

@@ -346,7 +346,7 @@ besideBoth('streams', [], (redis, dialect) => {
       await oracle.one('DEL', 'restored');
       if (isRefused) {
         const h = ours.keyspace.database(0).find(Buffer.from(key), 0, key.length);
-        await oracle.one('RESTORE', 'restored', 0, payloadOf(ours.keyspace, h, true));
+        await oracle.one('RESTORE', 'restored', 0, payloadOf(ours.keyspace, h, 'plain'));
       } else if (ourKey.startsWith('$')) await oracle.one('RESTORE', 'restored', 0, payload(ourKey));
       const read = (name: string): Command =>
         isRefused ? ['XRANGE', name, '-', '+'] : ['XINFO', 'STREAM', name, 'FULL', 'COUNT', 0];

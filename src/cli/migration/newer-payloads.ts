@@ -1,8 +1,10 @@
 // Translates a source's RESTORE with a payload of Redis 8.10, Valkey 9.2 or a later release, so that a cluster at any
 // machine version takes it. The payload gets the footer of an earlier release, with a new checksum: Redis 8.10 replicates
 // HIMPORT as a RESTORE without one. A compact hash becomes a plain one. The cluster refuses an unknown type.
+// Short backlens, in a payload of any release, become long ones.
 import { Crc64 } from '../../base/crc64.ts';
 import type { Arg } from '../../client/resp-client.ts';
+import { withLongBacklens } from '../../commands/dump/ambiguous-payloads.ts';
 import { plainValueOf } from '../../commands/dump/compact-hash.ts';
 import type { Args } from '../../resp/args.ts';
 import { CHECKSUM_BYTES } from '../../store/rdb/format.ts';
@@ -12,9 +14,11 @@ import { FOOTER_BYTES, payloadVersion, portableVersionOf } from '../../store/rdb
 export function restoreInstead(args: Args): Arg[][] | undefined {
   if (args.count < 4 || args.length(3) <= FOOTER_BYTES) return undefined;
   const version = payloadVersion(args.bytes, args.end(3));
-  if (portableVersionOf(version) === version) return undefined;
+  const isNewer = portableVersionOf(version) !== version;
+  const portable = isNewer ? withFooter(plainValueOf(args.view(3)), portableVersionOf(version)) : undefined;
+  const payload = withLongBacklens(portable ?? args.view(3)) ?? portable;
+  if (payload === undefined) return undefined;
   const options = Array.from({ length: args.count - 4 }, (_, i) => args.copy(4 + i));
-  const payload = withFooter(plainValueOf(args.view(3)), portableVersionOf(version));
   return [['RESTORE', args.copy(1), args.copy(2), payload, ...options]];
 }
 

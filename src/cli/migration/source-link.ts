@@ -14,8 +14,11 @@ import { commandFrame } from '../../resp/frame.ts';
  * replicas.
  */
 const HELD_BYTES_MAX = 1024 * MiB;
-/** Release that this replica names. Valkey then sends a file of RDB version 80, all of whose types are known here. */
-const VALKEY_VERSION_READ = '9.1.0';
+/**
+ * Release that this replica names. Valkey then sends a file of RDB version 80, all of whose types are known here, and
+ * Holdfast sends every stream inside its file.
+ */
+const VALKEY_VERSION_READ = '9.1.3';
 const ACKNOWLEDGE_MS = 1000;
 /** Longest silence of a source. It pings its replicas every 10 s by default, and sends newlines before a file. */
 const SILENCE_MS_MAX = 60_000;

@@ -2,11 +2,11 @@
 import type { Args } from '../../resp/args.ts';
 import { ValueType } from '../../store/keyspace/types.ts';
 import { RDB_VERSION } from '../../store/rdb/format.ts';
-import { footerError, payloadVersion, portableVersionOf } from '../../store/rdb/payload-footer.ts';
+import { FOOTER_BYTES, footerError, payloadVersion, portableVersionOf } from '../../store/rdb/payload-footer.ts';
 import { integerClamped } from '../arguments.ts';
 import { Steps, visitWhole } from '../common/visits.ts';
 import type { CommandContext } from '../context.ts';
-import { ALL_BUT_HOLDFAST, Audience, EFFECTS_SINCE } from '../effects/effects.ts';
+import { ALL_BUT_HOLDFAST, type Arg, Audience, EFFECTS_SINCE } from '../effects/effects.ts';
 import { hasKeyword, restoreEvents } from '../effects/events.ts';
 import { outcome, argList } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
@@ -14,7 +14,8 @@ import { isDatedHash } from '../hash/values.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { RdbStream } from '../stream/layout.ts';
 import { settingsKeepingForm } from '../zset/zsets.ts';
-import { PayloadReader, payloadOf } from './payload.ts';
+import { withLongBacklens, withShortBacklens } from './ambiguous-payloads.ts';
+import { payloadForAnyServer, PayloadReader, payloadOf } from './payload.ts';
 
 const busyKey = 'BUSYKEY Target key name already exists.';
 const invalidTtl = 'ERR Invalid TTL value, must be >= 0';
@@ -26,7 +27,9 @@ const RESTORE_STEPS = 4000;
 function handleDump(context: CommandContext): void {
   const key = context.lookupRead(1);
   if (key === 0) return context.reply.null();
-  const payload = payloadOf(context.keyspace, key);
+  // A reply that a script or the log keeps must be the same in every release.
+  const isKept = context.isInScript || (context.mode === 'apply' && !context.isLocalRead);
+  const payload = isKept ? payloadOf(context.keyspace, key) : payloadForAnyServer(context.keyspace, key, 'portable');
   visitWhole(context, key);
   context.visit(DUMP_STEPS + payload.length * Steps.hashedByte);
   context.reply.bulk(payload, 0, payload.length);
@@ -104,6 +107,13 @@ function handleRestore(context: CommandContext): void {
   reply.ok();
 }
 
+/** Converts a payload with short backlens, which apply would refuse. Releases with older versions write none. */
+function restoreTranslated(args: Args): readonly Arg[] | undefined {
+  const isNewer = args.length(3) > FOOTER_BYTES && payloadVersion(args.bytes, args.end(3)) > RDB_VERSION;
+  const payload = isNewer ? withLongBacklens(args.view(3)) : undefined;
+  return payload && [...argList(args, 0, 3), payload, ...argList(args, 4)];
+}
+
 /** Makes the deadline absolute. A payload that Redis 7.0 or Valkey may not know goes only to other clusters. */
 const asRestore = outcome((effects, key, { args }) => {
   const { keyspace } = effects;
@@ -117,6 +127,8 @@ const asRestore = outcome((effects, key, { args }) => {
   const deadlineMs = Math.max(0, keyspace.expiryMs(key.handle));
   const absolute = deadlineMs === 0 || hasKeyword(args, 4, 'ABSTTL') ? [] : ['ABSTTL'];
   if (isNewer) effects.writeWhole(key, ALL_BUT_HOLDFAST);
+  // A replica may misread the long backlens of this payload.
+  else if (withShortBacklens(args.view(3)) !== undefined) effects.writeWhole(key, Audience.redis);
   // Another cluster may not take the payload's version yet. It would keep a sorted set in the payload's form, which may
   // not be the one that the value has here.
   if (version !== portableVersionOf(version) || keyspace.type(key.handle) === ValueType.zset)
@@ -149,6 +161,7 @@ export const dumpCommands: readonly CommandSpec[] = [
     categories: ['keyspace', 'dangerous'],
     machineVersion: 2,
     summary: "Makes a key of what DUMP gave, Redis's too",
+    translated: restoreTranslated,
     propagates: asRestore,
     events: restoreEvents,
     handler: handleRestore,

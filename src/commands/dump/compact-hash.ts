@@ -26,15 +26,15 @@ interface Strings {
 
 /**
  * Returns the type and value of a payload, without its footer. A compact hash becomes a plain one. A damaged one stays as
- * it is, and its reader then refuses the type.
+ * it is, and its reader then refuses the type. `machineVersion` is given if a log entry reads the payload.
  */
-export function plainValueOf(payload: Uint8Array): Uint8Array {
+export function plainValueOf(payload: Uint8Array, machineVersion?: number): Uint8Array {
   const value = payload.subarray(0, -FOOTER_BYTES);
   const version = payloadVersion(payload, payload.length);
   const isCompact = value[0] === Compact.packed || value[0] === Compact.oneByOne;
   if (!isCompact || version < TEMPLATES_VERSION || isValkeyVersion(version)) return value;
   try {
-    return plainHashOf(value) ?? value;
+    return plainHashOf(value, machineVersion) ?? value;
   } catch (thrown) {
     if (thrown instanceof EndOfInput || thrown instanceof RdbError) return value;
     throw thrown;
@@ -42,9 +42,9 @@ export function plainValueOf(payload: Uint8Array): Uint8Array {
 }
 
 /** Returns undefined for an unknown layout. */
-function plainHashOf(value: Uint8Array): Uint8Array | undefined {
-  const fields = fieldsIn(inputOf(value));
-  const input = inputOf(value);
+function plainHashOf(value: Uint8Array, machineVersion: number | undefined): Uint8Array | undefined {
+  const fields = fieldsIn(inputOf(value, machineVersion));
+  const input = inputOf(value, machineVersion);
   // The values lie behind all fields.
   const skipped = fieldsIn(input);
   if (fields === undefined || skipped === undefined || fields.count === 0) return undefined;
@@ -66,8 +66,8 @@ function plainHashOf(value: Uint8Array): Uint8Array | undefined {
 }
 
 /** Returns an input that stands behind the type. */
-function inputOf(value: Uint8Array): RdbInput {
-  const input = new RdbInput(false);
+function inputOf(value: Uint8Array, machineVersion: number | undefined): RdbInput {
+  const input = new RdbInput(false, machineVersion);
   input.add(value.subarray(1));
   input.begin();
   return input;
@@ -86,7 +86,9 @@ function plainStrings(input: RdbInput, count: number): Strings {
 }
 
 function packedStrings(input: RdbInput): Strings | undefined {
-  const { bytes, start, end } = plainStrings(input, 1).next();
+  const span = new StringSpan();
+  input.listpack(span);
+  const { bytes, start, end } = span;
   if (!isListpack(bytes, start, end)) return undefined;
   const list = new Listpack();
   list.open(bytes, start, end - start);

@@ -1,7 +1,8 @@
 // Payload of DUMP and RESTORE: RDB type, value, two bytes of RDB version, CRC-64 of everything before it.
 import type { Handle } from '../../store/keyspace/database.ts';
 import { Keyspace } from '../../store/keyspace/keyspace.ts';
-import { moduleIdsOf, typeIn } from '../../store/keyspace/value-type.ts';
+import { ValueType } from '../../store/keyspace/types.ts';
+import { moduleIdsOf, type RdbForm, typeIn } from '../../store/keyspace/value-type.ts';
 import { RdbError } from '../../store/rdb/error.ts';
 import { headerOf, isValkeyVersion, Opcode, RdbType } from '../../store/rdb/format.ts';
 import { RdbOutput } from '../../store/rdb/output.ts';
@@ -10,6 +11,7 @@ import { RdbReader } from '../../store/rdb/reader.ts';
 import { ValueWriter } from '../../store/rdb/value-writer.ts';
 import { MISSING_TYPES } from '../../store/rdb/walk.ts';
 import type { CommandContext } from '../context.ts';
+import { withShortBacklens } from './ambiguous-payloads.ts';
 import { plainValueOf } from './compact-hash.ts';
 
 /** Larger keyspaces are not reused for the next payload. */
@@ -17,10 +19,9 @@ const KEPT_BYTES_MAX = 256 * 1024;
 
 const badData = 'ERR Bad data format';
 
-/** `isPlain`: see TypeValues.rdbType. */
-export function payloadOf(keyspace: Keyspace, h: Handle, isPlain = false): Uint8Array {
+export function payloadOf(keyspace: Keyspace, h: Handle, form: RdbForm = 'stored'): Uint8Array {
   const output = RdbOutput.forPayload();
-  const writer = new ValueWriter(keyspace, output, isPlain);
+  const writer = new ValueWriter(keyspace, output, form);
   const parts: Uint8Array[] = [];
   output.byte(writer.rdbType(h));
   writer.begin(h);
@@ -31,6 +32,12 @@ export function payloadOf(keyspace: Keyspace, h: Handle, isPlain = false): Uint8
   endPayload(output);
   for (const part of output.ready) parts.push(part);
   return parts.length === 1 ? parts[0]! : Buffer.concat(parts);
+}
+
+/** Returns a payload that no server can misread, for a client that may give it to any. */
+export function payloadForAnyServer(keyspace: Keyspace, h: Handle, form: 'portable' | 'plain'): Uint8Array {
+  const payload = payloadOf(keyspace, h, form);
+  return (keyspace.type(h) === ValueType.stream ? withShortBacklens(payload) : undefined) ?? payload;
 }
 
 export type PayloadSurroundings = Pick<CommandContext, 'keyspace' | 'settings' | 'machineVersion'>;
@@ -48,7 +55,7 @@ export class PayloadReader {
     take: (keyspace: Keyspace, h: Handle) => void,
   ): string | undefined {
     const version = portableVersionOf(payloadVersion(bytes, end));
-    const value = plainValueOf(bytes.subarray(start, end));
+    const value = plainValueOf(bytes.subarray(start, end), machineVersion);
     const type = typeIn(isValkeyVersion(version), value[0]!);
     const known = types.filter((each) => (each.machineVersion ?? 0) <= machineVersion);
     const isKnownModule =

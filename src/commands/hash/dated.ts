@@ -40,6 +40,11 @@ const LAYOUTS: ReadonlyMap<number, Layout> = new Map([
   [VALKEY_TYPE | VALKEY_DATED, { hasEarliest: false, isPacked: false, deadline: 'after' }],
 ]);
 
+/** RDB types that are one listpack, each with the number of bytes before it. */
+export const PACKED_DATED_LEADS: ReadonlyArray<readonly [type: number, bytes: number]> = [...LAYOUTS]
+  .filter(([, { isPacked }]) => isPacked)
+  .map(([type, { hasEarliest }]) => [type, hasEarliest ? 8 : 0]);
+
 const VALKEY_NO_DEADLINE = new Uint8Array(8).fill(0xff);
 
 /** Does what `TypeValues.write` does, for Valkey 9, in a file whose header says VALKEY. */
@@ -110,7 +115,7 @@ export class DatedHashReader implements ValueReader {
   #readHead(input: ValueInput): void {
     const { hasEarliest, isPacked } = this.#layout;
     const earliestMs = hasEarliest ? input.int64() : 0;
-    if (isPacked) input.string(this.#value);
+    if (isPacked) input.listpack(this.#value);
     const count = isPacked ? 0 : input.length();
     const { bytes, start, end } = this.#key;
     this.#key = { bytes: copyBytes(bytes, start, end), start: 0, end: end - start };

@@ -11,7 +11,8 @@ import type { FieldTable } from '../../store/keyspace/field-table.ts';
 import type { KeyspaceContext } from '../../store/keyspace/keyspace-context.ts';
 import { PackedValue } from '../../store/keyspace/packed.ts';
 import { type ByteSpan, Encoding, encodingName, type Handle, ValueType } from '../../store/keyspace/types.ts';
-import type { ExpiryListener, TypeValues, ValueDigest, ValueOutput } from '../../store/keyspace/value-type.ts';
+import type { ExpiryListener, RdbForm, TypeValues, ValueDigest, ValueOutput } from '../../store/keyspace/value-type.ts';
+import { hasAmbiguousEntry } from '../../store/memory/ambiguous-entries.ts';
 import { Listpack, LISTPACK_EMPTY_BYTES, writeEmptyListpack } from '../../store/memory/listpack.ts';
 
 /** RDB types; `dated`, since Redis 7.4, has field deadlines. */
@@ -64,12 +65,13 @@ export class Hashes implements TypeValues {
     }
   }
 
-  rdbType(h: Handle): number {
-    return this.isPacked(h) ? RdbHash.listpack : this.hasDeadlines(h) ? RdbHash.dated : RdbHash.elements;
+  rdbType(h: Handle, form: RdbForm = 'stored'): number {
+    if (!this.isPacked(h)) return this.hasDeadlines(h) ? RdbHash.dated : RdbHash.elements;
+    return form !== 'stored' && hasAmbiguousEntry(this.#packed.open(h)) ? RdbHash.elements : RdbHash.listpack;
   }
 
-  write(h: Handle, at: number, output: ValueOutput): number {
-    if (this.isPacked(h)) {
+  write(h: Handle, at: number, output: ValueOutput, form?: RdbForm): number {
+    if (this.rdbType(h, form) === RdbHash.listpack) {
       const { bytes, start, totalBytes } = this.#packed.open(h);
       return output.stringFrom(at, bytes, start, start + totalBytes);
     }

@@ -77,7 +77,8 @@ class PlainHashReader implements ValueReader {
   read(input: ValueInput): boolean {
     const form = PACKED_FORMS[this.#type];
     if (form !== undefined) {
-      input.string(this.#value);
+      if (form === 'listpack') input.listpack(this.#value);
+      else input.string(this.#value);
       this.#readPacked(form, this.#value);
       return true;
     }

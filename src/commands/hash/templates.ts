@@ -41,7 +41,7 @@ export class TemplateHashReader implements ValueReader {
 
   read(input: ValueInput): boolean {
     if (this.#isPacked) {
-      input.string(this.#value);
+      input.listpack(this.#value);
       this.#takePacked(this.#value);
       return true;
     }

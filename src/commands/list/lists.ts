@@ -9,10 +9,11 @@ import type { Database } from '../../store/keyspace/database.ts';
 import type { KeyspaceContext } from '../../store/keyspace/keyspace-context.ts';
 import { type ByteSpan, Encoding, encodingName, type Handle, ValueType } from '../../store/keyspace/types.ts';
 import { ROOT_COUNT } from '../../store/keyspace/value-kinds.ts';
-import type { TypeValues, ValueDigest, ValueOutput } from '../../store/keyspace/value-type.ts';
+import type { RdbForm, TypeValues, ValueDigest, ValueOutput } from '../../store/keyspace/value-type.ts';
 import { Listpack, LISTPACK_EMPTY_BYTES, LISTPACK_ENTRY_EXTRA_BYTES_MAX } from '../../store/memory/listpack.ts';
 import { copyOf } from '../parts/part.ts';
 import { FIRST, HEAD_BYTES, LAST, ListBlocks, STEPS_MASK } from './blocks.ts';
+import { packedNode, portableNodes } from './nodes.ts';
 
 /** RDB types. */
 export const RdbList = { elements: 1, ziplist: 10, quicklist: 14, quicklist2: 18 } as const;
@@ -26,8 +27,6 @@ const BLOCK_BYTES = [4 * KiB, 8 * KiB, 16 * KiB, 32 * KiB, 64 * KiB];
 const COUNTED_BLOCK_BYTES = 8 * KiB;
 /** Limit of a listpack's own count. */
 const BLOCK_ELEMENTS_MAX = 32_767;
-/** Tag of a listpack in RDB. */
-const PACKED = 2;
 /** Longer chains are freed in slices. */
 const CUT_AT_ONCE_MAX = 64;
 
@@ -501,16 +500,29 @@ export class Lists implements TypeValues {
   }
 
   /** Writes one block per call. */
-  write(h: Handle, at: number, output: ValueOutput): number {
-    const { records } = this.#internals;
+  write(h: Handle, at: number, output: ValueOutput, form: RdbForm = 'stored'): number {
+    const { memory, records } = this.#internals;
     const [words, root] = [records.rootWords(h), records.rootAt(h)];
-    if (at === 0) output.length(this.#form.blocks(words, root));
-    const block = this.#internals.memory.old(at === 0 ? words[root + FIRST]! : at);
-    const list = this.#list;
-    this.#form.open(block, list);
-    output.length(PACKED);
-    output.string(list.bytes, list.start, list.start + list.totalBytes);
+    const first = words[root + FIRST]!;
+    if (at === 0) output.length(form === 'stored' ? this.#form.blocks(words, root) : this.#countPortableNodes(first));
+    const block = memory.old(at === 0 ? first : at);
+    this.#form.open(block, this.#list);
+    for (const node of form === 'stored' ? [packedNode(this.#list)] : portableNodes(this.#list)) {
+      output.length(node.form);
+      output.string(node.bytes, node.start, node.end);
+    }
     return this.#form.behind(block);
+  }
+
+  #countPortableNodes(first: Handle): number {
+    let count = 0;
+    for (let next = first; next !== 0;) {
+      const block = this.#internals.memory.old(next);
+      this.#form.open(block, this.#list);
+      count += portableNodes(this.#list).length;
+      next = this.#form.behind(block);
+    }
+    return count;
   }
 
   isEnlarged(): boolean {

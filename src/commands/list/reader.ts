@@ -7,11 +7,9 @@ import { ValueError, type ValueInput, type ValueReader } from '../../store/keysp
 import { isListpack, Listpack } from '../../store/memory/listpack.ts';
 import { ZiplistReader } from '../../store/memory/ziplist.ts';
 import { type Lists, RdbList } from './lists.ts';
+import { PACKED, PLAIN } from './nodes.ts';
 
 const NOT_BEGUN = -1;
-/** Forms of blocks in a quicklist2. */
-const PLAIN = 1;
-const PACKED = 2;
 /** Largest element that fits in a memory block. */
 export const ELEMENT_BYTES_MAX = 31 * 2 ** 20;
 
@@ -57,14 +55,23 @@ export class ListReader implements ValueReader {
     return this.#handle;
   }
 
+  /** True if each node becomes one block, as Holdfast's own files need. The nodes of other types have no limit. */
+  get #keepsBlocks(): boolean {
+    return this.#isExact && this.#type === RdbList.quicklist2;
+  }
+
   #readPart(input: ValueInput): void {
     const span = this.#span;
     const form = this.#type === RdbList.quicklist2 ? input.length() : PLAIN;
     if (form !== PLAIN && form !== PACKED) throw new ValueError('a list with a block of an unknown form');
+    if (form === PACKED) {
+      input.listpack(span);
+      return this.#readListpack(span);
+    }
     input.string(span);
     const { bytes, start, end } = span;
-    if (form === PACKED) this.#readListpack(span);
-    else if (this.#type === RdbList.elements || this.#type === RdbList.quicklist2) this.#add(bytes, start, end, false);
+    if (this.#type === RdbList.elements || this.#type === RdbList.quicklist2)
+      this.#add(bytes, start, end, this.#keepsBlocks);
     else {
       const error = this.#ziplist.errorOf(bytes, start, end);
       if (error !== undefined) throw new ValueError(`a list in ${error}`);
@@ -78,8 +85,7 @@ export class ListReader implements ValueReader {
     list.open(bytes, start, end - start);
     for (let p = list.first(); p !== 0; p = list.next(p)) {
       list.read(p);
-      // Keep the blocks of Holdfast's own files.
-      this.#add(list.valueBytes, list.valueStart, list.valueEnd, this.#isExact && p === list.first());
+      this.#add(list.valueBytes, list.valueStart, list.valueEnd, this.#keepsBlocks && p === list.first());
     }
   }
 
@@ -92,7 +98,7 @@ export class ListReader implements ValueReader {
         this.#key,
         0,
         this.#key.length,
-        this.#isExact ? Infinity : this.#fill,
+        this.#keepsBlocks ? Infinity : this.#fill,
       );
     this.#lists.push(false, element, start, end, isApart);
   }

@@ -9,6 +9,8 @@ export interface ReplicaTraits {
   isFunctionsOnly?: boolean;
   /** The replica is Valkey 9 or later. Other servers do not send their version. */
   isValkey?: boolean;
+  /** The replica has named a release that reads long backlens (src/store/memory/ambiguous-entries.ts). */
+  readsLongBacklens?: boolean;
   port?: number;
 }
 

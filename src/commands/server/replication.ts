@@ -2,6 +2,7 @@
 // RDB file.
 import { printed } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
+import { valkeyReadsLongBacklens } from '../dump/ambiguous-payloads.ts';
 import { Errors } from '../errors.ts';
 import { family, type CommandSpec } from '../spec.ts';
 
@@ -34,9 +35,11 @@ function handleReplconf({ args, reply, server, session }: CommandContext): void 
       if (!args.is(i + 1, 'FUNCTIONS') && args.length(i + 1) > 0)
         return reply.error(`ERR Unsupported rdb-filter-only option: ${printed(args, i + 1)}`);
       replicas.say(session, { isFunctionsOnly: args.length(i + 1) > 0 });
-    } else if (args.is(i, 'VERSION'))
-      replicas.say(session, { isValkey: Number.parseInt(args.latin1(i + 1), 10) >= VALKEY_OWN_FORM });
-    else if (!args.is(i, 'IP-ADDRESS')) {
+    } else if (args.is(i, 'VERSION')) {
+      const version = args.latin1(i + 1);
+      const isValkey = Number.parseInt(version, 10) >= VALKEY_OWN_FORM;
+      replicas.say(session, { isValkey, readsLongBacklens: valkeyReadsLongBacklens(version) });
+    } else if (!args.is(i, 'IP-ADDRESS')) {
       return reply.error(`ERR Unrecognized REPLCONF option: ${printed(args, i)}`);
     }
   }

@@ -52,7 +52,7 @@ export class SetReader implements ValueReader {
       return true;
     }
     if (this.#type === RdbSet.listpack) {
-      input.string(span);
+      input.listpack(span);
       this.#readListpack(span);
       return true;
     }

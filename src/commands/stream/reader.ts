@@ -185,7 +185,7 @@ export class StreamReader implements ValueReader {
     const packed = this.#packed;
     input.string(span);
     this.#takeId(span);
-    input.string(packed);
+    input.listpack(packed);
     const { bytes, start, end } = packed;
     if (end - start > STREAM_ENTRY_BYTES_MAX)
       throw new ValueError(`a stream with a block of ${end - start} bytes; ${STREAM_ENTRY_BYTES_MAX} are the most`);

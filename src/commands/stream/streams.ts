@@ -8,7 +8,7 @@ import type { Database } from '../../store/keyspace/database.ts';
 import type { KeyspaceContext } from '../../store/keyspace/keyspace-context.ts';
 import { type ByteSpan, Encoding, encodingName, type Handle, ValueType } from '../../store/keyspace/types.ts';
 import { ROOT_COUNT, ROOT_DIGEST_HIGH, ROOT_DIGEST_LOW } from '../../store/keyspace/value-kinds.ts';
-import type { ExpiryListener, TypeValues, ValueDigest, ValueOutput } from '../../store/keyspace/value-type.ts';
+import type { ExpiryListener, RdbForm, TypeValues, ValueDigest, ValueOutput } from '../../store/keyspace/value-type.ts';
 import { BTreeCursor } from '../../store/memory/btree-cursor.ts';
 import { copyIn } from '../../store/memory/bytes.ts';
 import { Listpack } from '../../store/memory/listpack.ts';
@@ -532,12 +532,12 @@ export class Streams implements TypeValues {
     }
   }
 
-  rdbType(h: Handle, isPlain = false): number {
-    return rdbTypeOf(this.form, this.words(h), this.root(h), isPlain);
+  rdbType(h: Handle, rdbForm: RdbForm = 'stored'): number {
+    return rdbTypeOf(this.form, this.words(h), this.root(h), rdbForm);
   }
 
-  write(h: Handle, at: number, output: ValueOutput, isPlain = false): number {
-    return writeStream(this.form, this.words(h), this.root(h), at, output, isPlain);
+  write(h: Handle, at: number, output: ValueOutput, rdbForm: RdbForm = 'stored'): number {
+    return writeStream(this.form, this.words(h), this.root(h), at, output, rdbForm);
   }
 
   visitBlocks(h: Handle, at: number, visit: (stub: Stub, bytes: number) => boolean): number {

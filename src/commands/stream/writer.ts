@@ -7,16 +7,17 @@
 // active time plus 1.
 //
 // The plain form is that of 7.0 for any stream. It has no receipts and no notes, and released entries are pending for
-// the consumer with the empty name. Blocks without a live entry are left out, since Redis 8.8 refuses them.
+// the consumer with the empty name. Blocks without a live entry are left out, since Redis 8.8 refuses them. The form
+// `without-entries` is the plain one without any block, and with 0-0 for the stream's own ids, so that XADD takes them all.
 import type { Handle } from '../../store/keyspace/types.ts';
-import type { ValueOutput } from '../../store/keyspace/value-type.ts';
+import type { RdbForm, ValueOutput } from '../../store/keyspace/value-type.ts';
 import { BTreeCursor } from '../../store/memory/btree-cursor.ts';
 import { Listpack } from '../../store/memory/listpack.ts';
 import { Opcode, VALUE_NOTE } from '../../store/rdb/format.ts';
 import type { Stub } from '../../store/tier/stubs.ts';
 import type { StreamForm } from './form.ts';
 import type { GroupForm } from './group-form.ts';
-import { ID_BYTES, ID_WORDS } from './ids.ts';
+import { ID_BYTES, ID_MIN, ID_WORDS } from './ids.ts';
 import {
   ADDED,
   BLOCKS,
@@ -50,13 +51,15 @@ const MINUS_ONE = new Uint8Array(8).fill(0xff);
 const NO_NAME = new Uint8Array(0);
 const NOTE_NAME = Buffer.from(VALUE_NOTE, 'latin1');
 
+const isPlain = (rdbForm: RdbForm): boolean => rdbForm === 'plain' || rdbForm === 'without-entries';
+
 export function rdbTypeOf(
   { groups, producers }: StreamForm,
   words: Uint32Array,
   root: number,
-  isPlain: boolean,
+  rdbForm: RdbForm,
 ): number {
-  if (isPlain) return RdbStream.version2;
+  if (isPlain(rdbForm)) return RdbStream.version2;
   if (groups.hasReleased(words, root)) return RdbStream.version5;
   return producers.isUsed(words, root) ? RdbStream.version4 : RdbStream.version2;
 }
@@ -85,31 +88,32 @@ export function writeStream(
   root: number,
   at: number,
   output: ValueOutput,
-  isPlain: boolean,
+  rdbForm: RdbForm,
 ): number {
+  const hasEntries = rdbForm !== 'without-entries';
   const cursor = new BTreeCursor();
   const list = new Listpack();
   const blocks = form.blocks.size(words, root + BLOCKS);
   let part = at;
   if (part === 0) {
-    output.length(isPlain ? liveBlocks(form, words, root) : blocks);
-    part++;
+    output.length(!hasEntries ? 0 : rdbForm === 'plain' ? liveBlocks(form, words, root) : blocks);
+    part = hasEntries ? 1 : blocks + 1;
   }
   for (form.blocks.seekRank(words, root + BLOCKS, part - 1, cursor); cursor.valid; cursor.next()) {
     const block = cursor.handle;
     part++;
-    if (isPlain && form.liveEntries(block) === 0) continue;
+    if (rdbForm === 'plain' && form.liveEntries(block) === 0) continue;
     form.open(block, list);
     writeId(form.groups.words(block), form.groups.at(block), output, true);
     output.string(list.bytes, list.start, list.start + list.totalBytes);
     if (output.isFull) return part;
   }
   if (part === blocks + 1) {
-    writeNumbers(words, root, output);
+    writeNumbers(words, root, output, hasEntries);
     output.length(form.groups.names.size(words, root + GROUPS));
     part++;
   }
-  const type = rdbTypeOf(form, words, root, isPlain);
+  const type = rdbTypeOf(form, words, root, rdbForm);
   let first = blocks + 2;
   for (form.groups.names.seekRank(words, root + GROUPS, 0, cursor); cursor.valid; cursor.next()) {
     const writer = new GroupWriter(form.groups, cursor.handle, output, type);
@@ -119,7 +123,7 @@ export function writeStream(
     }
     first += writer.parts;
   }
-  if (isPlain) return 0;
+  if (isPlain(rdbForm)) return 0;
   const next =
     type === RdbStream.version2
       ? writeNotes(form.groups, words, root, part - first, output)
@@ -190,9 +194,12 @@ function writeName(form: RecordForm, handle: Handle, headWords: number, output: 
   output.string(bytes, start, end);
 }
 
-function writeNumbers(words: Uint32Array, root: number, output: ValueOutput): void {
-  output.length(words[root + LENGTH]!);
-  for (const id of [LAST_ID, FIRST_ID, DELETED_ID]) writeLengths(words, root + id, output);
+function writeNumbers(words: Uint32Array, root: number, output: ValueOutput, hasEntries: boolean): void {
+  output.length(hasEntries ? words[root + LENGTH]! : 0);
+  for (const id of [LAST_ID, FIRST_ID, DELETED_ID]) {
+    if (hasEntries) writeLengths(words, root + id, output);
+    else writeLengths(ID_MIN, 0, output);
+  }
   output.wideLength(words[root + ADDED]!, words[root + ADDED + 1]!);
 }
 

@@ -83,7 +83,8 @@ export class ZsetReader implements ValueReader {
   #readHead(input: ValueInput): boolean {
     const form = PACKED_FORMS[this.#type];
     if (form !== undefined) {
-      input.string(this.#span);
+      if (form === 'listpack') input.listpack(this.#span);
+      else input.string(this.#span);
       this.#readPacked(form, this.#span);
       return true;
     }

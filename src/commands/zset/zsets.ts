@@ -5,8 +5,10 @@ import { REDIS_8_MACHINE_VERSION } from '../../base/machine-version.ts';
 import { ReplicatedSettings } from '../../base/replicated-settings.ts';
 import type { Database } from '../../store/keyspace/database.ts';
 import type { KeyspaceContext } from '../../store/keyspace/keyspace-context.ts';
+import { PackedValue } from '../../store/keyspace/packed.ts';
 import { type ByteSpan, Encoding, encodingName, type Handle, ValueType } from '../../store/keyspace/types.ts';
-import type { TypeValues, ValueDigest, ValueOutput } from '../../store/keyspace/value-type.ts';
+import type { RdbForm, TypeValues, ValueDigest, ValueOutput } from '../../store/keyspace/value-type.ts';
+import { hasAmbiguousEntry } from '../../store/memory/ambiguous-entries.ts';
 import { ZsetDraft } from './draft.ts';
 import { limitsOf, ZsetEditor } from './editor.ts';
 import { ZsetTree } from './tree.ts';
@@ -32,6 +34,7 @@ export class Zsets implements TypeValues {
   readonly draft: ZsetDraft;
   readonly #internals: KeyspaceContext;
   readonly #form: ZsetTree;
+  readonly #packed: PackedValue;
   readonly #members = new ByteRanges();
   readonly #scores = new Float64Array(SLICES_MAX);
 
@@ -39,6 +42,7 @@ export class Zsets implements TypeValues {
     this.#internals = internals;
     this.#form = new ZsetTree(internals.memory, internals.hasher);
     internals.records.kinds.register(ValueType.zset, Encoding.skiplist, this.#form);
+    this.#packed = new PackedValue(internals);
     this.view = this.newView();
     this.editor = new ZsetEditor(internals, this.#form);
     this.draft = new ZsetDraft(internals);
@@ -78,19 +82,21 @@ export class Zsets implements TypeValues {
     }
   }
 
-  rdbType(h: Handle): number {
-    return this.#internals.records.encoding(h) === Encoding.listpack ? RdbZset.listpack : RdbZset.elements;
+  rdbType(h: Handle, form: RdbForm = 'stored'): number {
+    if (this.#internals.records.encoding(h) !== Encoding.listpack) return RdbZset.elements;
+    return form !== 'stored' && hasAmbiguousEntry(this.#packed.open(h)) ? RdbZset.elements : RdbZset.listpack;
   }
 
-  write(h: Handle, at: number, output: ValueOutput): number {
+  write(h: Handle, at: number, output: ValueOutput, form?: RdbForm): number {
     const { records } = this.#internals;
-    if (records.encoding(h) === Encoding.listpack) {
+    if (this.rdbType(h, form) === RdbZset.listpack) {
       records.locate(h);
       return output.stringFrom(at, records.valueBytes, records.valueAt, records.valueAt + records.length(h));
     }
     const { view } = this;
     view.open(h);
     if (at === 0) output.length(view.size);
+    if (!view.isTree) return this.#writePackedMembers(at, output);
     const members = this.#members;
     for (let rank = at; rank < view.size;) {
       // A pinned value may give fewer members than the view has passed.
@@ -104,6 +110,20 @@ export class Zsets implements TypeValues {
         rank++;
         if (output.isFull) return rank;
       }
+    }
+    return 0;
+  }
+
+  /** Does what `write` does, for the members of the packed value in the view. */
+  #writePackedMembers(at: number, output: ValueOutput): number {
+    const { view } = this;
+    let rank = at;
+    for (view.seek(at); view.valid; view.next()) {
+      view.load();
+      output.string(view.memberBytes, view.memberStart, view.memberEnd);
+      output.double(view.score);
+      rank++;
+      if (output.isFull) return rank;
     }
     return 0;
   }

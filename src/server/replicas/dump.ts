@@ -3,9 +3,12 @@
 import type { OpenSpill } from '../../base/interfaces/spill-file.ts';
 import { VALKEY_DATED, writeForValkey } from '../../commands/hash/dated.ts';
 import { hashesOf, isDatedHash } from '../../commands/hash/values.ts';
+import { copyOf } from '../../commands/parts/part.ts';
+import { entryCommands, searchAmbiguousStream } from '../../commands/stream/ambiguous-streams.ts';
+import { commandFrame } from '../../resp/frame.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
-import type { Handle } from '../../store/keyspace/types.ts';
-import type { RedisModule } from '../../store/keyspace/value-type.ts';
+import { type Handle, ValueType } from '../../store/keyspace/types.ts';
+import type { RdbForm, RedisModule } from '../../store/keyspace/value-type.ts';
 import { COPY_BYTES, Opcode, VALKEY_WRITTEN } from '../../store/rdb/format.ts';
 import { RdbOutput } from '../../store/rdb/output.ts';
 import { PinnedKey } from '../../store/rdb/pinned-key.ts';
@@ -21,6 +24,11 @@ interface DumpOptions extends Pick<RdbWriteOptions, 'aux' | 'functions'> {
   readonly isForValkey?: boolean;
   /** Keeps all state of streams, for a backup. A replica may be as old as Redis 7.0, so it gets their plain form. */
   readonly isComplete?: boolean;
+  /**
+   * Set for a replica that may not read long backlens. Takes the commands that must follow the file, before any change:
+   * they add the entries of ambiguous streams.
+   */
+  readonly onCommand?: ((frame: Uint8Array) => void) | undefined;
   readonly openSpill?: OpenSpill | undefined;
 }
 
@@ -31,6 +39,7 @@ export class Dump extends KeyWalk {
   readonly #keyspace: Keyspace;
   readonly #output = RdbOutput.forSlices(SLICE_BYTES);
   readonly #options: DumpOptions;
+  readonly #form: RdbForm;
   /** Large key that is half written. */
   #large: { readonly key: PinnedKey; readonly slices: Iterator<void> } | undefined;
   /** Number in the file of the database whose keys were written last. */
@@ -44,6 +53,7 @@ export class Dump extends KeyWalk {
   constructor(keyspace: Keyspace, options: DumpOptions) {
     super(keyspace, options.hasKeys);
     this.#options = options;
+    this.#form = options.isComplete === true ? 'portable' : 'plain';
     this.#keyspace = keyspace;
     putHead(this.#output, options, options.isForValkey === true ? VALKEY_WRITTEN : undefined);
   }
@@ -80,9 +90,9 @@ export class Dump extends KeyWalk {
     for (let n = 0; n < keys && !this.#output.isFull; n++) {
       const h = this.nextKey(number);
       if (h === 0) return;
-      const write = this.#beginKey(h);
-      if (this.#keyspace.pins.isLarge(h)) return this.#pin(h, write);
-      for (let at = write(h, 0); at !== 0;) at = write(h, at);
+      if (this.#keyspace.pins.isLarge(h)) return this.#pin(h);
+      if (this.#keyspace.type(h) === ValueType.stream) for (const slices = this.#slices(h); !slices.next().done;);
+      else for (let write = this.#beginKey(h, this.#form), at = write(h, 0); at !== 0;) at = write(h, at);
     }
   }
 
@@ -93,7 +103,7 @@ export class Dump extends KeyWalk {
   }
 
   /** Writes all that comes before the key's value. */
-  #beginKey(h: Handle): WriteValue {
+  #beginKey(h: Handle, form: RdbForm): WriteValue {
     const [keyspace, output] = [this.#keyspace, this.#output];
     const isDated = isDatedHash(keyspace, h);
     if (isDated && this.#options.isForValkey === true) {
@@ -103,19 +113,31 @@ export class Dump extends KeyWalk {
     if (isDated) this.datedHashes++;
     const { module, type } = keyspace.definition(h);
     if (module !== undefined) this.moduleValues.set(module, (this.moduleValues.get(module) ?? 0) + 1);
-    const [values, isPlain] = [keyspace.values(type), this.#options.isComplete !== true];
-    putKeyHead(keyspace, output, values.rdbType(h, isPlain), h);
-    return (value, at) => values.write(value, at, output, isPlain);
+    const values = keyspace.values(type);
+    putKeyHead(keyspace, output, values.rdbType(h, form), h);
+    return (value, at) => values.write(value, at, output, form);
   }
 
-  #pin(h: Handle, write: WriteValue): void {
-    const key = new PinnedKey(this.#keyspace, h, this.#options.openSpill);
-    function* slicesOf(pinned: Handle): Generator<void> {
-      for (let at = write(pinned, 0); at !== 0; at = write(pinned, at)) yield;
-      yield* key.check(pinned, SLICE_BYTES);
+  /** Writes a key, which may be pinned, and yields between its slices. */
+  *#slices(h: Handle): Generator<void> {
+    const keyspace = this.#keyspace;
+    const { onCommand } = this.#options;
+    const isByCommands = onCommand !== undefined && (yield* searchAmbiguousStream(keyspace, h));
+    const write = this.#beginKey(h, isByCommands ? 'without-entries' : this.#form);
+    for (let at = write(h, 0); at !== 0; at = write(h, at)) yield;
+    if (!isByCommands) return;
+    onCommand(commandFrame(['SELECT', this.#selected]));
+    for (const commands of entryCommands(keyspace, h, copyOf(keyspace.keySpan(h)))) {
+      for (const command of commands) onCommand(commandFrame(command));
+      yield;
     }
-    this.#large = { key, slices: key.read(slicesOf) };
-    // The first slice of a stream reads all its blocks, which is quick only while none has changed.
+  }
+
+  #pin(h: Handle): void {
+    const key = new PinnedKey(this.#keyspace, h, this.#options.openSpill);
+    const parts = key.read((pinned) => [this.#slices(pinned), key.check(pinned, SLICE_BYTES)]);
+    this.#large = { key, slices: Iterator.from(parts).flatMap((slices) => slices) };
+    // The first slice of a list or stream reads all its blocks, which is quick only while none has changed.
     this.writeSome(1);
   }
 }

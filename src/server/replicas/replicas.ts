@@ -61,7 +61,9 @@ interface Replica extends StreamReader {
   file: Uint8Array[];
   /** Commands held back until the dump is acknowledged; undefined: they are sent at once. */
   waiting: PackedBytes | undefined;
-  /** Bytes in `file` and `waiting`. */
+  /** Commands that complete the dump, and so go before those in `waiting`. */
+  readonly completing: PackedBytes;
+  /** Bytes in `file`, `completing` and `waiting`. */
   heldBytes: number;
   /** Stream offset after the last command, sent or held back. */
   propagatedOffset: number;
@@ -153,6 +155,10 @@ export class Replicas implements ReplicaApi<SessionView> {
       hasKeys: traits.isFunctionsOnly !== true,
       isForValkey: traits.isValkey === true,
       isComplete: traits.isFileOnly === true,
+      onCommand:
+        traits.isFileOnly === true || traits.readsLongBacklens === true
+          ? undefined
+          : (frame) => this.#onFrame(replica, frame, replica.completing),
       openSpill: server.options.openSpill,
     });
     this.#offset = offset;
@@ -162,6 +168,7 @@ export class Replicas implements ReplicaApi<SessionView> {
       eofDelimiter,
       dump,
       file: [],
+      completing: new PackedBytes(),
       waiting: new PackedBytes(),
       heldBytes: 0,
       propagatedOffset: offset,
@@ -319,13 +326,13 @@ export class Replicas implements ReplicaApi<SessionView> {
 
   // --- commands behind the dump
 
-  #onFrame(replica: Replica, frame: Uint8Array): void {
+  #onFrame(replica: Replica, frame: Uint8Array, held = replica.waiting): void {
     replica.propagatedOffset += frame.length;
-    if (replica.waiting === undefined) {
+    if (held === undefined) {
       this.#offset = Math.max(this.#offset, replica.propagatedOffset);
       return push(this.#server, replica.session, frame);
     }
-    replica.waiting.keep(frame);
+    held.keep(frame);
     this.#held(replica, frame.length);
   }
 
@@ -335,7 +342,7 @@ export class Replicas implements ReplicaApi<SessionView> {
     if (waiting === undefined) return;
     replica.waiting = undefined;
     replica.heldBytes = 0;
-    for (const block of waiting.take()) push(this.#server, replica.session, block);
+    for (const block of [...replica.completing.take(), ...waiting.take()]) push(this.#server, replica.session, block);
     this.stream.selectAgain();
     this.#level();
   }

@@ -1,10 +1,11 @@
 // Turns a key into the commands that create it in another server.
 import { MiB } from '../../base/limits.ts';
-import { payloadOf } from '../../commands/dump/payload.ts';
+import { payloadForAnyServer, payloadOf } from '../../commands/dump/payload.ts';
 import { EFFECTS_SINCE, type Arg } from '../../commands/effects/effects.ts';
 import { hashesOf, isDatedHash } from '../../commands/hash/values.ts';
 import { hasParts, partsOf } from '../../commands/parts/cut.ts';
 import { copyOf, PART_BYTES, PARTS_SINCE, PAUSE } from '../../commands/parts/part.ts';
+import { entryCommands, isAmbiguousStream } from '../../commands/stream/ambiguous-streams.ts';
 import { isItem, trailerOf } from '../../commands/string/items.ts';
 import { trailerCommand } from '../../commands/string/propagation.ts';
 import { hasMinusZero } from '../../commands/zset/values.ts';
@@ -37,9 +38,9 @@ export interface HoldfastReceiver {
 
 /** Receiver of a key. Each understands, or may run, other commands. */
 export type KeyReceiver =
-  /** Redis or Valkey, if it has the key's features. A value goes whole, whatever its size. */
+  /** Redis or Valkey of any release, if it has the key's features. A value goes whole, whatever its size. */
   | { readonly kind: 'redis' }
-  /** Consumer of the change stream: gets what Redis gets, but a string as SET. */
+  /** Consumer of the change stream: gets what Redis gets, but a string as SET, and every stream as a payload. */
   | { readonly kind: 'consumer' }
   | HoldfastReceiver
   /** Holdfast through a user's login, so RESTORE is the last resort. Without `id` nothing goes in parts. */
@@ -71,7 +72,7 @@ export function wholeKeyCommands(keyspace: Keyspace, key: NamedKey, to: KeyRecei
   if (h === 0) return [['DEL', key.name]];
   switch (to.kind) {
     case 'redis':
-      return forRedis(keyspace, key);
+      return isAmbiguousStream(keyspace, h) ? byEntries(keyspace, key) : forRedis(keyspace, key);
     case 'consumer':
       return isSetWhole(keyspace, h) ? byTypeCommands(keyspace, key) : forRedis(keyspace, key);
     case 'holdfast':
@@ -87,16 +88,21 @@ const isSetWhole = (keyspace: Keyspace, h: Handle): boolean => keyspace.values(k
 
 function forRedis(keyspace: Keyspace, { name, handle: h }: NamedKey): readonly ArgList[] {
   const deadlineMs = keyspace.expiryMs(h);
-  if (!isDatedHash(keyspace, h))
-    return [
-      ['RESTORE', name, deadlineMs === NO_EXPIRY ? 0 : deadlineMs, payloadOf(keyspace, h, true), 'REPLACE', 'ABSTTL'],
-    ];
-  return [
-    ['DEL', name],
-    ...datedHash(keyspace, name, h),
-    ...(deadlineMs === NO_EXPIRY ? [] : [['PEXPIREAT', name, deadlineMs]]),
-  ];
+  if (isDatedHash(keyspace, h))
+    return [['DEL', name], ...datedHash(keyspace, name, h), ...expiryCommands(name, deadlineMs)];
+  const payload = payloadForAnyServer(keyspace, h, 'plain');
+  return [['RESTORE', name, deadlineMs === NO_EXPIRY ? 0 : deadlineMs, payload, 'REPLACE', 'ABSTTL']];
 }
+
+/** The deadline comes last: a master would delete the key at once if it has passed, and XADD would create another. */
+function* byEntries(keyspace: Keyspace, { name, handle: h }: NamedKey): Generator<ArgList> {
+  yield ['RESTORE', name, 0, payloadOf(keyspace, h, 'without-entries'), 'REPLACE'];
+  for (const commands of entryCommands(keyspace, h, name)) yield* commands;
+  yield* expiryCommands(name, keyspace.expiryMs(h));
+}
+
+const expiryCommands = (name: Arg, deadlineMs: number): readonly ArgList[] =>
+  deadlineMs === NO_EXPIRY ? [] : [['PEXPIREAT', name, deadlineMs]];
 
 /** Serves hashes whose fields have deadlines: Redis and Valkey have different payloads for them. */
 function datedHash(keyspace: Keyspace, name: Arg, h: Handle): readonly ArgList[] {
@@ -209,7 +215,7 @@ function* byTypeCommands(keyspace: Keyspace, { name: key, handle: h }: NamedKey)
   if (values.addedBy === undefined || values.isSentWhole?.(h) === true)
     yield ['RESTORE', key, 0, payloadOf(keyspace, h)];
   else yield* parts([values.addedBy, key], values, h);
-  if (expiryMs !== NO_EXPIRY) yield ['PEXPIREAT', key, expiryMs];
+  yield* expiryCommands(key, expiryMs);
 }
 
 /** Returns commands that begin with `head`, and add all elements of the value. */

@@ -343,11 +343,11 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
     }
     assert(spec !== undefined, 'an accepted command must be known');
     if (this.#mustStall(spec, args)) return false;
-    if (spec.forLog !== undefined) {
+    if (spec.forLog !== undefined || spec.translated !== undefined) {
       if (!this.transaction.active && this.#stallsWrite()) return false;
       const logged = loggedForm(spec, args, server, this, server.engine.machine.users);
       if (typeof logged === 'string') return this.#reject(spec, logged);
-      [args, start, end] = [logged, 0, logged.bytes.length];
+      if (logged !== args) [args, start, end] = [logged, 0, logged.bytes.length];
     }
     if (this.transaction.active && spec.insideExec === 'queue') {
       this.transaction.queue(spec, args.bytes, start, end);

@@ -42,20 +42,22 @@ export function recordError(bytes: number): string | undefined {
 
 /** Returns the command as the log must have it, or its error. */
 export function loggedForm(
-  { forLog }: CommandSpec,
+  { forLog, translated }: CommandSpec,
   args: Args,
   server: ServerApi,
   session: SessionApi,
   users: Users,
 ): Args | string {
-  const command = forLog!(args, server, users, session);
-  if (typeof command === 'string') return command;
+  const own = forLog?.(args, server, users, session);
+  if (typeof own === 'string') return own;
+  const command = own ?? translated?.(args);
+  if (command === undefined) return args;
   const bytes = commandFrame(command);
   const logged = new Args();
   assert(parseRequestInto(logged, bytes, 0, bytes.length), 'a command that was just encoded must parse');
   const error = recordError(bytes.length);
   if (error !== undefined) return error;
-  if (logged.is(0, 'ACL')) server.accounts.changesUsers(session, command);
+  if (own !== undefined && logged.is(0, 'ACL')) server.accounts.changesUsers(session, own);
   return logged;
 }
 

@@ -53,6 +53,15 @@ export function moduleIdsOf({ module }: ValueTypeDefinition, machineVersion = In
   return [module, ...others].map(({ id }) => id);
 }
 
+/**
+ * Form in which a value is written. Each leaves out more than the one before it.
+ * stored: as the value lies in memory. For Holdfast, which reads it back with the same layout.
+ * portable: without ambiguous entries (store/memory/ambiguous-entries.ts), except in a stream, which can't avoid them.
+ * plain: also without the state that Redis 7.0 does not know, if the type can do without it.
+ * without-entries: a stream also has no entries; commands must add them.
+ */
+export type RdbForm = 'stored' | 'portable' | 'plain' | 'without-entries';
+
 /** Values of one type in one keyspace. */
 export interface TypeValues {
   /** Returns the name for OBJECT ENCODING. */
@@ -96,16 +105,13 @@ export interface TypeValues {
   /** Adds the value to the digest, as Redis's DEBUG DIGEST does. */
   digest(h: Handle, digest: ValueDigest): void;
 
-  /**
-   * Returns the RDB type for the value's present form. `isPlain`, here and in `write`: a type that can do without state
-   * unknown to Redis 7.0 leaves it out, for stock replicas.
-   */
-  rdbType(h: Handle, isPlain?: boolean): number;
+  /** Returns the RDB type that `write` gives the value. `form` is `stored` by default, here and there. */
+  rdbType(h: Handle, form?: RdbForm): number;
   /**
    * Writes some of the value in RDB format, from `at` on (0 at first). A slice ends at the latest when `output` is
    * full, but may overfill it by a few MiB. Returns where to go on, or 0 at the end.
    */
-  write(h: Handle, at: number, output: ValueOutput, isPlain?: boolean): number;
+  write(h: Handle, at: number, output: ValueOutput, form?: RdbForm): number;
   /**
    * Set if a value goes to the tier block by block. Visits the blocks that `write` needs from `at` on, until `visit`
    * returns false; a hot block has the stub 0. Returns the `at` of the next block, or Infinity if there is none.
@@ -221,6 +227,8 @@ export interface ValueInput {
   int64(): number;
   double(): number;
   string(span: ByteSpan): void;
+  /** Reads a string that should be a listpack. Outside the log, short backlens become long ones. */
+  listpack(span: ByteSpan): void;
   /** Reads bytes that have no length of their own. */
   bytes(length: number, span: ByteSpan): void;
   /** Reads a 64-bit length into two words, the high one first. */

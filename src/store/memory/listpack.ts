@@ -18,7 +18,7 @@ import { assertLocal as assert } from '../../base/assert.ts';
 import { copyInto } from './bytes.ts';
 import { Int64, INTEGER_TEXT_BYTES_MAX } from './integer.ts';
 
-const HEADER_BYTES = 6;
+export const HEADER_BYTES = 6;
 const END = 0xff;
 const COUNT_UNKNOWN = 0xffff;
 /** Size of a listpack without entries: header and end marker. */
@@ -33,8 +33,8 @@ const INT_16 = 0xf1;
 const INT_24 = 0xf2;
 const INT_64 = 0xf4;
 
-/** Returns the length of the backlen for `length` bytes of encoding and content. */
-function backlenBytes(length: number): number {
+/** Returns the length of the backlen for `length` bytes of encoding and content: its long form, if it has two. */
+export function backlenBytes(length: number): number {
   if (length <= 127) return 1;
   if (length < 16383) return 2;
   if (length < 2097151) return 3;
@@ -42,7 +42,7 @@ function backlenBytes(length: number): number {
 }
 
 /** Returns the bytes of encoding and content of the entry at `p`; 1 at the end marker. */
-function contentBytes(bytes: Uint8Array, p: number): number {
+export function contentBytes(bytes: Uint8Array, p: number): number {
   const b = bytes[p]!;
   if (b < 0x80) return 1;
   if (b < INT_13) return 1 + (b & 0x3f);
@@ -57,7 +57,7 @@ function uint32(bytes: Uint8Array, at: number): number {
   return (bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24)) >>> 0;
 }
 
-function writeUint32(bytes: Uint8Array, at: number, value: number): void {
+export function writeUint32(bytes: Uint8Array, at: number, value: number): void {
   bytes[at] = value;
   bytes[at + 1] = value >>> 8;
   bytes[at + 2] = value >>> 16;
@@ -436,10 +436,13 @@ function writeBacklen(bytes: Uint8Array, at: number, length: number): void {
   bytes[at] = rest;
 }
 
+/** Checks only the ends of bytes from outside: true if the header has their length, and the end marker follows. */
+export const isWholeListpack = (bytes: Uint8Array, start: number, end: number): boolean =>
+  end - start >= LISTPACK_EMPTY_BYTES && uint32(bytes, start) === end - start && bytes[end - 1] === END;
+
 /** Checks bytes from outside: true if lengths in both directions and the count agree. */
 export function isListpack(bytes: Uint8Array, start: number, end: number): boolean {
-  const length = end - start;
-  if (length < LISTPACK_EMPTY_BYTES || uint32(bytes, start) !== length || bytes[end - 1] !== END) return false;
+  if (!isWholeListpack(bytes, start, end)) return false;
   const known = bytes[start + 4]! | (bytes[start + 5]! << 8);
   let count = 0;
   let p = start + HEADER_BYTES;

@@ -7,6 +7,7 @@ import { Crc64 } from '../../base/crc64.ts';
 import { latin1Of } from '../../base/latin1.ts';
 import { KiB } from '../../base/limits.ts';
 import { INTEGER_TEXT_BYTES, StringSpan } from '../../base/string-span.ts';
+import { withBacklens } from '../memory/ambiguous-entries.ts';
 import { Int64 } from '../memory/integer.ts';
 import { RdbError } from './error.ts';
 import { CHECKSUM_BYTES, LZF_RATIO_MAX, STRING_BYTES_MAX, StringForm } from './format.ts';
@@ -39,11 +40,14 @@ export class RdbInput {
   #kept: Uint8Array = new Uint8Array(0);
   /** Undefined if the caller adds up the CRC. */
   readonly #crc: Crc64 | undefined;
+  readonly #takesShortBacklens: boolean;
   readonly #int = new Int64();
   /** View of `#bytes`, which lasts from its first use until `rest`. */
   #view: DataView | undefined;
 
-  constructor(isSummedHere: boolean) {
+  /** `machineVersion` is given if a log entry reads, whose outcome must never change. */
+  constructor(isSummedHere: boolean, machineVersion?: number) {
+    this.#takesShortBacklens = machineVersion === undefined;
     this.#crc = isSummedHere ? new Crc64() : undefined;
   }
 
@@ -173,6 +177,12 @@ export class RdbInput {
 
   string(span: StringSpan): void {
     this.stringUpTo(STRING_BYTES_MAX, span);
+  }
+
+  listpack(span: StringSpan): void {
+    this.string(span);
+    const converted = this.#takesShortBacklens ? withBacklens('long', span.bytes, span.start, span.end) : undefined;
+    if (converted !== undefined) [span.bytes, span.start, span.end] = [converted, 0, converted.length];
   }
 
   /** Reads a string and returns 0. If it is longer, reads only its length and returns that; the bytes follow. */

@@ -13,9 +13,9 @@ const wrongFooter = 'ERR DUMP payload version or checksum are wrong';
 export const payloadVersion = (bytes: Uint8Array, end: number): number =>
   bytes[end - FOOTER_BYTES]! | (bytes[end - FOOTER_BYTES + 1]! << 8);
 
-export function endPayload(output: RdbOutput): void {
-  output.byte(RDB_VERSION);
-  output.byte(0);
+export function endPayload(output: RdbOutput, version = RDB_VERSION): void {
+  output.byte(version);
+  output.byte(version >>> 8);
   output.end();
 }
 

@@ -101,7 +101,7 @@ export class RdbReader {
     this.#batches = options.batches;
     this.#nowMs = options.nowMs;
     this.#isSummedElsewhere = options.isSummedElsewhere === true;
-    this.#input = new RdbInput(!this.#isSummedElsewhere);
+    this.#input = new RdbInput(!this.#isSummedElsewhere, options.machineVersion);
     const settings = options.settings ?? new ReplicatedSettings();
     const isExact = options.settings === undefined;
     for (const definition of keyspace.types) {
@@ -112,7 +112,7 @@ export class RdbReader {
           settings,
           nowMs: options.nowMs,
           machineVersion: options.machineVersion,
-          isOnlyChecked: options.batches !== undefined,
+          isOnlyChecked: options.batches !== undefined && options.batches.keepsValues !== true,
           templates: this.#templates,
         }));
       for (const rdbType of definition.rdbTypes) this.#readers.set(rdbType, reader);

@@ -32,8 +32,11 @@ export interface RdbReadOptions {
   readonly mayBeFollowed?: boolean;
   /** Databases by their numbers in the file. Default: the visible ones. */
   readonly databases?: readonly Database[];
-  /** Calls `take` between two keys whenever the keyspace uses more than `bytes`. It must empty the keyspace. */
-  readonly batches?: { readonly bytes: number; take(): void } | undefined;
+  /**
+   * Calls `take` between two keys whenever the keyspace uses more than `bytes`. It must empty the keyspace. Without
+   * `keepsValues`, only the digests of the values are of use.
+   */
+  readonly batches?: { readonly bytes: number; readonly keepsValues?: boolean; take(): void } | undefined;
   /** Takes the values of the AUX fields with its name, and may load other databases meanwhile. */
   readonly lastFields?: { readonly name: string; take(value: Uint8Array): void };
   readonly moduleData?: ModuleDataTaker | undefined;

@@ -2,25 +2,25 @@
 // are in memory.
 import type { Handle } from '../keyspace/database.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
+import type { RdbForm } from '../keyspace/value-type.ts';
 import type { RdbOutput } from './output.ts';
 
 export class ValueWriter {
   readonly #keyspace: Keyspace;
   readonly #output: RdbOutput;
-  readonly #isPlain: boolean;
+  readonly #form: RdbForm;
   /** Value that is being written in slices, or 0, and its bytes or elements written so far. */
   #value: Handle = 0;
   #at = 0;
 
-  /** `isPlain`: see TypeValues.rdbType. */
-  constructor(keyspace: Keyspace, output: RdbOutput, isPlain = false) {
-    this.#isPlain = isPlain;
+  constructor(keyspace: Keyspace, output: RdbOutput, form: RdbForm = 'stored') {
+    this.#form = form;
     this.#keyspace = keyspace;
     this.#output = output;
   }
 
   rdbType(h: Handle): number {
-    return this.#keyspace.values(this.#keyspace.type(h)).rdbType(h, this.#isPlain);
+    return this.#keyspace.values(this.#keyspace.type(h)).rdbType(h, this.#form);
   }
 
   /** Writes the value, or the beginning of a large one. Call `more` until it `isDone`. */
@@ -38,7 +38,7 @@ export class ValueWriter {
   }
 
   #write(h: Handle, at: number): void {
-    this.#at = this.#keyspace.values(this.#keyspace.type(h)).write(h, at, this.#output, this.#isPlain);
+    this.#at = this.#keyspace.values(this.#keyspace.type(h)).write(h, at, this.#output, this.#form);
     this.#value = this.#at === 0 ? 0 : h;
   }
 }

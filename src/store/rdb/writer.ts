@@ -54,10 +54,18 @@ export function presentKeys(
 /** Writes everything before the first database. `header` has RDB_HEADER_BYTES. */
 export function putHead(
   output: RdbOutput,
-  { aux, functions = [] }: Pick<RdbWriteOptions, 'aux' | 'functions'>,
+  fields: Pick<RdbWriteOptions, 'aux' | 'functions'>,
   header = RDB_WRITTEN,
 ): void {
   output.bytes(Buffer.from(header, 'latin1'), 0, RDB_HEADER_BYTES);
+  putFields(output, fields);
+}
+
+/** Writes AUX fields and function libraries, which may stand anywhere between two keys. */
+export function putFields(
+  output: RdbOutput,
+  { aux, functions = [] }: Pick<RdbWriteOptions, 'aux' | 'functions'>,
+): void {
   for (const [name, value] of aux) {
     output.byte(Opcode.aux);
     output.text(name);

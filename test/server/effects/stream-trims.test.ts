@@ -103,7 +103,7 @@ function replicate({ node }: Region, keys: string[], write: () => unknown): (str
   const { keyspace } = node.machine;
   const copy = keys.map((key) => {
     const h = keyspace.database(0).find(Buffer.from(key), 0, key.length);
-    return ['RESTORE', key, '0', payloadOf(keyspace, h, true)];
+    return ['RESTORE', key, '0', payloadOf(keyspace, h, 'plain')];
   });
   const frames: Buffer[] = [];
   const onFrame = (frame: Uint8Array) => frames.push(Buffer.from(frame));

@@ -9,15 +9,15 @@ import { PinnedKey } from '../../../src/store/rdb/pinned-key.ts';
 import { putKeyHead } from '../../../src/store/rdb/writer.ts';
 import { MemorySpill } from '../../snapshots/live/memory-spill.ts';
 
-/** Yields the key in both RDB forms and in parts, in small steps. */
+/** Yields the key in three RDB forms and in parts, in small steps. */
 function* bytesOf(keyspace: Keyspace, h: Handle): Generator<Uint8Array> {
   const values = keyspace.values(keyspace.type(h));
-  for (const isPlain of [false, true]) {
+  for (const form of ['stored', 'plain', 'without-entries'] as const) {
     const output = new RdbOutput(2000, false);
-    putKeyHead(keyspace, output, values.rdbType(h, isPlain), h);
+    putKeyHead(keyspace, output, values.rdbType(h, form), h);
     let at = 0;
     do {
-      at = values.write(h, at, output, isPlain);
+      at = values.write(h, at, output, form);
       if (at === 0) output.endChunk();
       yield Buffer.concat(output.ready.splice(0));
     } while (at !== 0);

@@ -44,6 +44,8 @@ type ValueTrials = Map<
   { readonly kind: string; readonly call: (key: string) => Required<Pick<Trial, 'name' | 'args'>> }
 >;
 
+const COMPARES = 'The cut-over needs this command to compare the values';
+
 /** Library of each function. */
 type Functions = ReadonlyMap<string, string>;
 
@@ -95,7 +97,7 @@ async function checkSource(
       return;
     }
     // A server reads the payload, and then drops it for its deadline. Streams with newer features have other types.
-    const payload = payloadOf(keyspace, h, true);
+    const payload = payloadOf(keyspace, h, 'plain');
     values.set(`${kind} ${payload[0]}`, {
       kind,
       call: (key) => ({ name: 'RESTORE', args: [key, 1, payload, 'ABSTTL'] }),
@@ -146,6 +148,7 @@ async function checkAsClient(
     { name: 'DBSIZE' },
     { name: 'RESTORE', args: [key, 1, 'no payload', 'ABSTTL'], isInvalid: true },
     { name: 'DEL', args: [key] },
+    ...['DUMP', 'PEXPIRETIME'].map((name) => ({ name, args: [key], advice: COMPARES })),
     ...(functions.size > 0 ? [{ name: 'FUNCTION LOAD', args: ['no library'], isInvalid: true }] : []),
   ];
   findings.add('not tried', 'FLUSHALL at the target, which an export needs for --flush and to start over');

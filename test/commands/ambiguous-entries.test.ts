@@ -1,0 +1,206 @@
+// Listpack entries whose backlen has two forms. test/e2e/round-trip.test.ts has real servers for them.
+import { describe, expect, test } from 'vitest';
+import { withLongBacklens, withShortBacklens } from '../../src/commands/dump/ambiguous-payloads.ts';
+import { plainValueOf } from '../../src/commands/dump/compact-hash.ts';
+import { payloadOf } from '../../src/commands/dump/payload.ts';
+import { Args } from '../../src/resp/args.ts';
+import { parseRequestInto } from '../../src/resp/multibulk.ts';
+import { Dump } from '../../src/server/replicas/dump.ts';
+import { wholeKeyCommands } from '../../src/server/replicas/whole-keys.ts';
+import { AMBIGUOUS_ENTRY_HEADS, withBacklens } from '../../src/store/memory/ambiguous-entries.ts';
+import { isListpack } from '../../src/store/memory/listpack.ts';
+import { RdbReader } from '../../src/store/rdb/reader.ts';
+import { sealed } from '../lib/payloads.ts';
+import { FileBuilder } from '../snapshots/files.ts';
+import { Harness } from './harness.ts';
+
+const LENGTHS = [16_378, 2_097_146];
+const TEXT = 'x'.repeat(LENGTHS[0]!);
+const BAD_DATA = { error: 'ERR Bad data format' };
+
+/** Returns a listpack of short texts and ambiguous ones, whose backlens take these forms in turn. */
+function listpackOf(texts: readonly string[], ...forms: ('long' | 'short')[]): Buffer {
+  let ambiguous = 0;
+  const entries = texts.map((text) => {
+    if (text.length < 64)
+      return `${String.fromCharCode(0x80 | text.length)}${text}${String.fromCharCode(text.length + 1)}`;
+    const head = Buffer.of(0xf0, 0, 0, 0, 0);
+    head.writeUInt32LE(text.length, 1);
+    const rest = '\xff'.repeat(1 + LENGTHS.indexOf(text.length));
+    return `${head.toString('latin1')}${text}${forms[ambiguous++ % forms.length] === 'long' ? '\0\xff' : '\x7f'}${rest}`;
+  });
+  const bytes = Buffer.from(`\0\0\0\0${String.fromCharCode(texts.length)}\0${entries.join('')}\xff`, 'latin1');
+  bytes.writeUInt32LE(bytes.length);
+  return bytes;
+}
+
+const stringOf = (bytes: Buffer): string => new FileBuilder(0, '').string(bytes).end().toString('latin1').slice(0, -9);
+const convert = (form: 'long' | 'short', bytes: Buffer): Uint8Array | undefined =>
+  withBacklens(form, bytes, 0, bytes.length);
+const hasAmbiguousEntry = (bytes: Uint8Array): boolean =>
+  AMBIGUOUS_ENTRY_HEADS.some((head) => Buffer.from(bytes).includes(head));
+const handleOf = ({ keyspace }: Harness, key: string): number =>
+  keyspace.database(0).find(Buffer.from(key), 0, key.length);
+
+function loaded(file: Uint8Array): Harness {
+  const node = new Harness();
+  const reader = new RdbReader(node.keyspace, {});
+  reader.feed(file);
+  reader.end();
+  return node;
+}
+
+test.for(LENGTHS)(
+  'a listpack with texts of %i bytes is converted in both directions, also from a mixture',
+  (length) => {
+    const texts = ['a', 'x'.repeat(length), 'b', 'y'.repeat(length)];
+    const [long, short, mixed] = [
+      listpackOf(texts, 'long'),
+      listpackOf(texts, 'short'),
+      listpackOf(texts, 'long', 'short'),
+    ];
+    expect([long, short, mixed].map((bytes) => isListpack(bytes, 0, bytes.length))).toEqual([true, false, false]);
+    for (const bytes of [short, mixed]) expect(long.equals(convert('long', bytes)!)).toBe(true);
+    for (const bytes of [long, mixed]) expect(short.equals(convert('short', bytes)!)).toBe(true);
+    expect([convert('long', long), convert('short', short)]).toEqual([undefined, undefined]);
+    expect(hasAmbiguousEntry(long)).toBe(true);
+  },
+);
+
+test('the conversion repairs no damage to the lengths of a listpack', () => {
+  const short = listpackOf(['a', TEXT, 'b'], 'short');
+  const textAt = short.indexOf(TEXT);
+  const lengths = [0, 1, 2, 3, 4, 5, 8, 9, 10, 11, 12, 13, ...[0, 1, 4, 5].map((i) => textAt + TEXT.length + i)];
+  for (const at of lengths)
+    for (let bit = 0; bit < 8; bit++) {
+      const damaged = Buffer.from(short);
+      damaged[at]! ^= 1 << bit;
+      const bytes = convert('long', damaged) ?? damaged;
+      expect(isListpack(bytes, 0, bytes.length), `bit ${bit} of byte ${at}`).toBe(false);
+    }
+});
+
+describe('short backlens', () => {
+  const short = (...texts: string[]): string => stringOf(listpackOf(texts, 'short'));
+  const VALUES = [
+    ['a list', `\x12\x02\x01\x01p\x02${short('a', TEXT)}`, ['LRANGE', 'k', 0, -1], ['p', 'a', TEXT]],
+    ['a set', `\x14${short(TEXT)}`, ['SMEMBERS', 'k'], [TEXT]],
+    ['a hash', `\x10${short('f', TEXT)}`, ['HGETALL', 'k'], ['f', TEXT]],
+    ['a sorted set', `\x11${short(TEXT, '1.5')}`, ['ZRANGE', 'k', 0, -1], [TEXT]],
+    ['a hash with TTLs', `\x19${'\0'.repeat(8)}${short('f', TEXT, '0')}`, ['HGETALL', 'k'], ['f', TEXT]],
+    ['a hash with TTLs of a release candidate', `\x17${short('f', TEXT, '0')}`, ['HGETALL', 'k'], ['f', TEXT]],
+  ] as const;
+
+  test.for(VALUES)('are read in %s of a file', ([, value, read, reply]) => {
+    const node = loaded(new FileBuilder(14).raw(value[0]!).string('k').raw(value.slice(1)).end());
+    expect(node.runList(read)).toEqual(reply);
+  });
+
+  test.for(VALUES)('are converted in the payload of %s, since apply refuses them', ([, value, read, reply]) => {
+    const [node, payload] = [new Harness(), sealed(value, 14)];
+    expect(node.run('RESTORE', 'k', 0, payload)).toEqual(BAD_DATA);
+    expect(node.run('RESTORE', 'k', 0, withLongBacklens(payload)!)).toBe('OK');
+    expect(node.runList(read)).toEqual(reply);
+  });
+
+  test('give no new checksum to a payload that is damaged or cut', () => {
+    const [[, value]] = VALUES;
+    const payload = sealed(value, 14);
+    payload[100]! ^= 1;
+    expect([withLongBacklens(payload), withLongBacklens(sealed(value.slice(0, -50), 14))]).toEqual([
+      undefined,
+      undefined,
+    ]);
+  });
+
+  test("are read in Redis 8.10's compact hashes, outside the log", () => {
+    const node = new Harness();
+    const payload = sealed(`\x1d\0${short(TEXT)}${short('0', TEXT)}`, 15);
+    expect(node.run('RESTORE', 'k', 0, payload)).toHaveProperty('error');
+    expect(node.run('RESTORE', 'k', 0, sealed(Buffer.from(plainValueOf(payload)).toString('latin1'), 14))).toBe('OK');
+    expect(node.run('HGETALL', 'k')).toEqual([TEXT, TEXT]);
+  });
+});
+
+test.for([
+  ['plain nodes', 18, [1]],
+  ['elements', 1, []],
+] as const)(
+  'a list of another server is loaded although its %s together exceed the largest block',
+  ([, type, head]) => {
+    const elements = Array.from({ length: 40 }, (_, i) => String(i).padEnd(2 ** 20, '.'));
+    const file = new FileBuilder(14).raw(type).string('k').length(elements.length);
+    for (const element of elements) file.raw(...head).string(element);
+    const node = loaded(file.end());
+    expect(node.run('LLEN', 'k')).toBe(elements.length);
+    expect(node.run('LINDEX', 'k', -1) === elements.at(-1)).toBe(true);
+  },
+);
+
+test('DUMP gives a client no ambiguous entry, and gives a script the stored bytes, as in earlier releases', () => {
+  const node = new Harness();
+  node.run('RPUSH', 'k', 'a', TEXT, 'b');
+  const stored = Buffer.from(payloadOf(node.keyspace, handleOf(node, 'k')));
+  expect(hasAmbiguousEntry(stored)).toBe(true);
+  expect(hasAmbiguousEntry(Buffer.from(node.run('DUMP', 'k') as string, 'latin1'))).toBe(false);
+  expect(node.run('EVAL', "return redis.call('DUMP', 'k')", 0)).toBe(stored.toString('latin1'));
+});
+
+describe('an ambiguous stream', () => {
+  function source(): Harness {
+    const node = new Harness();
+    for (let i = 1; i <= 300; i++)
+      node.run('XADD', 'k', `${i}-1`, 'f', i === 250 ? TEXT : 'y'.repeat(i % 2 === 0 ? 17_000 : 5));
+    node.run('XGROUP', 'CREATE', 'k', 'g', 0);
+    node.run('XREADGROUP', 'GROUP', 'g', 'c', 'STREAMS', 'k', '>');
+    node.run('XDEL', 'k', '7-1', '300-1');
+    node.run('PEXPIREAT', 'k', 9e12);
+    return node;
+  }
+  const factsOf = (node: Harness): unknown[] => {
+    const info = node.run('XINFO', 'STREAM', 'k', 'FULL', 'COUNT', 0) as unknown[];
+    // The blocks are cut anew.
+    return [node.run('PEXPIRETIME', 'k'), info.toSpliced(info.indexOf('radix-tree-keys'), 4)];
+  };
+
+  test('is dumped with short backlens, under a version that no server with only long ones takes', () => {
+    const node = source();
+    const payload = Buffer.from(node.run('DUMP', 'k') as string, 'latin1');
+    expect(payload.equals(withShortBacklens(payloadOf(node.keyspace, handleOf(node, 'k')))!)).toBe(true);
+    expect(payload.readUInt16LE(payload.length - 10)).toBe(14);
+  });
+
+  test('goes to Redis by commands, none of which has a listpack with such an entry', () => {
+    const [node, target] = [source(), new Harness()];
+    for (const args of wholeKeyCommands(node.keyspace, { name: 'k', handle: handleOf(node, 'k') }, { kind: 'redis' })) {
+      expect(args.some((arg) => arg instanceof Uint8Array && hasAmbiguousEntry(arg))).toBe(false);
+      expect(target.runList(args)).not.toHaveProperty('error');
+    }
+    expect(factsOf(target)).toEqual(factsOf(node));
+  });
+
+  test('reaches a replica as it was when its turn came, although it changes between all slices of the dump', () => {
+    const node = source();
+    const before = factsOf(node);
+    const [chunks, commands]: [Uint8Array[], Uint8Array[]] = [[], []];
+    node.keyspace.pins.bytesMin = 1;
+    const dump = new Dump(node.keyspace, { aux: [], hasKeys: true, onCommand: (frame) => commands.push(frame) });
+    for (let slice = 1; !dump.isEnded; slice++) {
+      dump.writeSome(1);
+      for (let chunk = dump.take(); chunk !== undefined; chunk = dump.take()) chunks.push(chunk);
+      node.run('XDEL', 'k', `${slice}-1`, `${300 - slice}-1`);
+      node.run('XADD', 'k', '*', 'later', TEXT);
+      node.run('XACK', 'k', 'g', `${slice}-1`);
+      if (slice === 20) node.run('RENAME', 'k', 'other');
+    }
+    expect(hasAmbiguousEntry(Buffer.concat(chunks))).toBe(false);
+    const target = loaded(Buffer.concat(chunks));
+    const args = new Args();
+    for (const frame of commands.slice(1)) {
+      parseRequestInto(args, frame, 0, frame.length);
+      expect(target.runList(Array.from({ length: args.count }, (_, i) => args.copy(i)))).not.toHaveProperty('error');
+    }
+    expect(Buffer.from(commands[0]!).toString()).toBe('*2\r\n$6\r\nSELECT\r\n$1\r\n0\r\n');
+    expect(factsOf(target)).toEqual(before);
+  });
+});
