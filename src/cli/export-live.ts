@@ -55,7 +55,7 @@ export async function exportLive(args: readonly string[]): Promise<void> {
   }
   // An order that comes early must not end the process.
   const operator = new Operator();
-  const options = { flushes, cutsOver, skippedTypes, guard: new MemoryGuard(memory) };
+  const options = { flushes, cutsOver, skippedTypes, guard: new MemoryGuard(memory), line: operator.line };
   const { isAsClient, source, target } = await checkExport({ ...options, from, to, wantsClient, isOnlyCheck }, print);
   await mentionIndexes(from);
   if (isOnlyCheck) return;

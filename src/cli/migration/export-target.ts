@@ -13,18 +13,20 @@ import { MiB } from '../../base/limits.ts';
 import { errorOf, RespClient, textOf, type Arg } from '../../client/resp-client.ts';
 import { slotOfName } from '../../commands/cluster/slots.ts';
 import { isDatedHash } from '../../commands/hash/values.ts';
-import { sizeText, tableText } from '../../platform/terminal.ts';
+import { bar, type ProgressLine, sizeText, tableText } from '../../platform/terminal.ts';
 import { commandFrame } from '../../resp/frame.ts';
 import type { RespValue } from '../../resp/reply-parser.ts';
 import { wholeKeyCommands } from '../../server/replicas/whole-keys.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { NO_EXPIRY } from '../../store/keyspace/record.ts';
 import type { Handle } from '../../store/keyspace/types.ts';
+import { nameOf } from '../../store/rdb/error.ts';
 import { leftOutText } from '../../store/rdb/left-out.ts';
 import { infoIn, infoOf, keysOf } from '../live-server.ts';
 import type { MemoryGuard } from '../memory-guard.ts';
 import type { Destination, PartCopy } from './destination.ts';
 import { printed } from './exactly-once.ts';
+import { type ComparedServer, ExportComparison, find, type MirroredKey } from './export-comparison.ts';
 import type { AppliedPlace } from './import-position.ts';
 import { addressText } from './kept-connections.ts';
 import { type Layout, ownersOf } from './layout.ts';
@@ -45,6 +47,10 @@ const BULK_LIMIT_BYTES_MIN = 1 * MiB;
 const EVICTIONS_EVERY_MS = 1000;
 /** A changed hash is sent whole if one of its fields expires within this time. */
 const FIELDS_AHEAD_MS = 1000;
+
+type TakeReply = (reply: RespValue) => void;
+/** Test for the errors of a command that needs no feature of the target, and so gets no advice about those. */
+const NEVER_HARMLESS = (): boolean => false;
 
 /** Command of the present step. */
 export interface SentCommand {
@@ -71,6 +77,7 @@ export interface ExportOptions {
   readonly skippedTypes: ReadonlySet<string>;
   /** Guards the memory of the machines that mirror the source, and has their definition. */
   readonly guard: MemoryGuard;
+  readonly line: ProgressLine;
 }
 
 /** The key that a managed service writes by itself does not count. */
@@ -118,6 +125,7 @@ export class ExportTarget implements Destination {
   readonly #servers: readonly RespClient[];
   readonly #target: Layout;
   readonly #guard: MemoryGuard;
+  readonly #line: ProgressLine;
   readonly #skippedTypes: ReadonlySet<string>;
   readonly #targetOwners: Uint16Array;
   readonly #sourceOwners: Uint16Array;
@@ -135,6 +143,7 @@ export class ExportTarget implements Destination {
 
   constructor(servers: readonly RespClient[], source: Layout, target: Layout, options: Omit<ExportOptions, 'flushes'>) {
     this.#guard = options.guard;
+    this.#line = options.line;
     this.#servers = servers;
     this.#skippedTypes = options.skippedTypes;
     this.#target = target;
@@ -247,9 +256,22 @@ export class ExportTarget implements Destination {
   }
 
   async finish(): Promise<string> {
-    const { name, parts } = this.#target;
+    const { parts } = this.#target;
     const old = this.#servers.find(({ address }, part) => address !== addressText(parts[part]!.address));
     if (old !== undefined) throw new OperationalError('PEER', `${old.address} is no longer a master. ${AGAIN}`);
+    const counted = await this.#compareCounts();
+    const { remarks, hasRepaired } = await this.#compareValues();
+    // A key that was missing has hidden a stray one in the first count.
+    const report = hasRepaired ? await this.#compareCounts() : counted;
+    return (
+      `${report}${remarks}Writes are paused here for an hour. Point the clients at the new servers, then stop the nodes. ` +
+      'To roll back, run CLIENT UNPAUSE on each node'
+    );
+  }
+
+  /** Throws unless the target has as many keys as the source. Returns the lines of the report about that. */
+  async #compareCounts(): Promise<string> {
+    const { name } = this.#target;
     await this.#touchExpired();
     const sizes = await Promise.all(this.#servers.map((server) => server.askText('DBSIZE')));
     const lasting = sumOf(await Promise.all(this.#servers.map(lastingKeysOf)));
@@ -276,10 +298,63 @@ export class ExportTarget implements Destination {
       );
     const but = skipped === 0 ? '' : ` but ${skipped} keys of skipped types`;
     const expired = there === here ? '' : `The ${here - there} keys that it lacks have expired.\n`;
-    return (
-      `cut over: ${name} has all data${but}\n${table}\n${expired}Writes are paused here for an hour. Point the clients at the new ` +
-      'servers, then stop the nodes. To roll back, run CLIENT UNPAUSE on each node'
-    );
+    return `cut over: ${name} has all data${but}\n${table}\n${expired}`;
+  }
+
+  /** Sends every key again whose value or deadline differs at the target. Throws if it differs even then. */
+  async #compareValues(): Promise<{ readonly remarks: string; readonly hasRepaired: boolean }> {
+    const [comparison, recheck] = [new ExportComparison(), new ExportComparison()];
+    const total = sumOf(this.#mirrors.map(({ keyspace }) => keyspace.database(0).size));
+    const textOfKey = ({ keyspace, name }: MirroredKey): string => nameOf(keyspace.keySpan(find(keyspace, name)));
+    let [repaired, first] = [0, ''];
+    for (const client of this.#servers) {
+      const server = this.#compared(client);
+      for await (const keys of comparison.differing(server, this.#keysAt(client))) {
+        this.#line.show(() => bar(comparison.keys, total, 'comparing values'));
+        if (keys.length === 0) continue;
+        repaired += keys.length;
+        first ||= textOfKey(keys[0]!);
+        for (const { name } of keys) await this.#sendWhole(name);
+        // A module may write an equal value differently, such as the numbers of a JSON document.
+        const ofCore = keys.filter(
+          ({ keyspace, name }) => keyspace.definition(find(keyspace, name)).module === undefined,
+        );
+        for await (const [wrong] of recheck.differing(server, ofCore))
+          if (wrong !== undefined)
+            throw new OperationalError(
+              'PEER',
+              `key ${textOfKey(wrong)} differs at ${server.address} even after it was sent again; check whether another ` +
+                `client writes there. ${AGAIN}`,
+            );
+      }
+    }
+    this.#line.clear();
+    const { unreadKeys } = comparison;
+    const remarks = [
+      repaired > 0 ? `${repaired} keys differed there, such as ${first}, and were sent again.\n` : '',
+      unreadKeys > 0
+        ? `${unreadKeys} values were not compared: this release can't read the target's form of them.\n`
+        : '',
+    ];
+    return { remarks: remarks.join(''), hasRepaired: repaired > 0 };
+  }
+
+  /** Yields the keys that this server must have, apart from the service's own. */
+  *#keysAt(server: RespClient): Generator<MirroredKey> {
+    for (const { keyspace } of this.#mirrors)
+      for (const name of namesIn(keyspace))
+        if (this.#serverOf(name) === server && name !== SERVICE_KEY && !this.#isSkipped(keyspace, name))
+          yield { name, keyspace };
+  }
+
+  #compared(server: RespClient): ComparedServer {
+    const read: ComparedServer['read'] = async (commands) => {
+      const replies: RespValue[] = [];
+      for (const args of commands)
+        this.#demand(server, commandFrame(args), NEVER_HARMLESS, (reply) => replies.push(reply));
+      return { replies, nowMs: await this.#settle() };
+    };
+    return { address: server.address, read };
   }
 
   close(): void {
@@ -360,27 +435,29 @@ export class ExportTarget implements Destination {
     if (server.full) await this.#settle();
   }
 
-  #send(server: RespClient, command: Uint8Array, refused: (error: string) => void): void {
+  #send(server: RespClient, command: Uint8Array, refused: (error: string) => void, take?: TakeReply): void {
     if (command.length > (this.#largeCommand?.length ?? BULK_LIMIT_BYTES_MIN)) this.#largeCommand = command;
     server.sendParts([command]).then(
       (reply) => {
         const error = errorOf(reply);
-        if (error !== undefined) refused(error);
+        if (error === undefined) take?.(reply);
+        else refused(error);
       },
       (thrown: unknown) => (this.#failure ??= this.#lost(thrown)),
     );
   }
 
   /** Sends a command whose refusal ends the export. */
-  #demand(server: RespClient, command: Uint8Array, isHarmless?: (error: string) => boolean): void {
-    this.#send(server, command, (error) => {
+  #demand(server: RespClient, command: Uint8Array, isHarmless?: (error: string) => boolean, take?: TakeReply): void {
+    const refused = (error: string): void => {
       if (isHarmless?.(error) === true) return;
       const hint = error.startsWith('ERR ') && isHarmless === undefined ? `${NEEDS}. ` : '';
       this.#failure ??= new OperationalError(
         'PEER',
         `${server.address} answered ${printed(command)} with: ${error}. ${hint}${AGAIN}`,
       );
-    });
+    };
+    this.#send(server, command, refused, take);
   }
 
   #ask(server: RespClient, args: readonly Arg[]): Promise<RespValue> {
@@ -412,9 +489,6 @@ export class ExportTarget implements Destination {
     return times.reduce((latest, time) => Math.max(latest, time));
   }
 }
-
-const find = (keyspace: Keyspace, key: string): Handle =>
-  keyspace.database(0).find(Buffer.from(key, 'latin1'), 0, key.length);
 
 function firstDeadlineMs(keyspace: Keyspace, key: string): number {
   const h = find(keyspace, key);

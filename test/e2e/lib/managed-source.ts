@@ -41,11 +41,14 @@ export const startScan = (from: HasPort, to: HasPort, ...more: string[]): Holdfa
 export interface SourceProxy extends HasPort {
   /** Runs the action before the server gets the next request that matches. */
   before(pattern: RegExp, action: () => Promise<unknown>): void;
+  /** Replaces text in all later requests. */
+  rewrite(pattern: RegExp, text: string): void;
 }
 
 /** Starts a proxy that leads each connection to the next of the servers. */
 export async function startProxy(servers: readonly HasPort[]): Promise<SourceProxy> {
   let trap: { readonly pattern: RegExp; readonly action: () => Promise<unknown> } | undefined;
+  let rewritten = (chunk: Buffer): Buffer => chunk;
   let turn = 0;
   const proxy = net.createServer((socket) => {
     const upstream = net.connect(servers[turn++ % servers.length]!.port, '127.0.0.1');
@@ -53,7 +56,7 @@ export async function startProxy(servers: readonly HasPort[]): Promise<SourcePro
     socket.on('data', (chunk) => {
       const sprung = trap?.pattern.test(chunk.toString('latin1')) === true ? trap : undefined;
       if (sprung !== undefined) trap = undefined;
-      passed = passed.then(() => sprung?.action()).then(() => upstream.write(chunk));
+      passed = passed.then(() => sprung?.action()).then(() => upstream.write(rewritten(chunk)));
     });
     upstream.pipe(socket);
     for (const [one, other] of [
@@ -64,7 +67,12 @@ export async function startProxy(servers: readonly HasPort[]): Promise<SourcePro
   });
   await new Promise<void>((resolve) => proxy.listen(0, '127.0.0.1', resolve));
   onTestFinished(() => void proxy.close());
-  return { port: (proxy.address() as net.AddressInfo).port, before: (pattern, action) => (trap = { pattern, action }) };
+  return {
+    port: (proxy.address() as net.AddressInfo).port,
+    before: (pattern, action) => (trap = { pattern, action }),
+    rewrite: (pattern, text) =>
+      (rewritten = (chunk) => Buffer.from(chunk.toString('latin1').replace(pattern, text), 'latin1')),
+  };
 }
 
 const listOf = (reply: Reply | undefined): readonly Reply[] => reply as readonly Reply[];

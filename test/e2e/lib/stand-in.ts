@@ -27,7 +27,7 @@ export interface Switches {
 
 export const ALL_SWITCHES: Switches = { refusesCommands: true, expiresLogins: true, routesByName: true };
 /** Rights that docs/migration.md names for the target of an export as a client, and for an import by replication. */
-export const EXPORT_RIGHTS = '~* +@write +info +time +dbsize +pttl +function|list +cluster|nodes';
+export const EXPORT_RIGHTS = '~* +@write +info +time +dbsize +pttl +dump +pexpiretime +function|list +cluster|nodes';
 export const LIVE_RIGHTS = '+psync +replconf +info +dbsize +command|info +client|pause +client|unpause';
 
 const NAME = 'localhost';

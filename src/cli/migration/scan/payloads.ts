@@ -1,15 +1,11 @@
-// Loads payloads of DUMP into a keyspace of this process, and compares values by content. Equal values have different
-// payloads if they differ in encoding, compression or the order of a hash table, or come from different releases.
-import { createHash, randomBytes } from 'node:crypto';
+// Loads payloads of DUMP into a keyspace of this process, where their values can be compared by content.
+import { randomBytes } from 'node:crypto';
 import { OperationalError } from '../../../base/errors.ts';
 import { plainValueOf } from '../../../commands/dump/compact-hash.ts';
-import { payloadOf } from '../../../commands/dump/payload.ts';
-import { hashesOf, isDatedHash } from '../../../commands/hash/values.ts';
-import { DatasetDigest } from '../../../commands/server/debug-digest.ts';
 import { DEFINITION } from '../../../features/all.ts';
 import { Keyspace } from '../../../store/keyspace/keyspace.ts';
 import { NO_EXPIRY } from '../../../store/keyspace/record.ts';
-import { type Handle, ValueType } from '../../../store/keyspace/types.ts';
+import type { Handle } from '../../../store/keyspace/types.ts';
 import { typeIn } from '../../../store/keyspace/value-type.ts';
 import { nameOf, RdbError } from '../../../store/rdb/error.ts';
 import { CHECKSUM_BYTES, headerOf, isValkeyVersion, Opcode } from '../../../store/rdb/format.ts';
@@ -17,19 +13,12 @@ import { type LeftOut, LeftOutBook } from '../../../store/rdb/left-out.ts';
 import { FOOTER_BYTES, isIntact, payloadVersion, portableVersionOf } from '../../../store/rdb/payload-footer.ts';
 import { RdbReader } from '../../../store/rdb/reader.ts';
 import { MISSING_TYPES } from '../../../store/rdb/walk.ts';
+import { areSameValues } from '../same-values.ts';
 import type { Dumped } from './key-holder.ts';
 
 /** First byte of a length of 32 bits. */
 const LENGTH_32 = 0x80;
 const END = Uint8Array.of(Opcode.end, ...new Uint8Array(CHECKSUM_BYTES)); // at most 8: the bytes of an absent checksum
-/** Types whose elements are all their content. */
-const PLAIN_TYPES = new Set<ValueType>([
-  ValueType.string,
-  ValueType.list,
-  ValueType.set,
-  ValueType.zset,
-  ValueType.hash,
-]);
 
 const versionOf = ({ payload }: Dumped): number => payloadVersion(payload, payload.length);
 const typeOf = (dumped: Dumped): number => typeIn(isValkeyVersion(versionOf(dumped)), dumped.payload[0]!);
@@ -115,41 +104,6 @@ export class LoadedKeys {
   /** Returns whether both batches have the key with the same content. The key's own deadline does not count. */
   hasSameValue(key: Uint8Array, other: LoadedKeys): boolean {
     const [ours, theirs] = [this.find(key), other.find(key)];
-    if (ours === 0 || theirs === 0) return false;
-    const type = this.keyspace.type(ours);
-    const agree = (digest: (keyspace: Keyspace, h: Handle) => string): boolean =>
-      digest(this.keyspace, ours) === digest(other.keyspace, theirs);
-    if (type !== other.keyspace.type(theirs)) return false;
-    if (!PLAIN_TYPES.has(type)) return agree(wholeDigest);
-    const isUnordered = type === ValueType.hash || type === ValueType.set;
-    // A copy mostly keeps the order, and that digest is several times as fast.
-    return (agree(orderedDigest) || (isUnordered && agree(unorderedDigest))) && agree(fieldDeadlinesDigest);
+    return ours !== 0 && theirs !== 0 && areSameValues([this.keyspace, ours], [other.keyspace, theirs]);
   }
-}
-
-/** Covers all state, such as a stream's groups, as this build writes it. */
-const wholeDigest = (keyspace: Keyspace, h: Handle): string =>
-  createHash('sha256').update(payloadOf(keyspace, h)).digest('hex');
-
-const unorderedDigest = (keyspace: Keyspace, h: Handle): string => new DatasetDigest(keyspace).valueAlone(h);
-
-function orderedDigest(keyspace: Keyspace, h: Handle): string {
-  const hash = createHash('sha256');
-  for (const { bytes, start, end } of keyspace.values(keyspace.type(h)).elements(h))
-    hash.update(`${end - start} `).update(bytes.subarray(start, end));
-  return hash.digest('hex');
-}
-
-function fieldDeadlinesDigest(keyspace: Keyspace, h: Handle): string {
-  if (!isDatedHash(keyspace, h)) return '0';
-  const hashes = hashesOf(keyspace);
-  let sum = 0n;
-  for (hashes.walk(h); hashes.next();) {
-    if (hashes.deadline() === 0) continue;
-    const { bytes, start, end } = hashes.field();
-    sum ^= BigInt(
-      `0x${createHash('sha256').update(`${hashes.deadline()} `).update(bytes.subarray(start, end)).digest('hex')}`,
-    );
-  }
-  return sum.toString(16);
 }
