@@ -4,6 +4,10 @@
 // Two counters must both stand still. `rdb_changes_since_last_save` counts every change but expiry and eviction, and a
 // snapshot resets it. The calls of write commands outlast a snapshot, but Holdfast may not know every such command.
 // With --ignore-keys, both may rise by exactly the notifications for those keys.
+//
+// From 9.2 on, Valkey counts the keys and fields that its background cycle expires, but not the keys that a read finds
+// expired; and the last fields of a hash count once together. Its statistics of expiry are thus only an upper bound,
+// within which a write could hide. The calls then decide, as after a snapshot: no command that may write must have run.
 import { DEFINITION } from '../../../features/all.ts';
 import { fingerprintOf, sumOf } from './key-holder.ts';
 
@@ -23,6 +27,15 @@ export const processOf = (info: Info): string => fingerprintOf(info.get('run_id'
 
 const callsOf = (info: Info, name: string): number =>
   Number(/^calls=(\d+)/.exec(info.get(CALLS + name) ?? '')?.[1] ?? 0);
+
+/** Returns the most that expiry can have added to the counter of changes. */
+function countedExpiriesMax(before: Info, after: Info): number {
+  const [major = 0, minor = 0] = (after.get('valkey_version') ?? '').split('.').map(Number);
+  if (!(major > 9 || (major === 9 && minor >= 2))) return 0;
+  return sumOf(
+    ['expired_keys', 'expired_fields'].map((name) => Number(after.get(name) ?? 0) - Number(before.get(name) ?? 0)),
+  );
+}
 
 const listed = (names: readonly string[]): string =>
   names.slice(0, NAMED_MAX).join(', ').replaceAll('|', ' ').toUpperCase() +
@@ -76,7 +89,8 @@ export function changeBetween(
   if (differs('evicted_keys')) return 'has evicted keys';
   const riseOf = (name: string): number => callsOf(after, name) - callsOf(before, name);
   const excused = excusedCommands(ignored, riseOf);
-  const hasCounted = Number(after.get(CHANGES)) - Number(before.get(CHANGES)) !== sumOf(excused.map(riseOf));
+  const surplus = Number(after.get(CHANGES)) - Number(before.get(CHANGES)) - sumOf(excused.map(riseOf));
+  const hasCounted = surplus !== 0;
   const called = [...after.keys()]
     .filter((field) => field.startsWith(CALLS))
     .map((field) => field.slice(CALLS.length))
@@ -84,8 +98,9 @@ export function changeBetween(
   const sure = called.filter((name) => writes(name) === 'yes');
   if (sure.length > 0) return `has run ${listed(sure)}`;
   const hasSaved = differs('rdb_last_save_time') || differs('rdb_saves') || differs('rdb_bgsave_in_progress');
+  const mayBeExpiry = surplus > 0 && surplus <= countedExpiriesMax(before, after);
   // PFCOUNT counts as a change when it caches its result in the value.
-  if (!hasSaved && !called.includes('pfcount')) return hasCounted ? 'has counted a change' : undefined;
+  if (!hasSaved && !mayBeExpiry && !called.includes('pfcount')) return hasCounted ? 'has counted a change' : undefined;
   const unsure = called.filter((name) => writes(name) === 'maybe');
   return unsure.length > 0 && (hasSaved || hasCounted) ? `has run ${listed(unsure)}, which may write` : undefined;
 }

@@ -13,8 +13,8 @@ import type { Notification } from './subscription.ts';
 
 const KEYS_NAMED_MAX = 5;
 const READINGS_MAX = 100;
-/** Events that no client has caused. */
-const LAPSES: ReadonlySet<string> = new Set(['expired', 'hexpired']);
+/** Events for the expiry of fields and members. A `del` follows at once if they were their key's last. */
+const ELEMENT_LAPSES: ReadonlySet<string> = new Set(['hexpired', 'sexpired']);
 
 export type WatchedFeed = Pick<ChangeFeed, 'drain' | 'listener'> & {
   readonly server: Pick<SourceServer, 'address' | 'info'>;
@@ -44,13 +44,21 @@ class KeyNames {
 class Notified {
   /** Notifications for ignored keys by event, for each kind of channel. */
   readonly #ignored = { event: new Map<string, number>(), space: new Map<string, number>() };
+  /** Database and key of each kind of channel's latest notification, if that was for the expiry of elements. */
+  readonly #lapsed: Partial<Record<Notification['channel'], string | undefined>> = {};
+  /** A `del` was taken for the end of a key whose last element has expired. */
+  #hasEmptied = false;
   readonly ignoredKeys = new KeyNames();
   readonly otherKeys = new KeyNames();
   ignoredCount = 0;
 
   add(notification: Notification, isIgnored: boolean): void {
-    const { channel, event } = notification;
-    if (LAPSES.has(event)) return;
+    const { channel, db, event, key } = notification;
+    const name = `${db} ${latin1Of(key)}`;
+    const isEmptied = event === 'del' && this.#lapsed[channel] === name;
+    this.#lapsed[channel] = ELEMENT_LAPSES.has(event) ? name : undefined;
+    this.#hasEmptied ||= isEmptied;
+    if (event === 'expired' || ELEMENT_LAPSES.has(event) || isEmptied) return;
     (isIgnored ? this.ignoredKeys : this.otherKeys).add(notification);
     if (!isIgnored) return;
     this.#ignored[channel].set(event, (this.#ignored[channel].get(event) ?? 0) + 1);
@@ -61,7 +69,10 @@ class Notified {
   get excuses(): ReadonlyMap<string, number> {
     const { event, space } = this.#ignored;
     if (this.otherKeys.text !== '') return new Map();
-    return event.size > 0 ? event : space;
+    const excuses = new Map(event.size > 0 ? event : space);
+    // A client's DEL may have been taken for such an end, and only its call shows it.
+    if (this.#hasEmptied) excuses.delete('del');
+    return excuses;
   }
 }
 

@@ -73,3 +73,47 @@ test('a server without statistics of commands is unfit', () => {
   const { cmdstat_info: _info, ...rest } = BEFORE;
   expect([missingCounter(infoOf(BEFORE)), missingCounter(infoOf(rest))]).toEqual([undefined, 'cmdstat_info']);
 });
+
+const expired = (keys: number, fields = 0): Record<string, string> => ({
+  expired_keys: String(keys),
+  expired_fields: String(fields),
+});
+
+test.each<[string, Record<string, string>, Record<string, number>, string | undefined]>([
+  ['keys that expire', { ...expired(5), ...rose(5) }, {}, undefined],
+  [
+    'keys that reads find expired, which are not counted',
+    { ...expired(5), ...rose(2), ...called('dump') },
+    {},
+    undefined,
+  ],
+  ['fields that expire', { ...expired(1, 3), ...rose(4) }, {}, undefined],
+  ['the last fields of a hash, which count once', { ...expired(0, 3), ...rose(1) }, {}, undefined],
+  ['SORT while no expiry is counted', { ...expired(5), ...called('sort') }, {}, undefined],
+  ['an ignored SET beside expiry', { ...expired(5), ...rose(6), ...called('set') }, { set: 1 }, undefined],
+  ['a change more than expiry explains', { ...expired(2, 2), ...rose(5) }, {}, 'has counted a change'],
+  [
+    'the same beside an ignored SET',
+    { ...expired(5), ...rose(7), ...called('set') },
+    { set: 1 },
+    'has counted a change',
+  ],
+  ['an EXPIRE that deletes its key', { ...expired(1), ...rose(1), ...once('expire') }, {}, 'has run EXPIRE'],
+  ['SORT that may have stored', { ...expired(5), ...rose(3), ...called('sort') }, {}, 'has run SORT, which may write'],
+  ['an unknown command', { ...expired(5), ...rose(5), ...once('mod.set') }, {}, 'has run MOD.SET, which may write'],
+])('Valkey 9.2, with %s', (_, fields, notified, change) => {
+  const before = { ...BEFORE, ...expired(0), valkey_version: '9.2.0' };
+  const after = infoOf({ ...before, cmdstat_info: 'calls=6', ...fields });
+  expect(changeBetween(infoOf(before), after, new Map(Object.entries(notified)))).toBe(change);
+});
+
+test.each<[Record<string, string>, string | undefined]>([
+  [{ redis_version: '9.2.0' }, 'has counted a change'],
+  [{ valkey_version: '9.1.5' }, 'has counted a change'],
+  [{ valkey_version: '9.10.0' }, undefined],
+  [{ valkey_version: '10.0.0' }, undefined],
+])('expiry explains a change only where it is counted: %j', (release, change) => {
+  const before = { ...BEFORE, ...expired(0), ...release };
+  const after = infoOf({ ...before, cmdstat_info: 'calls=6', ...expired(1), ...COUNTED });
+  expect(changeBetween(infoOf(before), after)).toBe(change);
+});

@@ -14,6 +14,7 @@ class Master implements WatchedFeed {
   readonly #calls = new Map<string, number>();
   readonly #waiting: Notification[] = [];
   #changes = 0;
+  #expiredFields = 0;
 
   readonly server = {
     address: 'old:6379',
@@ -21,7 +22,12 @@ class Master implements WatchedFeed {
       this.meanwhile();
       this.#count('info');
       const calls = Array.from(this.#calls, ([name, count]) => [`cmdstat_${name}`, `calls=${count}`] as const);
-      const info = new Map([...calls, ['rdb_changes_since_last_save', String(this.#changes)]]);
+      const info = new Map([
+        ...calls,
+        ['valkey_version', '9.2.0'],
+        ['rdb_changes_since_last_save', String(this.#changes)],
+        ['expired_fields', String(this.#expiredFields)],
+      ]);
       this.meanwhile();
       return Promise.resolve(info);
     },
@@ -39,6 +45,17 @@ class Master implements WatchedFeed {
   ): void {
     this.#count(command);
     this.#changes++;
+    this.notify(key, events, channels);
+  }
+
+  /** Lets two fields expire as Valkey 9.2 does, which counts them once if they were the last. */
+  expireFields(key: string, areLast: boolean): void {
+    this.#expiredFields += 2;
+    this.#changes += areLast ? 1 : 2;
+    this.notify(key, areLast ? ['hexpired', 'del'] : ['hexpired'], ['space', 'event']);
+  }
+
+  notify(key: string, events: readonly string[], channels: readonly Notification['channel'][] = ['event']): void {
     for (const event of events)
       for (const channel of channels) this.#waiting.push({ db: 0, key: Buffer.from(key), event, channel });
   }
@@ -114,4 +131,20 @@ test('nothing is excused once notifications are lost, or if the ignored keys nev
   await watch.begin();
   master.meanwhile = () => undefined;
   expect(await watch.change()).toContain('so often');
+});
+
+test('a hash that ends with its last field is no write beside an ignored key', async () => {
+  const [master, watch] = await watched('beat');
+  master.write('set', 'beat', ['set']);
+  master.expireFields('session', true);
+  expect(await watch.change()).toBeUndefined();
+});
+
+test('a DEL that looks like the end of such a hash aborts, even if ignored keys have a notification to spare', async () => {
+  const [master, watch] = await watched('beat*');
+  master.write('del', 'beat1', ['del']);
+  master.notify('beat2', ['del']);
+  master.expireFields('session', false);
+  master.write('del', 'session', ['del']);
+  expect(await watch.change()).toContain('has run DEL');
 });
