@@ -8,6 +8,7 @@ import { takeScanOrder } from './import-scan.ts';
 import { unsupported } from './import.ts';
 import { serverOf } from './live-server.ts';
 import { MemoryGuard, takeMemoryAndTier } from './memory-guard.ts';
+import { blessWarner, isBless } from './migration/blessed-keys.ts';
 import { type CheckedImport, checkImport } from './migration/check/import-check.ts';
 import { WITHOUT_REPLICA } from './migration/check/replicated-source.ts';
 import { copyAndCutOver } from './migration/copy-watch.ts';
@@ -67,6 +68,11 @@ async function replicate(checked: CheckedImport, options: LiveOptions, guard: Me
       ),
     () => true,
   );
+  const warnOfBless = blessWarner(says);
+  const isSkipped = onceEach(
+    (name) => says(`skipped from now on: ${name.toUpperCase()}, which Holdfast does not support`),
+    (name) => skips && !known.has(name) && !isRepeated(name),
+  );
   const destination = await openImportTarget({
     source,
     target,
@@ -91,14 +97,16 @@ async function replicate(checked: CheckedImport, options: LiveOptions, guard: Me
     copied: (keys) =>
       `${keys === undefined ? 'resuming the import' : `${keys} keys were copied`}; replicating from ${partsText(source)}`,
     check: (report, server) => {
+      if (report.hasBlessedKeys) warnOfBless();
       if (report.leftOut.length === 0) return;
       if (!skips) throw unsupported(server, report);
       says(`skipped:\n${report.leftOut.map((each) => `  ${leftOutText(each)}`).join('\n')}`);
     },
-    leavesOut: onceEach(
-      (name) => says(`skipped from now on: ${name.toUpperCase()}, which Holdfast does not support`),
-      (name) => skips && !known.has(name) && !isRepeated(name),
-    ),
+    leavesOut: (name) => {
+      if (!isBless(name)) return isSkipped(name);
+      warnOfBless();
+      return true;
+    },
   });
 }
 

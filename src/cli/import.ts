@@ -114,6 +114,8 @@ class FileImport {
       if (files.length === 1) only = loaded;
       else loaded.keyspace.abandon();
     }
+    this.line.clear();
+    for (const warning of this.#survey.warnings) process.stdout.write(`warning: ${warning}\n`);
     const parts = await ownersFor(this.#survey, target, named.sender.client);
     const receivers: Receiver[] = [];
     for (const { address } of parts) receivers.push(address === target ? named : await this.#open(address));

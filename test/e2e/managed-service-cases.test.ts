@@ -232,6 +232,37 @@ describe.skipIf(oracleMissing !== undefined)('beside a managed service', () => {
     expect(await node().ask('HPEXPIRETIME', 'session', 'FIELDS', 2, 'token', 'user')).toEqual([4e12, -1]);
   });
 
+  test('an import by SCAN and its check warn once of the keys that Redis 8.12 has blessed', async () => {
+    const service = await StandIn.start();
+    service.swap = ['total_connections_received:', 'other_info:0\r\nblessed_keys:'];
+    for (const flag of ['--check', '--cut-over'])
+      expect((await ended(service.startImport(node(), '--scan', flag), 0)).match(/^warning: .*BLESS/gm)).toHaveLength(
+        1,
+      );
+  });
+
+  test('a live import passes over the BLESS of Redis 8.12, and names a new type at which it stops', async () => {
+    const service = await StandIn.start();
+    const { client } = service.servers[0]!;
+    await service.grant(LIVE_RIGHTS);
+    await service.onAll('CONFIG', 'SET', 'repl-diskless-sync-delay', 0);
+    const run = service.startImport(node());
+    await until('the full sync', () => run.output.includes('replicating from'));
+    service.swap = ['RPUSH', 'BLESS'];
+    await client.pipeline([
+      ['RPUSH', 'SET', 'a', 'NO-EVICT'],
+      ['RPUSH', 'SET', 'b', 'NO-EVICT'],
+      ['SET', 'later', 1],
+    ]);
+    await until('the later write', async () => (await node().ask('GET', 'later')) === '1');
+    const [string, bitmap] = [sealed('\x00\x03abc', 10), sealed('\x21\x01\x02ab', 17)];
+    service.swap = [string.toString('latin1'), bitmap.toString('latin1')];
+    await client.ask('RESTORE', 'seen', 0, service.swap[0]);
+    const output = await ended(run, 1);
+    expect(output).toContain('has restored "seen" as a compressed bitmap');
+    expect(output.match(/^warning: .*BLESS/gm)).toHaveLength(1);
+  });
+
   test('import --check names a wrong password, a missing right and an unknown type, and changes nothing', async () => {
     const service = await StandIn.start({ expiresLogins: true, refusesCommands: true, routesByName: true });
     const server = service.servers[0]!;

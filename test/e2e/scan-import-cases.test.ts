@@ -299,7 +299,13 @@ describe.skipIf(oracleMissing !== undefined)('an import from a managed service',
     fs.writeFileSync(damaged, fs.readFileSync(files[2]!).subarray(0, -20));
     expect(await importInto(node(), [...files, again])).toMatch(/again.rdb both have keys of slot.*nothing was sent/);
     expect(await importInto(node(), [...files.slice(0, 2), damaged])).toMatch(/damaged.rdb: .*nothing was sent/);
+    expect(await importInto(node(), [...files, '--check'])).toMatch(/^the check found no problem/);
+    const gap = /^warning: no file has a key in the slots 5\d{3}-1[01]\d{3},/;
+    expect(await importInto(node(), [files[0]!, files[2]!, '--check'])).toMatch(gap);
     expect(await node().ask('DBSIZE')).toBe(0);
+    expect(await importInto(node(), [files[0]!, files[2]!])).toMatch(gap);
+    await node().ask('FLUSHALL');
+    await node().ask('FUNCTION', 'FLUSH');
     for (const targets of [[node()], shards.alive]) {
       expect(await importInto(targets.at(-1)!, files)).toContain(
         'imported 307 keys and 1 function libraries of 3 files',

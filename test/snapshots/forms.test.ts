@@ -318,7 +318,7 @@ describe('bad files are refused, with the byte', () => {
     [
       'a later version with a type of its own',
       new FileBuilder(79).raw(42).end(),
-      'an unknown type or opcode (42): the file is of RDB version 79, and this release knows all up to 15, at byte 9',
+      'an unknown type or opcode (42): the file is of RDB version 79, and this release knows all up to 17, at byte 9',
     ],
     [
       "a version from 80 on, which is Valkey's",

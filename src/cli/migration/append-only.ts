@@ -12,6 +12,7 @@ import { OperationalError } from '../../base/errors.ts';
 import { Args } from '../../resp/args.ts';
 import { InlineStatus, rewriteInline } from '../../resp/inline.ts';
 import { bytesOf, fileText, LINE_END } from '../../server/config/config-text.ts';
+import { COPY_AS_BINARY } from './file-tail.ts';
 
 export interface FileParts {
   /** In reading order. */
@@ -42,6 +43,18 @@ export const isDump = (head: string): boolean => /^(REDIS|VALKEY)/.test(head);
 /** Azure and Redis Cloud compress the backups that they export. */
 const GZIP_MAGIC = '\x1f\x8b';
 
+/** Byte-order marks of UTF-8 and UTF-16, as latin1. */
+const BOM = /^(?:\xef\xbb\xbf|\xff\xfe|\xfe\xff)/;
+
+/** Start of the annotation with the time of the commands behind it. */
+const TIMESTAMP = '#TS:';
+
+/** Returns whether commands begin here, which may be cut anywhere. Other files begin with # too, as with a comment. */
+export function beginsCommands(head: string): boolean {
+  const start = head.slice(0, TIMESTAMP.length).replaceAll('\0', '');
+  return /^(?:\*|#[^]*\n\*)/.test(head) || (head.startsWith('#') && TIMESTAMP.startsWith(start));
+}
+
 const wrong = (text: string): OperationalError => new OperationalError('CONFIG', text);
 
 /** Accepts a folder, a manifest or a file. */
@@ -50,27 +63,35 @@ export function partsOf(name: string): FileParts {
   if (name.endsWith(MANIFEST)) return { files: filesOf(name), hasCommands: true };
   if (/\.\d+\.incr\.aof$/.test(name))
     throw wrong(`${name} is only an incremental part of an append-only file: name its folder, which also has the base`);
-  const isInFolder = checkAlone(fs.realpathSync(name));
+  const real = fs.realpathSync(name);
+  const inManifest = checkAlone(real);
+  // The manifest also decides whether the file may end in a cut.
+  if (inManifest.includes(real)) return { files: inManifest, hasCommands: true };
   const head = headOf(name);
   if (head.startsWith(GZIP_MAGIC)) throw wrong(`${name} is compressed by gzip: unpack it with gunzip first`);
-  const parts = { files: [name], hasCommands: /^[*#]/.test(head) || IS_BASE.test(head) };
-  return !isInFolder && PART.test(name)
+  if (BOM.test(head)) throw wrong(`${name}: there is a byte-order mark at byte 0. ${COPY_AS_BINARY}`);
+  if (head === '') throw wrong(`${name} is empty`);
+  const hasCommands = beginsCommands(head);
+  if (!hasCommands && !isDump(head))
+    throw wrong(`${name}: neither an RDB file nor an append-only file begins at byte 0`);
+  const parts = { files: [name], hasCommands: hasCommands || IS_BASE.test(head) };
+  return PART.test(name)
     ? { ...parts, remark: 'all changes after this base, if there were any: they are in the other files of its folder' }
     : parts;
 }
 
-/** Throws if the file's folder has more data of the same append-only file. Returns whether a manifest names the file. */
-function checkAlone(file: string): boolean {
+/** Throws if the file's folder has more data of the same append-only file. Returns its manifest's files, if any. */
+function checkAlone(file: string): readonly string[] {
   const [folder, name] = [path.dirname(file), path.basename(file)];
   const stem = stemOf(name) ?? name;
   const manifest = path.join(folder, `${stem}${MANIFEST}`);
   const isNamed = fs.existsSync(manifest) && linesOf(manifest).some((line) => line.name === name);
-  if (!isNamed && !PART.test(name)) return false;
+  if (!isNamed && !PART.test(name)) return [];
   const all = fs.existsSync(manifest)
     ? filesOf(manifest)
     : partsIn(folder, stem).map((part) => path.join(folder, part));
   const other = all.find((each) => each !== file && fs.statSync(each).size > 0);
-  if (other === undefined) return isNamed;
+  if (other === undefined) return isNamed ? all : [];
   throw wrong(
     `${file} is only a part of an append-only file, which also has ${path.basename(other)}: ` +
       (fs.existsSync(manifest)
@@ -87,11 +108,11 @@ function stemOf(name: string): string | undefined {
 const partsIn = (folder: string, stem: string): string[] =>
   fs.readdirSync(folder).filter((name) => stemOf(name) === stem);
 
-export function headOf(file: string): string {
+export function headOf(file: string, from = 0): string {
   const bytes = Buffer.alloc(HEAD_BYTES);
   const fd = fs.openSync(file, 'r');
   try {
-    return bytes.toString('latin1', 0, fs.readSync(fd, bytes));
+    return bytes.toString('latin1', 0, fs.readSync(fd, bytes, { position: from }));
   } finally {
     fs.closeSync(fd);
   }

@@ -1,21 +1,49 @@
 // Checks the files of an import before anything is sent, and finds the clusters that get their keys.
 import { OperationalError } from '../../base/errors.ts';
-import { SLOTS } from '../../base/slot-ranges.ts';
+import { slotCount, type SlotRange, slotRangesText, SLOTS } from '../../base/slot-ranges.ts';
 import { SlotSet } from '../../base/slot-set.ts';
 import type { RespAddress, RespClient } from '../../client/resp-client.ts';
 import { keySlot } from '../../commands/cluster/slots.ts';
 import type { OwnershipRecord } from '../../features/shards/machine/record.ts';
 import { infoOf } from '../live-server.ts';
+import { BLESS_WARNING } from './blessed-keys.ts';
 import { readLayout, type SlotOwner } from './layout.ts';
 import type { LoadedFile } from './load-file.ts';
 
 const refusal = (why: string): OperationalError => new OperationalError('CONFIG', `${why}; nothing was sent`);
+
+/** Improbability, as the negative natural logarithm of a chance, from which a range without keys is suspect. */
+const RANGE_IMPROBABILITY_MIN = 25;
+/**
+ * Improbability that the two longest suspect ranges of a single file need together: one lies on each side of a shard's
+ * slots. Such a file may be a whole server's, and CRC-16 is linear, so a few hundred keys that differ only in a number
+ * can leave half of the slots empty.
+ */
+const ONE_FILE_IMPROBABILITY_MIN = 250;
+const RANGES_NAMED_MAX = 8;
+
+/**
+ * Returns the ranges of slots that chance would not have left without keys, given the slots that have some. It counts
+ * slots, since all keys with one hash tag are a single draw.
+ */
+export function missingSlots(used: SlotSet, files: number): SlotRange[] {
+  if (used.isEmpty) return [];
+  // All used slots miss given ranges with a chance of at most (1 - their share of the slots) ^ used.size.
+  const improbability = (ranges: readonly SlotRange[]): number => -used.size * Math.log1p(-slotCount(ranges) / SLOTS);
+  const suspects = SlotSet.ALL.without(used).ranges.filter(
+    (range) => improbability([range]) >= RANGE_IMPROBABILITY_MIN,
+  );
+  const longest = suspects.toSorted((a, b) => slotCount([b]) - slotCount([a])).slice(0, 2);
+  return files > 1 || improbability(longest) >= ONE_FILE_IMPROBABILITY_MIN ? suspects : [];
+}
 
 /** Facts about all files, which outlast their keyspaces. */
 export class FileSurvey {
   /** File that has keys of each slot. */
   readonly #fileOfSlot = new Array<string | undefined>(SLOTS).fill(undefined);
   readonly #libraries = new Map<string, { readonly file: string; readonly source: string }>();
+  #files = 0;
+  #hasBlessedKeys = false;
   /** First file with keys outside database 0. */
   otherDatabase: { readonly file: string; readonly db: number } | undefined;
 
@@ -28,8 +56,22 @@ export class FileSurvey {
     return Array.from(this.#libraries.values(), ({ source }) => source);
   }
 
+  /** Sentences for the operator, once all files are added. */
+  get warnings(): string[] {
+    const { slots } = this;
+    const missing = missingSlots(slots, this.#files);
+    const named =
+      slotRangesText(missing.slice(0, RANGES_NAMED_MAX)) + (missing.length > RANGES_NAMED_MAX ? ' and more' : '');
+    const gap =
+      `no file has a key in the slots ${named}, while ${slots.size} other slots have keys. The file of a shard is ` +
+      'probably missing: a backup of a cluster has one for each';
+    return [...(missing.length > 0 ? [gap] : []), ...(this.#hasBlessedKeys ? [BLESS_WARNING] : [])];
+  }
+
   /** Throws unless the file can be another shard of the same backup. */
-  add(file: string, { functionLibraries, keyspace }: LoadedFile): void {
+  add(file: string, { functionLibraries, hasBlessedKeys, keyspace }: LoadedFile): void {
+    this.#files++;
+    this.#hasBlessedKeys ||= hasBlessedKeys;
     const slots = new Set<number>();
     for (const db of keyspace.visibleDatabases) {
       if (db.number > 0 && db.size > 0) this.otherDatabase ??= { file, db: db.number };

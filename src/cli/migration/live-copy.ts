@@ -16,6 +16,7 @@ import type { IndexCopier } from './indexes/index-copier.ts';
 import { changeIn, dropsAll, SourceIndexes, verbOf } from './indexes/source-indexes.ts';
 import { addressText } from './kept-connections.ts';
 import { type Layout, SlotsMoved } from './layout.ts';
+import { unsupportedRestore } from './newer-payloads.ts';
 import { isOfSlots, routed, type RoutedUnit } from './routing.ts';
 import { OTHER_IN_VALKEY, unportableKey } from './source-commands.ts';
 import { SourceLink } from './source-link.ts';
@@ -344,6 +345,15 @@ export class LiveCopy {
     const { databases } = this.#destination;
     if (!isPlain && unit.commands.some(isOfSlots)) throw new SlotsMoved(`slots of ${link.address} are moving`);
     const kept = unit.commands.filter(({ name }) => verbOf(name) === undefined && !leavesOut(name));
+    for (const command of kept) {
+      const restored = unsupportedRestore(command);
+      if (restored === undefined) continue;
+      throw new Unreplicable(
+        'CONFIG',
+        `${link.address} has restored ${restored.key} as ${restored.type.one}, which Holdfast does not support. Run ` +
+          'this command again with --flush, and with --skip-unsupported to leave such keys out',
+      );
+    }
     for (const command of isValkey === true ? kept : []) {
       const key = unportableKey(command);
       if (key === undefined) continue;

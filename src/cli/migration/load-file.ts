@@ -11,13 +11,15 @@ import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import type { LeftOut } from '../../store/rdb/left-out.ts';
 import { RdbReader } from '../../store/rdb/reader.ts';
 import type { RdbReport } from '../../store/rdb/report.ts';
-import { type FileParts, headOf, isDump, partsOf } from './append-only.ts';
-import { checkTail, findCommand } from './file-tail.ts';
+import { beginsCommands, type FileParts, headOf, isDump, partsOf } from './append-only.ts';
+import { isBless } from './blessed-keys.ts';
+import { checkUnfinished, CommandSyntax, findCommand } from './file-tail.ts';
 import { dumpedIndexes } from './indexes/dumped.ts';
 import type { SourceIndexes } from './indexes/source-indexes.ts';
+import { unsupportedRestore } from './newer-payloads.ts';
 import { Replay } from './replay.ts';
 import { OTHER_IN_VALKEY, unportableKey } from './source-commands.ts';
-import { StreamUnits } from './stream-units.ts';
+import { type StreamCommand, StreamUnits } from './stream-units.ts';
 
 const READ_BYTES = 1 * MiB;
 /** Delimiter that a diskless sync leaves behind a dump. */
@@ -35,6 +37,8 @@ export interface LoadedFile {
   readonly leftOut: readonly LeftOut[];
   /** Other data left out, without need for consent. */
   readonly remarks: readonly string[];
+  /** The source has used BLESS, whose marks are left out. */
+  readonly hasBlessedKeys: boolean;
 }
 
 /** `reads` is called with the bytes done and their total. */
@@ -61,6 +65,7 @@ async function loadParts(
   const remarks = parts.remark === undefined ? [] : [parts.remark];
   let report: RdbReport | undefined;
   let before = 0;
+  let hasBlessed = false;
   for (const [place, file] of files.entries()) {
     const size = sizes[place]!;
     const isLast = place === files.length - 1;
@@ -71,7 +76,7 @@ async function loadParts(
       from = report.bytes;
       // A dump that was copied over an append-only file does not say that it is a base. Its expired keys must be read
       // too.
-      if (!hasCommands && (await findCommand(file, from)) !== undefined) {
+      if (!hasCommands && (beginsCommands(headOf(file, from)) || (await findCommand(file, from)) !== undefined)) {
         replay.keyspace.abandon();
         return loadParts({ ...parts, hasCommands: true }, databases, reads, definition);
       }
@@ -85,7 +90,8 @@ async function loadParts(
     if (hasCommands) {
       // Only a dump names its server.
       const mayBeValkey = report?.aux.has('valkey-ver') ?? true;
-      const end = await readCommands(file, from, databases, replay, mayBeValkey, progress);
+      const { end, blesses } = await readCommands(file, from, databases, replay, mayBeValkey, progress);
+      hasBlessed ||= blesses;
       if (end < size && !isLast)
         throw new OperationalError(
           'CONFIG',
@@ -119,6 +125,7 @@ async function loadParts(
       ...(expired > 0 ? [`${expired} expired keys`] : []),
       ...(report === undefined ? [] : remarksOf(report)),
     ],
+    hasBlessedKeys: hasBlessed || report?.hasBlessedKeys === true,
   };
 }
 
@@ -158,7 +165,7 @@ async function readDump(
   }
 }
 
-/** Returns the end of the last complete command or transaction. */
+/** Returns the end of the last complete command or transaction, and whether BLESS was among the commands. */
 async function readCommands(
   file: string,
   from: number,
@@ -166,12 +173,14 @@ async function readCommands(
   replay: Replay,
   mayBeValkey: boolean,
   progress: (bytes: number) => void,
-): Promise<number> {
+): Promise<{ readonly end: number; readonly blesses: boolean }> {
+  const syntax = new CommandSyntax(file, from);
   const units = new StreamUnits(from, 0, file);
   let bytes = from;
   let end = from;
+  let blesses = false;
   for await (const chunk of fs.createReadStream(file, { start: from, highWaterMark: READ_BYTES })) {
-    units.feed(chunk as Buffer);
+    units.feed(await syntax.feed(chunk as Buffer));
     for (let unit = units.next(); unit !== undefined; unit = units.next()) {
       for (const command of unit.commands) {
         const { db, name } = command;
@@ -181,17 +190,24 @@ async function readCommands(
             `${file}: a command after byte ${end} is for database ${db}, but there are only ${databases} ` +
               '(directive databases)',
           );
-        if (replay.indexes.follow(command)) continue;
-        const key = mayBeValkey ? unportableKey(command) : undefined;
-        if (key === undefined) replay.add(db, command.bytes);
-        else replay.refused.add(`commands ${name.toUpperCase()} (${OTHER_IN_VALKEY})`, key, db);
+        if (isBless(name)) blesses = true;
+        else if (!replay.indexes.follow(command)) addCommand(replay, command, mayBeValkey);
       }
       end = unit.endOffset;
     }
     progress((bytes += (chunk as Buffer).length));
   }
-  // Bytes that came while the file was read are no damage.
-  if (units.offset < bytes && fs.statSync(file).size === bytes) await checkTail(file, units.offset);
+  await syntax.end();
+  checkUnfinished(file, end, units.unfinished);
   replay.flush();
-  return end;
+  return { end, blesses };
+}
+
+function addCommand(replay: Replay, command: StreamCommand, mayBeValkey: boolean): void {
+  const { bytes, db, name } = command;
+  const restored = unsupportedRestore(command);
+  const key = mayBeValkey ? unportableKey(command) : undefined;
+  if (restored !== undefined) replay.refused.add(restored.type.many, restored.key, db);
+  else if (key !== undefined) replay.refused.add(`commands ${name.toUpperCase()} (${OTHER_IN_VALKEY})`, key, db);
+  else replay.add(db, bytes);
 }

@@ -6,9 +6,13 @@ import { Crc64 } from '../../base/crc64.ts';
 import type { Arg } from '../../client/resp-client.ts';
 import { withLongBacklens } from '../../commands/dump/ambiguous-payloads.ts';
 import { plainValueOf } from '../../commands/dump/compact-hash.ts';
-import type { Args } from '../../resp/args.ts';
-import { CHECKSUM_BYTES } from '../../store/rdb/format.ts';
+import { Args } from '../../resp/args.ts';
+import { parseRequestInto } from '../../resp/multibulk.ts';
+import { typeIn } from '../../store/keyspace/value-type.ts';
+import { nameOf } from '../../store/rdb/error.ts';
+import { CHECKSUM_BYTES, isValkeyVersion } from '../../store/rdb/format.ts';
 import { FOOTER_BYTES, payloadVersion, portableVersionOf } from '../../store/rdb/payload-footer.ts';
+import { type MissingType, NEWER_MISSING_TYPES } from '../../store/rdb/walk.ts';
 
 /** Syntax: RESTORE key ttl payload [options]. Returns undefined if the payload can stay as it is. */
 export function restoreInstead(args: Args): Arg[][] | undefined {
@@ -20,6 +24,23 @@ export function restoreInstead(args: Args): Arg[][] | undefined {
   if (payload === undefined) return undefined;
   const options = Array.from({ length: args.count - 4 }, (_, i) => args.copy(4 + i));
   return [['RESTORE', args.copy(1), args.copy(2), payload, ...options]];
+}
+
+/** Returns the key and type of a source's RESTORE that the cluster would refuse without naming the type. */
+export function unsupportedRestore({
+  name,
+  bytes,
+}: {
+  readonly name: string;
+  readonly bytes: Uint8Array;
+}): { readonly key: string; readonly type: MissingType } | undefined {
+  if (name !== 'restore' && name !== 'restore-asking') return undefined;
+  const args = new Args();
+  parseRequestInto(args, bytes, 0, bytes.length);
+  if (args.count < 4 || args.length(3) <= FOOTER_BYTES) return undefined;
+  const isValkey = isValkeyVersion(payloadVersion(args.bytes, args.end(3)));
+  const type = NEWER_MISSING_TYPES[typeIn(isValkey, args.bytes[args.start(3)]!)];
+  return type && { key: nameOf({ bytes: args.bytes, start: args.start(1), end: args.end(1) }), type };
 }
 
 function withFooter(value: Uint8Array, version: number): Uint8Array {

@@ -55,9 +55,9 @@ export class StreamUnits {
     this.#db = db;
   }
 
-  /** End of the last whole command, which may be inside a transaction. */
-  get offset(): number {
-    return this.#offset;
+  /** Commands of the transaction whose EXEC has not come yet. */
+  get unfinished(): readonly StreamCommand[] {
+    return this.#open ?? [];
   }
 
   feed(chunk: Uint8Array): void {

@@ -9,7 +9,7 @@ import { RdbOutput } from '../../store/rdb/output.ts';
 import { endPayload, payloadVersion, portableVersionOf } from '../../store/rdb/payload-footer.ts';
 import { RdbReader } from '../../store/rdb/reader.ts';
 import { ValueWriter } from '../../store/rdb/value-writer.ts';
-import { MISSING_TYPES } from '../../store/rdb/walk.ts';
+import { RESTORE_MISSING_TYPES } from '../../store/rdb/walk.ts';
 import type { CommandContext } from '../context.ts';
 import { withShortBacklens } from './ambiguous-payloads.ts';
 import { plainValueOf } from './compact-hash.ts';
@@ -63,7 +63,7 @@ export class PayloadReader {
       known
         .flatMap((each) => moduleIdsOf(each, machineVersion))
         .some((id) => id.every((byte, i) => bytes[start + 1 + i] === byte));
-    const missing = isKnownModule ? undefined : MISSING_TYPES[type];
+    const missing = isKnownModule ? undefined : RESTORE_MISSING_TYPES[type];
     if (missing !== undefined) return `${badData}: it holds ${missing.one}, which Holdfast does not have yet`;
     if (machineVersion < 3 && types.some(({ rdbTypesOfVersion3 }) => rdbTypesOfVersion3?.includes(type)))
       return badData;

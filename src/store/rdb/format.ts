@@ -1,9 +1,9 @@
 // Format of Redis's RDB files, as far as Holdfast writes and reads it: opcodes, types and encodings (rdb.h of Redis up
-// to 8.10 and of Valkey up to 9.1). walk.ts has the types that Holdfast does not support.
+// to 8.12 and of Valkey up to 9.1). walk.ts has the types that Holdfast does not support.
 //
 //   "REDIS" and four digits, the version; "VALKEY" and three from Valkey 9 on
 //   (AUX name value)…  and at any place: FUNCTION2 code, MODULE_AUX …
-//   (SELECTDB number  RESIZEDB keys volatile  ([EXPIRETIME_MS 8 bytes] [IDLE length | FREQ byte] type key value)…)…
+//   (SELECTDB number  RESIZEDB keys volatile  ([EXPIRETIME_MS 8 bytes] [IDLE length | FREQ byte] [NOEVICT] type key value)…)…
 //   EOF, CRC-64 of all before it, little-endian; 0 if the writer left it out
 //
 // Length: 00xxxxxx; 01xxxxxx x; 0x80 and four bytes; 0x81 and eight bytes; all big-endian.
@@ -25,9 +25,11 @@ export const RDB_VERSION = 10;
 export const RDB_VERSION_MIN = 1;
 export const RDB_CHECKSUM_VERSION = 5;
 /** Latest version whose types are all known. */
-export const RDB_VERSION_KNOWN = 15;
+export const RDB_VERSION_KNOWN = 17;
 /** First version with names of fields that hashes share. */
 export const TEMPLATES_VERSION = 15;
+/** First version with the mark of BLESS. */
+export const BLESS_VERSION = 16;
 /** Valkey numbers its versions from here on, and has types of its own in them. All types of this version are known. */
 export const VALKEY_VERSION_MIN = 80;
 export const isValkeyVersion = (version: number): boolean => version >= VALKEY_VERSION_MIN;
@@ -44,6 +46,8 @@ export const VALKEY_WRITTEN = headerOf(VALKEY_VERSION_MIN);
 export const CHECKSUM_BYTES = 8;
 
 export const Opcode = {
+  /** BLESS protects the next key from eviction; Redis only. */
+  noEvict: 241,
   /** Names of fields that hashes share; Redis only. */
   hashTemplate: 242,
   /** Module data about the next key; Redis only. Valkey uses the number for something else. */

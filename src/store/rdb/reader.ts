@@ -16,6 +16,7 @@ import { KEY_BYTES_MAX } from '../keyspace/record.ts';
 import { moduleIdsOf, typeIn, ValueError, type ValueLoader, type ValueReader } from '../keyspace/value-type.ts';
 import { nameOf, RdbError } from './error.ts';
 import {
+  BLESS_VERSION,
   isValkeyVersion,
   ModuleItem,
   Opcode,
@@ -80,6 +81,7 @@ export class RdbReader {
   /** See ReadOptions. */
   readonly #templates = new Map<number, readonly ByteSpan[]>();
   #moduleItems = 0;
+  #hasBlessedKeys = false;
   readonly #moduleData: RdbReadOptions['moduleData'];
   /** Data that are being read for that taker. */
   #taken: { readonly version: number; readonly items: ModuleDatum[] } | undefined;
@@ -177,6 +179,7 @@ export class RdbReader {
       leftOut: this.#leftOut.all,
       functionLibraries: this.#functionLibraries,
       moduleItems: this.#moduleItems,
+      hasBlessedKeys: this.#hasBlessedKeys,
       aux: this.#aux,
       checksum: this.#checksum,
       checked: this.#checksum !== undefined && !this.#isSummedElsewhere,
@@ -270,6 +273,11 @@ export class RdbReader {
         return this.#readModuleHead();
       case Opcode.slotInfo:
         for (let i = 0; i < 3; i++) input.length();
+        return;
+      case Opcode.noEvict:
+        // Only imports leave data out. The readers that apply the log must refuse what they have always refused.
+        if (!this.#leavesOut || this.#isValkey || this.#version < BLESS_VERSION) throw this.#unknown(opcode);
+        this.#hasBlessedKeys = true;
         return;
       case Opcode.hashTemplate:
         // Payloads are read as files of earlier versions, so they must not have templates either.

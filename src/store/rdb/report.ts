@@ -56,6 +56,8 @@ export interface RdbReport {
   readonly functionLibraries: readonly string[];
   /** Module data that belong to no key, and had no taker. Left out. */
   readonly moduleItems: number;
+  /** Some keys had the mark of BLESS. They were loaded without it. */
+  readonly hasBlessedKeys: boolean;
   readonly aux: ReadonlyMap<string, string>;
   /** CRC at the end of the file in hexadecimal; undefined if the writer left it out. */
   readonly checksum: string | undefined;

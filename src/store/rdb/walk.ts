@@ -23,18 +23,33 @@ export interface MissingType {
   readonly parts: readonly RdbPart[];
 }
 
-/** Types that Holdfast does not support, by the numbers that `typeIn` returns. */
-export const MISSING_TYPES: Readonly<Record<number, MissingType>> = {
+/** Unsupported types that RESTORE names in its reply, which is an outcome: another one needs a new machine version. */
+export const RESTORE_MISSING_TYPES: Readonly<Record<number, MissingType>> = {
   6: { one: 'a value of a module', many: 'values of modules', parts: [] }, // release candidates of Redis 4.0: only the module knows the end
   7: { one: 'a value of a module', many: 'values of modules', parts: ['module id', 'module'] },
   28: { one: 'an array', many: 'arrays', parts: ['array'] }, // Redis 8.8
+};
+
+const TIME = 8;
+const DATED_SET = { one: 'a set with TTLs on members', many: 'sets with TTLs on members' };
+
+/** Unsupported types of Redis 8.12, which only imports name. */
+export const NEWER_MISSING_TYPES: Readonly<Record<number, MissingType>> = {
+  33: { one: 'a compressed bitmap', many: 'compressed bitmaps', parts: ['length', 'string'] },
+  34: { ...DATED_SET, parts: [TIME, 'string'] },
+  35: { ...DATED_SET, parts: [TIME, ['length', 'string']] },
+};
+
+/** Types that Holdfast does not support, by the numbers that `typeIn` returns. */
+export const MISSING_TYPES: Readonly<Record<number, MissingType>> = {
+  ...RESTORE_MISSING_TYPES,
+  ...NEWER_MISSING_TYPES,
 };
 
 /** Kinds of array elements: two of strings, two of 8-byte numbers. */
 const ArrayItem = { string: 0, integer: 1, double: 2, short: 3 } as const;
 
 const PENDING_ID = 16;
-const TIME = 8;
 const STREAM_HEAD: readonly RdbPart[] = [['string', 'string'], ...new Array<RdbPart>(8).fill('length')];
 const GROUP_HEAD: readonly RdbPart[] = ['string', 'length', 'length', 'length', [PENDING_ID, TIME, 'length']];
 const ACTIVE_CONSUMERS: RdbPart = ['string', TIME, TIME, [PENDING_ID]];

@@ -192,7 +192,7 @@ test.each([
   [
     'a wrong length',
     Buffer.from('*1\r\n$x\r\n'),
-    'the data after byte 27 is not a command: Protocol error: invalid bulk length',
+    'the data after byte 27 is not a command: byte 32 is "x", where a digit must be',
   ],
   [
     'a database too many',

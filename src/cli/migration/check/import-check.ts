@@ -7,8 +7,9 @@ import type { RespAddress, RespClient } from '../../../client/resp-client.ts';
 import { IMPORT_KEY } from '../../../commands/keys/import-key.ts';
 import { commandFrame } from '../../../resp/frame.ts';
 import { leftOutText } from '../../../store/rdb/left-out.ts';
-import { keysIn } from '../../live-server.ts';
+import { infoOf, keysIn } from '../../live-server.ts';
 import { clientAddresses } from '../../members-command.ts';
+import { BLESS_WARNING, countsBlessedKeys } from '../blessed-keys.ts';
 import { ImportTarget } from '../import-target.ts';
 import { addressText } from '../kept-connections.ts';
 import { isPlain, type LaneOptions, openLanes } from '../lanes.ts';
@@ -89,6 +90,9 @@ async function checkMaster(
     if (leftOut.length > 0 && (!skips || findings.isOnlyCheck))
       findings.add(skips ? 'warning' : 'problem', unsupportedText(addressText(part.address), leftOut, skips));
   };
+  // A running import warns by itself.
+  if (findings.isOnlyCheck && countsBlessedKeys(await visit(part.address, findings, (each) => infoOf(each, 'stats'))))
+    findings.add('warning', BLESS_WARNING);
   if (scan !== undefined) {
     if (await checkScannedMaster(part, scan.ignored, findings)) await sample();
     else findings.add('not tried', 'the kinds of values, which could not be read');

@@ -7,6 +7,7 @@
 import { OperationalError } from '../../../base/errors.ts';
 import { bar } from '../../../platform/terminal.ts';
 import { leftOutText } from '../../../store/rdb/left-out.ts';
+import { blessWarner, countsBlessedKeys } from '../blessed-keys.ts';
 import { causeOf, watchSlots } from '../copy-watch.ts';
 import { IndexCopier } from '../indexes/index-copier.ts';
 import { type LaneOptions, openLanes } from '../lanes.ts';
@@ -72,6 +73,7 @@ class ScanImport {
   readonly #copier: KeyCopier;
   readonly #copyIndexes: () => Promise<void>;
   readonly #pace: Pace;
+  readonly #warnOfBless: () => void;
   /** Kinds of unsupported data that the operator was told of. */
   readonly #skipped = new Set<string>();
   #copies: ReadonlyArray<KeyWalk<SourceServer>> = [];
@@ -88,6 +90,7 @@ class ScanImport {
     const { ignored, operator, rates, skips } = options;
     const source = new ScanSource(options.source, operator);
     this.#options = options;
+    this.#warnOfBless = blessWarner(operator.says);
     this.#copyIndexes = () => indexes.copyFrom((args) => source.servers[0]!.sendNow(args));
     this.#feeds = source.servers.map((server) => new ChangeFeed(server, operator.says, ignored.length > 0));
     this.#pace = new Pace(rates, CLOCK);
@@ -172,6 +175,7 @@ class ScanImport {
   async #look(): Promise<void> {
     const infos = await this.#plan.source.infos();
     await allOrFirstError(this.#feeds.map((feed, part) => feed.look(infos[part]!)));
+    if (infos.some(countsBlessedKeys)) this.#warnOfBless();
     this.#keys = keyCountOf(infos);
     this.#lookedMs = CLOCK.nowMs();
   }
