@@ -1,6 +1,9 @@
 // Compares two values by content. Equal values have different payloads if they differ in encoding, compression or the
 // order of a hash table, or come from different releases.
+//
+// What must hold: the two values lie in different keyspaces, since the values of one keyspace share their cursors.
 import { createHash } from 'node:crypto';
+import { compareBytes } from '../../base/bytes.ts';
 import { payloadOf } from '../../commands/dump/payload.ts';
 import { hashesOf, isDatedHash } from '../../commands/hash/values.ts';
 import { DatasetDigest } from '../../commands/server/debug-digest.ts';
@@ -30,8 +33,8 @@ export function areSameValues(a: Value, b: Value): boolean {
   if (!PLAIN_TYPES.has(type)) return agree(wholeDigest, a, b);
   if (isDatedHash(a[0], a[1]) || isDatedHash(b[0], b[1])) return agree(fieldsDigest(0), a, b);
   const isUnordered = type === ValueType.hash || type === ValueType.set;
-  // A copy mostly keeps the order, and that digest is several times as fast.
-  return agree(orderedDigest, a, b) || (isUnordered && agree(unorderedDigest, a, b));
+  // A copy mostly keeps the order, and that comparison is many times as fast.
+  return haveSameElements(a, b) || (isUnordered && agree(unorderedDigest, a, b));
 }
 
 /**
@@ -41,7 +44,7 @@ export function areSameValues(a: Value, b: Value): boolean {
 export function haveSameHistory(a: Value, b: Value, nowMs: number): boolean {
   const type = typeOf(a);
   if (type !== typeOf(b)) return false;
-  if (type === ValueType.stream) return agree(orderedDigest, a, b) && agree(groupsDigest, a, b);
+  if (type === ValueType.stream) return haveSameElements(a, b) && agree(groupsDigest, a, b);
   return isDatedHash(a[0], a[1]) ? agree(fieldsDigest(nowMs), a, b) : areSameValues(a, b);
 }
 
@@ -50,7 +53,17 @@ const wholeDigest: Digest = (keyspace, h) => createHash('sha256').update(payload
 
 const unorderedDigest: Digest = (keyspace, h) => new DatasetDigest(keyspace).valueAlone(h);
 
-const orderedDigest: Digest = (keyspace, h) => digestOf(keyspace.values(keyspace.type(h)).elements(h));
+const elementsOf = ([keyspace, h]: Value): Iterable<ByteSpan> => keyspace.values(keyspace.type(h)).elements(h);
+
+/** Returns whether the values have the same elements in the same order. */
+function haveSameElements(a: Value, b: Value): boolean {
+  const others = Iterator.from(elementsOf(b));
+  for (const { bytes, start, end } of elementsOf(a)) {
+    const other = others.next().value;
+    if (other === undefined || compareBytes(bytes, start, end, other.bytes, other.start, other.end) !== 0) return false;
+  }
+  return others.next().done === true;
+}
 
 function digestOf(texts: Iterable<ByteSpan | string>): string {
   const hash = createHash('sha256');
