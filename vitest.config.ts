@@ -7,6 +7,8 @@ import { filesOutside, ONLY_TIER, TAGS } from './test/lib/tiers.ts';
 // Node.js reads these certificates at every start, for 60 ms. Tests start thousands of processes, and none of them
 // leaves this machine.
 delete process.env['NODE_EXTRA_CA_CERTS'];
+// A developer's proxy must not get the requests to the tests' S3 servers.
+for (const name of Object.keys(process.env)) if (/^(?:https?|no)_proxy$/i.test(name)) delete process.env[name];
 
 const common = {
   pool: 'forks',

@@ -476,7 +476,7 @@ export class Node {
       dir: path.resolve(values.dir),
       clusterId,
       files: this.#dataFiles(),
-      openStore: store === undefined ? undefined : () => openNodeStore(store),
+      openStore: store === undefined ? undefined : () => openNodeStore(store, this.#logger),
       isOwnStore: store?.isOwn === true,
       chunks: new PeerChunks({
         members: () => server.group.others.map(({ name, host, peerPort }) => ({ name, host, port: peerPort })),

@@ -49,7 +49,7 @@ async function fromStore(
   report: ReplayReport,
 ): Promise<Machine> {
   const restoring = new Restore(
-    await openNodeStore(store),
+    await openNodeStore(store, logger),
     clusterId,
     definitionWith(tier?.dir, tier?.limits),
     logger,
@@ -71,7 +71,7 @@ async function fromSurvivor(dir: string, order: RestoreOrder, logger: Logger, re
   const definition = definitionWith(order.tier?.dir, order.tier?.limits);
   const keys = LogKeys.of(store.keyFile);
   const { log, account } = chooseLog(dir, readIdentity(dir), keys);
-  const opened = store.isOwn && !fs.existsSync(store.url) ? undefined : await openNodeStore(store);
+  const opened = store.isOwn && !fs.existsSync(store.url) ? undefined : await openNodeStore(store, logger);
   const archive = opened && new Restore(opened, clusterId, definition, logger, timeText, { report });
   const seeds = seedsIn(dir, clusterId, new DataFiles(keys), logger);
   const survivor = new Survivor({ log, seeds, archive, definition, logger, report });

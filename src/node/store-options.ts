@@ -41,10 +41,10 @@ export function nodeStoreOf(loaded: Pick<LoadedConfig, 'values' | 'sources'>): N
 }
 
 /** Creates a missing folder only if this node has not had it before (known-store.ts). */
-export async function openNodeStore({ url, keyFile, isOwn, dir }: NodeStore): Promise<ObjectStore> {
+export async function openNodeStore({ url, keyFile, isOwn, dir }: NodeStore, logger?: Logger): Promise<ObjectStore> {
   const where = parseObjectStoreUrl(url);
   const isKnown = where.kind === 'directory' && dir !== undefined && isKnownStore(dir, where.path);
-  return openStore(url, keyFile, { isOwn, mayCreate: !isKnown, isGuest: false });
+  return openStore(url, keyFile, { isOwn, mayCreate: !isKnown, isGuest: false }, logger);
 }
 
 /** Creates and notes the folder of a starting node's store, if that is new to the node. */
@@ -67,10 +67,12 @@ async function openStore(
   url: string,
   keyFile: string,
   { isOwn = false, mayCreate = false, isGuest = true } = {},
+  logger?: Logger,
 ): Promise<ObjectStore> {
   return openObjectStore(parseObjectStoreUrl(url), {
     ...(keyFile === '' ? {} : { keyFile }),
     isOwn,
+    logger,
     directory: { mustExist: !mayCreate, isGuest, ...(isOwn ? { leave: LEFT_TO_LOG } : {}) },
   });
 }

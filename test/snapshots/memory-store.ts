@@ -12,6 +12,7 @@ import type {
   PutOptions,
   PutResult,
 } from '../../src/base/interfaces/object-store.ts';
+import { keyToDelete } from '../../src/base/store-layout.ts';
 import { ContentCheck } from '../../src/snapshots/stores/object-check.ts';
 
 interface Stored {
@@ -83,7 +84,7 @@ export class MemoryStore implements ObjectStore {
 
   async delete(key: string): Promise<void> {
     await Promise.resolve();
-    this.objects.delete(key);
+    this.objects.delete(keyToDelete(key));
   }
 
   removeLeftovers(): Promise<number> {

@@ -95,7 +95,12 @@ export function placeSnapshot(
 ): string {
   const folder = snapshotFolder('c', index, 'aaaaaaaa');
   const content = new Uint8Array(bytes);
-  const parts = ['data', 'state'].map((name) => ({ name, key: folder + name, bytes, sha256: sha256(content) }));
+  const parts = Object.entries({ data: 'data.rdb', state: 'state' }).map(([name, object]) => ({
+    name,
+    key: folder + object,
+    bytes,
+    sha256: sha256(content),
+  }));
   for (const { key } of parts) store.place(key, content);
   if (isScheduled) store.place(folder + SCHEDULED_FLAG, new Uint8Array(0));
   const head = { clusterId: 'c', index, term: 1, timeMs, machineVersion: 1, digest: '0'.repeat(16) };

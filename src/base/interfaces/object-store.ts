@@ -8,6 +8,7 @@
 // - If two puts to one key overlap, one of them wins as a whole. A key is never a folder of another key.
 // - Content is checked against `bytes` and `sha256` of the options, if given. A put that fails the check stores
 //   nothing. A get that fails it throws OBJECT_DAMAGED after the last chunk: use nothing before the end.
+// - Only names of Holdfast's own layout are ever removed (src/base/store-layout.ts), also after a failed put.
 // - Memory is bounded, whatever the object's size: a few parts of a put, a chunk of a get.
 // - Every function rejects with an OperationalError that says what, where and what to do: OBJECT_STORE_UNREACHABLE,
 //   OBJECT_STORE_REFUSED, OBJECT_STORE_FULL, OBJECT_NOT_FOUND, OBJECT_DAMAGED. An error thrown by the source of a put
@@ -121,9 +122,9 @@ export interface ObjectStore {
    * that are no valid keys.
    */
   list(prefix: string, options?: ListOptions): Promise<ListPage>;
-  /** Deletes an object; resolves also if there is none. */
+  /** Deletes an object; resolves also if there is none. The key must be one of our own layout. */
   delete(key: string): Promise<void>;
-  /** Removes what unfinished puts have left and not changed for `olderThanMs`. Returns how many. */
+  /** Removes what our unfinished puts and deletions have left, and not changed for `olderThanMs`. Returns how many. */
   removeLeftovers(olderThanMs: number): Promise<number>;
   /** Closes idle connections. No call may be under way. */
   close(): void;

@@ -9,6 +9,7 @@ import type { Logger } from '../../base/interfaces/logger.ts';
 import type { ObjectStore } from '../../base/interfaces/object-store.ts';
 import { begun, type Job } from '../../base/job.ts';
 import type { Moment } from '../../base/moment.ts';
+import { storeAddressOf } from '../../base/store-address.ts';
 import { RESTORING } from '../../log/disk/empty-dir.ts';
 import type { Backups, FormerNode } from '../../log/founding/start-options.ts';
 import type { ConfigValues } from '../../server/config/directives.ts';
@@ -60,7 +61,7 @@ export class StoreBackups implements Backups {
     this.#logger = logger;
     this.#dir = dir;
     this.#store = { url: values['object-store'], keyFile: values['object-store-key-file'], isOwn: false };
-    this.location = values['object-store'];
+    this.location = storeAddressOf(values['object-store']);
     this.quietMs = (2 * values['archive-interval-seconds'] + 1) * 1000;
   }
 
@@ -104,7 +105,7 @@ export class StoreBackups implements Backups {
     // Opening would create the folder, and a volume that is not mounted would pass for an empty store.
     if (where.kind === 'directory' && !(await exists(where.path)))
       throw new OperationalError('OBJECT_STORE_UNREACHABLE', `${url} does not exist; mount or create it`);
-    const store = await (await import('../store-options.ts')).openNodeStore({ ...this.#store, keyFile });
+    const store = await (await import('../store-options.ts')).openNodeStore({ ...this.#store, keyFile }, this.#logger);
     try {
       return await use(store);
     } finally {

@@ -11,10 +11,12 @@
 //
 // INDEX, FIRST and LAST have 16 digits, so that names sort in the order of the log. ATTEMPT is random: two
 // snapshotters, or one before and after a crash, never write to the same name, and no data are ever overwritten.
+// Any other name in these folders is somebody else's, and no part of the catalog (src/base/store-layout.ts).
 import { assert } from '../../base/assert.ts';
 import { errorText } from '../../base/errors.ts';
 import { listAll, readObject, severalAtOnce } from '../../base/interfaces/object-store.ts';
 import type { ListedObject, ObjectStore } from '../../base/interfaces/object-store.ts';
+import { SEGMENT_KEY, SNAPSHOT_KEY } from '../../base/store-layout.ts';
 import { MANIFEST_BYTES_MAX, decodeManifest } from '../format/manifest.ts';
 import type { SnapshotManifest, SnapshotPart } from '../format/manifest.ts';
 
@@ -23,8 +25,6 @@ export const SCHEDULED_FLAG = 'scheduled';
 export const INTERIM_FLAG = 'interim';
 export const COPY_FLAG = 'copy';
 const DIGITS = 16;
-const SNAPSHOT_FOLDER = /^.*\/snapshots\/(\d{16})-[0-9a-f]+\//;
-const SEGMENT_NAME = /^(\d{16})-(\d{16})\.segment$/;
 
 const padded = (index: number): string => String(index).padStart(DIGITS, '0');
 export const clusterFolder = (clusterId: string): string => `cluster-${clusterId}/`;
@@ -126,7 +126,7 @@ export async function listClusters(store: ObjectStore): Promise<string[]> {
 export async function hasArchived(store: ObjectStore, clusterId: string): Promise<boolean> {
   for await (const _segment of segmentsFrom(store, clusterId, 0, 1)) return true;
   for await (const { key } of listAll(store, `${clusterFolder(clusterId)}snapshots/`, { limit: 16 }))
-    if (key === `${SNAPSHOT_FOLDER.exec(key)?.[0]}${MANIFEST}`) return true;
+    if (key === `${SNAPSHOT_KEY.exec(key)?.[1]}${MANIFEST}`) return true;
   return false;
 }
 
@@ -155,7 +155,7 @@ export function snapshotsFrom(clusterId: string, index: number): { readonly pref
 export function foldersOf(listed: readonly ListedObject[]): SnapshotFolder[] {
   const folders: Array<{ folder: string; index: number; objects: ListedObject[]; modifiedMs: number }> = [];
   for (const object of listed) {
-    const [folder, index] = SNAPSHOT_FOLDER.exec(object.key) ?? [];
+    const [, folder, index] = SNAPSHOT_KEY.exec(object.key) ?? [];
     if (folder === undefined) continue;
     if (folders.at(-1)?.folder !== folder) folders.push({ folder, index: Number(index), objects: [], modifiedMs: 0 });
     const last = folders.at(-1)!;
@@ -201,7 +201,7 @@ export async function* segmentsFrom(
   const prefix = `${clusterFolder(clusterId)}log/`;
   const after = prefix + padded(fromIndex);
   for await (const object of listAll(store, prefix, limit === undefined ? { after } : { after, limit })) {
-    const [, first, last] = SEGMENT_NAME.exec(object.key.slice(prefix.length)) ?? [];
+    const [, first, last] = SEGMENT_KEY.exec(object.key) ?? [];
     if (first !== undefined) yield new ListedSegment(clusterId, Number(first), Number(last), object);
   }
 }
@@ -324,7 +324,7 @@ export async function deleteAll(
     await store.delete(key);
     onDeleted(key);
   };
-  const inOrder = keys.findLastIndex((key) => SNAPSHOT_FOLDER.test(key)) + 2;
+  const inOrder = keys.findLastIndex((key) => SNAPSHOT_KEY.test(key)) + 2;
   for (const key of keys.slice(0, inOrder)) await remove(key);
   await severalAtOnce(keys.slice(inOrder), remove);
 }

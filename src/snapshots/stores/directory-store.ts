@@ -1,4 +1,4 @@
-// Object store in a directory, local or mounted by several nodes. Owns everything under its root.
+// Object store in a directory, local or mounted by several nodes. Other programs may keep their files in it.
 //
 // An object is the file ROOT/KEY. A put writes ROOT/…/.put-HOST-PID-RANDOM beside it, syncs and renames that, and syncs
 // all directories up to the root. So a file with a key's name is complete, whenever the machine stops.
@@ -9,12 +9,13 @@
 // - The root is created only before the store is used, and only if the caller wants that: an unmounted volume gets no
 //   objects.
 // - Processes may share a root. Unfinished puts of a living process stay.
+// - Only `#remove` removes a file or a folder, and only by a name of our own (src/base/store-layout.ts).
 // - A store that must leave room for others on its disk stops at that limit.
 import { randomBytes } from 'node:crypto';
 import type { BigIntStats } from 'node:fs';
 import * as fs from 'node:fs/promises';
 import { hostname } from 'node:os';
-import { dirname, join, resolve } from 'node:path';
+import { basename, dirname, join, relative, resolve } from 'node:path';
 import type { Reserve } from '../../base/disk-reserve.ts';
 import { OperationalError, errorText } from '../../base/errors.ts';
 import type { OperationalCode } from '../../base/errors.ts';
@@ -32,6 +33,7 @@ import type {
   PutOptions,
   PutResult,
 } from '../../base/interfaces/object-store.ts';
+import { keyToDelete, type NameKind, type OwnName, ownName, TEMPORARY_NAME } from '../../base/store-layout.ts';
 import { FreeSpace } from '../../platform/free-space.ts';
 import { SlicedFile, syncPathAside } from '../../platform/fsync.ts';
 import { ContentCheck, DAMAGED_ADVICE, SOURCE_ADVICE, assertGet, assertKey } from './object-check.ts';
@@ -46,7 +48,6 @@ const FOREIGN_LEFTOVER_MS = 24 * 3600 * 1000;
 /** Most attempts to create a put's directories, since other processes remove empty ones. */
 const MAKE_ATTEMPTS_MAX = 10;
 
-const TEMPORARY = /^\.put-(.*)-(\d+)-[0-9a-f]{16}$/;
 const HOST = hostname();
 
 export interface DirectoryStoreOptions {
@@ -144,7 +145,8 @@ export class DirectoryStore implements ObjectStore {
       return { bytes: check.bytes, sha256, etag };
     } catch (thrown) {
       await file.close().catch(() => {});
-      await fs.rm(temporary, { force: true }).catch(() => {});
+      const own = ownName('temporary', relative(this.#root, temporary));
+      if (own !== undefined) await this.#remove(own).catch(() => {});
       throw thrown;
     }
   }
@@ -259,63 +261,61 @@ export class DirectoryStore implements ObjectStore {
   }
 
   async delete(key: string): Promise<void> {
-    assertKey(key);
-    const path = join(this.#root, key);
-    await translated(`deleting ${path}`, async () => {
-      try {
-        await fs.unlink(path);
-      } catch (thrown) {
-        if (!isMissing(thrown)) throw thrown;
-        await fs.access(this.#root);
-        return;
-      }
-      await this.#prune(dirname(path));
+    const own = keyToDelete(key);
+    await translated(`deleting ${join(this.#root, key)}`, async () => {
+      if (await this.#remove(own)) await this.#prune(dirname(own));
+      else await fs.access(this.#root);
     });
   }
 
-  /** Removes empty directories, and syncs the first one that remains. */
-  async #prune(path: string): Promise<void> {
-    for (let at = path; ; at = dirname(at)) {
-      if (
-        at === this.#root ||
-        !(await fs.rmdir(at).then(
-          () => true,
-          () => false,
-        ))
-      ) {
-        // A missing one was removed by another delete, which syncs those above.
-        await syncPathAside(at).catch(ignoreMissing);
-        return;
-      }
+  /** Removes a file or an empty folder. Returns false if there is none. */
+  async #remove(name: OwnName<NameKind>): Promise<boolean> {
+    const path = join(this.#root, name);
+    try {
+      await (name.endsWith('/') ? fs.rmdir(path) : fs.unlink(path));
+      return true;
+    } catch (thrown) {
+      return ignoreMissing(thrown) ?? false;
     }
+  }
+
+  /** Removes our empty folders from this one upwards, and syncs the first one that remains. */
+  async #prune(folder: string): Promise<void> {
+    const own = ownName('folder', `${folder}/`);
+    if (own !== undefined && (await this.#remove(own).catch(() => false))) return this.#prune(dirname(folder));
+    // A missing one was removed by another delete, which syncs those above.
+    await syncPathAside(join(this.#root, folder)).catch(ignoreMissing);
   }
 
   async removeLeftovers(olderThanMs: number): Promise<number> {
     let removed = 0;
     await translated(`cleaning up ${this.#root}`, async () => {
-      for await (const path of temporaries(this.#root)) {
-        if (!(await isLeftover(path, olderThanMs))) continue;
-        await fs.rm(path, { force: true });
-        if (dirname(path) !== this.#root) await this.#prune(dirname(path));
+      for await (const name of this.#temporaries('')) {
+        if (!(await isLeftover(join(this.#root, name), olderThanMs))) continue;
+        await this.#remove(name);
+        await this.#prune(dirname(name));
         removed++;
       }
     });
     return removed;
   }
 
-  close(): void {}
-}
-
-async function* temporaries(folder: string): AsyncGenerator<string> {
-  for (const entry of await fs.readdir(folder, { withFileTypes: true }).catch(() => [])) {
-    if (entry.isDirectory()) yield* temporaries(join(folder, entry.name));
-    else if (TEMPORARY.test(entry.name)) yield join(folder, entry.name);
+  /** Yields the unfinished puts in a folder, and in our folders below it. */
+  async *#temporaries(folder: string): AsyncGenerator<OwnName<'temporary'>> {
+    for (const entry of await fs.readdir(join(this.#root, folder), { withFileTypes: true }).catch(() => [])) {
+      const below = entry.isDirectory() ? ownName('folder', `${folder}${entry.name}/`) : undefined;
+      const file = entry.isFile() ? ownName('temporary', folder + entry.name) : undefined;
+      if (below !== undefined) yield* this.#temporaries(below);
+      if (file !== undefined) yield file;
+    }
   }
+
+  close(): void {}
 }
 
 /** Returns true if the put's process is dead: on this machine by its id, on others by the file's age. */
 async function isLeftover(path: string, olderThanMs: number): Promise<boolean> {
-  const [, host, pidText] = TEMPORARY.exec(path.slice(dirname(path).length + 1)) ?? [];
+  const [, host, pidText] = TEMPORARY_NAME.exec(basename(path)) ?? [];
   const stats = await fs.stat(path).catch(() => undefined);
   if (stats === undefined) return false;
   const nowMs = Date.now();

@@ -2,26 +2,34 @@
 //
 //   /var/lib/holdfast/objects, ./objects, file:///mnt/objects
 //   s3://bucket/prefix?endpoint=http://10.0.0.9:9000&region=eu-central-1&path-style=yes&checksum=crc32&part-size=8mb
+//   s3://bucket/prefix?sse=aws:kms&sse-kms-key-id=alias/backups&sse-bucket-key=yes&acl=bucket-owner-full-control
 //
 // The URL never contains credentials: the SDK finds them (environment, profile, the machine's role).
 import { isAbsolute, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { OperationalError, errorText } from '../../base/errors.ts';
 import { KiB, MiB } from '../../base/limits.ts';
+import type { Logger } from '../../base/interfaces/logger.ts';
 import { objectKeyError } from '../../base/interfaces/object-store.ts';
 import type { ObjectStore } from '../../base/interfaces/object-store.ts';
+import { OBJECT_PARAMETERS } from '../../base/store-address.ts';
 import { withoutEnd } from '../../base/trim-end.ts';
 import { readEncryptionKeys } from '../../platform/encryption-keys.ts';
+import { warningsTo } from '../../platform/terminal.ts';
 import { openDirectoryStore, type DirectoryStoreOptions } from './directory-store.ts';
 import { EncryptedStore } from './encrypted-store.ts';
+import type { S3Checksum } from './s3-checksums.ts';
 import { PART_BYTES_DEFAULT, PART_BYTES_MAX, PART_BYTES_MIN, openS3Store } from './s3-store.ts';
-import type { S3Checksum, S3StoreOptions } from './s3-store.ts';
+import type { S3ObjectSettings, S3StoreOptions } from './s3-store.ts';
 
 export type ObjectStoreUrl =
   { readonly kind: 'directory'; readonly path: string } | ({ readonly kind: 's3' } & S3StoreOptions);
 
 const BUCKET = /^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/;
-const PARAMETERS = ['endpoint', 'region', 'path-style', 'checksum', 'part-size'];
+const PARAMETERS = ['endpoint', 'region', 'path-style', 'checksum', 'part-size', ...OBJECT_PARAMETERS];
+const CHECKSUMS: readonly S3Checksum[] = ['crc32', 'sha256', 'none'];
+/** Google refuses uploads with checksums, in errors that do not say so. */
+const GOOGLE_HOST = 'storage.googleapis.com';
 
 /** Throws OperationalError CONFIG with what is wrong. `base`: directory for relative paths. */
 export function parseObjectStoreUrl(text: string, base = process.cwd()): ObjectStoreUrl {
@@ -65,17 +73,43 @@ function parseS3(text: string): ObjectStoreUrl {
     if (url.searchParams.getAll(name).length > 1) throw refuse(text, `${name} appears twice`);
   }
   const parameter = (name: string): string | undefined => url.searchParams.get(name) ?? undefined;
-  const endpoint = parameter('endpoint');
+  const given = parameter('endpoint');
+  const endpoint = given === undefined ? undefined : parseEndpoint(text, given);
+  const isGoogle = endpoint !== undefined && new URL(endpoint).hostname === GOOGLE_HOST;
   return {
     kind: 's3',
     bucket,
     prefix,
-    endpoint: endpoint === undefined ? undefined : parseEndpoint(text, endpoint),
+    endpoint,
     region: parseRegion(text, parameter('region')),
     pathStyle: parseYesNo(text, 'path-style', parameter('path-style') ?? (endpoint === undefined ? 'no' : 'yes')),
-    checksum: parseChecksum(text, parameter('checksum') ?? 'crc32'),
+    checksum: parseChoice(text, 'checksum', parameter('checksum') ?? (isGoogle ? 'none' : 'crc32'), CHECKSUMS),
     partBytes: parsePartBytes(text, parameter('part-size')),
+    objectSettings: parseObjectSettings(text, parameter),
   };
+}
+
+function parseObjectSettings(
+  text: string,
+  parameter: (name: string) => string | undefined,
+): S3ObjectSettings | undefined {
+  const [sse, keyId, bucketKey, acl] = OBJECT_PARAMETERS.map(parameter);
+  const settings: S3ObjectSettings = {};
+  if (sse !== undefined)
+    settings.ServerSideEncryption = parseChoice(text, 'sse', sse, ['AES256', 'aws:kms', 'aws:kms:dsse']);
+  if (keyId !== undefined) {
+    if (sse === undefined || sse === 'AES256')
+      throw refuse(text, 'sse-kms-key-id needs sse=aws:kms or sse=aws:kms:dsse');
+    if (!/^[!-~]{1,2048}$/.test(keyId))
+      throw refuse(text, `sse-kms-key-id ${JSON.stringify(keyId)} is not the id, ARN or alias of a key`);
+    settings.SSEKMSKeyId = keyId;
+  }
+  if (bucketKey !== undefined) {
+    if (sse !== 'aws:kms') throw refuse(text, 'sse-bucket-key needs sse=aws:kms');
+    settings.BucketKeyEnabled = parseYesNo(text, 'sse-bucket-key', bucketKey);
+  }
+  if (acl !== undefined) settings.ACL = parseChoice(text, 'acl', acl, ['private', 'bucket-owner-full-control']);
+  return Object.keys(settings).length === 0 ? undefined : settings;
 }
 
 function decodePath(text: string, path: string): string {
@@ -108,16 +142,22 @@ function parseRegion(text: string, region: string | undefined): string | undefin
   return region;
 }
 
-function parseYesNo(text: string, name: string, value: string): boolean {
-  if (value !== 'yes' && value !== 'no') throw refuse(text, `${name} must be yes or no, not ${JSON.stringify(value)}`);
-  return value === 'yes';
+function parseChoice<const Choice extends string>(
+  text: string,
+  name: string,
+  value: string,
+  choices: readonly Choice[],
+): Choice {
+  const choice = choices.find((one) => one === value);
+  if (choice !== undefined) return choice;
+  throw refuse(
+    text,
+    `${name} must be ${choices.slice(0, -1).join(', ')} or ${choices.at(-1)}, not ${JSON.stringify(value)}`,
+  );
 }
 
-function parseChecksum(text: string, value: string): S3Checksum {
-  if (value !== 'crc32' && value !== 'sha256' && value !== 'none')
-    throw refuse(text, `checksum must be crc32, sha256 or none, not ${JSON.stringify(value)}`);
-  return value;
-}
+const parseYesNo = (text: string, name: string, value: string): boolean =>
+  parseChoice(text, name, value, ['yes', 'no']) === 'yes';
 
 function parsePartBytes(text: string, value: string | undefined): number {
   if (value === undefined) return PART_BYTES_DEFAULT;
@@ -153,6 +193,8 @@ export interface OpenObjectStoreOptions {
   readonly keyFile?: string;
   /** True if only this node writes here: unencrypted objects are then read whatever the key file says. */
   readonly isOwn?: boolean;
+  /** Log for the store's warnings; by default they go to standard error. */
+  readonly logger?: Logger | undefined;
   readonly directory?: Pick<DirectoryStoreOptions, 'leave' | 'mustExist' | 'isGuest'>;
   /** Options that a URL cannot give. All but `profile` are for tests. */
   readonly s3?: Pick<S3StoreOptions, 'profile' | 'attempts' | 'stallMs' | 'credentials'>;
@@ -160,9 +202,10 @@ export interface OpenObjectStoreOptions {
 
 export async function openObjectStore(url: ObjectStoreUrl, options: OpenObjectStoreOptions = {}): Promise<ObjectStore> {
   const keys = options.keyFile === undefined ? undefined : readEncryptionKeys(options.keyFile);
+  const logger = options.logger ?? warningsTo((line) => process.stderr.write(`${line}\n`));
   const store =
     url.kind === 'directory'
       ? await openDirectoryStore(url.path, options.directory)
-      : await openS3Store({ ...url, ...options.s3 });
+      : await openS3Store({ ...url, logger, ...options.s3 });
   return keys === undefined ? store : new EncryptedStore(store, keys, options.isOwn === true ? 'readable' : keys.plain);
 }

@@ -8,6 +8,10 @@ interface SdkError {
   readonly Code?: string;
   readonly code?: string;
   readonly message?: string;
+  /** Fields in which Google, Amazon and their imitators name the header that they refuse. */
+  readonly Details?: string;
+  readonly ArgumentName?: string;
+  readonly Header?: string;
   readonly $metadata?: { readonly httpStatusCode?: number; readonly attempts?: number };
 }
 
@@ -19,6 +23,11 @@ const ROOM = 'free space there, raise the quota, or keep fewer snapshots';
 const AGAIN = 'check the endpoint, the network and the server';
 const CLOCK = 'set the clock of this machine';
 const REGION = "set region (and endpoint) in the object store's URL to those of the bucket";
+const KMS =
+  "check sse and sse-kms-key-id in the object store's URL, and let this access key use that key (kms:GenerateDataKey, kms:Decrypt)";
+const CHECKSUM = "check the parameter checksum in the object store's URL; a bucket with Object Lock needs one";
+const CA = 'if a private CA has signed the certificate, name its file in NODE_EXTRA_CA_CERTS';
+const PROXY = 'check the proxy in HTTPS_PROXY, or list the endpoint in NO_PROXY';
 
 const BY_NAME: Readonly<Record<string, readonly [OperationalCode, string]>> = {
   AccessDenied: ['OBJECT_STORE_REFUSED', PERMISSIONS],
@@ -91,6 +100,7 @@ export function s3Error(thrown: unknown, what: string): unknown {
           'data was corrupted in the store or in transit; read again, and verify the snapshots',
         ] as const)
       : undefined) ??
+    byText(thrown, name) ??
     BY_NAME[name] ??
     (/credential/i.test(errorText(thrown)) && status === undefined ? BY_NAME['CredentialsProviderError'] : undefined) ??
     (status === undefined ? undefined : BY_STATUS[status]) ??
@@ -99,18 +109,37 @@ export function s3Error(thrown: unknown, what: string): unknown {
   return new OperationalError(code, `${what}: ${reason(thrown, name, status, error)}; ${advice}`, { cause: thrown });
 }
 
+/** Classifies the errors that have no code of their own, or many. */
+function byText(thrown: Error, name: string): readonly [OperationalCode, string] | undefined {
+  const { code = '', message = '' } = thrown as SdkError;
+  if (code === 'ERR_PROXY_TUNNEL') return ['OBJECT_STORE_UNREACHABLE', PROXY];
+  if (/SELF_SIGNED|^UNABLE_TO_(?:VERIFY|GET_ISSUER)/.test(code)) return ['OBJECT_STORE_UNREACHABLE', CA];
+  if (isRefusal(thrown) && (name.startsWith('KMS.') || /\bkms:|server.side.encryption/i.test(message)))
+    return ['OBJECT_STORE_REFUSED', KMS];
+  return namesChecksum(thrown) ? ['OBJECT_STORE_REFUSED', CHECKSUM] : undefined;
+}
+
 export const statusOf = (thrown: unknown): number | undefined =>
   (thrown as SdkError | undefined)?.$metadata?.httpStatusCode;
 
-/** Returns true if the server may have refused the checksum headers: it rejects the request without a known reason. */
-export function refusesHeaders(thrown: unknown): boolean {
+/** Returns true if the server rejects the request as it is. Damage on the way to it does not count. */
+export function isRefusal(thrown: unknown): boolean {
   const { name = '', Code = name } = thrown as SdkError;
-  return Code === 'NotImplemented' || (statusOf(thrown) === 400 && BY_NAME[Code] === undefined);
+  return [400, 403, 501].includes(statusOf(thrown) ?? 0) && BY_NAME[Code]?.[0] !== 'OBJECT_DAMAGED';
+}
+
+/** Returns true if the server rejects the request because it has a checksum, or because it has none. */
+export function namesChecksum(thrown: unknown): boolean {
+  const { Code, message, Details, ArgumentName, Header } = thrown as SdkError;
+  // The text of a 403 is about rights, and may quote a key or a role with any name.
+  if (!isRefusal(thrown) || statusOf(thrown) === 403) return false;
+  return /checksum|content-md5/i.test([Code, message, Details, ArgumentName, Header].join());
 }
 
 /** Returns true if the request's object is gone, such as an upload that was completed or dropped. */
 export function isGone(thrown: unknown): boolean {
   const { name, Code, $metadata } = thrown as SdkError;
+  if ([name, Code].includes('NoSuchBucket')) return false;
   return [name, Code].includes('NoSuchUpload') || $metadata?.httpStatusCode === 404;
 }
 

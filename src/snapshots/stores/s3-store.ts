@@ -1,4 +1,4 @@
-// Object store in an S3 bucket, through @aws-sdk/client-s3. Owns every object under its prefix.
+// Object store in an S3 bucket, through @aws-sdk/client-s3. Other programs may share the bucket and the prefix.
 //
 // Writing: one part is a PutObject; more are a multipart upload, a few parts at a time. A part is a whole buffer, never
 // a stream. So it can be sent again, its SHA-256 is in the signature, its checksum is an ordinary header, and no chunk
@@ -8,16 +8,16 @@
 // What must hold:
 // - A failed put leaves no object, and asks the server to drop its parts. removeLeftovers removes any that remain.
 // - A put needs at most PARTS_UNDER_WAY_MAX + 1 part buffers.
-// - In a bucket with versions, deleted objects take space until their versions go: removeLeftovers deletes these, or
-//   says why it can't.
 // - The SDK is loaded with the first store: nodes without one don't pay for it.
 import { randomBytes } from 'node:crypto';
+import * as http from 'node:http';
+import * as https from 'node:https';
 import type { Readable } from 'node:stream';
 import { setTimeout as delay } from 'node:timers/promises';
 import type * as Sdk from '@aws-sdk/client-s3';
 import { assert, must } from '../../base/assert.ts';
-import { OperationalError } from '../../base/errors.ts';
-import { greatest } from '../../base/extremes.ts';
+import { errorText, OperationalError } from '../../base/errors.ts';
+import type { Logger } from '../../base/interfaces/logger.ts';
 import { MiB } from '../../base/limits.ts';
 import { objectKeyError } from '../../base/interfaces/object-store.ts';
 import type {
@@ -31,9 +31,12 @@ import type {
   PutOptions,
   PutResult,
 } from '../../base/interfaces/object-store.ts';
+import { keyToDelete, ownName } from '../../base/store-layout.ts';
 import { ContentCheck, SOURCE_ADVICE, assertGet, assertKey, checked } from './object-check.ts';
-import { isGone, refusesHeaders, s3Error, statusOf } from './s3-errors.ts';
+import { type S3Checksum, S3Checksums } from './s3-checksums.ts';
+import { isGone, s3Error, statusOf } from './s3-errors.ts';
 import { brokenListing, pagesOf } from './s3-pages.ts';
+import { S3Removal } from './s3-removal.ts';
 
 export const PART_BYTES_DEFAULT = 8 * MiB;
 /** Smallest part in S3, except for the last one. */
@@ -49,7 +52,17 @@ const CONNECT_MS = 5000;
 const RESUME_DELAY_MS = 200;
 const PUT_ID_METADATA = 'holdfast-put';
 
-export type S3Checksum = 'crc32' | 'sha256' | 'none';
+const ALGORITHMS = {
+  crc32: { ChecksumAlgorithm: 'CRC32' },
+  sha256: { ChecksumAlgorithm: 'SHA256' },
+  none: {},
+} as const;
+
+/** Settings that the server gets with each new object. Reads need none of them. */
+export type S3ObjectSettings = Pick<
+  Sdk.PutObjectCommandInput,
+  'ServerSideEncryption' | 'SSEKMSKeyId' | 'BucketKeyEnabled' | 'ACL'
+>;
 
 export interface S3StoreOptions {
   readonly bucket: string;
@@ -64,6 +77,9 @@ export interface S3StoreOptions {
   /** Checksum of every part, besides the signed SHA-256 of a plain HTTP request. */
   readonly checksum: S3Checksum;
   readonly partBytes: number;
+  readonly objectSettings?: S3ObjectSettings | undefined;
+  /** Log for what the store does differently than configured, because of its server. */
+  readonly logger?: Logger | undefined;
   /** Profile in AWS's files that has the credentials, in place of the environment's. */
   readonly profile?: string;
   /** Credentials for tests, in place of those that the SDK finds. */
@@ -78,6 +94,8 @@ interface Upload {
   readonly key: string;
   readonly uploadId: string;
   readonly putId: string;
+  /** Checksum of the last request that the server has accepted for this upload. */
+  checksum: S3Checksum;
 }
 
 export async function openS3Store(options: S3StoreOptions): Promise<S3Store> {
@@ -86,20 +104,33 @@ export async function openS3Store(options: S3StoreOptions): Promise<S3Store> {
   return new S3Store(options, await import('@aws-sdk/client-s3'));
 }
 
+/** Returns the connection pools, which go through the proxies that the environment names. */
+function makeAgents(): { readonly httpAgent: http.Agent; readonly httpsAgent: https.Agent } {
+  const options = { keepAlive: true, maxSockets: 16, proxyEnv: process.env };
+  try {
+    return { httpAgent: new http.Agent(options), httpsAgent: new https.Agent(options) };
+  } catch (thrown) {
+    throw new OperationalError('CONFIG', `HTTPS_PROXY or HTTP_PROXY: ${errorText(thrown)}; write http://host:port`, {
+      cause: thrown,
+    });
+  }
+}
+
 export class S3Store implements ObjectStore {
   readonly location: string;
   readonly #sdk: typeof Sdk;
-  /** Clients with and without checksums, created when needed. */
-  readonly #clients = new Map<'WHEN_SUPPORTED' | 'WHEN_REQUIRED', Sdk.S3Client>();
+  readonly #agents = makeAgents();
+  /** Client that adds no checksum by itself. */
+  readonly #client: Sdk.S3Client;
+  readonly #checkingClient: Sdk.S3Client;
   readonly #options: S3StoreOptions;
   readonly #folder: string;
   readonly #where: string;
   readonly #attempts: number;
   readonly #stallMs: number;
-  /** True once a deletion has shown that the bucket keeps versions. */
-  #hasMarkers = false;
-  /** Checksum in use; "none" once the server has refused others. */
-  #checksum: S3Checksum;
+  readonly #checksums: S3Checksums;
+  readonly #removal: S3Removal;
+  #hasWarnedOfEncryption = false;
 
   constructor(options: S3StoreOptions, sdk: typeof Sdk) {
     assert(
@@ -114,14 +145,22 @@ export class S3Store implements ObjectStore {
     this.location = `s3://${options.bucket}/${options.prefix} at ${this.#where}`;
     this.#attempts = options.attempts ?? ATTEMPTS_DEFAULT;
     this.#stallMs = options.stallMs ?? STALL_MS_DEFAULT;
-    this.#checksum = checksum;
+    this.#client = this.#connect('WHEN_REQUIRED');
+    this.#checkingClient = this.#connect('WHEN_SUPPORTED');
+    this.#checksums = new S3Checksums(checksum, this.location, options.logger);
+    this.#removal = new S3Removal({
+      sdk,
+      client: this.#client,
+      bucket: options.bucket,
+      folder: this.#folder,
+      isAmazon: endpoint === undefined,
+      name: (key) => this.#name(key),
+      request: (what, key, f) => this.#request(what, key, f),
+    });
   }
 
-  get #client(): Sdk.S3Client {
-    const whenChecked = this.#checksum === 'none' ? 'WHEN_REQUIRED' : 'WHEN_SUPPORTED';
-    const client = this.#clients.get(whenChecked) ?? this.#connect(whenChecked);
-    this.#clients.set(whenChecked, client);
-    return client;
+  #clientFor(checksum: S3Checksum): Sdk.S3Client {
+    return checksum === 'none' ? this.#client : this.#checkingClient;
   }
 
   #connect(whenChecked: 'WHEN_SUPPORTED' | 'WHEN_REQUIRED'): Sdk.S3Client {
@@ -134,12 +173,7 @@ export class S3Store implements ObjectStore {
       retryMode: 'standard',
       requestChecksumCalculation: whenChecked,
       responseChecksumValidation: whenChecked,
-      requestHandler: {
-        connectionTimeout: CONNECT_MS,
-        socketTimeout: this.#stallMs,
-        httpAgent: { keepAlive: true, maxSockets: 16 },
-        httpsAgent: { keepAlive: true, maxSockets: 16 },
-      },
+      requestHandler: { connectionTimeout: CONNECT_MS, socketTimeout: this.#stallMs, ...this.#agents },
       ...(endpoint === undefined ? {} : { endpoint }),
       ...(region === undefined
         ? endpoint === undefined
@@ -149,30 +183,6 @@ export class S3Store implements ObjectStore {
       ...(profile === undefined ? {} : { profile }),
       ...(credentials === undefined ? {} : { credentials }),
     });
-  }
-
-  /**
-   * Sends a request, and once more without checksums if the server may have refused those, as Backblaze B2 does. If
-   * that helps, later requests have none either. The SHA-256 in the signature and our own remain.
-   */
-  async #send<T>(
-    send: (client: Sdk.S3Client, algorithm: { ChecksumAlgorithm?: Sdk.ChecksumAlgorithm }) => Promise<T>,
-  ): Promise<T> {
-    const checksum = this.#checksum;
-    if (checksum === 'none') return send(this.#client, {});
-    try {
-      return await send(this.#client, { ChecksumAlgorithm: checksum === 'sha256' ? 'SHA256' : 'CRC32' });
-    } catch (thrown) {
-      if (!refusesHeaders(thrown)) throw thrown;
-      this.#checksum = 'none';
-      try {
-        return await send(this.#client, {});
-      } catch (again) {
-        // Checksums were not the reason.
-        if (refusesHeaders(again)) this.#checksum = checksum;
-        throw again;
-      }
-    }
   }
 
   #name(key: string): string {
@@ -209,36 +219,64 @@ export class S3Store implements ObjectStore {
     const first = (await parts.next()) ?? new Uint8Array(0);
     if (parts.ended) {
       const sha256 = check.finish(what, SOURCE_ADVICE);
-      const { ETag } = await this.#request('writing', key, () =>
-        this.#send((client, algorithm) =>
-          client.send(new this.#sdk.PutObjectCommand({ ...this.#target(key), ...algorithm, Body: first })),
-        ),
-      );
-      return { bytes: check.bytes, sha256, etag: ETag ?? '' };
+      return { bytes: check.bytes, sha256, etag: await this.#putWhole(key, first) };
     }
-    const putId = randomBytes(16).toString('hex');
-    const { UploadId } = await this.#request('beginning the upload of', key, () =>
-      this.#send((client, algorithm) =>
-        client.send(
-          new this.#sdk.CreateMultipartUploadCommand({
-            ...this.#target(key),
-            ...algorithm,
-            Metadata: { [PUT_ID_METADATA]: putId },
-          }),
-        ),
-      ),
-    );
-    const upload: Upload = { key, uploadId: must(UploadId, 'an upload must have an id'), putId };
+    const upload = await this.#begin(key);
     try {
       const sent = await this.#sendParts(upload, first, parts);
       const sha256 = check.finish(what, SOURCE_ADVICE);
       return { bytes: check.bytes, sha256, etag: await this.#complete(upload, sent, check.bytes) };
     } catch (thrown) {
-      await this.#abort(upload.key, upload.uploadId).catch(() => {}); // throw the first error, not this one
+      const own = ownName('object', key);
+      if (own !== undefined) await this.#removal.abort(own, upload.uploadId).catch(() => {}); // throw the first error
       throw thrown;
     } finally {
       await parts.stop();
     }
+  }
+
+  /** Returns what both ways of writing say about the new object. */
+  #newObject(key: string, checksum: S3Checksum): Sdk.CreateMultipartUploadCommandInput {
+    return { ...this.#target(key), ...this.#options.objectSettings, ...ALGORITHMS[checksum] };
+  }
+
+  /** Returns the ETag. */
+  async #putWhole(key: string, body: Uint8Array): Promise<string> {
+    const answer = await this.#request('writing', key, () =>
+      this.#checksums.write((checksum) =>
+        this.#clientFor(checksum).send(
+          new this.#sdk.PutObjectCommand({ ...this.#newObject(key, checksum), Body: body }),
+        ),
+      ),
+    );
+    this.#checkEncryption(answer.ServerSideEncryption);
+    return answer.ETag ?? '';
+  }
+
+  /** Warns once of a server that ignores the request to encrypt. */
+  #checkEncryption(confirmed: string | undefined): void {
+    const sse = this.#options.objectSettings?.ServerSideEncryption;
+    if (sse === undefined || sse === confirmed || this.#hasWarnedOfEncryption) return;
+    this.#hasWarnedOfEncryption = true;
+    this.#options.logger?.warn(
+      { store: this.location, sse, confirmed: confirmed ?? 'none' },
+      'the object store does not confirm the server-side encryption',
+    );
+  }
+
+  #begin(key: string): Promise<Upload> {
+    const putId = randomBytes(16).toString('hex');
+    return this.#request('beginning the upload of', key, () =>
+      this.#checksums.write(async (checksum) => {
+        const { UploadId } = await this.#clientFor(checksum).send(
+          new this.#sdk.CreateMultipartUploadCommand({
+            ...this.#newObject(key, checksum),
+            Metadata: { [PUT_ID_METADATA]: putId },
+          }),
+        );
+        return { key, uploadId: must(UploadId, 'an upload must have an id'), putId, checksum };
+      }),
+    );
   }
 
   /**
@@ -281,25 +319,26 @@ export class S3Store implements ObjectStore {
     return new OperationalError('OBJECT_STORE_FULL', text);
   }
 
-  async #sendPart({ key, uploadId }: Upload, number: number, body: Uint8Array): Promise<Sdk.CompletedPart> {
-    const answer = await this.#request(`writing part ${number} of`, key, () =>
-      this.#send((client, algorithm) =>
-        client.send(
-          new this.#sdk.UploadPartCommand({
-            ...this.#target(key),
-            ...algorithm,
-            UploadId: uploadId,
-            PartNumber: number,
-            Body: body,
-          }),
-        ),
-      ),
+  async #sendPart(upload: Upload, number: number, body: Uint8Array): Promise<Sdk.CompletedPart> {
+    const part = { ...this.#target(upload.key), UploadId: upload.uploadId, PartNumber: number, Body: body };
+    const send = async (checksum: S3Checksum): Promise<Sdk.UploadPartCommandOutput> => {
+      const command = new this.#sdk.UploadPartCommand({ ...part, ...ALGORITHMS[checksum] });
+      const accepted = await this.#clientFor(checksum).send(command);
+      upload.checksum = checksum;
+      return accepted;
+    };
+    const answer = await this.#request(`writing part ${number} of`, upload.key, () =>
+      this.#checksums.write(send, upload.checksum),
     );
     const { ETag, ChecksumCRC32, ChecksumSHA256 } = answer;
     return { PartNumber: number, ETag, ChecksumCRC32, ChecksumSHA256 };
   }
 
-  async #complete({ key, uploadId, putId }: Upload, parts: Sdk.CompletedPart[], bytes: number): Promise<string> {
+  async #complete(
+    { key, uploadId, putId, checksum }: Upload,
+    parts: Sdk.CompletedPart[],
+    bytes: number,
+  ): Promise<string> {
     const command = new this.#sdk.CompleteMultipartUploadCommand({
       ...this.#target(key),
       UploadId: uploadId,
@@ -315,24 +354,16 @@ export class S3Store implements ObjectStore {
         : undefined;
       if (found?.Metadata?.[PUT_ID_METADATA] === putId && found.ContentLength === bytes) return found.ETag ?? '';
       const what = `completing the upload of ${this.#name(key)}`;
-      if (statusOf(thrown) !== 412) throw s3Error(thrown, what);
-      // Google's answer to an upload with checksums. The source can't be read again here, but the caller's next attempt
-      // succeeds.
-      this.#checksum = 'none';
+      if (statusOf(thrown) !== 412 || checksum === 'none') throw s3Error(thrown, what);
+      // The parts' checksums are the only precondition of this request, and Google refuses them this way. The source
+      // can't be read again here, but the caller's next attempt succeeds.
+      this.#checksums.giveUp(thrown);
       throw new OperationalError(
         'OBJECT_STORE_REFUSED',
         `${what}: the server rejects its checksums (HTTP 412); the next upload is sent without them. Set ` +
           "checksum=none in the object store's URL to avoid this",
         { cause: thrown },
       );
-    }
-  }
-
-  async #abort(key: string, uploadId: string): Promise<void> {
-    try {
-      await this.#client.send(new this.#sdk.AbortMultipartUploadCommand({ ...this.#target(key), UploadId: uploadId }));
-    } catch (thrown) {
-      if (!isGone(thrown)) throw s3Error(thrown, `aborting the unfinished upload of ${this.#name(key)}`);
     }
   }
 
@@ -372,7 +403,7 @@ export class S3Store implements ObjectStore {
         ...(etag === undefined ? {} : { IfMatch: etag }),
       });
     try {
-      const answer = await this.#send((client) => client.send(command()));
+      const answer = await this.#checksums.read((checksum) => this.#clientFor(checksum).send(command()));
       const from = /^bytes=(\d+)-/.exec(range ?? '')?.[1];
       if (from === undefined || answer.ContentRange?.startsWith(`bytes ${from}-`) === true) return answer;
       (answer.Body as Readable | undefined)?.destroy();
@@ -468,168 +499,15 @@ export class S3Store implements ObjectStore {
   }
 
   async delete(key: string): Promise<void> {
-    assertKey(key);
-    try {
-      const { DeleteMarker } = await this.#request('deleting', key, () =>
-        this.#client.send(new this.#sdk.DeleteObjectCommand(this.#target(key))),
-      );
-      this.#hasMarkers ||= DeleteMarker === true;
-    } catch (thrown) {
-      if (!(thrown instanceof OperationalError) || thrown.code !== 'OBJECT_NOT_FOUND') throw thrown;
-    }
+    await this.#removal.delete(keyToDelete(key));
   }
 
-  async removeLeftovers(olderThanMs: number): Promise<number> {
-    const beforeMs = Date.now() - olderThanMs;
-    const uploads = await this.#removeUploads(beforeMs);
-    if (!(await this.#keepsVersions())) return uploads;
-    return uploads + (await this.#removeVersions(beforeMs));
-  }
-
-  /** Returns true if the bucket keeps versions, or once did. Without the right to ask, earlier deletions decide. */
-  async #keepsVersions(): Promise<boolean> {
-    if (this.#hasMarkers) return true;
-    try {
-      const { Status } = await this.#client.send(
-        new this.#sdk.GetBucketVersioningCommand({ Bucket: this.#options.bucket }),
-      );
-      return Status !== undefined;
-    } catch {
-      return false;
-    }
-  }
-
-  /**
-   * Deletes the versions of objects deleted before this time. The marker that hides an object goes last, so that an
-   * interrupted run can be continued.
-   */
-  async #removeVersions(beforeMs: number): Promise<number> {
-    let removed = 0;
-    let hidden: { readonly Key: string; readonly VersionId: string } | undefined;
-    const remove = async ({ Key, VersionId }: { readonly Key: string; readonly VersionId: string }): Promise<void> => {
-      await this.#ofVersions(() =>
-        this.#client.send(new this.#sdk.DeleteObjectCommand({ Bucket: this.#options.bucket, Key, VersionId })),
-      );
-      removed++;
-    };
-    const pages = pagesOf(
-      `listing the versions under ${this.#name('')}`,
-      (marker) =>
-        this.#ofVersions(() =>
-          this.#client.send(
-            new this.#sdk.ListObjectVersionsCommand({ Bucket: this.#options.bucket, Prefix: this.#folder, ...marker }),
-          ),
-        ),
-      (page) => ({ KeyMarker: page.NextKeyMarker, VersionIdMarker: page.NextVersionIdMarker }),
-    );
-    for await (const page of pages) {
-      const deleteMarkers = new Map(
-        (page.DeleteMarkers ?? [])
-          .filter(
-            ({ IsLatest, LastModified }) => IsLatest === true && (LastModified?.getTime() ?? Infinity) <= beforeMs,
-          )
-          .map(({ Key = '', VersionId = '' }) => [Key, { Key, VersionId }]),
-      );
-      const all = [...(page.Versions ?? []), ...(page.DeleteMarkers ?? [])].map(({ Key = '', VersionId = '' }) => ({
-        Key,
-        VersionId,
-      }));
-      for (const one of all.sort((a, b) => (a.Key < b.Key ? -1 : Number(a.Key > b.Key)))) {
-        if (hidden !== undefined && hidden.Key !== one.Key) await remove(hidden);
-        // The next page may have more versions of the object.
-        hidden = deleteMarkers.get(one.Key) ?? (hidden?.Key === one.Key ? hidden : undefined);
-        if (hidden !== undefined && one.VersionId !== hidden.VersionId) await remove(one);
-      }
-    }
-    if (hidden !== undefined) await remove(hidden);
-    return removed;
-  }
-
-  /** Runs a request about versions; if it is refused, the error says how to free the space. */
-  async #ofVersions<T>(f: () => Promise<T>): Promise<T> {
-    try {
-      return await this.#request('removing the versions of deleted objects under', '', f);
-    } catch (thrown) {
-      if (!(thrown instanceof OperationalError) || thrown.code !== 'OBJECT_STORE_REFUSED') throw thrown;
-      const advice =
-        'the bucket keeps versions, so deleted objects still take space: let this access key list and delete ' +
-        'versions (s3:ListBucketVersions, s3:DeleteObjectVersion), or add a lifecycle rule that expires ' +
-        'noncurrent versions';
-      throw new OperationalError(thrown.code, `${thrown.message.replace(/; [^;]*$/, '')}; ${advice}`, {
-        cause: thrown,
-      });
-    }
-  }
-
-  async #removeUploads(beforeMs: number): Promise<number> {
-    const { listed, removed } = await this.#removeUploadsUnder(this.#folder, beforeMs);
-    if (listed > 0 || this.#folder === '' || this.#options.endpoint === undefined) return removed;
-    try {
-      // MinIO lists uploads only for an exact key, or all of them without a prefix.
-      return (await this.#removeUploadsUnder('', beforeMs)).removed;
-    } catch (thrown) {
-      // Access rights may end at the prefix. Servers other than MinIO have already said that there is nothing.
-      if (thrown instanceof OperationalError && thrown.code === 'OBJECT_STORE_REFUSED') return 0;
-      throw thrown;
-    }
-  }
-
-  /** Removes this store's old uploads among those listed for a prefix. */
-  async #removeUploadsUnder(
-    prefix: string,
-    beforeMs: number,
-  ): Promise<{ readonly listed: number; readonly removed: number }> {
-    let listed = 0;
-    let removed = 0;
-    const pages = pagesOf(
-      `listing the unfinished uploads under ${this.#name('')}`,
-      (marker) =>
-        this.#request('listing the unfinished uploads under', '', () =>
-          this.#client.send(
-            new this.#sdk.ListMultipartUploadsCommand({
-              Bucket: this.#options.bucket,
-              ...(prefix === '' ? {} : { Prefix: prefix }),
-              ...marker,
-            }),
-          ),
-        ),
-      (page) => ({ KeyMarker: page.NextKeyMarker, UploadIdMarker: page.NextUploadIdMarker }),
-    );
-    for await (const page of pages) {
-      for (const { Key = '', UploadId = '', Initiated } of page.Uploads ?? []) {
-        if (!Key.startsWith(this.#folder)) continue;
-        listed++;
-        const lastMs = Initiated?.getTime() ?? (await this.#lastPartMs(Key, UploadId));
-        if (lastMs > beforeMs) continue;
-        await this.#abort(Key.slice(this.#folder.length), UploadId);
-        removed++;
-      }
-    }
-    return { listed, removed };
-  }
-
-  /**
-   * Returns when an upload's last part came, for servers that don't report its start (SeaweedFS). Infinity without
-   * parts: it takes no space.
-   */
-  async #lastPartMs(Key: string, UploadId: string): Promise<number> {
-    const key = Key.slice(this.#folder.length);
-    const pages = pagesOf(
-      `checking the unfinished upload of ${this.#name(key)}`,
-      (marker) =>
-        this.#request('checking the unfinished upload of', key, () =>
-          this.#client.send(new this.#sdk.ListPartsCommand({ Bucket: this.#options.bucket, Key, UploadId, ...marker })),
-        ),
-      (page) => ({ PartNumberMarker: page.NextPartNumberMarker }),
-    );
-    const timesMs: number[] = [];
-    for await (const { Parts = [] } of pages)
-      for (const { LastModified } of Parts) timesMs.push(LastModified?.getTime() ?? Infinity);
-    return timesMs.length === 0 ? Infinity : greatest(timesMs);
+  removeLeftovers(olderThanMs: number): Promise<number> {
+    return this.#removal.removeLeftovers(Date.now() - olderThanMs);
   }
 
   close(): void {
-    for (const client of this.#clients.values()) client.destroy();
+    for (const agent of Object.values(this.#agents)) agent.destroy();
   }
 }
 

@@ -13,6 +13,7 @@ import { freshSeed } from '../../lib/seeds.ts';
 import { tempDir } from '../../lib/temp-dir.ts';
 import { content, inChunks, keysOf, refusal, sha256 } from './content.ts';
 import { FaultProxy } from './fault-proxy.ts';
+import { ownKey } from './foreign-names.ts';
 import { CREDENTIALS, makeBucket, startSwift, swiftMissing } from './swift-server.ts';
 import type { SwiftServer } from './swift-server.ts';
 
@@ -223,18 +224,18 @@ for (const { name, needsS3, open } of STORES) {
 
     test('delete is final, and harmless where there is nothing', async () => {
       const store = await open();
-      await store.put('x/y/1', [content(3)]);
-      await store.put('x/y/2', [content(3)]);
-      await store.delete('x/y/1');
-      await store.delete('x/y/1');
-      await store.delete('not/there');
-      expect(await keysOf(store)).toEqual(['x/y/2']);
-      expect(await store.head('x/y/1')).toBeUndefined();
-      const text = await refusal(readObject(store, 'x/y/1'), 'OBJECT_NOT_FOUND');
-      expect(text).toMatch(/x\/y\/1/);
-      await store.delete('x/y/2');
-      await store.put('x/y/1', [content(4)]);
-      expect(await keysOf(store, 'x')).toEqual(['x/y/1']);
+      await store.put(ownKey(1), [content(3)]);
+      await store.put(ownKey(2), [content(3)]);
+      await store.delete(ownKey(1));
+      await store.delete(ownKey(1));
+      await store.delete(ownKey(3));
+      expect(await keysOf(store)).toEqual([ownKey(2)]);
+      expect(await store.head(ownKey(1))).toBeUndefined();
+      const text = await refusal(readObject(store, ownKey(1)), 'OBJECT_NOT_FOUND');
+      expect(text).toContain(ownKey(1));
+      await store.delete(ownKey(2));
+      await store.put(ownKey(1), [content(4)]);
+      expect(await keysOf(store, 'cluster')).toEqual([ownKey(1)]);
       store.close();
     });
 

@@ -11,6 +11,7 @@ import { startScript } from '../../lib/child-script.ts';
 import { freshSeed } from '../../lib/seeds.ts';
 import { tempDir } from '../../lib/temp-dir.ts';
 import { content, keysOf, refusal } from './content.ts';
+import { ownKey } from './foreign-names.ts';
 
 const names = (dir: string): string[] => fs.readdirSync(dir, { recursive: true, encoding: 'utf8' }).sort();
 
@@ -23,7 +24,7 @@ function failing(phase: PutPhase, code: string): (at: PutPhase) => void {
 describe('the directory store', () => {
   test('an error of the file system is reported with code, path and advice; the old object stays, nothing else does', async () => {
     const dir = tempDir();
-    await (await openDirectoryStore(dir)).put('a/k', [content(10)]);
+    await (await openDirectoryStore(dir)).put(ownKey(), [content(10)]);
     const cases = [
       ['write', 'ENOSPC', 'OBJECT_STORE_FULL', 'free space'],
       ['sync', 'EDQUOT', 'OBJECT_STORE_FULL', 'quota'],
@@ -33,14 +34,14 @@ describe('the directory store', () => {
     ] as const;
     for (const [phase, code, kind, advice] of cases) {
       const store = await openDirectoryStore(dir, { before: failing(phase, code) });
-      for (const key of ['a/k', 'a/other', 'new/folder/k']) {
+      for (const key of [ownKey(), ownKey(2), 'cluster-new/cluster.json']) {
         const text = await refusal(store.put(key, [content(20)]), kind);
         expect(text).toContain(join(dir, key));
         expect(text).toContain(code);
         expect(text).toContain(advice);
       }
-      expect(await readObject(store, 'a/k')).toHaveLength(10);
-      expect(names(dir).filter((name) => fs.statSync(join(dir, name)).isFile())).toEqual(['a/k']);
+      expect(await readObject(store, ownKey())).toHaveLength(10);
+      expect(names(dir).filter((name) => fs.statSync(join(dir, name)).isFile())).toEqual([ownKey()]);
     }
   });
 
@@ -88,7 +89,7 @@ describe('the directory store', () => {
       () => store.list(''),
       () => store.head('k'),
       () => store.get('k'),
-      () => store.delete('k'),
+      () => store.delete(ownKey()),
     ]) {
       expect(await refusal(f(), 'OBJECT_STORE_UNREACHABLE')).toContain('mounted');
     }
@@ -130,7 +131,7 @@ describe('the directory store', () => {
   test('leftovers: those of dead processes here at once, of other machines after a day, of the living never', async () => {
     const dir = tempDir();
     const store = await openDirectoryStore(dir);
-    await store.put('a/k', [content(1)]);
+    await store.put('cluster-a/k', [content(1)]);
     const { pid: deadPid } = spawnSync('true');
     const hex = '0123456789abcdef';
     const leave = (name: string, ageHours: number): string => {
@@ -143,20 +144,20 @@ describe('the directory store', () => {
     };
     const stale = [
       leave(`.put-${hostname()}-${deadPid}-${hex}`, 0),
-      leave(`b/c/.put-${hostname()}-${deadPid}-${hex}`, 0),
-      leave(`a/.put-elsewhere-1-${hex}`, 25),
-      leave(`a/.put-${hostname()}-${process.pid}-${hex}`, 24 * 365), // an earlier process with our number, as in a container
+      leave(`cluster-b/log/.put-${hostname()}-${deadPid}-${hex}`, 0),
+      leave(`cluster-a/.put-elsewhere-1-${hex}`, 25),
+      leave(`cluster-a/.put-${hostname()}-${process.pid}-${hex}`, 24 * 365), // an earlier process with our number, as in a container
     ];
     const alive = [
-      leave(`a/.put-elsewhere-2-${hex}`, 23),
-      leave(`a/.put-${hostname()}-${process.ppid}-${hex}`, 48),
-      leave(`a/.put-${hostname()}-${process.pid}-1${hex.slice(1)}`, 0),
+      leave(`cluster-a/.put-elsewhere-2-${hex}`, 23),
+      leave(`cluster-a/.put-${hostname()}-${process.ppid}-${hex}`, 48),
+      leave(`cluster-a/.put-${hostname()}-${process.pid}-1${hex.slice(1)}`, 0),
     ];
-    expect(await keysOf(store)).toEqual(['a/k']);
+    expect(await keysOf(store)).toEqual(['cluster-a/k']);
     await openDirectoryStore(dir);
     expect(stale.filter((name) => fs.existsSync(join(dir, name)))).toEqual([]);
     expect(alive.filter((name) => !fs.existsSync(join(dir, name)))).toEqual([]);
-    expect(fs.existsSync(join(dir, 'b'))).toBe(false); // folders that held nothing else
+    expect(fs.existsSync(join(dir, 'cluster-b'))).toBe(false); // folders that held nothing else
     expect(await store.removeLeftovers(3_600_000)).toBe(1);
   });
 
@@ -183,7 +184,7 @@ describe('the directory store', () => {
        const store = await openDirectoryStore(process.argv[2]);
        for (let n = 0; ; n++) {
          const fill = n % 256;
-         await store.put(\`f\${n % 7}/k\${n % 3}\`, (function* () { for (let i = 0; i < 8; i++) yield new Uint8Array(50_000).fill(fill); })());
+         await store.put(\`cluster-\${n % 7}/k\${n % 3}\`, (function* () { for (let i = 0; i < 8; i++) yield new Uint8Array(50_000).fill(fill); })());
          console.log(n);
        }`,
       [dir],

@@ -7,7 +7,13 @@ import { crc32 } from 'node:zlib';
 
 /** What befalls one request. */
 export type Fault =
-  | { readonly do: 'answer'; readonly status: number; readonly code?: string; readonly times?: number }
+  | {
+      readonly do: 'answer';
+      readonly status: number;
+      readonly code?: string;
+      readonly message?: string;
+      readonly times?: number;
+    }
   /** The connection breaks after that many bytes of the request's body; the server sees nothing of it. */
   | { readonly do: 'reset'; readonly afterBytes?: number }
   /** The server does it, and its answer is lost. */
@@ -83,7 +89,7 @@ export class FaultProxy {
       const body = Buffer.concat(chunks);
       this.#inspect(head, body);
       if (fault?.do === 'reset') request.socket.destroy();
-      else if (fault?.do === 'answer') answer(response, fault.status, fault.code);
+      else if (fault?.do === 'answer') answer(response, fault.status, fault.code, fault.message);
       else if (fault?.do !== 'stall')
         this.#pass(request, fault?.do === 'damage-request' ? damaged(body) : body, response, fault);
     });
@@ -145,11 +151,14 @@ function damaged(body: Buffer): Buffer {
   return copy;
 }
 
-function answer(response: http.ServerResponse, status: number, code: string | undefined): void {
+function answer(
+  response: http.ServerResponse,
+  status: number,
+  code: string | undefined,
+  message = 'said by the proxy',
+): void {
   const text =
-    code === undefined
-      ? ''
-      : `<?xml version="1.0"?><Error><Code>${code}</Code><Message>said by the proxy</Message></Error>`;
+    code === undefined ? '' : `<?xml version="1.0"?><Error><Code>${code}</Code><Message>${message}</Message></Error>`;
   response.writeHead(status, { 'content-type': 'application/xml', 'content-length': text.length });
   response.end(text);
 }

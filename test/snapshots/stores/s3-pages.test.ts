@@ -9,6 +9,7 @@ import { hasBackup } from '../../../src/snapshots/archive/cluster-records.ts';
 import { LISTING_PAGES_MAX, pagesOf } from '../../../src/snapshots/stores/s3-pages.ts';
 import { openS3Store, PART_BYTES_MIN, type S3Store } from '../../../src/snapshots/stores/s3-store.ts';
 import { refusal } from './content.ts';
+import { ownKey } from './foreign-names.ts';
 
 const LONG_AGO = '2001-01-01T00:00:00.000Z';
 const HOUR_MS = 3_600_000;
@@ -137,13 +138,15 @@ describe('the removal of leftovers', () => {
     (page: (query: URLSearchParams) => string) =>
     (query: URLSearchParams): string =>
       query.has('versions') ? page(query) : query.has('versioning') ? xml({ Status: 'Enabled' }) : '';
-  const marker = xml({ DeleteMarker: xml({ Key: 'a', VersionId: 'mark', IsLatest: true, LastModified: LONG_AGO }) });
+  const marker = xml({
+    DeleteMarker: xml({ Key: ownKey(), VersionId: 'mark', IsLatest: true, LastModified: LONG_AGO }),
+  });
 
   test('deletes the marker of a deleted object last, also with an empty page before its version', async () => {
     const pages: Readonly<Record<string, string>> = {
       '': marker + xml({ IsTruncated: true, NextKeyMarker: 'a', NextVersionIdMarker: 'mark' }),
       mark: xml({ IsTruncated: true, NextKeyMarker: 'a', NextVersionIdMarker: 'gap' }),
-      gap: xml({ Version: xml({ Key: 'a', VersionId: 'old' }), IsTruncated: false }),
+      gap: xml({ Version: xml({ Key: ownKey(), VersionId: 'old' }), IsTruncated: false }),
     };
     const { store, deleted } = await storeWith(versions((query) => pages[query.get('version-id-marker') ?? '']!));
     expect(await store.removeLeftovers(HOUR_MS)).toBe(2);
@@ -166,7 +169,7 @@ describe('the removal of leftovers', () => {
   test('keeps an upload whose newest part is on a later page', async () => {
     const part = (LastModified: string): string => xml({ Part: xml({ LastModified }) });
     const { store, deleted } = await storeWith((query) => {
-      if (query.has('uploads')) return xml({ Upload: xml({ Key: 'a', UploadId: 'id' }) });
+      if (query.has('uploads')) return xml({ Upload: xml({ Key: ownKey(), UploadId: 'id' }) });
       if (query.has('part-number-marker')) return part(new Date().toISOString());
       return query.has('uploadId') ? part(LONG_AGO) + xml({ IsTruncated: true, NextPartNumberMarker: 1000 }) : '';
     });

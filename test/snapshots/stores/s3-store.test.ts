@@ -10,6 +10,7 @@ import { collectGarbage } from '../../lib/garbage.ts';
 import { content, inChunks, keysOf, refusal, sha256 } from './content.ts';
 import { FaultProxy } from './fault-proxy.ts';
 import type { Fault, SeenRequest } from './fault-proxy.ts';
+import { ownKey } from './foreign-names.ts';
 import { CREDENTIALS, makeBucket, rawClient, startSwift, swiftMissing } from './swift-server.ts';
 import type { SwiftServer } from './swift-server.ts';
 
@@ -148,7 +149,8 @@ describe.skipIf(swiftMissing !== undefined)(
 
     test('a server that refuses the headers of checksums with 400, as Backblaze B2, is sent none', async () => {
       const store = await open();
-      const refused = once(hasChecksum, { do: 'answer', status: 400, code: 'InvalidArgument' }, 1000);
+      const message = 'Unsupported header x-amz-checksum-crc32';
+      const refused = once(hasChecksum, { do: 'answer', status: 400, code: 'InvalidArgument', message }, 1000);
       await store.put('large', inChunks(LARGE, 200_000));
       await store.put('small', [SMALL]);
       expect(sha256(await readObject(store, 'large'))).toBe(sha256(LARGE));
@@ -166,17 +168,17 @@ describe.skipIf(swiftMissing !== undefined)(
         if (isBegin(request)) hasSums = hasChecksum(request);
         return isComplete(request) && hasSums ? { do: 'answer', status: 412, code: 'PreconditionFailed' } : undefined;
       };
-      expect(await refusal(store.put('k', inChunks(LARGE, 200_000)), 'OBJECT_STORE_REFUSED')).toMatch(
+      expect(await refusal(store.put(ownKey(), inChunks(LARGE, 200_000)), 'OBJECT_STORE_REFUSED')).toMatch(
         /rejects its checksums.*Set checksum=none in the object store's URL/,
       );
-      await store.put('k', inChunks(LARGE, 200_000));
-      expect(sha256(await readObject(store, 'k'))).toBe(sha256(LARGE));
+      await store.put(ownKey(), inChunks(LARGE, 200_000));
+      expect(sha256(await readObject(store, ownKey()))).toBe(sha256(LARGE));
       expect(await uploads(`p${prefixes}`)).toEqual([]);
     });
 
     test('a request that is wrong for another reason costs nobody the checksums', async () => {
       const store = await open();
-      once(isPut, { do: 'answer', status: 400, code: 'Unheard' }, 2);
+      once(isPut, { do: 'answer', status: 400, code: 'Unheard' });
       await refusal(store.put('k', [SMALL]), 'OBJECT_STORE_UNREACHABLE');
       proxy.seen.length = 0;
       await store.put('k', [SMALL]);
@@ -212,8 +214,8 @@ describe.skipIf(swiftMissing !== undefined)(
                 .catch(() => {})),
           );
         };
-        const others = `other${prefixes}/k`;
-        for (const key of [`p${prefixes}/cluster-c/log/1`, others]) await begin(key);
+        const others = `other${prefixes}/${ownKey()}`;
+        for (const key of [`p${prefixes}/${ownKey()}`, others]) await begin(key);
         proxy.fault = fault;
         expect(await store.removeLeftovers(3_600_000), what).toBe(0);
         expect(await store.removeLeftovers(-60_000), what).toBe(1);
@@ -243,9 +245,10 @@ describe.skipIf(swiftMissing !== undefined)(
           .map((key) => key.slice(key.indexOf('/') + 1))
           .sort();
       };
-      for (const key of ['a', 'b', 'b', 'c', 'stays', 'stays']) await store.put(key, [SMALL.subarray(0, 100)]);
-      for (const key of ['a', 'b', 'c']) await store.delete(key);
-      expect(await left()).toEqual(['a', 'a deleted', 'b', 'b', 'b deleted', 'c', 'c deleted', 'stays', 'stays']);
+      const [a, b, c, stays] = [ownKey(1), ownKey(2), ownKey(3), ownKey(4)];
+      for (const key of [a, b, b, c, stays, stays]) await store.put(key, [SMALL.subarray(0, 100)]);
+      for (const key of [a, b, c]) await store.delete(key);
+      expect(await left()).toEqual([a, `${a} deleted`, b, b, `${b} deleted`, c, `${c} deleted`, stays, stays]);
       // What was deleted just now may have been a mistake.
       expect(await store.removeLeftovers(3_600_000)).toBe(0);
       between.fault = ({ query }) =>
@@ -257,7 +260,7 @@ describe.skipIf(swiftMissing !== undefined)(
       // As after a restart, which has seen nothing deleted.
       const later = await open({ bucket: versioned, endpoint: between.endpoint, prefix: `p${prefixes}` });
       expect(await later.removeLeftovers(-60_000)).toBe(7);
-      expect(await left()).toEqual(['stays', 'stays']);
+      expect(await left()).toEqual([stays, stays]);
       client.destroy();
     });
 
@@ -318,11 +321,13 @@ describe.skipIf(swiftMissing !== undefined)(
       for (const [what, matches, fault, times] of cases) {
         const store = await open(fault.do === 'stall' ? IMPATIENT : {});
         const done = once(matches, fault, times);
-        const { sha256: stored } = await store.put('k', inChunks(LARGE, 300_000));
+        const { sha256: stored } = await store.put(ownKey(), inChunks(LARGE, 300_000));
         expect(done(), what).toBe(times);
         expect(stored).toBe(sha256(LARGE));
         proxy.fault = () => undefined;
-        expect(sha256(await readObject(store, 'k', { sha256: stored, bytes: LARGE.length })), what).toBe(sha256(LARGE));
+        expect(sha256(await readObject(store, ownKey(), { sha256: stored, bytes: LARGE.length })), what).toBe(
+          sha256(LARGE),
+        );
         // An upload that was begun twice because nobody heard of the first is the one thing that stays, until it is
         // cleared up.
         expect(await store.removeLeftovers(-60_000), what).toBe(matches === isBegin ? 1 : 0);
@@ -448,8 +453,8 @@ describe.skipIf(swiftMissing !== undefined)(
         const store = await open();
         await store.put('old', [SMALL]);
         once(matches, fault, 1000);
-        const text = await refusal(store.put('k', inChunks(LARGE, 300_000)), code);
-        expect(text, what).toContain(`s3://${bucket}/p${prefixes}/k at ${proxy.endpoint}`);
+        const text = await refusal(store.put(ownKey(), inChunks(LARGE, 300_000)), code);
+        expect(text, what).toContain(`s3://${bucket}/p${prefixes}/${ownKey()} at ${proxy.endpoint}`);
         expect(text, what).toMatch(expected);
         proxy.fault = () => undefined;
         expect(await uploads(), what).toEqual([]);
@@ -464,7 +469,7 @@ describe.skipIf(swiftMissing !== undefined)(
       for (const [name, f] of Object.entries({
         reading: () => store.get('k'),
         listing: () => store.list(''),
-        deleting: () => store.delete('k'),
+        deleting: () => store.delete(ownKey()),
         checking: () => store.head('k'),
         'listing the unfinished': () => store.removeLeftovers(0),
       })) {
@@ -503,12 +508,14 @@ describe.skipIf(swiftMissing !== undefined)(
           new sdk.UploadPartCommand({ Bucket: bucket, Key: key, UploadId, PartNumber: 1, Body: SMALL }),
         );
       };
-      for (const key of ['mine/a', 'mine/b/c', 'minefield/x', 'other']) await begin(key);
+      const nested = `minefield/${ownKey()}`;
+      for (const key of [`mine/${ownKey(1)}`, `mine/${ownKey(2)}`, 'mine/x', nested, ownKey()]) await begin(key);
       expect(await store.removeLeftovers(3_600_000)).toBe(0);
       expect(await store.removeLeftovers(-60_000)).toBe(2); // as if a minute had passed: the server's clock counts in seconds
-      expect(await uploads()).toEqual(['minefield/x', 'other']);
+      expect(await uploads()).toEqual([ownKey(), 'mine/x', nested]);
       const everything = await open({ prefix: '' });
-      expect(await everything.removeLeftovers(-60_000)).toBe(2);
+      expect(await everything.removeLeftovers(-60_000)).toBe(1);
+      expect(await uploads()).toEqual(['mine/x', nested]);
       client.destroy();
     });
 

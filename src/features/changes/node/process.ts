@@ -39,7 +39,7 @@ async function openPastLog(file: string | undefined, directives: readonly string
   const files = new DataFiles(LogKeys.of(values['object-store-key-file']));
   return new PastLog({
     clusterId,
-    store: store && (await openNodeStore(store)),
+    store: store && (await openNodeStore(store, logger)),
     seeds: () => seedsIn(values.dir, clusterId, files, logger),
     openFeed: () =>
       new PeerLogFeed({
