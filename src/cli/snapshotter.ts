@@ -5,8 +5,10 @@ import os from 'node:os';
 import path from 'node:path';
 import { createInterface } from 'node:readline';
 import { setFlagsFromString } from 'node:v8';
+import type { ClusterRecord } from '../base/cluster-record.ts';
 import { clusterSecretsOf } from '../base/cluster-secrets.ts';
 import { errorText, OperationalError } from '../base/errors.ts';
+import type { Founding } from '../base/inquiry.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
 import type { ObjectStore } from '../base/interfaces/object-store.ts';
 import type { SnapshotterProgress } from '../base/interfaces/publisher.ts';
@@ -18,7 +20,7 @@ import { DataFiles } from '../log/disk/data-files.ts';
 import { LogKeys } from '../log/disk/log-keys.ts';
 import { PeerChunks } from '../log/peers/peer-chunks.ts';
 import { PeerLogFeed } from '../log/peers/peer-log-feed.ts';
-import { labelOf } from '../node/cluster-layout.ts';
+import { identityIn, labelOf } from '../node/cluster-layout.ts';
 import { nodeConfigFiles } from '../node/config-files.ts';
 import { loadConfig } from '../node/load-config.ts';
 import { CHILD_VARIABLE, PASSWORD_VARIABLE, snapshotterName } from '../node/snapshotter/child.ts';
@@ -38,11 +40,12 @@ import { bar, ProgressLine, sizeText } from '../platform/terminal.ts';
 import type { LoadedConfig } from '../server/config/config-file.ts';
 import type { ConfigValues } from '../server/config/directives.ts';
 import { logRoomOf } from '../server/config/relations.ts';
-import { nameCluster } from '../snapshots/archive/cluster-records.ts';
 import { RestoreFile } from '../snapshots/format/restore-files.ts';
+import { NotedRecord } from '../snapshots/install/noted-record.ts';
 import { seedsIn, usableMeta } from '../snapshots/install/snapshot-files.ts';
 import { VerifiedSnapshot } from '../snapshots/install/verified-snapshot.ts';
 import type { SnapshotNodes } from '../snapshots/snapshotter/puller.ts';
+import { RecordKeeper } from '../snapshots/snapshotter/record-keeper.ts';
 import type { SnapshotterRules } from '../snapshots/snapshotter/snapshotter-options.ts';
 import { Snapshotter } from '../snapshots/snapshotter/snapshotter.ts';
 import { SuccessorWatch } from '../snapshots/snapshotter/successor-watch.ts';
@@ -60,6 +63,8 @@ const POLL_MS = 1000;
 const LOG_INTERVAL_MS = 60_000;
 /** Pause before the cluster's name is written to the object store again. */
 const RECORD_RETRY_MS = 60_000;
+/** Interval at which even an idle snapshotter checks the cluster's record: the working one may never have seen it. */
+const RECORD_CHECK_MS = 3_600_000;
 /** Archive intervals of delay that are logged. */
 const LATE_INTERVALS = 4;
 const SNAPSHOTS_MIN = 2;
@@ -115,10 +120,11 @@ export async function snapshotter(file: string | undefined, directives: readonly
     open: (wanted) => new PeerChunks({ ...observer, members: () => members.feed.filter((one) => one.name === wanted) }),
     token: sha256(Buffer.from(name)),
   };
-  const plain = store.isOwn ? undefined : await openNodeStore({ ...store, keyFile: '' });
+  const plain = store.isOwn ? undefined : await openNodeStore({ ...store, keyFile: '' }, logger);
+  const record = plain && recordKeeperOf(plain, clusterId, values, isChild, logger);
   const making = new Snapshotter({
     clusterId,
-    store: await openNodeStore(store),
+    store: await openNodeStore(store, logger),
     openFeed: () => new PeerLogFeed({ ...observer, logger, members: () => members.feed, entropy }),
     publisher,
     clock,
@@ -133,6 +139,7 @@ export async function snapshotter(file: string | undefined, directives: readonly
     // Whoever starts a snapshotter apart from the nodes wants that one to work.
     identity: store.isOwn ? undefined : { name, rank: isChild ? 2 : 1 },
     successors: plain && new SuccessorWatch(plain, clusterId, logger),
+    record,
     verified: isChild ? new VerifiedSnapshot(values.dir, logger) : undefined,
     spareBytes,
     membersChanged: (known) => {
@@ -157,7 +164,7 @@ export async function snapshotter(file: string | undefined, directives: readonly
   const timer = setInterval(() => watch.tick(), POLL_MS);
   logger.info({ cluster: clusterId, pid: process.pid }, 'snapshotter started');
   try {
-    if (plain !== undefined) await recordCluster(plain, clusterId, values, logger);
+    if (record !== undefined) await keepRecord(record);
     await making.run();
   } catch (thrown) {
     const reason =
@@ -186,21 +193,33 @@ function exitWhenTold(isChild: boolean): void {
   if (isChild) process.stdin.on('end', exit).on('error', exit);
 }
 
-/** Tries until the store works: a backup without its name would keep other clusters from being founded. */
-async function recordCluster(
+function recordKeeperOf(
   store: ObjectStore,
   clusterId: string,
   values: ConfigValues,
+  isChild: boolean,
   logger: Logger,
-): Promise<void> {
-  const predecessor = usableMeta(path.resolve(values.dir, RestoreFile.folder), clusterId, logger)?.predecessor;
-  try {
-    await nameCluster(store, { ...labelOf(values), clusterId, predecessor });
-  } catch (thrown) {
-    if (!(thrown instanceof OperationalError)) throw thrown;
-    logger.warn({ reason: thrown.message }, "the cluster's name is not in the object store yet: trying again");
-    setTimeout(() => void recordCluster(store, clusterId, values, logger), RECORD_RETRY_MS);
-  }
+): RecordKeeper {
+  const note = isChild ? new NotedRecord(values.dir, clusterId, logger) : undefined;
+  const wanted = { ...labelOf(values), clusterId, ...originOf(clusterId, values, logger) };
+  return new RecordKeeper(store, wanted, logger, note);
+}
+
+/** Returns what the data directory says about the cluster's predecessor. */
+function originOf(clusterId: string, values: ConfigValues, logger: Logger): Partial<ClusterRecord> {
+  const restored = usableMeta(path.resolve(values.dir, RestoreFile.folder), clusterId, logger);
+  if (restored !== undefined) return { predecessor: restored.predecessor };
+  const founding = identityIn(values)?.bootstrap['founding'] as Founding | undefined;
+  const backup = founding?.clusterId === clusterId ? founding.backup : undefined;
+  if (backup === undefined || backup.clusterId === '') return {};
+  // The founding may be long ago, and this cluster must not stand for what the predecessor has archived since.
+  return { predecessor: backup.clusterId, predecessorIndexes: { [backup.clusterId]: backup.index } };
+}
+
+/** Retries soon if the store fails: a backup without its name would keep other clusters from being founded. */
+async function keepRecord(record: RecordKeeper): Promise<void> {
+  const isDone = await record.check();
+  setTimeout(() => void keepRecord(record), isDone ? RECORD_CHECK_MS : RECORD_RETRY_MS).unref();
 }
 
 function rulesOf({ values, sources }: LoadedConfig): SnapshotterRules {

@@ -6,13 +6,15 @@
 //                             record, which an older release would drop.
 //
 // Valid: the format is known, the id is the folder's, and every field has its type. `holdfast start` writes the record
-// before the cluster exists; the snapshotter writes it for other clusters, and again when their names change. It is
-// never encrypted: clusters with other keys must read it, and it outlives every key. Older releases ignore
-// `serial` and `predecessorIndexes`, and drop them when they rename a cluster.
+// before the cluster exists; the snapshotter writes it for other clusters, and again when their names change or a
+// lifecycle rule has expired it (../snapshotter/record-keeper.ts). It is never encrypted: clusters with other keys must
+// read it, and it outlives every key. Older releases ignore `serial` and `predecessorIndexes`, and drop them when they
+// rename a cluster.
 import { isCount, isRecord } from '../../base/checks.ts';
 import {
   type ClusterRecord,
   hasGrownSince,
+  indexAtFounding,
   placeAfter,
   type Recorded,
   type StoredCluster,
@@ -35,14 +37,17 @@ export const disownedKey = (clusterId: string): string => `${clusterFolder(clust
 export const isDisowned = async (store: ObjectStore, clusterId: string): Promise<boolean> =>
   (await store.head(disownedKey(clusterId))) !== undefined;
 
+export const recordText = (record: ClusterRecord): string => `${JSON.stringify({ format: FORMAT, ...record })}\n`;
+
 export async function writeClusterRecord(store: ObjectStore, record: ClusterRecord): Promise<void> {
-  await store.put(keyOf(record.clusterId), [Buffer.from(`${JSON.stringify({ format: FORMAT, ...record })}\n`)]);
+  await store.put(keyOf(record.clusterId), [Buffer.from(recordText(record))]);
 }
 
 const areIndexes = (value: unknown): value is Record<string, number> =>
   isRecord(value) && Object.values(value).every(isCount);
 
-function recordFrom(bytes: Uint8Array, clusterId: string): ClusterRecord | undefined {
+/** Returns undefined unless the bytes are a valid record of this cluster. */
+export function recordFrom(bytes: Uint8Array, clusterId: string): ClusterRecord | undefined {
   let file: unknown;
   try {
     file = JSON.parse(new TextDecoder().decode(bytes));
@@ -109,6 +114,9 @@ export async function findSuccessors(
   if (damage !== undefined) throw damage;
 }
 
+const lastIndexOf = ({ snapshots, segments }: Awaited<ReturnType<typeof listEnds>>): number =>
+  greatest([...snapshots.map(({ index }) => index), ...segments.map(({ lastIndex }) => lastIndex)], 0);
+
 /** Lists the clusters that may have this label. Those without a record may be anybody's. */
 export async function storedClusters(store: ObjectStore, label: ClusterLabel): Promise<StoredCluster[]> {
   const clusters: StoredCluster[] = [];
@@ -130,7 +138,7 @@ export async function storedClusters(store: ObjectStore, label: ClusterLabel): P
       isDisowned: disowned,
       hasData,
       isRestorable: snapshots.length > 0 || segments[0]?.firstIndex === 1,
-      lastIndex: greatest([...snapshots.map(({ index }) => index), ...segments.map(({ lastIndex }) => lastIndex)], 0),
+      lastIndex: lastIndexOf({ snapshots, segments }),
       modifiedMs: greatest(
         [...snapshots, ...segments].map(({ modifiedMs }) => modifiedMs),
         0,
@@ -146,15 +154,45 @@ export async function storedClusters(store: ObjectStore, label: ClusterLabel): P
   return clusters;
 }
 
-/** Gives a running cluster its record, or its present label. A cluster with nothing to say needs no record. */
-export async function nameCluster(store: ObjectStore, wanted: ClusterRecord): Promise<void> {
-  const { clusterId, name, shard, predecessor } = wanted;
-  if (name === '' && shard === '' && predecessor === undefined) return;
-  const { record } = await readRecord(store, clusterId);
+export interface Naming {
+  /** Record that the store has now; undefined: the cluster has nothing to say, and needs none. */
+  readonly record: ClusterRecord | undefined;
+  /** True if the store had lost the known record, and has it again. */
+  readonly wasLost: boolean;
+}
+
+/**
+ * Gives a running cluster its record, or its present label. `known` is the record as it was last seen in the store; it
+ * takes the place of one that is missing, or that was made up anew by a snapshotter that had never seen it.
+ */
+export async function nameCluster(store: ObjectStore, wanted: ClusterRecord, known?: ClusterRecord): Promise<Naming> {
+  const { record: stored } = await readRecord(store, wanted.clusterId);
+  const wasLost = known !== undefined && (stored === undefined || lacksOrigin(stored, known));
+  const record = wasLost ? await renewed(store, known) : stored;
   // A snapshotter whose configuration lacks a name must not take it away.
-  const next = { ...wanted, ...record, name: name || (record?.name ?? ''), shard: shard || (record?.shard ?? '') };
-  if (record?.name === next.name && record.shard === next.shard) return;
-  await writeClusterRecord(store, record === undefined ? { ...next, ...(await placeIn(store, next)) } : next);
+  const name = wanted.name || stored?.name || (record?.name ?? '');
+  const shard = wanted.shard || stored?.shard || (record?.shard ?? '');
+  if (!wasLost && stored?.name === name && stored.shard === shard) return { record: stored, wasLost };
+  if (record === undefined && name === '' && shard === '' && wanted.predecessor === undefined)
+    return { record, wasLost };
+  const next = { ...(record ?? { ...(await placeIn(store, wanted)), ...wanted }), name, shard };
+  await writeClusterRecord(store, next);
+  return { record: next, wasLost };
+}
+
+const lacksOrigin = (stored: ClusterRecord, known: ClusterRecord): boolean =>
+  (stored.predecessor === undefined && known.predecessor !== undefined) ||
+  (stored.founders === undefined && known.founders !== undefined);
+
+/**
+ * Returns a lost record as it may be written again. It gives up its claim to replace a predecessor that has gone on:
+ * this cluster may be a trial whose object `disowned` expires too, and the claim would then stop that predecessor.
+ */
+async function renewed(store: ObjectStore, record: ClusterRecord): Promise<ClusterRecord> {
+  if (record.isOrdered !== true || record.predecessor === undefined) return record;
+  const endIndex = indexAtFounding({ record, recordedMs: 0 }, record.predecessor) ?? 0;
+  const hasGoneOn = lastIndexOf(await listEnds(store, record.predecessor)) > endIndex;
+  return hasGoneOn ? { ...record, isOrdered: undefined } : record;
 }
 
 /** Returns no fields if another cluster's record is damaged: that must not keep this cluster from getting its name. */

@@ -1,5 +1,5 @@
 // Deletes objects that the retention does not need (retention-plan.ts) and leftovers of unfinished writes,
-// after each published snapshot and once an hour.
+// after each published snapshot and once an hour. A pass that lists everything also checks the cluster's record.
 //
 // What must hold:
 // - Failed deletions are logged, but disturb neither archive nor snapshots. Some stores don't let us delete.
@@ -21,6 +21,7 @@ import { planRetention, type RetentionPlan, type RetentionRules } from '../archi
 import { isSnapshotError } from '../archive/stored-snapshot.ts';
 import { isStoreTrouble, type ChangeSignal } from './change-signal.ts';
 import { KeptCatalog } from './kept-catalog.ts';
+import type { RecordKeeper } from './record-keeper.ts';
 
 const EVERY_MS = 3_600_000;
 /** Retries back off: each downloads a snapshot, and a store may refuse deletions for ever. */
@@ -38,6 +39,7 @@ export interface RetentionOptions {
   readonly clock: Clock;
   readonly signal: ChangeSignal;
   readonly rules: RetentionRules;
+  readonly record?: RecordKeeper | undefined;
 }
 
 export class Retention {
@@ -99,6 +101,7 @@ export class Retention {
     const { store, clusterId, logger, signal, rules } = this.#options;
     // A short window keeps the archive small, and its store may have no room for another hour of it.
     const listsAll = isFull || rules.windowMs <= EVERY_MS;
+    if (listsAll) await this.#options.record?.check();
     const { catalog, freshFrom } = await (listsAll ? this.catalog.readAll() : this.catalog.readRecent());
     // The keys of segments sort before those of all snapshots.
     const keptUpTo = freshFrom === undefined ? '' : snapshotsFrom(clusterId, freshFrom + 1).after;

@@ -9,6 +9,7 @@ import type { MachineDefinition } from '../../engine/machine/definition.ts';
 import type { RetentionRules } from '../archive/retention-plan.ts';
 import type { Seed, VerifiedNote } from '../archive/stored-snapshot.ts';
 import type { SnapshotNodes } from './puller.ts';
+import type { RecordKeeper } from './record-keeper.ts';
 import type { ScheduleRules } from './snapshot-schedule.ts';
 import type { SuccessorWatch } from './successor-watch.ts';
 
@@ -49,6 +50,8 @@ export interface SnapshotterOptions {
   readonly identity?: SnapshotterIdentity | undefined;
   /** Absent for a store that no other cluster can use. */
   readonly successors?: SuccessorWatch | undefined;
+  /** Absent for a node's own folder, which needs no record of the cluster. */
+  readonly record?: RecordKeeper | undefined;
   /** Absent for a snapshotter that has no node beside it. */
   readonly verified?: VerifiedNote | undefined;
   /** Returns the memory that this machine has free. Without it there is no limit. */

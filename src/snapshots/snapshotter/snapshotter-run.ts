@@ -145,7 +145,7 @@ export class SnapshotterRun {
   #refusals = { count: 0, reason: '' };
 
   constructor(options: SnapshotterOptions, memory: RunMemory, turns: TurnTaking | undefined) {
-    const { store, clusterId, logger, clock, rules, nodes } = options;
+    const { logger, clock, rules, nodes } = options;
     this.#options = options;
     this.#memory = memory;
     this.#signal = new ChangeSignal(clock);
@@ -159,7 +159,7 @@ export class SnapshotterRun {
     this.#schedule.notBeforeMs = memory.notBeforeMs;
     this.#schedule.restedMs = memory.restedMs;
     this.#members = new LogMembers(options.membersChanged ?? (() => {}));
-    this.#retention = new Retention({ store, clusterId, logger, clock, signal: this.#signal, rules: rules.retention });
+    this.#retention = new Retention({ ...options, signal: this.#signal, rules: rules.retention });
   }
 
   /** Last archived index; -1 before the store was read. */

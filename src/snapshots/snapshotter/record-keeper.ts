@@ -1,0 +1,59 @@
+// Keeps the cluster's record in the object store (../archive/cluster-records.ts). The record is written once, so a
+// lifecycle rule that expires old objects takes it away from a backup that is otherwise whole.
+//
+// What must hold:
+// - The record comes back as it was last seen, also after a restart: each snapshotter beside a node keeps a note of it.
+// - The configured label is applied only once after a start. Snapshotters whose configurations differ, as while a
+//   cluster is renamed node by node, do not take turns in rewriting it.
+// - A store that fails here disturbs neither archive nor retention.
+import type { ClusterRecord } from '../../base/cluster-record.ts';
+import { OperationalError } from '../../base/errors.ts';
+import type { Logger } from '../../base/interfaces/logger.ts';
+import type { ObjectStore } from '../../base/interfaces/object-store.ts';
+import { nameCluster } from '../archive/cluster-records.ts';
+
+/** Copy of the record that outlives the process. Real: src/snapshots/install/noted-record.ts. */
+export interface RecordNote {
+  read(): ClusterRecord | undefined;
+  write(record: ClusterRecord): void;
+}
+
+export class RecordKeeper {
+  readonly #store: ObjectStore;
+  readonly #logger: Logger;
+  readonly #note: RecordNote | undefined;
+  /** Record by the configuration and the data directory. Its label is empty once the store has had it. */
+  #wanted: ClusterRecord;
+  /** Record as it was last seen in the store. */
+  #known: ClusterRecord | undefined;
+
+  /** `store` must be opened without keys, since the clusters' records are not encrypted. */
+  constructor(store: ObjectStore, wanted: ClusterRecord, logger: Logger, note?: RecordNote) {
+    this.#store = store;
+    this.#wanted = wanted;
+    this.#logger = logger;
+    this.#note = note;
+    this.#known = note?.read();
+  }
+
+  /** Writes the record if the store lacks it. Returns false if the store has failed, which is logged. */
+  async check(): Promise<boolean> {
+    try {
+      const { record, wasLost } = await nameCluster(this.#store, this.#wanted, this.#known);
+      if (record === undefined) return true;
+      this.#wanted = { ...this.#wanted, name: '', shard: '' };
+      this.#known = record;
+      this.#note?.write(record);
+      if (wasLost)
+        this.#logger.warn(
+          { store: this.#store.location },
+          "the cluster's record was missing from the object store, and is written again",
+        );
+      return true;
+    } catch (thrown) {
+      if (!(thrown instanceof OperationalError)) throw thrown;
+      this.#logger.warn({ reason: thrown.message }, "the cluster's name is not in the object store yet: trying again");
+      return false;
+    }
+  }
+}

@@ -1,0 +1,112 @@
+// The cluster's record comes back after a lifecycle rule has expired it.
+import fs from 'node:fs';
+import path from 'node:path';
+import { expect, test, vi } from 'vitest';
+import type { ClusterRecord } from '../../src/base/cluster-record.ts';
+import { OperationalError } from '../../src/base/errors.ts';
+import { segmentKey } from '../../src/snapshots/archive/catalog.ts';
+import { readRecord, writeClusterRecord } from '../../src/snapshots/archive/cluster-records.ts';
+import { NotedRecord } from '../../src/snapshots/install/noted-record.ts';
+import { RecordKeeper } from '../../src/snapshots/snapshotter/record-keeper.ts';
+import { tempDir } from '../lib/temp-dir.ts';
+import { silentLogger } from './log-model.ts';
+import { MemoryStore } from './memory-store.ts';
+
+const KEY = 'cluster-c/cluster.json';
+const FOUNDED: ClusterRecord = {
+  clusterId: 'c',
+  name: 'shop',
+  shard: 'a',
+  predecessor: 'old',
+  founders: ['ab'.repeat(16)],
+  isOrdered: true,
+  serial: 7,
+  predecessorIndexes: { old: 9 },
+};
+
+async function world() {
+  const store = new MemoryStore();
+  await store.put(segmentKey('old', 1, 9), []);
+  await writeClusterRecord(store, FOUNDED);
+  const warnings: string[] = [];
+  const logger = { ...silentLogger, warn: (_: object, message: string) => void warnings.push(message) };
+  /** Starts the snapshotter of the node in `dir`. */
+  const start = async (dir = tempDir(), name = 'shop', clusterId = 'c'): Promise<RecordKeeper> => {
+    const keeper = new RecordKeeper(
+      store,
+      { clusterId, name, shard: '' },
+      logger,
+      new NotedRecord(dir, clusterId, logger),
+    );
+    await keeper.check();
+    return keeper;
+  };
+  return { store, warnings, start, stored: async (id = 'c') => (await readRecord(store, id)).record };
+}
+
+test('a record that is there is not written, and one that has expired comes back whole', async () => {
+  const { store, warnings, start, stored } = await world();
+  const put = vi.spyOn(store, 'put');
+  const keeper = await start();
+  await keeper.check();
+  expect([put.mock.calls, warnings]).toEqual([[], []]);
+  store.objects.delete(KEY);
+  await keeper.check();
+  expect(await stored()).toEqual(FOUNDED);
+  expect(warnings).toEqual([expect.stringContaining('was missing')]);
+});
+
+test('a snapshotter that starts after the expiry has the record from its note, but no other cluster does', async () => {
+  const { store, start, stored } = await world();
+  const dir = tempDir();
+  await start(dir);
+  store.objects.delete(KEY);
+  await start(dir, '');
+  expect(await stored()).toEqual(FOUNDED);
+  await start(dir, 'blog', 'next');
+  expect(await stored('next')).toEqual({ clusterId: 'next', name: 'blog', shard: '', serial: 1 });
+});
+
+test('the record that a new node has made up is completed by one that has seen the real one', async () => {
+  const { store, start, stored } = await world();
+  const idle = await start();
+  store.objects.delete(KEY);
+  const newcomer = await start();
+  expect((await stored())?.predecessor).toBeUndefined();
+  await idle.check();
+  await newcomer.check();
+  expect(await stored()).toEqual(FOUNDED);
+});
+
+test('a snapshotter that still has the old name does not rename the cluster back', async () => {
+  const { store, start, stored } = await world();
+  const earlier = await start();
+  await start(tempDir(), 'market');
+  await earlier.check();
+  store.objects.delete(KEY);
+  await earlier.check();
+  expect(await stored()).toEqual({ ...FOUNDED, name: 'market' });
+});
+
+test('a trial does not renew its claim to replace a cluster that has gone on', async () => {
+  const { store, start, stored } = await world();
+  const keeper = await start();
+  await store.put(segmentKey('old', 10, 12), []);
+  store.objects.delete(KEY);
+  await keeper.check();
+  expect(await stored()).toEqual({ ...FOUNDED, isOrdered: undefined });
+});
+
+test('a store that fails, a record of a later release and a note that cannot be used are logged', async () => {
+  const { store, warnings, start } = await world();
+  const dir = tempDir();
+  fs.mkdirSync(path.join(dir, 'cluster-record.json'));
+  const keeper = await start(dir);
+  expect(warnings[0]).toContain('the note');
+  vi.spyOn(store, 'head').mockRejectedValueOnce(new OperationalError('OBJECT_STORE_UNREACHABLE', 'away'));
+  expect(await keeper.check()).toBe(false);
+  await store.put(KEY, [Buffer.from('{"format":2}')]);
+  expect(await keeper.check()).toBe(false);
+  expect(String(store.objects.get(KEY)?.content)).toBe('{"format":2}');
+  expect(warnings.slice(-2)).toEqual(Array(2).fill(expect.stringContaining('not in the object store yet')));
+});
