@@ -60,6 +60,43 @@ log-format legacy
 tls-auto-reload-interval 0
 `;
 
+/** Directives that came with Redis 8.10 and 8.12, and with Valkey 9.2, with values that promise nothing. */
+const NEWEST = `backupdirname backups
+backup-sealed-ttl 60
+hash-min-template-entries 4
+hash-max-template-entries 64
+hash-rdb-load-min-template-entries 4
+hash-rdb-load-max-template-entries 64
+hash-rdb-load-template-disassembly-threshold 2
+off-cpu-tracking no
+repl-compression 3
+repl-throttling-enabled yes
+aof-integrity-check yes
+aof-replication-offset yes
+aof-offload-write-timeout 1000 9000
+bio-aof-offload-enabled yes
+cluster-bus-port-protected-mode no
+forkless-policy prefer-forkless
+io-threads-client-types normal
+`;
+
+/** Directives with their default, and with a value that promises what Holdfast does not do. */
+const PROMISES = [
+  ['bitmap-default-roaring', 'no', 'yes'],
+  ['cluster-replica-priority', '0', '5'],
+  ['hotkeys-top-k', '0', '16'],
+  ['maxclients-reserved', '0', '10'],
+  ['maxmemory-eval-scripts', '0', '1mb'],
+  ['maxmemory-scripts', '0', '5%'],
+  ['preload-file', '""', 'rdb:/backup/dump.rdb'],
+  ['priority-subnets', '""', '10.0.0.0/8'],
+  ['tls-alt-cert-file', '""', 'other.crt'],
+  ['tls-alt-key-file', '""', 'other.key'],
+  ['tls-expected-peer-name', '""', 'node.example'],
+  ['tls-groups', '""', 'X25519'],
+  ['tls-groups-mode', 'permissive', 'strict'],
+] as const;
+
 describe('files made for Redis', () => {
   test('redis.conf as Debian ships it is read whole', (context) => {
     if (!fs.existsSync('/etc/redis/redis.conf')) return context.skip('there is no redis.conf here');
@@ -73,6 +110,7 @@ describe('files made for Redis', () => {
   test.each([
     ['Valkey 9', VALKEY, 6],
     ['Redis 8.8 and Valkey 9.1', LATER, 15],
+    ['Redis 8.12 and Valkey 9.2', NEWEST, 17],
   ])('and what %s add', (_, text, passedOver) => {
     expect(load(text).passedOver.length).toBe(passedOver);
   });
@@ -94,6 +132,23 @@ describe('files made for Redis', () => {
     );
     expect(found[0]).toContain('every write is synced to disk on a majority before its reply');
     expect(found[5]).toContain('commands cannot be renamed');
+  });
+
+  test.each(PROMISES)('%s is taken with its default, and refused with a promise', (name, harmless, promise) => {
+    expect(load(`${name} ${harmless}`).passedOver).toEqual([name]);
+    expect(mistakes(`${name} ${promise}`)).toEqual([expect.stringContaining(`${name}: Holdfast does not support`)]);
+  });
+
+  test('CONFIG GET repeats the names of the files, but no ignored password', () => {
+    const text = `dbfilename old.rdb\nDBFILENAME "my shop.rdb"\nappendfilename shop.aof\nappenddirname shop
+primaryauth hush\ntls-alt-key-file-pass hush\ntls-client-key-file-pass hush`;
+    const config = new Config(load(text), new MemoryFiles());
+    expect(config.get(['dbfilename', 'append*name'])).toEqual([
+      ['dbfilename', 'my shop.rdb'],
+      ['appendfilename', 'shop.aof'],
+      ['appenddirname', 'shop'],
+    ]);
+    expect(config.get(['*', 'primaryauth'], true).join()).not.toContain('hush');
   });
 
   test('modules that are built in may be loaded', () => {

@@ -25,7 +25,7 @@ import {
   type DirectiveName,
 } from './directives.ts';
 import { directivesIn, nameOf, variableOf, type Assignment, type Environment } from './environment.ts';
-import { fateOf, isAlsoTaken, wasOnceIgnored } from './redis-directives.ts';
+import { fateOf, isAlsoTaken, isRepeated, wasOnceIgnored } from './redis-directives.ts';
 import { implyDefaults, logDiskBytesOn, relationMistakes } from './relations.ts';
 import { mayBeSecret } from './secrets.ts';
 import type { GivenUser } from './user-lines.ts';
@@ -65,6 +65,8 @@ export interface LoadedConfig {
   readonly file: string | undefined;
   /** Redis's directives without a meaning here, as given. */
   readonly passedOver: readonly string[];
+  /** Values of the directives that Holdfast lacks, such as dbfilename, by their names in lower case. No secrets. */
+  readonly ignoredValues: ReadonlyMap<string, string>;
   /** Users from the file or its aclfile, a line each, for a cluster without users. */
   readonly users: readonly string[];
   /** Directives whose value is the environment's: from a variable, a file that one names, or the host name. */
@@ -183,6 +185,7 @@ class Loader {
   readonly formerlyNamed = new Set<DirectiveName>();
   readonly mistakes: string[] = [];
   readonly passedOver = new Set<string>();
+  readonly ignoredValues = new Map<string, string>();
   readonly users: GivenUser[] = [];
   unknownVariables: readonly string[] = [];
   variablesWithBlankLines: readonly string[] = [];
@@ -339,6 +342,7 @@ class Loader {
     const fate = fateOf(given, args);
     if (fate.kind === 'passed over') {
       this.passedOver.add(given);
+      if (isRepeated(given.toLowerCase())) this.ignoredValues.set(given.toLowerCase(), args.join(' '));
     } else if (fate.kind === 'refused') {
       this.mistakes.push(`${where}: ${given}: Holdfast does not support this Redis directive: ${fate.why}`);
     } else {
@@ -425,6 +429,7 @@ export function readConfig(
     sources,
     file: path,
     passedOver: [...loader.passedOver],
+    ignoredValues: loader.ignoredValues,
     users,
     ofEnvironment,
     formerlyNamed,

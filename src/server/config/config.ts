@@ -99,7 +99,7 @@ export class Config {
   readonly #formerlyNamed: Set<DirectiveName>;
   readonly #listeners: ConfigListener[] = [];
   /** Values for directives without a meaning here, since programs read back what they set. */
-  readonly #passedOver = new Map<string, string>();
+  readonly #passedOver: Map<string, string>;
   #clientsMax = Infinity;
   #startingPassword: string;
   /** Value of `log-disk-bytes-max` if the disk decided it. */
@@ -116,6 +116,7 @@ export class Config {
   constructor(loaded: LoadedConfig, files: ConfigFiles, cluster?: ClusterSettings) {
     this.#values = { ...loaded.values };
     this.#file = loaded.file;
+    this.#passedOver = new Map(loaded.ignoredValues);
     this.#startingPassword = loaded.values.requirepass;
     this.hasObjectStore = loaded.values['object-store'] !== '' || hasOwnStore(loaded);
     this.keepsSnapshots = hasOwnStore(loaded) && loaded.values.snapshotter;
