@@ -72,7 +72,9 @@ export interface EmptyAnswer {
   readonly waitsFor?: string;
   /** Reason why no cluster may be founded with it; '': none. */
   readonly objection: string;
-  /** Reason why the object store keeps it from founding; '': none. */
+  /** Text that names Redis's files in its directory, beside which no cluster begins empty; absent: it has none. */
+  readonly redisFiles?: string;
+  /** Reason why the object store, or Redis's files on some node, keep it from founding; '': none. */
   readonly obstacle: string;
 }
 
@@ -152,8 +154,8 @@ export function isInquiry(value: unknown): value is Inquiry {
 
 export function isInquiryAnswer(value: unknown): value is InquiryAnswer {
   if (!isRecord(value) || !areTexts(value['name']) || !isLabel(value['label'])) return false;
-  const { kind, founders, founding, order = '', replaces = '', waitsFor = '' } = value;
-  if (!areTexts(order, replaces, waitsFor)) return false;
+  const { kind, founders, founding, order = '', replaces = '', waitsFor = '', redisFiles = '' } = value;
+  if (!areTexts(order, replaces, waitsFor, redisFiles)) return false;
   if (kind === 'empty')
     return (
       isIncarnation(value['incarnation']) &&

@@ -17,6 +17,7 @@ import { DATA_VOTERS_MIN } from '../log/consensus/membership-changes.ts';
 import { otherOwner } from '../log/disk/data-dir.ts';
 import { clusterSecretWarning } from '../log/peers/tcp-peers.ts';
 import { ENDS_SOON_DAYS } from '../node/node-tls.ts';
+import { redisFilesText } from '../node/redis-files.ts';
 import type { NodeStore } from '../node/store-options.ts';
 import { storeWarningOf } from '../node/store-spelling.ts';
 import { sizeText } from '../platform/terminal.ts';
@@ -42,6 +43,8 @@ export interface Facts {
   readonly release: string;
   readonly nowMs: number;
   readonly directory: DirectoryFacts;
+  /** Paths of Redis's dump and append-only files in the data directory. */
+  readonly redisFiles: readonly string[];
   /** Undefined without tier-dir. */
   readonly tierDirectory?: DirectoryFacts | undefined;
   readonly keys: KeyFacts;
@@ -90,6 +93,7 @@ export function findingsOf(facts: Facts): Finding[] {
     configuration,
     software,
     dataDirectory,
+    filesOfRedis,
     encryption,
     fileSystem,
     diskSpace,
@@ -143,6 +147,18 @@ function software({ release, system, running }: Facts): Finding[] {
     ];
   }
   return [ok(check, `release ${release} on Node.js v${system.nodeVersion}`)];
+}
+
+/** The files stop only the founding of an empty cluster. Whether a restore takes place shows only at the start. */
+function filesOfRedis({ values, directory, redisFiles, members: others }: Facts): Finding[] {
+  if (redisFiles.length === 0) return [];
+  const check = 'files of Redis';
+  const hasCluster = directory.identity !== undefined || others.some(({ answer }) => typeof answer !== 'string');
+  const hasOrder = values['restore-to-moment'].length > 0 || values['restore-from-survivor'].length > 0;
+  const mayRestore = values['restore-if-empty'] || hasOrder;
+  if (!hasCluster && !directory.hasRestore) return [(mayRestore ? note : problem)(check, redisFilesText(redisFiles))];
+  const advice = 'move them away, so that no backup job copies stale data; holdfast import loads them';
+  return [note(check, `Holdfast neither loads nor writes ${redisFiles.join(', ')}; ${advice}`)];
 }
 
 function dataDirectory({ values, directory }: Facts): Finding[] {

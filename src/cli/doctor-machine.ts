@@ -27,6 +27,8 @@ export interface DirectoryFacts {
   /** Identity, or what is wrong with it; undefined: none. */
   readonly identity: DataDirIdentity | string | undefined;
   readonly hasLog: boolean;
+  /** True if holdfast restore has left its files there. */
+  readonly hasRestore: boolean;
   /** User that runs the node, as far as the owners of the directory and its files tell. */
   readonly user: number;
   /** Files of the node that this user may not read and write. */
@@ -99,6 +101,7 @@ export function directoryFacts(given: string): DirectoryFacts {
     isWritable: isWritable(place),
     identity: identityIn(dir),
     hasLog: names.includes('log'),
+    hasRestore: names.includes('restore'),
     ...ownershipOf(own, place === dir ? fs.statSync(dir).uid : own, files),
     setAside: names.filter((name) => name.startsWith(DAMAGED)),
     removed: names.filter((name) => name.startsWith(REMOVED)),

@@ -5,6 +5,7 @@ import { LogKeys } from '../log/disk/log-keys.ts';
 import { nodeConfigFiles } from '../node/config-files.ts';
 import { environmentConfig } from '../node/environment-config.ts';
 import { loadConfig } from '../node/load-config.ts';
+import { redisFilesIn } from '../node/redis-files.ts';
 import { nodeStoreOf } from '../node/store-options.ts';
 import { readTlsIdentity } from '../node/tls-identity.ts';
 import { tokenKeysOf } from '../node/token-keys.ts';
@@ -146,6 +147,7 @@ async function factsOf(loaded: LoadedConfig): Promise<Facts> {
     release: VERSION,
     nowMs,
     directory,
+    redisFiles: redisFilesIn(values.dir, loaded),
     tierDirectory: values['tier-dir'] === '' || !values['member-data'] ? undefined : directoryFacts(values['tier-dir']),
     running,
     members,

@@ -4,6 +4,7 @@ import path from 'node:path';
 import { OperationalError } from '../base/errors.ts';
 import { parseAddress } from '../client/resp-client.ts';
 import { initDataDir } from '../log/disk/data-dir.ts';
+import { hasNode } from '../log/disk/empty-dir.ts';
 import type { DataDirIdentity } from '../log/disk/identity-file.ts';
 import { storedMembers } from '../node/cluster-layout.ts';
 import { nodeConfigFiles } from '../node/config-files.ts';
@@ -11,18 +12,24 @@ import { loadConfig } from '../node/load-config.ts';
 import { newDirectoryOf } from '../node/new-directory.ts';
 import { nodeLogin, tlsOf } from '../node/snapshotter/members.ts';
 import { demandMeantNodeStore } from '../node/store-spelling.ts';
-import { peerPortOf, type ConfigValues } from '../server/config/directives.ts';
+import type { LoadedConfig } from '../server/config/config-file.ts';
+import { peerPortOf } from '../server/config/directives.ts';
 import { askCluster, type KnownMember } from './members-command.ts';
 
 /** Refuses a store that `serve` would refuse, before the directory is made. */
-function checkedValues(file: string | undefined, directives: readonly string[]): Readonly<ConfigValues> {
+function checkedConfig(file: string | undefined, directives: readonly string[]): LoadedConfig {
   const loaded = loadConfig(nodeConfigFiles, file, directives);
   demandMeantNodeStore(loaded);
-  return loaded.values;
+  return loaded;
 }
 
+/** `rejoin`: the node has lost its directory, and votes only when its peers have taken it in again. */
 export function init(file: string | undefined, directives: readonly string[], rejoin: boolean): DataDirIdentity {
-  return initWith(checkedValues(file, directives), rejoin);
+  const loaded = checkedConfig(file, directives);
+  const dir = path.resolve(loaded.values.dir);
+  const rejoinReason = rejoin ? 'holdfast init --rejoin yes' : undefined;
+  // A directory with a node is refused for that reason.
+  return initDataDir(dir, { ...newDirectoryOf(loaded, rejoin || hasNode(dir) ? [] : [dir]), rejoinReason });
 }
 
 /**
@@ -35,7 +42,7 @@ export async function join(
   through: string,
   rejoin: boolean,
 ): Promise<DataDirIdentity> {
-  const values = checkedValues(file, directives);
+  const { values } = checkedConfig(file, directives);
   const { clusterId, members } = await askCluster({
     ...parseAddress(through, ''),
     ...nodeLogin(values),
@@ -100,10 +107,4 @@ export function joinWith(
     joined: rejoinReason === undefined,
     rejoinReason,
   });
-}
-
-/** `rejoin`: the node has lost its directory, and votes only when its peers have taken it in again. */
-export function initWith(values: Readonly<ConfigValues>, rejoin: boolean): DataDirIdentity {
-  const rejoinReason = rejoin ? 'holdfast init --rejoin yes' : undefined;
-  return initDataDir(path.resolve(values.dir), { ...newDirectoryOf(values), rejoinReason });
 }

@@ -41,9 +41,3 @@ export function logIgnored(
       'ignored a line of blanks at the end of a file that a variable names',
     );
 }
-
-/** Warns of the file that Redis would load at its start: a user who has kept Redis's `dir` expects those data. */
-export function logIgnoredDump(dir: string, logger: Logger): void {
-  const file = path.resolve(dir, 'dump.rdb');
-  if (fs.existsSync(file)) logger.warn({ file }, 'ignored a dump of Redis in dir; holdfast import loads it');
-}

@@ -7,13 +7,18 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { OperationalError } from '../base/errors.ts';
 import type { DataDirInit } from '../log/disk/data-dir.ts';
+import type { LoadedConfig } from '../server/config/config-file.ts';
 import { type ConfigValues, peerPortOf } from '../server/config/directives.ts';
 import { RestoreFile, type RestoredMember, type RestoreMeta } from '../snapshots/format/restore-files.ts';
 import { readMeta } from '../snapshots/install/snapshot-files.ts';
 import { derivedClusterId, type Member, membersOf, numbered, storedMembers } from './cluster-layout.ts';
+import { demandNoRedisFiles } from './redis-files.ts';
 
-export function newDirectoryOf(values: Readonly<ConfigValues>): DataDirInit {
+/** `foundedIn`: the directories that must not have Redis's files, unless it is a restore; none if the cluster exists. */
+export function newDirectoryOf(loaded: LoadedConfig, foundedIn: readonly string[]): DataDirInit {
+  const { values } = loaded;
   const restored = restoredMeta(path.resolve(values.dir), values['cluster-id']);
+  if (restored === undefined) demandNoRedisFiles(foundedIn, loaded);
   const members = restored?.members === undefined ? membersOf(values) : restoredMembers(values, restored.members);
   const self = members.find((member) => member.name === values['node-id'])!;
   if (!values['member-data'] && members.length === 1) {

@@ -56,7 +56,8 @@ import { StoredSnapshots } from '../snapshots/install/snapshot-installer.ts';
 import { ThreadSums } from '../snapshots/install/sums-thread.ts';
 import { LiveWriter } from '../snapshots/live/writer.ts';
 import type { Access } from './access.ts';
-import { logIgnored, logIgnoredDump, nodeConfigFiles } from './config-files.ts';
+import { logIgnored, nodeConfigFiles } from './config-files.ts';
+import { logRedisFiles } from './redis-files.ts';
 import { limitAtStartOf, loggerOptionsOf, type ConsensusReady, type ConsensusThread } from './consensus-start.ts';
 import { dialWith } from './dial.ts';
 import { die } from './die.ts';
@@ -151,7 +152,7 @@ export class Node {
     const config = new Config(asFounded(this.#loaded, ready), nodeConfigFiles, machine);
     this.#limitClients(config);
     logIgnored(this.#loaded, this.#logger);
-    logIgnoredDump(config.values.dir, this.#logger);
+    logRedisFiles(this.#loaded, this.#logger);
     const snapshotter = snapshotterBeside(this.#hasSnapshotter, config.values['snapshot-source']);
     this.#memory = new NodeMemory(machine, config.values, snapshotter, () => this.#engine?.derivedBytes ?? 0);
     const server = this.#makeServer(config, machine, ready, services);

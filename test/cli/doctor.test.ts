@@ -76,6 +76,7 @@ const well: Facts = {
     isWritable: true,
     identity,
     hasLog: true,
+    hasRestore: false,
     user: 1000,
     foreign: [],
     otherUser: undefined,
@@ -87,6 +88,7 @@ const well: Facts = {
     totalBytes: 100 * GiB,
     holder: 77,
   },
+  redisFiles: [],
   keys: { ids: ['k1', 'k2'], fileIds: ['k0'], currentId: 'k2', error: undefined },
   syncs: [0.4, 0.5, 2],
   system: {
@@ -121,6 +123,26 @@ test('a node that has all it needs gets one ok for each check', () => {
   const findings = findingsOf(well);
   expect(remarks(well)).toEqual([]);
   expect(new Set(findings.map(({ check }) => check)).size).toBe(findings.length);
+});
+
+test("Redis's files are a problem only where they stop a founding", () => {
+  const verdict = (changes: Partial<Facts>): string[] =>
+    findingsOf({ ...stopped, members: [silent], redisFiles: ['/data/dump.rdb'], ...changes })
+      .filter(({ check }) => check === 'files of Redis')
+      .map(({ level, text }) => `${level}: ${text}`);
+  const empty = { ...stopped.directory, identity: undefined, hasLog: false };
+  expect(verdict({ directory: empty })).toEqual([
+    expect.stringMatching(
+      /^problem: .*\/data\/dump\.rdb.*move these files away or set another dir, start Holdfast, and load/,
+    ),
+  ]);
+  for (const changes of [
+    {},
+    { directory: empty, members: [member] },
+    { directory: { ...empty, hasRestore: true } },
+    { directory: empty, values: { ...values, 'restore-if-empty': true } },
+  ])
+    expect(verdict(changes)).toEqual([expect.stringMatching(/^note: .*\/data\/dump\.rdb/)]);
 });
 
 const tierAnswer = {

@@ -63,16 +63,6 @@ test('redis.conf as Debian ships it starts a node once its dir is another', asyn
   client.close();
 });
 
-test("a node warns that it does not load Redis's dump from its dir", async () => {
-  const dir = scratch();
-  const own = ['--port', String(await freePort()), '--dir', dir];
-  fs.writeFileSync(path.join(dir, 'dump.rdb'), 'REDIS0011');
-  const node = new HoldfastProcess(['start', ...own]);
-  onTestFinished(() => node.kill('SIGKILL'));
-  await node.says(/ready to serve/);
-  expect(node.output).toMatch(/ignored a dump of Redis in dir; holdfast import loads it.*dump\.rdb/);
-});
-
 test('a mistake on the command line names the directive', async () => {
   expect(await fails('serve', '--port', 'seven')).toMatch(/port.*seven.*0.*65535/);
   expect(await fails('serve', '--election-timeout-ms', '100', '--heartbeat-interval-ms', '50')).toMatch(

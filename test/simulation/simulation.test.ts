@@ -143,6 +143,9 @@ describe('the cluster in simulation', () => {
       'set aside',
       'operator steps',
       'volumes returned',
+      'files of Redis moved',
+      'rejoins beside Redis',
+      'restores beside Redis',
     ])
       expect(totals.counts[name], name).toBeGreaterThan(0);
   });

@@ -108,7 +108,8 @@ export function planNodes(plan: ClusterPlan): NodePlan[] {
           'another directory',
       );
     }
-    const create = known === undefined ? newDirectoryOf(values) : undefined;
+    const foundedIn = holdsNodes(dir) ? [] : [values.dir, dir, path.dirname(secretFile)];
+    const create = known === undefined ? newDirectoryOf(loaded, foundedIn) : undefined;
     const clusterId = known?.clusterId ?? create?.clusterId ?? '';
     if (clusterId !== '') clusterIds.set(name, clusterId);
     // Nodes on one machine need different ports.

@@ -82,6 +82,8 @@ export interface StartOptions {
   readonly incarnation: string;
   /** Returns why no cluster may be founded with this node; '': no reason. */
   readonly objection: () => string;
+  /** Returns a text that names Redis's files in the directory, and says what to do; '': there are none. */
+  readonly redisFiles: () => string;
   readonly backups: Backups | undefined;
   readonly clock: Clock;
   /** Formats a log time as restore-to-moment takes it. */

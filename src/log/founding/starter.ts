@@ -20,6 +20,8 @@
 //   meanwhile.
 // - [whole-data-stay] restore-if-empty does not act while a founder waits for a successor with the whole directory of
 //   an older cluster. That successor may be a trial, whose backup lacks acknowledged writes.
+// - [not-beside-redis] No cluster begins empty while a node has Redis's files, whose owner expects those data. They
+//   stop neither a restore nor a node that enters a cluster.
 import { assert } from '../../base/assert.ts';
 import { placeAfter, type StoredCluster } from '../../base/cluster-record.ts';
 import { OperationalError } from '../../base/errors.ts';
@@ -121,6 +123,7 @@ export class Starter {
 
   get #ownAnswer(): EmptyAnswer {
     const { self, label, incarnation, mayRestore, clusterId, objection, backups, restored, former } = this.#options;
+    const redisFiles = this.#options.redisFiles();
     return {
       kind: 'empty',
       name: self.name,
@@ -132,6 +135,7 @@ export class Starter {
       restoredAs: restored?.clusterId ?? '',
       ...this.#order,
       ...(former?.successor !== undefined && { waitsFor: former.successor }),
+      ...(redisFiles !== '' && { redisFiles }),
       objection:
         clusterId === '' || clusterId === restored?.clusterId
           ? objection()
@@ -341,6 +345,7 @@ export class Starter {
       : ((order && (yield* this.#orderedOrigin(order, incarnations, mayRestore))) ??
         (backups && (yield* this.#storedOrigin(backups, replies, mayRestore))));
     const { predecessor, backup, order: obeyed } = origin ?? {};
+    if (backup === undefined) this.#demandNoRedisFiles(answers, mayRestore);
     yield* this.#succession.demandNotDisowned();
     const again = this.#agreed(yield* this.#askAll('found'));
     if (again.some(({ incarnation }, i) => incarnation !== incarnations[i]))
@@ -357,6 +362,18 @@ export class Starter {
       ...(obeyed && { replaces: obeyed.clusterId, isFromSurvivor: by !== undefined }),
     };
     return { way: 'founds', clusterId, members: founders, isLate: false, founding, replaces: founding.replaces };
+  }
+
+  /** Makes the files an obstacle, so that the other founders give the same reason. */
+  #demandNoRedisFiles(answers: Answers, mayRestore: boolean): void {
+    const holders = [...answers.values()]
+      .flatMap((answer) => (typeof answer !== 'string' && answer.kind === 'empty' ? [answer] : []))
+      .filter(({ redisFiles }) => redisFiles !== undefined)
+      .toSorted(byName);
+    if (holders.length === 0) return;
+    const names = holders.map(({ name }) => name).join(', ');
+    const reason = `no cluster is founded because of ${names}: ${holders[0]!.redisFiles}`;
+    throw this.#blocked(reason, STORE_PAUSE_MS, mayRestore);
   }
 
   #demandAnswers(answers: Answers): void {

@@ -9,6 +9,7 @@ import { otherOwner } from '../../log/disk/data-dir.ts';
 import { type DataDirIdentity, readIdentity } from '../../log/disk/identity-file.ts';
 import { type Fate, fateAtStart, fateByPeers, type OwnDirectory } from '../../log/founding/own-directory.ts';
 import { inquire } from '../../log/peers/inquiries.ts';
+import type { LoadedConfig } from '../../server/config/config-file.ts';
 import type { ConfigValues } from '../../server/config/directives.ts';
 import { finished } from '../../snapshots/restore/promised-jobs.ts';
 import { membersOf } from '../cluster-layout.ts';
@@ -21,7 +22,7 @@ import { WaitingPorts } from './waiting-ports.ts';
 const ANSWER_MS_MAX = 1000;
 const ASK_AGAIN_MS = 3000;
 
-export interface Surroundings {
+export interface Surroundings extends Pick<LoadedConfig, 'ignoredValues'> {
   readonly values: ConfigValues;
   readonly dir: string;
   readonly tls: NodeTls | undefined;

@@ -38,6 +38,7 @@ import { loggerOptionsOf } from '../consensus-start.ts';
 import { restoredMembers, restoredMeta } from '../new-directory.ts';
 import type { NodeTls } from '../node-tls.ts';
 import { recoveryOrderOf } from '../recovery-order.ts';
+import { demandNoRedisFiles, redisFilesIn, redisFilesText } from '../redis-files.ts';
 import { ask, fateOfNode, type Surroundings, watchForSuccessor } from './own-node.ts';
 import { formerData, StoreBackups } from './store-backups.ts';
 import { WaitingPorts } from './waiting-ports.ts';
@@ -49,10 +50,10 @@ const STOP_SIGNALS = ['SIGINT', 'SIGTERM'] as const;
 
 /** Resolves once the directory has a node; that may be never. */
 export async function prepareDirectory(loaded: LoadedConfig, tls: NodeTls | undefined): Promise<void> {
-  const { values } = loaded;
+  const { values, ignoredValues } = loaded;
   const dir = path.resolve(values.dir);
   const logger = new PinoLogger({ ...loggerOptionsOf(values), thread: 'consensus' });
-  const around = { values, dir, tls, logger, clock: new NodeClock() };
+  const around = { values, ignoredValues, dir, tls, logger, clock: new NodeClock() };
   // A container's first process gets only the signals that it handles.
   const stop = (): never => process.exit(0);
   for (const signal of STOP_SIGNALS) process.on(signal, stop);
@@ -128,6 +129,10 @@ async function becomeMember(around: Surroundings, former?: Omit<FormerNode, 'res
   const restored = restoredIn(around);
   const members = restored?.members ?? membersOf(values);
   const peers = members.map(({ id: _id, ...address }) => address);
+  const order = recoveryOrderOf(values);
+  // A node that has nobody to ask and nothing to restore can only begin empty, so it fails instead of waiting.
+  if (peers.length === 1 && values['object-store'] === '' && (restored ?? order ?? former) === undefined)
+    demandNoRedisFiles([values.dir], around);
   const empty = new EmptyDir(dir, values['member-data']);
   const ports = new WaitingPorts(values, tls, logger, clock);
   ports.hasOldData = former !== undefined;
@@ -146,7 +151,7 @@ async function becomeMember(around: Surroundings, former?: Omit<FormerNode, 'res
     label: labelOf(values),
     clusterId: values['cluster-id'],
     mayRestore: values['restore-if-empty'],
-    order: recoveryOrderOf(values),
+    order,
     former: former && { ...former, resume },
     restored,
     incarnation: empty.incarnation,
@@ -160,6 +165,7 @@ async function becomeMember(around: Surroundings, former?: Omit<FormerNode, 'res
         return 'a member of a running cluster connects to it; name all members of that cluster in peers';
       return port !== undefined && clock.monotonicMs() < listensFromMs + DIAL_MS ? 'it has only just started' : '';
     },
+    redisFiles: () => redisFilesText(redisFilesIn(values.dir, around)),
     backups: values['object-store'] === '' ? undefined : new StoreBackups(values, logger, dir),
     clock,
     timeText,

@@ -93,6 +93,7 @@ export class EmptyNode {
       restored: undefined,
       incarnation: incarnation(name.slice(-1)),
       objection: () => '',
+      redisFiles: () => '',
       backups: hasStore ? this.#backups() : undefined,
       former: former === undefined ? undefined : this.#former(former, successor),
       clock: this.clock,

@@ -235,3 +235,38 @@ describe('the answer of an empty node', () => {
     expect(objectionOf(restoredAs('mine'))).toBe('');
   });
 });
+
+describe("[not-beside-redis] no cluster begins empty while a node has Redis's files", () => {
+  const FILES = 'Redis has left its data';
+  const holder = (name: string, more: Partial<EmptyAnswer> = {}): EmptyAnswer =>
+    emptyAnswer(name, { redisFiles: FILES, ...more });
+
+  test.each([true, false])('the founding waits until all files are gone; with a store: %s', (hasStore) => {
+    let own = FILES;
+    const n1 = new EmptyNode({ hasStore, redisFiles: () => own });
+    const clean = n1.answers['n3'] as EmptyAnswer;
+    n1.answers['n3'] = { ...clean, redisFiles: FILES };
+    expect(n1.round()).toBe(`no cluster is founded because of n1, n3: ${FILES}`);
+    expect(n1.asked('look').redisFiles).toBe(FILES);
+    own = '';
+    expect(n1.roundAfter(10_000)).toBe(`no cluster is founded because of n3: ${FILES}`);
+    expect(n1.asked('look').obstacle, 'the other founders repeat it').toMatch('because of n3');
+    expect(n1.records).toEqual([]);
+    n1.answers['n3'] = clean;
+    expect(n1.roundAfter(10_000)).toMatchObject(FOUNDS);
+  });
+
+  test('the files of a witness count, and those of a node that is no founder', () => {
+    expect(outcomeOf({ answers: { n2: holder('n2', { incarnation: WITNESS }) } })).toMatch('because of n2');
+    expect(outcomeOf({ peers: WITH_N4, answers: { n4: holder('n4') } })).toMatch('because of n4');
+  });
+
+  test.each<[string, Script]>([
+    ['a rejoin', { answers: { n2: leader('n2', 'c') } }],
+    ["an operator's restore", { restored: { clusterId: 'new', backup: backupOf('old') } }],
+    ['restore-if-empty', { mayRestore: true, stored: [archived('old', 1, 2)], answers: { n2: holder('n2') } }],
+  ])('%s is not refused', (_, script) => {
+    const member = made(outcomeOf({ ...script, redisFiles: () => FILES }));
+    expect(member.way === 'rejoins' || member.founding?.backup?.clusterId === 'old').toBe(true);
+  });
+});

@@ -16,6 +16,7 @@ import { Trace, Violation } from '../trace.ts';
 import { Ledger } from './ledger.ts';
 import { Orders } from './orders.ts';
 import { Pod } from './pod.ts';
+import { RedisFiles } from './redis-files.ts';
 import { Returns } from './returns.ts';
 import { ARCHIVE_MS, SimStore } from './store.ts';
 import { Trial } from './trial.ts';
@@ -38,6 +39,7 @@ export class FoundingSimulator {
   readonly returns: Returns;
   readonly orders: Orders;
   readonly trial: Trial;
+  readonly redisFiles: RedisFiles;
   readonly counts = {
     founds: 0,
     joins: 0,
@@ -77,6 +79,7 @@ export class FoundingSimulator {
     this.store = hasStore ? new SimStore(this.scheduler, new Prng(seed, 2), new Prng(seed, 6).chance(0.2)) : undefined;
     this.orders = new Orders(this, new Prng(seed, 4));
     this.trial = new Trial(this, new Prng(seed, 7));
+    this.redisFiles = new RedisFiles(this.scheduler, new Prng(seed, 8), options.redisFiles);
     this.ledger = new Ledger(this.store, (founding) => this.orders.served(founding));
     this.mayRestore = prng.chance(0.6) && !this.#losesAllEarly;
     const drawn = prng.chance(0.7) ? 3 : 5;
@@ -127,7 +130,13 @@ export class FoundingSimulator {
       simulatedMs: this.scheduler.nowMs,
       entries: [...this.ledger.clusters.values()].reduce((sum, { log }) => sum + log.length, 0),
       traceHash: this.#events.hash,
-      counts: { ...this.ledger.counts, ...this.orders.counts, ...this.trial.counts, ...this.counts },
+      counts: {
+        ...this.ledger.counts,
+        ...this.orders.counts,
+        ...this.trial.counts,
+        ...this.redisFiles.counts,
+        ...this.counts,
+      },
       faults: this.#faults,
       failure,
       tail: this.#events.tail(),

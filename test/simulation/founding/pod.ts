@@ -219,6 +219,7 @@ export class Pod {
       former === undefined
         ? (this.incarnation ??= this.#newIncarnation())
         : (this.successor ??= this.#newIncarnation());
+    sim.redisFiles.mounted(incarnation);
     sim.orders.waits(incarnation, process.order, former?.clusterId);
     const starter = new Starter({
       self: this.address,
@@ -242,11 +243,13 @@ export class Pod {
       restored: former === undefined ? this.restored : undefined,
       incarnation,
       objection: () => (this.wasRemoved && former === undefined ? 'it was removed' : ''),
+      redisFiles: () => sim.redisFiles.textFor(incarnation),
       backups: sim.store?.backupsFor(process.thread),
       clock: process.thread.clock,
       timeText: String,
       ask: (to, inquiry, done) => sim.ask(this, to, inquiry, done),
       create: (member) => {
+        sim.redisFiles.creates(member, incarnation);
         sim.trial.creates(member, former !== undefined);
         if (former !== undefined) {
           this.successor = undefined;
@@ -265,6 +268,7 @@ export class Pod {
       waits: (reason) => {
         if (reason !== this.reason) this.#note(`waits: ${reason}`);
         this.reason = reason;
+        sim.redisFiles.waits(reason);
       },
     });
     process.answer = (inquiry) => starter.answer(inquiry);

@@ -66,6 +66,16 @@ export const FOUNDING_BUGS: readonly SeededBug[] = [
     'yield* this.#demandNewest(founding, answers);',
     ';',
   ),
+  {
+    ...bug(
+      'only the first founder looks for the files of Redis',
+      ['beside Redis'],
+      'founding/starter.ts',
+      '({ redisFiles }) => redisFiles !== undefined',
+      '({ redisFiles, name }) => redisFiles !== undefined && name === this.#options.self.name',
+    ),
+    options: { founding: true, redisFiles: true },
+  },
   ...[
     bug(
       'an order that stays set acts again',
