@@ -1,6 +1,7 @@
 // Installs the tools that some tests need: redis-server, memcached and lua5.1 (oracles), redis-cli, tcl,
-// python3-redis, python3-swift (an S3 server), and libraries of other languages for test/programs. They come from
-// Debian, if this process may install packages. A test whose tool is missing reports that it was skipped.
+// python3-redis, python3-swift (an S3 server), redis_exporter, and libraries of other languages for test/programs.
+// They come from Debian, if this process may install packages. A test whose tool is missing reports that it was
+// skipped.
 import { spawnSync } from 'node:child_process';
 import { ARQ, CELERY_5_6, ensureNewerServers, REDIS_8, REDIS_PY_7 } from './newer-servers.mjs';
 
@@ -57,6 +58,15 @@ const MEMCACHED = [
   { name: 'Dalli', package: 'ruby-dalli', check: ['ruby', ['-e', 'require "dalli"']] },
 ];
 
+const EXPORTER = {
+  name: 'prometheus-redis-exporter',
+  package: 'prometheus-redis-exporter',
+  check: ['prometheus-redis-exporter', ['--version']],
+};
+
+/** Tools whose packages start a service of the same name. */
+const SERVICES = ['redis-server', 'memcached', 'etcd', 'postgresql', EXPORTER.name];
+
 const works = ([command, args]) => spawnSync(command, args, { stdio: 'ignore' }).status === 0;
 
 let hasUpdated = false;
@@ -64,6 +74,7 @@ let hasUpdated = false;
 /** Installs the servers and tools that Holdfast's own tests and the benchmarks compare it with. */
 export function ensureTools() {
   ensure(TOOLS);
+  ensure([EXPORTER]);
   ensureMemcached();
   ensureNewerServers();
 }
@@ -142,8 +153,10 @@ function ensure(tools) {
     { stdio: 'ignore', env },
   );
   for (const { name } of missing)
-    if (['redis-server', 'memcached', 'etcd', 'postgresql'].includes(name))
-      spawnSync('sh', ['-c', `systemctl stop ${name} || service ${name} stop`], { stdio: 'ignore' });
+    if (SERVICES.includes(name))
+      spawnSync('sh', ['-c', `systemctl disable ${name}; systemctl stop ${name} || service ${name} stop`], {
+        stdio: 'ignore',
+      });
   const still = tools.filter(({ check }) => !works(check)).map(({ name }) => name);
   if (result.status !== 0 || still.length > 0) {
     console.error(`holdfast: could not install ${still.join(', ')}: the tests that need them are skipped`);

@@ -23,7 +23,7 @@ import type {
   SessionApi,
   WatchApi,
 } from '../commands/api.ts';
-import type { TopologyApi } from '../commands/cluster/topology.ts';
+import type { RoleApi, TopologyApi, WatchedMaster } from '../commands/cluster/topology.ts';
 import type { ApplyListener, CommandContext, LocalWait } from '../commands/context.ts';
 import type { CommandDeclaration } from '../commands/declaration.ts';
 import type { Migration } from '../commands/keys/migration.ts';
@@ -257,6 +257,8 @@ export interface ServerHost extends ServerApi {
     readonly health: readonly MemberHealth[];
     explain(error: string): string;
     isLost(id: number, silentMs: number): boolean;
+    readonly knownMembers: readonly GroupMember[];
+    readonly leaderSilentMs: number;
     renew(then: () => void): void;
     member(id: number): MemberAddress | undefined;
   };
@@ -282,7 +284,12 @@ export interface ServerHost extends ServerApi {
     readonly diverged: ReadonlyArray<{ readonly name: string; readonly wasOutvoted: boolean }>;
     isOut(member: number): boolean;
   };
-  readonly topology: TopologyApi & { others: OtherClusters | undefined; ownShare: () => SlotShare };
+  readonly roles: RoleApi & { readonly linkAgeMs: number | undefined };
+  readonly topology: TopologyApi & {
+    others: OtherClusters | undefined;
+    ownShare: () => SlotShare;
+    watchedMaster(session: SessionApi): WatchedMaster;
+  };
   readonly services: readonly Service[];
   readonly checks: ActiveList<CommandCheck>;
   readonly observers: ActiveList<ApplyObserver>;

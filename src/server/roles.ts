@@ -9,7 +9,7 @@ import type { RoleApi, ServerMode } from '../commands/cluster/topology.ts';
 import type { ServerHost } from './host.ts';
 import type { SessionView } from './sessions/session-view.ts';
 
-type Host = Pick<ServerHost, 'availability' | 'engine' | 'options' | 'sessions'>;
+type Host = Pick<ServerHost, 'availability' | 'engine' | 'monotonicMs' | 'options' | 'sessions'>;
 
 type SessionId = Pick<SessionView, 'id'>;
 
@@ -19,6 +19,8 @@ export class Roles implements RoleApi {
   /** Connections still to be closed: this node leads, and they were told that it is a replica. */
   #misled: SessionView[] = [];
   #led = false;
+  /** Leader that this node knows, or 0, and since when; undefined until it has known one. */
+  #known: { readonly leader: number; readonly sinceMs: number } | undefined;
 
   constructor(server: Host) {
     this.#server = server;
@@ -31,6 +33,13 @@ export class Roles implements RoleApi {
 
   get isMaster(): boolean {
     return this.#leads || this.#server.options.config.values['follower-role'] === 'master';
+  }
+
+  /** Time for which this node has followed its leader, or has had none that serves; undefined if it never knew one. */
+  get linkAgeMs(): number | undefined {
+    const { availability, engine } = this.#server;
+    if (engine.isLeader) return availability.unavailableMs;
+    return this.#known && this.#server.monotonicMs() - this.#known.sinceMs;
   }
 
   roleFor(session: SessionId): boolean {
@@ -51,7 +60,9 @@ export class Roles implements RoleApi {
   }
 
   stateChanged(): void {
-    const { sessions } = this.#server;
+    const { engine, sessions } = this.#server;
+    if (engine.leader !== (this.#known?.leader ?? 0))
+      this.#known = { leader: engine.leader, sinceMs: this.#server.monotonicMs() };
     if (this.#leads === this.#led) return;
     this.#led = this.#leads;
     this.#misled = this.#led

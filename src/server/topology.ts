@@ -16,7 +16,7 @@ import type { ClientSocket } from '../base/interfaces/client-listener.ts';
 import { sha1Hex } from '../base/sha.ts';
 import { ALL_SLOTS } from '../base/slot-ranges.ts';
 import type { GroupMember, SessionApi } from '../commands/api.ts';
-import type { Shard, ShardNode, TopologyApi } from '../commands/cluster/topology.ts';
+import type { Shard, ShardNode, TopologyApi, WatchedMaster } from '../commands/cluster/topology.ts';
 import { type Audience, clientAddressOf, endpointOf, shownAddress } from './announced.ts';
 import {
   type ClusterReport,
@@ -125,30 +125,48 @@ export class Topology implements TopologyApi {
     this.#describe(session, leader, 'replication', done);
   }
 
+  /** Returns at once the master that SENTINEL names, from a status that may be a second old. */
+  watchedMaster(session: SessionApi): WatchedMaster {
+    const { knownMembers } = this.#server.group;
+    const { isLed, master, replicas } = this.#ownShard(knownMembers, this.#socketOf(session), 'last', 'replication');
+    return { name: this.masterName, isLed, host: master.host, port: master.port, replicas: replicas.length };
+  }
+
+  #socketOf(session: SessionApi): ClientSocket | undefined {
+    return this.#server.sessions.get(session.id)?.socket;
+  }
+
   #describe(session: SessionApi, leader: 'next' | 'last', audience: Audience, done: (shard: Shard) => void): void {
-    const { availability, engine, options, sessions } = this.#server;
-    const socket = sessions.get(session.id)?.socket;
+    const { availability, engine } = this.#server;
+    const socket = this.#socketOf(session);
     this.#when(
       () => engine.leader !== 0 || leader === 'last' || availability.shouldBeAvoided,
-      () =>
-        this.#withMembers((members) => {
-          const { shouldBeAvoided } = availability;
-          const report = {
-            name: this.name,
-            clusterId: options.clusterId,
-            reporter: options.nodeId,
-            leader: availability.leader,
-            term: engine.term,
-            members: reportedMembers(this.#server, members, addressOf(socket?.localAddr ?? '').port).map(
-              (member): ReportedMember =>
-                shouldBeAvoided && member.id === options.nodeId ? { ...member, health: 'fail' } : member,
-            ),
-          };
-          const standIn = leader === 'last' ? this.#leader?.id : undefined;
-          const shard = this.#shardOf(report, this.ownShare(), socket, audience, standIn);
-          done({ ...shard, isDeadEnd: shouldBeAvoided && !shard.isLed });
-        }),
+      () => this.#withMembers((members) => done(this.#ownShard(members, socket, leader, audience))),
     );
+  }
+
+  #ownShard(
+    members: readonly GroupMember[],
+    socket: ClientSocket | undefined,
+    leader: 'next' | 'last',
+    audience: Audience,
+  ): Shard {
+    const { availability, engine, options } = this.#server;
+    const { shouldBeAvoided } = availability;
+    const report = {
+      name: this.name,
+      clusterId: options.clusterId,
+      reporter: options.nodeId,
+      leader: availability.leader,
+      term: engine.term,
+      members: reportedMembers(this.#server, members, addressOf(socket?.localAddr ?? '').port).map(
+        (member): ReportedMember =>
+          shouldBeAvoided && member.id === options.nodeId ? { ...member, health: 'fail' } : member,
+      ),
+    };
+    const standIn = leader === 'last' ? this.#leader?.id : undefined;
+    const shard = this.#shardOf(report, this.ownShare(), socket, audience, standIn);
+    return { ...shard, isDeadEnd: shouldBeAvoided && !shard.isLed };
   }
 
   /** Uses the last status once this node cannot serve, since its consensus thread may never send another. */
@@ -166,7 +184,7 @@ export class Topology implements TopologyApi {
   describeAll(session: SessionApi, done: (shards: readonly Shard[]) => void): void {
     const { others } = this;
     if (others === undefined) return this.#describe(session, 'next', 'cluster', (own) => done([own]));
-    const socket = this.#server.sessions.get(session.id)?.socket;
+    const socket = this.#socketOf(session);
     const notify = (own: Shard): void =>
       done([
         own,

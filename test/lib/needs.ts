@@ -32,6 +32,7 @@ const CHECKS = {
   flock: program('flock'),
   perl: program('perl'),
   prlimit: program('prlimit'),
+  redis_exporter: program('prometheus-redis-exporter'),
   ss: program('ss'),
 } satisfies Record<string, () => true | string>;
 

@@ -67,6 +67,9 @@ function stateOf({ host, port, id, health, silentMs }: ShardNode, name: string, 
   ];
 }
 
+/** Returns the priority in Redis's terms, where 0 means never promoted. It says nothing about leader-priority. */
+export const replicaPriority = (votes: boolean): number => (votes ? 100 : 0);
+
 const quorumOf = ({ replicas }: Shard): number => Math.floor((1 + replicas.length) / 2) + 1;
 
 function replyMaster(reply: Reply, shard: Shard, name: string): void {
@@ -98,11 +101,11 @@ function replyReplicas(reply: Reply, { master, replicas }: Shard): void {
       ['info-refresh', 0],
       ['role-reported', 'slave'],
       ['role-reported-time', 0],
-      ['master-link-down-time', 0],
+      ['master-link-down-time', replica.health === 'fail' ? Math.max(0, Math.round(replica.silentMs)) : 0],
       ['master-link-status', replica.health === 'online' ? 'ok' : 'err'],
       ['master-host', master.host],
       ['master-port', master.port],
-      ['slave-priority', 100],
+      ['slave-priority', replicaPriority(replica.health !== 'loading')],
       ['slave-repl-offset', Math.max(0, replica.matchIndex)],
       ['replica-announced', 1],
     ]);

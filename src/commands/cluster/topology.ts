@@ -41,6 +41,16 @@ export interface Shard {
   readonly closedSlots?: number;
 }
 
+/** Master as INFO sentinel shows it. Without a leader, the address is that of the last one. */
+export interface WatchedMaster {
+  readonly name: string;
+  readonly isLed: boolean;
+  readonly host: string;
+  readonly port: number;
+  /** Number of the other members with data. */
+  readonly replicas: number;
+}
+
 /** Values of `redis_mode` in INFO. */
 export type ServerMode = 'standalone' | 'cluster' | 'sentinel';
 

@@ -35,6 +35,13 @@ export const offsetOf = ({ lastIndex, offset }: Pick<RaftStatus, 'lastIndex' | '
   Math.max(0, offset - lastIndex + Math.max(0, matchIndex));
 
 function role({ reply, server, session }: CommandContext): void {
+  if (server.roles.modeOf(session) === 'sentinel') {
+    reply.array(2);
+    reply.bulkText('sentinel');
+    reply.array(1);
+    reply.bulkText(server.topology.masterName);
+    return;
+  }
   const raft = server.group.status();
   if (!server.roles.roleFor(session)) {
     const leader = masterOf(raft);

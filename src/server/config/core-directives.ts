@@ -631,8 +631,8 @@ const cluster = {
   'sentinel-port': int(0, 0, 65535, {
     group: 'cluster',
     docs:
-      'A second client port, for clients that ask a Redis Sentinel for the master, usually 26379; 0: none. The ' +
-      'client port also answers SENTINEL.',
+      'A second client port, for clients that ask a Redis Sentinel for the master, usually 26379; 0: none. ' +
+      'INFO and ROLE answer there as a Sentinel does. The client port also answers SENTINEL.',
   }),
   'sentinel-master-name': text('mymaster', {
     group: 'cluster',

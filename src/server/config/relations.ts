@@ -2,7 +2,7 @@
 import { LOG_DISK_BYTES_MIN, MiB } from '../../base/limits.ts';
 import { featureRules } from '../../features/all-directives.ts';
 import { LOG_DISK_BYTES_DEFAULT } from './core-directives.ts';
-import { peerPortOf, type ConfigMistake, type ConfigValues, type DirectiveName } from './directives.ts';
+import { clientPortOf, peerPortOf, type ConfigMistake, type ConfigValues, type DirectiveName } from './directives.ts';
 
 const LOOPBACK = /^-?(127(\.\d+){3}|::1|localhost)$/i;
 /** Less is a size without its unit. It would stop the cluster's writes, and leave clients no memory. */
@@ -59,6 +59,7 @@ export function relationMistakes(values: Readonly<ConfigValues>, hasOwnStore = f
     ![values.port, tlsPort, values['sentinel-port'], peerPortOf(values)].includes(
       httpPort,
     ), 'http-port', `${httpPort} is also port, tls-port, sentinel-port or peer-port`);
+  for (const mistake of sentinelMistakes(values)) mistakes.push(mistake);
   for (const mistake of peerMistakes(values)) mistakes.push(mistake);
   const hasObjectStore = values['object-store'] !== '' || hasOwnStore;
   for (const rules of featureRules)
@@ -79,6 +80,25 @@ export function logRoomOf({ 'log-disk-bytes-max': diskMax }: Readonly<ConfigValu
 export function logDiskBytesOn(diskBytes: number, values: Readonly<ConfigValues>): number {
   const half = Math.floor(diskBytes / 2 / MiB) * MiB;
   return Math.max(logDiskBytesNeeded(values), Math.min(LOG_DISK_BYTES_DEFAULT, half));
+}
+
+/** Libraries check by ROLE or INFO that the address which they were given is a master's, so it must be no Sentinel's. */
+function* sentinelMistakes(values: Readonly<ConfigValues>): Iterable<ConfigMistake> {
+  const port = values['sentinel-port'];
+  if (port === 0) return;
+  // Without a Unix socket, a node with neither port takes a free one.
+  if (clientPortOf(values) === 0 && values.unixsocket !== '')
+    yield { directive: 'sentinel-port', problem: 'needs a port or tls-port to which it can send clients' };
+  const given = {
+    port: values.port,
+    peers: values.peers.find(({ id }) => id === values['node-id'])?.clientPort,
+    'cluster-announce-port': values['cluster-announce-port'],
+    'cluster-announce-tls-port': values['cluster-announce-tls-port'],
+    'replica-announce-port': values['replica-announce-port'],
+  };
+  for (const [name, other] of Object.entries(given))
+    if (other === port)
+      yield { directive: 'sentinel-port', problem: `${port} is also this node's client port in ${name}` };
 }
 
 function* peerMistakes(values: Readonly<ConfigValues>): Iterable<ConfigMistake> {

@@ -154,25 +154,41 @@ export class ClusterStatus {
       syncedIndex: this.#syncedIndex,
       offset: this.#server.replicas.offsetAt(lastIndex),
       changing: this.#changing,
-      members: this.#members.map((member) => {
-        const state = this.#states.find((m) => m.id === member.id);
-        return {
-          name: member.name,
-          host: member.host,
-          clientPort: member.clientPort,
-          shown: this.#server.profiles.endpoint(member, 'replication', false),
-          role: state?.role ?? 'voter',
-          matchIndex: state?.match ?? -1,
-          rejoining: state?.rejoining ?? false,
-          connected: state?.connected ?? false,
-          isOut: this.#server.digests.isOut(member.id),
-          lagMs: state?.silentMs ?? -1,
-          hasData: state?.hasData ?? true,
-          health: state?.health,
-          placement: state?.placement,
-        };
-      }),
+      members: this.knownMembers.map((member) => ({
+        ...member,
+        shown: this.#server.profiles.endpoint(member, 'replication', false),
+      })),
     };
+  }
+
+  /** Present members, with what the last status says of them. Unlike `lastMembers`, it has them before the first status. */
+  get knownMembers(): GroupMember[] {
+    return this.#members.map((member) => {
+      const state = this.#states.find((m) => m.id === member.id);
+      return {
+        id: member.id,
+        name: member.name,
+        host: member.host,
+        peerPort: member.peerPort,
+        clientPort: member.clientPort,
+        incarnation: state?.incarnation ?? '',
+        role: state?.role ?? 'voter',
+        matchIndex: state?.match ?? -1,
+        rejoining: state?.rejoining ?? false,
+        connected: state?.connected ?? false,
+        isOut: this.#server.digests.isOut(member.id),
+        lagMs: state?.silentMs ?? -1,
+        hasData: state?.hasData ?? true,
+        health: state?.health,
+        placement: state?.placement,
+      };
+    });
+  }
+
+  /** Time since the leader's last message. It grows also while the consensus thread hangs, and sends no status. */
+  get leaderSilentMs(): number {
+    const silentMs = this.#states.find(({ id }) => id === this.#server.engine.leader)?.silentMs ?? 0;
+    return Math.max(0, silentMs) + (this.#statusPending ? this.#server.monotonicMs() - this.#statusAskedMs : 0);
   }
 
   /** Returns whether a present or former member has been silent for this long, as of the last status. */

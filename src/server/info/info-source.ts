@@ -3,7 +3,7 @@ import type { PoisonState } from '../../base/interfaces/link.ts';
 import { hasRedis8Forms } from '../../base/replicated-settings.ts';
 import type { Users } from '../../commands/acl/users.ts';
 import type { SessionApi } from '../../commands/api.ts';
-import type { ServerMode } from '../../commands/cluster/topology.ts';
+import type { ServerMode, WatchedMaster } from '../../commands/cluster/topology.ts';
 import { masterOf } from '../../commands/server/admin.ts';
 import type { MemoryFigures } from '../../commands/server/memory-figures.ts';
 import type { StockReplica } from '../../commands/server/replica-api.ts';
@@ -162,6 +162,12 @@ export interface InfoRaft {
   readonly leaderAddr: string;
   /** Address that the leader announces; '' and 0 if unknown. */
   readonly master: { readonly host: string; readonly port: number };
+  /** Time since the leader's last message. */
+  readonly leaderSilentMs: number;
+  /** Time for which this node has followed its leader, or has had none; undefined if it never knew one. */
+  readonly linkAgeMs: number | undefined;
+  /** False for a learner, and for a member that is rejoining. */
+  readonly votes: boolean;
   readonly term: number;
   readonly commitIndex: number;
   readonly appliedIndex: number;
@@ -238,6 +244,8 @@ export interface InfoSource {
   readonly stats: InfoStats;
   readonly cpu: InfoCpu;
   readonly raft: InfoRaft;
+  /** Undefined unless the client asks on sentinel-port. */
+  readonly sentinel?: WatchedMaster | undefined;
   readonly replicas: readonly StockReplica[];
   /** Error replies by their prefix. */
   readonly errors: ReadonlyMap<string, number>;
@@ -263,9 +271,11 @@ export function infoSource(server: ServerHost, session?: SessionApi): InfoSource
   const { options, engine, stats } = server;
   const { values } = options.config;
   const facts = options.process();
+  const mode = server.roles.modeOf(session);
+  const asksSentinel = session !== undefined && mode === 'sentinel';
   return {
     server: {
-      mode: server.roles.modeOf(session),
+      mode,
       isMaster: server.roles.isMaster,
       modules: server.modules,
       clusterEnabled: server.topology.clusterEnabled,
@@ -277,7 +287,7 @@ export function infoSource(server: ServerHost, session?: SessionApi): InfoSource
       archBits: 64,
       processId: facts.pid,
       runId: options.runId,
-      tcpPort: clientPortOf(values),
+      tcpPort: asksSentinel ? values['sentinel-port'] : clientPortOf(values),
       tls: options.tls?.(),
       wallMs: options.clock.wallMs(),
       uptimeMs: options.clock.wallMs() - server.startedAtMs,
@@ -300,6 +310,7 @@ export function infoSource(server: ServerHost, session?: SessionApi): InfoSource
     stats: statsOf(server),
     cpu: { systemSeconds: facts.systemCpuSeconds, userSeconds: facts.userCpuSeconds },
     raft: raftOf(server),
+    sentinel: asksSentinel ? server.topology.watchedMaster(session) : undefined,
     replicas: server.replicas.connected,
     errors: stats.errorCodes,
     commands: commandsOf(server),
@@ -400,7 +411,7 @@ function statsOf(server: ServerHost): InfoStats {
   };
 }
 
-function raftOf({ availability, digests, divergence, engine, group, services }: ServerHost): InfoRaft {
+function raftOf({ availability, digests, divergence, engine, group, roles, services }: ServerHost): InfoRaft {
   const raft = group.status();
   const { note } = divergence;
   const own = note === undefined ? [] : [{ name: raft.nodeName, wasOutvoted: note.isOutvoted === true }];
@@ -412,6 +423,9 @@ function raftOf({ availability, digests, divergence, engine, group, services }: 
     leaderId: raft.leaderName,
     leaderAddr: raft.leaderAddr,
     master: masterOf(raft),
+    leaderSilentMs: group.leaderSilentMs,
+    linkAgeMs: roles.linkAgeMs,
+    votes: raft.members.some(({ name, role, rejoining }) => name === raft.nodeName && role === 'voter' && !rejoining),
     term: raft.term,
     commitIndex: raft.commitIndex,
     appliedIndex: raft.appliedIndex,

@@ -2,6 +2,8 @@
 // that Holdfast lacks (fork, AOF rewrite, replication backlog), with the value that Redis gives if there was none.
 // Fields not measured here are left out: docs/compatibility.md, info-fields.
 import { assert } from '../../base/assert.ts';
+import { replicaPriority } from '../../commands/cluster/sentinel.ts';
+import type { WatchedMaster } from '../../commands/cluster/topology.ts';
 import { offsetOf } from '../../commands/server/admin.ts';
 import { REDIS_VERSION } from '../../commands/server/redis-version.ts';
 import { MACHINE_VERSION } from '../../engine/machine/machine.ts';
@@ -313,14 +315,20 @@ function statsSection({ stats, threads }: InfoSource): InfoField[] {
 function replicationSection({ replicas: connected, raft, server }: InfoSource): InfoField[] {
   const fields: InfoField[] = [['role', server.isMaster ? 'master' : 'slave']];
   if (!server.isMaster) {
+    const isUp = raft.leaderId !== '' && raft.state !== 'leader';
+    const linkSeconds = raft.linkAgeMs === undefined ? -1 : Math.floor(raft.linkAgeMs / 1000);
     fields.push(
       ['master_host', raft.master.host],
       ['master_port', raft.master.port],
-      ['master_link_status', raft.leaderId === '' || raft.state === 'leader' ? 'down' : 'up'],
+      ['master_link_status', isUp ? 'up' : 'down'],
+      ['master_last_io_seconds_ago', isUp ? Math.floor(raft.leaderSilentMs / 1000) : -1],
       ['master_sync_in_progress', 0],
       ['slave_read_repl_offset', raft.lastIndex],
       ['slave_repl_offset', raft.appliedIndex],
+      [isUp ? 'master_link_up_since_seconds' : 'master_link_down_since_seconds', linkSeconds],
+      ['slave_priority', replicaPriority(raft.votes)],
       ['slave_read_only', 0],
+      ['replica_announced', 1],
     );
   }
   const replicas = raft.state === 'leader' ? raft.replicas : [];
@@ -352,6 +360,21 @@ function replicationSection({ replicas: connected, raft, server }: InfoSource): 
     ['repl_backlog_histlen', 0],
   );
   return fields;
+}
+
+/** Agrees with SENTINEL MASTERS. A node has no TILT mode, and runs no scripts at a failover. */
+function sentinelSection({ name, isLed, host, port, replicas }: WatchedMaster): InfoField[] {
+  const counts = `slaves=${replicas},sentinels=${replicas + 1}`;
+  return [
+    ['sentinel_masters', 1],
+    ['sentinel_tilt', 0],
+    ['sentinel_tilt_since_seconds', -1],
+    ['sentinel_total_tilt', 0],
+    ['sentinel_running_scripts', 0],
+    ['sentinel_scripts_queue_length', 0],
+    ['sentinel_simulate_failure_flags', 0],
+    ['master0', `name=${name},status=${isLed ? 'ok' : 'odown'},address=${host}:${port},${counts}`],
+  ];
 }
 
 function raftSection({ raft }: InfoSource): InfoField[] {
@@ -531,14 +554,24 @@ const SECTIONS: readonly Section[] = [
   { name: 'writelatency', title: 'Writelatency', byDefault: false, fields: writeLatencySection },
 ];
 
+/**
+ * Sections that a Sentinel has. On sentinel-port the others are shown only by name, or a monitor of both ports would
+ * count each master and each key twice.
+ */
+const SENTINEL_SECTIONS: ReadonlySet<string> = new Set(['server', 'clients', 'stats', 'cpu', 'sentinel']);
+
 /** Returns the core's sections with the features' fields, and the features' own sections among them. */
-function sectionsOf({ features }: InfoSource): Section[] {
+function sectionsOf({ features, sentinel }: InfoSource): Section[] {
   for (const { section, own } of features)
     assert(
       SECTIONS.some(({ name }) => name === (own?.after ?? section)),
       () => `INFO has no place for the fields of '${section}'`,
     );
-  return SECTIONS.flatMap((core) => [
+  const ofPort: Section[] =
+    sentinel === undefined
+      ? []
+      : [{ name: 'sentinel', title: 'Sentinel', byDefault: true, fields: () => sentinelSection(sentinel) }];
+  return [...SECTIONS, ...ofPort].flatMap((core) => [
     {
       ...core,
       fields: (source) => [
@@ -560,8 +593,10 @@ export function buildInfo(source: InfoSource, sections: readonly string[]): stri
   const wanted = new Set(sections.map((section) => section.toLowerCase()));
   const all = wanted.has('all') || wanted.has('everything');
   const defaults = sections.length === 0 || wanted.has('default');
-  const isImplied = ({ byDefault, isOfRedis8 }: Section): boolean =>
-    (all || (defaults && byDefault)) && (isOfRedis8 !== true || source.server.hasRedis8Forms);
+  const isImplied = ({ name, byDefault, isOfRedis8 }: Section): boolean =>
+    (all || (defaults && byDefault)) &&
+    (isOfRedis8 !== true || source.server.hasRedis8Forms) &&
+    (source.sentinel === undefined || SENTINEL_SECTIONS.has(name));
   return sectionsOf(source)
     .filter((section) => wanted.has(section.name) || isImplied(section))
     .map(

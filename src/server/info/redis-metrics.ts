@@ -95,6 +95,7 @@ const GAUGES: Readonly<Record<string, string>> = {
   master_repl_offset: '',
   second_repl_offset: '',
   slave_expires_tracked_keys: '',
+  slave_priority: '',
   sync_full: 'replica_resyncs_full',
   sync_partial_ok: 'replica_partial_resync_accepted',
   sync_partial_err: 'replica_partial_resync_denied',
@@ -193,6 +194,9 @@ function writeInstance(text: MetricsText, fields: ReadonlyMap<string, string | n
   ]);
   text.family('redis_master_link_up', 'gauge', '1 if the leader is known', [
     { labels: leader, value: Number(fields.get('master_link_status') === 'up') },
+  ]);
+  text.family('redis_master_last_io_seconds_ago', 'gauge', "Seconds since the leader's last message; -1: no leader", [
+    { labels: leader, value: Number(fields.get('master_last_io_seconds_ago')) },
   ]);
   text.family('redis_master_sync_in_progress', 'gauge', 'master_sync_in_progress of INFO', [
     { labels: leader, value: Number(fields.get('master_sync_in_progress')) },

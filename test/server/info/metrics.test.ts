@@ -80,6 +80,8 @@ test('a database without keys has 0 of them, as with the exporter, and is not in
 test('a node that follows says whom, and one without a leader is not ready', () => {
   const node = ManualNode.follower();
   expect(metricsOf(node)).toMatch(/^redis_master_link_up\{master_host="127\.0\.0\.1",master_port="\d+"\} 1$/m);
+  expect(metricsOf(node)).toMatch(/^redis_master_last_io_seconds_ago\{master_host=.*\} 0$/m);
+  expect(metricsOf(node)).toMatch(/^redis_slave_priority 100$/m);
   node.state('follower', 0, 3);
   const text = metricsOf(node);
   expect(text).toContain('\nholdfast_ready 0\n');
