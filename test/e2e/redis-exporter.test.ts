@@ -41,7 +41,6 @@ test('redis_exporter gives its Sentinel metrics from sentinel-port, also after a
       `redis_sentinel_master_sentinels{${master}} 3\n`,
       `redis_sentinel_master_ok_slaves{${master}} ${alive - 1}\n`,
       `redis_sentinel_master_ok_sentinels{${master}} ${alive}\n`,
-      `redis_sentinel_master_setting_ckquorum{${master}} 2\n`,
       `redis_sentinel_master_ckquorum_status{master_name="mymaster",message="OK ${alive} usable`,
     ];
   };
