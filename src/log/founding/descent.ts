@@ -50,7 +50,9 @@ export function descentOf(stored: readonly StoredCluster[], empty: readonly stri
   const [last] = ends;
   if (clusters.length === 0) return { kind: 'none' };
   if (last === undefined || ends.length > 1) return { kind: 'several', ids: ends.map(({ id }) => id) };
-  return { kind: 'one', last, source: sourceOf(last, clusters) };
+  // A founding may turn out to be abandoned only after the next one has named it as its predecessor.
+  const line = stored.filter(({ isDisowned }) => isDisowned !== true);
+  return { kind: 'one', last, source: sourceOf(last, line) };
 }
 
 /** Returns true if an order to replace this cluster has been carried out. It must not act a second time. */

@@ -432,3 +432,14 @@ test.each<[string, Script]>([
   expect(n1.round()).toMatch(text);
   expect(n1.roundAfter(10_000)).toMatchObject(FOUNDS);
 });
+
+test('restore-if-empty goes back over a predecessor that returned volumes show to be abandoned', () => {
+  // The second founding took the first for a cluster that may have run. Now two founders of the first are empty again.
+  const stored = [
+    recorded('first', 1, { founders: 'a23' }),
+    recorded('second', 2, { founders: 'bcd', predecessor: 'first' }),
+  ];
+  const n1 = new EmptyNode({ stored, mayRestore: true });
+  expect(made(n1.round()).founding?.backup).toBeUndefined();
+  expect(n1.restores).toEqual([]);
+});
