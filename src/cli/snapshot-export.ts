@@ -11,7 +11,7 @@ import { takeOption } from '../platform/options.ts';
 import { bar, print, ProgressLine, sizeText, timeText } from '../platform/terminal.ts';
 import { partOf } from '../snapshots/archive/stored-snapshot.ts';
 import { Keyspace } from '../store/keyspace/keyspace.ts';
-import { AMBIGUOUS_ENTRY_HEADS } from '../store/memory/ambiguous-entries.ts';
+import { AMBIGUOUS_ENTRY_HEADS, mayHaveAmbiguousEntry } from '../store/memory/ambiguous-entries.ts';
 import { nameOf } from '../store/rdb/error.ts';
 import { Opcode } from '../store/rdb/format.ts';
 import { RdbOutput } from '../store/rdb/output.ts';
@@ -46,7 +46,7 @@ export async function exportRdb(args: string[]): Promise<void> {
         write(chunk);
         // A snapshot is not compressed, so the head of each of its entries stands in it.
         const searched = Buffer.concat([before, chunk]);
-        mayBeAmbiguous ||= AMBIGUOUS_ENTRY_HEADS.some((head) => searched.includes(head));
+        mayBeAmbiguous ||= mayHaveAmbiguousEntry(searched);
         before = searched.subarray(-OVERLAP_BYTES);
         done += chunk.length;
         line.show(() => bar(done, part.bytes, sizeText(done)));

@@ -7,7 +7,7 @@
 //   too.
 import { errorText } from '../base/errors.ts';
 import { latin1Of } from '../base/latin1.ts';
-import { readsLongBacklens, withLongBacklensAgain } from '../commands/dump/ambiguous-payloads.ts';
+import { streamWayTo, withLongBacklensAgain } from '../commands/dump/ambiguous-payloads.ts';
 import type { Migration } from '../commands/keys/migration.ts';
 import { lookupCurrent } from '../platform/names/lookups.ts';
 import type { RespValue } from '../resp/reply-parser.ts';
@@ -155,7 +155,7 @@ class Mover {
     const long = withLongBacklensAgain(payload);
     if (long === undefined) return payload;
     const [info] = await this.#there([this.#target!.send(['INFO', 'server'])]);
-    return info?.kind === 'bulk' && readsLongBacklens(latin1Of(info.bytes)) ? long : payload;
+    return info?.kind === 'bulk' && streamWayTo(latin1Of(info.bytes)) === 'long' ? long : payload;
   }
 
   async #here(args: readonly Arg[]): Promise<RespValue> {

@@ -137,6 +137,19 @@ test.for([
   },
 );
 
+test('an ambiguous element is found among thousands of small ones, and only there', () => {
+  const node = new Harness();
+  node.settings['list-max-listpack-size'] = -5;
+  const numbers = Array.from({ length: 5000 }, (_, i) => i);
+  node.runList(['RPUSH', 'k', ...numbers, TEXT, ...numbers]);
+  node.runList(['RPUSH', 'decoy', ...numbers, AMBIGUOUS_ENTRY_HEADS[0]!, ...numbers]);
+  const dumpOf = (key: string): Buffer => Buffer.from(node.run('DUMP', key) as string, 'latin1');
+  expect(hasAmbiguousEntry(dumpOf('k'))).toBe(false);
+  expect(node.run('RESTORE', 'copy', 0, dumpOf('k'))).toBe('OK');
+  expect(node.run('LRANGE', 'copy', 0, -1)).toEqual(node.run('LRANGE', 'k', 0, -1));
+  expect(dumpOf('decoy').equals(payloadOf(node.keyspace, handleOf(node, 'decoy')))).toBe(true);
+});
+
 test('DUMP gives a client no ambiguous entry, and gives a script the stored bytes, as in earlier releases', () => {
   const node = new Harness();
   node.run('RPUSH', 'k', 'a', TEXT, 'b');
@@ -172,11 +185,27 @@ describe('an ambiguous stream', () => {
 
   test('goes to Redis by commands, none of which has a listpack with such an entry', () => {
     const [node, target] = [source(), new Harness()];
-    for (const args of wholeKeyCommands(node.keyspace, { name: 'k', handle: handleOf(node, 'k') }, { kind: 'redis' })) {
+    for (const args of wholeKeyCommands(
+      node.keyspace,
+      { name: 'k', handle: handleOf(node, 'k') },
+      { kind: 'redis', streamWay: 'commands' },
+    )) {
       expect(args.some((arg) => arg instanceof Uint8Array && hasAmbiguousEntry(arg))).toBe(false);
       expect(target.runList(args)).not.toHaveProperty('error');
     }
     expect(factsOf(target)).toEqual(factsOf(node));
+  });
+
+  test('is whole in the file of a reader that gives no sign of lacking long backlens, such as a backup tool', () => {
+    const node = source();
+    const dump = new Dump(node.keyspace, { aux: [], hasKeys: true });
+    const chunks: Uint8Array[] = [];
+    while (!dump.isEnded) {
+      dump.writeSome(1);
+      for (let chunk = dump.take(); chunk !== undefined; chunk = dump.take()) chunks.push(chunk);
+    }
+    expect(dump.nextCommands()).toBeUndefined();
+    expect(factsOf(loaded(Buffer.concat(chunks)))).toEqual(factsOf(node));
   });
 
   test('reaches a replica as it was when its turn came, although it changes between all slices of the dump', () => {
@@ -184,14 +213,15 @@ describe('an ambiguous stream', () => {
     const before = factsOf(node);
     const [chunks, commands]: [Uint8Array[], Uint8Array[]] = [[], []];
     node.keyspace.pins.bytesMin = 1;
-    const dump = new Dump(node.keyspace, { aux: [], hasKeys: true, onCommand: (frame) => commands.push(frame) });
-    for (let slice = 1; !dump.isEnded; slice++) {
-      dump.writeSome(1);
+    const dump = new Dump(node.keyspace, { aux: [], hasKeys: true, mayLackLongBacklens: true });
+    for (let slice = 1; node.keyspace.pins.count > 0 || !dump.isEnded; slice++) {
+      if (dump.isEnded) commands.push(...dump.nextCommands()!);
+      else dump.writeSome(1);
       for (let chunk = dump.take(); chunk !== undefined; chunk = dump.take()) chunks.push(chunk);
       node.run('XDEL', 'k', `${slice}-1`, `${300 - slice}-1`);
       node.run('XADD', 'k', '*', 'later', TEXT);
       node.run('XACK', 'k', 'g', `${slice}-1`);
-      if (slice === 20) node.run('RENAME', 'k', 'other');
+      if (slice === 100) node.run('DEL', 'k');
     }
     expect(hasAmbiguousEntry(Buffer.concat(chunks))).toBe(false);
     const target = loaded(Buffer.concat(chunks));

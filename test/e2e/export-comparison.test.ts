@@ -30,7 +30,9 @@ describe.skipIf(oracleMissing !== undefined)('an export as a client', () => {
       ['XACK', 'jobs', 'workers', '1-1'],
     ];
     await target.client.pipeline(changes);
-    expect(await cutOver(run)).toMatch(new RegExp(`has all data[^]*${changes.length} keys differed there, such as "`));
+    expect(await cutOver(run)).toMatch(
+      new RegExp(`has all data[^]*${changes.length} keys differed there .*, such as "`),
+    );
     await expectSameContents([node], [target]);
   });
 
@@ -56,6 +58,20 @@ describe.skipIf(oracleMissing !== undefined)('an export as a client', () => {
     expect(output).toMatch(/key "a set" differs at .* even after it was sent again/);
   });
 
+  test('fails if a node of the source restarts during the comparison, since it then takes writes', async () => {
+    const [node, target] = await Promise.all([startNode(), startSource()]);
+    const proxy = await startProxy([target]);
+    const run = startExport(node, proxy, '--as-client');
+    await run.says(INVITED);
+    proxy.before(/\r\nDUMP\r\n/, async () => {
+      await node.kill9();
+      node.start();
+      await until('a write', async () => (await node.ask('SET', 'late', 1)) === 'OK');
+    });
+    run.kill('SIGUSR2');
+    expect(await ended(run, 1)).toMatch(/called off.*the source may have taken writes/);
+  });
+
   test('is refused beforehand if its user may not read the values', async () => {
     const [node, target] = await Promise.all([startNode(), startSource()]);
     await target.client.ask('ACL', 'SETUSER', 'default', '-dump');
@@ -66,12 +82,15 @@ describe.skipIf(oracleMissing !== undefined)('an export as a client', () => {
   });
 });
 
-test("keys and fields that have expired, and the target's own clock for consumers, are no differences", async ({
+test("keys and fields that have expired, a score of -0, and the target's own clock for consumers, are no differences", async ({
   skip,
 }) => {
   skip(whyMissing(REDIS_8) !== undefined, whyMissing(REDIS_8));
   const [node, target] = await Promise.all([startNode(), startSource(REDIS_8.program)]);
   await node.ask('DEBUG', 'SET-ACTIVE-EXPIRE', 0);
+  // The long member makes a tree, which keeps the sign. The target reads the small set into a listpack, which does not.
+  await node.ask('ZADD', 'signed', 1, 'long'.repeat(25), '-0', 'a', 0.1, '-0');
+  await node.ask('ZREM', 'signed', 'long'.repeat(25));
   const run = startExport(node, target, '--as-client');
   await run.says(INVITED);
   const deadlineMs = Date.now() + 1500;

@@ -199,6 +199,26 @@ describe.for(SERVERS.flatMap((server) => SETTINGS.map((each) => ({ ...server, ..
   },
 );
 
+test('a long ambiguous stream reaches a replica of Redis 8.8.0 within a small output limit, also after a RESTORE', async ({
+  skip,
+}) => {
+  skip(whyMissing(REDIS_8) !== undefined, whyMissing(REDIS_8));
+  const limit = ['--client-output-buffer-limit', 'replica', '12mb', '0', '0'];
+  const node = (await startCluster({ nodes: 1, directives: limit })).node(0);
+  const client = await node.connect();
+  // As commands, the entries take twice the limit.
+  const key = 'k'.repeat(1000);
+  await client.ask('XADD', key, '1-1', 'f', 'x'.repeat(AMBIGUOUS_LENGTHS[0]));
+  await client.ask('EVAL', "for i = 2, 25000 do redis.call('XADD', KEYS[1], i .. '-1', 'f', i) end", 1, key);
+  const replica = await Oracle.startOf(REDIS_8.program, '--dir', tempDir(), '--replicaof', `127.0.0.1 ${node.port}`);
+  onTestFinished(() => replica.stop());
+  await expectSameContents([node], [replica]);
+  expect(node.output.match(/starting a full sync/g)).toHaveLength(1);
+  await client.ask('RESTORE', 'copy', 0, (await client.ask('DUMP', key)) as string);
+  await expectSameContents([node], [replica]);
+  expect(node.output.match(/starting a full sync/g)).toHaveLength(2);
+});
+
 /** Returns the numbers of a stream that its entries and groups do not show. */
 async function streamFacts({ client }: Server, key: string): Promise<unknown[]> {
   const info = (await client.ask('XINFO', 'STREAM', key)) as unknown[];

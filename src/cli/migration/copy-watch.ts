@@ -27,6 +27,8 @@ const ANSWER_MS_MAX = CUT_OVER_MS_MAX + 10_000;
 const PAUSE_MS = 3_600_000;
 /** Largest lag at which a cut-over begins. */
 const NEAR_MS = 1000;
+/** Interval at which that pause is renewed, which also keeps its connections from being closed as idle. */
+const RENEW_MS = 10_000;
 /** Longest wait for the last confirmation of the slots. An election takes less. */
 const CONFIRM_MS_MAX = 10_000;
 /** Longest wait for the copy to note why it ends. */
@@ -316,6 +318,29 @@ class CutOver {
 
   /** Makes the pause last, and lets the destination compare the keys. Returns its report. */
   async finish(): Promise<string> {
+    await this.#confirmPause(this.#plan.what === 'export');
+    if (this.#plan.indexes?.areListed === true) await this.copyListedIndexes();
+    // A comparison of all values can take longer than one pause. If a renewal fails, so does the last confirmation.
+    const timer = setInterval(() => void Promise.allSettled([this.#pauseWriters(PAUSE_MS)]), RENEW_MS);
+    const report = await this.#plan.destination.finish(this.#keysAtEnd).finally(() => clearInterval(timer));
+    await this.#confirmPause(true);
+    return report;
+  }
+
+  /** Renews the pause, and throws unless it has held: a node that has restarted takes writes, and has lost its connection. */
+  async #confirmPause(needsFlush: boolean): Promise<void> {
+    const unconfirmed = await this.#whyNotPaused().catch((thrown: unknown) => {
+      if (!(thrown instanceof OperationalError) || thrown instanceof SlotsMoved) throw thrown;
+      return `the source may have taken writes, since ${errorText(thrown)}`;
+    });
+    if (unconfirmed !== undefined)
+      throw new OperationalError(
+        'PEER',
+        `the cut-over was called off, and writes resume: ${unconfirmed}. Run this command again${needsFlush ? ' with --flush' : ''}`,
+      );
+  }
+
+  async #whyNotPaused(): Promise<string | undefined> {
     await this.#pauseWriters(PAUSE_MS);
     const untilMs = performance.now() + CONFIRM_MS_MAX;
     let unconfirmed: string | undefined;
@@ -323,14 +348,7 @@ class CutOver {
       await sleep(POLL_MS);
     // A master may have been replaced while the last writes were applied.
     const infos = await Promise.all(this.#writers.map((writer) => infoOf(writer, 'replication')));
-    unconfirmed ??= whyStale(this.#staleFeeds(this.#copy.feeds, infos));
-    if (unconfirmed !== undefined)
-      throw new OperationalError(
-        'PEER',
-        `the cut-over was called off, and writes resume: ${unconfirmed}. Run this command again${this.#plan.what === 'export' ? ' with --flush' : ''}`,
-      );
-    if (this.#plan.indexes?.areListed === true) await this.copyListedIndexes();
-    return this.#plan.destination.finish(this.#keysAtEnd);
+    return unconfirmed ?? whyStale(this.#staleFeeds(this.#copy.feeds, infos));
   }
 
   async callOff(): Promise<void> {

@@ -5,7 +5,7 @@ import { MiB } from '../../base/limits.ts';
 import type { Arg } from '../../client/resp-client.ts';
 import type { RespValue } from '../../resp/reply-parser.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
-import type { Handle } from '../../store/keyspace/types.ts';
+import { find } from './mirror-keys.ts';
 import { haveSameHistory } from './same-values.ts';
 import { dumpCommands, dumpedOf, integerOf } from './scan/key-holder.ts';
 import { LoadedKeys } from './scan/payloads.ts';
@@ -20,10 +20,6 @@ export interface MirroredKey {
   readonly keyspace: Keyspace;
 }
 
-/** Returns the key's handle, which lasts until the keyspace is relieved; 0 if it has no such key. */
-export const find = (keyspace: Keyspace, name: string): Handle =>
-  keyspace.database(0).find(Buffer.from(name, 'latin1'), 0, name.length);
-
 export interface ComparedServer {
   readonly address: string;
   /** Returns the replies, and the server's time after them. Throws if it refuses a command. */
@@ -33,9 +29,13 @@ export interface ComparedServer {
 export class ExportComparison {
   /** Keys that were read. */
   keys = 0;
-  /** Keys whose payloads have a form that this release does not know. */
-  unreadKeys = 0;
   readonly #loaded = new LoadedKeys(1);
+  readonly #unknownForms: 'differ' | 'pass';
+
+  /** `unknownForms` judges a value that the target writes in a form which this release can't read. */
+  constructor(unknownForms: 'differ' | 'pass') {
+    this.#unknownForms = unknownForms;
+  }
 
   /** Yields the keys that differ at the server, batch by batch. */
   async *differing(server: ComparedServer, keys: Iterable<MirroredKey>): AsyncGenerator<readonly MirroredKey[]> {
@@ -56,7 +56,7 @@ export class ExportComparison {
     const { replies, nowMs } = await server.read(dumpCommands(names));
     const dumps = names.map((_, i) => dumpedOf(replies[2 * i]!, integerOf(replies[2 * i + 1])));
     const present = names.flatMap((name, i) => (dumps[i] === undefined ? [] : [[name, dumps[i]] as const]));
-    for (const { keyCount } of loaded.load(0, present, server.address)) this.unreadKeys += keyCount;
+    loaded.load(0, present, server.address);
     this.keys += batch.length;
     return batch.filter(({ keyspace, name }, i) => {
       keyspace.relieve();
@@ -64,7 +64,9 @@ export class ExportComparison {
       if (dumps[i] === undefined) return !keyspace.database(0).isExpired(h, nowMs + 1);
       if (dumps[i].deadlineMs !== keyspace.expiryMs(h)) return true;
       const there = loaded.find(names[i]!);
-      return there !== 0 && !haveSameHistory([keyspace, h], [loaded.keyspace, there], nowMs);
+      return there === 0
+        ? this.#unknownForms === 'differ'
+        : !haveSameHistory([keyspace, h], [loaded.keyspace, there], nowMs);
     });
   }
 }

@@ -8,10 +8,10 @@
 // No command is ever sent twice: a lost connection ends the export, since the server may have lost data too.
 import { randomBytes } from 'node:crypto';
 import { errorText, OperationalError } from '../../base/errors.ts';
-import { latin1Of } from '../../base/latin1.ts';
 import { MiB } from '../../base/limits.ts';
 import { errorOf, RespClient, textOf, type Arg } from '../../client/resp-client.ts';
 import { slotOfName } from '../../commands/cluster/slots.ts';
+import { type StreamWay, streamWayTo } from '../../commands/dump/ambiguous-payloads.ts';
 import { isDatedHash } from '../../commands/hash/values.ts';
 import { bar, type ProgressLine, sizeText, tableText } from '../../platform/terminal.ts';
 import { commandFrame } from '../../resp/frame.ts';
@@ -26,11 +26,12 @@ import { infoIn, infoOf, keysOf } from '../live-server.ts';
 import type { MemoryGuard } from '../memory-guard.ts';
 import type { Destination, PartCopy } from './destination.ts';
 import { printed } from './exactly-once.ts';
-import { type ComparedServer, ExportComparison, find, type MirroredKey } from './export-comparison.ts';
+import { type ComparedServer, ExportComparison, type MirroredKey } from './export-comparison.ts';
 import type { AppliedPlace } from './import-position.ts';
 import { addressText } from './kept-connections.ts';
 import { type Layout, ownersOf } from './layout.ts';
 import { isGoneAlready } from './libraries.ts';
+import { find, nameAt, namesIn } from './mirror-keys.ts';
 import { Replay } from './replay.ts';
 import { keyNames, type RoutedCommand } from './routing.ts';
 import { sumOf } from './scan/key-holder.ts';
@@ -48,9 +49,8 @@ const EVICTIONS_EVERY_MS = 1000;
 /** A changed hash is sent whole if one of its fields expires within this time. */
 const FIELDS_AHEAD_MS = 1000;
 
-type TakeReply = (reply: RespValue) => void;
-/** Test for the errors of a command that needs no feature of the target, and so gets no advice about those. */
-const NEVER_HARMLESS = (): boolean => false;
+const refusal = (server: RespClient, command: Uint8Array, sentences: string): OperationalError =>
+  new OperationalError('PEER', `${server.address} answered ${printed(command)} with: ${sentences}${AGAIN}`);
 
 /** Command of the present step. */
 export interface SentCommand {
@@ -131,6 +131,8 @@ export class ExportTarget implements Destination {
   readonly #sourceOwners: Uint16Array;
   /** Data of each part of the source, after all commands that were added. */
   readonly #mirrors: Replay[] = [];
+  /** Way in which each server gets an ambiguous stream. */
+  readonly #streamWays = new Map<RespClient, StreamWay>();
   #places: AppliedPlace[] = [];
   #step: SentCommand[] = [];
   /** First refusal of a command that must succeed. */
@@ -171,6 +173,8 @@ export class ExportTarget implements Destination {
 
   async load(copies: readonly PartCopy[], wrote: () => void): Promise<void> {
     for (const server of this.#servers) if (await hasData(server)) this.#demand(server, commandFrame(['FLUSHALL']));
+    for (const server of this.#servers)
+      this.#streamWays.set(server, streamWayTo(textOf(await this.#ask(server, ['INFO', 'server']))));
     this.#evictedBefore = await this.#evictions();
     for (const { keyspace } of copies)
       for (const key of namesIn(keyspace)) {
@@ -207,7 +211,9 @@ export class ExportTarget implements Destination {
         continue;
       }
       const crosses = this.#target.kind === 'masters' && slots.some((slot) => slot !== slots[0]);
-      const isMissed = crosses || hadSkipped || keys.some((key) => this.#isSkipped(keyspace, key));
+      // The target may read another form of a payload than this process does.
+      const isMissed =
+        name === 'restore' || crosses || hadSkipped || keys.some((key) => this.#isSkipped(keyspace, key));
       const sent: SentCommand = { keys, deadlineMs, isMissed };
       this.#step.push(sent);
       if (!isMissed) this.#send(this.#serverOf(keys[0]!), bytes, () => (sent.isMissed = true));
@@ -260,11 +266,11 @@ export class ExportTarget implements Destination {
     const old = this.#servers.find(({ address }, part) => address !== addressText(parts[part]!.address));
     if (old !== undefined) throw new OperationalError('PEER', `${old.address} is no longer a master. ${AGAIN}`);
     const counted = await this.#compareCounts();
-    const { remarks, hasRepaired } = await this.#compareValues();
+    const repairs = await this.#compareValues();
     // A key that was missing has hidden a stray one in the first count.
-    const report = hasRepaired ? await this.#compareCounts() : counted;
+    const report = repairs === '' ? counted : await this.#compareCounts();
     return (
-      `${report}${remarks}Writes are paused here for an hour. Point the clients at the new servers, then stop the nodes. ` +
+      `${report}${repairs}Writes are paused here for an hour. Point the clients at the new servers, then stop the nodes. ` +
       'To roll back, run CLIENT UNPAUSE on each node'
     );
   }
@@ -301,9 +307,9 @@ export class ExportTarget implements Destination {
     return `cut over: ${name} has all data${but}\n${table}\n${expired}`;
   }
 
-  /** Sends every key again whose value or deadline differs at the target. Throws if it differs even then. */
-  async #compareValues(): Promise<{ readonly remarks: string; readonly hasRepaired: boolean }> {
-    const [comparison, recheck] = [new ExportComparison(), new ExportComparison()];
+  /** Sends every key again whose value or deadline differs at the target. Throws if it differs even then. Returns the report's line about such keys, or ''. */
+  async #compareValues(): Promise<string> {
+    const [comparison, recheck] = [new ExportComparison('differ'), new ExportComparison('pass')];
     const total = sumOf(this.#mirrors.map(({ keyspace }) => keyspace.database(0).size));
     const textOfKey = ({ keyspace, name }: MirroredKey): string => nameOf(keyspace.keySpan(find(keyspace, name)));
     let [repaired, first] = [0, ''];
@@ -329,14 +335,9 @@ export class ExportTarget implements Destination {
       }
     }
     this.#line.clear();
-    const { unreadKeys } = comparison;
-    const remarks = [
-      repaired > 0 ? `${repaired} keys differed there, such as ${first}, and were sent again.\n` : '',
-      unreadKeys > 0
-        ? `${unreadKeys} values were not compared: this release can't read the target's form of them.\n`
-        : '',
-    ];
-    return { remarks: remarks.join(''), hasRepaired: repaired > 0 };
+    return repaired === 0
+      ? ''
+      : `${repaired} keys differed there or could not be compared, such as ${first}, and were sent again.\n`;
   }
 
   /** Yields the keys that this server must have, apart from the service's own. */
@@ -349,10 +350,13 @@ export class ExportTarget implements Destination {
 
   #compared(server: RespClient): ComparedServer {
     const read: ComparedServer['read'] = async (commands) => {
-      const replies: RespValue[] = [];
-      for (const args of commands)
-        this.#demand(server, commandFrame(args), NEVER_HARMLESS, (reply) => replies.push(reply));
-      return { replies, nowMs: await this.#settle() };
+      const asked = Promise.all(commands.map((args) => server.send(args))).catch((thrown: unknown) =>
+        Promise.reject(this.#lost(thrown)),
+      );
+      const [replies, nowMs] = await Promise.all([asked, this.#settle()]);
+      const refused = replies.findIndex((reply) => errorOf(reply) !== undefined);
+      if (refused >= 0) throw refusal(server, commandFrame(commands[refused]!), `${errorOf(replies[refused]!)}. `);
+      return { replies, nowMs };
     };
     return { address: server.address, read };
   }
@@ -430,34 +434,31 @@ export class ExportTarget implements Destination {
     const server = this.#serverOf(key);
     keyspace.relieve();
     const handle = this.#isSkipped(keyspace, key) ? 0 : find(keyspace, key);
-    for (const args of wholeKeyCommands(keyspace, { name: key, handle }, { kind: 'redis' }))
+    const to = { kind: 'redis', streamWay: this.#streamWays.get(server) ?? 'commands' } as const;
+    for (const args of wholeKeyCommands(keyspace, { name: key, handle }, to)) {
       this.#demand(server, commandFrame(args));
-    if (server.full) await this.#settle();
+      if (server.full) await this.#settle();
+    }
   }
 
-  #send(server: RespClient, command: Uint8Array, refused: (error: string) => void, take?: TakeReply): void {
+  #send(server: RespClient, command: Uint8Array, refused: (error: string) => void): void {
     if (command.length > (this.#largeCommand?.length ?? BULK_LIMIT_BYTES_MIN)) this.#largeCommand = command;
     server.sendParts([command]).then(
       (reply) => {
         const error = errorOf(reply);
-        if (error === undefined) take?.(reply);
-        else refused(error);
+        if (error !== undefined) refused(error);
       },
       (thrown: unknown) => (this.#failure ??= this.#lost(thrown)),
     );
   }
 
   /** Sends a command whose refusal ends the export. */
-  #demand(server: RespClient, command: Uint8Array, isHarmless?: (error: string) => boolean, take?: TakeReply): void {
-    const refused = (error: string): void => {
+  #demand(server: RespClient, command: Uint8Array, isHarmless?: (error: string) => boolean): void {
+    this.#send(server, command, (error) => {
       if (isHarmless?.(error) === true) return;
       const hint = error.startsWith('ERR ') && isHarmless === undefined ? `${NEEDS}. ` : '';
-      this.#failure ??= new OperationalError(
-        'PEER',
-        `${server.address} answered ${printed(command)} with: ${error}. ${hint}${AGAIN}`,
-      );
-    };
-    this.#send(server, command, refused, take);
+      this.#failure ??= refusal(server, command, `${error}. ${hint}`);
+    });
   }
 
   #ask(server: RespClient, args: readonly Arg[]): Promise<RespValue> {
@@ -499,15 +500,4 @@ function firstDeadlineMs(keyspace: Keyspace, key: string): number {
   // A hash only tells whether a field has run out by a given time.
   const soonMs = Date.now() + FIELDS_AHEAD_MS;
   return keyspace.hasRunOut(h, soonMs) ? 0 : Math.min(ownMs, soonMs);
-}
-
-/** Yields the keys as latin1. The keyspace must not change meanwhile. */
-function* namesIn(keyspace: Keyspace): Generator<string> {
-  const db = keyspace.database(0);
-  for (let position = 0; position < db.size; position++) yield nameAt(keyspace, position);
-}
-
-function nameAt(keyspace: Keyspace, position: number): string {
-  const { bytes, start, end } = keyspace.keySpan(keyspace.database(0).at(position));
-  return latin1Of(bytes, start, end);
 }

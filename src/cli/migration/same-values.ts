@@ -4,6 +4,7 @@
 // What must hold: the two values lie in different keyspaces, since the values of one keyspace share their cursors.
 import { createHash } from 'node:crypto';
 import { compareBytes } from '../../base/bytes.ts';
+import { latin1Of } from '../../base/latin1.ts';
 import { payloadOf } from '../../commands/dump/payload.ts';
 import { hashesOf, isDatedHash } from '../../commands/hash/values.ts';
 import { DatasetDigest } from '../../commands/server/debug-digest.ts';
@@ -39,12 +40,13 @@ export function areSameValues(a: Value, b: Value): boolean {
 
 /**
  * Compares values that two servers have built from the same commands. Each deletes the fields that have expired by
- * `nowMs` in its own time, cuts a stream into its own blocks, and notes its own clock for consumers.
+ * `nowMs` in its own time, cuts a stream into its own blocks, notes its own clock for consumers, and may turn a score of −0 into 0.
  */
 export function haveSameHistory(a: Value, b: Value, nowMs: number): boolean {
   const type = typeOf(a);
   if (type !== typeOf(b)) return false;
   if (type === ValueType.stream) return haveSameElements(a, b) && agree(groupsDigest, a, b);
+  if (type === ValueType.zset) return haveSameElements(a, b, withoutMinusZeros);
   return isDatedHash(a[0], a[1]) ? agree(fieldsDigest(nowMs), a, b) : areSameValues(a, b);
 }
 
@@ -55,10 +57,16 @@ const unorderedDigest: Digest = (keyspace, h) => new DatasetDigest(keyspace).val
 
 const elementsOf = ([keyspace, h]: Value): Iterable<ByteSpan> => keyspace.values(keyspace.type(h)).elements(h);
 
+/** Yields the scores and members of a sorted set in turn, with 0 for the score −0. */
+const withoutMinusZeros = (value: Value): Iterable<ByteSpan> =>
+  Iterator.from(elementsOf(value)).map((span, i) =>
+    i % 2 === 0 && latin1Of(span.bytes, span.start, span.end) === '-0' ? { ...span, start: span.start + 1 } : span,
+  );
+
 /** Returns whether the values have the same elements in the same order. */
-function haveSameElements(a: Value, b: Value): boolean {
-  const others = Iterator.from(elementsOf(b));
-  for (const { bytes, start, end } of elementsOf(a)) {
+function haveSameElements(a: Value, b: Value, elements = elementsOf): boolean {
+  const others = Iterator.from(elements(b));
+  for (const { bytes, start, end } of elements(a)) {
     const other = others.next().value;
     if (other === undefined || compareBytes(bytes, start, end, other.bytes, other.start, other.end) !== 0) return false;
   }

@@ -1,5 +1,5 @@
 // Payloads whose listpacks have ambiguous entries (src/store/memory/ambiguous-entries.ts): changes the form of their
-// backlens, and knows the servers that read the long form.
+// backlens, and knows which form each server reads.
 import { StringSpan } from '../../base/string-span.ts';
 import { typeIn } from '../../store/keyspace/value-type.ts';
 import { AMBIGUOUS_BYTES_MIN, type BacklenForm, withBacklens } from '../../store/memory/ambiguous-entries.ts';
@@ -32,16 +32,25 @@ const LEADS: ReadonlyMap<number, number> = new Map([
   ...PACKED_DATED_LEADS,
 ]);
 
-export const valkeyReadsLongBacklens = (version: string): boolean => !SHORT_VALKEYS.has(version);
+export const isShortValkey = (version: string): boolean => SHORT_VALKEYS.has(version);
 
-/** Returns whether a server is known to read long backlens. `info` is its reply to INFO SERVER. */
-export function readsLongBacklens(info: string): boolean {
+/**
+ * Way in which an ambiguous stream reaches a server.
+ * long: as a payload with long backlens.
+ * short: as a payload of `withShortBacklens`.
+ * commands: without its entries, which XADD then adds. Every server takes this, but it is many times as slow.
+ */
+export type StreamWay = BacklenForm | 'commands';
+
+/** Returns the fastest way that a server is known to take. `info` is its reply to INFO SERVER. */
+export function streamWayTo(info: string): StreamWay {
   const versionOf = (server: string): string | undefined =>
     new RegExp(`^${server}_version:(\\S+)`, 'm').exec(info)?.[1];
   const [valkey, redis] = [versionOf('valkey'), versionOf('redis')];
-  if (versionOf('holdfast') !== undefined) return true;
-  if (valkey !== undefined) return valkeyReadsLongBacklens(valkey);
-  return redis !== undefined && redis.localeCompare(SHORT_REDIS_SINCE, 'en', { numeric: true }) < 0;
+  if (versionOf('holdfast') !== undefined) return 'long';
+  if (valkey !== undefined) return isShortValkey(valkey) ? 'commands' : 'long';
+  if (redis === undefined) return 'commands';
+  return redis.localeCompare(SHORT_REDIS_SINCE, 'en', { numeric: true }) < 0 ? 'long' : 'short';
 }
 
 /** Moves the input to each listpack of a value in turn. The caller must read it. */

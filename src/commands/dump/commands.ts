@@ -128,7 +128,8 @@ const asRestore = outcome((effects, key, { args }) => {
   const absolute = deadlineMs === 0 || hasKeyword(args, 4, 'ABSTTL') ? [] : ['ABSTTL'];
   if (isNewer) effects.writeWhole(key, ALL_BUT_HOLDFAST);
   // A replica may misread the long backlens of this payload.
-  else if (withShortBacklens(args.view(3)) !== undefined) effects.writeWhole(key, Audience.redis);
+  else if ((effects.audience & Audience.redis) !== 0 && withShortBacklens(args.view(3)) !== undefined)
+    effects.writeWhole(key, Audience.redis);
   // Another cluster may not take the payload's version yet. It would keep a sorted set in the payload's form, which may
   // not be the one that the value has here.
   if (version !== portableVersionOf(version) || keyspace.type(key.handle) === ValueType.zset)

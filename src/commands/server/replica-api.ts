@@ -9,8 +9,11 @@ export interface ReplicaTraits {
   isFunctionsOnly?: boolean;
   /** The replica is Valkey 9 or later. Other servers do not send their version. */
   isValkey?: boolean;
-  /** The replica has named a release that reads long backlens (src/store/memory/ambiguous-entries.ts). */
-  readsLongBacklens?: boolean;
+  /**
+   * The replica may read only short backlens (src/store/memory/ambiguous-entries.ts). Valkey names its release. Redis does
+   * not, but only its releases from 8.0 on send `REPLCONF capa rdb-channel-repl`.
+   */
+  mayLackLongBacklens?: boolean;
   port?: number;
 }
 

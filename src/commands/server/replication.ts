@@ -2,7 +2,7 @@
 // RDB file.
 import { printed } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
-import { valkeyReadsLongBacklens } from '../dump/ambiguous-payloads.ts';
+import { isShortValkey } from '../dump/ambiguous-payloads.ts';
 import { Errors } from '../errors.ts';
 import { family, type CommandSpec } from '../spec.ts';
 
@@ -27,6 +27,7 @@ function handleReplconf({ args, reply, server, session }: CommandContext): void 
     if (args.is(i, 'LISTENING-PORT')) replicas.say(session, { port: number });
     else if (args.is(i, 'CAPA')) {
       if (args.is(i + 1, 'EOF')) replicas.say(session, { hasCapaEof: true });
+      else if (args.is(i + 1, 'RDB-CHANNEL-REPL')) replicas.say(session, { mayLackLongBacklens: true });
     } else if (args.is(i, 'ACK')) return replicas.acknowledged(session, number);
     // GETACK is meant for replicas.
     else if (args.is(i, 'GETACK')) return;
@@ -38,7 +39,7 @@ function handleReplconf({ args, reply, server, session }: CommandContext): void 
     } else if (args.is(i, 'VERSION')) {
       const version = args.latin1(i + 1);
       const isValkey = Number.parseInt(version, 10) >= VALKEY_OWN_FORM;
-      replicas.say(session, { isValkey, readsLongBacklens: valkeyReadsLongBacklens(version) });
+      replicas.say(session, { isValkey, mayLackLongBacklens: isShortValkey(version) });
     } else if (!args.is(i, 'IP-ADDRESS')) {
       return reply.error(`ERR Unrecognized REPLCONF option: ${printed(args, i)}`);
     }

@@ -1,13 +1,16 @@
 // Writes all data as an RDB file, in slices between which commands go on. Each key is written as it is when its turn
 // comes, a large one from a pin; its later changes are sent after the file.
+//
+// For a replica that may lack long backlens, the file has an ambiguous stream without its entries. The stream then stays
+// pinned until `nextCommands` has returned them.
 import type { OpenSpill } from '../../base/interfaces/spill-file.ts';
 import { VALKEY_DATED, writeForValkey } from '../../commands/hash/dated.ts';
 import { hashesOf, isDatedHash } from '../../commands/hash/values.ts';
 import { copyOf } from '../../commands/parts/part.ts';
-import { entryCommands, searchAmbiguousStream } from '../../commands/stream/ambiguous-streams.ts';
+import { entryCommands, isAmbiguousStream, searchAmbiguousStream } from '../../commands/stream/ambiguous-streams.ts';
 import { commandFrame } from '../../resp/frame.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
-import { type Handle, ValueType } from '../../store/keyspace/types.ts';
+import type { Handle } from '../../store/keyspace/types.ts';
 import type { RdbForm, RedisModule } from '../../store/keyspace/value-type.ts';
 import { COPY_BYTES, Opcode, VALKEY_WRITTEN } from '../../store/rdb/format.ts';
 import { RdbOutput } from '../../store/rdb/output.ts';
@@ -24,11 +27,8 @@ interface DumpOptions extends Pick<RdbWriteOptions, 'aux' | 'functions'> {
   readonly isForValkey?: boolean;
   /** Keeps all state of streams, for a backup. A replica may be as old as Redis 7.0, so it gets their plain form. */
   readonly isComplete?: boolean;
-  /**
-   * Set for a replica that may not read long backlens. Takes the commands that must follow the file, before any change:
-   * they add the entries of ambiguous streams.
-   */
-  readonly onCommand?: ((frame: Uint8Array) => void) | undefined;
+  /** See ReplicaTraits. */
+  readonly mayLackLongBacklens?: boolean;
   readonly openSpill?: OpenSpill | undefined;
 }
 
@@ -41,7 +41,9 @@ export class Dump extends KeyWalk {
   readonly #options: DumpOptions;
   readonly #form: RdbForm;
   /** Large key that is half written. */
-  #large: { readonly key: PinnedKey; readonly slices: Iterator<void> } | undefined;
+  #large: { readonly key: PinnedKey; readonly slices: Iterator<void, 'whole' | 'lacks entries'> } | undefined;
+  /** Streams that the file has without their entries. */
+  readonly #lacking: Array<{ readonly key: PinnedKey; readonly commands: Iterator<readonly Uint8Array[], void> }> = [];
   /** Number in the file of the database whose keys were written last. */
   #selected = -1;
   #isEnded = false;
@@ -71,7 +73,12 @@ export class Dump extends KeyWalk {
   writeSome(keys: number): void {
     if (this.#large !== undefined) {
       const { key, slices } = this.#large;
-      if (key.read(() => slices.next().done) === true) this.close();
+      const { done, value } = key.read(() => slices.next());
+      if (done !== true) return;
+      this.#large = undefined;
+      if (value === 'whole') return key.close();
+      const db = this.#selected;
+      this.#lacking.push({ key, commands: key.read((h) => this.#entryFrames(key, h, db)) });
       return;
     }
     const number = this.nextDatabase();
@@ -91,15 +98,27 @@ export class Dump extends KeyWalk {
       const h = this.nextKey(number);
       if (h === 0) return;
       if (this.#keyspace.pins.isLarge(h)) return this.#pin(h);
-      if (this.#keyspace.type(h) === ValueType.stream) for (const slices = this.#slices(h); !slices.next().done;);
-      else for (let write = this.#beginKey(h, this.#form), at = write(h, 0); at !== 0;) at = write(h, at);
+      if (this.#options.mayLackLongBacklens === true && isAmbiguousStream(this.#keyspace, h)) return this.#pin(h);
+      const write = this.#beginKey(h, this.#form);
+      for (let at = write(h, 0); at !== 0;) at = write(h, at);
     }
   }
 
-  /** Releases the key that is half written. Must be called if the dump is given up. */
+  /** Returns some of the commands that must follow the file before any change; undefined after the last. */
+  nextCommands(): readonly Uint8Array[] | undefined {
+    const stream = this.#lacking.at(-1);
+    if (stream === undefined) return undefined;
+    const { done, value } = stream.key.read(() => stream.commands.next());
+    if (done !== true) return value;
+    this.#lacking.pop()!.key.close();
+    return [];
+  }
+
+  /** Releases the pinned keys. Must be called if the dump is given up. */
   close(): void {
     this.#large?.key.close();
     this.#large = undefined;
+    for (const { key } of this.#lacking.splice(0)) key.close();
   }
 
   /** Writes all that comes before the key's value. */
@@ -118,26 +137,27 @@ export class Dump extends KeyWalk {
     return (value, at) => values.write(value, at, output, form);
   }
 
-  /** Writes a key, which may be pinned, and yields between its slices. */
-  *#slices(h: Handle): Generator<void> {
-    const keyspace = this.#keyspace;
-    const { onCommand } = this.#options;
-    const isByCommands = onCommand !== undefined && (yield* searchAmbiguousStream(keyspace, h));
-    const write = this.#beginKey(h, isByCommands ? 'without-entries' : this.#form);
-    for (let at = write(h, 0); at !== 0; at = write(h, at)) yield;
-    if (!isByCommands) return;
-    onCommand(commandFrame(['SELECT', this.#selected]));
-    for (const commands of entryCommands(keyspace, h, copyOf(keyspace.keySpan(h)))) {
-      for (const command of commands) onCommand(commandFrame(command));
-      yield;
-    }
-  }
-
   #pin(h: Handle): void {
     const key = new PinnedKey(this.#keyspace, h, this.#options.openSpill);
-    const parts = key.read((pinned) => [this.#slices(pinned), key.check(pinned, SLICE_BYTES)]);
-    this.#large = { key, slices: Iterator.from(parts).flatMap((slices) => slices) };
+    this.#large = { key, slices: key.read((pinned) => this.#slices(key, pinned)) };
     // The first slice of a list or stream reads all its blocks, which is quick only while none has changed.
     this.writeSome(1);
+  }
+
+  *#slices(key: PinnedKey, h: Handle): Generator<void, 'whole' | 'lacks entries'> {
+    const lacksEntries =
+      this.#options.mayLackLongBacklens === true && (yield* searchAmbiguousStream(this.#keyspace, h));
+    const write = this.#beginKey(h, lacksEntries ? 'without-entries' : this.#form);
+    for (let at = write(h, 0); at !== 0; at = write(h, at)) yield;
+    if (lacksEntries) return 'lacks entries';
+    yield* key.check(h, SLICE_BYTES);
+    return 'whole';
+  }
+
+  *#entryFrames(key: PinnedKey, h: Handle, db: number): Generator<readonly Uint8Array[], void> {
+    yield [commandFrame(['SELECT', db])];
+    for (const commands of entryCommands(this.#keyspace, h, copyOf(this.#keyspace.keySpan(h))))
+      yield commands.map((command) => commandFrame(command));
+    for (const slices = key.check(h, SLICE_BYTES); slices.next().done !== true;) yield [];
   }
 }

@@ -71,7 +71,7 @@ export class KeyChangeListener extends EffectStream {
     for (const key of all) {
       if ((key.wholeFor & Audience.feed) === 0) continue;
       if (slots.isForeign(key.name))
-        for (const command of wholeKeyCommands(effects.keyspace, key, { kind: 'redis' }))
+        for (const command of wholeKeyCommands(effects.keyspace, key, { kind: 'redis', streamWay: 'short' }))
           notify(key, command, key.isGone ? 'DEPARTED' : 'ARRIVED');
       else notify(key, effects.cause === undefined ? argList(args) : ['DEL', key.name], cause);
     }

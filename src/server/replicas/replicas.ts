@@ -61,23 +61,25 @@ interface Replica extends StreamReader {
   file: Uint8Array[];
   /** Commands held back until the dump is acknowledged; undefined: they are sent at once. */
   waiting: PackedBytes | undefined;
-  /** Commands that complete the dump, and so go before those in `waiting`. */
-  readonly completing: PackedBytes;
-  /** Bytes in `file`, `completing` and `waiting`. */
+  /** True once the replica has taken its file, and gets the commands that complete it. */
+  isCompleting: boolean;
+  /** Bytes in `file` and `waiting`. */
   heldBytes: number;
   /** Stream offset after the last command, sent or held back. */
   propagatedOffset: number;
   /** Dump of this replica, also once that has ended. */
-  readonly source: Pick<Dump, 'close' | 'datedHashes' | 'moduleValues'>;
+  readonly source: Pick<Dump, 'close' | 'datedHashes' | 'moduleValues' | 'nextCommands'>;
   /** Offset that the replica has acknowledged. */
   acknowledgedOffset: number;
   /** Time of the last acknowledgement; 0: none. */
   lastAckMs: number;
 }
 
+const hasUnreadBytes = ({ session }: Replica): boolean =>
+  session.unsentBytes + session.socket.bufferedBytes > AHEAD_BYTES_MAX;
+
 /** Returns whether a dump must wait for its reader: more chunks could exceed the connection's output limit. */
-const isAhead = ({ eofDelimiter, session }: Replica): boolean =>
-  eofDelimiter !== undefined && session.unsentBytes + session.socket.bufferedBytes > AHEAD_BYTES_MAX;
+const isAhead = (replica: Replica): boolean => replica.eofDelimiter !== undefined && hasUnreadBytes(replica);
 
 export class Replicas implements ReplicaApi<SessionView> {
   readonly #server: Host;
@@ -132,7 +134,7 @@ export class Replicas implements ReplicaApi<SessionView> {
     if (replica === undefined || Number.isNaN(offset)) return;
     replica.lastAckMs = this.#server.monotonicMs();
     replica.acknowledgedOffset = offset;
-    if (replica.dump === undefined) this.#release(replica);
+    if (replica.dump === undefined && !replica.isCompleting) this.#complete(replica);
   }
 
   begin(session: SessionView, offset: number): void {
@@ -149,16 +151,14 @@ export class Replicas implements ReplicaApi<SessionView> {
       ['used-mem', String(keyspace.usedBytes)],
     ] as const;
     const functions = server.engine.machine.scripting.libraries.records.map(({ source }) => source);
+    const mayLackLongBacklens = traits.mayLackLongBacklens === true && traits.isFileOnly !== true;
     const dump = new Dump(keyspace, {
       aux,
       functions,
       hasKeys: traits.isFunctionsOnly !== true,
       isForValkey: traits.isValkey === true,
       isComplete: traits.isFileOnly === true,
-      onCommand:
-        traits.isFileOnly === true || traits.readsLongBacklens === true
-          ? undefined
-          : (frame) => this.#onFrame(replica, frame, replica.completing),
+      mayLackLongBacklens,
       openSpill: server.options.openSpill,
     });
     this.#offset = offset;
@@ -168,7 +168,8 @@ export class Replicas implements ReplicaApi<SessionView> {
       eofDelimiter,
       dump,
       file: [],
-      completing: new PackedBytes(),
+      mayLackLongBacklens,
+      isCompleting: false,
       waiting: new PackedBytes(),
       heldBytes: 0,
       propagatedOffset: offset,
@@ -211,12 +212,15 @@ export class Replicas implements ReplicaApi<SessionView> {
   }
 
   get connected(): readonly StockReplica[] {
-    return Array.from(this.#all.values(), ({ acknowledgedOffset, lastAckMs, session, propagatedOffset, traits }) => ({
-      address: session.socket.remoteAddr,
-      port: traits.port ?? 0,
-      isOnline: lastAckMs !== 0,
-      behindBytes: Math.max(0, propagatedOffset - acknowledgedOffset),
-    }));
+    return Array.from(
+      this.#all.values(),
+      ({ acknowledgedOffset, lastAckMs, session, propagatedOffset, traits, waiting }) => ({
+        address: session.socket.remoteAddr,
+        port: traits.port ?? 0,
+        isOnline: lastAckMs !== 0 && waiting === undefined,
+        behindBytes: Math.max(0, propagatedOffset - acknowledgedOffset),
+      }),
+    );
   }
 
   /**
@@ -268,13 +272,21 @@ export class Replicas implements ReplicaApi<SessionView> {
       const chunk = dump.take();
       if (chunk !== undefined) this.#put(replica, chunk);
       else if (dump.isEnded) return this.#end(replica);
-      else if (!this.#writesSome(replica, dump)) return;
+      else if (!this.#succeeds(replica, () => dump.writeSome(KEYS_AT_ONCE))) return;
     }
     if (session.closing) return this.left(session);
-    server.options.clock.after(isFull ? WAIT_MS : this.#restMs(server.monotonicMs() - startedMs), () => {
+    this.#later(replica, isFull ? WAIT_MS : this.#restMs(server.monotonicMs() - startedMs), () =>
+      this.#goOn(replica, dump),
+    );
+  }
+
+  /** Runs the next slice after a rest, unless the replica has left. */
+  #later({ session }: Replica, restMs: number, slice: () => void): void {
+    const server = this.#server;
+    server.options.clock.after(restMs, () => {
       this.watch(server.keyspace);
       if (!this.#all.has(session)) return;
-      this.#goOn(replica, dump);
+      slice();
       server.flush();
     });
   }
@@ -289,9 +301,9 @@ export class Replicas implements ReplicaApi<SessionView> {
   }
 
   /** Returns false if the dump has failed, and its replica is disconnected. */
-  #writesSome({ session }: Replica, dump: Dump): boolean {
+  #succeeds({ session }: Replica, writeDump: () => void): boolean {
     try {
-      dump.writeSome(KEYS_AT_ONCE);
+      writeDump();
       return true;
     } catch (thrown) {
       if (thrown instanceof LocalFault) throw thrown;
@@ -321,19 +333,42 @@ export class Replicas implements ReplicaApi<SessionView> {
     if (traits.isFileOnly === true) {
       this.left(session);
       session.closeAfterReply();
-    } else if (eofDelimiter === undefined) this.#release(replica);
+    } else if (eofDelimiter === undefined) this.#complete(replica);
   }
 
   // --- commands behind the dump
 
-  #onFrame(replica: Replica, frame: Uint8Array, held = replica.waiting): void {
+  #onFrame(replica: Replica, frame: Uint8Array): void {
     replica.propagatedOffset += frame.length;
-    if (held === undefined) {
+    if (replica.waiting === undefined) {
       this.#offset = Math.max(this.#offset, replica.propagatedOffset);
       return push(this.#server, replica.session, frame);
     }
-    held.keep(frame);
+    replica.waiting.keep(frame);
     this.#held(replica, frame.length);
+  }
+
+  /** Sends the commands that complete the file, in slices, and then those held back. */
+  #complete(replica: Replica): void {
+    const server = this.#server;
+    const { session, source } = replica;
+    const startedMs = server.monotonicMs();
+    let frames: readonly Uint8Array[] | undefined;
+    replica.isCompleting = true;
+    do {
+      if (!this.#succeeds(replica, () => (frames = source.nextCommands()))) return;
+      if (frames === undefined) return this.#release(replica);
+      const bytes = Buffer.concat(frames);
+      replica.propagatedOffset += bytes.length;
+      push(server, session, bytes);
+    } while (!session.closing && !hasUnreadBytes(replica) && server.monotonicMs() < startedMs + SLICE_MS);
+    this.#completeLater(replica, this.#restMs(server.monotonicMs() - startedMs));
+  }
+
+  #completeLater(replica: Replica, restMs: number): void {
+    this.#later(replica, restMs, () =>
+      hasUnreadBytes(replica) ? this.#completeLater(replica, WAIT_MS) : this.#complete(replica),
+    );
   }
 
   /** Sends the commands held back. Later ones are sent at once. */
@@ -342,7 +377,7 @@ export class Replicas implements ReplicaApi<SessionView> {
     if (waiting === undefined) return;
     replica.waiting = undefined;
     replica.heldBytes = 0;
-    for (const block of [...replica.completing.take(), ...waiting.take()]) push(this.#server, replica.session, block);
+    for (const block of waiting.take()) push(this.#server, replica.session, block);
     this.stream.selectAgain();
     this.#level();
   }

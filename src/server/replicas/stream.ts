@@ -7,6 +7,7 @@ import type { PublicationKind } from '../../commands/api.ts';
 import type { CommandContext } from '../../commands/context.ts';
 import type { ChangedKey } from '../../commands/effects/changed-keys.ts';
 import { Audience, type Effects, type EffectSink } from '../../commands/effects/effects.ts';
+import { isAmbiguousStream } from '../../commands/stream/ambiguous-streams.ts';
 import { commandFrame } from '../../resp/frame.ts';
 import { GuardedChanges } from '../../store/keyspace/guarded-changes.ts';
 import type { KeyChanges } from '../../store/keyspace/keyspace-context.ts';
@@ -24,6 +25,8 @@ export interface Propagated {
 export interface StreamReader {
   /** Dump that is under way. Changes of keys that it does not contain yet are not sent. */
   dump: KeyWalk | undefined;
+  /** See ReplicaTraits. */
+  readonly mayLackLongBacklens?: boolean;
   /** Sends commands that belong together, in the form of a replication stream. */
   onFrame?(frame: Uint8Array): void;
   /** Takes commands that belong together, and the time that their record took here. For another Holdfast. */
@@ -49,6 +52,9 @@ interface Subscription {
 const ASKED_BYTES = 1 * MiB;
 /** Memory above which no redis-server accepts a value whole: a string in a command has at most 512 MiB. */
 const WHOLE_BYTES_MAX = 4 * BULK_BYTES_DEFAULT;
+
+/** Most entries of a stream that apply turns into commands, in about a tenth of a second. */
+const COMMANDED_ENTRIES_MAX = 20_000;
 
 const MULTI = commandFrame(['MULTI']);
 const EXEC = commandFrame(['EXEC']);
@@ -164,7 +170,9 @@ export class ReplicaStream implements EffectListener {
       if (audience === Audience.redis && key.handle !== 0 && keyspace.memoryUsage(key.handle) > WHOLE_BYTES_MAX)
         throw new Error('a changed value is too large to be sent to a replica');
       const to: KeyReceiver =
-        audience === Audience.redis ? { kind: 'redis' } : { kind: 'holdfast', machineVersion, id: 'change' };
+        audience === Audience.redis
+          ? this.#replicaReceiver(keyspace, key)
+          : { kind: 'holdfast', machineVersion, id: 'change' };
       for (const args of wholeKeyCommands(keyspace, key, to))
         this.#gather(subscription, { db: key.db, frame: commandFrame(args) });
       endKey();
@@ -176,6 +184,18 @@ export class ReplicaStream implements EffectListener {
     };
     const has = dump && ((key: ChangedKey): boolean => dump.isKnown(key.db, key.handle));
     effects.propagate(audience, { command, whole }, has);
+  }
+
+  /**
+   * Chooses alike for all replicas, which must get the same bytes. Throws for a long stream that would need commands: a
+   * new full sync sends those without a stall.
+   */
+  #replicaReceiver(keyspace: Keyspace, { handle: h }: ChangedKey): KeyReceiver {
+    const isAtRisk = this.#subscriptions.keys().some((reader) => reader.mayLackLongBacklens === true);
+    if (!isAtRisk || h === 0 || !isAmbiguousStream(keyspace, h)) return { kind: 'redis', streamWay: 'long' };
+    if (keyspace.values(keyspace.type(h)).count(h) > COMMANDED_ENTRIES_MAX)
+      throw new Error('a changed stream is too long to be sent to a replica by XADD');
+    return { kind: 'redis', streamWay: 'commands' };
   }
 
   /** Sends publications, since replicas have their own subscribers. */

@@ -1,5 +1,6 @@
 // Turns a key into the commands that create it in another server.
 import { MiB } from '../../base/limits.ts';
+import type { StreamWay } from '../../commands/dump/ambiguous-payloads.ts';
 import { payloadForAnyServer, payloadOf } from '../../commands/dump/payload.ts';
 import { EFFECTS_SINCE, type Arg } from '../../commands/effects/effects.ts';
 import { hashesOf, isDatedHash } from '../../commands/hash/values.ts';
@@ -38,9 +39,9 @@ export interface HoldfastReceiver {
 
 /** Receiver of a key. Each understands, or may run, other commands. */
 export type KeyReceiver =
-  /** Redis or Valkey of any release, if it has the key's features. A value goes whole, whatever its size. */
-  | { readonly kind: 'redis' }
-  /** Consumer of the change stream: gets what Redis gets, but a string as SET, and every stream as a payload. */
+  /** Redis or Valkey, if it has the key's features. A value goes whole, whatever its size. */
+  | { readonly kind: 'redis'; readonly streamWay: StreamWay }
+  /** Consumer of the change stream: gets what Redis 8.8 gets, but a string as SET. */
   | { readonly kind: 'consumer' }
   | HoldfastReceiver
   /** Holdfast through a user's login, so RESTORE is the last resort. Without `id` nothing goes in parts. */
@@ -72,9 +73,9 @@ export function wholeKeyCommands(keyspace: Keyspace, key: NamedKey, to: KeyRecei
   if (h === 0) return [['DEL', key.name]];
   switch (to.kind) {
     case 'redis':
-      return isAmbiguousStream(keyspace, h) ? byEntries(keyspace, key) : forRedis(keyspace, key);
+      return forRedis(keyspace, key, to.streamWay);
     case 'consumer':
-      return isSetWhole(keyspace, h) ? byTypeCommands(keyspace, key) : forRedis(keyspace, key);
+      return isSetWhole(keyspace, h) ? byTypeCommands(keyspace, key) : forRedis(keyspace, key, 'short');
     case 'holdfast':
       if (to.machineVersion < PARTS_SINCE) return forOlderHoldfast(keyspace, key);
       return forHoldfast(keyspace, key, to);
@@ -86,11 +87,13 @@ export function wholeKeyCommands(keyspace: Keyspace, key: NamedKey, to: KeyRecei
 
 const isSetWhole = (keyspace: Keyspace, h: Handle): boolean => keyspace.values(keyspace.type(h)).isSetWhole === true;
 
-function forRedis(keyspace: Keyspace, { name, handle: h }: NamedKey): readonly ArgList[] {
+function forRedis(keyspace: Keyspace, key: NamedKey, streamWay: StreamWay): Iterable<ArgList> {
+  const { name, handle: h } = key;
+  if (streamWay === 'commands' && isAmbiguousStream(keyspace, h)) return byEntries(keyspace, key);
   const deadlineMs = keyspace.expiryMs(h);
   if (isDatedHash(keyspace, h))
     return [['DEL', name], ...datedHash(keyspace, name, h), ...expiryCommands(name, deadlineMs)];
-  const payload = payloadForAnyServer(keyspace, h, 'plain');
+  const payload = streamWay === 'short' ? payloadForAnyServer(keyspace, h, 'plain') : payloadOf(keyspace, h, 'plain');
   return [['RESTORE', name, deadlineMs === NO_EXPIRY ? 0 : deadlineMs, payload, 'REPLACE', 'ABSTTL']];
 }
 

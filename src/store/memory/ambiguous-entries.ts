@@ -21,11 +21,22 @@ export const AMBIGUOUS_ENTRY_HEADS: readonly Uint8Array[] = [
 /** Bytes with which each form of a backlen begins. All other bytes of both are 0xff. */
 const HEADS: Readonly<Record<BacklenForm, Uint8Array>> = { long: Uint8Array.of(0, 0xff), short: Uint8Array.of(0x7f) };
 
+/** Mean size of entries below which a walk takes longer than a search. */
+const DENSE_ENTRY_BYTES = 64;
+
+/** Returns false if uncompressed bytes have no ambiguous entry. */
+export const mayHaveAmbiguousEntry = (bytes: Buffer): boolean =>
+  AMBIGUOUS_ENTRY_HEADS.some((head) => bytes.includes(head));
+
 export const isAmbiguous = (list: Listpack, p: number): boolean =>
   AMBIGUOUS_BYTES.includes(contentBytes(list.bytes, p));
 
 export function hasAmbiguousEntry(list: Listpack): boolean {
-  if (list.totalBytes < AMBIGUOUS_BYTES_MIN) return false;
+  const { bytes, start, totalBytes } = list;
+  if (totalBytes < AMBIGUOUS_BYTES_MIN) return false;
+  // A native search of the bytes is far quicker than a walk over thousands of small entries.
+  const isDense = list.count * DENSE_ENTRY_BYTES > totalBytes;
+  if (isDense && !mayHaveAmbiguousEntry(Buffer.from(bytes.buffer, bytes.byteOffset + start, totalBytes))) return false;
   for (let p = list.first(); p !== 0; p = list.next(p)) if (isAmbiguous(list, p)) return true;
   return false;
 }

@@ -53,7 +53,7 @@ export async function startProxy(servers: readonly HasPort[]): Promise<SourcePro
   const proxy = net.createServer((socket) => {
     const upstream = net.connect(servers[turn++ % servers.length]!.port, '127.0.0.1');
     let passed: Promise<unknown> = Promise.resolve();
-    socket.on('data', (chunk) => {
+    socket.on('data', (chunk: Buffer) => {
       const sprung = trap?.pattern.test(chunk.toString('latin1')) === true ? trap : undefined;
       if (sprung !== undefined) trap = undefined;
       passed = passed.then(() => sprung?.action()).then(() => upstream.write(rewritten(chunk)));

@@ -96,8 +96,8 @@ async function checkSource(
       values.set(kind, { kind, call: (key) => ({ name: 'HPEXPIREAT', args: [key, 1, 'FIELDS', 1, 'f'] }) });
       return;
     }
-    // A server reads the payload, and then drops it for its deadline. Streams with newer features have other types.
-    const payload = payloadOf(keyspace, h, 'plain');
+    // A server reads the payload, and then drops it for its deadline. A stream's entries would add nothing to the trial.
+    const payload = payloadOf(keyspace, h, 'without-entries');
     values.set(`${kind} ${payload[0]}`, {
       kind,
       call: (key) => ({ name: 'RESTORE', args: [key, 1, payload, 'ABSTTL'] }),
