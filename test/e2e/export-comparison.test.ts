@@ -11,7 +11,9 @@ const INVITED = /all data are copied/;
 
 async function startNode() {
   const node = (await startCluster({ nodes: 1, directives: ['--enable-debug-command', 'yes'] })).node(0);
-  await node.withClient((client) => client.pipeline(everyType()));
+  await node.withClient((client) =>
+    client.pipeline([...everyType(), ['XGROUP', 'CREATE', 'more jobs', 'workers', 0, 'MKSTREAM']]),
+  );
   return node;
 }
 
@@ -28,11 +30,10 @@ describe.skipIf(oracleMissing !== undefined)('an export as a client', () => {
       ['HSET', 'a hash', 7, 'other'],
       ['ZINCRBY', 'a zset', 0.5, 'member:7'],
       ['XACK', 'jobs', 'workers', '1-1'],
+      ['XGROUP', 'CREATECONSUMER', 'more jobs', 'workers', 'other'],
     ];
     await target.client.pipeline(changes);
-    expect(await cutOver(run)).toMatch(
-      new RegExp(`has all data[^]*${changes.length} keys differed there .*, such as "`),
-    );
+    expect(await cutOver(run)).toMatch(new RegExp(`has all data[^]*were sent again: ${changes.length}, such as "`));
     await expectSameContents([node], [target]);
   });
 
@@ -50,6 +51,14 @@ describe.skipIf(oracleMissing !== undefined)('an export as a client', () => {
       return output;
     };
     expect(await failure(() => target.client.ask('RENAME', 'a set', 'stray'))).toContain('the key counts differ');
+    await node.ask('DEBUG', 'SET-ACTIVE-EXPIRE', 0);
+    const hiddenByExpiry = await failure(async () => {
+      await target.client.ask('SET', 'stray', 1);
+      for (const key of ['lapses', 'lapses too']) await node.ask('SET', key, 1, 'PX', 200);
+      const deadlineMs = Number(await node.ask('PEXPIRETIME', 'lapses too'));
+      await until('the keys to expire', () => Date.now() > deadlineMs);
+    });
+    expect(hiddenByExpiry).toContain('the key counts differ');
     const output = await failure(async () => {
       await target.client.ask('SADD', 'a set', 'other');
       // The repair reaches another key.

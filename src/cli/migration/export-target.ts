@@ -296,7 +296,9 @@ export class ExportTarget implements Destination {
     // Keys that expire during the count could make up for lost ones, so those without a TTL are compared on their own.
     const lacksKeys =
       there < here && (there < here - this.#expiredBy(countedMs) || lasting < this.#lastingAt(countedMs));
-    if (there > here || lacksKeys)
+    // Likewise, those keys could hide a stray one.
+    const hasStrays = there > here || (lasting !== Infinity && there < here && lasting > this.#lastingAt(-Infinity));
+    if (hasStrays || lacksKeys)
       throw new OperationalError(
         'PEER',
         `the key counts differ; check whether another client wrote to ${name} during the export, or whether its ` +
@@ -337,7 +339,7 @@ export class ExportTarget implements Destination {
     this.#line.clear();
     return repaired === 0
       ? ''
-      : `${repaired} keys differed there or could not be compared, such as ${first}, and were sent again.\n`;
+      : `Keys that differed there or could not be compared were sent again: ${repaired}, such as ${first}.\n`;
   }
 
   /** Yields the keys that this server must have, apart from the service's own. */
