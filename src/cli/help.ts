@@ -145,7 +145,8 @@ the node's data directory. It prints the new user's password, which works on all
     usage: ['[FILE] [--directive value ...]'],
     summary: 'tail the log, archive it and make snapshots (serve starts one by default)',
     text: `\`serve\` starts this process for a node that has an object-store. To run it elsewhere, give it the node's configuration
-with cluster-id set, and set \`snapshotter no\` on the nodes.
+with cluster-id set, and set \`snapshotter no\` on the nodes. At SIGTERM it archives the end of the log, and exits with 3
+if it cannot within shutdown-timeout.
 
 ${FILE}`,
   },

@@ -81,7 +81,8 @@ export async function start(file: string | undefined, directives: readonly strin
 
 /** Ends the process when the node stops. */
 export async function serve(file: string | undefined, directives: readonly string[], isByStart = false): Promise<void> {
-  const launch = { create: watchParent()?.create, isByStart };
+  const upbringing = watchParent();
+  const launch = { create: upbringing?.create, isByStart };
   const args = [...directives];
   const witness = witnessConfig(file, args);
   if (witness !== undefined) {
@@ -111,5 +112,6 @@ export async function serve(file: string | undefined, directives: readonly strin
   const tls = await tlsOf(loaded.values);
   const consensus = new ConsensusThread(loaded.values, observersOf(loaded), tls?.forPeers(), launch);
   const { Node } = await import('../node/node.ts');
-  await new Node(loaded, [...(file === undefined ? [] : [file]), ...args], consensus, access, tls).start();
+  const node = new Node(loaded, [...(file === undefined ? [] : [file]), ...args], consensus, access, tls);
+  await node.start(upbringing?.archivesAtStop === true);
 }

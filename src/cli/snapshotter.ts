@@ -1,5 +1,4 @@
 // Runs `holdfast snapshotter`: tails a cluster's log, archives it and makes snapshots (src/snapshots/snapshotter).
-// Ends with the node that started it.
 import { createHash } from 'node:crypto';
 import os from 'node:os';
 import path from 'node:path';
@@ -49,6 +48,7 @@ import { RecordKeeper } from '../snapshots/snapshotter/record-keeper.ts';
 import type { SnapshotterRules } from '../snapshots/snapshotter/snapshotter-options.ts';
 import { Snapshotter } from '../snapshots/snapshotter/snapshotter.ts';
 import { SuccessorWatch } from '../snapshots/snapshotter/successor-watch.ts';
+import { stopAtSignal, stopWithNode } from './snapshotter-stop.ts';
 
 /**
  * V8 counts the buffers of passing chunks against the limit of a heap that is small, and would collect all garbage
@@ -153,7 +153,6 @@ export async function snapshotter(file: string | undefined, directives: readonly
         seedsIn(values.dir, clusterId, new DataFiles(LogKeys.of(values['object-store-key-file'])), logger),
       ),
   });
-  exitWhenTold(isChild);
   if (isChild) {
     createInterface(process.stdin).on('line', (line) => {
       Object.assign(values, JSON.parse(line));
@@ -162,35 +161,36 @@ export async function snapshotter(file: string | undefined, directives: readonly
   }
   const watch = new Watch(making, logger, values);
   const timer = setInterval(() => watch.tick(), POLL_MS);
+  const recorded = record === undefined ? Promise.resolve() : keepRecord(record);
+  const stoppable = {
+    snapshotter: making,
+    publisher,
+    logger,
+    recorded,
+    fail: (thrown: unknown) => fail(logger, thrown),
+  };
+  if (isChild) stopWithNode(stoppable);
+  else stopAtSignal(stoppable, values['shutdown-timeout'] * 1000);
   logger.info({ cluster: clusterId, pid: process.pid }, 'snapshotter started');
-  try {
-    if (record !== undefined) await keepRecord(record);
-    await making.run();
-  } catch (thrown) {
-    const reason =
-      thrown instanceof OperationalError
-        ? thrown.message
-        : thrown instanceof Error
-          ? (thrown.stack ?? thrown.message)
-          : errorText(thrown);
-    logger.error({ reason }, 'the snapshotter is exiting');
-    process.exit(1);
-  } finally {
-    clearInterval(timer);
-  }
+  await recorded.then(() => making.run()).catch(stoppable.fail);
+  clearInterval(timer);
+}
+
+function fail(logger: Logger, thrown: unknown): never {
+  const reason =
+    thrown instanceof OperationalError
+      ? thrown.message
+      : thrown instanceof Error
+        ? (thrown.stack ?? thrown.message)
+        : errorText(thrown);
+  logger.error({ reason }, 'the snapshotter is exiting');
+  process.exit(1);
 }
 
 function tuneCollector(values: ConfigValues): void {
   const isSmall = (memoryLimitOf(values, groupMemoryReader()()) || Infinity) < SMALL_LIMIT_BYTES;
   for (const flag of [...V8_FLAGS, ...(isSmall ? V8_FLAGS_SMALL_LIMIT : [])]) setFlagsFromString(flag);
   if (isSmall) collectAbove(0);
-}
-
-/** Exits at a signal and, as a child, with its node. It need not wait: a kill can't damage anything under way. */
-function exitWhenTold(isChild: boolean): void {
-  const exit = (): never => process.exit(0);
-  for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, exit);
-  if (isChild) process.stdin.on('end', exit).on('error', exit);
 }
 
 function recordKeeperOf(

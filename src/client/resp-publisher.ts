@@ -35,6 +35,8 @@ export class RespPublisher implements Publisher {
   readonly #name: string;
   readonly #secrets: readonly string[];
   #silent = false;
+  /** True during a stop, in which it is no news that no node answers. */
+  isStopping = false;
 
   /** `name`: this snapshotter's. `secrets`: the cluster's, which it tries before the login in an address. */
   constructor(addresses: readonly RespAddress[], logger: Logger, name: string, secrets: readonly string[] = []) {
@@ -123,7 +125,8 @@ export class RespPublisher implements Publisher {
     const recent = reporting.filter(({ answeredMs }) => answeredMs > beganMs - ORDERS_MS_MAX);
     if (recent.length === 0) {
       const reason = reporting.find(({ fault: error }) => error !== '')?.fault ?? 'none has answered yet';
-      if (!this.#silent) this.#logger.warn({ reason }, 'no node answers the snapshotter; it keeps retrying');
+      if (!this.#silent && !this.isStopping)
+        this.#logger.warn({ reason }, 'no node answers the snapshotter; it keeps retrying');
       this.#silent = true;
       throw new OperationalError('PEER', reason);
     }
@@ -133,6 +136,10 @@ export class RespPublisher implements Publisher {
     const dueIndex = greatest(recent.map(({ orders }) => orders.dueIndex ?? 0));
     const isForRestart = recent.every(({ orders }) => orders.dueIndex !== dueIndex || orders.isForRestart === true);
     const publishedIndex = greatest(recent.map(({ orders }) => orders.publishedIndex ?? 0));
+    // A node that no longer answers has finished its stop.
+    const archiveIndexes = recent.flatMap(({ orders, fault: error, answeredMs }) =>
+      error === '' && answeredMs > beganMs - REPORT_MS_MAX ? (orders.archiveIndex ?? []) : [],
+    );
     return {
       snapshotIndexMin: greatest(recent.map(({ orders }) => orders.snapshotIndexMin)),
       ...(dueIndex > 0 && { dueIndex }),
@@ -140,6 +147,7 @@ export class RespPublisher implements Publisher {
       ...(logBytesMax > 0 && { logBytesMax }),
       ...(publishedIndex > 0 && { publishedIndex }),
       ...(others.length > 0 && { others }),
+      ...(archiveIndexes.length > 0 && { archiveIndex: greatest(archiveIndexes) }),
     };
   }
 
@@ -270,9 +278,8 @@ function ordersFrom(json: string): SnapshotterOrders {
   } catch (thrown) {
     throw new OperationalError('PEER', `HOLDFAST SNAPSHOTTER was answered with invalid JSON: ${errorText(thrown)}`);
   }
-  const { snapshotIndexMin, dueIndex, isForRestart, logBytesMax, publishedIndex, others } = (orders ?? {}) as Partial<
-    Record<keyof SnapshotterOrders, unknown>
-  >;
+  const { snapshotIndexMin, dueIndex, isForRestart, logBytesMax, publishedIndex, others, archiveIndex } = (orders ??
+    {}) as Partial<Record<keyof SnapshotterOrders, unknown>>;
   return {
     snapshotIndexMin: typeof snapshotIndexMin === 'number' ? snapshotIndexMin : 0,
     dueIndex: typeof dueIndex === 'number' ? dueIndex : 0,
@@ -280,6 +287,7 @@ function ordersFrom(json: string): SnapshotterOrders {
     logBytesMax: typeof logBytesMax === 'number' ? logBytesMax : 0,
     publishedIndex: isCount(publishedIndex) ? publishedIndex : 0,
     others: Array.isArray(others) ? (others as OtherSnapshotter[]) : [],
+    ...(isCount(archiveIndex) && { archiveIndex }),
   };
 }
 

@@ -326,7 +326,7 @@ export interface SnapshotApi {
   /** Calls back once a snapshot with all that the session asked for is published, or with an error text. */
   whenPublished(session: number, done: (error: string | undefined) => void): void;
   /** Takes the snapshotter's report and returns the requests to it, both JSON; undefined if the report is malformed. */
-  report(json: string): string | undefined;
+  report(json: string, session: number): string | undefined;
 }
 
 /**

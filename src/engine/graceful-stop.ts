@@ -1,5 +1,5 @@
 // Clean stop of the engine: takes what clients have sent, then nothing more; hands leadership over; and stops consensus
-// once every write has its outcome.
+// once every write has its outcome, and the caller needs the log no more.
 //
 // What must hold: a write that this node took is answered with its outcome before the node is gone. shutdown-timeout
 // limits the whole stop, outside this file.
@@ -45,21 +45,22 @@ export class GracefulStop {
     this.#isSettled = isSettled;
   }
 
-  begin(): void {
+  /** `settled` is called once every write has its outcome. Consensus runs on until it calls back. */
+  begin(settled = (done: () => void): void => done()): void {
     if (this.hasBegun) return;
     this.hasBegun = true;
     this.#host.flush();
     this.#clock.after(LAST_ORDERS_MS, () => {
       this.refusesWrites = true;
-      if (!this.#engine.isLeader) return this.#settle();
+      if (!this.#engine.isLeader) return this.#settle(settled);
       this.#logger.info({}, 'transferring leadership before stopping');
       // The stop continues even if the transfer fails.
-      this.#engine.requests.transfer(0, () => this.#settle());
+      this.#engine.requests.transfer(0, () => this.#settle(settled));
     });
   }
 
-  #settle(): void {
-    if (this.#isSettled()) this.#outbox.send({ type: 'shutdown' });
-    else this.#clock.after(POLL_MS, () => this.#settle());
+  #settle(settled: (done: () => void) => void): void {
+    if (this.#isSettled()) settled(() => this.#outbox.send({ type: 'shutdown' }));
+    else this.#clock.after(POLL_MS, () => this.#settle(settled));
   }
 }

@@ -28,6 +28,7 @@ import { PeerChunks } from '../log/peers/peer-chunks.ts';
 import { collectGarbage } from '../platform/collect-garbage.ts';
 import { groupMemoryReader } from '../platform/control-group.ts';
 import { discard } from '../platform/discard.ts';
+import { exitDespiteHungCalls } from '../platform/exit.ts';
 import { droppedLogLines } from '../platform/log-output.ts';
 import { PinoLogger } from '../platform/logger.ts';
 import { machineBytes } from '../platform/machine-bytes.ts';
@@ -45,7 +46,7 @@ import { PortEngineLink } from '../platform/thread-link.ts';
 import type { LoadedConfig } from '../server/config/config-file.ts';
 import { Config } from '../server/config/config.ts';
 import { placementOf } from '../server/config/member-directives.ts';
-import { DRAIN_SHARE, MOVE_SHARE } from '../server/config/shutdown-directives.ts';
+import { ARCHIVE_SHARE, DRAIN_SHARE, MOVE_SHARE } from '../server/config/shutdown-directives.ts';
 import type { StartService } from '../server/host.ts';
 import type { ProcessFacts } from '../server/info/process-facts.ts';
 import { Server } from '../server/server.ts';
@@ -72,6 +73,7 @@ import { replayerWith } from './replay-process.ts';
 import { watchForRescue } from './rescue.ts';
 import { SnapshotterChild, snapshotterName } from './snapshotter/child.ts';
 import { SnapshotterDuty } from './snapshotter/duty.ts';
+import { FinalArchive, type OwnSnapshotter } from './snapshotter/final-archive.ts';
 import { isOfLogin, ownClientAddress } from './snapshotter/members.ts';
 import { adoptStore, nodeStoreOf, openNodeStore } from './store-options.ts';
 import { threadCpuMs, watchProcessorShare } from './thread-activity.ts';
@@ -119,6 +121,10 @@ export class Node {
   #server: Server | undefined;
   #listener: ClientListener | undefined;
   #snapshotter: SnapshotterDuty | undefined;
+  /** Set if the store is a backup, once the node has accepted clients. */
+  #backup: { readonly own: (OwnSnapshotter & { readonly process: SnapshotterChild }) | undefined } | undefined;
+  #finalArchive: FinalArchive | undefined;
+  #hasFinished = false;
   /** Configuration file and directives of this process. */
   readonly #args: readonly string[];
 
@@ -141,7 +147,8 @@ export class Node {
     this.#logger = new PinoLogger({ ...loggerOptionsOf(loaded.values), thread: 'engine' });
   }
 
-  async start(): Promise<void> {
+  /** `archivesAtStop`: see Upbringing. */
+  async start(archivesAtStop: boolean): Promise<void> {
     const { cell, link, ready: readiness } = this.#consensus;
     const [ready, services] = await Promise.all([readiness, loadServices(FEATURES)]);
     this.#consensus.onDeath((reason) => {
@@ -230,7 +237,7 @@ export class Node {
     );
     if (!this.#arePortsOpen) this.#logPorts();
     adviseIoThreads(config.values['io-threads'], this.#logger);
-    this.#startSnapshotter(config, server, engine, ready);
+    this.#startSnapshotter(config, server, ready, archivesAtStop);
     // Members of a new cluster start one after the other: the first must count as started before there is a majority.
     const isAlone = ready.members.length === 1;
     if (!isAlone) notifyServiceManager(this.#logger);
@@ -286,27 +293,36 @@ export class Node {
     );
   }
 
-  #startSnapshotter(config: Config, server: Server, engine: Engine, ready: ConsensusReady): void {
+  #startSnapshotter(config: Config, server: Server, ready: ConsensusReady, archivesAtStop: boolean): void {
     const { values } = this.#loaded;
+    const { engine } = server;
     const store = nodeStoreOf(this.#loaded);
-    if (store === undefined || !values.snapshotter) return;
+    if (store === undefined) return;
+    const name = snapshotterName(values['node-id']);
     let child: SnapshotterChild | undefined;
     config.onChange((changed) => {
       if ([...changed].some(isOfLogin)) child?.send();
     });
+    const newChild = (): SnapshotterChild =>
+      (child = new SnapshotterChild(this.#childArgs(ready), config.values, this.#logger, this.#processPassword));
+    if (!values.snapshotter) {
+      if (!store.isOwn) this.#backup = { own: archivesAtStop ? { name: undefined, process: newChild() } : undefined };
+      return;
+    }
     this.#snapshotter = new SnapshotterDuty({
       begin: () => {
-        child = new SnapshotterChild(this.#childArgs(ready), config.values, this.#logger, this.#processPassword);
-        child.start();
-        return child;
+        const begun = newChild();
+        if (!store.isOwn) this.#backup = { own: { name, process: begun } };
+        begun.start();
+        return begun;
       },
-      name: snapshotterName(values['node-id']),
+      name,
       clock: this.#clock,
       logger: this.#logger,
       snapshots: server.snapshots,
       leaderName: () => {
-        const name = engine.isLeader ? values['node-id'] : server.group.member(engine.leader)?.name;
-        return name === undefined ? undefined : snapshotterName(name);
+        const leader = engine.isLeader ? values['node-id'] : server.group.member(engine.leader)?.name;
+        return leader === undefined ? undefined : snapshotterName(leader);
       },
     });
     this.#snapshotter.start(store.isOwn);
@@ -554,28 +570,44 @@ export class Node {
     this.#clock.after(seconds * 1000, () => this.#stop('SIGTERM'));
   }
 
-  /** Accepts no new clients, moves those that can move, hands over leadership, sends the last replies. */
+  /** Accepts no new clients, moves those that can, hands over leadership, sends the last replies, has them archived. */
   #stop(why: string): void {
     const server = this.#server;
     if (this.#stopping || server === undefined) return;
     const wasDelayed = this.#phase === 'delaying';
     this.#phase = 'stopping';
     server.engine.requests.announceStop();
-    this.#snapshotter?.stop();
+    // The snapshotter of a backup still has the last writes to archive.
+    if (this.#backup === undefined) this.#snapshotter?.stop();
     this.#logger.info({ why }, 'stopping');
     void this.#listener?.stopAccepting();
-    sendClientsAway(server, wasDelayed, () => server.engine.gracefulStop.begin());
-    this.#clock.after(server.options.config.values['shutdown-timeout'] * 1000, () =>
-      this.#finish('the clean stop took too long'),
-    );
+    const { engine, snapshots } = server;
+    const timeoutMs = server.options.config.values['shutdown-timeout'] * 1000;
+    const archive = (this.#finalArchive =
+      this.#backup &&
+      new FinalArchive({
+        clock: this.#clock,
+        logger: this.#logger,
+        // An earlier process may have acknowledged the entries that this one still replays.
+        writtenIndex: () => Math.max(engine.machine.writtenIndex, engine.loading ? engine.commitIndex : 0),
+        snapshots,
+        own: this.#backup.own,
+        waitMsMax: ARCHIVE_SHARE * timeoutMs,
+      }));
+    sendClientsAway(server, wasDelayed, () => engine.gracefulStop.begin(archive && ((done) => archive.complete(done))));
+    this.#clock.after(timeoutMs, () => this.#finish('the clean stop took too long'));
   }
 
   #finish(problem = ''): void {
+    if (this.#hasFinished) return;
+    this.#hasFinished = true;
     this.#engine?.stop();
     this.#server?.stop();
     this.#server?.flush();
     if (problem !== '') this.#logger.warn({ problem }, 'not a clean stop; nothing that was acknowledged is lost');
-    this.#clock.after(GOODBYE_MS, () => process.exit(0));
+    const code = this.#finalArchive?.conclude() ?? 0;
+    this.#backup?.own?.process.stop();
+    this.#clock.after(GOODBYE_MS, () => exitDespiteHungCalls(code));
   }
 }
 

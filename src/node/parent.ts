@@ -17,6 +17,8 @@ export interface Upbringing {
   readonly create?: DataDirInit;
   /** Folder of a temporary cluster, which the node removes if the parent has ended without doing so. */
   readonly temporary?: string;
+  /** True if the node starts a snapshotter for its stop. The cluster's only one runs beside a node that may stop first. */
+  readonly archivesAtStop?: boolean;
 }
 
 /** Only message: the node answers linearizable reads. */

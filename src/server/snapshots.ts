@@ -6,6 +6,7 @@
 // - A request is not in the log. The snapshotter's reports spread it to all nodes, so that it outlives the one that
 //   took it.
 import { type BackupState, backupStateFrom } from '../base/backup-state.ts';
+import { isCount } from '../base/checks.ts';
 import { greatest } from '../base/extremes.ts';
 import type { SnapshotNeeds, SnapshotWish } from '../base/interfaces/link.ts';
 import type { OtherSnapshotter, SnapshotterOrders, SnapshotterProgress } from '../base/interfaces/publisher.ts';
@@ -24,6 +25,8 @@ export const SNAPSHOTTER_SILENT_MS = 30_000;
 export const SUCCESSOR_MS = 10_000;
 /** Age up to which a report counts as the present state. Its sender may have ended, and must not hold up SAVE. */
 const FRESH_MS_MAX = 5000;
+/** Silence after which a stopping node no longer waits for a snapshotter, which reports every second. */
+const STOP_SILENT_MS = 3000;
 /** A request fails without a leader after this many election timeouts, and no sooner than after this time. */
 const LEADERLESS_ELECTIONS = 10;
 const LEADERLESS_MS_MIN = 10_000;
@@ -59,6 +62,16 @@ interface ReceivedReport {
   readonly report: SnapshotterProgress;
   /** Monotonic. */
   readonly atMs: number;
+  readonly session: number | undefined;
+}
+
+/** State of the archive, for a node that stops. */
+export interface ArchiveState {
+  /** See SnapshotterProgress. */
+  readonly restorableIndex: number;
+  /** True if a snapshotter that follows `archiveIndex` has just reported. */
+  readonly takesOrders: boolean;
+  readonly fault: string;
 }
 
 interface Waiter {
@@ -97,6 +110,8 @@ export class Snapshots implements SnapshotApi {
   #loadedMs: number;
   /** Name of the snapshotter that runs beside this node, if one does. */
   ownSnapshotter: string | undefined;
+  /** See SnapshotterOrders. */
+  archiveIndex: number | undefined;
   /** Log index that the newest request wants in a snapshot; 0: no open request. */
   #wantedIndex = 0;
   /**
@@ -192,12 +207,12 @@ export class Snapshots implements SnapshotApi {
     this.#waiters.push({ session, index: this.#wantedIndex, done });
   }
 
-  report(json: string): string | undefined {
+  report(json: string, session?: number): string | undefined {
     const received = reportFrom(json);
     if (received === undefined) return undefined;
     // Settle first: a snapshot that is published by now is older than this report.
     this.#settle();
-    this.#received.set(received.name, { report: received.report, atMs: this.#host.monotonicMs() });
+    this.#received.set(received.name, { report: received.report, atMs: this.#host.monotonicMs(), session });
     if (received.report.fault === '') this.#tendedMs = this.#host.monotonicMs();
     if (this.#received.size > REPORTERS_MAX) this.#forgetOldest();
     this.#noteBackup();
@@ -215,6 +230,7 @@ export class Snapshots implements SnapshotApi {
       logBytesMax: this.#host.logBytesMax(),
       ...(publishedIndex > 0 && { publishedIndex }),
       ...(others.length > 0 && { others }),
+      ...(this.archiveIndex !== undefined && { archiveIndex: this.archiveIndex }),
     };
     return JSON.stringify(orders);
   }
@@ -243,6 +259,31 @@ export class Snapshots implements SnapshotApi {
       reports.flatMap(({ segmentIndex, archivedIndex }) => (segmentIndex > 0 ? archivedIndex : [])),
       0,
     );
+  }
+
+  /**
+   * Returns the state of the archive. `ownName`: the snapshotter beside this node. The others count only while that one
+   * idles, since they may have another store.
+   */
+  archiveState(ownName: string | undefined): ArchiveState {
+    const own = ownName === undefined ? undefined : this.#received.get(ownName);
+    const countsOthers = ownName === undefined || (own !== undefined && own.report.restorableIndex === undefined);
+    const counted = [...this.#received.values()].filter((received) => countsOthers || received === own);
+    const recent = counted.filter(({ atMs }) => this.#host.monotonicMs() - atMs <= STOP_SILENT_MS);
+    return {
+      restorableIndex: greatest(
+        // Release 0.17.1 and earlier name only the end of their archive.
+        counted.map(({ report }) => report.restorableIndex ?? (report.segmentIndex > 0 ? report.archivedIndex : 0)),
+        0,
+      ),
+      takesOrders: recent.some(({ report }) => report.restorableIndex !== undefined),
+      fault: recent.find(({ report }) => report.fault !== '')?.report.fault ?? '',
+    };
+  }
+
+  /** Returns whether a snapshotter has sent its last report on this connection. */
+  isReporter(session: number): boolean {
+    return this.#received.values().some((received) => received.session === session);
   }
 
   /** Returns what other snapshotters learn of this one. */
@@ -595,6 +636,7 @@ function reportFrom(json: string): { readonly name: string; readonly report: Sna
     state: clean(state) as SnapshotterProgress['state'],
     fault: clean(error),
     backup: backupStateFrom(given.backup),
+    restorableIndex: isCount(given.restorableIndex) ? given.restorableIndex : undefined,
   };
   return { name: typeof name === 'string' ? clean(name) : '', report };
 }

@@ -4,6 +4,8 @@ import type { BackupState } from '../backup-state.ts';
 
 /** Rest before a snapshot that only shortens a restart, as a multiple of the time that the last snapshot took. */
 export const RESTART_REST_FACTOR = 9;
+/** Interval between reports while a node or the snapshotter waits for the archive in order to stop. */
+export const STOP_REPORT_MS = 50;
 
 export interface PublishedSnapshot {
   /** Index of the last log entry in the snapshot. */
@@ -52,6 +54,11 @@ export interface SnapshotterProgress {
   readonly fault: string;
   /** Absent if the snapshotter idles, has not read it yet, or works on a node's own folder. */
   readonly backup?: BackupState | undefined;
+  /**
+   * Last entry that a restore from the store alone would have. Absent if the snapshotter follows no `archiveIndex`: it
+   * idles, has given up, works on a node's own folder, or is of release 0.17.1 or earlier.
+   */
+  readonly restorableIndex?: number | undefined;
 }
 
 /** Snapshotter that reports to a node. */
@@ -83,6 +90,8 @@ export interface SnapshotterOrders {
   readonly logBytesMax?: number;
   /** Index of the newest published snapshot, at which a search of the store begins. Absent if there is none. */
   readonly publishedIndex?: number;
+  /** Entry that a stopping node wants archived at once. Absent unless such a node relies on the snapshotters. */
+  readonly archiveIndex?: number;
 }
 
 export interface Publisher {

@@ -59,10 +59,11 @@ function snapshots({ reply, server }: CommandContext): void {
   replyFields(reply, facts);
 }
 
-function snapshotter({ args, reply, server }: CommandContext): void {
+function snapshotter({ args, reply, server, session }: CommandContext): void {
   const { bytes } = args;
   const orders = server.snapshots.report(
     Buffer.from(bytes.buffer, bytes.byteOffset + args.start(2), args.end(2) - args.start(2)).toString('utf8'),
+    session.id,
   );
   if (orders === undefined) return reply.error('ERR the report is no JSON object with the state of a snapshotter');
   reply.bulkText(orders);

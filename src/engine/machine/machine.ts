@@ -141,6 +141,8 @@ export class Machine implements MachineHost {
   isApplying = false;
   appliedIndex = 0;
   appliedTerm = 0;
+  /** Last entry applied here with a record other than a checkpoint; 0: none. Apply does not depend on it. */
+  writtenIndex = 0;
   /** Log time of the last entry that was begun. */
   timeMs = 0;
   /** Machine version of the log: the highest in any entry begun so far. Apply follows it, not the build's version. */
@@ -472,6 +474,7 @@ export class Machine implements MachineHost {
       record.read(entry, at, entry.length);
       at = record.end;
       this.#openNumber = number + 1;
+      if (record.kind !== RecordKind.checkpoint) this.writtenIndex = index;
       const { writeRefusal } = role;
       ids.begin();
       if (this.waiters.size > 0) this.waiters.endEarlier(record);

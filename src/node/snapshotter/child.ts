@@ -1,11 +1,13 @@
 // Runs the snapshotter beside a node in its own process, and restarts it, with growing pauses if it ends soon. Its
 // standard input is a pipe that closes when this process ends for any reason, which ends the snapshotter too. Lines of
 // JSON on it carry logins and TLS directives changed by CONFIG SET: on a command line, everyone could read a password.
+// During a clean stop, Node's IPC channel carries each ArchiveOrder to it, and its TailState back.
 import { spawn, type ChildProcess } from 'node:child_process';
 import type { Logger } from '../../base/interfaces/logger.ts';
 import { unblockStdio } from '../../platform/log-output.ts';
 import { MiB } from '../../base/limits.ts';
 import type { ConfigValues } from '../../server/config/directives.ts';
+import type { TailState } from '../../snapshots/snapshotter/tail-archiver.ts';
 import { MAIN } from '../parent.ts';
 import { isOfLogin } from './members.ts';
 
@@ -16,11 +18,18 @@ export const PASSWORD_VARIABLE = 'HOLDFAST_SNAPSHOTTER_PASSWORD';
 
 export const snapshotterName = (nodeName: string): string => `snapshotter of ${nodeName}`;
 
+/** Order of a stopping node to end all other work, and to archive the log up to this entry. */
+export interface ArchiveOrder {
+  readonly index: number;
+}
+
+/** Pause before a restart while the node's stop waits for the archive. */
+const STOPPING_PAUSE_MS = 100;
 const PAUSE_MS_MIN = 1000;
 const PAUSE_MS_MAX = 300_000;
 /** Running time after which a restart is quick again. */
 const HEALTHY_MS = 300_000;
-/** A snapshotter has nothing to clean up, and one that hangs would never run its handler of SIGTERM. */
+/** A snapshotter has nothing to clean up, and one that hangs would never run a handler. */
 const END_SIGNAL = 'SIGKILL';
 /**
  * Makes glibc give large buffers back to the system. By default it raises this threshold to the largest that was freed,
@@ -37,6 +46,9 @@ export class SnapshotterChild {
   #timer: NodeJS.Timeout | undefined;
   #stopped = false;
   #failures = 0;
+  #order: ArchiveOrder | undefined;
+  /** Last answer to the orders. */
+  tail: TailState | undefined;
 
   /** `args`: configuration file and directives; `values`: those in force. */
   constructor(args: readonly string[], values: Readonly<ConfigValues>, logger: Logger, processPassword: string) {
@@ -52,19 +64,25 @@ export class SnapshotterChild {
     const source = this.#values['snapshot-source'] === 'replay' ? 'replay' : 'node';
     const startedMs = performance.now();
     const child = spawn(process.execPath, [MAIN, 'snapshotter', ...this.#args, '--snapshot-source', source], {
-      stdio: ['pipe', 'inherit', 'inherit'],
+      stdio: ['pipe', 'inherit', 'inherit', 'ipc'],
       env: { ...MALLOC, ...process.env, ...this.#login, [CHILD_VARIABLE]: String(process.pid) },
     });
     unblockStdio();
     this.#child = child;
-    child.stdin.on('error', () => {});
+    child.stdin?.on('error', () => {});
+    child.on('message', (state: TailState) => (this.tail = state));
     this.send();
+    this.#sendOrder();
     let ended = false;
     const onEnd = (reason: string): void => {
       if (ended) return;
       ended = true;
       this.#child = undefined;
       if (this.#stopped) return;
+      if (this.#order !== undefined) {
+        this.#timer = setTimeout(() => this.start(), STOPPING_PAUSE_MS);
+        return;
+      }
       this.#failures = performance.now() - startedMs > HEALTHY_MS ? 1 : this.#failures + 1;
       const pauseMs = Math.min(PAUSE_MS_MAX, PAUSE_MS_MIN * 2 ** Math.min(this.#failures - 1, 20));
       this.#logger.warn(
@@ -81,6 +99,19 @@ export class SnapshotterChild {
   send(): void {
     const values = Object.fromEntries(Object.entries(this.#values).filter(([name]) => isOfLogin(name)));
     this.#child?.stdin?.write(`${JSON.stringify(values)}\n`);
+  }
+
+  /** Gives an ArchiveOrder. Starts the process for it if it does not run. */
+  archive(index: number): void {
+    this.#order = { index };
+    if (this.#child !== undefined) return this.#sendOrder();
+    clearTimeout(this.#timer);
+    this.start();
+  }
+
+  #sendOrder(): void {
+    // An order fails only if the process has ended, and then the next one gets it.
+    if (this.#order !== undefined && this.#child?.connected === true) this.#child.send(this.#order, () => {});
   }
 
   stop(): void {

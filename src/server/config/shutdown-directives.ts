@@ -13,8 +13,8 @@ export const shutdownDirectives = {
     group: 'operation',
     runtime: true,
     docs:
-      'Seconds that a clean stop waits for the leadership transfer and for pending replies. Clients get up to half ' +
-      'of them to move to another node.',
+      'Seconds that a clean stop waits for the leadership transfer, for pending replies, and for the last writes ' +
+      'to be archived. Clients get up to half of them to move to another node.',
   }),
   'shutdown-moves-clients': oneOf('safe', ['safe', 'all', 'no'], {
     group: 'operation',
@@ -28,6 +28,8 @@ export const shutdownDirectives = {
 /** Shares of shutdown-timeout for moving the clients that can move, and then for closing the other connections. */
 export const MOVE_SHARE = 1 / 2;
 export const DRAIN_SHARE = 1 / 4;
+/** Share of shutdown-timeout after which the stop gives up on the archive, so that the log is still closed cleanly. */
+export const ARCHIVE_SHARE = 19 / 20;
 
 /** Returns the longest time that a node behind a load balancer needs to be rid of its clients; 0 without a balancer. */
 export function leaveMsOf(values: Readonly<Record<'shutdown-delay' | 'shutdown-timeout', number>>): number {

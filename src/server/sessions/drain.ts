@@ -10,7 +10,7 @@ import type { ServerHost } from '../host.ts';
 import { SessionMode } from './session-modes.ts';
 import type { SessionView } from './session-view.ts';
 
-type Host = Pick<ServerHost, 'flush' | 'monotonicMs' | 'options' | 'sessions'>;
+type Host = Pick<ServerHost, 'flush' | 'monotonicMs' | 'options' | 'sessions' | 'snapshots'>;
 
 const POLL_MS = 10;
 const PATIENCE_MS = 1000;
@@ -20,7 +20,10 @@ const MODES_KEPT = SessionMode.monitor | SessionMode.replica;
 /** Calls back once all connections are closed, or after `waitMs`. */
 export function drain(server: Host, waitMs: number, done: () => void): void {
   const beganMs = server.monotonicMs();
-  const sessions = Array.from(server.sessions.values()).filter(({ modes }) => (modes & MODES_KEPT) === 0);
+  // A snapshotter stays, since the stop waits for its reports.
+  const sessions = Array.from(server.sessions.values()).filter(
+    ({ id, modes }) => (modes & MODES_KEPT) === 0 && !server.snapshots.isReporter(id),
+  );
   /** Time of the last input of each session that was quiet at the last tick. */
   const quietAfterMs = new Map<SessionView, number>();
   const isPausing = (session: SessionView): boolean => {

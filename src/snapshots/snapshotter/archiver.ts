@@ -40,6 +40,8 @@ export class Archiver {
   #lastIndex: number;
   #receivedIndex: number;
   readonly #filling = new HeldQueue<{ readonly bytes: Uint8Array }>();
+  /** Entries of the segment that is being stored. */
+  #storing: readonly Uint8Array[] = [];
   /** Monotonic clock at the arrival of the first entry in `#filling`. */
   #fillingSinceMs = 0;
   /** Monotonic clock at the arrival of the oldest entry not stored yet; undefined: all are. */
@@ -65,6 +67,11 @@ export class Archiver {
   /** Index of the last received entry. */
   get receivedIndex(): number {
     return this.#receivedIndex;
+  }
+
+  /** Entries that were received and are not stored yet. */
+  get unstored(): Uint8Array[] {
+    return this.#storing.concat(Array.from(this.#filling, ({ bytes }) => bytes));
   }
 
   get lagMs(): number {
@@ -118,7 +125,7 @@ export class Archiver {
 
   async #storeSegment(): Promise<void> {
     const { clusterId, store, retries, signal, logger } = this.#options;
-    const entries = Array.from(this.#filling, ({ bytes }) => bytes);
+    const entries = (this.#storing = this.unstored);
     const sinceMs = this.#fillingSinceMs;
     this.#filling.truncate(0);
     signal.fire();
@@ -135,6 +142,7 @@ export class Archiver {
     this.#segments.push(segment);
     this.last = segment;
     this.#newest = { segment, entries };
+    this.#storing = [];
     this.#lastIndex = lastIndex;
     this.#oldestMs = this.#filling.length === 0 ? undefined : this.#fillingSinceMs;
     logger.debug({ firstIndex, lastIndex, bytes, ms: Math.round(this.#lastPutMs) }, 'log archived');

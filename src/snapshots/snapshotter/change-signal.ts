@@ -85,9 +85,11 @@ export function isStoreTrouble(thrown: unknown): boolean {
 export class Retries {
   readonly #signal: ChangeSignal;
   readonly #logger: Logger;
+  readonly #pauseMsMax: number;
   readonly #faults = new Map<symbol, string>();
 
-  constructor(signal: ChangeSignal, logger: Logger) {
+  constructor(signal: ChangeSignal, logger: Logger, pauseMsMax = Infinity) {
+    this.#pauseMsMax = pauseMsMax;
     this.#signal = signal;
     this.#logger = logger;
   }
@@ -123,7 +125,7 @@ export class Retries {
             );
           this.#faults.set(own, reason);
           this.#signal.fire();
-          await this.#signal.sleep(backoffMs(failures));
+          await this.#signal.sleep(Math.min(this.#pauseMsMax, backoffMs(failures)));
         }
       }
     } finally {

@@ -10,6 +10,7 @@ import {
   RESTART_REST_FACTOR,
   type SnapshotterProgress,
   type SnapshotterState,
+  STOP_REPORT_MS,
 } from '../../base/interfaces/publisher.ts';
 import { backoffMs } from '../archive/backoff.ts';
 import { readRecentCatalog } from '../archive/catalog-ends.ts';
@@ -125,6 +126,8 @@ export class SnapshotterRun {
   #isInterim = false;
   /** Stored snapshot that this run has started from. */
   #first: WrittenSnapshot | undefined;
+  /** True if this run has started from a seed. Its archive then restores nothing before its first snapshot. */
+  #isSeeded = false;
   #unconfirmed: Unconfirmed | undefined;
   /** Other snapshotter that this one leaves the work to, once it has finished its snapshot. */
   #worker: string | undefined;
@@ -167,6 +170,17 @@ export class SnapshotterRun {
     return this.#archiver?.lastIndex ?? -1;
   }
 
+  /** Entries that this run has received and not archived. */
+  get unarchived(): readonly Uint8Array[] {
+    return this.#archiver?.unstored ?? [];
+  }
+
+  /** See SnapshotterProgress. */
+  get #restorableIndex(): number | undefined {
+    if (this.#state === 'idle' || this.#options.rules.isOwnStore === true) return undefined;
+    return this.#sameLog?.proven === true && (!this.#isSeeded || this.#last.index > 0) ? this.archivedIndex : 0;
+  }
+
   stop(): void {
     this.#signal.stop();
     this.#feed?.close();
@@ -196,6 +210,7 @@ export class SnapshotterRun {
       fault:
         error || this.#shortLog || this.#late || this.#publishFault || this.#watchdog.fault || refusal || this.#fault,
       backup: this.#backup?.state,
+      restorableIndex: this.#restorableIndex,
     };
   }
 
@@ -331,6 +346,7 @@ export class SnapshotterRun {
         await this.#maker.start(seed.source, seed, this.#counting);
         // The store has nothing of this state yet, so a snapshot is due at once.
         this.#schedule.begin(0, 0, '', 0);
+        this.#isSeeded = true;
         return true;
       } catch (thrown) {
         logger.error(
@@ -728,19 +744,21 @@ export class SnapshotterRun {
       this.#late = late;
       this.#watchdog.check(beganMs, this.#feed !== undefined && this.#feed.status() === undefined, this.#position);
       const progress = this.progress();
+      let pauseMs = REPORT_MS;
       try {
         const orders = await publisher.report(progress);
         this.#worker = await this.#turns?.worker(orders.others ?? [], false);
         this.#schedule.order(orders);
-        this.#archiver?.flush(this.#schedule.awaitedIndex);
+        this.#archiver?.flush(Math.max(this.#schedule.awaitedIndex, orders.archiveIndex ?? 0));
+        if (orders.archiveIndex !== undefined) pauseMs = STOP_REPORT_MS;
       } catch (thrown) {
         if (!(thrown instanceof OperationalError)) throw thrown;
       }
       // Report a new request for a checkpoint at once.
       for (
-        let leftMs = REPORT_MS;
+        let leftMs = pauseMs;
         leftMs > 0 && this.#awaited.behind === progress.checkpointBehind;
-        leftMs = beganMs + REPORT_MS - clock.monotonicMs()
+        leftMs = beganMs + pauseMs - clock.monotonicMs()
       )
         await this.#signal.wait(leftMs);
     }

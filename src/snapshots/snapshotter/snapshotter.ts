@@ -26,6 +26,7 @@ import { DamagedSegment } from '../archive/stored-segment.ts';
 import { ChangeSignal } from './change-signal.ts';
 import type { SnapshotterOptions } from './snapshotter-options.ts';
 import { Relieved, type RunMemory, SnapshotterRun, VerificationFailed } from './snapshotter-run.ts';
+import { TailArchiver } from './tail-archiver.ts';
 import { TurnTaking } from './turn-taking.ts';
 
 const IDLE_REPORT_MS = 1000;
@@ -79,6 +80,7 @@ export class Snapshotter {
       });
       this.#memory.publishedIndex = Math.max(this.#memory.publishedIndex, publishedIndex);
       const worker = await this.#turns.worker(others, true);
+      this.#signal.check();
       if (worker === undefined) return before !== undefined;
       if (worker !== before) logger.info({ worker }, 'another snapshotter works on this object store: this one idles');
       before = worker;
@@ -88,6 +90,19 @@ export class Snapshotter {
   stop(): void {
     this.#signal.stop();
     this.#run?.stop();
+  }
+
+  /** Stops, and returns the archiver that a clean stop runs in this one's place. */
+  stopForTail(): TailArchiver {
+    const run = this.#run ?? new SnapshotterRun(this.#options, this.#memory, this.#turns);
+    const { damaged, publishedIndex } = this.#memory;
+    this.stop();
+    return new TailArchiver(this.#options, {
+      progress: run.progress(),
+      entries: run.unarchived,
+      damaged,
+      publishedIndex,
+    });
   }
 
   progress(): SnapshotterProgress | undefined {
