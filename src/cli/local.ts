@@ -10,11 +10,22 @@ import {
   shardName,
   untilShardsMeet,
 } from '../features/shards/cli/local.ts';
+import { UNARCHIVED_EXIT_CODE } from '../node/snapshotter/unarchived.ts';
 import { writeToStderr, writeToStdout } from '../platform/log-output.ts';
 import { optionName, takeFlag, takeOption } from '../platform/options.ts';
 import { busyPorts, freePorts, HTTP_PORT_OFFSET, PEER_PORT_OFFSET, takenOf } from './embedded/free-ports.ts';
 import { localTlsIn, makeLocalTls, type LocalTls } from './embedded/local-tls.ts';
-import { witnessesMax, planNodes, startNode, STOPPED, type NodePlan, type RunningNode } from './embedded/nodes.ts';
+import {
+  givenOf,
+  witnessesMax,
+  planNodes,
+  startNode,
+  STOPPED,
+  STOPPED_UNARCHIVED,
+  type NodePlan,
+  type RunningNode,
+} from './embedded/nodes.ts';
+import { environmentWarning, type Overrides } from './embedded/overrides.ts';
 import { LOCAL_DIR_DEFAULT, recordLocalCluster } from './local-cluster.ts';
 
 const READY_MS_MAX = 60_000;
@@ -33,7 +44,18 @@ function wholeNumber(text: string | undefined, fallback: number, name: string, m
   return value;
 }
 
-export async function local(argv: readonly string[]): Promise<void> {
+interface LocalPlan {
+  readonly dir: string;
+  readonly port: number;
+  readonly shards: number;
+  readonly tls: LocalTls | undefined;
+  /** First port for clients with TLS, or `port` if there is none. */
+  readonly tlsPort: number;
+  readonly plans: readonly NodePlan[];
+}
+
+/** Reads the command line, and checks the configuration of all nodes. Starts and writes nothing. */
+export async function planLocal(argv: readonly string[]): Promise<LocalPlan> {
   const args = [...argv];
   const nodes = wholeNumber(takeOption(args, 'nodes'), 3, 'nodes', 1, 7);
   const witnessOption = optionName(args, 'witnesses', 'log-only');
@@ -44,21 +66,27 @@ export async function local(argv: readonly string[]): Promise<void> {
   const dir = path.resolve(takeOption(args, 'dir') ?? LOCAL_DIR_DEFAULT);
   const port = wanted === 0 ? await freePorts(all) : wanted;
   const tls = takeFlag(args, 'tls') ? localTlsIn(dir) : undefined;
-  const tlsPort = Number(takeOption([...args], 'tls-port') ?? port);
-  const directives = [
-    '--http-port',
-    String(port + HTTP_PORT_OFFSET),
+  const given = givenOf({ directives: args });
+  const tlsPort = given.sources.has('tls-port') ? given.values['tls-port'] : port;
+  const overrides: Overrides = {
+    'http-port': String(port + HTTP_PORT_OFFSET),
     // Print warnings only: log lines would hide this command's output.
-    '--loglevel',
-    'warning',
-    ...(tls?.directives ?? []),
+    loglevel: 'warning',
+    ...tls?.overrides,
     // Clients without TLS get no port, unless TLS has a port of its own.
-    ...(tls === undefined || tlsPort !== port ? [] : ['--port', '0', '--tls-port', String(port)]),
-    ...args,
-  ];
-  const cluster = { dir, nodes, witnesses, port, snapshots: true, directives };
+    ...(tls !== undefined && tlsPort === port && { port: '0', 'tls-port': String(port) }),
+  };
+  const cluster = { dir, nodes, witnesses, port, snapshots: true, directives: args, overrides };
   demandShards(dir, shards);
   const plans = shards === 0 ? planNodes(cluster) : planShards(cluster, shards, tlsPort);
+  return { dir, port, shards, tls, tlsPort, plans };
+}
+
+export async function local(argv: readonly string[]): Promise<void> {
+  const { dir, port, shards, tls, tlsPort, plans } = await planLocal(argv);
+  const all = plans.length;
+  const warning = environmentWarning(process.env);
+  if (warning !== undefined) writeToStderr(`holdfast: ${warning}; give them as options\n`);
   const httpPorts = plans.map(({ httpPort }) => httpPort).filter((one) => one !== 0);
   // Another program on a port could be taken for a node.
   const busy = [...(await busyPorts(port, all)), ...(await takenOf(httpPorts))];
@@ -127,6 +155,8 @@ function nodesText(plans: readonly NodePlan[], shards: number): string {
 class LocalNodes {
   readonly #running = new Map<string, RunningNode>();
   readonly #restarts = new Map<string, NodeJS.Timeout>();
+  /** Exit code after a stop. */
+  #code = 0;
   isStopping = false;
 
   start(plan: NodePlan): RunningNode {
@@ -137,13 +167,14 @@ class LocalNodes {
       () => (hasServed = true),
       () => {},
     );
-    void node.ended.then((how) => this.#ended(plan, how, hasServed && how !== STOPPED));
+    void node.ended.then((how) => this.#ended(plan, how, hasServed && how !== STOPPED && how !== STOPPED_UNARCHIVED));
     return node;
   }
 
   #ended(plan: NodePlan, how: string, again: boolean): void {
     const { name } = plan;
     this.#running.delete(name);
+    if (this.isStopping && how === STOPPED_UNARCHIVED) this.#code = UNARCHIVED_EXIT_CODE;
     if (!this.isStopping) {
       writeToStderr(
         `holdfast: node ${name} exited (${how}); ` +
@@ -178,7 +209,7 @@ class LocalNodes {
   }
 
   #exitOnceEmpty(): void {
-    if (this.#running.size === 0 && this.#restarts.size === 0) process.exit(this.isStopping ? 0 : 1);
+    if (this.#running.size === 0 && this.#restarts.size === 0) process.exit(this.isStopping ? this.#code : 1);
   }
 }
 

@@ -92,6 +92,7 @@ describe('the environment', () => {
     const env = { HOLDFAST_PEERS: 'a=127.0.0.1:1', HOLDFAST_REQUIREPASS: 's3cret' };
     const local = run(env, 'local', '--nodes', '1', '--port', String(port), '--dir', folder(), '--snapshotter', 'no');
     await local.says(/ready\./);
+    expect(local.output).toContain('ignore HOLDFAST_PEERS, HOLDFAST_REQUIREPASS; give them as options');
     const client = await RespClient.connect(port);
     expect(await client.send('SET', 'k', 'v')).toBe('OK');
     client.close();

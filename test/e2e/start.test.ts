@@ -166,7 +166,8 @@ test('a single container without a volume comes back from its bucket, but not as
 test('a cluster that init has made heals a lost volume under start, with TLS between its nodes', async () => {
   const set = await StatefulSet.make(3);
   makeLocalTls(set.dir, Date.now());
-  set.directives = () => ['--object-store', '', '--peer-bind', '*', ...localTlsIn(set.dir).directives];
+  const tls = Object.entries(localTlsIn(set.dir).overrides).flatMap(([name, value]) => [`--${name}`, value]);
+  set.directives = () => ['--object-store', '', '--peer-bind', '*', ...tls];
   for (const pod of set.all) expect((await runHoldfast(['init', ...set.argsOf(pod)])).exit.code).toBe(0);
   set.start(0, 1, 2);
   await set.voting(0, 1, 2);

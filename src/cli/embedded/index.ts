@@ -11,7 +11,7 @@ export interface ClusterOptions {
   readonly directory?: string;
   /**
    * Directives of the configuration, for every node: `{ requirepass: 'secret', maxmemory: '100mb' }`. An array means
-   * several arguments.
+   * several arguments. Directives for the nodes' names, addresses, directories and log files are refused.
    */
   readonly directives?: Readonly<Record<string, string | number | boolean | ReadonlyArray<string | number>>>;
 }
@@ -35,7 +35,10 @@ export interface Cluster {
   readonly url: string;
   /** Directory with the nodes' data and logs. */
   readonly directory: string;
-  /** Ends all nodes. Resolves once they have ended and the temporary directory is deleted. */
+  /**
+   * Ends all nodes. Resolves once they have ended and the temporary directory is deleted. With the directive
+   * `object-store`, it first archives the last writes there, and rejects if that fails.
+   */
   close(): Promise<void>;
 }
 

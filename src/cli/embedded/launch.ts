@@ -9,20 +9,31 @@ import path from 'node:path';
 import { OperationalError } from '../../base/errors.ts';
 import { removeWhole } from '../../platform/remove-whole.ts';
 import { quoteArg } from '../../server/config/config-file.ts';
-import { directiveNamed, type DirectiveName } from '../../server/config/directives.ts';
+import type { DirectiveName } from '../../server/config/directives.ts';
 import { RestoreFile } from '../../snapshots/format/restore-files.ts';
 import { freePorts } from './free-ports.ts';
-import { nodeIn, nodeNames, planNodes, startNode, type RunningNode } from './nodes.ts';
+import {
+  givenOf,
+  nodeIn,
+  nodeNames,
+  planNodes,
+  startNode,
+  STOPPED_UNARCHIVED,
+  type NodePlan,
+  type RunningNode,
+} from './nodes.ts';
+import { environmentWarning, refuseGiven, type Given } from './overrides.ts';
 
 const HOST = '127.0.0.1';
 const NODES_MAX = 7;
 const READY_MS_MAX = 60_000;
-/** Longest wait for the nodes' end; longer than their own limit for a clean stop. */
-const STOP_MS_MAX = 15_000;
+/** Wait for a node's end beyond its own limit for a clean stop. */
+const STOP_MARGIN_MS = 5000;
 /** Tries with other ports, since another process may take one before the node does. */
 const PORT_TRIES_MAX = 5;
 const LOG_CHARS_SHOWN = 2000;
-const OWN_DIRECTIVES: ReadonlySet<DirectiveName | undefined> = new Set<DirectiveName>([
+/** Directives that decide where a program finds its nodes and their logs. Even a single node refuses them. */
+export const OWN_DIRECTIVES: readonly DirectiveName[] = [
   'node-id',
   'port',
   'bind',
@@ -31,13 +42,21 @@ const OWN_DIRECTIVES: ReadonlySet<DirectiveName | undefined> = new Set<Directive
   'peer-port',
   'peer-bind',
   'logfile',
-]);
+];
 
 /** Documented in index.ts. */
 interface LaunchOptions {
   readonly nodes?: number;
   readonly directory?: string;
   readonly directives?: Readonly<Record<string, string | number | boolean | ReadonlyArray<string | number>>>;
+}
+
+interface Layout {
+  readonly directory: string;
+  readonly nodes: number;
+  /** Configuration file with the user's directives. */
+  readonly file: string;
+  readonly isTemporary: boolean;
 }
 
 export async function launch(options: LaunchOptions) {
@@ -52,12 +71,15 @@ export async function launch(options: LaunchOptions) {
     fs.mkdirSync(directory, { recursive: true, mode: 0o700 });
     const file = path.join(directory, 'holdfast.conf');
     fs.writeFileSync(file, text, { mode: 0o600 });
-    const running = await startAll(directory, nodes, file, isTemporary);
+    const layout = { directory, nodes, file, isTemporary };
+    const warning = environmentWarning(process.env);
+    if (warning !== undefined) process.emitWarning(`startCluster: ${warning}; give them in the option directives`);
+    const running = await startAll(layout);
     for (const { process: child } of running) {
       child.unref();
       child.channel?.unref();
     }
-    return clusterOf(running, directory, isTemporary, passwordOf(options));
+    return clusterOf(running, layout, givenOf({ file, directives: [] }));
   } catch (thrown) {
     if (isTemporary) removeWhole(directory);
     throw thrown;
@@ -83,7 +105,6 @@ function checkForm(options: LaunchOptions): void {
 /** Returns a configuration file: values may be any text, and everyone could read them on the command line. */
 function fileText(directives: NonNullable<LaunchOptions['directives']>): string {
   const lines = Object.entries(directives).map(([name, value]) => {
-    if (OWN_DIRECTIVES.has(directiveNamed(name))) throw wrong(`the cluster sets the directive ${name} itself`);
     const args = Array.isArray(value)
       ? value.map(String)
       : [value === true ? 'yes' : value === false ? 'no' : String(value)];
@@ -92,19 +113,22 @@ function fileText(directives: NonNullable<LaunchOptions['directives']>): string 
   return ['# Written by startCluster, at each start.', ...lines, ''].join('\n');
 }
 
-function passwordOf({ directives = {} }: LaunchOptions): string {
-  const [, value = ''] = Object.entries(directives).find(([name]) => directiveNamed(name) === 'requirepass') ?? [];
-  return String(value);
-}
-
-async function startAll(directory: string, nodes: number, file: string, isTemporary: boolean): Promise<RunningNode[]> {
+/** Checks the configuration of all nodes, whose directives are in `file`. Starts and writes nothing. */
+export function planEmbedded({ directory, nodes, file, isTemporary }: Layout, port: number): NodePlan[] {
+  const given = givenOf({ file, directives: [] });
+  for (const name of OWN_DIRECTIVES) refuseGiven(given, name, 'see the options and the result of startCluster');
   const first = path.join(directory, nodeNames(directory, nodes)[0] ?? 'n1');
   // Other clusters on the same ports, earlier or later, must have other ids. A restored cluster has its own.
   const isRestored = fs.existsSync(path.join(first, RestoreFile.folder));
-  const id = isRestored ? [] : ['--cluster-id', nodeIn(first)?.clusterId || randomBytes(8).toString('hex')];
+  const overrides = isRestored ? {} : { 'cluster-id': nodeIn(first)?.clusterId || randomBytes(8).toString('hex') };
+  const snapshots = !isTemporary || given.values['object-store'] !== '';
+  return planNodes({ dir: directory, nodes, port, snapshots, file, directives: [], overrides });
+}
+
+async function startAll(layout: Layout): Promise<RunningNode[]> {
+  const { directory, nodes, isTemporary } = layout;
   for (let tries = 1; ; tries++) {
-    const port = await freePorts(nodes);
-    const plans = planNodes({ dir: directory, nodes, port, snapshots: !isTemporary, file, directives: id });
+    const plans = planEmbedded(layout, await freePorts(nodes));
     const running = plans.map((plan) => {
       const log = fs.openSync(logOf(directory, plan.name), 'w', 0o600);
       try {
@@ -116,15 +140,15 @@ async function startAll(directory: string, nodes: number, file: string, isTempor
     const trouble = await troubleOf(running);
     if (trouble === undefined) return running;
     await endAll(running, 'SIGKILL');
-    const logs = running.map(({ name }) =>
-      fs.readFileSync(logOf(directory, name), 'utf8').slice(-LOG_CHARS_SHOWN).trim(),
-    );
+    const logs = running.map(({ name }) => logEndOf(directory, name));
     if (tries < PORT_TRIES_MAX && logs.some((log) => log.includes('EADDRINUSE'))) continue;
     throw new OperationalError('LISTEN', `the cluster did not start: ${trouble}\n${logs.join('\n')}`);
   }
 }
 
 const logOf = (directory: string, node: string): string => path.join(directory, `${node}.log`);
+const logEndOf = (directory: string, node: string): string =>
+  fs.readFileSync(logOf(directory, node), 'utf8').slice(-LOG_CHARS_SHOWN).trim();
 
 /** Leaves out settings for this process's own Node: loaders, debuggers, test coverage. */
 function environment(): NodeJS.ProcessEnv {
@@ -159,12 +183,28 @@ async function endAll(running: readonly RunningNode[], how: NodeJS.Signals | 'di
     if (how !== 'disconnect') child.kill(how);
     else if (child.connected) child.disconnect();
   }
-  const timer = setTimeout(() => running.forEach(({ process: child }) => child.kill('SIGKILL')), STOP_MS_MAX);
-  await Promise.all(running.map(({ ended }) => ended));
-  clearTimeout(timer);
+  await Promise.all(
+    running.map(async ({ process: child, plan, ended }) => {
+      const timer = setTimeout(() => child.kill('SIGKILL'), plan.stopMsMax + STOP_MARGIN_MS);
+      await ended;
+      clearTimeout(timer);
+    }),
+  );
 }
 
-function clusterOf(running: readonly RunningNode[], directory: string, isTemporary: boolean, password: string) {
+/** Throws if a node has stopped before its writes were archived. */
+async function demandArchived(running: readonly RunningNode[], directory: string): Promise<void> {
+  for (const { name, ended } of running) {
+    if ((await ended) !== STOPPED_UNARCHIVED) continue;
+    throw new OperationalError(
+      'SNAPSHOT',
+      `the cluster has stopped, but its object-store lacks the last writes\n${logEndOf(directory, name)}`,
+    );
+  }
+}
+
+function clusterOf(running: readonly RunningNode[], { directory, isTemporary }: Layout, given: Given) {
+  const { requirepass: password, 'object-store': store } = given.values;
   const user = password === '' ? '' : `:${encodeURIComponent(password)}@`;
   const nodes = running.map(({ name, port, process: child }) => ({
     name,
@@ -177,8 +217,13 @@ function clusterOf(running: readonly RunningNode[], directory: string, isTempora
   if (first === undefined) throw wrong('there is no node');
   let closing: Promise<void> | undefined;
   const close = async (): Promise<void> => {
-    await endAll(running, isTemporary ? 'disconnect' : 'SIGTERM');
-    if (isTemporary) removeWhole(directory);
+    await endAll(running, isTemporary && store === '' ? 'disconnect' : 'SIGTERM');
+    try {
+      // The default store lies beside the nodes' logs, which have every write.
+      if (store !== '') await demandArchived(running, directory);
+    } finally {
+      if (isTemporary) removeWhole(directory);
+    }
   };
   return { nodes, host: HOST, port: first.port, url: first.url, directory, close: () => (closing ??= close()) };
 }

@@ -7,6 +7,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { errorText, OperationalError } from '../../base/errors.ts';
 import { certificate } from './certificate.ts';
+import type { Overrides } from './overrides.ts';
 
 const DAY_MS = 86_400_000;
 const AUTHORITY = 'Holdfast local';
@@ -22,7 +23,7 @@ export interface LocalTls {
   readonly ca: string;
   readonly clientCert: string;
   readonly clientKey: string;
-  readonly directives: readonly string[];
+  readonly overrides: Overrides;
 }
 
 /** Returns the paths in `dir`/tls. */
@@ -32,18 +33,13 @@ export function localTlsIn(dir: string): LocalTls {
     ca: file('ca.pem'),
     clientCert: file('client.pem'),
     clientKey: file('client.key'),
-    directives: [
-      '--tls-cert-file',
-      file('node.pem'),
-      '--tls-key-file',
-      file('node.key'),
-      '--tls-ca-cert-file',
-      file('ca.pem'),
-      '--tls-auth-clients',
-      'optional',
-      '--tls-cluster',
-      'yes',
-    ],
+    overrides: {
+      'tls-cert-file': file('node.pem'),
+      'tls-key-file': file('node.key'),
+      'tls-ca-cert-file': file('ca.pem'),
+      'tls-auth-clients': 'optional',
+      'tls-cluster': 'yes',
+    },
   };
 }
 

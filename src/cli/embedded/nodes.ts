@@ -10,11 +10,14 @@ import { filesWithoutEnvironment } from '../../node/config-files.ts';
 import { loadConfig } from '../../node/load-config.ts';
 import { newDirectoryOf } from '../../node/new-directory.ts';
 import { MAIN, PARENT_VARIABLE, READY, type Upbringing } from '../../node/parent.ts';
+import { UNARCHIVED_EXIT_CODE } from '../../node/snapshotter/unarchived.ts';
 import { demandMeantNodeStore } from '../../node/store-spelling.ts';
+import { readGiven } from '../../server/config/config-file.ts';
 import { withoutDirectives } from '../../server/config/environment.ts';
 import { RestoreFile } from '../../snapshots/format/restore-files.ts';
 import { readMeta } from '../../snapshots/install/snapshot-files.ts';
 import { PEER_PORT_OFFSET } from './free-ports.ts';
+import { argsOf, type Given, type Overrides } from './overrides.ts';
 
 /**
  * Makes glibc 2.35 and newer request huge pages, which some kernels give only on request (`madvise`, Debian's default).
@@ -28,8 +31,8 @@ const V8_FLAGS_ALONE = ['--max-semi-space-size=4'];
 /** Configuration file with the `cluster-secret`, which everyone could read on the command line. */
 export const SECRET_FILE = 'secret.conf';
 
-/** Stands for the secret while a shard's configuration is checked, before its file is made. */
-const SECRET_TO_COME = ['--cluster-secret', '-'];
+/** Stands for the secret while the configuration is checked, before its file is made. */
+const SECRET_TO_COME: Overrides = { 'cluster-secret': '-' };
 
 export interface ClusterPlan {
   /** Contains a directory for each node. */
@@ -39,13 +42,15 @@ export interface ClusterPlan {
   readonly witnesses?: number;
   /** Port of the first node; the others have the next ones. */
   readonly port: number;
-  /** Snapshots are stored beside the nodes' directories. */
+  /** The cluster runs a snapshotter. Its store lies beside the nodes' directories, unless the user names another. */
   readonly snapshots: boolean;
   /** Addresses of the nodes for each other. Default: port + 10000 of 127.0.0.1, where each listens in any case. */
   readonly peers?: string;
   readonly file?: string;
-  /** Override `file`. */
+  /** The user's directives, which override `file`. */
   readonly directives: readonly string[];
+  /** The caller's own values, for every node. */
+  readonly overrides?: Overrides;
   /** For one of several shards: their common secret, and the number of nodes whose ports come before these. */
   readonly among?: { readonly secretFile: string; readonly nodesBefore: number };
 }
@@ -58,6 +63,10 @@ export interface NodePlan {
   readonly httpPort: number;
   /** Arguments of `holdfast serve`. */
   readonly args: readonly string[];
+  /** See Upbringing. */
+  readonly archivesAtStop: boolean;
+  /** Longest time of a clean stop. */
+  readonly stopMsMax: number;
   readonly isAlone: boolean;
   readonly hasData: boolean;
   readonly secretFile: string;
@@ -68,35 +77,46 @@ export interface NodePlan {
 /** Returns how many nodes may be witnesses, so that each majority has a node with data. */
 export const witnessesMax = (nodes: number): number => (nodes - 1) >> 1;
 
+export const givenOf = ({ file, directives }: Pick<ClusterPlan, 'file' | 'directives'>): Given =>
+  readGiven(filesWithoutEnvironment, file, directives);
+
+/** Returns the values that the cluster wants for its node number `i`. */
+function overridesOf(plan: ClusterPlan, names: readonly string[], i: number): Overrides {
+  const { dir, nodes, witnesses = 0, port, snapshots, peers, among } = plan;
+  const peerPortAt = (place: number): number => port + PEER_PORT_OFFSET + place;
+  const name = names[i]!;
+  return {
+    'node-id': name,
+    port: String(port + i),
+    bind: '127.0.0.1',
+    dir: path.join(dir, name),
+    ...(nodes > 1 && {
+      peers: peers ?? names.map((each, place) => `${each}=127.0.0.1:${peerPortAt(place)}/${port + place}`).join(','),
+    }),
+    ...((nodes > 1 || peers !== undefined || among !== undefined) && { 'peer-port': String(peerPortAt(i)) }),
+    ...(snapshots && { 'object-store': path.join(dir, 'objects') }),
+    // The cluster needs only one snapshotter.
+    snapshotter: snapshots && i === 0 ? 'yes' : 'no',
+    ...(i >= nodes - witnesses && { 'member-data': 'no' }),
+    ...plan.overrides,
+  };
+}
+
 /** Checks the configuration of all nodes before any is started. */
 export function planNodes(plan: ClusterPlan): NodePlan[] {
-  const { dir, nodes, witnesses = 0, port, snapshots, peers: given, file, directives, among } = plan;
+  const { dir, nodes, port, file, directives, among } = plan;
   const names = nodeNames(dir, nodes);
-  const peers =
-    given ?? names.map((name, i) => `${name}=127.0.0.1:${port + PEER_PORT_OFFSET + i}/${port + i}`).join(',');
   const secretFile = among?.secretFile ?? path.join(dir, SECRET_FILE);
+  const given = givenOf(plan);
   const clusterIds = new Map<string, string>();
   const plans = names.map((name, i): NodePlan => {
     const nodeDir = path.join(dir, name);
-    const args = [
-      '--node-id',
-      name,
-      '--port',
-      String(port + i),
-      '--bind',
-      '127.0.0.1',
-      '--dir',
-      nodeDir,
-      ...(nodes > 1 ? ['--peers', peers] : []),
-      ...(given === undefined ? [] : ['--peer-port', String(port + PEER_PORT_OFFSET + i)]),
-      // The cluster needs only one snapshotter.
-      ...(snapshots
-        ? ['--object-store', path.join(dir, 'objects'), '--snapshotter', i === 0 ? 'yes' : 'no']
-        : ['--snapshotter', 'no']),
-      ...(i < nodes - witnesses ? [] : ['--member-data', 'no']),
+    const place = { nodesBefore: (among?.nodesBefore ?? 0) + i, isAlone: nodes === 1 && among === undefined };
+    const argsWith = (secret: Overrides, included?: string): string[] => [
       ...directives,
+      ...argsOf({ ...overridesOf(plan, names, i), ...secret }, given, { ...place, secretFile: included }),
     ];
-    const loaded = loadConfig(filesWithoutEnvironment, file, among ? [...SECRET_TO_COME, ...args] : args);
+    const loaded = loadConfig(filesWithoutEnvironment, file, argsWith(SECRET_TO_COME));
     demandMeantNodeStore(loaded);
     const { values } = loaded;
     const known = nodeIn(nodeDir);
@@ -112,17 +132,13 @@ export function planNodes(plan: ClusterPlan): NodePlan[] {
     const create = known === undefined ? newDirectoryOf(loaded, foundedIn) : undefined;
     const clusterId = known?.clusterId ?? create?.clusterId ?? '';
     if (clusterId !== '') clusterIds.set(name, clusterId);
-    // Nodes on one machine need different ports.
-    const place = (among?.nodesBefore ?? 0) + i;
-    for (const directive of ['sentinel-port', 'memcached-port', 'tls-port'] as const)
-      if (values[directive] !== 0) args.push(`--${directive}`, String(values[directive] + place));
-    const httpPort = values['http-port'] === 0 ? 0 : values['http-port'] + place;
-    if (httpPort !== 0) args.push('--http-port', String(httpPort));
     return {
       name,
       port: port + i,
-      httpPort,
-      args: [...(file === undefined ? [] : [file]), '--include', secretFile, ...args],
+      httpPort: values['http-port'],
+      args: [...(file === undefined ? [] : [file]), ...argsWith({}, secretFile)],
+      archivesAtStop: plan.snapshots && !given.sources.has('snapshotter'),
+      stopMsMax: 1000 * (values['shutdown-delay'] + values['shutdown-timeout']),
       isAlone: nodes === 1,
       hasData: values['member-data'],
       secretFile,
@@ -178,10 +194,13 @@ export function nodeIn(nodeDir: string): KnownNode | undefined {
 
 /** End of a node that a signal or SHUTDOWN stopped. */
 export const STOPPED = 'code 0';
+/** The same, if the backup lacks writes. */
+export const STOPPED_UNARCHIVED = `code ${UNARCHIVED_EXIT_CODE}`;
 
 export interface RunningNode {
   readonly name: string;
   readonly port: number;
+  readonly plan: NodePlan;
   readonly process: ChildProcess;
   /** Resolves once the node answers linearizable reads; rejects if it ends before. */
   readonly ready: Promise<void>;
@@ -211,6 +230,7 @@ export function startNode(
   const upbringing: Upbringing = {
     ...(plan.create === undefined ? {} : { create: plan.create }),
     ...(temporary === undefined ? {} : { temporary }),
+    archivesAtStop: plan.archivesAtStop,
   };
   makeSecret(plan.secretFile);
   const child = spawn(process.execPath, [...(plan.isAlone ? V8_FLAGS_ALONE : []), MAIN, 'serve', ...plan.args], {
@@ -236,5 +256,5 @@ export function startNode(
   });
   // Prevents an unhandled rejection while no caller awaits it.
   ready.catch(() => {});
-  return { name: plan.name, port: plan.port, process: child, ready, ended };
+  return { name: plan.name, port: plan.port, plan, process: child, ready, ended };
 }

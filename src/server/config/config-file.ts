@@ -300,6 +300,13 @@ class Loader {
     else this.set(name, args, variable, { kind: 'environment', variable }, false);
   }
 
+  readCommandLine(args: readonly string[]): void {
+    for (const [name = '', ...rest] of commandLineDirectives(args, this.mistakes)) {
+      if (name.toLowerCase() === 'include') this.include(rest, '', 'command line', []);
+      else this.set(name, rest, 'command line', { kind: 'command line' }, false);
+    }
+  }
+
   /** Lets all nodes have the same configuration, if their hosts are named as the members are. */
   nameAfterHost({ hostName }: Environment): void {
     const name = [hostName, hostName.split('.')[0]].find((one) => this.values.peers.some(({ id }) => id === one));
@@ -402,10 +409,7 @@ export function readConfig(
   const environment = files.environment?.();
   if (environment !== undefined) loader.readEnvironment(environment);
   const ofVariables = new Set([...loader.sources.values()].filter((source) => !ofFile.has(source)));
-  for (const [name = '', ...rest] of commandLineDirectives(args, loader.mistakes)) {
-    if (name.toLowerCase() === 'include') loader.include(rest, '', 'command line', []);
-    else loader.set(name, rest, 'command line', { kind: 'command line' }, false);
-  }
+  loader.readCommandLine(args);
   if (environment !== undefined) loader.nameAfterHost(environment);
   const users = usersOf(loader);
   implyDefaults(loader.values, (name) => loader.sources.has(name));
@@ -436,6 +440,19 @@ export function readConfig(
     unknownVariables,
     variablesWithBlankLines: loader.variablesWithBlankLines,
   };
+}
+
+/** Reads a part of a configuration. Skips the relations between directives, which may hold only for the whole. */
+export function readGiven(
+  files: ConfigFiles,
+  file: string | undefined,
+  args: readonly string[],
+): Pick<LoadedConfig, 'values' | 'sources'> {
+  const loader = new Loader(files);
+  if (file !== undefined) loader.readFile(files.resolve('', file), 'command line', []);
+  loader.readCommandLine(args);
+  failWith(loader.mistakes);
+  return loader;
 }
 
 /** `unknownVariables`: named too, since a misspelled one may be the cause. */

@@ -52,6 +52,11 @@ function isMeantAsDirective(variable: string, value: string): boolean {
   return !(variable.endsWith('_PORT') && SERVICE_URL.test(value));
 }
 
+/** Returns the names of the variables that are meant as directives. */
+export function directiveVariables(variables: Variables): string[] {
+  return Object.keys(variables).filter((name) => isMeantAsDirective(name, variables[name] ?? ''));
+}
+
 /** Returns the variables for a node that must take no directive from them. */
 export function withoutDirectives(variables: Variables): Variables {
   return Object.fromEntries(

@@ -45,7 +45,7 @@ export function shardPlan(
   seedPort: number,
   seedHost = '127.0.0.1',
 ): ClusterPlan {
-  const { dir, nodes, port, snapshots, directives } = all;
+  const { dir, nodes, port, snapshots, overrides } = all;
   const places = Array.from({ length: shards * nodes }, (_, i) => i).filter((i) => Math.floor(i / nodes) !== shard);
   const seeds = places.map((i) => `${seedHost}:${seedPort + i}`);
   const slots = shard < dealtTo ? slotRangesText([shareOfSlots(shard, dealtTo)]) : '';
@@ -54,11 +54,13 @@ export function shardPlan(
     dir: path.join(dir, shardName(shard)),
     port: port + shard * nodes,
     among: { secretFile: path.join(dir, SECRET_FILE), nodesBefore: shard * nodes },
-    directives: [
-      ...['--shard', shardName(shard), '--shard-slots', slots, '--shard-seeds', seeds.join(',')],
-      ...(snapshots ? ['--object-store', path.join(dir, 'objects')] : []),
-      ...directives,
-    ],
+    overrides: {
+      shard: shardName(shard),
+      'shard-slots': slots,
+      'shard-seeds': seeds.join(','),
+      ...(snapshots && { 'object-store': path.join(dir, 'objects') }),
+      ...overrides,
+    },
   };
 }
 
