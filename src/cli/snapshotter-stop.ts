@@ -3,7 +3,7 @@
 import type { Logger } from '../base/interfaces/logger.ts';
 import type { RespPublisher } from '../client/resp-publisher.ts';
 import type { ArchiveOrder } from '../node/snapshotter/child.ts';
-import { UNARCHIVED_EXIT_CODE, warnOfUnarchived } from '../node/snapshotter/unarchived.ts';
+import { UNARCHIVED_EXIT_CODE, warnOfUnarchived, warnOfUnchecked } from '../node/snapshotter/unarchived.ts';
 import { exitDespiteHungCalls } from '../platform/exit.ts';
 import type { Snapshotter } from '../snapshots/snapshotter/snapshotter.ts';
 import type { TailArchiver, TailState } from '../snapshots/snapshotter/tail-archiver.ts';
@@ -75,6 +75,7 @@ async function stop(stoppable: Stoppable, why: string, timeoutMs: number): Promi
     });
   });
   const { restorableIndex, fault: error } = tail.state;
+  if (!isKnown && writtenIndex === 0) warnOfUnchecked(logger, 'no member has named the end of the log');
   if (restorableIndex >= writtenIndex) exitDespiteHungCalls(0);
   warnOfUnarchived(logger, restorableIndex, writtenIndex, error);
   exitDespiteHungCalls(UNARCHIVED_EXIT_CODE);

@@ -75,6 +75,7 @@ import { SnapshotterChild, snapshotterName } from './snapshotter/child.ts';
 import { SnapshotterDuty } from './snapshotter/duty.ts';
 import { FinalArchive, type OwnSnapshotter } from './snapshotter/final-archive.ts';
 import { isOfLogin, ownClientAddress } from './snapshotter/members.ts';
+import { warnOfUnchecked } from './snapshotter/unarchived.ts';
 import { adoptStore, nodeStoreOf, openNodeStore } from './store-options.ts';
 import { threadCpuMs, watchProcessorShare } from './thread-activity.ts';
 import { nodeTierOf } from './tiers.ts';
@@ -580,6 +581,8 @@ export class Node {
     // The snapshotter of a backup still has the last writes to archive.
     if (this.#backup === undefined) this.#snapshotter?.stop();
     this.#logger.info({ why }, 'stopping');
+    if (this.#backup === undefined && nodeStoreOf(this.#loaded)?.isOwn === false)
+      warnOfUnchecked(this.#logger, 'this node has stopped before it served');
     void this.#listener?.stopAccepting();
     const { engine, snapshots } = server;
     const timeoutMs = server.options.config.values['shutdown-timeout'] * 1000;

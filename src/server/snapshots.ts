@@ -272,8 +272,11 @@ export class Snapshots implements SnapshotApi {
     const recent = counted.filter(({ atMs }) => this.#host.monotonicMs() - atMs <= STOP_SILENT_MS);
     return {
       restorableIndex: greatest(
-        // Release 0.17.1 and earlier name only the end of their archive.
-        counted.map(({ report }) => report.restorableIndex ?? (report.segmentIndex > 0 ? report.archivedIndex : 0)),
+        // Release 0.17.1 names only the end of its archive. One without a rank works on a node's own folder.
+        counted.map(
+          ({ report }) =>
+            report.restorableIndex ?? (report.segmentIndex > 0 && report.rank > 0 ? report.archivedIndex : 0),
+        ),
         0,
       ),
       takesOrders: recent.some(({ report }) => report.restorableIndex !== undefined),

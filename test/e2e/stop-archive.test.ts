@@ -195,7 +195,7 @@ test(
     onTestFinished(() => void vi.unstubAllEnvs());
     const url = `s3://bucket?region=us-east-1&path-style=yes&endpoint=http://127.0.0.1:${(silent.address() as net.AddressInfo).port}`;
     const node = (
-      await startCluster({ nodes: 1, directives: ['--object-store', url, '--shutdown-timeout', '2'] })
+      await startCluster({ nodes: 1, directives: ['--object-store', url, '--shutdown-timeout', '5'] })
     ).node(0);
     await node.ask('SET', '<0>', 'v');
     const snapshotter = run('snapshotter', ...node.directives);
@@ -207,6 +207,17 @@ test(
     }
   },
 );
+
+test('a node that is stopped before it has served says that the backup may lack writes', LONG, async () => {
+  const { cluster } = await backedUp({ nodes: 3 });
+  await (await cluster.leader()).ask('SET', 'unarchived', 1);
+  await Promise.all(cluster.nodes.map((node) => node.kill9()));
+  const alone = cluster.node(0).start('--election-timeout-ms', '4000');
+  await alone.says(/engine: /);
+  alone.kill('SIGTERM');
+  await alone.exited;
+  expect(alone.output).toMatch(/the backup (may lack|lacks) the last writes/);
+});
 
 test('holdfast local archives the writes of all its nodes at Ctrl-C', LONG, async () => {
   const [dir, port] = [scratch(), await freePorts(3)];

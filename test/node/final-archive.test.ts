@@ -98,6 +98,14 @@ test.each([
   expect([node.isDoneAfter(10), node.process.archive.mock.calls.length === 0]).toEqual([counts, counts]);
 });
 
+test("another snapshotter's archive does not count once the node's own one has failed", () => {
+  const node = new StoppingNode();
+  node.tail(0, { fault: 'another log', hasFailed: true });
+  node.report('own', { state: 'idle' });
+  node.report('other', { restorableIndex: 100 });
+  expect(node.stop(true).conclude()).toBe(3);
+});
+
 test('a failing store is waited for until the time is up, and a lasting fault not at all', () => {
   const [failing, failed] = [new StoppingNode(), new StoppingNode()];
   failing.tail(90, { fault: 'the bucket is full' });
@@ -133,8 +141,9 @@ test('a node without a snapshotter orders the archive from one that reports, unt
 test.each([
   ['has never reported', undefined, 10, 0, 1],
   ['falls silent', { restorableIndex: 90 }, 3010, 3, 1],
-  ['is of release 0.17.1 and behind', { segmentIndex: 1, archivedIndex: 90 }, 10, 3, 1],
-  ['is of release 0.17.1 and has all', { segmentIndex: 1, archivedIndex: 100 }, 10, 0, 0],
+  ['is of release 0.17.1 and behind', { rank: 1, segmentIndex: 1, archivedIndex: 90 }, 10, 3, 1],
+  ['is of release 0.17.1 and has all', { rank: 1, segmentIndex: 1, archivedIndex: 100 }, 10, 0, 0],
+  ["works on a node's own folder", { rank: 0, segmentIndex: 1, archivedIndex: 100 }, 10, 3, 1],
 ] as const)('a node without a snapshotter does not wait for one that %s', (_, report, ms, code, warnings) => {
   const node = new StoppingNode();
   if (report !== undefined) node.report('apart', report);

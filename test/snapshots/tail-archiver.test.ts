@@ -118,6 +118,29 @@ test.each([
   expect([...world.store.objects.keys()]).toEqual(keys);
 });
 
+test('an archive that shares only its beginning with the log counts up to there, and does not grow', async () => {
+  const [world, other] = [new World(1), new World(1)];
+  const grow = ({ log }: World, count: number, name: string): void => {
+    for (let i = 0; i < count; i++) {
+      log.timeMs += name.length;
+      log.run(0, ['SET', name + i, 'v']);
+    }
+  };
+  for (const each of [world, other]) grow(each, 10, 'shared');
+  grow(world, 5, 'old');
+  const started = world.start();
+  await world.until('archived', started, () => world.log.progress?.archivedIndex === world.log.lastIndex);
+  await world.stop(started);
+  const [keys, sharedIndex] = [[...world.store.objects.keys()], other.log.lastIndex];
+  const { tail, until } = stopForTail(other, other.start(world.store), sharedIndex);
+  await until(({ restorableIndex }) => restorableIndex >= sharedIndex);
+  grow(other, 10, 'later');
+  tail.want(other.log.lastIndex);
+  await until(({ hasFailed, restorableIndex }) => hasFailed || restorableIndex > sharedIndex);
+  expect(tail.state).toMatchObject({ restorableIndex: sharedIndex, hasFailed: true });
+  expect([...world.store.objects.keys()]).toEqual(keys);
+});
+
 test('a store that ends before the log begins is a lasting fault', async () => {
   const world = new World(1);
   world.log.write(20);

@@ -15,6 +15,8 @@ type Rule =
   | 'first port'
   /** The value must differ between nodes, so only a single node takes the user's. */
   | 'one node'
+  /** The value must differ between shards, so only a cluster without shards takes the user's. */
+  | 'one cluster'
   /** The cluster depends on its own value. The text says what the user can do. */
   | { readonly instead: string };
 
@@ -30,12 +32,13 @@ export const OVERRIDES = {
   'node-id': 'one node',
   peers: 'one node',
   'peer-port': 'one node',
+  unixsocket: 'one node',
   'http-port': 'first port',
   'tls-port': 'first port',
   'sentinel-port': 'first port',
   'memcached-port': 'first port',
   bind: 'default',
-  'cluster-id': 'default',
+  'cluster-id': 'one cluster',
   'cluster-secret': 'default',
   'object-store': 'default',
   snapshotter: 'default',
@@ -75,12 +78,14 @@ export function argsOf(overrides: Overrides, given: Given, { nodesBefore, isAlon
   const args = secretFile === undefined || given.sources.has('cluster-secret') ? [] : ['--include', secretFile];
   for (const [name, rule] of Object.entries(OVERRIDES) as [OverrideName, Rule][]) {
     const [value, isGiven] = [overrides[name], given.sources.has(name)];
+    if (rule === 'one node' && !isAlone) refuseGiven(given, name, 'its nodes cannot share one value');
+    if (rule === 'one cluster' && overrides.shard !== undefined)
+      refuseGiven(given, name, 'its shards cannot share one value');
     if (rule === 'first port') {
       const first = Number(isGiven ? given.values[name] : (value ?? 0));
       if (first !== 0) args.push(`--${name}`, String(first + nodesBefore));
     } else if (value !== undefined) {
       if (typeof rule === 'object') refuseGiven(given, name, rule.instead);
-      if (rule === 'one node' && !isAlone) refuseGiven(given, name, 'its nodes cannot share one value');
       if (!isGiven) args.push(`--${name}`, value);
     }
   }

@@ -309,7 +309,10 @@ export class ExportTarget implements Destination {
     return `cut over: ${name} has all data${but}\n${table}\n${expired}`;
   }
 
-  /** Sends every key again whose value or deadline differs at the target. Throws if it differs even then. Returns the report's line about such keys, or ''. */
+  /**
+   * Sends every key again whose value or deadline differs at the target, and throws if it differs even then. Returns the
+   * report's line about such keys, or ''.
+   */
   async #compareValues(): Promise<string> {
     const [comparison, recheck] = [new ExportComparison('differ'), new ExportComparison('pass')];
     const total = sumOf(this.#mirrors.map(({ keyspace }) => keyspace.database(0).size));

@@ -40,7 +40,8 @@ export function areSameValues(a: Value, b: Value): boolean {
 
 /**
  * Compares values that two servers have built from the same commands. Each deletes the fields that have expired by
- * `nowMs` in its own time, cuts a stream into its own blocks, notes its own clock for consumers, and may turn a score of −0 into 0.
+ * `nowMs` in its own time, cuts a stream into its own blocks, notes its own clock for consumers, and may turn
+ * a score of −0 into 0.
  */
 export function haveSameHistory(a: Value, b: Value, nowMs: number): boolean {
   const type = typeOf(a);

@@ -15,7 +15,10 @@ import { idText, streamsOf } from './values.ts';
 
 const NO_NAME: ByteSpan = { bytes: new Uint8Array(0), start: 0, end: 0 };
 
-/** Yields the stream's last id, and each group's name, position, consumers and pending entries. A span is valid until the next. */
+/**
+ * Yields the stream's last id, and each group's name, position, consumers and pending entries. A span is valid until
+ * the next.
+ */
 export function* groupTexts(keyspace: Keyspace, h: Handle): Generator<ByteSpan | string> {
   const streams = streamsOf(keyspace);
   const { groups } = streams.form;

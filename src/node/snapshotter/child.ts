@@ -80,6 +80,8 @@ export class SnapshotterChild {
       this.#child = undefined;
       if (this.#stopped) return;
       if (this.#order !== undefined) {
+        const fault = `the snapshotter has exited (${reason})`;
+        this.tail = { restorableIndex: 0, isAwaited: false, fault, hasFailed: false };
         this.#timer = setTimeout(() => this.start(), STOPPING_PAUSE_MS);
         return;
       }

@@ -78,7 +78,8 @@ export class FinalArchive {
     const { own, snapshots } = this.#options;
     const reported = snapshots.archiveState(own?.name);
     const tail = own?.process.tail;
-    this.#restorableIndex = Math.max(this.#restorableIndex, reported.restorableIndex, tail?.restorableIndex ?? 0);
+    // Once its own snapshotter answers, only that one counts: the others may have another store.
+    this.#restorableIndex = Math.max(this.#restorableIndex, (tail ?? reported).restorableIndex);
     return {
       isLacking: this.#restorableIndex < this.#wantedIndex,
       isTended: own === undefined ? reported.takesOrders : tail?.hasFailed !== true,

@@ -296,7 +296,9 @@ export class Replicas implements ReplicaApi<SessionView> {
    * longer than planned on a busy machine, which is when apply needs its share most.
    */
   #restMs(sliceMs: number): number {
-    const dumps = [...this.#all.values()].filter((one) => one.dump !== undefined && !isAhead(one)).length;
+    const dumps = [...this.#all.values()].filter((one) =>
+      one.isCompleting ? one.waiting !== undefined : one.dump !== undefined && !isAhead(one),
+    ).length;
     return Math.min(Math.max(SLICE_MS, sliceMs), COUNTED_SLICE_MS_MAX) * Math.max(1, 2 * dumps - 1);
   }
 

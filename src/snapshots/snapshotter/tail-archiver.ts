@@ -3,7 +3,8 @@
 //
 // What must hold:
 // - `restorableIndex` never names an entry that a restore from the store alone would lack.
-// - Nothing is archived, and nothing counts as archived, until the archive is known to be of this log (same-log.ts).
+// - An archived entry counts only once it, or a later one, was found in this log (same-log.ts). Nothing is added to the
+//   archive until its last entry was found there.
 // - Other snapshotters may store the same entries meanwhile, which does no harm: segments may overlap.
 import { must } from '../../base/assert.ts';
 import { entryIndex, entryTerm, entryTimeMs } from '../../base/entry.ts';
@@ -55,6 +56,8 @@ export class TailArchiver {
   #attempt: { readonly signal: ChangeSignal; readonly retries: Retries; readonly feed: LogFeed } | undefined;
   /** Archiver of that attempt, once the archive is known to be of this log. */
   #archiver: Archiver | undefined;
+  /** Last archived entry that was found in the log, while the end of the archive was not. */
+  #provenIndex = 0;
   #wantedIndex = 0;
   #isAwaited = false;
   #failure = '';
@@ -67,7 +70,10 @@ export class TailArchiver {
 
   get state(): TailState {
     return {
-      restorableIndex: Math.max(this.#work.progress.restorableIndex ?? 0, this.#archiver?.lastIndex ?? 0),
+      restorableIndex: Math.max(
+        this.#work.progress.restorableIndex ?? 0,
+        this.#archiver?.lastIndex ?? this.#provenIndex,
+      ),
       isAwaited: this.#isAwaited,
       fault: this.#failure || (this.#attempt?.retries.fault ?? ''),
       hasFailed: this.#failure !== '',
@@ -80,11 +86,11 @@ export class TailArchiver {
     this.#archiver?.flush(index);
   }
 
-  /** Returns the commit index of a member, or the last one that was known if no member answers. */
+  /** Returns the commit index of a member, or the last one that was known if no member answers. Waits if none was known. */
   async askCommitIndex(): Promise<number> {
     const { commitIndex: known } = this.#work.progress;
     const feed = this.#options.openFeed();
-    const timer = this.#options.clock.after(ASK_MS_MAX, () => feed.close());
+    const timer = known === 0 ? undefined : this.#options.clock.after(ASK_MS_MAX, () => feed.close());
     try {
       for await (const { commitIndex } of feed.entries(Math.max(1, known))) return commitIndex;
       return known;
@@ -93,7 +99,7 @@ export class TailArchiver {
       // A member whose log is cut has named its commit index all the same.
       return Math.max(known, feed.status()?.commitIndex ?? 0);
     } finally {
-      timer.cancel();
+      timer?.cancel();
       feed.close();
     }
   }
@@ -187,12 +193,16 @@ export class TailArchiver {
       snapshot.index,
     );
     // A snapshotter that has archived some of this log has compared the two.
-    if ((this.#work.progress.restorableIndex ?? 0) === 0) {
+    for (let isProven = (this.#work.progress.restorableIndex ?? 0) > 0; !isProven;) {
       const place =
         (await this.#placeWithin(archiver, snapshot)) ??
         (await retries.run('finding the end of the archive', () => lastPlace(store, segments, snapshot)));
       await new SameLog(place).prove(feed, `the backup in ${store.location} of cluster ${clusterId}`);
       signal.check();
+      this.#provenIndex = place.index;
+      isProven = place.index >= archiver.lastIndex;
+      // The two logs may part behind that entry, so a later write needs a proof of its own.
+      while (!isProven && this.#wantedIndex <= place.index) await signal.sleep(STOP_REPORT_MS);
     }
     this.#archiver = archiver;
     archiver.flush(this.#wantedIndex);

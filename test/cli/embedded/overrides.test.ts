@@ -32,6 +32,7 @@ const VALUES: Record<OverrideName, string> = {
   'node-id': 'mine',
   peers: 'n1=127.0.0.1:4300/4301',
   'peer-port': '4400',
+  unixsocket: path.join(dir, 'my.sock'),
   'http-port': '4500',
   'tls-port': '4600',
   'sentinel-port': '4700',
@@ -80,7 +81,11 @@ const SEVERAL: DirectiveName[] = ['port', 'dir', 'node-id', 'peers', 'peer-port'
 const CLUSTERS: [string, Plan[], readonly DirectiveName[]][] = [
   ['local with one node', local('--nodes', '1'), ['port', 'dir']],
   ['local with TLS and a witness', local('--tls', '--witnesses', '1'), [...SEVERAL, 'member-data']],
-  ['local with shards', local('--nodes', '1', '--shards', '2'), [...SEVERAL, 'shard', 'shard-slots', 'shard-seeds']],
+  [
+    'local with shards',
+    local('--nodes', '1', '--shards', '2'),
+    [...SEVERAL, 'shard', 'shard-slots', 'shard-seeds', 'cluster-id'],
+  ],
   ['startCluster', embedded(1, true), OWN_DIRECTIVES],
   ['startCluster with a directory', embedded(3, false), OWN_DIRECTIVES],
 ];
@@ -117,6 +122,15 @@ describe.each(CLUSTERS)('%s', (_, ways, refused) => {
     }
   });
 });
+
+test.for(['cluster-id', 'peers', 'unixsocket'] as const)(
+  'shards share no %s, even if they set none themselves',
+  async (name) => {
+    await expect(local('--nodes', '1', '--shards', '2')[0]!(name, VALUES[name])).rejects.toThrow(
+      'cannot share one value',
+    );
+  },
+);
 
 test('each node has a port of its own after the one that is given', async () => {
   for (const name of ['sentinel-port', 'memcached-port'] as const) {
