@@ -43,16 +43,28 @@ export const isAbandoned = (cluster: StoredCluster, all: readonly StoredCluster[
 const counts = (cluster: StoredCluster, stored: readonly StoredCluster[], empty: readonly string[]): boolean =>
   cluster.isDisowned !== true && !isAbandoned(cluster, stored, empty);
 
+/**
+ * Returns the clusters that count, and the abandoned foundings that they descend from. A founding may turn out to be
+ * abandoned only after the next one has named it as its predecessor, and it still links that one to those before it.
+ */
+function linked(stored: readonly StoredCluster[], empty: readonly string[]): StoredCluster[] {
+  const found = new Set(stored.filter((cluster) => counts(cluster, stored, empty)));
+  // The loop also visits what it adds.
+  for (const { record } of found) {
+    const before = stored.find(({ id }) => id === record?.predecessor);
+    if (before !== undefined && before.isDisowned !== true && !wasCalledOff(before, stored)) found.add(before);
+  }
+  return [...found];
+}
+
 /** `empty`: incarnations of nodes that have never had a data directory. */
 export function descentOf(stored: readonly StoredCluster[], empty: readonly string[]): Descent {
-  const clusters = stored.filter((cluster) => counts(cluster, stored, empty));
+  const clusters = linked(stored, empty);
   const ends = clusters.filter((cluster) => !isContinued(cluster.id, cluster, clusters));
   const [last] = ends;
   if (clusters.length === 0) return { kind: 'none' };
   if (last === undefined || ends.length > 1) return { kind: 'several', ids: ends.map(({ id }) => id) };
-  // A founding may turn out to be abandoned only after the next one has named it as its predecessor.
-  const line = stored.filter(({ isDisowned }) => isDisowned !== true);
-  return { kind: 'one', last, source: sourceOf(last, line) };
+  return { kind: 'one', last, source: sourceOf(last, clusters) };
 }
 
 /** Returns true if an order to replace this cluster has been carried out. It must not act a second time. */
@@ -149,8 +161,10 @@ function sourceOf(cluster: StoredCluster, others: readonly StoredCluster[]): Sto
   const { record, hasData } = cluster;
   if (!leftNoBackup(cluster)) return cluster;
   if (record?.isOrdered === true) return cluster;
-  if (record?.predecessor === undefined) return hasData ? cluster : undefined;
+  // No cluster begins empty over archived writes, even if they cannot be restored.
+  const own = hasData ? cluster : undefined;
+  if (record?.predecessor === undefined) return own;
   const rest = others.filter((other) => other !== cluster);
   const before = rest.find(({ id }) => id === record.predecessor);
-  return before === undefined ? cluster : sourceOf(before, rest);
+  return before === undefined ? cluster : (sourceOf(before, rest) ?? own);
 }

@@ -97,6 +97,22 @@ describe('[none-overlooked] the line of descent', () => {
   const B_RECORD = recorded('b', 30, AFTER_A);
   const AFTER_B = { founders: 'ghi', predecessor: 'b' };
   const C_RECORD = recorded('c', 50, AFTER_B);
+  const C = archived('c', 50, 60, AFTER_B);
+  const B_FIRST = recorded('b', 30, { founders: 'def' });
+
+  test.each<[string, StoredCluster[], string]>([
+    ['segments that cannot be restored are not passed over', [B_FIRST, withoutBackup(C)], 'c from c'],
+    ['a line without data has no source', [B_FIRST, C_RECORD], 'c from nothing'],
+    ['the backup before it is the source', [A, B_RECORD, C_RECORD], 'c from a'],
+    ['a backup after it stands for the one before', [A, B_RECORD, C], 'c from c'],
+    ['a cluster that went on is a line of its own', [A_WENT_ON, B_RECORD, C], 'several: a c'],
+  ])('whether or not a predecessor turns out to be abandoned, %s', (_, stored, line) => {
+    expect([lineOf(stored), lineOf(stored, 'de')]).toEqual([line, line]);
+  });
+
+  test('an order that was called off links no clusters', () => {
+    expect(lineOf([archived('a', 10, 40), recorded('b', 30, ORDERED), C])).toBe('several: a c');
+  });
 
   test.each<[string, StoredCluster[], string]>([
     ['an empty store has no line', [], 'none'],
