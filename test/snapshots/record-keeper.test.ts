@@ -89,12 +89,24 @@ test('a snapshotter that still has the old name does not rename the cluster back
 });
 
 test('a trial does not renew its claim to replace a cluster that has gone on', async () => {
-  const { store, start, stored } = await world();
+  const { store, warnings, start, stored } = await world();
   const keeper = await start();
   await store.put(segmentKey('old', 10, 12), []);
   store.objects.delete(KEY);
   await keeper.check();
   expect(await stored()).toEqual({ ...FOUNDED, isOrdered: undefined });
+  expect(warnings.at(-1)).toContain('no longer claims');
+});
+
+test('a record without the index of its predecessor, as older releases wrote it, keeps its claim', async () => {
+  const { store, warnings, start, stored } = await world();
+  const older = { ...FOUNDED, serial: undefined, predecessorIndexes: undefined };
+  await writeClusterRecord(store, older);
+  const keeper = await start();
+  store.objects.delete(KEY);
+  await keeper.check();
+  expect(await stored()).toEqual(older);
+  expect(warnings).toEqual([expect.stringContaining('was missing')]);
 });
 
 test('a store that fails, a record of a later release and a note that cannot be used are logged', async () => {

@@ -190,7 +190,9 @@ const lacksOrigin = (stored: ClusterRecord, known: ClusterRecord): boolean =>
  */
 async function renewed(store: ObjectStore, record: ClusterRecord): Promise<ClusterRecord> {
   if (record.isOrdered !== true || record.predecessor === undefined) return record;
-  const endIndex = indexAtFounding({ record, recordedMs: 0 }, record.predecessor) ?? 0;
+  const endIndex = indexAtFounding({ record, recordedMs: 0 }, record.predecessor);
+  // The record of an older release does not say where that archive ended.
+  if (endIndex === undefined) return record;
   const hasGoneOn = lastIndexOf(await listEnds(store, record.predecessor)) > endIndex;
   return hasGoneOn ? { ...record, isOrdered: undefined } : record;
 }

@@ -41,6 +41,7 @@ export class RecordKeeper {
     try {
       const { record, wasLost } = await nameCluster(this.#store, this.#wanted, this.#known);
       if (record === undefined) return true;
+      const hasDroppedClaim = wasLost && this.#known?.isOrdered === true && record.isOrdered !== true;
       this.#wanted = { ...this.#wanted, name: '', shard: '' };
       this.#known = record;
       this.#note?.write(record);
@@ -48,6 +49,11 @@ export class RecordKeeper {
         this.#logger.warn(
           { store: this.#store.location },
           "the cluster's record was missing from the object store, and is written again",
+        );
+      if (hasDroppedClaim)
+        this.#logger.warn(
+          { predecessor: record.predecessor },
+          "the cluster's record no longer claims to replace its predecessor, which has archived more since the recovery",
         );
       return true;
     } catch (thrown) {
