@@ -44,7 +44,7 @@ import { NotedRecord } from '../snapshots/install/noted-record.ts';
 import { seedsIn, usableMeta } from '../snapshots/install/snapshot-files.ts';
 import { VerifiedSnapshot } from '../snapshots/install/verified-snapshot.ts';
 import type { SnapshotNodes } from '../snapshots/snapshotter/puller.ts';
-import { RecordKeeper } from '../snapshots/snapshotter/record-keeper.ts';
+import { originOf, RecordKeeper } from '../snapshots/snapshotter/record-keeper.ts';
 import type { SnapshotterRules } from '../snapshots/snapshotter/snapshotter-options.ts';
 import { Snapshotter } from '../snapshots/snapshotter/snapshotter.ts';
 import { SuccessorWatch } from '../snapshots/snapshotter/successor-watch.ts';
@@ -201,19 +201,15 @@ function recordKeeperOf(
   logger: Logger,
 ): RecordKeeper {
   const note = isChild ? new NotedRecord(values.dir, clusterId, logger) : undefined;
-  const wanted = { ...labelOf(values), clusterId, ...originOf(clusterId, values, logger) };
+  const wanted = { ...labelOf(values), clusterId, ...originIn(clusterId, values, logger) };
   return new RecordKeeper(store, wanted, logger, note);
 }
 
-/** Returns what the data directory says about the cluster's predecessor. */
-function originOf(clusterId: string, values: ConfigValues, logger: Logger): Partial<ClusterRecord> {
+/** Returns what the data directory says about the cluster's origin. */
+function originIn(clusterId: string, values: ConfigValues, logger: Logger): Partial<ClusterRecord> {
   const restored = usableMeta(path.resolve(values.dir, RestoreFile.folder), clusterId, logger);
-  if (restored !== undefined) return { predecessor: restored.predecessor };
   const founding = identityIn(values)?.bootstrap['founding'] as Founding | undefined;
-  const backup = founding?.clusterId === clusterId ? founding.backup : undefined;
-  if (backup === undefined || backup.clusterId === '') return {};
-  // The founding may be long ago, and this cluster must not stand for what the predecessor has archived since.
-  return { predecessor: backup.clusterId, predecessorIndexes: { [backup.clusterId]: backup.index } };
+  return originOf(founding?.clusterId === clusterId ? founding : undefined, restored?.predecessor);
 }
 
 /** Retries soon if the store fails: a backup without its name would keep other clusters from being founded. */

@@ -4,10 +4,12 @@ import path from 'node:path';
 import { expect, test, vi } from 'vitest';
 import type { ClusterRecord } from '../../src/base/cluster-record.ts';
 import { OperationalError } from '../../src/base/errors.ts';
+import type { Founding } from '../../src/base/inquiry.ts';
+import { descentOf, wasReplaced } from '../../src/log/founding/descent.ts';
 import { segmentKey } from '../../src/snapshots/archive/catalog.ts';
-import { readRecord, writeClusterRecord } from '../../src/snapshots/archive/cluster-records.ts';
+import { readRecord, storedClusters, writeClusterRecord } from '../../src/snapshots/archive/cluster-records.ts';
 import { NotedRecord } from '../../src/snapshots/install/noted-record.ts';
-import { RecordKeeper } from '../../src/snapshots/snapshotter/record-keeper.ts';
+import { originOf, RecordKeeper } from '../../src/snapshots/snapshotter/record-keeper.ts';
 import { tempDir } from '../lib/temp-dir.ts';
 import { silentLogger } from './log-model.ts';
 import { MemoryStore } from './memory-store.ts';
@@ -23,6 +25,18 @@ const FOUNDED: ClusterRecord = {
   serial: 7,
   predecessorIndexes: { old: 9 },
 };
+
+/** Recovery to entry 5 of the cluster before `old`. */
+const FOUNDING: Founding = {
+  clusterId: 'c',
+  founders: [{ id: 1, name: 'n1', host: 'n1', peerPort: 1, clientPort: 2, incarnation: 'ab'.repeat(16) }],
+  backup: { clusterId: 'older', index: 5, term: 1, timeMs: 1, digest: '' },
+  replaces: 'old',
+};
+
+/** Runs the check of a founder that has no note. */
+const rebuild = (store: MemoryStore, founding = FOUNDING, name = 'shop'): Promise<boolean> =>
+  new RecordKeeper(store, { clusterId: 'c', name, shard: name && 'a', ...originOf(founding) }, silentLogger).check();
 
 async function world() {
   const store = new MemoryStore();
@@ -107,6 +121,40 @@ test('a record without the index of its predecessor, as older releases wrote it,
   await keeper.check();
   expect(await stored()).toEqual(older);
   expect(warnings).toEqual([expect.stringContaining('was missing')]);
+});
+
+test('a founder without a note rebuilds the record of a recovery', async () => {
+  const { store, stored } = await world();
+  await store.put(segmentKey('c', 1, 20), []);
+  store.objects.delete(KEY);
+  await rebuild(store);
+  expect(await stored()).toEqual({ ...FOUNDED, serial: 1 });
+  const all = await storedClusters(store, FOUNDED);
+  expect([wasReplaced('old', all, []), descentOf(all, []).kind]).toEqual([true, 'one']);
+});
+
+test('a rebuilt record that stands for more of the predecessor gives way to a note', async () => {
+  const { store, start, stored } = await world();
+  const keeper = await start();
+  await store.put(segmentKey('c', 1, 20), []);
+  await store.put(segmentKey('old', 10, 12), []);
+  store.objects.delete(KEY);
+  await rebuild(store);
+  await keeper.check();
+  expect(await stored()).toEqual({ ...FOUNDED, isOrdered: undefined });
+});
+
+test('a first cluster without a name gets its founders back', async () => {
+  const store = new MemoryStore();
+  await store.put(segmentKey('c', 1, 20), []);
+  await rebuild(store, { clusterId: 'c', founders: FOUNDING.founders }, '');
+  expect((await readRecord(store, 'c')).record?.founders).toEqual(FOUNDED.founders);
+});
+
+test('a founder makes no claim in a store that is new to its cluster', async () => {
+  const store = new MemoryStore();
+  await rebuild(store);
+  expect((await readRecord(store, 'c')).record).not.toHaveProperty('isOrdered');
 });
 
 test('a store that fails, a record of a later release and a note that cannot be used are logged', async () => {

@@ -173,16 +173,32 @@ export async function nameCluster(store: ObjectStore, wanted: ClusterRecord, kno
   const name = wanted.name || stored?.name || (record?.name ?? '');
   const shard = wanted.shard || stored?.shard || (record?.shard ?? '');
   if (!wasLost && stored?.name === name && stored.shard === shard) return { record: stored, wasLost };
-  if (record === undefined && name === '' && shard === '' && wanted.predecessor === undefined)
-    return { record, wasLost };
-  const next = { ...(record ?? { ...(await placeIn(store, wanted)), ...wanted }), name, shard };
+  const base = record ?? (await madeUp(store, wanted));
+  if (base === undefined) return { record, wasLost };
+  const next = { ...base, name, shard };
   await writeClusterRecord(store, next);
   return { record: next, wasLost };
 }
 
-const lacksOrigin = (stored: ClusterRecord, known: ClusterRecord): boolean =>
-  (stored.predecessor === undefined && known.predecessor !== undefined) ||
-  (stored.founders === undefined && known.founders !== undefined);
+/**
+ * Returns a record for a cluster whose own is not known; undefined if there is nothing to say. The record stands for the
+ * predecessor's archive as it is now. A store without a backup of the cluster is new to it, and gets no claim.
+ */
+async function madeUp(store: ObjectStore, wanted: ClusterRecord): Promise<ClusterRecord | undefined> {
+  const hasRunHere = wanted.founders !== undefined && (await hasBackup(store, wanted.clusterId));
+  if (!hasRunHere && wanted.name === '' && wanted.shard === '' && wanted.predecessor === undefined) return undefined;
+  const record = { ...wanted, ...(await placeIn(store, wanted)) };
+  return hasRunHere ? record : { ...record, founders: undefined, isOrdered: undefined };
+}
+
+/** Returns true if the stored record was made up: it says less, or stands for more of the predecessor's archive. */
+function lacksOrigin(stored: ClusterRecord, known: ClusterRecord): boolean {
+  if (stored.founders === undefined && known.founders !== undefined) return true;
+  const { predecessor } = known;
+  if (predecessor === undefined) return false;
+  const endOf = (record: ClusterRecord): number | undefined => indexAtFounding({ record, recordedMs: 0 }, predecessor);
+  return stored.predecessor === undefined || (endOf(stored) ?? 0) > (endOf(known) ?? Infinity);
+}
 
 /**
  * Returns a lost record as it may be written again. It gives up its claim to replace a predecessor that has gone on:

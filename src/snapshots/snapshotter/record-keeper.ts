@@ -8,6 +8,7 @@
 // - A store that fails here disturbs neither archive nor retention.
 import type { ClusterRecord } from '../../base/cluster-record.ts';
 import { OperationalError } from '../../base/errors.ts';
+import type { Founding } from '../../base/inquiry.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
 import type { ObjectStore } from '../../base/interfaces/object-store.ts';
 import { nameCluster } from '../archive/cluster-records.ts';
@@ -16,6 +17,18 @@ import { nameCluster } from '../archive/cluster-records.ts';
 export interface RecordNote {
   read(): ClusterRecord | undefined;
   write(record: ClusterRecord): void;
+}
+
+/**
+ * Returns what a data directory says of the cluster's origin, by its founding or by the id that `holdfast restore` has
+ * restored. Neither tells where the predecessor's archive ended: a restore may have stopped before that.
+ */
+export function originOf(founding: Founding | undefined, restoredId?: string): Partial<ClusterRecord> {
+  return {
+    predecessor: (founding?.replaces ?? founding?.backup?.clusterId ?? restoredId) || undefined,
+    founders: founding?.founders.map(({ incarnation }) => incarnation),
+    ...(founding?.replaces !== undefined && { isOrdered: true }),
+  };
 }
 
 export class RecordKeeper {
