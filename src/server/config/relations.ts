@@ -2,7 +2,7 @@
 import { LOG_DISK_BYTES_MIN, MiB } from '../../base/limits.ts';
 import { featureRules } from '../../features/all-directives.ts';
 import { LOG_DISK_BYTES_DEFAULT } from './core-directives.ts';
-import { clientPortOf, peerPortOf, type ConfigMistake, type ConfigValues, type DirectiveName } from './directives.ts';
+import { peerPortOf, type ConfigMistake, type ConfigValues, type DirectiveName } from './directives.ts';
 
 const LOOPBACK = /^-?(127(\.\d+){3}|::1|localhost)$/i;
 /** Less is a size without its unit. It would stop the cluster's writes, and leave clients no memory. */
@@ -86,16 +86,8 @@ export function logDiskBytesOn(diskBytes: number, values: Readonly<ConfigValues>
 function* sentinelMistakes(values: Readonly<ConfigValues>): Iterable<ConfigMistake> {
   const port = values['sentinel-port'];
   if (port === 0) return;
-  // Without a Unix socket, a node with neither port takes a free one.
-  if (clientPortOf(values) === 0 && values.unixsocket !== '')
-    yield { directive: 'sentinel-port', problem: 'needs a port or tls-port to which it can send clients' };
-  const given = {
-    port: values.port,
-    peers: values.peers.find(({ id }) => id === values['node-id'])?.clientPort,
-    'cluster-announce-port': values['cluster-announce-port'],
-    'cluster-announce-tls-port': values['cluster-announce-tls-port'],
-    'replica-announce-port': values['replica-announce-port'],
-  };
+  // An announced port is no clash: behind NAT it leads to another port of this node.
+  const given = { port: values.port, peers: values.peers.find(({ id }) => id === values['node-id'])?.clientPort };
   for (const [name, other] of Object.entries(given))
     if (other === port)
       yield { directive: 'sentinel-port', problem: `${port} is also this node's client port in ${name}` };

@@ -65,12 +65,17 @@ test('ROLE says sentinel only on sentinel-port, and that connection stays when t
 test.each([
   ['--port 26379', 'client port in port'],
   ['--node-id a --peers a=127.0.0.1:16379/26379', 'client port in peers'],
-  ['--replica-announce-port 26379', 'client port in replica-announce-port'],
-  ['--cluster-announce-port 26379', 'client port in cluster-announce-port'],
-  ['--cluster-announce-tls-port 26379', 'client port in cluster-announce-tls-port'],
-  ['--port 0 --unixsocket /run/s', 'needs a port or tls-port'],
 ])('%s is refused, since clients would be sent to sentinel-port', (args, problem) => {
   expect(() => loadConfig(new MemoryFiles(), undefined, [...DIRECTIVES, ...args.split(' ')])).toThrow(problem);
+});
+
+test.each([
+  '--replica-announce-port 26379',
+  '--cluster-announce-port 26379',
+  '--cluster-announce-tls-port 26379',
+  '--port 0 --unixsocket /run/s',
+])('%s is no clash with sentinel-port', (args) => {
+  expect(() => loadConfig(new MemoryFiles(), undefined, [...DIRECTIVES, ...args.split(' ')])).not.toThrow();
 });
 
 test('a follower shows the age and the silence of its link to the leader', () => {
