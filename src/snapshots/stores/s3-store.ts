@@ -49,6 +49,8 @@ const PAGE_OBJECTS_MAX = 1000;
 const ATTEMPTS_DEFAULT = 6;
 const STALL_MS_DEFAULT = 30_000;
 const CONNECT_MS = 5000;
+/** Longest wait for a proxy's tunnel. The SDK gives up after CONNECT_MS, but cannot close a connection it never got. */
+const TUNNEL_MS = CONNECT_MS - 1000;
 const RESUME_DELAY_MS = 200;
 const PUT_ID_METADATA = 'holdfast-put';
 
@@ -104,11 +106,32 @@ export async function openS3Store(options: S3StoreOptions): Promise<S3Store> {
   return new S3Store(options, await import('@aws-sdk/client-s3'));
 }
 
+/** Returns the URL in one of the variables. Node.js would ignore one with another scheme or none, and connect directly. */
+function proxyIn(variable: 'http_proxy' | 'https_proxy'): string | undefined {
+  const name = [variable, variable.toUpperCase()].find((one) => (process.env[one] ?? '').trim() !== '');
+  if (name === undefined) return undefined;
+  const value = process.env[name]!.trim();
+  const [prefix = '', scheme = 'http'] = /^([a-z][a-z\d+.-]*):\/\//i.exec(value) ?? [];
+  if (/^https?$/i.test(scheme)) return `${scheme.toLowerCase()}://${value.slice(prefix.length)}`;
+  throw new OperationalError(
+    'CONFIG',
+    `${name}: the object store cannot use a ${scheme} proxy; write http://host:port, or unset the variable`,
+  );
+}
+
+interface Agents {
+  readonly httpAgent: http.Agent;
+  readonly httpsAgent: https.Agent;
+}
+
 /** Returns the connection pools, which go through the proxies that the environment names. */
-function makeAgents(): { readonly httpAgent: http.Agent; readonly httpsAgent: https.Agent } {
-  const options = { keepAlive: true, maxSockets: 16, proxyEnv: process.env };
+function makeAgents(stallMs: number): Agents {
+  const proxyEnv = { ...process.env, http_proxy: proxyIn('http_proxy'), https_proxy: proxyIn('https_proxy') };
+  const options = { keepAlive: true, maxSockets: 16, proxyEnv };
+  // This timeout ends no request that has its connection. It does close idle connections, so only tunnels get it.
+  const tunnel = proxyEnv.https_proxy === undefined ? {} : { timeout: Math.min(TUNNEL_MS, stallMs) };
   try {
-    return { httpAgent: new http.Agent(options), httpsAgent: new https.Agent(options) };
+    return { httpAgent: new http.Agent(options), httpsAgent: new https.Agent({ ...options, ...tunnel }) };
   } catch (thrown) {
     throw new OperationalError('CONFIG', `HTTPS_PROXY or HTTP_PROXY: ${errorText(thrown)}; write http://host:port`, {
       cause: thrown,
@@ -119,7 +142,7 @@ function makeAgents(): { readonly httpAgent: http.Agent; readonly httpsAgent: ht
 export class S3Store implements ObjectStore {
   readonly location: string;
   readonly #sdk: typeof Sdk;
-  readonly #agents = makeAgents();
+  readonly #agents: Agents;
   /** Client that adds no checksum by itself. */
   readonly #client: Sdk.S3Client;
   readonly #checkingClient: Sdk.S3Client;
@@ -145,6 +168,7 @@ export class S3Store implements ObjectStore {
     this.location = `s3://${options.bucket}/${options.prefix} at ${this.#where}`;
     this.#attempts = options.attempts ?? ATTEMPTS_DEFAULT;
     this.#stallMs = options.stallMs ?? STALL_MS_DEFAULT;
+    this.#agents = makeAgents(this.#stallMs);
     this.#client = this.#connect('WHEN_REQUIRED');
     this.#checkingClient = this.#connect('WHEN_SUPPORTED');
     this.#checksums = new S3Checksums(checksum, this.location, options.logger);
@@ -507,7 +531,8 @@ export class S3Store implements ObjectStore {
   }
 
   close(): void {
-    for (const agent of Object.values(this.#agents)) agent.destroy();
+    this.#agents.httpAgent.destroy();
+    this.#agents.httpsAgent.destroy();
   }
 }
 

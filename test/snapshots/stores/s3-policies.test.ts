@@ -1,8 +1,8 @@
 // The S3 store before servers with rules of their own, about checksums and encryption, and behind a proxy. The server is
 // scripted, since the tests' real one has no such rules.
 import { createServer, type IncomingHttpHeaders } from 'node:http';
-import type { AddressInfo } from 'node:net';
-import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { type AddressInfo, createServer as createTcpServer, type Socket } from 'node:net';
+import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { type ObjectStore, readObject } from '../../../src/base/interfaces/object-store.ts';
 import { loadConfig } from '../../../src/node/load-config.ts';
 import { filesWithoutEnvironment } from '../../../src/node/config-files.ts';
@@ -236,6 +236,10 @@ describe('server-side encryption', () => {
 });
 
 describe('a proxy', () => {
+  beforeEach(() => {
+    for (const name of Object.keys(process.env)) if (/_proxy$/i.test(name)) setVariable(name, '');
+  });
+
   function setVariable(name: string, value: string): void {
     vi.stubEnv(name, value);
     onTestFinished(() => void vi.unstubAllEnvs());
@@ -250,6 +254,36 @@ describe('a proxy', () => {
     setVariable('NO_PROXY', '127.0.0.1');
     await (await server.open()).put(KEY, SMALL);
     expect([server.taken(), proxy.taken()]).toEqual([['put+'], []]);
+  });
+
+  test.each(['', 'HTTP://'])('is used with "%s" before its address', async (scheme) => {
+    const [server, proxy] = [await Server.start(), await Server.start()];
+    setVariable('HTTP_PROXY', proxy.endpoint.replace('http://', `${scheme}user:s3cr3t@`));
+    await (await server.open()).put(KEY, SMALL);
+    expect([server.taken(), proxy.taken()]).toEqual([[], ['put+']]);
+  });
+
+  test.each(['https_proxy', 'HTTP_PROXY'])('of another kind in %s is refused, without its password', async (name) => {
+    setVariable(name, 'socks5://user:s3cr3t@127.0.0.1:1080');
+    const text = await refusal((await Server.start()).open(), 'CONFIG');
+    expect(text).toMatch(new RegExp(`${name}.*socks5`));
+    expect(text).not.toContain('s3cr3t');
+  });
+
+  test('that never answers CONNECT is named, and its connection is closed', async () => {
+    const open = new Set<Socket>();
+    const proxy = createTcpServer((socket) => {
+      open.add(socket.resume());
+      socket.on('error', () => {}).on('close', () => open.delete(socket));
+    });
+    await new Promise<void>((resolve) => proxy.listen(0, '127.0.0.1', resolve));
+    onTestFinished(() => void proxy.close());
+    setVariable('HTTPS_PROXY', `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`);
+    const endpoint = (await Server.start()).endpoint.replace('http:', 'https:');
+    const s3 = { attempts: 1, stallMs: 200, credentials: { accessKeyId: 'a', secretAccessKey: 'b' } };
+    const store = await openObjectStore(parseObjectStoreUrl(`s3://bucket?endpoint=${endpoint}`), { s3 });
+    expect(await refusal(store.head(KEY), 'OBJECT_STORE_UNREACHABLE')).toContain('HTTPS_PROXY');
+    await expect.poll(() => open.size, { timeout: 10_000 }).toBe(0);
   });
 
   test('whose URL is invalid is refused, without its password', async () => {
