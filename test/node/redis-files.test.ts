@@ -75,3 +75,10 @@ test('a local cluster that exists starts beside the files, also if a node has lo
   put(dir, 'dump.rdb');
   expect(planNodes(planIn(dir)).map(({ create }) => create !== undefined)).toEqual([false, true, true]);
 });
+
+test('a shard is added to a local set beside files in the directory of all shards', () => {
+  const dir = dirWith('dump.rdb');
+  init(undefined, ['--dir', path.join(dir, 's1', 'n1')], false);
+  const plans = planShards({ ...planIn(dir), nodes: 1 }, 2, 7000);
+  expect(plans.map(({ create }) => create !== undefined)).toEqual([false, true]);
+});

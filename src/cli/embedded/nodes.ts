@@ -51,8 +51,11 @@ export interface ClusterPlan {
   readonly directives: readonly string[];
   /** The caller's own values, for every node. */
   readonly overrides?: Overrides;
-  /** For one of several shards: their common secret, and the number of nodes whose ports come before these. */
-  readonly among?: { readonly secretFile: string; readonly nodesBefore: number };
+  /**
+   * For one of several shards: their common secret, the number of nodes whose ports come before these, and their common
+   * directory while none of them holds nodes.
+   */
+  readonly among?: { readonly secretFile: string; readonly nodesBefore: number; readonly newRoot?: string };
 }
 
 export interface NodePlan {
@@ -128,7 +131,7 @@ export function planNodes(plan: ClusterPlan): NodePlan[] {
           'another directory',
       );
     }
-    const foundedIn = holdsNodes(dir) ? [] : [values.dir, dir, path.dirname(secretFile)];
+    const foundedIn = holdsNodes(dir) ? [] : [values.dir, dir, among?.newRoot ?? dir];
     const create = known === undefined ? newDirectoryOf(loaded, foundedIn) : undefined;
     const clusterId = known?.clusterId ?? create?.clusterId ?? '';
     if (clusterId !== '') clusterIds.set(name, clusterId);

@@ -49,11 +49,12 @@ export function shardPlan(
   const places = Array.from({ length: shards * nodes }, (_, i) => i).filter((i) => Math.floor(i / nodes) !== shard);
   const seeds = places.map((i) => `${seedHost}:${seedPort + i}`);
   const slots = shard < dealtTo ? slotRangesText([shareOfSlots(shard, dealtTo)]) : '';
+  const isNew = !Array.from({ length: shards }, (_, i) => path.join(dir, shardName(i))).some(holdsNodes);
   return {
     ...all,
     dir: path.join(dir, shardName(shard)),
     port: port + shard * nodes,
-    among: { secretFile: path.join(dir, SECRET_FILE), nodesBefore: shard * nodes },
+    among: { secretFile: path.join(dir, SECRET_FILE), nodesBefore: shard * nodes, ...(isNew && { newRoot: dir }) },
     overrides: {
       shard: shardName(shard),
       'shard-slots': slots,
