@@ -14,22 +14,26 @@ type Configured = Pick<LoadedConfig, 'ignoredValues'>;
 const APPEND_ONLY_PART = /\.(?:manifest|base\.rdb|base\.aof|incr\.aof)$/;
 
 /** Returns undefined also for a path that this user cannot reach: whoever opens the directory reports that. */
-const statOf = (file: string): fs.Stats | undefined => (fs.existsSync(file) ? fs.statSync(file) : undefined);
+function statOf(file: string): fs.Stats | undefined {
+  try {
+    return fs.statSync(file, { throwIfNoEntry: false });
+  } catch {
+    return undefined;
+  }
+}
 
 function hasAppendOnlyParts(folder: string): boolean {
-  if (statOf(folder)?.isDirectory() !== true) return false;
   try {
     return fs.readdirSync(folder).some((name) => APPEND_ONLY_PART.test(name));
   } catch (thrown) {
-    // The folder often belongs to the user of Redis.
-    if ((thrown as NodeJS.ErrnoException).code === 'EACCES') return true;
-    throw thrown;
+    // A folder that cannot be read counts: it often belongs to the user of Redis.
+    return (thrown as NodeJS.ErrnoException).code !== 'ENOENT' && statOf(folder)?.isDirectory() === true;
   }
 }
 
 /**
  * Returns the paths of Redis's files and of its append-only folder. The default names count beside the configured
- * ones, and `appendonly` does not matter: Redis may have run with other arguments than the file has.
+ * ones, and `appendonly` does not matter: Redis may have run with other arguments than the file has. Never throws.
  */
 export function redisFilesIn(dir: string, { ignoredValues }: Configured): string[] {
   const pathsOf = (directive: string, usual: string): string[] =>

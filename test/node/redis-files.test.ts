@@ -2,10 +2,11 @@
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { type ClusterPlan, planNodes } from '../../src/cli/embedded/nodes.ts';
 import { init } from '../../src/cli/init.ts';
 import { planShards } from '../../src/features/shards/cli/local.ts';
+import { redisFilesIn } from '../../src/node/redis-files.ts';
 import { removeWhole } from '../../src/platform/remove-whole.ts';
 import { encodeRestoreMeta, RestoreFile } from '../../src/snapshots/format/restore-files.ts';
 
@@ -81,4 +82,23 @@ test('a shard is added to a local set beside files in the directory of all shard
   init(undefined, ['--dir', path.join(dir, 's1', 'n1')], false);
   const plans = planShards({ ...planIn(dir), nodes: 1 }, 2, 7000);
   expect(plans.map(({ create }) => create !== undefined)).toEqual([false, true]);
+});
+
+test.each([
+  ['statSync', 'ENOENT', ['appendonlydir']],
+  ['statSync', 'EIO', ['appendonlydir']],
+  ['readdirSync', 'ENOENT', ['dump.rdb']],
+  ['readdirSync', 'EPERM', ['dump.rdb', 'appendonlydir']],
+  ['readdirSync', 'EIO', ['dump.rdb', 'appendonlydir']],
+] as const)('the search for the files outlasts a %s that fails with %s', (call, code, found) => {
+  const dir = dirWith('dump.rdb');
+  put(dir, 'appendonlydir/appendonly.aof.manifest');
+  const spy = vi.spyOn(fs, call).mockImplementation(() => {
+    throw Object.assign(new Error(code), { code });
+  });
+  try {
+    expect(redisFilesIn(dir, { ignoredValues: new Map() })).toEqual(found.map((name) => path.join(dir, name)));
+  } finally {
+    spy.mockRestore();
+  }
 });
