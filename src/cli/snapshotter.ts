@@ -200,7 +200,7 @@ function recordKeeperOf(
   isChild: boolean,
   logger: Logger,
 ): RecordKeeper {
-  const note = isChild ? new NotedRecord(values.dir, clusterId, logger) : undefined;
+  const note = isChild ? new NotedRecord(values.dir, clusterId, logger, store.location) : undefined;
   const wanted = { ...labelOf(values), clusterId, ...originIn(clusterId, values, logger) };
   return new RecordKeeper(store, wanted, logger, note);
 }

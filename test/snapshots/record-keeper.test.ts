@@ -50,7 +50,7 @@ async function world() {
       store,
       { clusterId, name, shard: '' },
       logger,
-      new NotedRecord(dir, clusterId, logger),
+      new NotedRecord(dir, clusterId, logger, store.location),
     );
     await keeper.check();
     return keeper;
@@ -79,6 +79,16 @@ test('a snapshotter that starts after the expiry has the record from its note, b
   expect(await stored()).toEqual(FOUNDED);
   await start(dir, 'blog', 'next');
   expect(await stored('next')).toEqual({ clusterId: 'next', name: 'blog', shard: '', serial: 1 });
+});
+
+test('a note does not hold for another store', async () => {
+  const { start } = await world();
+  const dir = tempDir();
+  await start(dir);
+  const other = new MemoryStore();
+  const note = new NotedRecord(dir, 'c', silentLogger, 'elsewhere');
+  await new RecordKeeper(other, { clusterId: 'c', name: 'shop', shard: '' }, silentLogger, note).check();
+  expect((await readRecord(other, 'c')).record).toEqual({ clusterId: 'c', name: 'shop', shard: '', serial: 1 });
 });
 
 test('the record that a new node has made up is completed by one that has seen the real one', async () => {
