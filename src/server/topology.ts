@@ -281,6 +281,7 @@ export class Topology implements TopologyApi {
         isAnnounced: member.announced !== undefined,
         isSelf: nodeIdOf(report, member.id) === this.ownId,
         isMaster: member.id === master,
+        isVoter: member.role === 'voter',
       };
     });
     return {

@@ -376,6 +376,7 @@ export class FakeServer implements ServerApi {
         peerPort: member.clientPort + 10_000,
         isSelf: member.name === this.status.nodeName,
         isMaster: member.name === this.status.leaderName,
+        isVoter: true,
         health: member.connected ? 'online' : 'fail',
         silentMs: member.lagMs,
         matchIndex: member.matchIndex,

@@ -105,7 +105,7 @@ function replyReplicas(reply: Reply, { master, replicas }: Shard): void {
       ['master-link-status', replica.health === 'online' ? 'ok' : 'err'],
       ['master-host', master.host],
       ['master-port', master.port],
-      ['slave-priority', replicaPriority(replica.health !== 'loading')],
+      ['slave-priority', replicaPriority(replica.isVoter && replica.health !== 'loading')],
       ['slave-repl-offset', Math.max(0, replica.matchIndex)],
       ['replica-announced', 1],
     ]);

@@ -20,6 +20,7 @@ export interface ShardNode {
   readonly peerPort: number;
   readonly isSelf: boolean;
   readonly isMaster: boolean;
+  readonly isVoter: boolean;
   /** loading: connected, but without the whole state, so clients are not sent there. */
   readonly health: 'online' | 'loading' | 'fail';
   /** Time since its last message; -1 if there was none. */

@@ -99,6 +99,16 @@ test('a follower shows the age and the silence of its link to the leader', () =>
   expect(replication(node)).not.toHaveProperty('master_link_up_since_seconds');
 });
 
+test('a learner has priority 0 also while it is disconnected', () => {
+  const node = ManualNode.follower();
+  node.states = { 3: { role: 'learner', connected: false } };
+  const client = node.connect();
+  client.send('SENTINEL REPLICAS mymaster');
+  node.clock.pass(1500);
+  node.answerStatus(true);
+  expect(client.take()).toContain('slave-priority\r\n$1\r\n0\r\n');
+});
+
 test.each([{ role: 'learner' as const }, { rejoining: true }])('a member with %j has priority 0', (state) => {
   const node = ManualNode.follower();
   node.states = { 1: state, 3: { connected: false, silentMs: 7000 } };
