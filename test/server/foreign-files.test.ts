@@ -85,6 +85,7 @@ const PROMISES = [
   ['bitmap-default-roaring', 'no', 'yes'],
   ['cluster-replica-priority', '0', '5'],
   ['hotkeys-top-k', '0', '16'],
+  ['lazyexpire-nested-arbitrary-keys', 'yes', 'no'],
   ['maxclients-reserved', '0', '10'],
   ['maxmemory-eval-scripts', '0', '1mb'],
   ['maxmemory-scripts', '0', '5%'],

@@ -80,7 +80,7 @@ const REFUSED: Readonly<Record<string, Refusal>> = {
   'hotkeys-top-k': { unless: /^0$/, why: 'hot keys are tracked only after HOTKEYS START, as in Redis' },
   'import-mode': { unless: /^no$/, why: 'keys always expire' },
   'key-load-delay': TEST_DELAY,
-  'lazyexpire-nested-arbitrary-keys': { unless: NEVER, why: 'the leader decides when an expired key is deleted' },
+  'lazyexpire-nested-arbitrary-keys': { unless: /^yes$/, why: 'the leader decides when an expired key is deleted' },
   loadmodule: {
     unless: BUILT_IN_MODULE,
     why: 'only the modules for JSON, search and Bloom filters are built in, and no other can be loaded',
