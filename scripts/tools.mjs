@@ -154,9 +154,9 @@ function ensure(tools) {
   );
   for (const { name } of missing)
     if (SERVICES.includes(name))
-      spawnSync('sh', ['-c', `systemctl disable ${name}; systemctl stop ${name} || service ${name} stop`], {
-        stdio: 'ignore',
-      });
+      spawnSync('sh', ['-c', `systemctl stop ${name} || service ${name} stop`], { stdio: 'ignore' });
+  // The exporter listens on all addresses, and would start again at the next boot.
+  if (missing.includes(EXPORTER)) spawnSync('systemctl', ['disable', EXPORTER.name], { stdio: 'ignore' });
   const still = tools.filter(({ check }) => !works(check)).map(({ name }) => name);
   if (result.status !== 0 || still.length > 0) {
     console.error(`holdfast: could not install ${still.join(', ')}: the tests that need them are skipped`);
