@@ -21,6 +21,8 @@ export interface Lineage {
   /** Writes in the backup that it began with. */
   readonly base: ReadonlySet<number>;
   readonly acceptsLoss: boolean;
+  /** True if an operator has chosen that backup, by an order or a restore. */
+  readonly isByOperator: boolean;
   /** Entry i is at [i − 1]. `write` is 0 for entries of other kinds. */
   readonly log: { readonly term: number; readonly write: number }[];
   /** Newest committed configuration. */
@@ -64,11 +66,11 @@ export class Ledger {
     return [...base, ...log.slice(0, index).map(({ write }) => write)];
   }
 
-  /** Returns true if an order has left writes out between the cluster that served last and this one. */
-  #comesFromOrder(clusterId: string | undefined): boolean {
+  /** Returns true if an operator has left writes out between the cluster that served last and this one. */
+  #comesFromOperator(clusterId: string | undefined): boolean {
     const cluster = clusterId === undefined ? undefined : this.clusters.get(clusterId);
     if (cluster === undefined || cluster === this.#serving) return false;
-    return cluster.founding.replaces !== undefined || this.#comesFromOrder(cluster.founding.backup?.clusterId);
+    return cluster.isByOperator || this.#comesFromOperator(cluster.founding.backup?.clusterId);
   }
 
   /** Called with each directory of a founder. `mayRestore`: restore-if-empty is set. */
@@ -82,13 +84,21 @@ export class Ledger {
     const stored = this.#serving && this.#store?.clusters.get(this.#serving.founding.clusterId);
     const missing =
       stored?.isRestorable === true && this.#writesUpTo(stored.id, stored.lastIndex).find((one) => !base.has(one));
-    if (missing && mayRestore && !isByOperator && !this.hasRevival && !this.#comesFromOrder(backup?.clusterId))
+    if (missing && mayRestore && !isByOperator && !this.hasRevival && !this.#comesFromOperator(backup?.clusterId))
       throw new Violation('old backup', `${clusterId} begins without the archived write ${missing}`);
     this.counts.foundings++;
     if (backup !== undefined) this.counts.restores++;
     const acceptsLoss = this.#store === undefined || mayRestore || isByOperator;
     const configuration = initialConfiguration(founders);
-    this.clusters.set(clusterId, { founding, base, acceptsLoss, log: [], configuration, isSuperseded: false });
+    this.clusters.set(clusterId, {
+      founding,
+      base,
+      acceptsLoss,
+      isByOperator,
+      log: [],
+      configuration,
+      isSuperseded: false,
+    });
   }
 
   committed(
