@@ -263,14 +263,14 @@ describe('a proxy', () => {
     expect([server.taken(), proxy.taken()]).toEqual([[], ['put+']]);
   });
 
-  test.each(['https_proxy', 'HTTP_PROXY'])('of another kind in %s is refused, without its password', async (name) => {
+  test.each(['https_proxy', 'HTTP_PROXY'])('SOCKS in %s is refused, without its password', async (name) => {
     setVariable(name, 'socks5://user:s3cr3t@127.0.0.1:1080');
     const text = await refusal((await Server.start()).open(), 'CONFIG');
     expect(text).toMatch(new RegExp(`${name}.*socks5`));
     expect(text).not.toContain('s3cr3t');
   });
 
-  test('that never answers CONNECT is named, and its connection is closed', async () => {
+  test('silence after CONNECT closes the connection, and the error names the proxy', async () => {
     const open = new Set<Socket>();
     const proxy = createTcpServer((socket) => {
       open.add(socket.resume());
