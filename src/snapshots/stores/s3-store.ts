@@ -493,7 +493,10 @@ export class S3Store implements ObjectStore {
       Bucket: this.#options.bucket,
       Prefix: this.#folder + prefix,
       MaxKeys: limit,
-      ...(after === undefined ? {} : { StartAfter: this.#folder + after }),
+      // SeaweedFS lists keys outside the prefix if a start-after lies before it, where it has no effect anyway.
+      ...(after === undefined || Buffer.compare(Buffer.from(after), Buffer.from(prefix)) < 0
+        ? {}
+        : { StartAfter: this.#folder + after }),
     };
     const pages = pagesOf(
       what,

@@ -76,6 +76,13 @@ describe('a listing of objects', () => {
     expect(await allKeys(store)).toEqual(['c', 'f']);
   });
 
+  test('names no start before its prefix, from which SeaweedFS would list foreign keys', async () => {
+    const { store } = await storeWith(
+      (query) => contents(query.has('start-after') ? ['README.txt'] : ['cluster-a/x']) + xml({ IsTruncated: false }),
+    );
+    expect((await store.list('cluster-', { after: '' })).objects.map(({ key }) => key)).toEqual(['cluster-a/x']);
+  });
+
   test('follows a token although the server does not say IsTruncated', async () => {
     const { store } = await storeWith((query) =>
       query.has('continuation-token') ? contents(['a']) : xml({ NextContinuationToken: 'more' }),
