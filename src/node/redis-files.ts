@@ -50,7 +50,8 @@ export const redisFilesText = (files: readonly string[]): string =>
   files.length === 0
     ? ''
     : `Redis has left its data in ${files.join(', ')}, which Holdfast does not load, so a new cluster would be empty; ` +
-      'move these files away or set another dir, start Holdfast, and load them with holdfast import. If they stayed, ' +
+      'move these files away or set another dir, start Holdfast, and load them with holdfast import: only the ' +
+      'append-only files if Redis was writing those, and otherwise the dump. If they stayed, ' +
       'a backup job would go on copying them, although they never change again';
 
 /** Throws if one of the directories has such files. */

@@ -165,7 +165,7 @@ export class TailArchiver {
         // Another snapshotter may have archived, published and cut the log since the listing.
         else if (!isCut(thrown) || !isFirst) {
           this.#failure = isCut(thrown)
-            ? `${store.location} has no snapshot yet that the nodes' log continues`
+            ? `${store.location} has no snapshot yet that the nodes' log continues; start the cluster again, and run SAVE`
             : errorText(thrown);
           return;
         }

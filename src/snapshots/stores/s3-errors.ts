@@ -20,7 +20,7 @@ const CREDENTIALS =
 const PERMISSIONS =
   'let this access key list the bucket, and read, write and delete objects in it, and abort multipart uploads';
 const ROOM = 'free space there, raise the quota, or keep fewer snapshots';
-const AGAIN = 'check the endpoint, the network and the server';
+const AGAIN = 'check the endpoint, the network and the server, and any proxy in HTTPS_PROXY or HTTP_PROXY';
 const CLOCK = 'set the clock of this machine';
 const REGION = "set region (and endpoint) in the object store's URL to those of the bucket";
 const KMS =
