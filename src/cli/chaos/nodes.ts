@@ -82,10 +82,10 @@ export class ChaosNodes implements Cluster {
       ...plan,
       peers,
       // A single node gets no `peers` otherwise, and would tell its own port.
+      overrides: { ...plan.overrides, ...(isLinked && count === 1 && { peers }) },
       directives: [
         '--object-store',
         '',
-        ...(isLinked && count === 1 ? ['--peers', peers] : []),
         ...(host === HOST ? [] : ['--peer-bind', HOST]),
         ...FATAL_COMMANDS,
         ...directives,
