@@ -110,7 +110,8 @@ describe.skipIf(oracleMissing !== undefined)('beside a managed service', () => {
     await until('the new master to take a write', () => next.client.ask('SET', 'after', 1));
     await until('the new key to be copied', async () => (await node().ask('GET', 'after')) === '1');
     await cutOver(run);
-    expect(await next.client.ask('INFO', 'commandstats')).toMatch(/^cmdstat_client\|pause:calls=2/m);
+    // The pause is set for the last writes, then made to last, and confirmed at the end.
+    expect(await next.client.ask('INFO', 'commandstats')).toMatch(/^cmdstat_client\|pause:calls=3,/m);
   });
 
   test('an import by replication calls the cut-over off if its master is demoted during the pause', async () => {
