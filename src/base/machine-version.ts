@@ -4,7 +4,25 @@
  * Newest version that this build can run; an entry that needs a later one stops the node. It is also the N of the
  * package's version 0.N.P (docs/development.md).
  */
-export const MACHINE_VERSION = 17;
+export const MACHINE_VERSION = 18;
+
+/**
+ * Oldest version that is served, and that a peer, a shard or a standby must run: that of the previous release. Older
+ * data open, and are raised to it.
+ */
+export const MACHINE_VERSION_FLOOR = 17;
+
+export const isBelowFloor = (version: number): boolean => version < MACHINE_VERSION_FLOOR;
+
+/** Returns why this build does not work with a program whose newest version is this, or undefined if it does. */
+export function whyTooOld(what: string, version: number): string | undefined {
+  if (!isBelowFloor(version)) return undefined;
+  const previous = `0.${MACHINE_VERSION_FLOOR}`;
+  return (
+    `${what} runs machine version ${version}, and release 0.${MACHINE_VERSION} works only beside release ${previous} ` +
+    `or later: upgrade all nodes to ${previous} first, or stop them all and start them on 0.${MACHINE_VERSION}`
+  );
+}
 
 /** First version in which commands have the results of Redis 8.8 where those of 7.0 differ. */
 export const REDIS_8_MACHINE_VERSION = 9;

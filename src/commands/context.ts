@@ -9,6 +9,7 @@ import { QUEUES_MACHINE_VERSION, REDIS_8_MACHINE_VERSION } from '../base/machine
 import type { Prng } from '../base/prng.ts';
 import { Registry } from '../base/registry.ts';
 import { hasRedis8Forms, type ReplicatedSettings } from '../base/replicated-settings.ts';
+import { type Old, oldAt } from '../old/old.ts';
 import type { Args } from '../resp/args.ts';
 import type { Reply } from '../resp/reply.ts';
 import type { Database, Handle } from '../store/keyspace/database.ts';
@@ -119,11 +120,8 @@ export class CommandContext {
   /** apply: set by the guard of a step, to learn that one of the step's commands has failed. */
   onStepError: ((text: string) => void) | undefined = undefined;
   entryIndex = 0;
-  /**
-   * Machine version of the log, in apply as of the entry. Handlers keep the outcomes of older versions, so that old
-   * logs replay alike.
-   */
-  machineVersion = 1;
+  /** Behaviours of the log's machine version, in apply as of the entry. */
+  old: Old = oldAt(1);
   publishing = new Publishing();
   scripting: Scripting | undefined = undefined;
   users: Users | undefined = undefined;
@@ -248,6 +246,10 @@ export class CommandContext {
   /** apply: takes the commands and events that a handler states. Undefined while nobody listens for them. */
   get effects(): Effects | undefined {
     return this.listener?.effects;
+  }
+
+  get machineVersion(): number {
+    return this.old.version;
   }
 
   /** Commands have the results, options and error codes of Redis 8.8. An older log replays with those of 7.0. */

@@ -59,7 +59,7 @@ export const ALL_KEYS: KeyRange = { first: 1, last: -1, step: 1 };
 
 /**
  * Options that came with a later machine version than their command. The gate refuses them until the log has that
- * version. Scripts and old logs pass no gate, so the handler checks `context.machineVersion` and keeps its old error.
+ * version. Scripts and old logs pass no gate, so the handler asks `context.old` and keeps its old error.
  */
 export interface LaterOptions {
   readonly machineVersion: number;
@@ -179,8 +179,6 @@ interface CommandTraits {
   readonly ignoresValues?: true | ((args: Args) => boolean);
   /** Write that is accepted even when the leader's log is full, since it helps to shorten it. */
   readonly essential?: boolean;
-  /** Version that every member must run before the command is accepted, if not the first. */
-  readonly machineVersion?: number;
   readonly laterOptions?: LaterOptions;
   /** Read that needs the other members' access clocks of the key at argument 2. */
   readonly asksAccess?: boolean;

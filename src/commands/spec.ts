@@ -139,7 +139,6 @@ function specOf(
     popsElements: fields.popsElements,
     ignoresValues: fields.ignoresValues,
     essential: fields.essential,
-    machineVersion: fields.machineVersion,
     laterOptions: fields.laterOptions,
     asksAccess: fields.asksAccess,
     outsideLog: fields.outsideLog,

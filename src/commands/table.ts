@@ -4,6 +4,8 @@
 // write declares its effects, and every session command what it concerns.
 // `lookup` is a hot path and indexes typed arrays directly.
 import { assert, must } from '../base/assert.ts';
+import { lacksCommand } from '../old/arrivals.ts';
+import type { Old } from '../old/old.ts';
 import type { Args } from '../resp/args.ts';
 import { KEY_BYTES_MAX } from '../store/keyspace/record.ts';
 import { printed } from './arguments.ts';
@@ -152,6 +154,11 @@ export class CommandTable implements Declarations {
   /** Returns "get", or "config|get" for a subcommand. */
   fullName(spec: CommandDeclaration): string {
     return must(this.#fullNames.get(spec), () => `'${spec.name}' is not in this table`);
+  }
+
+  /** Returns whether the command arrived after this machine version. */
+  isLater(spec: CommandDeclaration, old: Old): boolean {
+    return old.lacksCommands && lacksCommand(old, this.fullName(spec), spec.class === 'write');
   }
 
   unknownError(args: Args, hasRedis8Forms = false): string {

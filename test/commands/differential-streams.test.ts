@@ -7,6 +7,7 @@ import { Prng } from '../../src/base/prng.ts';
 import { NEWER_COMMANDS_SINCE } from '../../src/commands/arguments.ts';
 import { payloadOf } from '../../src/commands/dump/payload.ts';
 import { DatasetDigest } from '../../src/commands/server/debug-digest.ts';
+import { oldAt } from '../../src/old/old.ts';
 import { besideBoth, eachSeed, expectSame } from './beside-redis.ts';
 import { AS_REDIS_8 } from './dialects.ts';
 import { Harness } from './harness.ts';
@@ -314,7 +315,7 @@ besideBoth('streams', [], (redis, dialect) => {
     };
     [...half(), ...(isNew ? half() : half().flatMap(alikeInAllVersions))].forEach((command, i) => {
       const isEarly = !isNew && i < COMMANDS_PER_SEED / 2;
-      ours.context.machineVersion = isEarly ? NEWER_COMMANDS_SINCE - 1 : dialect.machineVersion;
+      ours.context.old = oldAt(isEarly ? NEWER_COMMANDS_SINCE - 1 : dialect.machineVersion);
       const mayDiffer = isNew && movesBack(ours, command);
       run(command);
       if (mayDiffer && replies.at(-1) === '+OK\r\n') run(['DEL', command[1]!]);

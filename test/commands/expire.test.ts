@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { oldAt } from '../../src/old/old.ts';
 import { Harness } from './harness.ts';
 
 const error = (text: string): { error: string } => ({ error: text });
@@ -86,7 +87,7 @@ describe('deadlines', () => {
     const apply = (machineVersion: number): [unknown, unknown] => {
       const node = new Harness();
       node.run('SET', 'k', 'v');
-      node.context.machineVersion = machineVersion;
+      node.context.old = oldAt(machineVersion);
       const reply = node.run('PEXPIREAT', 'k', LATE[0]!);
       return [reply, node.run('PEXPIRETIME', 'k')];
     };

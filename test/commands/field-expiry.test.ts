@@ -3,6 +3,7 @@
 import { describe, expect, test } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
 import { DatasetDigest } from '../../src/commands/server/debug-digest.ts';
+import { oldAt } from '../../src/old/old.ts';
 import { freshSeed } from '../lib/seeds.ts';
 import { contents, load, write } from '../snapshots/files.ts';
 import { type Argument, Harness } from './harness.ts';
@@ -169,7 +170,7 @@ describe('deadlines of fields', () => {
     expect(copy).toBe(restored);
     h.run('HPERSIST', 'copy', 'FIELDS', 2, 'a', 'b');
     expect(digest.value(h.context.db.find(Buffer.from('copy'), 0, 4))).not.toBe(restored);
-    h.context.machineVersion = 2;
+    h.context.old = oldAt(2);
     expect(h.run('RESTORE', 'older', 0, dump)).toEqual(error('ERR Bad data format'));
   });
 });

@@ -11,6 +11,7 @@ import type { CommandSpec } from '../../src/commands/spec.ts';
 import { CommandTable } from '../../src/commands/table.ts';
 import { Machine, MACHINE_VERSION } from '../../src/engine/machine/machine.ts';
 import { DEFINITION } from '../../src/features/all.ts';
+import { oldAt } from '../../src/old/old.ts';
 import { Args } from '../../src/resp/args.ts';
 import { Keyspace } from '../../src/store/keyspace/keyspace.ts';
 import type { ValueTypeDefinition } from '../../src/store/keyspace/value-type.ts';
@@ -60,7 +61,7 @@ export class Harness {
       new Prng(options.seed ?? 1),
     );
     const { machineVersion, forms } = options.dialect ?? BY_DEFAULT;
-    this.context.machineVersion = machineVersion;
+    this.context.old = oldAt(machineVersion);
     this.settings['reply-forms'] = REPLY_FORMS.indexOf(forms);
     this.context.scripting = new Scripting(this.table);
     this.context.users = new Users();

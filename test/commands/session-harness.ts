@@ -42,6 +42,7 @@ import { CHANGES_API } from '../../src/features/changes/machine/command.ts';
 import { SHARDS_API } from '../../src/features/shards/machine/api.ts';
 import { STANDBY_API } from '../../src/features/standby/machine/api.ts';
 import { ALONE } from '../../src/features/standby/machine/state.ts';
+import { oldAt } from '../../src/old/old.ts';
 import { Args } from '../../src/resp/args.ts';
 import { CommandLog } from '../../src/server/info/command-log.ts';
 import { LatencyEvents } from '../../src/server/info/latency-events.ts';
@@ -553,7 +554,7 @@ export class SessionHarness {
     const keyspace = { databases: 16, database: (number: number) => ({ number }) } as unknown as Keyspace;
     this.context = new CommandContext(keyspace, new ReplicatedSettings(), this.#args, this.reply, new Prng(1));
     const { machineVersion, forms } = options.dialect ?? BY_DEFAULT;
-    this.context.machineVersion = machineVersion;
+    this.context.old = oldAt(machineVersion);
     this.context.settings['reply-forms'] = REPLY_FORMS.indexOf(forms);
     this.context.users = new Users();
     this.context.attach(this.session, this.server);

@@ -1,10 +1,11 @@
-import { expect, test } from 'vitest';
+import { afterAll, expect, test } from 'vitest';
 import { EntryKind, entryMachineVersion, makeEntry } from '../../src/base/entry.ts';
 import type { MemberVersion } from '../../src/base/interfaces/link.ts';
 import { noEvents } from '../../src/commands/effects/events.ts';
 import { wholeKeys } from '../../src/commands/effects/propagation.ts';
 import { family, ONE_KEY, type CommandSpec } from '../../src/commands/spec.ts';
 import { digestText, MACHINE_VERSION } from '../../src/engine/machine/machine.ts';
+import { COMMAND_VERSIONS } from '../../src/old/arrivals.ts';
 import { ManualNode } from '../server/manual-node.ts';
 
 /** Came with the newest version: writes the version that apply has told it. */
@@ -16,15 +17,17 @@ const NEWER = family({ group: 'string' })('newer', {
   keys: ONE_KEY,
   since: '7.0.0',
   summary: 'For this test',
-  machineVersion: MACHINE_VERSION,
   handler: ({ reply, machineVersion }) => reply.integer(machineVersion),
 });
+
+const versions = COMMAND_VERSIONS as Map<string, number>;
+versions.set('newer', MACHINE_VERSION);
+afterAll(() => versions.delete('newer'));
 
 /** Is as old as the log, but its option NEW came with the newest version. */
 const OLDER: CommandSpec = {
   ...NEWER,
   name: 'older',
-  machineVersion: 1,
   laterOptions: { machineVersion: MACHINE_VERSION, find: (args) => (args.is(1, 'NEW') ? 'NEW' : undefined) },
 };
 

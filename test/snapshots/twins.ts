@@ -50,8 +50,8 @@ export function newMachine(definition = DEFINITION): Machine {
   return machine;
 }
 
-export function sinkInto(replies: string[]): Parameters<Machine['apply']>[4] {
-  const reply = new RecordedReply(2);
+export function sinkInto(replies: string[], protocol: 2 | 3 = 2): Parameters<Machine['apply']>[4] {
+  const reply = new RecordedReply(protocol);
   // SELECT in a transaction sets it; nothing asks it here.
   const session = { db: 0 } as unknown as SessionApi;
   return {
@@ -346,7 +346,7 @@ function reads(machine: Machine, seed: number): string[] {
   context.users = machine.users;
   context.parts = machine.parts;
   context.slots = machine.slots;
-  context.machineVersion = machine.version;
+  context.old = machine.old;
   const names = Object.keys(READS);
   const at: Situation = { random, timeMs: machine.timeMs, appliedIndex: machine.appliedIndex };
   return Array.from({ length: READS_EACH }, (_, i) => {

@@ -12,6 +12,8 @@ const src = fileURLToPath(new URL('../../src', import.meta.url));
  * it.
  */
 const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
+  old: [],
+  'old/bodies': ['commands', 'store', 'resp', 'base'],
   base: [],
   'base/interfaces': ['base'],
   platform: ['base'],
@@ -141,6 +143,8 @@ const PURE: Readonly<Record<string, string>> = {
 };
 /** Replicated code has no promises and no timers (style: consensus is a function of its inputs). */
 const SYNCHRONOUS = new Set([
+  'old',
+  'old/bodies',
   'base',
   'resp',
   'store/memory',
@@ -189,6 +193,7 @@ function mayImport(file: string, target: string): boolean {
     const layers = ['features/NAME/machine', 'features/NAME', 'features/NAME/node', 'features/NAME/cli'];
     return layers.indexOf(to) <= layers.indexOf(from);
   }
+  if (to === 'old' || (to === 'old/bodies' && SYNCHRONOUS.has(from))) return true;
   if (to === from || target.startsWith('../scripts/') || LIST_READERS[target]?.includes(from) === true) return true;
   return MAY_IMPORT[from]?.some((folder) => isWithin(to, folder)) === true;
 }

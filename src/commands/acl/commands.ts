@@ -347,7 +347,6 @@ export const aclCommand: CommandSpec = command('acl', {
       usage: 'username...',
       arity: -3,
       class: 'write',
-      machineVersion: 3,
       sharedWhen: always,
       summary: 'Deletes users, and ends their connections',
       complexity: 'O(1) amortized time considering the typical user.',
@@ -399,7 +398,6 @@ export const aclCommand: CommandSpec = command('acl', {
     command('load', {
       arity: 2,
       class: 'write',
-      machineVersion: 3,
       sharedWhen: always,
       summary: "Puts the users of this node's aclfile in the place of all",
       complexity: 'O(N). Where N is the number of configured users.',
@@ -428,7 +426,6 @@ export const aclCommand: CommandSpec = command('acl', {
       usage: 'username [rule...]',
       arity: -3,
       class: 'write',
-      machineVersion: 3,
       sharedWhen: always,
       summary: 'Makes or changes a user, on all nodes',
       complexity: 'O(N). Where N is the number of rules provided.',

@@ -251,7 +251,6 @@ export const pubsubCommands: readonly CommandSpec[] = [
     class: 'write',
     flags: ['pubsub', 'loading', 'stale', 'fast', 'may_replicate'],
     since: '2.0.0',
-    machineVersion: 3,
     summary: 'Tells the subscribers of a channel on all nodes',
     complexity:
       'O(N+M) where N is the number of clients subscribed to the receiving channel and M is the total number of subscribed patterns (by any client).',
@@ -269,7 +268,6 @@ export const pubsubCommands: readonly CommandSpec[] = [
     keys: ONE_KEY,
     keyFlags: ['not_key'],
     since: '7.0.0',
-    machineVersion: 3,
     summary: 'Tells the subscribers of a shard channel on all nodes',
     complexity: 'O(N) where N is the number of clients subscribed to the receiving shard channel.',
     inTurn: true,

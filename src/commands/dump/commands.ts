@@ -160,7 +160,6 @@ export const dumpCommands: readonly CommandSpec[] = [
     flags: ['write', 'denyoom'],
     keyFlags: ['OW', 'update'],
     categories: ['keyspace', 'dangerous'],
-    machineVersion: 2,
     summary: "Makes a key of what DUMP gave, Redis's too",
     translated: restoreTranslated,
     propagates: asRestore,

@@ -1,4 +1,5 @@
 // Payload of DUMP and RESTORE: RDB type, value, two bytes of RDB version, CRC-64 of everything before it.
+import { lacksType } from '../../old/arrivals.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { ValueType } from '../../store/keyspace/types.ts';
@@ -57,7 +58,7 @@ export class PayloadReader {
     const version = portableVersionOf(payloadVersion(bytes, end));
     const value = plainValueOf(bytes.subarray(start, end), machineVersion);
     const type = typeIn(isValkeyVersion(version), value[0]!);
-    const known = types.filter((each) => (each.machineVersion ?? 0) <= machineVersion);
+    const known = types.filter(({ name }) => !lacksType({ version: machineVersion }, name));
     const isKnownModule =
       type === RdbType.module &&
       known

@@ -122,7 +122,6 @@ export const effectSubcommand: CommandSpec = family({ group: 'holdfast' })('effe
   keys: { first: KEY, last: KEY, step: 1 },
   keyFlags: ['RW', 'update'],
   since: '0.1.0',
-  machineVersion: EFFECTS_SINCE,
   summary: "Sets the bookkeeping of a key to another cluster's",
   propagates: toHoldfast,
   events: noEvents,

@@ -105,7 +105,6 @@ export const combinedFieldCommands: readonly CommandSpec[] = [
     arity: -5,
     flags: ['write', 'fast'],
     keyFlags: ['RW', 'access', 'delete'],
-    machineVersion: 3,
     summary: 'Returns the values of fields of a hash and deletes the fields',
     propagates: byHandler,
     events: noEvents,
@@ -117,7 +116,6 @@ export const combinedFieldCommands: readonly CommandSpec[] = [
     arity: -5,
     flags: ['write', 'fast'],
     keyFlags: ['RW', 'access', 'update'],
-    machineVersion: 3,
     summary: 'Returns the values of fields of a hash and sets or removes their deadlines',
     laterOptions: optionsAnywhere(GETEX_SYNTAX),
     propagates: byHandler,
@@ -130,7 +128,6 @@ export const combinedFieldCommands: readonly CommandSpec[] = [
     arity: -6,
     flags: ['write', 'denyoom', 'fast'],
     keyFlags: ['RW', 'update'],
-    machineVersion: 3,
     summary: 'Sets fields of a hash, with a deadline',
     laterOptions: optionsAnywhere(SETEX_SYNTAX),
     // The wording of other errors depends on the log.

@@ -164,8 +164,6 @@ export const snapshotSubcommands: readonly CommandSpec[] = [
     categories: ['connection'],
     group: 'holdfast',
     since: '0.14.0',
-    // Records of an older log cannot name the user that this login gives.
-    machineVersion: 6,
     summary: 'Logs in as a snapshotter',
     handler: logInSnapshotter,
   }),

@@ -65,7 +65,6 @@ export const importSubcommands: readonly CommandSpec[] = [
     arity: 2,
     flags: ['write', 'admin', 'noscript'],
     since: '0.1.0',
-    machineVersion: 3,
     summary: 'What follows in this transaction comes from a server that deletes expired keys itself',
     propagates: changesNoKey,
     events: noEvents,

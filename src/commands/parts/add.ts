@@ -1,6 +1,7 @@
 // Adds a part (part.ts) to a value. Where an ordinary command adds elements, the part is that command.
 import { must } from '../../base/assert.ts';
 import { REPLICATED_SETTING_RANGES } from '../../base/replicated-settings.ts';
+import { lacksType } from '../../old/arrivals.ts';
 import { FirstError } from '../../resp/null-reply.ts';
 import { NO_EXPIRY } from '../../store/keyspace/record.ts';
 import { ValueType } from '../../store/keyspace/types.ts';
@@ -23,7 +24,7 @@ export function runWrite(context: CommandContext): string | undefined {
   const { args, command, reply } = context;
   const { table } = must(context.scripting, 'the machine has a table of commands');
   const spec = table.lookup(args);
-  if (spec?.class !== 'write' || (spec.machineVersion ?? 0) > context.machineVersion)
+  if (spec?.class !== 'write' || table.isLater(spec, context.old))
     return `ERR unknown command '${args.latin1(0).slice(0, 128)}'`;
   const error = table.argumentsError(spec, args);
   if (error !== undefined) return error;
@@ -71,10 +72,10 @@ function setDeadlines(context: CommandContext): string | undefined {
 const toStream: Adder = (context) => (addStreamPart(context) ? undefined : BAD_PART);
 
 /** Adds to a value of a feature's type. */
-function toDeclared(context: CommandContext, { machineVersion = 0, type }: ValueTypeDefinition): string | undefined {
+function toDeclared(context: CommandContext, { name, type }: ValueTypeDefinition): string | undefined {
   const { args, db, keyspace } = context;
   const values = keyspace.values(type);
-  if (machineVersion > context.machineVersion) return BAD_PART;
+  if (lacksType(context.old, name)) return BAD_PART;
   if (values.addPart === undefined) return runWrite(context);
   const h = context.lookupWrite(1);
   if (h !== 0 && keyspace.type(h) !== type) return BAD_PART;

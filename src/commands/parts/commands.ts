@@ -17,7 +17,6 @@ import { STREAM_VERBS } from '../stream/parts.ts';
 import { stringsOf } from '../string/values.ts';
 import { addPart } from './add.ts';
 import { aside, dropValue } from './hidden.ts';
-import { PARTS_SINCE } from './part.ts';
 
 export const PARTS_HELP = [
   'PART <key> <id> <number> <verb> [<arg> ...]',
@@ -119,7 +118,6 @@ const partCommandsOf = (types: readonly ValueTypeDefinition[]): ActsAs =>
 const command = family({
   group: 'holdfast',
   since: '0.1.0',
-  machineVersion: PARTS_SINCE,
   keys: { first: KEY, last: KEY, step: 1 },
   keyFlags: ['OW', 'update'],
   categories: ['keyspace', 'write'],

@@ -281,7 +281,6 @@ export const serverAdminCommands: readonly CommandSpec[] = [
     categories: ['connection'],
     group: 'generic',
     since: '7.2.0',
-    machineVersion: 5,
     summary: "Returns whether this node, and how many other voting members, have synced this connection's writes",
     outsideLog: { concerns: 'node', catchesUp: false },
     handler: waitAof,

@@ -133,7 +133,7 @@ export const slowLogCommand = command('slowlog', {
   ],
 });
 
-const later = family({ group: 'server', flags, since: '8.1.0', machineVersion: 5 });
+const later = family({ group: 'server', flags, since: '8.1.0' });
 const TYPE = '(SLOW|LARGE-REQUEST|LARGE-REPLY)';
 
 export const commandLogCommand = later('commandlog', {

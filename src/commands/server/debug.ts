@@ -53,7 +53,6 @@ const command = family({ group: 'server', since: '1.0.0' });
 const record = command('debug', {
   arity: -3,
   flags: ['write', 'admin', 'noscript'],
-  machineVersion: 4,
   laterOptions: {
     machineVersion: AGREEMENT_MACHINE_VERSION,
     find: (args) => (args.is(2, 'DIFFER') ? 'RECORD DIFFER' : undefined),

@@ -175,7 +175,7 @@ function get({ reply, server: { watching } }: CommandContext): void {
   if (byNet) replyKeys(reply, 'by-net-bytes', report.keysByNet);
 }
 
-const command = family({ group: 'server', flags: ['admin', 'noscript'], since: '8.6.0', machineVersion: 5 });
+const command = family({ group: 'server', flags: ['admin', 'noscript'], since: '8.6.0' });
 
 export const hotKeysCommand = command('hotkeys', {
   arity: -2,

@@ -194,7 +194,6 @@ export const setAlgebraCommands: readonly CommandSpec[] = [
     arity: -3,
     flags: ['write', 'denyoom'],
     keyFlags: ['OW', 'update', '/', 'RO', 'access'],
-    machineVersion: 2,
     summary: 'Stores the members of any of several sets at a key',
     complexity: ofAll,
     propagates: wholeKeys,
@@ -207,7 +206,6 @@ export const setAlgebraCommands: readonly CommandSpec[] = [
     flags: ['write', 'denyoom'],
     // Redis says RW, though the key is overwritten.
     keyFlags: ['RW', 'update', '/', 'RO', 'access'],
-    machineVersion: 2,
     summary: 'Stores the members that several sets have in common at a key',
     complexity: ofSmallest,
     propagates: wholeKeys,
@@ -219,7 +217,6 @@ export const setAlgebraCommands: readonly CommandSpec[] = [
     arity: -3,
     flags: ['write', 'denyoom'],
     keyFlags: ['OW', 'update', '/', 'RO', 'access'],
-    machineVersion: 2,
     summary: 'Stores the members of the first set that no other has at a key',
     complexity: ofAll,
     propagates: wholeKeys,

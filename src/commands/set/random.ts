@@ -152,7 +152,6 @@ export const randomSetCommands: readonly CommandSpec[] = [
     flags: ['write', 'fast'],
     keyFlags: ['RW', 'access', 'delete'],
     since: '1.0.0',
-    machineVersion: 2,
     summary: 'Takes random members out of a set and returns them',
     complexity: 'O(N) where N is the number of members taken',
     propagates: byHandler,

@@ -289,7 +289,6 @@ export const sortCommands: readonly CommandSpec[] = [
     keyFlags: ['RO', 'access', '/', 'RO', 'access', '/', 'OW', 'update'],
     keyFlagsFrom: (_, ordinal) => (ordinal === 0 ? ['RO', 'access'] : ['OW', 'update']),
     since: '1.0.0',
-    machineVersion: 2,
     summary: 'Returns the elements of a list, a set or a sorted set in order, or stores them',
     readsWhen: (args) => storeKeyAt(args) === 0,
     validate: (args) => {

@@ -274,7 +274,6 @@ export const claimCommands: readonly CommandSpec[] = [
     arity: -6,
     keyFlags: ['RW', 'update'],
     since: '5.0.0',
-    machineVersion: 3,
     summary: 'Makes pending entries those of another consumer',
     complexity: 'O(log(N)) an id, with N entries pending',
     propagates: byHandler,
@@ -286,7 +285,6 @@ export const claimCommands: readonly CommandSpec[] = [
     arity: -6,
     keyFlags: ['RW', 'delete'],
     since: '6.2.0',
-    machineVersion: 3,
     summary: 'Makes entries that have been pending for long those of another consumer',
     complexity: 'O(log(N)+M) with N entries pending and M looked at, ten times COUNT at most',
     validate: (args) => {

@@ -1,7 +1,7 @@
 // Commands XDELEX and XACKDEL, which delete entries with regard to the groups (references.ts).
 import type { Args } from '../../resp/args.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
-import { integerClamped, NEWER_COMMANDS_SINCE } from '../arguments.ts';
+import { integerClamped } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
 import { noEvents } from '../effects/events.ts';
 import { byHandler } from '../effects/propagation.ts';
@@ -103,7 +103,6 @@ const command = family({
   keys: ONE_KEY,
   flags: ['write', 'fast'],
   since: '8.2.0',
-  machineVersion: NEWER_COMMANDS_SINCE,
   complexity: 'O(log(N)) an id, and with DELREF or ACKED as much for each group',
 });
 

@@ -6,7 +6,7 @@ import { xxh128 } from '../../base/xxh3.ts';
 import type { Args } from '../../resp/args.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import type { ByteSpan, Handle } from '../../store/keyspace/types.ts';
-import { integerClamped, NEWER_COMMANDS_SINCE, spanAt } from '../arguments.ts';
+import { integerClamped, spanAt } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
 import { Audience } from '../effects/effects.ts';
 import { noEvents } from '../effects/events.ts';
@@ -229,7 +229,6 @@ const command = family({
   categories: ['stream'],
   keys: ONE_KEY,
   keyFlags: ['RW', 'update'],
-  machineVersion: NEWER_COMMANDS_SINCE,
 });
 
 export const idempotenceCommands: readonly CommandSpec[] = [

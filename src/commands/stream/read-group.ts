@@ -290,7 +290,6 @@ export const streamReadGroupCommands: readonly CommandSpec[] = [
     keysBehind: { keyword: 'STREAMS', from: 4 },
     keyFlags: ['RO', 'access'],
     since: '5.0.0',
-    machineVersion: 3,
     laterOptions: { machineVersion: NEWER_COMMANDS_SINCE, find: findClaim },
     summary: 'Gives a consumer of a group new entries of streams, or those that it has not acknowledged',
     complexity: 'O(log(N)+M) a stream, with N blocks in it and M entries returned',

@@ -136,7 +136,6 @@ export const streamReadCommands: readonly CommandSpec[] = [
     keysBehind: { keyword: 'STREAMS', from: 1 },
     keyFlags: ['RO', 'access'],
     since: '5.0.0',
-    machineVersion: 3,
     laterOptions: { machineVersion: NEWER_COMMANDS_SINCE, find: findLastSign },
     summary: 'The entries of streams behind those that are known',
     complexity: 'O(log(N)+M) a stream, with N blocks in it and M entries returned',

@@ -1,6 +1,6 @@
 // Command XNACK. A released entry stays pending, has no consumer, and is the first that others can claim.
 import type { Args } from '../../resp/args.ts';
-import { integerClamped, NEWER_COMMANDS_SINCE, printed } from '../arguments.ts';
+import { integerClamped, printed } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
 import { ALL_BUT_HOLDFAST, Audience } from '../effects/effects.ts';
 import { noEvents } from '../effects/events.ts';
@@ -99,7 +99,6 @@ export const releaseCommands: readonly CommandSpec[] = [
     arity: -7,
     flags: ['write', 'fast'],
     keyFlags: ['RW', 'update'],
-    machineVersion: NEWER_COMMANDS_SINCE,
     since: '8.8.0',
     summary: 'Gives pending entries back to their group, for any consumer to claim',
     complexity: 'O(log(N)) an id, with N entries pending',

@@ -214,7 +214,6 @@ export const bitfieldCommands: readonly CommandSpec[] = [
     keyFlags: ['RW', 'access', 'update', 'variable_flags'],
     keyFlagsFrom: (args) => (onlyReads(args) ? ['RO', 'access'] : ['RW', 'access', 'update']),
     since: '3.2.0',
-    machineVersion: 2,
     summary: 'Reads, sets and increments whole numbers of any width in a string',
     propagates: asSent,
     events: eventThenDel('$', 'setbit'),

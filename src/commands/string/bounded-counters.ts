@@ -2,14 +2,7 @@
 import { type Args, parseInteger64 } from '../../resp/args.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { NO_EXPIRY } from '../../store/keyspace/record.ts';
-import {
-  deadlineError,
-  NEWER_COMMANDS_SINCE,
-  positiveDeadline,
-  SPAN_BASE_MS_MAX,
-  timeOption,
-  type TimeOption,
-} from '../arguments.ts';
+import { deadlineError, positiveDeadline, SPAN_BASE_MS_MAX, timeOption, type TimeOption } from '../arguments.ts';
 import {
   addLongDoubles,
   formatLongDouble,
@@ -230,7 +223,6 @@ export const boundedCounterCommands: readonly CommandSpec[] = [
     arity: -2,
     flags: ['write', 'denyoom', 'fast'],
     keyFlags: ['RW', 'access', 'update'],
-    machineVersion: NEWER_COMMANDS_SINCE,
     since: '8.8.0',
     summary: 'Adds to the number at a key within bounds, and sets or removes its deadline',
     validate: validateIncrex,

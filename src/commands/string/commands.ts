@@ -315,7 +315,6 @@ export const stringCommands: readonly CommandSpec[] = [
     countedStep: 2,
     keyFlags: ['OW', 'update'],
     since: '8.4.0',
-    machineVersion: NEWER_COMMANDS_SINCE,
     summary: 'Sets several keys with one deadline, all or none',
     complexity: 'O(N) where N is the number of keys',
     validate: validateMsetex,

@@ -3,7 +3,7 @@ import { xxh3 } from '../../base/xxh3.ts';
 import type { Args } from '../../resp/args.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { ValueType } from '../../store/keyspace/types.ts';
-import { type Comparison, comparisonAt, NEWER_COMMANDS_SINCE } from '../arguments.ts';
+import { type Comparison, comparisonAt } from '../arguments.ts';
 import { Steps } from '../common/visits.ts';
 import type { CommandContext } from '../context.ts';
 import { delEvent } from '../effects/events.ts';
@@ -80,7 +80,6 @@ const command = family({
   group: 'string',
   categories: ['string'],
   keys: ONE_KEY,
-  machineVersion: NEWER_COMMANDS_SINCE,
 });
 
 export const comparisonCommands: readonly CommandSpec[] = [

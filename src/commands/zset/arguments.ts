@@ -1,5 +1,4 @@
 // Scores and ranges in arguments.
-import { AGREEMENT_MACHINE_VERSION } from '../../base/machine-version.ts';
 import { exactStrtod, isBlank, strtod, textEnd } from '../../base/strtod.ts';
 import type { Args } from '../../resp/args.ts';
 import { integerClamped } from '../arguments.ts';
@@ -87,7 +86,7 @@ function countBelowEnd(context: CommandContext, view: ZsetView, i: number, inclu
   const { args } = context;
   const start = args.start(i) + 1;
   // Redis leaves the result unspecified if scores differ, but every node must have the same, whatever its tree's shape.
-  if (context.machineVersion >= AGREEMENT_MACHINE_VERSION && view.isTreeOfSeveralScores) {
+  if (!context.old.lexRangeByTreeShape && view.isTreeOfSeveralScores) {
     const probes = 32 - Math.clz32(view.size);
     context.visit(probes * Steps.lookup);
     return view.countBelowMemberByRank(args.bytes, start, args.end(i), inclusive, from);

@@ -13,6 +13,7 @@ import type { MachinePart } from '../../commands/machine-part.ts';
 import { ALWAYS_WRITABLE, EVERY_SLOT, type RoleRules, type SlotRules } from '../../commands/rules.ts';
 import type { CommandSpec } from '../../commands/spec.ts';
 import { CommandTable } from '../../commands/table.ts';
+import type { Old } from '../../old/old.ts';
 import type { ValueTypeDefinition } from '../../store/keyspace/value-type.ts';
 import type { Tier } from '../../store/tier/tier.ts';
 import type { RecordView } from './record-codec.ts';
@@ -84,6 +85,7 @@ export interface MachineHost extends ApplyRules {
   readonly hashKey: Uint8Array;
   readonly timeMs: number;
   readonly version: number;
+  readonly old: Old;
   readonly place: LogPlace;
 }
 

@@ -39,6 +39,7 @@ import { RECORD_CLOCK, RecordClock } from '../../commands/record-clock.ts';
 import { Scripting } from '../../commands/scripting/state.ts';
 import { Stamps } from '../../commands/stamps.ts';
 import type { CommandTable } from '../../commands/table.ts';
+import { type Old, oldAt } from '../../old/old.ts';
 import { Args } from '../../resp/args.ts';
 import { parseMultibulk, parseRequestInto } from '../../resp/multibulk.ts';
 import { FirstError, NullReply } from '../../resp/null-reply.ts';
@@ -145,8 +146,8 @@ export class Machine implements MachineHost {
   writtenIndex = 0;
   /** Log time of the last entry that was begun. */
   timeMs = 0;
-  /** Machine version of the log: the highest in any entry begun so far. Apply follows it, not the build's version. */
-  version = 1;
+  /** Behaviours of the log's machine version. Apply follows them, not the build's version. */
+  old: Old = oldAt(1);
   lastCheckpointIndex = 0;
   /** Newest checkpoint whose digest here equals the one in the log; 0: none. Apply does not depend on it. */
   confirmedIndex = 0;
@@ -209,6 +210,11 @@ export class Machine implements MachineHost {
     }
   }
 
+  /** Machine version of the log: the highest in any entry begun so far. */
+  get version(): number {
+    return this.old.version;
+  }
+
   /** False until the machine has data, and again after `drop`. */
   get bootstrapped(): boolean {
     return this.#keyspace !== undefined && !this.isDropped;
@@ -238,7 +244,8 @@ export class Machine implements MachineHost {
     this.keptPops.watch(this.#keyspace);
     this.#keyspace?.beginEntry(index);
     for (const part of this.parts.all) part.beforeEntry?.(entryMachineVersion(entry));
-    this.version = Math.max(this.version, entryMachineVersion(entry));
+    if (entryMachineVersion(entry) !== this.version)
+      this.old = oldAt(Math.max(this.version, entryMachineVersion(entry)));
     this.#open = entry;
     this.#openTerm = term;
     this.#openNumber = 0;
@@ -362,7 +369,7 @@ export class Machine implements MachineHost {
   }
 
   #takePlace(place: MachinePlace): void {
-    this.version = place.machineVersion;
+    this.old = oldAt(place.machineVersion);
     this.configuration = place.configuration;
     this.appliedIndex = place.index;
     this.appliedTerm = place.term;
@@ -466,7 +473,7 @@ export class Machine implements MachineHost {
     context.debugFault = this.debugFault;
     context.onCut = this.onCut;
     this.listener?.watch(context.keyspace);
-    context.machineVersion = this.version;
+    context.old = this.old;
     const { ids, role, slots } = this;
     // Leaders up to 1eb260c could write an entry that claims one record more than it has: it ends with its bytes.
     for (; number < count && at < entry.length && at < stopAt; number++) {
@@ -611,7 +618,7 @@ export class Machine implements MachineHost {
   #runCommand(context: CommandContext, index: number, sink: ApplySink | undefined): void {
     const args = this.#args;
     const found = this.table.lookup(args);
-    const spec = (found?.machineVersion ?? 0) > this.version ? undefined : found;
+    const spec = found !== undefined && this.table.isLater(found, this.old) ? undefined : found;
     context.args = args;
     context.command = spec;
     if (spec === undefined) {

@@ -4,6 +4,7 @@ import { denialOf } from '../../commands/acl/denials.ts';
 import { otherDatabaseError, slotOf } from '../../commands/cluster/slots.ts';
 import { Errors } from '../../commands/errors.ts';
 import type { CommandSpec, Wrapper } from '../../commands/spec.ts';
+import { commandVersion } from '../../old/arrivals.ts';
 import type { Args } from '../../resp/args.ts';
 import { clientAddressOf, endpointOf } from '../announced.ts';
 import type { ServerHost } from '../host.ts';
@@ -138,8 +139,10 @@ export class CommandGate {
     const elsewhere = topology.clusterEnabled ? otherDatabaseError(spec, args, engine.machine.settings) : undefined;
     if (elsewhere !== undefined) return elsewhere;
     if ((engine.loading || group.poison.isStopped) && !this.#runsWhileLoading(spec)) return this.#loadingError;
-    if ((spec.machineVersion ?? 0) > engine.machine.version)
-      return engine.logVersion.refusal(spec.machineVersion!, table.fullName(spec));
+    if (table.isLater(spec, engine.machine.old)) {
+      const name = table.fullName(spec);
+      return engine.logVersion.refusal(commandVersion(name, spec.class === 'write'), name);
+    }
     const later = spec.laterOptions;
     if (later === undefined || later.machineVersion <= engine.machine.version) return undefined;
     const option = later.find(args);

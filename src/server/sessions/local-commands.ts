@@ -282,7 +282,7 @@ export class LocalCommands {
     context.reply = reply;
     context.db = keyspace.database(db);
     context.logTimeMs = machine.timeMs;
-    context.machineVersion = machine.version;
+    context.old = machine.old;
     context.user = session.account.isFree ? undefined : session.account;
     context.nowMs = Math.max(timeMs, machine.timeMs);
     context.touch = !session.noTouch;

@@ -20,8 +20,6 @@ export interface ValueTypeDefinition<Values extends TypeValues = TypeValues> {
   readonly rdbBytesPerByte?: number;
   /** Set if a module provides this type in Redis. */
   readonly module?: RedisModule;
-  /** Machine version from which RESTORE accepts such a module's values. */
-  readonly machineVersion?: number;
   /** Write, in upper case, that adds each of `TypeValues.parts`. ACL rules about it hold for HOLDFAST PART too. */
   readonly partCommand?: string;
   /** Creates the values of this type for one keyspace, and registers their kinds (value-kinds.ts). */

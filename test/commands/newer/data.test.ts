@@ -3,6 +3,7 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import { REDIS_8 } from '../../../scripts/newer-servers.mjs';
 import { Prng } from '../../../src/base/prng.ts';
 import { NEWER_COMMANDS_SINCE } from '../../../src/commands/arguments.ts';
+import { oldAt } from '../../../src/old/old.ts';
 import { ManualNode } from '../../server/manual-node.ts';
 import { besideNewer, eachSeed, expectSame } from '../beside-redis.ts';
 import { Harness } from '../harness.ts';
@@ -148,7 +149,7 @@ describe('in a log of the version before', () => {
 
   function older(): Harness {
     const harness = new Harness();
-    harness.context.machineVersion = BEFORE;
+    harness.context.old = oldAt(BEFORE);
     harness.run('HSET', 'h', 'f', 'v');
     harness.run('ZADD', 'z', 1, 'm');
     return harness;

@@ -6,6 +6,7 @@ import { Dump } from '../../../src/server/replicas/dump.ts';
 import { ManualNode } from '../../server/manual-node.ts';
 import { load, write } from '../../snapshots/files.ts';
 import { NEWER_COMMANDS_SINCE } from '../../../src/commands/arguments.ts';
+import { oldAt } from '../../../src/old/old.ts';
 import { Harness } from '../harness.ts';
 import type { ReplyValue } from '../recorded-reply.ts';
 import { Client, leaderAtVersion } from './both-roles.ts';
@@ -216,7 +217,7 @@ describe('in a log of the version before', () => {
 
   function older(...lines: string[]): Harness {
     const harness = new Harness();
-    harness.context.machineVersion = BEFORE;
+    harness.context.old = oldAt(BEFORE);
     for (const line of lines) run(harness, line);
     return harness;
   }

@@ -1,6 +1,7 @@
 // Behaviour of scripts that no redis-server can confirm: the default dialect, changes of dialect, and the clock.
 import { expect, test } from 'vitest';
 import { REPLY_FORMS } from '../../../src/base/replicated-settings.ts';
+import { oldAt } from '../../../src/old/old.ts';
 import { AS_REDIS_7, AS_REDIS_8, BY_DEFAULT } from '../dialects.ts';
 import { Harness } from '../harness.ts';
 
@@ -29,7 +30,7 @@ test.each<[script: string, olderLog: string, byDefault: string, newForms: string
   const sha = harness.run('script', 'load', `return ${script}`) as string;
   harness.run('function', 'load', `#!lua name=l\nredis.register_function('f', function() return ${script} end)`);
   for (const [i, { machineVersion, forms }] of [AS_REDIS_7, BY_DEFAULT, AS_REDIS_8].entries()) {
-    harness.context.machineVersion = machineVersion;
+    harness.context.old = oldAt(machineVersion);
     harness.settings['reply-forms'] = REPLY_FORMS.indexOf(forms);
     expect(harness.wire('evalsha', sha, 0)).toContain(expected[i]);
     harness.run('flushall');

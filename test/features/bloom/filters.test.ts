@@ -6,6 +6,7 @@ import { Prng } from '../../../src/base/prng.ts';
 import { headerOf, shapeOf } from '../../../src/features/bloom/machine/header.ts';
 import { MODULE_ID } from '../../../src/features/bloom/machine/rdb.ts';
 import { HALVINGS_MAX, type Shape, type SubFilter } from '../../../src/features/bloom/machine/shape.ts';
+import { oldAt } from '../../../src/old/old.ts';
 import { FOOTER_BYTES } from '../../../src/store/rdb/payload-footer.ts';
 import { Harness } from '../../commands/harness.ts';
 import { type Connection, OneNode } from '../../commands/one-node.ts';
@@ -223,7 +224,7 @@ describe('a filter as a value', () => {
     const smuggled = withFooter(Buffer.concat([Buffer.of(249, 7, 0), value.subarray(1)]));
     expect(new Harness().run('RESTORE', 'k', 0, smuggled)).toBe('OK');
     const node = new Harness();
-    node.context.machineVersion = 4;
+    node.context.old = oldAt(4);
     expect(node.run('RESTORE', 'k', 0, withFooter(value))).toEqual({
       error: 'ERR Bad data format: it holds a value of a module, which Holdfast does not have yet',
     });

@@ -3,6 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { RECORD_WORK_MAX } from '../../../src/base/limits.ts';
 import { AFTER_WRITE_FACTOR } from '../../../src/base/record-budgets.ts';
 import { bloomCommands } from '../../../src/features/bloom/machine/commands.ts';
+import { oldAt } from '../../../src/old/old.ts';
 import { Harness } from '../../commands/harness.ts';
 import type { ReplyValue } from '../../commands/recorded-reply.ts';
 import { pair, type Region } from '../standby/regions.ts';
@@ -68,7 +69,7 @@ test('the calls of a script share one budget', () => {
 });
 
 test.each<[string, (node: Harness) => void]>([
-  ['logs before machine version 7', ({ context }) => (context.machineVersion = 6)],
+  ['logs before machine version 7', ({ context }) => (context.old = oldAt(6))],
   ['imports and standbys', ({ context }) => (context.isImported = true)],
   ['the records of a node itself', ({ context }) => (context.isOwnRecord = true)],
 ])('%s have no limit', (_what, prepare) => {

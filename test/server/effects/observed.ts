@@ -34,7 +34,7 @@ export function observed(machine: Machine): Map<string, string> {
   const { keyspace, settings, table } = machine;
   const [args, reply] = [new Args(), new RecordedReply(2)];
   const context = new CommandContext(keyspace, settings, args, reply, new Prng(1));
-  context.machineVersion = machine.version;
+  context.old = machine.old;
   context.touch = false;
   const read: Read = (...command) => {
     frameInto(args, command);

@@ -4,6 +4,7 @@ import { expect, test } from 'vitest';
 import { Prng } from '../../../src/base/prng.ts';
 import { NEWER_COMMANDS_SINCE } from '../../../src/commands/arguments.ts';
 import { DatasetDigest } from '../../../src/commands/server/debug-digest.ts';
+import { oldAt } from '../../../src/old/old.ts';
 import { Args } from '../../../src/resp/args.ts';
 import { parseMultibulk } from '../../../src/resp/multibulk.ts';
 import { EffectStream } from '../../../src/server/effects/effect-stream.ts';
@@ -211,7 +212,7 @@ test.each([freshSeed()])(
       ]);
     for (let round = 0; round < COMMANDS / 200; round++) {
       const replica = new Replica(source, false);
-      replica.context.machineVersion = NEWER_COMMANDS_SINCE - 1;
+      replica.context.old = oldAt(NEWER_COMMANDS_SINCE - 1);
       const wire = replica.wire.bind(replica);
       replica.wire = (...args) => {
         expect(Buffer.from(args[0] as Uint8Array).toString()).not.toMatch(/^X(DELEX|ACKDEL|NACK|CFGSET|IDMP)/);

@@ -319,7 +319,7 @@ function handleLoadchunk(context: CommandContext): void {
   reply.ok();
 }
 
-const shared = { group: 'bf', categories: ['bloom'], keys: ONE_KEY, since: '8.0.0', machineVersion: 5 } as const;
+const shared = { group: 'bf', categories: ['bloom'], keys: ONE_KEY, since: '8.0.0' } as const;
 const write = family({
   ...shared,
   flags: ['write', 'denyoom'],

@@ -15,7 +15,6 @@ export const bloomType: ValueTypeDefinition<BloomFilters> = {
     neededServer: 'Redis 8 with RedisBloom',
     countField: 'filters',
   },
-  machineVersion: 5,
   partCommand: 'BF.LOADCHUNK',
   open: (internals) => new BloomFilters(internals),
   reader: (filters) => new FilterReader(filters),

@@ -98,7 +98,6 @@ export const changesSubcommand: CommandSpec = family({ group: 'holdfast', since:
   insideExec: 'refuse',
   flags: ['readonly', 'noscript', 'blocking', 'no_multi'],
   categories: ['keyspace', 'dangerous'],
-  machineVersion: 5,
   summary: 'Returns the changes of keys after a position, in log order',
   complexity: 'O(N) where N is the number of changes that are examined',
   // Even without BLOCK it may wait for older changes.

@@ -6,7 +6,7 @@ import type { CommandContext } from '../../../commands/context.ts';
 import { Errors } from '../../../commands/errors.ts';
 import { type Handler, ONE_KEY } from '../../../commands/spec.ts';
 import type { Handle } from '../../../store/keyspace/types.ts';
-import { type Documents, documentsOf, JSON_SINCE, JSON_TYPE } from './documents.ts';
+import { type Documents, documentsOf, JSON_TYPE } from './documents.ts';
 import { Draft } from './draft.ts';
 import { JsonError, JsonErrors } from './errors.ts';
 import { Matches } from './matches.ts';
@@ -26,7 +26,6 @@ export const JSON_FAMILY = {
   categories: ['json'],
   keys: ONE_KEY,
   since: '8.0.0',
-  machineVersion: JSON_SINCE,
   complexity: 'O(N) where N is the size of the document',
 } as const;
 

@@ -32,8 +32,6 @@ import { Parser } from './parse.ts';
 import { printPart, TEXT_BYTES_PER_BYTE, textBytesOf } from './print-parts.ts';
 import { Printer, TEXT_BYTES_MAX } from './print.ts';
 
-/** First machine version with documents. */
-export const JSON_SINCE = 10;
 export const JSON_TYPE = extendedType(0);
 
 /** A 64-bit length: the type's name in nine letters of 6 bits, and its version in 10 bits. */
@@ -210,7 +208,6 @@ export const jsonType: ValueTypeDefinition<Documents> = {
     neededServer: 'Redis 8 with RedisJSON, or Valkey with its JSON module',
     countField: 'documents',
   },
-  machineVersion: JSON_SINCE,
   open: (internals) => new Documents(internals),
   reader: (documents) => new DocumentReader(documents),
 };

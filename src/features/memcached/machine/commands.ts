@@ -283,7 +283,7 @@ function flushForLog(args: Args, server: ServerApi, _users: unknown, session: Se
 }
 
 const ALONE: readonly CommandFlag[] = ['noscript', 'no_multi'];
-const shared = { group: 'memcached', since: '0.1.0', machineVersion: 6 };
+const shared = { group: 'memcached', since: '0.1.0' };
 const command = family({
   ...shared,
   usage: 'key [option...]',

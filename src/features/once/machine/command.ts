@@ -30,7 +30,6 @@ export const onceCommand: CommandSpec = family({ group: 'holdfast' })('once', {
   flags: ['noscript', 'movablekeys'],
   categories: ['write'],
   since: '0.1.0',
-  machineVersion: 5,
   summary: 'Runs a write once, however often it is sent with this id',
   complexity: 'Depends on the command',
   wraps: {

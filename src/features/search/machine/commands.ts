@@ -4,7 +4,6 @@ import { hasKeyword } from '../../../commands/effects/events.ts';
 import { replyUnknownSubcommand } from '../../../commands/connection/commands.ts';
 import type { CommandContext } from '../../../commands/context.ts';
 import { always, type LaterOptions } from '../../../commands/declaration.ts';
-import { DEFINITIONS_SINCE } from '../../../commands/definitions.ts';
 import { delEvent, noEvents } from '../../../commands/effects/events.ts';
 import { asDeletion, changesNoKey } from '../../../commands/effects/propagation.ts';
 import { replyLatin1 } from '../../../commands/common/reply-forms.ts';
@@ -55,7 +54,7 @@ function list(context: CommandContext): void {
   for (const { name } of indexes) replyLatin1(context.reply, name);
 }
 
-const shared = { group: 'search', categories: ['search'], since: '8.0.0', machineVersion: DEFINITIONS_SINCE } as const;
+const shared = { group: 'search', categories: ['search'], since: '8.0.0' } as const;
 const write = family({
   ...shared,
   flags: ['write', 'noscript'],
@@ -64,8 +63,8 @@ const write = family({
   events: noEvents,
 });
 const read = family({ ...shared, flags: ['readonly', 'noscript'], waitsWhen: always });
-const cursor = family({ ...shared, machineVersion: WIDER_SEARCH_MACHINE_VERSION, flags: ['readonly', 'noscript'] });
-const own = family({ group: 'holdfast', since: '0.1.0', machineVersion: DEFINITIONS_SINCE, insideExec: 'refuse' });
+const cursor = family({ ...shared, flags: ['readonly', 'noscript'] });
+const own = family({ group: 'holdfast', since: '0.1.0', insideExec: 'refuse' });
 
 function isSchemaOf(machineVersion: number, args: () => string[]): boolean {
   try {
@@ -99,7 +98,6 @@ const DROPPING = {
 const OLDER_DROPPING = {
   ...DROPPING,
   usage: 'index [KEEPDOCS]',
-  machineVersion: WIDER_SEARCH_MACHINE_VERSION,
   summary: 'Deletes an index, and without KEEPDOCS its documents',
   complexity: 'O(N) where N is the number of keys, and with KEEPDOCS O(1)',
   handler: writing((context) => drop(context, 'KEEPDOCS')),
@@ -185,7 +183,6 @@ export const searchCommands: readonly CommandSpec[] = [
     usage: 'index SEARCH query [SCORER scorer] VSIM field vector [option...]',
     arity: -7,
     since: '8.4.0',
-    machineVersion: WIDER_SEARCH_MACHINE_VERSION,
     summary: 'Fuses the results of a search by words and of one by a vector',
     complexity: QUERY_COMPLEXITY,
     handler: asking('ask'),
@@ -193,7 +190,6 @@ export const searchCommands: readonly CommandSpec[] = [
   read('ft.tagvals', {
     usage: 'index field',
     arity: 3,
-    machineVersion: WIDER_SEARCH_MACHINE_VERSION,
     summary: 'Returns the different tags of a field',
     complexity: 'O(N) where N is the number of tags',
     handler: asking('ask'),
@@ -249,7 +245,6 @@ export const searchSubcommands: readonly CommandSpec[] = [
     usage: 'definition index command argument...',
     arity: -6,
     since: '0.12.0',
-    machineVersion: WIDER_SEARCH_MACHINE_VERSION,
     summary: "Returns this shard's rows for another shard's FT.AGGREGATE, FT.HYBRID or FT.TAGVALS",
   }),
   own('searchpurge', {

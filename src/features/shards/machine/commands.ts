@@ -91,7 +91,6 @@ const command = family({
   flags: ['write', 'admin', 'noscript', 'no_multi'],
   insideExec: 'refuse',
   since: '0.1.0',
-  machineVersion: SHARDS_SINCE,
 });
 
 export const ownershipSubcommands: readonly CommandSpec[] = [
@@ -121,7 +120,6 @@ export const ownershipSubcommands: readonly CommandSpec[] = [
   command('replaceshard', {
     usage: '(id [FORCE]|CANCEL)',
     arity: -3,
-    machineVersion: ROSTER_SINCE,
     summary: 'Takes the place of the cluster that has the name of this shard',
     propagates: changesNoKey,
     events: noEvents,
@@ -130,7 +128,6 @@ export const ownershipSubcommands: readonly CommandSpec[] = [
   command('removeshard', {
     usage: 'shard [FORCE]',
     arity: -3,
-    machineVersion: ROSTER_SINCE,
     summary: 'Removes a shard',
     propagates: changesNoKey,
     events: noEvents,

@@ -23,7 +23,7 @@ import { LibraryError } from '../../../commands/scripting/functions.ts';
 import { functionsOf } from '../../../commands/scripting/scripts.ts';
 import type { Scripting } from '../../../commands/scripting/state.ts';
 import { family, type CommandSpec } from '../../../commands/spec.ts';
-import { ITEM_KINDS, type ItemKind, ORIGINS_SINCE, STAMPS_SINCE } from '../../../commands/stamps.ts';
+import { ITEM_KINDS, type ItemKind, ORIGINS_SINCE } from '../../../commands/stamps.ts';
 
 export interface ItemState {
   readonly users: Users;
@@ -152,7 +152,6 @@ export const takeSubcommand: CommandSpec = family({ group: 'holdfast' })('shardt
   flags: ['write', 'admin', 'noscript'],
   insideExec: 'refuse',
   since: '0.1.0',
-  machineVersion: STAMPS_SINCE,
   summary: "Takes another shard's version of a user, a library, a setting or a definition",
   forLog: () => 'ERR only a leader logs this command, by itself',
   secretsFrom: (args, push) => {

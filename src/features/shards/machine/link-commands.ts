@@ -66,7 +66,7 @@ function backupBarrier(context: CommandContext): void {
   replyLater(context, (done) => linksOf(server)!.backupBarrier[verb](session.id, done));
 }
 
-const command = family({ group: 'holdfast', insideExec: 'refuse', since: '0.1.0', machineVersion: 6 });
+const command = family({ group: 'holdfast', insideExec: 'refuse', since: '0.1.0' });
 
 export const shardSubcommands: readonly CommandSpec[] = [
   command('shardask', {

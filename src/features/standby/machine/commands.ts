@@ -33,7 +33,7 @@ import type { StandbyStep } from './cluster-role.ts';
 import { beginIdsOfStep, idsHorizonMs, receiveIds } from './ids.ts';
 import { clusterRoleOf } from './part.ts';
 import { applyStaged, installStaged } from './staged-copy.ts';
-import { ADDRESSES_MAX, addressesFrom, STANDBY_SINCE, isClusterId, type OtherCluster } from './state.ts';
+import { ADDRESSES_MAX, addressesFrom, isClusterId, type OtherCluster } from './state.ts';
 
 export const PROMOTE_MS_DEFAULT = 30_000;
 export const PROMOTE_MS_MAX = 86_400_000;
@@ -234,7 +234,6 @@ function step(context: CommandContext): string | undefined {
 const command = family({
   group: 'holdfast',
   since: '0.1.0',
-  machineVersion: STANDBY_SINCE,
   insideExec: 'refuse',
   flags: ['admin', 'noscript', 'no_multi'],
 });

@@ -11,7 +11,6 @@ import { isHashKey } from '../../once/machine/ids.ts';
 import type { Line } from '../../shards/machine/lines.ts';
 import { areLines, SHARD_NAME } from '../../shards/machine/record.ts';
 
-export const STANDBY_SINCE = 6;
 /** First machine version in which a standby keeps its data during a copy, or notes when it last had a whole state. */
 export const STAGING_SINCE = 7;
 export const STANDBYS_MAX = 16;

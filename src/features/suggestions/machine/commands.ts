@@ -1,7 +1,6 @@
 // FT.SUGADD, FT.SUGDEL, FT.SUGGET and FT.SUGLEN, with the replies of RediSearch.
 import { formatDouble } from '../../../base/double.ts';
 import { MiB } from '../../../base/limits.ts';
-import { WIDER_SEARCH_MACHINE_VERSION } from '../../../base/machine-version.ts';
 import { exactStrtod } from '../../../base/strtod.ts';
 import { integerClamped, printed, spanAt } from '../../../commands/arguments.ts';
 import { cutError } from '../../../commands/common/cuts.ts';
@@ -156,7 +155,6 @@ const shared = {
   categories: ['search'],
   keys: ONE_KEY,
   since: '8.0.0',
-  machineVersion: WIDER_SEARCH_MACHINE_VERSION,
 } as const;
 const write = family({
   ...shared,

@@ -16,7 +16,6 @@ export const suggestionsType: ValueTypeDefinition<Dictionaries> = {
     neededServer: 'Redis 8 with RediSearch',
     countField: 'dictionaries',
   },
-  machineVersion: WIDER_SEARCH_MACHINE_VERSION,
   partCommand: 'FT.SUGADD',
   open: (internals) => new Dictionaries(internals),
   reader: (dictionaries) => new DictionaryReader(dictionaries),

@@ -2,6 +2,7 @@
 import { KiB, MiB } from '../../../../src/base/limits.ts';
 import { Prng } from '../../../../src/base/prng.ts';
 import { ReplicatedSettings } from '../../../../src/base/replicated-settings.ts';
+import { oldAt } from '../../../../src/old/old.ts';
 import { type Arg, RARE, READS, type Situation, WRITES } from '../../../snapshots/any-command.ts';
 import { FAMILIES, type Family, LIMITS, misused, widened } from '../../../snapshots/histories/odd-calls.ts';
 import { table } from '../../../snapshots/log-model.ts';
@@ -44,8 +45,8 @@ const SPECS = new Map(
 
 function namesOf({ groups }: Family): string[] {
   return Object.keys(MAKES).filter((name) => {
-    const { group, machineVersion = 1 } = SPECS.get(name)!;
-    return groups.includes(group) && machineVersion <= RECORDED_VERSION && !RARE.has(name);
+    const spec = SPECS.get(name)!;
+    return groups.includes(spec.group) && !table.isLater(spec, oldAt(RECORDED_VERSION)) && !RARE.has(name);
   });
 }
 

@@ -1,0 +1,10 @@
+// Form of a line in the tables of old behaviours (behaviours/).
+
+export interface Behaviour {
+  /** Last machine version whose entries have the behaviour. */
+  readonly last: number;
+  /** One sentence on what such an entry does. */
+  readonly was: string;
+}
+
+export type Behaviours = Readonly<Record<string, Behaviour>>;

@@ -1,0 +1,3 @@
+import type { OldLog } from '../log.ts';
+
+export const LOGS: readonly OldLog[] = [];
