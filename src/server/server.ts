@@ -480,8 +480,8 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     setActiveExpire: (enabled) => void (this.expiry.active = enabled),
     pauseCron: (isPaused) => void (this.#isCronPaused = isPaused),
     valuesError: () => {
-      const { keyspace, settings, version } = this.engine.machine;
-      return valuesError({ keyspace, settings, machineVersion: version });
+      const { keyspace, settings, old } = this.engine.machine;
+      return valuesError({ keyspace, settings, old });
     },
   };
 

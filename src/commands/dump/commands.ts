@@ -6,7 +6,7 @@ import { FOOTER_BYTES, footerError, payloadVersion, portableVersionOf } from '..
 import { integerClamped } from '../arguments.ts';
 import { Steps, visitWhole } from '../common/visits.ts';
 import type { CommandContext } from '../context.ts';
-import { ALL_BUT_HOLDFAST, type Arg, Audience, EFFECTS_SINCE } from '../effects/effects.ts';
+import { ALL_BUT_HOLDFAST, type Arg, Audience } from '../effects/effects.ts';
 import { hasKeyword, restoreEvents } from '../effects/events.ts';
 import { outcome, argList } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
@@ -69,14 +69,14 @@ function parseOptions(args: Args): Options | string {
 const payloads = new PayloadReader();
 
 function handleRestore(context: CommandContext): void {
-  const { args, db, keyspace, machineVersion, reply } = context;
+  const { args, db, keyspace, old, reply } = context;
   const { bytes } = args;
-  const isCopy = machineVersion >= EFFECTS_SINCE && (context.isImported || context.isFromLink || context.isOwnRecord);
+  const isCopy = !old.restoreReformsCopiedZsets && (context.isImported || context.isFromLink || context.isOwnRecord);
   const settings = isCopy ? settingsKeepingForm(context.settings, bytes[args.start(3)]) : context.settings;
   const options = parseOptions(args);
   if (typeof options === 'string') return reply.error(options);
-  const old = context.lookupWrite(1);
-  if (old !== 0 && !options.replaces) return reply.error(busyKey);
+  const existing = context.lookupWrite(1);
+  if (existing !== 0 && !options.replaces) return reply.error(busyKey);
   const ttlMs = integerClamped(args, 2);
   if (Number.isNaN(ttlMs)) return reply.error(Errors.notInteger);
   if (ttlMs < 0) return reply.error(invalidTtl);
@@ -85,14 +85,14 @@ function handleRestore(context: CommandContext): void {
   const deadlineMs =
     ttlMs === 0 || options.isAbsolute ? ttlMs : Math.min(ttlMs + context.nowMs, Number.MAX_SAFE_INTEGER);
   const error =
-    footerError(bytes, start, end, 1, machineVersion) ??
-    payloads.read(bytes, start, end, { keyspace, settings, machineVersion }, (from, h) => {
-      if (old !== 0) db.remove(old);
+    footerError(bytes, start, end, 1, old) ??
+    payloads.read(bytes, start, end, { keyspace, settings, old }, (from, h) => {
+      if (existing !== 0) db.remove(existing);
       if (deadlineMs !== 0 && deadlineMs <= context.overMs) return;
       const type = from.type(h);
       keyspace
         .values(type)
-        .adopt(db, { bytes, start: args.start(1), end: args.end(1) }, from.values(type), h, settings, machineVersion);
+        .adopt(db, { bytes, start: args.start(1), end: args.end(1) }, from.values(type), h, settings, old);
     });
   if (error !== undefined) return reply.error(error);
   const restored = db.find(bytes, args.start(1), args.end(1));
@@ -103,7 +103,7 @@ function handleRestore(context: CommandContext): void {
     if (keyspace.policy === 'lfu' && options.frequency >= 0) keyspace.setLfuFrequency(h, options.frequency);
     if (keyspace.policy !== 'lfu' && options.idleSeconds >= 0) keyspace.setIdleSeconds(h, options.idleSeconds);
   } else keyspace.expiredKeys++;
-  if (restored !== 0 || old !== 0) context.dirty++;
+  if (restored !== 0 || existing !== 0) context.dirty++;
   reply.ok();
 }
 

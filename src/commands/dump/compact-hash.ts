@@ -6,6 +6,7 @@
 //
 // What must hold: RESTORE runs this code, so it keeps no object for each field on the JavaScript heap.
 import { StringSpan } from '../../base/string-span.ts';
+import { type Old, TODAY } from '../../old/old.ts';
 import type { ByteSpan } from '../../store/keyspace/types.ts';
 import { isListpack, Listpack } from '../../store/memory/listpack.ts';
 import { RdbError } from '../../store/rdb/error.ts';
@@ -26,15 +27,15 @@ interface Strings {
 
 /**
  * Returns the type and value of a payload, without its footer. A compact hash becomes a plain one. A damaged one stays as
- * it is, and its reader then refuses the type. `machineVersion` is given if a log entry reads the payload.
+ * it is, and its reader then refuses the type.
  */
-export function plainValueOf(payload: Uint8Array, machineVersion?: number): Uint8Array {
+export function plainValueOf(payload: Uint8Array, old: Old = TODAY): Uint8Array {
   const value = payload.subarray(0, -FOOTER_BYTES);
   const version = payloadVersion(payload, payload.length);
   const isCompact = value[0] === Compact.packed || value[0] === Compact.oneByOne;
   if (!isCompact || version < TEMPLATES_VERSION || isValkeyVersion(version)) return value;
   try {
-    return plainHashOf(value, machineVersion) ?? value;
+    return plainHashOf(value, old) ?? value;
   } catch (thrown) {
     if (thrown instanceof EndOfInput || thrown instanceof RdbError) return value;
     throw thrown;
@@ -42,9 +43,9 @@ export function plainValueOf(payload: Uint8Array, machineVersion?: number): Uint
 }
 
 /** Returns undefined for an unknown layout. */
-function plainHashOf(value: Uint8Array, machineVersion: number | undefined): Uint8Array | undefined {
-  const fields = fieldsIn(inputOf(value, machineVersion));
-  const input = inputOf(value, machineVersion);
+function plainHashOf(value: Uint8Array, old: Old): Uint8Array | undefined {
+  const fields = fieldsIn(inputOf(value, old));
+  const input = inputOf(value, old);
   // The values lie behind all fields.
   const skipped = fieldsIn(input);
   if (fields === undefined || skipped === undefined || fields.count === 0) return undefined;
@@ -66,8 +67,8 @@ function plainHashOf(value: Uint8Array, machineVersion: number | undefined): Uin
 }
 
 /** Returns an input that stands behind the type. */
-function inputOf(value: Uint8Array, machineVersion: number | undefined): RdbInput {
-  const input = new RdbInput(false, machineVersion);
+function inputOf(value: Uint8Array, old: Old): RdbInput {
+  const input = new RdbInput(false, old);
   input.add(value.subarray(1));
   input.begin();
   return input;

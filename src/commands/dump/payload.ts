@@ -12,6 +12,8 @@ import { RdbReader } from '../../store/rdb/reader.ts';
 import { ValueWriter } from '../../store/rdb/value-writer.ts';
 import { RESTORE_MISSING_TYPES } from '../../store/rdb/walk.ts';
 import type { CommandContext } from '../context.ts';
+import { DATED_TYPES } from '../hash/dated.ts';
+import { RdbStream } from '../stream/layout.ts';
 import { withShortBacklens } from './ambiguous-payloads.ts';
 import { plainValueOf } from './compact-hash.ts';
 
@@ -41,7 +43,7 @@ export function payloadForAnyServer(keyspace: Keyspace, h: Handle, form: 'portab
   return (keyspace.type(h) === ValueType.stream ? withShortBacklens(payload) : undefined) ?? payload;
 }
 
-export type PayloadSurroundings = Pick<CommandContext, 'keyspace' | 'settings' | 'machineVersion'>;
+export type PayloadSurroundings = Pick<CommandContext, 'keyspace' | 'settings' | 'old'>;
 
 /** Reads payloads into a keyspace of its own, so that a damaged one leaves nothing among the data. */
 export class PayloadReader {
@@ -52,27 +54,27 @@ export class PayloadReader {
     bytes: Uint8Array,
     start: number,
     end: number,
-    { keyspace: { hashKey, types }, settings, machineVersion }: PayloadSurroundings,
+    { keyspace: { hashKey, types }, settings, old }: PayloadSurroundings,
     take: (keyspace: Keyspace, h: Handle) => void,
   ): string | undefined {
     const version = portableVersionOf(payloadVersion(bytes, end));
-    const value = plainValueOf(bytes.subarray(start, end), machineVersion);
+    const value = plainValueOf(bytes.subarray(start, end), old);
     const type = typeIn(isValkeyVersion(version), value[0]!);
-    const known = types.filter(({ name }) => !lacksType({ version: machineVersion }, name));
+    const known = types.filter(({ name }) => !lacksType(old, name));
     const isKnownModule =
       type === RdbType.module &&
       known
-        .flatMap((each) => moduleIdsOf(each, machineVersion))
+        .flatMap((each) => moduleIdsOf(each, old))
         .some((id) => id.every((byte, i) => bytes[start + 1 + i] === byte));
     const missing = isKnownModule ? undefined : RESTORE_MISSING_TYPES[type];
     if (missing !== undefined) return `${badData}: it holds ${missing.one}, which Holdfast does not have yet`;
-    if (machineVersion < 3 && types.some(({ rdbTypesOfVersion3 }) => rdbTypesOfVersion3?.includes(type)))
+    if (old.restoreRefusesStreamsAndFieldDeadlines && [...Object.values(RdbStream), ...DATED_TYPES].includes(type))
       return badData;
     // With a known hash key, a payload could have members that all collide.
     const keyspace = this.#keyspace ?? new Keyspace({ databases: 1, hashKey, types });
     this.#keyspace = undefined;
     // Wrap the payload as an RDB file with one key, whose name is empty.
-    const reader = new RdbReader(keyspace, { settings, machineVersion });
+    const reader = new RdbReader(keyspace, { settings, old });
     try {
       reader.feed(Buffer.from(headerOf(version), 'latin1'));
       reader.feed(Uint8Array.of(value[0]!, 0));

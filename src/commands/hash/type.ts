@@ -9,7 +9,6 @@ export const hashType: ValueTypeDefinition<Hashes> = {
   type: ValueType.hash,
   name: 'hash',
   rdbTypes: [...new Set([...Object.values(RdbHash), ...DATED_TYPES, ...TEMPLATE_TYPES])],
-  rdbTypesOfVersion3: DATED_TYPES,
   open: (internals) => new Hashes(internals),
   reader: (hashes, options) => new HashReader(hashes, options),
 };

@@ -2,6 +2,7 @@
 // records.
 import { must } from '../../base/assert.ts';
 import { StringSpan } from '../../base/string-span.ts';
+import type { Old } from '../../old/old.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { RdbError } from '../../store/rdb/error.ts';
 import { Opcode } from '../../store/rdb/format.ts';
@@ -40,8 +41,8 @@ function libraryPayload(libraries: Iterable<FunctionLibrary>): Uint8Array {
 }
 
 /** Returns the sources, or an error text. */
-function sourcesIn(bytes: Uint8Array, start: number, end: number, machineVersion: number): string[] | string {
-  const error = footerError(bytes, start, end, 0, machineVersion);
+function sourcesIn(bytes: Uint8Array, start: number, end: number, old: Old): string[] | string {
+  const error = footerError(bytes, start, end, 0, old);
   if (error !== undefined) return error;
   const input = new RdbInput(false);
   const span = new StringSpan();
@@ -137,7 +138,7 @@ function restore(context: CommandContext): void {
   if (args.count === 4 && !isFlush && !isReplace && !args.is(3, 'APPEND')) {
     return reply.error('ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.');
   }
-  const sources = sourcesIn(args.bytes, args.start(2), args.end(2), context.machineVersion);
+  const sources = sourcesIn(args.bytes, args.start(2), args.end(2), context.old);
   if (typeof sources === 'string') return reply.error(sources);
   let read: readonly FunctionLibrary[];
   try {

@@ -5,7 +5,6 @@ import { BTreeCursor } from '../../store/memory/btree-cursor.ts';
 import { integerClamped, printed } from '../arguments.ts';
 import { Steps } from '../common/visits.ts';
 import type { CommandContext } from '../context.ts';
-import { EFFECTS_SINCE } from '../effects/effects.ts';
 import { noEvents } from '../effects/events.ts';
 import { byHandler } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
@@ -89,7 +88,7 @@ function handleClaim(context: CommandContext): void {
     group.change(() => copyId(lastId, 0, group.own, group.at + GROUP_LAST_ID));
   }
   // The clock of an import's source may be ahead of this cluster's.
-  const mayBeAhead = context.isImported && context.machineVersion >= EFFECTS_SINCE;
+  const mayBeAhead = context.isImported && !context.old.importedClaimTimeIsCapped;
   if (!isTime(claim.deliveredMs) || (claim.deliveredMs > nowMs && !mayBeAhead)) claim.deliveredMs = nowMs;
   const changesBefore = context.dirty;
   const arrayAt = reply.beginArray();
@@ -128,7 +127,7 @@ function claimOne(context: CommandContext, group: OpenGroup, claim: Claim, id: I
   // An entry that becomes pending here counts as delivered once.
   if (entry === 0) entry = form.addPending(words, root, handle, consumer, id, 0, nowMs, 1n);
   const count = claim.count >= 0n ? claim.count : form.countOf(entry) + (claim.isIdOnly ? 0n : 1n);
-  form.deliver(words, root, handle, entry, consumer, claim.deliveredMs, limitDeliveries(count, context.machineVersion));
+  form.deliver(words, root, handle, entry, consumer, claim.deliveredMs, limitDeliveries(count, context.old));
   context.dirty++;
   propagatePending(context, group, PLACES, entry);
   replyClaimed(context, group, id, claim.isIdOnly);
@@ -191,7 +190,7 @@ function handleAutoClaim(context: CommandContext): void {
   eachPending(group, claim.start, reach, (entry) => {
     copyId(form.words(entry), form.at(entry), id, 0);
     if (!isIdle(group, entry, claim, nowMs) || !streams.has(group.key, id)) return;
-    const count = limitDeliveries(form.countOf(entry) + (claim.isIdOnly ? 0n : 1n), context.machineVersion);
+    const count = limitDeliveries(form.countOf(entry) + (claim.isIdOnly ? 0n : 1n), context.old);
     form.deliver(words, root, handle, entry, consumer, nowMs, count);
     propagatePending(context, group, PLACES, entry);
     replyClaimed(context, group, id, claim.isIdOnly);

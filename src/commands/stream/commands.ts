@@ -29,15 +29,7 @@ import { ADDED, DELETED_ID, STREAM_ENTRY_BYTES_MAX, LAST_ID, setBigint } from '.
 import { streamReadCommands } from './read.ts';
 import { entryBytes } from './streams.ts';
 import { trimByPolicy, trimKeepingReferences } from './trim.ts';
-import {
-  type Dialect,
-  laterTrimOptions,
-  OF_CLIENT,
-  OF_IMPORT,
-  parseTrimOptions,
-  trimOf,
-  type TrimOptions,
-} from './trim-options.ts';
+import { type Dialect, OF_CLIENT, OF_IMPORT, parseTrimOptions, trimOf, type TrimOptions } from './trim-options.ts';
 import {
   badId,
   boundAt,
@@ -82,7 +74,7 @@ function settleId(id: Id, form: IdForm, last: Id, nowMs: number): boolean {
 
 /** A copy does as its source has done, which may be older or a redis-server: the next entries and trims depend on it. */
 const keepsOrder = (context: CommandContext): boolean =>
-  context.hasRedis8Results && !context.isImported && !context.isFromCluster;
+  !context.old.xaddKeepsDeletedAboveLastId && !context.isImported && !context.isFromCluster;
 
 function purgeAbove(context: CommandContext, key: Handle, lastId: Id): void {
   if (!keepsOrder(context)) return;
@@ -285,7 +277,6 @@ export const streamCommands: readonly CommandSpec[] = [
     keyFlags: ['RW', 'update'],
     summary: 'Adds an entry at the end of a stream',
     complexity: 'O(1), and O(N) to trim N entries',
-    laterOptions: laterTrimOptions(true),
     // The gate can't tell an import from a client, so it refuses only what both get an error for.
     validate: (args) => errorOf(parseAdd(args, OF_IMPORT)) && errorOf(parseAdd(args, OF_CLIENT)),
     propagates: byHandler,
@@ -310,7 +301,6 @@ export const streamCommands: readonly CommandSpec[] = [
     keyFlags: ['RW', 'delete'],
     summary: 'Deletes the oldest entries of a stream',
     complexity: 'O(N) where N is the number of entries deleted, which go by whole blocks',
-    laterOptions: laterTrimOptions(false),
     validate: (args) => errorOf(parseTrimOptions(args, false, OF_CLIENT)),
     propagates: byHandler,
     events: eventThenDel('t', 'xtrim'),

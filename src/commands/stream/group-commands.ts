@@ -77,7 +77,7 @@ function groupOf(context: CommandContext): OpenGroup | undefined {
 /** Moves the group. It can't have read more than was added, but another cluster's count is taken as it is. */
 function setGroup(context: CommandContext, group: OpenGroup, id: Id, read: bigint): void {
   const added = bigintAt(group.words, group.root + ADDED);
-  const isCapped = read > added && context.hasRedis8Results && !context.isFromCluster;
+  const isCapped = read > added && !context.old.entriesReadMayExceedAdded && !context.isFromCluster;
   group.change(() => {
     copyId(id, 0, group.own, group.at + GROUP_LAST_ID);
     setBigint(group.own, group.at + GROUP_READ, isCapped ? added : read);

@@ -1,6 +1,6 @@
 // Groups as commands use them: found by name, changed within one change of the stream (streams.ts).
 import type { Database, Handle } from '../../store/keyspace/database.ts';
-import { NEWER_COMMANDS_SINCE, printed } from '../arguments.ts';
+import { printed } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
 import type { Arg } from '../effects/effects.ts';
 import type { GroupForm } from './group-form.ts';
@@ -83,17 +83,13 @@ export class OpenGroup {
 
   /**
    * Returns the consumer at argument `i`, created if missing, and notes that it was seen. `isActive`: it gets an entry
-   * that stays pending. Below machine version 5 a consumer is active whenever it is seen.
+   * that stays pending.
    */
   seenConsumer(context: CommandContext, i: number, isActive: boolean): Handle {
-    const { args, machineVersion, nowMs } = context;
+    const { args, nowMs, old } = context;
     let consumer = this.findConsumer(context, i);
     const activeMs =
-      isActive || machineVersion < NEWER_COMMANDS_SINCE
-        ? nowMs
-        : consumer === 0
-          ? NEVER
-          : this.form.activeMsOf(consumer);
+      isActive || old.consumersLackActiveTime ? nowMs : consumer === 0 ? NEVER : this.form.activeMsOf(consumer);
     if (consumer === 0) {
       consumer = this.form.addConsumer(this.words, this.root, this.handle, args.bytes, args.start(i), args.end(i));
       context.dirty++;
@@ -104,11 +100,11 @@ export class OpenGroup {
   }
 
   /**
-   * Notes a consumer's attempt to read or claim, outside a change. From machine version 5 on, as from Redis 7.2 on, an
+   * Notes a consumer's attempt to read or claim, outside a change. As in Redis 7.2 and later, an
    * attempt creates the consumer and counts as seeing it even if it gets nothing.
    */
   noteAttempt(context: CommandContext, places: GroupPlaces): void {
-    if (context.machineVersion < NEWER_COMMANDS_SINCE) return;
+    if (context.old.emptyAttemptIgnoresConsumer) return;
     const isKnown = this.findConsumer(context, places.consumer) !== 0;
     this.streams.begin(context.db, this.key);
     this.seenConsumer(context, places.consumer, false);

@@ -1,9 +1,8 @@
 // Command XINFO.
-import { AGREEMENT_MACHINE_VERSION } from '../../base/machine-version.ts';
 import type { Args } from '../../resp/args.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { BTreeCursor } from '../../store/memory/btree-cursor.ts';
-import { integerClamped, NEWER_COMMANDS_SINCE } from '../arguments.ts';
+import { integerClamped } from '../arguments.ts';
 import { replyHelp, replyUnknownSubcommand } from '../connection/commands.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
@@ -53,20 +52,20 @@ function handleConsumers(context: CommandContext): void {
   const group = findGroup(context, key, 3);
   if (group === undefined) return reply.error(noSuchGroup(context, 2, 3));
   const { at, form, own } = group;
-  const isNewer = context.machineVersion >= NEWER_COMMANDS_SINCE;
+  const hasActiveTime = !context.old.consumersLackActiveTime;
   const cursor = new BTreeCursor();
   reply.array(form.consumers.size(own, at + GROUP_CONSUMERS));
   for (form.consumers.seekRank(own, at + GROUP_CONSUMERS, 0, cursor); cursor.valid; cursor.next()) {
     const words = form.words(cursor.handle);
     const consumer = form.at(cursor.handle);
-    reply.map(isNewer ? 4 : 3);
+    reply.map(hasActiveTime ? 4 : 3);
     reply.bulkText('name');
     form.replyConsumer(reply, cursor.handle);
     reply.bulkText('pending');
     reply.integer(form.pending.size(words, consumer + CONSUMER_PENDING));
     reply.bulkText('idle');
     reply.integer(Math.max(0, nowMs - form.seenMsOf(cursor.handle)));
-    if (!isNewer) continue;
+    if (!hasActiveTime) continue;
     const activeMs = form.activeMsOf(cursor.handle);
     reply.bulkText('inactive');
     reply.integer(activeMs === NEVER ? NEVER : Math.max(0, nowMs - activeMs));
@@ -74,8 +73,8 @@ function handleConsumers(context: CommandContext): void {
 }
 
 /** Replies the number of unread entries; null: unknown. */
-function replyLag({ hasRedis8Results, reply }: CommandContext, group: GroupNumbers): void {
-  const lag = lagOf(group, hasRedis8Results);
+function replyLag({ old, reply }: CommandContext, group: GroupNumbers): void {
+  const lag = lagOf(group, old);
   if (lag === undefined) reply.null();
   else reply.bigInteger(lag);
 }
@@ -148,8 +147,8 @@ function handleStream(context: CommandContext): void {
   reply.integer(blocks);
   reply.bulkText('radix-tree-nodes');
   // The real number depends on the tree's history, and a script or HOLDFAST ONCE may store the reply.
-  const isEstimated = context.machineVersion >= AGREEMENT_MACHINE_VERSION;
-  reply.integer(isEstimated ? Math.ceil(blocks / BLOCKS_PER_NODE) : streams.form.blocks.nodes(words, root + BLOCKS));
+  if (context.old.xinfoCountsTreeNodes) reply.integer(streams.form.blocks.nodes(words, root + BLOCKS));
+  else reply.integer(Math.ceil(blocks / BLOCKS_PER_NODE));
   reply.bulkText('last-generated-id');
   replyId(reply, words, root + LAST_ID);
   reply.bulkText('max-deleted-entry-id');
@@ -230,18 +229,18 @@ function replyGroupsFully(context: CommandContext, key: Handle, count: number, i
 function replyConsumersFully(context: CommandContext, own: Uint32Array, at: number, count: number): void {
   const { keyspace, reply } = context;
   const form = streamsOf(keyspace).form.groups;
-  const isNewer = context.machineVersion >= NEWER_COMMANDS_SINCE;
+  const hasActiveTime = !context.old.consumersLackActiveTime;
   const cursor = new BTreeCursor();
   reply.array(form.consumers.size(own, at + GROUP_CONSUMERS));
   for (form.consumers.seekRank(own, at + GROUP_CONSUMERS, 0, cursor); cursor.valid; cursor.next()) {
     const words = form.words(cursor.handle);
     const consumer = form.at(cursor.handle);
-    reply.map(isNewer ? 5 : 4);
+    reply.map(hasActiveTime ? 5 : 4);
     reply.bulkText('name');
     form.replyConsumer(reply, cursor.handle);
     reply.bulkText('seen-time');
     reply.integer(form.seenMsOf(cursor.handle));
-    if (isNewer) {
+    if (hasActiveTime) {
       reply.bulkText('active-time');
       reply.integer(form.activeMsOf(cursor.handle));
     }

@@ -1,7 +1,7 @@
 // Number of entries that a group has read, among all ever added, and its lag. Like Redis, gives only exact numbers.
-// Older logs replay with the rules of Redis 7.0, which miss entries that are trimmed or deleted before they are read.
 //
 // `words` and `root` are the stream's root, `own` and `at` the group's numbers (layout.ts).
+import type { Old } from '../../old/old.ts';
 import { compareIds, type Id, isZeroId } from './ids.ts';
 import {
   ADDED,
@@ -61,11 +61,11 @@ export function setDistance(
 }
 
 /** Counts the entry with this id as read, before it becomes the group's last. */
-export function countRead(group: GroupNumbers, id: Id, asRedis8: boolean): void {
+export function countRead(group: GroupNumbers, id: Id, old: Old): void {
   const { words, root, own, at } = group;
-  const isNext = asRedis8
-    ? !isBeforeFirst(group) && !hasGapBehind(words, root, own, at + GROUP_LAST_ID)
-    : !hasGapBehind(words, root, id, 0);
+  const isNext = old.entriesReadMissesRemoved
+    ? !hasGapBehind(words, root, id, 0)
+    : !isBeforeFirst(group) && !hasGapBehind(words, root, own, at + GROUP_LAST_ID);
   if (isNext && own[at + GROUP_READ] !== UNKNOWN) addOne(own, at + GROUP_READ);
   else if (!isNew(words, root)) setDistance(words, root, id, 0, own, at + GROUP_READ);
 }
@@ -73,11 +73,12 @@ export function countRead(group: GroupNumbers, id: Id, asRedis8: boolean): void 
 const distance = new Uint32Array(2);
 
 /** Returns the number of entries that the group has not read; undefined: unknown. */
-export function lagOf(group: GroupNumbers, asRedis8: boolean): bigint | undefined {
+export function lagOf(group: GroupNumbers, old: Old): bigint | undefined {
   const { words, root, own, at } = group;
   const length = words[root + LENGTH]!;
   if (isNew(words, root)) return 0n;
-  if (asRedis8 && (length === 0 || (isBeforeFirst(group) && isWhole(words, root)))) return BigInt(length);
+  const isAllUnread = length === 0 || (isBeforeFirst(group) && isWhole(words, root));
+  if (isAllUnread && !old.lagCountsTrimmed) return BigInt(length);
   let read = bigintAt(own, at + GROUP_READ);
   if (read === -1n || hasGapBehind(words, root, own, at + GROUP_LAST_ID)) {
     setDistance(words, root, own, at + GROUP_LAST_ID, distance, 0);

@@ -20,9 +20,9 @@
 // Producer: length of name; first and last receipt; number of receipts; seed of hashes; name
 // Receipt: length of the producer's own id for an entry; the entry's id; next receipt; the producer's id
 import { MiB } from '../../base/limits.ts';
+import type { Old } from '../../old/old.ts';
 import { ROOT_HEADER_WORDS } from '../../store/keyspace/value-kinds.ts';
 import { TREE_WORDS } from '../../store/memory/btree.ts';
-import { NEWER_COMMANDS_SINCE } from '../arguments.ts';
 import { ID_WORDS } from './ids.ts';
 
 export const LENGTH = ROOT_HEADER_WORDS;
@@ -79,11 +79,9 @@ export const PENDING_WORDS = PENDING_COUNT_TOP + 1;
 export const NEVER = -1;
 /** Highest number of deliveries, which XNACK FATAL sets. */
 export const DELIVERIES_MAX = 2n ** 63n - 1n;
-const DELIVERIES_MAX_BEFORE = 2n ** 48n - 1n;
 
-/** Limits a number of deliveries to what this machine version stores. */
-export function limitDeliveries(count: bigint, machineVersion: number): bigint {
-  const max = machineVersion < NEWER_COMMANDS_SINCE ? DELIVERIES_MAX_BEFORE : DELIVERIES_MAX;
+export function limitDeliveries(count: bigint, old: Old): bigint {
+  const max = old.deliveriesHave48Bits ? 2n ** 48n - 1n : DELIVERIES_MAX;
   return count > max ? max : count;
 }
 

@@ -5,7 +5,6 @@ import type { Args } from '../../resp/args.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { ValueType } from '../../store/keyspace/types.ts';
 import { BTreeCursor } from '../../store/memory/btree-cursor.ts';
-import { NEWER_COMMANDS_SINCE } from '../arguments.ts';
 import { waitFor } from '../blocking.ts';
 import type { CommandContext } from '../context.ts';
 import { noEvents } from '../effects/events.ts';
@@ -59,7 +58,7 @@ function sourceAt(
   const after = isNew ? undefined : id;
   if (group === undefined) return noSource(context, at, groupAt);
   if (isSign(args, i, '$')) return meaningless('$');
-  if (isSign(args, i, '+') && context.machineVersion >= NEWER_COMMANDS_SINCE) return meaningless('+');
+  if (isSign(args, i, '+') && !context.old.readLacksPlusId) return meaningless('+');
   return !isNew && after === undefined ? badId : { at, group, after };
 }
 
@@ -129,16 +128,16 @@ function serveWaiting(context: CommandContext, options: ReadOptions): void {
   const { keyspace, reply } = context;
   const at = context.comeKey;
   const key = context.lookupWriteCounted(at);
-  if (!context.hasRedis8Results && (key === 0 || keyspace.type(key) !== ValueType.stream)) return reply.error(keyGone);
+  if (context.old.lostStreamUnblocksReader && (key === 0 || keyspace.type(key) !== ValueType.stream))
+    return reply.error(keyGone);
   if (key !== 0 && !isStream(context, key)) return;
   const group = key === 0 ? undefined : findGroup(context, key, options.groupAt);
   if (group === undefined)
     return reply.error(key === 0 || context.hasRedis8Forms ? noSource(context, at, options.groupAt) : groupGone);
   const claims = options.claimMs >= 0;
-  // Below version 5 entries deleted meanwhile count too, as in Redis 7.0.
   const isBehind =
     compareIds(group.words, group.root + LAST_ID, group.own, group.at + GROUP_LAST_ID) > 0 &&
-    (context.machineVersion < NEWER_COMMANDS_SINCE || hasNew(group));
+    (context.old.deletedEntriesWakeReader || hasNew(group));
   const dueMs = isBehind ? 0 : claims ? claimableFromMs(context, group, options.claimMs) : Infinity;
   if (dueMs > context.nowMs) {
     waitForMore(context, options, dueMs);
@@ -179,7 +178,7 @@ function give(context: CommandContext, options: ReadOptions, source: Source, cou
   if (given === 0 || !isPending) propagateConsumer(context, places);
   if (after === undefined) propagatePosition(context, group, places);
   group.end(context);
-  if (after === undefined || !context.hasRedis8Results) context.dirty++;
+  if (after === undefined || context.old.historyReadCountsAsChange) context.dirty++;
 }
 
 const start = newId();
@@ -196,7 +195,7 @@ function claim(context: CommandContext, receiver: Receiver, entry: Handle): void
 }
 
 function redeliver(context: CommandContext, { group, places, consumer }: Receiver, entry: Handle): void {
-  const count = limitDeliveries(group.form.countOf(entry) + 1n, context.machineVersion);
+  const count = limitDeliveries(group.form.countOf(entry) + 1n, context.old);
   group.form.deliver(group.words, group.root, group.handle, entry, consumer, context.nowMs, count);
   propagatePending(context, group, places, entry);
 }
@@ -218,7 +217,7 @@ function deliverNew(
       const cursor = streams.seek(key, start, false);
       for (; cursor.valid && given < count; cursor.next(), given++) {
         const { id } = cursor;
-        countRead(group, id, context.hasRedis8Results);
+        countRead(group, id, context.old);
         copyId(id, 0, own, at + GROUP_LAST_ID);
         replyEntry(reply, cursor, claims ? 2 : 0);
         if (claims) {
@@ -273,11 +272,6 @@ function error(args: Args): string | undefined {
   return typeof options === 'string' && options !== unbalanced ? options : undefined;
 }
 
-function findClaim(args: Args): string | undefined {
-  const options = parseRead(args, true);
-  return typeof options !== 'string' && options.claimMs >= 0 ? 'CLAIM' : undefined;
-}
-
 const command = family({ group: 'stream', categories: ['stream'] });
 
 export const streamReadGroupCommands: readonly CommandSpec[] = [
@@ -290,7 +284,6 @@ export const streamReadGroupCommands: readonly CommandSpec[] = [
     keysBehind: { keyword: 'STREAMS', from: 4 },
     keyFlags: ['RO', 'access'],
     since: '5.0.0',
-    laterOptions: { machineVersion: NEWER_COMMANDS_SINCE, find: findClaim },
     summary: 'Gives a consumer of a group new entries of streams, or those that it has not acknowledged',
     complexity: 'O(log(N)+M) a stream, with N blocks in it and M entries returned',
     waitsWhen: (args) => readWaits(args, true),

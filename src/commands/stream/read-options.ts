@@ -1,6 +1,7 @@
 // Arguments of XREAD and XREADGROUP.
+import { TODAY } from '../../old/old.ts';
 import type { Args } from '../../resp/args.ts';
-import { integerClamped, NEWER_COMMANDS_SINCE } from '../arguments.ts';
+import { integerClamped } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
 
@@ -31,14 +32,14 @@ export interface ReadOptions {
   idsAt: number;
 }
 
-type Dialect = Pick<CommandContext, 'machineVersion' | 'hasRedis8Forms'>;
-const AT_GATE: Dialect = { machineVersion: NEWER_COMMANDS_SINCE, hasRedis8Forms: false };
+type Dialect = Pick<CommandContext, 'old' | 'hasRedis8Forms'>;
+const AT_GATE: Dialect = { old: TODAY, hasRedis8Forms: false };
 
 /** Returns errors as text. */
 export function parseRead(
   args: Args,
   hasGroup: boolean,
-  { hasRedis8Forms, machineVersion }: Dialect = AT_GATE,
+  { hasRedis8Forms, old }: Dialect = AT_GATE,
 ): ReadOptions | string {
   const options: ReadOptions = {
     blockMs: -1,
@@ -58,7 +59,7 @@ export function parseRead(
     } else if (more > 0 && args.is(i, 'COUNT')) {
       options.count = Math.max(0, integerClamped(args, ++i));
       if (Number.isNaN(options.count)) return Errors.notInteger;
-    } else if (more > 0 && args.is(i, 'CLAIM') && machineVersion >= NEWER_COMMANDS_SINCE) {
+    } else if (more > 0 && args.is(i, 'CLAIM') && !old.xreadgroupLacksClaim) {
       if (!hasGroup) return claimOfRead;
       options.claimMs = integerClamped(args, ++i);
       if (Number.isNaN(options.claimMs)) return 'ERR min-idle-time is not an integer or out of range';

@@ -1,8 +1,6 @@
 // Command XREAD.
-import type { Args } from '../../resp/args.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { ValueType } from '../../store/keyspace/types.ts';
-import { NEWER_COMMANDS_SINCE } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
 import { family, type CommandSpec } from '../spec.ts';
 import { compareIds, copyId, decrement, ID_MAX, type Id, increment, newId } from './ids.ts';
@@ -27,7 +25,7 @@ function idsKnown(context: CommandContext, { idsAt, keysAt }: ReadOptions): Id[]
       const streams = streamsOf(keyspace);
       if (key !== 0) copyId(streams.words(key), streams.root(key) + LAST_ID, id, 0);
     }
-    if (isSign(args, i, '+') && context.machineVersion >= NEWER_COMMANDS_SINCE) id = beforeLast(context, key);
+    if (isSign(args, i, '+') && !context.old.readLacksPlusId) id = beforeLast(context, key);
     if (id === undefined) {
       reply.error(isSign(args, i, '>') ? noGroupId : badId);
       return undefined;
@@ -45,13 +43,6 @@ function beforeLast({ keyspace }: CommandContext, key: Handle): Id {
   id.set(cursor.id);
   decrement(id);
   return id;
-}
-
-function findLastSign(args: Args): string | undefined {
-  const options = parseRead(args, false);
-  if (typeof options === 'string') return undefined;
-  for (let i = options.idsAt; i < args.count; i++) if (isSign(args, i, '+')) return '+';
-  return undefined;
 }
 
 /** Returns whether an entry follows this id. */
@@ -136,7 +127,6 @@ export const streamReadCommands: readonly CommandSpec[] = [
     keysBehind: { keyword: 'STREAMS', from: 1 },
     keyFlags: ['RO', 'access'],
     since: '5.0.0',
-    laterOptions: { machineVersion: NEWER_COMMANDS_SINCE, find: findLastSign },
     summary: 'The entries of streams behind those that are known',
     complexity: 'O(log(N)+M) a stream, with N blocks in it and M entries returned',
     waitsWhen: (args) => readWaits(args, false),

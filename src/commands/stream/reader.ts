@@ -1,14 +1,13 @@
 // Reads streams from RDB files since Redis 5.0. Everything is checked first, since blocks are taken over unchanged.
-// Below machine version 5 it drops what Redis 7.0 lacks, as RESTORE did then.
 import { copyBytes } from '../../base/bytes.ts';
 import { REPLICATED_SETTING_RANGES } from '../../base/replicated-settings.ts';
 import { StringSpan } from '../../base/string-span.ts';
+import type { Old } from '../../old/old.ts';
 import type { Database } from '../../store/keyspace/database.ts';
 import type { ByteSpan, Handle } from '../../store/keyspace/types.ts';
 import { ValueError, type ValueInput, type ValueReader } from '../../store/keyspace/value-type.ts';
 import { BTreeCursor } from '../../store/memory/btree-cursor.ts';
 import { isListpack, Listpack } from '../../store/memory/listpack.ts';
-import { NEWER_COMMANDS_SINCE } from '../arguments.ts';
 import { ID_BYTES, type Id, newId } from './ids.ts';
 import { setDistance } from './lag.ts';
 import {
@@ -35,7 +34,7 @@ import type { Streams } from './streams.ts';
 
 const TIME_MS_MAX = 2 ** 48 - 1;
 
-/** Name of the consumer that gets released entries below machine version 5. */
+/** Name of the consumer that gets released entries in an old log (`releasedEntriesGetConsumer`). */
 const NOBODY = new Uint8Array(0);
 
 /** Stages of reading a stream from an RDB file. Each is named after the item that the reader expects next. */
@@ -59,8 +58,7 @@ type Stage = (typeof Stage)[keyof typeof Stage];
 
 export class StreamReader implements ValueReader {
   readonly #streams: Streams;
-  readonly #machineVersion: number;
-  readonly #isNewer: boolean;
+  readonly #old: Old;
   readonly #isOnlyChecked: boolean;
   readonly #list = new Listpack();
   readonly #span = new StringSpan();
@@ -86,11 +84,10 @@ export class StreamReader implements ValueReader {
   /** Name of the current producer. */
   #producer: ByteSpan = new StringSpan();
 
-  constructor(streams: Streams, machineVersion = NEWER_COMMANDS_SINCE, isOnlyChecked = false) {
+  constructor(streams: Streams, old: Old, isOnlyChecked = false) {
     this.#isOnlyChecked = isOnlyChecked;
     this.#streams = streams;
-    this.#machineVersion = machineVersion;
-    this.#isNewer = machineVersion >= NEWER_COMMANDS_SINCE;
+    this.#old = old;
   }
 
   begin(db: Database, key: ByteSpan, rdbType: number): void {
@@ -249,7 +246,7 @@ export class StreamReader implements ValueReader {
     this.#takeId(span);
     const timeMs = input.int64();
     input.wideLength(this.#numbers, 0);
-    const count = limitDeliveries(BigInt.asUintN(64, bigintAt(this.#numbers, 0)), this.#machineVersion);
+    const count = limitDeliveries(BigInt.asUintN(64, bigintAt(this.#numbers, 0)), this.#old);
     if (!this.#streams.form.groups.addLoose(this.#group, this.#id, 0, kept(timeMs), count))
       throw new ValueError('a stream that has a pending entry twice');
   }
@@ -264,7 +261,7 @@ export class StreamReader implements ValueReader {
     if (groups.findConsumer(this.#group, span.bytes, span.start, span.end) !== 0)
       throw new ValueError('a stream that has a consumer twice');
     this.#consumer = groups.addConsumer(this.#words, this.#root, this.#group, span.bytes, span.start, span.end);
-    const active = this.#isNewer && activeMs !== undefined ? keptActive(activeMs) : kept(seenMs);
+    const active = !this.#old.consumersLackActiveTime && activeMs !== undefined ? keptActive(activeMs) : kept(seenMs);
     groups.see(this.#words, this.#root, this.#group, this.#consumer, kept(seenMs), active);
   }
 
@@ -288,10 +285,10 @@ export class StreamReader implements ValueReader {
     // Read first, change later: at the end of the input this part is read again.
     input.bytes(ID_BYTES, this.#span);
     this.#takeId(this.#span);
-    this.#consumer = this.#isNewer
-      ? 0
-      : groups.findConsumer(this.#group, NOBODY, 0, 0) ||
-        groups.addConsumer(this.#words, this.#root, this.#group, NOBODY, 0, 0);
+    this.#consumer = this.#old.releasedEntriesGetConsumer
+      ? groups.findConsumer(this.#group, NOBODY, 0, 0) ||
+        groups.addConsumer(this.#words, this.#root, this.#group, NOBODY, 0, 0)
+      : 0;
     this.#own();
   }
 
@@ -301,13 +298,13 @@ export class StreamReader implements ValueReader {
     const numbers = this.#numbers;
     if (this.#stage === Stage.counters) {
       for (const at of [0, 2]) input.wideLength(numbers, at);
-      if (this.#isNewer) this.#words.set(numbers.subarray(0, 4), this.#root + IDMP_ADDED);
+      if (!this.#old.restoreDropsProducers) this.#words.set(numbers.subarray(0, 4), this.#root + IDMP_ADDED);
       return true;
     }
     if (this.#stage === Stage.producers) {
       const [seconds, size] = [input.length(), input.length()];
       this.#consumers = input.length();
-      if (this.#isNewer) this.#setLimits(seconds, size);
+      if (!this.#old.restoreDropsProducers) this.#setLimits(seconds, size);
     } else if (this.#stage === Stage.producer) {
       input.string(span);
       this.#pending = input.length();
@@ -316,7 +313,7 @@ export class StreamReader implements ValueReader {
     } else {
       input.string(span);
       for (const at of [0, 2]) input.wideLength(this.#id, at);
-      if (this.#isNewer) this.#addReceipt(span);
+      if (!this.#old.restoreDropsProducers) this.#addReceipt(span);
       this.#pending--;
     }
     this.#stage = this.#pending > 0 ? Stage.receipt : this.#consumers > 0 ? Stage.producer : Stage.counters;
@@ -345,7 +342,7 @@ export class StreamReader implements ValueReader {
 
   /** Reads the active times of one group's consumers (writer.ts). */
   note(h: Handle, { bytes, start, end }: ByteSpan): void {
-    if (!this.#isNewer) return;
+    if (this.#old.consumersLackActiveTime) return;
     const streams = this.#streams;
     const { groups } = streams.form;
     const [words, root] = [streams.words(h), streams.root(h)];

@@ -1,8 +1,8 @@
 // Options of XADD and XTRIM.
+import { TODAY } from '../../old/old.ts';
 import type { Args } from '../../resp/args.ts';
-import { integerClamped, NEWER_COMMANDS_SINCE } from '../arguments.ts';
+import { integerClamped } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
-import type { LaterOptions } from '../declaration.ts';
 import { Errors } from '../errors.ts';
 import { type Id, IdForm, newId, parseNewId } from './ids.ts';
 import { STREAM_ENTRY_BYTES_MAX } from './layout.ts';
@@ -43,17 +43,12 @@ export interface TrimOptions {
 }
 
 /** Facts that decide which options exist. An import may give the id of an idempotent add. */
-export type Dialect = Pick<CommandContext, 'machineVersion' | 'isImported'>;
-export const OF_CLIENT: Dialect = { machineVersion: NEWER_COMMANDS_SINCE, isImported: false };
-export const OF_IMPORT: Dialect = { machineVersion: NEWER_COMMANDS_SINCE, isImported: true };
+export type Dialect = Pick<CommandContext, 'old' | 'isImported'>;
+export const OF_CLIENT: Dialect = { old: TODAY, isImported: false };
+export const OF_IMPORT: Dialect = { old: TODAY, isImported: true };
 
 /** Parses from argument 2 on. Returns errors as text. */
-export function parseTrimOptions(
-  args: Args,
-  isAdd: boolean,
-  { machineVersion, isImported }: Dialect,
-): TrimOptions | string {
-  const isNewer = machineVersion >= NEWER_COMMANDS_SINCE;
+export function parseTrimOptions(args: Args, isAdd: boolean, { old, isImported }: Dialect): TrimOptions | string {
   const options: TrimOptions = {
     at: 2,
     strategy: 'none',
@@ -78,11 +73,14 @@ export function parseTrimOptions(
       options.limit = integerClamped(args, ++options.at);
       if (Number.isNaN(options.limit)) return Errors.notInteger;
       if (options.limit < 0) return negativeLimit;
-    } else if (isNewer && options.policy === undefined && policyAt(args, i) !== undefined)
+    } else if (!old.trimLacksReferencePolicy && options.policy === undefined && policyAt(args, i) !== undefined)
       options.policy = policyAt(args, i);
     else if (!isAdd) return Errors.syntax;
     else if (args.is(i, 'NOMKSTREAM')) options.createsStream = false;
-    else if (isNewer && ((hasMore && args.is(i, 'IDMPAUTO')) || (i + 2 < args.count && args.is(i, 'IDMP')))) {
+    else if (
+      !old.xaddLacksIdempotence &&
+      ((hasMore && args.is(i, 'IDMPAUTO')) || (i + 2 < args.count && args.is(i, 'IDMP')))
+    ) {
       const error = parseIdentity(args, options);
       if (error !== undefined) return error;
     } else {
@@ -96,15 +94,6 @@ export function parseTrimOptions(
   if (options.strategy === 'none') return options.limit > 0 ? limitAlone : isAdd ? options : noStrategy;
   return options.limit >= 0 && !options.isApproximate ? limitExact : options;
 }
-
-export const laterTrimOptions = (isAdd: boolean): LaterOptions => ({
-  machineVersion: NEWER_COMMANDS_SINCE,
-  find: (args) => {
-    const options = parseTrimOptions(args, isAdd, OF_IMPORT);
-    if (typeof options === 'string') return undefined;
-    return options.identityAt === 0 ? options.policy : args.latin1(options.identityAt).toUpperCase();
-  },
-});
 
 /** Parses IDMP or IDMPAUTO. */
 function parseIdentity(args: Args, options: TrimOptions): string | undefined {

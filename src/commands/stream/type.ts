@@ -8,7 +8,6 @@ export const streamType: ValueTypeDefinition<Streams> = {
   type: ValueType.stream,
   name: 'stream',
   rdbTypes: Object.values(RdbStream),
-  rdbTypesOfVersion3: Object.values(RdbStream),
   open: (internals) => new Streams(internals),
-  reader: (streams, { machineVersion, isOnlyChecked }) => new StreamReader(streams, machineVersion, isOnlyChecked),
+  reader: (streams, { old, isOnlyChecked }) => new StreamReader(streams, old, isOnlyChecked),
 };

@@ -1,7 +1,6 @@
 // Reads sorted sets from RDB. A listpack exactly as Holdfast would write it is taken over; others (numbers as text,
 // members out of order, older forms) are rebuilt.
 import { compareBytes, copyBytes } from '../../base/bytes.ts';
-import { REDIS_8_MACHINE_VERSION } from '../../base/machine-version.ts';
 import { StringSpan } from '../../base/string-span.ts';
 import { isHexadecimal, strtod } from '../../base/strtod.ts';
 import type { Database } from '../../store/keyspace/database.ts';
@@ -50,11 +49,11 @@ export class ZsetReader implements ValueReader {
   /** Number of members, if the value is a tree from the start; otherwise 0. */
   #treeMembers = 0;
 
-  constructor(zsets: Zsets, { settings, isExact, machineVersion = Infinity }: ReadOptions) {
+  constructor(zsets: Zsets, { settings, isExact, old }: ReadOptions) {
     this.#zsets = zsets;
     this.#limits = limitsOf(settings);
     this.#isExact = isExact;
-    this.#keepsMinusZeros = machineVersion >= REDIS_8_MACHINE_VERSION;
+    this.#keepsMinusZeros = !old.restoreLosesMinusZeros;
   }
 
   begin(db: Database, key: ByteSpan, rdbType: number): void {

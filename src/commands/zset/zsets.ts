@@ -1,8 +1,8 @@
 // Sorted sets of a keyspace, with the objects that read and change them.
 import { assert, unreachable } from '../../base/assert.ts';
 import { ByteRanges, SLICES_MAX } from '../../base/byte-ranges.ts';
-import { REDIS_8_MACHINE_VERSION } from '../../base/machine-version.ts';
 import { ReplicatedSettings } from '../../base/replicated-settings.ts';
+import type { Old } from '../../old/old.ts';
 import type { Database } from '../../store/keyspace/database.ts';
 import type { KeyspaceContext } from '../../store/keyspace/keyspace-context.ts';
 import { PackedValue } from '../../store/keyspace/packed.ts';
@@ -146,19 +146,12 @@ export class Zsets implements TypeValues {
     unreachable(undefined, 'a reader keeps both forms of a sorted set');
   }
 
-  adopt(
-    db: Database,
-    key: ByteSpan,
-    from: Zsets,
-    h: Handle,
-    settings: ReplicatedSettings,
-    machineVersion: number,
-  ): void {
+  adopt(db: Database, key: ByteSpan, from: Zsets, h: Handle, settings: ReplicatedSettings, old: Old): void {
     const { editor } = this;
     const view = from.newView();
     view.open(h);
     editor.open(db, 0, key.bytes, key.start, key.end, limitsOf(settings));
-    if (machineVersion >= REDIS_8_MACHINE_VERSION) editor.keepMinusZeros();
+    if (!old.restoreLosesMinusZeros) editor.keepMinusZeros();
     for (view.seek(0); view.valid; view.next()) {
       const { score } = view;
       view.load();

@@ -2,6 +2,7 @@
 // Each type implements it in its type.ts: Redis's own in a folder of `src/commands`, the others in their feature. The core
 // knows a feature's type by this interface alone.
 import type { ReplicatedSettings } from '../../base/replicated-settings.ts';
+import type { Old } from '../../old/old.ts';
 import type { Stub } from '../tier/stubs.ts';
 import type { Database } from './database.ts';
 import type { KeyspaceContext } from './keyspace-context.ts';
@@ -14,8 +15,6 @@ export interface ValueTypeDefinition<Values extends TypeValues = TypeValues> {
   readonly name: string;
   /** RDB types of these values, as `typeIn` returns them. */
   readonly rdbTypes: readonly number[];
-  /** RDB types that RESTORE accepts only from machine version 3 on. */
-  readonly rdbTypesOfVersion3?: readonly number[];
   /** Most bytes in RDB for one byte of a packed value, if more than 1. The memory ceiling leaves room for them. */
   readonly rdbBytesPerByte?: number;
   /** Set if a module provides this type in Redis. */
@@ -31,8 +30,8 @@ export interface ValueTypeDefinition<Values extends TypeValues = TypeValues> {
 export interface RedisModule {
   /** Id with which the module's values begin in RDB. Readers start behind it. */
   readonly id: Uint8Array;
-  /** Ids of versions that are read but never written, each with the machine version from which RESTORE accepts it. */
-  readonly otherIds?: ReadonlyArray<{ readonly id: Uint8Array; readonly machineVersion: number }>;
+  /** Ids of versions that are read but never written. */
+  readonly otherIds?: readonly Uint8Array[];
   /** False if Redis refuses COPY of such a value. Replicas then get the copy whole. */
   readonly hasCopy: boolean;
   /** False if Redis's DEBUG DIGEST covers only the type of such a value. */
@@ -44,11 +43,10 @@ export interface RedisModule {
   readonly countField: string;
 }
 
-/** Returns the ids by which a reader at this machine version knows a type's values. */
-export function moduleIdsOf({ module }: ValueTypeDefinition, machineVersion = Infinity): Uint8Array[] {
+/** Returns the ids by which a reader knows a type's values. */
+export function moduleIdsOf({ module }: ValueTypeDefinition, old: Old): Uint8Array[] {
   if (module === undefined) return [];
-  const others = (module.otherIds ?? []).filter((other) => other.machineVersion <= machineVersion);
-  return [module, ...others].map(({ id }) => id);
+  return old.restoreLacksOtherModuleIds ? [module.id] : [module.id, ...(module.otherIds ?? [])];
 }
 
 /**
@@ -128,14 +126,7 @@ export interface TypeValues {
    * Creates a key, which must be absent, as a copy of another keyspace's value, in the form that the settings ask for.
    * For RESTORE.
    */
-  adopt(
-    db: Database,
-    key: ByteSpan,
-    from: TypeValues,
-    h: Handle,
-    settings: ReplicatedSettings,
-    machineVersion: number,
-  ): void;
+  adopt(db: Database, key: ByteSpan, from: TypeValues, h: Handle, settings: ReplicatedSettings, old: Old): void;
 }
 
 /** Listener for the elements that `dropRunOut` deletes, so that their deletion can be propagated. */
@@ -194,8 +185,8 @@ export interface ReadOptions {
   readonly settings: ReplicatedSettings;
   /** Time before which deadlines have passed: elements with such a deadline are dropped; undefined keeps all. */
   readonly nowMs: number | undefined;
-  /** Machine version of the RESTORE that reads the value; undefined: the newest. */
-  readonly machineVersion?: number | undefined;
+  /** Behaviours of the log entry that reads the value; `TODAY` outside a log. */
+  readonly old: Old;
   /** Only the value's digest is needed, so a reader may drop the parts that it has added to it. */
   readonly isOnlyChecked?: boolean;
   /** Names of fields that hashes of the file share, by the number of their template. Filled while the file is read. */

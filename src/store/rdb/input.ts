@@ -7,6 +7,7 @@ import { Crc64 } from '../../base/crc64.ts';
 import { latin1Of } from '../../base/latin1.ts';
 import { KiB } from '../../base/limits.ts';
 import { INTEGER_TEXT_BYTES, StringSpan } from '../../base/string-span.ts';
+import { type Old, TODAY } from '../../old/old.ts';
 import { withBacklens } from '../memory/ambiguous-entries.ts';
 import { Int64 } from '../memory/integer.ts';
 import { RdbError } from './error.ts';
@@ -45,9 +46,8 @@ export class RdbInput {
   /** View of `#bytes`, which lasts from its first use until `rest`. */
   #view: DataView | undefined;
 
-  /** `machineVersion` is given if a log entry reads, whose outcome must never change. */
-  constructor(isSummedHere: boolean, machineVersion?: number) {
-    this.#takesShortBacklens = machineVersion === undefined;
+  constructor(isSummedHere: boolean, old: Old = TODAY) {
+    this.#takesShortBacklens = !old.restoreRefusesShortBacklens;
     this.#crc = isSummedHere ? new Crc64() : undefined;
   }
 

@@ -1,7 +1,7 @@
 // Footer of the payloads of DUMP and FUNCTION DUMP: two bytes with the RDB version, and the CRC-64 of everything before
 // it.
 import { Crc64 } from '../../base/crc64.ts';
-import { NEWER_PAYLOADS_MACHINE_VERSION } from '../../base/machine-version.ts';
+import type { Old } from '../../old/old.ts';
 import { CHECKSUM_BYTES, isValkeyVersion, RDB_VERSION, VALKEY_VERSION_MIN } from './format.ts';
 import type { RdbOutput } from './output.ts';
 
@@ -30,10 +30,10 @@ export const portableVersionOf = (version: number): number =>
   isValkeyVersion(version) ? VALKEY_VERSION_MIN : Math.min(version, PORTABLE_REDIS_VERSION);
 
 /** RESTORE and FUNCTION RESTORE are replicated, so each version that they take anew needs a new machine version. */
-function isRestored(version: number, machineVersion: number): boolean {
-  if (machineVersion < 3) return version < PORTABLE_REDIS_VERSION || version === VALKEY_VERSION_MIN;
-  if (machineVersion >= NEWER_PAYLOADS_MACHINE_VERSION && (version === 15 || version === 81)) return true;
-  return version === portableVersionOf(version);
+function isRestored(version: number, old: Old): boolean {
+  if (old.restoreRefusesRdb14 && version === 14) return false;
+  if (old.restoreRefusesRdb15And81 && (version === 15 || version === 81)) return false;
+  return version <= 15 || version === 80 || version === 81;
 }
 
 /** Returns whether the payload has its checksum, and at least `contentMin` bytes before its footer. */
@@ -44,14 +44,14 @@ export function isIntact(bytes: Uint8Array, start: number, end: number, contentM
   return crc.matches(bytes, end - CHECKSUM_BYTES);
 }
 
-/** Returns an error text unless the payload is intact, and has a version that this machine version takes. */
+/** Returns an error text unless the payload is intact, and has a version that RESTORE takes. */
 export function footerError(
   bytes: Uint8Array,
   start: number,
   end: number,
   contentMin: number,
-  machineVersion: number,
+  old: Old,
 ): string | undefined {
-  const isTaken = isIntact(bytes, start, end, contentMin) && isRestored(payloadVersion(bytes, end), machineVersion);
+  const isTaken = isIntact(bytes, start, end, contentMin) && isRestored(payloadVersion(bytes, end), old);
   return isTaken ? undefined : wrongFooter;
 }

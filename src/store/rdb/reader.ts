@@ -9,6 +9,7 @@ import { assert, unreachable } from '../../base/assert.ts';
 import { copyBytes } from '../../base/bytes.ts';
 import { ReplicatedSettings } from '../../base/replicated-settings.ts';
 import { StringSpan } from '../../base/string-span.ts';
+import { TODAY } from '../../old/old.ts';
 import type { ByteSpan, Database, Handle } from '../keyspace/database.ts';
 import { ARRIVALS_MAX } from '../keyspace/keyspace-context.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
@@ -103,7 +104,8 @@ export class RdbReader {
     this.#batches = options.batches;
     this.#nowMs = options.nowMs;
     this.#isSummedElsewhere = options.isSummedElsewhere === true;
-    this.#input = new RdbInput(!this.#isSummedElsewhere, options.machineVersion);
+    const { old = TODAY } = options;
+    this.#input = new RdbInput(!this.#isSummedElsewhere, old);
     const settings = options.settings ?? new ReplicatedSettings();
     const isExact = options.settings === undefined;
     for (const definition of keyspace.types) {
@@ -113,12 +115,12 @@ export class RdbReader {
           isExact,
           settings,
           nowMs: options.nowMs,
-          machineVersion: options.machineVersion,
+          old,
           isOnlyChecked: options.batches !== undefined && options.batches.keepsValues !== true,
           templates: this.#templates,
         }));
       for (const rdbType of definition.rdbTypes) this.#readers.set(rdbType, reader);
-      for (const id of moduleIdsOf(definition, options.machineVersion)) this.#moduleReaders.push([id, reader]);
+      for (const id of moduleIdsOf(definition, old)) this.#moduleReaders.push([id, reader]);
     }
     this.#leavesOut = options.leavesOut === true;
     this.#mayBeFollowed = options.mayBeFollowed === true;

@@ -1,4 +1,5 @@
 import type { ReplicatedSettings } from '../../base/replicated-settings.ts';
+import type { Old } from '../../old/old.ts';
 import type { Database } from '../keyspace/database.ts';
 import type { LeftOut } from './left-out.ts';
 
@@ -17,8 +18,8 @@ export interface RdbReadOptions {
    * the file, which must then be Holdfast's own.
    */
   readonly settings?: ReplicatedSettings;
-  /** See ReadOptions. */
-  readonly machineVersion?: number;
+  /** Behaviours of the log entry that reads the file, if one does. */
+  readonly old?: Old;
   /** Time before which keys with a deadline are left out. Without it all keys are loaded. */
   readonly nowMs?: number;
   /**

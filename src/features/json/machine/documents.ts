@@ -6,7 +6,6 @@
 import { ByteWriter } from '../../../base/byte-writer.ts';
 import { copyBytes } from '../../../base/bytes.ts';
 import { MiB } from '../../../base/limits.ts';
-import { WIDER_SEARCH_MACHINE_VERSION } from '../../../base/machine-version.ts';
 import { StringSpan } from '../../../base/string-span.ts';
 import type { Database } from '../../../store/keyspace/database.ts';
 import type { KeyspaceContext } from '../../../store/keyspace/keyspace-context.ts';
@@ -201,7 +200,7 @@ export const jsonType: ValueTypeDefinition<Documents> = {
   rdbBytesPerByte: TEXT_BYTES_PER_BYTE,
   module: {
     id: MODULE_ID,
-    otherIds: [{ id: CBOR_MODULE_ID, machineVersion: WIDER_SEARCH_MACHINE_VERSION }],
+    otherIds: [CBOR_MODULE_ID],
     hasCopy: true,
     hasDigest: true,
     plural: 'JSON documents',

@@ -88,7 +88,7 @@ export function loadKeyFile(context: CommandContext, first: number, slots: SlotS
   const trailers: Uint8Array[] = [];
   const lastFields = { name: ITEM_FIELD, take: (field: Uint8Array) => void trailers.push(Buffer.from(field)) };
   try {
-    const reader = new RdbReader(from, { settings, machineVersion, lastFields });
+    const reader = new RdbReader(from, { settings, old: context.old, lastFields });
     for (let i = first; i < args.count; i++) reader.feed(args.view(i));
     reader.end();
   } catch (thrown) {
@@ -103,7 +103,7 @@ export function loadKeyFile(context: CommandContext, first: number, slots: SlotS
     const old = db.find(bytes, start, end);
     if (old !== 0) db.remove(old);
     const type = from.type(key);
-    keyspace.values(type).adopt(db, { bytes, start, end }, from.values(type), key, settings, machineVersion);
+    keyspace.values(type).adopt(db, { bytes, start, end }, from.values(type), key, settings, context.old);
     const deadlineMs = from.expiryMs(key);
     if (deadlineMs !== NO_EXPIRY) db.setExpiry(db.find(bytes, start, end), deadlineMs);
     context.dirty++;

@@ -1,4 +1,3 @@
-import { WIDER_SEARCH_MACHINE_VERSION } from '../../../base/machine-version.ts';
 import type { ValueTypeDefinition } from '../../../store/keyspace/value-type.ts';
 import { Dictionaries, SUGGESTIONS_TYPE } from './dictionaries.ts';
 import { DictionaryReader, MODULE_ID, VERSION_2_MODULE_ID } from './rdb.ts';
@@ -9,7 +8,7 @@ export const suggestionsType: ValueTypeDefinition<Dictionaries> = {
   rdbTypes: [],
   module: {
     id: MODULE_ID,
-    otherIds: [{ id: VERSION_2_MODULE_ID, machineVersion: WIDER_SEARCH_MACHINE_VERSION }],
+    otherIds: [VERSION_2_MODULE_ID],
     hasCopy: false,
     hasDigest: false,
     plural: 'dictionaries of suggestions',
