@@ -1,4 +1,5 @@
 // Parsers that several families share. They need no state, so `validate` and handlers both use them.
+import { type Old, TODAY } from '../old/old.ts';
 import type { Args } from '../resp/args.ts';
 import type { ByteSpan } from '../store/keyspace/types.ts';
 import type { LaterOptions } from './declaration.ts';
@@ -58,7 +59,7 @@ export function int32(args: Args, i: number): number | string {
 export const DEADLINE_NOT_INTEGER = NaN;
 /** Fault of a deadline: Redis calls it an invalid expire time. */
 export const DEADLINE_INVALID = Infinity;
-/** Fault of a deadline: later than DEADLINE_MS_MAX, though Redis accepts it. Machine version 1 lowers it to that. */
+/** Fault of a deadline: later than DEADLINE_MS_MAX, though Redis accepts it. */
 const DEADLINE_TOO_LATE = 2 ** 63;
 /**
  * Start of a time to live in checks before the log, where the log time is unknown but earlier (until the year 2248).
@@ -90,11 +91,11 @@ export function positiveDeadline(args: Args, i: number, unitMs: number, baseMs: 
   return args.integer(i) === 0 ? DEADLINE_INVALID : deadline(args, i, unitMs, baseMs);
 }
 
-/** Returns an error text for a DEADLINE_ fault. Checks before the log have no `machineVersion`. */
-export function deadlineError(whenMs: number, command: string, machineVersion = Infinity): string | undefined {
+/** Returns an error text for a DEADLINE_ fault. */
+export function deadlineError(whenMs: number, command: string, old: Old = TODAY): string | undefined {
   if (Number.isNaN(whenMs)) return Errors.notInteger;
   if (whenMs === DEADLINE_INVALID) return invalidExpire(command);
-  return whenMs === DEADLINE_TOO_LATE && machineVersion >= 2 ? lateExpire(command, DEADLINE_MS_MAX) : undefined;
+  return whenMs === DEADLINE_TOO_LATE && !old.lateDeadlineIsLowered ? lateExpire(command, DEADLINE_MS_MAX) : undefined;
 }
 
 export const keptDeadline = (whenMs: number): number => Math.min(whenMs, DEADLINE_MS_MAX);

@@ -1,5 +1,4 @@
 import { describe, expect, test } from 'vitest';
-import { oldAt } from '../../src/old/old.ts';
 import { Harness } from './harness.ts';
 
 const error = (text: string): { error: string } => ({ error: text });
@@ -81,18 +80,6 @@ describe('deadlines', () => {
     expect(node.run('PSETEX', 'k', '9007199254740991', 'v')).toEqual(error(expect.stringMatching(REFUSED) as string));
     expect(node.run('PEXPIRE', 'k', '9007199254740991')).toEqual(error(expect.stringMatching(REFUSED) as string));
     expect(node.run('PEXPIRETIME', 'k')).toBe(9007199254740991);
-  });
-
-  test('or at apply, where a transaction brings them; entries of machine version 1 keep the greatest moment instead', () => {
-    const apply = (machineVersion: number): [unknown, unknown] => {
-      const node = new Harness();
-      node.run('SET', 'k', 'v');
-      node.context.old = oldAt(machineVersion);
-      const reply = node.run('PEXPIREAT', 'k', LATE[0]!);
-      return [reply, node.run('PEXPIRETIME', 'k')];
-    };
-    expect(apply(1)).toEqual([1, 9007199254740991]);
-    expect(apply(2)).toEqual([error(expect.stringMatching(REFUSED) as string), -1]);
   });
 
   test('NX, XX, GT, LT', () => {

@@ -1,11 +1,9 @@
 // Ranges by member in a sorted set whose scores differ. Redis leaves their result unspecified, but all nodes must have
 // the same one, whatever the shape of their trees.
 import { describe, expect, test } from 'vitest';
-import { AGREEMENT_MACHINE_VERSION } from '../../src/base/machine-version.ts';
 import { Prng } from '../../src/base/prng.ts';
 import { type Argument, Harness } from './harness.ts';
 
-const OLDER = AGREEMENT_MACHINE_VERSION - 1;
 /** Enough for a tree of three levels. */
 const PLAYERS = 3000;
 const [MIN, MAX] = ['[player:1', '(player:5'];
@@ -21,12 +19,12 @@ const USES: readonly Argument[][] = [
 ];
 
 /** Returns two nodes with the same sorted set: one got its members at random, the other in order, as in a load. */
-function boards(machineVersion: number, scoreOf: (random: Prng, player: number) => number | string): Harness[] {
+function boards(scoreOf: (random: Prng, player: number) => number | string): Harness[] {
   const random = new Prng(1);
   const pairs = Array.from({ length: PLAYERS }, (_, i) => [scoreOf(random, i), `player:${i}`] as const);
   const inOrder = pairs.toSorted(([a, first], [b, second]) => Number(a) - Number(b) || (first < second ? -1 : 1));
   return [pairs, inOrder].map((order) => {
-    const node = new Harness({ dialect: { machineVersion, forms: 'redis-7' } });
+    const node = new Harness();
     node.runList(['ZADD', 'board', ...order.flat()]);
     return node;
   });
@@ -36,7 +34,7 @@ const anyScore = (random: Prng): number => random.below(100_000);
 
 describe('with unequal scores', () => {
   test.each(USES)('%s does not depend on the shape of the tree', (...args) => {
-    const [grown, loaded] = boards(AGREEMENT_MACHINE_VERSION, anyScore).map((node) => ({
+    const [grown, loaded] = boards(anyScore).map((node) => ({
       reply: node.runList(args),
       digest: node.keyspace.digest(),
     }));
@@ -55,10 +53,7 @@ describe('with unequal scores', () => {
   });
 
   test('the results never change, since logs replay by them', () => {
-    const countsAt = (version: number): unknown[] => boards(version, anyScore).map((node) => node.runList(USES[0]!));
-    // Older logs keep the descent by member, and its results for each shape.
-    expect(countsAt(OLDER)).toEqual([725, 2993]);
-    expect(countsAt(AGREEMENT_MACHINE_VERSION)).toEqual([2719, 2719]);
+    expect(boards(anyScore).map((node) => node.runList(USES[0]!))).toEqual([2719, 2719]);
   });
 });
 
@@ -66,7 +61,6 @@ test('with equal scores, 0 and -0 among them, a range has the members between it
   const wanted = Array.from({ length: PLAYERS }, (_, i) => `player:${i}`)
     .filter((name) => name >= MIN.slice(1) && name < MAX.slice(1))
     .sort();
-  for (const version of [OLDER, AGREEMENT_MACHINE_VERSION])
-    for (const node of boards(version, (_, player) => (player % 2 === 0 ? '0' : '-0')))
-      expect(node.run('ZRANGEBYLEX', 'board', MIN, MAX)).toEqual(wanted);
+  for (const node of boards((_, player) => (player % 2 === 0 ? '0' : '-0')))
+    expect(node.run('ZRANGEBYLEX', 'board', MIN, MAX)).toEqual(wanted);
 });

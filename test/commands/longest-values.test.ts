@@ -1,28 +1,19 @@
 // Lists and streams count their elements in 32 bits, and could hold more. The counts are prepared, since real values of
 // that length take many gigabytes.
 import { describe, expect, test } from 'vitest';
-import { AGREEMENT_MACHINE_VERSION } from '../../src/base/machine-version.ts';
-import { LENGTH } from '../../src/commands/stream/layout.ts';
-import { streamsOf } from '../../src/commands/stream/values.ts';
 import type { Machine } from '../../src/engine/machine/machine.ts';
-import type { KeyspaceContext } from '../../src/store/keyspace/keyspace-context.ts';
-import { ROOT_COUNT } from '../../src/store/keyspace/value-kinds.ts';
 import { apply, command, machineAt } from '../engine/machine/aged-machine.ts';
+import { prepareLengths } from '../old/logs/types.ts';
 
 const LONGEST = 3_000_000_000;
 const REFUSED = `-ERR a list or a stream may have ${LONGEST} elements\r\n`;
 
 const run = (machine: Machine, line: string): string => apply(machine, command(...line.split(' ')))[0]!; // at most 6
 
-function withLengths(length: number, version = AGREEMENT_MACHINE_VERSION): Machine {
-  const machine = machineAt(1000, version);
+function withLengths(length: number): Machine {
+  const machine = machineAt(1000);
   for (const line of ['RPUSH list a b', 'RPUSH other c', 'XADD stream 1-1 f v']) run(machine, line);
-  const db = machine.keyspace.database(0);
-  const [list, stream] = ['list', 'stream'].map((key) => db.find(Buffer.from(key), 0, key.length)) as [number, number];
-  const { records } = (db as unknown as { internals: KeyspaceContext }).internals;
-  records.rootWords(list)[records.rootAt(list) + ROOT_COUNT] = length;
-  const streams = streamsOf(machine.keyspace);
-  streams.words(stream)[streams.root(stream) + LENGTH] = length;
+  prepareLengths(machine, length);
   return machine;
 }
 
@@ -44,10 +35,6 @@ describe.each([
     const digest = machine.keyspace.digest();
     expect(run(machine, line)).toBe(REFUSED);
     expect(machine.keyspace.digest()).toEqual(digest);
-  });
-
-  test('replays as before in an older log', () => {
-    expect(run(withLengths(LONGEST, AGREEMENT_MACHINE_VERSION - 1), line)).not.toMatch(/^-/);
   });
 });
 

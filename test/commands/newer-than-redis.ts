@@ -1,8 +1,5 @@
 // The commands that redis-server 7.0, the tests' oracle, lacks, each with the reason why Holdfast has it.
 import { DEFINITION } from '../../src/features/all.ts';
-import { Args } from '../../src/resp/args.ts';
-import { commandFrame } from '../../src/resp/frame.ts';
-import { parseRequestInto } from '../../src/resp/multibulk.ts';
 
 export const NOT_IN_REDIS: ReadonlyMap<string, string> = new Map([
   ['client|no-touch', 'of Redis 7.2: newer clients send it when they connect'],
@@ -38,12 +35,19 @@ export const isNotInRedis = (name: string): boolean => NOT_IN_REDIS.has(name) ||
 export const isNotInRedis8 = (name: string): boolean =>
   isNotInRedis(name) && !/^of Redis \d/.test(NOT_IN_REDIS.get(name) ?? NOT_IN_REDIS.get(name.split('|')[0]!)!);
 
-const table = DEFINITION.table;
+/** Options that came after Redis 7.0, each with the commands that take it. */
+const LATER_OPTIONS: ReadonlyArray<readonly [commands: RegExp, option: RegExp]> = [
+  [/^SET$/, /^IFD?(EQ|NE)$/],
+  [/^BITOP$/, /^(DIFF1?|ANDOR|ONE)$/],
+  [/^[HZ]SCAN$/, /^NO(VALUES|SCORES)$/],
+  [/^Z(REV)?RANK$/, /^WITHSCORE$/],
+  [/^Z(UNION|INTER)(STORE)?$/, /^COUNT$/],
+  [/^GEOSEARCH(STORE)?$/, /^BYPOLYGON$/],
+  [/^X(ADD|TRIM)$/, /^(KEEPREF|DELREF|ACKED|IDMP|IDMPAUTO)$/],
+  [/^XREADGROUP$/, /^CLAIM$/],
+  [/^XREAD$/, /^\+$/],
+];
 
-/** Returns whether a call uses an option that came after Redis 7.0. */
-export function usesLaterOption(command: readonly (string | number)[]): boolean {
-  const args = new Args();
-  const frame = commandFrame(command);
-  parseRequestInto(args, frame, 0, frame.length);
-  return table.lookup(args)?.laterOptions?.find(args) !== undefined;
-}
+/** Returns whether a call in upper case has such an option, or a value that looks like one. */
+export const usesLaterOption = ([name, ...args]: readonly (string | number)[]): boolean =>
+  LATER_OPTIONS.some(([commands, option]) => commands.test(`${name}`) && args.some((arg) => option.test(`${arg}`)));

@@ -1,9 +1,7 @@
 // Commands GEOADD, GEODIST, GEOHASH and GEOPOS, and declarations of the searches. A place is a score in a sorted set
 // (cells.ts).
 import type { Args } from '../../resp/args.ts';
-import { newerOptions } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
-import type { LaterOptions } from '../declaration.ts';
 import { storeEvents, eventThenDel } from '../effects/events.ts';
 import { asSent, wholeKeys } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
@@ -11,7 +9,7 @@ import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { editZset, isZset, MEMBER_BYTES_MAX, memberTooLong, readZset } from '../zset/values.ts';
 import { distance } from './area.ts';
 import { geohashOf, locate, Place, scoreAt } from './cells.ts';
-import { handleSearch, hasPolygon } from './search.ts';
+import { handleSearch } from './search.ts';
 import { parsePlace, parseUnit, replyDistance, replyPlace } from './values.ts';
 
 const place = new Place();
@@ -115,9 +113,6 @@ function handleGeodist(context: CommandContext): void {
   replyDistance(reply, distance(place.longitude, place.latitude, other.longitude, other.latitude) / unit.unitM);
 }
 const searchCost = 'O(N+log(M)) with N members in the cells around the area and M in the set';
-
-const polygonFrom = (options: number): LaterOptions =>
-  newerOptions((args) => (hasPolygon(args, options) ? 'BYPOLYGON' : undefined));
 
 /** Returns the position of the destination of GEORADIUS, by its last STORE or STOREDIST; 0: none. */
 function storeKeyAt(args: Args): number {
@@ -235,7 +230,6 @@ export const geoCommands: readonly CommandSpec[] = [
     keyFlags: ['RO', 'access'],
     since: '6.2.0',
     summary: 'Returns members within a circle, a box or a polygon',
-    laterOptions: polygonFrom(2),
     handler: (context) => handleSearch(context, { source: 1, center: 'option', options: 2, stores: 'never' }),
   }),
   command('geosearchstore', {
@@ -247,7 +241,6 @@ export const geoCommands: readonly CommandSpec[] = [
     keyFlags: ['OW', 'update', '/', 'RO', 'access'],
     since: '6.2.0',
     summary: 'Stores members within a circle, a box or a polygon under another key',
-    laterOptions: polygonFrom(3),
     propagates: wholeKeys,
     events: storeEvents('z', 'geosearchstore'),
     handler: (context) => handleSearch(context, { source: 2, center: 'option', options: 3, stores: 'always' }),

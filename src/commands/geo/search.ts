@@ -1,6 +1,6 @@
 // Commands GEOSEARCH, GEOSEARCHSTORE and the older GEORADIUS family: one search with arguments in different places.
 import type { Args } from '../../resp/args.ts';
-import { int32, integerClamped, NEWER_COMMANDS_SINCE } from '../arguments.ts';
+import { int32, integerClamped } from '../arguments.ts';
 import { changeSteps, Steps } from '../common/visits.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
@@ -163,13 +163,13 @@ function parseHead(args: Args, form: SearchForm, view: ZsetView, { area }: Query
 }
 
 /** Returns errors as text. */
-function parseQuery({ args, machineVersion }: CommandContext, form: SearchForm, view: ZsetView): Query | string {
+function parseQuery({ args, old }: CommandContext, form: SearchForm, view: ZsetView): Query | string {
   const query = new Query();
   const error = parseHead(args, form, view, query);
   if (error !== undefined) return error;
   if (form.stores === 'always') query.storeAt = 1;
   const centers = new Set<string>();
-  const takesPolygon = form.center === 'option' && machineVersion >= NEWER_COMMANDS_SINCE;
+  const takesPolygon = form.center === 'option' && !old.geosearchLacksPolygons;
   for (let i = form.options; i < args.count;) {
     const taken =
       replyOption(args, i, query) ??
@@ -260,7 +260,7 @@ function store(context: CommandContext, view: ZsetView, query: Query, found: Fou
   const old = context.lookupWrite(storeAt);
   if (old !== 0) db.detach(old);
   const editor = editZset(context, storeAt, 0);
-  if (context.hasRedis8Results) editor.keepMinusZeros();
+  if (!context.old.geoStoreLosesMinusZero) editor.keepMinusZeros();
   for (let i = 0; i < found.size; i++) {
     const entry = found.entry(i);
     const score = storesDistances ? found.distance(i) / area.unitM : view.scoreOfEntry(entry);

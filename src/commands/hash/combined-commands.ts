@@ -7,7 +7,7 @@ import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { pairsError, setPairs } from './commands.ts';
 import { fieldsError } from './field-arguments.ts';
 import { FieldChange } from './field-change.ts';
-import { type FieldOptions, GETEX_SYNTAX, optionsAnywhere, parseFieldOptions, SETEX_SYNTAX } from './field-options.ts';
+import { type FieldOptions, GETEX_SYNTAX, parseFieldOptions, SETEX_SYNTAX } from './field-options.ts';
 import { asFields } from './propagation.ts';
 import { dropRunOut, findField, isHash, refuseArguments } from './values.ts';
 
@@ -22,7 +22,7 @@ function replyField(context: CommandContext, key: number, i: number): boolean {
 /** Deletes the expired ones among the fields [first, end), so that their event precedes the command's. */
 function dropNamed(context: CommandContext, key: number, first: number, end: number): void {
   const { args, effects } = context;
-  if (context.hasRedis8Results)
+  if (!context.old.hashGettersKeepExpiredFields)
     dropRunOut(context, key, first, 1, end, (i) => effects?.add(context, ['HDEL', args.view(1), args.view(i)]));
 }
 
@@ -64,7 +64,7 @@ function handleSetex(context: CommandContext): void {
   const options = parseFieldOptions(context, SETEX_SYNTAX);
   if (typeof options === 'string') return reply.error(options);
   const { first, end, fieldCondition: condition, hasTimeFlag: keepsDeadlines } = options;
-  const error = pairsError(args, context.machineVersion, first, end);
+  const error = pairsError(args, first, end);
   if (error !== undefined) return reply.error(error);
   // 0 means no deadline, but the time 0 is long past.
   const deadlineMs = options.deadlineMs === undefined ? 0 : Math.max(1, options.deadlineMs);
@@ -117,7 +117,6 @@ export const combinedFieldCommands: readonly CommandSpec[] = [
     flags: ['write', 'fast'],
     keyFlags: ['RW', 'access', 'update'],
     summary: 'Returns the values of fields of a hash and sets or removes their deadlines',
-    laterOptions: optionsAnywhere(GETEX_SYNTAX),
     propagates: byHandler,
     events: noEvents,
     handler: handleGetex,
@@ -129,11 +128,10 @@ export const combinedFieldCommands: readonly CommandSpec[] = [
     flags: ['write', 'denyoom', 'fast'],
     keyFlags: ['RW', 'update'],
     summary: 'Sets fields of a hash, with a deadline',
-    laterOptions: optionsAnywhere(SETEX_SYNTAX),
-    // The wording of other errors depends on the log.
+    // The wording of other errors depends on `reply-forms`.
     validate: (args) => {
       const options = SETEX_SYNTAX.parse(args, 0);
-      return typeof options === 'string' ? undefined : pairsError(args, Infinity, options.first, options.end);
+      return typeof options === 'string' ? undefined : pairsError(args, options.first, options.end);
     },
     propagates: asFields(setexPairs),
     events: setFieldsEvents('hset', setexPairs),

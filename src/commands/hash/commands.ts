@@ -73,7 +73,7 @@ function setField(context: CommandContext, key: Handle, text: Uint8Array, start:
   const { args, db, keyspace } = context;
   const total = args.length(2) + end - start;
   if (total > FIELD_AND_VALUE_BYTES_MAX) {
-    context.reply.error(pairTooLong(total, context.machineVersion));
+    context.reply.error(longPair(total, FIELD_AND_VALUE_BYTES_MAX));
     return false;
   }
   const h = unpackFor(context, begin(context, key, 0, 0), Math.max(args.length(2), end - start), total + 20);
@@ -88,25 +88,18 @@ function setField(context: CommandContext, key: Handle, text: Uint8Array, start:
   return true;
 }
 
-/** The text named another limit before machine version 2. */
-const pairTooLong = (bytes: number, machineVersion: number): string =>
-  machineVersion >= 2 ? longPair(bytes, FIELD_AND_VALUE_BYTES_MAX) : Errors.stringTooLong;
-
-/**
- * Checks that each field fits in a memory block with its value. `machineVersion`: Infinity before the command is in the
- * log.
- */
-export function pairsError(args: Args, machineVersion: number, from = 2, to = args.count): string | undefined {
+/** Checks that each field fits in a memory block with its value. */
+export function pairsError(args: Args, from = 2, to = args.count): string | undefined {
   for (let i = from; i + 1 < to; i += 2) {
     const bytes = args.length(i) + args.length(i + 1);
-    if (bytes > FIELD_AND_VALUE_BYTES_MAX) return pairTooLong(bytes, machineVersion);
+    if (bytes > FIELD_AND_VALUE_BYTES_MAX) return longPair(bytes, FIELD_AND_VALUE_BYTES_MAX);
   }
   return undefined;
 }
 
 function handleHset(context: CommandContext, name: 'hset' | 'hmset'): void {
   const { args, reply } = context;
-  const error = validatePairs(args, name, context.machineVersion);
+  const error = validatePairs(args, name);
   if (error !== undefined) return reply.error(error);
   const key = context.lookupWrite(1);
   if (key !== 0 && !isHash(context, key)) return;
@@ -117,12 +110,12 @@ function handleHset(context: CommandContext, name: 'hset' | 'hmset'): void {
   else reply.ok();
 }
 
-const validatePairs = (args: Args, name: string, machineVersion = Infinity): string | undefined =>
-  args.count % 2 === 1 ? wrongArity(name) : pairsError(args, machineVersion);
+const validatePairs = (args: Args, name: string): string | undefined =>
+  args.count % 2 === 1 ? wrongArity(name) : pairsError(args);
 
 function handleHsetnx(context: CommandContext): void {
   const { args, reply } = context;
-  const error = pairsError(args, context.machineVersion);
+  const error = pairsError(args);
   if (error !== undefined) return reply.error(error);
   const key = context.lookupWrite(1);
   if (key !== 0) {

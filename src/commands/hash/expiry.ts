@@ -6,13 +6,7 @@ import { byHandler } from '../effects/propagation.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { fieldsError } from './field-arguments.ts';
 import { FieldChange } from './field-change.ts';
-import {
-  type DeadlineCondition,
-  expireSyntax,
-  type FieldSyntax,
-  optionsAnywhere,
-  parseFieldOptions,
-} from './field-options.ts';
+import { type DeadlineCondition, expireSyntax, type FieldSyntax, parseFieldOptions } from './field-options.ts';
 import { findField, hashesOf, isHash, refuseArguments } from './values.ts';
 
 const NO_FIELD = -2;
@@ -110,7 +104,6 @@ export const fieldExpiryCommands: readonly CommandSpec[] = [
     flags: ['write', 'denyoom', 'fast'],
     keyFlags: ['RW', 'update'],
     summary: 'Has fields of a hash run out in so many seconds',
-    laterOptions: optionsAnywhere(HEXPIRE),
     propagates: byHandler,
     events: noEvents,
     handler: (context) => handleExpire(context, HEXPIRE),
@@ -121,7 +114,6 @@ export const fieldExpiryCommands: readonly CommandSpec[] = [
     flags: ['write', 'denyoom', 'fast'],
     keyFlags: ['RW', 'update'],
     summary: 'Has fields of a hash run out at a time in seconds',
-    laterOptions: optionsAnywhere(HEXPIREAT),
     propagates: byHandler,
     events: noEvents,
     handler: (context) => handleExpire(context, HEXPIREAT),
@@ -150,7 +142,6 @@ export const fieldExpiryCommands: readonly CommandSpec[] = [
     flags: ['write', 'denyoom', 'fast'],
     keyFlags: ['RW', 'update'],
     summary: 'Has fields of a hash run out in so many milliseconds',
-    laterOptions: optionsAnywhere(HPEXPIRE),
     propagates: byHandler,
     events: noEvents,
     handler: (context) => handleExpire(context, HPEXPIRE),
@@ -161,7 +152,6 @@ export const fieldExpiryCommands: readonly CommandSpec[] = [
     flags: ['write', 'denyoom', 'fast'],
     keyFlags: ['RW', 'update'],
     summary: 'Has fields of a hash run out at a time in milliseconds',
-    laterOptions: optionsAnywhere(HPEXPIREAT),
     propagates: byHandler,
     events: noEvents,
     handler: (context) => handleExpire(context, HPEXPIREAT),

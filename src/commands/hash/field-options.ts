@@ -1,10 +1,8 @@
 // Options of HEXPIRE's family, HGETEX and HSETEX. Redis 8.8 takes them before and after `FIELDS numfields field…`.
-// Redis 8.0 took them only before, and had other error texts: older logs keep its rule, and the old forms its texts.
-import { REDIS_8_MACHINE_VERSION } from '../../base/machine-version.ts';
+// Redis 8.0 took them only before, and had other error texts: `reply-forms redis-7` keeps those texts.
 import type { Args } from '../../resp/args.ts';
 import { printed } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
-import type { LaterOptions } from '../declaration.ts';
 import { wrongArity } from '../errors.ts';
 import { fieldDeadline, fieldsError, TIME_FORMS } from './field-arguments.ts';
 
@@ -162,16 +160,10 @@ export const SETEX_SYNTAX: FieldSyntax = {
   },
 };
 
-/** Parses the running command by the log's version. Returns errors as text. */
+/** Parses the running command. Returns errors as text. */
 export function parseFieldOptions(context: CommandContext, { parse, olderError }: FieldSyntax): FieldOptions | string {
   const { args, nowMs } = context;
   const options = parse(args, nowMs);
-  const holds = typeof options === 'string' ? context.hasRedis8Forms : context.hasRedis8Results;
+  const holds = typeof options === 'string' ? context.hasRedis8Forms : !context.old.fieldOptionsMustComeFirst;
   return holds ? options : (olderError(args, nowMs) ?? options);
 }
-
-export const optionsAnywhere = ({ parse, olderError }: FieldSyntax): LaterOptions => ({
-  machineVersion: REDIS_8_MACHINE_VERSION,
-  find: (args) =>
-    olderError(args, 0) === undefined || typeof parse(args, 0) === 'string' ? undefined : 'with options in any order',
-});

@@ -31,7 +31,7 @@ export function lookupHash(context: CommandContext, absent: (context: CommandCon
 
 /** Replies the error of a command's arguments. Redis 8.8 checks the type of the key first. */
 export function refuseArguments(context: CommandContext, error: string): void {
-  if (context.hasRedis8Results) {
+  if (!context.old.fieldArgumentsAreCheckedFirst) {
     const key = context.command?.class === 'write' ? context.lookupWrite(1) : context.lookupRead(1);
     if (key !== 0 && !isHash(context, key)) return;
   }

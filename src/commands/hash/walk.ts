@@ -1,12 +1,12 @@
 // Commands HSCAN and HRANDFIELD. HSCAN's cursor is that of SCAN (commands/keys-scan.ts); a packed hash comes whole, as
 // in Redis. Random samples use the order of fields, whatever the hash's form.
 import type { Handle } from '../../store/keyspace/database.ts';
-import { integerClamped, newerOptions } from '../arguments.ts';
+import { integerClamped } from '../arguments.ts';
 import { drawDistinct, selectInOrder, SAMPLE_SIZE_MAX } from '../common/random-sample.ts';
 import { searchSteps, Steps, visitMatch } from '../common/visits.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
-import { invalidCursor, namesOnlyKeyword, parseCursor, parseScanOptions, replyElements } from '../keys/scan.ts';
+import { invalidCursor, parseCursor, parseScanOptions, replyElements } from '../keys/scan.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { countFields, hashesOf, isHash, lookupHash, nextField, replyEmpty, replyNull } from './values.ts';
 
@@ -27,7 +27,7 @@ function handleHscan(context: CommandContext): void {
     return reply.array(0);
   }
   if (!isHash(context, key)) return;
-  const options = parseScanOptions(args, 'HSCAN', context.machineVersion);
+  const options = parseScanOptions(args, 'HSCAN', context.old);
   if (typeof options === 'string') return reply.error(options);
   const { pattern, namesOnly } = options;
   replyElements(context, hashes, key, hashes.isPacked(key), cursor, options.count, () => {
@@ -140,7 +140,6 @@ export const hashWalkCommands: readonly CommandSpec[] = [
     since: '2.8.0',
     summary: 'Returns fields of a hash with their values, some at a time',
     complexity: 'O(1) for a call, O(N) for the whole walk',
-    laterOptions: newerOptions((args) => namesOnlyKeyword(args, 'HSCAN')),
     handler: handleHscan,
   }),
 ];

@@ -50,7 +50,7 @@ function handleTouch(context: CommandContext): void {
     if (key === 0) continue;
     found++;
     // CLIENT NO-TOUCH does not hold for this command.
-    if (!context.touch && context.hasRedis8Results) context.use(context.db, key);
+    if (!context.touch) context.use(context.db, key);
   }
   context.reply.integer(found);
 }

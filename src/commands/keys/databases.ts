@@ -2,7 +2,7 @@
 import type { Args } from '../../resp/args.ts';
 import { int32 } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
-import { DEFINITIONS, DEFINITIONS_SINCE } from '../definitions.ts';
+import { DEFINITIONS } from '../definitions.ts';
 import { noEvents } from '../effects/events.ts';
 import { ofDatabases } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
@@ -22,8 +22,7 @@ function validateFlush(args: Args): string | undefined {
  * what its primary sends.
  */
 function dropDefinitions(context: CommandContext): void {
-  if (context.machineVersion >= DEFINITIONS_SINCE && !context.slots.isPartial && !context.isOwnRecord)
-    context.parts.get(DEFINITIONS).clear(context);
+  if (!context.slots.isPartial && !context.isOwnRecord) context.parts.get(DEFINITIONS).clear(context);
 }
 
 /** Steps of a script for emptying a database. Its keys are freed later. */
@@ -64,7 +63,7 @@ function handleSwapdb(context: CommandContext): void {
   const { number } = context.db;
   if (first !== second) keyspace.swap(first, second);
   // Later commands of a transaction or script use the database that now has this number, as in Redis.
-  if (context.machineVersion >= 3) context.db = keyspace.database(number);
+  if (!context.old.swapdbFollowsSelectedData) context.db = keyspace.database(number);
   context.dirty++;
   reply.ok();
 }

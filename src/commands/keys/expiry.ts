@@ -49,7 +49,7 @@ function handleExpire(context: CommandContext, unitMs: number, baseMs: number, c
   const conditions = args.count === 3 ? 0 : parseConditions(args);
   if (typeof conditions === 'string') return reply.error(conditions);
   const asked = deadline(args, 2, unitMs, baseMs);
-  const error = deadlineError(asked, command, context.machineVersion);
+  const error = deadlineError(asked, command, context.old);
   if (error !== undefined) return reply.error(error);
   const whenMs = keptDeadline(asked);
   const key = context.lookupWrite(1);

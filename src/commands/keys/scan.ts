@@ -7,15 +7,15 @@
 // that exists all the time is returned. It is, because an unvisited element never moves above the cursor: a removal
 // moves the last element into the hole, and if that one is unvisited, the whole order is below the cursor, and so is
 // the hole.
+import { type Old, TODAY } from '../../old/old.ts';
 import type { Args } from '../../resp/args.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
-import { integerClamped, NEWER_COMMANDS_SINCE } from '../arguments.ts';
+import { integerClamped } from '../arguments.ts';
 import { isMatchAll } from '../common/glob.ts';
 import { Steps, visitMatch } from '../common/visits.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
 import { family, type CommandSpec } from '../spec.ts';
-import { IMPORT_SLOTS_SINCE } from './importing.ts';
 
 export const invalidCursor = 'ERR invalid cursor';
 const SCAN_COUNT_DEFAULT = 10;
@@ -152,11 +152,10 @@ const NAMES_ONLY = [
 ] as const;
 
 /** Parses the options after the cursor. Returns an error text for a fault. */
-export function parseScanOptions(args: Args, command: ScanCommand, machineVersion: number): ScanOptions | string {
+export function parseScanOptions(args: Args, command: ScanCommand, old: Old): ScanOptions | string {
   const options: ScanOptions = { count: SCAN_COUNT_DEFAULT, pattern: 0, type: 0, namesOnly: false };
   for (let i = command === 'SCAN' ? 2 : 3; i < args.count; i++) {
-    const flag =
-      machineVersion < NEWER_COMMANDS_SINCE ? undefined : NAMES_ONLY.find(({ keyword }) => args.is(i, keyword));
+    const flag = old.scansLackNamesOnly ? undefined : NAMES_ONLY.find(({ keyword }) => args.is(i, keyword));
     if (flag !== undefined) {
       if (flag.owner !== command) return `ERR ${flag.keyword} option can only be used in ${flag.owner}`;
       options.namesOnly = true;
@@ -176,17 +175,17 @@ export function parseScanOptions(args: Args, command: ScanCommand, machineVersio
 
 /** Returns the keyword by which a well-formed HSCAN or ZSCAN asks for names only, or undefined. */
 export function namesOnlyKeyword(args: Args, command: ScanCommand): string | undefined {
-  const options = parseScanOptions(args, command, NEWER_COMMANDS_SINCE);
+  const options = parseScanOptions(args, command, TODAY);
   if (typeof options === 'string' || !options.namesOnly) return undefined;
   return NAMES_ONLY.find(({ owner }) => owner === command)?.keyword;
 }
 
 function handleScan(context: CommandContext): void {
   const { args, reply, db, keyspace } = context;
-  const nowMs = context.machineVersion >= IMPORT_SLOTS_SINCE ? context.overMs : context.nowMs;
+  const nowMs = context.old.importedScanHidesExpiredKeys ? context.nowMs : context.overMs;
   const cursor = parseCursor(context, 1);
   if (Number.isNaN(cursor)) return reply.error(invalidCursor);
-  const options = parseScanOptions(args, 'SCAN', context.machineVersion);
+  const options = parseScanOptions(args, 'SCAN', context.old);
   if (typeof options === 'string') return reply.error(options);
   let count = 0;
   const visit = (position: number): void => {

@@ -19,8 +19,8 @@ const negativeMaxlen = "ERR MAXLEN can't be negative";
 const notNegatable = 'ERR value is out of range, value must between -9223372036854775807 and 9223372036854775807';
 
 /** Returns whether argument `i` is −2^63, which Redis 8 refuses where the sign gives a direction. */
-const isRefusedMinimum = ({ args, hasRedis8Results }: CommandContext, i: number): boolean =>
-  hasRedis8Results && Number.isNaN(args.integer(i)) && args.integer64(i) === -(2n ** 63n);
+const isRefusedMinimum = ({ args, old }: CommandContext, i: number): boolean =>
+  !old.listsTakeLowestInteger && Number.isNaN(args.integer(i)) && args.integer64(i) === -(2n ** 63n);
 
 function elementError(args: Args, i: number): string | undefined {
   return args.count > i && args.length(i) > ELEMENT_BYTES_MAX ? elementTooLong : undefined;

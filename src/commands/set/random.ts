@@ -131,7 +131,7 @@ function handleSscan(context: CommandContext): void {
     return reply.array(0);
   }
   if (!isSet(context, key)) return;
-  const options = parseScanOptions(args, 'SSCAN', context.machineVersion);
+  const options = parseScanOptions(args, 'SSCAN', context.old);
   if (typeof options === 'string') return reply.error(options);
   const sets = setsOf(keyspace);
   const { pattern } = options;

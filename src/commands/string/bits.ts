@@ -2,7 +2,7 @@
 import type { Args } from '../../resp/args.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { countOnes, findOther } from '../../store/memory/bits.ts';
-import { integerClamped, isInteger64, NEWER_COMMANDS_SINCE, newerOptions } from '../arguments.ts';
+import { integerClamped, isInteger64 } from '../arguments.ts';
 import { Steps } from '../common/visits.ts';
 import type { CommandContext } from '../context.ts';
 import { storeEvents, eventThenDel } from '../effects/events.ts';
@@ -109,7 +109,7 @@ function rangeError(args: Args, i: number): string | undefined {
 
 function handleBitcount(context: CommandContext): void {
   const { args, keyspace, reply } = context;
-  const error = context.hasRedis8Results ? rangeError(args, 2) : undefined;
+  const error = context.old.bitRangeIsCheckedLast ? undefined : rangeError(args, 2);
   if (error !== undefined) return reply.error(error);
   const key = context.lookupRead(1);
   if (key === 0) return reply.integer(0);
@@ -147,7 +147,7 @@ function handleBitpos(context: CommandContext): void {
   const bit = integerClamped(args, 2);
   if (Number.isNaN(bit)) return reply.error(Errors.notInteger);
   if (bit !== 0 && bit !== 1) return reply.error(bitArgumentError);
-  const error = context.hasRedis8Results ? rangeError(args, 3) : undefined;
+  const error = context.old.bitRangeIsCheckedLast ? undefined : rangeError(args, 3);
   if (error !== undefined) return reply.error(error);
   const key = context.lookupRead(1);
   if (key === 0) return reply.integer(bit === 1 ? -1 : 0);
@@ -171,11 +171,9 @@ const WITH_UNION = {
   DIFF1: (first: number, others: number) => others & ~first,
   ANDOR: (first: number, others: number) => first & others,
 } as const;
-const OLD_OPERATIONS = ['AND', 'OR', 'XOR', 'NOT'] as const;
-const NEWER_OPERATIONS = ['DIFF', 'DIFF1', 'ANDOR', 'ONE'] as const;
-type Operation = (typeof OLD_OPERATIONS | typeof NEWER_OPERATIONS)[number];
+const OPERATIONS = ['AND', 'OR', 'XOR', 'NOT', 'DIFF', 'DIFF1', 'ANDOR', 'ONE'] as const;
+type Operation = (typeof OPERATIONS)[number];
 
-const newerOperation = (args: Args): Operation | undefined => NEWER_OPERATIONS.find((name) => args.is(1, name));
 const isWithUnion = (operation: Operation): operation is keyof typeof WITH_UNION => operation in WITH_UNION;
 
 /** Sources of BITOP. Each call returns a view that is valid until the next; a missing key is empty. */
@@ -234,10 +232,9 @@ function combine(operands: Operands, operation: Operation): Uint8Array {
 
 function handleBitop(context: CommandContext): void {
   const { args, db, keyspace, reply } = context;
-  const operation =
-    OLD_OPERATIONS.find((name) => args.is(1, name)) ??
-    (context.machineVersion < NEWER_COMMANDS_SINCE ? undefined : newerOperation(args));
-  if (operation === undefined) return reply.error(Errors.syntax);
+  const operation = OPERATIONS.find((name) => args.is(1, name));
+  if (operation === undefined || (context.old.bitopLacksDiffAndOne && (operation === 'ONE' || isWithUnion(operation))))
+    return reply.error(Errors.syntax);
   if (operation === 'NOT' && args.count !== 4) return reply.error(bitopNotError);
   if (isWithUnion(operation) && args.count < 5)
     return reply.error(`ERR BITOP ${operation} must be called with at least two source keys.`);
@@ -316,7 +313,6 @@ export const bitCommands: readonly CommandSpec[] = [
     since: '2.6.0',
     summary: 'Combines strings bit by bit and stores the result',
     complexity: 'O(N) where N is the length of the longest',
-    laterOptions: newerOptions(newerOperation),
     propagates: wholeKeys,
     events: storeEvents('$', 'set'),
     handler: handleBitop,

@@ -6,8 +6,6 @@ import {
   deadlineError,
   integerClamped,
   keptDeadline,
-  NEWER_COMMANDS_SINCE,
-  newerOptions,
   parseStringOptions,
   setComparison,
   positiveDeadline,
@@ -49,12 +47,11 @@ function handleSet(context: CommandContext): void {
   }
   if (!parseStringOptions(args, 3, 'set')) return reply.error(Errors.syntax);
   const options = stringOptions;
-  if (options.comparison !== undefined && context.machineVersion < NEWER_COMMANDS_SINCE)
-    return reply.error(Errors.syntax);
+  if (options.comparison !== undefined && context.old.setLacksComparisons) return reply.error(Errors.syntax);
   let expiryMs = -1;
   if (options.expireAt !== 0) {
     expiryMs = positiveDeadline(args, options.expireAt, options.unitMs, options.absolute ? 0 : context.nowMs);
-    const error = deadlineError(expiryMs, 'set', context.machineVersion);
+    const error = deadlineError(expiryMs, 'set', context.old);
     if (error !== undefined) return reply.error(error);
     expiryMs = keptDeadline(expiryMs);
   }
@@ -66,7 +63,7 @@ function handleSet(context: CommandContext): void {
   else if (options.get || !isMet) reply.null();
   if (!isMet) return;
   if (options.keepTtl && key !== 0) expiryMs = context.keyspace.expiryMs(key);
-  if (options.absolute && expiryMs <= context.overMs && context.hasRedis8Results) expireAtOnce(context, key);
+  if (options.absolute && expiryMs <= context.overMs && !context.old.setStoresExpiredKey) expireAtOnce(context, key);
   else setTo(context, 2, expiryMs);
   if (!options.get) reply.ok();
 }
@@ -89,7 +86,7 @@ function validateSet(args: Args): string | undefined {
 
 function handleSetWithTtl(context: CommandContext, unitMs: number, name: string): void {
   const expiryMs = positiveDeadline(context.args, 2, unitMs, context.nowMs);
-  const error = deadlineError(expiryMs, name, context.machineVersion);
+  const error = deadlineError(expiryMs, name, context.old);
   if (error !== undefined) return context.reply.error(error);
   setTo(context, 3, keptDeadline(expiryMs));
   context.reply.ok();
@@ -134,7 +131,7 @@ function handleGetex(context: CommandContext): void {
   let expiryMs = -1;
   if (expireAt !== 0) {
     expiryMs = positiveDeadline(args, expireAt, unitMs, absolute ? 0 : context.nowMs);
-    const error = deadlineError(expiryMs, 'getex', context.machineVersion);
+    const error = deadlineError(expiryMs, 'getex', context.old);
     if (error !== undefined) return reply.error(error);
     expiryMs = keptDeadline(expiryMs);
   }
@@ -360,7 +357,6 @@ export const stringCommands: readonly CommandSpec[] = [
     keyFlagsFrom: setKeyFlags,
     since: '1.0.0',
     summary: 'Sets a key, whatever it held',
-    laterOptions: newerOptions((args) => setComparison(args)?.keyword),
     validate: validateSet,
     propagates: asSet,
     events: setEvents,

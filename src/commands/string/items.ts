@@ -4,7 +4,7 @@
 // - A change of the value changes the cas. An item's cas is the place in the log of the record that stored it, below
 //   HASHED_CAS_FROM (see CAS_ENTRIES). An ordinary string has flags 0, and a hash of its bytes as cas.
 // - The cas 0 never matches. A string that is too long for an item has it, since every node would have to hash it.
-import { AGREEMENT_MACHINE_VERSION } from '../../base/machine-version.ts';
+import type { Old } from '../../old/old.ts';
 import type { Database, Handle } from '../../store/keyspace/database.ts';
 import { Lanes } from '../../store/keyspace/digest.ts';
 import { ITEM_BYTES_MAX, ItemState, type ItemTrailer, readTrailer } from '../../store/keyspace/item.ts';
@@ -17,8 +17,7 @@ const HASHED_CAS_FROM = 2 ** 52;
 const RECORDS = 0x1_0000;
 /**
  * Number of entries after which the cas begins again: 159 days at 5,000 a second. A stale cas matches only if its key
- * was last stored by the same record of the entry exactly that many later. Below machine version 13 the cas does not
- * wrap: it reaches the hashed values at entry 2^36, and records of one entry may share it from entry 2^37 on.
+ * was last stored by the same record of the entry exactly that many later.
  */
 const CAS_ENTRIES = HASHED_CAS_FROM / RECORDS - 1;
 
@@ -29,15 +28,15 @@ const FLUSH_KEY = Buffer.from('holdfast flush_all', 'latin1');
 interface StoringRecord {
   readonly entryIndex: number;
   readonly keyspace: Keyspace;
-  readonly machineVersion: number;
+  readonly old: Old;
 }
 
 export const isItem = (keyspace: Keyspace, h: Handle): boolean => keyspace.encoding(h) === Encoding.item;
 
 /** Returns the cas for an item that the running record stores. */
-export function newCas({ entryIndex, keyspace, machineVersion }: StoringRecord): number {
+export function newCas({ entryIndex, keyspace, old }: StoringRecord): number {
   // The count begins again at 1, so that the cas is never 0.
-  const entry = machineVersion >= AGREEMENT_MACHINE_VERSION ? ((entryIndex - 1) % CAS_ENTRIES) + 1 : entryIndex;
+  const entry = old.casNeverWraps ? entryIndex : ((entryIndex - 1) % CAS_ENTRIES) + 1;
   return entry * RECORDS + keyspace.versions.record;
 }
 

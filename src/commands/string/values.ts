@@ -30,13 +30,10 @@ export function setTo(context: CommandContext, i: number, expiryMs: number): voi
   context.dirty++;
 }
 
-/** First machine version that tells offsets below -2^53 apart. A script can store what it has read. */
-const WIDE_OFFSETS_SINCE = 7;
-
 /** Returns whether the offsets at arguments `i` and `i + 1` both count from the end, and are in the wrong order. */
-export function areReversed({ args, machineVersion }: CommandContext, i: number, start: number, last: number): boolean {
+export function areReversed({ args, old }: CommandContext, i: number, start: number, last: number): boolean {
   if (start >= 0 || last >= 0) return false;
-  const areClamped = last === Number.MIN_SAFE_INTEGER && machineVersion >= WIDE_OFFSETS_SINCE;
+  const areClamped = last === Number.MIN_SAFE_INTEGER && !old.hugeOffsetsCompareEqual;
   return areClamped ? args.integer64(i)! > args.integer64(i + 1)! : start > last;
 }
 

@@ -1,11 +1,11 @@
 // Unions, intersections and differences of sorted and plain sets. The result is built outside the JavaScript heap
 // (draft.ts); a destination may be one of the sources.
+import type { Old } from '../../old/old.ts';
 import type { Args } from '../../resp/args.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
-import { integerClamped, NEWER_COMMANDS_SINCE, newerOptions } from '../arguments.ts';
+import { integerClamped } from '../arguments.ts';
 import { Steps } from '../common/visits.ts';
 import type { CommandContext } from '../context.ts';
-import type { LaterOptions } from '../declaration.ts';
 import { storeEvents } from '../effects/events.ts';
 import { wholeKeys } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
@@ -18,9 +18,9 @@ import { clearPlace, editZset, replyMembers, zsetLimits, zsetsOf } from './value
 const weightNotFloat = 'ERR weight value is not a float';
 const negativeLimit = "ERR LIMIT can't be negative";
 
-/** Largest union stored by machine version 1, whose releases could store no more. Old logs must replay alike. */
-const UNION_MEMBERS_MAX_1 = 2 ** 24;
-const unionTooLarge = `ERR a union of more than ${UNION_MEMBERS_MAX_1} members is stored once every node runs a release with machine version 2`;
+/** Most members of a stored union in a log with `storedUnionIsLimited`. */
+const OLD_UNION_MEMBERS_MAX = 2 ** 24;
+const unionTooLarge = `ERR a union of more than ${OLD_UNION_MEMBERS_MAX} members is stored once every node runs a release with machine version 2`;
 
 type Operation = 'union' | 'inter' | 'diff';
 type Aggregate = 'sum' | 'min' | 'max' | 'count';
@@ -51,15 +51,15 @@ function parseKeyCount(args: Args, form: Form): number | string {
   return keys > args.count - form.countAt - 1 ? Errors.syntax : keys;
 }
 
-function parseAggregate(args: Args, i: number, machineVersion: number): Aggregate | undefined {
-  if (args.is(i, 'COUNT') && machineVersion >= NEWER_COMMANDS_SINCE) return 'count';
+function parseAggregate(args: Args, i: number, old: Old): Aggregate | undefined {
+  if (args.is(i, 'COUNT') && !old.aggregateLacksCount) return 'count';
   if (args.is(i, 'SUM')) return 'sum';
   if (args.is(i, 'MIN')) return 'min';
   return args.is(i, 'MAX') ? 'max' : undefined;
 }
 
 /** Parses the options after the keys. Returns errors as text. */
-function parseOptions(args: Args, form: Form, keys: number, machineVersion: number): Query | string {
+function parseOptions(args: Args, form: Form, keys: number, old: Old): Query | string {
   let weights: Float64Array | undefined;
   let aggregate: Aggregate | undefined = 'sum';
   let withScores = false;
@@ -76,7 +76,7 @@ function parseOptions(args: Args, form: Form, keys: number, machineVersion: numb
         if (Number.isNaN(weights[key])) return weightNotFloat;
       }
     } else if (combines && left >= 2 && args.is(i, 'AGGREGATE')) {
-      aggregate = parseAggregate(args, i + 1, machineVersion);
+      aggregate = parseAggregate(args, i + 1, old);
       if (aggregate === undefined) return Errors.syntax;
       i += 2;
     } else if (form.result === 'reply' && args.is(i, 'WITHSCORES')) {
@@ -207,7 +207,7 @@ function handle(context: CommandContext, form: Form): void {
   if (typeof keys === 'string') return reply.error(keys);
   const sources = Sources.find(context, form.countAt + 1, keys);
   if (sources === undefined) return;
-  const query = parseOptions(args, form, keys, context.machineVersion);
+  const query = parseOptions(args, form, keys, context.old);
   if (typeof query === 'string') return reply.error(query);
   // Redis starts from the smallest set, which shows in infinities and rounding.
   sources.weigh(query.weights, form.operation !== 'diff');
@@ -218,7 +218,12 @@ function handle(context: CommandContext, form: Form): void {
   if (form.operation === 'diff') subtract(draft, sources);
   else if (form.operation === 'inter') intersect(draft, sources, query.aggregate);
   else if (
-    !unite(draft, sources, query.aggregate, stores && context.machineVersion < 2 ? UNION_MEMBERS_MAX_1 : Infinity)
+    !unite(
+      draft,
+      sources,
+      query.aggregate,
+      stores && context.old.storedUnionIsLimited ? OLD_UNION_MEMBERS_MAX : Infinity,
+    )
   ) {
     draft.drop();
     return reply.error(unionTooLarge);
@@ -237,13 +242,6 @@ const validate = (args: Args, form: Form): string | undefined => {
   const keys = parseKeyCount(args, form);
   return typeof keys === 'string' ? keys : undefined;
 };
-
-const countOption = (form: Form): LaterOptions =>
-  newerOptions((args) => {
-    const keys = parseKeyCount(args, form);
-    const query = typeof keys === 'string' ? keys : parseOptions(args, form, keys, NEWER_COMMANDS_SINCE);
-    return typeof query !== 'string' && query.aggregate === 'count' ? 'AGGREGATE COUNT' : undefined;
-  });
 
 const UNION_COST = 'O(N)+O(M*log(M)) with N members in all sets and M in the result';
 const INTER_COST = 'O(N*K)+O(M*log(M)) with N members in the smallest of K sets and M in the result';
@@ -269,7 +267,6 @@ export const zsetAlgebraCommands: readonly CommandSpec[] = [
     since: '6.2.0',
     summary: 'Returns the union of sorted sets',
     complexity: UNION_COST,
-    laterOptions: countOption(ZUNION),
     handler: (context) => handle(context, ZUNION),
   }),
   command('zunionstore', {
@@ -283,7 +280,6 @@ export const zsetAlgebraCommands: readonly CommandSpec[] = [
     summary: 'Stores the union of sorted sets',
     complexity: UNION_COST,
     validate: (args) => validate(args, ZUNIONSTORE),
-    laterOptions: countOption(ZUNIONSTORE),
     propagates: wholeKeys,
     events: storeEvents('z', 'zunionstore'),
     handler: (context) => handle(context, ZUNIONSTORE),
@@ -297,7 +293,6 @@ export const zsetAlgebraCommands: readonly CommandSpec[] = [
     since: '6.2.0',
     summary: 'Returns the intersection of sorted sets',
     complexity: INTER_COST,
-    laterOptions: countOption(ZINTER),
     handler: (context) => handle(context, ZINTER),
   }),
   command('zinterstore', {
@@ -311,7 +306,6 @@ export const zsetAlgebraCommands: readonly CommandSpec[] = [
     summary: 'Stores the intersection of sorted sets',
     complexity: INTER_COST,
     validate: (args) => validate(args, ZINTERSTORE),
-    laterOptions: countOption(ZINTERSTORE),
     propagates: wholeKeys,
     events: storeEvents('z', 'zinterstore'),
     handler: (context) => handle(context, ZINTERSTORE),

@@ -3,7 +3,7 @@
 import type { Args } from '../../resp/args.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { ValueType } from '../../store/keyspace/types.ts';
-import { integerClamped, NEWER_COMMANDS_SINCE, newerOptions } from '../arguments.ts';
+import { integerClamped, newerOptions } from '../arguments.ts';
 import { popFirst } from '../blocking.ts';
 import type { CommandContext } from '../context.ts';
 import { eventByEnd, eventThenDel, hasKeyword } from '../effects/events.ts';
@@ -170,8 +170,7 @@ function handleZmscore(context: CommandContext): void {
 
 function rank(context: CommandContext, reverse: boolean): void {
   const { args, reply } = context;
-  if (args.count > (context.machineVersion < NEWER_COMMANDS_SINCE ? 3 : 4))
-    return reply.error(wrongArity(reverse ? 'zrevrank' : 'zrank'));
+  if (args.count > 4) return reply.error(wrongArity(reverse ? 'zrevrank' : 'zrank'));
   const withScore = args.count === 4;
   if (withScore && !args.is(3, 'WITHSCORE')) return reply.error(Errors.syntax);
   const view = readZset(context, 1);

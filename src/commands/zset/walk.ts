@@ -2,12 +2,12 @@
 // a packed set comes whole.
 import { formatDouble17 } from '../../base/double.ts';
 import { shortestText } from '../../base/shortest-double.ts';
-import { integerClamped, newerOptions } from '../arguments.ts';
+import { integerClamped } from '../arguments.ts';
 import { drawDistinct, selectInOrder, SAMPLE_SIZE_MAX } from '../common/random-sample.ts';
 import { Steps, visitMatch } from '../common/visits.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
-import { invalidCursor, namesOnlyKeyword, parseCursor, parseScanOptions } from '../keys/scan.ts';
+import { invalidCursor, parseCursor, parseScanOptions } from '../keys/scan.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { ScoreText } from './score.ts';
 import { readZset, replyMember, replyPair, replyPairsHead } from './values.ts';
@@ -46,7 +46,7 @@ function handleZscan(context: CommandContext): void {
     reply.bulkInteger(0);
     return reply.array(0);
   }
-  const options = parseScanOptions(args, 'ZSCAN', context.machineVersion);
+  const options = parseScanOptions(args, 'ZSCAN', context.old);
   if (typeof options === 'string') return reply.error(options);
   const { pattern, namesOnly } = options;
   const page = view.isTree && context.paysForVisits ? view.page(cursor, options.count) : undefined;
@@ -156,7 +156,6 @@ export const zsetWalkCommands: readonly CommandSpec[] = [
     since: '2.8.0',
     summary: 'Returns members and scores, some at a time',
     complexity: 'O(1) for a call, O(N) for the whole walk',
-    laterOptions: newerOptions((args) => namesOnlyKeyword(args, 'ZSCAN')),
     handler: handleZscan,
   }),
 ];

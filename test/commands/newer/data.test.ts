@@ -1,10 +1,7 @@
-// Newer commands on strings, hashes, sorted sets and places: beside the server that has them, and in older logs.
+// Newer commands on strings, hashes, sorted sets and places: beside the server that has them.
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { REDIS_8 } from '../../../scripts/newer-servers.mjs';
 import { Prng } from '../../../src/base/prng.ts';
-import { NEWER_COMMANDS_SINCE } from '../../../src/commands/arguments.ts';
-import { oldAt } from '../../../src/old/old.ts';
-import { ManualNode } from '../../server/manual-node.ts';
 import { besideNewer, eachSeed, expectSame } from '../beside-redis.ts';
 import { Harness } from '../harness.ts';
 import { OneNode } from '../one-node.ts';
@@ -119,76 +116,5 @@ describe('a script pays for what a command reads', () => {
     const run = (command: Command): string => harness.wire('EVAL', 'redis.call(unpack(ARGV))', 0, ...command);
     expect(run(dear)).toContain('budget of steps');
     expect(run(cheap)).toBe('$-1\r\n');
-  });
-});
-
-describe('in a log of the version before', () => {
-  const BEFORE = NEWER_COMMANDS_SINCE - 1;
-  const SYNTAX = 'ERR syntax error';
-  const UNKNOWN = 'ERR Unknown Redis command called from script';
-  const TRIANGLE = 'BYPOLYGON 3 0 0 0 1 1 0';
-  const CASES: ReadonlyArray<readonly [line: string, refusedAs: string, inScript: string]> = [
-    ...['IFEQ', 'IFNE', 'IFDEQ', 'IFDNE'].map((arg) => [`SET k v ${arg} x`, `set ${arg}`, SYNTAX] as const),
-    ...['DIFF', 'DIFF1', 'ANDOR', 'ONE'].map((arg) => [`BITOP ${arg} k a b`, `bitop ${arg}`, SYNTAX] as const),
-    ['DIGEST k', 'digest', UNKNOWN],
-    ['DELEX k', 'delex', UNKNOWN],
-    ['DELIFEQ k v', 'delifeq', UNKNOWN],
-    ['MSETEX 1 k v', 'msetex', UNKNOWN],
-    ['INCREX k', 'increx', UNKNOWN],
-    ['ZRANK z m WITHSCORE', 'zrank WITHSCORE', 'ERR Wrong number of args calling Redis command from script'],
-    ['ZREVRANK z m WITHSCORE', 'zrevrank WITHSCORE', 'ERR Wrong number of args calling Redis command from script'],
-    ['HSCAN h 0 NOVALUES', 'hscan NOVALUES', SYNTAX],
-    ['ZSCAN z 0 NOSCORES', 'zscan NOSCORES', SYNTAX],
-    ['ZUNION 1 z AGGREGATE COUNT', 'zunion AGGREGATE COUNT', SYNTAX],
-    ['ZINTER 1 z AGGREGATE COUNT', 'zinter AGGREGATE COUNT', SYNTAX],
-    ['ZUNIONSTORE k 1 z AGGREGATE COUNT', 'zunionstore AGGREGATE COUNT', SYNTAX],
-    ['ZINTERSTORE k 1 z AGGREGATE COUNT', 'zinterstore AGGREGATE COUNT', SYNTAX],
-    [`GEOSEARCH z ${TRIANGLE}`, 'geosearch BYPOLYGON', SYNTAX],
-    [`GEOSEARCHSTORE k z ${TRIANGLE}`, 'geosearchstore BYPOLYGON', SYNTAX],
-  ];
-
-  function older(): Harness {
-    const harness = new Harness();
-    harness.context.old = oldAt(BEFORE);
-    harness.run('HSET', 'h', 'f', 'v');
-    harness.run('ZADD', 'z', 1, 'm');
-    return harness;
-  }
-
-  function replyAtGate(line: string): string {
-    const node = new ManualNode();
-    node.deliver({ type: 'versions', others: [{ id: 2, name: 'n2', machineVersion: BEFORE }] });
-    node.state('leader', 1, 1);
-    node.noop();
-    node.commitAll();
-    const client = node.connect();
-    client.send('MULTI');
-    client.take();
-    client.send(line);
-    return client.take();
-  }
-
-  test.each(CASES)('%s is refused, and fails in a script as it did', (line, refusedAs, inScript) => {
-    expect(replyAtGate(line)).toMatch(new RegExp(`^-ERR '${refusedAs}' needs machine version 5 .* node n2 runs`));
-    expect(older().wire('EVAL', 'return redis.pcall(unpack(ARGV))', 0, ...line.split(' '))).toBe(`-${inScript}\r\n`);
-  });
-
-  test.each([
-    'SET IFEQ IFEQ',
-    'HSCAN h 0 MATCH NOVALUES',
-    'ZUNION 2 AGGREGATE COUNT',
-    'GEOSEARCH BYPOLYGON FROMMEMBER BYPOLYGON BYRADIUS 1 m',
-  ])('%s has no newer option', (line) => {
-    expect(replyAtGate(line)).toBe('+QUEUED\r\n');
-  });
-
-  test('other scans do not know the newer options either', () => {
-    expect(older().run('SCAN', 0, 'NOVALUES', 'x')).toEqual({ error: SYNTAX });
-  });
-
-  test('redis.acl_check_cmd does not find a newer command', () => {
-    const check = "return redis.acl_check_cmd('DELEX', 'k')";
-    expect(older().wire('EVAL', check, 0)).toContain('Invalid command passed to redis.acl_check_cmd()');
-    expect(new Harness().run('EVAL', check, 0)).toBe(1);
   });
 });
