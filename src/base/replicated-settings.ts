@@ -4,21 +4,22 @@
 //
 // What must hold:
 // - Every value is an integer within its range, as records, snapshots and the digest store it. Only `reliable-pops` is a
-//   text, which no log below its machine version may hold: older releases cannot read one.
-// - Snapshots and the digest use the order of REPLICATED_SETTING_NAMES: only add names, at its end.
+//   text.
+// - Snapshots and the digest use the order of REPLICATED_SETTING_NAMES: only add names, at its end, and give each
+//   its machine version in src/old/settings.ts.
 // - The class has fields only: its keys are the settings.
 // - SCRIPT_CEILING describes this cluster's members. It is no directive, and never goes to a standby or another shard,
 //   so only `stateNamesAt` lists it.
+import {
+  hasAllEventClasses,
+  hasSetting,
+  isImpliedSetting,
+  settingVersion,
+  EVENT_CLASSES_VERSION,
+} from '../old/settings.ts';
 import { assert } from './assert.ts';
 import { BULK_BYTES_DEFAULT, MiB, ONCE_BYTES_MAX, ONCE_REPLY_BYTES_MAX, RECORD_BYTES_MAX } from './limits.ts';
 import { SCRIPT_STEPS_DEFAULT } from './record-budgets.ts';
-import {
-  ADMIN_SCOPE_MACHINE_VERSION,
-  QUEUES_MACHINE_VERSION,
-  REDIS_8_MACHINE_VERSION,
-  RELIABLE_POPS_MACHINE_VERSION,
-  WIDER_SEARCH_MACHINE_VERSION,
-} from './machine-version.ts';
 import { NOTIFICATION_CLASSES_MAX, olderClassesOf } from './notification-classes.ts';
 
 /** Default of both stream-idmp settings. Streams store it as 0, so it must never change. */
@@ -214,43 +215,22 @@ export const REPLICATED_SETTING_ALIASES: Readonly<Record<string, ReplicatedSetti
   'zset-max-ziplist-value': 'zset-max-listpack-value',
 };
 
-/** Machine version from which a setting exists, if not the first. In an older log it is no machine state. */
-const SETTING_MACHINE_VERSIONS: Readonly<Partial<Record<ReplicatedSettingName, number>>> = {
-  maxmemory: 2,
-  'maxmemory-policy': 2,
-  'maxmemory-samples': 2,
-  'script-steps-max': 3,
-  'script-bytes-max': 3,
-  'notify-keyspace-events': 3,
-  'stream-idmp-duration': 5,
-  'stream-idmp-maxsize': 5,
-  'once-retention': 5,
-  'once-bytes-max': 5,
-  'once-reply-bytes-max': 5,
-  'reply-forms': REDIS_8_MACHINE_VERSION,
-  'set-max-listpack-entries': REDIS_8_MACHINE_VERSION,
-  'set-max-listpack-value': REDIS_8_MACHINE_VERSION,
-  'search-approximate': WIDER_SEARCH_MACHINE_VERSION,
-  'admin-scope': ADMIN_SCOPE_MACHINE_VERSION,
-  'reliable-pops': RELIABLE_POPS_MACHINE_VERSION,
-};
-
-export const settingMachineVersion = (name: ReplicatedSettingName): number => SETTING_MACHINE_VERSIONS[name] ?? 1;
+export const settingMachineVersion = (name: ReplicatedSettingName): number => settingVersion(name);
 
 /** Returns the value without the parts that a log of this version cannot hold. */
 export const settingValueAt = (machineVersion: number, name: string, value: SettingValue): SettingValue =>
-  name === 'notify-keyspace-events' && typeof value === 'number' && machineVersion < REDIS_8_MACHINE_VERSION
+  name === 'notify-keyspace-events' && typeof value === 'number' && !hasAllEventClasses(machineVersion)
     ? olderClassesOf(value)
     : value;
 
 /** Returns the first machine version whose log can hold this value. */
 export function valueMachineVersion(name: ReplicatedSettingName, value: SettingValue): number {
   const since = settingMachineVersion(name);
-  return settingValueAt(since, name, value) === value ? since : REDIS_8_MACHINE_VERSION;
+  return settingValueAt(since, name, value) === value ? since : EVENT_CLASSES_VERSION;
 }
 
 export function settingNamesAt(machineVersion: number): readonly ReplicatedSettingName[] {
-  return REPLICATED_SETTING_NAMES.filter((name) => settingMachineVersion(name) <= machineVersion);
+  return REPLICATED_SETTING_NAMES.filter((name) => hasSetting(machineVersion, name));
 }
 
 /** Returns the settings in the snapshots and the digest of this version. */
@@ -260,19 +240,16 @@ export function stateNamesAt(machineVersion: number): ReadonlyArray<keyof Replic
 }
 
 export function isScriptCeilingAt(machineVersion: number, name: string): name is typeof SCRIPT_CEILING {
-  return name === SCRIPT_CEILING && machineVersion >= QUEUES_MACHINE_VERSION;
+  return name === SCRIPT_CEILING && hasSetting(machineVersion, name);
 }
 
-/** Defaults of the settings from version 9 on. Another cluster that names no value for one behaves as with this. */
+/** Values of the settings that another cluster may leave out: it then behaves as with these. */
 export const IMPLIED_SETTINGS: ReadonlyMap<string, SettingValue> = new Map(
-  REPLICATED_SETTING_NAMES.filter((name) => settingMachineVersion(name) >= REDIS_8_MACHINE_VERSION).map((name) => [
-    name,
-    new ReplicatedSettings()[name],
-  ]),
+  REPLICATED_SETTING_NAMES.filter(isImpliedSetting).map((name) => [name, new ReplicatedSettings()[name]]),
 );
 
 export function isSettingAt(machineVersion: number, name: string): name is ReplicatedSettingName {
-  return isReplicatedSetting(name) && settingMachineVersion(name) <= machineVersion;
+  return isReplicatedSetting(name) && hasSetting(machineVersion, name);
 }
 
 export function isReplicatedSetting(name: string): name is ReplicatedSettingName {
@@ -292,7 +269,7 @@ export function isReplicatedSettingValue(
   name: ReplicatedSettingName,
   value: SettingValue,
 ): boolean {
-  if (valueMachineVersion(name, value) > machineVersion) return false;
+  if (!hasSetting(machineVersion, name) || settingValueAt(machineVersion, name, value) !== value) return false;
   if (isTextSetting(name)) return typeof value === 'string' && isPatternList(value);
   const { min, max } = REPLICATED_SETTING_RANGES[name];
   return typeof value === 'number' && Number.isSafeInteger(value) && value >= min && value <= max;

@@ -1,6 +1,5 @@
 // Helpers of blocking commands. A command that finds nothing states what it waits for. Once one of these keys has come
 // it runs again, using that key alone (src/engine/machine/waiters.ts).
-import { QUEUES_MACHINE_VERSION } from '../base/machine-version.ts';
 import type { Args } from '../resp/args.ts';
 import type { Handle } from '../store/keyspace/database.ts';
 import type { ValueType } from '../store/keyspace/types.ts';
@@ -37,11 +36,10 @@ export function timeoutError(args: Args, i: number): string | undefined {
  * Redis 7.0 deletes it at once, while Redis 8 leaves it to others; replicas see the difference.
  */
 export function lookupAwaited(context: CommandContext, i: number): Handle {
-  const { args, comeKey, db } = context;
+  const { args, comeKey, db, old } = context;
   if (comeKey === 0) return context.lookupWrite(i);
   if (comeKey !== i) return 0;
-  const leavesExpired =
-    context.machineVersion >= QUEUES_MACHINE_VERSION ? context.hasRedis8Forms : context.hasRedis8Results;
+  const leavesExpired = old.waiterIgnoresReplyForms ? !old.waiterDeletesExpiredKey : context.hasRedis8Forms;
   const key = leavesExpired ? db.find(args.bytes, args.start(i), args.end(i)) : 0;
   return key !== 0 && db.isExpired(key, context.overMs) ? 0 : context.lookupWrite(i);
 }

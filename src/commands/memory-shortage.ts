@@ -1,5 +1,5 @@
 // Says which commands a lack of memory refuses. The gate, the leader's filter and scripts all judge by this.
-import { QUEUES_MACHINE_VERSION } from '../base/machine-version.ts';
+import type { Old } from '../old/old.ts';
 import type { CommandDeclaration } from './declaration.ts';
 import { Errors } from './errors.ts';
 
@@ -9,10 +9,10 @@ export const isRefusedForMemory = ({ flags, onlyMoves }: CommandDeclaration, are
 
 /** Returns the error for a script's first write, which has the flag `denyoom`, in a record that is short of memory. */
 export function scriptMemoryError(
-  { areSegmentsFull, machineVersion }: { readonly areSegmentsFull: boolean; readonly machineVersion: number },
+  { areSegmentsFull, old }: { readonly areSegmentsFull: boolean; readonly old: Old },
   spec: CommandDeclaration,
 ): string | undefined {
-  if (machineVersion < QUEUES_MACHINE_VERSION) return Errors.oom;
+  if (old.scriptMovesNeedMemory) return Errors.oom;
   if (areSegmentsFull) return Errors.segmentsFull;
   return isRefusedForMemory(spec, false) ? Errors.oom : undefined;
 }

@@ -6,15 +6,15 @@
 // - Every node counts the same records, also those whose reads it skips.
 // - Log time never follows the counter: snapshots and the archive recognize an entry by its time. So beyond 1,000
 //   counted records in a millisecond, TIME is ahead of the clock that expires keys, until that has caught up.
-import { QUEUES_MACHINE_VERSION } from '../base/machine-version.ts';
 import { Key } from '../base/registry.ts';
+import type { Old } from '../old/old.ts';
 import type { Reply } from '../resp/reply.ts';
 import { type MachinePart, type PartSource, type SavedParts, sidecarError } from './machine-part.ts';
 
 /** Facts about the running command, from its CommandContext. */
 export interface TimedCommand {
   readonly nowMs: number;
-  readonly machineVersion: number;
+  readonly old: Old;
   readonly keyspace: { readonly recordNumber: number };
 }
 
@@ -40,8 +40,8 @@ export class RecordClock implements CommandClock, MachinePart {
   #record = NO_RECORD;
 
   /** Returns the time of the record that is being applied. The first call in a record counts it. */
-  nowUs({ keyspace: { recordNumber }, machineVersion, nowMs }: TimedCommand): number {
-    if (machineVersion < QUEUES_MACHINE_VERSION) return nowMs * 1000;
+  nowUs({ keyspace: { recordNumber }, nowMs, old }: TimedCommand): number {
+    if (old.timeInWholeMilliseconds) return nowMs * 1000;
     if (recordNumber !== this.#record) this.lastUs++;
     this.#record = recordNumber;
     this.raiseTo(nowMs * 1000);

@@ -1,5 +1,5 @@
-// Times of the last change of each user, library of functions, replicated setting and definition: machine state, from
-// version 6 on. All shards have these items in common, and of two versions of an item the later wins
+// Times of the last change of each user, library of functions, replicated setting and definition: machine state. All
+// shards have these items in common, and of two versions of an item the later wins
 // (src/features/shards/server/common-items.ts). A cluster keeps the times before it is a shard, since it may become one.
 //
 // What must hold:
@@ -8,6 +8,7 @@
 //   deletions within DELETED_BYTES_MAX, so no flood of libraries makes the machine forget a deleted user.
 // - There is at most one origin, and it gives way only to an earlier one.
 import { MiB } from '../base/limits.ts';
+import type { Old } from '../old/old.ts';
 import { type MachinePart, type PartSource, type SavedParts, sidecarError } from './machine-part.ts';
 
 export const STAMPS_SINCE = 6;
@@ -108,12 +109,12 @@ export class Stamps implements Iterable<Stamp>, MachinePart {
 
   /** Notes a change by a client of this shard. */
   changed(
-    { logTimeMs, machineVersion }: { readonly logTimeMs: number; readonly machineVersion: number },
+    { logTimeMs, old }: { readonly logTimeMs: number; readonly old: Old },
     kind: ItemKind,
     name: string,
     isDeleted = false,
   ): void {
-    if (machineVersion < STAMPS_SINCE) return;
+    if (old.changesLeaveNoStamps) return;
     const timeMs = Math.max(logTimeMs, (this.find(kind, name)?.timeMs ?? 0) + 1);
     this.put({ kind, name, timeMs, isDeleted, isTaken: false });
   }

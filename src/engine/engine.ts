@@ -324,7 +324,7 @@ export class Engine implements ApplyHost {
     const isShortOfMemory = runsScripts && this.isOutOfMemory();
     const batch = this.#batch.open();
     batch.begin(kind, protocol, db, this.#options.origin, session, sequence, user);
-    if (isShortOfMemory) batch.markShortOfMemory(this.areSegmentsFull(), this.machine.version);
+    if (isShortOfMemory) batch.markShortOfMemory(this.areSegmentsFull());
     if (runsScripts && this.isShortOfReplicas()) batch.markShortOfReplicas();
     return batch;
   }

@@ -64,7 +64,7 @@ export function withoutGrowth(
       kept.end();
     } else {
       kept.append(records.subarray(view.start, view.end), 1);
-      if (version >= SCRIPTS_MACHINE_VERSION) kept.markShortOfMemory(areSegmentsFull, version);
+      if (version >= SCRIPTS_MACHINE_VERSION) kept.markShortOfMemory(areSegmentsFull);
     }
   }
   return kept.bytes.subarray(0, kept.length);

@@ -7,7 +7,6 @@
 //   FORGET key time-ms count [producer]              drops the oldest receipts that have expired at that time
 //   ITEM key flags cas state                         makes a string an item of memcached
 //   PURGE key id                                     removes a stream's deleted entries above this id
-import { REDIS_8_MACHINE_VERSION } from '../../base/machine-version.ts';
 import { UNKNOWN_EFFECT } from '../../base/refusals/frozen-link.ts';
 import { ITEM_STATE_MAX } from '../../store/keyspace/item.ts';
 import type { Handle } from '../../store/keyspace/types.ts';
@@ -22,7 +21,7 @@ import { addOne, IDMP_DUPLICATES, STREAM_ENTRY_BYTES_MAX } from '../stream/layou
 import { areConsumerTimes } from '../stream/reader.ts';
 import { badId, idAt, streamsOf, tooLarge } from '../stream/values.ts';
 import { fitsItem, setTrailer } from '../string/items.ts';
-import { Audience, EFFECTS_SINCE, type Propagation } from './effects.ts';
+import { Audience, type Propagation } from './effects.ts';
 import { noEvents } from './events.ts';
 
 const KEY = 3;
@@ -93,17 +92,14 @@ const KINDS = [
   { name: 'DUPLICATE', counts: [4], type: 'stream', apply: duplicate },
   { name: 'FORGET', counts: [6, 7], type: 'stream', apply: forget },
   { name: 'ITEM', counts: [7], type: 'string', apply: item },
-  { name: 'PURGE', counts: [5], type: 'stream', apply: purge, since: REDIS_8_MACHINE_VERSION },
+  { name: 'PURGE', counts: [5], type: 'stream', apply: purge },
 ];
 
 function applyEffect(context: CommandContext): string | undefined {
-  const { args, keyspace } = context;
-  const isKnown = ({ since = EFFECTS_SINCE }: (typeof KINDS)[number]): boolean => since <= context.machineVersion;
-  const kind = KINDS.find(({ name }) => args.is(2, name));
-  if (kind === undefined || !isKnown(kind))
-    return `${UNKNOWN_EFFECT} ${KINDS.filter(isKnown)
-      .map(({ name }) => name)
-      .join(', ')}`;
+  const { args, keyspace, old } = context;
+  const kinds = old.lacksPurgeEffect ? KINDS.filter(({ apply }) => apply !== purge) : KINDS;
+  const kind = kinds.find(({ name }) => args.is(2, name));
+  if (kind === undefined) return `${UNKNOWN_EFFECT} ${kinds.map(({ name }) => name).join(', ')}`;
   if (!kind.counts.includes(args.count)) return Errors.syntax;
   const key = context.lookupWrite(KEY);
   if (key === 0) return Errors.noSuchKey;

@@ -13,6 +13,7 @@ import { latin1Of } from '../../base/latin1.ts';
 import { EVENT_FIELD_OVERHEAD_BYTES, EVENT_FIELDS_BYTES_MAX } from '../../base/limits.ts';
 import { hasFieldChannels, type NotificationClass } from '../../base/notification-classes.ts';
 import type { ReplicatedSettings } from '../../base/replicated-settings.ts';
+import type { Old } from '../../old/old.ts';
 import type { Args } from '../../resp/args.ts';
 import { FrameBuffer } from '../../resp/frame-buffer.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
@@ -41,7 +42,7 @@ export interface Running {
   readonly args: Args;
   readonly db: { readonly number: number };
   readonly machineVersion: number;
-  readonly hasRedis8Results: boolean;
+  readonly old: Old;
   readonly settings: ReplicatedSettings;
 }
 
@@ -165,9 +166,9 @@ export class Effects {
     }
   }
 
-  /** States HOLDFAST EFFECT, for other clusters only. Before its machine version they may not know it. */
+  /** States HOLDFAST EFFECT, for other clusters only. */
   addBookkeeping(running: Running, h: Handle, kind: string, args: readonly Arg[]): void {
-    if (running.machineVersion < EFFECTS_SINCE || (this.audience & Audience.holdfast) === 0)
+    if (running.old.standbyGetsNoBookkeeping || (this.audience & Audience.holdfast) === 0)
       return this.addFor(running, h);
     const { bytes, start, end } = this.keyspace.keySpan(h);
     this.addFor(running, h, ['HOLDFAST', 'EFFECT', kind, bytes.subarray(start, end), ...args], Audience.holdfast);
@@ -209,7 +210,6 @@ export class Effects {
 
   /** Notes expired fields before their removal, for the event "hexpired". */
   noteExpiredFields(running: Running, db: number, h: Handle, names: Iterable<ByteSpan>): void {
-    if (!running.hasRedis8Results) return;
     try {
       const noted = (this.keys.of(db, h).expiredFields ??= []);
       if (!eventsNameFields(running)) return;

@@ -13,7 +13,7 @@ import { ENTRY_HEADER_BYTES, EntryKind, entryKind, entryMachineVersion, entryRec
 import { errorText, OperationalError } from '../../base/errors.ts';
 import { RECORD_BYTES_MAX } from '../../base/limits.ts';
 import type { LogPlace } from '../../base/log-place.ts';
-import { MACHINE_VERSION, QUEUES_MACHINE_VERSION, whyTooNew } from '../../base/machine-version.ts';
+import { MACHINE_VERSION, whyTooNew } from '../../base/machine-version.ts';
 import { Prng } from '../../base/prng.ts';
 import { SERVING } from '../../base/record-envelope.ts';
 import { Key, Registry } from '../../base/registry.ts';
@@ -25,7 +25,6 @@ import {
   type SettingList,
   stateNamesAt,
 } from '../../base/replicated-settings.ts';
-import { DATABASE_RULES_SINCE } from '../../commands/acl/databases.ts';
 import { denialIn, scopeOf } from '../../commands/acl/denials.ts';
 import { Users } from '../../commands/acl/users.ts';
 import { type ApplyListener, CommandContext } from '../../commands/context.ts';
@@ -60,9 +59,6 @@ import { Watches } from './watches.ts';
 
 /** No limit: the gateway checked the count before the command was logged. */
 const MULTIBULK_ARGUMENTS_MAX = 0x7fff_ffff;
-
-/** First machine version in which a node's own transaction is a step (src/server/links/steps.ts). */
-const STEPS_SINCE = 6;
 
 export { MACHINE_VERSION };
 
@@ -453,7 +449,7 @@ export class Machine implements MachineHost {
     this.#context.slots = this.slots;
     this.#context.role = this.role;
     keyspace.expireBeforeOverwrite(
-      (db, key) => this.isApplying && this.version >= QUEUES_MACHINE_VERSION && this.#context!.removeIfExpired(db, key),
+      (db, key) => this.isApplying && !this.old.overwritesExpiredKey && this.#context!.removeIfExpired(db, key),
     );
   }
 
@@ -583,7 +579,8 @@ export class Machine implements MachineHost {
         return;
       }
       case RecordKind.exec:
-        if (context.isOwnRecord && this.version >= STEPS_SINCE) this.#applyStep(context, record, index);
+        // A node's own transaction is a step (src/server/links/steps.ts).
+        if (context.isOwnRecord && !this.old.ownExecIgnoresErrors) this.#applyStep(context, record, index);
         else this.#applyExec(context, record, index, isFromHere ? sink : undefined);
         return;
       case RecordKind.expire:
@@ -722,9 +719,9 @@ export class Machine implements MachineHost {
     return next;
   }
 
-  /** Returns whether the SELECT in #args takes effect. In older logs a refused one changes the database too. */
+  /** Returns whether the SELECT in #args takes effect. */
   #maySelect(context: CommandContext): boolean {
-    if (context.user === undefined || this.version < DATABASE_RULES_SINCE) return true;
+    if (context.user === undefined || this.old.refusedSelectChangesDatabase) return true;
     return context.user.denial(this.table, this.table.lookup(this.#args)!, this.#args, scopeOf(context)) === undefined;
   }
 

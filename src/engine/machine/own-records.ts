@@ -1,7 +1,6 @@
 // Records that nodes write by themselves: expired and evicted keys, from the leader, and replicated settings, from
 // CONFIG SET or from the leader.
 import { must } from '../../base/assert.ts';
-import { ADMIN_SCOPE_MACHINE_VERSION } from '../../base/machine-version.ts';
 import {
   assignSetting,
   isReplicatedSettingValue,
@@ -15,7 +14,6 @@ import { passwordRules } from '../../commands/acl/users.ts';
 import type { CommandContext } from '../../commands/context.ts';
 import { dropExpiredElements } from '../../commands/effects/expired-elements.ts';
 import { isImporting } from '../../commands/keys/importing.ts';
-import { CLOSED_KEYS_STAY_SINCE } from '../../commands/rules.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { ValueType } from '../../store/keyspace/types.ts';
 import { PayloadReader, readSettings, readText, type RecordView } from './record-codec.ts';
@@ -26,13 +24,13 @@ const NO_EXPIRY = -1;
 
 /** The slot may have closed since the leader chose the key. */
 const stays = (context: CommandContext, key: Handle): boolean =>
-  context.machineVersion >= CLOSED_KEYS_STAY_SINCE && context.slots.isClosedKey(context.keyspace, key);
+  !context.old.leaderDeletesClosedKeys && context.slots.isClosedKey(context.keyspace, key);
 
 /** Deletes keys that were seen past their deadlines, and expired elements of others. */
 export function applyExpire(context: CommandContext, record: RecordView): void {
   const reader = new PayloadReader(record.bytes, record.payload, record.end);
   const now = Math.max(context.logTimeMs, reader.uint53());
-  if (context.machineVersion >= 3 && isImporting(context.keyspace, context.logTimeMs)) return context.reply.ok();
+  if (!context.old.expiryIgnoresImport && isImporting(context.keyspace, context.logTimeMs)) return context.reply.ok();
   if (context.role.writeRefusal !== undefined) return context.reply.ok();
   const db = (context.db = context.keyspace.database(record.db));
   const { expiredFields } = context.keyspace;
@@ -88,24 +86,24 @@ function setDefaultPassword(context: CommandContext, hash: string): string | und
 }
 
 export function applySettings(context: CommandContext, record: RecordView): void {
+  const { version } = context.old;
   let refusal: string | undefined;
   const reader = new PayloadReader(record.bytes, record.payload, record.end);
   const settings = readSettings(reader);
   // The password comes first, since only it can fail alone: a CONFIG SET changes all or nothing.
-  if (context.machineVersion >= ADMIN_SCOPE_MACHINE_VERSION && reader.position < record.end) {
+  if (reader.position < record.end) {
     const error = setDefaultPassword(context, readText(reader));
     if (error !== undefined) return context.reply.error(error);
   }
   for (const [name, value] of settings) {
     // A standby has members of its own, and runs scripts that read.
-    if (isScriptCeilingAt(context.machineVersion, name)) {
+    if (isScriptCeilingAt(version, name)) {
       assignSetting(context.settings, name, value);
       continue;
     }
     refusal = context.role.writeRefusal;
     if (refusal !== undefined) continue;
-    if (!isSettingAt(context.machineVersion, name) || !isReplicatedSettingValue(context.machineVersion, name, value))
-      continue;
+    if (!isSettingAt(version, name) || !isReplicatedSettingValue(version, name, value)) continue;
     // Raising the version completes a value that the older log held in part, unless the cluster has another by now.
     const part = settingValueAt(settingMachineVersion(name), name, value);
     if (record.node === 0 && part !== value && part !== context.settings[name]) continue;

@@ -1,6 +1,7 @@
 // Saves, loads and digests all parts of a machine's state (src/commands/machine-part.ts).
 import { type ReplicatedSettings, stateNamesAt } from '../../base/replicated-settings.ts';
 import { type MachinePart, type PartSource, type SavedParts, sidecarError } from '../../commands/machine-part.ts';
+import type { Old } from '../../old/old.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import type { Digest } from '../../store/keyspace/types.ts';
 
@@ -35,14 +36,15 @@ export function adoptParts(parts: readonly MachinePart[], others: readonly Machi
 
 /** Puts the machine version at its place in the digest. The machine saves it by itself. */
 export class VersionPart implements MachinePart {
-  readonly #machine: { readonly version: number };
+  readonly #machine: { readonly old: Old };
 
-  constructor(machine: { readonly version: number }) {
+  constructor(machine: { readonly old: Old }) {
     this.#machine = machine;
   }
 
   get digestText(): string {
-    return this.#machine.version > 1 ? `machine-version=${this.#machine.version};` : '';
+    const { old } = this.#machine;
+    return old.digestOmitsVersion ? '' : `machine-version=${old.version};`;
   }
 
   save(): SavedParts {

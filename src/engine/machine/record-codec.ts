@@ -37,7 +37,6 @@
 // Valid: lengths add up exactly. The leader wrote them and the CRC covers them, so a fault here is a broken invariant.
 import { assert } from '../../base/assert.ts';
 import { arbitraryBytes } from '../../base/bytes.ts';
-import { QUEUES_MACHINE_VERSION } from '../../base/machine-version.ts';
 import {
   HAS_ID,
   payloadAt,
@@ -320,10 +319,9 @@ export class RecordBuilder {
   }
 
   /** Marks the open record, or the last one appended alone. */
-  markShortOfMemory(areSegmentsFull: boolean, machineVersion: number): void {
+  markShortOfMemory(areSegmentsFull: boolean): void {
     this.bytes[this.#recordStart + 10]! |= 1;
-    if (areSegmentsFull && machineVersion >= QUEUES_MACHINE_VERSION)
-      this.bytes[this.#recordStart + 5]! |= SEGMENTS_FULL;
+    if (areSegmentsFull) this.bytes[this.#recordStart + 5]! |= SEGMENTS_FULL;
   }
 
   /** Marks the open record, or the last one appended alone. */

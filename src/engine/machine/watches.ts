@@ -2,20 +2,19 @@
 //
 // The client's node vouches for the time until it sent the record (src/server/sessions/watched-exec.ts). For the time
 // since, the record has the keys' versions. Equal versions prove that nothing has changed, but different ones prove no
-// change: missing keys share theirs, a stream's counts its groups, and a checkpoint outdates all. From machine version
-// 11 on, an abort that may be needless therefore leaves a *held watch*, which is machine state and exact. The node's
-// next try is judged by that alone, so it runs however busy other keys are.
+// change: missing keys share theirs, a stream's counts its groups, and a checkpoint outdates all. An abort that may
+// be needless therefore leaves a *held watch*, which is machine state and exact. The node's next try is judged by that
+// alone, so it runs however busy other keys are.
 //
 // What must hold:
 // - An EXEC runs only if no watched key has changed since its versions were read, or since the abort that left its
-//   held watch. Below version 11 the versions can miss a SWAPDB, and a slot that left and came back. Below version 13
-//   they can miss the first record of an entry whose index is a multiple of 2^32.
+//   held watch.
 // - A held watch serves only the record that follows the aborted one in its session. Without it, that record aborts.
 // - The watches of this node's clients share the table, and never influence an outcome.
-import { AGREEMENT_MACHINE_VERSION, QUEUES_MACHINE_VERSION } from '../../base/machine-version.ts';
 import { MiB } from '../../base/limits.ts';
 import { keySlot } from '../../commands/cluster/slots.ts';
 import { type MachinePart, type PartSource, type SavedParts, sidecarError } from '../../commands/machine-part.ts';
+import type { Old } from '../../old/old.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { ValueType } from '../../store/keyspace/types.ts';
 import { isAbsentVersion } from '../../store/keyspace/versions.ts';
@@ -31,7 +30,7 @@ const HELD_KEY_BYTES = 250;
 
 interface WatchesHost extends WatchTableHost {
   readonly keyspace: Keyspace;
-  readonly version: number;
+  readonly old: Old;
   readonly appliedIndex: number;
   readonly lastCheckpointIndex: number;
 }
@@ -53,7 +52,7 @@ export class Watches implements MachinePart {
   #heldBytes = 0;
   /** Held watches from a snapshot. They enter the table before the next entry, since loading a key is no change. */
   #loaded: readonly SavedWatch[] = [];
-  /** Last entry that changed what keys mean without changing their versions; 0 below version 11. */
+  /** Last entry that changed what keys mean without changing their versions; 0: none. */
   #outdatedIndex = 0;
   /** `Keyspace.recordNumber` of the last EXEC that was aborted. Not machine state. */
   #abortedRecord = -1;
@@ -78,8 +77,8 @@ export class Watches implements MachinePart {
 
   /** Aborts the records on their way whose versions were read before the end of the open entry. */
   outdateVersions(): void {
-    const { appliedIndex, version } = this.#machine;
-    if (version >= QUEUES_MACHINE_VERSION) this.#outdatedIndex = appliedIndex + 1;
+    const { appliedIndex, old } = this.#machine;
+    if (!old.watchMissesSwaps) this.#outdatedIndex = appliedIndex + 1;
   }
 
   slotsChanged(): void {
@@ -95,7 +94,7 @@ export class Watches implements MachinePart {
       version: reader.uint53(),
       key: reader.view(reader.uint32()),
     }));
-    const mayHold = this.#machine.version >= QUEUES_MACHINE_VERSION;
+    const mayHold = !this.#machine.old.abortHoldsNoWatch;
     const comparison =
       mayHold && watchedAt === HELD_WATCH
         ? this.#takeHeld(idOf(record, record.sequence))
@@ -107,14 +106,14 @@ export class Watches implements MachinePart {
   }
 
   #compare(keys: readonly WatchedKey[], watchedAt: number): Comparison {
-    const { appliedIndex, keyspace, lastCheckpointIndex, slots, timeMs } = this.#machine;
+    const { appliedIndex, keyspace, lastCheckpointIndex, old, slots, timeMs } = this.#machine;
     const { versions } = keyspace;
     const index = appliedIndex + 1;
     // A node that began from a snapshot does not know which entry up to the horizon changed a key.
     const horizon = versions.horizon(index, lastCheckpointIndex);
     const settled = (version: number): number => versions.settled(version, index, horizon);
     // A change in the entry at which versions wrap may pass for a settled one, so that entry outdates all.
-    const wrapIndex = this.#machine.version >= AGREEMENT_MACHINE_VERSION ? index - versions.wrapped(index) : 0;
+    const wrapIndex = old.watchMissesWrappingEntry ? 0 : index - versions.wrapped(index);
     let isSame = watchedAt >= Math.max(horizon, wrapIndex, this.#outdatedIndex);
     for (const { db, key, version } of keys) {
       // Another cluster may have changed a key whose slot is not open here.

@@ -3,8 +3,7 @@ import { ByteWriter } from '../../../base/byte-writer.ts';
 import { formatDouble17 } from '../../../base/double.ts';
 import { latin1Of } from '../../../base/latin1.ts';
 import { MiB } from '../../../base/limits.ts';
-import { WIDER_SEARCH_MACHINE_VERSION } from '../../../base/machine-version.ts';
-import { eventThenDel, hasKeyword } from '../../../commands/effects/events.ts';
+import { eventThenDel } from '../../../commands/effects/events.ts';
 import { asSent, byHandler, argList } from '../../../commands/effects/propagation.ts';
 import { Errors, wrongArity } from '../../../commands/errors.ts';
 import { type CommandSpec, family } from '../../../commands/spec.ts';
@@ -65,13 +64,13 @@ function putRoot(call: Call, key: Handle, packed: Uint8Array): void {
 }
 
 function set(call: Call): void {
-  const { args, machineVersion, reply } = call.context;
+  const { args, old, reply } = call.context;
   let [nx, xx] = [false, false];
   let type: FloatType | undefined;
   for (let i = 4; i < args.count; i++) {
     if (args.is(i, 'NX') && !nx && !xx) nx = true;
     else if (args.is(i, 'XX') && !nx && !xx) xx = true;
-    else if (args.is(i, 'FPHA') && ++i < args.count && machineVersion >= WIDER_SEARCH_MACHINE_VERSION) {
+    else if (args.is(i, 'FPHA') && ++i < args.count && !old.jsonSetLacksFpha) {
       type = FLOAT_TYPES.find((each) => args.is(i, each));
       if (type === undefined) throw new JsonError('ERR invalid FPHA type');
     } else throw new JsonError(Errors.syntax);
@@ -84,7 +83,7 @@ function set(call: Call): void {
   const [path, key] = [call.pathAt(2), keyAt(call, 1)];
   const isBarred = (exists: boolean): boolean => (exists ? nx : xx);
   if (path.segments.length > 0) {
-    const isChanged = putBelowRoot(call, key, path, (old) => (isBarred(old !== undefined) ? undefined : value));
+    const isChanged = putBelowRoot(call, key, path, (present) => (isBarred(present !== undefined) ? undefined : value));
     return isChanged ? reply.ok() : reply.null();
   }
   if (isBarred(key !== 0)) return reply.null();
@@ -365,9 +364,7 @@ interface Write extends Pick<CommandSpec, 'usage' | 'arity' | 'summary' | 'handl
   /** The command never needs more memory. */
   readonly shrinks?: true;
   readonly event?: string;
-  readonly more?: Partial<
-    Pick<CommandSpec, 'actsAs' | 'complexity' | 'ignoresValues' | 'keys' | 'laterOptions' | 'propagates'>
-  >;
+  readonly more?: Partial<Pick<CommandSpec, 'actsAs' | 'complexity' | 'ignoresValues' | 'keys' | 'propagates'>>;
 }
 
 const write = (name: string, { shrinks, event = name, more, ...own }: Write): CommandSpec =>
@@ -393,13 +390,7 @@ export const jsonWrites: readonly CommandSpec[] = [
   write('json.set', {
     usage: 'key path value [NX|XX] [FPHA (FP16|BF16|FP32|FP64)]',
     arity: -4,
-    more: {
-      ignoresValues: namesOnlyRoots,
-      laterOptions: {
-        machineVersion: WIDER_SEARCH_MACHINE_VERSION,
-        find: (args) => (hasKeyword(args, 4, 'FPHA') ? 'FPHA' : undefined),
-      },
-    },
+    more: { ignoresValues: namesOnlyRoots },
     summary: 'Sets the values at a path, or the whole document',
     handler: handlerOf(set, 7),
   }),

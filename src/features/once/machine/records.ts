@@ -17,15 +17,7 @@ import { RecordedReply, replay } from '../../../resp/recorded-reply.ts';
 import type { Reply } from '../../../resp/reply.ts';
 import { HASH_KEY_BYTES, KeyedHash } from '../../../store/memory/hash.ts';
 import { idTimeMs } from './command.ts';
-import {
-  COMMAND_BITS_IN_SHARD,
-  type IdKey,
-  IDS_TRAVEL_SINCE,
-  OnceIds,
-  type Remembered,
-  type SpanPart,
-  withSlot,
-} from './ids.ts';
+import { COMMAND_BITS_IN_SHARD, type IdKey, OnceIds, type Remembered, type SpanPart, withSlot } from './ids.ts';
 import { loadIds, saveIds } from './saved.ts';
 
 /** Errors with which apply refuses a command for a reason that may pass. */
@@ -138,7 +130,7 @@ export class OnceRecords implements MachinePart, RecordIds {
     const retentionMs = settings['once-retention'] * 1000;
     const oldestMs = Math.max(this.ids.forgottenBeforeMs, logTimeMs - retentionMs);
     // A refusal of ids that may have run elsewhere does not concern those that are known here.
-    const knownFromMs = context.machineVersion >= IDS_TRAVEL_SINCE ? logTimeMs - retentionMs : oldestMs;
+    const knownFromMs = context.old.promotionRefusesKnownIds ? oldestMs : logTimeMs - retentionMs;
     if (!(timeMs >= knownFromMs)) return reply.error(expired(oldestMs));
     // Hash first: the command may take over the record's buffer.
     const key = this.#keyOf(record.user, bytes, idStart, idEnd);

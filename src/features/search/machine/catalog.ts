@@ -4,6 +4,7 @@
 import type { Access } from '../../../commands/acl/rights.ts';
 import type { CommandContext } from '../../../commands/context.ts';
 import { DEFINITIONS, type Definitions } from '../../../commands/definitions.ts';
+import type { Old } from '../../../old/old.ts';
 import { ValueType } from '../../../store/keyspace/types.ts';
 import { JSON_TYPE } from '../../json/machine/documents.ts';
 import { parseSchema, type Schema } from './schema.ts';
@@ -34,8 +35,7 @@ export function indexNamed({ texts }: Definitions, name: string): IndexDefinitio
 }
 
 export const storedArgs = (text: string): string[] => JSON.parse(text) as string[];
-export const schemaIn = (text: string, machineVersion?: number): Schema =>
-  parseSchema(storedArgs(text), machineVersion);
+export const schemaIn = (text: string, old?: Old): Schema => parseSchema(storedArgs(text), old);
 
 export const typeOf = ({ isJson }: Schema): ValueType => (isJson ? JSON_TYPE : ValueType.hash);
 

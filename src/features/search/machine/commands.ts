@@ -1,19 +1,15 @@
 // Declares the FT commands, and those by which shards serve each other's searches.
-import { WIDER_SEARCH_MACHINE_VERSION } from '../../../base/machine-version.ts';
-import { hasKeyword } from '../../../commands/effects/events.ts';
 import { replyUnknownSubcommand } from '../../../commands/connection/commands.ts';
 import type { CommandContext } from '../../../commands/context.ts';
-import { always, type LaterOptions } from '../../../commands/declaration.ts';
+import { always } from '../../../commands/declaration.ts';
 import { delEvent, noEvents } from '../../../commands/effects/events.ts';
 import { asDeletion, changesNoKey } from '../../../commands/effects/propagation.ts';
 import { replyLatin1 } from '../../../commands/common/reply-forms.ts';
 import { type CommandSpec, family, type Handler } from '../../../commands/spec.ts';
-import type { Args } from '../../../resp/args.ts';
 import { SEARCH_API, type SearchApi } from './api.ts';
 import { definitionsOf, indexesIn } from './catalog.ts';
-import { parseSchema } from './schema.ts';
-import { SearchError, textArgs } from './arg-reader.ts';
-import { alter, create, deleteAlias, drop, dropsDocuments, hasEmptyOption, purge, putAlias } from './writes.ts';
+import { SearchError } from './arg-reader.ts';
+import { alter, create, deleteAlias, drop, dropsDocuments, purge, putAlias } from './writes.ts';
 
 export const SEARCH_HELP = [
   'SEARCHPART <definition> <index> <query> [<option> ...]',
@@ -66,26 +62,6 @@ const read = family({ ...shared, flags: ['readonly', 'noscript'], waitsWhen: alw
 const cursor = family({ ...shared, flags: ['readonly', 'noscript'] });
 const own = family({ group: 'holdfast', since: '0.1.0', insideExec: 'refuse' });
 
-function isSchemaOf(machineVersion: number, args: () => string[]): boolean {
-  try {
-    parseSchema(args(), machineVersion);
-    return true;
-  } catch (thrown) {
-    if (thrown instanceof SearchError) return false;
-    throw thrown;
-  }
-}
-
-/** `wordsOf` returns the definition that a command's arguments make. */
-const widerSchemas = (argsOf: (args: Args) => string[]): LaterOptions => ({
-  machineVersion: WIDER_SEARCH_MACHINE_VERSION,
-  find: (args) =>
-    !isSchemaOf(WIDER_SEARCH_MACHINE_VERSION - 1, () => argsOf(args)) &&
-    isSchemaOf(WIDER_SEARCH_MACHINE_VERSION, () => argsOf(args))
-      ? 'with a language or SVS-VAMANA'
-      : undefined,
-});
-
 const DELETING = { reach: 'flush', propagates: asDeletion, events: delEvent } as const;
 const DROPPING = {
   usage: 'index [DD]',
@@ -128,7 +104,6 @@ export const searchCommands: readonly CommandSpec[] = [
     arity: -2,
     flags: ['write', 'denyoom', 'noscript'],
     summary: 'Creates an index, which each node then fills',
-    laterOptions: widerSchemas((args) => textArgs(args, 2)),
     handler: writing(create),
   }),
   write('ft.alter', {
@@ -136,15 +111,10 @@ export const searchCommands: readonly CommandSpec[] = [
     arity: -4,
     flags: ['write', 'denyoom', 'noscript'],
     summary: 'Adds fields to an index, which each node then fills anew',
-    laterOptions: widerSchemas((args) => ['SCHEMA', ...textArgs(args, args.is(2, 'SCHEMA') ? 4 : 5)]),
     handler: writing(alter),
   }),
   write('ft.dropindex', {
     ...DROPPING,
-    laterOptions: {
-      machineVersion: WIDER_SEARCH_MACHINE_VERSION,
-      find: (args) => (hasEmptyOption(args) ? 'with an empty argument' : undefined),
-    },
     instead: { when: dropsDocuments, spec: dropWithDocuments },
   }),
   olderDropWithDocuments,
@@ -171,10 +141,6 @@ export const searchCommands: readonly CommandSpec[] = [
   read('ft.aggregate', {
     usage: `index query [LOAD count field...] ${QUERY_OPTIONS} [WITHCURSOR [COUNT count] [MAXIDLE milliseconds]] [step...]`,
     arity: -3,
-    laterOptions: {
-      machineVersion: WIDER_SEARCH_MACHINE_VERSION,
-      find: (args) => (hasKeyword(args, 3, 'WITHCURSOR') ? 'WITHCURSOR' : undefined),
-    },
     summary: 'Groups, computes and sorts the documents that match a query',
     complexity: QUERY_COMPLEXITY,
     handler: asking('ask'),

@@ -1,7 +1,7 @@
 // Definition of an index: the arguments of FT.CREATE behind its name. Definitions are stored in this form, so all that
 // is accepted here must stay accepted.
-import { WIDER_SEARCH_MACHINE_VERSION } from '../../../base/machine-version.ts';
 import { KiB } from '../../../base/limits.ts';
+import { type Old, TODAY } from '../../../old/old.ts';
 import { JsonError } from '../../json/machine/errors.ts';
 import { parsePath, type Path } from '../../json/machine/path.ts';
 import { ENGLISH, type Language, languageFrom } from './languages.ts';
@@ -9,7 +9,7 @@ import { SearchError, shown, ArgReader } from './arg-reader.ts';
 
 /**
  * First arguments of a stored definition whose texts are also split at Unicode's punctuation. They have the form of
- * prefixes that are taken back, so that a shard or standby of an older release can still use the definition.
+ * prefixes that are taken back, so they are valid arguments that change nothing else.
  */
 export const UNICODE_TOKENISER = ['PREFIX', '1', 'tokeniser 2', 'PREFIX', '0'];
 
@@ -110,8 +110,8 @@ function compressionFrom(args: ArgReader): string {
   return COMPRESSIONS[names.indexOf(args.oneOf('COMPRESSION', names))]!;
 }
 
-function vectorFrom(args: ArgReader, isWider: boolean): VectorSchema {
-  const algorithm = args.oneOf('the algorithm of a vector', isWider ? ALGORITHMS : ALGORITHMS.slice(0, 2));
+function vectorFrom(args: ArgReader, old: Old): VectorSchema {
+  const algorithm = args.oneOf('the algorithm of a vector', old.indexLacksVamana ? ALGORITHMS.slice(0, 2) : ALGORITHMS);
   const isVamana = algorithm === 'SVS-VAMANA';
   const tuning = new Map<string, number | string>();
   const own = new ArgReader(args.list(algorithm));
@@ -134,11 +134,11 @@ function vectorFrom(args: ArgReader, isWider: boolean): VectorSchema {
   return { algorithm, type, dimensions, metric, tuning };
 }
 
-function fieldFrom(args: ArgReader, isJson: boolean, isWider: boolean): FieldSchema {
+function fieldFrom(args: ArgReader, isJson: boolean, old: Old): FieldSchema {
   const identifier = args.next('SCHEMA');
   const name = args.takes('AS') ? args.next('AS') : identifier;
   const type = args.oneOf(`the type of field ${shown(name)}`, FIELD_TYPES);
-  const vector = type === 'VECTOR' ? vectorFrom(args, isWider) : undefined;
+  const vector = type === 'VECTOR' ? vectorFrom(args, old) : undefined;
   const flags = new Set<Flag>();
   let [weight, separator] = [1, isJson ? '' : ','];
   for (;;) {
@@ -153,9 +153,8 @@ function fieldFrom(args: ArgReader, isJson: boolean, isWider: boolean): FieldSch
   }
 }
 
-/** Throws a SearchError. Apply passes the log's version, to refuse what older releases refuse. */
-export function parseSchema(given: readonly string[], machineVersion = Infinity): Schema {
-  const isWider = machineVersion >= WIDER_SEARCH_MACHINE_VERSION;
+/** Throws a SearchError. Apply passes the log's behaviours. */
+export function parseSchema(given: readonly string[], old: Old = TODAY): Schema {
   const args = new ArgReader(given);
   let [isJson, prefixes, score, stopwords] = [false, [] as string[], 1, STOPWORDS];
   let [language, mayHighlight] = [ENGLISH, true];
@@ -166,8 +165,8 @@ export function parseSchema(given: readonly string[], machineVersion = Infinity)
     else if (args.takes('PREFIX')) prefixes = args.list('PREFIX');
     else if (args.takes('SCORE')) score = args.number('SCORE', 0, 1);
     else if (args.takes('STOPWORDS')) stopwords = args.list('STOPWORDS');
-    else if (args.takes('LANGUAGE')) language = languageFrom(args, !isWider);
-    else if (isWider && args.takes('LANGUAGE_FIELD')) languageField = args.next('LANGUAGE_FIELD');
+    else if (args.takes('LANGUAGE')) language = languageFrom(args, old.indexKnowsOnlyEnglish);
+    else if (!old.indexKnowsOnlyEnglish && args.takes('LANGUAGE_FIELD')) languageField = args.next('LANGUAGE_FIELD');
     else if (args.takes('NOHL') || args.takes('NOOFFSETS')) mayHighlight = false;
     else if (args.takesOneOf(IGNORED_FLAGS) === undefined) throw args.unknown(ABSENT_OPTIONS);
   }
@@ -176,7 +175,7 @@ export function parseSchema(given: readonly string[], machineVersion = Infinity)
   const fields = new Map<string, FieldSchema>();
   do {
     if (fields.size === FIELDS_MAX) throw new SearchError(`ERR Schema is limited to ${FIELDS_MAX} fields`);
-    const field = fieldFrom(args, isJson, isWider);
+    const field = fieldFrom(args, isJson, old);
     if (fields.has(field.name)) throw new SearchError(`ERR Duplicate field in schema - ${shown(field.name)}`);
     fields.set(field.name, field);
   } while (!args.isOver);

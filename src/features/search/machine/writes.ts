@@ -1,6 +1,5 @@
 // Handlers of the commands that change the definitions of indexes. None of them reads an index's contents, which differ
 // between nodes while they are filled.
-import { WIDER_SEARCH_MACHINE_VERSION } from '../../../base/machine-version.ts';
 import { KiB, RECORD_WORK_MAX } from '../../../base/limits.ts';
 import { sha1Hex } from '../../../base/sha.ts';
 import { cutError } from '../../../commands/common/cuts.ts';
@@ -52,7 +51,7 @@ function schemaFor(context: CommandContext, text: string): Schema {
   if (text.length > DEFINITION_BYTES_MAX)
     throw new SearchError(`ERR the definition of an index may have ${DEFINITION_BYTES_MAX / KiB} KiB`);
   spend(context, text.length * PARSED_BYTE_UNITS);
-  const schema = schemaIn(text, context.machineVersion);
+  const schema = schemaIn(text, context.old);
   // Each prefix is compared with each of the user's patterns.
   spend(context, (schema.prefixes.length * (context.user?.rulesBytes ?? 0)) / COMPARED_BYTES_PER_UNIT);
   checkRights(context, schema, 'reads');
@@ -75,7 +74,7 @@ export function create(context: CommandContext): void {
   const name = nameAt(context, 1);
   if (texts.has(indexEntry(name))) throw new SearchError('Index already exists');
   if (texts.has(aliasEntry(name))) throw new SearchError('ERR an alias has this name');
-  const tokeniser = context.machineVersion >= WIDER_SEARCH_MACHINE_VERSION ? UNICODE_TOKENISER : [];
+  const tokeniser = context.old.indexSplitsOnlyAtAscii ? [] : UNICODE_TOKENISER;
   const text = JSON.stringify([...tokeniser, ...textsAt(context, 2)]);
   schemaFor(context, text);
   define(context, indexEntry(name), text);
@@ -127,7 +126,7 @@ function deleteDocuments(context: CommandContext, schema: Schema): void {
 }
 
 /** redis-py before 6 sends an empty argument in place of the option. */
-export const hasEmptyOption = (args: Args): boolean => args.count === 3 && args.length(2) === 0;
+const hasEmptyOption = (args: Args): boolean => args.count === 3 && args.length(2) === 0;
 
 /** Returns whether FT.DROPINDEX, or the older FT.DROP with its opposite default, deletes the documents. */
 export const dropsDocuments = (args: Args): boolean =>
@@ -137,7 +136,7 @@ export function drop(context: CommandContext, option: 'DD' | 'KEEPDOCS'): void {
   const { args } = context;
   const { texts } = definitionsOf(context);
   const { name, schema } = indexAt(context, 1);
-  const isBare = args.count === 2 || (hasEmptyOption(args) && context.machineVersion >= WIDER_SEARCH_MACHINE_VERSION);
+  const isBare = args.count === 2 || (hasEmptyOption(args) && !context.old.dropIndexRefusesEmptyOption);
   if (!isBare && (args.count > 3 || !args.is(2, option))) throw new SearchError(Errors.syntax);
   spend(context, texts.size);
   if (dropsDocuments(args)) deleteDocuments(context, schema);
