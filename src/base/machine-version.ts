@@ -48,9 +48,6 @@ export const RELIABLE_POPS_MACHINE_VERSION = 15;
 /** First version in which shards can have a standby, and a shard remembers the last move that it opened for each other. */
 export const SHARD_REGIONS_MACHINE_VERSION = 16;
 
-/** First version that takes the payloads of Redis 8.10 and Valkey 9.2. */
-export const NEWER_PAYLOADS_MACHINE_VERSION = 17;
-
 /** First machine version whose releases are numbered by it. All earlier builds call themselves 0.1.0. */
 const NUMBERED_SINCE = 10;
 

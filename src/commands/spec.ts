@@ -17,7 +17,6 @@ import {
   type OutsideLog,
 } from './declaration.ts';
 import type { ServerApi, SessionApi, SubscriptionQuery } from './api.ts';
-import type { Arg } from './effects/effects.ts';
 import type { NoChangeTest } from './no-change.ts';
 import type { Scripting } from './scripting/state.ts';
 
@@ -60,8 +59,6 @@ interface Behaviour {
    * Returns the arguments (latin1) for the log in place of the client's, which may hold a password; or an error text.
    */
   readonly forLog?: (args: Args, server: ServerApi, users: Users, session: SessionApi) => readonly string[] | string;
-  /** Returns other arguments with the same meaning if apply would refuse the client's. Only for writes. */
-  readonly translated?: (args: Args) => readonly Arg[] | undefined;
 }
 
 /** Command with its handler. */
@@ -155,7 +152,6 @@ function specOf(
     inTurn: fields.inTurn,
     asksNodes: fields.asksNodes,
     forLog: fields.forLog,
-    translated: fields.translated,
     alone: fields.alone,
     subcommands: fields.subcommands,
     written,

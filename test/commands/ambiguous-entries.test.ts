@@ -1,40 +1,23 @@
 // Listpack entries whose backlen has two forms. test/e2e/round-trip.test.ts has real servers for them.
 import { describe, expect, test } from 'vitest';
+import { MACHINE_VERSION_FLOOR } from '../../src/base/machine-version.ts';
 import { withLongBacklens, withShortBacklens } from '../../src/commands/dump/ambiguous-payloads.ts';
-import { plainValueOf } from '../../src/commands/dump/compact-hash.ts';
 import { payloadOf } from '../../src/commands/dump/payload.ts';
 import { Args } from '../../src/resp/args.ts';
+import { commandFrame } from '../../src/resp/frame.ts';
 import { parseRequestInto } from '../../src/resp/multibulk.ts';
 import { Dump } from '../../src/server/replicas/dump.ts';
 import { wholeKeyCommands } from '../../src/server/replicas/whole-keys.ts';
 import { AMBIGUOUS_ENTRY_HEADS, withBacklens } from '../../src/store/memory/ambiguous-entries.ts';
 import { isListpack } from '../../src/store/memory/listpack.ts';
 import { RdbReader } from '../../src/store/rdb/reader.ts';
-import { sealed } from '../lib/payloads.ts';
+import { AMBIGUOUS_LENGTHS, listpackOf, sealed, stringOf } from '../lib/payloads.ts';
+import { ManualNode } from '../server/manual-node.ts';
 import { FileBuilder } from '../snapshots/files.ts';
 import { Harness } from './harness.ts';
 
-const LENGTHS = [16_378, 2_097_146];
-const TEXT = 'x'.repeat(LENGTHS[0]!);
-const BAD_DATA = { error: 'ERR Bad data format' };
+const TEXT = 'x'.repeat(AMBIGUOUS_LENGTHS[0]!);
 
-/** Returns a listpack of short texts and ambiguous ones, whose backlens take these forms in turn. */
-function listpackOf(texts: readonly string[], ...forms: ('long' | 'short')[]): Buffer {
-  let ambiguous = 0;
-  const entries = texts.map((text) => {
-    if (text.length < 64)
-      return `${String.fromCharCode(0x80 | text.length)}${text}${String.fromCharCode(text.length + 1)}`;
-    const head = Buffer.of(0xf0, 0, 0, 0, 0);
-    head.writeUInt32LE(text.length, 1);
-    const rest = '\xff'.repeat(1 + LENGTHS.indexOf(text.length));
-    return `${head.toString('latin1')}${text}${forms[ambiguous++ % forms.length] === 'long' ? '\0\xff' : '\x7f'}${rest}`;
-  });
-  const bytes = Buffer.from(`\0\0\0\0${String.fromCharCode(texts.length)}\0${entries.join('')}\xff`, 'latin1');
-  bytes.writeUInt32LE(bytes.length);
-  return bytes;
-}
-
-const stringOf = (bytes: Buffer): string => new FileBuilder(0, '').string(bytes).end().toString('latin1').slice(0, -9);
 const convert = (form: 'long' | 'short', bytes: Buffer): Uint8Array | undefined =>
   withBacklens(form, bytes, 0, bytes.length);
 const hasAmbiguousEntry = (bytes: Uint8Array): boolean =>
@@ -50,7 +33,7 @@ function loaded(file: Uint8Array): Harness {
   return node;
 }
 
-test.for(LENGTHS)(
+test.for(AMBIGUOUS_LENGTHS)(
   'a listpack with texts of %i bytes is converted in both directions, also from a mixture',
   (length) => {
     const texts = ['a', 'x'.repeat(length), 'b', 'y'.repeat(length)];
@@ -96,11 +79,31 @@ describe('short backlens', () => {
     expect(node.runList(read)).toEqual(reply);
   });
 
-  test.for(VALUES)('are converted in the payload of %s, since apply refuses them', ([, value, read, reply]) => {
-    const [node, payload] = [new Harness(), sealed(value, 14)];
-    expect(node.run('RESTORE', 'k', 0, payload)).toEqual(BAD_DATA);
-    expect(node.run('RESTORE', 'k', 0, withLongBacklens(payload)!)).toBe('OK');
-    expect(node.runList(read)).toEqual(reply);
+  test.for(VALUES)('are read in the payload of %s, also in a script', ([, value, read, reply]) => {
+    for (const way of [[], ['EVAL', 'return redis.call(unpack(ARGV))', 0]]) {
+      const node = new Harness();
+      expect(node.runList([...way, 'RESTORE', 'k', 0, sealed(value, 14)])).toBe('OK');
+      expect(node.runList(read)).toEqual(reply);
+    }
+  });
+
+  test.for(VALUES)(
+    "are converted in an import's payload of %s, for a cluster at the floor",
+    ([, value, read, reply]) => {
+      const node = new Harness({ dialect: { machineVersion: MACHINE_VERSION_FLOOR, forms: 'redis-7' } });
+      expect(node.run('RESTORE', 'k', 0, withLongBacklens(sealed(value, 14))!)).toBe('OK');
+      expect(node.runList(read)).toEqual(reply);
+    },
+  );
+
+  test('are read under HOLDFAST ONCE', () => {
+    const node = ManualNode.leader();
+    const client = node.connect();
+    client.sendBytes(
+      commandFrame(['HOLDFAST', 'ONCE', `${node.clock.wallMs()}-a`, 'RESTORE', 'k', 0, sealed(VALUES[0][1], 14)]),
+    );
+    while (node.commitAll().length > 0);
+    expect(client.take()).toBe('+OK\r\n');
   });
 
   test('give no new checksum to a payload that is damaged or cut', () => {
@@ -113,11 +116,9 @@ describe('short backlens', () => {
     ]);
   });
 
-  test("are read in Redis 8.10's compact hashes, outside the log", () => {
+  test("are read in Redis 8.10's compact hashes", () => {
     const node = new Harness();
-    const payload = sealed(`\x1d\0${short(TEXT)}${short('0', TEXT)}`, 15);
-    expect(node.run('RESTORE', 'k', 0, payload)).toHaveProperty('error');
-    expect(node.run('RESTORE', 'k', 0, sealed(Buffer.from(plainValueOf(payload)).toString('latin1'), 14))).toBe('OK');
+    expect(node.run('RESTORE', 'k', 0, sealed(`\x1d\0${short(TEXT)}${short('0', TEXT)}`, 15))).toBe('OK');
     expect(node.run('HGETALL', 'k')).toEqual([TEXT, TEXT]);
   });
 });
@@ -150,13 +151,21 @@ test('an ambiguous element is found among thousands of small ones, and only ther
   expect(dumpOf('decoy').equals(payloadOf(node.keyspace, handleOf(node, 'decoy')))).toBe(true);
 });
 
-test('DUMP gives a client no ambiguous entry, and gives a script the stored bytes, as in earlier releases', () => {
+test.for([
+  ['RPUSH', 'k', 'a', TEXT, 'b'],
+  ['HSET', 'k', 'f', TEXT],
+  ['ZADD', 'k', 1, TEXT],
+  ['XADD', 'k', 1, 'f', TEXT],
+])('after %s, DUMP gives a script the same portable payload as a client, and RESTORE takes it', (write) => {
   const node = new Harness();
-  node.run('RPUSH', 'k', 'a', TEXT, 'b');
+  node.settings['hash-max-listpack-value'] = node.settings['zset-max-listpack-value'] = TEXT.length;
+  node.runList(write);
   const stored = Buffer.from(payloadOf(node.keyspace, handleOf(node, 'k')));
-  expect(hasAmbiguousEntry(stored)).toBe(true);
-  expect(hasAmbiguousEntry(Buffer.from(node.run('DUMP', 'k') as string, 'latin1'))).toBe(false);
-  expect(node.run('EVAL', "return redis.call('DUMP', 'k')", 0)).toBe(stored.toString('latin1'));
+  const payload = Buffer.from(node.run('DUMP', 'k') as string, 'latin1');
+  expect([stored, payload].map((each) => withShortBacklens(each) !== undefined)).toEqual([true, false]);
+  expect(node.run('EVAL', "return redis.call('DUMP', 'k')", 0) === payload.toString('latin1')).toBe(true);
+  expect(node.run('EVAL', "return redis.call('RESTORE', 'copy', 0, redis.call('DUMP', 'k'))", 0)).toBe('OK');
+  expect(stored.equals(payloadOf(node.keyspace, handleOf(node, 'copy')))).toBe(true);
 });
 
 describe('an ambiguous stream', () => {

@@ -1,11 +1,10 @@
-// RESTORE and FUNCTION RESTORE take the payloads of Redis 8.10 and Valkey 9.2, and pass on only what older readers take.
+// RESTORE and FUNCTION RESTORE take the payloads of Redis 8.12 and Valkey 9.2, and pass on only what older readers take.
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { latin1Of } from '../../src/base/latin1.ts';
-import { NEWER_PAYLOADS_MACHINE_VERSION } from '../../src/base/machine-version.ts';
-import { Audience } from '../../src/commands/effects/effects.ts';
+import { type Arg, Audience } from '../../src/commands/effects/effects.ts';
 import { commandFrame } from '../../src/resp/frame.ts';
 import { startScript } from '../lib/child-script.ts';
-import { COMPACT_HASH, datedValkeyHash, sealed } from '../lib/payloads.ts';
+import { COMPACT_HASH, datedValkeyHash, listpackOf, sealed, stringOf } from '../lib/payloads.ts';
 import { ManualNode } from '../server/manual-node.ts';
 import { Harness } from './harness.ts';
 
@@ -14,19 +13,13 @@ const SOURCE = "#!lua name=l\nredis.register_function('f', function() end)";
 const LIBRARY = `\xf5${String.fromCharCode(SOURCE.length)}${SOURCE}`;
 const BAD_DATA = { error: 'ERR Bad data format' };
 
-const at = (machineVersion: number): Harness => new Harness({ dialect: { machineVersion, forms: 'redis-7' } });
-
-test.each([
-  [2, [9, 13, 80]],
-  [NEWER_PAYLOADS_MACHINE_VERSION - 1, [9, 13, 14, 80]],
-  [NEWER_PAYLOADS_MACHINE_VERSION, [9, 13, 14, 15, 80, 81]],
-])('machine version %d takes exactly the RDB versions %j', (machineVersion, taken) => {
-  const harness = at(machineVersion);
-  const versions = [9, 13, 14, 15, 16, 79, 80, 81, 82];
+test('RESTORE and FUNCTION RESTORE take exactly the known RDB versions', () => {
+  const harness = new Harness();
+  const versions = [9, 13, 14, 15, 16, 17, 18, 79, 80, 81, 82];
+  const taken = [9, 13, 14, 15, 16, 17, 80, 81];
   const restores = (version: number): boolean =>
     harness.run('RESTORE', 'k', 0, sealed(STRING, version), 'REPLACE') === 'OK';
   expect(versions.filter(restores)).toEqual(taken);
-  if (machineVersion === 2) return;
   const loads = (version: number): boolean =>
     harness.run('FUNCTION', 'RESTORE', sealed(LIBRARY, version), 'FLUSH') === 'OK';
   expect(versions.filter(loads)).toEqual(taken);
@@ -40,10 +33,12 @@ test("a payload of version 81 has Valkey's types", () => {
   expect(harness.run('RESTORE', 'other', 0, sealed('\x17\x00', 81))).toEqual(BAD_DATA);
 });
 
-test('a compact hash is taken only at version 15, and no payload may define a template', () => {
+test('a compact hash is taken only from version 15 on, and no payload may define a template', () => {
   const harness = new Harness();
-  expect(harness.run('RESTORE', 'h', 0, sealed(COMPACT_HASH, 15))).toBe('OK');
-  expect(harness.run('HGETALL', 'h')).toEqual(['f1', 'a', 'f2', '5']);
+  for (const version of [15, 17]) {
+    expect(harness.run('RESTORE', version, 0, sealed(COMPACT_HASH, version))).toBe('OK');
+    expect(harness.run('HGETALL', version)).toEqual(['f1', 'a', 'f2', '5']);
+  }
   const refused = [
     sealed(COMPACT_HASH, 14),
     sealed(COMPACT_HASH, 81),
@@ -72,7 +67,8 @@ test('a compact hash of a million fields is read with a small heap', async () =>
   expect(script.wholeLines()).toEqual([`4 ${6 + 2e6}`]);
 });
 
-test.each([15, 81])('no replica or standby gets a payload of version %d', (version) => {
+/** Returns what a replica, and then a standby, get for each of the commands. */
+function passedOn(...commands: (readonly Arg[])[]): string[] {
   const node = ManualNode.leader();
   const client = node.connect();
   const passed: string[] = [];
@@ -90,10 +86,22 @@ test.each([15, 81])('no replica or standby gets a payload of version %d', (versi
       },
       node.machine.keyspace,
     );
-  client.sendBytes(commandFrame(['RESTORE', 'k', 0, sealed(STRING, version)]));
-  client.sendBytes(commandFrame(['FUNCTION', 'RESTORE', sealed(LIBRARY, version), 'FLUSH']));
+  for (const command of commands) client.sendBytes(commandFrame(command));
   while (node.commitAll().length > 0);
-  expect(client.take()).toBe('+OK\r\n+OK\r\n');
+  expect(client.take()).toBe('+OK\r\n'.repeat(commands.length));
+  return passed;
+}
+
+test.each([10, 14])('no replica or standby gets a short backlen, in a payload of version %d', (version) => {
+  const list = `\x12\x01\x02${stringOf(listpackOf(['x'.repeat(16_378)], 'short'))}`;
+  expect(passedOn(['RESTORE', 'k', 0, sealed(list, version)])).toEqual(['whole k', 'whole k']);
+});
+
+test.each([15, 17, 81])('no replica or standby gets a payload of version %d', (version) => {
+  const passed = passedOn(
+    ['RESTORE', 'k', 0, sealed(STRING, version)],
+    ['FUNCTION', 'RESTORE', sealed(LIBRARY, version), 'FLUSH'],
+  );
   const portable = latin1Of(commandFrame(['FUNCTION', 'RESTORE', sealed(LIBRARY, 10), 'FLUSH']));
   expect(passed).toEqual(['whole k', 'whole k', portable, portable]);
 });

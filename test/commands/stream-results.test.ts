@@ -1,47 +1,43 @@
-// Results of streams that Redis 7.0 has wrong. They are corrected whatever the forms, and older logs keep them.
+// Results of streams that Redis 7.0 has wrong. They are corrected whatever the forms.
 import { expect, test } from 'vitest';
-import { AGREEMENT_MACHINE_VERSION } from '../../src/base/machine-version.ts';
 import { pair, Regions } from '../features/standby/regions.ts';
-import { ManualNode } from '../server/manual-node.ts';
-import { AS_REDIS_7, BY_DEFAULT } from './dialects.ts';
+import { BY_DEFAULT } from './dialects.ts';
 import { Harness } from './harness.ts';
 
 const FIVE = [1, 2, 3, 4, 5].map((id) => `XADD s ${id} f v`);
 const READ_ONE = ['XGROUP CREATE s g 0', 'XREADGROUP GROUP g c COUNT 1 STREAMS s >'];
 const READ_ALL = 'XREADGROUP GROUP g c STREAMS s >';
 
-/** Returns the last reply in an older log, and in a new one. */
-const lastReplies = (lines: string[], isImported = false) =>
-  [AS_REDIS_7, BY_DEFAULT].map((dialect) => {
-    const harness = new Harness({ dialect });
-    harness.context.isImported = isImported;
-    return [...FIVE, ...lines].map((line) => harness.runList(line.split(' '))).at(-1);
-  });
+function lastReply(lines: string[], isImported = false): unknown {
+  const harness = new Harness({ dialect: BY_DEFAULT });
+  harness.context.isImported = isImported;
+  return [...FIVE, ...lines].map((line) => harness.runList(line.split(' '))).at(-1);
+}
 
 test.each([
-  { lines: [...READ_ONE, 'XTRIM s MAXLEN 1'], lags: [4, 1] },
-  { lines: [...READ_ONE, 'XTRIM s MAXLEN 1', READ_ALL], lags: [3, 0] },
-  { lines: [...READ_ONE, 'XTRIM s MAXLEN 0'], lags: [4, 0] },
-  { lines: [...READ_ONE, 'XDEL s 2', READ_ALL], lags: [1, 0] },
-  { lines: ['XGROUP CREATE s g $ ENTRIESREAD 1000'], lags: [-995, 0] },
-  { lines: [...READ_ONE, 'XGROUP SETID s g $ ENTRIESREAD 1000'], lags: [-995, 0] },
-])('the lag after $lines', ({ lines, lags }) => {
-  const replies = lastReplies([...lines, 'XINFO GROUPS s']) as unknown[][][];
-  expect(replies.map(([group]) => group!.at(-1))).toEqual(lags);
+  { lines: [...READ_ONE, 'XTRIM s MAXLEN 1'], lag: 1 },
+  { lines: [...READ_ONE, 'XTRIM s MAXLEN 1', READ_ALL], lag: 0 },
+  { lines: [...READ_ONE, 'XTRIM s MAXLEN 0'], lag: 0 },
+  { lines: [...READ_ONE, 'XDEL s 2', READ_ALL], lag: 0 },
+  { lines: ['XGROUP CREATE s g $ ENTRIESREAD 1000'], lag: 0 },
+  { lines: [...READ_ONE, 'XGROUP SETID s g $ ENTRIESREAD 1000'], lag: 0 },
+])('the lag after $lines', ({ lines, lag }) => {
+  const [group] = lastReply([...lines, 'XINFO GROUPS s']) as unknown[][];
+  expect(group!.at(-1)).toBe(lag);
 });
 
 test('XSETID takes an id below a deleted one only from an import', () => {
   const lines = ['XDEL s 5', 'XSETID s 4'];
   const error = 'ERR The ID specified in XSETID is smaller than current max_deleted_entry_id';
-  expect(lastReplies(lines)).toEqual(['OK', { error }]);
-  expect(lastReplies(lines, true)).toEqual(['OK', 'OK']);
+  expect(lastReply(lines)).toEqual({ error });
+  expect(lastReply(lines, true)).toBe('OK');
 });
 
 test('a trim by id reaches entries added after XSETID moved back, but an import trims as its source', () => {
   const back = ['XDEL s 3 4 5', 'XSETID s 5 MAXDELETEDID 1', 'XSETID s 2'];
   const lines = [...back, 'XADD s 3 f v', 'XADD s 4 f v', 'XTRIM s MINID 4'];
-  expect(lastReplies(lines)).toEqual([2, 3]);
-  expect(lastReplies(lines, true)).toEqual([2, 2]);
+  expect(lastReply(lines)).toBe(3);
+  expect(lastReply(lines, true)).toBe(2);
 });
 
 test('a standby has the count of read entries that its primary has', async () => {
@@ -53,24 +49,22 @@ test('a standby has the count of read entries that its primary has', async () =>
   expect(b.ask('XINFO GROUPS s')).toEqual(a.ask('XINFO GROUPS s'));
 });
 
-test('new entries stay in order after an older log has moved the last id below a whole block', async () => {
+test('new entries stay in order after an import has moved the last id below a whole block', async () => {
   const regions = new Regions();
-  ManualNode.othersVersion = AS_REDIS_7.machineVersion;
   const a = regions.add('a', '--stream-node-max-entries', '4');
-  ManualNode.othersVersion = BY_DEFAULT.machineVersion;
   const b = regions.add('b');
-  for (const line of ['XADD s 50 f v', 'XADD s 51 f v', 'XDEL s 51', 'XTRIM s MINID 51', 'XSETID s 0']) a.ask(line);
-  a.node.othersRun(BY_DEFAULT.machineVersion);
+  for (const line of ['XADD s 50 f v', 'XADD s 51 f v', 'XDEL s 51', 'XTRIM s MINID 51']) a.ask(line);
+  expect(['MULTI', 'HOLDFAST IMPORTED', 'XSETID s 0', 'EXEC'].map((line) => a.ask(line)).at(-1)).toEqual(['OK', 'OK']);
   await regions.becomeStandby(b, a);
   const ids = FIVE.map((line) => a.ask(line));
   await regions.caughtUp(b, a);
   for (const region of [a, b]) expect((region.ask('XRANGE s - +') as string[][]).map(([id]) => id)).toEqual(ids);
 });
 
-test('radix-tree-nodes follows from the number of blocks, and only in older logs from the shape of their tree', () => {
+test('radix-tree-nodes follows from the number of blocks, not from the shape of their tree', () => {
   const ids = Array.from({ length: 820 }, (_, i) => i + 1);
-  const nodesAfter = (machineVersion: number, added: number[], deleted: number[]): unknown => {
-    const harness = new Harness({ dialect: { ...BY_DEFAULT, machineVersion } });
+  const nodesAfter = (added: number[], deleted: number[]): unknown => {
+    const harness = new Harness();
     harness.settings['stream-node-max-entries'] = 1;
     for (const id of added) harness.run('XADD', 's', id, 'f', 'v');
     for (const id of deleted) harness.run('XDEL', 's', id);
@@ -79,9 +73,7 @@ test('radix-tree-nodes follows from the number of blocks, and only in older logs
   };
   const [even, odd] = [0, 1].map((rest) => ids.filter((id) => id % 2 === rest)) as [number[], number[]];
   // A load adds only the blocks that are left, as the second stream does.
-  const nodesAt = (version: number): unknown[] => [nodesAfter(version, ids, odd), nodesAfter(version, even, [])];
-  expect(nodesAt(AGREEMENT_MACHINE_VERSION)).toEqual([11, 11]);
-  expect(nodesAt(AGREEMENT_MACHINE_VERSION - 1)).toEqual([21, 11]);
+  expect([nodesAfter(ids, odd), nodesAfter(even, [])]).toEqual([11, 11]);
 });
 
 test('only a block that will take more entries gets room for them', () => {

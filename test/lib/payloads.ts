@@ -19,3 +19,29 @@ export function datedValkeyHash(deadlineMs: number): string {
 
 /** Redis 8.10's type 31 with the fields f1 = a and f2 = 5. */
 export const COMPACT_HASH = '\x1f\x01\x02\x02f1\x02f2\x01a\xc0\x05';
+
+/** Lengths of the texts whose listpack entries have two forms of backlen. */
+export const AMBIGUOUS_LENGTHS = [16_378, 2_097_146];
+
+/** Returns a listpack of short texts and ambiguous ones, whose backlens take these forms in turn. */
+export function listpackOf(texts: readonly string[], ...forms: ('long' | 'short')[]): Buffer {
+  let ambiguous = 0;
+  const entries = texts.map((text) => {
+    if (text.length < 64)
+      return `${String.fromCharCode(0x80 | text.length)}${text}${String.fromCharCode(text.length + 1)}`;
+    const head = Buffer.of(0xf0, 0, 0, 0, 0);
+    head.writeUInt32LE(text.length, 1);
+    const rest = '\xff'.repeat(1 + AMBIGUOUS_LENGTHS.indexOf(text.length));
+    return `${head.toString('latin1')}${text}${forms[ambiguous++ % forms.length] === 'long' ? '\0\xff' : '\x7f'}${rest}`;
+  });
+  const bytes = Buffer.from(`\0\0\0\0${String.fromCharCode(texts.length)}\0${entries.join('')}\xff`, 'latin1');
+  bytes.writeUInt32LE(bytes.length);
+  return bytes;
+}
+
+/** Returns the bytes as a string of RDB, in latin1. */
+export function stringOf(bytes: Buffer): string {
+  const length = Buffer.of(0x80, 0, 0, 0, 0);
+  length.writeUInt32BE(bytes.length, 1);
+  return Buffer.concat([length, bytes]).toString('latin1');
+}

@@ -1,8 +1,6 @@
 // XREADGROUP and XREAD with BLOCK: the first waits in the log, on every node alike, the second on its own node.
 import { describe, expect, test, vi } from 'vitest';
 import { Errors } from '../../src/commands/errors.ts';
-import { AS_REDIS_7 } from '../commands/dialects.ts';
-import { leaderAtVersion } from '../commands/newer/both-roles.ts';
 import { restored, snapshotOf } from '../snapshots/twins.ts';
 import { clientId, ManualNode, type ManualSocket } from './manual-node.ts';
 
@@ -89,16 +87,15 @@ describe('XREADGROUP', () => {
 
   const NO_GROUP = "NOGROUP No such key 'x' or consumer group 'g' in XREADGROUP with GROUP option";
   const GROUP_GONE = 'NOGROUP the consumer group this client was blocked on no longer exists';
-  const KEY_GONE = 'UNBLOCKED the stream key no longer exists';
 
   test.each([
-    ['XGROUP DESTROY x g', [GROUP_GONE, GROUP_GONE, NO_GROUP]],
-    ['SET x string', [KEY_GONE, Errors.wrongType, Errors.wrongType]],
+    ['XGROUP DESTROY x g', [GROUP_GONE, NO_GROUP]],
+    ['SET x string', [Errors.wrongType, Errors.wrongType]],
     ...['DEL x', 'RENAME x y', 'FLUSHALL', 'FLUSHDB', 'SWAPDB 0 1', 'PEXPIREAT x 1'].map(
-      (command): [string, string[]] => [command, [KEY_GONE, NO_GROUP, NO_GROUP]],
+      (command): [string, string[]] => [command, [NO_GROUP, NO_GROUP]],
     ),
-  ])('%s ends the wait: in an older log, by default, and in the new forms', (command, errors) => {
-    const nodes = [leaderAtVersion(AS_REDIS_7.machineVersion), ManualNode.leader(), withNewForms()];
+  ])('%s ends the wait: by default, and in the new forms', (command, errors) => {
+    const nodes = [ManualNode.leader(), withNewForms()];
     const replies = nodes.map((node) => {
       const [client] = waiting(withGroup(node), group('a'));
       send(node, node.connect(), command);

@@ -1,5 +1,5 @@
-// Translates a source's RESTORE with a payload of Redis 8.10, Valkey 9.2 or a later release, so that a cluster at any
-// machine version takes it. The payload gets the footer of an earlier release, with a new checksum: Redis 8.10 replicates
+// Translates a source's RESTORE with a payload of Redis 8.10, Valkey 9.2 or a later release, so that a cluster of an
+// earlier release takes it. The payload gets the footer of an earlier release, with a new checksum: Redis 8.10 replicates
 // HIMPORT as a RESTORE without one. A compact hash becomes a plain one. The cluster refuses an unknown type.
 // Short backlens, in a payload of any release, become long ones.
 import { Crc64 } from '../../base/crc64.ts';

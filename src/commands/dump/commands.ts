@@ -2,11 +2,11 @@
 import type { Args } from '../../resp/args.ts';
 import { ValueType } from '../../store/keyspace/types.ts';
 import { RDB_VERSION } from '../../store/rdb/format.ts';
-import { FOOTER_BYTES, footerError, payloadVersion, portableVersionOf } from '../../store/rdb/payload-footer.ts';
+import { footerError, payloadVersion, portableVersionOf } from '../../store/rdb/payload-footer.ts';
 import { integerClamped } from '../arguments.ts';
 import { Steps, visitWhole } from '../common/visits.ts';
 import type { CommandContext } from '../context.ts';
-import { ALL_BUT_HOLDFAST, type Arg, Audience } from '../effects/effects.ts';
+import { ALL_BUT_HOLDFAST, Audience } from '../effects/effects.ts';
 import { hasKeyword, restoreEvents } from '../effects/events.ts';
 import { outcome, argList } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
@@ -27,9 +27,9 @@ const RESTORE_STEPS = 4000;
 function handleDump(context: CommandContext): void {
   const key = context.lookupRead(1);
   if (key === 0) return context.reply.null();
-  // A reply that a script or the log keeps must be the same in every release.
   const isKept = context.isInScript || (context.mode === 'apply' && !context.isLocalRead);
-  const payload = isKept ? payloadOf(context.keyspace, key) : payloadForAnyServer(context.keyspace, key, 'portable');
+  const isStored = isKept && context.old.keptDumpIsStoredForm;
+  const payload = isStored ? payloadOf(context.keyspace, key) : payloadForAnyServer(context.keyspace, key, 'portable');
   visitWhole(context, key);
   context.visit(DUMP_STEPS + payload.length * Steps.hashedByte);
   context.reply.bulk(payload, 0, payload.length);
@@ -107,13 +107,6 @@ function handleRestore(context: CommandContext): void {
   reply.ok();
 }
 
-/** Converts a payload with short backlens, which apply would refuse. Releases with older versions write none. */
-function restoreTranslated(args: Args): readonly Arg[] | undefined {
-  const isNewer = args.length(3) > FOOTER_BYTES && payloadVersion(args.bytes, args.end(3)) > RDB_VERSION;
-  const payload = isNewer ? withLongBacklens(args.view(3)) : undefined;
-  return payload && [...argList(args, 0, 3), payload, ...argList(args, 4)];
-}
-
 /** Makes the deadline absolute. A payload that Redis 7.0 or Valkey may not know goes only to other clusters. */
 const asRestore = outcome((effects, key, { args }) => {
   const { keyspace } = effects;
@@ -126,6 +119,8 @@ const asRestore = outcome((effects, key, { args }) => {
     rdbType === RdbStream.version5;
   const deadlineMs = Math.max(0, keyspace.expiryMs(key.handle));
   const absolute = deadlineMs === 0 || hasKeyword(args, 4, 'ABSTTL') ? [] : ['ABSTTL'];
+  // Most servers misread short backlens, and another cluster may not take them yet.
+  if (effects.audience !== 0 && withLongBacklens(args.view(3)) !== undefined) return effects.writeWhole(key);
   if (isNewer) effects.writeWhole(key, ALL_BUT_HOLDFAST);
   // A replica may misread the long backlens of this payload.
   else if ((effects.audience & Audience.redis) !== 0 && withShortBacklens(args.view(3)) !== undefined)
@@ -161,7 +156,6 @@ export const dumpCommands: readonly CommandSpec[] = [
     keyFlags: ['OW', 'update'],
     categories: ['keyspace', 'dangerous'],
     summary: "Makes a key of what DUMP gave, Redis's too",
-    translated: restoreTranslated,
     propagates: asRestore,
     events: restoreEvents,
     handler: handleRestore,

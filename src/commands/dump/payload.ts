@@ -10,7 +10,7 @@ import { RdbOutput } from '../../store/rdb/output.ts';
 import { endPayload, payloadVersion, portableVersionOf } from '../../store/rdb/payload-footer.ts';
 import { RdbReader } from '../../store/rdb/reader.ts';
 import { ValueWriter } from '../../store/rdb/value-writer.ts';
-import { RESTORE_MISSING_TYPES } from '../../store/rdb/walk.ts';
+import { MISSING_TYPES, NEWER_MISSING_TYPES } from '../../store/rdb/walk.ts';
 import type { CommandContext } from '../context.ts';
 import { DATED_TYPES } from '../hash/dated.ts';
 import { RdbStream } from '../stream/layout.ts';
@@ -37,7 +37,10 @@ export function payloadOf(keyspace: Keyspace, h: Handle, form: RdbForm = 'stored
   return parts.length === 1 ? parts[0]! : Buffer.concat(parts);
 }
 
-/** Returns a payload that no server can misread, for a client that may give it to any. */
+/**
+ * Returns a payload that no server can misread, for a client that may give it to any. A script can store a portable one,
+ * so a change of its bytes needs a new machine version.
+ */
 export function payloadForAnyServer(keyspace: Keyspace, h: Handle, form: 'portable' | 'plain'): Uint8Array {
   const payload = payloadOf(keyspace, h, form);
   return (keyspace.type(h) === ValueType.stream ? withShortBacklens(payload) : undefined) ?? payload;
@@ -66,7 +69,8 @@ export class PayloadReader {
       known
         .flatMap((each) => moduleIdsOf(each, old))
         .some((id) => id.every((byte, i) => bytes[start + 1 + i] === byte));
-    const missing = isKnownModule ? undefined : RESTORE_MISSING_TYPES[type];
+    if (old.restoreNamesNoTypeOfRedis812 && type in NEWER_MISSING_TYPES) return badData;
+    const missing = isKnownModule ? undefined : MISSING_TYPES[type];
     if (missing !== undefined) return `${badData}: it holds ${missing.one}, which Holdfast does not have yet`;
     if (old.restoreRefusesStreamsAndFieldDeadlines && [...Object.values(RdbStream), ...DATED_TYPES].includes(type))
       return badData;

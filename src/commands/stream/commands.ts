@@ -73,11 +73,10 @@ function settleId(id: Id, form: IdForm, last: Id, nowMs: number): boolean {
 }
 
 /** A copy does as its source has done, which may be older or a redis-server: the next entries and trims depend on it. */
-const keepsOrder = (context: CommandContext): boolean =>
-  !context.old.xaddKeepsDeletedAboveLastId && !context.isImported && !context.isFromCluster;
+const isCopy = (context: CommandContext): boolean => context.isImported || context.isFromCluster;
 
 function purgeAbove(context: CommandContext, key: Handle, lastId: Id): void {
-  if (!keepsOrder(context)) return;
+  if (isCopy(context) || context.old.deletedEntriesStayAboveLastId) return;
   streamsOf(context.keyspace).purgeAbove(lastId);
   context.effects?.addBookkeeping(context, key, 'PURGE', [idText(lastId, 0)]);
 }
@@ -242,7 +241,7 @@ function handleSetId(context: CommandContext): void {
   const words = streams.words(key);
   const root = streams.root(key);
   const isBelowDeleted = compareIds(id, 0, words, root + DELETED_ID) < 0;
-  if (keepsOrder(context) && isBelowDeleted)
+  if (isBelowDeleted && !isCopy(context) && !context.old.xsetidGoesBelowDeletedId)
     return reply.error('ERR The ID specified in XSETID is smaller than current max_deleted_entry_id');
   const length = streams.count(key);
   if (length > 0) {

@@ -178,7 +178,7 @@ function give(context: CommandContext, options: ReadOptions, source: Source, cou
   if (given === 0 || !isPending) propagateConsumer(context, places);
   if (after === undefined) propagatePosition(context, group, places);
   group.end(context);
-  if (after === undefined || context.old.historyReadCountsAsChange) context.dirty++;
+  if (after === undefined) context.dirty++;
 }
 
 const start = newId();

@@ -38,4 +38,16 @@ export const OF_PAYLOADS = {
     last: 17,
     was: 'RESTORE and slot moves refuse a listpack with a short backlen as damaged.',
   },
+  keptDumpIsStoredForm: {
+    last: 17,
+    was: 'A DUMP that a script calls or HOLDFAST ONCE keeps gives listpacks as they are stored, with long backlens.',
+  },
+  restoreRefusesRdb16And17: {
+    last: 17,
+    was: 'RESTORE and FUNCTION RESTORE refuse the payloads of Redis 8.12 (RDB version 17, and 16 in its previews).',
+  },
+  restoreNamesNoTypeOfRedis812: {
+    last: 17,
+    was: 'RESTORE refuses a compressed bitmap, or a set with TTLs on members, without naming the type.',
+  },
 } satisfies Behaviours;

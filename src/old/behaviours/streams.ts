@@ -50,17 +50,17 @@ export const OF_STREAMS = {
     last: 8,
     was: "A group's lag includes unread entries that were trimmed, or that an empty stream once had.",
   },
-  historyReadCountsAsChange: {
-    last: 8,
-    was: "XREADGROUP counts as a change even if it only reads a consumer's pending entries.",
-  },
   lostStreamUnblocksReader: {
     last: 8,
     was: 'A waiting XREADGROUP whose stream is deleted or replaced gets UNBLOCKED, not NOGROUP or WRONGTYPE.',
   },
-  xaddKeepsDeletedAboveLastId: {
+  xsetidGoesBelowDeletedId: {
     last: 8,
-    was: 'After XSETID has lowered the last id, XADD keeps the deleted entries above it in their blocks.',
+    was: 'XSETID takes an id below the highest deleted one.',
+  },
+  deletedEntriesStayAboveLastId: {
+    last: 8,
+    was: 'XSETID and XADD keep deleted entries above the last id, so a trim by id can miss the entries added behind them.',
   },
   xinfoCountsTreeNodes: {
     last: 12,

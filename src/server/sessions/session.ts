@@ -343,7 +343,7 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
     }
     assert(spec !== undefined, 'an accepted command must be known');
     if (this.#mustStall(spec, args)) return false;
-    if (spec.forLog !== undefined || spec.translated !== undefined) {
+    if (spec.forLog !== undefined) {
       if (!this.transaction.active && this.#stallsWrite()) return false;
       const logged = loggedForm(spec, args, server, this, server.engine.machine.users);
       if (typeof logged === 'string') return this.#reject(spec, logged);

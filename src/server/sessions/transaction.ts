@@ -42,22 +42,21 @@ export function recordError(bytes: number): string | undefined {
 
 /** Returns the command as the log must have it, or its error. */
 export function loggedForm(
-  { forLog, translated }: CommandSpec,
+  { forLog }: CommandSpec,
   args: Args,
   server: ServerApi,
   session: SessionApi,
   users: Users,
 ): Args | string {
-  const own = forLog?.(args, server, users, session);
-  if (typeof own === 'string') return own;
-  const command = own ?? translated?.(args);
+  const command = forLog?.(args, server, users, session);
+  if (typeof command === 'string') return command;
   if (command === undefined) return args;
   const bytes = commandFrame(command);
   const logged = new Args();
   assert(parseRequestInto(logged, bytes, 0, bytes.length), 'a command that was just encoded must parse');
   const error = recordError(bytes.length);
   if (error !== undefined) return error;
-  if (own !== undefined && logged.is(0, 'ACL')) server.accounts.changesUsers(session, own);
+  if (logged.is(0, 'ACL')) server.accounts.changesUsers(session, command);
   return logged;
 }
 

@@ -216,7 +216,7 @@ export interface ValueInput {
   int64(): number;
   double(): number;
   string(span: ByteSpan): void;
-  /** Reads a string that should be a listpack. Outside the log, short backlens become long ones. */
+  /** Reads a string that should be a listpack. Short backlens become long ones. */
   listpack(span: ByteSpan): void;
   /** Reads bytes that have no length of their own. */
   bytes(length: number, span: ByteSpan): void;

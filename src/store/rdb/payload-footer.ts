@@ -23,7 +23,7 @@ export function endPayload(output: RdbOutput, version = RDB_VERSION): void {
 const PORTABLE_REDIS_VERSION = 14;
 
 /**
- * Returns the version as which a payload's value is read, and which every cluster from machine version 3 on takes. A
+ * Returns the version as which a payload's value is read, and which every cluster takes. A
  * later version only adds types, so the value is either read correctly or refused for its type.
  */
 export const portableVersionOf = (version: number): number =>
@@ -33,7 +33,8 @@ export const portableVersionOf = (version: number): number =>
 function isRestored(version: number, old: Old): boolean {
   if (old.restoreRefusesRdb14 && version === 14) return false;
   if (old.restoreRefusesRdb15And81 && (version === 15 || version === 81)) return false;
-  return version <= 15 || version === 80 || version === 81;
+  if (old.restoreRefusesRdb16And17 && (version === 16 || version === 17)) return false;
+  return version <= 17 || version === 80 || version === 81;
 }
 
 /** Returns whether the payload has its checksum, and at least `contentMin` bytes before its footer. */

@@ -23,26 +23,24 @@ export interface MissingType {
   readonly parts: readonly RdbPart[];
 }
 
-/** Unsupported types that RESTORE names in its reply, which is an outcome: another one needs a new machine version. */
-export const RESTORE_MISSING_TYPES: Readonly<Record<number, MissingType>> = {
-  6: { one: 'a value of a module', many: 'values of modules', parts: [] }, // release candidates of Redis 4.0: only the module knows the end
-  7: { one: 'a value of a module', many: 'values of modules', parts: ['module id', 'module'] },
-  28: { one: 'an array', many: 'arrays', parts: ['array'] }, // Redis 8.8
-};
-
 const TIME = 8;
 const DATED_SET = { one: 'a set with TTLs on members', many: 'sets with TTLs on members' };
 
-/** Unsupported types of Redis 8.12, which only imports name. */
+/** Unsupported types of Redis 8.12. */
 export const NEWER_MISSING_TYPES: Readonly<Record<number, MissingType>> = {
   33: { one: 'a compressed bitmap', many: 'compressed bitmaps', parts: ['length', 'string'] },
   34: { ...DATED_SET, parts: [TIME, 'string'] },
   35: { ...DATED_SET, parts: [TIME, ['length', 'string']] },
 };
 
-/** Types that Holdfast does not support, by the numbers that `typeIn` returns. */
+/**
+ * Types that Holdfast does not support, by the numbers that `typeIn` returns. RESTORE names them in its reply, so another
+ * one needs a new machine version.
+ */
 export const MISSING_TYPES: Readonly<Record<number, MissingType>> = {
-  ...RESTORE_MISSING_TYPES,
+  6: { one: 'a value of a module', many: 'values of modules', parts: [] }, // release candidates of Redis 4.0: only the module knows the end
+  7: { one: 'a value of a module', many: 'values of modules', parts: ['module id', 'module'] },
+  28: { one: 'an array', many: 'arrays', parts: ['array'] }, // Redis 8.8
   ...NEWER_MISSING_TYPES,
 };
 

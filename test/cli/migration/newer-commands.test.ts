@@ -1,6 +1,6 @@
 // What later releases send their replicas, as an import says it to Holdfast.
 import { expect, test } from 'vitest';
-import { NEWER_PAYLOADS_MACHINE_VERSION } from '../../../src/base/machine-version.ts';
+import { MACHINE_VERSION_FLOOR } from '../../../src/base/machine-version.ts';
 import { StreamUnits } from '../../../src/cli/migration/stream-units.ts';
 import { Args } from '../../../src/resp/args.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
@@ -91,14 +91,13 @@ test('a payload that is laid out in another way is left for the cluster to refus
 });
 
 test.each([
-  [81, datedValkeyHash(4e12), ['token', 'abc', 'user', 'ada']],
   [82, datedValkeyHash(4e12), ['token', 'abc', 'user', 'ada']],
-  [15, '\x04\x01\x02f1\x01a', ['f1', 'a']],
+  [17, '\x04\x01\x02f1\x01a', ['f1', 'a']],
   [16, COMPACT_HASH, ['f1', 'a', 'f2', '5']],
 ])('RESTORE of version %d is translated for a cluster that refuses that version', (version, value, fields) => {
   const units = new StreamUnits(0, 0, 'source');
   units.feed(commandFrame(['RESTORE', 'h', '0', sealed(value, version)]));
-  const harness = new Harness({ dialect: { machineVersion: NEWER_PAYLOADS_MACHINE_VERSION - 1, forms: 'redis-7' } });
+  const harness = new Harness({ dialect: { machineVersion: MACHINE_VERSION_FLOOR, forms: 'redis-7' } });
   const args = new Args();
   for (const { bytes } of units.next()!.commands) {
     parseRequestInto(args, bytes, 0, bytes.length);

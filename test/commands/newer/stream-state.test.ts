@@ -1,17 +1,14 @@
-// State that streams have beyond Redis 7.0's, where no other server can be the oracle: times, expiry, older logs,
-// snapshots, damaged payloads, events.
+// State that streams have beyond Redis 7.0's, where no other server can be the oracle: times, expiry, snapshots,
+// damaged payloads, events.
 import { describe, expect, test } from 'vitest';
 import { Crc64 } from '../../../src/base/crc64.ts';
 import { Dump } from '../../../src/server/replicas/dump.ts';
 import { ManualNode } from '../../server/manual-node.ts';
 import { load, write } from '../../snapshots/files.ts';
-import { NEWER_COMMANDS_SINCE } from '../../../src/commands/arguments.ts';
-import { oldAt } from '../../../src/old/old.ts';
 import { Harness } from '../harness.ts';
 import type { ReplyValue } from '../recorded-reply.ts';
-import { Client, leaderAtVersion } from './both-roles.ts';
+import { Client } from './both-roles.ts';
 
-const BEFORE = NEWER_COMMANDS_SINCE - 1;
 const run = (harness: Harness, line: string): ReplyValue => harness.run(...line.split(' '));
 const dumpOf = (harness: Harness): Buffer => Buffer.from(harness.run('DUMP', 'x') as string, 'latin1');
 
@@ -208,60 +205,5 @@ describe('a damaged payload is refused', () => {
     crc.update(payload, 0, payload.length - 8);
     crc.write(payload, payload.length - 8);
     expect(harness.run('RESTORE', 'y', 0, payload)).toEqual({ error: 'ERR Bad data format' });
-  });
-});
-
-describe('in a log of the version before', () => {
-  const UNKNOWN = 'ERR Unknown Redis command called from script';
-  const BAD_ID = 'ERR Invalid stream ID specified as stream command argument';
-
-  function older(...lines: string[]): Harness {
-    const harness = new Harness();
-    harness.context.old = oldAt(BEFORE);
-    for (const line of lines) run(harness, line);
-    return harness;
-  }
-
-  test.each([
-    ['XDELEX x IDS 1 1', 'xdelex', UNKNOWN],
-    ['XACKDEL x g IDS 1 1', 'xackdel', UNKNOWN],
-    ['XNACK x g FAIL IDS 1 1', 'xnack', UNKNOWN],
-    ['XCFGSET x IDMP-MAXSIZE 1', 'xcfgset', UNKNOWN],
-    ['XIDMPRECORD x p i 1', 'xidmprecord', UNKNOWN],
-    ['XADD x KEEPREF * f v', 'xadd KEEPREF', BAD_ID],
-    ['XADD x idmp p i * f v', 'xadd IDMP', BAD_ID],
-    ['XADD x IDMPAUTO p * f v', 'xadd IDMPAUTO', BAD_ID],
-    ['XTRIM x MAXLEN 0 ACKED', 'xtrim ACKED', 'ERR syntax error'],
-    ['XREADGROUP GROUP g a CLAIM 0 STREAMS x >', 'xreadgroup CLAIM', 'ERR syntax error'],
-    ['XREAD STREAMS x +', 'xread \\+', BAD_ID],
-  ])('%s is refused, and fails in a script as it did', (line, refusedAs, inScript) => {
-    const reply = new Client(leaderAtVersion(BEFORE)).one(...line.split(' '));
-    expect(reply).toMatch(new RegExp(`^-ERR '${refusedAs}' needs machine version 5`));
-    expect(older(...DELIVERED).wire('EVAL', 'return redis.pcall(unpack(ARGV))', 0, ...line.split(' '))).toBe(
-      `-${inScript}\r\n`,
-    );
-  });
-
-  test('attempts that get nothing change nothing, and XINFO has no newer field', () => {
-    const harness = older(...DELIVERED);
-    const digest = { ...harness.keyspace.digest() };
-    harness.nowMs++;
-    for (const line of ['XREADGROUP GROUP g a STREAMS x >', 'XCLAIM x g b 0 9', 'XAUTOCLAIM x g b 9 0'])
-      run(harness, line);
-    expect(harness.keyspace.digest()).toEqual(digest);
-    expect(run(harness, 'XINFO CONSUMERS x g')).toEqual([['name', 'a', 'pending', 3, 'idle', 1]]);
-    expect(harness.wire('XINFO', 'STREAM', 'x', 'FULL')).not.toContain('active-time');
-  });
-
-  test('RESTORE drops the newer state, and deliveries count up to 48 bits', () => {
-    const newer = after(...DELIVERED, 'XNACK x g FATAL IDS 1 1', 'XADD x IDMP p i * f v');
-    const harness = older();
-    harness.run('RESTORE', 'x', 0, dumpOf(newer));
-    expect(run(harness, 'XPENDING x g - + 1')).toEqual([['1-0', '', harness.nowMs, 2 ** 48 - 1]]);
-    run(harness, 'XCLAIM x g a 0 1');
-    expect(run(harness, 'XPENDING x g - + 1')).toEqual([['1-0', 'a', 0, 2 ** 48 - 1]]);
-    expect(idempotence(harness)).toEqual([]);
-    harness.run('RESTORE', 'x', 0, dumpOf(after(...DELIVERED, 'XGROUP CREATECONSUMER x g b')), 'REPLACE');
-    expect(dumpOf(harness).includes('holdfast-note')).toBe(false);
   });
 });

@@ -2,16 +2,13 @@
 // trims by `~` depend on it. So a standby must keep and drop the same blocks as its primary. Where its blocks differ
 // anyway, it must still keep the same entries. XSETID can move the last id back below deleted entries.
 import { expect, test } from 'vitest';
-import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { payloadOf } from '../../../src/commands/dump/payload.ts';
 import { parseReplies, plain } from '../../../src/resp/reply-parser.ts';
 import { besideBoth } from '../../commands/beside-redis.ts';
-import { AS_REDIS_7 } from '../../commands/dialects.ts';
 import { parseReply } from '../../commands/recorded-reply.ts';
 import { type Region, Regions } from '../../features/standby/regions.ts';
 import { ONLY_TIER } from '../../lib/tiers.ts';
-import { ManualNode } from '../manual-node.ts';
 
 /** CI takes a sample. */
 const STREAMS = ONLY_TIER === 'ci' ? 100 : 600;
@@ -52,13 +49,6 @@ const ENTRIES = ['XRANGE', 'KEY', '-', '+'];
 test.each([
   { same: 'blocks', sizes: [3, 3], movesBack: false, read: BLOCKS },
   { same: 'blocks', sizes: [3, 3], movesBack: true, read: BLOCKS },
-  {
-    same: 'older blocks',
-    sizes: [3, 3],
-    movesBack: true,
-    read: BLOCKS.slice(0, 3),
-    version: AS_REDIS_7.machineVersion,
-  },
   { same: 'entries', sizes: [3, 100], movesBack: false, read: ENTRIES },
   { same: 'entries', sizes: [100, 2], movesBack: false, read: ENTRIES },
   { same: 'entries', sizes: [100, 1], movesBack: true, read: ENTRIES },
@@ -66,12 +56,9 @@ test.each([
   { same: 'entries', sizes: [3, 4], movesBack: true, read: ENTRIES },
 ])(
   'a standby has the $same of its primary after every trim: blocks of $sizes, XSETID $movesBack',
-  async ({ sizes, movesBack, read, version = MACHINE_VERSION }) => {
+  async ({ sizes, movesBack, read }) => {
     const regions = new Regions();
-    const [primary, standby] = [version, MACHINE_VERSION].map((each, i) => {
-      ManualNode.othersVersion = each;
-      return regions.add('ab'[i]!, '--stream-node-max-entries', `${sizes[0]}`);
-    });
+    const [primary, standby] = ['a', 'b'].map((name) => regions.add(name, '--stream-node-max-entries', `${sizes[0]}`));
     await regions.becomeStandby(standby!, primary!);
     standby!.node.machine.settings['stream-node-max-entries'] = sizes[1]!;
     const random = new Prng(1);
@@ -137,12 +124,14 @@ besideBoth('a replica that joins late', ['--stream-node-max-entries', '2'], (red
     expect((await redis().wire(reads)).map(parseReply)).toEqual(reads.map((read) => primary.ask(read)));
   });
 
-  test('takes an XSETID below a deleted id from an older log', async () => {
-    ManualNode.othersVersion = AS_REDIS_7.machineVersion;
+  test('takes an XSETID below a deleted id from an import', async () => {
     const primary = new Regions().add('a');
-    ManualNode.othersVersion = MACHINE_VERSION;
-    for (const line of ['XADD old 1 f v', 'XADD old 9 f v', 'XDEL old 9', 'XSETID old 1']) primary.ask(line);
-    const sent = replicate(primary, ['old'], () => primary.ask('XSETID old 3'));
+    const imported = (line: string): void => {
+      for (const each of ['MULTI', 'HOLDFAST IMPORTED', line, 'EXEC']) primary.ask(each);
+    };
+    for (const line of ['XADD old 1 f v', 'XADD old 9 f v', 'XDEL old 9']) primary.ask(line);
+    imported('XSETID old 1');
+    const sent = replicate(primary, ['old'], () => imported('XSETID old 3'));
     await redis().wire(sent);
     expect(await redis().one('XINFO', 'STREAM', 'old')).toContain('last-generated-id\r\n$3\r\n3-0');
   });
