@@ -192,7 +192,7 @@ export function parseStringOptions(args: Args, from: number, command: 'set' | 'g
 export const setComparison = (args: Args): Comparison | undefined =>
   args.count > 4 && parseStringOptions(args, 3, 'set') ? stringOptions.comparison : undefined;
 
-/** Accepts one kind of comparison, which may be repeated. NX or XX may follow it but not precede it, as in Redis. */
+/** Accepts one kind of comparison, which may be repeated. NX or XX after it are left to the handler of SET. */
 function takeComparison(args: Args, i: number): boolean {
   const options = stringOptions;
   const comparison = comparisonAt(args, i);

@@ -12,6 +12,7 @@ import { besideBoth, eachSeed, expectSame } from './beside-redis.ts';
 import { AS_REDIS_8 } from './dialects.ts';
 import { Harness } from './harness.ts';
 import { parseReply } from './recorded-reply.ts';
+import { withUpstreamFaults } from './upstream-faults.ts';
 
 /** Seeds that failed once. */
 const REGRESSIONS: readonly number[] = [];
@@ -315,7 +316,7 @@ besideBoth('streams', [], (redis, dialect) => {
     };
     [...half(), ...(isNew ? half() : half().flatMap(alikeInAllVersions))].forEach((command, i) => {
       const isEarly = !isNew && i < COMMANDS_PER_SEED / 2;
-      ours.context.old = oldAt(isEarly ? NEWER_COMMANDS_SINCE - 1 : dialect.machineVersion);
+      ours.context.old = withUpstreamFaults(oldAt(isEarly ? NEWER_COMMANDS_SINCE - 1 : dialect.machineVersion));
       const mayDiffer = isNew && movesBack(ours, command);
       run(command);
       if (mayDiffer && replies.at(-1) === '+OK\r\n') run(['DEL', command[1]!]);

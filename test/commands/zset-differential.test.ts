@@ -6,6 +6,7 @@ import { Prng } from '../../src/base/prng.ts';
 import { besideBoth, eachSeed } from './beside-redis.ts';
 import { AS_REDIS_8 } from './dialects.ts';
 import { Harness } from './harness.ts';
+import { withUpstreamFaults } from './upstream-faults.ts';
 import type { Oracle } from './oracle.ts';
 import { parseReply, type ReplyValue } from './recorded-reply.ts';
 
@@ -268,6 +269,7 @@ besideBoth('sorted sets', [], (server, dialect) => {
     const random = new Prng(seed, 1);
     const protocol = random.pick([2, 3] as const);
     const node = new Harness({ dialect, protocol });
+    node.context.old = withUpstreamFaults(node.context.old);
     const entries = random.pick([0, 5, 128]);
     node.settings['zset-max-listpack-entries'] = entries;
     await redis.wire([['hello', protocol], ['flushall'], ['config', 'set', 'zset-max-listpack-entries', entries]]);

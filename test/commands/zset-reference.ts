@@ -79,7 +79,8 @@ export class ZsetReference {
         }
         let value = numberOr0(score * first!.weight);
         if (!others.every(({ scores }) => scores.has(member))) continue;
-        for (const { weight, scores } of others) value = combine(value, scores.get(member)! * weight, aggregate);
+        for (const { weight, scores } of others)
+          value = combine(value, numberOr0(scores.get(member)! * weight), aggregate);
         result.push({ member, score: value });
       }
     }

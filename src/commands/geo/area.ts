@@ -4,6 +4,7 @@
 // What must hold: stored results depend on it, so all arithmetic is exactly defined (base/trigonometry.ts). Cells come
 // in Redis's order, which shows in unsorted results.
 import { arcSine, cosine, sine } from '../../base/trigonometry.ts';
+import type { Old } from '../../old/old.ts';
 import { type Cell, cellAt, HALVINGS_MAX, LATITUDE_MAX, Place, southOf, westOf } from './cells.ts';
 import { type Bounds, type Polygon, RADIANS } from './polygon.ts';
 
@@ -100,6 +101,18 @@ function isTooSmall(cell: Cell, bounds: Bounds): boolean {
   );
 }
 
+/** Returns whether the cell and its neighbours cover the bounds without going around the earth. */
+function covers({ column, row, halvings }: Cell, { west, east, south, north }: Bounds): boolean {
+  return (
+    westOf(column - 1, halvings) <= west &&
+    westOf(column + 2, halvings) >= east &&
+    southOf(row - 1, halvings) <= south &&
+    southOf(row + 2, halvings) >= north
+  );
+}
+
+const WORLD: readonly Cell[] = [0, 1].flatMap((column) => [0, 1].map((row) => ({ column, row, halvings: 1 })));
+
 /** Steps to the east and north. */
 const AROUND: ReadonlyArray<readonly [number, number]> = [
   [0, 1],
@@ -123,14 +136,16 @@ function reachOf({ center, polygon, isBox, radius, width, height, unitM }: Area)
 }
 
 /** Returns the cells in search order. */
-export function cellsOf(area: Area): Cell[] {
+export function cellsOf(area: Area, old: Old): readonly Cell[] {
   const { longitude } = area.center;
-  // The centre of a polygon may be nearer to a pole than any cell.
+  // In an old log the centre of a polygon may be nearer to a pole than any cell.
   const latitude = Math.max(-LATITUDE_MAX, Math.min(LATITUDE_MAX, area.center.latitude));
   let halvings = halvingsFor(reachOf(area), latitude);
   let own = cellAt(longitude, latitude, halvings);
   const bounds = halvings > 1 ? (area.polygon?.bounds ?? boundsOf(area)) : undefined;
   if (bounds !== undefined && isTooSmall(own, bounds)) own = cellAt(longitude, latitude, --halvings);
+  // The centre of a polygon that is wider than half the earth lies on the far side.
+  if (area.polygon !== undefined && !covers(own, area.polygon.bounds) && !old.polygonMayExceedItsCells) return WORLD;
   const cells = [own];
   for (const [east, north] of AROUND) {
     if (bounds !== undefined && halvings > 1 && !isNeeded(own, bounds, east, north)) continue;

@@ -4,7 +4,8 @@
 // What must hold: stored results depend on it, so all arithmetic is exactly defined.
 import { arcTangentOfRatio } from '../../base/circular.ts';
 import { cosine, sine } from '../../base/trigonometry.ts';
-import type { Place } from './cells.ts';
+import type { Old } from '../../old/old.ts';
+import { LATITUDE_MAX, type Place } from './cells.ts';
 
 export const RADIANS = Math.PI / 180;
 
@@ -32,8 +33,11 @@ export class Polygon {
     };
   }
 
-  /** Sets `center` to the direction of the sum of the vertices' unit vectors. */
-  locateCenter(center: Place): void {
+  /**
+   * Sets `center` to the direction of the sum of the vertices' unit vectors. If that is nearer to a pole than any place,
+   * takes the middle of the bounds.
+   */
+  locateCenter(center: Place, old: Old): void {
     let [x, y, z] = [0, 0, 0];
     this.#longitudes.forEach((degrees, i) => {
       const longitude = degrees * RADIANS;
@@ -44,6 +48,10 @@ export class Polygon {
     });
     center.longitude = arcTangentOfRatio(y, x) / RADIANS;
     center.latitude = arcTangentOfRatio(z, Math.sqrt(x * x + y * y)) / RADIANS;
+    if (Math.abs(center.latitude) <= LATITUDE_MAX || old.polygonCenterMayBePole) return;
+    const { west, east, south, north } = this.bounds;
+    center.longitude = (west + east) / 2;
+    center.latitude = (south + north) / 2;
   }
 
   /** Returns whether a ray from the place to the east crosses an odd number of edges. */

@@ -184,7 +184,7 @@ function parseQuery({ args, old }: CommandContext, form: SearchForm, view: ZsetV
     const what = form.stores === 'always' ? 'GEOSEARCHSTORE' : 'STORE option in GEORADIUS';
     return `ERR ${what} is not compatible with WITHDIST, WITHHASH and WITHCOORD options`;
   }
-  query.area.polygon?.locateCenter(query.area.center);
+  query.area.polygon?.locateCenter(query.area.center, old);
   if (form.center === 'option' && query.shape !== 'polygon') {
     if (centers.size === 0) return `ERR exactly one of FROMMEMBER or FROMLONLAT can be specified for ${args.latin1(0)}`;
     if (query.shape === undefined)
@@ -206,7 +206,7 @@ function collect(context: CommandContext, view: ZsetView, area: Area, found: Fou
   // Each member is tested against every edge of a polygon, which takes two arguments.
   const testSteps = TEST_STEPS + (area.polygon === undefined ? 0 : context.args.count / 2);
   context.visit(AREA_STEPS);
-  for (const cell of cellsOf(area)) {
+  for (const cell of cellsOf(area, context.old)) {
     const from = view.countBelowScore(scoreOfCell(cell, false), false);
     let left = view.countBelowScore(scoreOfCell(cell, true), false) - from;
     if (left > 0) view.seek(from);

@@ -11,6 +11,7 @@ import { Errors, wrongArity } from '../errors.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { streamDeleteCommands } from './delete.ts';
 import { streamGroupCommands } from './group-commands.ts';
+import { capEntriesRead } from './groups.ts';
 import { idempotenceCommands, identityOf, refusesDuplicate, remember } from './idempotence.ts';
 import {
   compareIds,
@@ -25,7 +26,7 @@ import {
   setMilliseconds,
 } from './ids.ts';
 import { streamInfoCommands } from './info.ts';
-import { ADDED, DELETED_ID, STREAM_ENTRY_BYTES_MAX, LAST_ID, setBigint } from './layout.ts';
+import { ADDED, bigintAt, DELETED_ID, STREAM_ENTRY_BYTES_MAX, LAST_ID, setBigint } from './layout.ts';
 import { streamReadCommands } from './read.ts';
 import { entryBytes } from './streams.ts';
 import { trimByPolicy, trimKeepingReferences } from './trim.ts';
@@ -110,8 +111,8 @@ function handleAdd(context: CommandContext): void {
   else streams.begin(db, key);
   if (streams.hasBlockAbove(last)) purgeAbove(context, h, last);
   const entries = settings['stream-node-max-entries'];
-  streams.append(added, args, options.at + 1, { bytes: settings['stream-node-max-bytes'], entries });
-  const trim = options.strategy === 'none' ? undefined : trimOf(options, entries);
+  streams.append(added, args, options.at + 1, { bytes: settings['stream-node-max-bytes'], entries }, context.old);
+  const trim = options.strategy === 'none' ? undefined : trimOf(context, options);
   const entry = (): Arg[] => [idText(added, 0), ...argList(args, options.at + 1)];
   let trimmed = 0;
   if (trim !== undefined && policy === 'KEEPREF') trimmed = trimKeepingReferences(context, h, trim, entry);
@@ -125,14 +126,14 @@ function handleAdd(context: CommandContext): void {
 }
 
 function handleTrim(context: CommandContext): void {
-  const { args, db, keyspace, reply, settings } = context;
+  const { args, db, keyspace, reply } = context;
   const options = parseTrimOptions(args, false, context);
   if (typeof options === 'string') return reply.error(options);
   const key = context.lookupWrite(1);
   if (key === 0) return reply.integer(0);
   if (!isStream(context, key)) return;
   const streams = streamsOf(keyspace);
-  const trim = trimOf(options, settings['stream-node-max-entries']);
+  const trim = trimOf(context, options);
   const { policy = 'KEEPREF' } = options;
   if (policy === 'KEEPREF' && !streams.trims(key, trim)) return reply.integer(0);
   streams.begin(db, key);
@@ -256,7 +257,10 @@ function handleSetId(context: CommandContext): void {
   context.effects?.add(context, ['XSETID', args.view(1), ...argList(args, 2)]);
   if (movesBack) purgeAbove(context, key, id);
   copyId(id, 0, words, root + LAST_ID);
-  if (added !== undefined) setBigint(words, root + ADDED, added);
+  if (added !== undefined) {
+    if (added < bigintAt(words, root + ADDED)) capEntriesRead(context, key, added);
+    setBigint(words, root + ADDED, added);
+  }
   if (!isZeroId(deletedId, 0)) copyId(deletedId, 0, words, root + DELETED_ID);
   streams.endUnwatched(db, key);
   context.dirty++;

@@ -1,10 +1,21 @@
 // Groups as commands use them: found by name, changed within one change of the stream (streams.ts).
 import type { Database, Handle } from '../../store/keyspace/database.ts';
+import { BTreeCursor } from '../../store/memory/btree-cursor.ts';
 import { printed } from '../arguments.ts';
+import { Steps } from '../common/visits.ts';
 import type { CommandContext } from '../context.ts';
 import type { Arg } from '../effects/effects.ts';
 import type { GroupForm } from './group-form.ts';
-import { bigintAt, CONSUMER_WORDS, GROUP_LAST_ID, GROUP_READ, GROUP_WORDS, NEVER } from './layout.ts';
+import {
+  bigintAt,
+  CONSUMER_WORDS,
+  GROUP_LAST_ID,
+  GROUP_READ,
+  GROUP_WORDS,
+  GROUPS,
+  NEVER,
+  setBigint,
+} from './layout.ts';
 import { type Streams } from './streams.ts';
 import { idText, streamsOf, streamToWrite } from './values.ts';
 
@@ -169,6 +180,29 @@ export function propagatePosition(context: CommandContext, { at, own }: OpenGrou
   if (context.effects === undefined) return;
   const read = String(bigintAt(own, at + GROUP_READ));
   propagateOfGroup(context, places, 'SETID', [idText(own, at + GROUP_LAST_ID), 'ENTRIESREAD', read]);
+}
+
+/**
+ * Lowers to `added` the count of each group of the stream at argument 1 that has read more, within a change. The new
+ * counts are propagated, so another cluster's XSETID changes none.
+ */
+export function capEntriesRead(context: CommandContext, key: Handle, added: bigint): void {
+  if (context.old.xsetidKeepsEntriesRead || context.isFromCluster) return;
+  const { args, effects, keyspace } = context;
+  const streams = streamsOf(keyspace);
+  const form = streams.form.groups;
+  const groups = new BTreeCursor();
+  for (form.names.seekRank(streams.words(key), streams.root(key) + GROUPS, 0, groups); groups.valid; groups.next()) {
+    context.visit(Steps.element);
+    const group = new OpenGroup(streams, key, groups.handle);
+    const { at, handle, own } = group;
+    if (bigintAt(own, at + GROUP_READ) <= added) continue;
+    context.visit(Steps.change);
+    group.change(() => setBigint(own, at + GROUP_READ, added));
+    const { bytes, start, end } = form.nameOf(handle, GROUP_WORDS);
+    const position = [idText(own, at + GROUP_LAST_ID), 'ENTRIESREAD', String(added)];
+    effects?.addFor(context, key, ['XGROUP', 'SETID', args.view(1), bytes.subarray(start, end), ...position]);
+  }
 }
 
 /** States a pending entry as it is now. */

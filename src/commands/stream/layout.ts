@@ -104,6 +104,10 @@ export const SAME_FIELDS = 2;
 
 const TWO_32 = 0x1_0000_0000;
 
+/** Returns whether 64 bits are 2^63 − 1. */
+export const isLargest = (words: Uint32Array, at: number): boolean =>
+  words[at] === 0x7fff_ffff && words[at + 1] === 0xffff_ffff;
+
 /** Increments 64 bits. */
 export function addOne(words: Uint32Array, at: number): void {
   if (words[at + 1]!++ === 0xffff_ffff) words[at]!++;

@@ -3,6 +3,7 @@
 import { unreachable } from '../../base/assert.ts';
 import { KiB, MiB } from '../../base/limits.ts';
 import type { ReplicatedSettings } from '../../base/replicated-settings.ts';
+import type { Old } from '../../old/old.ts';
 import type { Args } from '../../resp/args.ts';
 import type { Database } from '../../store/keyspace/database.ts';
 import type { KeyspaceContext } from '../../store/keyspace/keyspace-context.ts';
@@ -20,6 +21,7 @@ import { compareIds, copyId, ID_MAX, ID_WORDS, type Id, IdText } from './ids.ts'
 import {
   ADDED,
   addOne,
+  isLargest,
   BLOCK_HEAD_BYTES,
   BLOCKS,
   DELETED,
@@ -61,6 +63,10 @@ export interface Trim {
   readonly isApproximate: boolean;
   /** Most entries to remove; 0: no limit. */
   readonly limit: number;
+  /** Keep an emptied block whose last entry, a deleted one, is not below `minId`. */
+  readonly keepsEmptiedBlock: boolean;
+  /** End in the first block that need not go whole, even if the filter has left the stream too long. */
+  readonly endsInLastBlock: boolean;
 }
 
 /** Decides entry by entry what a trim deletes. Must not use the shared cursor. */
@@ -198,7 +204,7 @@ export class Streams implements TypeValues {
   }
 
   /** Appends an entry. Its fields and values begin at argument `from`. */
-  append(id: Id, args: Args, from: number, limits: BlockLimits): void {
+  append(id: Id, args: Args, from: number, limits: BlockLimits, old: Old): void {
     const { form } = this;
     const [words, root] = [this.#words, this.#root];
     const list = this.#list;
@@ -230,7 +236,7 @@ export class Streams implements TypeValues {
     this.#putEntry(block, id, args, from, fields, isSame);
     words[root + ROOT_COUNT]!++;
     words[root + LENGTH]!++;
-    addOne(words, root + ADDED);
+    if (!isLargest(words, root + ADDED) || old.entriesAddedOverflows) addOne(words, root + ADDED);
     copyId(id, 0, words, root + LAST_ID);
     if (words[root + LENGTH] === 1) copyId(id, 0, words, root + FIRST_ID);
   }
@@ -467,18 +473,26 @@ export class Streams implements TypeValues {
       if (!goesWhole) block = form.warm(words, root, block);
       const count = goesWhole ? entries : this.#markTrimmed(block, trim, filter);
       deleted += count;
-      if (isBeyond && count === entries) {
+      if (count === entries && (isBeyond || (count > 0 && !trim.keepsEmptiedBlock))) {
         onDrop?.(form.lastIdOf(block));
         form.remove(words, root, block);
         this.#countOut(entries);
-        continue;
+        if (isBeyond) continue;
+        break;
       }
+      const goesOn = isBeyond || this.#mayTrimBehind(block, trim, filter);
       if (count > 0) this.#countDeleted(block, count);
-      if (!isBeyond) break;
+      if (!goesOn) break;
       rank++;
     }
     if (deleted > 0) this.noteFirst();
     return deleted;
+  }
+
+  /** Returns whether a trim by length may find entries to delete behind a block in which the filter has kept some. */
+  #mayTrimBehind(block: Handle, { endsInLastBlock, minId }: Trim, filter: TrimFilter | undefined): boolean {
+    if (filter === undefined || minId !== undefined || endsInLastBlock) return false;
+    return !filter.keepsFrom(this.form.lastIdOf(block));
   }
 
   /** Returns whether the trim removes the whole block. */

@@ -127,7 +127,18 @@ function parseStrategy(args: Args, options: TrimOptions): string | undefined {
   return options.minId === undefined ? badId : undefined;
 }
 
-export function trimOf({ isApproximate, lengthMax, limit, minId }: TrimOptions, entriesMax: number): Trim {
+export function trimOf(context: CommandContext, { isApproximate, lengthMax, limit, minId }: TrimOptions): Trim {
+  const { old, settings } = context;
+  const entriesMax = settings['stream-node-max-entries'];
   const byDefault = entriesMax === 0 ? ENTRIES_DEFAULT : Math.min(BLOCKS_MAX * entriesMax, ENTRIES_MAX);
-  return { lengthMax, minId, isApproximate, limit: limit >= 0 ? limit : isApproximate ? byDefault : 0 };
+  return {
+    lengthMax,
+    minId,
+    isApproximate,
+    limit: limit >= 0 ? limit : isApproximate ? byDefault : 0,
+    // Another cluster states which blocks it has dropped (trim.ts).
+    keepsEmptiedBlock: old.trimKeepsEmptiedBlock || context.isFromCluster,
+    // The source of an import ends there before Redis 8.12, and its entries must not be lost.
+    endsInLastBlock: old.ackedTrimEndsInLastBlock || context.isImported,
+  };
 }

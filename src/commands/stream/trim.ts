@@ -51,12 +51,14 @@ export function trimKeepingReferences(context: CommandContext, key: Handle, trim
     return deleted;
   }
   add(byLength, ALL_BUT_HOLDFAST);
+  // An emptied block goes even if it reaches the threshold. Another cluster drops it only by a higher one.
+  const bound = minId && (isZeroId(dropped, 0) || compareIds(dropped, 0, minId, 0) < 0) ? minId : undefined;
   const first = streams.seek(key, ID_MIN, false);
-  if (first.valid && (minId ? compareIds(first.id, 0, minId, 0) < 0 : compareIds(first.id, 0, dropped, 0) <= 0))
+  if (first.valid && (bound ? compareIds(first.id, 0, bound, 0) < 0 : compareIds(first.id, 0, dropped, 0) <= 0))
     effects.addWhole(context, key, Audience.holdfast);
   else {
     // MINID treats blocks without live entries as this trim did. MAXLEN settles the entries where blocks differ.
-    add(minId ? ['MINID', idText(minId, 0)] : thresholdThrough(dropped), Audience.holdfast);
+    add(bound ? ['MINID', idText(bound, 0)] : thresholdThrough(dropped), Audience.holdfast);
     effects.add(context, ['XTRIM', args.view(1), 'MAXLEN', '=', length], Audience.holdfast);
   }
   return deleted;

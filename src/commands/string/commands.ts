@@ -55,6 +55,10 @@ function handleSet(context: CommandContext): void {
     if (error !== undefined) return reply.error(error);
     expiryMs = keptDeadline(expiryMs);
   }
+  // The gate can't refuse this: Redis 8.8 takes such a command, and sends it to an import as it is.
+  const hasTwoConditions = options.comparison !== undefined && (options.nx || options.xx);
+  if (hasTwoConditions && !context.isImported && !context.old.setTakesNxAfterComparison)
+    return reply.error(Errors.syntax);
   const key = options.get ? context.lookupWriteCounted(1) : context.lookupWrite(1);
   if (options.get && key !== 0 && !isString(context, key)) return;
   const isMet = meetsConditions(context, key);

@@ -129,22 +129,31 @@ function unite(draft: ZsetDraft, sources: Sources, aggregate: Aggregate, members
  * Returns the score in the intersection of the first source's current member, already loaded; NaN if another source
  * lacks it.
  */
-function scoreOfAll(score: number, first: MemberSource, sources: Sources, aggregate: Aggregate): number {
+function scoreOfAll(
+  score: number,
+  first: MemberSource,
+  sources: Sources,
+  aggregate: Aggregate,
+  spreadsNan = false,
+): number {
   let value = numberOr0(weighted(score, sources.weight(0), aggregate));
   for (let i = 1; i < sources.count; i++) {
     const other = sources.handle(i) === sources.handle(0) ? score : sources.scoreIn(i, first);
     if (Number.isNaN(other)) return NaN;
-    value = combine(value, weighted(other, sources.weight(i), aggregate), aggregate);
+    const term = weighted(other, sources.weight(i), aggregate);
+    value = combine(value, spreadsNan ? term : numberOr0(term), aggregate);
   }
   return value;
 }
 
-function intersect(draft: ZsetDraft, sources: Sources, aggregate: Aggregate): void {
+function intersect(context: CommandContext, draft: ZsetDraft, sources: Sources, aggregate: Aggregate): void {
+  // An import must get the scores that Redis has computed.
+  const spreadsNan = context.old.intersectionSpreadsNan || context.isImported;
   const view = sources.view(0);
   for (view.seek(0); view.valid; view.next()) {
     const { score } = view;
     sources.load(view);
-    const value = scoreOfAll(score, view, sources, aggregate);
+    const value = scoreOfAll(score, view, sources, aggregate, spreadsNan);
     if (Number.isNaN(value)) continue;
     sources.countResult(view);
     draft.add(value, view.memberBytes, view.memberStart, view.memberEnd);
@@ -216,7 +225,7 @@ function handle(context: CommandContext, form: Form): void {
   const stores = form.result === 'store';
   draft.begin(db, args.bytes, stores ? args.start(1) : 0, stores ? args.end(1) : 0);
   if (form.operation === 'diff') subtract(draft, sources);
-  else if (form.operation === 'inter') intersect(draft, sources, query.aggregate);
+  else if (form.operation === 'inter') intersect(context, draft, sources, query.aggregate);
   else if (
     !unite(
       draft,

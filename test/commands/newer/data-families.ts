@@ -76,6 +76,12 @@ function stringBasics(random: Prng, key: () => string): Maker[] {
 const getsTwoReplies = (command: Command): boolean =>
   command.includes('GET') && command.some((arg, i) => /^IFD/.test(String(arg)) && String(command[i + 1]).length !== 16);
 
+/** Redis 8.8.0 takes NX or XX after a comparison in SET, which later releases refuse. */
+function hasTwoConditions(command: Command): boolean {
+  const at = command.findIndex((arg) => /^IF/i.test(String(arg)));
+  return command[0] === 'SET' && at >= 0 && command.slice(at).some((arg) => arg === 'NX' || arg === 'XX');
+}
+
 function conditions(random: Prng): Maker {
   const key = (): string => `k${random.below(4)}`;
   const digest = (): string => {
@@ -103,7 +109,7 @@ function conditions(random: Prng): Maker {
   ]);
   return function allowed(): Command {
     const command = next();
-    return getsTwoReplies(command) ? allowed() : command;
+    return getsTwoReplies(command) || hasTwoConditions(command) ? allowed() : command;
   };
 }
 

@@ -221,14 +221,29 @@ export const withoutUnused = (reply: string): string =>
 export const BLOCK_ENTRIES = 4;
 const options = ['--stream-node-max-entries', String(BLOCK_ENTRIES)];
 
+/** Returns a source of all commands, including trims in which Redis 8.8.0 has faults. */
+export function anyStreamCommands(random: Prng): () => Command {
+  const { common, ofRedis } = new StreamCommands(random);
+  const makers = [...common, ...ofRedis];
+  return () => random.pick(makers)();
+}
+
+/** Returns whether Redis 8.8.0 may end this trim early, or keep a block that it has emptied. */
+function mayMeetFault(command: Command): boolean {
+  const has = (word: string): boolean => command.some((arg) => String(arg).toUpperCase() === word);
+  return has('MINID') ? !has('~') || has('DELREF') || has('ACKED') : has('MAXLEN') && has('ACKED');
+}
+
 export const REDIS_STREAMS = {
   name: 'streams of Redis 8',
   server: REDIS_8,
   options,
   commands: (random) => {
-    const { common, ofRedis } = new StreamCommands(random);
-    const makers = [...common, ...ofRedis];
-    return () => random.pick(makers)();
+    const next = anyStreamCommands(random);
+    return function allowed(): Command {
+      const command = next();
+      return mayMeetFault(command) ? allowed() : command;
+    };
   },
   comparable: (reply, command) => withoutUnused(withoutTimes(reply, command)),
 } satisfies Family;

@@ -10,8 +10,10 @@ import { load, write } from '../../snapshots/files.ts';
 import { besideNewer, besideRedis, eachSeed, expectSame } from '../beside-redis.ts';
 import { Harness } from '../harness.ts';
 import type { Oracle } from '../oracle.ts';
+import { withUpstreamFaults } from '../upstream-faults.ts';
 import { type Command, compareFamily } from './compare.ts';
 import {
+  anyStreamCommands,
   BLOCK_ENTRIES,
   REDIS_STREAMS,
   STREAM_FAMILIES,
@@ -84,7 +86,8 @@ besideNewer(REDIS_8, 'dumps of streams', dumpOptions, (oracle) => {
       const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'holdfast-streams-'));
       onTestFinished(() => fs.rmSync(dir, { recursive: true }));
       await theirs.wire([['FLUSHALL'], ['CONFIG', 'SET', 'dir', dir]]);
-      const next = REDIS_STREAMS.commands(random);
+      ours.context.old = withUpstreamFaults(ours.context.old);
+      const next = anyStreamCommands(random);
       for (let round = 0; round < ROUNDS; round++) {
         const commands = Array.from({ length: 150 }, next);
         const replies = await theirs.wire(commands);

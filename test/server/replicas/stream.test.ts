@@ -12,7 +12,7 @@ import { Dump } from '../../../src/server/replicas/dump.ts';
 import { type StreamReader, ReplicaStream } from '../../../src/server/replicas/stream.ts';
 import { RdbReader } from '../../../src/store/rdb/reader.ts';
 import { Harness } from '../../commands/harness.ts';
-import { REDIS_STREAMS, STREAM_KEYS } from '../../commands/newer/stream-families.ts';
+import { anyStreamCommands, STREAM_KEYS } from '../../commands/newer/stream-families.ts';
 import { freshSeed } from '../../lib/seeds.ts';
 import { WRITES, type Make, type Situation } from '../../snapshots/any-command.ts';
 
@@ -204,7 +204,7 @@ test.each([freshSeed()])(
     const random = new Prng(seed);
     const source = new Source();
     source.nowMs = 1_700_000_000_000;
-    const next = REDIS_STREAMS.commands(random);
+    const next = anyStreamCommands(random);
     const view = (server: Harness): unknown[] =>
       STREAM_KEYS.flatMap((key) => [
         server.run('XRANGE', key, '-', '+'),

@@ -2,6 +2,7 @@
 // search may pause. Hot: indexes typed arrays directly.
 import { type Area, cellsOf, distanceWithin } from '../../../../commands/geo/area.ts';
 import { locate, Place, scoreOfCell } from '../../../../commands/geo/cells.ts';
+import { TODAY } from '../../../../old/old.ts';
 import type { NumberField } from '../index/number-field.ts';
 import type { Ordinal, Range } from '../index/store.ts';
 import type { QueryVector, VectorField } from '../index/vector-field.ts';
@@ -169,7 +170,11 @@ export class AreaLeaf extends Leaf {
   plan(): Work<Candidates | undefined> {
     const { postings } = this.#field;
     return this.candidatesIn(
-      cellsOf(this.#area).map((cell) => ({ postings, min: scoreOfCell(cell, false), max: scoreOfCell(cell, true) })),
+      cellsOf(this.#area, TODAY).map((cell) => ({
+        postings,
+        min: scoreOfCell(cell, false),
+        max: scoreOfCell(cell, true),
+      })),
     );
   }
 
