@@ -2,7 +2,13 @@
 // all shards. There is no way back after that, so it first looks at every shard, and changes none if one is not ready.
 import { OperationalError } from '../base/errors.ts';
 import { greatest } from '../base/extremes.ts';
-import { MACHINE_VERSION, releasesRunning } from '../base/machine-version.ts';
+import {
+  isBelowFloor,
+  MACHINE_VERSION,
+  MACHINE_VERSION_FLOOR,
+  releasesRunning,
+  whyTooOld,
+} from '../base/machine-version.ts';
 import { RespClient, type RespAddress } from '../client/resp-client.ts';
 import { slotProblems } from '../features/shards/cli/list.ts';
 import { addressOfLeader, askShards } from '../features/shards/cli/reach.ts';
@@ -58,18 +64,31 @@ export async function finishUpgrade(args: string[]): Promise<void> {
   for (const [name, member] of await groupsAt(target))
     groups.push({ name, member, ...(await atLeader(member, versionsAt)) });
   // A leader of the earlier release does not know that it is behind, so this command's own release counts too.
-  const wanted = greatest(
+  const newest = greatest(
     groups.map(({ versionMax }) => versionMax),
     MACHINE_VERSION,
   );
+  // An unfinished upgrade to the previous release is finished by itself, which leaves the way back to that release.
+  const wanted = groups.some(({ version }) => isBelowFloor(version)) ? MACHINE_VERSION_FLOOR : newest;
   const obstacles = groups.flatMap(({ name, version, versionMax, waitsFor }) => {
     if (version >= wanted) return [];
-    if (versionMax < wanted) return `the leader of ${name} does not run ${releasesRunning(wanted)}`;
+    if (versionMax < wanted)
+      return (
+        whyTooOld(`the leader of ${name}`, versionMax) ??
+        `the leader of ${name} does not run ${releasesRunning(wanted)}`
+      );
     return waitsFor === '' ? [] : `${name} waits for ${waitsFor} to be upgraded or started`;
   });
   if (obstacles.length > 0) throw notFinished(obstacles.join('; '));
   for (const { name, member, version } of groups) {
-    if (version < wanted) await atLeader(member, (client) => client.ask('HOLDFAST', 'FINISHUPGRADE'));
-    print(`${name} ${version < wanted ? 'has risen to' : 'was already at'} machine version ${wanted}`);
+    if (version < wanted) await atLeader(member, (client) => raise(client, wanted));
+    print(
+      `${name} ${version < wanted ? `has risen to machine version ${wanted}` : `was already at machine version ${version}`}`,
+    );
   }
+}
+
+/** Raises the leader's log to `wanted`. A leader of a later release would go beyond it, and reaches the floor unasked. */
+async function raise(client: RespClient, wanted: number): Promise<void> {
+  if ((await versionsAt(client)).versionMax <= wanted) await client.ask('HOLDFAST', 'FINISHUPGRADE');
 }

@@ -3,6 +3,7 @@
 // back.
 import { spawn } from 'node:child_process';
 import { errorText, OperationalError } from '../base/errors.ts';
+import { isBelowFloor, MACHINE_VERSION_FLOOR, whyTooOld } from '../base/machine-version.ts';
 import { RespClient, textOf, type RespAddress } from '../client/resp-client.ts';
 import { takeFlag, takeOption } from '../platform/options.ts';
 import { print, ProgressLine, tableText } from '../platform/terminal.ts';
@@ -73,6 +74,7 @@ class Rolling {
   async run(): Promise<void> {
     const first = await this.#until('a leader', () => this.#view());
     demandWhole(first);
+    demandFloor(await this.#until('the machine version', () => this.#versions(first.leader)));
     // Witnesses come first: they may not know the login, and then nothing is restarted.
     const followers = first.members.filter(({ name }) => name !== first.leader);
     followers.sort((a, b) => Number(a.hasData) - Number(b.hasData));
@@ -222,6 +224,16 @@ const hasApplied = (address: RespAddress, index: number): Promise<boolean> =>
       !isLoading && Number(textOf(fieldsOf(await client.ask('HOLDFAST', 'STATUS')).get('applied-index')!)) >= index
     );
   });
+
+/** Refuses to begin while a member of this release would be refused by the others, or would serve nothing. */
+function demandFloor({ version, versionMax }: Versions): void {
+  if (!isBelowFloor(version)) return;
+  const reason =
+    whyTooOld('the leader', versionMax) ??
+    `the cluster is at machine version ${version}, and this release serves none below ${MACHINE_VERSION_FLOOR}: finish ` +
+      `the upgrade to release 0.${MACHINE_VERSION_FLOOR} first, with holdfast upgrade --finish`;
+  throw new OperationalError('CONFIG', `nothing was restarted: ${reason}`);
+}
 
 /** Refuses to begin while a member does not vote: restarting another might leave no majority. */
 function demandWhole({ members }: View): void {

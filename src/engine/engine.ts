@@ -138,7 +138,12 @@ export class Engine implements ApplyHost {
     this.machine = options.machine;
     this.machine.marker = options.marker;
     this.logClock = new LogClock(options.clock);
-    this.logVersion = new LogVersion(options, this.logClock, (entry) => this.#send(entry, options.clock.monotonicMs()));
+    this.logVersion = new LogVersion(
+      options,
+      this.logClock,
+      (entry) => this.#send(entry, options.clock.monotonicMs()),
+      () => options.host.stateChanged(),
+    );
     this.logQuota = new LogQuota(options.clock, {
       leads: () => this.role === 'leader',
       openBytes: () => this.#batch.records.recordBytes,
@@ -212,11 +217,16 @@ export class Engine implements ApplyHost {
     return this.#applyLoop;
   }
 
-  /**
-   * True while this node's data are given to nobody: it has none, has dropped out, or still applies entries that were
-   * committed before its start, or before it got the other members' data.
-   */
+  /** True while this node's data are given to nobody. */
   get loading(): boolean {
+    return this.lacksState || this.logVersion.isBelowFloor;
+  }
+
+  /**
+   * True while this node has no data, has dropped out, or still applies entries that were committed before its start,
+   * or before it got the other members' data. Old data alone keep it neither from leading nor from judging logins.
+   */
+  get lacksState(): boolean {
     const replayTo = Math.max(this.#options.replayTo ?? 0, this.#healedAt);
     return !this.machine.bootstrapped || this.isOut || this.machine.appliedIndex < replayTo;
   }
@@ -229,7 +239,7 @@ export class Engine implements ApplyHost {
   setOut(isOut: boolean): void {
     this.isOut = isOut;
     if (isOut) this.#snapshotWriter?.abandon('it has dropped out');
-    this.#readiness.tick(this.loading, this.#options.clock.monotonicMs());
+    this.#readiness.tick(this.lacksState, this.#options.clock.monotonicMs());
     this.#options.link.send({ type: 'out', isOut });
     this.#options.clock.endOfTurn(() => this.#options.host.stateChanged());
   }
@@ -274,7 +284,7 @@ export class Engine implements ApplyHost {
 
   /** A leader that hands over keeps its batch for the successor: consensus would refuse it when the term ends. */
   get #holdsBatch(): boolean {
-    return this.isSettling || this.requests.isTransferring;
+    return this.isSettling || this.requests.isTransferring || this.logVersion.isBelowFloor;
   }
 
   /** True when too much is on its way to the log: sockets should not be read until `uncongested`. */
@@ -361,6 +371,7 @@ export class Engine implements ApplyHost {
 
   /** Proposes a record as leader, ahead of the open batch. Nobody learns whether it is applied. */
   proposeAlone(kind: RecordKind, fill: (builder: RecordBuilder) => void): void {
+    assert(!this.logVersion.isBelowFloor, 'the first entry that a leader adds to an old log raises it');
     const entry = entryOfNobody(kind, fill, this.machine.version, this.logClock.nowMs());
     this.#send(entry, this.#options.clock.monotonicMs());
   }
@@ -724,7 +735,7 @@ export class Engine implements ApplyHost {
     const now = this.#options.clock.monotonicMs();
     this.#options.marker?.beat();
     this.#options.link.poll();
-    this.#readiness.tick(this.loading, now);
+    this.#readiness.tick(this.lacksState, now);
     const isBehind = !this.#readiness.isReady && !this.isLeader;
     if (isBehind || !this.#applyLoop.isPaused) this.reads.expire(isBehind, this.lateError);
     this.#failLate(now);

@@ -8,11 +8,6 @@ import { parseMultibulk, parseRequestInto } from '../resp/multibulk.ts';
 import type { Machine } from './machine/machine.ts';
 import { PayloadReader, RecordBuilder, RecordKind, RecordView } from './machine/record-codec.ts';
 
-/** First machine version with records of kind `refused`; before, all records are taken. */
-const REFUSED_MACHINE_VERSION = 2;
-/** First machine version with scripts, which are told of the lack of memory. */
-const SCRIPTS_MACHINE_VERSION = 3;
-
 const view = new RecordView();
 const args = new Args();
 const encoder = new TextEncoder();
@@ -44,8 +39,7 @@ export function withoutGrowth(
   error: string,
   areSegmentsFull: boolean,
 ): Uint8Array {
-  const { table, version } = machine;
-  if (version < REFUSED_MACHINE_VERSION) return records;
+  const { table } = machine;
   const mayGrow = (): boolean => {
     const spec = table.lookup(args);
     return spec !== undefined && isRefusedForMemory(spec, areSegmentsFull);
@@ -64,7 +58,7 @@ export function withoutGrowth(
       kept.end();
     } else {
       kept.append(records.subarray(view.start, view.end), 1);
-      if (version >= SCRIPTS_MACHINE_VERSION) kept.markShortOfMemory(areSegmentsFull);
+      kept.markShortOfMemory(areSegmentsFull);
     }
   }
   return kept.bytes.subarray(0, kept.length);

@@ -513,7 +513,7 @@ export class Node {
       mustDrop: this.#memory.mustDrop,
       replace: (index) => server.replaceSnapshot(index),
       onLoaded: (bytes, ms) => server.restartCost.noteLoad(bytes, ms),
-      isReplaying: () => server.engine.loading,
+      isReplaying: () => server.engine.lacksState,
       discard,
       clock: this.#clock,
       logger: this.#logger,
@@ -592,7 +592,7 @@ export class Node {
         clock: this.#clock,
         logger: this.#logger,
         // An earlier process may have acknowledged the entries that this one still replays.
-        writtenIndex: () => Math.max(engine.machine.writtenIndex, engine.loading ? engine.commitIndex : 0),
+        writtenIndex: () => Math.max(engine.machine.writtenIndex, engine.lacksState ? engine.commitIndex : 0),
         snapshots,
         own: this.#backup.own,
         waitMsMax: ARCHIVE_SHARE * timeoutMs,

@@ -1,11 +1,13 @@
-import { afterAll, expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { EntryKind, entryMachineVersion, makeEntry } from '../../src/base/entry.ts';
 import type { MemberVersion } from '../../src/base/interfaces/link.ts';
+import { MACHINE_VERSION_FLOOR as FLOOR } from '../../src/base/machine-version.ts';
 import { noEvents } from '../../src/commands/effects/events.ts';
 import { wholeKeys } from '../../src/commands/effects/propagation.ts';
 import { family, ONE_KEY, type CommandSpec } from '../../src/commands/spec.ts';
+import { CommandTable } from '../../src/commands/table.ts';
 import { digestText, MACHINE_VERSION } from '../../src/engine/machine/machine.ts';
-import { COMMAND_VERSIONS } from '../../src/old/arrivals.ts';
+import { COMMAND_VERSIONS, lacksCommand } from '../../src/old/arrivals.ts';
 import { ManualNode } from '../server/manual-node.ts';
 
 /** Came with the newest version: writes the version that apply has told it. */
@@ -17,12 +19,12 @@ const NEWER = family({ group: 'string' })('newer', {
   keys: ONE_KEY,
   since: '7.0.0',
   summary: 'For this test',
-  handler: ({ reply, machineVersion }) => reply.integer(machineVersion),
+  handler: ({ old, reply }) => reply.integer(old.version),
 });
 
-const versions = COMMAND_VERSIONS as Map<string, number>;
-versions.set('newer', MACHINE_VERSION);
-afterAll(() => versions.delete('newer'));
+// The newest version need not have a command of its own.
+(COMMAND_VERSIONS as Map<string, number>).set('newer', MACHINE_VERSION);
+vi.spyOn(CommandTable.prototype, 'isLater').mockImplementation((spec, old) => lacksCommand(old, spec.name, true));
 
 /** Is as old as the log, but its option NEW came with the newest version. */
 const OLDER: CommandSpec = {
@@ -66,21 +68,24 @@ test('a cluster of new builds begins at the newest version', () => {
   expect(client.take()).toBe(`:${MACHINE_VERSION}\r\n`);
 });
 
-test('a new cluster waits a moment for members that are not there yet, and no longer', () => {
-  const node = leaderAmong(MACHINE_VERSION, 0);
-  expect(node.machine.bootstrapped).toBe(false);
-  node.clock.pass(1000);
-  expect(node.proposals).toEqual([]);
-  node.clock.pass(1100);
-  node.commitAll();
-  expect(node.machine.bootstrapped).toBe(true);
-  expect(node.machine.version).toBe(1);
-});
+test.each([MACHINE_VERSION, FLOOR])(
+  'a new cluster waits a moment for a member, and then begins with those of version %i',
+  (version) => {
+    const node = leaderAmong(version, 0);
+    expect(node.machine.bootstrapped).toBe(false);
+    node.clock.pass(1000);
+    expect(node.proposals).toEqual([]);
+    node.clock.pass(1100);
+    node.commitAll();
+    expect(node.machine.bootstrapped).toBe(true);
+    expect(node.machine.version).toBe(version);
+  },
+);
 
 test('a later option of an old command is refused with the name of the node that is behind, until that is upgraded', () => {
-  const node = leaderAmong(MACHINE_VERSION, 1);
+  const node = leaderAmong(MACHINE_VERSION, FLOOR);
   const client = node.connect();
-  const refusal = `-ERR 'older NEW' needs machine version ${MACHINE_VERSION} and the cluster is at 1 until every member runs it: node n3 runs version 1 and has to be upgraded\r\n`;
+  const refusal = `-ERR 'older NEW' needs machine version ${MACHINE_VERSION} and the cluster is at ${FLOOR} until every member runs it: node n3 runs version ${FLOOR} and has to be upgraded\r\n`;
   client.send('OLDER new');
   expect(client.take()).toBe(refusal);
   client.send('MULTI');
@@ -89,7 +94,7 @@ test('a later option of an old command is refused with the name of the node that
   expect(client.take()).toBe(`+OK\r\n${refusal}+OK\r\n`);
   client.send('OLDER old');
   node.commitAll();
-  expect(client.take()).toBe(':1\r\n');
+  expect(client.take()).toBe(`:${FLOOR}\r\n`);
   node.deliver(running(MACHINE_VERSION, MACHINE_VERSION));
   node.commitAll();
   client.send('OLDER new');
@@ -98,34 +103,34 @@ test('a later option of an old command is refused with the name of the node that
 });
 
 test('an older build among the members keeps the log at its version: what needs a newer one is refused, with its name', () => {
-  const node = leaderAmong(MACHINE_VERSION, 1);
+  const node = leaderAmong(MACHINE_VERSION, FLOOR);
   const client = node.connect();
   client.send('NEWER x');
   expect(client.take()).toBe(
-    `-ERR 'newer' needs machine version ${MACHINE_VERSION} and the cluster is at 1 until every member runs it: node n3 runs version 1 and has to be upgraded\r\n`,
+    `-ERR 'newer' needs machine version ${MACHINE_VERSION} and the cluster is at ${FLOOR} until every member runs it: node n3 runs version ${FLOOR} and has to be upgraded\r\n`,
   );
   client.send('MULTI');
   client.send('NEWER x');
   client.send('EXEC');
   expect(client.take()).toMatch(/^\+OK\r\n-ERR 'newer' needs .*n3.*\r\n-EXECABORT .*\r\n$/);
   client.send('SET a 1');
-  expect(entryMachineVersion(node.proposals[0]!.entry)).toBe(1);
+  expect(entryMachineVersion(node.proposals[0]!.entry)).toBe(FLOOR);
   node.commitAll();
   client.take();
   client.send(INFO);
   expect(versionLines(client.take())).toEqual([
-    'machine_version:1',
+    `machine_version:${FLOOR}`,
     `machine_version_max:${MACHINE_VERSION}`,
     'machine_version_waits_for:n3',
     'machine_version_held_by:',
   ]);
-  node.deliver(running(0, 1));
+  node.deliver(running(0, FLOOR));
   client.send('NEWER x');
-  expect(client.take()).toContain('node n2 cannot be reached, node n3 runs version 1');
+  expect(client.take()).toContain(`node n2 cannot be reached, node n3 runs version ${FLOOR}`);
 });
 
 test('the leader raises the version once every member is there and runs it; it never falls again', () => {
-  const node = leaderAmong(MACHINE_VERSION, 1);
+  const node = leaderAmong(MACHINE_VERSION, FLOOR);
   const before = digestText(node.machine.digest());
   node.deliver(running(MACHINE_VERSION, 0));
   expect(node.proposals).toEqual([]);
@@ -138,7 +143,7 @@ test('the leader raises the version once every member is there and runs it; it n
   node.commitAll();
   expect(node.machine.version).toBe(MACHINE_VERSION);
   expect(digestText(node.machine.digest())).not.toBe(before);
-  node.deliver(running(1, 1));
+  node.deliver(running(FLOOR, FLOOR));
   const client = node.connect();
   client.send('NEWER x');
   expect(entryMachineVersion(node.proposals[0]!.entry)).toBe(MACHINE_VERSION);
@@ -154,7 +159,7 @@ test('the leader raises the version once every member is there and runs it; it n
 });
 
 test('a raise that the log refused is proposed again', () => {
-  const node = leaderAmong(1, 1);
+  const node = leaderAmong(FLOOR, FLOOR);
   node.deliver(running(MACHINE_VERSION, MACHINE_VERSION));
   const [raise] = node.proposals;
   node.outbox.splice(0);
@@ -164,7 +169,7 @@ test('a raise that the log refused is proposed again', () => {
 });
 
 test('a follower raises nothing, and learns of the version from the log', () => {
-  const node = leaderAmong(1, 1);
+  const node = leaderAmong(FLOOR, FLOOR);
   node.state('follower', 2, 2);
   node.noop();
   node.deliver(running(MACHINE_VERSION, MACHINE_VERSION));

@@ -511,6 +511,11 @@ export class ManualNode {
     this.deliver({ type: 'state', role, leader, term });
   }
 
+  /** Commits an entry that another process has proposed. */
+  commitOther(entry: Uint8Array): void {
+    this.#commit(entry, 0);
+  }
+
   noop(): void {
     this.#commit(makeEntry(EntryKind.noop, 0, 0, 0, new Uint8Array(0)), 0);
   }

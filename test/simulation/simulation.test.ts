@@ -52,6 +52,14 @@ describe('the cluster in simulation', () => {
     expect(entries, `seeds from ${first}`).toBeGreaterThan(EDGE_ENTRIES);
   });
 
+  test.each([9, 16])('a log of machine version %i is raised before it takes a write', (startVersion) => {
+    const totals = newTotals();
+    for (let seed = 1; seed <= 4; seed++)
+      addTo(totals, mustHold({ seed, startIndex: 1000, startVersion, chaosMs: 3000 }));
+    expect(totals.counts['logs below the floor']).toBe(4);
+    expect(totals.counts['acknowledged']).toBeGreaterThan(0);
+  });
+
   test('versions of keys that wrap many times', () => {
     const totals = newTotals();
     for (let seed = 1; seed <= WRAP_SEEDS; seed++)

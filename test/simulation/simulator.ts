@@ -145,6 +145,8 @@ export interface RunOptions extends Sizes {
    * that name their faults or have seeded bugs.
    */
   readonly startIndex?: number;
+  /** Machine version of the state at `startIndex`. */
+  readonly startVersion?: number;
   /** Bits of the log index in a key's version. If absent, the seed chooses; 32 in the same runs as above. */
   readonly versionBits?: number;
   /** Whether the disks are nearly full; needs snapshots. If absent, the seed chooses; off in runs with seeded bugs. */

@@ -1,5 +1,4 @@
-// Reasons why writes that a follower has forwarded are in no log. A code never changes its meaning. Builds up to 0.13.0
-// send no code, and read none (frozen-forward.ts).
+// Reasons why writes that a follower has forwarded are in no log. A code never changes its meaning.
 
 /** Codes with which a leader returns a batch. docs/protocols.md says what the follower does about each. */
 export const FORWARD_CODES = ['not-leader', 'log-full', 'disks-full'] as const;

@@ -5,7 +5,6 @@
 const PATTERNS = {
   'unknown-command': /unknown command/i,
   'unknown-subcommand': /unknown subcommand/i,
-  'needs-version': /needs machine version/i,
   'no-password': /without any password configured/,
   'key-forbidden': /^NOPERM .*permissions to access .*key/,
   'save-in-progress': /already in progress/,

@@ -7,7 +7,6 @@ import type { SlotSet } from '../../base/slot-set.ts';
 import { errorOf, RespClient, type Arg } from '../../client/resp-client.ts';
 import { slotOfName } from '../../commands/cluster/slots.ts';
 import { IMPORT_KEY } from '../../commands/keys/import-key.ts';
-import { IMPORT_SLOTS_SINCE } from '../../commands/keys/importing.ts';
 import { commandFrame } from '../../resp/frame.ts';
 import { databasesOf, infoOf, keysOf } from '../live-server.ts';
 import { clientAddresses } from '../members-command.ts';
@@ -67,14 +66,7 @@ async function openLane(
   { address, slots }: SlotOwner,
   options: LaneOptions,
 ): Promise<Lane & { databases: number }> {
-  const info = await infoOf(client, 'cluster', 'raft');
-  const version = Number(info.get('machine_version'));
-  if (!isPlain(options) && version < IMPORT_SLOTS_SINCE)
-    throw new OperationalError(
-      'CONFIG',
-      `${client.address} runs at machine version ${version}, and an import from a Redis Cluster or into shards needs ` +
-        `${IMPORT_SLOTS_SINCE}: upgrade all its members first`,
-    );
+  const info = await infoOf(client, 'cluster');
   const databases = info.get('cluster_enabled') === '1' ? 1 : await databasesOf(client);
   const key = isPlain(options) ? IMPORT_KEY : positionKey(slots);
   const cluster = await ExactlyOnce.open(await clientAddresses(address, client), key, options);

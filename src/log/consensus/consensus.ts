@@ -58,9 +58,6 @@ import { ReadRequests } from './read-requests.ts';
 import { Sickness } from './sickness.ts';
 import { TransferRequests } from './transfer-requests.ts';
 
-/** First machine version whose members exchange messages about records that ended a process. */
-const POISON_MACHINE_VERSION = 4;
-
 export class Consensus {
   readonly #options: ConsensusOptions;
   readonly #state: NodeState;
@@ -193,7 +190,6 @@ export class Consensus {
       guard: (input) => this.#guard(input),
       connectedMember: (node) => this.#memberNews.members.find(({ id }) => id === node && this.#peers.isConnected(id)),
       // Reports of health and these requests came with the same release.
-      readsRequests: (node) => this.#sickness.reportOf(node) !== undefined,
     });
   }
 
@@ -252,11 +248,11 @@ export class Consensus {
       clock,
       logger,
       memberName: (node) => this.#peers.name(node),
-      canAsk: (node) => this.#peers.isLogged(node) && this.#peers.versionOf(node) >= POISON_MACHINE_VERSION,
+      canAsk: (node) => this.#peers.isLogged(node),
       isRejoining: (node) => this.#peers.isRejoining(node),
       hasLostMember: (since) => this.#departures.since(since),
       send: (to, message) => {
-        if (this.#peers.versionOf(to) >= POISON_MACHINE_VERSION) transport.send(to, encodePoisonMessage(message), []);
+        if (this.#peers.isConnected(to)) transport.send(to, encodePoisonMessage(message), []);
       },
       isHandover: (place) => this.#describe(place)?.isHandover === true,
       readIndex: (done) => this.#reads.ask(done, this.#now()),

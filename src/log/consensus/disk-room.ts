@@ -39,7 +39,7 @@ export interface DiskRoomOptions {
 
 export class DiskRoom {
   readonly #options: DiskRoomOptions;
-  /** Last answer of each follower, and its tick. Those with ample room, or of an older release, add no report. */
+  /** Last answer of each follower, and its tick. Those with ample room add no report. */
   readonly #answers = new Map<number, { readonly report: RoomReport | undefined; readonly tick: number }>();
   #ticks = 0;
   #handoverTick = 0;

@@ -22,9 +22,8 @@ import type { Founder } from '../../base/inquiry.ts';
 import type { LogStore } from '../../base/interfaces/log-store.ts';
 import type { PeerIdentity } from '../../base/interfaces/transport.ts';
 import { MiB } from '../../base/limits.ts';
-import { releasesRunning } from '../../base/machine-version.ts';
-import { otherDirectoryRefusal, removedRefusal } from '../../base/refusals/frozen-handshake.ts';
-import type { HandshakeRefusal } from '../../base/refusals/handshake.ts';
+import { releasesRunning, whyTooOld } from '../../base/machine-version.ts';
+import { type HandshakeRefusal, otherDirectoryRefusal, removedRefusal } from '../../base/refusals/handshake.ts';
 import type { Entry } from '../raft/types.ts';
 import type { PeerAddresses } from './peer-addresses.ts';
 
@@ -36,8 +35,6 @@ export interface IncarnationChange {
   readonly wasLogOnly?: boolean;
 }
 
-/** First machine version whose builds know witnesses. */
-const WITNESS_SINCE = 6;
 /** Newest ids that a report covers even if their members were removed: a peer's older log may still count them. */
 const REPORTED_IDS = 100;
 const SCAN_BYTES_MAX = MiB;
@@ -235,15 +232,12 @@ export class Incarnations {
     const { nodeId, incarnation, machineVersion } = peer;
     const name = addresses.find(nodeId)?.name ?? `with id ${nodeId}`;
     if (addresses.isRemoved(nodeId)) return removedRefusal(name, addresses.newest.index);
+    const tooOld = whyTooOld(`node ${name}`, machineVersion);
+    if (tooOld !== undefined) return { code: 'old-release', text: tooOld };
     if (machineVersion < logVersion)
       return {
         code: 'old-release',
         text: `the log of this cluster needs machine version ${logVersion}, and node ${name} runs ${machineVersion}: upgrade ${name} to ${releasesRunning(logVersion)}`,
-      };
-    if (isWitness(this.#own) && machineVersion < WITNESS_SINCE)
-      return {
-        code: 'old-release',
-        text: `a member with the log only needs machine version ${WITNESS_SINCE} on all members, and node ${name} runs ${machineVersion}: upgrade ${name}`,
       };
     const founder = this.#options.founders?.find(({ id }) => id === nodeId);
     const known =

@@ -1,6 +1,5 @@
 // Returns the leadership to the member of highest `leader-priority`, and keeps each member's placement. A priority only
-// chooses the target of an ordinary handover: it changes no vote, commit or lease, and delays no election. A member of
-// an older release reports no priority, and keeps the leadership while it has it.
+// chooses the target of an ordinary handover: it changes no vote, commit or lease, and delays no election.
 //
 // What must hold:
 // - [return-upwards] A leader hands over only to a voter with data whose priority is higher than its own.

@@ -15,8 +15,7 @@ import type { Logger } from '../../base/interfaces/logger.ts';
 import type { ObserverTransport } from '../../base/interfaces/observers.ts';
 import type { ChunkAnswer } from '../../base/interfaces/snapshot-chunks.ts';
 import { MiB } from '../../base/limits.ts';
-import { NO_DATA } from '../../base/refusals/frozen-handshake.ts';
-import { STOPPING } from '../../base/refusals/handshake.ts';
+import { NO_DATA, STOPPING } from '../../base/refusals/handshake.ts';
 import type { Entry } from '../raft/types.ts';
 import { ChunkServer } from './chunk-server.ts';
 

@@ -78,8 +78,6 @@ const REFUSALS_KEPT_MAX = 64;
  */
 const TICKS_BETWEEN_NEWS = 20;
 const NO_BODY: readonly Uint8Array[] = [];
-/** First machine version whose members report whether they are ready; others count as ready. */
-const REPORTS_READINESS_SINCE = 4;
 
 export class PeerAdmission {
   readonly #options: PeerAdmissionOptions;
@@ -90,8 +88,6 @@ export class PeerAdmission {
   readonly #connected = new Map<number, PeerIdentity>();
   /** Identity under which each peer was last let in, since the start. */
   readonly #welcomed = new Map<number, PeerIdentity>();
-  /** Connected peers whose reports list data directories. They read this node's list, and need no message for each. */
-  readonly #readsReports = new Set<number>();
   /** Peers whose registration is being written to disk: their messages are dropped until then. */
   readonly #registering = new Set<number>();
   readonly #lastContactMs = new Map<number, number>();
@@ -136,11 +132,6 @@ export class PeerAdmission {
     const present =
       node === this.#options.id ? this.#incarnations.ownIncarnation : this.#connected.get(node)?.incarnation;
     return !(present === undefined ? this.#incarnations.isWitness(node) : isWitness(present));
-  }
-
-  /** Returns the newest machine version that this member's build runs; 0 while it is not connected. */
-  versionOf(node: number): number {
-    return this.#connected.get(node)?.machineVersion ?? 0;
   }
 
   /** Returns why records are not forwarded to `to` as the leader of that term, or undefined. */
@@ -444,10 +435,9 @@ export class PeerAdmission {
     const known = this.#incarnations;
     if (news.kind === 'member') known.attested(news);
     else {
-      if (news.directories !== undefined) this.#readsReports.add(from);
       this.#learn(news.directories);
       this.clocks.update(from, news.wallMs);
-      if (this.#reportsReadiness(from)) this.#host.raft.setReady(from, news.isReady);
+      if (this.isConnected(from)) this.#host.raft.setReady(from, news.isReady);
     }
     this.#recount();
     this.#own.maybeEndRejoin(this.#commit);
@@ -455,22 +445,15 @@ export class PeerAdmission {
 
   #learn(report: SelfReport['directories']): void {
     const known = this.#incarnations;
-    // Builds that say 0.1.0 send their entries one by one, and never say whether these are all.
-    if (report === undefined) return known.closeGap();
     known.learn(report);
     const { gap } = report;
     if (gap !== undefined && this.#host.raft.entryTerm(gap.index) === gap.term) known.committed(gap.index);
   }
 
-  #reportsReadiness(node: number): boolean {
-    return (this.#connected.get(node)?.machineVersion ?? 0) >= REPORTS_READINESS_SINCE;
-  }
-
   connected(peer: PeerIdentity): void {
     this.#connected.set(peer.nodeId, peer);
-    this.#readsReports.delete(peer.nodeId);
     this.#own.admittedBy(peer.nodeId);
-    this.#host.raft.setReady(peer.nodeId, !this.#reportsReadiness(peer.nodeId));
+    this.#host.raft.setReady(peer.nodeId, false);
     this.heardFrom(peer.nodeId);
     this.#announce(peer);
     this.#notifyVersions();
@@ -480,13 +463,10 @@ export class PeerAdmission {
   /** Notifies a peer of the members, their data directories, and the state of this node. */
   #announce(peer: PeerIdentity): void {
     this.#host.memberNews.meet(peer.nodeId);
-    if (!this.#readsReports.has(peer.nodeId)) this.sendMembers(peer.nodeId);
     this.#report(peer);
   }
 
-  #report({ nodeId: to, machineVersion }: PeerIdentity): void {
-    // Builds of machine version 1 do not know the message and would log each.
-    if (machineVersion <= 1) return;
+  #report({ nodeId: to }: PeerIdentity): void {
     const { id, transport, clock } = this.#options;
     const { hasGap, gapTo: index } = this.#incarnations;
     const term = hasGap ? this.#host.raft.entryTerm(index) : undefined;
@@ -561,8 +541,7 @@ export class PeerAdmission {
     logger.error(
       { peer: this.name(node) },
       'a member has lost entries that it had acknowledged: its disk lost synced data, or its directory is an ' +
-        'old copy. It does not count towards a majority until it has rejoined, which is automatic. A member of ' +
-        'an earlier release does not rejoin, and catches up after the next leader change',
+        'old copy. It does not count towards a majority until it has rejoined, which is automatic',
     );
   }
 

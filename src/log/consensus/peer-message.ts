@@ -4,28 +4,22 @@
 // Heads; the first element is the kind:
 //  [1, type, term, index, logTerm, commit, reject, hint, context, transfer, timeMs]   Raft message; body: its entries,
 //                                or one part, the reference of a snapshot. A follower that is short of disk space adds
-//                                the five fields of RoomReport (own-disk.ts) to its answers to heartbeats;
-//                                releases before 0.10.2 ignore them
+//                                the five fields of RoomReport (own-disk.ts) to its answers to heartbeats
 //  [2, id, term, count]          records forwarded to the leader of `term`; body: one part, the records
-//  [3, id, term, sentence, code] the leader of `term` refuses the forwarded records `id` (src/base/refusals/forward.ts);
-//                                builds up to 0.13.0 send no code, and ignore it
+//  [3, id, term, '', code]       the leader of `term` refuses the forwarded records `id` (src/base/refusals/forward.ts)
 //  [4, node, incarnation, index] the committed entry `index` names this data directory for member `node`
 //  [7, index, configuration]     the committed entry `index` holds this configuration (src/base/configuration.ts), as
 //                                JSON
 //  [10, wallMs, isReady, directories, syncMs, engineMs, trouble]   wall clock of the sender, whether it could serve
-//                                clients if it led (from machine version 4 on), its DirectoryReport as JSON (from release
-//                                0.10.1 on), and its Health (from 0.13.3 on; earlier builds ignore it); only to machine
-//                                version 2 or later. A member with a priority or a zone adds priority, zone,
-//                                isWilling and links (PlacementReport), which earlier builds ignore
-//  [11]                          from engine to engine; body: one part, opaque here; only to machine version 3 or later
-//  [12, 1, round, index, record, status]   status of the sender at a poison record (poison-records.ts); like the next
-//                                two, only to machine version 4 or later
+//                                clients if it led, its DirectoryReport as JSON, and its Health. A member with a priority
+//                                or a zone adds priority, zone, isWilling and links (PlacementReport)
+//  [11]                          from engine to engine; body: one part, opaque here
+//  [12, 1, round, index, record, status]   status of the sender at a poison record (poison-records.ts)
 //  [12, 2, round, index, record, promises]   the leader asks for the status
 //  [12, 3, round, index, record, retries]    the leader says that the entry is to be applied
 //  [13, index, term, isInStore]  newest snapshot from which the sender could start (snapshot-holders.ts); body: one part,
 //                                its reference; only to witnesses
-//  [14, id, term, target]        the sender's client asks the leader of `term` for a transfer (transfer-requests.ts);
-//                                only to builds that report their Health
+//  [14, id, term, target]        the sender's client asks the leader of `term` for a transfer (transfer-requests.ts)
 //  [15, id, error]               outcome of that request; '' if the transfer has succeeded
 import { Packr } from 'msgpackr';
 import { copyBytes } from '../../base/bytes.ts';
@@ -39,7 +33,6 @@ import { honestMsgpack } from '../../base/msgpack-claims.ts';
 import { type Placement, ZONE_FORM } from '../../base/placement.ts';
 import { isPlaceOfRecord } from '../../base/record-envelope.ts';
 import { decodeForwardCode } from '../../base/refusals/forward.ts';
-import { FORWARD_SENTENCES, forwardCodeOfSentence } from '../../base/refusals/frozen-forward.ts';
 import { NO_REFERENCE } from '../raft/message.ts';
 import { MessageType, type Entry, type Message, type NodeId } from '../raft/types.ts';
 import type { DirectoryReport, Naming } from './incarnations.ts';
@@ -88,9 +81,8 @@ export interface SelfReport {
   readonly wallMs: number;
   /** True when the member could serve clients if it led. */
   readonly isReady: boolean;
-  /** These two are absent if the member runs an older release. */
-  readonly directories?: DirectoryReport;
-  readonly health?: Health;
+  readonly directories: DirectoryReport;
+  readonly health: Health;
   readonly placement?: PlacementReport;
 }
 
@@ -119,7 +111,7 @@ export function encodeEngineMessage(
   message: Extract<EngineMessage, { type: 'forward-refused' | 'to-engine' }>,
 ): [Uint8Array, readonly Uint8Array[]] {
   if (message.type === 'to-engine') return [packr.pack([11]), [message.payload]];
-  return [packr.pack([3, message.id, message.term, FORWARD_SENTENCES[message.code], message.code]), NO_BODY];
+  return [packr.pack([3, message.id, message.term, '', message.code]), NO_BODY];
 }
 
 export function encodeMember(node: number, incarnation: string, index: number): Uint8Array {
@@ -155,14 +147,12 @@ function decodePlacement([priority, zone, isWilling, links]: readonly unknown[])
 
 function decodeSelfReport(list: readonly unknown[]): SelfReport | string {
   const [, wallMs, isReady, text, syncMs, engineMs, sent, ...placed] = list;
-  if (!isCount(wallMs)) return 'clock message is malformed';
+  const directories = parsedJson(text);
+  if (!isCount(wallMs) || !isCount(syncMs) || !isCount(engineMs) || !isDirectoryReport(directories))
+    return "a member's report on itself is malformed";
   // A later release may know further troubles.
-  const trouble = TROUBLES.find((known) => known === sent) ?? 'stuck-engine';
-  const health = isCount(syncMs) && isCount(engineMs) ? { health: { syncMs, engineMs, trouble } } : {};
-  const report = { kind: 'self', wallMs, isReady: isReady !== false, ...health, ...decodePlacement(placed) } as const;
-  if (text === undefined) return report;
-  const parsed = parsedJson(text);
-  return isDirectoryReport(parsed) ? { ...report, directories: parsed } : 'report of data directories is malformed';
+  const health = { syncMs, engineMs, trouble: TROUBLES.find((known) => known === sent) ?? 'stuck-engine' };
+  return { kind: 'self', wallMs, isReady: isReady !== false, directories, health, ...decodePlacement(placed) };
 }
 
 export function encodeSnapshotHead({ index, term, isInStore }: HeldSnapshot): Uint8Array {
@@ -235,10 +225,9 @@ export function decodePeerMessage(
       return { kind: 'forward', id, term, count, records };
     }
     case 3: {
-      const [, id, term, text, sent] = list;
-      if (!isCount(id) || !isCount(term) || typeof text !== 'string') return 'forward refusal is malformed';
-      const code = sent === undefined ? forwardCodeOfSentence(text) : decodeForwardCode(sent);
-      return { kind: 'engine', message: { type: 'forward-failed', id, code } };
+      const [, id, term, , code] = list;
+      if (!isCount(id) || !isCount(term)) return 'forward refusal is malformed';
+      return { kind: 'engine', message: { type: 'forward-failed', id, code: decodeForwardCode(code) } };
     }
     case 4: {
       const [, node, incarnation, index] = list;

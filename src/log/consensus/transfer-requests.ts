@@ -3,7 +3,6 @@
 // client's node.
 //
 // What must hold:
-// - [asked-if-known] A request goes only to a leader whose build can read it.
 // - [hold-if-alive] The leader's engine gets a moment to hold its batches for the successor. The transfer then begins
 //   without it.
 // - [one-transfer-a-request] A request starts at most one transfer, and only in the term in which it was made.
@@ -28,7 +27,6 @@ export interface TransferRequestsHost {
   readonly guard: (input: () => void) => void;
   /** Returns undefined unless the member is connected. */
   readonly connectedMember: (node: number) => MemberAddress | undefined;
-  readonly readsRequests: (node: number) => boolean;
 }
 
 export class TransferRequests {
@@ -55,15 +53,10 @@ export class TransferRequests {
   }
 
   #ask(id: number, target: number, done: Done): void {
-    const { raft, connectedMember, readsRequests } = this.#host;
+    const { raft, connectedMember } = this.#host;
     const { clock, electionTicks, tickMs } = this.#options;
     const leader = connectedMember(raft.leader);
     if (leader === undefined) return done('this node is not the leader, and is connected to none');
-    if (!readsRequests(leader.id))
-      return done(
-        'this node is not the leader, and the leader runs an earlier release: ' +
-          `ask ${leader.name} at ${leader.host}:${leader.clientPort}`,
-      );
     this.#sent.set(id, leader.id);
     this.#send(leader.id, { what: 'request', id, term: raft.term, target });
     clock.after(ENGINE_WAIT_MS + ANSWER_ELECTIONS * electionTicks * tickMs, () => {

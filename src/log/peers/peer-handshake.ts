@@ -14,7 +14,7 @@
 //                 the cluster id, cluster id
 //  proof:         32 bytes
 //  welcome:       32 bytes of proof, verdict
-//  verdict:       u8 (0 = admitted, 1 = refused, 2 = refused, and a code follows), text of the refusal
+//  verdict:       u8 (0 = admitted, 2 = refused, and a code follows; any other = refused), text of the refusal
 //  code:          JSON (src/base/refusals/handshake.ts)
 //  rejection:     u8 reason (1 = secret, 2 = version), u16 own version
 //
@@ -24,13 +24,10 @@
 // be long and random. Neither side admits the other, or shows its texts, before its proof.
 //
 // A side that can seal its frames begins its nonce with SEALS and keeps 24 random bytes. If both do, all frames are
-// sealed, with HMAC(secret, the label for their sender's frames ‖ hello ‖ challenge) as the key. Older releases see
-// eight random bytes like any others. The proofs cover the nonces, so an attacker between the nodes can't prevent the
-// sealing. Over TLS the frames are not sealed.
+// sealed, with HMAC(secret, the label for their sender's frames ‖ hello ‖ challenge) as the key. The proofs cover the
+// nonces, so an attacker between the nodes can't prevent the sealing. Over TLS the frames are not sealed.
 //
 // A side that has machine-version-hold puts HOLDS after that place in its nonce, and keeps at least 16 random bytes.
-//
-// Builds up to 0.13.0 send a verdict of 1. They take 2 for a refusal too, and read nothing after a refusal.
 //
 // While the secret is being replaced, A accepts a proof by either secret, and goes on with the one that D has used.
 //
@@ -43,8 +40,12 @@ import { assert } from '../../base/assert.ts';
 import type { ClusterSecrets } from '../../base/cluster-secrets.ts';
 import { KiB } from '../../base/limits.ts';
 import type { PeerIdentity } from '../../base/interfaces/transport.ts';
-import { handshakeCodeOfSentence, otherClusterRefusal } from '../../base/refusals/frozen-handshake.ts';
-import { decodeHandshakeCode, encodeHandshakeCode, type HandshakeRefusal } from '../../base/refusals/handshake.ts';
+import {
+  decodeHandshakeCode,
+  encodeHandshakeCode,
+  type HandshakeRefusal,
+  otherClusterRefusal,
+} from '../../base/refusals/handshake.ts';
 import { printable } from '../../base/quoted.ts';
 import type { WireKeys } from './peer-wire.ts';
 
@@ -77,9 +78,7 @@ const ADMITTED = 0;
 const REFUSED_WITH_CODE = 2;
 const FLAG_REJOINING = 1;
 const FLAG_OBSERVER = 2;
-/**
- * Position of the machine version in the flags. Builds with only the first version send 0 there and ignore these bits.
- */
+/** Position of the machine version in the flags. */
 const MACHINE_VERSION_SHIFT = 2;
 const MACHINE_VERSION_MAX = 64;
 const REASON_SECRET = 1;
@@ -378,8 +377,7 @@ export class Handshake {
 
   #onRefusal(verdict: Buffer): HandshakeOutcome {
     const text = cleanText(verdict.toString('latin1', 1)) || 'no reason given';
-    if (verdict[0] !== REFUSED_WITH_CODE)
-      return this.#refused('refused-by-peer', { ...handshakeCodeOfSentence(text), text });
+    if (verdict[0] !== REFUSED_WITH_CODE) return this.#refused('refused-by-peer', { code: 'unknown', text });
     this.#refusalText = text;
     this.#expected = CODE;
     return PENDING;

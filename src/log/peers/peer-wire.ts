@@ -1,6 +1,6 @@
 // Layer between the frames of an open peer connection (peer-frame.ts) and its socket: seals outgoing frames, and
 // accepts only sealed ones. The handshake agrees on it (peer-handshake.ts) and provides a key for each direction.
-// Without keys, for older releases and over TLS, frames are sent as they are.
+// Over TLS there are no keys, and frames are sent as they are.
 //
 //  offset size
 //   0     4   bytes of frames, 1 to MAC_RECORD_BYTES_MAX

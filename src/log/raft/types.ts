@@ -41,8 +41,8 @@ export type MessageType = (typeof MessageType)[keyof typeof MessageType];
 
 /**
  * Context of an append that only carries the commit index. Its answer would be no news to the leader, so the follower
- * acknowledges none. The leader ignores a refusal, and the acknowledgement of a release up to 0.15, since this is no
- * epoch. A follower that has lost entries is found by the next heartbeat or append.
+ * acknowledges none. The leader ignores a refusal, since this is no epoch. A follower that has lost entries is found by
+ * the next heartbeat or append.
  */
 export const NEEDS_NO_ANSWER = 0xffff_ffff;
 

@@ -4,8 +4,7 @@ import path from 'node:path';
 import { clusterSecretsOf } from '../../base/cluster-secrets.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
 import { MACHINE_VERSION } from '../../base/machine-version.ts';
-import { NO_DIRECTORY } from '../../base/refusals/frozen-handshake.ts';
-import type { HandshakeRefusal } from '../../base/refusals/handshake.ts';
+import { type HandshakeRefusal, NO_DIRECTORY } from '../../base/refusals/handshake.ts';
 import type { DataDirInit } from '../../log/disk/data-dir.ts';
 import { lockDirectory } from '../../log/disk/directory-lock.ts';
 import {

@@ -127,7 +127,7 @@ function serviceRules(node: string, { text }: Fields, waitsForStore: boolean): R
       text('loading') === '1' && !isOut && !isHeld && !waitsForStore,
       'loading',
       'warning',
-      `${node} is loading its data`,
+      `${node} ${text('waiting_reason') === '' ? 'is loading its data' : `serves no data: ${text('waiting_reason')}`}`,
       'If this lasts, its log says what it waits for',
     ],
   ];

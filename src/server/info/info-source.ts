@@ -444,7 +444,10 @@ function raftOf({ availability, digests, divergence, engine, group, roles, servi
     isOut: engine.isOut,
     canServe: availability.canServe,
     waitingReason:
-      divergence.whyOut ?? group.waitingReason ?? (engine.snapshotInstall.waitsForStore ? STORE_AWAY : undefined),
+      divergence.whyOut ??
+      group.waitingReason ??
+      engine.logVersion.whyUnraised(engine.leader) ??
+      (engine.snapshotInstall.waitsForStore ? STORE_AWAY : undefined),
     clockAheadMs: engine.logClock.aheadMs,
     machineVersion: engine.machine.version,
     waitsFor: engine.logVersion.waitsFor().map(({ name }) => name),

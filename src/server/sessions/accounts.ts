@@ -55,8 +55,6 @@ type Host = Pick<
   | 'table'
 >;
 
-/** First machine version with users. */
-const USERS_SINCE = 3;
 const UNKNOWN_USER = '(unknown)';
 const SEED_RETRY_MS = 1000;
 /** Age up to which a change counts as known at once: clocks differ, and a write takes time. */
@@ -120,7 +118,6 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
   makeMaster(name: string, hash: string, done: (error: string | undefined) => void): void {
     const { engine } = this.#server;
     if (engine.loading || engine.leader === 0 || this.mustSeed) return done('the node is not ready');
-    if (engine.machine.version < USERS_SINCE) return done(engine.logVersion.refusal(USERS_SINCE, 'ACL SETUSER'));
     this.#logCommand(['ACL', 'SETUSER', name, 'reset', 'on', `#${hash}`, '~*', '&*', '+@all'], done);
   }
 
@@ -132,9 +129,9 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
   }
 
   get knowsUsers(): boolean {
-    const { isOut, loading } = this.#server.engine;
+    const { isOut, lacksState } = this.#server.engine;
     // A node may be out for long, and its operator must learn why a login fails.
-    return (isOut || !loading) && !this.mustSeed;
+    return (isOut || !lacksState) && !this.mustSeed;
   }
 
   /** Error while the users are not known. It names no member, since its client may have no right to know them. */
@@ -160,7 +157,7 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
     }
     if (this.#loggingIn.has(session)) return true;
     // Without a leader, the users known here must suffice: an operator must get in to repair the cluster.
-    if (engine.leader === 0 || engine.loading || engine.reads.admit(LINEARIZABLE)) return false;
+    if (engine.leader === 0 || engine.lacksState || engine.reads.admit(LINEARIZABLE)) return false;
     this.#loggingIn.set(session, false);
     engine.reads.take(LINEARIZABLE, () => {
       this.#loggingIn.set(session, true);
@@ -294,7 +291,7 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
   refreshesUsers(session: SessionView): boolean {
     const { engine } = this.#server;
     if (session.usersRefresh !== undefined) return !session.usersRefresh.isOver;
-    if (engine.leader === 0 || engine.loading || engine.reads.admit(LINEARIZABLE)) return false;
+    if (engine.leader === 0 || engine.lacksState || engine.reads.admit(LINEARIZABLE)) return false;
     const refresh = { isOver: false };
     session.usersRefresh = refresh;
     engine.reads.take(LINEARIZABLE, () => {
@@ -454,11 +451,7 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
 
   /** Returns whether this node's files must give the cluster its first users. */
   get mustSeed(): boolean {
-    const {
-      engine: { machine },
-      options: { config },
-    } = this.#server;
-    return config.users.length > 0 && !this.#users.isSet && !(machine.bootstrapped && machine.version < USERS_SINCE);
+    return this.#server.options.config.users.length > 0 && !this.#users.isSet;
   }
 
   cron(): void {

@@ -170,8 +170,8 @@ export class CommandGate {
   }
 
   get #loadingError(): string {
-    const { divergence, group } = this.#server;
-    const reason = divergence.whyOut ?? stopsBefore(group.poison);
+    const { divergence, engine, group } = this.#server;
+    const reason = divergence.whyOut ?? stopsBefore(group.poison) ?? engine.logVersion.whyUnraised(engine.leader);
     return reason === undefined ? group.explain(Errors.loading) : `LOADING ${reason}`;
   }
 

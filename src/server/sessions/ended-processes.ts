@@ -1,12 +1,11 @@
 // Ends the waits of clients whose node has died or restarted. An element that such a client is served reaches nobody,
 // whereas a wait that is ended by mistake only costs its client the connection. So a doubt ends the wait.
 //
-// What must hold, from QUEUES_MACHINE_VERSION on:
+// What must hold:
 // - A leader that loses its connection to a member ends that member's waits before it takes another write.
 // - A new leader first ends all waits but those of the processes that it knows to be connected. It cannot name these
 //   waits, since it may not have applied them yet, so its record names the processes instead.
 import type { MemberVersion } from '../../base/interfaces/link.ts';
-import { QUEUES_MACHINE_VERSION } from '../../base/machine-version.ts';
 import { type Origin, putClients, RecordKind, UnblockReason } from '../../engine/machine/record-codec.ts';
 import type { ServerHost } from '../host.ts';
 import type { Outcome } from '../peer-questions.ts';
@@ -48,7 +47,7 @@ export class EndedProcesses {
     const { engine, questions } = this.#server;
     this.#hasSeenWaits = true;
     if (this.#asked.has(node) || node === engine.origin.node || this.#boots.get(node) === boot) return;
-    if (this.isDisconnected(node) || engine.machine.version < QUEUES_MACHINE_VERSION) return;
+    if (this.isDisconnected(node)) return;
     this.#asked.add(node);
     const done = ({ answers }: Outcome<number>): void => {
       this.#asked.delete(node);
@@ -77,8 +76,9 @@ export class EndedProcesses {
 
   /** Must be called before a new leader proposes the writes that have waited for one. */
   stateChanged(): void {
-    const { isLeader, origin, term } = this.#server.engine;
-    if (!isLeader || term === this.#ledTerm) return;
+    const { isLeader, logVersion, origin, term } = this.#server.engine;
+    // A leader of an old log gets here again once it has raised the log.
+    if (!isLeader || logVersion.isBelowFloor || term === this.#ledTerm) return;
     this.#ledTerm = term;
     this.#boots.set(origin.node, origin.boot);
     if (this.#mayHaveWaits) this.#endOtherBoots([origin.node, ...this.#others.map(({ id }) => id)]);
@@ -86,7 +86,7 @@ export class EndedProcesses {
 
   #endOtherBoots(nodes: readonly number[]): void {
     const { engine } = this.#server;
-    if (!engine.isLeader || engine.machine.version < QUEUES_MACHINE_VERSION) return;
+    if (!engine.isLeader || engine.logVersion.isBelowFloor) return;
     const kept = nodes.map((node) => ({ node, boot: this.#boots.get(node) ?? NO_BOOT, session: 0, sequence: 0 }));
     engine.proposeAlone(RecordKind.unblock, (builder) => putClients(builder, UnblockReason.otherBoots, kept));
   }

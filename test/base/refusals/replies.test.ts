@@ -1,7 +1,6 @@
 // Operators' commands of all releases decide by the replies below. A failure here means that they no longer understand
 // this build: put the sentence back, and leave the test as it is.
-import { expect, onTestFinished, test } from 'vitest';
-import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
+import { expect, test } from 'vitest';
 import { isReply, type ReplyCode } from '../../../src/base/refusals/frozen-replies.ts';
 import { Errors } from '../../../src/commands/errors.ts';
 import { ManualNode } from '../../server/manual-node.ts';
@@ -18,12 +17,6 @@ function errorOf(commands: readonly string[], ...directives: string[]): string {
   return client.take().slice(1, -2);
 }
 
-function errorAtFirstVersion(command: string): string {
-  ManualNode.othersVersion = 1;
-  onTestFinished(() => void (ManualNode.othersVersion = MACHINE_VERSION));
-  return errorOf([command]);
-}
-
 const INDEX = 'FT.CREATE i SCHEMA a TAG';
 
 /** test/log/consensus has the members give the other two. */
@@ -33,7 +26,6 @@ type OfOneNode = Exclude<ReplyCode, 'wrong-size' | 'too-many-refusals'>;
 const REPLIES: Readonly<Record<OfOneNode, ReadonlyArray<readonly [() => string, string]>>> = {
   'unknown-command': [[() => errorOf(['NOTHING']), "ERR unknown command 'NOTHING'"]],
   'unknown-subcommand': [[() => errorOf(['HOLDFAST NOTHING']), "ERR unknown subcommand 'NOTHING'"]],
-  'needs-version': [[() => errorAtFirstVersion(INDEX), "ERR 'ft.create' needs machine version"]],
   'no-password': [[() => errorOf(['AUTH x']), 'ERR AUTH <password> called without any password configured']],
   'key-forbidden': [[() => errorOf(['ACL SETUSER default resetkeys ~a', 'GET b']), 'NOPERM ']],
   'save-in-progress': [[() => errorOf(['SET a 1', 'BGSAVE', 'SAVE']), 'ERR Background save already in progress']],

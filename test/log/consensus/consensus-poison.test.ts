@@ -182,7 +182,6 @@ describe('[all-have-promised] a leader that the record has ended, like n2, while
 
   test.each<[string, Case]>([
     ['n3 is down', { meetN3: (node) => node.lose(3) }],
-    ['n3 runs a release that does not know the question', { meetN3: (node) => node.meet(3, OLD, false, 3) }],
     ['n3 rejoins', { meetN3: (node) => node.meet(3, NEW, true, VERSION) }],
     ['n3 has lost its data since', { later: [replacing(3, OLD, 3)] }],
     ['a member has left since', { later: [members(3, [1, 2, 3], 4)] }],

@@ -26,7 +26,8 @@ function told(node: Follower) {
 function leader(roomBytes: number, thirdDirectory = '03'.repeat(16)): Follower {
   const node = withRoom(roomBytes);
   node.connect(2);
-  node.meet(3, thirdDirectory, false, 1);
+  node.meet(3, thirdDirectory);
+  for (const id of [2, 3]) node.sayReady(id);
   node.clock.pass(500);
   node.receive(MessageType.preVoteResponse, 2, { term: 1 });
   node.receive(MessageType.voteResponse, 2, { term: 1 });

@@ -4,17 +4,12 @@ import { describe, expect, test } from 'vitest';
 import { EntryKind, sealEntry } from '../../../src/base/entry.ts';
 import { incarnationFrom } from '../../../src/base/incarnation.ts';
 import type { PeerIdentity } from '../../../src/base/interfaces/transport.ts';
+import { MACHINE_VERSION, MACHINE_VERSION_FLOOR } from '../../../src/base/machine-version.ts';
 import { entryOf } from '../../../src/log/consensus/cached-log.ts';
 import { Departures } from '../../../src/log/consensus/departures.ts';
 import { encodeIncarnationChange, Incarnations, type MemberLookup } from '../../../src/log/consensus/incarnations.ts';
-import {
-  PeerAdmission,
-  type PeerAdmissionHost,
-  type PeerAdmissionOptions,
-} from '../../../src/log/consensus/peer-admission.ts';
-import { decodePeerMessage } from '../../../src/log/consensus/peer-message.ts';
+import { type PeerAdmissionOptions } from '../../../src/log/consensus/peer-admission.ts';
 import { initialConfiguration } from '../../../src/log/raft/membership.ts';
-import { NodeState } from '../../../src/log/consensus/node-state.ts';
 import type { Entry } from '../../../src/log/raft/types.ts';
 
 const OLD = '0a'.repeat(16);
@@ -33,7 +28,7 @@ const identity = (nodeId: number, incarnation: string): PeerIdentity => ({
   nodeId,
   incarnation,
   rejoining: false,
-  machineVersion: 1,
+  machineVersion: MACHINE_VERSION,
 });
 
 function entry(node: number, incarnation: string, index: number): Entry {
@@ -108,42 +103,16 @@ test('a removed member is refused as removed; one that is not known yet is let i
   expect([membership.meet(identity(5, NEW)), membership.counts(5, NEW)]).toEqual([true, true]);
 });
 
-test('a peer that connects is told what committed entries say of the members', () => {
-  const sent: { to: number; head: Uint8Array }[] = [];
-  const host = {
-    raft: { status: () => ({ role: 'follower' }), commit: 50, setReady: silent, setMuted: silent },
-    memberNews: { addresses: BOOK, members: [], meet: silent },
-    state: new NodeState('member', 'loaded'),
-    writer: { persist: silent, remember: silent },
-  } as unknown as PeerAdmissionHost;
-  const options = {
-    id: 1,
-    incarnation: OWN,
-    store: new Disk().store(),
-    transport: { send: (to: number, head: Uint8Array) => void sent.push({ to, head }) },
-    link: { send: silent },
-    clock: { monotonicMs: () => 0 },
-    logger: { debug: silent, info: silent, warn: silent, error: silent },
-    onRejoined: silent,
-  } as unknown as PeerAdmissionOptions;
-  const members = new PeerAdmission(options, host);
-  members.receive(3, { kind: 'member', node: 2, incarnation: NEW, index: 30 });
-  members.connected(identity(3, OLD));
-  expect(sent.map(({ to, head }) => ({ to, message: decodePeerMessage(1, to, head, []) }))).toEqual([
-    { to: 3, message: { kind: 'member', node: 2, incarnation: NEW, index: 30 } },
-  ]);
+test('a peer below the floor is refused even while the log is as old, and is told both ways to upgrade', () => {
+  const refusalOf = (machineVersion: number) =>
+    new Disk().membership().refusal({ ...identity(2, NEW), machineVersion }, 12);
+  expect(refusalOf(MACHINE_VERSION_FLOOR)).toBeUndefined();
+  expect(refusalOf(MACHINE_VERSION_FLOOR - 1)?.code).toBe('old-release');
+  expect(refusalOf(12)?.text).toMatch(/^node n2 runs machine version 12, .* upgrade all nodes to .* or stop them all/);
 });
 
 describe('a witness', () => {
   const WITNESS = incarnationFrom(OLD, false);
-
-  test('refuses builds that would take it for a member with data', () => {
-    const own = new Disk().membership(WITNESS);
-    expect(own.refusal({ ...identity(2, NEW), machineVersion: 5 }, 1)?.text).toMatch(
-      /needs machine version 6 on all members, and node n2 runs 5/,
-    );
-    expect(own.refusal({ ...identity(2, NEW), machineVersion: 6 }, 1)).toBeUndefined();
-  });
 
   test('counts as having data from the moment that an entry may give it some', () => {
     const known = new Disk().membership();

@@ -6,7 +6,7 @@ import type { ConsensusMessage } from '../../../src/base/interfaces/link.ts';
 import { MiB } from '../../../src/base/limits.ts';
 import type { FeedAnswer, ObserverEvents, ObserverTransport } from '../../../src/base/interfaces/observers.ts';
 import { Prng } from '../../../src/base/prng.ts';
-import { NO_DATA } from '../../../src/base/refusals/frozen-handshake.ts';
+import { NO_DATA } from '../../../src/base/refusals/handshake.ts';
 import {
   FEED_ANSWER_BYTES_MAX,
   FEED_GATHER_MS,

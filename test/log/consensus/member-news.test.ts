@@ -29,8 +29,10 @@ test('a connected peer is told of the members again', () => {
     members: node.sent.filter(
       (sent) => typeof sent !== 'string' && sent.kind === 'configuration' && sent.at.index === 2,
     ).length,
-    directories: node.sent.filter((sent) => typeof sent !== 'string' && sent.kind === 'member' && sent.node === 4)
-      .length,
+    directories: node.sent.filter(
+      (sent) =>
+        typeof sent !== 'string' && sent.kind === 'self' && sent.directories.namings.some(({ node }) => node === 4),
+    ).length,
   });
   node.connect(2);
   expect(reported()).toEqual({ members: 1, directories: 1 });

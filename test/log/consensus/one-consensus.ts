@@ -1,5 +1,4 @@
 // One real Consensus over a log store in memory; its peers, its engine and its observers are played by the test.
-import { pack } from 'msgpackr';
 import { expect } from 'vitest';
 import { EntryKind, entryIndex, entryTerm, makeEntry, sealEntry } from '../../../src/base/entry.ts';
 import { LOG_START, type LogBase } from '../../../src/base/log-base.ts';
@@ -7,6 +6,7 @@ import type { ConsensusMessage, EngineMessage } from '../../../src/base/interfac
 import type { DiskSpace, HardState, LogAppend, LogStore } from '../../../src/base/interfaces/log-store.ts';
 import type { FeedAnswer, ObserverEvents } from '../../../src/base/interfaces/observers.ts';
 import type { TransportEvents } from '../../../src/base/interfaces/transport.ts';
+import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import type { HandshakeRefusal } from '../../../src/base/refusals/handshake.ts';
 import { entryOf } from '../../../src/log/consensus/cached-log.ts';
 import type { ConsensusOptions } from '../../../src/log/consensus/consensus-options.ts';
@@ -154,9 +154,6 @@ export const entry = (index: number, term: number, text: string): Entry => {
   return entryOf(bytes);
 };
 
-/** Returns a report of readiness as builds that say 0.1.0 send it, without data directories. */
-export const olderSelfReport = (wallMs: number): Uint8Array => pack([10, wallMs, true]);
-
 export class Follower {
   readonly clock = new StepClock();
   readonly store = new MemoryStore(this.clock);
@@ -267,13 +264,18 @@ export class Follower {
     this.clock.pass(5);
   }
 
-  connect(id: number, rejoining = false, machineVersion = 1): void {
+  connect(id: number, rejoining = false, machineVersion = MACHINE_VERSION): void {
     this.events.connected({ nodeId: id, incarnation: `0${id}`.repeat(16), rejoining, machineVersion });
     this.clock.pass(5);
   }
 
   /** Runs the handshake of a peer with this data directory. Returns the refusal, if any. */
-  meet(nodeId: number, incarnation: string, rejoining = false, machineVersion = 2): HandshakeRefusal | undefined {
+  meet(
+    nodeId: number,
+    incarnation: string,
+    rejoining = false,
+    machineVersion = MACHINE_VERSION,
+  ): HandshakeRefusal | undefined {
     const peer = { nodeId, incarnation, rejoining, machineVersion };
     const refusal = this.events.admit(peer);
     if (refusal === undefined) this.events.connected(peer);

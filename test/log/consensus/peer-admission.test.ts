@@ -210,8 +210,8 @@ test('the engine hears of the versions of the members at each change, and only t
     { id: 3, name: 'n3', machineVersion: 0, hasData: true },
   ]);
   node.clock.pass(100);
-  node.meet(3, OLD, false, 7);
-  expect(told(node, 'versions').slice(before + 1)).toMatchObject([{ others: [{}, { machineVersion: 7 }] }]);
+  node.meet(3, OLD, false, VERSION - 1);
+  expect(told(node, 'versions').slice(before + 1)).toMatchObject([{ others: [{}, { machineVersion: VERSION - 1 }] }]);
 });
 
 test.each([

@@ -1,16 +1,16 @@
-// Priority and zone in a member's report on itself, also beside members of earlier releases.
+// Priority and zone in a member's report on itself.
 import { pack, unpack } from 'msgpackr';
 import { expect, test } from 'vitest';
 import { WELL } from '../../../src/base/health.ts';
 import { decodePeerMessage, encodeSelfReport } from '../../../src/log/consensus/peer-message.ts';
-import { Follower, olderSelfReport } from './one-consensus.ts';
+import { Follower } from './one-consensus.ts';
 
 const DIRECTORIES = { through: 0, namings: [] };
 const PLACEMENT = { priority: 3, zone: 'east', isWilling: true, links: 2 };
 const PLAIN = unpack(encodeSelfReport(1000, true, DIRECTORIES)) as unknown[];
 const PLACED = encodeSelfReport(1000, true, DIRECTORIES, WELL, PLACEMENT);
 
-test('a placement only follows the fields that earlier releases read', () => {
+test('a placement follows the other fields', () => {
   expect(unpack(PLACED)).toEqual([...PLAIN, 3, 'east', true, 2]);
 });
 
@@ -30,18 +30,18 @@ test.each([
   });
 });
 
-test('a member keeps its placement while it is down, and loses it when it returns with an earlier release', () => {
+test('a member keeps its placement while it is down, and loses it when it returns without one', () => {
   const node = new Follower();
   const shown = (): unknown => {
     node.fromEngine({ type: 'status', id: 1 });
     const { message } = node.reported.findLast((one) => one.message.type === 'status')!;
     return message.type === 'status' && message.members[1]!.placement;
   };
-  node.connect(2, false, 13);
+  node.connect(2);
   node.receiveBytes(2, PLACED, []);
   node.disconnect(2);
   expect(shown()).toEqual(PLACEMENT);
-  node.connect(2, false, 13);
-  node.receiveBytes(2, olderSelfReport(1000), []);
+  node.connect(2);
+  node.receiveBytes(2, pack(PLAIN), []);
   expect(shown()).toBeUndefined();
 });

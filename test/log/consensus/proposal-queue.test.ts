@@ -10,6 +10,7 @@ const ELECTION_MS = 500;
 function leader(): Follower {
   const node = new Follower();
   node.connect(2);
+  node.sayReady(2);
   node.clock.pass(ELECTION_MS);
   node.receive(MessageType.preVoteResponse, 2, { term: 1 });
   node.receive(MessageType.voteResponse, 2, { term: 1 });

@@ -4,16 +4,13 @@ import { encodeSelfReport } from '../../../src/log/consensus/peer-message.ts';
 import { MessageType } from '../../../src/log/raft/types.ts';
 import { entry, Follower } from './one-consensus.ts';
 
-/** Of the first release whose members say whether they are ready. */
-const VERSION = 4;
-
 /** Leads term 2. n2 has the whole log, n3 all but the last entry. */
-function leader(versions: readonly number[] = [VERSION, VERSION]): Follower {
+function leader(): Follower {
   const node = new Follower(['n1', 'n2', 'n3'], (store) => {
     store.entries = [entry(1, 1, 'a').bytes];
     store.hardState = { term: 1, vote: 2, commit: 1 };
   });
-  versions.forEach((version, i) => node.connect(i + 2, false, version));
+  for (const id of [2, 3]) node.connect(id);
   while (node.sentOf(MessageType.preVote).length === 0) node.clock.pass(50);
   node.receive(MessageType.preVoteResponse, 2, { term: 2 });
   node.receive(MessageType.voteResponse, 2, { term: 2 });
@@ -52,15 +49,9 @@ test('a member that connects again is not ready until it says so', () => {
   say(node, 2, true);
   say(node, 3, true);
   node.disconnect(2);
-  node.connect(2, false, VERSION);
+  node.connect(2);
   node.fromEngine({ type: 'shutdown' });
   expect(successor(node)).toBe(3);
-});
-
-test('members of earlier releases do not say so, and are taken for ready', () => {
-  const node = leader([3, VERSION]);
-  node.fromEngine({ type: 'shutdown' });
-  expect(successor(node)).toBe(2);
 });
 
 test('a transfer to a member that is not ready waits a moment for it, and is refused', () => {
@@ -85,7 +76,7 @@ test('a transfer to a member that is not ready waits a moment for it, and is ref
 });
 
 test('each change is told to the others at once', () => {
-  const node = leader([3, VERSION]);
+  const node = leader();
   node.sent.length = 0;
   node.fromEngine({ type: 'readiness', isReady: false });
   expect(node.sent).toMatchObject(

@@ -1,7 +1,6 @@
 // Peers refuse the node under test, n1. Each refusal has the sentence of another one, so only its code can decide.
 import { expect, test } from 'vitest';
-import { otherDirectoryRefusal, removedRefusal } from '../../../src/base/refusals/frozen-handshake.ts';
-import type { HandshakeRefusal } from '../../../src/base/refusals/handshake.ts';
+import { type HandshakeRefusal, otherDirectoryRefusal, removedRefusal } from '../../../src/base/refusals/handshake.ts';
 import { Follower } from './one-consensus.ts';
 
 const REMOVED = removedRefusal('n1', 9);

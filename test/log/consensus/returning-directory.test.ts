@@ -5,7 +5,7 @@ import type { Naming } from '../../../src/log/consensus/incarnations.ts';
 import { encodeMember, encodeSelfReport } from '../../../src/log/consensus/peer-message.ts';
 import { initialConfiguration, seedConfiguration } from '../../../src/log/raft/membership.ts';
 import { MessageType, type Entry } from '../../../src/log/raft/types.ts';
-import { entry, Follower, olderSelfReport } from './one-consensus.ts';
+import { entry, Follower } from './one-consensus.ts';
 import {
   afterPowerLoss,
   ELECTIONS_MS,
@@ -149,18 +149,14 @@ test('a founder knows the others’ directories before it has met them', () => {
   expect([node.meet(3, NEW), winsWithN3(node)]).toEqual([undefined, true]);
 });
 
-test.each([
-  ['an older release', olderSelfReport(1000), ['member', 'self']],
-  ['this release', encodeSelfReport(1000, true, { through: 0, namings: [] }), ['self']],
-])('a peer of %s is reminded of each directory once', (_, report, kinds) => {
+test('a peer is reminded of each directory once', () => {
   const node = new Follower(['n1', 'n2']);
   node.meet(2, LEADER);
   node.append(2, 1, 0, 0, [replacing(2, LEADER, 1)], 1);
-  node.receiveBytes(2, report, []);
   node.sent.length = 0;
   node.clock.pass(ELECTIONS_MS);
   const sent = node.sent.flatMap((one) => (typeof one === 'string' ? [] : [one.kind]));
-  expect([...new Set(sent)].filter((kind) => kind === 'member' || kind === 'self')).toEqual(kinds);
+  expect([...new Set(sent)].filter((kind) => kind === 'member' || kind === 'self')).toEqual(['self']);
 });
 
 describe('a node whose own directory is replaced', () => {
@@ -255,10 +251,4 @@ describe('[gap-bars] a node that starts from a snapshot beyond its log', () => {
       expect(lastReport(peer)?.through).toBe(through);
     },
   );
-
-  test('stands again beside a peer of an older release', () => {
-    const node = jumped();
-    node.receiveBytes(2, olderSelfReport(1000), []);
-    expect(stands(node)).toBe(true);
-  });
 });

@@ -1,5 +1,4 @@
 // A sick leader hands over to a member that is well, and only then.
-import { pack } from 'msgpackr';
 import { describe, expect, test } from 'vitest';
 import { type Health, WELL } from '../../../src/base/health.ts';
 import type { EngineActivity } from '../../../src/base/interfaces/apply-marks.ts';
@@ -152,24 +151,6 @@ describe('[successor-is-well]', () => {
     const leader = new Leader();
     leader.pass(2300, undefined, [3]);
     expect(leader.successors).toEqual([3]);
-  });
-
-  test('a member of an older release, which reports no health, can take over', () => {
-    const leader = new Leader();
-    leader.report(3, { engineMs: 600 });
-    leader.node.receiveBytes(2, pack([10, leader.node.clock.nowMs, true]), []);
-    leader.pass(2300);
-    expect(leader.successors).toEqual([2]);
-  });
-
-  test('a slow leader stays among members of an older release, whose disks may be just as slow', () => {
-    const leader = new Leader();
-    for (const id of [2, 3]) leader.node.receiveBytes(id, pack([10, leader.node.clock.nowMs, true]), []);
-    leader.sync(5000, 300);
-    expect(leader.successors).toEqual([]);
-    leader.node.store.syncs.isPending = true;
-    leader.work(2300);
-    expect(leader.successors).toEqual([2]);
   });
 
   test('a slow leader stays unless a majority is much faster', () => {

@@ -3,6 +3,7 @@ import { expect } from 'vitest';
 import { encodeConfiguration, type Configuration } from '../../../src/base/configuration.ts';
 import { sealEntry } from '../../../src/base/entry.ts';
 import type { ConsensusMessage } from '../../../src/base/interfaces/link.ts';
+import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import { entryOf } from '../../../src/log/consensus/cached-log.ts';
 import type { ConsensusOptions } from '../../../src/log/consensus/consensus-options.ts';
 import { encodeIncarnationChange } from '../../../src/log/consensus/incarnations.ts';
@@ -18,7 +19,7 @@ export const [NEW, NEWER] = ['0b'.repeat(16), '0c'.repeat(16)];
 /** Longer than a restarted node's promise and an election timeout together. */
 export const ELECTIONS_MS = 1500;
 /** Machine version of peers that know all messages. */
-export const VERSION = 13;
+export const VERSION = MACHINE_VERSION;
 
 export function sealed(bytes: Uint8Array, index: number, term = 1): Entry {
   sealEntry(bytes, term, index, 0);

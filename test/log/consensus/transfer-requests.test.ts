@@ -7,7 +7,7 @@ import {
   type TransferMessage,
 } from '../../../src/log/consensus/peer-message.ts';
 import { MessageType } from '../../../src/log/raft/types.ts';
-import { entry, Follower, olderSelfReport } from './one-consensus.ts';
+import { entry, Follower } from './one-consensus.ts';
 
 const REPORT = encodeSelfReport(1000, true, { through: 0, namings: [] });
 
@@ -17,7 +17,7 @@ function connected(report: Uint8Array): Follower {
     store.hardState = { term: 1, vote: 2, commit: 1 };
   });
   for (const id of [2, 3]) {
-    node.connect(id, false, 13);
+    node.connect(id);
     node.receiveBytes(id, report, []);
   }
   return node;
@@ -67,15 +67,6 @@ test('a follower says so if its leader does not answer, or if it has none', () =
   expect(told(node, 'transferred')).toMatchObject([
     { id: 7, error: 'the leader n2 has not answered: the outcome is unknown' },
     { id: 8, error: 'this node is not the leader, and is connected to none' },
-  ]);
-});
-
-test('[asked-if-known] a leader of an earlier release gets no request, and the error names it', () => {
-  const node = follower(olderSelfReport(1000));
-  node.fromEngine({ type: 'ask-transfer', id: 7, target: 3 });
-  expect(sent(node)).toEqual([]);
-  expect(told(node, 'transferred')).toMatchObject([
-    { error: 'this node is not the leader, and the leader runs an earlier release: ask n2 at h:2' },
   ]);
 });
 

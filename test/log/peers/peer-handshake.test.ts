@@ -337,7 +337,7 @@ describe.each(['dialer', 'acceptor'] as const)('a refusal by the %s', (refuser) 
     });
   });
 
-  test('has its code behind the verdict, where older builds have stopped reading', () => {
+  test('has its code behind the verdict', () => {
     let sent = '';
     refusedWith({ code: 'removed', text: 'go' }, (to, bytes) => {
       sent += bytes.toString('latin1');
@@ -347,13 +347,13 @@ describe.each(['dialer', 'acceptor'] as const)('a refusal by the %s', (refuser) 
     expect(sent.slice(-end.length)).toBe(end);
   });
 
-  test('is understood by its sentence if an older build sends it without a code', () => {
+  test('is shown if a release below the floor sends it without a code', () => {
     const text = 'removed from the cluster: node n1 is no member any more, by entry 9 of the log';
     const outcome = refusedWith({ code: 'stopping', text }, (to, bytes) => {
       const at = bytes.indexOf(text);
       if (at > 0) bytes[at - 1] = 1;
       to.push(at > 0 ? bytes.subarray(0, at + text.length) : bytes);
     });
-    expect(outcome).toMatchObject({ fault: 'refused-by-peer', refusal: { code: 'removed', text } });
+    expect(outcome).toMatchObject({ fault: 'refused-by-peer', refusal: { code: 'unknown', text } });
   });
 });

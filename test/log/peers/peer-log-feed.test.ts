@@ -448,7 +448,6 @@ async function rawObserver(
         observer: true,
       },
       secrets: [secret],
-      // As older releases, which members still know.
       plainFrames: true,
       admit: () => undefined,
     },

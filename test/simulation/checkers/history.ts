@@ -15,9 +15,9 @@
 // - A popped element reaches one client at most. If its client is gone, it goes back (put-backs.ts).
 // - A client's messages arrive once and in order, and a receiver then reads what was written before them.
 import { must } from '../../../src/base/assert.ts';
-import { EntryKind, entryKind, entryRecordCount } from '../../../src/base/entry.ts';
+import { EntryKind, entryKind, entryMachineVersion, entryRecordCount } from '../../../src/base/entry.ts';
 import { isBefore, type LogPlace } from '../../../src/base/log-place.ts';
-import { QUEUES_MACHINE_VERSION } from '../../../src/base/machine-version.ts';
+import { isBelowFloor } from '../../../src/base/machine-version.ts';
 import { Errors } from '../../../src/commands/errors.ts';
 import type { ApplySink } from '../../../src/engine/machine/apply-sink.ts';
 import { digestText, type Machine } from '../../../src/engine/machine/machine.ts';
@@ -105,9 +105,6 @@ const DEFINITE_FAILURES = [
   '-NOREPLICAS',
   '-TRYAGAIN',
 ];
-
-/** Part of the error for a command that needs a higher machine version than the log has yet. */
-const VERSION_TOO_LOW = 'needs machine version';
 
 export class History implements ApplySink {
   readonly model = new Model();
@@ -266,6 +263,8 @@ export class History implements ApplySink {
     if (!this.followsLog || index <= this.#machine.appliedIndex) return;
     this.#entryTimeMs = timeMs;
     const hasRecords = entryKind(entry) === EntryKind.commands && entryRecordCount(entry) > 0;
+    if (hasRecords && isBelowFloor(entryMachineVersion(entry)))
+      throw new Violation('floor', `entry ${index} has records of machine version ${entryMachineVersion(entry)}`);
     if (!hasRecords) this.model.advance(this.#entryTimeMs);
     this.#machine.apply(entry, index, term, this.#entryTimeMs, this);
   }
@@ -532,11 +531,7 @@ export class History implements ApplySink {
       case 'write':
       case 'exec':
         if (isError && reply.startsWith('-UNCERTAIN')) this.counts.uncertain++;
-        else if (
-          isError &&
-          reply !== operation.expected &&
-          (DEFINITE_FAILURES.some((code) => reply.startsWith(code)) || reply.includes(VERSION_TOO_LOW))
-        )
+        else if (isError && reply !== operation.expected && DEFINITE_FAILURES.some((code) => reply.startsWith(code)))
           this.#refused(operation);
         else if (this.judges) this.#acknowledged(operation, reply);
         return;
@@ -552,7 +547,6 @@ export class History implements ApplySink {
       keys: commands[0]!.slice(1),
       low: Math.max(after, session.lastPosition),
       high: this.model.position,
-      isExact: this.#machine.version >= QUEUES_MACHINE_VERSION,
     };
   }
 
@@ -565,7 +559,7 @@ export class History implements ApplySink {
 
   #gaveUp(operation: Operation, reply: string): void {
     this.counts.execsTryAgain++;
-    if (operation.watch === undefined || (operation.watch.isExact && reply === `-${Errors.watchBusy}`))
+    if (operation.watch === undefined || reply === `-${Errors.watchBusy}`)
       throw new Violation('WATCH', `${describe(operation)} was answered ${reply}`);
   }
 

@@ -10,8 +10,6 @@ export interface WatchBounds {
   readonly keys: readonly string[];
   readonly low: number;
   readonly high: number;
-  /** True if the log had held watches already, so that busy keys cannot make the EXEC give up. */
-  readonly isExact: boolean;
 }
 
 /** Checks an EXEC that has run at `position` or later. The model must not have its commands yet. */

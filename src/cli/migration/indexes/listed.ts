@@ -59,8 +59,7 @@ export function definitionIn(reply: unknown): string[] {
 async function list(ask: AskSource, into: SourceIndexes): Promise<void> {
   const names = await ask(['FT._LIST']);
   const refusal = errorOf(names);
-  if (refusal !== undefined && !isReply(refusal, ['unknown-command', 'needs-version']))
-    throw new OperationalError('PEER', refusal);
+  if (refusal !== undefined && !isReply(refusal, ['unknown-command'])) throw new OperationalError('PEER', refusal);
   for (const name of textsOf(plain(names))) {
     const info = await ask(['FT.INFO', Buffer.from(name, 'latin1')]);
     const error = errorOf(info);
