@@ -5,7 +5,7 @@
 // - In `apply` mode everything that a handler reads here is replicated or derived from replicated state.
 // - `reply`, `session` and `server` never influence the state. Write handlers never use `session` or `server`.
 import { must } from '../base/assert.ts';
-import { QUEUES_MACHINE_VERSION, REDIS_8_MACHINE_VERSION } from '../base/machine-version.ts';
+import { REDIS_8_MACHINE_VERSION } from '../base/machine-version.ts';
 import type { Prng } from '../base/prng.ts';
 import { Registry } from '../base/registry.ts';
 import { hasRedis8Forms, type ReplicatedSettings } from '../base/replicated-settings.ts';
@@ -72,8 +72,8 @@ export type { PutBackCommand };
 export interface ApplyListener {
   /** Called before each entry. */
   watch(keyspace: Keyspace): void;
-  /** Returns the number of this node's subscribers. */
-  publish(kind: PublicationKind, channel: Uint8Array, message: Uint8Array): number;
+  /** Delivers a message to this node's subscribers. */
+  publish(kind: PublicationKind, channel: Uint8Array, message: Uint8Array): void;
   /** Called before a command is applied. */
   starts(context: CommandContext): void;
   /** Called after each command, also inside transactions and scripts, and after records of the nodes' own. */
@@ -199,8 +199,6 @@ export class CommandContext {
   listener: ApplyListener | undefined = undefined;
   /** Session on this node that sent the command, or 0. */
   sessionId = 0;
-  /** apply: only a client of this node sees the reply, so it may contain facts about this node. */
-  repliesToClient = false;
   /** Lookups update access clocks. False for OBJECT, TTL and the like; outside the log also with CLIENT NO-TOUCH. */
   touch = true;
   /** Set for session and read commands. In apply mode only the client's own node has it. */
@@ -267,11 +265,6 @@ export class CommandContext {
     return this.isOwnRecord || this.isFromLink;
   }
 
-  /** Budgets are so wide, and their prices so exact, that only a runaway meets them. Older logs keep their own. */
-  get hasWideBudgets(): boolean {
-    return this.machineVersion >= QUEUES_MACHINE_VERSION;
-  }
-
   /**
    * The record has changed data. False for a read that runs on one node only, since a cut of it leaves nothing half
    * done.
@@ -282,7 +275,7 @@ export class CommandContext {
 
   /** The command runs in a script that pays for what it visits. */
   get paysForVisits(): boolean {
-    return this.isInScript && this.hasWideBudgets;
+    return this.isInScript && !this.old.flatCallPrices;
   }
 
   /** Counts steps for elements and bytes that neither arguments nor reply show (common/visits.ts). */
@@ -293,14 +286,6 @@ export class CommandContext {
   /** Time before which deadlines have passed. */
   get overMs(): number {
     return this.isImported ? 0 : this.nowMs;
-  }
-
-  /**
-   * apply: publishes on each node. Returns this node's number of subscribers if only the client sees it, otherwise 0.
-   */
-  publish(kind: PublicationKind, channel: Uint8Array, message: Uint8Array): number {
-    const receivers = this.listener?.publish(kind, channel, message) ?? 0;
-    return this.repliesToClient ? receivers : 0;
   }
 
   /**

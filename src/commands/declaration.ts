@@ -65,8 +65,6 @@ export interface LaterOptions {
   readonly machineVersion: number;
   /** Returns the name of such an option in the arguments, or undefined. Not called once the log has the version. */
   readonly find: (args: Args) => string | undefined;
-  /** Arity in older logs, if the options have changed it. */
-  readonly arityBefore?: number;
 }
 
 /** Full names of commands, each with a test for the arguments with which another command does its work. */

@@ -150,19 +150,17 @@ export class ServerListener implements ApplyListener {
     }
   }
 
-  publish(kind: PublicationKind, channel: Uint8Array, message: Uint8Array): number {
+  publish(kind: PublicationKind, channel: Uint8Array, message: Uint8Array): void {
     const server = this.#server;
     const { pubsub, replicas } = server;
     const { ofChanges } = this.#faults;
     // Plain messages that waited for an earlier entry of this run of apply come first.
     guarded(() => pubsub.applied(), ofChanges);
     if (replicas.stream.size > 0) guarded(() => replicas.stream.publish(kind, channel, message), replicas.failed);
-    let receivers = 0;
     const { loading, machine, origin } = server.engine;
-    if (loading) return receivers;
+    if (loading) return;
     if (kind === 'channel' && machine.isRecordOf(origin)) guarded(() => server.published(channel, message), ofChanges);
-    guarded(() => (receivers = pubsub.publishLocally(kind, channel, message)), ofChanges);
-    return receivers;
+    guarded(() => pubsub.publishLocally(kind, channel, message), ofChanges);
   }
 
   ran(context: CommandContext, cause?: 'expired' | 'evicted'): void {

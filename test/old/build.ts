@@ -18,11 +18,12 @@ const MODULES = [
   'snapshots/format/machine-snapshot.js',
 ];
 
-/** Loads the build whose main module `olderBuild` has returned. */
-export async function loadBuild(main: string): Promise<Build> {
+/** Loads the build whose main module `olderBuild` has returned. `more`: further modules, whose exports `T` names. */
+export async function loadBuild<T extends Build = Build>(main: string, more: readonly string[] = []): Promise<T> {
   const build = {};
-  for (const name of MODULES) Object.assign(build, await import(pathToFileURL(path.join(main, '../..', name)).href));
-  return build as Build;
+  for (const name of [...MODULES, ...more])
+    Object.assign(build, await import(pathToFileURL(path.join(main, '../..', name)).href));
+  return build as T;
 }
 
 export const checksumOf = (data: string | Uint8Array): string =>

@@ -1,7 +1,7 @@
 // Commands of this build and their categories, for ACL rules.
-import { MACHINE_VERSION } from '../../base/machine-version.ts';
+import { type Old, TODAY } from '../../old/old.ts';
 import type { Declarations } from '../declaration.ts';
-import { aclCategoriesOf, categoriesVersionOf } from './categories.ts';
+import { aclCategoriesOf, categoriesIndexOf } from './categories.ts';
 
 export class CommandNames {
   readonly #table: Declarations;
@@ -12,7 +12,7 @@ export class CommandNames {
   readonly #byCategory = new Map<string, string[]>();
   readonly #subcommands = new Map<string, readonly string[]>();
 
-  private constructor(table: Declarations, machineVersion: number) {
+  private constructor(table: Declarations, old: Old) {
     this.#table = table;
     const all: string[] = [];
     for (const spec of table.specs) {
@@ -22,21 +22,21 @@ export class CommandNames {
       if (spec.subcommands !== undefined) this.#subcommands.set(spec.name, names.slice(1));
       own.forEach((each, i) => {
         if (each.actsAs !== undefined) this.acting.push({ name: names[i]!, others: Object.keys(each.actsAs) });
-        for (const category of aclCategoriesOf(each, machineVersion))
+        for (const category of aclCategoriesOf(each, old))
           this.#byCategory.set(category, [...(this.#byCategory.get(category) ?? []), names[i]!]);
       });
     }
     this.all = all;
   }
 
-  /** Instances of each table, indexed by `categoriesVersionOf`. */
+  /** Instances of each table, indexed by `categoriesIndexOf`. */
   static readonly #known = new WeakMap<Declarations, CommandNames[]>();
 
-  /** `machineVersion` is that of the checked records. */
-  static of(table: Declarations, machineVersion = MACHINE_VERSION): CommandNames {
+  /** Returns the names for `old`, the behaviours of the checked records. */
+  static of(table: Declarations, old: Old = TODAY): CommandNames {
     let known = this.#known.get(table);
     if (known === undefined) this.#known.set(table, (known = []));
-    return (known[categoriesVersionOf(machineVersion)] ??= new CommandNames(table, machineVersion));
+    return (known[categoriesIndexOf(old)] ??= new CommandNames(table, old));
   }
 
   has(name: string): boolean {

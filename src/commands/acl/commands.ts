@@ -17,7 +17,6 @@ import { ABSENT_CATEGORIES } from './absent-names.ts';
 import type { UserFileApi } from './api.ts';
 import { ACL_CATEGORIES } from './categories.ts';
 import { CommandNames } from './command-names.ts';
-import { DATABASE_RULES_SINCE, hasDatabaseRule } from './databases.ts';
 import { scopeOf } from './denials.ts';
 import { effectiveRules } from './rights.ts';
 import { channelRules, commandsText, databaseRule, hasSpaces, keyRules, RuleError, type Selector } from './selector.ts';
@@ -120,9 +119,9 @@ function setUserForLog(args: Args, { accounts, table }: ServerApi, users: Users)
 }
 
 function setUser(context: CommandContext): void {
-  const { args, machineVersion, reply } = context;
+  const { args, old, reply } = context;
   const name = args.latin1(2);
-  const error = nameError(name) ?? usersOf(context).set(name, argumentsFrom(args, 3), { machineVersion });
+  const error = nameError(name) ?? usersOf(context).set(name, argumentsFrom(args, 3), { old });
   if (error === undefined) context.stamps.changed(context, 'user', name);
   replyOutcome(reply, error);
 }
@@ -145,16 +144,12 @@ function userLine(text: string): UserLine {
 
 /** Nodes send IF-NONE with the users of their files. It does nothing if users are already set. */
 function load(context: CommandContext): void {
-  const { args, machineVersion, reply } = context;
+  const { args, old, reply } = context;
   const users = usersOf(context);
   const isFirst = args.count > 2 && args.is(2, 'IF-NONE');
   if (isFirst && users.isSet) return reply.ok();
   const before = users.setNames;
-  const error = users.replace(
-    argumentsFrom(args, isFirst ? 3 : 2).map(userLine),
-    { machineVersion },
-    context.hasRedis8Forms,
-  );
+  const error = users.replace(argumentsFrom(args, isFirst ? 3 : 2).map(userLine), { old }, context.hasRedis8Forms);
   if (error === undefined && !isFirst) {
     const after = new Set(users.setNames);
     for (const name of new Set([...before, ...after])) context.stamps.changed(context, 'user', name, !after.has(name));
@@ -229,16 +224,14 @@ function list(context: CommandContext): void {
   );
 }
 
-function cat({ args, hasRedis8Forms, machineVersion, reply, server }: CommandContext): void {
+function cat({ args, hasRedis8Forms, reply, server }: CommandContext): void {
   const isListed = (name: string): boolean => hasRedis8Forms || !ABSENT_CATEGORIES.includes(name);
   if (args.count === 2) return replyTexts(reply, ACL_CATEGORIES.filter(isListed));
   if (args.count > 3)
     return reply.error(`ERR unknown subcommand or wrong number of arguments for '${args.latin1(1)}'. Try ACL HELP.`);
   const category = args.latin1(2);
   const lower = category.toLowerCase();
-  const names = ABSENT_CATEGORIES.includes(lower)
-    ? []
-    : CommandNames.of(server.table, machineVersion).inCategory(lower);
+  const names = ABSENT_CATEGORIES.includes(lower) ? [] : CommandNames.of(server.table).inCategory(lower);
   if (names === undefined) reply.error(`ERR Unknown category '${category.slice(0, 128)}'`);
   else replyTexts(reply, names);
 }
@@ -429,10 +422,6 @@ export const aclCommand: CommandSpec = command('acl', {
       sharedWhen: always,
       summary: 'Makes or changes a user, on all nodes',
       complexity: 'O(N). Where N is the number of rules provided.',
-      laterOptions: {
-        machineVersion: DATABASE_RULES_SINCE,
-        find: (args) => (argumentsFrom(args, 3).some(hasDatabaseRule) ? 'with databases' : undefined),
-      },
       forLog: setUserForLog,
       secretsFrom: hideRules,
       propagates: changesNoKey,

@@ -5,8 +5,6 @@ import type { Args } from '../../resp/args.ts';
 import type { CommandDeclaration } from '../declaration.ts';
 import { keySpecCount } from '../key-positions.ts';
 
-/** First machine version with `db=`, `alldbs` and `resetdbs`. */
-export const DATABASE_RULES_SINCE = 5;
 const DATABASE_MAX = 2 ** 31 - 1;
 /** Number as C's strtol reads it. */
 const NUMBER = /^[ \t\n\v\f\r]*[+-]?\d+$/;
@@ -16,10 +14,6 @@ export interface DatabaseScope {
   readonly db: number;
   readonly databases: number;
 }
-
-/** Returns whether the text has a rule about databases, also inside a selector. */
-export const hasDatabaseRule = (text: string): boolean =>
-  text.split(/\s/).some((token) => /^\(?(?:db=|(?:alldbs|resetdbs)\)?$)/i.test(token));
 
 /** Parses the list after `db=`. The set is in ascending order. */
 export function parseDatabases(list: string): ReadonlySet<number> | 'syntax' | 'databaseRange' {

@@ -1,5 +1,6 @@
 // Redis's error texts for commands that a user may not run, and their entries for ACL LOG.
 import { hasRedis8Forms, type ReplicatedSettings } from '../../base/replicated-settings.ts';
+import type { Old } from '../../old/old.ts';
 import type { Args } from '../../resp/args.ts';
 import type { CommandContext } from '../context.ts';
 import type { CommandDeclaration, Declarations } from '../declaration.ts';
@@ -43,15 +44,15 @@ export function denialText(user: string, command: string, reason: DenialReason, 
     : `${head} No permissions to access a ${reason}`;
 }
 
-export const scopeOf = ({ db, keyspace, machineVersion, hasRedis8Forms }: CommandContext): Scope => ({
-  machineVersion,
+export const scopeOf = ({ db, keyspace, old, hasRedis8Forms }: CommandContext): Scope => ({
+  old,
   hasRedis8Forms,
   db: db.number,
   databases: keyspace.databases,
 });
 
 interface MachineView {
-  readonly version: number;
+  readonly old: Old;
   readonly settings: ReplicatedSettings;
   readonly bootstrapped: boolean;
   readonly keyspace: { readonly databases: number };
@@ -59,7 +60,7 @@ interface MachineView {
 
 /** Returns the scope for a check outside a running command. */
 export const scopeIn = (machine: MachineView, db: number): Scope => ({
-  machineVersion: machine.version,
+  old: machine.old,
   hasRedis8Forms: hasRedis8Forms(machine.settings),
   db,
   databases: machine.bootstrapped ? machine.keyspace.databases : 0,
@@ -102,11 +103,11 @@ export function denialIn(
 
 /** Returns whether the command may read keys that are not among its arguments. */
 export function mayReadAll(context: CommandContext): boolean {
-  const { args, command, machineVersion, scripting, user } = context;
+  const { args, command, old, scripting, user } = context;
   return (
     user === undefined ||
     (scripting !== undefined &&
       command !== undefined &&
-      user.rights(scripting.table, machineVersion).mayReadAll(command, args, scopeOf(context)))
+      user.rights(scripting.table, old).mayReadAll(command, args, scopeOf(context)))
   );
 }

@@ -5,6 +5,7 @@
 // - the user must be allowed those that destroy data (@write and @dangerous): MEMCACHED FLUSH needs FLUSHDB.
 // So `+memcached` alone still serves a cache, and gives no way to empty it.
 import { must } from '../../base/assert.ts';
+import type { Old } from '../../old/old.ts';
 import type { Args } from '../../resp/args.ts';
 import { globMatchText } from '../common/glob.ts';
 import type { CommandDeclaration, Declarations } from '../declaration.ts';
@@ -16,13 +17,10 @@ import { CommandNames } from './command-names.ts';
 import { type DatabaseScope, forbiddenDatabaseAt } from './databases.ts';
 import type { Selector } from './selector.ts';
 
-/** Machine version from which `actsAs` counts. */
-const ACTS_AS_SINCE = 7;
-
 /** Circumstances in which a command is checked. */
 export interface Scope extends DatabaseScope {
-  /** Version of the checked record. */
-  readonly machineVersion: number;
+  /** Behaviours of the checked record. */
+  readonly old: Old;
   /** Refusals are worded as in Redis 8.8. */
   readonly hasRedis8Forms: boolean;
 }
@@ -209,7 +207,7 @@ export class Rights {
     args: Args,
     scope: Scope,
   ): Denial | undefined {
-    if (actsAs === undefined || scope.machineVersion < ACTS_AS_SINCE) return undefined;
+    if (actsAs === undefined || scope.old.rulesIgnoreActsAs) return undefined;
     for (const command in actsAs) {
       if ((databases === undefined && commands.has(command)) || !actsAs[command]!(args)) continue;
       const other = must(this.#table.lookupName(command), () => `'${command}' of actsAs is a command`);

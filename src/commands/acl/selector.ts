@@ -1,8 +1,9 @@
 // Allowed commands, keys, channels and databases. A user has one selector, and more in parentheses. As machine state it
 // must follow from the rules' texts alone, since two nodes may run builds with different commands. All text is latin1.
+import { type Old, TODAY } from '../../old/old.ts';
 import { ABSENT_CATEGORIES, ABSENT_COMMANDS, ABSENT_CONTAINERS } from './absent-names.ts';
 import type { CommandNames } from './command-names.ts';
-import { DATABASE_RULES_SINCE, parseDatabases } from './databases.ts';
+import { parseDatabases } from './databases.ts';
 
 export interface KeyPattern {
   readonly pattern: string;
@@ -28,8 +29,8 @@ export type RuleError = (typeof RuleError)[keyof typeof RuleError];
 export interface RuleCheck {
   /** Given only by checks before the log, to refuse unknown commands. */
   readonly names?: CommandNames;
-  /** Version of the record that has the rules; by default the newest. */
-  readonly machineVersion?: number;
+  /** Behaviours of the record that has the rules; by default today's. */
+  readonly old?: Old;
 }
 
 const ALL_COMMANDS = '+@all';
@@ -67,7 +68,7 @@ export class Selector {
   }
 
   /** Returns the fault of a rule. */
-  set(rule: string, { names, machineVersion = DATABASE_RULES_SINCE }: RuleCheck = {}): RuleError | undefined {
+  set(rule: string, { names, old = TODAY }: RuleCheck = {}): RuleError | undefined {
     const lower = rule.toLowerCase();
     switch (lower) {
       case 'allkeys':
@@ -94,7 +95,7 @@ export class Selector {
     if (/^[~%]/.test(rule)) return this.#addKeys(rule);
     if (rule.startsWith('&')) return this.#addChannels(rule.slice(1));
     if (/^[+-]/.test(rule)) return this.#changeCommands(lower, names);
-    return machineVersion < DATABASE_RULES_SINCE ? RuleError.syntax : this.#setDatabases(lower);
+    return old.noDatabaseRules ? RuleError.syntax : this.#setDatabases(lower);
   }
 
   #setDatabases(rule: string): RuleError | undefined {

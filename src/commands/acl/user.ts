@@ -1,6 +1,7 @@
 // User: its passwords and selectors. Machine state that rules change (ACL SETUSER). All text is latin1.
 import { KiB } from '../../base/limits.ts';
 import { sha256Hex } from '../../base/sha.ts';
+import type { Old } from '../../old/old.ts';
 import type { Args } from '../../resp/args.ts';
 import type { CommandDeclaration, Declarations } from '../declaration.ts';
 import { CommandNames } from './command-names.ts';
@@ -8,8 +9,6 @@ import { type Denial, Rights, type Scope, effectiveRules } from './rights.ts';
 import { commandsText, type RuleCheck, RuleError, Selector, selectorText } from './selector.ts';
 
 export const DEFAULT_USER = 'default';
-/** Machine version from which writes to IMPORT_KEY need a right. */
-const IMPORTS_GUARDED_SINCE = 4;
 const HASH = /^[0-9a-f]{64}$/;
 /** Limit for a user's rules: every node parses them for each new rule, and checks them for each command. */
 export const RULES_BYTES_MAX = 64 * KiB;
@@ -156,21 +155,18 @@ export class User {
     return (this.#rulesBytes ??= this.#state.text().length);
   }
 
-  /** `machineVersion` is that of the checked record. */
-  rights(table: Declarations, machineVersion: number): Rights {
-    const names = CommandNames.of(table, machineVersion);
+  /** Returns the rights under `old`, the behaviours of the checked record. */
+  rights(table: Declarations, old: Old): Rights {
+    const names = CommandNames.of(table, old);
     if (this.#rights?.names !== names) this.#rights = new Rights(table, this.#state.selectors, names);
     return this.#rights;
   }
 
   denial(table: Declarations, spec: CommandDeclaration, args: Args, scope: Scope): Denial | undefined {
     if (this.isFree) return undefined;
-    const { machineVersion } = scope;
-    const rights = this.rights(table, machineVersion);
-    return (
-      rights.denial(spec, args, scope) ??
-      (machineVersion < IMPORTS_GUARDED_SINCE ? undefined : rights.importDenial(spec, args))
-    );
+    const { old } = scope;
+    const rights = this.rights(table, old);
+    return rights.denial(spec, args, scope) ?? (old.importKeyIsUnguarded ? undefined : rights.importDenial(spec, args));
   }
 
   /** Takes the same time whichever digits differ. `password` is latin1. */

@@ -4,16 +4,14 @@
 // command. The budget grows once, with the record's first write.
 import { RECORD_WORK_MAX } from '../../base/limits.ts';
 import { AFTER_WRITE_FACTOR } from '../../base/record-budgets.ts';
+import type { Old } from '../../old/old.ts';
 import { PerRecord, type RunningCommand } from './per-record.ts';
 
-const LIMITED_SINCE = 7;
-
 interface Run extends RunningCommand {
-  readonly machineVersion: number;
+  readonly old: Old;
   readonly isImported: boolean;
   readonly isOwnRecord: boolean;
   readonly isFromLink: boolean;
-  readonly hasWideBudgets: boolean;
   readonly hasRecordWritten: boolean;
 }
 
@@ -33,16 +31,16 @@ export class WorkBudget {
   begin(run: Run): this {
     // Another cluster or server has applied an imported command already, and the copy must not differ from it.
     const isCopy = run.isImported || run.isOwnRecord || run.isFromLink;
-    const isFree = run.mode === 'apply' && (isCopy || run.machineVersion < LIMITED_SINCE);
+    const isFree = run.mode === 'apply' && (isCopy || run.old.unlimitedWork);
     this.#current = isFree ? { left: Infinity, isRaised: true } : this.#records.of(run, this.#whole);
     if (run.hasRecordWritten) this.raise(run);
     return this;
   }
 
   /** Gives the record the budget of one that has written. A command that spends after its own write must call this. */
-  raise({ hasWideBudgets }: Run): void {
+  raise({ old }: Run): void {
     const units = this.#current;
-    if (units.isRaised || !hasWideBudgets) return;
+    if (units.isRaised || old.budgetsStayAfterWrite) return;
     units.isRaised = true;
     units.left += (AFTER_WRITE_FACTOR - 1) * this.unitsMax;
   }

@@ -193,8 +193,7 @@ function pause(context: CommandContext): void {
   const timeoutMs = integerOrReply(context, 2, 'ERR timeout is not an integer or out of range');
   if (timeoutMs === undefined) return;
   if (timeoutMs < 0n) return reply.error('ERR timeout is negative');
-  if (context.hasRedis8Results && timeoutMs + BigInt(Math.floor(server.wallMs())) >= 2n ** 63n)
-    return reply.error('ERR timeout is out of range');
+  if (timeoutMs + BigInt(Math.floor(server.wallMs())) >= 2n ** 63n) return reply.error('ERR timeout is out of range');
   const untilMs = server.monotonicMs() + Number(timeoutMs);
   if (session.inExec) {
     server.pause.begin(untilMs, writesOnly, () => undefined);

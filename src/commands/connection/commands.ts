@@ -106,9 +106,9 @@ export function pong({ args, reply }: CommandContext): void {
   else reply.bulk(args.bytes, args.start(1), args.end(1));
 }
 
-/** A HELLO that fails changes nothing. In Redis 7.0, each option takes effect as it is read. */
+/** A HELLO that fails changes nothing. */
 function hello(context: CommandContext): void {
-  const { args, hasRedis8Results, reply, server, session } = context;
+  const { args, reply, server, session } = context;
   let version: 2 | 3 | undefined;
   if (args.count >= 2) {
     const given = integerOrReply(context, 1, 'ERR Protocol version is not an integer or out of range');
@@ -122,16 +122,14 @@ function hello(context: CommandContext): void {
     const following = args.count - 1 - i;
     if (args.is(i, 'AUTH') && following >= 2) {
       login = [args.latin1(++i), args.latin1(++i)];
-      if (!hasRedis8Results && !logIn(context, login[0], login[1])) return;
     } else if (args.is(i, 'SETNAME') && following >= 1) {
       name = clientNameOrReply(context, ++i);
       if (name === undefined) return;
-      if (!hasRedis8Results) session.name = name;
     } else {
       return reply.error(`ERR Syntax error in HELLO option '${args.latin1(i)}'`);
     }
   }
-  if (hasRedis8Results && login !== undefined && !logIn(context, login[0], login[1])) return;
+  if (login !== undefined && !logIn(context, login[0], login[1])) return;
   if (!session.authenticated && !server.accounts.isOpen) {
     if (!server.accounts.knowsUsers) return reply.error(server.accounts.noUsersError);
     return reply.error(

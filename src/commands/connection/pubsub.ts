@@ -2,7 +2,6 @@
 //
 // PUBLISH outside a transaction bypasses the log, but follows the earlier writes of its connection. In a transaction it
 // is a write: each node notifies its own subscribers when it applies it.
-import { QUEUES_MACHINE_VERSION } from '../../base/machine-version.ts';
 import type { Args } from '../../resp/args.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type {
@@ -141,11 +140,10 @@ const publishNow =
 
 const publishInApply =
   (kind: PublicationKind) =>
-  (context: CommandContext): void => {
-    const { args } = context;
-    const here = context.publish(kind, args.copy(1), args.copy(2));
+  ({ args, listener, old, reply }: CommandContext): void => {
+    listener?.publish(kind, args.copy(1), args.copy(2));
     // Apply can't know the subscribers of all nodes, and libraries that are told 0 publish no more.
-    context.reply.integer(context.machineVersion >= QUEUES_MACHINE_VERSION ? 1 : here);
+    reply.integer(old.publishRepliesZero ? 0 : 1);
   };
 
 const listening: readonly CommandFlag[] = ['pubsub', 'noscript', 'loading', 'stale'];

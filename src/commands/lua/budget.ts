@@ -1,8 +1,8 @@
 // Budget of a run, or of all runs of a record, in steps and bytes. Both are counted, never timed, so that a run ends at
 // the same point on every node.
 //
-// Exact budgets (from machine version 4 on) count all work: a step is about 20 ns, at worst a few times that; a byte is
-// one of V8's (test/commands/scripting/prices.test.ts). Older logs count only spend() and allocate().
+// Exact budgets count all work: a step is about 20 ns, at worst a few times that; a byte is one of V8's
+// (test/commands/scripting/prices.test.ts). Older logs (`roughLuaPrices`) count only spend() and allocate().
 import { SCRIPT_STEPS_DEFAULT } from '../../base/record-budgets.ts';
 
 /** Default steps: one per loop turn and call, more for long ones. */

@@ -1,5 +1,5 @@
-// Prices of a script's calls from machine version 11 on: the part that all commands have, and the parts that follow
-// from a value's form. Handlers count the rest (common/visits.ts).
+// Prices of a script's calls: the part that all commands have, and the parts that follow from a value's form. Handlers
+// count the rest (common/visits.ts).
 import type { Args } from '../../resp/args.ts';
 import { DIGEST_CHUNK_BYTES } from '../../store/keyspace/digest.ts';
 import { type Handle, ValueType } from '../../store/keyspace/types.ts';
@@ -60,6 +60,29 @@ function countUnpacking(context: CommandContext): void {
   const key = keyAt(context, 1);
   if (key !== 0 && keyspace.packedLength(key) === undefined)
     context.visit(keyspace.values(keyspace.type(key)).count(key) * 2 * Steps.change);
+}
+
+/** Commands that pad a string with zeros up to an offset, so that a short call may write 512 MiB. */
+const PADDING: ReadonlySet<string> = new Set(['setbit', 'setrange', 'bitfield']);
+const PADDED_BYTES_PER_STEP = 4;
+
+export const padsString = ({ name }: CommandSpec): boolean => PADDING.has(name);
+
+/** Runs a command that pads its first key, and adds the steps for that to the context. */
+export function runPadding(context: CommandContext, handler: Handler): void {
+  const before = lengthAt(context, 1);
+  handler(context);
+  if (!context.old.paddingIsFree)
+    context.steps += Math.floor(Math.max(0, lengthAt(context, 1) - before) / PADDED_BYTES_PER_STEP);
+}
+
+/** Returns the length of the string at the key of argument `i`; 0 for other types. */
+export function lengthAt(context: CommandContext, i: number): number {
+  const { keyspace } = context;
+  const key = keyAt(context, i);
+  if (key === 0 || keyspace.type(key) !== ValueType.string) return 0;
+  const [bytes] = keyspace.values(ValueType.string).elements(key);
+  return bytes!.end - bytes!.start;
 }
 
 /** Returns a handler that also counts the work which follows from the forms of the command's values. */

@@ -1,7 +1,8 @@
 // Commands that scripts may call. Scripts run on every node, so replies must follow from the machine's state and the
 // record alone. All writes qualify; reads are listed here, or declare `repliesAlike`. Commands about the node
 // itself reply a constant or are refused.
-import { QUEUES_MACHINE_VERSION } from '../../base/machine-version.ts';
+import { runWithoutBlock } from '../../old/bodies/script-calls.ts';
+import type { OldName } from '../../old/old.ts';
 import { pong } from '../connection/commands.ts';
 import type { CommandContext } from '../context.ts';
 import { replyTime } from '../record-clock.ts';
@@ -12,8 +13,7 @@ import { memoryUsage } from '../server/memory.ts';
 import { redisVersionInScripts } from '../server/redis-version.ts';
 import type { CommandSpec, Handler } from '../spec.ts';
 import type { CommandTable } from '../table.ts';
-import { priced } from './call-prices.ts';
-import { goesThroughWhole, padsString, runPadding } from './whole-values.ts';
+import { padsString, priced, runPadding } from './call-prices.ts';
 
 /** Reads that reply the same on every node. */
 const SAME_EVERYWHERE: ReadonlySet<string> = new Set([
@@ -118,10 +118,10 @@ function debug(context: CommandContext): void {
   else reply.error('ERR This Redis command is not allowed from script');
 }
 
-/** Refuses, since an empty list would be false, and each node has other subscribers. Older logs get that list. */
-function channels({ machineVersion, reply }: CommandContext): void {
-  if (machineVersion >= QUEUES_MACHINE_VERSION) reply.error('ERR This Redis command is not allowed from script');
-  else reply.array(0);
+/** Refuses, since an empty list would be false, and each node has other subscribers. */
+function channels({ old, reply }: CommandContext): void {
+  if (old.scriptsSeeNoChannels) reply.array(0);
+  else reply.error('ERR This Redis command is not allowed from script');
 }
 
 /** Replacements for commands about the node itself. */
@@ -133,8 +133,7 @@ const IN_PLACE: Readonly<Record<string, Handler>> = {
   wait: waitInScript,
   waitaof: waitAofInScript,
   lastsave: ({ reply, publishing }) => reply.integer(Math.floor((publishing.newest?.timeMs ?? 0) / 1000)),
-  info: ({ reply, machineVersion }) =>
-    reply.verbatim(`# Server\r\nredis_version:${redisVersionInScripts(machineVersion)}\r\n`, 'txt'),
+  info: ({ old, reply }) => reply.verbatim(`# Server\r\nredis_version:${redisVersionInScripts(old)}\r\n`, 'txt'),
   'memory|usage': memoryUsage,
   'object|idletime': (context) => {
     if (context.lookupPeek(2) === 0) context.reply.null();
@@ -147,38 +146,33 @@ const IN_PLACE: Readonly<Record<string, Handler>> = {
   'pubsub|channels': channels,
 };
 
-/** Commands that the scripts of older logs may not call, whatever the flags say. None of them waits in a script. */
-const SINCE_REDIS_8: ReadonlySet<string> = new Set([
-  ...['blpop', 'brpop', 'brpoplpush', 'blmove', 'bzpopmin', 'bzpopmax'],
+/** Blocking commands that scripts may call, whatever the flags say. None of them waits in a script. */
+const BLOCKING: ReadonlySet<string> = new Set([
+  'blpop',
+  'brpop',
+  'brpoplpush',
+  'blmove',
+  'bzpopmin',
+  'bzpopmax',
   'wait',
-  'memory|usage',
 ]);
 
-/** Refuses BLOCK in older logs, as Redis 7.0 does. */
-function withoutBlock(handler: Handler): Handler {
-  return (context) => {
-    if (context.hasRedis8Results) return handler(context);
-    const { args, reply } = context;
-    for (let i = 1; i < args.count && !args.is(i, 'STREAMS'); i++) {
-      if (args.is(i, 'BLOCK'))
-        return reply.error(`ERR ${args.latin1(0)} command is not allowed with BLOCK option from scripts`);
-    }
-    handler(context);
-  };
+function refusedByOf(name: string): OldName | undefined {
+  if (BLOCKING.has(name)) return 'noBlockingInScripts';
+  return name === 'memory|usage' ? 'noMemoryUsageInScripts' : undefined;
 }
 
 /** Session commands that use only their arguments. */
 const ARGUMENTS_ONLY: ReadonlySet<string> = new Set(['echo']);
 
 export interface Callable {
-  /** Handler for older logs, and one that also counts what it visits (call-prices.ts). */
+  /** Plain handler, and one that also counts what it visits (call-prices.ts). */
   readonly handler: Handler;
   readonly pricedHandler: Handler;
   readonly mayWrite: boolean;
   readonly needsMemory: boolean;
-  readonly needsRedis8Results: boolean;
-  /** Older logs charge it for whole values or all keys (whole-values.ts). */
-  readonly isThroughWhole: boolean;
+  /** Old behaviour under which scripts may not call the command. */
+  readonly refusedBy: OldName | undefined;
 }
 
 export class CallableCommands {
@@ -201,8 +195,7 @@ export class CallableCommands {
       pricedHandler: priced(spec, handler, mayWrite),
       mayWrite,
       needsMemory: flags.includes('denyoom'),
-      needsRedis8Results: SINCE_REDIS_8.has(this.#table.fullName(spec)),
-      isThroughWhole: goesThroughWhole(spec),
+      refusedBy: refusedByOf(this.#table.fullName(spec)),
     };
     this.#callable.set(spec, callable);
     return callable;
@@ -212,11 +205,13 @@ export class CallableCommands {
     const name = this.#table.fullName(spec);
     const inPlace = Object.hasOwn(IN_PLACE, name) ? IN_PLACE[name] : undefined;
     if (inPlace !== undefined) return inPlace;
-    if (spec.flags.includes('noscript') && !SINCE_REDIS_8.has(name)) return undefined;
+    if (spec.flags.includes('noscript') && !BLOCKING.has(name)) return undefined;
     const follows =
       spec.class === 'write' || (spec.class === 'read' ? repliesAlikeEverywhere(spec, name) : ARGUMENTS_ONLY.has(name));
     if (!follows) return undefined;
-    if (padsString(spec)) return (context) => runPadding(context, spec.handler);
-    return name === 'xread' || name === 'xreadgroup' ? withoutBlock(spec.handler) : spec.handler;
+    const { handler } = spec;
+    if (padsString(spec)) return (context) => runPadding(context, handler);
+    if (name !== 'xread' && name !== 'xreadgroup') return handler;
+    return (context) => (context.old.noBlockingInScripts ? runWithoutBlock(context, handler) : handler(context));
   }
 }

@@ -2,18 +2,17 @@
 // the functions registered when it was loaded are state of the machine. Owns compiled code.
 import { assert } from '../../base/assert.ts';
 import { sha1Hex } from '../../base/sha.ts';
+import { type Old, oldAt } from '../../old/old.ts';
 import { cutError } from '../common/cuts.ts';
 import type { CommandContext } from '../context.ts';
-import { EFFECTS_SINCE } from '../effects/effects.ts';
 import { Budget, BudgetError } from '../lua/budget.ts';
 import { compile, type LuaChunk, LuaSyntaxError } from '../lua/compile.ts';
-import { BASE_REDIS_VERSION, redisVersionInScripts } from '../server/redis-version.ts';
 import type { FunctionLibraries, FunctionLibrary, LibraryFunction } from './function-libraries.ts';
 import { environmentOf } from './globals.ts';
 import { SOURCE_BYTES_MAX, sourceTooLong } from './known-scripts.ts';
 import { NAME, type Registration, wrongName } from './registrations.ts';
 import type { ScriptRun } from './run.ts';
-import { hasExactBudgets, keyCount, messageOf, type Runnable, type ScriptRunner } from './runner.ts';
+import { keyCount, messageOf, type Runnable, type ScriptRunner } from './runner.ts';
 import { type ScriptFlag, libraryHead } from './shebang.ts';
 import { RunHistory } from './tries.ts';
 
@@ -27,7 +26,7 @@ export class LibraryError extends Error {}
 
 function compileLibrary(context: CommandContext, code: string, budget?: Budget): LuaChunk {
   try {
-    return compile(code, CHUNK_NAME, hasExactBudgets(context), budget);
+    return compile(code, CHUNK_NAME, !context.old.roughLuaPrices, budget);
   } catch (thrown) {
     if (thrown instanceof BudgetError) throw new LibraryError(cutError(context, `ERR ${thrown.message}`));
     if (thrown instanceof LuaSyntaxError) throw new LibraryError(`ERR Error compiling function: ${thrown.message}`);
@@ -36,8 +35,8 @@ function compileLibrary(context: CommandContext, code: string, budget?: Budget):
 }
 
 /** Runs a library's top level. */
-function register(machineVersion: number, run: ScriptRun, chunk: LuaChunk): ReadonlyMap<string, Registration> {
-  const { loadingMetatable, runningMetatable } = environmentOf(machineVersion);
+function register(old: Old, run: ScriptRun, chunk: LuaChunk): ReadonlyMap<string, Registration> {
+  const { loadingMetatable, runningMetatable } = environmentOf(old);
   const registrations = (run.registrations = new Map<string, Registration>());
   run.globals.metatable = loadingMetatable;
   run.globals.freeze();
@@ -51,17 +50,18 @@ function register(machineVersion: number, run: ScriptRun, chunk: LuaChunk): Read
  * Runs a library's top level and returns one of its functions. A library may choose its functions by
  * redis.REDIS_VERSION, so one that was loaded under an older machine version may need to see that version again.
  */
-function registrationOf(name: string, machineVersion: number, run: ScriptRun, chunk: LuaChunk): Registration {
-  for (let version = machineVersion; ; version--) {
-    const registration = register(version, run, chunk).get(name);
+function registrationOf(name: string, newest: Old, run: ScriptRun, chunk: LuaChunk): Registration {
+  // Each run is charged, so leaving out a version would change the outcomes of logs.
+  for (let old = newest; ; old = oldAt(old.version - 1)) {
+    const registration = register(old, run, chunk).get(name);
     if (registration !== undefined) return registration;
-    assert(redisVersionInScripts(version) !== BASE_REDIS_VERSION, 'a library registers what it did before');
+    assert(!old.scriptsSeeRedis7, 'a library registers what it did before');
   }
 }
 
 export class Functions {
   readonly #runner: ScriptRunner;
-  /** Compiled libraries, for exact budgets or for those of older logs. */
+  /** Compiled libraries, and the kind of budget that their code charges. */
   readonly #chunks = new WeakMap<FunctionLibrary, { readonly chunk: LuaChunk; readonly isExact: boolean }>();
   readonly #histories = new WeakMap<LibraryFunction, RunHistory>();
 
@@ -81,15 +81,15 @@ export class Functions {
     if (!NAME.test(name)) throw new LibraryError(`ERR ${wrongName}`);
     if (engine.toLowerCase() !== 'lua') throw new LibraryError(`ERR Engine '${engine}' not found`);
     if (others?.find(name) !== undefined) throw new LibraryError(`ERR Library '${name}' already exists`);
-    const isExact = hasExactBudgets(context);
+    const isExact = !context.old.roughLuaPrices;
     // A copy brings all libraries in one record, and its source has paid for each in a record of its own.
-    const isPaid = context.isImported && context.machineVersion >= EFFECTS_SINCE;
+    const isPaid = context.isImported && !context.old.importedLibrariesShareBudget;
     const chunk = compileLibrary(context, code, isPaid ? undefined : this.#runner.budgetOf(context));
-    const { functionLibrary } = environmentOf(context.machineVersion);
+    const { functionLibrary } = environmentOf(context.old);
     const run = this.#runner.prepare(context, functionLibrary, new Budget(LOADING_STEPS, LOADING_BYTES, isExact));
     let registered: ReadonlyMap<string, Registration>;
     try {
-      registered = register(context.machineVersion, run, chunk);
+      registered = register(context.old, run, chunk);
     } catch (thrown) {
       const message = thrown instanceof BudgetError ? 'ERR FUNCTION LOAD timeout' : messageOf(run, thrown);
       throw new LibraryError(`ERR Error registering functions: ${message}`);
@@ -102,7 +102,7 @@ export class Functions {
   }
 
   #chunkOf(context: CommandContext, library: FunctionLibrary): LuaChunk {
-    const isExact = hasExactBudgets(context);
+    const isExact = !context.old.roughLuaPrices;
     const kept = this.#chunks.get(library);
     if (kept?.isExact === isExact) return kept.chunk;
     const head = libraryHead(library.source);
@@ -135,7 +135,7 @@ export class Functions {
       flags: flags as readonly ScriptFlag[],
       library: 'functionLibrary',
       start: (run, keyTable, argumentTable) => {
-        const { callback } = registrationOf(name, context.machineVersion, run, this.#chunkOf(context, library));
+        const { callback } = registrationOf(name, context.old, run, this.#chunkOf(context, library));
         return run.call(callback, keyTable, argumentTable);
       },
     };

@@ -1,7 +1,7 @@
 // Globals of scripts and functions: Lua's own without access to the outside, and Redis's. All are frozen and shared by
 // all runs.
 import { must } from '../../base/assert.ts';
-import { REDIS_8_MACHINE_VERSION } from '../../base/machine-version.ts';
+import type { Old } from '../../old/old.ts';
 import { typeName } from '../lua/arguments.ts';
 import { makeLibrary } from '../lua/libraries/all.ts';
 import { baseFunctions } from '../lua/libraries/base.ts';
@@ -9,10 +9,10 @@ import { numberToString } from '../lua/numbers.ts';
 import type { Library } from '../lua/state.ts';
 import { type LuaFunction, LuaTable } from '../lua/values.ts';
 import { redisVersionInScripts } from '../server/redis-version.ts';
-import { redis8Libraries, scriptLibraries } from './libraries/all.ts';
+import { scriptLibraries } from './libraries/all.ts';
 import { functionTable, loadingTable, scriptTable } from './redis-table.ts';
 
-/** Missing in the sandbox of Redis 7.0. */
+/** Missing in the sandbox of Redis, which has an `os` of its own. */
 const LEFT_OUT = ['print', 'dofile', 'loadfile', 'newproxy', 'require', 'module', 'package', 'os', 'io', 'debug'];
 
 /** Raises the error for a missing global. `server` is Valkey's name for `redis`; it works, but isn't listed. */
@@ -34,10 +34,9 @@ function unwrapping(pcall: LuaFunction): LuaFunction {
   };
 }
 
-const ofRedis7 = {
+const sandbox = {
   ...Object.fromEntries(LEFT_OUT.map((name) => [name, undefined])),
   pcall: unwrapping(must(baseFunctions['pcall']) as LuaFunction),
-  ...scriptLibraries,
 };
 
 /** Makes reading a missing global an error. */
@@ -66,9 +65,9 @@ export interface Environment {
   readonly runningMetatable: LuaTable;
 }
 
-function makeEnvironment(machineVersion: number): Environment {
-  const redisVersion = redisVersionInScripts(machineVersion);
-  const own = machineVersion < REDIS_8_MACHINE_VERSION ? ofRedis7 : { ...ofRedis7, ...redis8Libraries };
+function makeEnvironment(old: Old): Environment {
+  const redisVersion = redisVersionInScripts(old);
+  const own = { ...sandbox, ...scriptLibraries(old) };
   const scriptLibrary = strictly(
     makeLibrary({
       ...own,
@@ -90,8 +89,11 @@ function makeEnvironment(machineVersion: number): Environment {
   };
 }
 
-const environments: Environment[] = [];
+const environments = new WeakMap<Old, Environment>();
 
-/** Returns the globals that scripts and functions see in a log of this machine version. */
-export const environmentOf = (machineVersion: number): Environment =>
-  (environments[machineVersion] ??= makeEnvironment(machineVersion));
+/** Returns the globals that scripts and functions see in a log with these behaviours. */
+export function environmentOf(old: Old): Environment {
+  let environment = environments.get(old);
+  if (environment === undefined) environments.set(old, (environment = makeEnvironment(old)));
+  return environment;
+}

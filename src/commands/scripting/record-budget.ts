@@ -1,5 +1,5 @@
-// Sizes the budget of a record's scripts, from machine version 11 on. The scripts share their steps, since a record
-// must end in time. Each has bytes of its own, since it keeps nothing when it ends.
+// Sizes the budget of a record's scripts. The scripts share their steps, since a record must end in time. Each has
+// bytes of its own, since it keeps nothing when it ends.
 //
 //             until the record's first write                       after it
 //   steps     script-steps-max                                     AFTER_WRITE_FACTOR times as many
@@ -40,8 +40,9 @@ export function lowerAgain(budget: Budget, settings: ReplicatedSettings): void {
 
 /** Prepares the record's budget for its next script. */
 export function renewForScript(budget: Budget, context: CommandContext): void {
-  const { settings } = context;
-  if (!budget.isRaised && context.hasRecordWritten) raiseForWrite(budget, settings);
+  const { old, settings } = context;
+  if (!budget.isRaised && context.hasRecordWritten && !old.budgetsStayAfterWrite) raiseForWrite(budget, settings);
+  if (old.scriptsShareBytes) return;
   const bytes = bytesMaxOf(budget, settings);
   // The time for collecting garbage is bounded by bytes, so fresh ones must cost steps.
   const usedBytes = Math.max(0, bytes - Math.max(0, budget.bytes));

@@ -1,5 +1,4 @@
 // COMMAND and its subcommands, all derived from the declarations. COMMAND DOCS has no "history".
-import { REDIS_8_MACHINE_VERSION } from '../../base/machine-version.ts';
 import { Args } from '../../resp/args.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { aclCategoriesOf } from '../acl/categories.ts';
@@ -7,7 +6,7 @@ import type { ServerApi } from '../api.ts';
 import { globMatchText } from '../common/glob.ts';
 import { replyHelp, replyUnknownSubcommand } from '../connection/commands.ts';
 import type { CommandContext } from '../context.ts';
-import type { CommandDeclaration, LaterOptions } from '../declaration.ts';
+import type { CommandDeclaration } from '../declaration.ts';
 import { Errors, wrongArity } from '../errors.ts';
 import { keyFlagsOf, keySpecCount, pushKeyPositions } from '../key-positions.ts';
 import { family, type CommandFlag, type CommandSpec } from '../spec.ts';
@@ -148,14 +147,11 @@ function replyKeyNumbers(reply: Reply, step: number): void {
   reply.integer(step);
 }
 
-const shown = (spec: CommandDeclaration, context: CommandContext): CommandDeclaration =>
-  context.hasRedis8Results ? asInRedis8(spec) : spec;
-
 function replyInfo(context: CommandContext, command: Named | undefined): void {
-  const { machineVersion, reply } = context;
+  const { reply } = context;
   if (command === undefined) return reply.null();
   const { name } = command;
-  const spec = shown(command.spec, context);
+  const spec = asInRedis8(command.spec);
   reply.array(10);
   reply.bulkText(name);
   reply.integer(spec.arity);
@@ -168,7 +164,7 @@ function replyInfo(context: CommandContext, command: Named | undefined): void {
   reply.integer(spec.keys.step);
   replySimpleSet(
     reply,
-    aclCategoriesOf(spec, machineVersion).map((category) => `@${category}`),
+    aclCategoriesOf(spec).map((category) => `@${category}`),
   );
   const tips = tipsOf(name);
   reply.set(tips.length);
@@ -291,13 +287,6 @@ function resolve(server: ServerApi, args: Args, first: number): CommandSpec | un
   return spec.subcommands.find((candidate) => candidate.name === sub);
 }
 
-/** Redis 7.0 refuses GETKEYS of a command without arguments by its arity. The reply is an error either way. */
-const WITHOUT_ARGUMENTS: LaterOptions = {
-  machineVersion: REDIS_8_MACHINE_VERSION,
-  arityBefore: -4,
-  find: () => undefined,
-};
-
 function getKeys(context: CommandContext, withFlags: boolean): void {
   const { args, reply, server } = context;
   if (args.count === 3 && !context.hasRedis8Forms)
@@ -319,7 +308,7 @@ function getKeys(context: CommandContext, withFlags: boolean): void {
     if (spec.flags.includes('no_mandatory_keys')) return reply.array(0);
     return reply.error('ERR Invalid arguments specified for command');
   }
-  const declared = shown(spec, context);
+  const declared = asInRedis8(spec);
   reply.array(positions.length);
   positions.forEach((position, ordinal) => {
     if (withFlags) reply.array(2);
@@ -333,14 +322,13 @@ function getKeys(context: CommandContext, withFlags: boolean): void {
   });
 }
 
-function list({ args, machineVersion, reply, server }: CommandContext): void {
+function list({ args, reply, server }: CommandContext): void {
   let keep: ((command: Named) => boolean) | undefined;
   if (args.count > 2) {
     if (args.count !== 5 || !args.is(2, 'FILTERBY')) return reply.error(Errors.syntax);
     const wanted = args.latin1(4);
     if (args.is(3, 'MODULE')) keep = () => false;
-    else if (args.is(3, 'ACLCAT'))
-      keep = ({ spec }) => aclCategoriesOf(spec, machineVersion).includes(wanted.toLowerCase());
+    else if (args.is(3, 'ACLCAT')) keep = ({ spec }) => aclCategoriesOf(spec).includes(wanted.toLowerCase());
     else if (args.is(3, 'PATTERN')) keep = ({ name }) => globMatchText(wanted, name, true);
     else return reply.error(Errors.syntax);
   }
@@ -385,7 +373,6 @@ export const commandInfoCommands: readonly CommandSpec[] = [
       command('getkeys', {
         usage: 'command [arg...]',
         arity: -3,
-        laterOptions: WITHOUT_ARGUMENTS,
         since: '2.8.13',
         summary: 'The keys of a whole command',
         complexity: perArgument,
@@ -395,7 +382,6 @@ export const commandInfoCommands: readonly CommandSpec[] = [
       command('getkeysandflags', {
         usage: 'command [arg...]',
         arity: -3,
-        laterOptions: WITHOUT_ARGUMENTS,
         since: '7.0.0',
         summary: 'The keys of a whole command, and what it does with each',
         complexity: perArgument,

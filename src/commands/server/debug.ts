@@ -1,6 +1,5 @@
 // DEBUG, for tests of clients and of Holdfast, if enable-debug-command allows it. SLEEP stalls only its own connection,
 // since no client may stop the engine.
-import { AGREEMENT_MACHINE_VERSION } from '../../base/machine-version.ts';
 import { encodingName } from '../../store/keyspace/types.ts';
 import type { ServerApi, SessionApi } from '../api.ts';
 import { replyHelp } from '../connection/commands.ts';
@@ -53,10 +52,6 @@ const command = family({ group: 'server', since: '1.0.0' });
 const record = command('debug', {
   arity: -3,
   flags: ['write', 'admin', 'noscript'],
-  laterOptions: {
-    machineVersion: AGREEMENT_MACHINE_VERSION,
-    find: (args) => (args.is(2, 'DIFFER') ? 'RECORD DIFFER' : undefined),
-  },
   summary: 'Ends the nodes that apply it',
   forLog: (args, server, _users, session) => {
     if (!isAllowed(server, session)) return NOT_ALLOWED;

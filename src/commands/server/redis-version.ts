@@ -1,4 +1,5 @@
 // Versions of Redis that Holdfast reports. Clients choose their features by them.
+import type { Old } from '../../old/old.ts';
 
 /** Version in INFO and HELLO: the highest whose commands are here, except those that docs/compatibility.md lists. */
 export const REDIS_VERSION = '8.8.0';
@@ -9,8 +10,4 @@ export const REDIS_VERSION = '8.8.0';
  */
 export const BASE_REDIS_VERSION = '7.0.15';
 
-/** First machine version whose scripts see REDIS_VERSION. */
-const REDIS_8_SINCE = 5;
-
-export const redisVersionInScripts = (machineVersion: number): string =>
-  machineVersion >= REDIS_8_SINCE ? REDIS_VERSION : BASE_REDIS_VERSION;
+export const redisVersionInScripts = (old: Old): string => (old.scriptsSeeRedis7 ? BASE_REDIS_VERSION : REDIS_VERSION);

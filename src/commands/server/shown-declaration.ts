@@ -1,5 +1,5 @@
-// Differences between a command's declaration and what COMMAND INFO shows from machine version 9 on. The declarations
-// keep the flags of Redis 7.0, by which older logs replay. Nothing here decides a right: see acl/categories.ts.
+// Differences between a command's declaration and what COMMAND INFO shows. The declarations keep the flags of Redis 7.0,
+// by which logs replay. Nothing here decides a right: see acl/categories.ts.
 import type { CommandDeclaration } from '../declaration.ts';
 
 /** Returns the declaration with the flags of Redis 8.8. */

@@ -3,7 +3,7 @@
 import type { Args } from '../../resp/args.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { ValueType } from '../../store/keyspace/types.ts';
-import { integerClamped, newerOptions } from '../arguments.ts';
+import { integerClamped } from '../arguments.ts';
 import { popFirst } from '../blocking.ts';
 import type { CommandContext } from '../context.ts';
 import { eventByEnd, eventThenDel, hasKeyword } from '../effects/events.ts';
@@ -182,11 +182,6 @@ function rank(context: CommandContext, reverse: boolean): void {
   if (withScore) reply.double(view.scoreOf(args.bytes, args.start(2), args.end(2)), context);
 }
 
-const WITHSCORE = {
-  ...newerOptions((args) => (args.count === 4 && args.is(3, 'WITHSCORE') ? 'WITHSCORE' : undefined)),
-  arityBefore: 3,
-};
-
 /** Removes and replies members from an end. The caller has written the array's head. */
 export function popMembers(
   context: CommandContext,
@@ -363,7 +358,6 @@ export const zsetMemberCommands: readonly CommandSpec[] = [
   command('zrank', {
     usage: 'key member [WITHSCORE]',
     arity: -3,
-    laterOptions: WITHSCORE,
     flags: ['readonly', 'fast'],
     keyFlags: ['RO', 'access'],
     since: '2.0.0',
@@ -374,7 +368,6 @@ export const zsetMemberCommands: readonly CommandSpec[] = [
   command('zrevrank', {
     usage: 'key member [WITHSCORE]',
     arity: -3,
-    laterOptions: WITHSCORE,
     flags: ['readonly', 'fast'],
     keyFlags: ['RO', 'access'],
     since: '2.0.0',

@@ -49,7 +49,10 @@ function handleZscan(context: CommandContext): void {
   const options = parseScanOptions(args, 'ZSCAN', context.old);
   if (typeof options === 'string') return reply.error(options);
   const { pattern, namesOnly } = options;
-  const page = view.isTree && context.paysForVisits ? view.page(cursor, options.count) : undefined;
+  const page =
+    view.isTree && context.isInScript && !context.old.wholeZscanInScripts
+      ? view.page(cursor, options.count)
+      : undefined;
   reply.array(2);
   // The cursor precedes the members, so a first scan computes it.
   reply.bulkInteger(page?.cursor ?? view.scan(cursor, options.count));

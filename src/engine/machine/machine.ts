@@ -636,7 +636,6 @@ export class Machine implements MachineHost {
     const isEverywhere = spec.class === 'write' || this.#record.hasId;
     if (isEverywhere) {
       if (spec.class === 'write') this.commandsApplied++;
-      context.repliesToClient = sink !== undefined;
     } else {
       // The command may ask for TIME on its client's node, so every node counts the record.
       this.clock.nowUs(context);

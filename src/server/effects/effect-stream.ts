@@ -125,8 +125,8 @@ export class EffectStream implements ApplyListener {
     // Effects are gathered from the end of one command to the end of the next.
   }
 
-  publish(): number {
-    return 0;
+  publish(): void {
+    // A message is no effect.
   }
 
   missed(): void {

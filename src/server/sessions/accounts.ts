@@ -13,7 +13,6 @@ import { randomHex } from '../../base/interfaces/entropy.ts';
 import { CHALLENGE_DIGITS, loginSecretsOf, snapshotterProof } from '../../base/snapshotter-login.ts';
 import type { AccountApi, Denied, RefusedEntry, UserFileApi, Where } from '../../commands/acl/api.ts';
 import type { AuditedEvent } from '../../commands/acl/audited.ts';
-import { DATABASE_RULES_SINCE, hasDatabaseRule } from '../../commands/acl/databases.ts';
 import { denialOf, scopeIn } from '../../commands/acl/denials.ts';
 import { allowsChannel } from '../../commands/acl/rights.ts';
 import {
@@ -417,10 +416,7 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
             this.firstRules,
             this.#server.table,
           );
-          if (mistakes.length === 0) {
-            const error = this.#versionError(lines);
-            return error === undefined ? { lines } : { error };
-          }
+          if (mistakes.length === 0) return { lines };
           return {
             error: `ERR ${mistakes.join(' ')} WARNING: ACL errors detected, no change to the previously active ACL rules was performed`,
           };
@@ -439,14 +435,6 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
         }
       },
     };
-  }
-
-  /** Returns an error text if lines "user NAME rules…" have rules that the log's version lacks. */
-  #versionError(lines: readonly string[]): string | undefined {
-    const error = this.#server.engine.logVersion.refusal(DATABASE_RULES_SINCE, 'acl|load with databases');
-    return error !== undefined && lines.some((line) => line.split(' ').slice(2).some(hasDatabaseRule))
-      ? error
-      : undefined;
   }
 
   /** Returns whether this node's files must give the cluster its first users. */
@@ -483,9 +471,7 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
       if (error !== undefined)
         logger.warn({ error }, 'the users of the configuration are not in the log yet; will retry');
     };
-    const error = this.#versionError(config.users);
-    if (error === undefined) this.#logCommand(['ACL', 'LOAD', 'if-none', ...config.users], done);
-    else done(error);
+    this.#logCommand(['ACL', 'LOAD', 'if-none', ...config.users], done);
   }
 
   /** Logs a command of the node itself, which may do everything. */

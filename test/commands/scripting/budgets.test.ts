@@ -1,7 +1,6 @@
 // Budgets of scripts and transactions: only a runaway meets them, and a cut after a write is loud.
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { KiB, MiB } from '../../../src/base/limits.ts';
-import { MACHINE_VERSION, QUEUES_MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
 import { metricsSource } from '../../../src/server/info/metrics-source.ts';
 import { metricsText } from '../../../src/server/info/metrics.ts';
@@ -10,12 +9,10 @@ import type { Arg } from '../../snapshots/any-command.ts';
 import { Harness } from '../harness.ts';
 import { moveBullJobs, moveRedissonMessages } from './queue-scripts.ts';
 
-const OLDER = QUEUES_MACHINE_VERSION - 1;
 const CUT = '(cut after a write: the writes so far stay)';
 const ENDLESS = 'while true do end';
 
 afterEach(() => {
-  ManualNode.othersVersion = MACHINE_VERSION;
   ManualNode.replayTo = 0;
 });
 
@@ -31,11 +28,6 @@ const exec = (node: ManualNode, ...commands: Arg[][]): string =>
 const cutsOf = (node: ManualNode): number =>
   Number(/cut_records:(\d+)/.exec(node.server.info(undefined, ['stats']))![1]);
 const turns = (count: number): string => `for i = 1, ${count} do end return 1`;
-
-function leaderAt(machineVersion: number, ...directives: string[]): ManualNode {
-  ManualNode.othersVersion = machineVersion;
-  return ManualNode.leader(...directives);
-}
 
 describe('queues', () => {
   test("Bull's script moves 1,000 delayed jobs with a priority into 30,000 waiting ones", () => {
@@ -147,27 +139,14 @@ describe('bytes', () => {
       /^\*3\r\n:1\r\n(?::1\r\n)?-ERR Script used up its budget of steps/,
     );
   });
-
-  test('an older log keeps its outcomes', () => {
-    const node = leaderAt(OLDER, ...BYTES, '--script-steps-max', '100000');
-    expect(ask(node, STORES)).toMatch(/^-ERR Script used up its budget of memory script/);
-    expect(exec(node, HOLDS, HOLDS)).toMatch(/:700000\r\n-ERR Script used up its budget of memory script/);
-    expect(ask(node, ['EVAL', `redis.call('INCR', 'n') ${turns(110_000)}`, 0])).toMatch(/budget of steps script/);
-    expect(ask(node, ['EVAL', "return redis.call('PUBSUB', 'CHANNELS')", 0])).toBe('*0\r\n');
-    expect(cutsOf(node)).toBe(0);
-    // Steps of 37df880f: 70 for a call, 130 for a write, 20 for each element of the list, 5 for the reply, 3 for Lua.
-    ask(node, ['RPUSH', 'l', ...Array.from({ length: 1000 }, (_, i) => i)]);
-    const price = "local t = os.clock() redis.call('LREM', 'l', 1, 0) return (os.clock() - t) * 5e7 + 0.5";
-    expect(Math.floor(Number(ask(node, ['EVAL', price, 0]).slice(1)) / 5) * 5).toBe(20_205);
-  });
 });
 
 describe('work', () => {
   const document = (bytes: number): string => JSON.stringify(Array<string>(bytes / 16).fill('x'.repeat(13)));
 
   /** Returns a node whose records may do little work. */
-  function narrow(machineVersion = MACHINE_VERSION): Harness {
-    const node = new Harness({ dialect: { machineVersion, forms: 'redis-7' } });
+  function narrow(): Harness {
+    const node = new Harness();
     node.context.work.unitsMax = 20_000;
     return node;
   }
@@ -182,27 +161,14 @@ describe('work', () => {
     expect(cutsOf(node)).toBe(1);
   });
 
-  test.each([OLDER, MACHINE_VERSION])('the last of repeated names counts at version %i', (machineVersion) => {
-    const node = narrow(machineVersion);
+  test('the last of repeated names counts', () => {
+    const node = narrow();
     node.run('JSON.SET', 'j', '$', '{"a":{"b":1,"bb":2},"c":[],"a":{"b":3,"c":4,"b":5}}');
     expect(node.run('JSON.GET', 'j')).toBe('{"a":{"b":5,"c":4},"c":[]}');
   });
 
   test('a command that has changed nothing gets the plain error', () => {
     expect(narrow().wire('JSON.SET', 'j', '$', document(MiB))).toMatch(/transaction or script\r\n$/);
-  });
-
-  test('BF.MADD gets four times the work with its first item', () => {
-    const [older, newer] = [OLDER, MACHINE_VERSION].map((machineVersion) => {
-      const node = narrow(machineVersion);
-      node.run('BF.RESERVE', 'b', 0.01, 100_000);
-      return node.runList(['BF.MADD', 'b', ...Array.from({ length: 20_000 }, (_, i) => i)]) as unknown[];
-    });
-    expect(newer!.length / older!.length).toBeCloseTo(4, 0);
-    expect([older!.at(-1), newer!.at(-1)]).toEqual([
-      { error: expect.stringMatching(/script$/) as string },
-      { error: expect.stringContaining(CUT) as string },
-    ]);
   });
 });
 

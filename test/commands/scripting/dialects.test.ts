@@ -1,36 +1,24 @@
-// Behaviour of scripts that no redis-server can confirm: the default dialect, changes of dialect, and the clock.
+// Behaviour of scripts that no redis-server can confirm: changes of `reply-forms`, and the clock.
 import { expect, test } from 'vitest';
 import { REPLY_FORMS } from '../../../src/base/replicated-settings.ts';
-import { oldAt } from '../../../src/old/old.ts';
-import { AS_REDIS_7, AS_REDIS_8, BY_DEFAULT } from '../dialects.ts';
 import { Harness } from '../harness.ts';
 
-const FORBIDDEN = 'not allowed from script';
-
-test.each<[script: string, olderLog: string, byDefault: string, newForms: string]>([
-  ['redis.call("echo", 19.99)', '19.989999999999998', '19.989999999999998', '\n19.99\r'],
-  ['redis.call("echo", 1e17)', '1e+17', '1e+17', '\n100000000000000000\r'],
-  ['redis.call("echo", -tonumber("0"))', '\n-0\r', '\n-0\r', '\n0\r'],
-  ['redis.call("incrby", "n", 1e17)', 'not an integer', ':100000000000000000\r', ':100000000000000000\r'],
-  ['redis.call("incrby", "n", -tonumber("0"))', 'not an integer', ':0\r', ':0\r'],
-  ['redis.call("blpop", "l", 0)', FORBIDDEN, '$-1', '$-1'],
-  ['redis.call("xread", "block", 0, "streams", "s", "$")', 'not allowed with BLOCK', '$-1', '$-1'],
-  ['redis.call("wait", 1, 0)', FORBIDDEN, ':0\r', ':0\r'],
-  ['redis.call("memory", "usage", "k")', FORBIDDEN, '$-1', '$-1'],
-  ['redis.call("memory", "stats")', FORBIDDEN, FORBIDDEN, FORBIDDEN],
-  ['type(os.clock())', "global variable 'os'", 'number', 'number'],
-  ['type(cjson.new().decode_array_with_array_mt)', 'nil', 'function', 'function'],
-  ['cjson.encode(setmetatable({}, {__is_cjson_array = true}))', '{}', '[]', '[]'],
-  ['redis.log(9, "x")', 'Invalid debug level', 'Invalid debug level', 'Invalid log level'],
-  ['redis.set_repl()', 'two arguments', 'two arguments', 'one argument'],
-  ['redis.acl_check_cmd("set", "k")', ':1\r', ':1\r', 'Wrong number of args'],
-  ['error({})', 'without an err field', 'without an err field', 'ERR unknown error'],
-])('a loaded script or function follows the dialect of each call: %s', (script, ...expected) => {
-  const harness = new Harness({ dialect: AS_REDIS_7 });
+test.each<[script: string, oldForms: string, newForms: string]>([
+  ['redis.call("echo", 19.99)', '19.989999999999998', '\n19.99\r'],
+  ['redis.call("echo", 1e17)', '1e+17', '\n100000000000000000\r'],
+  ['redis.call("echo", -tonumber("0"))', '\n-0\r', '\n0\r'],
+  ['redis.call("incrby", "n", 1e17)', ':100000000000000000\r', ':100000000000000000\r'],
+  ['redis.call("incrby", "n", -tonumber("0"))', ':0\r', ':0\r'],
+  ['redis.call("memory", "stats")', 'not allowed from script', 'not allowed from script'],
+  ['redis.log(9, "x")', 'Invalid debug level', 'Invalid log level'],
+  ['redis.set_repl()', 'two arguments', 'one argument'],
+  ['redis.acl_check_cmd("set", "k")', ':1\r', 'Wrong number of args'],
+  ['error({})', 'without an err field', 'ERR unknown error'],
+])('a loaded script or function follows the reply forms of each call: %s', (script, ...expected) => {
+  const harness = new Harness();
   const sha = harness.run('script', 'load', `return ${script}`) as string;
   harness.run('function', 'load', `#!lua name=l\nredis.register_function('f', function() return ${script} end)`);
-  for (const [i, { machineVersion, forms }] of [AS_REDIS_7, BY_DEFAULT, AS_REDIS_8].entries()) {
-    harness.context.old = oldAt(machineVersion);
+  for (const [i, forms] of (['redis-7', 'redis-8'] as const).entries()) {
     harness.settings['reply-forms'] = REPLY_FORMS.indexOf(forms);
     expect(harness.wire('evalsha', sha, 0)).toContain(expected[i]);
     harness.run('flushall');

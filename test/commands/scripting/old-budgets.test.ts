@@ -5,6 +5,7 @@ import { Budget } from '../../../src/commands/lua/budget.ts';
 import { compile } from '../../../src/commands/lua/compile.ts';
 import { LuaState } from '../../../src/commands/lua/state.ts';
 import { environmentOf } from '../../../src/commands/scripting/globals.ts';
+import { oldAt } from '../../../src/old/old.ts';
 
 const STEPS = 2 ** 40;
 const BYTES = 2 ** 40;
@@ -98,7 +99,7 @@ const DEPTHS: ReadonlyArray<readonly [body: string, levels: number]> = [
 ];
 
 function run(body: string): { state: LuaState; results: readonly unknown[] } {
-  const state = new LuaState(environmentOf(3).scriptLibrary, new Budget(STEPS, BYTES, false), () => 0.5);
+  const state = new LuaState(environmentOf(oldAt(3)).scriptLibrary, new Budget(STEPS, BYTES, false), () => 0.5);
   return { state, results: compile(SETUP + body, '@old', false).run(state) };
 }
 

@@ -1,7 +1,6 @@
 // Makes every call of priced-calls.ts on values of every shape, and notes its price and its work. Runs as counted code
 // (test/lib/counted-code.ts).
 import { assert } from '../../../src/base/assert.ts';
-import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { CommandContext } from '../../../src/commands/context.ts';
 import { Budget } from '../../../src/commands/lua/budget.ts';
@@ -11,6 +10,7 @@ import type { ScriptRun } from '../../../src/commands/scripting/run.ts';
 import { ScriptRunner } from '../../../src/commands/scripting/runner.ts';
 import { Machine } from '../../../src/engine/machine/machine.ts';
 import { DEFINITION } from '../../../src/features/all.ts';
+import { TODAY } from '../../../src/old/old.ts';
 import { Args } from '../../../src/resp/args.ts';
 import { NullReply } from '../../../src/resp/null-reply.ts';
 import { Keyspace } from '../../../src/store/keyspace/keyspace.ts';
@@ -36,7 +36,7 @@ export class Bench {
   readonly #dump: string;
   #records = 0;
 
-  constructor(shape: Shape, machineVersion: number) {
+  constructor(shape: Shape) {
     const { settings, parts, scripting, users } = new Machine(
       DEFINITION,
       { handlerThrew: () => undefined, diverged: () => undefined },
@@ -45,7 +45,7 @@ export class Bench {
     const { types } = DEFINITION;
     const keyspace = new Keyspace({ databases: 16, types, hashKey: new Uint8Array(16), clockMs: () => 0 });
     this.#context = new CommandContext(keyspace, settings, new Args(), new NullReply(), new Prng(1));
-    Object.assign(this.#context, { mode: 'apply', nowMs: NOW_MS, machineVersion, parts, scripting, users });
+    Object.assign(this.#context, { mode: 'apply', nowMs: NOW_MS, old: TODAY, parts, scripting, users });
     this.#shape = shape;
     this.#fill();
     this.#dump = this.#must(ORIGINALS, ['DUMP', 'z']) as string;
@@ -56,7 +56,7 @@ export class Bench {
     const context = this.#context;
     context.db = context.keyspace.database(db);
     context.keyspace.beginRecord(++this.#records, 0);
-    const run = this.#runner.prepare(context, environmentOf(context.machineVersion).scriptLibrary, new Budget());
+    const run = this.#runner.prepare(context, environmentOf(TODAY).scriptLibrary, new Budget());
     run.calls.begin(context);
     return run;
   }
@@ -95,13 +95,12 @@ export class Bench {
 export interface BenchOptions {
   readonly seed: number;
   readonly samples: number;
-  readonly machineVersion?: number;
 }
 
-export function run(operations: Operations, { seed, samples, machineVersion = MACHINE_VERSION }: BenchOptions): Cost[] {
+export function run(operations: Operations, { seed, samples }: BenchOptions): Cost[] {
   const calls = everyCall(seed, samples, NOW_MS);
   return SHAPES.flatMap((shape, i) => {
-    const bench = new Bench(shape, machineVersion);
+    const bench = new Bench(shape);
     // A command's first call builds what later ones find ready.
     if (i === 0) for (const args of calls) bench.prepare(args)();
     return calls.map((args) => {

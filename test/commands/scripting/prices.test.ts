@@ -6,6 +6,7 @@ import { compile } from '../../../src/commands/lua/compile.ts';
 import { LuaState } from '../../../src/commands/lua/state.ts';
 import type { LuaFunction } from '../../../src/commands/lua/values.ts';
 import { environmentOf } from '../../../src/commands/scripting/globals.ts';
+import { TODAY } from '../../../src/old/old.ts';
 
 const STEPS = 500_000;
 /**
@@ -69,7 +70,7 @@ test('a step takes about as long however long the arguments are', { tags: 'timed
   const slow: string[] = [];
   for (const body of BODIES) {
     const budget = new Budget();
-    const state = new LuaState(environmentOf(4).scriptLibrary, budget, () => 0.5);
+    const state = new LuaState(environmentOf(TODAY).scriptLibrary, budget, () => 0.5);
     const [loop] = compile(`${SETUP}t[1] = 'x' return function() while true do ${body} end end`, '=x').run(state);
     budget.steps = STEPS;
     const before = process.cpuUsage();

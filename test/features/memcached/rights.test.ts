@@ -2,7 +2,6 @@
 import { describe, expect, test } from 'vitest';
 import { aclCategoriesOf } from '../../../src/commands/acl/categories.ts';
 import { DEFINITION } from '../../../src/features/all.ts';
-import { argsOf } from '../../../src/server/console/json-replies.ts';
 import { ManualNode } from '../../server/manual-node.ts';
 import { CacheNode, Client } from './cache-node.ts';
 import { packet, responses } from './packets.ts';
@@ -86,16 +85,11 @@ describe('a command needs the right to what it does', () => {
     expect(withUser('-del +memcached -hset').one.redis.ask('ACL LIST')).toContain(' -@all -del +memcached |');
   });
 
-  test('apply judges again, and older logs keep their outcome', () => {
+  test('apply judges again', () => {
     const { one, redis } = withUser('+@all');
     redis.ask('SELECT 15');
     one.redis.socket.send('ACL SETUSER app -flushdb');
     expect(redis.ask('MEMCACHED FLUSH 1')).toMatch(/^-NOPERM .*'flushdb'/);
-    const args = argsOf(['MEMCACHED', 'FLUSH', '1']);
-    const user = one.node.machine.users.find('app')!;
-    expect(
-      user.denial(table, table.lookup(args)!, args, { machineVersion: 6, db: 0, databases: 16, hasRedis8Forms: false }),
-    ).toBeUndefined();
   });
 
   test('MEMCACHED FLUSH stays in memcached-database, also without the port', () => {

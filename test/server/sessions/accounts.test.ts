@@ -1,7 +1,5 @@
 // Users on a whole node: what the log has of them, and that a user's rights count wherever its commands run.
 import { expect, test, vi } from 'vitest';
-import { Args } from '../../../src/resp/args.ts';
-import { parseRequestInto } from '../../../src/resp/multibulk.ts';
 import { ManualNode, resp } from '../manual-node.ts';
 
 function run(node: ManualNode, client: ReturnType<ManualNode['connect']>, ...commands: string[]): string {
@@ -286,22 +284,6 @@ test('a command that changes the cluster is for operators: neither @connection n
     expect(run(node, client, command)).toMatch(/^-NOPERM this user has no permissions to run the 'holdfast\|/);
   }
   expect(run(node, client, 'HOLDFAST INDEX')).toMatch(/^:/);
-  // Logs of machine version 3 have records that were judged otherwise.
-  const { table, users } = node.machine;
-  const args = new Args();
-  const bytes = resp(publish.split(' '));
-  expect(parseRequestInto(args, bytes, 0, bytes.length)).toBe(true);
-  expect(
-    [3, 4].map(
-      (version) =>
-        users.find('alice')!.denial(table, table.lookup(args)!, args, {
-          machineVersion: version,
-          db: 0,
-          databases: 16,
-          hasRedis8Forms: false,
-        })?.reason,
-    ),
-  ).toEqual([undefined, 'command']);
 });
 
 test('a user who may not import may not write the key that stops expiry', () => {
@@ -329,22 +311,6 @@ test('a user who may not import may not write the key that stops expiry', () => 
   expect(run(node, client, 'GET holdfast:import')).toBe('$-1\r\n');
   expect(run(node, client, 'SET holdfast:imports 1')).toBe('+OK\r\n');
   expect(run(node, client, 'AUTH importer x', 'SET holdfast:import 1')).toBe('+OK\r\n+OK\r\n');
-  // Logs of machine version 3 have records that were judged otherwise.
-  const { table, users } = node.machine;
-  const args = new Args();
-  const bytes = resp(['SET', 'holdfast:import', '1']);
-  expect(parseRequestInto(args, bytes, 0, bytes.length)).toBe(true);
-  expect(
-    [3, 4].map(
-      (version) =>
-        users.find('alice')!.denial(table, table.lookup(args)!, args, {
-          machineVersion: version,
-          db: 0,
-          databases: 16,
-          hasRedis8Forms: false,
-        })?.reason,
-    ),
-  ).toEqual([undefined, 'key']);
 });
 
 test('MIGRATE of the key with the empty name is judged by the key patterns', () => {

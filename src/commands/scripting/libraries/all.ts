@@ -1,8 +1,9 @@
 // Libraries besides Lua's own: bit, cjson, cmsgpack, struct and os.
+import type { Old } from '../../../old/old.ts';
 import { argumentError, stringArgument } from '../../lua/arguments.ts';
 import { withPrices } from '../../lua/libraries/priced.ts';
 import type { LuaState } from '../../lua/state.ts';
-import { type LuaFunction, LuaTable } from '../../lua/values.ts';
+import { type LuaFunction, LuaTable, type LuaValue } from '../../lua/values.ts';
 import { bitFunctions } from './bit.ts';
 import { decodeJson } from './json-decode.ts';
 import { encodeJson, NULL } from './json-encode.ts';
@@ -42,16 +43,11 @@ function jsonLibrary(hasArrayTags: boolean): LuaTable {
 const jsonOfRedis7 = (): LuaTable => jsonLibrary(false);
 const jsonOfRedis8 = (): LuaTable => jsonLibrary(true);
 
-/** Frozen, since all runs share them. */
-export const scriptLibraries: Readonly<Record<string, LuaTable>> = {
+/** Returns the libraries by name. They are frozen, since all runs share them. */
+export const scriptLibraries = (old: Old): Record<string, LuaValue> => ({
   bit: LuaTable.of(bitFunctions).freeze(),
-  cjson: jsonOfRedis7().freeze(),
+  cjson: jsonLibrary(!old.cjsonLacksArrayTags).freeze(),
   cmsgpack: LuaTable.of({ ...msgpackFunctions, ...MSGPACK_FACTS }).freeze(),
   struct: LuaTable.of(structFunctions).freeze(),
-};
-
-/** Libraries that Redis 8.8 adds or extends. */
-export const redis8Libraries: Readonly<Record<string, LuaTable>> = {
-  cjson: jsonOfRedis8().freeze(),
-  os: LuaTable.of(osFunctions).freeze(),
-};
+  os: old.luaLacksOs ? undefined : LuaTable.of(osFunctions).freeze(),
+});

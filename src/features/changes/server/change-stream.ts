@@ -202,10 +202,10 @@ export class ChangeStream implements ChangesApi {
 
   /** Returns false if the call must wait. */
   #answer(context: CommandContext, call: Call): boolean {
-    const { machineVersion, reply, user } = context;
+    const { old, reply, user } = context;
     const { place } = this.#server.engine.machine;
     // Rights are judged anew after a wait.
-    const selectors = user?.rights(this.#server.table, machineVersion).selectorsAllowing('holdfast|changes');
+    const selectors = user?.rights(this.#server.table, old).selectorsAllowing('holdfast|changes');
     if (user !== undefined && selectors?.length === 0) {
       reply.error(denialText(user.name, 'holdfast|changes', 'command', 'toplevel', scopeOf(context)));
       return true;

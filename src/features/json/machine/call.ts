@@ -72,7 +72,7 @@ export class Call {
         context.steps += Math.ceil(ticks / TICKS_PER_STEP);
         return work.spend(Math.ceil(ticks / TICKS_PER_UNIT));
       },
-      context.hasWideBudgets ? PRICES : OLDER_PRICES,
+      context.old.dearJsonBytes ? OLDER_PRICES : PRICES,
     );
   }
 

@@ -16,7 +16,7 @@ export interface Prices {
 }
 
 export const PRICES: Prices = { copied: 1 / 32, digested: 0.5, parsed: 1, pairedNamesMax: 8 };
-/** Prices in logs before machine version 11. */
+/** Prices of the old behaviour `dearJsonBytes`. */
 export const OLDER_PRICES: Prices = { copied: 1, digested: 1, parsed: 4, pairedNamesMax: 0 };
 
 /** Ticks that are paid together. */

@@ -138,15 +138,14 @@ function inquire(call: Call, { wanted, measure, write, mayMiss }: Inquiry, keyAt
 const wholeValues =
   ({ context, meter }: Call, measure = (_bytes: Uint8Array, at: number): number => at) =>
   (bytes: Uint8Array, at: number): number => {
-    // Older logs pay as if each byte were a value.
-    if (context.hasWideBudgets) walk(bytes, at, () => meter.spend(Ticks.value));
-    else meter.spend((endOf(bytes, at) - at) * Ticks.value);
+    if (context.old.jsonReadsPayForBytes) meter.spend((endOf(bytes, at) - at) * Ticks.value);
+    else walk(bytes, at, () => meter.spend(Ticks.value));
     return measure(bytes, at);
   };
 
 /** Returns a `measure` that pays for the members of each match, without their values. */
 function ownMembers(call: Call): NonNullable<Inquiry['measure']> {
-  if (!call.context.hasWideBudgets) return wholeValues(call);
+  if (call.context.old.jsonReadsPayForBytes) return wholeValues(call);
   return (bytes, at) => {
     call.meter.spend(countAt(bytes, at) * Ticks.value);
     return at;

@@ -45,19 +45,13 @@ export function definitionsOf({ db, parts }: CommandContext): Definitions {
   return parts.get(DEFINITIONS);
 }
 
-export type Asker = Pick<
-  CommandContext,
-  'args' | 'command' | 'machineVersion' | 'scripting' | 'sessionId' | 'user' | 'users'
->;
+export type Asker = Pick<CommandContext, 'args' | 'command' | 'old' | 'scripting' | 'sessionId' | 'user' | 'users'>;
 
 /** Throws unless the user may use all keys that the index may have. */
 export function checkRights(asker: Asker, { prefixes }: Schema, access: Access): void {
-  const { args, command, machineVersion, scripting, sessionId, user, users } = asker;
-  const scope = { machineVersion, hasRedis8Forms: false, db: 0, databases: 1 };
-  if (
-    user === undefined ||
-    user.rights(scripting!.table, machineVersion).mayUsePrefixes(command!, args, scope, prefixes, access)
-  )
+  const { args, command, old, scripting, sessionId, user, users } = asker;
+  const scope = { old, hasRedis8Forms: false, db: 0, databases: 1 };
+  if (user === undefined || user.rights(scripting!.table, old).mayUsePrefixes(command!, args, scope, prefixes, access))
     return;
   const object = prefixes.map((prefix) => `${prefix}*`).join(' ');
   const text = `NOPERM this user may not ${access === 'reads' ? 'read' : 'delete'} all keys of the index: ${shown(object)}`;

@@ -43,10 +43,10 @@ export class PurgeCheck implements CommandCheck {
 
   /** Throws unless the user may delete the documents, since the other shards do not ask. */
   #definitionOf({ account, id }: SessionView, command: CommandSpec, args: Args): IndexDefinition {
-    const { definitions, scripting, users, version } = this.#server.engine.machine;
+    const { definitions, old, scripting, users } = this.#server.engine.machine;
     const definition = indexNamed(definitions, args.latin1(1));
     const user = account.isFree ? undefined : account;
-    const asker = { args, command, machineVersion: version, scripting, sessionId: id, user, users };
+    const asker = { args, command, old, scripting, sessionId: id, user, users };
     const schema = schemaIn(definition.text);
     for (const access of ['reads', 'writes'] as const) checkRights(asker, schema, access);
     return definition;

@@ -206,7 +206,7 @@ export class Transactions implements ExecPreparer {
   }
 
   #searchesOf({ account }: SessionView, { bytes, specs }: QueuedCommands): Map<number, Queued> {
-    const { definitions, scripting, users, version } = this.#server.engine.machine;
+    const { definitions, old, scripting, users } = this.#server.engine.machine;
     const [args, user] = [new Args(), account.isFree ? undefined : account];
     const searches = new Map<number, Queued>();
     let next = 0;
@@ -215,7 +215,7 @@ export class Transactions implements ExecPreparer {
       next = parseAt(args, bytes, at);
       if (!isQuestion(command)) continue;
       try {
-        const asker = { args, command, machineVersion: version, scripting, sessionId: 0, user, users };
+        const asker = { args, command, old, scripting, sessionId: 0, user, users };
         const index = this.#questions.indexAt(asker, definitions, 1);
         searches.set(args.start(0), { name: command.name as QuestionName, index, at });
       } catch (thrown) {

@@ -1,11 +1,12 @@
-// Names the commit whose outcomes every later one must keep, and compares a trace with that commit's.
+// Compares a trace with that of the release whose outcomes every later one must keep.
 import { expect } from 'vitest';
 import { olderBuild } from '../../../e2e/lib/older-build.ts';
+import { loadBuild } from '../../../old/build.ts';
+import { RECORDED_COMMIT } from '../../../old/recording.ts';
 import { RECORDED_VERSION, type Step } from './plan.ts';
-import { type Build, type Circumstances, loadBuild } from './trace.ts';
+import { type Build, type Circumstances, MODULES } from './trace.ts';
 
-export const RECORDED_COMMIT = '415b334d';
-const SCRIPTS_SINCE = 3;
+export const SCRIPTS_SINCE = 3;
 export const VERSIONS = Array.from({ length: RECORDED_VERSION - SCRIPTS_SINCE + 1 }, (_, i) => SCRIPTS_SINCE + i);
 
 export const PLAIN: Circumstances = { hasTier: false, isSnapshotSlow: false };
@@ -19,7 +20,7 @@ export const NODES: ReadonlyArray<readonly [name: string, local: Circumstances]>
 /** Returns undefined if the git history lacks the commit. */
 export async function recordedBuild(): Promise<Build | undefined> {
   const main = olderBuild(RECORDED_COMMIT);
-  return main === undefined ? undefined : loadBuild(main);
+  return main === undefined ? undefined : loadBuild<Build>(main, MODULES);
 }
 
 /** Fails at the first step whose outcome differs, and names its command. */

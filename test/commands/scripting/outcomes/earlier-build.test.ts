@@ -3,14 +3,15 @@
 // Tier: all
 import { expect, test } from 'vitest';
 import { freshSeed } from '../../../lib/seeds.ts';
-import { expectSameLines, NODES, PLAIN, RECORDED_COMMIT, recordedBuild, VERSIONS } from './comparison.ts';
+import { RECORDED_COMMIT, VERSIONS } from '../../../old/recording.ts';
+import { expectSameLines, NODES, PLAIN, recordedBuild, SCRIPTS_SINCE } from './comparison.ts';
 import { planOf } from './plan.ts';
 import { effectsOf, THIS_BUILD, traceOf } from './trace.ts';
 
 const SEEDS = Number(process.env['OUTCOME_SEEDS'] ?? 1);
 const ROUNDS_PER_TYPE = 4;
 
-test.for(VERSIONS)(
+test.for(VERSIONS.filter((version) => version >= SCRIPTS_SINCE))(
   'calls in scripts have the outcomes of the earlier build at machine version %i',
   { timeout: 300_000 * SEEDS },
   async (version, { skip }) => {
@@ -22,7 +23,7 @@ test.for(VERSIONS)(
       const [own, wanted] = [traceOf(THIS_BUILD, version, steps, local), traceOf(build, version, steps, PLAIN)];
       expectSameLines(steps, own, wanted, `seed ${seed}, ${node}`);
       const effects = effectsOf(THIS_BUILD, version, steps);
-      expect(effects.some((line) => /for holdfast: \d+ \*\d+\r\n\$4\r\nXADD/.test(line))).toBe(true);
+      expect(effects.some((line) => /for [\w, ]*holdfast[\w, ]*: \d+ \*\d+\r\n\$4\r\nXADD/.test(line))).toBe(true);
       expectSameLines(steps, effects, effectsOf(build, version, steps), `seed ${seed}, with listeners`);
     }
   },

@@ -6,7 +6,8 @@
 // Tier: ci
 import fs from 'node:fs';
 import { describe, expect, test } from 'vitest';
-import { expectSameLines, NODES, PLAIN, RECORDED_COMMIT, recordedBuild, VERSIONS } from './comparison.ts';
+import { RECORDED_COMMIT } from '../../../old/recording.ts';
+import { expectSameLines, NODES, PLAIN, recordedBuild, VERSIONS } from './comparison.ts';
 import { planOf, RECORDED_VERSION, type Step } from './plan.ts';
 import { checksumOf, THIS_BUILD, traceOf } from './trace.ts';
 

@@ -1,48 +1,29 @@
 // Applies a plan to the machine of any build, and describes the outcome of each step in one line.
 import { createHash } from 'node:crypto';
-import path from 'node:path';
-import { pathToFileURL } from 'node:url';
 import { EntryKind, makeEntry } from '../../../../src/base/entry.ts';
 import { isSettingAt } from '../../../../src/base/replicated-settings.ts';
-import { Audience, type EffectSink, EVERYONE } from '../../../../src/commands/effects/effects.ts';
 import type { Budget } from '../../../../src/commands/lua/budget.ts';
 import { ScriptRunner } from '../../../../src/commands/scripting/runner.ts';
 import { NO_CLIENTS } from '../../../../src/engine/machine/apply-sink.ts';
 import { makeBootstrapEntry } from '../../../../src/engine/machine/bootstrap.ts';
-import { digestText, Machine } from '../../../../src/engine/machine/machine.ts';
+import { digestText, type Machine } from '../../../../src/engine/machine/machine.ts';
 import { RecordBuilder, RecordKind } from '../../../../src/engine/machine/record-codec.ts';
-import { DEFINITION } from '../../../../src/features/all.ts';
-import { EffectStream } from '../../../../src/server/effects/effect-stream.ts';
-import { SnapshotWriter } from '../../../../src/snapshots/format/machine-snapshot.ts';
 import type { Keyspace } from '../../../../src/store/keyspace/keyspace.ts';
 import type { Handle } from '../../../../src/store/keyspace/types.ts';
 import { RdbOutput } from '../../../../src/store/rdb/output.ts';
 import { Tier } from '../../../../src/store/tier/tier.ts';
+import { listenForEffects, THIS_BUILD as COMMON } from '../../../old/build.ts';
 import { MemorySpill } from '../../../snapshots/live/memory-spill.ts';
 import { silentReport } from '../../../snapshots/log-model.ts';
 import { put, sinkInto } from '../../../snapshots/twins.ts';
 import { MemoryDisk } from '../../../store/tier/memory-disk.ts';
 import type { Step } from './plan.ts';
 
-export const THIS_BUILD = { DEFINITION, EffectStream, Machine, RdbOutput, ScriptRunner, SnapshotWriter, Tier };
+export const THIS_BUILD = { ...COMMON, RdbOutput, ScriptRunner, Tier };
 export type Build = typeof THIS_BUILD;
 
-const MODULES = [
-  'features/all.js',
-  'server/effects/effect-stream.js',
-  'engine/machine/machine.js',
-  'store/rdb/output.js',
-  'commands/scripting/runner.js',
-  'snapshots/format/machine-snapshot.js',
-  'store/tier/tier.js',
-];
-
-/** Loads the build whose main module `olderBuild` has returned. */
-export async function loadBuild(main: string): Promise<Build> {
-  const build = {};
-  for (const name of MODULES) Object.assign(build, await import(pathToFileURL(path.join(main, '../..', name)).href));
-  return build as Build;
-}
+/** Modules that a trace needs besides those of the recorded logs. */
+export const MODULES = ['store/rdb/output.js', 'commands/scripting/runner.js', 'store/tier/tier.js'];
 
 /** Local circumstances of a node. No line of a trace may depend on them. */
 export interface Circumstances {
@@ -142,31 +123,8 @@ function newMachine(build: Build, version: number, tier?: Tier): Machine {
 /** Returns a line for each step on a node with listeners, which also has the events, and what each audience gets. */
 export function effectsOf(build: Build, version: number, steps: readonly Step[]): string[] {
   const machine = newMachine(build, version);
-  const stream = (machine.listener = new build.EffectStream(() => machine));
   const seen: string[] = [];
-  const sink: EffectSink = {
-    command: (db, { bytes }, start, end) =>
-      seen.push(`${db} ${Buffer.from(bytes.subarray(start, end)).toString('latin1')}`),
-    whole: ({ names, start, end }) =>
-      seen.push(`whole ${Buffer.from(names.bytes.subarray(start, end)).toString('latin1')}`),
-  };
-  stream.add(
-    {
-      audience: EVERYONE,
-      commandBytesMax: Infinity,
-      onEffects(effects) {
-        seen.push(...effects.events.map(({ event }) => event));
-        for (const [name, audience] of Object.entries(Audience)) {
-          seen.push(`for ${name}:`);
-          effects.propagate(audience, sink);
-        }
-      },
-      failed(thrown) {
-        throw thrown;
-      },
-    },
-    machine.keyspace,
-  );
+  listenForEffects(build, machine, seen);
   const lines = withBudgets(build, (budgets) =>
     steps.map((step) => `${outcomeOf(build, machine, step, budgets)}; effects ${seen.splice(0).join(' ')}`),
   );
