@@ -86,12 +86,7 @@ const READERS = {
   },
   *parts({ keyspace }) {
     const key = { name: KEY, handle: keyspace.database(0).find(KEY, 0, KEY.length) };
-    const parts = new KeyInParts(
-      keyspace,
-      key,
-      { kind: 'holdfast', machineVersion: MACHINE_VERSION, id: 1 },
-      openSpill,
-    );
+    const parts = new KeyInParts(keyspace, key, { kind: 'holdfast', id: 1 }, openSpill);
     for (let words = parts.next(); words !== undefined; words = parts.next()) yield commandFrame(words);
   },
 };

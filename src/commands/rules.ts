@@ -2,6 +2,7 @@
 // may depend on them.
 import type { ReplicatedSettings } from '../base/replicated-settings.ts';
 import { SlotSet } from '../base/slot-set.ts';
+import type { Old } from '../old/old.ts';
 import type { Args } from '../resp/args.ts';
 import type { Handle } from '../store/keyspace/database.ts';
 import type { Keyspace } from '../store/keyspace/keyspace.ts';
@@ -17,7 +18,7 @@ export type Redirect = (slot: number, session: number) => string;
 /** Fields of CommandContext that tie a script to one slot. */
 export interface SlotUse {
   readonly settings: ReplicatedSettings;
-  readonly machineVersion: number;
+  readonly old: Old;
   readonly mayWait: boolean;
   readonly sessionId: number;
   readonly redirect: Redirect | undefined;

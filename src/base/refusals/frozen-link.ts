@@ -1,28 +1,25 @@
-// FROZEN: builds up to 0.13.0 decide by these sentences when another shard or a member refuses an internal command, and
-// send them without a code. Reword none of them. test/base/refusals/link.test.ts holds their bytes.
+// FROZEN: other shards decide by these sentences, which are sent without a code. Reword none of them.
+// test/base/refusals/link.test.ts holds their bytes.
 //
 // A new refusal needs no place here: give it a code in link.ts, and any sentence.
 import { type LinkCode, linkError, writtenLinkCode } from './link.ts';
 
-// Older builds compare the next four errors from their first byte on, so these are sent without a code. Applications
-// get the first two as well.
+// Applications get the first two errors as well.
 export const LOG_FULL =
   "MISCONF the leader's log has reached log-disk-bytes-max: writes are refused until the log is compacted or the limit is raised; INFO persistence on the leader shows what compaction waits for";
 export const DISKS_FULL =
   'MISCONF the disks have too little space for this write: it is refused until a snapshot has freed the log, or there is more space; the log of the leader names the members';
 /** Error for OPEN while the receiver's log time is behind the source's. The next entry's time is not. */
 export const TIME_BEHIND = "TRYAGAIN the log's time is being raised";
-export const UNKNOWN_TOPIC = 'ERR unknown topic';
 
 export const UNKNOWN_EFFECT = 'ERR the kind of an effect is one of';
 const SYNTAX = 'ERR syntax error';
-const TAKING = ' is taking slots from ';
-const STALE = 'newer snapshot is published';
 
 export const takingError = (receiver: string, source: string): string =>
-  linkError('TRYAGAIN', 'taking', `shard ${receiver}${TAKING}shard ${source}`);
+  linkError('TRYAGAIN', 'taking', `shard ${receiver} is taking slots from shard ${source}`);
 
-export const staleSnapshotError = (index: number): string => linkError('ERR', 'stale', `a ${STALE}, of index ${index}`);
+export const staleSnapshotError = (index: number): string =>
+  linkError('ERR', 'stale', `a newer snapshot is published, of index ${index}`);
 
 /** Returns the reply to a step of a move that has failed with this error. */
 export const stepError = (error: string): string =>
@@ -40,9 +37,5 @@ export function linkCodeOf(error: string): LinkCode | 'unknown' {
   const written = writtenLinkCode(error);
   if (written !== undefined) return written;
   if (error === LOG_FULL || error === DISKS_FULL) return 'no-room';
-  if (error === TIME_BEHIND) return 'time-behind';
-  if (error.startsWith(UNKNOWN_TOPIC)) return 'unknown-topic';
-  if (isUnsupported(error)) return 'unsupported';
-  if (error.includes(TAKING)) return 'taking';
-  return error.includes(STALE) ? 'stale' : 'unknown';
+  return error === TIME_BEHIND ? 'time-behind' : 'unknown';
 }

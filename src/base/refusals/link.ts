@@ -3,12 +3,11 @@
 //
 //   TRYAGAIN [taking] shard b is taking slots from shard a
 //
-// A code never changes its meaning. Builds up to 0.13.0 send none, and read none (frozen-link.ts).
-// Those builds compare the sentences of no-room, time-behind and unknown-topic from their first byte, so these three
-// codes are never sent: the receiver derives them from the sentence.
+// A code never changes its meaning. The codes no-room and time-behind are never sent: the receiver derives them from
+// the sentence (frozen-link.ts).
 
 /** docs/protocols.md says what the asking side does about each. */
-export const LINK_CODES = ['taking', 'unsupported', 'no-room', 'time-behind', 'unknown-topic', 'stale'] as const;
+export const LINK_CODES = ['taking', 'unsupported', 'no-room', 'time-behind', 'stale'] as const;
 
 export type LinkCode = (typeof LINK_CODES)[number];
 

@@ -24,7 +24,7 @@ const PAGE_KEYS_MAX = 1024;
 const WAITING_BYTES_MAX = 256 * MiB;
 
 interface Host {
-  readonly engine: { readonly machine: Pick<Machine, 'scripting' | 'version'> };
+  readonly engine: { readonly machine: Pick<Machine, 'scripting'> };
   readonly keyspace: Keyspace;
   readonly options: { readonly openSpill?: OpenSpill };
   readonly replicas: { readonly stream: ReplicaStream; watch(keyspace: Keyspace): void };
@@ -140,7 +140,7 @@ export class KeyCopy implements StreamReader {
 
   #putKey(db: number, h: Handle, isChange: boolean): void {
     const keyspace = this.#keyspace;
-    const to = { kind: 'holdfast', machineVersion: this.#host.engine.machine.version, id: 'copy' } as const;
+    const to = { kind: 'holdfast', id: 'copy' } as const;
     const key = keyAt(keyspace, h);
     if (!goesInParts(keyspace, h, to)) {
       for (const args of wholeKeyCommands(keyspace, key, to)) this.#put({ db, frame: commandFrame(args) }, isChange);

@@ -155,7 +155,7 @@ export class PubSub<S extends SessionApi & Subscriber> implements PubSubApi {
    * Publishes a batch of another cluster: channels and messages in turn. An empty batch says that earlier ones were
    * lost; only builds that report can read that.
    */
-  relay(args: readonly Uint8Array[], relayed: Relayed | undefined): void {
+  relay(args: readonly Uint8Array[], relayed: Relayed): void {
     if (args.length === 0) this.#publish('lost', NO_BYTES, NO_BYTES, relayed);
     for (let i = 0; i < args.length; i += 2) this.#publish('channel', args[i]!, args[i + 1]!, relayed);
   }

@@ -8,9 +8,6 @@ import type { Relayed } from './messages.ts';
 /** Most senders that are remembered. Each start of a node in another cluster makes a new one. */
 const SENDERS_MAX = 4096;
 
-/** End of the name of a sender that skips no number, unless it has lost a batch. Older releases skip numbers. */
-export const GAPLESS_SENDER = '/gapless';
-
 /** Batches of one sender that were admitted last, without a gap between them. */
 interface Run {
   readonly first: number;
@@ -43,7 +40,7 @@ export class RelayOrder {
     this.#runs.delete(sender);
     this.#runs.set(sender, { first: isNext ? run.first : batch, latest: relayed });
     if (this.#runs.size > SENDERS_MAX) this.#runs.delete(this.#runs.keys().next().value!);
-    if (run !== undefined && !isNext && sender.endsWith(GAPLESS_SENDER)) this.#onGap();
+    if (run !== undefined && !isNext) this.#onGap();
     return true;
   }
 }

@@ -170,9 +170,7 @@ export class ReplicaStream implements EffectListener {
       if (audience === Audience.redis && key.handle !== 0 && keyspace.memoryUsage(key.handle) > WHOLE_BYTES_MAX)
         throw new Error('a changed value is too large to be sent to a replica');
       const to: KeyReceiver =
-        audience === Audience.redis
-          ? this.#replicaReceiver(keyspace, key)
-          : { kind: 'holdfast', machineVersion, id: 'change' };
+        audience === Audience.redis ? this.#replicaReceiver(keyspace, key) : { kind: 'holdfast', id: 'change' };
       for (const args of wholeKeyCommands(keyspace, key, to))
         this.#gather(subscription, { db: key.db, frame: commandFrame(args) });
       endKey();

@@ -5,13 +5,12 @@ import { payloadForAnyServer, payloadOf } from '../../commands/dump/payload.ts';
 import { EFFECTS_SINCE, type Arg } from '../../commands/effects/effects.ts';
 import { hashesOf, isDatedHash } from '../../commands/hash/values.ts';
 import { hasParts, partsOf } from '../../commands/parts/cut.ts';
-import { copyOf, PART_BYTES, PARTS_SINCE, PAUSE } from '../../commands/parts/part.ts';
+import { copyOf, PART_BYTES, PAUSE } from '../../commands/parts/part.ts';
 import { entryCommands, isAmbiguousStream } from '../../commands/stream/ambiguous-streams.ts';
-import { isItem, trailerOf } from '../../commands/string/items.ts';
+import { isItem } from '../../commands/string/items.ts';
 import { trailerCommand } from '../../commands/string/propagation.ts';
 import { hasMinusZero } from '../../commands/zset/values.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
-import { ItemState } from '../../store/keyspace/item.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { NO_EXPIRY } from '../../store/keyspace/record.ts';
 import { ValueType } from '../../store/keyspace/types.ts';
@@ -29,10 +28,9 @@ export interface NamedKey {
   readonly handle: Handle;
 }
 
-/** Holdfast, with all that a client can observe. From machine version 7 on, a large value goes in parts. */
+/** Holdfast, with all that a client can observe. A large value goes in parts. */
 export interface HoldfastReceiver {
   readonly kind: 'holdfast';
-  readonly machineVersion: number;
   readonly id: PartsId;
   readonly partBytes?: number;
 }
@@ -77,7 +75,6 @@ export function wholeKeyCommands(keyspace: Keyspace, key: NamedKey, to: KeyRecei
     case 'consumer':
       return isSetWhole(keyspace, h) ? byTypeCommands(keyspace, key) : forRedis(keyspace, key, 'short');
     case 'holdfast':
-      if (to.machineVersion < PARTS_SINCE) return forOlderHoldfast(keyspace, key);
       return forHoldfast(keyspace, key, to);
     case 'import':
       if (to.id === undefined || !isLarge(keyspace, h)) return byTypeCommands(keyspace, key);
@@ -143,16 +140,7 @@ function* forHoldfast(keyspace: Keyspace, key: NamedKey, to: HoldfastReceiver): 
 export const trailerCommands = (keyspace: Keyspace, h: Handle): readonly ArgList[] =>
   isItem(keyspace, h) ? [trailerCommand(keyspace, h, EFFECTS_SINCE)] : [];
 
-/** A memcached item keeps only its flags and whether it is stale. */
-function* forOlderHoldfast(keyspace: Keyspace, key: NamedKey): Generator<ArgList> {
-  const h = key.handle;
-  yield* byTypeCommands(keyspace, key);
-  if (!isItem(keyspace, h)) return;
-  const { flags, state } = trailerOf(keyspace, h, false);
-  if (flags !== 0 || (state & ItemState.stale) !== 0) yield trailerCommand(keyspace, h, EFFECTS_SINCE - 1);
-}
-
-/** Lowest speed at which values are cut on a busy machine. An older build cuts each at once, and is silent meanwhile. */
+/** Lowest speed at which values are cut on a busy machine. */
 const CUT_BYTES_PER_MS = (4 * MiB) / 1000;
 
 /** Returns the longest time that cutting values of this memory may take. */
@@ -165,7 +153,7 @@ export const isLarge = (keyspace: Keyspace, h: Handle, partBytes = PART_BYTES): 
   keyspace.memoryUsage(h) > partBytes + 2 * keyspace.keyLength(h) && hasParts(keyspace, h);
 
 export const goesInParts = (keyspace: Keyspace, h: Handle, to: HoldfastReceiver): boolean =>
-  to.machineVersion >= PARTS_SINCE && isLarge(keyspace, h, to.partBytes) && !needsPayload(keyspace, h);
+  isLarge(keyspace, h, to.partBytes) && !needsPayload(keyspace, h);
 
 /** A tree of few members would stay a listpack if it came in parts, and lose a score of −0. RESTORE keeps its form. */
 function needsPayload(keyspace: Keyspace, h: Handle): boolean {

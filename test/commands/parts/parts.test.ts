@@ -7,7 +7,6 @@ import { Crc64 } from '../../../src/base/crc64.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { payloadOf } from '../../../src/commands/dump/payload.ts';
 import { PARTS_IDLE_MS } from '../../../src/commands/parts/commands.ts';
-import { PARTS_SINCE } from '../../../src/commands/parts/part.ts';
 import { digestText, type Machine } from '../../../src/engine/machine/machine.ts';
 import { DEFINITION } from '../../../src/features/all.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
@@ -53,7 +52,7 @@ class Node {
   commandsOf(key: string): Array<readonly Arg[]> {
     const { keyspace } = this.machine;
     const h = keyspace.database(0).find(Buffer.from(key, 'latin1'), 0, key.length);
-    const to = { kind: 'holdfast', machineVersion: PARTS_SINCE, id: 'id', partBytes: TINY_PART_BYTES } as const;
+    const to = { kind: 'holdfast', id: 'id', partBytes: TINY_PART_BYTES } as const;
     return [...wholeKeyCommands(keyspace, keyAt(keyspace, h), to)];
   }
 }

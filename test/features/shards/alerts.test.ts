@@ -1,5 +1,6 @@
 // The alerts that a node derives from the reports of all shards.
 import { expect, test } from 'vitest';
+import { MACHINE_VERSION_FLOOR } from '../../../src/base/machine-version.ts';
 import { gatherShardAlerts } from '../../../src/features/shards/server/alerts.ts';
 
 const members = (health = 'online'): object[] => [
@@ -9,7 +10,7 @@ const members = (health = 'online'): object[] => [
 /** Returns reports of two shards, with these changes. */
 const reports = (a: object, b: object): object[] => [
   { name: 'a', leader: 1, members: members(), slots: [[0, 8191]], ...a },
-  { name: 'b', leader: 1, members: members(), slots: [[8192, 16383]], ...b },
+  { name: 'b', leader: 1, machineVersion: MACHINE_VERSION_FLOOR, members: members(), slots: [[8192, 16383]], ...b },
 ];
 
 /** The last answer is given to all further questions. */
@@ -25,6 +26,12 @@ function alertsOf(...answers: object[][]): string[] | undefined {
 test.for([
   ['all is well', {}, {}, []],
   ['another shard is lost', {}, { leader: 0 }, ['critical Shard b has no leader that answers']],
+  [
+    'another shard is below the floor',
+    {},
+    { machineVersion: 12 },
+    [expect.stringMatching(/^critical Another shard is refused, since shard b has machine version 12, .* --finish$/)],
+  ],
   ['its member is down', {}, { members: members('fail') }, ['warning In shard b, n2 does not answer']],
   ['its member is sick', {}, { members: [{ name: 'n1', isSick: true }] }, ['warning In shard b, n1 is sick']],
   ['an own member is down, which has an alert of its own', { members: members('fail') }, {}, []],

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import type { Endpoint } from '../../../src/base/endpoint.ts';
 import { begun } from '../../../src/base/job.ts';
 import { parseSlotRanges, slotRangesText } from '../../../src/base/slot-ranges.ts';
-import { parseReports, type ShardReport } from '../../../src/features/shards/server/report.ts';
+import { idOf, parseReports, type ShardReport } from '../../../src/features/shards/server/report.ts';
 import { ShardLink } from '../../../src/features/shards/server/shard-link.ts';
 import { SlotMap } from '../../../src/features/shards/server/slot-map.ts';
 import { seenAt } from '../../../src/server/cluster-report.ts';
@@ -35,7 +35,10 @@ const linkOf = (strangerPort = 0): ShardLink =>
     server: jobs,
     isTls: false,
     monotonicMs: () => 0,
-    open: (at) => begun((done) => done({ connection: answering(), at, shard: at.port === strangerPort ? 'z' : 'b' })),
+    open: (at) =>
+      begun((done) =>
+        done({ connection: answering(), at, id: idOf(FIRST), shard: at.port === strangerPort ? 'z' : 'b' }),
+      ),
   });
 
 test.each<[string, Partial<ShardReport>, isDirect: boolean, isTaken: boolean]>([

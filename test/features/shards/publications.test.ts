@@ -2,7 +2,6 @@
 import { pack, unpack } from 'msgpackr';
 import { expect, test } from 'vitest';
 import { begun } from '../../../src/base/job.ts';
-import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import { ShardPublications } from '../../../src/features/shards/server/publications.ts';
 import type { RespValue } from '../../../src/resp/reply-parser.ts';
 import type { Arg } from '../../../src/server/links/connection.ts';
@@ -17,17 +16,16 @@ class Sender {
   readonly sent: string[][] = [];
   readonly clock: ManualClock;
   readonly publications: ShardPublications;
+  readonly known = ['a'];
   isAnswered = true;
 
-  /** `machineVersion` is that of shard a. */
-  constructor(name: string, machineVersion = MACHINE_VERSION) {
+  constructor(name: string) {
     const { clock, server } = ManualNode.leader();
     const textOf = (arg: Arg): string => (typeof arg === 'object' ? Buffer.from(arg).toString() : String(arg));
     this.clock = clock;
     this.publications = new ShardPublications(server, {
       name,
-      knownNames: ['a'],
-      report: () => ({ machineVersion }),
+      knownNames: this.known,
       answerWith: () => undefined,
       ask: (_shard, args) => {
         this.sent.push(args.map(textOf));
@@ -148,18 +146,13 @@ test('a shard that was out of reach for long is told of the loss, and every node
   expect([sender.sent.length, sender.publications.lost, asked.isClosed, other.isClosed]).toEqual([1, 1, true, true]);
 });
 
-test('a shard that may have older members gets no batch twice and no empty one; newer members see the gap', () => {
-  const sender = new Sender('b', 10);
-  for (const message of ['first', 'lost', 'third']) {
-    sender.isAnswered = message !== 'lost';
-    sender.publish(message);
-    sender.clock.pass(1000);
-  }
-  expect(sender.sent.map((args) => args[4])).toEqual(['first', 'lost', 'third']);
-  const member = new Member();
-  member.relay(sender.sent[0]!);
-  member.relay(sender.sent[2]!);
-  expect([member.heard, member.isClosed]).toEqual([['first'], true]);
+test('a sender gives up on a shard that it has forgotten', () => {
+  const sender = new Sender('b');
+  sender.isAnswered = false;
+  sender.publish('lost');
+  sender.known.length = 0;
+  for (let i = 0; i < 8; i++) sender.clock.pass(250);
+  expect([sender.sent.length, sender.publications.lost]).toEqual([2, 1]);
 });
 
 test('a node that reads a batch after its sender has given up does not publish it behind later ones', () => {
@@ -188,7 +181,7 @@ test('a node that catches up with the log delivers the publications of other nod
   expect(member.heard).toEqual(['1', '2', '3', '4', '5']);
 });
 
-test('a message between nodes says which of its publications are relayed, in a field that older releases ignore', () => {
+test('a message between nodes says which of its publications are relayed', () => {
   const [one, other] = [1, 2].map((batch) => ({ sender: 'b/1/7', batch }));
   const bytes = Buffer.from('x');
   const plain = { index: 1, kind: 'channel' as const, channel: bytes, message: bytes };
@@ -201,15 +194,13 @@ test('a message between nodes says which of its publications are relayed, in a f
     first: 1,
     publications: sent,
   });
-  const older = unpack(encodePublications(7, 1, 1, encodeBatch(sent.map(() => plain)))) as unknown[];
-  expect((unpack(message) as unknown[]).slice(0, -1)).toEqual(older);
-  expect(decodePubSubMessage(pack([...older, [5, 2, 'b/1/7', 1]]))).toBeUndefined();
+  const fields = unpack(encodePublications(7, 1, 1, encodeBatch(sent.map(() => plain)))) as unknown[];
+  expect(decodePubSubMessage(pack([...fields, [5, 2, 'b/1/7', 1]]))).toBeUndefined();
 });
 
-test('batches of other senders, and those of older releases without a number, are never dropped', () => {
+test('batches of other senders are never dropped', () => {
   const member = new Member();
   member.relay(batchesOf('b', 'unused', 'b2')[1]!);
   member.relay(batchesOf('c', 'c1')[0]!);
-  member.relay(['HOLDFAST', 'SHARDASK', 'publish', 'news', 'old']);
-  expect([member.heard, member.lost]).toEqual([['b2', 'c1', 'old'], '0']);
+  expect([member.heard, member.lost]).toEqual([['b2', 'c1'], '0']);
 });

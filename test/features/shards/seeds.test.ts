@@ -1,13 +1,8 @@
 // Users and settings from the files of shards: those of a shard that joins never replace what the running ones have.
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { begun } from '../../../src/base/job.ts';
-import {
-  MACHINE_VERSION,
-  REDIS_8_MACHINE_VERSION,
-  RELIABLE_POPS_MACHINE_VERSION,
-} from '../../../src/base/machine-version.ts';
+import { MACHINE_VERSION, MACHINE_VERSION_FLOOR } from '../../../src/base/machine-version.ts';
 import { SlotSet } from '../../../src/base/slot-set.ts';
-import { ORIGINS_SINCE, STAMPS_SINCE } from '../../../src/commands/stamps.ts';
 import { itemText } from '../../../src/features/shards/machine/common-items.ts';
 import { ownershipOf } from '../../../src/features/shards/machine/part.ts';
 import { CommonItems } from '../../../src/features/shards/server/common-items.ts';
@@ -38,6 +33,8 @@ interface Start {
   /** Without seeds, a shard that knows no other takes itself to be alone. */
   readonly hasSeeds?: boolean;
   readonly version?: number;
+  /** The shard began before logs kept its start and its origin. */
+  readonly isOld?: boolean;
   readonly clockErrorMs?: number;
 }
 
@@ -48,6 +45,8 @@ class Sharing {
   readonly apart = new Set<string>();
   /** Shard that answers for single items in any other's place, like a copy or a follower that is behind. */
   standIn: string | undefined;
+  /** Lists mark their seeds, as those of release 0.17 may. */
+  hidesSeeds = false;
 
   start(name: string, directives: readonly string[], start: Start = {}): ManualNode {
     const { slots = '', hasSeeds = true, version = MACHINE_VERSION, clockErrorMs = 0 } = start;
@@ -56,6 +55,12 @@ class Sharing {
     const node = ManualNode.leader(...directives); // at most 20: the lists above
     [ManualNode.shard, ManualNode.othersVersion] = [undefined, MACHINE_VERSION];
     node.clock.wallErrorMs = clockErrorMs;
+    if (start.isOld === true) {
+      node.clock.pass(200);
+      node.commitAll();
+      expect(ownershipOf(node.machine).sinceMs).toBeGreaterThan(0);
+      ownershipOf(node.machine).sinceMs = 0;
+    }
     const topics = new Map<string, ShardAnswer>();
     const known = (): [string, Shard][] =>
       [...this.#shards].filter(([other]) => other !== name && !this.apart.has(other) && !this.apart.has(name));
@@ -78,7 +83,9 @@ class Sharing {
           args.map((arg) => Buffer.from(String(arg))),
           '',
         ) as string;
-        return begun((done) => done({ kind: 'bulk', bytes: Buffer.from(text) }));
+        const isHidden = this.hidesSeeds && topic === 'items';
+        const sent = isHidden ? text.replace(/\["(user|setting)"(?=,"[^"]+",1,)/g, '["hidden $1"') : text;
+        return begun((done) => done({ kind: 'bulk', bytes: Buffer.from(sent) }));
       },
     });
     this.#shards.set(name, { node, items, topics });
@@ -129,7 +136,7 @@ function warningsOf({ server }: ManualNode): unknown[] {
 const NEWCOMERS: readonly Start[] = [{}, { slots: '8192-16383' }, { slots: '8192-16383', hasSeeds: false }];
 
 test.each(
-  NEWCOMERS.flatMap((start) => [ORIGINS_SINCE - 1, MACHINE_VERSION].map((version) => [start, version] as const)),
+  NEWCOMERS.flatMap((start) => [MACHINE_VERSION_FLOOR, MACHINE_VERSION].map((version) => [start, version] as const)),
 )('a newcomer with %j takes what a running shard of version %i has, set or unset', (start, version) => {
   const [sharing, a] = Sharing.running({ version });
   // Its clock starts anew, and makes it the older one.
@@ -166,18 +173,6 @@ describe('a link that moves between a list and its items, to a node that has oth
   });
 });
 
-test('a newcomer logs no items in vain while a missing member keeps its machine version too low, and takes all afterwards', () => {
-  const [sharing] = Sharing.running();
-  const b = sharing.start('b', JOINING, { version: STAMPS_SINCE - 1 });
-  sharing.settle();
-  const { appliedIndex } = b.machine;
-  sharing.settle();
-  expect(b.machine.appliedIndex).toBe(appliedIndex);
-  b.othersRun(MACHINE_VERSION);
-  sharing.settle();
-  expect(itemsOf(b)).toEqual(AS_RUNNING);
-});
-
 test('a shard that was started first, and has waited for the cluster to become a shard, is the newcomer', () => {
   const sharing = new Sharing();
   const b = sharing.start('b', JOINING);
@@ -200,8 +195,9 @@ test('newcomers that have served among themselves give way to the shards that se
   expect([a, ...others].map(itemsOf)).toEqual(Array(3).fill(AS_RUNNING));
 });
 
-test('the seeds of the first shard outlive it', () => {
+test.each([false, true])('the seeds of the first shard outlive it; hidden: %s', (hidesSeeds) => {
   const [sharing] = Sharing.running();
+  sharing.hidesSeeds = hidesSeeds;
   const b = sharing.start('b', JOINING);
   sharing.settle();
   sharing.stop('a');
@@ -232,57 +228,37 @@ test('commands count on every shard, also those on a newcomer before it has met 
   expect([a, b].map(itemsOf)).toEqual(Array(2).fill([undefined, expect.stringContaining('on'), '3000000']));
 });
 
-test.each([ORIGINS_SINCE - 1, MACHINE_VERSION])(
-  'users that a later start finds in the files stay in that shard, beside version %i',
-  (version) => {
-    const [sharing, a] = Sharing.running({ version });
-    const b = sharing.start('b', RUNNING, { slots: '8192-16383' });
-    sharing.settle();
-    Object.defineProperty(b.server.options.config, 'users', { value: ['user default on nopass ~* &* +@all'] });
-    sharing.settle();
-    expect([itemsOf(a), b.machine.users.isSet]).toEqual([AS_RUNNING, true]);
-  },
-);
-
-test('a newcomer without requirepass keeps the password of its files, and an upgrade gives it to nobody', () => {
-  const [sharing, a] = Sharing.running({ version: ORIGINS_SINCE - 1 });
-  const late = sharing.start('late', RUNNING, { slots: '9000', version: ORIGINS_SINCE - 1 });
-  const b = sharing.start('b', user('default on >other ~* &* +@all'), { slots: '9001' });
-  for (const upgraded of [undefined, a, late]) {
-    upgraded?.othersRun(MACHINE_VERSION);
-    sharing.settle();
-    expect([itemsOf(a), itemsOf(late), b.server.accounts.isOpen]).toEqual([AS_RUNNING, AS_RUNNING, false]);
-  }
-  expect(b.machine.stamps.origin).toMatchObject({ isTaken: true });
+test('users that a later start finds in the files stay in that shard', () => {
+  const [sharing, a] = Sharing.running();
+  const b = sharing.start('b', RUNNING, { slots: '8192-16383' });
+  sharing.settle();
+  Object.defineProperty(b.server.options.config, 'users', { value: ['user default on nopass ~* &* +@all'] });
+  sharing.settle();
+  expect([itemsOf(a), b.machine.users.isSet]).toEqual([AS_RUNNING, true]);
 });
 
-test('a newcomer below version 8 takes the seeds of the running shard, and gives it none', () => {
+test('beside upgraded shards without an origin, a newcomer without requirepass keeps its password to itself', () => {
   const sharing = new Sharing();
-  const a = sharing.start('a', [...RUNNING, ...user('ann on')], { slots: '0-8191', hasSeeds: false });
+  const b = sharing.start('b', user('default on >other ~* &* +@all'), { slots: '9001' });
+  const old = ['0-8191', '9000'].map((slots, i) => sharing.start(`old${i}`, RUNNING, { slots, isOld: true }));
   sharing.settle();
-  const b = sharing.start('b', JOINING, { slots: '9000', version: ORIGINS_SINCE - 1 });
-  sharing.settle();
-  expect([itemsOf(a), b.machine.users.setNames.includes('ann')]).toEqual([AS_RUNNING, true]);
-  b.othersRun(MACHINE_VERSION);
-  sharing.settle();
-  expect(itemsOf(a)).toEqual(AS_RUNNING);
+  expect([...old.map(itemsOf), b.server.accounts.isOpen]).toEqual([AS_RUNNING, AS_RUNNING, false]);
+  expect(b.machine.stamps.origin).toMatchObject({ name: '', isTaken: true });
 });
 
 describe('reply-forms', () => {
   const NEW_FORMS = [...RUNNING, '--reply-forms', 'redis-8'];
-  const OLDER = [ORIGINS_SINCE - 1, REDIS_8_MACHINE_VERSION - 1];
   const formsOf = ({ server }: ManualNode): unknown => server.options.config.get(['reply-forms'])[0]?.[1];
 
-  test.each([...OLDER, MACHINE_VERSION])('a newcomer takes the old forms of version %i, until a command', (version) => {
-    const [sharing, a] = Sharing.running({ version });
+  test('a newcomer takes the old forms, until a command', () => {
+    const sharing = new Sharing();
+    const a = sharing.start('a', [...RUNNING, '--reply-forms', 'redis-7'], { slots: '0-8191', hasSeeds: false });
+    sharing.settle();
     const b = sharing.start('b', NEW_FORMS);
     const warnings = warningsOf(b);
     sharing.settle();
     expect(formsOf(b)).toBe('redis-7');
     expect(warnings).toContainEqual({ shard: 'a', kind: 'setting', name: 'reply-forms' });
-    a.othersRun(MACHINE_VERSION);
-    sharing.settle();
-    expect([a, b].map(formsOf)).toEqual(['redis-7', 'redis-7']);
     for (const forms of ['redis-8', 'redis-7']) {
       run(b, `CONFIG SET reply-forms ${forms}`);
       sharing.settle();
@@ -310,86 +286,29 @@ describe('reply-forms', () => {
     expect(formsOf(b)).toBe('redis-8');
     expect(warnings).toContainEqual({ shard: 'a', kind: 'setting', name: 'reply-forms' });
   });
-
-  test.each(OLDER)('a shard of version %i is not offered the old forms, which it cannot take', (version) => {
-    const [sharing] = Sharing.running();
-    const warnings = warningsOf(sharing.start('b', RUNNING, { version }));
-    sharing.settle();
-    expect(warnings).toEqual([]);
-  });
 });
 
 describe('reliable-pops', () => {
-  const version = RELIABLE_POPS_MACHINE_VERSION - 1;
   const WITH_PATTERNS = [...RUNNING, '--reliable-pops', 'ä:*', '17'];
   const BYTES = '\xc3\xa4:* 17';
-  const LACKS = expect.objectContaining({
-    name: 'reliable-pops',
-    error: expect.stringContaining('no such setting') as unknown,
-  }) as unknown;
   const patternsOf = ({ machine }: ManualNode): string => machine.settings['reliable-pops'];
 
-  /** Starts the shard that serves first, and then a second. */
-  function older(first: readonly string[], second: readonly string[]): [Sharing, ManualNode, ManualNode] {
+  test('a newcomer takes the patterns, and a command changes them', () => {
     const sharing = new Sharing();
-    const a = sharing.start('a', first, { slots: '0-8191', hasSeeds: false, version });
+    const a = sharing.start('a', WITH_PATTERNS, { slots: '0-8191', hasSeeds: false });
     sharing.settle();
-    const b = sharing.start('b', second, { slots: '9000', version });
-    sharing.settle();
-    return [sharing, a, b];
-  }
-
-  test.each([version, MACHINE_VERSION])('a newcomer of version %i takes the patterns as soon as it can', (begins) => {
-    const sharing = new Sharing();
-    const warnings = warningsOf(sharing.start('a', WITH_PATTERNS, { slots: '0-8191', hasSeeds: false }));
-    sharing.settle();
-    const b = sharing.start('b', RUNNING, { version: begins });
-    sharing.settle();
-    expect(warnings).toEqual(begins === version ? [LACKS] : []);
-    b.othersRun(MACHINE_VERSION);
+    const b = sharing.start('b', RUNNING);
     sharing.settle();
     expect(patternsOf(b)).toBe(BYTES);
     run(b, 'CONFIG SET reliable-pops other');
     sharing.settle();
-    expect(patternsOf(b)).toBe('other');
+    expect([a, b].map(patternsOf)).toEqual(['other', 'other']);
   });
 
-  test.each([1, MACHINE_VERSION])(
-    "a newcomer's patterns reach no running shard if it begins at version %i",
-    (begins) => {
-      const [sharing, a] = Sharing.running();
-      const b = sharing.start('b', WITH_PATTERNS, { version: begins });
-      b.othersRun(MACHINE_VERSION);
-      sharing.settle();
-      expect([a, b].map(patternsOf)).toEqual(['', '']);
-    },
-  );
-
-  test.each(['first', 'second'])('an upgrade gives all shards the patterns in the files of the %s', (which) => {
-    const [sharing, a, b] = which === 'first' ? older(WITH_PATTERNS, RUNNING) : older(RUNNING, WITH_PATTERNS);
-    const [early, late] = which === 'first' ? [a, b] : [b, a];
-    const warnings = warningsOf(late);
-    early.othersRun(MACHINE_VERSION);
+  test("a newcomer's patterns reach no running shard", () => {
+    const [sharing, a] = Sharing.running();
+    const b = sharing.start('b', WITH_PATTERNS);
     sharing.settle();
-    expect([early, late].map(patternsOf)).toEqual([BYTES, '']);
-    expect(warnings).toEqual([LACKS]);
-    late.othersRun(MACHINE_VERSION);
-    sharing.settle();
-    expect([a, b].map(patternsOf)).toEqual([BYTES, BYTES]);
-    expect(reloaded(early.machine).digest()).toEqual(early.machine.digest());
+    expect([a, b].map(patternsOf)).toEqual(['', '']);
   });
-
-  test.each(['other', ''])(
-    'a command that sets "%s" wins over the files of a shard that is upgraded later',
-    (value) => {
-      const [sharing, a, b] = older(WITH_PATTERNS, WITH_PATTERNS);
-      a.othersRun(MACHINE_VERSION);
-      sharing.settle();
-      run(a, `CONFIG SET reliable-pops ${value}`);
-      sharing.settle();
-      b.othersRun(MACHINE_VERSION);
-      sharing.settle();
-      expect([a, b].map(patternsOf)).toEqual([value, value]);
-    },
-  );
 });

@@ -10,9 +10,9 @@ import { ManualJobs, WAITS } from '../../lib/manual-jobs.ts';
 
 const OK: RespValue = { kind: 'simple', text: 'OK' };
 const STEP = ['HOLDFAST', 'RECEIVE', new Uint8Array(512 * KiB)];
-const line = (port: number, arrivedBytes: number): RespValue => ({
+const line = (arrivedBytes: number): RespValue => ({
   kind: 'bulk',
-  bytes: Buffer.from(`id=7 addr=127.0.0.1:${port} laddr=127.0.0.1:6379 fd=9 name= qbuf=${arrivedBytes} qbuf-free=0\n`),
+  bytes: Buffer.from(`id=7 addr=127.0.0.1:5000 laddr=127.0.0.1:6379 fd=9 name= qbuf=${arrivedBytes} qbuf-free=0\n`),
 });
 
 class ManualConnection implements Connection {
@@ -23,7 +23,7 @@ class ManualConnection implements Connection {
   answer: (reply: RespValue | OperationalError) => void = () => undefined;
 
   ask([name]: readonly unknown[], done: ManualConnection['answer']): void {
-    if (name === 'CLIENT') done(line(5000, 0));
+    if (name === 'CLIENT') done(line(0));
     else this.answer = done;
   }
 
@@ -55,7 +55,7 @@ function link(check: Check) {
 }
 
 test('a step takes as long as its bytes keep arriving, and the next one uses its connection', () => {
-  const { connections, clock, send } = link((nowMs) => line(5000, nowMs));
+  const { connections, clock, send } = link((nowMs) => line(nowMs));
   for (const seconds of [120, 0]) {
     const outcomeAfter = send();
     expect(outcomeAfter(1000 * seconds)).toBe(WAITS);
@@ -67,8 +67,8 @@ test('a step takes as long as its bytes keep arriving, and the next one uses its
 });
 
 test.each<[string, Check]>([
-  ['its bytes stand still', () => line(5000, 100)],
-  ['another member leads, whose client has that id', (nowMs) => line(5001, nowMs)],
+  ['its bytes stand still', () => line(100)],
+  ['another member leads, which has no such client', () => ({ kind: 'bulk', bytes: new Uint8Array(0) })],
   ['the shard cannot be reached', () => new OperationalError('PEER', 'no answer')],
   ['the shard is silent', () => undefined],
 ])('a step fails within seconds if %s', (_, check) => {

@@ -1,12 +1,11 @@
 // Work that names no key, while slots are closed: expiry, eviction, flushes, lists of keys and scripts.
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { SLOT_WAIT_MS_MAX } from '../../../src/base/limits.ts';
-import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import { SlotSet } from '../../../src/base/slot-set.ts';
 import { slotOfName } from '../../../src/commands/cluster/slots.ts';
 import { RecordKind } from '../../../src/engine/machine/record-codec.ts';
-import { SHARDS_SINCE } from '../../../src/features/shards/machine/commands.ts';
 import { ownershipOf } from '../../../src/features/shards/machine/part.ts';
+import { SlotKeeper } from '../../../src/features/shards/server/slots/slot-keeper.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
 import { expiredKey } from '../../../src/server/expiry.ts';
 import { ManualNode, type ManualSocket } from '../../server/manual-node.ts';
@@ -229,10 +228,10 @@ test.each([
   { slots: '0-8191', hasSeeds: false, hasKeys: false, serves: false },
 ])('a follower that is configured as a shard before its leader: %j', ({ slots, hasSeeds, hasKeys, serves }) => {
   ManualNode.shard = { name: 'a', firstSlots: SlotSet.ofText(slots), hasSeeds, network: NO_NETWORK };
-  // At this version the node logs no slots while it leads at first.
-  ManualNode.othersVersion = SHARDS_SINCE - 1;
+  // The node must log no slots while it leads at first.
+  const reconcile = vi.spyOn(SlotKeeper.prototype, 'reconcile').mockReturnValue();
   const node = ManualNode.follower();
-  ManualNode.othersVersion = MACHINE_VERSION;
+  reconcile.mockRestore();
   ManualNode.shard = undefined;
   const set = commandFrame(['SET', 'c', 1]);
   if (hasKeys)

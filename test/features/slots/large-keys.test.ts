@@ -1,13 +1,11 @@
 // Moves of slots with keys that are larger than a step.
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { KiB, MiB } from '../../../src/base/limits.ts';
-import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { slotOfName } from '../../../src/commands/cluster/slots.ts';
 import { ownershipOf } from '../../../src/features/shards/machine/part.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
 import { keeperOf } from '../../lib/features.ts';
-import { ManualNode } from '../../server/manual-node.ts';
 import { ManualShards, reloaded } from './manual-shards.ts';
 
 const STEP_BYTES = 4 * KiB;
@@ -115,21 +113,10 @@ test('the receiver waits while the source cuts a large value', () => {
   expect(waited).toEqual([true, false]);
 });
 
-test('a receiver below machine version 7 gets values whole', () => {
-  ManualNode.othersVersion = 7;
-  onTestFinished(() => void (ManualNode.othersVersion = MACHINE_VERSION));
-  const shards = moving();
-  Object.defineProperty(shards.node('to').machine, 'version', { get: () => 6, set: () => undefined });
-  const expected = readAll(shards, 'from');
-  shards.runToEnd();
-  expect(readAll(shards, 'to')).toEqual(expected);
-});
-
 test.each([
   ['ERR [unsupported] in other words', 'shard to takes no values in parts'],
-  ['ERR syntax error', 'shard to takes no values in parts'],
   ['ERR [of-a-later-release] ERR syntax error', 'shard to: ERR [of-a-later-release] ERR syntax error'],
-])('a source reads the code of an error, and the sentence only without one: %s', (error, fault) => {
+])('a source reads the code of an error, and not its sentence: %s', (error, fault) => {
   const shards = moving();
   const ownership = ownershipOf(shards.node('from').machine);
   shards.runUntil(() => shards.sent[0]?.args.includes('LARGE') === true);
@@ -215,16 +202,11 @@ test('a move ends although every step finds a new small set with a score of -0',
 });
 
 test('a receiver that does not know an effect gets the key whole', () => {
-  ManualNode.othersVersion = 8;
-  onTestFinished(() => void (ManualNode.othersVersion = MACHINE_VERSION));
   const shards = moving();
-  shards.node('from').othersRun(MACHINE_VERSION);
-  const ownership = ownershipOf(shards.node('from').machine);
-  let lastId = 10_000;
-  shards.runUntil(() => {
-    if (shards.sent.length > 0 && ownership.giving?.isClosed === false)
-      shards.ask('from', `XSETID {a}stream ${--lastId}`);
-    return ownership.move === undefined;
-  });
-  expect(shards.ask('to', 'XINFO STREAM {a}stream')).toContain(`${lastId}-0`);
+  const expected = readAll(shards, 'from');
+  const isLarge = (): boolean => shards.sent[0]?.args.includes('LARGE') === true;
+  shards.runUntil(isLarge);
+  shards.sent.shift()!.done('-ERR [unsupported] a later effect');
+  shards.runUntil(() => isLarge() || ownershipOf(shards.node('from').machine).move === undefined);
+  expect([isLarge(), readAll(shards, 'to')]).toEqual([false, expected]);
 });

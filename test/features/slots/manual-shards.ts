@@ -5,7 +5,6 @@ import type { Machine } from '../../../src/engine/machine/machine.ts';
 import { DEFINITION } from '../../../src/features/all.ts';
 import type { ShardId } from '../../../src/features/shards/machine/lines.ts';
 import { ownershipOf, slotsOf } from '../../../src/features/shards/machine/part.ts';
-import { ROSTER_SINCE } from '../../../src/features/shards/machine/roster.ts';
 import type { ShardNetwork } from '../../../src/features/shards/server/slots/shard-options.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
 import { parseReplies, plain } from '../../../src/resp/reply-parser.ts';
@@ -71,11 +70,7 @@ export class ManualShards {
       this.nodes.set(name, node);
     }
     this.runUntil(() =>
-      [...this.nodes.values()].every(({ machine }) =>
-        machine.version < ROSTER_SINCE
-          ? machine.slots.isPartial
-          : ownershipOf(machine).roster.lines.length === this.nodes.size,
-      ),
+      [...this.nodes.values()].every(({ machine }) => ownershipOf(machine).roster.lines.length === this.nodes.size),
     );
   }
 

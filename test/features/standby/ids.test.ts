@@ -1,10 +1,10 @@
 // Ids of HOLDFAST ONCE over a promotion: a retry gets its first reply, and no effect appears twice.
-import { describe, expect, onTestFinished, test } from 'vitest';
-import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
+import { describe, expect, test } from 'vitest';
 import type { Machine } from '../../../src/engine/machine/machine.ts';
 import { onceOf } from '../../../src/features/once/machine/records.ts';
 import { beginNewCluster } from '../../../src/snapshots/restore/restore.ts';
-import { ManualNode } from '../../server/manual-node.ts';
+import { THIS_BUILD } from '../../old/build.ts';
+import { LogWriter } from '../../old/log.ts';
 import { restored, snapshotOf } from '../../snapshots/twins.ts';
 import { pair, type Region, Regions } from './regions.ts';
 
@@ -14,20 +14,6 @@ const EXPIRED = /^IDEXPIRED /;
 /** Returns a command with a new id, from a client whose clock is ahead of the region's. */
 const withId = ({ node }: Region, aheadMs: number, command: string, name = command.replaceAll(' ', '')): string =>
   `HOLDFAST ONCE ${node.engine.logClock.nowMs() + aheadMs}-${name} ${command}`;
-
-function addAtVersion6(regions: Regions, name: string): Region {
-  ManualNode.othersVersion = 6;
-  onTestFinished(() => void (ManualNode.othersVersion = MACHINE_VERSION));
-  const region = regions.add(name);
-  ManualNode.othersVersion = MACHINE_VERSION;
-  return region;
-}
-
-function upgrade(region: Region): void {
-  region.node.othersRun(MACHINE_VERSION);
-  region.commit();
-  expect(region.node.machine.version).toBe(MACHINE_VERSION);
-}
 
 async function switchTo(regions: Regions, region: Region): Promise<void> {
   expect(region.ask('HOLDFAST PROMOTE')).toBe('OK');
@@ -39,7 +25,7 @@ function force(regions: Regions, region: Region, lost: Region, options = ''): vo
   expect(region.ask(`HOLDFAST PROMOTE FORCE${options}`)).toBe('OK');
 }
 
-function restoredFrom({ node }: Region): Machine {
+function restoredFrom({ node }: { readonly node: { readonly machine: Machine } }): Machine {
   const machine = restored(snapshotOf(node.machine));
   expect(machine.digest()).toEqual(node.machine.digest());
   beginNewCluster(machine);
@@ -195,96 +181,9 @@ describe('a copy', () => {
   });
 });
 
-describe('a primary of machine version 6 sends no ids', () => {
-  /** Returns a standby of such a primary, and an id that has run there, as far ahead as it may be. */
-  async function oldPair(isStandbyOld = false): Promise<{ regions: Regions; a: Region; b: Region; command: string }> {
-    const regions = new Regions();
-    const [a, b] = [addAtVersion6(regions, 'a'), isStandbyOld ? addAtVersion6(regions, 'b') : regions.add('b')];
-    await regions.becomeStandby(b, a);
-    const command = withId(a, RETENTION_MS - 100, 'INCR n');
-    expect(a.ask(command)).toBe(1);
-    await regions.caughtUp(b, a);
-    return { regions, a, b, command };
-  }
-
-  test('so its successor refuses every id that it may have accepted, and so does the standby of that one', async () => {
-    const { regions, a, b, command } = await oldPair();
-    await switchTo(regions, b);
-    expect(b.ask(command)).toMatch(/^IDEXPIRED .* without their ids/);
-    b.node.clock.pass(3000);
-    const later = withId(b, RETENTION_MS - 100, 'INCR n');
-    expect(b.ask(later)).toBe(2);
-    upgrade(a);
-    await regions.caughtUp(a, b);
-    await switchTo(regions, a);
-    expect([a.ask(command), a.ask(later), a.ask('GET n')]).toEqual([expect.stringMatching(EXPIRED), 2, '2']);
-  });
-
-  test('also under a retention that was longer for a moment', async () => {
-    const { regions, a, b } = await oldPair();
-    a.ask('CONFIG SET once-retention 6000');
-    const command = withId(a, 5_000_000, 'INCR n');
-    a.ask(command);
-    a.ask('CONFIG SET once-retention 600');
-    await switchTo(regions, b);
-    b.ask('CONFIG SET once-retention 6000');
-    expect(b.ask(command)).toMatch(EXPIRED);
-  });
-
-  test('a standby that is upgraded after the primary was lost refuses them too', async () => {
-    const { regions, a, b, command } = await oldPair(true);
-    regions.cut(a);
-    upgrade(b);
-    force(regions, b, a);
-    expect(b.ask(command)).toMatch(EXPIRED);
-  });
-
-  test.each([false, true])('and so does a cluster restored from the standby; at version 6: %s', async (isOld) => {
-    const { b, command } = await oldPair(isOld);
-    expect(onceOf(restoredFrom(b)).ids.forgottenBeforeMs).toBeGreaterThan(parseInt(command.split(' ')[2]!));
-  });
-
-  test('after its upgrade a new copy brings the earlier ids, and later ones travel', async () => {
-    const { regions, a, b, command } = await oldPair();
-    upgrade(a);
-    const later = withId(a, 0, 'INCR n');
-    a.ask(later);
-    await switchTo(regions, b);
-    expect([b.ask(command), b.ask(later), b.ask('GET n')]).toEqual([1, 2, '2']);
-  });
-
-  test('after its upgrade the earlier ids stay refused until that copy is whole', async () => {
-    const { regions, a, b, command } = await oldPair();
-    regions.breaksAt = (args) => args.endsWith('MORE');
-    upgrade(a);
-    await regions.until('a copy to begin', () => b.info('follow_copies') !== '1');
-    force(regions, b, a);
-    expect([b.ask(command), b.ask('GET n')]).toEqual([expect.stringMatching(EXPIRED), '1']);
-  });
-
-  test('after its upgrade a successor takes new ids at once', async () => {
-    const regions = new Regions();
-    const [a, b] = [addAtVersion6(regions, 'a'), regions.add('b')];
-    const command = withId(a, -5000, 'INCR n');
-    a.ask(command);
-    await regions.becomeStandby(b, a);
-    upgrade(a);
-    await regions.caughtUp(b, a);
-    expect(b.info('follow_copies')).toBe('2');
-    force(regions, b, a);
-    expect([b.ask(command), b.ask(withId(b, 0, 'INCR n'))]).toEqual([1, 2]);
-  });
-
-  test('a copy during which it is upgraded gets all ids', async () => {
-    const regions = new Regions();
-    const [a, b] = [addAtVersion6(regions, 'a'), regions.add('b')];
-    for (let i = 0; i < 40; i++) a.ask(['SET', `large${i}`, 'x'.repeat(300_000)]);
-    const command = withId(a, 2000, 'INCR n');
-    a.ask(command);
-    await regions.ask(b, `HOLDFAST FOLLOW ${a.address}`);
-    await regions.until('a part', () => b.node.machine.keyspace.database(0).size > 0);
-    upgrade(a);
-    await switchTo(regions, b);
-    expect([b.ask(command), b.ask(withId(b, 0, 'INCR m'))]).toEqual([1, 1]);
-  });
+test('a cluster that is restored from a standby of machine version 6 refuses the ids that it never got', () => {
+  const log = new LogWriter(THIS_BUILD, { name: 'standby', pins: [], write: () => undefined }, 6);
+  const primary = { id: 'a', addresses: ['a:6379'], isTls: false, learns: true };
+  log.command(['HOLDFAST', 'STEP', 'FOLLOW', JSON.stringify(primary)], { session: 0 });
+  expect(onceOf(restoredFrom({ node: log })).ids.forgottenBeforeMs).toBeGreaterThan(log.timeMs + RETENTION_MS);
 });

@@ -187,8 +187,8 @@ test('a standby without memory for both gives up its old state, and says what it
   expect([stateAt.get(index), b.info('follow_restorable_time')]).toEqual([old, time]);
   expect(b.ask('GET k')).toMatch(/^LOADING /);
   const backup = restored(snapshotOf(b.node.machine));
-  expect(() => beginNewCluster(backup)).toThrow(`--to-index ${index}`);
-  expect(b.ask('HOLDFAST PROMOTE FORCE')).toMatch(new RegExp(`--to-index ${index}, .* ${time},`));
+  expect(() => beginNewCluster(backup)).toThrow(`--at ${index}`);
+  expect(b.ask('HOLDFAST PROMOTE FORCE')).toMatch(new RegExp(`--at ${index}, .* ${time},`));
   regions.check = () => undefined;
   await regions.caughtUp(b, a);
   expect(stateOf(b.node.machine)).toEqual(stateOf(a.node.machine));

@@ -1,6 +1,5 @@
 // A standby: what it gets, what it refuses, and how it starts over.
 import { describe, expect, test } from 'vitest';
-import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { DEFINITION } from '../../../src/features/all.ts';
 import { clusterRoleOf } from '../../../src/features/standby/machine/part.ts';
@@ -55,20 +54,6 @@ describe('a standby', () => {
       expect(b.node.machine.scripting.libraries.records).toEqual(a.node.machine.scripting.libraries.records);
     },
   );
-
-  test('stops, and keeps its data, when its primary moves to a later machine version while it is connected', async () => {
-    const { regions, a, b } = await pair();
-    regions.cut(a);
-    regions.unreachable.clear();
-    Object.defineProperty(b.node.machine, 'version', { get: () => MACHINE_VERSION - 1, set: () => undefined });
-    let version = MACHINE_VERSION - 1;
-    Object.defineProperty(a.node.machine, 'version', { get: () => version, set: () => undefined });
-    await regions.caughtUp(b, a);
-    version++;
-    a.ask('INCR k');
-    await regions.until('the problem', () => /upgrade this cluster/.test(b.info('follow_problem') ?? ''));
-    expect(b.ask('GET k')).toBe('1');
-  });
 
   test('gets users, functions and settings, by the copy and afterwards', async () => {
     const regions = new Regions();

@@ -29,8 +29,8 @@ export const STANDBY_BUGS: readonly SeededBug[] = [
     edits: [
       {
         file: 'src/features/shards/machine/pairing.ts',
-        from: 'role.isPaired && machineVersion',
-        to: 'false && machineVersion',
+        from: 'role.isPaired && !old',
+        to: 'false && !old',
       },
       {
         file: 'src/features/shards/server/slots/slot-keeper.ts',

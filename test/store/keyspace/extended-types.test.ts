@@ -3,7 +3,6 @@ import { describe, expect, test } from 'vitest';
 import { Prng } from '../../../src/base/prng.ts';
 import { partSubcommands } from '../../../src/commands/parts/commands.ts';
 import { partsOf } from '../../../src/commands/parts/cut.ts';
-import { PARTS_SINCE } from '../../../src/commands/parts/part.ts';
 import { DatasetDigest } from '../../../src/commands/server/debug-digest.ts';
 import { isItem } from '../../../src/commands/string/items.ts';
 import { DEFINITION } from '../../../src/features/all.ts';
@@ -46,7 +45,7 @@ describe.each(FREE)('extended type %i', (number) => {
   test('without parts a large value travels whole', () => {
     const [source, target] = [new Harness({ types }), new Harness({ types })];
     const key = keyAt(source.keyspace, create(source.keyspace, number, 'k', 'v'.repeat(500)));
-    const to = { kind: 'holdfast', machineVersion: PARTS_SINCE, id: 1, partBytes: 24 } as const;
+    const to = { kind: 'holdfast', id: 1, partBytes: 24 } as const;
     const commands = [...wholeKeyCommands(source.keyspace, key, to)];
     expect(commands.map(([name]) => name)).toEqual(['RESTORE']);
     expect(target.runList(commands[0]!)).toBe('OK');

@@ -6,7 +6,7 @@ import { takeFlag } from '../../../platform/options.ts';
 import { print, sizeText, tableText } from '../../../platform/terminal.ts';
 import { endpointOf } from '../../../server/announced.ts';
 import type { ReportedMember } from '../../../server/cluster-report.ts';
-import { loginGaps, type ShardReport, splitOfRoles } from '../server/report.ts';
+import { loginGaps, type ShardReport, splitOfRoles, whyShardTooOld } from '../server/report.ts';
 import { askShards, takeOnlyTarget } from './reach.ts';
 
 const RANGES_SHOWN = 4;
@@ -33,6 +33,7 @@ export function slotProblems(ranges: readonly SlotRange[]): string[] {
 const shardProblems = (reports: readonly ShardReport[]): string[] => [
   ...reports.filter(({ leader }) => leader === 0).map(({ name }) => `shard ${name} has no leader that answers`),
   ...reports.flatMap(({ name, waiting }) => (waiting === undefined ? [] : `shard ${name}: ${waiting}`)),
+  ...reports.flatMap((report) => whyShardTooOld(report) ?? []),
   ...loginGaps(reports).map((name) => `shard ${name} needs no login, unlike others; set requirepass there`),
   ...slotProblems(reports.flatMap(({ slots }) => slots)),
   ...[splitOfRoles(reports) ?? []].flat(),

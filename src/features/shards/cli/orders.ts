@@ -1,8 +1,8 @@
 // Gives shards their orders to move slots, and watches them. The sources' logs have the orders, so moves go on without
 // this process.
 //
-// What must hold: no order waits for another to be carried out, unless its source answers BUSY. A shard below machine
-// version 8 does so, since it keeps one order at a time.
+// What must hold: no order waits for another to be carried out, unless its source answers BUSY, as it does until
+// the attempt of a cancelled move has ended.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { errorText, OperationalError } from '../../../base/errors.ts';
 import { linkCodeOfFault } from '../../../base/refusals/frozen-link.ts';
@@ -11,7 +11,7 @@ import { errorOf, type RespAddress, RespClient, textOf } from '../../../client/r
 import { isPassingError } from '../../../commands/errors.ts';
 import { PAIRED } from '../machine/pairing.ts';
 import { type Move, type OwnershipRecord, parseOwnership } from '../machine/record.ts';
-import type { ShardReport } from '../server/report.ts';
+import { type ShardReport, whyShardTooOld } from '../server/report.ts';
 import { addressOfMember, askShards } from './reach.ts';
 import type { Order } from './rebalance-plan.ts';
 
@@ -45,6 +45,9 @@ export const askingMembers =
     // A standby would answer READONLY, which counts as passing.
     if (args[0] !== 'SLOTS' && args[1] !== 'CANCEL' && hasStandby(shards))
       throw new OperationalError('PEER', `nothing was changed: ${PAIRED.replace(/^ERR /, '')}`);
+    const involved = args[0] === 'MOVESLOTS' && args.length === 3 ? [name, args[1]] : [];
+    const [tooOld] = shards.flatMap((each) => (involved.includes(each.name) && whyShardTooOld(each)) || []);
+    if (tooOld !== undefined) throw new OperationalError('PEER', tooOld);
     const shard = shards.find((each) => each.name === name)!;
     const members = shard.members.toSorted((a, b) => Number(b.id === shard.leader) - Number(a.id === shard.leader));
     const untilMs = performance.now() + SILENCE_MS_MAX;

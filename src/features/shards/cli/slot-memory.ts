@@ -3,11 +3,11 @@ import { errorText, OperationalError } from '../../../base/errors.ts';
 import { SLOTS } from '../../../base/slot-ranges.ts';
 import type { SlotSet } from '../../../base/slot-set.ts';
 import { fieldsOf } from '../../../cli/members-command.ts';
-import { errorOf, type RespAddress, RespClient, textOf } from '../../../client/resp-client.ts';
+import { type RespAddress, RespClient, textOf } from '../../../client/resp-client.ts';
 import type { RespValue } from '../../../resp/reply-parser.ts';
 import type { ShardReport } from '../server/report.ts';
 import { addressOfMember } from './reach.ts';
-import { slotsIn, weightOf } from './rebalance-plan.ts';
+import { slotsIn } from './rebalance-plan.ts';
 
 /** The node passes over all its keys before it answers. */
 const ANSWER_MS_MAX = 120_000;
@@ -27,18 +27,8 @@ function metricOf(reply: RespValue, metric: string): Float64Array {
   return values;
 }
 
-/** Divides the shard's memory among its slots in proportion to `shares`. */
-function apportion({ report, slots }: Owner, shares: Float64Array): Float64Array {
-  const unit = report.keys === 0 ? 0 : report.usedBytes / Math.max(1, weightOf(slots, shares));
-  return shares.map((share) => Math.round(share * unit));
-}
-
-async function measureAt(client: RespClient, owner: Owner): Promise<Float64Array> {
-  const reply = await client.sendNow(['CLUSTER', 'SLOT-STATS', 'ORDERBY', 'memory-bytes']);
-  if (errorOf(reply) === undefined) return metricOf(reply, 'memory-bytes');
-  // An older release counts only keys.
-  return apportion(owner, metricOf(await client.ask('CLUSTER', 'SLOT-STATS', 'ORDERBY', 'key-count'), 'key-count'));
-}
+const measureAt = async (client: RespClient): Promise<Float64Array> =>
+  metricOf(await client.ask('CLUSTER', 'SLOT-STATS', 'ORDERBY', 'memory-bytes'), 'memory-bytes');
 
 /** Asks a follower if there is one, since the node serves nobody meanwhile and clients use the leader. */
 async function measureShard(target: RespAddress, owner: Owner): Promise<Float64Array> {
@@ -52,7 +42,7 @@ async function measureShard(target: RespAddress, owner: Owner): Promise<Float64A
   for (const member of leaderLast) {
     try {
       const address = addressOfMember(target, member);
-      return await RespClient.during(address, ANSWER_MS_MAX, (client) => measureAt(client, owner));
+      return await RespClient.during(address, ANSWER_MS_MAX, measureAt);
     } catch (thrown) {
       error = thrown;
     }

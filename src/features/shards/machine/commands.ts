@@ -9,10 +9,7 @@ import { NO_SHARDS } from './link-commands.ts';
 import { isPaired, PAIRED } from './pairing.ts';
 import { ownershipOf } from './part.ts';
 import { removeShard, replaceShard } from './roster-steps.ts';
-import { ROSTER_SINCE } from './roster.ts';
 import { handover, nameAt, receive, slotsAt } from './steps.ts';
-
-export const SHARDS_SINCE = 6;
 
 export const OWNERSHIP_HELP = [
   'SLOTS',
@@ -40,26 +37,24 @@ export const OWNERSHIP_HELP = [
 const INVALID_SLOTS = 'ERR slots are numbers from 0 to 16383 or ranges of them, such as 0-99,200';
 
 function slots(context: CommandContext): void {
-  const { logTimeMs, machineVersion, reply, role } = context;
+  const { logTimeMs, old, reply, role } = context;
   const { record } = ownershipOf(context);
   if (record === undefined) return reply.null();
-  reply.bulkText(
-    JSON.stringify({ ...record, timeMs: logTimeMs, isPaired: isPaired(role, machineVersion) || undefined }),
-  );
+  reply.bulkText(JSON.stringify({ ...record, timeMs: logTimeMs, isPaired: isPaired(role, old) || undefined }));
 }
 
 /** Refuses an operator's order while there is a standby. An order may still be withdrawn. */
 const unlessPaired =
   (handler: Handler): Handler =>
   (context) => {
-    const { args, machineVersion, reply, role } = context;
+    const { args, old, reply, role } = context;
     const isWithdrawal = args.count === 3 && args.is(2, 'CANCEL') && !args.is(1, 'REMOVESHARD');
-    if (isPaired(role, machineVersion) && !isWithdrawal) reply.error(PAIRED);
+    if (isPaired(role, old) && !isWithdrawal) reply.error(PAIRED);
     else handler(context);
   };
 
 function moveSlots(context: CommandContext): void {
-  const { args, machineVersion, reply } = context;
+  const { args, old, reply } = context;
   const ownership = ownershipOf(context);
   if (!ownership.isSharded) return reply.error(NO_SHARDS);
   if (args.count === 3 && args.is(2, 'CANCEL')) {
@@ -70,14 +65,14 @@ function moveSlots(context: CommandContext): void {
   const [to, wanted] = [nameAt(args, 2), slotsAt(args, 3)];
   if (to === undefined) return reply.error('ERR the name of a shard has up to 32 letters, digits, - and _');
   if (wanted === undefined || wanted.isEmpty) return reply.error(INVALID_SLOTS);
-  replyOutcome(reply, ownership.order(to, wanted, machineVersion >= ROSTER_SINCE));
+  replyOutcome(reply, ownership.order(to, wanted, !old.movesDoNotQueue));
 }
 
 function takeSlots(context: CommandContext): void {
-  const { args, machineVersion, reply } = context;
+  const { args, old, reply } = context;
   const ownership = ownershipOf(context);
   if (!ownership.isSharded) return reply.error(NO_SHARDS);
-  const mayCancel = machineVersion >= ROSTER_SINCE;
+  const mayCancel = !old.claimsAreFinal;
   if (mayCancel && args.is(2, 'CANCEL')) {
     ownership.cancelClaim();
     return reply.ok();

@@ -3,7 +3,6 @@
 //   SHARDTAKE KIND name replaced-time time [text]   without a text, the item is deleted
 //   SHARDTAKE origin shard 0 time [TAKEN]           the seeds here are that shard's (stamps.ts)
 import { must } from '../../../base/assert.ts';
-import { SHARD_REGIONS_MACHINE_VERSION } from '../../../base/machine-version.ts';
 import {
   assignSetting,
   isReplicatedSettingValue,
@@ -15,7 +14,7 @@ import {
 import { splitRules, type Users } from '../../../commands/acl/users.ts';
 import { replyOutcome } from '../../../commands/common/reply-forms.ts';
 import type { CommandContext } from '../../../commands/context.ts';
-import { DEFINITIONS, type Definitions, DEFINITIONS_SINCE } from '../../../commands/definitions.ts';
+import { DEFINITIONS, type Definitions } from '../../../commands/definitions.ts';
 import { noEvents } from '../../../commands/effects/events.ts';
 import { byHandler } from '../../../commands/effects/propagation.ts';
 import { Errors } from '../../../commands/errors.ts';
@@ -23,7 +22,7 @@ import { LibraryError } from '../../../commands/scripting/functions.ts';
 import { functionsOf } from '../../../commands/scripting/scripts.ts';
 import type { Scripting } from '../../../commands/scripting/state.ts';
 import { family, type CommandSpec } from '../../../commands/spec.ts';
-import { ITEM_KINDS, type ItemKind, ORIGINS_SINCE } from '../../../commands/stamps.ts';
+import { ITEM_KINDS, type ItemKind } from '../../../commands/stamps.ts';
 
 export interface ItemState {
   readonly users: Users;
@@ -119,13 +118,13 @@ function takeOrigin({ args, reply, stamps }: CommandContext): void {
 
 /** Takes the other shard's version, unless the item has changed here since the leader compared the two. */
 function take(context: CommandContext): void {
-  const { args, reply, settings, stamps } = context;
+  const { args, old, reply, settings, stamps } = context;
   // The leader may have read the item before its shard yielded. A standby has only what its primary sends.
-  const refusal = context.machineVersion >= SHARD_REGIONS_MACHINE_VERSION ? context.role.writeRefusal : undefined;
+  const refusal = old.standbyTakesShardItems ? undefined : context.role.writeRefusal;
   if (refusal !== undefined) return reply.error(refusal);
-  if (context.machineVersion >= ORIGINS_SINCE && args.latin1(2) === 'origin') return takeOrigin(context);
+  if (args.latin1(2) === 'origin' && !old.shardTakesNoOrigin) return takeOrigin(context);
   const kind = ITEM_KINDS.find((known) => known === args.latin1(2));
-  const isKnown = kind !== undefined && (kind !== 'definition' || context.machineVersion >= DEFINITIONS_SINCE);
+  const isKnown = kind !== undefined && !(kind === 'definition' && old.shardTakesNoDefinitions);
   if (!isKnown || args.count < 6 || args.count > 7) return reply.error(Errors.syntax);
   const [name, replacedMs, timeMs] = [args.latin1(3), args.integer(4), args.integer(5)];
   if (!(timeMs >= replacedMs)) return reply.error(Errors.notInteger);

@@ -3,7 +3,6 @@
 import type { SlotSet } from '../../../base/slot-set.ts';
 import { keySlot } from '../../../commands/cluster/slots.ts';
 import type { CommandContext } from '../../../commands/context.ts';
-import { EFFECTS_SINCE } from '../../../commands/effects/effects.ts';
 import { fitsItem, isItem, setTrailer, trailerOf } from '../../../commands/string/items.ts';
 import type { Handle } from '../../../store/keyspace/database.ts';
 import { ITEM_TRAILER_BYTES, ItemState, readTrailer, writeTrailer } from '../../../store/keyspace/item.ts';
@@ -108,7 +107,7 @@ export function loadKeyFile(context: CommandContext, first: number, slots: SlotS
     if (deadlineMs !== NO_EXPIRY) db.setExpiry(db.find(bytes, start, end), deadlineMs);
     context.dirty++;
   }
-  for (const field of machineVersion >= EFFECTS_SINCE ? trailers : []) {
+  for (const field of context.old.moveDropsItemTrailers ? [] : trailers) {
     const isOfFile = field.length >= ITEM_TRAILER_BYTES && source.find(field, ITEM_TRAILER_BYTES, field.length) !== 0;
     const key = isOfFile ? db.find(field, ITEM_TRAILER_BYTES, field.length) : 0;
     if (key === 0 || keyspace.type(key) !== ValueType.string || !fitsItem(keyspace, key)) return UNREADABLE;

@@ -25,7 +25,7 @@ export function scriptSlotError(
     return SCRIPT_FOREIGN;
   }
   context.slot = slot;
-  return otherDatabaseError(spec, args, context.settings) ?? flushError(ownership, context.machineVersion, spec);
+  return otherDatabaseError(spec, args, context.settings) ?? flushError(ownership, context.old, spec);
 }
 
 /**

@@ -3,8 +3,8 @@
 //
 // What must hold: a shard gets or becomes a standby only while no move involves it, and then only a copy of its primary
 // changes its slots. So each pair of namesakes is an ordinary primary with its standby.
-import { SHARD_REGIONS_MACHINE_VERSION } from '../../../base/machine-version.ts';
 import type { RoleRules } from '../../../commands/rules.ts';
+import type { Old } from '../../../old/old.ts';
 import type { Ownership } from './state.ts';
 
 export const PAIRED_ADVICE =
@@ -12,8 +12,7 @@ export const PAIRED_ADVICE =
 
 export const PAIRED = `ERR slots and shards cannot change while there is a standby: ${PAIRED_ADVICE}. If it is gone, send each shard HOLDFAST LINK FORGET with the id from INFO following`;
 
-export const isPaired = (role: RoleRules, machineVersion: number): boolean =>
-  role.isPaired && machineVersion >= SHARD_REGIONS_MACHINE_VERSION;
+export const isPaired = (role: RoleRules, old: Old): boolean => role.isPaired && !old.shardsDoNotPair;
 
 /** Returns why the shard cannot become a standby now. */
 export function whyNoStandby({ giving, move, name, roster, standing, taking }: Ownership): string | undefined {

@@ -1,7 +1,6 @@
 // Judges at apply whether a record's slot is open in this shard. The gate has judged before, but the slot may have
 // closed while the record was on its way.
 import { RECORD_BYTES_MAX } from '../../../base/limits.ts';
-import { SHARD_REGIONS_MACHINE_VERSION } from '../../../base/machine-version.ts';
 import { LINK_USER } from '../../../commands/acl/users.ts';
 import {
   CROSS_SLOT,
@@ -15,7 +14,6 @@ import {
 import type { CommandContext } from '../../../commands/context.ts';
 import { pushKeyPositions } from '../../../commands/key-positions.ts';
 import { IMPORT_KEY } from '../../../commands/keys/import-key.ts';
-import { IMPORT_SLOTS_SINCE } from '../../../commands/keys/importing.ts';
 import type { Redirect } from '../../../commands/rules.ts';
 import type { CommandTable } from '../../../commands/table.ts';
 import { commandsAt, RecordKind, type RecordView } from '../../../engine/machine/record-codec.ts';
@@ -52,8 +50,8 @@ export function recordSlotError(
     const spec = table.lookup(args);
     if (spec === undefined) continue;
     // A standby's step has the changes of many slots, and its primary has judged them.
-    if (spec.name === 'step' && context.isOwnRecord && context.machineVersion >= SHARD_REGIONS_MACHINE_VERSION) break;
-    error ??= otherDatabaseError(spec, args, context.settings) ?? flushError(ownership, context.machineVersion, spec);
+    if (spec.name === 'step' && context.isOwnRecord && !context.old.standbyStepKeepsToOneSlot) break;
+    error ??= otherDatabaseError(spec, args, context.settings) ?? flushError(ownership, context.old, spec);
     slot = slotOfKeys(spec, args, slot);
   }
   args.reset(NO_BYTES);
@@ -69,12 +67,12 @@ export function recordSlotError(
  */
 function severalSlotsError(
   ownership: Ownership,
-  { machineVersion, sessionId }: CommandContext,
+  { old, sessionId }: CommandContext,
   { bytes, end, hasId, kind, payload }: RecordView,
   table: CommandTable,
   redirect: Redirect,
 ): string | undefined {
-  if (machineVersion < IMPORT_SLOTS_SINCE || kind !== RecordKind.exec || hasId) return CROSS_SLOT;
+  if (kind !== RecordKind.exec || hasId || old.importKeepsToOneSlot) return CROSS_SLOT;
   let error: string | undefined;
   for (
     let at = commandsAt(kind, bytes, payload, end), isFirst = true;

@@ -111,7 +111,7 @@ export interface OwnershipRecord extends RosterRecord {
   readonly claimed?: string | undefined;
   /** Log time at which the cluster became a shard. */
   readonly sinceMs?: number | undefined;
-  /** Time of the last entry. Only the reply of HOLDFAST SLOTS has it and the next field, from release 0.16 on. */
+  /** Time of the last entry. Only the reply of HOLDFAST SLOTS has it and the next field. */
   readonly timeMs?: number | undefined;
   /** See pairing.ts. */
   readonly isPaired?: boolean | undefined;

@@ -1,12 +1,10 @@
-// Which cluster has each shard's name, and where this cluster stands among them: machine state, from version 8.
+// Which cluster has each shard's name, and where this cluster stands among them: machine state.
 // docs/protocols.md#the-roster-of-shards describes the rules.
 //
 // What must hold: without force, a line grows beyond a cluster only in that cluster's own log. That record is its fence,
 // so no other shard can hear of a successor while the cluster still serves.
 import { holderOf, holdersOf, type Line, lineOf, merged, NOBODY } from './lines.ts';
 import type { Copy, Replacing, RosterRecord, Standing } from './record.ts';
-
-export const ROSTER_SINCE = 8;
 
 export function standingIn({
   name,

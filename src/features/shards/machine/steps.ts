@@ -20,7 +20,6 @@
 //   HANDOVER OPEN to from attempt steps time forgotten
 //   HANDOVER REFUSE to from attempt                            replies the verdict
 import { CLOCK_AHEAD_MS_MAX } from '../../../base/log-clock.ts';
-import { SHARD_REGIONS_MACHINE_VERSION } from '../../../base/machine-version.ts';
 import { stepError, TIME_BEHIND } from '../../../base/refusals/frozen-link.ts';
 import { SlotSet } from '../../../base/slot-set.ts';
 import { keySlot } from '../../../commands/cluster/slots.ts';
@@ -28,7 +27,6 @@ import { replyOutcome } from '../../../commands/common/reply-forms.ts';
 import type { CommandContext } from '../../../commands/context.ts';
 import { Errors } from '../../../commands/errors.ts';
 import { runStaged } from '../../../commands/parts/hidden.ts';
-import { PARTS_SINCE } from '../../../commands/parts/part.ts';
 import { hasKeysIn, type KeysAndPops } from '../../../commands/pops/kept-pops.ts';
 import type { Args } from '../../../resp/args.ts';
 import { onceOf } from '../../once/machine/records.ts';
@@ -38,7 +36,6 @@ import { isPaired, PAIRED } from './pairing.ts';
 import { ownershipOf } from './part.ts';
 import { SHARD_NAME } from './record.ts';
 import { fence, ROSTER_STEPS, type StepHandler } from './roster-steps.ts';
-import { ROSTER_SINCE } from './roster.ts';
 import { type Outcome, type Ownership, STALE } from './state.ts';
 
 /** Largest difference between the log times of two shards in a move. Keys may expire this much too early. */
@@ -75,6 +72,10 @@ export function strandedKeysError(data: KeysAndPops, slots: SlotSet): string | u
 /** Returns the name in an argument that has the form name or name@cluster. */
 const shardAt = (args: Args, i: number): string => args.latin1(i).split('@', 1)[0]!;
 
+/** Returns the shard that begins an attempt with this HANDOVER; undefined for any other step. */
+export const sourceOfTake = (args: Args): string | undefined =>
+  args.count > FROM && args.is(2, 'TAKE') ? shardAt(args, FROM) : undefined;
+
 function becomeShard(context: CommandContext): string | void {
   const { args } = context;
   const ownership = ownershipOf(context);
@@ -88,7 +89,7 @@ function becomeShard(context: CommandContext): string | void {
   // Keys are never given up for another shard's claim.
   const isNew = args.is(2, 'JOIN') && !hasKeysIn(context, 0);
   const asksFirst = isNew && !slots.isEmpty;
-  if (context.machineVersion >= ROSTER_SINCE) [ownership.sinceMs, ownership.roster.isNew] = [context.logTimeMs, isNew];
+  if (!context.old.shardHasNoRoster) [ownership.sinceMs, ownership.roster.isNew] = [context.logTimeMs, isNew];
   ownership.becomeShard(name, asksFirst ? SlotSet.NONE : slots);
   if (asksFirst) return ownership.claim(slots);
 }
@@ -170,7 +171,7 @@ function open(context: CommandContext): string | void {
     return TIME_BEHIND;
   }
   onceOf(context).ids.refuseBefore(forgottenMs);
-  ownership.openTaking(context.machineVersion >= SHARD_REGIONS_MACHINE_VERSION);
+  ownership.openTaking(!context.old.verdictForgetsOpened);
 }
 
 /** Closes the slots only once no pop of theirs is kept: its element could return neither here nor at the receiver. */
@@ -197,11 +198,9 @@ const OWN_STEPS: ReadonlyMap<string, readonly [argCount: number, step: StepHandl
  * and an attempt. A forged step could open a slot twice.
  */
 function addressError(context: CommandContext, at: number): string | undefined {
-  const { args, isFromLink, isOwnRecord, machineVersion } = context;
+  const { args, isFromLink, isOwnRecord, old } = context;
   const ownership = ownershipOf(context);
-  const [to = '', from = ''] = [at, at + 1].map((i) =>
-    machineVersion < ROSTER_SINCE ? args.latin1(i) : shardAt(args, i),
-  );
+  const [to = '', from = ''] = [at, at + 1].map((i) => (old.shardHasNoRoster ? args.latin1(i) : shardAt(args, i)));
   if (!SHARD_NAME.test(to) || !SHARD_NAME.test(from) || from === to || !(args.integer(at + 2) > 0))
     return Errors.syntax;
   if (!ownership.isSharded) return `TRYAGAIN the cluster at the address of shard ${to} is no shard yet`;
@@ -231,10 +230,10 @@ function isHarmless(args: Args): boolean {
 
 export function handover(context: CommandContext): void {
   const { args, reply } = context;
-  if (isPaired(context.role, context.machineVersion) && !isHarmless(args)) return reply.error(PAIRED);
+  if (isPaired(context.role, context.old) && !isHarmless(args)) return reply.error(PAIRED);
   const ownership = ownershipOf(context);
   const verb = args.latin1(2);
-  const hasRoster = context.machineVersion >= ROSTER_SINCE && ownership.isSharded;
+  const hasRoster = ownership.isSharded && !context.old.shardHasNoRoster;
   if (hasRoster && verb === 'FENCE' && args.count === 6) return replyOutcome(reply, fence(context));
   const [argCount, step] = OWN_STEPS.get(verb) ?? (hasRoster ? ROSTER_STEPS.get(verb) : undefined) ?? [];
   if (step !== undefined && !context.isOwnRecord) return reply.error(`ERR only a shard's leader logs HANDOVER ${verb}`);
@@ -315,7 +314,7 @@ export function receive(context: CommandContext): void {
   try {
     if (args.is(6, 'KEYS')) error = receiveKeys(context, taking.slots, FIRST_ITEM);
     else if (args.is(6, 'IDS')) error = receiveIds(context);
-    else if (context.machineVersion >= PARTS_SINCE) {
+    else if (!context.old.moveTakesNoParts) {
       if (args.is(6, 'LARGE')) error = receiveLarge(context, taking.slots);
       else if (args.is(6, 'INSTALL')) error = installLarge(context, taking.slots);
     }

@@ -2,7 +2,7 @@
 import type { Alert } from '../../../base/alert.ts';
 import { slotCount, type SlotRange, slotRangesText, slotRangesWhere, SLOTS } from '../../../base/slot-ranges.ts';
 import type { OtherShardsApi } from '../machine/api.ts';
-import { type ShardReport, splitOfRoles } from './report.ts';
+import { type ShardReport, splitOfRoles, whyShardTooOld } from './report.ts';
 
 const RANGES_SHOWN = 3;
 const SEE_SHARDS = 'See holdfast shards';
@@ -32,9 +32,17 @@ export function gatherShardAlerts(others: Pick<OtherShardsApi, 'describe'>, done
 /** The first report is this shard's. Its members have alerts of their own. */
 export const shardAlerts = (reports: readonly ShardReport[]): Alert[] => [
   ...reports.flatMap((report, i) => stateAlerts(report, i === 0)),
+  ...reports.slice(1).flatMap(versionAlerts),
   ...slotAlerts(reports),
   ...roleAlerts(reports),
 ];
+
+function versionAlerts(report: ShardReport): Alert[] {
+  const tooOld = whyShardTooOld(report);
+  if (tooOld === undefined) return [];
+  const text = `Another shard is refused, since ${tooOld}`;
+  return alert('shard-too-old', 'critical', text, `Run holdfast upgrade on a member of ${report.name}`);
+}
 
 function roleAlerts(reports: readonly ShardReport[]): Alert[] {
   const split = splitOfRoles(reports);

@@ -11,24 +11,15 @@
 //   shard, whatever its clock says. Times decide only between origins that did not know of each other.
 // - A list counts as taken only if each item came as listed, or later. The link may move between the two questions, to a
 //   member that is behind, or to a cluster that has replaced the shard.
-// - Shards below machine version 8 take any item that they lack, so lists hide a newcomer's own seeds from them.
 // - A standby takes items only from its primary, with their times. It hands them on, since the shards beside it take
 //   writes while a switchover is half done.
-// - An older shard cannot take a setting of version 9 or later. So a list without one means the default as its seed.
+// - A shard of the previous release may lack a setting. So a list without one means the default as its seed.
 import { errorText, OperationalError } from '../../../base/errors.ts';
 import { begun, type Job } from '../../../base/job.ts';
 import { IMPLIED_SETTINGS } from '../../../base/replicated-settings.ts';
 import { sha1Hex } from '../../../base/sha.ts';
 import { DEFAULT_USER, type UserState } from '../../../commands/acl/user.ts';
-import {
-  isEarlier,
-  ITEM_KINDS,
-  type ItemKind,
-  type Origin,
-  ORIGINS_SINCE,
-  SEED_MS,
-  STAMPS_SINCE,
-} from '../../../commands/stamps.ts';
+import { isEarlier, ITEM_KINDS, type ItemKind, type Origin, SEED_MS } from '../../../commands/stamps.ts';
 import { RecordKind } from '../../../engine/machine/record-codec.ts';
 import { commandFrame } from '../../../resp/frame.ts';
 import type { ServerHost } from '../../../server/host.ts';
@@ -48,10 +39,7 @@ export type ItemSources = Pick<OtherShards, 'announce' | 'answerWith' | 'ask' | 
 
 /** Version of an item. A deleted one has an empty hash. */
 type Version = readonly [kind: ItemKind, name: string, timeMs: number, hash: string];
-/**
- * Line of a shard's list. From version 8 on, one has the kind "origin", with the time 0 if there is none yet, and hidden
- * seeds have HIDDEN before their kind. Older builds skip both.
- */
+/** Line of a shard's list. One has the kind "origin", with the time 0 if there is none yet. */
 type Line = readonly [kind: string, name: string, timeMs: number, hash: string];
 
 interface List {
@@ -59,8 +47,9 @@ interface List {
   readonly digest: string;
 }
 
+/** Release 0.17 puts this before the kind of some seeds. It means nothing here. */
 const HIDDEN = 'hidden ';
-/** Origin of shards that served below version 8. They have exchanged their seeds one by one. */
+/** Origin of shards that served before their logs kept one. They have exchanged their seeds one by one. */
 const OLDER_SHARDS: Origin = { name: '', timeMs: 1 };
 /** Marks the list of such a shard until it has an origin: a newer shard must not get ahead of it. */
 const WAS_OLDER = 'older';
@@ -73,7 +62,7 @@ const isVersion = (line: Line): line is Version => ITEM_KINDS.some((kind) => kin
 
 /** Returns the text that the absence of this item from a list stands for, or null if it is then missing. */
 function impliedText([kind, name]: Line): string | null {
-  return kind.replace(HIDDEN, '') === 'setting' ? (IMPLIED_SETTINGS.get(name)?.toString() ?? null) : null;
+  return kind === 'setting' ? (IMPLIED_SETTINGS.get(name)?.toString() ?? null) : null;
 }
 
 function isImplied(line: Line): boolean {
@@ -81,7 +70,7 @@ function isImplied(line: Line): boolean {
   return text !== null && isSeed(line) && line[3] === sha1Hex(text);
 }
 
-const withHidden = (lines: readonly Line[]): Version[] =>
+const versionsIn = (lines: readonly Line[]): Version[] =>
   lines.map(([kind, ...rest]): Line => [kind.replace(HIDDEN, ''), ...rest]).filter(isVersion);
 
 /** A deletion of an unknown item does not count: shards would hand each other those that they have forgotten. */
@@ -101,12 +90,10 @@ export class CommonItems {
   readonly #server: Host;
   readonly #others: ItemSources;
   #list: (List & { readonly of: string }) | undefined;
-  /** Each shard's list that was last taken in whole. `isOlder`: that shard began below version 8, and has no origin. */
+  /** Each shard's list that was last taken in whole. `isOlder`: it is marked with WAS_OLDER. */
   readonly #taken = new Map<string, { readonly digest: string; readonly isOlder: boolean }>();
   /** Hashes of users' rules, so that a change of one user does not write out all. */
   readonly #hashes = new WeakMap<UserState, string>();
-  /** Value of `#hasOrigins` with which those lists were read. */
-  #hadOrigins = false;
   #announced = '';
   #isBusy = false;
   #retryMs = 0;
@@ -146,20 +133,13 @@ export class CommonItems {
   /** Asks another shard whether it has yet to take any of these versions. */
   *lacks(shard: string, versions: readonly Version[]): Job<boolean> {
     const lines = (yield* this.#ask(shard, 'items')) as readonly Line[];
-    const theirs = new Map(withHidden(lines).map((version) => [keyOf(version), version]));
+    const theirs = new Map(versionsIn(lines).map((version) => [keyOf(version), version]));
     return versions.some((version) => !isSeed(version) && isLater(version, theirs.get(keyOf(version))));
   }
 
-  get #hasOrigins(): boolean {
-    return this.#server.engine.machine.version >= ORIGINS_SINCE;
-  }
-
-  /** Below version 8, the seeds of a shard that was started with slots win over those of one without. */
   #versionOf(kind: ItemKind, name: string): Version {
-    const { engine, options } = this.#server;
-    const { machine } = engine;
-    const seedMs = this.#hasOrigins || options.config.values['shard-slots'].length > 0 ? SEED_MS : 0;
-    const timeMs = machine.stamps.find(kind, name)?.timeMs ?? seedMs;
+    const { machine } = this.#server.engine;
+    const timeMs = machine.stamps.find(kind, name)?.timeMs ?? SEED_MS;
     if (kind === 'library') return [kind, name, timeMs, machine.scripting.libraries.find(name)?.sha ?? ''];
     const rules = kind === 'user' && name !== DEFAULT_USER ? machine.users.find(name)?.state : undefined;
     let hash = rules && this.#hashes.get(rules);
@@ -183,17 +163,12 @@ export class CommonItems {
     ].join();
     if (this.#list?.of === of) return this.#list;
     const { origin } = stamps;
-    const hidesSeeds = this.#hasOrigins && origin?.isTaken !== false;
-    const lineOf = (kind: ItemKind, name: string): Line => {
-      const [, , timeMs, hash] = this.#versionOf(kind, name);
-      return [hidesSeeds && stamps.find(kind, name) === undefined ? HIDDEN + kind : kind, name, timeMs, hash];
-    };
-    const all = ITEM_KINDS.flatMap((kind) => itemNames(machine, kind).map((name) => lineOf(kind, name)));
-    const lines = all.filter((line) => !isImplied(line));
+    const all = ITEM_KINDS.flatMap((kind) => itemNames(machine, kind).map((name) => this.#versionOf(kind, name)));
+    const lines: Line[] = all.filter((line) => !isImplied(line));
     for (const { kind, name, timeMs, isDeleted } of stamps)
-      if (isDeleted && kind !== 'origin' && timeMs > SEED_MS) lines.push(lineOf(kind, name));
+      if (isDeleted && kind !== 'origin' && timeMs > SEED_MS) lines.push(this.#versionOf(kind, name));
     const isOlder = origin === undefined && ownershipOf(machine).isSharded && ownershipOf(machine).sinceMs === 0;
-    if (this.#hasOrigins) lines.push(['origin', origin?.name ?? '', origin?.timeMs ?? 0, isOlder ? WAS_OLDER : '']);
+    lines.push(['origin', origin?.name ?? '', origin?.timeMs ?? 0, isOlder ? WAS_OLDER : '']);
     lines.sort((a, b) => a[2] - b[2] || (keyOf(a) < keyOf(b) ? -1 : 1));
     this.#list = { of, lines, digest: digestOf(lines) };
     return this.#list;
@@ -207,10 +182,7 @@ export class CommonItems {
     if (digest !== this.#announced) this.#others.announce();
     this.#announced = digest;
     if (engine.machine.role.writeRefusal !== undefined) return this.#taken.clear();
-    // A new cluster has no SHARDTAKE until all its members have told their versions.
-    if (this.#isBusy || nowMs < this.#retryMs || engine.machine.version < STAMPS_SINCE) return;
-    if (this.#hadOrigins !== this.#hasOrigins) this.#taken.clear();
-    this.#hadOrigins = this.#hasOrigins;
+    if (this.#isBusy || nowMs < this.#retryMs) return;
     const origin = this.#ownOrigin();
     if (origin !== undefined) return this.#start(this.#become(origin));
     const news = this.#others.reports.filter((report) => this.#isNews(report) && this.#others.isLed(report.name));
@@ -230,7 +202,7 @@ export class CommonItems {
   #ownOrigin(): Origin | undefined {
     const { logClock, machine } = this.#server.engine;
     const { name, open, owned, sinceMs } = ownershipOf(machine);
-    if (!this.#hasOrigins || machine.stamps.origin !== undefined || owned.isEmpty) return undefined;
+    if (machine.stamps.origin !== undefined || owned.isEmpty) return undefined;
     const isRead = (report: Report): boolean => this.#others.isLed(report.name) && !this.#isNews(report);
     if (this.#others.names() === undefined || !this.#others.reports.every(isRead)) return undefined;
     if (sinceMs === 0) return OLDER_SHARDS;
@@ -268,16 +240,13 @@ export class CommonItems {
   }
 
   /** Returns whether all was taken that this shard should have of the other's list. */
-  *#takeFrom({ name: shard, slots }: Report): Job<boolean> {
+  *#takeFrom({ name: shard }: Report): Job<boolean> {
     const lines = (yield* this.#ask(shard, 'items')) as readonly Line[];
     const line = lines.find(([kind]) => kind === 'origin');
     const origin = line !== undefined && line[2] > 0 ? { name: line[1], timeMs: line[2] } : undefined;
-    const ownOrigin = this.#server.engine.machine.stamps.origin;
-    // An older shard tells no origin, so its seeds count only until this one has any.
-    const isRunningOlder = line === undefined && slots.length > 0 && ownOrigin === undefined;
-    const adopts = this.#hasOrigins && (origin === undefined ? isRunningOlder : isEarlier(origin, ownOrigin));
+    const adopts = origin !== undefined && isEarlier(origin, this.#server.engine.machine.stamps.origin);
     let isWhole = true;
-    const listed = new Map(withHidden(lines).map((version) => [keyOf(version), version]));
+    const listed = new Map(versionsIn(lines).map((version) => [keyOf(version), version]));
     for (const wanted of this.#wantedOf(lines, adopts)) {
       const [kind, name] = wanted;
       const error = yield* this.#takeItem(shard, wanted, listed.get(keyOf(wanted)), adopts);
@@ -291,10 +260,8 @@ export class CommonItems {
         );
       this.#warned = problem;
     }
-    if (isWhole && adopts && origin !== undefined)
-      isWhole = (yield* this.#log('origin', origin.name, 0, origin.timeMs, 'TAKEN')) === undefined;
-    if (isWhole)
-      this.#taken.set(shard, { digest: digestOf(lines), isOlder: line === undefined || line[3] === WAS_OLDER });
+    if (isWhole && adopts) isWhole = (yield* this.#log('origin', origin.name, 0, origin.timeMs, 'TAKEN')) === undefined;
+    if (isWhole) this.#taken.set(shard, { digest: digestOf(lines), isOlder: line?.[3] === WAS_OLDER });
     return isWhole;
   }
 
@@ -303,10 +270,10 @@ export class CommonItems {
    * changed its library leaves the old one first.
    */
   #wantedOf(lines: readonly Line[], adopts: boolean): Version[] {
-    const own = new Map(withHidden(this.#current.lines).map((version) => [keyOf(version), version]));
-    const theirs = adopts ? withHidden(lines) : lines.filter(isVersion);
+    const own = new Map(versionsIn(this.#current.lines).map((version) => [keyOf(version), version]));
+    const theirs = versionsIn(lines);
     const listed = new Set(theirs.map(keyOf));
-    // An older shard may lack a setting, which then stays unless its default is implied.
+    // The other shard may lack a setting, which then stays unless its default is implied.
     const unset = [...own.values()].filter(
       (one) => adopts && isSeed(one) && (one[0] !== 'setting' || impliedText(one) !== null) && !listed.has(keyOf(one)),
     );
@@ -315,9 +282,9 @@ export class CommonItems {
 
   /** `adopts`: this shard takes the other's seeds in place of its own. */
   #replaces(theirs: Version, own: Version | undefined, adopts: boolean): boolean {
-    if (!this.#hasOrigins || !isSeed(theirs)) return isLater(theirs, own);
+    if (!isSeed(theirs)) return isLater(theirs, own);
     if (!adopts || (own !== undefined && !isSeed(own))) return false;
-    // An equal seed is taken too, so that it is no longer hidden.
+    // An equal seed is taken too, so that its stamp says that it came from another shard.
     return theirs[3] !== own?.[3] || this.#server.engine.machine.stamps.find(theirs[0], theirs[1]) === undefined;
   }
 

@@ -11,7 +11,7 @@ interface Known {
 
 /**
  * Returns them by name. A restored copy has none: it would send the clients of a trial to production. For a name that is
- * not on the roster, as of an older release, the first cluster counts for as long as it answers.
+ * not on the roster yet, the first cluster counts for as long as it answers.
  */
 export function listedShards<Cluster extends Known>(
   own: string,

@@ -5,6 +5,8 @@
 // What must hold:
 // - Nothing here decides who may serve a slot; each shard's log does.
 // - Clients, publications and users go only to the clusters that are this one's shards (listed-shards.ts).
+// - A shard below the floor gets no work: no step of a move, item or publication. Reports and the roster's questions go
+//   on, since they show when it has risen, and keep a second cluster from serving its slots.
 import { clusterSecretsOf } from '../../../base/cluster-secrets.ts';
 import { addressOf, type Endpoint, endpointText } from '../../../base/endpoint.ts';
 import { errorText, OperationalError } from '../../../base/errors.ts';
@@ -13,7 +15,6 @@ import type { Clock } from '../../../base/interfaces/clock.ts';
 import type { Entropy } from '../../../base/interfaces/entropy.ts';
 import type { Logger } from '../../../base/interfaces/logger.ts';
 import { begun, type Job } from '../../../base/job.ts';
-import { linkCodeOf, UNKNOWN_TOPIC } from '../../../base/refusals/frozen-link.ts';
 import type { SlotRange } from '../../../base/slot-ranges.ts';
 import type { RespValue } from '../../../resp/reply-parser.ts';
 import { endpointOf, shownAddress } from '../../../server/announced.ts';
@@ -21,6 +22,7 @@ import { seenAt } from '../../../server/cluster-report.ts';
 import type { Config } from '../../../server/config/config.ts';
 import { isKnownByTlsPort } from '../../../server/config/directives.ts';
 import type { Connection, Dial, Arg } from '../../../server/links/connection.ts';
+import { whyClusterTooOld } from '../../../server/links/floor.ts';
 import { runJob, type TaskHost } from '../../../server/links/jobs.ts';
 import type { OtherShardsApi, TextOrError } from '../machine/api.ts';
 import { areRelated, clusterKey, holdersOf, type ShardId } from '../machine/lines.ts';
@@ -28,7 +30,7 @@ import type { Roster } from '../machine/roster.ts';
 import { listedShards } from './listed-shards.ts';
 import { ShardLogins } from './login.ts';
 import { askNow, bulkTextOf } from './replies.ts';
-import { idOf, parseReports, type ShardReport } from './report.ts';
+import { idOf, parseReports, type ShardReport, whyShardTooOld } from './report.ts';
 import { type Opened, ShardLink } from './shard-link.ts';
 import { ShardsFile } from './shards-file.ts';
 import { SlotMap } from './slot-map.ts';
@@ -65,6 +67,7 @@ function* answering(answer: ShardAnswer, args: readonly Buffer[], from: string):
   return typeof given === 'string' ? given : yield* given;
 }
 
+const UNKNOWN_TOPIC = 'ERR unknown topic';
 /** Intervals between reports: normally, and while a shard has just been lost or the first is sought. */
 const REPORT_MS = 1000;
 const SEEKING_MS = 100;
@@ -94,7 +97,7 @@ export class OtherShards implements OtherShardsApi {
   readonly #turns: Turns;
   /** Seeds that have answered since the start. */
   readonly #answered = new Set<Endpoint>();
-  /** Shards and seeds whose failure has been logged. */
+  /** Shards and seeds whose failure has been logged, and refusals that have. */
   readonly #warned = new Set<string>();
   readonly #startedMs: number;
   #reportedMs = -Infinity;
@@ -165,6 +168,11 @@ export class OtherShards implements OtherShardsApi {
 
   report(name: string): ShardReport | undefined {
     return this.#listed.get(name)?.report;
+  }
+
+  whyTooOld(name: string): string | undefined {
+    const report = this.report(name);
+    return report && whyShardTooOld(report);
   }
 
   isLed(name: string): boolean {
@@ -275,6 +283,8 @@ export class OtherShards implements OtherShardsApi {
 
   #link(shard: string | ShardId): ShardLink {
     const link = typeof shard === 'string' ? this.#listed.get(shard) : this.#links.get(clusterKey(shard));
+    const tooOld = typeof shard === 'string' ? this.whyTooOld(shard) : undefined;
+    if (tooOld !== undefined) throw new OperationalError('PEER', tooOld);
     if (link !== undefined) return link;
     const what = typeof shard === 'string' ? `a shard named '${shard.slice(0, 128)}'` : `the cluster ${shard.id}`;
     throw new OperationalError('PEER', `shard ${this.name} knows no address of ${what}; check shard-seeds`);
@@ -291,8 +301,9 @@ export class OtherShards implements OtherShardsApi {
     try {
       const shard = yield* this.logins.logIn(connection);
       const reply = yield* askNow(connection, ['HOLDFAST', 'SHARDASK', 'cluster']);
-      const isOlder = reply.kind === 'error' && linkCodeOf(reply.text) === 'unknown-topic';
-      return { connection, at, shard, id: isOlder ? undefined : bulkTextOf(reply, connection.address) };
+      if (reply.kind === 'error' && reply.text.startsWith(UNKNOWN_TOPIC))
+        throw new OperationalError('PEER', whyClusterTooOld(`shard ${shard}`, undefined)!);
+      return { connection, at, shard, id: bulkTextOf(reply, connection.address) };
     } catch (thrown) {
       connection.close();
       throw thrown;
@@ -312,6 +323,7 @@ export class OtherShards implements OtherShardsApi {
   }
 
   *#answerReport(args: readonly Buffer[], from: string): Job<string> {
+    // Release 0.17 may send an empty list before its own.
     for (const report of parseReports(args.at(-1)?.toString('utf8') ?? '', from))
       this.#take(seenAt(report, from), true);
     return JSON.stringify([yield* this.#own.report(), ...this.#reportsToShare]);
@@ -373,10 +385,7 @@ export class OtherShards implements OtherShardsApi {
   }
 
   *#question(): Job<Arg[]> {
-    const report = yield* this.#own.report();
-    // Older releases take any caller for its shard, and read only the first list.
-    const lists = report.standing === undefined ? [[report]] : [[], [report]];
-    return ['HOLDFAST', 'SHARDASK', 'report', ...lists.map((list) => JSON.stringify(list))];
+    return ['HOLDFAST', 'SHARDASK', 'report', JSON.stringify([yield* this.#own.report()])];
   }
 
   /** Returns the report that the answering node made itself. */
@@ -396,6 +405,7 @@ export class OtherShards implements OtherShardsApi {
       const report = this.#takeAnswer(reply, at);
       if (report !== undefined && report.reporter === report.leader && idOf(report) === idOf(link.report)) {
         link.find();
+        this.#warnIfTooOld(link);
         if (this.#listed.get(name) === link && this.#warned.delete(name))
           this.#options.logger.info({ shard: name }, 'the shard answers again');
         return;
@@ -409,6 +419,12 @@ export class OtherShards implements OtherShardsApi {
           'another shard does not answer; will retry',
         );
     }
+  }
+
+  #warnIfTooOld({ report }: ShardLink): void {
+    const problem = whyShardTooOld(report);
+    if (problem !== undefined && this.#isFirstError(problem))
+      this.#options.logger.warn({ shard: report.name, problem }, 'another shard is too old, and is refused');
   }
 
   *#askMembers(): Job {

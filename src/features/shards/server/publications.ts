@@ -4,29 +4,22 @@
 // What must hold:
 // - A shard gets a node's publications in order and at most once: one batch is on its way at a time.
 // - The order also holds when the link moves to another node. For that a batch ends with the argument "NUMBER SENDER",
-//   by which nodes drop it if it comes too late or twice (relay-order.ts). Older releases neither send nor read that
-//   argument.
-// - From QUEUES_MACHINE_VERSION on, a shard answers once its nodes have delivered the batch. A batch without an answer
-//   is sent again for BATCH_MS_MAX, so a failover loses none. Before that version nodes would deliver it twice.
-// - A shard learns of dropped batches, and closes its subscribers: by an empty batch, or before that version by the
-//   number that such a batch would have had.
+//   by which nodes drop it if it comes too late or twice (relay-order.ts).
+// - A shard answers once its nodes have delivered the batch. A batch without an answer is sent again for BATCH_MS_MAX,
+//   so a failover loses none.
+// - A shard learns of dropped batches by an empty batch, and closes its subscribers.
 // - At most QUEUE_BYTES_MAX wait for one shard, beside the newest publication.
 import { errorText, OperationalError } from '../../../base/errors.ts';
 import { begun, type Job } from '../../../base/job.ts';
 import { MiB } from '../../../base/limits.ts';
-import { QUEUES_MACHINE_VERSION } from '../../../base/machine-version.ts';
 import type { ServerHost } from '../../../server/host.ts';
 import { sleep, Task, type TaskHost } from '../../../server/links/jobs.ts';
 import type { Relayed } from '../../../server/pubsub/messages.ts';
-import { GAPLESS_SENDER } from '../../../server/pubsub/relay-order.ts';
 import type { OtherShards } from './other-shards.ts';
 import { bulkTextOf } from './replies.ts';
-import type { ShardReport } from './report.ts';
 
 type Host = TaskHost & Pick<ServerHost, 'engine' | 'monotonicMs' | 'pubsub'>;
-type Others = Pick<OtherShards, 'answerWith' | 'ask' | 'knownNames' | 'name'> & {
-  report(shard: string): Pick<ShardReport, 'machineVersion'> | undefined;
-};
+type Others = Pick<OtherShards, 'answerWith' | 'ask' | 'knownNames' | 'name'>;
 
 const QUEUE_BYTES_MAX = 64 * MiB;
 const BATCH_BYTES = MiB;
@@ -35,6 +28,8 @@ const PUBLICATION_BYTES = 256;
 /** Age at which a batch is dropped, if its shard does not answer. */
 const BATCH_MS_MAX = 10_000;
 const RETRY_MS = 250;
+/** End of a sender's name. Release 0.17 takes a batch twice without it. */
+const SENDER_END = '/gapless';
 
 interface Batch {
   /** Channels and messages in turn. */
@@ -77,13 +72,11 @@ export class ShardPublications {
   *#receive(args: readonly Buffer[]): Job<string> {
     const { engine, pubsub } = this.#server;
     const relayed = args.length % 2 === 1 ? relayedOf(args.at(-1)!) : undefined;
-    const pairs = args.slice(0, args.length - (args.length % 2));
-    const isGapless = relayed?.sender.endsWith(GAPLESS_SENDER) === true;
-    if (isGapless && (engine.loading || engine.gracefulStop.refusesWrites))
+    if (relayed === undefined) throw new OperationalError('PEER', 'a batch of publications needs its number');
+    if (engine.loading || engine.gracefulStop.refusesWrites)
       throw new OperationalError('PEER', 'this node starts or stops, and may not reach the other members');
-    const isRepeatable = isGapless && engine.machine.version >= QUEUES_MACHINE_VERSION;
-    if (pairs.length > 0 || isRepeatable) pubsub.relay(pairs, relayed);
-    if (isRepeatable) yield* begun<void>((done) => pubsub.whenRelayed(() => done()));
+    pubsub.relay(args.slice(0, -1), relayed);
+    yield* begun<void>((done) => pubsub.whenRelayed(() => done()));
     return '';
   }
 
@@ -110,8 +103,8 @@ export class ShardPublications {
     queue.hasLoss = true;
   }
 
-  #takesRepeats(shard: string): boolean {
-    return (this.#others.report(shard)?.machineVersion ?? 0) >= QUEUES_MACHINE_VERSION;
+  #isKnown(shard: string): boolean {
+    return [...this.#others.knownNames].includes(shard);
   }
 
   *#sendAll(shard: string, queue: Queue): Job {
@@ -120,7 +113,7 @@ export class ShardPublications {
       const number = (this.#numbers.get(shard) ?? 0) + 1;
       this.#numbers.set(shard, number);
       queue.hasLoss = false;
-      if (batch !== LOSS || this.#takesRepeats(shard)) yield* this.#insist(shard, queue, batch, number);
+      if (batch !== LOSS || this.#isKnown(shard)) yield* this.#insist(shard, queue, batch, number);
     }
     this.#queues.delete(shard);
   }
@@ -129,7 +122,7 @@ export class ShardPublications {
     while (!(yield* this.#send(shard, batch, number))) {
       const nowMs = this.#server.monotonicMs();
       while ((queue.batches[0]?.dueMs ?? Infinity) < nowMs) this.#drop(queue, next(queue)!);
-      if (batch.dueMs < nowMs || !this.#takesRepeats(shard)) return this.#drop(queue, batch);
+      if (batch.dueMs < nowMs || !this.#isKnown(shard)) return this.#drop(queue, batch);
       yield* sleep(this.#server, RETRY_MS);
     }
   }
@@ -137,7 +130,7 @@ export class ShardPublications {
   /** Returns whether the shard has answered that it has the batch. */
   *#send(shard: string, { args }: Batch, number: number): Job<boolean> {
     const { node, boot } = this.#server.engine.origin;
-    const last = `${number} ${this.#others.name}/${node}/${boot}${GAPLESS_SENDER}`;
+    const last = `${number} ${this.#others.name}/${node}/${boot}${SENDER_END}`;
     try {
       bulkTextOf(yield* this.#others.ask(shard, ['HOLDFAST', 'SHARDASK', 'publish', ...args, last]), shard);
       return true;

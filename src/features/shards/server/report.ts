@@ -4,6 +4,7 @@ import { OperationalError } from '../../../base/errors.ts';
 import { SLOTS, type SlotRange } from '../../../base/slot-ranges.ts';
 import { isAnnounced } from '../../../server/announced.ts';
 import type { ClusterReport, ReportedMember } from '../../../server/cluster-report.ts';
+import { whyClusterTooOld } from '../../../server/links/floor.ts';
 import { holderOf, type Line } from '../machine/lines.ts';
 import { areLines, SHARD_NAME, type Standing } from '../machine/record.ts';
 
@@ -16,7 +17,7 @@ export interface ShardReport extends ClusterReport {
   readonly items: string;
   readonly keys: number;
   readonly usedBytes: number;
-  /** Slots that are ordered to move, and have not left yet. Older releases send none of the fields from here on. */
+  /** Slots that are ordered to move, and have not left yet. */
   readonly moves?: ReadonlyArray<{ readonly to: string; readonly slots: readonly SlotRange[] }>;
   /** Own slots that are closed until the other shards have answered. */
   readonly closed?: readonly SlotRange[];
@@ -41,6 +42,10 @@ export const loginGaps = (reports: readonly Pick<ShardReport, 'isOpen' | 'name'>
   reports.some(({ isOpen }) => isOpen === false)
     ? reports.flatMap(({ name, isOpen }) => (isOpen === true ? name : []))
     : [];
+
+/** Returns why this build does not work with the shard. A cluster that has applied no entry has no version yet. */
+export const whyShardTooOld = ({ index, machineVersion, name }: ShardReport): string | undefined =>
+  index === 0 ? undefined : whyClusterTooOld(`shard ${name}`, machineVersion);
 
 const ROLE_TEXTS = {
   primary: 'primary',

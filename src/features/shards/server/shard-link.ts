@@ -16,8 +16,8 @@ export interface Opened {
   readonly connection: Connection;
   /** Shard that the server belongs to. */
   readonly shard: string;
-  /** Id of its cluster; undefined: an older release, which does not say. */
-  readonly id?: string | undefined;
+  /** Id of its cluster. */
+  readonly id: string;
   readonly at: Endpoint;
 }
 
@@ -103,7 +103,7 @@ export class ShardLink {
     for (const { at } of candidates) {
       try {
         const opened = yield* this.#options.open(at);
-        if (opened.shard === name && (opened.id ?? wanted) === wanted) return opened;
+        if (opened.shard === name && opened.id === wanted) return opened;
         opened.connection.close();
         errors.push(
           `${endpointText(at)} belongs to ${opened.shard === name ? 'another cluster of that name' : `shard ${opened.shard}`}`,

@@ -52,6 +52,7 @@ export class Shards implements ShardsApi {
     server.topology.others = clustersOf(others);
     slotsOf(server.engine.machine).redirect = (slot, session) =>
       redirectOf(server, others, slot, server.sessions.get(session));
+    this.gate.whyTooOld = (source) => others.whyTooOld(source);
     this.gate.onChange = () => {
       others.announce();
       endForeignSubscriptions(server);

@@ -26,9 +26,8 @@ const IDLE_MS = 2000;
 
 interface Channel {
   readonly connection: Connection;
-  /** Id of the connection at the receiver, and the start of its line in CLIENT LIST: older releases share ids. */
+  /** Id of the connection at the receiver. */
   readonly id: string;
-  readonly head: string;
 }
 
 export class StepSender {
@@ -67,7 +66,7 @@ export class StepSender {
       connection.limitSilence(STILL_CHECKS_MAX * POLL_MS);
       const line = bulkTextOf(yield* askNow(connection, ['CLIENT', 'INFO']), `shard ${shard}`);
       connection.limitSilence(0);
-      return { connection, id: line.slice('id='.length, line.indexOf(' ')), head: line.slice(0, line.indexOf(' fd=')) };
+      return { connection, id: line.slice('id='.length, line.indexOf(' ')) };
     } catch (thrown) {
       connection.close();
       throw thrown;
@@ -106,10 +105,10 @@ export class StepSender {
   }
 
   /** Returns the bytes of the unfinished command at the receiver; undefined if its leader does not tell them. */
-  *#arrivedBytes(shard: string, { id, head }: Channel): Job<number | undefined> {
+  *#arrivedBytes(shard: string, { id }: Channel): Job<number | undefined> {
     try {
       const line = bulkTextOf(yield* this.#others.ask(shard, ['CLIENT', 'LIST', 'ID', id]), `shard ${shard}`);
-      return line.startsWith(head) ? Number(/ qbuf=(\d+)/.exec(line)?.[1] ?? 0) : undefined;
+      return line === '' ? undefined : Number(/ qbuf=(\d+)/.exec(line)?.[1] ?? 0);
     } catch (thrown) {
       if (!(thrown instanceof OperationalError)) throw thrown;
       // The step fails by itself if this lasts, and that is reported.

@@ -5,7 +5,6 @@ import type { Arg } from '../../../client/resp-client.ts';
 import { takeFlag, takeOption } from '../../../platform/options.ts';
 import { print } from '../../../platform/terminal.ts';
 import { SILENCE_MS } from '../../../server/pops/silent-nodes.ts';
-import { IDS_TRAVEL_SINCE } from '../../once/machine/ids.ts';
 import { PROMOTE_MS_DEFAULT, PROMOTE_MS_MAX } from '../machine/commands.ts';
 import {
   addressesFrom,
@@ -86,9 +85,6 @@ function takeTimeoutMs(args: string[]): number | undefined {
   throw wrong(`--timeout must be a number of seconds up to ${PROMOTE_MS_MAX / 1000}, not '${text}'`);
 }
 
-const NO_IDS =
-  'that primary sends no ids of HOLDFAST ONCE, so this cluster will answer IDEXPIRED to all ids for once-retention.';
-
 export async function promote(args: readonly string[]): Promise<void> {
   const rest = [...args];
   const ways = ['force', 'detach'].filter((name) => takeFlag(rest, name));
@@ -135,9 +131,6 @@ async function promoteOne(cluster: AnyMember, way: readonly Arg[]): Promise<void
   );
   const older = state.role.kind === 'follower' ? olderText(state.role.primary, machineVersion) : undefined;
   if (older !== undefined && isPlanned) cluster.remark('warning', older);
-  const primaryVersion = state.role.kind === 'follower' ? state.role.primary.machineVersion : undefined;
-  if (machineVersion >= IDS_TRAVEL_SINCE && (primaryVersion ?? machineVersion) < IDS_TRAVEL_SINCE)
-    cluster.remark('warning', NO_IDS);
   const lastWhole = state.role.kind === 'follower' ? state.role.lastWhole : undefined;
   if (lastWhole !== undefined)
     cluster.print(

@@ -4,8 +4,9 @@ import { isRecord } from '../../../base/checks.ts';
 import { isSamePlace, type LogPlace } from '../../../base/log-place.ts';
 import { printable } from '../../../base/quoted.ts';
 import type { CommandDeclaration } from '../../../commands/declaration.ts';
-import { EFFECTS_SINCE } from '../../../commands/effects/effects.ts';
 import type { JudgedCommand } from '../../../commands/rules.ts';
+import { hasBegunToSendAll } from '../../../old/bodies/old-primaries.ts';
+import type { Old } from '../../../old/old.ts';
 import {
   ALONE,
   type Standby,
@@ -18,7 +19,6 @@ import {
   type PageHead,
   type Position,
   type Role,
-  STAGING_SINCE,
   type Takeover,
 } from './state.ts';
 
@@ -39,7 +39,7 @@ export type StandbyStep =
 
 interface Log {
   readonly timeMs: number;
-  readonly version: number;
+  readonly old: Old;
   /** Place behind the record that is being applied. */
   readonly place: LogPlace;
 }
@@ -65,13 +65,7 @@ function writeRefusalOf(role: Role): string | undefined {
 const restoreText = (lastWhole: LastWhole | undefined): string =>
   lastWhole === undefined
     ? 'restore a backup'
-    : `restore its backup with --to-index ${lastWhole.index}, which has the primary's state of Unix time ${Math.floor(lastWhole.asOfMs / 1000)}`;
-
-/** Returns whether the primary has begun to send state that it kept to itself, such as a stream's idempotent ids. */
-const sendsMore = (before: OtherCluster, now: OtherCluster): boolean =>
-  before.id === now.id &&
-  (before.machineVersion ?? EFFECTS_SINCE) < EFFECTS_SINCE &&
-  (now.machineVersion ?? 0) >= EFFECTS_SINCE;
+    : `restore its backup with --at ${lastWhole.index}, which has the primary's state of Unix time ${Math.floor(lastWhole.asOfMs / 1000)}`;
 
 const newStandby = (primary: OtherCluster): Standby => ({
   kind: 'follower',
@@ -237,7 +231,7 @@ export class ClusterRole {
     const handover = { to: successor, place: this.#log.place, askedMs };
     // A replaced primary that has this epoch has given way, even if its answer was lost. It would take a later fence for
     // a rival's.
-    const isFenced = this.state.fencing?.cluster.id === successor.id && this.#log.version >= STAGING_SINCE;
+    const isFenced = this.state.fencing?.cluster.id === successor.id && !this.#log.old.switchoverKeepsFencing;
     const rest = isFenced ? { fencing: undefined } : {};
     return this.#advance({ role: { kind: 'yielded', primary: successor }, handover, ...rest });
   }
@@ -263,7 +257,9 @@ export class ClusterRole {
     this.#beforeStep = role;
     const heardMs = this.#log.timeMs;
     if (step.kind === 'primary') {
-      const next = role.kind === 'follower' && sendsMore(role.primary, step.primary) ? this.#needingCopy(role) : role;
+      const [before, now] = [role.primary, step.primary];
+      const sendsMore = before.id === now.id && hasBegunToSendAll(before.machineVersion, now.machineVersion);
+      const next = role.kind === 'follower' && sendsMore ? this.#needingCopy(role) : role;
       return this.#advance({ role: { ...next, primary: step.primary } });
     }
     if (step.kind === 'continue') {
@@ -304,7 +300,7 @@ export class ClusterRole {
   /** Returns the role of a standby whose data the present step leaves in a state that the primary never had. */
   #partial(role: Standby): Standby {
     const before = this.#beforeStep.kind === 'follower' ? this.#beforeStep : role;
-    const wasWhole = before.position !== undefined && this.#log.version >= STAGING_SINCE;
+    const wasWhole = before.position !== undefined && !this.#log.old.standbyForgetsLastWhole;
     const lastWhole = wasWhole ? { index: this.#log.place.index - 1, asOfMs: before.asOfMs } : before.lastWhole;
     return {
       ...role,
@@ -319,7 +315,7 @@ export class ClusterRole {
 
   /** Returns the role with a new copy due. Without a position it gets one anyway. */
   #needingCopy(role: Standby): Standby {
-    return role.position === undefined || this.#log.version < STAGING_SINCE ? role : { ...role, needsCopy: true };
+    return role.position === undefined || this.#log.old.standbyOwesNoCopy ? role : { ...role, needsCopy: true };
   }
 
   #takeOver({ position, primary }: Standby, { askedMs, place }: Handover): string | undefined {

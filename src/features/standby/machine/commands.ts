@@ -1,7 +1,6 @@
 // Subcommands of HOLDFAST for a standby: FOLLOW, PROMOTE and FOLLOWING for operators, PULL and LINK for the other
 // cluster, STEP for this one's nodes.
 import { must } from '../../../base/assert.ts';
-import { QUEUES_MACHINE_VERSION, SHARD_REGIONS_MACHINE_VERSION } from '../../../base/machine-version.ts';
 import {
   assignSetting,
   IMPLIED_SETTINGS,
@@ -13,7 +12,7 @@ import { SlotSet } from '../../../base/slot-set.ts';
 import { replyOutcome, replyOutcomeLater } from '../../../commands/common/reply-forms.ts';
 import type { CommandContext } from '../../../commands/context.ts';
 import { always } from '../../../commands/declaration.ts';
-import { DEFINITIONS, DEFINITIONS_SINCE } from '../../../commands/definitions.ts';
+import { DEFINITIONS } from '../../../commands/definitions.ts';
 import { noEvents } from '../../../commands/effects/events.ts';
 import { changesNoKey } from '../../../commands/effects/propagation.ts';
 import { Errors } from '../../../commands/errors.ts';
@@ -23,7 +22,6 @@ import { family, type CommandSpec } from '../../../commands/spec.ts';
 import type { Stamp } from '../../../commands/stamps.ts';
 import type { Args } from '../../../resp/args.ts';
 import type { Reply } from '../../../resp/reply.ts';
-import { IDS_TRAVEL_SINCE } from '../../once/machine/ids.ts';
 import { onceOf } from '../../once/machine/records.ts';
 import { whyNoPrimary, whyNoStandby } from '../../shards/machine/pairing.ts';
 import { ownershipOf } from '../../shards/machine/part.ts';
@@ -82,7 +80,7 @@ function handleFollow({ args, reply, server, session, sessionId }: CommandContex
 /** Returns the slots of a shard that can be paired; undefined for any other cluster. */
 function shardOf(context: CommandContext): Ownership | undefined {
   const ownership = ownershipOf(context);
-  return ownership.isSharded && context.machineVersion >= SHARD_REGIONS_MACHINE_VERSION ? ownership : undefined;
+  return ownership.isSharded && !context.old.shardsDoNotPair ? ownership : undefined;
 }
 
 function promote(context: CommandContext): string | undefined {
@@ -189,10 +187,10 @@ function becomeStandby(context: CommandContext): string | undefined {
  * checked.
  */
 function step(context: CommandContext): string | undefined {
-  const { args, logTimeMs, machineVersion, settings, users } = context;
+  const { args, logTimeMs, machineVersion, old, settings, users } = context;
   if (!context.isOwnRecord) return 'ERR HOLDFAST STEP is for the nodes themselves';
   const clusterRole = clusterRoleOf(context);
-  const ids = machineVersion >= IDS_TRAVEL_SINCE ? onceOf(context).receiving : undefined;
+  const ids = old.standbyGetsNoIds ? undefined : onceOf(context).receiving;
   if (ids !== undefined && args.is(2, 'IDS')) return receiveIds(ids, args);
   const horizonMs = (): number => idsHorizonMs({ role: clusterRole.state.role, logTimeMs, settings });
   if (args.is(2, 'FOLLOW')) return becomeStandby(context);
@@ -201,7 +199,7 @@ function step(context: CommandContext): string | undefined {
   else if (args.is(2, 'INSTALL')) installStaged(context);
   else if (args.is(2, 'USERS')) must(users, 'the machine has users').adopt(pairsFrom(args, 4), args.is(3, 'ALL'));
   else if (args.is(2, 'STAMPS')) context.stamps.adopt(JSON.parse(args.latin1(4)) as Stamp[], args.is(3, 'ALL'));
-  else if (args.is(2, 'DEFINITIONS') && machineVersion >= DEFINITIONS_SINCE)
+  else if (args.is(2, 'DEFINITIONS') && !old.standbyTakesNoDefinitions)
     for (const [name, text] of pairsFrom(args, 3)) context.parts.get(DEFINITIONS).put(name, text || undefined);
   else if (args.is(2, 'SETTINGS')) {
     const sent = pairsFrom(args, 3).map(([name, text]) => [name, settingFromText(name, text)] as const);
@@ -215,7 +213,7 @@ function step(context: CommandContext): string | undefined {
     const refusal = clusterRole.step(args.integer(2), change);
     if (refusal !== undefined) return refusal;
     if (ids !== undefined) beginIdsOfStep(ids, change, horizonMs());
-    if (change.kind === 'page' && machineVersion >= QUEUES_MACHINE_VERSION)
+    if (change.kind === 'page' && !old.standbyIgnoresPrimaryTime)
       context.parts.get(RECORD_CLOCK).raiseTo(change.head.timeUs ?? 0);
     if (change.kind === 'copy') context.parts.get(DEFINITIONS).clear();
     if (change.kind === 'copy' && change.slots !== undefined)

@@ -6,7 +6,6 @@ import { type MachinePart, type PartSource, type SavedParts, sidecarError } from
 import type { JudgedCommand } from '../../../commands/rules.ts';
 import type { ApplyRules, MachineHost, RecordRole } from '../../../engine/machine/definition.ts';
 import type { WaitingSink } from '../../../engine/machine/waiters.ts';
-import { IDS_TRAVEL_SINCE } from '../../once/machine/ids.ts';
 import { onceOf } from '../../once/machine/records.ts';
 import { ClusterRole } from './cluster-role.ts';
 import { idsHorizonMs } from './ids.ts';
@@ -52,12 +51,12 @@ class RolePart implements MachinePart, RecordRole {
   }
 
   changed(sink: WaitingSink): void {
-    const { timeMs, version, waiters } = this.#machine;
+    const { old, timeMs, waiters } = this.#machine;
     const { ids } = onceOf(this.#machine);
     // A blocked client would take what a step adds.
     if (this.writeRefusal !== undefined) waiters.endAll(sink, Errors.waitDemoted);
-    else if (version >= IDS_TRAVEL_SINCE) ids.refuseLacked();
-    else ids.refuseBefore(timeMs + 1);
+    else if (old.standbyGetsNoIds) ids.refuseBefore(timeMs + 1);
+    else ids.refuseLacked();
   }
 
   // --- MachinePart
@@ -87,9 +86,7 @@ class RolePart implements MachinePart, RecordRole {
       throw new OperationalError(
         'CONFIG',
         `at that moment the cluster had only a part of a copy of its primary: choose ${
-          role.lastWhole === undefined
-            ? 'an earlier or a later one'
-            : `--to-index ${role.lastWhole.index}, or a later one`
+          role.lastWhole === undefined ? 'an earlier or a later one' : `--at ${role.lastWhole.index}, or a later one`
         }`,
       );
     if (role.kind === 'follower') this.#noteUnsentIds();
@@ -104,10 +101,10 @@ class RolePart implements MachinePart, RecordRole {
 
   /** Notes that a standby got no ids of HOLDFAST ONCE under its machine version. Runs when it leaves that version. */
   #noteUnsentIds(): void {
-    const { settings, timeMs, version } = this.#machine;
+    const { old, settings, timeMs } = this.#machine;
     const { role } = this.clusterRole.state;
     // The successor of a cluster that has yielded may have taken writes since.
-    if (version < IDS_TRAVEL_SINCE && (role.kind === 'follower' || role.kind === 'yielded'))
+    if (old.standbyGetsNoIds && (role.kind === 'follower' || role.kind === 'yielded'))
       onceOf(this.#machine).ids.mayLackBefore(idsHorizonMs({ role, logTimeMs: timeMs, settings }));
   }
 }

@@ -11,8 +11,6 @@ import { isHashKey } from '../../once/machine/ids.ts';
 import type { Line } from '../../shards/machine/lines.ts';
 import { areLines, SHARD_NAME } from '../../shards/machine/record.ts';
 
-/** First machine version in which a standby keeps its data during a copy, or notes when it last had a whole state. */
-export const STAGING_SINCE = 7;
 export const STANDBYS_MAX = 16;
 export const ADDRESSES_MAX = 16;
 
@@ -23,7 +21,7 @@ export interface OtherCluster {
   readonly isTls: boolean;
   /** The addresses after the first are replaced by those that the cluster tells. */
   readonly learns: boolean;
-  /** Machine version that a primary last reported to this cluster, which only warns operators. */
+  /** Machine version that a primary last reported to this cluster. */
   readonly machineVersion?: number | undefined;
   /** True for this shard's namesake in another set of shards. */
   readonly isShard?: boolean | undefined;
@@ -69,7 +67,7 @@ export interface Primary {
 
 /** Last state that the primary had too, which a standby's backups can bring back. */
 export interface LastWhole {
-  /** Entry of the standby's own log, for `holdfast restore --to-index`. */
+  /** Entry of the standby's own log, for `holdfast restore --at`. */
   readonly index: number;
   /** `Standby.asOfMs` of that state. */
   readonly asOfMs: number;
@@ -250,7 +248,7 @@ export interface StandbyReport {
   readonly databases: number;
   readonly machineVersion: number;
   readonly isShard?: boolean | undefined;
-  /** Set for a shard from machine version 16 on. */
+  /** Set once the log has made the cluster a shard. */
   readonly shard?: ShardFacts | undefined;
   /** Log time of the reply. */
   readonly nowMs: number;

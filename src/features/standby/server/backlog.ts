@@ -183,7 +183,7 @@ export class Backlog implements EffectListener, EffectSink {
     if (!this.#takes(key.handle === 0 ? 0 : this.#keyspace.memoryUsage(key.handle))) return;
     this.#select(key.db);
     if (key.handle === 0) return block.frames.command(['DEL', key.name]);
-    const to = { kind: 'holdfast', machineVersion: this.#machine.version, id: this.#wholeKeys++ } as const;
+    const to = { kind: 'holdfast', id: this.#wholeKeys++ } as const;
     for (const args of wholeKeyCommands(this.#keyspace, key, to)) {
       if (!isPart(args)) block.frames.command(args);
       else this.#addPart(commandFrame(args));

@@ -20,7 +20,7 @@ import { cutMs } from '../../../server/replicas/whole-keys.ts';
 import { ownershipOf } from '../../shards/machine/part.ts';
 import type { PulledPage } from '../machine/api.ts';
 import type { StandbyStep } from '../machine/cluster-role.ts';
-import { nameOf, type OtherCluster, type Position, STAGING_SINCE } from '../machine/state.ts';
+import { nameOf, type OtherCluster, type Position } from '../machine/state.ts';
 import { allowSilence, pagesOf } from './remote.ts';
 
 type Host = JobHost & Pick<ServerHost, 'ceiling'>;
@@ -71,7 +71,7 @@ export function* loadFullCopy(server: Host, link: CopyLink): Job {
   const { slots } = first!.head;
   // A shard cannot serve its old keys beside other slots.
   const mayStage = link.position !== undefined && (slots ?? '') === ownershipOf(engine.machine).owned.text;
-  if (mayStage && engine.machine.version >= STAGING_SINCE && hasRoom(server)) {
+  if (mayStage && hasRoom(server)) {
     log.warn({ primary }, 'loading a full copy of the primary; the old data are served meanwhile');
     if (yield* stage(server, link, first!, pages)) return;
     log.warn({ primary }, 'memory does not hold both the old data and the new copy; keys are not served meanwhile');

@@ -1,11 +1,9 @@
 // Sends the ids of HOLDFAST ONCE to a standby: each with its write, and all of them in a full copy.
 // src/features/standby/machine/ids.ts receives them.
-//
-// What must hold: a cluster sends nothing about ids below machine version 7, since its standby may not know them.
 import type { Machine } from '../../../engine/machine/machine.ts';
 import { commandFrame } from '../../../resp/frame.ts';
 import { PAGE_BYTES } from '../../../server/links/steps.ts';
-import { IDS_TRAVEL_SINCE, type SpanPart } from '../../once/machine/ids.ts';
+import { type SpanPart } from '../../once/machine/ids.ts';
 import { onceOf } from '../../once/machine/records.ts';
 import type { IdsHead } from '../machine/state.ts';
 
@@ -18,15 +16,14 @@ const hexOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex');
 
 /** Returns the command for the id that the record which has just been applied has added, if any. */
 export function addedIdFrame(machine: Machine): Uint8Array | undefined {
-  const added = machine.version >= IDS_TRAVEL_SINCE ? onceOf(machine).added : undefined;
+  const { added } = onceOf(machine);
   return added && addFrame(added);
 }
 
 /** Returns the ids' part of the head of a page with changes. Its bounds are today's, so they cover any earlier page. */
 export function idsHead(machine: Machine): IdsHead | undefined {
-  const { version } = machine;
   const { ids } = onceOf(machine);
-  if (version < IDS_TRAVEL_SINCE || ids.lacksSome) return undefined;
+  if (ids.lacksSome) return undefined;
   return { hashKey: hexOf(ids.hashKey), forgottenBeforeMs: ids.forgottenBeforeMs, allBeforeMs: ids.allBeforeMs };
 }
 
@@ -42,11 +39,9 @@ export class IdCopy {
     this.#machine = machine;
   }
 
-  /** Returns the commands for the next page. The version may rise during a copy: the ids then begin late. */
+  /** Returns the commands for the next page. */
   take(): Uint8Array[] {
-    const { version } = this.#machine;
     const once = onceOf(this.#machine);
-    if (version < IDS_TRAVEL_SINCE) return [];
     const { spans, isAll } = once.ids.entriesIn(undefined, this.#examined, PAGE_BYTES);
     const first = this.#hasBegun ? [] : [idsFrame(['KEY', hexOf(once.ids.hashKey)])];
     this.#hasBegun = true;

@@ -1,8 +1,8 @@
 // This cluster as another one sees it, and what the two must have in common.
 import { hostSeenAt } from '../../../base/endpoint.ts';
-import { SHARD_REGIONS_MACHINE_VERSION } from '../../../base/machine-version.ts';
 import { tlsPortOf } from '../../../server/config/directives.ts';
 import type { ServerHost } from '../../../server/host.ts';
+import { whyClusterTooOld } from '../../../server/links/floor.ts';
 import { ownershipOf } from '../../shards/machine/part.ts';
 import { ADDRESSES_MAX, type StandbyReport, isAddress, type OtherCluster } from '../machine/state.ts';
 
@@ -31,8 +31,9 @@ export function mismatchWith(
 ): string | undefined {
   const { databases } = machine.keyspace;
   const { name } = ownershipOf(machine);
-  if (report.isShard === true && report.shard === undefined)
-    return `${address} is a shard below machine version ${SHARD_REGIONS_MACHINE_VERSION}, and cannot be followed: upgrade it, and run holdfast upgrade --finish`;
+  const tooOld = whyClusterTooOld(address, report.machineVersion);
+  if (tooOld !== undefined) return tooOld;
+  if (report.isShard === true && report.shard === undefined) return `${address} has yet to become a shard`;
   if ((report.shard?.name ?? '') !== name)
     return `${address} is ${kindOf(report.shard?.name)}, and this cluster is ${kindOf(name)}`;
   if (report.databases !== databases)

@@ -1,11 +1,11 @@
 // Pairs a shard with its namesake in another set of shards: says what the other side must know, and checks that both
 // sets fit.
 import { endpointText } from '../../../base/endpoint.ts';
-import { SHARD_REGIONS_MACHINE_VERSION } from '../../../base/machine-version.ts';
 import { hasKeysIn } from '../../../commands/pops/kept-pops.ts';
 import { endpointOf } from '../../../server/announced.ts';
 import { seenAt } from '../../../server/cluster-report.ts';
 import type { ServerHost } from '../../../server/host.ts';
+import { whyClusterTooOld } from '../../../server/links/floor.ts';
 import { areRelated, holderOf, holdersOf } from '../../shards/machine/lines.ts';
 import { ownershipOf } from '../../shards/machine/part.ts';
 import { ADDRESSES_MAX, isAddress, type ShardFacts } from '../machine/state.ts';
@@ -13,7 +13,7 @@ import { ADDRESSES_MAX, isAddress, type ShardFacts } from '../machine/state.ts';
 type Host = Pick<ServerHost, 'engine' | 'topology'>;
 
 /**
- * Returns undefined unless the cluster is a shard that can be paired. `localHost` stands in for members that know
+ * Returns undefined unless the cluster is a shard. `localHost` stands in for members that know
  * themselves only as loopback.
  */
 export function shardFacts(
@@ -22,7 +22,7 @@ export function shardFacts(
   isTls: boolean,
 ): ShardFacts | undefined {
   const { isSharded, name, roster, unconfirmed } = ownershipOf(machine);
-  if (!isSharded || machine.version < SHARD_REGIONS_MACHINE_VERSION) return undefined;
+  if (!isSharded) return undefined;
   const reports = topology.others?.all().map(({ report, isLed }) => ({ ...seenAt(report, localHost), isLed })) ?? [];
   const others = holdersOf(roster.lines).flatMap((holder) => {
     if (holder.name === name) return [];
@@ -53,9 +53,14 @@ export function mismatchOfSets(own: ShardFacts, address: string, primary: ShardF
     ['standby', own],
     ['primary', primary],
   ] as const) {
-    const older = others.find(({ machineVersion }) => machineVersion < SHARD_REGIONS_MACHINE_VERSION);
-    if (older !== undefined)
-      return `shard ${older.name} of the ${side} is not known to have machine version ${SHARD_REGIONS_MACHINE_VERSION}: start or upgrade it, and run holdfast upgrade --finish`;
+    for (const { machineVersion, name } of others) {
+      const what = `shard ${name} of the ${side}`;
+      const obstacle =
+        machineVersion === 0
+          ? `${what} has not told its machine version: start it, or upgrade it`
+          : whyClusterTooOld(what, machineVersion);
+      if (obstacle !== undefined) return obstacle;
+    }
   }
   // The other shards would give up their data, and this one's namesake could not.
   const silent = primary.others.find(({ isLed }) => !isLed);

@@ -6,7 +6,6 @@
 import { addressOf } from '../../../base/endpoint.ts';
 import { OperationalError } from '../../../base/errors.ts';
 import { begun, type Job } from '../../../base/job.ts';
-import { SHARD_REGIONS_MACHINE_VERSION } from '../../../base/machine-version.ts';
 import type { CommandSpec } from '../../../commands/spec.ts';
 import type { ServerHost } from '../../../server/host.ts';
 import { failureOf, firstResult, LeaderJobs, sleep, Task } from '../../../server/links/jobs.ts';
@@ -131,9 +130,7 @@ export class StandbyServer implements CommandCheck, StandbyApi {
   begin(session: number, wish: StandbyRequest, done: (error: string | undefined) => void): void {
     const server = this.#server;
     if (server.options.config.values.shard !== '' && shardFacts(server, '', false) === undefined)
-      return done(
-        `ERR a shard can follow another only from machine version ${SHARD_REGIONS_MACHINE_VERSION} on: upgrade it, and run holdfast upgrade --finish`,
-      );
+      return done('ERR this cluster has yet to become a shard; holdfast shards says why');
     function* answer(job: Job): Job {
       const failure = yield* failureOf(server, job);
       done(failure && problemText(failure.message).replace(/^(?![A-Z]{3,} )/, 'ERR '));
@@ -234,7 +231,7 @@ export class StandbyServer implements CommandCheck, StandbyApi {
     const { engine, sessions } = this.#server;
     const asker = sessions.get(session);
     const checked = asker && this.#checkedVersions.get(asker);
-    // A standby of an older release would fail at the first command that it lacks, and lose its position.
+    // A standby of the previous release would fail at the first command that it lacks, and lose its position.
     if (checked !== undefined && checked !== engine.machine.version)
       return `ERR this cluster has moved to machine version ${engine.machine.version}: connect again`;
     return this.source.pull(session, request, nowMs);

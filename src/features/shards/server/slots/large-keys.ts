@@ -10,7 +10,7 @@ import type { OpenSpill } from '../../../../base/interfaces/spill-file.ts';
 import { MiB } from '../../../../base/limits.ts';
 import type { ChangedKey } from '../../../../commands/effects/changed-keys.ts';
 import { Audience, type Effects } from '../../../../commands/effects/effects.ts';
-import { PARTS_SINCE, PAUSE } from '../../../../commands/parts/part.ts';
+import { PAUSE } from '../../../../commands/parts/part.ts';
 import { commandFrame } from '../../../../resp/frame.ts';
 import type { EffectListener } from '../../../../server/effects/effect-stream.ts';
 import { KeyInParts } from '../../../../server/replicas/key-in-parts.ts';
@@ -143,7 +143,7 @@ export class LargeKeys implements EffectListener {
     const h = this.#keyspace.database(0).find(key, 0, key.length);
     if (h === 0) return this.#owner.dropped(name);
     const partBytes = Math.ceil(this.#stepBytes / 2);
-    const to = { kind: 'holdfast', machineVersion: PARTS_SINCE, id: 'move', partBytes } as const;
+    const to = { kind: 'holdfast', id: 'move', partBytes } as const;
     if (goesInParts(this.#keyspace, h, to)) {
       const parts = new KeyInParts(this.#keyspace, { name: key, handle: h }, to, this.#owner.openSpill);
       this.#pinned.add(parts);

@@ -10,7 +10,6 @@ import type { Job } from '../../../../base/job.ts';
 import { MiB } from '../../../../base/limits.ts';
 import { linkCodeOf, receiverFault } from '../../../../base/refusals/frozen-link.ts';
 import type { SlotSet } from '../../../../base/slot-set.ts';
-import { PARTS_SINCE } from '../../../../commands/parts/part.ts';
 import { HOLD_MS } from '../../../../commands/pops/kept-pops.ts';
 import type { ServerHost } from '../../../../server/host.ts';
 import type { Arg } from '../../../../server/links/connection.ts';
@@ -63,7 +62,7 @@ export class MoveSource {
   readonly #network: ShardNetwork;
   /** Most slots in a batch: halved when their keys change too fast, doubled after a success. */
   #slotsMax = Infinity;
-  /** Set for one attempt after the receiver has not understood parts, or a later effect on their key. */
+  /** Set for one attempt after the receiver has not understood the effect of a write on a large key. */
   #sendsWhole = false;
   /** Number of steps so far that have waited for room in a receiver's log. */
   #roomWaits = 0;
@@ -90,8 +89,7 @@ export class MoveSource {
     yield* logHandover(this.#server, 'BEGIN', attempt, this.#batchOf(move.slots).text, driver);
     const { giving } = this.#ownership;
     if (giving?.attempt !== attempt || giving.driver !== driver) return;
-    const mayCut = engine.machine.version >= PARTS_SINCE && !this.#sendsWhole;
-    const effects = mayCut ? this.#server.effects : undefined;
+    const effects = this.#sendsWhole ? undefined : this.#server.effects;
     const copy = new SlotCopy(engine.machine, giving.slots, this.stepSize, effects, this.#server.options.openSpill);
     let failure: Failure | undefined;
     try {

@@ -45,6 +45,6 @@ function namesKnownTo(record: OwnershipRecord, kept: SlotSet): readonly string[]
   const { copy, lines } = record;
   if (copy?.names !== undefined) return copy.names;
   if (lines !== undefined) return presentIn(record);
-  // The state of an older release names only the shards that it gave slots to.
+  // A backup from before there were rosters names only the shards that it gave slots to.
   return receiversBeyond(record, kept);
 }

@@ -70,7 +70,7 @@ export class SlotCopy implements KeyChanges {
   readonly #large: LargeKeys;
   #failure: Failure | undefined;
 
-  /** Without `effects` all values go whole, as a shard below machine version 7 needs them. */
+  /** Without `effects` all values go whole, for a receiver that cannot read one of them. */
   constructor(
     machine: Machine,
     slots: SlotSet,

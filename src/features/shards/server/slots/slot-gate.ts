@@ -15,7 +15,7 @@ import type { CommandCheck } from '../../../../server/service.ts';
 import type { SessionView } from '../../../../server/sessions/session-view.ts';
 import { ownershipOf } from '../../machine/part.ts';
 import type { Ownership } from '../../machine/state.ts';
-import { strandedKeysError } from '../../machine/steps.ts';
+import { sourceOfTake, strandedKeysError } from '../../machine/steps.ts';
 import { channelRefusal } from '../shard-channels.ts';
 import type { ShardOptions } from './shard-options.ts';
 
@@ -33,6 +33,8 @@ export class SlotGate implements CommandCheck {
   readonly #shard: ShardOptions | undefined;
   /** Called outside apply when the owned or the open slots have changed. */
   onChange = (): void => undefined;
+  /** Returns why no slots are taken from this shard. */
+  whyTooOld: (source: string) => string | undefined = () => undefined;
   /** Slots whose closing this node has proposed. A write that followed the proposal would only be refused. */
   #closing: SlotSet | undefined;
   #changesSeen = 0;
@@ -53,6 +55,9 @@ export class SlotGate implements CommandCheck {
   }
 
   refusal(session: SessionView, spec: CommandSpec, args: Args): string | undefined {
+    const source = spec.name === 'handover' ? sourceOfTake(args) : undefined;
+    const tooOld = source && this.whyTooOld(source);
+    if (tooOld) return `TRYAGAIN ${tooOld}`;
     return (
       this.#keysRefusal(session, spec, args) ?? channelRefusal(this.#server.engine.machine.slots, session, spec, args)
     );

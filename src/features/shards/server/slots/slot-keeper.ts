@@ -2,9 +2,7 @@
 // last one stopped.
 import type { Job } from '../../../../base/job.ts';
 import { LeaderJobs, REST_MS, sleep } from '../../../../server/links/jobs.ts';
-import { SHARDS_SINCE } from '../../machine/commands.ts';
 import { ownershipOf } from '../../machine/part.ts';
-import { ROSTER_SINCE } from '../../machine/roster.ts';
 import { strandedKeysError } from '../../machine/steps.ts';
 import { logHandover } from './job-steps.ts';
 import { MoveSource, type MoveSourceHost, ROOM_PATIENCE_MS } from './move-source.ts';
@@ -57,10 +55,10 @@ export class SlotKeeper {
   /** Must be called after entries are applied, and regularly. */
   reconcile(): void {
     const { engine } = this.#server;
-    const { timeMs, version } = engine.machine;
+    const { timeMs } = engine.machine;
     const ownership = ownershipOf(engine.machine);
     if (ownership.wantedTimeMs > timeMs) engine.logClock.observe(ownership.wantedTimeMs);
-    if (!engine.isLeader || engine.loading || version < SHARDS_SINCE) return;
+    if (!engine.isLeader || engine.loading) return;
     if (ownership.isSharded && ownership.name !== this.#shard.name && this.#isNews(ownership.name))
       this.#server.log.error({ shard: ownership.name }, 'the directive shard differs from the name in the log');
     for (const jobs of this.#jobs) jobs.reconcile();
@@ -72,8 +70,6 @@ export class SlotKeeper {
     const { isLeader, machine } = this.#server.engine;
     const { unconfirmed, name, roster, standing } = ownershipOf(machine);
     const obstacle = isLeader ? this.#roster.obstacle : undefined;
-    if (standing === 'copy' && machine.version < ROSTER_SINCE)
-      return `this is a restored copy of shard ${name}, which must first reach machine version ${ROSTER_SINCE}: start all its members`;
     if (roster.replacing !== undefined) return obstacle ?? `this cluster is taking the place of shard ${name}`;
     switch (standing) {
       case 'copy':
@@ -100,9 +96,7 @@ export class SlotKeeper {
   }
 
   #rosterJob(): Job | undefined {
-    const { version } = this.#server.engine.machine;
-    const ownership = ownershipOf(this.#server.engine.machine);
-    return ownership.isSharded && version >= ROSTER_SINCE ? this.#roster.tick() : undefined;
+    return ownershipOf(this.#server.engine.machine).isSharded ? this.#roster.tick() : undefined;
   }
 
   #outwardJob(): Job | undefined {

@@ -8,7 +8,7 @@ import type { Job } from '../../../../base/job.ts';
 import { SlotSet } from '../../../../base/slot-set.ts';
 import type { JobHost } from '../../../../server/links/jobs.ts';
 import { disputedName, holderOf, NOBODY } from '../../machine/lines.ts';
-import { ownedByAny, type OwnershipRecord, parseOwnership, receiversBeyond } from '../../machine/record.ts';
+import { type OwnershipRecord, parseOwnership } from '../../machine/record.ts';
 import { presentIn, standingIn } from '../../machine/roster.ts';
 import type { Ownership } from '../../machine/state.ts';
 import { askShard, logHandover } from './job-steps.ts';
@@ -58,7 +58,7 @@ function* collect(network: ShardNetwork, own: OwnershipRecord, names: Set<string
     const error = disagreement(own, record);
     if (error !== undefined) return error;
     records.push(record);
-    const more = names.size === records.length ? [...records.flatMap(presentIn), ...lastReceivers(records)] : [];
+    const more = names.size === records.length ? records.flatMap(presentIn) : [];
     for (const other of more) if (other !== own.name && holderOf(own.lines ?? [], other) !== NOBODY) names.add(other);
   }
   return records;
@@ -71,10 +71,4 @@ function disagreement(own: OwnershipRecord, other: OwnershipRecord): string | un
   const disputed =
     other.absent?.includes(own.name) === true ? own.name : disputedName(own.lines ?? [], other.lines ?? []);
   return disputed && `shard ${other.name} does not agree yet which cluster is shard ${disputed}`;
-}
-
-/** Shards of older releases have no roster. Returns the shards that they gave slots to which no answer has. */
-function lastReceivers(records: readonly OwnershipRecord[]): string[] {
-  const owned = ownedByAny(records);
-  return records.flatMap((record) => (record.id === undefined ? receiversBeyond(record, owned) : []));
 }
