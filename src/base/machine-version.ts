@@ -45,9 +45,6 @@ export const FAIR_TURNS_MACHINE_VERSION = 14;
 /** First version with the setting `reliable-pops`, and in which the value of a setting can be a text. */
 export const RELIABLE_POPS_MACHINE_VERSION = 15;
 
-/** First version in which shards can have a standby, and a shard remembers the last move that it opened for each other. */
-export const SHARD_REGIONS_MACHINE_VERSION = 16;
-
 /** First machine version whose releases are numbered by it. All earlier builds call themselves 0.1.0. */
 const NUMBERED_SINCE = 10;
 

@@ -6,7 +6,6 @@ import { sha1Hex } from '../base/sha.ts';
 import { type MachinePart, type PartSource, type SavedParts, sidecarError } from './machine-part.ts';
 import type { Stamps } from './stamps.ts';
 
-export const DEFINITIONS_SINCE = 10;
 /** Every node parses all definitions, into objects of up to 50 times their size. */
 export const DEFINITIONS_BYTES_MAX = 1 * MiB;
 /** Bytes that a definition counts besides its name and text, which limits their number too. */

@@ -9,9 +9,6 @@ import type { Keyspace } from '../store/keyspace/keyspace.ts';
 import { NOT_SERVED } from './cluster/slots.ts';
 import type { CommandDeclaration } from './declaration.ts';
 
-/** First machine version in which no record changes a key of a closed slot. */
-export const CLOSED_KEYS_STAY_SINCE = 8;
-
 /** Returns the error for a slot that is not open. Its text differs between nodes, so it only ever goes to the client. */
 export type Redirect = (slot: number, session: number) => string;
 

@@ -11,8 +11,6 @@ import { MiB } from '../base/limits.ts';
 import type { Old } from '../old/old.ts';
 import { type MachinePart, type PartSource, type SavedParts, sidecarError } from './machine-part.ts';
 
-export const STAMPS_SINCE = 6;
-export const ORIGINS_SINCE = 8;
 /** Latest time of a seed: an item that came from the files, and that no command has changed. */
 export const SEED_MS = 1;
 export const DELETED_BYTES_MAX = 2 * MiB;

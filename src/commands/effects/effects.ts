@@ -31,9 +31,6 @@ export const Audience = { redis: 1, holdfast: 2, feed: 4 } as const;
 export const EVERYONE = Audience.redis | Audience.holdfast | Audience.feed;
 export const ALL_BUT_HOLDFAST = EVERYONE & ~Audience.holdfast;
 
-/** First machine version with HOLDFAST EFFECT (bookkeeping.ts). */
-export const EFFECTS_SINCE = 7;
-
 /** Argument of a propagated command; text is latin1. */
 export type Arg = string | number | Uint8Array;
 

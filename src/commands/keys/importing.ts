@@ -19,12 +19,6 @@ import { IMPORT_KEY } from './import-key.ts';
 /** Longest life of the key: as long as redis-server keeps its backlog for a lost replica (repl-backlog-ttl). */
 export const IMPORT_MS_MAX = 3_600_000;
 
-/**
- * Machine version from which an import's transaction may use all slots of a shard, and its SCAN lists expired keys. An
- * import from or into several servers needs both.
- */
-export const IMPORT_SLOTS_SINCE = 8;
-
 /** Value that an import writes (import-position.ts). A client's own key of this name has no effect. */
 const POSITION = /^(loading|following|broken) [0-9a-f]{40} \d+ \d+ \d+ [0-9a-f]{16}$/;
 const POSITION_BYTES_MAX = 256;

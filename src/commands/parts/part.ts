@@ -5,7 +5,6 @@ import { KiB } from '../../base/limits.ts';
 import type { ByteSpan } from '../../store/keyspace/types.ts';
 import type { Arg } from '../effects/effects.ts';
 
-export const PARTS_SINCE = 7;
 /** Size from which a part gets no more elements: a few milliseconds of work. Smaller values travel whole. */
 export const PART_BYTES = 256 * KiB;
 /** Weight of an element beyond its bytes, so that many small ones end a part too. */

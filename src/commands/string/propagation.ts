@@ -1,11 +1,10 @@
 // Propagation of writes that replace a string: as SET with the value and the deadline that the key has now.
-import { ItemState } from '../../store/keyspace/item.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { NO_EXPIRY } from '../../store/keyspace/record.ts';
 import type { Handle } from '../../store/keyspace/types.ts';
 import { parseStringOptions, stringOptions } from '../arguments.ts';
 import type { ChangedKey } from '../effects/changed-keys.ts';
-import { type Effects, EFFECTS_SINCE, EVERYONE, type Propagation, type Arg } from '../effects/effects.ts';
+import { type Effects, EVERYONE, type Propagation, type Arg } from '../effects/effects.ts';
 import { beginFor, outcome } from '../effects/propagation.ts';
 import { copyOf } from '../parts/part.ts';
 import { trailerOf } from './items.ts';
@@ -40,10 +39,9 @@ export const asSet: Propagation = outcome((effects, key, { args }) => {
   }
 });
 
-/** Returns the command that gives another cluster an item's flags, cas and state; below version 7, what it can take. */
-export function trailerCommand(keyspace: Keyspace, h: Handle, machineVersion: number): readonly Arg[] {
+/** Returns the command that gives another cluster an item's flags, cas and state. */
+export function trailerCommand(keyspace: Keyspace, h: Handle): readonly Arg[] {
   const { flags, cas, state } = trailerOf(keyspace, h, false);
   const key = copyOf(keyspace.keySpan(h));
-  if (machineVersion >= EFFECTS_SINCE) return ['HOLDFAST', 'EFFECT', 'ITEM', key, flags, cas, state];
-  return ['MEMCACHED', 'FLAGS', key, `F${flags}`, ...((state & ItemState.stale) === 0 ? [] : ['I'])];
+  return ['HOLDFAST', 'EFFECT', 'ITEM', key, flags, cas, state];
 }

@@ -4,7 +4,6 @@
 // What must hold: a reader in the middle of its copy gets no command for a key that the copy has yet to reach.
 import { BULK_BYTES_DEFAULT, MiB } from '../../base/limits.ts';
 import type { PublicationKind } from '../../commands/api.ts';
-import type { CommandContext } from '../../commands/context.ts';
 import type { ChangedKey } from '../../commands/effects/changed-keys.ts';
 import { Audience, type Effects, type EffectSink } from '../../commands/effects/effects.ts';
 import { isAmbiguousStream } from '../../commands/stream/ambiguous-streams.ts';
@@ -143,18 +142,18 @@ export class ReplicaStream implements EffectListener {
     this.#isInRecord = true;
   }
 
-  onEffects(effects: Effects, context: CommandContext): void {
+  onEffects(effects: Effects): void {
     for (const subscription of this.#subscriptions.values()) {
       // A replica gets a unit of its own for a client that has waited, and for each key that expires, as from Redis.
       const isApart =
         subscription.audience === Audience.redis && (context.comeKey !== 0 || effects.cause !== undefined);
       if (isApart) this.#endUnit(subscription);
-      this.#propagate(subscription, effects, context);
+      this.#propagate(subscription, effects);
       if (isApart) this.#endUnit(subscription);
     }
   }
 
-  #propagate(subscription: Subscription, effects: Effects, { machineVersion }: CommandContext): void {
+  #propagate(subscription: Subscription, effects: Effects): void {
     const { keyspace } = effects;
     const { audience, reader } = subscription;
     const { dump } = reader;

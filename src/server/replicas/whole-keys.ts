@@ -2,7 +2,7 @@
 import { MiB } from '../../base/limits.ts';
 import type { StreamWay } from '../../commands/dump/ambiguous-payloads.ts';
 import { payloadForAnyServer, payloadOf } from '../../commands/dump/payload.ts';
-import { EFFECTS_SINCE, type Arg } from '../../commands/effects/effects.ts';
+import type { Arg } from '../../commands/effects/effects.ts';
 import { hashesOf, isDatedHash } from '../../commands/hash/values.ts';
 import { hasParts, partsOf } from '../../commands/parts/cut.ts';
 import { copyOf, PART_BYTES, PAUSE } from '../../commands/parts/part.ts';
@@ -138,7 +138,7 @@ function* forHoldfast(keyspace: Keyspace, key: NamedKey, to: HoldfastReceiver): 
 }
 
 export const trailerCommands = (keyspace: Keyspace, h: Handle): readonly ArgList[] =>
-  isItem(keyspace, h) ? [trailerCommand(keyspace, h, EFFECTS_SINCE)] : [];
+  isItem(keyspace, h) ? [trailerCommand(keyspace, h)] : [];
 
 /** Lowest speed at which values are cut on a busy machine. */
 const CUT_BYTES_PER_MS = (4 * MiB) / 1000;

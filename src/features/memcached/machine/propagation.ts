@@ -9,10 +9,10 @@ import { Options } from './options.ts';
 const KEY = 2;
 const VALUE = 3;
 
-const stateTrailer: KeyRule = (effects, key, { machineVersion }) => {
+const stateTrailer: KeyRule = (effects, key) => {
   const { keyspace } = effects;
   if ((effects.audience & Audience.holdfast) === 0 || !isItem(keyspace, key.handle)) effects.write(key, [], 0);
-  else effects.write(key, trailerCommand(keyspace, key.handle, machineVersion), Audience.holdfast);
+  else effects.write(key, trailerCommand(keyspace, key.handle), Audience.holdfast);
 };
 
 const stateValue: KeyRule = (effects, key) => stateString(effects, key);

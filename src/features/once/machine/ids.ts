@@ -55,9 +55,6 @@ export interface SpanPart {
   readonly entries: Uint8Array;
 }
 
-/** First machine version in which ids travel to a standby. */
-export const IDS_TRAVEL_SINCE = 7;
-
 export interface OnceRecord {
   readonly forgottenBeforeMs: number;
   /** Key of the hashes in hex, if it is a primary's and not the cluster's own. */

@@ -80,7 +80,7 @@ export class KeyFileWriter {
  * leaves no half value among the data.
  */
 export function loadKeyFile(context: CommandContext, first: number, slots: SlotSet): string | undefined {
-  const { args, keyspace, settings, machineVersion } = context;
+  const { args, keyspace, settings } = context;
   const { hashKey, types } = keyspace;
   const from = slotsOf(context).spareKeyspace ?? new Keyspace({ databases: 1, hashKey, types });
   slotsOf(context).spareKeyspace = undefined;

@@ -177,7 +177,7 @@ export class CommonItems {
   cron(nowMs: number): void {
     const { accounts, engine } = this.#server;
     // Users from the files come first: a single user taken before them would leave the default user open.
-    if (!engine.isLeader || engine.isOut || !accounts.knowsUsers) return;
+    if (!engine.isLeader || engine.loading || !accounts.knowsUsers) return;
     const { digest } = this;
     if (digest !== this.#announced) this.#others.announce();
     this.#announced = digest;

@@ -43,9 +43,9 @@ export const loginGaps = (reports: readonly Pick<ShardReport, 'isOpen' | 'name'>
     ? reports.flatMap(({ name, isOpen }) => (isOpen === true ? name : []))
     : [];
 
-/** Returns why this build does not work with the shard. A cluster that has applied no entry has no version yet. */
-export const whyShardTooOld = ({ index, machineVersion, name }: ShardReport): string | undefined =>
-  index === 0 ? undefined : whyClusterTooOld(`shard ${name}`, machineVersion);
+/** Returns why this build does not work with the shard. */
+export const whyShardTooOld = ({ machineVersion, name }: ShardReport): string | undefined =>
+  whyClusterTooOld(`shard ${name}`, machineVersion);
 
 const ROLE_TEXTS = {
   primary: 'primary',

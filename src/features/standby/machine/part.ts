@@ -6,6 +6,7 @@ import { type MachinePart, type PartSource, type SavedParts, sidecarError } from
 import type { JudgedCommand } from '../../../commands/rules.ts';
 import type { ApplyRules, MachineHost, RecordRole } from '../../../engine/machine/definition.ts';
 import type { WaitingSink } from '../../../engine/machine/waiters.ts';
+import { oldAt } from '../../../old/old.ts';
 import { onceOf } from '../../once/machine/records.ts';
 import { ClusterRole } from './cluster-role.ts';
 import { idsHorizonMs } from './ids.ts';
@@ -76,7 +77,7 @@ class RolePart implements MachinePart, RecordRole {
   }
 
   beforeEntry(entryVersion: number): void {
-    if (entryVersion > this.#machine.version) this.#noteUnsentIds();
+    if (this.#machine.old.standbyGetsNoIds && !oldAt(entryVersion).standbyGetsNoIds) this.#noteUnsentIds();
   }
 
   /** Makes the new cluster a primary without standbys. */
