@@ -4,6 +4,7 @@
 // What must hold: a reader in the middle of its copy gets no command for a key that the copy has yet to reach.
 import { BULK_BYTES_DEFAULT, MiB } from '../../base/limits.ts';
 import type { PublicationKind } from '../../commands/api.ts';
+import type { CommandContext } from '../../commands/context.ts';
 import type { ChangedKey } from '../../commands/effects/changed-keys.ts';
 import { Audience, type Effects, type EffectSink } from '../../commands/effects/effects.ts';
 import { isAmbiguousStream } from '../../commands/stream/ambiguous-streams.ts';
@@ -142,7 +143,7 @@ export class ReplicaStream implements EffectListener {
     this.#isInRecord = true;
   }
 
-  onEffects(effects: Effects): void {
+  onEffects(effects: Effects, context: CommandContext): void {
     for (const subscription of this.#subscriptions.values()) {
       // A replica gets a unit of its own for a client that has waited, and for each key that expires, as from Redis.
       const isApart =
