@@ -2,22 +2,12 @@
 import { type Old, TODAY } from '../old/old.ts';
 import type { Args } from '../resp/args.ts';
 import type { ByteSpan } from '../store/keyspace/types.ts';
-import type { LaterOptions } from './declaration.ts';
 import { Errors, invalidExpire, lateExpire } from './errors.ts';
 
 const INT64_MAX = 9223372036854775807n;
 const INT64_MIN = -9223372036854775808n;
 const INT32_MAX = 2147483647;
 const INT32_MIN = -2147483648;
-
-/** Machine version of the commands and options that came with Redis 7.2 to 8.8 and Valkey 8 and 9. */
-export const NEWER_COMMANDS_SINCE = 5;
-
-/** Declares options of that version; see LaterOptions. */
-export const newerOptions = (find: LaterOptions['find']): LaterOptions => ({
-  machineVersion: NEWER_COMMANDS_SINCE,
-  find,
-});
 
 /** Redis allows up to 2^63 − 1. */
 export const DEADLINE_MS_MAX = Number.MAX_SAFE_INTEGER;

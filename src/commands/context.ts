@@ -5,7 +5,6 @@
 // - In `apply` mode everything that a handler reads here is replicated or derived from replicated state.
 // - `reply`, `session` and `server` never influence the state. Write handlers never use `session` or `server`.
 import { must } from '../base/assert.ts';
-import { REDIS_8_MACHINE_VERSION } from '../base/machine-version.ts';
 import type { Prng } from '../base/prng.ts';
 import { Registry } from '../base/registry.ts';
 import { hasRedis8Forms, type ReplicatedSettings } from '../base/replicated-settings.ts';
@@ -250,12 +249,7 @@ export class CommandContext {
     return this.old.version;
   }
 
-  /** Commands have the results, options and error codes of Redis 8.8. An older log replays with those of 7.0. */
-  get hasRedis8Results(): boolean {
-    return this.machineVersion >= REDIS_8_MACHINE_VERSION;
-  }
-
-  /** Replies that were right in Redis 7.0 too are worded as in 8.8 (`reply-forms`). Implies `hasRedis8Results`. */
+  /** Replies that were right in Redis 7.0 too are worded as in 8.8 (`reply-forms`). */
   get hasRedis8Forms(): boolean {
     return hasRedis8Forms(this.settings);
   }

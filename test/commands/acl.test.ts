@@ -124,6 +124,9 @@ const MODULE_CATEGORIES = ['bloom', 'cuckoo', 'cms', 'topk', 'tdigest', 'search'
 
 const split = (line: string): string[] => line.split(' ');
 
+/** A HELLO that fails changes nothing, whereas in Redis 7.0 each option takes effect as it is read. */
+const isAsInRedis7 = (line: string): boolean => !/^hello 2 (?:setname first|auth default x nonsense)/.test(line);
+
 besideBoth('ACL', [], (oracle, dialect) => {
   const isRedis8 = dialect === AS_REDIS_8;
   const connect = async (): Promise<(...args: string[]) => Promise<string>> => {
@@ -137,7 +140,7 @@ besideBoth('ACL', [], (oracle, dialect) => {
     const ask = await connect();
     const ours: string[] = [];
     const theirs: string[] = [];
-    for (const line of isRedis8 ? [...COMMANDS, ...NEWER_COMMANDS] : COMMANDS) {
+    for (const line of isRedis8 ? [...COMMANDS, ...NEWER_COMMANDS] : COMMANDS.filter(isAsInRedis7)) {
       // A connection's number is each server's own.
       const shown = (reply: string): string =>
         `${line}: ${line.startsWith('hello') && !reply.startsWith('-') ? reply.slice(0, 2) : reply}`;

@@ -1,9 +1,10 @@
 import { describe, expect, test } from 'vitest';
+import { REDIS_8 } from '../../scripts/newer-servers.mjs';
 import type { CommandSpec } from '../../src/commands/spec.ts';
 import { DEFINITION } from '../../src/features/all.ts';
-import { besideBoth } from './beside-redis.ts';
+import { besideNewer } from './beside-redis.ts';
 import { AS_REDIS_8 } from './dialects.ts';
-import { isNotInRedis, isNotInRedis8 } from './newer-than-redis.ts';
+import { isNotInRedis8 } from './newer-than-redis.ts';
 import { parseReply, type ReplyValue } from './recorded-reply.ts';
 import { sessionCommands, SessionHarness } from './session-harness.ts';
 
@@ -87,11 +88,9 @@ const LACKED_FLAGS: ReadonlyArray<readonly [commands: RegExp, flag: string]> = [
   [/^[ps]?subscribe$/, 'denyoom'],
 ];
 
-besideBoth('COMMAND', [], (redis, dialect) => {
-  const isRedis8 = dialect === AS_REDIS_8;
-  const isMissing = isRedis8 ? isNotInRedis8 : isNotInRedis;
-  const resp2 = new SessionHarness({ specs: everything, dialect });
-  const resp3 = new SessionHarness({ specs: everything, dialect, protocol: 3 });
+besideNewer(REDIS_8, 'COMMAND', [], (redis) => {
+  const resp2 = new SessionHarness({ specs: everything, dialect: AS_REDIS_8 });
+  const resp3 = new SessionHarness({ specs: everything, dialect: AS_REDIS_8, protocol: 3 });
 
   /** What must be the same: name, arity, flags, key positions, categories, key specs. command-docs.test.ts has the tips. */
   function comparable(info: ReplyValue): unknown {
@@ -115,22 +114,19 @@ besideBoth('COMMAND', [], (redis, dialect) => {
 
   const names = everything
     .flatMap((spec) => [spec.name, ...(spec.subcommands ?? []).map((sub) => `${spec.name}|${sub.name}`)])
-    .filter((name) => !isMissing(name));
+    .filter((name) => !isNotInRedis8(name));
   test.each(names)('COMMAND INFO %s', async (name) => {
     const [ours] = list(resp2.run('command', 'info', name));
     const [theirs] = list(parseReply(await redis().one('command', 'info', name)));
     const flags = list(list(theirs)[2]);
-    if (isRedis8) {
-      // A field's TTL takes memory here: it turns a packed hash into a table.
-      if (/^hp?expire(?:at)?$/.test(name)) flags.push('denyoom');
-      const lacked = LACKED_FLAGS.find(([commands]) => commands.test(name))?.[1];
-      list(theirs)[2] = flags.filter((flag) => flag !== lacked);
-    } else if (/^(?:z(?:rev)?rank$|command\|getkeys)/.test(name)) list(theirs)[1] = -3;
-    else if (/^cluster\|(?:count-failure-reports|keyslot|myid)$/.test(name)) flags.push('loading');
+    // A field's TTL takes memory here: it turns a packed hash into a table.
+    if (/^hp?expire(?:at)?$/.test(name)) flags.push('denyoom');
+    const lacked = LACKED_FLAGS.find(([commands]) => commands.test(name))?.[1];
+    list(theirs)[2] = flags.filter((flag) => flag !== lacked);
     expect(comparable(ours!)).toEqual(comparable(theirs!));
   });
 
-  test.each(isRedis8 ? names : [])('COMMAND DOCS %s: since, group', async (name) => {
+  test.each(names)('COMMAND DOCS %s: since, group', async (name) => {
     const fields = (docs: ReplyValue): Map<ReplyValue, ReplyValue> => {
       const flat = list(list(docs)[1]);
       return new Map(flat.flatMap((field, i) => (i % 2 === 0 ? [[field, flat[i + 1]!] as const] : [])));
@@ -147,7 +143,7 @@ besideBoth('COMMAND', [], (redis, dialect) => {
       const theirs = of(parseReply(await redis().one('command', 'list', 'filterby', 'aclcat', category)));
       expect(theirs.length).toBeGreaterThan(3);
       expect(
-        of(resp2.run('command', 'list', 'filterby', 'aclcat', category)!).filter((name) => !isMissing(name)),
+        of(resp2.run('command', 'list', 'filterby', 'aclcat', category)!).filter((name) => !isNotInRedis8(name)),
       ).toEqual(theirs);
     },
   );

@@ -4,7 +4,6 @@
 // the first half runs at the machine version before the streams of newer servers.
 import { expect } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
-import { NEWER_COMMANDS_SINCE } from '../../src/commands/arguments.ts';
 import { payloadOf } from '../../src/commands/dump/payload.ts';
 import { DatasetDigest } from '../../src/commands/server/debug-digest.ts';
 import { oldAt } from '../../src/old/old.ts';
@@ -316,7 +315,7 @@ besideBoth('streams', [], (redis, dialect) => {
     };
     [...half(), ...(isNew ? half() : half().flatMap(alikeInAllVersions))].forEach((command, i) => {
       const isEarly = !isNew && i < COMMANDS_PER_SEED / 2;
-      ours.context.old = withUpstreamFaults(oldAt(isEarly ? NEWER_COMMANDS_SINCE - 1 : dialect.machineVersion));
+      ours.context.old = withUpstreamFaults(oldAt(isEarly ? 4 : dialect.machineVersion));
       const mayDiffer = isNew && movesBack(ours, command);
       run(command);
       if (mayDiffer && replies.at(-1) === '+OK\r\n') run(['DEL', command[1]!]);

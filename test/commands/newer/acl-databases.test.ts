@@ -2,13 +2,12 @@
 import { expect, test } from 'vitest';
 import { VALKEY_9 } from '../../../scripts/newer-servers.mjs';
 import { Prng } from '../../../src/base/prng.ts';
-import { RecordKind } from '../../../src/engine/machine/record-codec.ts';
 import { DEFINITION } from '../../../src/features/all.ts';
 import { readUserFile } from '../../../src/server/config/user-lines.ts';
-import { ManualNode, resp } from '../../server/manual-node.ts';
+import { ManualNode } from '../../server/manual-node.ts';
 import { restored, snapshotOf } from '../../snapshots/twins.ts';
 import { besideNewer, expectSame } from '../beside-redis.ts';
-import { Client, leaderAtVersion, onBothRoles, replyTo, STEPS } from './both-roles.ts';
+import { Client, onBothRoles, replyTo, STEPS } from './both-roles.ts';
 import { type Command, WAYS } from './compare.ts';
 
 const REFUSED = '-NOPERM No permissions to access database\r\n';
@@ -155,32 +154,10 @@ test('the rules survive a snapshot and a file, and users without them show none'
   );
 });
 
-test('at version 4 the gate refuses such rules and names the old node', () => {
-  const admin = new Client(leaderAtVersion(4));
-  for (const rule of ['db=1', 'alldbs', '(+get resetdbs)'])
-    expect(admin.one('ACL', 'SETUSER', 'u', rule)).toMatch(/needs machine version 5 .* node n2 runs version 4/);
-});
-
-test.each([4, 5])('a log of version %i replays as it was first applied', (version) => {
-  const node = leaderAtVersion(version);
-  for (const command of [
-    ['ACL', 'LOAD', 'user v alldbs'],
-    ['ACL', 'SETUSER', 'w', '(db=1)'],
-  ]) {
-    const bytes = resp(command);
-    node.engine.submitInternal(
-      RecordKind.command,
-      0,
-      (record) => record.put(bytes, 0, bytes.length),
-      () => undefined,
-    );
-  }
-  const { admin, user } = restricted('+select', node);
-  expect(node.machine.users.all.map(({ name }) => name)).toEqual(
-    version === 4 ? ['default', 'u'] : ['default', 'u', 'v', 'w'],
-  );
+test('a queued SELECT that apply refuses leaves the database as it was', () => {
+  const { node, admin, user } = restricted('+select');
   for (const command of [['MULTI'], ['SELECT', 1], ['SET', 'a', 1]]) user.one(...command);
   admin.one('ACL', 'SETUSER', 'u', '-select');
   user.one('EXEC');
-  expect(node.machine.keyspace.database(version === 4 ? 1 : 0).size).toBe(1);
+  expect(node.machine.keyspace.database(0).size).toBe(1);
 });

@@ -343,7 +343,12 @@ besideBoth('libraries of scripts', [], (oracle, dialect) => {
   afterAll(() => node.stop());
 
   describe('written cases', () => {
-    test.each(Object.entries(CASES))('%s', async (_, expressions) => {
+    // Redis 7.0 lacks the marks of arrays, which both reply forms have.
+    const cases = Object.entries(CASES).filter(
+      ([name]) => dialect === AS_REDIS_8 || name !== 'arrays that a metatable marks',
+    );
+
+    test.each(cases)('%s', async (_, expressions) => {
       for (const expression of expressions) {
         await same(`${TELL}return all(${expression})`);
         // In Redis what a script sets of cjson holds for all that follow; this makes Lua anew there.

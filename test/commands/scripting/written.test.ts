@@ -2,6 +2,7 @@
 // behind are the same bytes.
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { besideBoth } from '../beside-redis.ts';
+import { AS_REDIS_8 } from '../dialects.ts';
 import { OneNode } from '../one-node.ts';
 
 type Arg = string | number;
@@ -368,6 +369,10 @@ const COMMANDS: ReadonlyArray<readonly Arg[]> = [
   ['COMMAND', 'GETKEYS', 'EVAL', 'return 1', 0],
 ];
 
+/** Matches the scripts whose results are those of Redis 8.8 with either reply form. */
+const UNLIKE_REDIS_7 =
+  /"(?:b[lrz]\w*(?:pop|move)\w*|block|wait)"|\bos\b|"incrby", "x", (?:1e17|-tonumber)|pairs\(_G\) do names/;
+
 besideBoth('scripts', [], (oracle, dialect) => {
   let node: OneNode;
   let holdfast: Server;
@@ -378,7 +383,13 @@ besideBoth('scripts', [], (oracle, dialect) => {
   });
   afterAll(() => node.stop());
 
-  test.each(Object.entries(SCRIPTS))('%s', async (_, scripts) => {
+  const groups = Object.entries(SCRIPTS)
+    .map(
+      ([name, all]) => [name, all.filter((script) => dialect === AS_REDIS_8 || !UNLIKE_REDIS_7.test(script))] as const,
+    )
+    .filter(([, scripts]) => scripts.length > 0);
+
+  test.each(groups)('%s', async (_, scripts) => {
     for (const script of scripts) {
       for (const protocol of [2, 3]) {
         const commands = [['HELLO', protocol], ...BEFORE, ['EVAL', script, 0], ...AFTER];

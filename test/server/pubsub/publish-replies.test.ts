@@ -1,6 +1,6 @@
 // The reply of PUBLISH: when it comes, what it counts, and the order of messages that follows from it.
 import { unpack } from 'msgpackr';
-import { afterEach, describe, expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { MiB } from '../../../src/base/limits.ts';
 import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import { ManualNode, resp } from '../manual-node.ts';
@@ -226,16 +226,10 @@ describe('a message whose reply has come', () => {
 });
 
 describe('in a script or transaction', () => {
-  afterEach(() => (ManualNode.othersVersion = MACHINE_VERSION));
-
   /** Publishes as Redisson's eviction task does: it stops at the first message that nobody hears. */
   const UNTIL_UNHEARD = `local n = 0 for i = 1, 50 do n = n + 1 if redis.call('publish', 'c', i) == 0 then break end end return n`;
 
-  test.each([
-    [10, ':1\r\n', '*2\r\n:2\r\n:0\r\n'],
-    [11, ':50\r\n', '*2\r\n:1\r\n:1\r\n'],
-  ])('PUBLISH answers as machine version %i says', (version, ofScript, ofExec) => {
-    ManualNode.othersVersion = version;
+  test('PUBLISH answers 1, however many subscribers there are', () => {
     const node = ManualNode.leader();
     subscriber(node);
     subscriber(node);
@@ -243,6 +237,6 @@ describe('in a script or transaction', () => {
     client.sendBytes(resp(['EVAL', UNTIL_UNHEARD, '0']));
     client.send('MULTI', 'PUBLISH c a', 'SPUBLISH c b', 'EXEC');
     while (node.commitAll().length > 0);
-    expect(client.take()).toBe(`${ofScript}+OK\r\n+QUEUED\r\n+QUEUED\r\n${ofExec}`);
+    expect(client.take()).toBe(':50\r\n+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n:1\r\n:1\r\n');
   });
 });

@@ -2,7 +2,6 @@
 // was written while the dump was under way, key by key. test/e2e/replicas.test.ts has redis-server for it.
 import { expect, test } from 'vitest';
 import { Prng } from '../../../src/base/prng.ts';
-import { NEWER_COMMANDS_SINCE } from '../../../src/commands/arguments.ts';
 import { DatasetDigest } from '../../../src/commands/server/debug-digest.ts';
 import { oldAt } from '../../../src/old/old.ts';
 import { Args } from '../../../src/resp/args.ts';
@@ -212,7 +211,7 @@ test.each([freshSeed()])(
       ]);
     for (let round = 0; round < COMMANDS / 200; round++) {
       const replica = new Replica(source, false);
-      replica.context.old = oldAt(NEWER_COMMANDS_SINCE - 1);
+      replica.context.old = oldAt(4);
       const wire = replica.wire.bind(replica);
       replica.wire = (...args) => {
         expect(Buffer.from(args[0] as Uint8Array).toString()).not.toMatch(/^X(DELEX|ACKDEL|NACK|CFGSET|IDMP)/);

@@ -174,27 +174,18 @@ test('while a node loads it refuses nobody for rights that it may not know yet',
   const node = ManualNode.leader();
   const client = node.connect();
   run(node, client, 'ACL SETUSER default -flushall -info');
-  const isLoading = vi.spyOn(node.engine, 'loading', 'get').mockReturnValue(true);
+  const spies = (['loading', 'lacksState'] as const).map((name) =>
+    vi.spyOn(node.engine, name, 'get').mockReturnValue(true),
+  );
   client.send('FLUSHALL', 'INFO server');
   expect(client.take()).toMatch(/^(-LOADING [^\r]*\r\n){2}$/);
-  isLoading.mockRestore();
+  for (const spy of spies) spy.mockRestore();
   expect(run(node, client, 'FLUSHALL', 'ACL LOG')).toMatch(/^-NOPERM [^\r]*\r\n\*1\r\n/);
 });
 
-test('users of the configuration wait for a log that can have some, and large commands for nothing', () => {
-  const node = new ManualNode('--user', 'default', 'on', 'nopass', '~*', '&*', '+@all');
-  const others = (machineVersion: number): void =>
-    node.deliver({ type: 'versions', others: [2, 3].map((id) => ({ id, name: `n${id}`, machineVersion })) });
-  others(2);
-  node.state('leader', 1, 1);
-  node.noop();
-  node.commitAll();
-  const client = node.connect();
-  expect(run(node, client, 'GET a')).toBe('$-1\r\n');
-  node.clock.pass(1000);
-  expect(node.proposals).toEqual([]);
-  others(3);
-  node.commitAll();
+test('a client that connects before the users of the configuration are logged may send large commands', () => {
+  const node = ManualNode.leader('--user', 'default', 'on', 'nopass', '~*', '&*', '+@all');
+  expect(node.machine.users.isDefaultSet).toBe(false);
   const early = node.connect();
   node.clock.pass(200);
   node.commitAll();

@@ -1,6 +1,5 @@
 // Rules and ACL files that were written for Redis 8.8, with commands that Holdfast lacks.
 import { afterEach, expect, test } from 'vitest';
-import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import { ABSENT_CATEGORIES, ABSENT_COMMANDS } from '../../../src/commands/acl/absent-names.ts';
 import { CommandNames } from '../../../src/commands/acl/command-names.ts';
 import { splitRules, Users } from '../../../src/commands/acl/users.ts';
@@ -22,7 +21,6 @@ const SENTINEL_EXPORTER =
   '+sentinel|sentinels +sentinel|ckquorum';
 
 afterEach(() => {
-  ManualNode.othersVersion = MACHINE_VERSION;
   ManualNode.files = undefined;
   ManualNode.moreCommands = [];
 });
@@ -48,8 +46,7 @@ test('no name counts as absent that this build has', () => {
   expect(ABSENT_CATEGORIES.filter((name) => names.inCategory(name) !== undefined)).toEqual([]);
 });
 
-test.each([8, MACHINE_VERSION])('with machine version %i, rules about absent commands are kept', (version) => {
-  ManualNode.othersVersion = version;
+test('rules about absent commands are kept', () => {
   const node = ManualNode.leader();
   for (const rules of [EXPORTER, '+@all -failover -@array', '-@all +@timeseries -@write +ts.get +ft.config|get']) {
     expect(run(node, `ACL SETUSER u ${rules}`)).toBe(OK);
@@ -121,20 +118,9 @@ test.each([
   expect(run(node, 'SET a 1', clients[0])).toMatch(closes ? /^$/ : /^-NOPERM/);
 });
 
-test('the forms cannot be set while a member runs an older release', () => {
-  ManualNode.othersVersion = 8;
-  expect(run(ManualNode.leader(), 'CONFIG SET reply-forms redis-8')).toMatch(/^-.*needs machine version 9 .* node n2/);
-});
-
-test('WAIT joins @blocking with an upgrade, and no user loses it', () => {
-  ManualNode.othersVersion = 8;
+test('+@blocking allows WAIT, and -@blocking does not take it away', () => {
   const node = ManualNode.leader();
   run(node, 'ACL SETUSER without +@all -@blocking');
   run(node, 'ACL SETUSER only +@blocking');
-  const allowed = (): string[] => ['without', 'only'].filter((name) => run(node, `ACL DRYRUN ${name} WAIT 0 0`) === OK);
-  expect(allowed()).toEqual(['without']);
-  node.othersRun(MACHINE_VERSION);
-  node.clock.pass(200);
-  node.commitAll();
-  expect(allowed()).toEqual(['without', 'only']);
+  for (const name of ['without', 'only']) expect(run(node, `ACL DRYRUN ${name} WAIT 0 0`), name).toBe(OK);
 });
